@@ -247,20 +247,6 @@ func (b *catalog) findReporters(path string, f *ast.File) {
 // propertyKey gives the same result for a property's name, such as lost-record, and for its constant, LostRecord.
 func propertyKey(name string) string { return strings.ToLower(strings.ReplaceAll(name, "-", "")) }
 
-// A string converts to a property.Name implicitly, so the compiler accepts a former ID where a name belongs.
-func TestProperties_AreReferredToByName(t *testing.T) {
-	formerID := regexp.MustCompile(`\bO[0-9]+\b`)
-	for _, file := range goFiles(t, repository) {
-		text, err := os.ReadFile(filepath.Join(repository, file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if id := formerID.Find(text); id != nil && file != "linearizability/property/table.go" {
-			t.Errorf("%s mentions %s: use the name %s", file, id, property.Parse(string(id)))
-		}
-	}
-}
-
 // literalText returns the value of a string literal or of a concatenation of literals, and "" for anything else.
 func literalText(e ast.Expr) string {
 	switch e := ast.Unparen(e).(type) {
@@ -376,8 +362,8 @@ func (b *catalog) page() string {
 	}
 	w.WriteString(checkerHead)
 	for _, p := range property.All() {
-		fmt.Fprintf(&w, "| `%s` | %s | %s | %s | %s |\n",
-			p.Name, p.Class, tableCell(p.Statement), formatFiles("", b.reporters[propertyKey(string(p.Name))]), p.Was)
+		fmt.Fprintf(&w, "| `%s` | %s | %s | %s |\n",
+			p.Name, p.Class, tableCell(p.Statement), formatFiles("", b.reporters[propertyKey(string(p.Name))]))
 	}
 	return w.String()
 }
@@ -426,11 +412,11 @@ const checkerHead = `
 ## Simulator checkers
 
 Checkers share no code with the system they check. A failed run names the property that it violated, or an invariant
-above as ` + "`assertion-J-4`" + `. The former ID appears in old plans, and as ` + "`checker_id`" + ` in JSON output.
+above as ` + "`assertion-J-4`" + `.
 
 A violated promise or invariant fails the run. A prediction describes the current implementation, and its violation is
 [a warning](../testing/sweeps.md#failures-and-warnings) unless the run is strict.
 
-| property | class | statement | checked in | former ID |
-|---|---|---|---|---|
+| property | class | statement | checked in |
+|---|---|---|---|
 `

@@ -1,7 +1,6 @@
 package property
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -29,8 +28,6 @@ func (c Class) String() string { return [...]string{"promise", "invariant", "pre
 type Property struct {
 	Name  Name
 	Class Class
-	// Was is the ID under which earlier releases reported the property. A new property has none.
-	Was string
 	// KillsMutants is set if a violation counts as the detection of a mutant. That requires a check which is
 	// independent of the core's assertions: of what clients see, of the disks and memory of the process, or against the
 	// reference model.
@@ -44,23 +41,9 @@ func All() []Property { return slices.Clone(table) }
 
 const assertionPrefix = "assertion-"
 
-var assertionNumber = regexp.MustCompile(`^[A-Z]{1,2}-[0-9]+$`)
-
 // Assertion returns the Name under which a failed assertion in the core is reported. number is that of its invariant,
 // such as J-4.
 func Assertion(number string) Name { return Name(assertionPrefix + number) }
-
-// Parse returns the Name for text, which is a Name or the result of Name.ID. Other text is returned unchanged, because
-// a caller's own hooks may fail a run under any name.
-func Parse(text string) Name {
-	if assertionNumber.MatchString(text) {
-		return Assertion(text)
-	}
-	if i := slices.IndexFunc(table, func(p Property) bool { return p.Was == text }); i >= 0 && text != "" {
-		return table[i].Name
-	}
-	return Name(text)
-}
 
 // Describe returns the row of n. For an assertion, it refers to the list of invariants. For any other name that is not
 // in the table, only Name is set.
@@ -70,19 +53,11 @@ func (n Name) Describe() Property {
 	}
 	if number, ok := strings.CutPrefix(string(n), assertionPrefix); ok {
 		return Property{
-			Name: n, Class: Invariant, Was: number,
+			Name: n, Class: Invariant,
 			Statement: "Invariant " + number + " of docs/internals/invariants.md holds.",
 		}
 	}
 	return Property{Name: n}
-}
-
-// ID returns the value of checker_id in JSON output: the ID that earlier releases reported, or else n itself.
-func (n Name) ID() string {
-	if was := n.Describe().Was; was != "" {
-		return was
-	}
-	return string(n)
 }
 
 // IsLimit reports whether n is a limit on the CPU time or memory of a run. Those are sampled, so two runs of one plan

@@ -192,164 +192,164 @@ const (
 )
 
 var table = []Property{
-	{Name: LostRecord, Was: "O1", KillsMutants: true,
+	{Name: LostRecord, KillsMutants: true,
 		Statement: "Every acknowledged record is in the final log, at its offset. The final reader reaches the end " +
 			"of every log, and a log is reported as damaged only if a fault damaged it."},
-	{Name: AppendOrder, Was: "O2", KillsMutants: true,
+	{Name: AppendOrder, KillsMutants: true,
 		Statement: "If append B was invoked after append A returned, B has the higher offset. A latest offset covers " +
 			"everything that was acknowledged before it was requested."},
-	{Name: Linearizability, Was: "O2-search",
+	{Name: Linearizability,
 		Statement: "The client history is linearizable: some sequential order of the operations explains it."},
-	{Name: StableOffsets, Was: "O5", KillsMutants: true,
+	{Name: StableOffsets, KillsMutants: true,
 		Statement: "The record at an offset never changes. A batch acknowledged with acks=1 is either at its " +
 			"acknowledged offset or absent."},
-	{Name: DurableBeforeAck, Was: "O9", KillsMutants: true,
+	{Name: DurableBeforeAck, KillsMutants: true,
 		Statement: "When a Produce response is sent, each acknowledged batch is durable on the leader and, for " +
 			"acks=all, on min.insync.replicas disks."},
-	{Name: NoResurrection, Was: "O10",
+	{Name: NoResurrection,
 		Statement: "A batch that a recovery did not find never reappears, unless a client sent it again."},
-	{Name: Idempotence, Was: "O11", KillsMutants: true,
+	{Name: Idempotence, KillsMutants: true,
 		Statement: "An idempotent producer's records are stored once and in order, and a definitively rejected " +
 			"record is never read. A retried batch is acknowledged at its original offset, and a producer's last " +
 			"five batches never get DUPLICATE_SEQUENCE_NUMBER."},
-	{Name: CommittedReads, Was: "O14", KillsMutants: true,
+	{Name: CommittedReads, KillsMutants: true,
 		Statement: "A fetch returns contiguous records that start at the requested offset, are below the returned " +
 			"high watermark and were written by a client. The returned high watermark never decreases."},
-	{Name: LogStart, Was: "O15", KillsMutants: true,
+	{Name: LogStart, KillsMutants: true,
 		Statement: "The log start offset never decreases or exceeds the high watermark, and no record below it is " +
 			"returned again. Only DeleteRecords and retention advance it."},
-	{Name: NoGaps, Was: "O24", KillsMutants: true,
+	{Name: NoGaps, KillsMutants: true,
 		Statement: "A recovered or final log has no gap below its high watermark."},
-	{Name: FetchSize, Was: "O25", KillsMutants: true,
+	{Name: FetchSize, KillsMutants: true,
 		Statement: "A fetch returns no more bytes than requested, summed over all shards, except that the first " +
 			"batch is returned whole."},
-	{Name: RequestTimeout, Was: "O34", KillsMutants: true,
+	{Name: RequestTimeout, KillsMutants: true,
 		Statement: "An empty fetch response or a produce timeout is sent only after the requested time has elapsed, " +
 			"regardless of the wall clock."},
 	{Name: RequestDeadline, KillsMutants: true,
 		Statement: "A Produce outside a transaction, a DeleteRecords and a request for the controller get a response " +
 			"by their timeout, not counting the time that the broker waits for its own disk."},
-	{Name: ProducerState, Class: Invariant, Was: "O43",
+	{Name: ProducerState, Class: Invariant,
 		Statement: "A replica's producer state equals a replay of its log, apart from producers that were idle for " +
 			"long enough to expire."},
 
-	{Name: HighWatermarkOrder, Class: Invariant, Was: "O3",
+	{Name: HighWatermarkOrder, Class: Invariant,
 		Statement: "Within one process, a partition's high watermark never decreases."},
-	{Name: ReplicaAgreement, Class: Invariant, Was: "O4",
+	{Name: ReplicaAgreement, Class: Invariant,
 		Statement: "Any two replicas have identical batches at the offsets that both consider committed."},
-	{Name: SingleLeader, Class: Invariant, Was: "O7",
+	{Name: SingleLeader, Class: Invariant,
 		Statement: "At most one process leads a partition in each leader epoch, and no process returns to an older " +
 			"epoch."},
-	{Name: FinalReplicaAgreement, Class: Invariant, Was: "O17",
+	{Name: FinalReplicaAgreement, Class: Invariant,
 		Statement: "After the final shutdown, in-sync replicas have byte-identical logs."},
-	{Name: ReplicaConvergence, Was: "O18", KillsMutants: true,
+	{Name: ReplicaConvergence, KillsMutants: true,
 		Statement: "Within 20 seconds without faults or writes, every partition has a leader, its whole log is " +
 			"committed, and every replica is in sync and caught up, unless replication is still making progress."},
 
-	{Name: RepeatableRecovery, Was: "O22",
+	{Name: RepeatableRecovery,
 		Statement: "Recovery yields the same logs when it is repeated, killed midway, or followed by a kill or power " +
 			"loss (WAL9, WAL10). A power loss during recovery preserves at least what was durable before. Whatever " +
 			"one recovery found, the next finds too or reports as damaged. The log start offset never decreases."},
-	{Name: RefusalChangesNothing, Was: "O27",
+	{Name: RefusalChangesNothing,
 		Statement: "A broker that refuses to start because some of a store's files are stale leaves that store " +
 			"unmodified. Once the current files are restored, no data is missing."},
-	{Name: StaleFilesRefused, Was: "O28",
+	{Name: StaleFilesRefused,
 		Statement: "A broker rejects a stale journal, identity file or hard state that lacks acknowledged data " +
 			"(WAL8)."},
-	{Name: NoFalseStaleness, Was: "O33",
+	{Name: NoFalseStaleness,
 		Statement: "No crash makes a shard look like a stale copy of itself (K-8)."},
-	{Name: ForeignDisk, Was: "O39",
+	{Name: ForeignDisk,
 		Statement: "A broker never serves from another broker's disk."},
-	{Name: StoreRecovery, Was: "O70", KillsMutants: true,
+	{Name: StoreRecovery, KillsMutants: true,
 		Statement: "A copy of a running store recovers the same logs. With one bad block in its journal or direct " +
 			"writes, it reports what that block held and loses nothing else."},
 	{Name: RecoveryDecision, Class: Prediction, KillsMutants: true,
 		Statement: "With a bad block in a frame's header, a copy of a store refuses to start exactly if the frame is " +
 			"the last one or the first of its chunk. It keeps no part of a write that may be torn."},
-	{Name: JournalReuse, Class: Invariant, Was: "O71", KillsMutants: true,
+	{Name: JournalReuse, Class: Invariant, KillsMutants: true,
 		Statement: "A journal chunk is overwritten only when the checkpoint on disk covers all its frames."},
 
-	{Name: BufferLeak, Class: Invariant, Was: "O21",
+	{Name: BufferLeak, Class: Invariant,
 		Statement: "A broker releases all buffers before it exits."},
-	{Name: CacheMemory, Was: "O41", KillsMutants: true,
+	{Name: CacheMemory, KillsMutants: true,
 		Statement: "Between turns, the buffers that written batches keep alive, and the saved index entries that " +
 			"are not in use, fit in their caches."},
-	{Name: BytesRead, Class: Prediction, Was: "O42", KillsMutants: true,
+	{Name: BytesRead, Class: Prediction, KillsMutants: true,
 		Statement: "The shards read no more batches for a fetch than its limit allows. Each read of a segment " +
 			"exceeds its own limit by at most a few index intervals and batches."},
-	{Name: CompleteDeadline, Class: Invariant, Was: "O72", KillsMutants: true,
+	{Name: CompleteDeadline, Class: Invariant, KillsMutants: true,
 		Statement: "A tick before a worker's deadline has no effect."},
 
-	{Name: TopicVisibility, Was: "O26", KillsMutants: true,
+	{Name: TopicVisibility, KillsMutants: true,
 		Statement: "Once a response shows that a topic exists, later requests find it: on every connection after " +
 			"CreateTopics, and on the connections of the same worker after Metadata."},
-	{Name: PartitionCount, Was: "O30", KillsMutants: true,
+	{Name: PartitionCount, KillsMutants: true,
 		Statement: "A topic never has fewer partitions than were acknowledged, reported on the same connection, or " +
 			"reported before a restart, and never more than were requested."},
-	{Name: ConfigValue, Was: "O31", KillsMutants: true,
+	{Name: ConfigValue, KillsMutants: true,
 		Statement: "A config has the value of the last acknowledged change, or of a concurrent or later one."},
-	{Name: MessageSize, Was: "O32", KillsMutants: true,
+	{Name: MessageSize, KillsMutants: true,
 		Statement: "Once a change of max.message.bytes is acknowledged, new batches are accepted or rejected by that " +
 			"limit."},
-	{Name: SingleController, Class: Invariant, Was: "O35",
+	{Name: SingleController, Class: Invariant,
 		Statement: "At most one process leads the metadata quorum in each epoch."},
-	{Name: MetadataAgreement, Class: Invariant, Was: "O36",
+	{Name: MetadataAgreement, Class: Invariant,
 		Statement: "All nodes that apply the metadata log up to an offset have the same records and the same image."},
-	{Name: FinalMetadataAgreement, Class: Prediction, Was: "O37",
+	{Name: FinalMetadataAgreement, Class: Prediction,
 		Statement: "After a clean shutdown, all metadata logs have identical batches up to the offset that every " +
 			"node had applied."},
-	{Name: TopicLinearizability, Was: "O38", KillsMutants: true,
+	{Name: TopicLinearizability, KillsMutants: true,
 		Statement: "Topic creations and deletions are linearizable across brokers."},
-	{Name: QuorumElection, Was: "O40",
+	{Name: QuorumElection,
 		Statement: "If all voters are up and connected, the quorum has a leader within 15 seconds."},
 
-	{Name: LogStructure, Class: Invariant, Was: "O60", KillsMutants: true,
+	{Name: LogStructure, Class: Invariant, KillsMutants: true,
 		Statement: "A replica's log is a path through the batches that leaders appended. Its epoch cache, segments, " +
 			"index and producer state are what those batches imply, also after truncation and recovery."},
-	{Name: ProduceResponse, Was: "O61", KillsMutants: true,
+	{Name: ProduceResponse, KillsMutants: true,
 		Statement: "A leader appends only what the topic's limits and the producer's sequence allow, and a Produce " +
 			"response describes what happened. No producer ID is issued twice."},
-	{Name: FetchResponse, Was: "O62", KillsMutants: true,
+	{Name: FetchResponse, KillsMutants: true,
 		Statement: "A Fetch response has the right error, offsets, batches and session state, and is neither early " +
 			"nor late."},
-	{Name: OffsetResponse, Was: "O63", KillsMutants: true,
+	{Name: OffsetResponse, KillsMutants: true,
 		Statement: "ListOffsets, OffsetForLeaderEpoch and DeleteRecords return the right errors and offsets."},
-	{Name: Retention, Was: "O64", KillsMutants: true,
+	{Name: Retention, KillsMutants: true,
 		Statement: "Records are deleted only as requested or as retention allows, and expired segments are deleted " +
 			"within a check interval."},
-	{Name: AdminResponse, Was: "O65", KillsMutants: true,
+	{Name: AdminResponse, KillsMutants: true,
 		Statement: "Responses that describe the cluster match the metadata, and admin responses match their effects."},
-	{Name: ReplicationRules, Class: Invariant, Was: "O66", KillsMutants: true,
+	{Name: ReplicationRules, Class: Invariant, KillsMutants: true,
 		Statement: "Followers report only flushed offsets, the high watermark waits for the ISR, every ISR and ELR " +
 			"member has all committed records, and a restart keeps what was flushed."},
-	{Name: ElectionRules, Class: Invariant, Was: "O67", KillsMutants: true,
+	{Name: ElectionRules, Class: Invariant, KillsMutants: true,
 		Statement: "Metadata changes follow the leader, ISR and ELR rules, reach the shards unchanged, and are the " +
 			"same after a restart."},
-	{Name: QuorumRules, Class: Invariant, Was: "O68", KillsMutants: true,
+	{Name: QuorumRules, Class: Invariant, KillsMutants: true,
 		Statement: "A voter votes once per epoch, durably, for an up-to-date log. Elections and commits need a " +
 			"majority. A restart keeps the epoch."},
-	{Name: WriteOrder, Class: Invariant, Was: "O69", KillsMutants: true,
+	{Name: WriteOrder, Class: Invariant, KillsMutants: true,
 		Statement: "Control files are written in the stated order, and a saved hard state reads back equal."},
-	{Name: FailureDetection, Was: "O73", KillsMutants: true,
+	{Name: FailureDetection, KillsMutants: true,
 		Statement: "ISR shrink and fencing are neither early nor late, and an isolated quorum leader resigns."},
-	{Name: InheritedState, Class: Invariant, Was: "O74", KillsMutants: true,
+	{Name: InheritedState, Class: Invariant, KillsMutants: true,
 		Statement: "The voter set and the producers of deleted batches survive truncation, reset and restart."},
-	{Name: Credentials, Was: "O90", KillsMutants: true,
+	{Name: Credentials, KillsMutants: true,
 		Statement: "An acknowledged credential change is committed, is described correctly, and survives failover, " +
 			"snapshots and restarts."},
-	{Name: Authorization, Was: "O91", KillsMutants: true,
+	{Name: Authorization, KillsMutants: true,
 		Statement: "A request is allowed or denied as the committed ACLs say, and a revoked permission stays " +
 			"revoked. A denial is audited, and does not name a hidden topic."},
-	{Name: ACLChanges, Was: "O92", KillsMutants: true,
+	{Name: ACLChanges, KillsMutants: true,
 		Statement: "An acknowledged ACL or quota change is committed, and survives failover, snapshots and " +
 			"restarts. ACLs change only as requested, and each change is audited."},
-	{Name: TopicCodec, Was: "O100", KillsMutants: true,
+	{Name: TopicCodec, KillsMutants: true,
 		Statement: "A leader stores batches with the topic's compression.type."},
-	{Name: ReplicationThrottle, Was: "O101", KillsMutants: true,
+	{Name: ReplicationThrottle, KillsMutants: true,
 		Statement: "Throttled replicas outside the ISR are copied no faster than the rate."},
-	{Name: FeatureLevel, Was: "O105", KillsMutants: true,
+	{Name: FeatureLevel, KillsMutants: true,
 		Statement: "A feature level is used only once all brokers support it and the user has stored it."},
-	{Name: DiskIsolation, Was: "O106", KillsMutants: true,
+	{Name: DiskIsolation, KillsMutants: true,
 		Statement: "Replicas on a replaced disk are not electable, and directories are described correctly."},
 	{Name: ShardPlacement, KillsMutants: true,
 		Statement: "Added shards move no replica, cordoned directories get none, and no move or rebuild discards a " +
@@ -391,20 +391,20 @@ var table = []Property{
 		Statement: "A running coordinator or share manager responds to every request within the timeouts of its " +
 			"writes and of a rebalance, even if the client has gone."},
 
-	{Name: SingleOwner, Was: "O50", KillsMutants: true,
+	{Name: SingleOwner, KillsMutants: true,
 		Statement: "A partition has one owner per group generation or member epoch."},
-	{Name: CommitFencing, Was: "O51", KillsMutants: true,
+	{Name: CommitFencing, KillsMutants: true,
 		Statement: "A commit is rejected once another member owns the partition in a later generation."},
-	{Name: CommittedOffsets, Was: "O52", KillsMutants: true,
+	{Name: CommittedOffsets, KillsMutants: true,
 		Statement: "The committed offset of each group and partition is a linearizable register, which only deletion " +
 			"and the end of the retention time reset. A replaced coordinator may return its last value, but not " +
 			"with RequireStable."},
-	{Name: PartitionHandover, Was: "O75", KillsMutants: true,
+	{Name: PartitionHandover, KillsMutants: true,
 		Statement: "A commit is rejected once the partition has moved to another member, also if the group " +
 			"changes type, or is deleted and the sender has not joined again with the same member ID."},
-	{Name: StaticFencing, Was: "O76", KillsMutants: true,
+	{Name: StaticFencing, KillsMutants: true,
 		Statement: "A static member is fenced only after another process has joined with its instance ID."},
-	{Name: GroupConvergence, Was: "O77", KillsMutants: true,
+	{Name: GroupConvergence, KillsMutants: true,
 		Statement: "After faults end, a group's members reach one generation, with one owner for each partition."},
 	{Name: BackupContent, KillsMutants: true,
 		Statement: "A restored log has the records of its cut and no others, except those that a later record in the " +
@@ -443,10 +443,10 @@ var table = []Property{
 		Statement: "A transaction that has ended has its marker in every topic that it wrote to and that is not " +
 			"purged."},
 
-	{Name: CompactionSubsequence, Was: "O55", KillsMutants: true,
+	{Name: CompactionSubsequence, KillsMutants: true,
 		Statement: "Every replica and fetch response of a compacted partition is a subsequence of what its leaders " +
 			"appended, in batches whose headers agree with their records."},
-	{Name: LatestValue, Was: "O56", KillsMutants: true,
+	{Name: LatestValue, KillsMutants: true,
 		Statement: "Each compacted segment, and every replica after the final shutdown, gives each key the same " +
 			"latest committed value as the uncompacted history. A replica has the last record unless an unclean " +
 			"election has cut it short."},
@@ -454,7 +454,7 @@ var table = []Property{
 		Statement: "Only stable, flushed records of a compacted topic are compacted, and not within " +
 			"min.compaction.lag.ms. A tombstone or marker stays for delete.retention.ms after the pass that first " +
 			"covers it."},
-	{Name: CompactedReads, Was: "O57", KillsMutants: true,
+	{Name: CompactedReads, KillsMutants: true,
 		Statement: "A fetch skips only tombstones, markers, and records that are aborted, have no key or were " +
 			"replaced by a committed one. It has no empty batch, except where an unclean election has cut a " +
 			"compacted log short, or a mirror has ended the log in one."},
@@ -472,29 +472,29 @@ var table = []Property{
 		Statement: "A pass begins only when its configs allow that. It merges as many segments as segment.bytes " +
 			"and retention allow, and the result has their age."},
 
-	{Name: AbortedRead, Was: "O80", KillsMutants: true,
+	{Name: AbortedRead, KillsMutants: true,
 		Statement: "A read_committed fetch returns no record of an aborted or open transaction."},
-	{Name: PartialTransaction, Was: "O81", KillsMutants: true,
+	{Name: PartialTransaction, KillsMutants: true,
 		Statement: "If one effect of a transaction is visible, all are."},
-	{Name: LostTransaction, Was: "O82", KillsMutants: true,
+	{Name: LostTransaction, KillsMutants: true,
 		Statement: "A record of a committed transaction is returned by every read_committed fetch that covers its " +
 			"offset, and by the final one."},
-	{Name: TransactionDuplicate, Was: "O83", KillsMutants: true,
+	{Name: TransactionDuplicate, KillsMutants: true,
 		Statement: "A transaction's record has one offset, and an offset has one record."},
-	{Name: ExactlyOnce, Was: "O84", KillsMutants: true,
+	{Name: ExactlyOnce, KillsMutants: true,
 		Statement: "Committed transactions consume each input offset once, without gaps."},
-	{Name: HangingTransaction, Was: "O85", KillsMutants: true,
+	{Name: HangingTransaction, KillsMutants: true,
 		Statement: "After faults end, every transaction ends within its timeout."},
-	{Name: StableOffsetResponse, Was: "O86", KillsMutants: true,
+	{Name: StableOffsetResponse, KillsMutants: true,
 		Statement: "A read_committed response passes no transaction with an uncommitted marker, and stops at no " +
 			"other."},
-	{Name: StableOffsetState, Class: Invariant, Was: "O87",
+	{Name: StableOffsetState, Class: Invariant,
 		Statement: "After every step, a replica's last stable offset passes no transaction with an uncommitted " +
 			"marker, and stops at no other."},
 
-	{Name: ShareRedelivery, Was: "O120", KillsMutants: true,
+	{Name: ShareRedelivery, KillsMutants: true,
 		Statement: "A share group does not receive a record after its acceptance or rejection was confirmed."},
-	{Name: ShareLock, Was: "O121", KillsMutants: true,
+	{Name: ShareLock, KillsMutants: true,
 		Statement: "A record stays locked until it is acknowledged, its session closes or the lock duration ends. It " +
 			"is not delivered meanwhile, and afterwards only up to the delivery limit."},
 	{Name: ShareBackoff, KillsMutants: true,
@@ -503,30 +503,30 @@ var table = []Property{
 	{Name: ShareSaving, KillsMutants: true,
 		Statement: "A share partition saves every change of its delivery counts and outcomes without further " +
 			"requests, and before it confirms the change or delivers records."},
-	{Name: ShareResponse, Was: "O122", KillsMutants: true,
+	{Name: ShareResponse, KillsMutants: true,
 		Statement: "Acquired records are in the response, committed, and within the record and delivery limits."},
-	{Name: ShareOutcome, Was: "O123", KillsMutants: true,
+	{Name: ShareOutcome, KillsMutants: true,
 		Statement: "When a share group reports no lag, every record was accepted or has a dead letter."},
-	{Name: DeadLetter, Was: "O124", KillsMutants: true,
+	{Name: DeadLetter, KillsMutants: true,
 		Statement: "A dead letter's record was rejected or reached the delivery limit, and a copy has its content."},
 
-	{Name: UploadedRecords, Was: "O130", KillsMutants: true,
+	{Name: UploadedRecords, KillsMutants: true,
 		Statement: "Every committed manifest names objects that exist and hold, without gaps, the batches that " +
 			"leaders appended below the last stable offset, with their epochs and largest timestamps."},
-	{Name: ReferencedObjects, Was: "O131", KillsMutants: true,
+	{Name: ReferencedObjects, KillsMutants: true,
 		Statement: "No object is overwritten, or deleted while the committed manifest names it."},
-	{Name: LocalRetention, Was: "O132", KillsMutants: true,
+	{Name: LocalRetention, KillsMutants: true,
 		Statement: "A leader deletes local records only below the committed end of remote storage, and only as local " +
 			"retention allows."},
-	{Name: TieredRetention, Was: "O133", KillsMutants: true,
+	{Name: TieredRetention, KillsMutants: true,
 		Statement: "The start of a tiered log advances only as total retention or DeleteRecords allows."},
-	{Name: TieredReads, Was: "O134", KillsMutants: true,
+	{Name: TieredReads, KillsMutants: true,
 		Statement: "A fetch from a tiered topic returns the appended bytes and, once they are uploaded, the uploaded " +
 			"ones."},
-	{Name: TierConvergence, Was: "O135", KillsMutants: true,
+	{Name: TierConvergence, KillsMutants: true,
 		Statement: "After faults end, all that is due is uploaded, local and total retention are applied, the " +
 			"manifests and metrics are current, and no orphan or object of a deleted topic remains."},
-	{Name: TieredOffsets, Was: "O136", KillsMutants: true,
+	{Name: TieredOffsets, KillsMutants: true,
 		Statement: "A leader appends only at or above the committed end of remote storage, and to a log that " +
 			"agrees with it, also after an unclean election."},
 	{Name: UploadPolicy, KillsMutants: true,
@@ -536,26 +536,26 @@ var table = []Property{
 		Statement: "A broker writes or deletes objects, and deletes uploaded local records, only while it has last " +
 			"found its cluster to own the prefix. It does not claim a prefix whose owner has disappeared."},
 
-	{Name: MirrorPrefix, Was: "O140", KillsMutants: true,
+	{Name: MirrorPrefix, KillsMutants: true,
 		Statement: "Every record of a copy is in the source's committed history, at the same offset. If an unclean " +
 			"election has forked that history, the copy follows one branch."},
-	{Name: MirrorSkips, Was: "O141", KillsMutants: true,
+	{Name: MirrorSkips, KillsMutants: true,
 		Statement: "A copy lacks only records that the source's compaction or deletion has made obsolete before the " +
 			"copy began."},
-	{Name: MirrorTombstones, Was: "O142", KillsMutants: true,
+	{Name: MirrorTombstones, KillsMutants: true,
 		Statement: "A copy has the tombstone of each deleted value that it holds, and the marker of each transaction."},
-	{Name: MirrorReadOnly, Was: "O143", KillsMutants: true,
+	{Name: MirrorReadOnly, KillsMutants: true,
 		Statement: "A mirrored topic, its origin and the group of its mirror reject clients' changes."},
-	{Name: MirrorOffsets, Was: "O144", KillsMutants: true,
+	{Name: MirrorOffsets, KillsMutants: true,
 		Statement: "A copied group offset is not beyond the copy. It is stored unless it would move a local " +
 			"consumer back, a member subscribes to the topic, or the mirror has changed since it was read."},
-	{Name: PromotionComplete, Was: "O145", KillsMutants: true,
+	{Name: PromotionComplete, KillsMutants: true,
 		Statement: "After a promotion without force, the target has the source's records, offsets, partitions and " +
 			"configs, and has deleted the records that the source has."},
 	{Name: PromotionQuiet, KillsMutants: true,
 		Statement: "A promotion without force waits until the source's groups have not committed for the quiet " +
 			"period."},
-	{Name: PromotionWritable, Was: "O146", KillsMutants: true,
+	{Name: PromotionWritable, KillsMutants: true,
 		Statement: "After any promotion, the topics take writes and have no open transaction."},
 	{Name: FailbackExact, KillsMutants: true,
 		Statement: "A failback finds the offset at which the standby's copy ended, counts the records after it, and " +
@@ -582,7 +582,7 @@ var table = []Property{
 	{Name: MirrorPermissions, KillsMutants: true,
 		Statement: "Describing a mirror needs DescribeConfigs on the cluster, and changing it AlterConfigs. A " +
 			"failback, and a mirror that copies users, ACLs, quotas or schemas, also need Alter."},
-	{Name: MirrorProgress, Was: "O147", KillsMutants: true,
+	{Name: MirrorProgress, KillsMutants: true,
 		Statement: "After faults end, every partition catches up, or has stopped for a reason that the source's " +
 			"history confirms."},
 
@@ -600,7 +600,7 @@ var table = []Property{
 	{Name: RetryOrder, KillsMutants: true,
 		Statement: "After the schema validation of an idempotent batch has timed out, a connection rejects the " +
 			"producer's later batches for that leader, and no others, until the producer retries."},
-	{Name: UnexpectedHalt, Was: "halt", KillsMutants: true,
+	{Name: UnexpectedHalt, KillsMutants: true,
 		Statement: "A broker exits only on request or for a reason that a fault explains."},
 	{Name: Protocol, KillsMutants: true,
 		Statement: "Responses are valid Kafka responses."},

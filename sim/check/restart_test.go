@@ -23,10 +23,10 @@ func with(c *content, change func(l *logContent)) *content {
 	return c
 }
 
-var doomed, undeleted = event.TP{Topic: event.UUID{1}}, event.TP{Topic: event.UUID{2}}
+var erased, undeleted = event.TP{Topic: event.UUID{1}}, event.TP{Topic: event.UUID{2}}
 
-func doomedIsDeleted(tp event.TP) (deletedNow, deletedOnce bool) {
-	return tp == doomed, tp == doomed || tp == undeleted
+func erasedIsDeleted(tp event.TP) (deletedNow, deletedOnce bool) {
+	return tp == erased, tp == erased || tp == undeleted
 }
 
 func TestRestartChecker(t *testing.T) {
@@ -46,7 +46,7 @@ func TestRestartChecker(t *testing.T) {
 		{"discarded batch reappears", contentOf(a), contentOf(a, b), property.NoResurrection},
 		{"batch never sent", contentOf(a), contentOf(a, batch(-1, -1, "d")), property.NoResurrection},
 		{"missing log", contentOf(a), &content{}, property.RepeatableRecovery},
-		{"missing log of a deleted topic", with(contentOf(a), func(l *logContent) { l.tp = doomed }), &content{}, ""},
+		{"missing log of a deleted topic", with(contentOf(a), func(l *logContent) { l.tp = erased }), &content{}, ""},
 		{"missing log of an undeleted topic", with(contentOf(a), func(l *logContent) { l.tp = undeleted }), &content{},
 			property.RepeatableRecovery},
 		{"crash during a deletion", with(contentOf(a), func(l *logContent) { l.name = "requested" }), &content{}, ""},
@@ -57,7 +57,7 @@ func TestRestartChecker(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			l := restartChecker{ledger: doomedIsDeleted}
+			l := restartChecker{ledger: erasedIsDeleted}
 			l.deleting = []event.MetadataTopic{{Name: "t"}} // The first recovery shows that this has failed.
 			l.onProduce(10, produce(a))
 			l.onProduce(10, produce(b))
@@ -77,7 +77,7 @@ func TestRestartChecker(t *testing.T) {
 // A boot that crashes before the node is ready sets no baseline, so batches it did not find may reappear.
 func TestRestartChecker_IgnoresInterruptedBoot(t *testing.T) {
 	a, b := batch(-1, -1, "a"), batch(-1, -1, "b")
-	l := restartChecker{ledger: doomedIsDeleted}
+	l := restartChecker{ledger: erasedIsDeleted}
 	l.onProduce(10, produce(a))
 	l.onProduce(10, produce(b))
 	for _, c := range []*content{contentOf(a), contentOf(a, b), contentOf()} {
@@ -95,7 +95,7 @@ func TestRestartChecker_RepairedLogMustBeComplete(t *testing.T) {
 		then *content
 		want property.Name
 	}{{contentOf(a, b), ""}, {contentOf(a, b, c), ""}, {contentOf(a), property.RepeatableRecovery}, {damaged, ""}} {
-		l := restartChecker{ledger: doomedIsDeleted}
+		l := restartChecker{ledger: erasedIsDeleted}
 		for i, b := range []record.Batch{a, b, c} {
 			l.onProduce(uint64(i), produce(b))
 		}

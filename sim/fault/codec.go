@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // Write encodes p as one JSON object per line.
@@ -64,7 +62,8 @@ func Read(r io.Reader) (*Plan, error) {
 
 func (p *Plan) readLine(text []byte) error {
 	var kind struct {
-		Line string `json:"line"`
+		Line   string `json:"line"`
+		Format int    `json:"format"`
 	}
 	if err := json.Unmarshal(text, &kind); err != nil {
 		return err
@@ -74,13 +73,10 @@ func (p *Plan) readLine(text []byte) error {
 		if p.Header.Format != 0 {
 			return errors.New("second header line: a file holds one plan")
 		}
-		if err := readStrict(text, &p.Header); err != nil {
-			return err
+		if kind.Format != Format {
+			return fmt.Errorf("unsupported plan format %d: this build reads format %d", kind.Format, Format)
 		}
-		if p.Header.Format != Format {
-			return fmt.Errorf("unsupported plan format %d: this build reads format %d", p.Header.Format, Format)
-		}
-		return nil
+		return readStrict(text, &p.Header)
 	case "op":
 		p.Ops = append(p.Ops, Op{})
 		return readStrict(text, &p.Ops[len(p.Ops)-1])
@@ -89,9 +85,7 @@ func (p *Plan) readLine(text []byte) error {
 		return readStrict(text, &p.Faults[len(p.Faults)-1])
 	case "verdict":
 		p.Verdict = &Verdict{}
-		err := readStrict(text, p.Verdict)
-		p.Verdict.Checker = property.Parse(string(p.Verdict.Checker)) // an old plan has an ID instead of a name
-		return err
+		return readStrict(text, p.Verdict)
 	}
 	return fmt.Errorf("unknown line kind %q: expected header, op, fault or verdict", kind.Line)
 }

@@ -43,8 +43,8 @@ func TestPlan_ReadInvertsWrite(t *testing.T) {
 
 func TestRead_RejectsInvalidPlans(t *testing.T) {
 	for _, text := range []string{
-		"", `{"line":"header","format":2}`, `{"line":"header","format":1,"colour":1}`, `{"line":"poem"}`, `{`,
-		`{"line":"header","format":1}` + "\n" + `{"line":"fault","flight":"most"}`,
+		"", `{"line":"header","format":1}`, `{"line":"header","format":2,"colour":1}`, `{"line":"poem"}`, `{`,
+		`{"line":"header","format":2}` + "\n" + `{"line":"fault","in_flight":"most"}`,
 	} {
 		if _, err := Read(strings.NewReader(text)); err == nil {
 			t.Errorf("Read(%q) succeeded, want an error", text)
@@ -248,31 +248,6 @@ func TestRand_IsKeyed(t *testing.T) {
 	}
 	if counts[0] < 200 || counts[1] < 200 || counts[2] < 200 {
 		t.Fatalf("got counts %v per order of magnitude, want at least 200 each", counts)
-	}
-}
-
-func TestRead_AcceptsTheFormerIDOfAProperty(t *testing.T) {
-	for _, want := range []property.Name{property.LostRecord, property.UnexpectedHalt, property.Assertion("J-4")} {
-		p, err := Read(strings.NewReader(`{"line":"header","format":1,"profile":"rot"}
-{"line":"verdict","verdict":"FAIL","oracle":"` + want.ID() + `"}`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if p.Verdict.Checker != want {
-			t.Errorf("ID %s: got property %s, want %s", want.ID(), p.Verdict.Checker, want)
-		}
-	}
-}
-
-func TestProfileOf_AcceptsFormerNames(t *testing.T) {
-	for former, name := range map[string]string{
-		"rot": "corruption", "older": "stale-restore", "drawn": AnySingle, "starts": "restarts", "full": "disk-full",
-		"replicas-rot": "replicas-corruption", "disk": "disk-errors", "disks": Disks, "all": "all-faults",
-	} {
-		got, ok := ProfileOf(7, former)
-		if want, _ := ProfileOf(7, name); !ok || got.Name != want.Name {
-			t.Errorf("%s: got profile %q, want %q", former, got.Name, want.Name)
-		}
 	}
 }
 

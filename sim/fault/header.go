@@ -39,7 +39,7 @@ func NewHeader(seed uint64, p Profile) Header {
 		})
 	}
 	if s.OneIn(4) || h.Store.DirectBytes > 0 && s.OneIn(3) {
-		h.Topics = append(h.Topics, Topic{Name: "doomed", Partitions: 1, Segment: 8192, ToDelete: true})
+		h.Topics = append(h.Topics, Topic{Name: "erased", Partitions: 1, Segment: 8192, ToDelete: true})
 	}
 	for range s.Between(2, 4) {
 		h.Clients = append(h.Clients, Client{

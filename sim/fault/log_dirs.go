@@ -4,10 +4,10 @@ import "github.com/highwater-log/highwater/core/event"
 
 // Actions on one of a node's disks, which Fault.Seed selects. They need Header.LogDirs.
 const (
-	DoFailDisk    = "fail-disk" // every write to one store fails until the next boot
-	DoUnmount     = "unmount"   // a node boots without one shard, which returns at the next boot
-	DoNewDisk     = "new-disk"  // a node boots with an empty replacement for one shard
-	DoNewMetadata = "refetch"   // a node boots without its metadata store
+	DoFailDisk    = "fail-disk"    // every write to one store fails until the next boot
+	DoUnmount     = "unmount"      // a node boots without one shard, which returns at the next boot
+	DoNewDisk     = "new-disk"     // a node boots with an empty replacement for one shard
+	DoNewMetadata = "new-metadata" // a node boots without its metadata store
 )
 
 // Actions that need Header.DiskChanges.

@@ -10,7 +10,7 @@ import (
 )
 
 // Format is the version of the plan encoding. Read rejects all others.
-const Format = 1
+const Format = 2
 
 // A plan's label states the guarantee that checkers demand of the run.
 const (
@@ -39,13 +39,13 @@ type Header struct {
 	Clients      []Client `json:"clients"`
 	Disk         DiskTime `json:"disk"`
 	Net          NetTime  `json:"net"`
-	PeerNet      NetTime  `json:"between,omitzero"` // the inter-broker network
+	PeerNet      NetTime  `json:"peer_net,omitzero"` // the inter-broker network
 	Store        Store    `json:"store"`
-	Turn         int      `json:"turn"`                  // maximum events per event-loop iteration
-	WallMs       int64    `json:"wall_ms"`               // wall time at the start, in Unix milliseconds
-	Skews        []int64  `json:"skews_ms,omitempty"`    // wall clock error by node, in milliseconds
-	VoterChanges bool     `json:"revotes,omitempty"`     // admins remove and add voters; disables disk wipes
-	EarlyTicks   bool     `json:"early_ticks,omitempty"` // some timers also fire just before their deadline
+	Turn         int      `json:"turn"`                    // maximum events per event-loop iteration
+	WallMs       int64    `json:"wall_ms"`                 // wall time at the start, in Unix milliseconds
+	Skews        []int64  `json:"skews_ms,omitempty"`      // wall clock error by node, in milliseconds
+	VoterChanges bool     `json:"voter_changes,omitempty"` // admins remove and add voters; disables disk wipes
+	EarlyTicks   bool     `json:"early_ticks,omitempty"`   // some timers also fire just before their deadline
 	// SnapshotPiece is the size in bytes of the pieces in which metadata snapshots are fetched; 0 for the default.
 	SnapshotPiece int32 `json:"snapshot_piece,omitempty"`
 	// ChangesPerStep is broker.Config.ChangesPerStep.
@@ -123,7 +123,7 @@ type Header struct {
 	// ShardCounts, if set, overrides Shards with a count for each incarnation, repeating cyclically. A broker whose
 	// count changes reshards its data directory at boot.
 	ShardCounts  []int      `json:"shard_counts,omitempty"`
-	MessageDelay event.Time `json:"hand_over_ns,omitempty"` // maximum delay of a message between workers
+	MessageDelay event.Time `json:"message_delay_ns,omitempty"` // maximum delay of a message between workers
 }
 
 // NodeCount returns the number of brokers.
@@ -166,8 +166,8 @@ type Topic struct {
 	Name       string `json:"name"`
 	Partitions int32  `json:"partitions"`
 	Segment    int    `json:"segment_bytes"`
-	ToDelete   bool   `json:"doomed,omitempty"`   // an admin deletes it during the run
-	GrowsTo    int32  `json:"grows_to,omitempty"` // partition count after CreatePartitions
+	ToDelete   bool   `json:"to_delete,omitempty"` // an admin deletes it during the run
+	GrowsTo    int32  `json:"grows_to,omitempty"`  // partition count after CreatePartitions
 	// The topic configs retention.bytes, retention.ms and segment.ms. Zero means unset.
 	RetentionBytes int64 `json:"retention_bytes,omitempty"`
 	RetentionMs    int64 `json:"retention_ms,omitempty"`
@@ -213,7 +213,7 @@ type Client struct {
 	MaxWait    int32      `json:"max_wait_ms,omitempty"`      // fetch.max.wait.ms
 	Sessions   bool       `json:"sessions,omitempty"`         // use fetch sessions (KIP-227)
 	Rack       string     `json:"rack,omitempty"`             // client.rack, to fetch from followers (KIP-392)
-	Bootstrap  []int      `json:"known,omitempty"`            // bootstrap brokers; empty means broker 0
+	Bootstrap  []int      `json:"bootstrap,omitempty"`        // bootstrap brokers; empty means broker 0
 
 	// TxnVersion is the protocol of a Transactor or Processor: 1 (KIP-98) or 2 (KIP-890). The Group of a Transactor is
 	// also its transactional ID.
@@ -240,34 +240,34 @@ type DiskTime struct {
 type NetTime struct {
 	Min    event.Time `json:"min_ns"`
 	Tail   event.Time `json:"tail_ns"`
-	Buffer int        `json:"room"`
+	Buffer int        `json:"buffer"`
 	Split  int        `json:"split"`
 }
 
 // Store holds the settings of a broker's stores. See store.Config for their meanings and units.
 type Store struct {
 	InFlight      int        `json:"in_flight"`
-	ChunkSize     int64      `json:"chunk"`
-	MaxChunks     int        `json:"chunks"`
-	MaxFrame      int        `json:"frame"`
+	ChunkSize     int64      `json:"chunk_size"`
+	MaxChunks     int        `json:"max_chunks"`
+	MaxFrame      int        `json:"max_frame"`
 	Reserve       int64      `json:"reserve"`
-	SealAfter     event.Time `json:"seal_ns"`
-	DirectBytes   int        `json:"direct,omitempty"`
+	SealAfter     event.Time `json:"seal_after_ns"`
+	DirectBytes   int        `json:"direct_bytes,omitempty"`
 	LargestBatch  int64      `json:"largest_batch,omitempty"`
 	DirectWrites  int        `json:"direct_writes,omitempty"`
 	Writing       int        `json:"writing,omitempty"` // 0 means InFlight
 	WriteBehind   int        `json:"write_behind"`
 	CheckpointAge event.Time `json:"checkpoint_age_ns"`
 	CheckpointAt  int        `json:"checkpoint_percent"`
-	TailBytes     int64      `json:"tail"`
+	TailBytes     int64      `json:"tail_bytes"`
 	CacheBytes    int64      `json:"read_cache,omitempty"`
 	CacheReadAge  event.Time `json:"read_cache_age_ns,omitempty"`
 	IndexBytes    int64      `json:"index_cache,omitempty"`
 	MaxReads      int        `json:"max_reads,omitempty"`
-	SegmentBytes  int64      `json:"segment"`
+	SegmentBytes  int64      `json:"segment_bytes"`
 	IndexInterval int64      `json:"index_interval"`
-	MaxReadBytes  int64      `json:"max_read"`
-	ScrubPeriod   event.Time `json:"scrub_ns,omitempty"`
+	MaxReadBytes  int64      `json:"max_read_bytes"`
+	ScrubPeriod   event.Time `json:"scrub_period_ns,omitempty"`
 
 	Retain *RetainLimits `json:"retain,omitempty"` // nil if no journal chunks are retained
 }
@@ -292,7 +292,7 @@ type Op struct {
 	Key       string     `json:"key,omitempty"`       // config key, or the name of a topic not in the header
 	Value     string     `json:"value,omitempty"`     // alter-config: the new value; empty deletes it
 	Percent   int        `json:"percent,omitempty"`   // delete-records: target, in percent of the high watermark
-	Extra     int        `json:"wide,omitempty"`      // produce, fetch: how many following partitions to include
+	Extra     int        `json:"extra,omitempty"`     // produce, fetch: how many following partitions to include
 	MaxBytes  int32      `json:"max_bytes,omitempty"` // fetch: response size limit; 0 means 1 MiB
 	// Variant seeds the remaining details of a produce, fetch or explore operation. Zero gives a plain request.
 	Variant uint32 `json:"variant,omitempty"`
@@ -309,29 +309,29 @@ type Fault struct {
 	// Do is the action. The comment on each field below lists the actions that use it.
 	Do string `json:"do"`
 
-	Seed      uint64     `json:"seed,omitempty"`    // crashes and disk faults: seeds their random choices
-	InFlight  disk.Keep  `json:"flight,omitempty"`  // kill, cut (power loss): see disk.Crash
-	Data      disk.Keep  `json:"data,omitempty"`    // cut, sync-error: unflushed data that survives
-	Meta      disk.Keep  `json:"meta,omitempty"`    // cut: unflushed file system metadata that survives
-	Shorn     bool       `json:"shorn,omitempty"`   // cut: see disk.Crash
-	For       event.Time `json:"for_ns,omitempty"`  // kill, cut, stop: downtime; other actions: duration
-	Client    int        `json:"client,omitempty"`  // reset, silence, clog: the affected client
-	Worker    int        `json:"cell,omitempty"`    // pause: the worker, starting at 1; 0 for the whole process
-	Factor    int        `json:"factor,omitempty"`  // slow: latency multiplier
-	Where     string     `json:"where,omitempty"`   // damage, shorten, lose, copy, put-back: an In constant
-	Metadata  bool       `json:"home,omitempty"`    // same actions: target the metadata store, not a shard
-	Copies    int        `json:"copies,omitempty"`  // damage: 2 for both slots or halves, 4 for both checkpoints
-	BytesLeft int64      `json:"room,omitempty"`    // full: free space; shorten: remaining length
-	Times     int        `json:"times,omitempty"`   // read-error: failure count; negative means until overwritten
-	StepMs    int64      `json:"step_ms,omitempty"` // wall: how far the wall clock jumps
-	PPM       int64      `json:"ppm,omitempty"`     // drift: rate change in parts per million; -1000000 stops time
-	Side      []int      `json:"side,omitempty"`    // network faults: nodes on one side; overrides Client
-	Other     []int      `json:"other,omitempty"`   // same actions: nodes on the other side
-	OneWay    bool       `json:"one_way,omitempty"` // part, block: Other still reaches Side
-	Isolate   bool       `json:"alone,omitempty"`   // part: separate the triggering node from all others
+	Seed      uint64     `json:"seed,omitempty"`       // crashes and disk faults: seeds their random choices
+	InFlight  disk.Keep  `json:"in_flight,omitempty"`  // kill, power-loss: see disk.Crash
+	Data      disk.Keep  `json:"data,omitempty"`       // power-loss, sync-error: surviving unflushed data
+	Meta      disk.Keep  `json:"meta,omitempty"`       // power-loss: surviving file system metadata
+	Shorn     bool       `json:"shorn,omitempty"`      // power-loss: see disk.Crash
+	For       event.Time `json:"for_ns,omitempty"`     // crashes, stop: downtime; other actions: duration
+	Client    int        `json:"client,omitempty"`     // reset, silence, clog: the affected client
+	Worker    int        `json:"worker,omitempty"`     // pause: the worker, starting at 1; 0 for the whole process
+	Factor    int        `json:"factor,omitempty"`     // slow: latency multiplier
+	Where     string     `json:"where,omitempty"`      // actions on files: an In constant
+	Metadata  bool       `json:"metadata,omitempty"`   // same actions: target the metadata store, not a shard
+	Copies    int        `json:"copies,omitempty"`     // damage: 2 for both slots or halves, 4 for both checkpoints
+	BytesLeft int64      `json:"bytes_left,omitempty"` // full: free space; truncate: remaining length
+	Times     int        `json:"times,omitempty"`      // read-error: failure count; negative means until overwritten
+	StepMs    int64      `json:"step_ms,omitempty"`    // clock-jump: how far the wall clock jumps
+	PPM       int64      `json:"ppm,omitempty"`        // drift: change in parts per million; -1000000 stops time
+	Side      []int      `json:"side,omitempty"`       // network faults: nodes on one side; overrides Client
+	Other     []int      `json:"other,omitempty"`      // same actions: nodes on the other side
+	OneWay    bool       `json:"one_way,omitempty"`    // partition, block: Other still reaches Side
+	Isolate   bool       `json:"isolate,omitempty"`    // partition: separate the triggering node from the rest
 	// KeepController exempts the active controller from Isolate, so that the node is not fenced.
 	KeepController bool `json:"keep_controller,omitempty"`
-	All            bool `json:"all,omitempty"`    // kill, cut: crash all running nodes at once
+	All            bool `json:"all,omitempty"`    // crashes: crash all running nodes at once
 	Refuse         bool `json:"refuse,omitempty"` // block: connections are reset and refused instead of timing out
 	// Relative makes block count Side and Other from the node on which it fires, which is 0.
 	Relative bool `json:"relative,omitempty"`
@@ -344,34 +344,34 @@ func (f *Fault) Between(from, to int) bool {
 
 // Fault actions, the values of Fault.Do.
 const (
-	DoKill        = "kill"        // the process dies; the page cache survives
-	DoPowerLoss   = "cut"         // the host loses power; unflushed data is lost, kept or torn
-	DoReset       = "reset"       // the client's connections are reset
-	DoSilence     = "silence"     // traffic to the client is silently dropped
-	DoClog        = "clog"        // traffic from the client is delayed
-	DoSlow        = "slow"        // the disk is slower for a while
-	DoBitFlip     = "rot"         // a bit of a file flips
-	DoReadError   = "read-error"  // a block of a file cannot be read
-	DoWriteError  = "write-error" // the triggering write or sync fails
-	DoSyncError   = "sync-error"  // the triggering sync fails and drops dirty data; the next one succeeds
-	DoDeadDisk    = "dead"        // all modifying disk operations fail for a while
-	DoZero        = "zero"        // a block is zeroed
-	DoStale       = "stale"       // a block reverts to its previous content (a lost write)
-	DoMisdirect   = "misdirect"   // a block's last write lands on another block instead
-	DoFull        = "full"        // the file system is full for a while
-	DoStop        = "stop"        // the broker shuts down cleanly and restarts
-	DoBackup      = "copy"        // part of the data directory is backed up
-	DoTruncate    = "shorten"     // a file is truncated before a boot
-	DoDeleteFile  = "lose"        // a file is deleted before a boot
-	DoRestore     = "put-back"    // the backup taken by fault On.After is restored before a boot
-	DoClockJump   = "wall"        // the wall clock jumps
-	DoClockFreeze = "freeze"      // the wall clock stops for a while, then resumes from that reading
-	DoDrift       = "drift"       // the monotonic clock runs slow or fast for a while
-	DoPartition   = "part"        // the network is partitioned for a while
-	DoBlock       = "block"       // a firewall drops the connections that some nodes open to others
-	DoWipe        = "wipe"        // a node boots with an empty disk; limited to a minority
-	DoSwap        = "swap"        // two nodes exchange disks
-	DoPause       = "pause"       // the process or a worker is suspended; disk, clock and network continue
+	DoKill        = "kill"         // the process dies; the page cache survives
+	DoPowerLoss   = "power-loss"   // the host loses power; unflushed data is lost, kept or torn
+	DoReset       = "reset"        // the client's connections are reset
+	DoSilence     = "silence"      // traffic to the client is silently dropped
+	DoClog        = "clog"         // traffic from the client is delayed
+	DoSlow        = "slow"         // the disk is slower for a while
+	DoBitFlip     = "bit-flip"     // a bit of a file flips
+	DoReadError   = "read-error"   // a block of a file cannot be read
+	DoWriteError  = "write-error"  // the triggering write or sync fails
+	DoSyncError   = "sync-error"   // the triggering sync fails and drops dirty data; the next one succeeds
+	DoDeadDisk    = "dead-disk"    // all modifying disk operations fail for a while
+	DoZero        = "zero"         // a block is zeroed
+	DoStale       = "stale"        // a block reverts to its previous content (a lost write)
+	DoMisdirect   = "misdirect"    // a block's last write lands on another block instead
+	DoFull        = "full"         // the file system is full for a while
+	DoStop        = "stop"         // the broker shuts down cleanly and restarts
+	DoBackup      = "backup"       // part of the data directory is backed up
+	DoTruncate    = "truncate"     // a file is truncated before a boot
+	DoDeleteFile  = "delete-file"  // a file is deleted before a boot
+	DoRestore     = "restore"      // the backup taken by fault On.After is restored before a boot
+	DoClockJump   = "clock-jump"   // the wall clock jumps
+	DoClockFreeze = "clock-freeze" // the wall clock stops for a while, then resumes from that reading
+	DoDrift       = "drift"        // the monotonic clock runs slow or fast for a while
+	DoPartition   = "partition"    // the network is partitioned for a while
+	DoBlock       = "block"        // a firewall drops the connections that some nodes open to others
+	DoWipe        = "wipe"         // a node boots with an empty disk; limited to a minority
+	DoSwap        = "swap"         // two nodes exchange disks
+	DoPause       = "pause"        // the process or a worker is suspended; disk, clock and network continue
 )
 
 // Fault targets, the values of Fault.Where.
@@ -391,7 +391,7 @@ const (
 // Verdict is the recorded result of a run.
 type Verdict struct {
 	Verdict string        `json:"verdict"` // ok or FAIL
-	Checker property.Name `json:"oracle,omitempty"`
+	Checker property.Name `json:"checker,omitempty"`
 	Text    string        `json:"text,omitempty"`
 	Event   uint64        `json:"event,omitempty"`
 	Digest  string        `json:"digest,omitempty"`

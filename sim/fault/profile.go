@@ -23,7 +23,6 @@ type Profile struct {
 	LargeJournal   bool
 	NoFinalRestart bool // see Header
 
-	was     string // an earlier name, which is still accepted
 	summary string // one line of help
 	// base says where the topology and the faults come from. If the profile has a base but no features, a run is the
 	// same as if the base had been named directly.
@@ -103,7 +102,7 @@ const (
 var profiles = []Profile{
 	{Name: Mixed, summary: "any topology, workloads, features and faults, each drawn separately", base: anyOfMix},
 	{
-		Name: AnySingle, was: "drawn", summary: "a single-broker fault profile, chosen by the seed",
+		Name: AnySingle, summary: "a single-broker fault profile, chosen by the seed",
 		base: singleBroker,
 	},
 	{Name: AnyCluster, summary: "a cluster fault profile, chosen by the seed", base: anyCluster},
@@ -117,7 +116,7 @@ var profiles = []Profile{
 		Weight: 4, Families: []Chance{{Crash, 1, 1}},
 	},
 	{
-		Name: "disk-errors", was: "disk", summary: "one broker, I/O errors and a slow disk",
+		Name: "disk-errors", summary: "one broker, I/O errors and a slow disk",
 		Weight: 4, Families: []Chance{
 			{Crash, 7, 8}, {SlowDisk, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
 			{RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {StaleRestore, 1, 4}, {FatalDamage, 1, 8}, {Net, 1, 4},
@@ -125,7 +124,7 @@ var profiles = []Profile{
 		},
 	},
 	{
-		Name: "restarts", was: "starts", summary: "one broker, clean shutdowns and crashes during startup",
+		Name: "restarts", summary: "one broker, clean shutdowns and crashes during startup",
 		Weight: 3, Families: []Chance{
 			{BootCrash, 7, 8}, {Stop, 7, 8}, {Crash, 1, 2}, {SyncError, 1, 8}, {RedundantDamage, 1, 8}, {Net, 1, 2},
 		},
@@ -147,22 +146,22 @@ var profiles = []Profile{
 		Weight: 1, Families: []Chance{{Boundary, 1, 1}, {Crash, 7, 8}, {Net, 1, 4}},
 	},
 	{
-		Name: "corruption", was: "rot", summary: "one broker, corrupt, truncated or deleted files",
+		Name: "corruption", summary: "one broker, corrupt, truncated or deleted files",
 		Weight: 1, Families: []Chance{
 			{Crash, 1, 1}, {BitFlip, 1, 2}, {FatalDamage, 3, 4}, {Truncation, 1, 2}, {DirectDamage, 1, 2},
 			{JournalDamage, 1, 2},
 		},
 	},
 	{
-		Name: "disk-full", was: "full", summary: "one broker, a full disk",
+		Name: "disk-full", summary: "one broker, a full disk",
 		Families: []Chance{{NoSpace, 1, 1}, {Crash, 1, 2}},
 	},
 	{
-		Name: "stale-restore", was: "older", summary: "one broker, files restored from an older copy",
+		Name: "stale-restore", summary: "one broker, files restored from an older copy",
 		Families: []Chance{{StaleRestore, 1, 1}, {Crash, 1, 2}},
 	},
 	{
-		Name: "all-faults", was: "all", summary: "one broker, all kinds of faults",
+		Name: "all-faults", summary: "one broker, all kinds of faults",
 		Weight: 4, Families: []Chance{
 			{Crash, 7, 8}, {Net, 1, 2}, {SlowDisk, 1, 3}, {ReadError, 1, 4}, {WriteError, 1, 4}, {Clock, 1, 3},
 			{Pause, 1, 3}, {Boundary, 1, 8}, {BitFlip, 1, 16}, {SyncError, 1, 8}, {BootCrash, 1, 4}, {Stop, 1, 4},
@@ -214,7 +213,7 @@ var profiles = []Profile{
 		},
 	},
 	{
-		Name: Disks, was: "disks", summary: "a cluster with several disks per broker, which fail or are replaced",
+		Name: Disks, summary: "a cluster with several disks per broker, which fail or are replaced",
 		Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
 			{DiskLoss, 1, 1}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {Leader, 1, 4}, {Stop, 1, 4},
 			{BootCrash, 1, 4},
@@ -233,7 +232,7 @@ var profiles = []Profile{
 		},
 	},
 	{
-		Name: "replicas-corruption", was: "replicas-rot",
+		Name:    "replicas-corruption",
 		summary: "a cluster with corruption on any disk, which must be detected",
 		Weight:  1, Cluster: true, Replicated: true, Families: []Chance{
 			{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {ReplicaDamage, 1, 4}, {BitFlip, 1, 3},
@@ -365,13 +364,12 @@ func DescribeProfiles() string {
 	return strings.Join(lines, "\n")
 }
 
-// ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle. The earlier
-// name of a renamed profile is valid too.
+// ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle.
 func ProfileOf(seed uint64, name string) (Profile, bool) {
 	if name == "" {
 		name = AnySingle
 	}
-	i := slices.IndexFunc(profiles, func(p Profile) bool { return p.Name == name || p.was == name })
+	i := slices.IndexFunc(profiles, func(p Profile) bool { return p.Name == name })
 	if i < 0 {
 		return Profile{}, false
 	}

@@ -13,18 +13,18 @@ type Point string
 // Injection points. A disk operation passes submit, submitted and completed. Its completion, like any other event,
 // then passes event and delivered.
 const (
-	AtSubmit      Point = "submit"    // a disk operation is about to be submitted
-	AtSubmitted   Point = "submitted" // it is in flight
-	AtCompleted   Point = "completed" // it has completed, but the broker has not been notified
-	AtEvent       Point = "event"     // an event is about to be applied
-	AtDelivered   Point = "delivered" // an event was applied, but its effects have not been executed
-	AtRequest     Point = "request"   // a request was received but not yet applied
-	AtProduce     Point = "produce"   // the same, for Produce requests only
-	AtReply       Point = "reply"     // a response is about to be sent
-	AtReplied     Point = "replied"   // a response was sent
-	AtBoot        Point = "boot"      // a node is booting
-	AtPeerRequest Point = "ask"       // a request to another broker is about to be sent
-	AtMessage     Point = "hand-over" // a message between workers is sent or delivered
+	AtSubmit      Point = "submit"       // a disk operation is about to be submitted
+	AtSubmitted   Point = "submitted"    // it is in flight
+	AtCompleted   Point = "completed"    // it has completed, but the broker has not been notified
+	AtEvent       Point = "event"        // an event is about to be applied
+	AtDelivered   Point = "delivered"    // an event was applied, but its effects have not been executed
+	AtRequest     Point = "request"      // a request was received but not yet applied
+	AtProduce     Point = "produce"      // the same, for Produce requests only
+	AtReply       Point = "reply"        // a response is about to be sent
+	AtReplied     Point = "replied"      // a response was sent
+	AtBoot        Point = "boot"         // a node is booting
+	AtPeerRequest Point = "peer-request" // a request to another broker is about to be sent
+	AtMessage     Point = "message"      // a message between workers is sent or delivered
 )
 
 const pointCount = 12
@@ -291,7 +291,7 @@ func (t *Trigger) matches(p *Occurrence) bool {
 const (
 	RoleLeader     = "leader"
 	RoleFollower   = "follower"
-	RoleLastInSync = "last" // the only in-sync replica of a replicated partition
+	RoleLastInSync = "last-in-sync" // the only in-sync replica of a replicated partition
 )
 
 // DurableWrite is the Trigger.Op for a write that is durable on completion.
@@ -303,7 +303,7 @@ const DirectWrite = "direct-write"
 
 // ControlWrite is the Trigger.Op for a write of the hard state, identity file or a checkpoint. It matches only at
 // AtSubmit and AtSubmitted.
-const ControlWrite = "small-write"
+const ControlWrite = "control-write"
 
 // Stop disables all faults that have not fired.
 func (s *Scheduler) Stop() {

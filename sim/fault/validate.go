@@ -83,18 +83,18 @@ func (h *Header) validate(clientRoles []string) error {
 		within("snapshot_piece", 0, maxBytes, h.SnapshotPiece),
 		within("changes_per_step", 0, 1<<20, h.ChangesPerStep),
 		within("turn", 1, 1<<20, h.Turn),
-		within("net.room", 1, maxBytes, h.Net.Buffer),
+		within("net.buffer", 1, maxBytes, h.Net.Buffer),
 		within("store.in_flight", 1, 1024, h.Store.InFlight),
-		within("store.chunk", event.BlockSize, maxBytes, h.Store.ChunkSize),
+		within("store.chunk_size", event.BlockSize, maxBytes, h.Store.ChunkSize),
 		within("store.index_interval", 1, maxBytes, h.Store.IndexInterval),
-		within("store.chunks", 1, 1024, h.Store.MaxChunks),
-		within("store.frame", event.BlockSize, int(h.Store.ChunkSize), h.Store.MaxFrame),
+		within("store.max_chunks", 1, 1024, h.Store.MaxChunks),
+		within("store.max_frame", event.BlockSize, int(h.Store.ChunkSize), h.Store.MaxFrame),
 	)
 	if err != nil {
 		return err
 	}
 	if h.NodeCount() > 1 {
-		err = within("between.room", 1, maxBytes, h.PeerNet.Buffer)
+		err = within("peer_net.buffer", 1, maxBytes, h.PeerNet.Buffer)
 	}
 	if h.Mirror != nil {
 		err = cmp.Or(err, h.Mirror.validate())
@@ -140,7 +140,7 @@ func (op *Op) validate(h *Header, operations map[string][]string) error {
 		oneOf(role+" operation", op.Do, operations[role]),
 		within("topic", firstTopic, len(h.Topics)-1, op.Topic),
 		within("partition", 0, maxPartitions, op.Partition),
-		within("wide", 0, maxPartitions, op.Extra),
+		within("extra", 0, maxPartitions, op.Extra),
 		within("acks", -1, 1, op.Acks),
 		within("records", 0, 1<<20, op.Records),
 		within("bytes", 0, maxBytes/max(1, op.Records), op.Bytes),
@@ -181,7 +181,7 @@ func (f *Fault) checkAction() error {
 		}
 	}
 	if f.Do == DoPartition && !f.Isolate && (len(f.Side) == 0 || len(f.Other) == 0) {
-		return fmt.Errorf("action %q separates no brokers: set alone, or both side and other", f.Do)
+		return fmt.Errorf("action %q separates no brokers: set isolate, or both side and other", f.Do)
 	}
 	if f.Do == DoBlock && (len(f.Side) == 0 || len(f.Other) == 0) {
 		return fmt.Errorf("action %q separates no brokers: set both side and other", f.Do)

@@ -35,7 +35,6 @@ type Timeline struct {
 
 // Checker describes the property that a run violated.
 type Checker struct {
-	ID       string        `json:"id"` // see property.Name.ID
 	Name     property.Name `json:"name"`
 	Property string        `json:"property"` // what a correct run satisfies
 }
@@ -48,7 +47,7 @@ func Empty(plan *fault.Plan, result *world.Result) *Timeline {
 	}
 	if result.Verdict != world.VerdictOK {
 		name := result.Checker
-		t.Checker = &Checker{ID: name.ID(), Name: name, Property: name.Describe().Statement}
+		t.Checker = &Checker{Name: name, Property: name.Describe().Statement}
 		t.Verdict = result.Text
 	}
 	return t

@@ -62,7 +62,7 @@ type backupClient struct {
 	sent     int
 	cutting  bool
 	seeding  bool // the next ListOffsets reads the seeds
-	doomed   bool // it ends at its next step
+	aborted  bool // it ends at its next step
 }
 
 // backupCall is a request that the Copier waits for.
@@ -94,7 +94,7 @@ func (c *Client) Backups() (completed []Backup, busy bool, failure error) {
 // EndBackupSchedule interrupts the backup in progress at its next step. Others start only with RequestBackup.
 func (c *Client) EndBackupSchedule() {
 	b := c.role.(*backupClient)
-	b.healed, b.doomed = true, true
+	b.healed, b.aborted = true, true
 }
 
 // RequestBackup makes a client that is not busy start a backup at its next tick.
@@ -159,7 +159,7 @@ func (b *backupClient) pump(c *Client, m Moment) {
 // begin creates the coroutine of the next backup.
 func (b *backupClient) begin() {
 	b.started++
-	b.requested, b.doomed, b.sent = false, false, 0
+	b.requested, b.aborted, b.sent = false, false, 0
 	b.snapshot = decodeSnapshot(b.saved)
 	beganAt := b.now
 	b.resume, b.stop = iter.Pull(func(yield func(struct{}) bool) {
@@ -235,7 +235,7 @@ func ownRecords(response kmsg.Response) kmsg.Response {
 // wait suspends the coroutine until pump resumes it.
 func (b *backupClient) wait() error {
 	resumed := b.yield(struct{}{})
-	if !resumed || b.doomed {
+	if !resumed || b.aborted {
 		return errInterrupted
 	}
 	return nil

@@ -25,7 +25,7 @@ func Example() {
 	fmt.Println("my invariant:", onceInOrder(r.History))
 
 	// Output:
-	// ok map[part:1] acknowledged: 20
+	// ok map[partition:1] acknowledged: 20
 	// my invariant: <nil>
 }
 

@@ -66,7 +66,7 @@ func TestMutant_MirrorFailureLeavesABundle(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const flags = "--profile mirror --seeds 1-4 --fail-fast --jobs 1 --shrink-for 1s"
 	f := sweepMutant(t, "mirror-writable", flags).Failures[0]
-	if f.Checker != property.MirrorReadOnly || f.CheckerID != f.Checker.ID() || f.Bundle == "" {
+	if f.Checker != property.MirrorReadOnly || f.Bundle == "" {
 		t.Errorf("got %+v, want a violation of mirror-read-only and a bundle", f)
 	}
 	runSim(t, strings.TrimPrefix(f.Replay, "highwater sim")+" --plan p --trace t", cli.ExitIncorrect, f.Digest)

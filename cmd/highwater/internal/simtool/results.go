@@ -76,7 +76,6 @@ type sweepReport struct {
 type failure struct {
 	Seed      uint64        `json:"seed"`
 	Checker   property.Name `json:"checker"`
-	CheckerID string        `json:"checker_id"`
 	Text      string        `json:"text"`
 	Event     uint64        `json:"event"`
 	Digest    string        `json:"digest"`
@@ -103,7 +102,7 @@ type warningGroup struct {
 
 func newFailure(r *world.Result, replay string) failure {
 	return failure{
-		Seed: r.Seed, Checker: r.Checker, CheckerID: r.Checker.ID(), Text: r.Text,
+		Seed: r.Seed, Checker: r.Checker, Text: r.Text,
 		Event: r.Event, Digest: formatDigest(r),
 		Signature: (&fault.Verdict{Checker: r.Checker, Text: r.Text}).Signature(),
 		Replay:    replay,

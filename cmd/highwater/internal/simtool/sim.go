@@ -200,7 +200,6 @@ type runReport struct {
 	Ended     string   `json:"ended,omitempty"`
 	Verdict   string   `json:"verdict"`
 	Checker   string   `json:"checker,omitempty"`
-	CheckerID string   `json:"checker_id,omitempty"`
 	Text      string   `json:"text,omitempty"`
 	Event     uint64   `json:"event,omitempty"`
 	Probes    []string `json:"probes"`
@@ -222,8 +221,8 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 			Wall: wall.Seconds(), Acked: r.Acked,
 			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.HaltReason,
 			Verdict: r.Verdict,
-			Checker: checker, CheckerID: r.Checker.ID(),
-			Text: r.Text, Event: r.Event, Probes: r.Probes, Warnings: r.Warnings, Costs: costReport(r.Costs),
+			Checker: checker,
+			Text:    r.Text, Event: r.Event, Probes: r.Probes, Warnings: r.Warnings, Costs: costReport(r.Costs),
 			FaultsByKind: r.Injected, Exemptions: r.Excused,
 		}
 		if err := out.Print(w, report, nil); err != nil {
