@@ -96,7 +96,7 @@ func TestKafka44_Version2(t *testing.T) {
 	h.is("late write", h.do(h.write(0, true)), "&{PRODUCER_FENCED 0}")
 	h.is("empty commit", h.do(end(2, 1, true)), "&{INVALID_TXN_STATE -1 -1}")
 	h.is("empty abort", h.do(end(2, 1, false)), "&{NONE 100 2}")
-	h.is("markers", h.markers, "[{{100 1} true 0 true 0}]")
+	h.is("markers", h.markers, "[{{100 1} true 0 true 1700000000000}]")
 }
 
 func TestKafka44_Version1(t *testing.T) {
@@ -106,7 +106,7 @@ func TestKafka44_Version1(t *testing.T) {
 	h.is("write", h.do(h.write(0, false)), "&{NONE 0}")
 	h.is("commit", h.do(end(1, 0, true)), "&{NONE 100 0}")
 	h.is("late write", h.do(h.write(0, false)), "&{TRANSACTION_ABORTABLE 0}")
-	h.is("markers", h.markers, "[{{100 0} true 0 false 0}]")
+	h.is("markers", h.markers, "[{{100 0} true 0 false 1700000000000}]")
 }
 
 // TX-10: commits in one millisecond get different timestamps, also from the next coordinator.
@@ -171,7 +171,9 @@ func TestMarkers_FollowThePrepareRecordAndAreResent(t *testing.T) {
 	h.is("retried markers", len(h.Sent), 1)
 	h.Reload()
 	h.is("next transaction", h.do(add(0, "t", 0)), "&{NONE  [NONE]}")
-	h.is("markers", h.markers, "[{{100 0} true 0 false 0} {{100 0} true 1 false 0} {{100 0} true 1 false 0}]")
+	h.is("markers", h.markers,
+		"[{{100 0} true 0 false 1700000000000} "+
+			"{{100 0} true 1 false 1700000000000} {{100 0} true 1 false 1700000000000}]")
 	h.Apply(&metadata.RemoveTopicRecord{Topic: h.topic})
 	h.Call(end(1, 0, false))
 	h.is("state with a deleted topic", h.state(), "CompleteAbort")
