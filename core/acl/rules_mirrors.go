@@ -13,7 +13,7 @@ import (
 func (a access) screenOperation(req event.Request) Decision {
 	switch req := req.(type) {
 	case *event.CreateMirror:
-		return whole(req, a.changeMirror(req.Mirror, req.Owned != "" || enablesCopy(req.Configs)))
+		return whole(req, a.changeMirror(req.Mirror, len(req.Owned) > 0 || enablesCopy(req.Configs)))
 	case *event.AlterMirror:
 		return whole(req, a.changeMirror(req.Mirror, enablesCopy(req.Configs)))
 	case *event.PromoteMirror:

@@ -53,7 +53,7 @@ func createMirror(im *metadata.Image, req *event.CreateMirror) ([]metadata.Recor
 	}
 	records, rej := changeMirror(im, &m, req.State, req.Configs)
 	status := &event.MirrorStatus{SourceCluster: req.SourceCluster}
-	return append(records, &metadata.MirrorRecord{Name: m.Name, Status: status, Owned: &req.Owned}), rej
+	return append(records, &metadata.MirrorRecord{Name: m.Name, Status: status, Owned: new(string(req.Owned))}), rej
 }
 
 func alterMirror(im *metadata.Image, req *event.AlterMirror) ([]metadata.Record, *rejection) {

@@ -74,14 +74,26 @@ func newMessage(name string) wire.Named {
 		return new(DescribeMirrors)
 	case "DescribeMirrorsReply":
 		return new(DescribeMirrorsReply)
+	case "DescribeNode":
+		return new(DescribeNode)
+	case "DescribeNodeReply":
+		return new(DescribeNodeReply)
 	case "DescribeOrigins":
 		return new(DescribeOrigins)
 	case "DescribeOriginsReply":
 		return new(DescribeOriginsReply)
+	case "DescribePrincipal":
+		return new(DescribePrincipal)
+	case "DescribePrincipalReply":
+		return new(DescribePrincipalReply)
 	case "DescribeQuorum":
 		return new(DescribeQuorum)
 	case "DescribeQuorumReply":
 		return new(DescribeQuorumReply)
+	case "Diagnose":
+		return new(Diagnose)
+	case "DiagnosticReply":
+		return new(DiagnosticReply)
 	case "ElectLeaders":
 		return new(ElectLeaders)
 	case "ElectLeadersReply":
@@ -130,8 +142,14 @@ func newMessage(name string) wire.Named {
 		return new(RemoveVoter)
 	case "ReportBackup":
 		return new(ReportBackup)
+	case "ReportCanary":
+		return new(ReportCanary)
 	case "ReportMirror":
 		return new(ReportMirror)
+	case "TierStatus":
+		return new(TierStatus)
+	case "Traffic":
+		return new(Traffic)
 	case "UndeleteTopic":
 		return new(UndeleteTopic)
 	case "UnregisterBroker":
@@ -295,6 +313,12 @@ func (m *BrokerHeartbeatReply) WireFields(c *wire.Codec) {
 func (*BrokerHeartbeatReply) WireName() string { return "BrokerHeartbeatReply" }
 func (*BrokerHeartbeatReply) body()            {}
 
+func (m *ClientFilter) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Principal, wire.String)
+	wire.Field(c, 2, &m.ClientID, wire.String)
+	wire.Field(c, 3, &m.Limit, wire.Int)
+}
+
 func (m *CommitTier) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Broker, wire.Int)
 	wire.List(c, 2, &m.Commits, wire.Nested)
@@ -308,6 +332,14 @@ func (m *CommitTierReply) WireFields(c *wire.Codec) {
 }
 func (*CommitTierReply) WireName() string { return "CommitTierReply" }
 func (*CommitTierReply) body()            {}
+
+func (m *Condition) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Kind, wire.String)
+	wire.Field(c, 2, &m.Remedy, wire.String)
+	wire.Field(c, 3, &m.Subject, wire.String)
+	wire.Field(c, 4, &m.Detail, wire.String)
+	wire.Field(c, 5, &m.SinceMs, wire.Int)
+}
 
 func (m *Config) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Key, wire.String)
@@ -354,7 +386,7 @@ func (m *CreateMirror) WireFields(c *wire.Codec) {
 	wire.Field(c, 2, &m.State, wire.String)
 	wire.List(c, 3, &m.Configs, wire.Nested)
 	wire.Field(c, 4, &m.SourceCluster, wire.String)
-	wire.Field(c, 5, &m.Owned, wire.String)
+	wire.Field(c, 5, &m.Owned, wire.Bytes)
 	wire.Field(c, 6, &m.ValidateOnly, wire.Bool)
 }
 func (*CreateMirror) WireName() string { return "CreateMirror" }
@@ -512,6 +544,19 @@ func (m *DescribeMirrorsReply) WireFields(c *wire.Codec) {
 func (*DescribeMirrorsReply) WireName() string { return "DescribeMirrorsReply" }
 func (*DescribeMirrorsReply) body()            {}
 
+func (m *DescribeNode) WireFields(c *wire.Codec) {
+}
+func (*DescribeNode) WireName() string { return "DescribeNode" }
+func (*DescribeNode) body()            {}
+func (*DescribeNode) operation()       {}
+
+func (m *DescribeNodeReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.List(c, 2, &m.Conditions, wire.Nested)
+}
+func (*DescribeNodeReply) WireName() string { return "DescribeNodeReply" }
+func (*DescribeNodeReply) body()            {}
+
 func (m *DescribeOrigins) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.Topics, wire.UUID)
 }
@@ -526,6 +571,19 @@ func (m *DescribeOriginsReply) WireFields(c *wire.Codec) {
 }
 func (*DescribeOriginsReply) WireName() string { return "DescribeOriginsReply" }
 func (*DescribeOriginsReply) body()            {}
+
+func (m *DescribePrincipal) WireFields(c *wire.Codec) {
+}
+func (*DescribePrincipal) WireName() string { return "DescribePrincipal" }
+func (*DescribePrincipal) body()            {}
+func (*DescribePrincipal) operation()       {}
+
+func (m *DescribePrincipalReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.Field(c, 2, &m.Principal, wire.String)
+}
+func (*DescribePrincipalReply) WireName() string { return "DescribePrincipalReply" }
+func (*DescribePrincipalReply) body()            {}
 
 func (m *DescribeQuorum) WireFields(c *wire.Codec) {
 }
@@ -551,6 +609,23 @@ func (m *DescribedMirror) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.Status, wire.Nested)
 	wire.List(c, 4, &m.Topics, wire.Nested)
 }
+
+func (m *Diagnose) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Subject, wire.String)
+	wire.Optional(c, 2, &m.Node, wire.Int)
+	wire.Field(c, 3, &m.WindowMs, wire.Int)
+	wire.Field(c, 4, &m.Filter, wire.Nested)
+}
+func (*Diagnose) WireName() string { return "Diagnose" }
+func (*Diagnose) body()            {}
+func (*Diagnose) operation()       {}
+
+func (m *DiagnosticReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.Field(c, 2, &m.Content, wire.Bytes)
+}
+func (*DiagnosticReply) WireName() string { return "DiagnosticReply" }
+func (*DiagnosticReply) body()            {}
 
 func (m *DiskLoad) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.Stores, wire.UUID)
@@ -997,6 +1072,14 @@ func (*ReportBackup) WireName() string { return "ReportBackup" }
 func (*ReportBackup) body()            {}
 func (*ReportBackup) operation()       {}
 
+func (m *ReportCanary) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Topic, wire.String)
+	wire.Field(c, 2, &m.Report, wire.Bytes)
+}
+func (*ReportCanary) WireName() string { return "ReportCanary" }
+func (*ReportCanary) body()            {}
+func (*ReportCanary) operation()       {}
+
 func (m *ReportMirror) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Mirror, wire.String)
 	wire.Field(c, 2, &m.Status, wire.Nested)
@@ -1063,6 +1146,18 @@ func (m *TierState) WireFields(c *wire.Codec) {
 	wire.Field(c, 7, &m.Manifest, wire.Nested)
 }
 
+func (m *TierStatus) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.State, wire.Nested)
+	wire.Field(c, 2, &m.LogStart, wire.Int)
+	wire.Field(c, 3, &m.LocalStart, wire.Int)
+	wire.Field(c, 4, &m.HighWatermark, wire.Int)
+	wire.Field(c, 5, &m.RemoteBytes, wire.Int)
+	wire.Field(c, 6, &m.PendingBytes, wire.Int)
+	wire.Field(c, 7, &m.Problem, wire.String)
+}
+func (*TierStatus) WireName() string { return "TierStatus" }
+func (*TierStatus) body()            {}
+
 func (m *TopicOrigin) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Topic, wire.UUID)
 	wire.Field(c, 2, &m.Origin, wire.Nested)
@@ -1072,6 +1167,8 @@ func (m *Traffic) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.WriteRate, wire.Int)
 	wire.Field(c, 2, &m.ReadRate, wire.Int)
 }
+func (*Traffic) WireName() string { return "Traffic" }
+func (*Traffic) body()            {}
 
 func (m *Truncation) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Epoch, wire.Int)

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/net/kafka"
 )
 
 // Condition is a local problem that a broker reports about itself; see package condition.
@@ -27,7 +26,7 @@ type Condition struct {
 func (b *Broker) readConditions(ctx context.Context, cl *kgo.Client) error {
 	reply, err := Call[*event.DescribeNodeReply](ctx, cl.Broker(int(b.Node)), &event.DescribeNode{})
 	switch {
-	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kafka.ErrNoOperations):
+	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, ErrNotHighwater):
 		return nil // The broker is reachable, and the other checks still apply.
 	case err != nil:
 		return err

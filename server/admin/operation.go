@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -12,14 +13,38 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
+// ErrNotHighwater is the error of an operation on another product. Such a cluster has no trash and no mirrors.
+var ErrNotHighwater = errors.New("this needs a Highwater broker, but the cluster runs another product")
+
+// explainIgnored returns why a broker has ignored an operation. Callers may do without an operation on another product,
+// but not on an older Highwater broker, which has the state that they would then overlook.
+func explainIgnored(ctx context.Context, broker kmsg.Requestor) error {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "highwater", "0"
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	for _, feature := range resp.SupportedFeatures {
+		if feature.Name == event.LevelFeature {
+			const reason = "The broker is older than this program: use the highwater command of the broker's release."
+			return withMessage(kerr.UnsupportedVersion, reason)
+		}
+	}
+	return ErrNotHighwater
+}
+
 // Call sends one of Highwater's own operations to any broker of a client, or to one broker. R is the type of its
-// response. The error wraps a *kerr.Error if the broker has refused, and is kafka.ErrNoOperations for another product.
+// response. The error wraps a *kerr.Error if the broker has refused, and is ErrNotHighwater for another product.
 func Call[R event.OperationReply](ctx context.Context, to kmsg.Requestor, op event.Operation) (result R, err error) {
 	resp, err := kafka.OperationRequest(op).RequestWith(ctx, to)
 	if err != nil {
 		return result, err
 	}
 	reply, err := kafka.ReadOperationReply(op, resp)
+	if errors.Is(err, kafka.ErrNoOperations) {
+		return result, explainIgnored(ctx, to)
+	}
 	if err != nil {
 		return result, err
 	}

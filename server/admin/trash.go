@@ -15,27 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/net/kafka"
 )
-
-// ErrNoTrash is the error of another product than Highwater, which erases a topic as it is deleted.
-var ErrNoTrash = errors.New("this cluster keeps no deleted topics, because it does not run Highwater")
-
-// trashError returns ErrNoTrash if that is why a broker has ignored an operation, and otherwise err. A Highwater broker
-// that is too old for the operation still has a trash.
-func trashError(ctx context.Context, broker kmsg.Requestor, err error) error {
-	if !errors.Is(err, kafka.ErrNoOperations) {
-		return err
-	}
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "highwater", "0"
-	resp, versionsErr := req.RequestWith(ctx, broker)
-	isLevel := func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == event.LevelFeature }
-	if versionsErr != nil || slices.ContainsFunc(resp.SupportedFeatures, isLevel) {
-		return err
-	}
-	return ErrNoTrash
-}
 
 // DeletedTopic is a topic in the trash (ADR 0080).
 type DeletedTopic struct {
@@ -96,7 +76,7 @@ func (t *MeasuredTopic) CheckRetention(ctx context.Context, cl *kgo.Client, chos
 func ListDeleted(ctx context.Context, cl kmsg.Requestor, name string) ([]DeletedTopic, error) {
 	reply, err := Call[*event.ListDeletedTopicsReply](ctx, cl, &event.ListDeletedTopics{Name: name})
 	if err != nil {
-		return nil, trashError(ctx, cl, err)
+		return nil, err
 	}
 	latestMs := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // JSON cannot hold a later year.
 	deleted := []DeletedTopic{}
@@ -148,7 +128,7 @@ func AwaitDeletion(ctx context.Context, cl *kgo.Client, t *Topic) (kept *Deleted
 		}
 		return false, err
 	})
-	if errors.Is(err, ErrNoTrash) {
+	if errors.Is(err, ErrNotHighwater) {
 		err = nil
 	}
 	return kept, err
@@ -157,7 +137,7 @@ func AwaitDeletion(ctx context.Context, cl *kgo.Client, t *Topic) (kept *Deleted
 // readTrash returns the DeletedTopic.Stored of each deleted topic. A cluster without a trash has none.
 func readTrash(ctx context.Context, cl kmsg.Requestor) (topics []Topic, err error) {
 	deleted, err := ListDeleted(ctx, cl, "")
-	if err != nil && !errors.Is(err, ErrNoTrash) {
+	if err != nil && !errors.Is(err, ErrNotHighwater) {
 		return nil, fmt.Errorf("list deleted topics: %w", err)
 	}
 	for i := range deleted {
@@ -228,7 +208,7 @@ func PurgeLive(ctx context.Context, cl *kgo.Client, t *Topic, validateOnly bool)
 	op := &event.PurgeTopic{Name: t.Name, Live: true, ValidateOnly: validateOnly}
 	id, _ := base64.RawURLEncoding.DecodeString(t.ID) // A malformed ID matches no topic.
 	copy(op.ID[:], id)
-	return trashError(ctx, cl, Do(ctx, cl, op))
+	return Do(ctx, cl, op)
 }
 
 func message(text *string) string {

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -33,8 +35,12 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeClusterRequest)
 	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
 	switch op, f := kafka.ReadOperation(req); {
-	case op != nil:
+	case op != nil && stringsFit(op):
 		return op, nil
+	case op != nil:
+		resp.ErrorCode = int16(event.CodeInvalidRequest)
+		resp.ErrorMessage = text(fmt.Sprintf("%s has a name or a value of more than %d bytes: shorten it.",
+			op.WireName(), kafka.MaxString))
 	case f.Code != event.CodeNone:
 		resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Reason)
 	case req.Version < 1 || req.EndpointType == endpointBrokers:

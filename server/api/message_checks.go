@@ -62,8 +62,6 @@ func validMessage(request event.Body) bool {
 // validForward must accept all that the client APIs decode. Otherwise a client could close a connection of brokers.
 func validForward(f *event.Forward) bool {
 	switch r := f.Request.(type) {
-	case event.Operation: // A client can send any value, so the controller checks it.
-		return true
 	case *event.PIDRequest, *event.EvictTopics, *event.ReportMirror:
 		return f.Client == nil
 	case *event.AlterPartition:

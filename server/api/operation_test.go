@@ -6,11 +6,14 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
+	image "github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
 )
@@ -43,6 +46,8 @@ func TestOperations_AreComplete(t *testing.T) {
 	if len(names) == 0 {
 		t.Fatal("found no operations")
 	}
+	client := &event.Identity{Principal: "User:u"}
+	settings, _ := image.NewSettings([]event.ConfigEntry{{Key: image.Authorizer, Value: acl.StandardAuthorizer}}, 0)
 	for _, name := range names {
 		t.Run(string(name[1]), func(t *testing.T) {
 			m, err := event.Unmarshal(event.Marshal(nil, &emptyMessage{name: string(name[1])}))
@@ -50,6 +55,10 @@ func TestOperations_AreComplete(t *testing.T) {
 				t.Fatal(err)
 			}
 			op := m.(event.Operation)
+			d := acl.NewGuard(settings).Screen(image.New(event.UUID{}), client, op, &event.Buf{})
+			if d.Request == nil && d.Reply == nil {
+				t.Error("core/acl has no rule")
+			}
 			reply := serveOnNewBroker(t, op)
 			if !answers(op, reply) {
 				t.Fatalf("got %T, want the type of ErrorReply", reply)
@@ -75,5 +84,18 @@ func TestDescribeQuorum_CarriesDetails(t *testing.T) {
 	links, healing := QuorumDetails(resp.(*kmsg.DescribeQuorumResponse))
 	if !slices.Equal(links, want.BrokenLinks) || !reflect.DeepEqual(healing, want.Healing) {
 		t.Errorf("got %+v and %+v, want %+v", links, healing, want)
+	}
+}
+
+// Kafka's limit on strings applies to the names in operations, but not to the entries that a standby owns.
+func TestOperations_LimitOnlyNames(t *testing.T) {
+	long := strings.Repeat("x", image.MaxMirrorOwned)
+	checkForwarding(t, &event.CreateMirror{Owned: []byte(long)}, &event.AdminReply{})
+	if !validMessage(&event.Forward{Request: &event.ReportMirror{Owned: &long}}) {
+		t.Error("the controller refuses the largest report of a mirror")
+	}
+	resp := exchange(t, New(Config{}), kafka.OperationRequest(&event.DeleteMirror{Mirror: long}), nil)
+	if code := event.Code(resp.(*kmsg.DescribeClusterResponse).ErrorCode); code != event.CodeInvalidRequest {
+		t.Errorf("a long name gets %s", code)
 	}
 }

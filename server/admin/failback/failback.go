@@ -256,7 +256,7 @@ func (f *Failback) defineMirror(ctx context.Context, owned string, validateOnly 
 	name, configs := f.def.Name, admin.ConfigEntries(f.configs)
 	create := &event.CreateMirror{
 		Mirror: name, State: metadata.MirrorRunning, Configs: configs, SourceCluster: f.def.Status.SourceCluster,
-		Owned: owned, ValidateOnly: validateOnly,
+		Owned: []byte(owned), ValidateOnly: validateOnly,
 	}
 	switch {
 	case f.exists:

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics"
 )
@@ -208,7 +207,7 @@ func (c *canary) report(ctx context.Context) {
 			}
 			switch {
 			case ctx.Err() != nil:
-			case err == nil, errors.Is(err, kafka.ErrNoOperations), errors.Is(err, kerr.UnsupportedVersion):
+			case err == nil, errors.Is(err, admin.ErrNotHighwater), errors.Is(err, kerr.UnsupportedVersion):
 				c.results.recordConnection(b.Node, nil, begun)
 			default:
 				c.results.recordConnection(b.Node, fmt.Errorf("report on a new connection: %w", err), begun)
