@@ -49,7 +49,7 @@ func TestRun_RejectsMistakes(t *testing.T) {
 		`same ID`:                               func(p *fault.Plan) { p.Faults = append(p.Faults, p.Faults[0]) },
 		`on.partition is -1`:                    func(p *fault.Plan) { p.Faults[0].On.Partition = -1 },
 		`clients.in_flight is -1`:               func(p *fault.Plan) { p.Header.Clients[0].InFlight = -1 },
-		`store.seal_ns is 4611686018427387904`:  func(p *fault.Plan) { p.Header.Store.SealAfter = 1 << 62 },
+		`store.seal_after_ns is 4611686018427387904`:  func(p *fault.Plan) { p.Header.Store.SealAfter = 1 << 62 },
 		`broker configuration`:                  func(p *fault.Plan) { p.Header.Store.MaxChunks = 1 },
 		`trigger node is 3`:                     func(p *fault.Plan) { p.Faults[0].On.Node = 3 },
 		`unknown producer operation "prodce"`:   func(p *fault.Plan) { p.Ops[0].Do = "prodce" },
