@@ -80,7 +80,20 @@ type client struct {
 
 // NewCaller returns a Caller, whose requests fail once ctx is done.
 func NewCaller(ctx context.Context, cfg Config) *Caller {
-	return &Caller{cfg: cfg, ctx: ctx, inflation: newInflationLimit(cfg.MaxInflated), clients: map[clientKey]*client{}}
+	c := &Caller{cfg: cfg, ctx: ctx, inflation: newInflationLimit(cfg.MaxInflated), clients: map[clientKey]*client{}}
+	context.AfterFunc(ctx, c.closeAll)
+	return c
+}
+
+// closeAll closes the clients once c.ctx is done.
+func (c *Caller) closeAll() {
+	c.mu.Lock()
+	clients := c.clients
+	c.clients = nil
+	c.mu.Unlock()
+	for _, cl := range clients {
+		cl.Close()
+	}
 }
 
 // Send starts a call without blocking.
@@ -152,6 +165,9 @@ func (c *Caller) copy(call *event.MirrorCall, req *event.MirrorCopy) *event.Mirr
 func (c *Caller) acquire(key clientKey) (*client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if err := c.ctx.Err(); err != nil {
+		return nil, err
+	}
 	cl := c.clients[key]
 	if cl == nil {
 		opts := []kgo.Opt{kgo.SeedBrokers(c.cfg.Seed), kgo.Dialer(c.cfg.Dial)}

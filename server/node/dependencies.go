@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -95,14 +96,16 @@ func (s *Server) certificates() map[string]*certs.Store {
 }
 
 // ReloadCertificates reads the TLS files of every listener, and logs the outcome. A listener whose files are unusable
-// keeps the previous ones.
-func (s *Server) ReloadCertificates() {
-	stores, failed := s.certificates(), 0
+// keeps the previous ones, and the error names it.
+func (s *Server) ReloadCertificates() error {
+	stores := s.certificates()
+	var errs []error
 	for name, store := range stores {
 		if err := store.Reload(); err != nil {
-			failed++
+			errs = append(errs, fmt.Errorf("listener %s keeps its previous TLS files: %w", name, err))
 			s.log.Warn("listener keeps its previous TLS files", "listener", name, "error", err)
 		}
 	}
-	s.log.Info("reloaded TLS files", "listeners", len(stores)-failed, "failed", failed)
+	s.log.Info("reloaded TLS files", "listeners", len(stores)-len(errs), "failed", len(errs))
+	return errors.Join(errs...)
 }

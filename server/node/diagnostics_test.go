@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +36,7 @@ func TestViolation_DumpsRecentEvents(t *testing.T) {
 		dump(&text)
 		reports <- report{p, text.String()}
 		<-release
+		runtime.Goexit() // The panic would continue after a return.
 	}})
 	if err != nil {
 		t.Fatal(err)

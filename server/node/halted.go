@@ -1,10 +1,14 @@
 package node
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // Halted is the reason why a broker stopped.
 type Halted struct {
-	Code event.HaltCode
+	Code event.HaltCode // This is 0 after Abort.
 	Text string
 	// Restart means that a new Server would fetch what was damaged from other brokers: the metadata store or a shard.
 	Restart bool
@@ -23,10 +27,18 @@ func (h *Halted) Error() string {
 	return "stopped: " + h.Text
 }
 
-// recoverFatal passes a panic to Options.Fatal, which dumps the trace and ends the process (SH-5). Server goroutines
-// defer it.
+// recoverFatal reports a panic with the trace, and then lets it end the process (SH-5). Server goroutines defer it.
 func (s *Server) recoverFatal() {
-	if p := recover(); p != nil {
-		s.fatal(p, s.DumpTrace)
+	p := recover()
+	if p == nil {
+		return
 	}
+	if s.fatal != nil {
+		s.fatal(p, s.DumpTrace)
+	} else {
+		var trace strings.Builder
+		s.DumpTrace(&trace)
+		s.log.Error("the broker has panicked: please report this bug", "panic", p, "trace", trace.String())
+	}
+	panic(p)
 }

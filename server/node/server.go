@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,15 +94,16 @@ type Server struct {
 	accepting, served sync.WaitGroup
 }
 
-// Options holds the server's dependencies and the settings that are not part of its configuration.
+// Options holds the server's dependencies and the settings that are not part of its configuration. All are optional.
 type Options struct {
+	// Log defaults to slog.Default.
 	Log *slog.Logger
 	// Level, if not nil, follows the dynamic logging.level.
 	Level *slog.LevelVar
 	// Limits apply to each connection. Frame comes from the configuration; zero fields use net/conn's defaults.
 	Limits conn.Limits
-	// Fatal is called on an invariant violation or any other panic, and must end the process. dump writes the most
-	// recent events and effects.
+	// Fatal is called on an invariant violation or any other panic, which continues if Fatal returns. dump writes the
+	// most recent events and effects. If Fatal is nil, they are logged.
 	Fatal func(panicked any, dump func(io.Writer))
 	// Stop, when closed, interrupts resharding in Start. It may be nil.
 	Stop <-chan struct{}
@@ -123,6 +125,9 @@ type Options struct {
 // If the shard count has changed, Start blocks until resharding finishes. If Options.Stop is closed first, it returns
 // a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
+	if !c.TopologyValid {
+		return nil, errors.New("the configuration has not been validated: use the result of config.Load")
+	}
 	if err := resolveCordoned(&c); err != nil {
 		return nil, err
 	}
@@ -144,6 +149,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		if s.disk != nil {
 			s.disk.Close()
 		}
+		s.buffers.Close()
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.peers, s.policy = s.newPeers(), b.Policy()
@@ -173,6 +179,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 
 // newServer returns a server that has not opened any files or sockets.
 func newServer(c config.Config, o Options) *Server {
+	o.Log = cmp.Or(o.Log, slog.Default())
 	s := &Server{
 		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits, httpTLS: o.HTTPCertificates,
 		poolPolicy: c.PoolPolicy(), done: make(chan struct{}),
@@ -309,7 +316,7 @@ func (s *Server) run() {
 		confirming.Wait()
 		s.disk.Close()
 		s.objects.Wait()
-		s.buffers.Close()
+		defer s.buffers.Close()
 		s.closing.Lock()
 		defer s.closing.Unlock()
 		s.dirsClosed = true
@@ -365,6 +372,11 @@ func (s *Server) Stop() {
 	for _, l := range s.loops {
 		l.queue.push(event.Event{Kind: event.KindStop})
 	}
+}
+
+// Abort halts the broker without a clean shutdown, which is as safe as a crash. Call Wait to block until it has.
+func (s *Server) Abort() {
+	s.state.haltAll(&Halted{Text: "the shutdown was cut short, so the next start will recover from the journals"})
 }
 
 // Shards returns the number of shards, which equals the number of event loops.

@@ -108,6 +108,20 @@ func (a *arena) drop(r *region) {
 		return
 	}
 	a.regions = slices.DeleteFunc(a.regions, func(x *region) bool { return x == r })
+	r.unmap()
+}
+
+// close unmaps all regions, whether or not their blocks have been released.
+func (a *arena) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, r := range a.regions {
+		r.unmap()
+	}
+	a.regions = nil
+}
+
+func (r *region) unmap() {
 	if err := unix.MunmapPtr(unsafe.Pointer(&r.bytes[0]), uintptr(len(r.bytes))); err != nil {
 		invariant.Violated("ME-1: unmap %d bytes: %v", len(r.bytes), err)
 	}

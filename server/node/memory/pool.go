@@ -20,8 +20,10 @@ type Pool struct {
 	clock    uint64
 	wantedAt [classes]uint64
 
-	wake chan struct{}
-	done chan struct{}
+	wake        chan struct{}
+	done        chan struct{}
+	prefaulting sync.WaitGroup
+	trimming    sync.RWMutex // Trim holds it for reading, so that Close does not unmap the blocks that it evicts.
 }
 
 // Stats holds the pool's counters.
@@ -46,7 +48,7 @@ func New(limit, warm int64) *Pool {
 			left -= size
 		}
 	}
-	go p.prefault()
+	p.prefaulting.Go(p.prefault)
 	return p
 }
 
@@ -87,8 +89,19 @@ func (p *Pool) Stats() Stats {
 	return p.stats
 }
 
-// Close stops prefaulting. Allocated buffers stay valid, and free ones stay mapped until the process exits.
-func (p *Pool) Close() { close(p.done) }
+// Close unmaps all memory, including the buffers that are still allocated, so nothing may access or release them any
+// more. Stats, SetRoom and Trim remain safe to call.
+func (p *Pool) Close() {
+	close(p.done)
+	p.prefaulting.Wait()
+	p.trimming.Lock()
+	defer p.trimming.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	clear(p.free[:])
+	p.stats.Used, p.stats.Free = 0, 0
+	p.arena.close()
+}
 
 // classesSearched is how many size classes an allocation tries, starting with its own. Journal frame sizes vary even
 // under steady load, and a somewhat larger block is cheaper than faulting in fresh pages.
@@ -156,6 +169,8 @@ func (p *Pool) freeLimit() int64 { return max(p.limit, min(p.room-p.stats.Used, 
 // Trim returns the free memory above limit bytes to the operating system. It starts with the class that was wanted
 // least recently. The class with the most is often the one that a checkpoint has just released, which is needed next.
 func (p *Pool) Trim(limit int64) {
+	p.trimming.RLock()
+	defer p.trimming.RUnlock()
 	p.mu.Lock()
 	var evicted [][]byte
 	for p.stats.Free > limit {

@@ -234,3 +234,13 @@ func TestPool_KeepsMoreWhileThereIsRoom(t *testing.T) {
 		t.Errorf("without room: %+v", s)
 	}
 }
+
+func TestPool_CloseUnmapsAllocatedAndFreeBlocks(t *testing.T) {
+	p := New(1<<20, 1<<20)
+	p.Alloc(page)
+	p.Close()
+	p.Trim(0)
+	if len(p.arena.regions) != 0 {
+		t.Errorf("%d regions are still mapped", len(p.arena.regions))
+	}
+}
