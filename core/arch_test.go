@@ -202,7 +202,8 @@ var policy = []row{
 	{"server/admin/access", "core/event core/metadata net/kafka server/admin", "github.com/twmb/franz-go",
 		"users, ACLs and quotas are copied by a Kafka client"},
 	{"server/backup", "core/backup core/event core/metadata core/mirror core/record net/kafka server/admin " +
-		"server/admin/* server/api/protocol server/objectstore", "github.com/twmb/franz-go golang.org/x/sync",
+		"server/admin/* server/api/protocol server/objectstore",
+		"github.com/twmb/franz-go golang.org/x/sync golang.org/x/time",
 		"backup and restore are Kafka clients that also use an object store"},
 	{"server/admin/mirrors", "core/event core/metadata core/mirror server/admin", "github.com/twmb/franz-go",
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
@@ -223,7 +224,10 @@ var policy = []row{
 	{"server/metrics",
 		"core/event core/metadata core/store core/shard core/log/tier core/broker core/mirror core/wire net/kafka",
 		"github.com/prometheus github.com/twmb/franz-go/pkg/kerr",
-		"metrics reads core statistics, and is the only server package that links the metrics library"},
+		"metrics reads core statistics, and is the only server package that defines metrics"},
+	{"server", "core/event core/metadata server/*", "github.com/prometheus",
+		"package server only assembles a broker from its parts"},
+	{"server/internal/embedded", "server", "github.com/twmb/franz-go", "the test helper uses only the public API"},
 	{"server/*", "core/* net/* io_uring/* server/*",
 		"golang.org/x/sys github.com/dustin/go-humanize",
 		"the server runs the core and does not depend on the simulator"},
@@ -237,7 +241,7 @@ var policy = []row{
 	{"sim/*", "core/* net/* server/api server/quota server/api/protocol linearizability/* sim/*",
 		"github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
-	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
+	{"cmd/*", "core/* net/* io_uring/* server server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
 			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys " +
 			"github.com/jstemmer/go-junit-report github.com/coreos/go-systemd",
@@ -251,13 +255,13 @@ const systemTests = "server/systest server/systest/*"
 type ban struct{ from, to, reason string }
 
 var never = []ban{
-	{"core/*", "net/* server/* sim/* io_uring/* cmd/* linearizability/*",
+	{"core/*", "net/* server server/* sim/* io_uring/* cmd/* linearizability/*",
 		"the core does not depend on the code that runs it"},
 	{"server server/* sim/* net/* io_uring/* linearizability/*", "cmd/*", "libraries do not depend on commands"},
-	{"server/*", "sim/*", "the server does not depend on the simulator"},
+	{"server server/*", "sim/*", "the server does not depend on the simulator"},
 	{"core/* net/* cmd/* linearizability/* server/api server/config server/files server/diskloop/posix server/node",
 		systemTests, "product packages do not depend on the system tests"},
-	{"net/* io_uring/*", "sim/* server/*", "net and io_uring are lower layers than the server and the simulator"},
+	{"net/* io_uring/*", "sim/* server server/*", "net and io_uring are below the server and the simulator"},
 	{"sim/* server/api server/node", "server/schema server/schema/*",
 		"users of the simulator do not compile the schema libraries"},
 	{"core/replica", "core/metadata/raft", "only core/broker combines them"},
@@ -269,7 +273,7 @@ var never = []ban{
 
 // testsOnly lists the packages that any test and the harness of the system tests may import, and no other code may.
 const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest " +
-	"core/coretest/testsize"
+	"core/coretest/testsize server/internal/embedded"
 
 // pureStd lists the standard library packages that the core may import. They only compute.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"
@@ -344,7 +348,7 @@ func importViolation(pkg, target string, test bool) string {
 	switch inCore := matches("core core/*", pkg); {
 	case ours:
 		if to == pkg || matches(r.project, to) || inCore && (test || to == "core/mutant") ||
-			test && pkg == "server/api" && matches("core/*", to) {
+			test && pkg == "server/api" && matches("core/*", to) || test && to == "server" {
 			return ""
 		}
 	case strings.Contains(first, "."):

@@ -1,6 +1,6 @@
 // Command highwater is the broker, command-line client and tools in one binary.
 //
-// This package implements serve and version. The other commands are in these packages:
+// This package implements version, and serve on top of package server. The other commands are in these packages:
 //
 //	internal/cli          exit codes, output formats and flags shared by all commands
 //	internal/admincmd     acl, cluster, dlq, group, mirror, quota, schema, tier, topic, txn, user

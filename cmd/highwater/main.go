@@ -22,6 +22,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
 	"github.com/highwater-log/highwater/server/blocking"
+	"github.com/highwater-log/highwater/server/buildinfo"
 )
 
 // The kernel gives a signal to the main thread even if that is asleep on a hung file system, and the signal then waits
@@ -69,7 +70,7 @@ simulator.`,
 		Example: `  highwater serve                                    # run one broker on 127.0.0.1:9092
   echo hello | highwater produce greetings           # append a line
   highwater consume greetings                        # read the topic up to its end`,
-		Version:       cli.ReadBuild().String(),
+		Version:       buildinfo.Read().String(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -89,7 +90,7 @@ func TestEveryCommandHasHelp(t *testing.T) {
 
 func TestVersionAndConfig_PrintJSON(t *testing.T) {
 	code, stdout, stderr := runCommand("version", "--output", "json")
-	var b cli.Build
+	var b buildinfo.Build
 	if err := json.Unmarshal([]byte(stdout), &b); code != cli.ExitOK || err != nil || b.Go == "" {
 		t.Errorf("version: exit %d, %q, %q: %v", code, stdout, stderr, err)
 	}

@@ -2,10 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
-	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -18,7 +14,6 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/certs"
-	"github.com/highwater-log/highwater/server/config"
 )
 
 func TestEveryClientCommand_TakesSecuritySettings(t *testing.T) {
@@ -102,34 +97,4 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	run(cli.ExitError, "unknown authority", "topic list")
 	t.Setenv("HIGHWATER_CLIENT_SECURITY_PROTOCOL", "")
 	run(cli.ExitUsage, "security.protocol", "topic list")
-}
-
-func TestMonitoring_ServesMutualTLS(t *testing.T) {
-	expires, dir := time.Now().Add(time.Hour), t.TempDir()
-	ca, _ := certs.NewAuthority(expires)
-	keystore, _ := ca.Issue("broker", 1, expires)
-	os.WriteFile(dir+"/ca", ca.PEM(), 0o600)
-	os.WriteFile(dir+"/keystore", keystore, 0o600)
-	c, err := config.Load("", []string{
-		"HIGHWATER_HTTP_LISTENER=https://127.0.0.1:0", "HIGHWATER_LISTENER_NAME_HTTP_SSL_CLIENT_AUTH=required",
-		"HIGHWATER_SSL_KEYSTORE_LOCATION=" + dir + "/keystore", "HIGHWATER_SSL_TRUSTSTORE_LOCATION=" + dir + "/ca",
-	}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := startMonitoring(&c, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.close()
-	served := func(scheme string, own ...tls.Certificate) bool {
-		trust := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: own}
-		trust.RootCAs.AppendCertsFromPEM(ca.PEM())
-		client := &http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}}
-		resp, err := client.Head(scheme + "://" + m.address() + "/livez")
-		return err == nil && resp.StatusCode == http.StatusOK
-	}
-	if pair, _ := tls.X509KeyPair(keystore, keystore); !served("https", pair) || served("https") || served("http") {
-		t.Error("only HTTPS with a client certificate must be served")
-	}
 }

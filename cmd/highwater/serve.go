@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -18,37 +19,36 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server"
 	"github.com/highwater-log/highwater/server/blocking"
+	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/node"
-	"github.com/highwater-log/highwater/server/platform"
 )
 
-// serveOptions holds the flags of `serve`, and what its brokers share across restarts.
-type serveOptions struct {
-	file              string
-	data              string
-	listen            string
-	advertise         string
-	http              string
-	level             string
-	format            string
-	nodeID            string
-	quorum            string
-	loop              string
-	shards            string
-	replicationFactor string
-	minISR            string
-
-	stderr        *blocking.Writer
-	hangup, trace chan os.Signal
+// propertyFlags are the flags of `serve` that each set one property.
+var propertyFlags = []struct{ name, key, usage string }{
+	{"data", config.LogDirs, "data directory `DIR`, or several separated by commas"},
+	{"listen", config.Listeners, "`HOST:PORT` to listen on"},
+	{"advertise", config.Advertised, "`HOST:PORT` that clients are sent to"},
+	{"http", config.HTTPListener, "`HOST:PORT` for metrics, console and HTTP API, or off"},
+	{"log-level", metadata.LoggingLevel, "logging `LEVEL`: debug, info, warn or error"},
+	{"log-format", config.LoggingFormat, "logging `FORMAT`: text or json"},
+	{"node-id", config.NodeID, "this broker's `ID`"},
+	{"quorum", config.Quorum, "metadata voters, as `ID@HOST:PORT,...`"},
+	{"disk-loop", config.DiskLoop, "disk I/O `BACKEND`: auto, io_uring or posix"},
+	{"replication-factor", metadata.DefaultReplicas, "default replication `FACTOR` for new topics"},
+	{"min-insync-replicas", metadata.MinInsyncReplicas,
+		"minimum `NUMBER` of in-sync replicas to commit; applies only to a new cluster"},
+	{"shards", config.Shards, "`NUMBER` of shards, each with its own thread"},
 }
 
+// outputTimeout is how long an exiting broker waits for its standard error.
+const outputTimeout = 3 * time.Second
+
 func newServe() *cobra.Command {
-	s := &serveOptions{}
+	var file string
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a broker",
@@ -73,166 +73,96 @@ the broker's recent events and effects to standard error.`,
   highwater serve --node-id 1 --listen 10.0.0.1:9092 --quorum $VOTERS   # one of three voters
   highwater serve --node-id 4 --listen 10.0.0.4:9092 --quorum $VOTERS   # an additional broker`,
 		Args: cli.ExactArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return serve(cmd, file) },
 	}
-	cmd.Flags().StringVar(&s.file, "config", "", "configuration `FILE` in server.properties format")
-	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR`, or several separated by commas (log.dirs)")
-	cmd.Flags().StringVar(&s.listen, "listen", "", "`HOST:PORT` to listen on (listeners)")
-	cmd.Flags().StringVar(&s.advertise, "advertise", "", "`HOST:PORT` that clients are sent to (advertised.listeners)")
-	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics, console and HTTP API, or off (http.listener)")
-	cmd.Flags().StringVar(&s.level, "log-level", "", "logging `LEVEL`: debug, info, warn or error (logging.level)")
-	cmd.Flags().StringVar(&s.format, "log-format", "", "logging `FORMAT`: text or json (logging.format)")
-	cmd.Flags().StringVar(&s.nodeID, "node-id", "", "this broker's `ID` (node.id)")
-	cmd.Flags().StringVar(&s.quorum, "quorum", "",
-		"metadata voters, as `ID@HOST:PORT,...` (controller.quorum.voters)")
-	cmd.Flags().StringVar(&s.loop, "disk-loop", "", "disk I/O `BACKEND`: auto, io_uring or posix (disk.loop)")
-	cmd.Flags().StringVar(&s.replicationFactor, "replication-factor", "",
-		"default replication `FACTOR` for new topics (default.replication.factor)")
-	cmd.Flags().StringVar(&s.minISR, "min-insync-replicas", "",
-		"minimum `NUMBER` of in-sync replicas to commit; applies only to a new cluster (min.insync.replicas)")
+	cmd.Flags().StringVar(&file, "config", "", "configuration `FILE` in server.properties format")
+	for _, f := range propertyFlags {
+		cmd.Flags().String(f.name, "", f.usage+" ("+f.key+")")
+	}
 	simtool.AddMutantFlag(cmd)
-	cmd.Flags().StringVar(&s.shards, "shards", "", "`NUMBER` of shards, each with its own thread (num.shards)")
 	return cmd
 }
 
-func (s *serveOptions) run(cmd *cobra.Command) error {
-	if err := platform.CheckBroker(); err != nil {
-		return err
-	}
-	// A signal that arrives during startup waits in its channel, instead of ending the process.
-	s.hangup, s.trace = make(chan os.Signal, 1), make(chan os.Signal, 1)
-	signal.Notify(s.hangup, syscall.SIGHUP)
-	signal.Notify(s.trace, syscall.SIGUSR1)
-	signal.Ignore(syscall.SIGPIPE) // the broker outlives the reader of its log
-	c, err := config.Load(s.file, os.Environ(), s.settings(cmd))
-	if err != nil {
-		return cli.Usagef("%w", err)
-	}
-	s.stderr = blocking.NewWriter(cmd.ErrOrStderr(), droppedLinesNotice(&c))
-	cmd.Root().SetErr(s.stderr)
-	cmd.SetOut(blocking.NewWriter(cmd.OutOrStdout(), droppedLinesNotice(&c)))
-	err = s.serve(cmd, c)
-	for range maxRestarts {
-		if h, ok := errors.AsType[*node.Halted](err); !ok || !h.Restart || cmd.Context().Err() != nil {
-			break
-		}
-		slog.Warn("restarting to fetch a damaged store from the other brokers", "error", err)
-		err = s.serve(cmd, c)
-	}
-	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 &&
-		(h.Code == event.HaltLost || h.Code == event.HaltRefused) {
-		return fmt.Errorf("%w\n%s", err, clusterRecoveryAdvice)
-	}
-	return err
-}
-
-// maxRestarts limits how often one process starts again after one of its stores has failed.
-const maxRestarts = 3
-
-// clusterRecoveryAdvice overrides the store's recovery advice, which assumes a single broker. A restored backup keeps
-// its directory ID, so the cluster would still trust it as a voter and ISR member.
-const clusterRecoveryAdvice = "This broker is part of a cluster: do not restore it from an older copy, which lacks " +
-	"later votes and acknowledged records. A wrong release or setting, or a misplaced disk, needs only the remedy " +
-	"above. If its data cannot be repaired and `highwater cluster status` shows a " +
-	"leader for every partition, move the directory aside and start the broker with the same node ID and an empty " +
-	"directory. It will replicate its data from the other brokers. If it has several data directories, replace " +
-	"only the affected one: see docs/operating/disks.md"
-
 // serve runs a broker until it stops.
-func (s *serveOptions) serve(cmd *cobra.Command, c config.Config) error {
-	tuneGC()
-	level := new(slog.LevelVar)
-	log := newLogger(s.stderr, &c, level)
-	slog.SetDefault(log) // for code that is not given a logger
-	for _, w := range c.Warnings {
-		log.Warn("configuration: " + w.String())
+func serve(cmd *cobra.Command, file string) error {
+	// A signal that arrives during startup waits in its channel, instead of ending the process.
+	hangup, trace := make(chan os.Signal, 1), make(chan os.Signal, 1)
+	signal.Notify(hangup, syscall.SIGHUP)
+	signal.Notify(trace, syscall.SIGUSR1)
+	signal.Ignore(syscall.SIGPIPE) // the broker outlives the reader of its log
+	stderr := blocking.NewWriter(cmd.ErrOrStderr(), nil)
+	cmd.Root().SetErr(stderr)
+	properties := map[string]string{}
+	for _, f := range propertyFlags {
+		if flag := cmd.Flag(f.name); flag.Changed {
+			properties[f.key] = flag.Value.String()
+		}
 	}
-	if len(c.IgnoredEnv) > 0 {
-		log.Warn("ignoring environment variables that are not settings: see 'highwater config explain'",
-			"names", c.IgnoredEnv)
-	}
-	o, err := startMonitoring(&c, log)
-	if err != nil {
-		return err
-	}
-	defer o.close()
 	running, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go o.reportToSystemd(running)
-	logStartup(log, &c, o.address())
-	server, err := node.Start(c, node.Options{
-		Log: log, Fatal: fatal, Stop: cmd.Context().Done(), OwnsRuntime: os.Getenv("GOMEMLIMIT") == "",
-		Schemas: o.openSchemas, Level: level, LogOutput: s.stderr, HTTPCertificates: o.certificates,
-		WriteMetrics: o.writeMetrics,
+	var started atomic.Pointer[server.Broker]
+	go reportToSystemd(running, started.Load)
+
+	ctx := cmd.Context()
+	b, err := server.Start(ctx, server.Config{
+		File: file, Environ: os.Environ(), Properties: properties, LogOutput: stderr, TuneRuntime: true, OnPanic: fatal,
 	})
-	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
-		log.Info("stopped", "reason", halted.Text)
+	switch {
+	case errors.Is(err, server.ErrInvalidConfig):
+		nameFlags(cmd, err)
+		return cli.Usagef("%w", err)
+	case errors.Is(err, context.Canceled):
 		return nil
-	}
-	if err != nil {
+	case err != nil:
 		return err
 	}
-	if err := o.attach(server); err != nil {
-		return err
-	}
-	go logFileSystems(running, log, &c)
-	go handleSignals(s.hangup, s.trace, s.stderr, log, server)
-	select {
-	case <-server.Ready():
+	started.Store(b)
+	slog.SetDefault(b.Logger()) // for code that is not given a logger
+	go handleSignals(hangup, trace, stderr, b)
+	if b.WaitReady(ctx) == nil {
 		notifySystemd(daemon.SdNotifyReady + "\nSTATUS=ready")
-		printBanner(cmd.OutOrStdout(), server, &c)
-		o.printConsole(cmd.OutOrStdout())
-	case <-server.Done():
-		return server.Wait()
-	case <-cmd.Context().Done():
+		printBanner(blocking.NewWriter(cmd.OutOrStdout(), nil), b)
 	}
-	stop := context.AfterFunc(cmd.Context(), func() {
-		log.Info("stopping", "reason", context.Cause(cmd.Context()).Error())
+	select {
+	case <-b.Done():
+		return b.Wait()
+	case <-ctx.Done():
+		b.Logger().Info("stopping", "reason", context.Cause(ctx).Error())
 		notifySystemd(daemon.SdNotifyStopping)
-		server.Stop()
-	})
-	defer stop()
-	err = server.Wait()
-	if err == nil {
-		log.Info("stopped")
+		return b.Stop(running)
 	}
-	return err
 }
 
-// settings returns the configuration settings for flags that were set.
-func (s *serveOptions) settings(cmd *cobra.Command) []config.Setting {
-	var settings []config.Setting
-	for _, f := range []struct{ flag, key, value string }{
-		{"data", config.LogDirs, s.data}, {"listen", config.Listeners, s.listen}, {"node-id", config.NodeID, s.nodeID},
-		{"quorum", config.Quorum, s.quorum}, {"advertise", config.Advertised, s.advertise},
-		{"http", config.HTTPListener, s.http}, {"log-level", metadata.LoggingLevel, s.level},
-		{"log-format", config.LoggingFormat, s.format},
-		{"disk-loop", config.DiskLoop, s.loop},
-		{"shards", config.Shards, s.shards},
-		{"replication-factor", metadata.DefaultReplicas, s.replicationFactor},
-		{"min-insync-replicas", metadata.MinInsyncReplicas, s.minISR},
-	} {
-		if cmd.Flags().Changed(f.flag) {
-			settings = append(settings, config.Setting{Key: f.key, Value: f.value, Where: "--" + f.flag})
+// nameFlags makes the configuration problems in err name the flags that caused them.
+func nameFlags(cmd *cobra.Command, err error) {
+	problems, _ := errors.AsType[config.Problems](err)
+	for i, p := range problems {
+		for _, f := range propertyFlags {
+			if p.Where == "" && p.Key == f.key && cmd.Flags().Changed(f.name) {
+				problems[i].Where = "--" + f.name
+			}
 		}
 	}
-	return settings
 }
 
-// printBanner prints a summary of the broker and how to reach its first listener.
-func printBanner(w io.Writer, s *node.Server, c *config.Config) {
-	if len(c.Listen) == 0 {
-		cli.Linef(w, "highwater %s: running as a controller, data in %s", cli.ReadBuild().Version, s.DataDir())
+// printBanner prints a summary of the broker, and how to reach its first listener and its console.
+func printBanner(w io.Writer, b *server.Broker) {
+	at, info := b.Addresses(), b.Info()
+	version, data := buildinfo.Read().Version, strings.Join(info.DataDirs, ",")
+	if len(at) == 0 {
+		cli.Linef(w, "highwater %s: running as a controller, data in %s", version, data)
 		return
 	}
-	at := s.Addresses()
 	cli.Linef(w, "highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
-		cli.ReadBuild().Version, strings.Join(at, ","), s.DataDir(), formatShards(s.Shards()), s.DiskLoop())
-	if protocol := c.SecurityOf(c.Listen[0].Name).Protocol; protocol != config.Plaintext {
+		version, strings.Join(at, ","), data, formatShards(info.Shards), info.DiskIO)
+	if protocol := info.Protocols[0]; protocol != config.Plaintext.String() {
 		cli.Linef(w, "Clients need security.protocol=%s in --command-config: see docs/operating/security.md", protocol)
-		return
+	} else {
+		cli.PrintQuickStart(w, at[0])
 	}
-	cli.PrintQuickStart(w, at[0])
+	if info.HTTPAPI {
+		cli.Linef(w, "Console: %s/console/", info.HTTPURL)
+	}
 }
 
 func formatShards(n int) string {
@@ -259,12 +189,4 @@ func fatal(panicked any, dump func(io.Writer)) {
 		fmt.Fprintf(os.Stderr, "highwater: panic: %v\n%s", panicked, debug.Stack())
 	}
 	os.Exit(code)
-}
-
-// tuneGC lets the heap grow to five times its live size, unless GOGC is set. Payloads are off-heap, so the live heap
-// is small, and at the default setting a small request would cost more in garbage collection than in decoding.
-func tuneGC() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
-	}
 }

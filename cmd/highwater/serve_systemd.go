@@ -8,7 +8,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/highwater-log/highwater/server/http/health"
+	"github.com/highwater-log/highwater/server"
 )
 
 // statusInterval is the time between two status updates. The watchdog's timeout must be well above it.
@@ -22,19 +22,21 @@ func notifySystemd(state string) {
 }
 
 // reportToSystemd shows the result of /readyz in `systemctl status`, and feeds the watchdog while /livez passes. It
-// returns when ctx is done.
-func (o *monitoring) reportToSystemd(ctx context.Context) {
+// returns when ctx is done. started returns nil until server.Start has returned.
+func reportToSystemd(ctx context.Context, started func() *server.Broker) {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return
 	}
 	ticker := time.NewTicker(statusInterval)
 	defer ticker.Stop()
 	for {
-		state := "STATUS=ready"
-		if reasons := health.Reasons(o.ready()); reasons != "" {
-			state = "STATUS=not ready: " + reasons
+		b, state := started(), "STATUS=ready"
+		if b == nil {
+			state = "STATUS=not ready: broker: opening or resharding the data directory"
+		} else if err := b.CheckReady(); err != nil {
+			state = "STATUS=not ready: " + err.Error()
 		}
-		if health.Reasons(o.live()) == "" {
+		if b == nil || b.CheckLive() == nil {
 			state += "\n" + daemon.SdNotifyWatchdog
 		}
 		_, _ = daemon.SdNotify(false, state) // repeated soon, and notifySystemd reports a broken socket

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/buildinfo"
 )
 
 func newVersion() *cobra.Command {
@@ -15,7 +16,7 @@ func newVersion() *cobra.Command {
 		Short: "Print the version of this binary",
 		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			b := cli.ReadBuild()
+			b := buildinfo.Read()
 			return out.Print(cmd.OutOrStdout(), b, func(w io.Writer) { cli.Linef(w, "%s", b) })
 		},
 	}

@@ -16,10 +16,10 @@ const (
 // written, so a crash loses nothing. Otherwise writes are queued in order, and dropped whole once the queue is full.
 // A Writer is safe for concurrent use.
 type Writer struct {
-	out    io.Writer
-	notice func(dropped int) []byte
+	out io.Writer
 
 	mu        sync.Mutex
+	notice    func(dropped int) []byte
 	queue     []byte
 	written   chan struct{} // closed when the current queue has been written
 	dropped   int           // writes that would have followed the queue
@@ -27,9 +27,17 @@ type Writer struct {
 	busySince time.Time     // start of the current write to out
 }
 
-// NewWriter returns a Writer for out. The result of notice is written in place of each run of dropped writes.
+// NewWriter returns a Writer for out. The result of notice, unless that is nil, is written in place of each run of
+// dropped writes.
 func NewWriter(out io.Writer, notice func(dropped int) []byte) *Writer {
 	return &Writer{out: out, notice: notice, written: make(chan struct{})}
+}
+
+// SetNotice replaces the function that NewWriter was given.
+func (w *Writer) SetNotice(notice func(dropped int) []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.notice = notice
 }
 
 // Write implements io.Writer. It never fails.
@@ -54,12 +62,12 @@ func (w *Writer) drain() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.queue) > 0 || w.dropped > 0 {
-		data, dropped, written := w.queue, w.dropped, w.written
+		data, dropped, written, notice := w.queue, w.dropped, w.written, w.notice
 		w.queue, w.dropped, w.written = nil, 0, make(chan struct{})
 		w.busySince = time.Now()
 		w.mu.Unlock()
-		if dropped > 0 {
-			data = append(data, w.notice(dropped)...)
+		if dropped > 0 && notice != nil {
+			data = append(data, notice(dropped)...)
 		}
 		_, _ = w.out.Write(data) // there is no other output to report to
 		close(written)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/http"
 	"github.com/highwater-log/highwater/server/http/health"
@@ -123,7 +124,7 @@ func (c *command) run(cmd *cobra.Command) error {
 			Metrics: metrics.Handler(k.results.newRegistry()), Live: alive, Ready: alive, InSync: alive,
 		}, log)
 	}
-	log.Info("starting", "topic", k.topic, "http", c.http, "version", cli.ReadBuild().Version)
+	log.Info("starting", "topic", k.topic, "http", c.http, "version", buildinfo.Read().Version)
 	if err := k.run(ctx); err != nil {
 		return err
 	}

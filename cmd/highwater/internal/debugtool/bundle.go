@@ -15,6 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin/bundle"
+	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/server/diagnostics"
 )
 
@@ -102,7 +103,7 @@ func (b *bundleCommand) write(cmd *cobra.Command, path, directory string) (*bund
 		return nil, fmt.Errorf("create the bundle: %w", err)
 	}
 	m, err := bundle.Write(ctx, file, bundle.Options{
-		Directory: directory, Version: cli.ReadBuild().String(), Direct: direct, Bootstrap: b.Bootstrap,
+		Directory: directory, Version: buildinfo.Read().String(), Direct: direct, Bootstrap: b.Bootstrap,
 		Timeout: b.Timeout, Profile: b.profile,
 		Open: func(ctx context.Context) (*kgo.Client, error) {
 			cl, err := b.Open(ctx)

@@ -22,6 +22,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/sweep"
 	"github.com/highwater-log/highwater/sim/world"
@@ -228,7 +229,7 @@ func parseSeeds(text string, shard sweep.Shard) (sweep.List, error) {
 // buildID identifies the code that is being tested: the commit, or the module version after `go install`. If
 // neither determines the code, a checksum of the executable keeps `sim merge` from combining different builds.
 func buildID() string {
-	b := cli.ReadBuild()
+	b := buildinfo.Read()
 	id := cmp.Or(b.Revision, b.Version)
 	if b.Modified {
 		id += "+modified"

@@ -1,7 +1,7 @@
-package main
+package server
 
 import (
-	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/http"
@@ -23,7 +23,7 @@ func newGateway(c *config.Config, s *node.Server, schemas *registry.Registry) *g
 	rest.Mount(g)
 	schemas.Mount(g)
 	console.Mount(g, console.Options{
-		Broker: s, Seed: node.InternalSeed, Node: c.NodeID, Version: cli.ReadBuild().Version,
+		Broker: s, Seed: node.InternalSeed, Node: c.NodeID, Version: buildinfo.Read().Version,
 		LagInterval: c.GroupLagInterval, Decode: schemas.Decode,
 	})
 	return g

@@ -1,4 +1,5 @@
-package cli
+// Package buildinfo reports which version of Highwater the running program contains.
+package buildinfo
 
 import (
 	"runtime"
@@ -15,12 +16,19 @@ type Build struct {
 	Platform string `json:"platform"`
 }
 
-// ReadBuild returns the description of the running binary.
-func ReadBuild() Build {
+// Read returns the description of the running binary. In another module's program, only the version is known, because
+// the revision would be that module's.
+func Read() Build {
 	b := Build{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
+	}
+	for _, dep := range info.Deps {
+		if dep.Path == "github.com/highwater-log/highwater" {
+			b.Version = dep.Version
+			return b
+		}
 	}
 	b.Version = info.Main.Version
 	for _, s := range info.Settings {

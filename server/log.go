@@ -1,17 +1,34 @@
-package main
+package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
 	"time"
 
-	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/blocking"
+	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diagnostics/doctor"
+	"github.com/highwater-log/highwater/server/node"
 )
+
+// logOptions returns the options of a node that logs where c says.
+func logOptions(c *Config, settings *config.Config) node.Options {
+	if c.LogOutput == nil {
+		return node.Options{Log: cmp.Or(c.Logger, slog.Default())}
+	}
+	out, ok := c.LogOutput.(*blocking.Writer) // A second wrapper would not notice that the output is blocked.
+	if !ok {
+		out = blocking.NewWriter(c.LogOutput, nil)
+	}
+	out.SetNotice(droppedLinesNotice(settings))
+	level := new(slog.LevelVar)
+	return node.Options{Log: newLogger(out, settings, level), Level: level, LogOutput: out}
+}
 
 // newLogger returns a logger with the configured level and format.
 func newLogger(w io.Writer, c *config.Config, level *slog.LevelVar) *slog.Logger {
@@ -22,9 +39,6 @@ func newLogger(w io.Writer, c *config.Config, level *slog.LevelVar) *slog.Logger
 	}
 	return slog.New(slog.NewTextHandler(w, options))
 }
-
-// outputTimeout is how long an exiting broker waits for its standard error.
-const outputTimeout = 3 * time.Second
 
 // droppedLinesNotice returns a function that formats the log line that replaces dropped ones.
 func droppedLinesNotice(c *config.Config) func(dropped int) []byte {
@@ -37,9 +51,20 @@ func droppedLinesNotice(c *config.Config) func(dropped int) []byte {
 	}
 }
 
+// logWarnings logs the settings that have no effect or are risky.
+func logWarnings(log *slog.Logger, c *config.Config) {
+	for _, w := range c.Warnings {
+		log.Warn("configuration: " + w.String())
+	}
+	if len(c.IgnoredEnv) > 0 {
+		log.Warn("ignoring environment variables that are not settings: see 'highwater config explain'",
+			"names", c.IgnoredEnv)
+	}
+}
+
 // logStartup logs the build, the broker's identity and the keys that were set explicitly.
 func logStartup(log *slog.Logger, c *config.Config, http string) {
-	b := cli.ReadBuild()
+	b := buildinfo.Read()
 	log.Info("starting", "version", b.Version, "revision", b.Revision, "go", b.Go, "platform", b.Platform, "node",
 		c.NodeID,
 		"data", c.DataDir, "http", http, "set", c.Set)

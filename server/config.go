@@ -1,0 +1,63 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"runtime/debug"
+	"slices"
+
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// Config describes a broker. The zero value has the defaults of `highwater serve`: a single broker with data in
+// ./highwater-data, clients on 127.0.0.1:9092 and HTTP on 127.0.0.1:9644.
+type Config struct {
+	// Properties holds settings by their names in server.properties, such as "log.dirs". They override File and
+	// Environ. Port 0 in "listeners" or "http.listener" selects a free port.
+	// docs/operating/configuration-reference.md lists all keys.
+	Properties map[string]string
+	// File is the path of a file in server.properties format, or "" for none.
+	File string
+	// Environ holds variables such as HIGHWATER_NUM_PARTITIONS=6, in the format of os.Environ. They override File.
+	// The broker takes no properties from the environment of the process unless they are passed here.
+	Environ []string
+
+	// Logger receives the broker's log. Its handler chooses the level and the format, and stalls the broker if it
+	// blocks. If Logger and LogOutput are both nil, the broker uses slog.Default.
+	Logger *slog.Logger
+	// LogOutput is an alternative to Logger. The broker writes lines to it as logging.level and logging.format say.
+	// If it blocks, the broker queues and then drops lines, and reports that in `highwater cluster status`.
+	LogOutput io.Writer
+
+	// TuneRuntime lets the broker set the garbage collector's target and memory limit, except where GOGC or
+	// GOMEMLIMIT does. They apply to the whole process and stay after Stop, so it suits a program that runs one broker
+	// and little else.
+	TuneRuntime bool
+	// OnPanic is called with the value of a panic in the broker, such as a violated invariant, and with a function
+	// like [Broker.WriteTrace]. It runs on the panicking goroutine, possibly more than once. If it returns, the panic
+	// continues. If it is nil, the broker logs the trace.
+	OnPanic func(value any, writeTrace func(io.Writer))
+}
+
+// load validates c and merges its sources.
+func (c *Config) load() (config.Config, error) {
+	if c.Logger != nil && c.LogOutput != nil {
+		return config.Config{}, errors.New("both Config.Logger and Config.LogOutput are set: set at most one")
+	}
+	var overrides []config.Setting
+	for _, key := range slices.Sorted(maps.Keys(c.Properties)) {
+		overrides = append(overrides, config.Setting{Key: key, Value: c.Properties[key]})
+	}
+	return config.Load(c.File, c.Environ, overrides)
+}
+
+// tuneGC lets the heap grow to five times its live size, unless GOGC is set. Payloads are off-heap, so the live heap
+// is small, and at the default setting a small request would cost more in garbage collection than in decoding.
+func tuneGC() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
+}
