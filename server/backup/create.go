@@ -99,7 +99,7 @@ func (r *Repository) Create(ctx context.Context, cluster Cluster, options Create
 	}
 	defer l.release(ctx)
 	c := &creation{
-		ctx: ctx, repository: r, cluster: cluster, options: options, lock: l, throttle: throttle{rate: options.Rate},
+		ctx: ctx, repository: r, cluster: cluster, options: options, lock: l, throttle: newThrottle(options.Rate),
 		began: time.Now(), checkpointAt: time.Now().Add(checkpointInterval),
 	}
 	// After an interruption, the uploads have a little time to end, so that the next run can use them.

@@ -49,7 +49,7 @@ type logWriter struct {
 	log         *backup.Log
 	bytes       int64 // of the log's chunks
 	replay      *backup.Replay
-	throttle    *throttle
+	throttle    throttle
 
 	leader int32 // -1 if the leader and end must be looked up
 	end    int64 // of the partition's log
@@ -58,7 +58,7 @@ type logWriter struct {
 // appendLogs fills all partitions.
 func (x *restoration) appendLogs(ctx context.Context, mirror *restoreMirror) error {
 	var writers []*logWriter
-	total, limit := int64(0), &throttle{rate: x.options.Rate}
+	total, limit := int64(0), newThrottle(x.options.Rate)
 	for _, t := range x.topics {
 		for i, l := range t.source.Logs {
 			t.replays = append(t.replays, backup.NewReplay(l))

@@ -4,8 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"math"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/server/admin"
@@ -34,9 +37,9 @@ type uploader struct {
 	err error // of the first upload that failed
 }
 
-func newUploader(ctx context.Context, r *Repository, rate int64) *uploader {
+func newUploader(ctx context.Context, r *Repository, bytesPerSecond int64) *uploader {
 	u := &uploader{
-		ctx: ctx, repository: r, rate: rate, free: make(chan []byte, uploads),
+		ctx: ctx, repository: r, rate: bytesPerSecond, free: make(chan []byte, uploads),
 		prefix: dataPrefix + time.Now().UTC().Format(idLayout) + "-" + rand.Text()[:10] + "/",
 	}
 	for range uploads {
@@ -100,27 +103,26 @@ func (u *uploader) flush() error {
 	return u.failure()
 }
 
-// throttle limits the bytes per second of all its users. A rate of 0 is no limit.
-type throttle struct {
-	rate int64
-	mu   sync.Mutex
-	next time.Time // when the bytes so far will have been paid for
+// throttle limits the bytes per second of all its users.
+type throttle struct{ limiter *rate.Limiter }
+
+// newThrottle returns a throttle that gives credit for 100 ms of idle time. A rate of 0 is no limit.
+func newThrottle(bytesPerSecond int64) throttle {
+	if bytesPerSecond <= 0 {
+		return throttle{rate.NewLimiter(rate.Inf, math.MaxInt)}
+	}
+	return throttle{rate.NewLimiter(rate.Limit(bytesPerSecond), int(max(bytesPerSecond/10, 1)))}
 }
 
-// maxBurst is the idle time that a throttle gives credit for.
-const maxBurst = 100 * time.Millisecond
-
 // wait pauses for the time that size bytes take.
-func (t *throttle) wait(ctx context.Context, size int) error {
-	if t.rate == 0 {
+func (t throttle) wait(ctx context.Context, size int) error {
+	// The limiter grants at most one burst at a time. WaitN would fail ahead of a deadline, with an error of its own.
+	var delay time.Duration
+	for burst := t.limiter.Burst(); size > 0; size -= burst {
+		delay = t.limiter.ReserveN(time.Now(), min(size, burst)).Delay()
+	}
+	if delay == 0 {
 		return ctx.Err()
 	}
-	t.mu.Lock()
-	if earliest := time.Now().Add(-maxBurst); t.next.Before(earliest) {
-		t.next = earliest
-	}
-	t.next = t.next.Add(time.Duration(size) * time.Second / time.Duration(t.rate))
-	until := t.next
-	t.mu.Unlock()
-	return admin.Sleep(ctx, time.Until(until))
+	return admin.Sleep(ctx, delay)
 }
