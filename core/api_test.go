@@ -1,0 +1,180 @@
+package core_test
+
+import (
+	"fmt"
+	"go/token"
+	"go/types"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/golden"
+)
+
+// TestPublicAPI pins what the table in docs/using/go-packages.md declares, and every type of this module that is
+// reachable from it. A line may be added to the golden file, but changing or removing one can break users (ADR 0096).
+func TestPublicAPI(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(repository, "docs/using/go-packages.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows := regexp.MustCompile("(?m)^\\| `(.*?)` \\|(.*?)\\|(.*?)\\|").FindAllStringSubmatch(string(page), -1)
+	identifiers := regexp.MustCompile(`\b[A-Z][\w.*]*`)
+	a := &publicAPI{seen: map[types.Object]bool{}}
+	var paths []string
+	for _, row := range rows {
+		paths = append(paths, module+row[1])
+		for _, field := range identifiers.FindAllString(row[3], -1) {
+			a.unstable = append(a.unstable, row[1]+"."+field)
+		}
+	}
+	packages := loadDeclarations(t, paths)
+	for _, row := range rows {
+		scope, patterns := packages[module+row[1]].Scope(), identifiers.FindAllString(row[2], -1)
+		if len(patterns) == 0 {
+			patterns = []string{"*"}
+		}
+		for _, pattern := range patterns {
+			isOther := func(name string) bool { return !token.IsExported(name) || !matches(pattern, name) }
+			names := slices.DeleteFunc(scope.Names(), isOther)
+			if len(names) == 0 {
+				t.Errorf("%s.%s is public, but does not exist", row[1], pattern)
+			}
+			for _, name := range names {
+				a.addObject(scope.Lookup(name))
+			}
+		}
+	}
+	for _, line := range a.lines {
+		if strings.Contains(line, "invalid type") {
+			t.Errorf("cannot resolve %s", line)
+		}
+	}
+	slices.Sort(a.lines)
+	golden.File(t, "testdata/api.txt", strings.Join(a.lines, "\n")+"\n")
+}
+
+// loadDeclarations type-checks packages without function bodies. To save time, it skips the indirect dependencies of
+// this module, and so ignores errors.
+func loadDeclarations(t *testing.T, paths []string) map[string]*types.Package {
+	listed, needed := listPackages(t, "linux", paths...), slices.Clone(paths)
+	for _, p := range listed {
+		if strings.HasPrefix(p.ImportPath, module) {
+			needed = append(needed, p.Imports...)
+		}
+	}
+	files, checked := token.NewFileSet(), map[string]*types.Package{"unsafe": types.Unsafe}
+	c := types.Config{
+		IgnoreFuncBodies: true, Error: func(error) {},
+		Importer: importerFunc(func(path string) (*types.Package, error) { return checked[path], nil }),
+	}
+	for _, p := range listed {
+		if checked[p.ImportPath] == nil && slices.Contains(needed, p.ImportPath) {
+			checked[p.ImportPath], _ = c.Check(p.ImportPath, files, p.parse(t, files), nil)
+		}
+	}
+	return checked
+}
+
+// publicAPI collects one line for each declaration, field and method.
+type publicAPI struct {
+	unstable []string // These fields are left out.
+	seen     map[types.Object]bool
+	lines    []string
+}
+
+func shortPath(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) }
+
+func (a *publicAPI) addLine(name, kind string, t types.Type, suffix string) {
+	line := fmt.Sprintf("%s %s %s %s", name, kind, types.TypeString(t, shortPath), suffix)
+	a.lines = append(a.lines, strings.Join(strings.Fields(line), " "))
+	a.addReachable(t)
+}
+
+func (a *publicAPI) addObject(o types.Object) {
+	if a.seen[o] || o.Pkg() == nil || !strings.HasPrefix(o.Pkg().Path(), module) {
+		return
+	}
+	a.seen[o] = true
+	name := shortPath(o.Pkg()) + "." + o.Name()
+	switch o := o.(type) {
+	case *types.Const:
+		a.addLine(name, "const", o.Type(), "= "+o.Val().ExactString())
+	case *types.Var:
+		a.addLine(name, "var", o.Type(), "")
+	case *types.Func:
+		a.addLine(name, "", o.Type(), "")
+	case *types.TypeName:
+		if o.IsAlias() {
+			a.addLine(name, "type =", types.Unalias(o.Type()), "")
+		} else {
+			a.addType(name, o.Type().(*types.Named))
+		}
+	}
+}
+
+// addType adds a type with its fields, methods and constants.
+func (a *publicAPI) addType(name string, t *types.Named) {
+	if s, ok := t.Underlying().(*types.Struct); ok {
+		a.lines = append(a.lines, name+" type struct")
+		for i := range s.NumFields() {
+			switch f := s.Field(i); {
+			case slices.Contains(a.unstable, name+"."+f.Name()):
+			case f.Embedded():
+				a.addLine(name+"."+f.Name(), "embedded", f.Type(), s.Tag(i))
+			case f.Exported():
+				a.addLine(name+"."+f.Name(), "field", f.Type(), s.Tag(i))
+			}
+		}
+	} else {
+		a.addLine(name, "type", t.Underlying(), "")
+	}
+	for m := range t.Methods() {
+		kind := "method"
+		if _, ok := m.Signature().Recv().Type().(*types.Pointer); ok {
+			kind = "pointer method"
+		}
+		if m.Exported() && m.Name() != "WireFields" {
+			a.addLine(name+"."+m.Name(), kind, m.Type(), "")
+		}
+	}
+	scope := t.Obj().Pkg().Scope()
+	for _, name := range scope.Names() {
+		if c, ok := scope.Lookup(name).(*types.Const); ok && c.Exported() && c.Type() == t {
+			a.addObject(c)
+		}
+	}
+}
+
+// addReachable adds the named types that t mentions.
+func (a *publicAPI) addReachable(t types.Type) {
+	var variables []*types.Var
+	switch t := t.(type) {
+	case *types.Alias:
+		a.addObject(t.Obj())
+	case *types.Named:
+		a.addObject(t.Obj())
+		for argument := range t.TypeArgs().Types() {
+			a.addReachable(argument)
+		}
+	case *types.Map:
+		a.addReachable(t.Key())
+		a.addReachable(t.Elem())
+	case interface{ Elem() types.Type }:
+		a.addReachable(t.Elem())
+	case *types.Interface:
+		for m := range t.Methods() {
+			a.addReachable(m.Type())
+		}
+	case *types.Struct:
+		variables = slices.Collect(t.Fields())
+	case *types.Signature:
+		variables = slices.AppendSeq(slices.Collect(t.Params().Variables()), t.Results().Variables())
+	}
+	for _, v := range variables {
+		a.addReachable(v.Type())
+	}
+}
