@@ -187,7 +187,7 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.load.onShardLoad(m)
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
-	case *event.AlterConfigsReply: // of an eviction, which is repeated if the disk stays full
+	case *event.AdminReply: // of an eviction, which is repeated if the disk stays full
 	case *event.PeerFailed:
 		mm.onPeerFailed(m.Peer)
 	case *event.ShardStopped:

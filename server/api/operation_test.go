@@ -22,7 +22,10 @@ import (
 func exchange(t *testing.T, a *API, req kmsg.Request, serve func(event.Body) event.Body) kmsg.Response {
 	t.Helper()
 	out := a.Decode(requestID, frameOf(req))
-	bufs, _ := a.Encode(out.Pending, serve(out.Body))
+	bufs := out.Response
+	if out.Body != nil {
+		bufs, _ = a.Encode(out.Pending, serve(out.Body))
+	}
 	return clientReads(t, req, bytes.Join(bufs, nil))
 }
 

@@ -57,7 +57,6 @@ func TestRun_FollowsTheLinesOfThePlan(t *testing.T) {
 func TestRun_FailsBack(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates three clusters")
 	p := mirrored(nil)
-	p.Header.Level = event.MaxLevel
 	p.Header.Mirror.Nodes, p.Header.Mirror.Failback = 3, &fault.FailbackSetup{PromoteAt: 2000 * ms, Faults: 2}
 	r := check.Run(p, world.Options{Probes: true}, check.Options{})
 	if r.Verdict != world.VerdictOK {
