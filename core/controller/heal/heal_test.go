@@ -242,7 +242,7 @@ func TestLostBroker_Waits(t *testing.T) {
 			func(x *cluster) {
 				b := x.im.Broker(4)
 				x.apply(&metadata.RegisterBrokerRecord{
-					Broker: 4, Epoch: b.Epoch, Endpoints: b.Endpoints, Rack: b.Rack, Directories: b.Directories,
+					Broker: 4, Epoch: b.Epoch + 1, Endpoints: b.Endpoints, Rack: b.Rack, Directories: b.Directories,
 					Layout:   b.Layout,
 					Features: []event.Feature{{Name: event.LevelFeature, Max: int16(event.TestLevel)}},
 				})
