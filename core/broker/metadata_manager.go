@@ -49,7 +49,7 @@ type metadataManager struct {
 
 	logDirs         []event.LogDir
 	offline         []bool // by shard: its disk is missing or has failed
-	registersLayout bool   // see Config
+	registersLayout bool   // see Config.RegistersLayout
 	rebuild         rebuildState
 	fault           MetadataFault
 	level           levelGate

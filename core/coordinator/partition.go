@@ -18,7 +18,7 @@ type Partition struct {
 	tp      event.TP
 	epoch   int32
 	state   State
-	charges charges // of state
+	charges charges // the memory that state has charged
 
 	operations int64 // see Progress
 

@@ -14,7 +14,7 @@ import (
 const (
 	appendBytes   = 1 << 20
 	appendBatches = 256
-	maxAppends    = 4 // in flight
+	maxAppends    = 4 // appends that may be in flight at once
 	appendTimeout = 30 * event.Second
 	// maxAppendBackoff limits the backoff after failed appends, each of which wastes what was fetched for it.
 	maxAppendBackoff = 9600 * event.Millisecond

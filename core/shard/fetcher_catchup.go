@@ -8,10 +8,10 @@ import (
 // Replicas that are far behind use a separate catch-up ("bulk") fetcher, so that they do not delay commits:
 //
 //	normal fetcher     [ a few records ][ .. ][ .. ]      small responses, flushed quickly
-//	catch-up fetcher   [ Config.Bulk ] pause [ Config.Bulk ] pause
+//	catch-up fetcher   [ Config.CatchUpBytes ] pause [ Config.CatchUpBytes ] pause
 //
-// The pauses keep all catch-up fetchers together within Config.BulkRate. A partition outside the ISR moves to the
-// catch-up fetcher when one response carries at least Config.Bulk bytes for it, and moves back when a response
+// The pauses keep all catch-up fetchers together within Config.CatchUpRate. A partition outside the ISR moves to the
+// catch-up fetcher when one response carries at least Config.CatchUpBytes for it, and moves back when a response
 // carries less than a quarter of that. A throttled replica stays on it until it is in sync.
 
 // chooseFetcher moves p between the normal and the catch-up fetcher, based on the size of the batches just fetched.

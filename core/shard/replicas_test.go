@@ -22,7 +22,7 @@ import (
 //	stall NODE                  stall the node's disk until "resume NODE"
 //	block-metadata NODE         withhold metadata updates until "block-metadata 0"
 //	boot NODE                   restart the node
-//	bulk BYTES RATE             set Config.Bulk and Config.BulkRate
+//	bulk BYTES RATE             set Config.CatchUpBytes and Config.CatchUpRate
 //	lose                        drop all messages in flight
 //	late                        deliver the dropped requests
 //	forge-to NODE               alter the records in flight to the node, keeping their CRCs valid

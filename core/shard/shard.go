@@ -28,10 +28,11 @@ type Config struct {
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
 	RetentionCheck event.Time
 	Producers      ProducerConfig
-	// Bulk is the size in bytes of a catch-up fetch, and the response size at which a partition moves to the catch-up
-	// fetcher; 0 disables catch-up fetchers. BulkRate limits all catch-up fetchers together, in bytes per second; 0
-	// means unlimited.
-	CatchUpBytes, CatchUpRate int64
+	// CatchUpBytes is the size of a catch-up fetch, and the response size at which a partition outside the ISR moves to
+	// the catch-up fetcher. With 0, only throttled partitions move there.
+	CatchUpBytes int64
+	// CatchUpRate limits all catch-up fetchers together, in bytes per second. 0 means unlimited.
+	CatchUpRate int64
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Cleaner           CleanerConfig

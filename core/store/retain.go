@@ -41,8 +41,8 @@ type retainer struct {
 	allowed     bool       // see AllowRetainedChunks
 	deferring   bool       // the next checkpoint is expected to retain chunks
 	pausedUntil event.Time // after the disk was full
-	ranges      int        // as of the last checkpoint
-	indexWrites int        // in flight
+	ranges      int        // number of retained ranges at the last checkpoint
+	indexWrites int        // chunk index files being written, which the checkpoint waits for
 	agesSavedAt event.Time // when the last checkpoint began
 	// Since the last checkpoint began:
 	largeBytes    int64 // bytes of journaled batches of at least MinBatch

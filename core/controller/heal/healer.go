@@ -32,7 +32,7 @@ type Healer struct {
 // report is what the controller knows about the disks of one incarnation of a broker.
 type report struct {
 	epoch   int64
-	since   event.Time // of the first one
+	since   event.Time // when the first report arrived
 	at      event.Time
 	disks   []event.DiskLoad
 	filling []event.UUID // the first store of each disk that is being relieved
@@ -143,7 +143,7 @@ type partition struct {
 	load    event.PartitionLoad
 	sized   bool // its leader has reported load
 	hold    hold
-	changed bool // by this pass
+	changed bool // this pass has moved it or changed its leader
 }
 
 // Run looks for something to heal, and returns the records to commit. It returns none if it has changed the voters.

@@ -44,8 +44,8 @@ const (
 )
 
 const (
-	maxActions = 20  // in the status
-	maxWaits   = 100 // likewise
+	maxActions = 20  // latest actions that the status lists
+	maxWaits   = 100 // reasons for waiting that the status lists
 )
 
 func (v *pass) pause(kind, format string, args ...any) {

@@ -31,17 +31,17 @@ type request struct {
 	body    *event.ShareFetch
 	respond func(event.Body)
 	items   []item // sorted by partition
-	lock    *lock  // of all offsets that the request acquires
+	lock    *lock  // shared by all offsets that the request acquires
 	reasons acl.ReasonBudget
 
 	committing bool       // the request has stopped acquiring
-	deadline   event.Time // of acquiring
+	deadline   event.Time // when it stops waiting for more records
 	stoppedAt  event.Time // when it stopped acquiring
 
 	reading  bool  // a read is in flight
 	cursor   int   // modulo len(items), the item that is read next
-	reads    int   // completed so far
-	records  int64 // acquired so far
+	reads    int   // number of completed reads
+	records  int64 // number of acquired records
 	bytes    int64 // size of their batches
 	isolated bool  // the request has records that must be delivered without others
 }

@@ -45,7 +45,7 @@ type upload struct {
 // uploadQueue shares the upload buffers and the rate limit among the uploads of a shard.
 type uploadQueue struct {
 	ready     []*upload  // can read their next block, if they have or get a buffer
-	buffers   int        // in use
+	buffers   int        // number that uploads hold, at most uploadBuffers
 	notBefore event.Time // the earliest time for the next read
 
 	pace      int64      // bytes per second
