@@ -32,6 +32,7 @@ var policy = []row{
 	{"core/event", "core/wire", "", "messages depend only on their codec"},
 	{"core/coretest/fuzz core/coretest/golden core/coretest/testsize", "", "",
 		"generic test helpers have no dependencies"},
+	{"core/coretest/violation", "core/invariant", "", "it only recognizes a violation"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
 	{"core/coretest/brokertest", "core/*", "", "a small broker configuration for tests and the simulator"},
 	{"core/coretest/coordinatortest", "core/event core/fair core/record core/metadata core/coordinator", "",
@@ -269,20 +270,21 @@ var never = []ban{
 
 // testsOnly lists the packages that any test and the harness of the system tests may import, and no other code may.
 const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest " +
-	"core/coretest/testsize"
+	"core/coretest/testsize core/coretest/violation"
 
 // pureStd lists the standard library packages that the core may import. They only compute.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"
 
 // moreStd lists additional standard library imports allowed for specific packages.
 var moreStd = map[string]struct{ packages, reason string }{
-	"core/coretest/fuzz":     {"runtime runtime/metrics", "test helper that measures allocations"},
-	"core/coretest/golden":   {"flag os path/filepath testing", "test helper that reads testdata"},
-	"core/coretest/testsize": {"math/rand/v2 os", "test helper that reads the environment"},
-	"core/wire":              {"unsafe", "the sizes of values, to limit a decoder's memory"},
-	"core/record":            {"unsafe", "zero-copy views of batches"},
-	"core/coordinator":       {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
-	"core/log/compact":       {"crypto/sha256", "key digests must not collide"},
+	"core/coretest/fuzz":      {"runtime runtime/metrics", "test helper that measures allocations"},
+	"core/coretest/golden":    {"flag os path/filepath testing", "test helper that reads testdata"},
+	"core/coretest/testsize":  {"math/rand/v2 os", "test helper that reads the environment"},
+	"core/coretest/violation": {"testing", "test helper that recovers from a panic"},
+	"core/wire":               {"unsafe", "the sizes of values, to limit a decoder's memory"},
+	"core/record":             {"unsafe", "zero-copy views of batches"},
+	"core/coordinator":        {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
+	"core/log/compact":        {"crypto/sha256", "key digests must not collide"},
 	"core/metadata": {"encoding/base64 hash crypto/hmac crypto/sha256 crypto/sha512 net/netip",
 		"topic IDs, SCRAM keys, hosts in ACLs and quotas"},
 	"core/mirror": {"encoding/base64", "checkpoints are stored as text"},

@@ -41,8 +41,8 @@
 //	broker                     composes all of the above
 //	  lifecycle                  registration and fencing
 //
-// Only tests use coretest (fuzzing checks, golden files, test sizes and an in-memory disk) and replica/model (a
-// model of the replication protocol).
+// Only tests use coretest (fuzzing checks, golden files, test sizes, expected violations and an in-memory disk) and
+// replica/model (a model of the replication protocol).
 //
 // Core code uses no goroutines, clocks, files, sockets, map iteration or unseeded randomness. purity_test.go enforces
 // this, and arch_test.go defines the allowed imports.

@@ -117,6 +117,9 @@ func (lw *logWriter) trackInFlight(p *Partition, seq uint64, base int64) {
 // applyAppend adds b to the log state, the in-memory tail and the derived state of p.
 func (lw *logWriter) applyAppend(p *Partition, b record.Batch, memory *event.Buffer) {
 	f := p.active()
+	if f.sealed {
+		invariant.Violated("S-25: append to sealed segment %d of %s-%d", f.base, p.tp.Topic, p.tp.Partition)
+	}
 	x := tailBatch{
 		base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, checksum: p.log.Active().Sum, batch: b,
 		memory: memory, age: lw.cache.currentAge(),

@@ -124,6 +124,9 @@ func (c *checkpointer) begin(out *event.Buf) {
 	if c.parts.blocksCheckpoint() {
 		return
 	}
+	if c.phase != checkpointIdle {
+		invariant.Violated("S-28: a checkpoint begins while checkpoint %d is in phase %d", c.generation+1, c.phase)
+	}
 	c.direct.closeRuns(out)
 	c.phase, c.restart, c.seq, c.last = checkpointWriting, false, c.writer.lastStaged(), c.writer.lastStaged()
 	if c.state == Opening {
@@ -194,6 +197,9 @@ func (c *checkpointer) advance(out *event.Buf) {
 				c.last)
 		}
 		return
+	}
+	if invariant.Expensive && slices.ContainsFunc(c.awaited, func(f *segmentFile) bool { return f.awaited }) {
+		invariant.Violated("S-29: checkpoint %d syncs before all of its segments are written", c.generation+1)
 	}
 	c.phase, c.awaited = checkpointSyncing, nil
 	if mutant.Enabled(mutant.CountVolatile) {

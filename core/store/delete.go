@@ -83,18 +83,8 @@ func (sw *segmentWriter) advanceDeletions(out *event.Buf) {
 
 // isIdle reports whether no operation on the partition's files is in flight.
 func (p *Partition) isIdle() bool {
-	quiet := func(f *segmentFile) bool { return !f.busy && !f.savingIndex && f.readers == 0 }
-	for _, f := range p.files {
-		if !quiet(f) {
-			return false
-		}
-	}
-	for _, f := range p.obsolete {
-		if !quiet(f) {
-			return false
-		}
-	}
-	return true
+	inUse := func(f *segmentFile) bool { return !f.isIdle() }
+	return !slices.ContainsFunc(p.files, inUse) && !slices.ContainsFunc(p.obsolete, inUse)
 }
 
 // removeDir renames the partition directory to a tombstone, syncs the rename, and removes the tombstone. It first

@@ -77,8 +77,7 @@ func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf)
 		f.wantsDirect = true
 		return d, false
 	}
-	if f.resets > 0 && (f.busy || f.readers > 0) || !dw.hard.isProven(f.guardSeq) || f.unresolved || f.headSuspect ||
-		f.staleIndex {
+	if f.mayHaveIOFromEarlierUse() || !dw.hard.isProven(f.guardSeq) || f.needsCleanup() {
 		return d, false
 	}
 	d = format.Descriptor{Segment: f.base, Pos: pos, Length: size}
@@ -120,6 +119,7 @@ func (dw *directWriter) appendBatch(p *Partition, batch record.Batch, d *format.
 // stageAndWrite stages the direct entry for r, the last batches of p, and queues the write planned by d.
 func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor, out *event.Buf) {
 	f := p.active()
+	f.checkFlags(p)
 	low, stored := floorBlock(r.pos), r.batches()
 	if n := d.PrefixSize(); n > 0 {
 		out.Hit("store/direct-seam")

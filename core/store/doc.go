@@ -78,7 +78,7 @@
 //	S-1   Log bytes that are neither in their segment nor in a retained chunk are in memory.
 //	S-2   A segment file has one operation in flight at a time, apart from direct writes, which share no block
 //	      with any other. Truncation and removal wait for all operations, and reads avoid blocks that are being
-//	      written. (checked in simulation)
+//	      written.
 //	S-3   A partially written block is rewritten only while the journal holds its prefix (WAL4).
 //	S-4   written <= durable <= size, for each segment (expensive).
 //	S-5   Only a durable checkpoint releases journal frames (WAL6).
@@ -102,6 +102,15 @@
 //	S-21  Scrubbing only records damage and rewrites a partial last block that differs from memory.
 //	S-22  After any crash, the newest published checkpoint file holds its image twice.
 //	S-23  Damage lies below the log end offset, so losing acknowledged records never shortens a log (expensive).
+//	S-24  The flags of a segment file agree: only an existing file has a durable name, a stale index file is not
+//	      usable, a repair is an operation, and reads wait only for work that is in progress.
+//	S-25  Every segment but the last is sealed, and a sealed segment gets no appends.
+//	S-26  Write-behind adds only bytes that are durable in the journal, and none while a truncation is unresolved
+//	      or its stale index file remains.
+//	S-27  The file of a segment in the log is never removed. It is truncated only beyond its batches, and only
+//	      once the entry that allows this is proven.
+//	S-28  One checkpoint is in progress at a time.
+//	S-29  A checkpoint syncs the file system only after the segment writes that it waits for (expensive).
 //
 // The store knows nothing of leadership or of the records inside a batch, and decides neither the high watermark nor
 // retention. Its owner halts the broker when State is Refused or Failed.

@@ -97,7 +97,7 @@ func (ps *partitionSet) get(tp event.TP) *Partition {
 	return ps.live[i]
 }
 
-// checkInvariants checks S-4, S-11 and S-23.
+// checkInvariants checks S-4, S-11 and S-23 to S-25.
 func (ps *partitionSet) checkInvariants() {
 	unwritten := int64(0)
 	for _, p := range ps.live {
@@ -107,7 +107,12 @@ func (ps *partitionSet) checkInvariants() {
 					d.From, d.To, p.tp.Topic, p.tp.Partition, p.log.End())
 			}
 		}
-		for _, f := range p.files {
+		for i, f := range p.files {
+			f.checkFlags(p)
+			if f.sealed == (f == p.active()) {
+				invariant.Violated("S-25: segment %d of %s-%d is file %d of %d, and sealed is %t",
+					f.base, p.tp.Topic, p.tp.Partition, i+1, len(p.files), f.sealed)
+			}
 			unwritten += f.size - f.written
 			if f.written > f.size || f.durable > f.size || ps.state == Ready && f.written > f.durable {
 				invariant.Violated("S-4: segment %d of %s-%d: written %d, durable %d, size %d",

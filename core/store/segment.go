@@ -14,6 +14,17 @@ import (
 //	  whole blocks          head: in    in memory,     in memory,
 //	  in the file           file and    durable in     journal write
 //	                        memory      the journal    in flight
+//
+// The flags describe five aspects of the file. checkFlags checks the combinations that S-24 rules out.
+//
+//	name         absent --> exists --> exists and dirSynced; a removal goes back the same way
+//	operation    idle, busy, or busy and patching; cursors are parked only while it is busy
+//	index file   none, indexed or staleIndex, never both; indexWaiters wait only while it is indexing
+//	end          every file in the log but the last is sealed (S-25); exact is independent, because a stop sets it
+//	             on the last file and damage clears it on a sealed one
+//	last block   headSuspect, trailingGarbage and unresolved can coincide, and each is cleared by its own I/O
+//
+// savingIndex and indexing are independent of busy, because index I/O runs beside the operations on the segment.
 type segmentFile struct {
 	base      int64
 	size      int64 // logical size: all appended batches
@@ -79,6 +90,49 @@ type segmentFile struct {
 	parked       []*cursor // waiting for the operation in flight
 }
 
+// checkFlags checks S-24.
+func (f *segmentFile) checkFlags(p *Partition) {
+	var problem string
+	switch {
+	case f.dirSynced && !f.exists:
+		problem = "has a durable directory entry but no file"
+	case f.patching && !f.busy:
+		problem = "is being repaired outside an operation"
+	case len(f.parked) > 0 && !f.busy:
+		problem = "has reads that wait for no operation"
+	case f.indexed && f.staleIndex:
+		problem = "has an index file that is both usable and stale"
+	case len(f.indexWaiters) > 0 && !f.indexing:
+		problem = "has reads that wait for an index that is not being loaded"
+	case f.readers < 0:
+		problem = "has ended more reads than it began"
+	default:
+		return
+	}
+	invariant.Violated("S-24: segment %d of %s-%d %s", f.base, p.tp.Topic, p.tp.Partition, problem)
+}
+
+// isIdle reports whether no read or write of the segment or its index is in flight.
+func (f *segmentFile) isIdle() bool { return !f.busy && !f.savingIndex && f.readers == 0 }
+
+// mayHaveIOFromEarlierUse reports whether an operation or a read in flight may date from before the file was reset.
+func (f *segmentFile) mayHaveIOFromEarlierUse() bool {
+	return f.resets > 0 && (f.busy || f.readers > 0)
+}
+
+// mayHaveIOOnDiscardedContent reports whether a read or an index save in flight may use what a truncation discarded.
+func (f *segmentFile) mayHaveIOOnDiscardedContent() bool {
+	return f.savingIndex && f.staleIndex || f.readers > 0 && (f.resets > 0 || f.staleIndex)
+}
+
+// needsCleanup reports whether a truncation, a recovery or the scrubber has left work that must precede new bytes.
+func (f *segmentFile) needsCleanup() bool { return f.unresolved || f.headSuspect || f.staleIndex }
+
+// needsFinalLength reports whether the file is fully written, and has yet to be truncated to finalLength.
+func (f *segmentFile) needsFinalLength() bool {
+	return f.exact && f.exists && f.written >= f.size && f.length != f.finalLength()
+}
+
 // isSettled reports whether the file needs no more I/O until the log changes.
 func (f *segmentFile) isSettled() bool {
 	return !f.busy && !f.savingIndex && !f.unresolved && !f.trailingGarbage && f.reachedTarget() &&
@@ -103,7 +157,8 @@ func (f *segmentFile) finalLength() int64 {
 // not be rewritten and is not being truncated. Later bytes are in memory, or become readable when the operation in
 // flight ends.
 func (f *segmentFile) readableEnd() int64 {
-	if f.written == f.size && !f.busy && !f.headSuspect && (f.sealed || f.exact && f.length == f.finalLength()) {
+	stoppedGrowing := f.sealed || f.exact && f.length == f.finalLength()
+	if stoppedGrowing && f.written == f.size && !f.busy && !f.headSuspect {
 		return f.size
 	}
 	return floorBlock(f.written)

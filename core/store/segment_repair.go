@@ -194,7 +194,7 @@ func (s *Store) PatchWith(p *Partition, batches []record.Batch, out *event.Buf) 
 // writeRange writes the whole blocks inside the range, unless other I/O on the file is in flight.
 func (pt *patcher) writeRange(p *Partition, x *patchJob, out *event.Buf) {
 	f := x.file
-	if f.busy || f.savingIndex || f.headSuspect || f.readers > 0 {
+	if !f.isIdle() || f.headSuspect {
 		return
 	}
 	from, to := ceilBlock(x.from.Pos), floorBlock(min(x.to.Pos, f.written))

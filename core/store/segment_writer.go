@@ -80,6 +80,9 @@ func (sw *segmentWriter) advancePartition(p *Partition, out *event.Buf) {
 
 // beginOp marks f as busy. The returned function ends the operation, requeues p and resumes parked cursors.
 func (sw *segmentWriter) beginOp(p *Partition, f *segmentFile) (end func(*event.Buf)) {
+	if f.busy {
+		invariant.Violated("S-2: second operation on segment %d of %s-%d", f.base, p.tp.Topic, p.tp.Partition)
+	}
 	f.busy = true
 	sw.inFlight++
 	return func(out *event.Buf) {
@@ -96,9 +99,10 @@ func (sw *segmentWriter) beginOp(p *Partition, f *segmentFile) (end func(*event.
 
 // advanceFile emits the next operation that f needs, unless one is in flight.
 func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Buf) {
+	f.checkFlags(p)
 	sw.advanceOverExtents(p, f, out)
 	sw.indexes.advance(p, f, out)
-	if f.busy || f.savingIndex && f.staleIndex || f.readers > 0 && (f.resets > 0 || f.staleIndex) {
+	if f.busy || f.mayHaveIOOnDiscardedContent() {
 		return
 	}
 	if f.unresolved {
@@ -129,7 +133,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 		sw.writeSegment(p, f, from, to, out)
 	case proven && sw.state == Ready && sw.needsExactTruncate(f) && f.written == f.size && sw.writer.capacity() > 0:
 		sw.prepareExactTruncate(p, f, out)
-	case f.exact && f.exists && f.written >= f.size && f.length != f.finalLength():
+	case f.needsFinalLength():
 		if f.readers == 0 && proven {
 			sw.truncateSegment(p, f, out)
 		}
@@ -213,6 +217,7 @@ func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Bu
 
 // writeSegment writes the bytes [from, to) of a segment, padded with zeros to whole blocks.
 func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int64, out *event.Buf) {
+	f.checkWriteBehind(p, to)
 	sw.checkRewrite(p, f, out)
 	cacheFrom, cacheTo := sw.readCache.batchesOfWrite(p, f, to)
 	memory := sw.cfg.Alloc(int(ceilBlock(max(to, cacheTo)) - from))
@@ -231,6 +236,19 @@ func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int
 		out.Drop(memory)
 		end(out)
 	}, out)
+}
+
+// checkWriteBehind checks S-2 and S-26 for a write that ends at byte to.
+func (f *segmentFile) checkWriteBehind(p *Partition, to int64) {
+	if at, ok := f.nextExtent(); ok && to > at {
+		invariant.Violated("S-2: segment %d of %s-%d: write-behind to byte %d overlaps the direct write from byte %d",
+			f.base, p.tp.Topic, p.tp.Partition, to, at)
+	}
+	if to > max(f.durable, f.written) || f.unresolved || f.staleIndex {
+		invariant.Violated("S-26: segment %d of %s-%d: write-behind to byte %d with %d durable, unresolved "+
+			"truncation %t, stale index %t",
+			f.base, p.tp.Topic, p.tp.Partition, to, f.durable, f.unresolved, f.staleIndex)
+	}
 }
 
 // checkRewrite checks S-3: a partially written block is rewritten only while the journal holds its prefix (WAL4).
@@ -267,6 +285,10 @@ func (sw *segmentWriter) completeWrite(p *Partition, f *segmentFile, from, to in
 func (sw *segmentWriter) truncateSegment(p *Partition, f *segmentFile, out *event.Buf) {
 	end := sw.beginOp(p, f)
 	size := f.finalLength()
+	if proven := sw.hard.isProven(f.guardSeq); size < f.size || !proven {
+		invariant.Violated("S-27: segment %d of %s-%d has %d bytes, and is truncated to %d; frame %d proven: %t",
+			f.base, p.tp.Topic, p.tp.Partition, f.size, size, f.guardSeq, proven)
+	}
 	sw.disk.truncate(sw.path(p, event.FileSegment, f.base), size, func(out *event.Buf) {
 		f.length = size
 		end(out)
@@ -276,13 +298,16 @@ func (sw *segmentWriter) truncateSegment(p *Partition, f *segmentFile, out *even
 
 // removeObsolete removes the index and then the segment file of f, once the entry that dropped it is proven.
 func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event.Buf) {
-	if f.busy || f.savingIndex || f.readers > 0 || f.keepUntil != 0 || !sw.hard.isProven(f.guardSeq) {
+	if !f.isIdle() || f.keepUntil != 0 || !sw.hard.isProven(f.guardSeq) {
 		return
 	}
 	if !f.exists {
 		f.retained.Drop()
 		p.obsolete = slices.DeleteFunc(p.obsolete, func(d *segmentFile) bool { return d == f })
 		return
+	}
+	if name := sw.pathOf(p, event.FileSegment, f); p.fileNamed(name) != nil {
+		invariant.Violated("S-27: removal of %s, which is in the log", name.Path())
 	}
 	f.dirSynced = false
 	end := sw.beginOp(p, f)

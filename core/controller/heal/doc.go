@@ -13,13 +13,20 @@
 // throttles it and tells it from an operator's. A new controller therefore continues where the previous one stopped.
 // It loses only measurements, and the holds that keep a partition from moving again soon.
 //
-// These properties hold by construction, and the simulator checks them (sim/check/healing.go):
+// Invariants, in addition to C-16 of core/controller, by which a move keeps the replication factor and leaves an
+// operator's reassignment alone:
 //
-//   - A replica is replaced only if its broker is unregistered, or it has been down for the timeout.
-//   - A move keeps the replication factor, and removes a replica only when all others are in sync.
-//   - No move starts while healing is paused, on a partition that an operator is reassigning, or toward a disk that it
-//     would fill.
-//   - A voter change never lowers the number of failures that the quorum survives.
+//	HL-1  A pass changes a partition at most once, since each change is derived from the same image.
+//	HL-2  A partition gains a replica only while it has a leader and healing is not paused, and only on a broker
+//	      that is fit for new replicas.
+//	HL-3  A move gives up an original replica only if that is lost, or if the partition has no hold and at most
+//	      one replica out of sync. Lost means that the broker is unregistered, or has been down for the timeout.
+//	HL-4  A voter change never lowers the number of failures that the quorum survives: it adds an observer that is
+//	      caught up, or removes a lost voter from an even number. None happens while healing is paused.
+//	HL-5  A move removes a replica only when all others are in sync. (checked in simulation)
+//	HL-6  No move starts toward a disk that it would fill. (checked in simulation)
+//
+// The simulator judges the outcomes in sim/check/healing.go.
 //
 // The package elects no unclean leader, unregisters no broker, and moves no replica between the disks of one broker.
 //

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/controller/planner"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/rand"
@@ -123,6 +124,7 @@ func (v *pass) endMove(p *partition, m *move) {
 
 // setTarget makes the controller move p to the given replicas.
 func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause) {
+	v.checkTarget(p, to)
 	if r := v.h.controller.Move(v.Image, p.topic, p.Partition, to, cause); r != nil {
 		for i, id := range r.Replicas {
 			if shard, chosen := v.node(id).newShard(p); chosen {
@@ -149,6 +151,26 @@ func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause)
 	v.reserveThrottles(p, except(adding, p.Adding))
 	v.status.Moves++
 	v.status.MoveBytes += p.load.Bytes * int64(len(adding))
+}
+
+// checkTarget checks HL-1 to HL-3 for a move of p to the given replicas.
+func (v *pass) checkTarget(p *partition, to []event.NodeID) {
+	if p.changed {
+		invariant.Violated("HL-1: %s moves to %v after another change in the same pass", p, to)
+	}
+	for _, id := range except(to, slices.Concat(p.Replicas, p.Removing)) {
+		if fit := v.canReceive(v.node(id)); !fit || v.isPaused() || p.Leader == metadata.NoLeader {
+			invariant.Violated("HL-2: %s with leader %d gains a replica on broker %d; fit: %t, paused: %t",
+				p, p.Leader, id, fit, v.isPaused())
+		}
+	}
+	movable := p.hold.until == 0 && len(p.ISR) >= len(p.Replicas)-1
+	for _, id := range except(p.Replicas, slices.Concat(to, p.Adding, p.Removing)) {
+		if !movable && !v.isLost(id, p) {
+			invariant.Violated("HL-3: %s leaves broker %d, which is not lost, with replicas %v, ISR %v and hold %+v",
+				p, id, p.Replicas, p.ISR, p.hold)
+		}
+	}
 }
 
 // reserveThrottles accounts for the new records that the copies of p to the given brokers must keep up with. A copy

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -107,6 +108,7 @@ func (v *pass) chooseVoter(members []Member, lost event.NodeID) (best event.Vote
 }
 
 func (v *pass) changeVoter(id event.VoterID, add bool, lost event.NodeID) bool {
+	v.checkVoterChange(id, add)
 	switch refusal := v.Quorum.Change(id, add); {
 	case refusal != "":
 		v.waitFor(WaitVoterRefused, lost, 0, "voter %d is lost, and cannot be replaced yet: %s", lost, refusal)
@@ -120,4 +122,20 @@ func (v *pass) changeVoter(id event.VoterID, add bool, lost event.NodeID) bool {
 		v.act(ActionRemoveVoter, id.Node, 0, "node %d stops being a voter, because it is lost", id.Node)
 	}
 	return true
+}
+
+// checkVoterChange checks HL-4.
+func (v *pass) checkVoterChange(id event.VoterID, add bool) {
+	members := v.Quorum.Members()
+	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.IsVoter })
+	isSpare := func(m Member) bool { return m.ID == id && !m.IsVoter && m.CaughtUp }
+	isLost := func(m Member) bool { return m.ID == id && v.isLostVoter(m) }
+	switch {
+	case v.isPaused():
+		invariant.Violated("HL-4: voter %d changes while healing is paused", id.Node)
+	case add && !slices.ContainsFunc(members, isSpare):
+		invariant.Violated("HL-4: node %d becomes a voter, but is no caught-up observer in %+v", id.Node, members)
+	case !add && (len(voters)%2 == 1 || !slices.ContainsFunc(voters, isLost)):
+		invariant.Violated("HL-4: node %d is removed from the voters %+v", id.Node, voters)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -34,9 +35,19 @@ var ErrState = errors.New("producer state is malformed")
 
 // AppendTo appends the encoding of the table to dst.
 func (t *Table) AppendTo(dst []byte) []byte {
-	size := headerSize + trailerSize
+	size, listed, open := headerSize+trailerSize, 0, 0
 	for i := t.oldest; i != none; i = t.entries[i].next {
 		size += t.entries[i].encodedSize()
+		listed++
+		if t.entries[i].txn.open {
+			open++
+		}
+	}
+	if open > len(t.open) {
+		invariant.Violated("P-4: %d transactions are open, but %d are listed", open, len(t.open))
+	}
+	if listed != len(t.index) {
+		invariant.Violated("P-6: %d of %d producers are listed", listed, len(t.index))
 	}
 	dst = appendHeader(slices.Grow(dst, size), len(t.index))
 	for i := t.oldest; i != none; i = t.entries[i].next {
@@ -167,6 +178,7 @@ func (e *entry) loadExtension(p []byte) (rest []byte, ok bool) {
 }
 
 func (e *entry) appendTo(dst []byte) []byte {
+	e.checkWindow() // The encoding has only the first sequence number, so it would hide a gap.
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.producer))
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(e.epoch))
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(e.run))

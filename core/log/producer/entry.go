@@ -2,6 +2,7 @@ package producer
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -54,6 +55,7 @@ func (e *entry) check(b record.Batch) Verdict {
 	case b.BaseSequence() == nextSequence(e.window[e.n-1].last):
 		return accept()
 	}
+	e.checkWindow() // A wrong window could acknowledge a batch that was never appended.
 	for _, w := range e.window[:e.n] {
 		if w.first == b.BaseSequence() && w.last == b.LastSequence() {
 			return Verdict{Kind: Duplicate, Base: w.base, End: w.end, LogAppendTime: w.time}
@@ -65,6 +67,15 @@ func (e *entry) check(b record.Batch) Verdict {
 		}
 	}
 	return reject(event.CodeOutOfOrderSequence)
+}
+
+// checkWindow checks P-1.
+func (e *entry) checkWindow() {
+	for i := 1; i < int(e.n); i++ {
+		if !e.window[i-1].precedes(e.window[i]) {
+			invariant.Violated("P-1: producer %d has batch %+v after %+v", e.producer, e.window[i], e.window[i-1])
+		}
+	}
 }
 
 // appendedBeforeWindow reports whether all of b lies between the first known sequence and the window.

@@ -3,6 +3,8 @@ package producer
 import (
 	"cmp"
 	"slices"
+
+	"github.com/highwater-log/highwater/core/invariant"
 )
 
 // A replica whose log starts above offset 0 inherits the state of the earlier batches in pages. A page is an encoded
@@ -63,7 +65,11 @@ func (t *Table) Page(offset, cursor int64, maxBytes int) []byte {
 	dst, n := make([]byte, headerSize, size), 0
 	each(func(e *entry) { dst, n = e.appendTo(dst), n+1 })
 	appendHeader(dst[:0], n)
-	return page.appendTrailer(dst)
+	dst = page.appendTrailer(dst)
+	if len(dst) > maxBytes {
+		invariant.Violated("P-7: the page at cursor %d has %d bytes, but the limit is %d", cursor, len(dst), maxBytes)
+	}
+	return dst
 }
 
 const maxCursor = 1<<63 - 1

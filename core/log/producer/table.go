@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -248,10 +249,17 @@ func (t *Table) add(e entry) int32 {
 		t.entries = append(t.entries, e)
 	}
 	t.index[e.producer] = i
+	if len(t.index) != t.Len() {
+		invariant.Violated("P-5: %d IDs have %d entries after adding producer %d", len(t.index), t.Len(), e.producer)
+	}
 	return i
 }
 
 func (t *Table) remove(i int32) {
+	if e := &t.entries[i]; e.txn.open {
+		invariant.Violated("P-3: removal of producer %d with a transaction open from offset %d",
+			e.producer, e.txn.first)
+	}
 	t.unlink(i)
 	delete(t.index, t.entries[i].producer)
 	t.free = append(t.free, i)

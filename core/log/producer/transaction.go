@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -75,6 +76,8 @@ func (t *Table) applyMarker(e *entry, b record.Batch) {
 	s.close()
 	if i, found := slices.BinarySearchFunc(t.open, openTxn{first: x.First}, compareOpen); found {
 		t.open = slices.Delete(t.open, i, i+1)
+	} else if !slices.ContainsFunc(t.open, func(o openTxn) bool { return o.first == x.First }) {
+		invariant.Violated("P-4: transaction %+v ends, but was not listed as open", x)
 	}
 	if whole && !m.Commit {
 		t.aborted.add(x)

@@ -23,6 +23,14 @@
 //	ML-2  A fetch gets one response, and not before there is something new or its wait time has expired.
 //	ML-3  Fetched batches are appended only if they are complete, verified, continue the local log, and are not
 //	      newer than the current epoch.
+//	ML-4  Only the leader appends new records.
+//	ML-5  Raft appends a batch only once its epoch is durable in the hard state. Recovery would otherwise refuse
+//	      the hard state as an older copy.
+//	ML-6  A truncation removes no committed record.
+//	ML-7  The log is trimmed to a snapshot, or replaced by one, only if that is in the store and durable.
+//	ML-8  The snapshot that replaces the log is the one that Raft names, downloaded to its last piece.
+//	ML-9  A snapshot is begun only when no other is in progress and the log starts at the latest one. A local
+//	      snapshot gets no batch after its footer, and a download gets no local batch.
 //
 // The package interprets only control records (control_state.go). The owner of the metadata image supplies snapshot
 // contents; this package stores and serves the snapshots, and trims the log to them (snapshot.go).

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata/raft"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
@@ -46,6 +47,7 @@ func (l *Log) applyOutput(o *raft.Output, out *event.Buf) {
 	case raft.Send:
 		l.send(o.Packet, out)
 	case raft.AppendLeaderChange:
+		l.checkEpochDurable(o)
 		l.appendLeaderChange(o, out)
 	case raft.AppendVoters:
 		out.Hit("metalog/voters-changed")
@@ -55,8 +57,12 @@ func (l *Log) applyOutput(o *raft.Output, out *event.Buf) {
 	case raft.Install:
 		l.installSnapshot(o.Snapshot, out)
 	case raft.Append:
+		l.checkEpochDurable(o)
 		l.appendFetched(o.Epoch, out)
 	case raft.Truncate:
+		if hw := l.HighWatermark(); o.Offset < hw {
+			invariant.Violated("ML-6: truncation to offset %d, below the high watermark %d", o.Offset, hw)
+		}
 		out.Hit("metalog/truncated")
 		l.store.Truncate(l.part, o.Offset, o.Epoch, out)
 		if mutant.Enabled(mutant.TruncatedVotersKept) {
@@ -68,6 +74,13 @@ func (l *Log) applyOutput(o *raft.Output, out *event.Buf) {
 	case raft.Halt:
 		l.halted = o.Reason
 	case raft.RoleChanged, raft.Rejected: // diagnostics only
+	}
+}
+
+// checkEpochDurable checks ML-5 for an output that may append the first batch of its epoch.
+func (l *Log) checkEpochDurable(o *raft.Output) {
+	if durable := l.store.Hard().Term; o.Epoch > durable {
+		invariant.Violated("ML-5: %v in epoch %d, but the durable epoch is %d", o.Kind, o.Epoch, durable)
 	}
 }
 
@@ -160,6 +173,9 @@ func (l *Log) Append(b record.Batch, out *event.Buf) bool {
 		return false
 	}
 	epoch, _ := l.raft.Leads()
+	if role := l.raft.Role(); role != raft.Leader {
+		invariant.Violated("ML-4: append at offset %d as %v in epoch %d", l.End(), role, epoch)
+	}
 	b.Stamp(l.End(), epoch)
 	l.append(b, out)
 	l.applyOutputs(nil, out)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -155,6 +156,10 @@ func (l *Log) BeginSnapshot(id event.SnapshotID, out *event.Buf) bool {
 
 // newDraft creates an empty snapshot in the free slot.
 func (l *Log) newDraft(id event.SnapshotID, out *event.Buf) *draft {
+	if l.draft != nil || l.base != l.latest.id {
+		invariant.Violated("ML-9: snapshot %+v begins with base %+v and latest %+v; another in progress: %t",
+			id, l.base, l.latest.id, l.draft != nil)
+	}
 	tp := l.slot(0)
 	if p := l.store.Get(tp); p != nil {
 		tp = l.slot(1)
@@ -191,6 +196,9 @@ func (l *Log) WritingSnapshot() bool { return l.draft != nil && l.draft.local &&
 
 // PutSnapshot appends a batch to the snapshot being written. It returns false if the store is full.
 func (l *Log) PutSnapshot(b record.Batch, out *event.Buf) bool {
+	if !l.WritingSnapshot() {
+		invariant.Violated("ML-9: a batch is added, but no local snapshot is being written")
+	}
 	if l.store.AppendCapacity() < int64(len(b)) {
 		return false
 	}
@@ -238,8 +246,18 @@ func (l *Log) trimToSnapshot(out *event.Buf) {
 		}
 		l.deleteUnusedSnapshots(out)
 	case l.trimming != l.latest.id.End && l.part.Log().Flushed() >= l.latest.id.End && l.store.CanTrim():
+		l.checkDurable(l.latest)
 		l.trimming = l.latest.id.End
 		l.store.Trim(l.part, l.trimming, out)
+	}
+}
+
+// checkDurable checks ML-7 before the records that s covers are discarded.
+func (l *Log) checkDurable(s snapshot) {
+	stored := l.store.Get(s.part.TP()) == s.part
+	if log := s.part.Log(); !stored || log.Flushed() < log.End() {
+		invariant.Violated("ML-7: records are discarded for snapshot %+v, which is flushed to %d of %d; stored: %t",
+			s.id, log.Flushed(), log.End(), stored)
 	}
 }
 
@@ -328,6 +346,10 @@ func (l *Log) reportPieceStored(upTo int64, out *event.Buf) {
 
 // installSnapshot replaces the log with a downloaded snapshot.
 func (l *Log) installSnapshot(id event.SnapshotID, out *event.Buf) {
+	if d := l.draft; d == nil || d.id != id || !d.last {
+		invariant.Violated("ML-8: snapshot %+v replaces the log, but has not been downloaded", id)
+	}
+	l.checkDurable(l.draft.snapshot)
 	out.Hit("metalog/snapshot-installed")
 	l.latest, l.base, l.draft = l.draft.snapshot, id, nil
 	l.dropCache(out)

@@ -37,12 +37,14 @@ func TestLog_SnapshotPieceWaitsForFreeSlot(t *testing.T) {
 		m.do(func(out *event.Buf) {
 			m.log.BeginSnapshot(event.SnapshotID{End: m.log.End(), Epoch: m.log.part.Log().LastEpoch()}, out)
 			m.log.EndSnapshot(out)
-			if round == 1 {
-				m.log.latest, m.log.draft = m.log.draft.snapshot, nil // as once the footer is durable
-				m.log.piece = event.FetchSnapshotReply{Size: 1000, Bytes: batch(download.End, download.Epoch, "x")}
-				m.log.storePiece(download, 0, out)
-			}
 		})
+		if m.log.base == m.log.latest.id {
+			t.Fatal("the log is not waiting for its trim")
+		}
+		if round == 1 {
+			m.log.piece = event.FetchSnapshotReply{Size: 1000, Bytes: batch(download.End, download.Epoch, "x")}
+			m.do(func(out *event.Buf) { m.log.storePiece(download, 0, out) })
+		}
 		m.wait(100 * event.Millisecond)
 	}
 	if d := m.log.draft; d == nil || d.id != download {
