@@ -7,7 +7,7 @@ import (
 
 // tmpfs stands in for btrfs, which only root can mount. Both accept RWF_DSYNC.
 func TestProbe_AvoidsDSyncOnAnUntestedFileSystem(t *testing.T) {
-	dir, err := os.MkdirTemp("/dev/shm", "highwater-")
+	dir, err := os.MkdirTemp("/dev/shm", "highwater-") //nolint:usetesting // The directory must be on tmpfs.
 	if err != nil {
 		t.Skip("needs a tmpfs:", err)
 	}

@@ -142,7 +142,7 @@ func (ds *denials) explain(ctx context.Context, err error) error {
 		if d.Operation != 0 {
 			d.Principal = principal
 			line = d.complete(ctx, broker, needed).String()
-			text = strings.ReplaceAll(text, d.Denial.String(), line) // The broker may have named a weaker permission.
+			text = strings.ReplaceAll(text, d.String(), line) // The broker may have named a weaker permission.
 		}
 		if !strings.Contains(text, line) {
 			text += "\n" + line
