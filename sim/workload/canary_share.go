@@ -8,53 +8,54 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// beginShareDelivery writes a record, joins the canary's group, acquires records and accepts them. The partition's
+// deliverShare writes a record, joins the canary's group, acquires records and accepts them. The partition's
 // leader must load and save the group's state at the coordinator, which is often on another broker.
-func (k *Canary) beginShareDelivery() {
+func (k *Canary) deliverShare() {
+	join := &kmsg.ShareGroupHeartbeatRequest{
+		Version: 1, GroupID: k.Key, MemberID: k.Key, SubscribedTopicNames: []string{CanaryTopic},
+	}
 	if len(k.Partitions) == 0 {
-		k.joinShareGroup(func() {})
+		k.call(destination{key: k.Key}, join)
 		return
 	}
-	k.produce(func(code int16) int16 { return ifSucceeded(code, func() { k.joinShareGroup(k.acquire) }) })
+	for { // After any error, the member or its session may have ended.
+		k.produce(nil)
+		k.call(destination{key: k.Key}, join)
+		if acquired := k.acquire(); len(acquired) > 0 && k.accept(acquired) {
+			return
+		}
+	}
 }
 
-func (k *Canary) joinShareGroup(next func()) {
-	canaryRequest(k, canaryRoute{key: k.Key}, &kmsg.ShareGroupHeartbeatRequest{
-		Version: 1, GroupID: k.Key, MemberID: k.Key, SubscribedTopicNames: []string{CanaryTopic},
-	}, func(r *kmsg.ShareGroupHeartbeatResponse) int16 { return ifSucceeded(r.ErrorCode, next) })
-}
-
-// restartShareDelivery begins again, because the member or its session may have ended. It returns code.
-func (k *Canary) restartShareDelivery(code int16) int16 {
-	k.beginShareDelivery()
-	return code
-}
+func anyError(event.Code) bool { return true }
 
 // acquire opens a share session and fetches. A group starts at the end of a partition, so its first fetch is empty.
-func (k *Canary) acquire() {
+func (k *Canary) acquire() (acquired []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) {
 	p := kmsg.NewShareFetchRequestTopicPartition()
 	p.Partition = k.partition()
-	canaryRequest(k, canaryRoute{partition: p.Partition}, &kmsg.ShareFetchRequest{
+	k.callUntil(request{to: canaryLeader(p.Partition), msg: &kmsg.ShareFetchRequest{
 		Version: 1, GroupID: &k.Key, MemberID: &k.Key, MaxWaitMillis: 200, MinBytes: 1, MaxBytes: 1 << 20,
 		MaxRecords: 1000, BatchSize: 1000,
 		Topics: []kmsg.ShareFetchRequestTopic{
 			{TopicID: k.topicID, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}},
 		},
-	}, func(r *kmsg.ShareFetchResponse) int16 {
+	}, check: func(resp kmsg.Response) event.Code {
+		r := resp.(*kmsg.ShareFetchResponse)
 		var got kmsg.ShareFetchResponseTopicPartition
 		if len(r.Topics) > 0 && len(r.Topics[0].Partitions) > 0 {
 			got = r.Topics[0].Partitions[0]
 		}
-		if len(got.AcquiredRecords) == 0 {
-			return k.restartShareDelivery(cmp.Or(r.ErrorCode, got.ErrorCode, int16(event.CodeRequestTimedOut)))
+		acquired = got.AcquiredRecords
+		if len(acquired) == 0 {
+			return cmp.Or(event.Code(r.ErrorCode), event.Code(got.ErrorCode), event.CodeRequestTimedOut)
 		}
-		k.accept(got.AcquiredRecords)
-		return 0
-	})
+		return event.CodeNone
+	}}, anyError)
+	return acquired
 }
 
 // accept acknowledges records. The leader responds once the coordinator has saved that.
-func (k *Canary) accept(acquired []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) {
+func (k *Canary) accept(acquired []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) (ok bool) {
 	p := kmsg.ShareAcknowledgeRequestTopicPartition{Partition: k.partition()}
 	for _, a := range acquired {
 		p.AcknowledgementBatches = append(p.AcknowledgementBatches,
@@ -62,19 +63,17 @@ func (k *Canary) accept(acquired []kmsg.ShareFetchResponseTopicPartitionAcquired
 				FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: []int8{int8(event.AckAccept)},
 			})
 	}
-	canaryRequest(k, canaryRoute{partition: p.Partition}, &kmsg.ShareAcknowledgeRequest{
+	o := k.callUntil(request{to: canaryLeader(p.Partition), msg: &kmsg.ShareAcknowledgeRequest{
 		Version: 1, GroupID: &k.Key, MemberID: &k.Key, ShareSessionEpoch: event.EpochLeave,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{TopicID: k.topicID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}},
 		},
-	}, func(r *kmsg.ShareAcknowledgeResponse) int16 {
-		code := r.ErrorCode
-		if code == 0 {
-			code = r.Topics[0].Partitions[0].ErrorCode
+	}, check: func(resp kmsg.Response) event.Code {
+		r := resp.(*kmsg.ShareAcknowledgeResponse)
+		if r.ErrorCode != 0 {
+			return event.Code(r.ErrorCode)
 		}
-		if code != 0 {
-			return k.restartShareDelivery(code)
-		}
-		return 0
-	})
+		return event.Code(r.Topics[0].Partitions[0].ErrorCode)
+	}}, anyError)
+	return o.code == event.CodeNone
 }

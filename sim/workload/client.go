@@ -22,8 +22,13 @@ const (
 )
 
 // Client is a simulated Kafka client. The simulator feeds it network events and ticks, then collects its output with
-// TakeActions.
+// TakeActions, and calls Close at the end of the run.
 type Client struct {
+	// OnPanic receives a panic of one of the client's coroutines, while the stack still shows its origin. By default
+	// the panic continues in the client's caller.
+	OnPanic func(recovered any)
+	stops   []func() // of its coroutines
+
 	id     int
 	name   string
 	spec   fault.Client
@@ -118,7 +123,7 @@ func NewReader(id int, h *fault.Header) *Client {
 func newClient(id int, h *fault.Header, spec fault.Client) *Client {
 	c := &Client{
 		id: id, name: fmt.Sprintf("c%d", id), spec: spec, wallMs: h.WallMs, conns: make([]conn, h.NodeCount()),
-		bootstrap: spec.Bootstrap, groupSessionMs: h.GroupSession(),
+		bootstrap: spec.Bootstrap, groupSessionMs: h.GroupSession(), OnPanic: func(p any) { panic(p) },
 	}
 	if h.HasPlainTopic() {
 		c.plain = h.TxnTopics()
@@ -131,6 +136,13 @@ func newClient(id int, h *fault.Header, spec fault.Client) *Client {
 		c.topics = append(c.topics, topic{Topic: t})
 	}
 	return c
+}
+
+// Close releases the client's coroutines. Its results stay readable, but it must get no more events.
+func (c *Client) Close() {
+	for _, stop := range c.stops {
+		stop()
+	}
 }
 
 // History returns the client's operations in invocation order. Return is 0 for those with an unknown outcome.

@@ -70,7 +70,7 @@ func (p *processor) active(c *Client) role {
 	if p.member.busy {
 		return p.member
 	}
-	if p.txn.pending == nil && c.next < len(c.ops) {
+	if !p.txn.active && c.next < len(c.ops) {
 		switch c.ops[c.next].Do {
 		case DoHeartbeat, DoLeave, DoVanish:
 			return p.member
@@ -85,18 +85,16 @@ func (p *processor) done(c *Client) bool           { return p.active(c).done(c) 
 
 // consumeAssigned is consume for one of the member's partitions, if it has any. The member sometimes stalls
 // afterwards for longer than its session, and then continues as a zombie.
-func (x *transactor) consumeAssigned(next func()) {
+func (x *transactor) consumeAssigned() event.Code {
 	if len(x.member.Owned) == 0 {
-		next()
-		return
+		return event.CodeNone
 	}
-	x.consume(x.c.spec.Group, fault.Pick(x.rand, x.member.Owned...), func() {
-		if x.rand.OneIn(6) {
-			sessionMs := int(x.c.groupSessionMs)
-			x.notBefore = x.now.Now + event.Time(x.rand.Between(sessionMs, 3*sessionMs))*event.Millisecond
-		}
-		next()
-	})
+	code := x.consume(x.c.spec.Group, fault.Pick(x.rand, x.member.Owned...))
+	if code == event.CodeNone && x.rand.OneIn(6) {
+		sessionMs := int(x.c.groupSessionMs)
+		x.notBefore = x.now.Now + event.Time(x.rand.Between(sessionMs, 3*sessionMs))*event.Millisecond
+	}
+	return code
 }
 
 // isMemberFenced reports whether code is how a TxnOffsetCommit rejects a former owner. As in Kafka, that is the same

@@ -10,7 +10,7 @@ import (
 // DUPLICATE_SEQUENCE_NUMBER is legal only for a retry that later batches pushed out of the deduplication window.
 func TestProducer_RetryOutsideDedupWindow(t *testing.T) {
 	for _, later := range []int{dedupWindow - 1, dedupWindow} {
-		s := newScript(t, fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 1, Timeout: event.Second}, 1)
+		s := newDriver(t, fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 1, Timeout: event.Second}, 1)
 		s.tick(2 * event.Second)
 		s.connect()
 		p := s.c.role.(*producer)
@@ -24,7 +24,7 @@ func TestProducer_RetryOutsideDedupWindow(t *testing.T) {
 
 // A producer that gives up on a leaderless partition abandons its ID, and must not continue without a new one.
 func TestProducer_StartsNothingWithoutID(t *testing.T) {
-	s := newScript(t, fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 1, Timeout: event.Second}, 2)
+	s := newDriver(t, fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 1, Timeout: event.Second}, 2)
 	p := s.c.role.(*producer)
 	s.c.conns = append(s.c.conns, s.c.conns[0]) // only clusters have leaderless partitions
 	s.c.topics[0].leaders = []int{0, noLeader}

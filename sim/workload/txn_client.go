@@ -110,13 +110,10 @@ func NewTxnReader(id int, h *fault.Header, damaged bool) *Client {
 	return c
 }
 
-// transactor is the role of a transactional client. An operation is a chain of requests, each started by the result
-// of the one before.
+// transactor is the role of a transactional client.
 type transactor struct {
-	metadata
-	c           *Client
+	*script
 	h           *fault.Header
-	now         Moment
 	final       bool
 	maxAttempts int // per request
 	// spareAttempts are shared by all requests. They outlast the timeout of any transaction once, but not for every
@@ -126,12 +123,9 @@ type transactor struct {
 	ownID         string       // the transactional ID of operations without a Key
 	member        *MemberState // nil unless the client is a processor
 
-	pending      *txnCall
-	busy         bool
-	notBefore    event.Time
-	coordinators map[destination]int   // never iterated
-	former       map[string]int        // by group: the last coordinator that failed; never iterated
-	positions    map[destination]int64 // of reads; never iterated
+	failures  int                   // failed attempts of the last request, without spare ones
+	former    map[string]int        // by group: the last coordinator that failed; never iterated
+	positions map[destination]int64 // of reads; never iterated
 
 	op   *fault.Op
 	rand *fault.Seq // the choices of op
@@ -142,73 +136,21 @@ type transactor struct {
 	sequences map[destination]int32 // never iterated
 	uncertain bool                  // a request of this transaction may still be in flight
 	values    uint64
-	sent      []*txnCall // for DoReplay
-}
-
-// destination is the leader of a partition or, if topic is nil, the coordinator of a key.
-type destination struct {
-	topic     *topic
-	partition int32
-	key       string
-	keyType   int8
-}
-
-// txnCall is a request that is retried until it has a final result or has used its attempts.
-type txnCall struct {
-	to       destination
-	broker   int // overrides to, unless it is noLeader
-	req      kmsg.Request
-	attempts int
-	parse    func(kmsg.Response) int16 // returns the error code
-	then     func(event.Code)
+	sent      []request // for DoReplay
 }
 
 func newTransactor(c *Client, h *fault.Header) *transactor {
-	return &transactor{
-		c: c, h: h, maxAttempts: 10, coordinators: map[destination]int{}, positions: map[destination]int64{},
-		former: map[string]int{}, ownID: c.spec.Group,
+	x := &transactor{
+		h: h, maxAttempts: 10, positions: map[destination]int64{}, former: map[string]int{}, ownID: c.spec.Group,
 	}
+	x.script = newScript(c, x.run)
+	x.usesMetadata = true
+	return x
 }
 
-// request makes req the next request of x.
-func request[R kmsg.Response](
-	x *transactor, to destination, req kmsg.Request, parse func(R) int16, then func(event.Code),
-) {
-	x.pending = &txnCall{
-		to: to, broker: noLeader, req: req, then: then, parse: func(r kmsg.Response) int16 { return parse(r.(R)) },
-	}
-}
-
-func (x *transactor) done(c *Client) bool { return x.pending == nil && c.next == len(c.ops) }
-
-func (x *transactor) deadline(c *Client) event.Time {
-	switch {
-	case x.busy:
-		return event.Never
-	case x.needsRefresh(c):
-		return max(x.notBefore, x.metadata.deadline())
-	case x.pending == nil:
-		return max(x.notBefore, c.pauseUntil)
-	}
-	return x.notBefore
-}
-
-func (x *transactor) pump(c *Client, m Moment) {
-	x.now = m
-	if x.done(c) || m.Now < x.deadline(c) || !x.ensureFresh(c, m) {
-		return
-	}
-	if x.pending == nil {
-		x.op, x.rand = &c.ops[c.next], choices(c.ops[c.next].Variant)
-		c.advance(m)
-		x.start()
-	}
-	if x.pending != nil {
-		x.attempt(x.pending)
-	}
-}
-
-func (x *transactor) start() {
+func (x *transactor) run() {
+	x.op = x.takeOp()
+	x.rand = choices(x.op.Variant)
 	switch to := (destination{topic: &x.c.topics[x.op.Topic], partition: x.op.Partition}); x.op.Do {
 	case DoFetch:
 		x.poll(to)
@@ -220,98 +162,72 @@ func (x *transactor) start() {
 		x.finalTxn()
 	case DoFirstStage, DoSecondStage:
 		if x.stageFailures < maxStageFailures {
-			x.beginTxn()
+			x.transact()
 		}
 	default:
-		x.beginTxn()
+		x.transact()
 	}
 }
 
-func (x *transactor) brokerOf(call *txnCall) int {
-	if call.broker != noLeader {
-		return call.broker
-	} else if call.to.topic != nil {
-		return x.c.leader(call.to.topic, call.to.partition)
-	} else if broker, known := x.coordinators[call.to]; known {
-		return broker
+// call retries r until it has a final result or has used its attempts.
+func (x *transactor) call(r request) outcome {
+	x.awaitStep()
+	x.failures = 0
+	o := x.do(r, func(o outcome) bool {
+		if !o.inLookup && !x.isRetriable(r.msg, o.code) {
+			return false
+		}
+		if broker, known := x.brokers[r.to]; known && r.to.keyType == groupKey && (r.via == nil || x.failures > 0) {
+			x.former[r.to.key] = broker
+		}
+		delete(x.brokers, r.to)
+		x.backOff()
+		x.stale, x.uncertain = r.to.topic != nil, true
+		return x.op.Do != DoProduce && x.takeAttempt()
+	})
+	if o.inLookup {
+		o.code = event.CodeCoordinatorNotAvailable
 	}
-	return noLeader
+	return o
 }
 
-func (x *transactor) attempt(call *txnCall) {
-	c, broker := x.c, x.brokerOf(call)
-	switch {
-	case broker == noLeader && call.to.topic == nil:
-		x.busy = true
-		req := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: call.to.key, CoordinatorType: call.to.keyType}
-		c.call(x.now, req, func(m Moment, response kmsg.Response) {
-			x.now, x.busy = m, false
-			if r, ok := response.(*kmsg.FindCoordinatorResponse); ok && r.ErrorCode == 0 {
-				x.coordinators[call.to] = int(r.NodeID)
-			} else {
-				x.onResult(call, event.CodeCoordinatorNotAvailable)
-			}
-		})
-	case !c.ensureConnected(broker):
-		x.onResult(call, event.CodeLeaderNotAvailable)
-	default:
-		x.busy = true
-		c.callAt(x.now, broker, call.req, func(m Moment, response kmsg.Response) {
-			x.now, x.busy = m, false
-			if response == nil {
-				x.onResult(call, event.CodeRequestTimedOut)
-			} else {
-				x.onResult(call, event.Code(call.parse(response)))
-			}
-		})
-	}
-}
-
-func (x *transactor) onResult(call *txnCall, code event.Code) {
+// isRetriable classifies the error of req, and fails the run if req should never get it.
+func (x *transactor) isRetriable(req kmsg.Request, code event.Code) bool {
 	switch code {
-	case event.CodeNone, event.CodeOffsetOutOfRange, event.CodeInvalidTxnState, event.CodeTransactionAbortable,
+	case event.CodeOffsetOutOfRange, event.CodeInvalidTxnState, event.CodeTransactionAbortable,
 		event.CodeProducerFenced, event.CodeInvalidProducerIDMapping:
+		return false
 	case event.CodeNotCoordinator, event.CodeCoordinatorLoadInProgress, event.CodeConcurrentTransactions,
 		event.CodeUnstableOffsetCommit, event.CodeOffsetNotAvailable:
-		if x.retry(call) {
-			return
-		}
-	default:
-		if _, isCommit := call.req.(*kmsg.TxnOffsetCommitRequest); isCommit && x.member != nil && isMemberFenced(code) {
-			break
-		}
-		if class, ok := classifyError(code); !ok {
-			x.c.fail(fmt.Sprintf("%T returned unexpected error %s", call.req, code))
-		} else if class == retriable && x.retry(call) {
-			return
-		}
+		return true
 	}
-	x.pending = nil
-	call.then(code)
+	if _, isCommit := req.(*kmsg.TxnOffsetCommitRequest); isCommit && x.member != nil && isMemberFenced(code) {
+		return false
+	}
+	class, ok := classifyError(code)
+	if !ok {
+		x.c.fail(fmt.Sprintf("%T returned unexpected error %s", req, code))
+	}
+	return ok && class == retriable
 }
 
-func (x *transactor) retry(call *txnCall) bool {
-	if broker, known := x.coordinators[call.to]; known && call.broker == noLeader && call.to.keyType == 0 {
-		x.former[call.to.key] = broker
-	}
-	delete(x.coordinators, call.to)
-	x.notBefore, x.stale, x.uncertain = x.c.retryTime(x.now), call.to.topic != nil, true
-	call.broker = noLeader
-	if call.attempts == x.maxAttempts-1 && x.spareAttempts > 0 {
+// takeAttempt counts a failure, and reports whether the request has another attempt.
+func (x *transactor) takeAttempt() bool {
+	if x.failures == x.maxAttempts-1 && x.spareAttempts > 0 {
 		x.spareAttempts--
 		return true
 	}
-	call.attempts++
-	if call.attempts == x.maxAttempts && isStage(x.op) {
+	x.failures++
+	if x.failures == x.maxAttempts && isStage(x.op) {
 		x.stageFailures++
 	}
-	return call.attempts < x.maxAttempts
+	return x.failures < x.maxAttempts
 }
 
 // sendUnawaited sends a request once, if its broker is connected, and ignores the response.
-func (x *transactor) sendUnawaited(call *txnCall) {
-	if broker := x.brokerOf(call); x.c.ensureConnected(broker) {
-		x.c.callAt(x.now, broker, call.req, func(Moment, kmsg.Response) {})
+func (x *transactor) sendUnawaited(r request) {
+	if broker := x.brokerOf(r.to); x.c.ensureConnected(broker) {
+		x.c.callAt(x.now, broker, r.msg, func(Moment, kmsg.Response) {})
 	}
 }
 

@@ -21,12 +21,12 @@ func (x *transactor) poll(to destination) {
 	case x.rand.OneIn(3):
 		from = int64(x.rand.Below(int(from) + 1))
 	}
-	x.read(to, from, func(op *history.Op) {
-		x.positions[to] = max(x.positions[to], op.End)
-		if x.final && op.End > from {
-			x.poll(to)
-		}
-	})
+	end := x.read(to, from)
+	for x.final && end > from {
+		from = end
+		end = x.read(to, from)
+	}
+	x.positions[to] = max(x.positions[to], end)
 }
 
 // listStable asks for the last stable offset, which a checker compares with the log.
@@ -35,17 +35,17 @@ func (x *transactor) listStable(to destination) {
 		Partition: to.partition, CurrentLeaderEpoch: -1,
 		Timestamp: fault.Pick[int64](x.rand, event.TimestampLatest, event.TimestampMax),
 	}
-	request(x, to, &kmsg.ListOffsetsRequest{
+	x.call(request{to: to, msg: &kmsg.ListOffsetsRequest{
 		Version: 7, ReplicaID: -1, IsolationLevel: 1,
 		Topics: []kmsg.ListOffsetsRequestTopic{{
 			Topic: to.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p},
 		}},
-	}, func(r *kmsg.ListOffsetsResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }, func(event.Code) {})
+	}})
 }
 
-// read fetches with read_committed, possibly from a follower. If from was deleted, the operation fails and its End is
+// read fetches with read_committed, possibly from a follower, and returns the next offset. If from was deleted, that is
 // the log start offset. A final read that an open transaction blocks fails with CodeUnstableOffsetCommit.
-func (x *transactor) read(to destination, from int64, then func(*history.Op)) {
+func (x *transactor) read(to destination, from int64) int64 {
 	op := x.c.beginOp(x.now, history.ReadCommitted, to.topic, to.partition)
 	op.Offset, op.End, op.Final = from, from, x.final
 	p, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
@@ -54,8 +54,8 @@ func (x *transactor) read(to destination, from int64, then func(*history.Op)) {
 	req.Version, req.IsolationLevel, req.SessionEpoch = fault.Pick[int16](x.rand, 11, 12), 1, -1
 	req.MaxWaitMillis, req.MinBytes = int32(x.rand.LogBetween(1, 20)), fault.Pick[int32](x.rand, 1, 1, 1000)
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: to.topic.Name, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	request(x, to, req, func(r *kmsg.FetchResponse) int16 {
-		got := &r.Topics[0].Partitions[0]
+	fetch := request{to: to, msg: req, check: func(r kmsg.Response) event.Code {
+		got := &r.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		op.HighWatermark, op.LogStart = got.HighWatermark, got.LogStartOffset
 		if err := deliverCommitted(op, got); err != nil {
 			x.c.fail(fmt.Sprintf("fetch of %s/%d from offset %d: %v", op.Topic, op.Partition, from, err))
@@ -64,22 +64,22 @@ func (x *transactor) read(to destination, from int64, then func(*history.Op)) {
 		case code == event.CodeOffsetOutOfRange && op.LogStart > from:
 			op.End = op.LogStart
 		case code == event.CodeOffsetOutOfRange && x.final: // deleted during the read
-			return int16(event.CodeOffsetNotAvailable)
+			return event.CodeOffsetNotAvailable
 		case code == event.CodeNone && x.final && op.End == from && from < op.HighWatermark:
-			return int16(event.CodeUnstableOffsetCommit)
+			return event.CodeUnstableOffsetCommit
 		}
-		return got.ErrorCode
-	}, func(code event.Code) {
-		op.Outcome, op.Code, op.Return = history.OK, int16(code), x.now.Event
-		if code != event.CodeNone {
-			op.Outcome = history.Fail
-		}
-		then(op)
-	})
+		return event.Code(got.ErrorCode)
+	}}
 	if x.h.Racks > 0 && !x.final && x.rand.OneIn(2) {
-		x.pending.broker = x.rand.Below(x.h.NodeCount())
-		req.Rack = x.h.RackOf(x.pending.broker)
+		fetch.via = new(x.rand.Below(x.h.NodeCount()))
+		req.Rack = x.h.RackOf(*fetch.via)
 	}
+	code := x.call(fetch).code
+	op.Outcome, op.Code, op.Return = history.OK, int16(code), x.now.Event
+	if code != event.CodeNone {
+		op.Outcome = history.Fail
+	}
+	return op.End
 }
 
 // deliverCommitted adds to op the records that a consumer delivers, by the rules of KIP-98.
@@ -112,46 +112,46 @@ func deliverCommitted(op *history.Op, got *kmsg.FetchResponseTopicPartition) err
 
 // fetchOffset reads a group's stable offset of a partition of the first topic, and makes it the start of the input of
 // x.txn.
-func (x *transactor) fetchOffset(group string, partition int32, then func(event.Code)) {
+func (x *transactor) fetchOffset(group string, partition int32) event.Code {
 	name := x.c.topics[0].Name
-	request(x, destination{key: group}, &kmsg.OffsetFetchRequest{
+	fetch := request{to: destination{key: group}, msg: &kmsg.OffsetFetchRequest{
 		Version: 7, Group: group, RequireStable: true,
 		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: name, Partitions: []int32{partition}}},
-	}, func(r *kmsg.OffsetFetchResponse) int16 {
+	}, check: func(resp kmsg.Response) event.Code {
+		r := resp.(*kmsg.OffsetFetchResponse)
 		if r.ErrorCode != 0 {
-			return r.ErrorCode
+			return event.Code(r.ErrorCode)
 		}
 		p := &r.Topics[0].Partitions[0]
 		if from := max(p.Offset, 0); p.ErrorCode == 0 {
 			x.txn.Consumed = []history.Consumed{{Group: group, Topic: name, Partition: partition, From: from, To: from}}
 		}
-		return p.ErrorCode
-	}, then)
+		return event.Code(p.ErrorCode)
+	}}
 	if former, ok := x.former[group]; ok && !x.final && x.rand.OneIn(2) {
-		x.pending.broker = former // as after a FindCoordinator response from a broker with old metadata
+		fetch.via = &former // as after a FindCoordinator response from a broker with old metadata
 	}
+	return x.call(fetch).code
 }
 
 // consume reads the input of the transaction, from the group's committed offset.
-func (x *transactor) consume(group string, partition int32, next func()) {
-	x.fetchOffset(group, partition, x.orAbort(func() {
-		input := destination{topic: &x.c.topics[0], partition: partition}
-		x.read(input, x.txn.Consumed[0].From, func(op *history.Op) {
-			x.txn.Consumed[0].To = op.End
-			next()
-		})
-	}))
+func (x *transactor) consume(group string, partition int32) event.Code {
+	code := x.fetchOffset(group, partition)
+	if code == event.CodeNone {
+		input := &x.txn.Consumed[0]
+		input.To = x.read(destination{topic: &x.c.topics[0], partition: partition}, input.From)
+	}
+	return code
 }
 
 // finalTxn succeeds only if neither coordinator is stuck in a transaction of Op.Key.
 func (x *transactor) finalTxn() {
 	x.txn = x.c.beginOp(x.now, history.Transaction, &topic{}, 0)
 	x.txn.Key, x.txn.Final, x.txn.Outcome, x.id = x.op.Key, true, history.Fail, ""
-	x.fetchOffset(x.op.Key, x.op.Partition, func(code event.Code) {
-		x.txn.Code = int16(code)
-		if code == event.CodeNone {
-			x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
-			x.initProducer(x.op.Key, func(code event.Code) { x.txn.Code = int16(code) })
-		}
-	})
+	code := x.fetchOffset(x.op.Key, x.op.Partition)
+	if code == event.CodeNone {
+		x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
+		code = x.initProducer(x.op.Key)
+	}
+	x.txn.Code = int16(code)
 }

@@ -11,10 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func coordinatorOf(transactionalID string) destination {
-	return destination{key: transactionalID, keyType: 1}
-}
-
 // isLegacy reports whether the client adds partitions itself and keeps its epoch between transactions (KIP-98). A late
 // request could then join or end its next transaction. Like the Java client, it gets a new epoch if one may be left.
 func (x *transactor) isLegacy() bool { return x.c.spec.TxnVersion == 1 }
@@ -26,14 +22,14 @@ func (x *transactor) version(legacy, current int16) int16 {
 	return current
 }
 
-// keepForReplay lets DoReplay repeat the pending request, if the protocol promises to tolerate that.
-func (x *transactor) keepForReplay() {
+// keepForReplay lets DoReplay repeat r, if the protocol promises to tolerate that.
+func (x *transactor) keepForReplay(r request) {
 	if !x.isLegacy() {
-		x.sent = append(x.sent, x.pending)
+		x.sent = append(x.sent, r)
 	}
 }
 
-func (x *transactor) initProducer(id string, then func(event.Code)) {
+func (x *transactor) initProducer(id string) event.Code {
 	timeout := int32(x.rand.LogBetween(20, 400))
 	if x.h.NodeCount() > 1 {
 		timeout *= 10
@@ -45,13 +41,13 @@ func (x *transactor) initProducer(id string, then func(event.Code)) {
 		req.ProducerID, req.ProducerEpoch = x.producer.ID, x.producer.Epoch
 	}
 	x.id = ""
-	request(x, coordinatorOf(id), req, func(r *kmsg.InitProducerIDResponse) int16 {
-		if r.ErrorCode == 0 {
-			x.id, x.uncertain = id, false
-			x.setProducer(r.ProducerID, r.ProducerEpoch)
-		}
-		return r.ErrorCode
-	}, then)
+	o := x.call(request{to: coordinatorOf(id), msg: req})
+	if o.code == event.CodeNone {
+		r := o.resp.(*kmsg.InitProducerIDResponse)
+		x.id, x.uncertain = id, false
+		x.setProducer(r.ProducerID, r.ProducerEpoch)
+	}
+	return o.code
 }
 
 func (x *transactor) setProducer(id int64, epoch int16) {
@@ -61,67 +57,58 @@ func (x *transactor) setProducer(id int64, epoch int16) {
 	x.producer, x.sequences = event.Producer{ID: id, Epoch: epoch}, map[destination]int32{}
 }
 
-func (x *transactor) beginTxn() {
+// transact runs one transaction. It aborts after the first request that fails.
+func (x *transactor) transact() {
 	if id := cmp.Or(x.op.Key, x.ownID); x.id != id || x.uncertain {
-		x.initProducer(id, func(code event.Code) {
-			if code == event.CodeNone {
-				x.beginTxn()
-			}
-		})
-		return
+		if code := x.initProducer(id); code != event.CodeNone {
+			return
+		}
 	}
 	x.txn = x.c.beginOp(x.now, history.Transaction, &topic{}, 0)
 	x.txn.Outcome, x.txn.PID, x.txn.Epoch = history.Fail, x.producer.ID, x.producer.Epoch
-	write := func() { x.write(x.op.Extra + 1) }
+	code := event.CodeNone
 	switch {
 	case x.member != nil:
-		x.consumeAssigned(write)
+		code = x.consumeAssigned()
 	case x.op.Do == DoSecondStage, x.op.Do != DoFirstStage && x.op.Key == "" && x.rand.OneIn(2):
-		x.consume(x.id, 0, write)
-	default:
-		write()
+		code = x.consume(x.id, 0)
 	}
-}
 
-// orAbort returns a continuation that calls next after a success, and otherwise aborts the transaction.
-func (x *transactor) orAbort(next func()) func(event.Code) {
-	return func(code event.Code) {
-		if code == event.CodeNone {
-			next()
+	for i := 0; i <= x.op.Extra && code == event.CodeNone; i++ {
+		to := x.chooseOutput()
+		code = x.addPartition(to)
+		if code != event.CodeNone {
+			break
+		}
+		batch := x.newBatch(to, true)
+		x.keepForReplay(batch)
+		if i == x.op.Extra && x.op.Do == DoLateWrite {
+			x.delayPastAbort(batch)
 			return
 		}
-		x.txn.Code, x.uncertain = int16(code), true
-		x.endTxn(false)
+		code = x.call(batch).code
+		if code == event.CodeNone {
+			x.sendStaleMarker(to)
+		}
 	}
-}
 
-// write writes the given number of batches, and ends the transaction.
-func (x *transactor) write(batches int) {
-	if batches == 0 {
+	if code == event.CodeNone {
 		if x.rand.OneIn(4) {
 			x.replay()
 		}
-		x.commitOffsets(func() { x.endTxn(x.op.Do == DoCommitTxn || isStage(x.op)) })
-		return
+		code = x.commitOffsets()
 	}
-	to := x.chooseOutput()
-	x.addPartition(to, func() {
-		x.produce(to, true, x.orAbort(func() {
-			x.sendStaleMarker(to)
-			x.write(batches - 1)
-		}))
-		x.keepForReplay()
-		if batches == 1 && x.op.Do == DoLateWrite {
-			x.delayPastAbort(x.pending)
-		}
-	})
+	if code != event.CodeNone {
+		x.txn.Code, x.uncertain = int16(code), true
+	}
+	x.endTxn(code == event.CodeNone && (x.op.Do == DoCommitTxn || isStage(x.op)))
 }
 
 // sendStaleMarker sometimes asks a partition of the open transaction to abort that of the previous epoch.
 func (x *transactor) sendStaleMarker(to destination) {
 	if limits := x.h.Transactions; limits != nil && limits.StaleMarkers && x.producer.Epoch > 0 && x.rand.OneIn(12) {
 		ended := event.Producer{ID: x.producer.ID, Epoch: x.producer.Epoch - 1}
-		x.sendUnawaited(&txnCall{to: to, broker: noLeader, req: abortMarker(ended, to.topic.Name, to.partition)})
+		x.sendUnawaited(request{to: to, msg: abortMarker(ended, to.topic.Name, to.partition)})
 	}
 }
 
@@ -140,35 +127,31 @@ func (x *transactor) chooseOutput() destination {
 }
 
 // delayPastAbort aborts the transaction, and sends its last batch just before or afterwards.
-func (x *transactor) delayPastAbort(late *txnCall) {
+func (x *transactor) delayPastAbort(late request) {
 	x.uncertain = true
-	x.endTxn(false)
 	if x.rand.OneIn(2) {
 		x.sendUnawaited(late)
 		x.notBefore = x.now.Now + event.Time(x.rand.LogBetween(500, 100_000))*event.Microsecond
+		x.endTxn(false)
 		return
 	}
-	ended := x.pending.then
-	x.pending.then = func(code event.Code) {
-		ended(code)
-		x.notBefore = x.now.Now + event.Time(x.rand.LogBetween(1, 50_000))*event.Microsecond
-		x.pending, late.then = late, func(event.Code) {}
-	}
+	x.endTxn(false)
+	x.notBefore = x.now.Now + event.Time(x.rand.LogBetween(1, 50_000))*event.Microsecond
+	x.call(late)
 }
 
-func (x *transactor) addPartition(to destination, next func()) {
+func (x *transactor) addPartition(to destination) event.Code {
 	if !x.isLegacy() {
-		next()
-		return
+		return event.CodeNone
 	}
-	request(x, coordinatorOf(x.id), &kmsg.AddPartitionsToTxnRequest{
+	return x.call(request{to: coordinatorOf(x.id), msg: &kmsg.AddPartitionsToTxnRequest{
 		Version: 3, TransactionalID: x.id, ProducerID: x.producer.ID, ProducerEpoch: x.producer.Epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.topic.Name, Partitions: []int32{to.partition}}},
-	}, func(r *kmsg.AddPartitionsToTxnResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }, x.orAbort(next))
+	}}).code
 }
 
-// produce sends a batch of new values, and adds them to x.txn.
-func (x *transactor) produce(to destination, transactional bool, then func(event.Code)) {
+// newBatch returns a request with a batch of new values, and adds them to x.txn.
+func (x *transactor) newBatch(to destination, transactional bool) request {
 	w, txn, first := record.NewBuilder(), x.txn, len(x.txn.Writes)
 	req := &kmsg.ProduceRequest{Version: x.version(fault.Pick[int16](x.rand, 7, 11), 12), Acks: -1, TimeoutMillis: 1000}
 	if transactional {
@@ -191,57 +174,52 @@ func (x *transactor) produce(to destination, transactional bool, then func(event
 		Topic:      to.topic.Name,
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.partition, Records: w.Build()}},
 	}}
-	request(x, to, req, func(r *kmsg.ProduceResponse) int16 {
-		p := &r.Topics[0].Partitions[0]
+	return request{to: to, msg: req, check: func(r kmsg.Response) event.Code {
+		p := &r.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 		for i := first; i < len(txn.Writes) && p.ErrorCode == 0; i++ {
 			txn.Writes[i].Offset = p.BaseOffset + int64(i-first)
 		}
-		return p.ErrorCode
-	}, then)
+		return event.Code(p.ErrorCode)
+	}}
 }
 
 // producePlain sends a batch without a producer ID, once. The history has it as a transaction.
 func (x *transactor) producePlain(to destination) {
 	x.txn = x.c.beginOp(x.now, history.Transaction, &topic{}, 0)
-	x.produce(to, false, func(code event.Code) {
-		if code == event.CodeNone {
-			x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
-		}
-	})
-	x.pending.attempts = x.maxAttempts
+	if o := x.call(x.newBatch(to, false)); o.code == event.CodeNone {
+		x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
+	}
 }
 
-func (x *transactor) commitOffsets(next func()) {
+func (x *transactor) commitOffsets() event.Code {
 	if len(x.txn.Consumed) == 0 {
-		next()
-		return
+		return event.CodeNone
 	}
 	input := x.txn.Consumed[0]
-	commit := func() {
-		req := &kmsg.TxnOffsetCommitRequest{
-			Version: x.version(3, 5), TransactionalID: x.id, Group: input.Group, ProducerID: x.producer.ID,
-			ProducerEpoch: x.producer.Epoch, Generation: -1,
-			Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-				Topic:      input.Topic,
-				Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: input.Partition, Offset: input.To}},
-			}},
+	if x.isLegacy() {
+		o := x.call(request{to: coordinatorOf(x.id), msg: &kmsg.AddOffsetsToTxnRequest{
+			Version: 3, TransactionalID: x.id, Group: input.Group, ProducerID: x.producer.ID,
+			ProducerEpoch: x.producer.Epoch,
+		}})
+		if o.code != event.CodeNone {
+			return o.code
 		}
-		if x.member != nil {
-			req.MemberID = x.member.ID
-			req.Generation = x.member.Generation
-		}
-		request(x, destination{key: input.Group}, req,
-			func(r *kmsg.TxnOffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }, x.orAbort(next))
-		x.keepForReplay()
 	}
-	if !x.isLegacy() {
-		commit()
-		return
+	req := &kmsg.TxnOffsetCommitRequest{
+		Version: x.version(3, 5), TransactionalID: x.id, Group: input.Group, ProducerID: x.producer.ID,
+		ProducerEpoch: x.producer.Epoch, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic:      input.Topic,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: input.Partition, Offset: input.To}},
+		}},
 	}
-	request(x, coordinatorOf(x.id), &kmsg.AddOffsetsToTxnRequest{
-		Version: 3, TransactionalID: x.id, Group: input.Group, ProducerID: x.producer.ID,
-		ProducerEpoch: x.producer.Epoch,
-	}, func(r *kmsg.AddOffsetsToTxnResponse) int16 { return r.ErrorCode }, x.orAbort(commit))
+	if x.member != nil {
+		req.MemberID = x.member.ID
+		req.Generation = x.member.Generation
+	}
+	commit := request{to: destination{key: input.Group}, msg: req}
+	x.keepForReplay(commit)
+	return x.call(commit).code
 }
 
 func (x *transactor) endTxn(commit bool) {
@@ -252,25 +230,22 @@ func (x *transactor) endTxn(commit bool) {
 	if commit {
 		x.txn.Outcome, x.txn.Commit = history.Unknown, x.now.Event
 	}
-	var call *txnCall
-	request(x, coordinatorOf(x.id), &kmsg.EndTxnRequest{
+	end := request{to: coordinatorOf(x.id), msg: &kmsg.EndTxnRequest{
 		Version: x.version(3, 5), TransactionalID: x.id, ProducerID: x.producer.ID, ProducerEpoch: x.producer.Epoch,
 		Commit: commit,
-	}, func(r *kmsg.EndTxnResponse) int16 {
-		if r.ErrorCode == 0 && !x.isLegacy() {
-			x.setProducer(r.ProducerID, r.ProducerEpoch)
-			x.uncertain = false
-		}
-		return r.ErrorCode
-	}, func(code event.Code) {
-		x.uncertain = x.uncertain || code != event.CodeNone
-		switch {
-		case code == event.CodeNone && commit:
-			x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
-		case call.attempts == 0: // a final error, and no earlier attempt can have committed
-			x.txn.Outcome, x.txn.Return = history.Fail, x.now.Event
-		}
-	})
-	call = x.pending
-	x.keepForReplay()
+	}}
+	x.keepForReplay(end)
+	o := x.call(end)
+	if o.code != event.CodeNone {
+		x.uncertain = true
+	} else if r := o.resp.(*kmsg.EndTxnResponse); !x.isLegacy() {
+		x.setProducer(r.ProducerID, r.ProducerEpoch)
+		x.uncertain = false
+	}
+	switch {
+	case o.code == event.CodeNone && commit:
+		x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
+	case x.failures == 0: // a final error, and no earlier attempt can have committed
+		x.txn.Outcome, x.txn.Return = history.Fail, x.now.Event
+	}
 }

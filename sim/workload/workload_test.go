@@ -86,20 +86,20 @@ func TestGenerate_ClientsDrawFromTheirOwnStreams(t *testing.T) {
 	}
 }
 
-// script drives a producer by hand, starting just after it has sent its first batches.
-type script struct {
+// driver drives a producer by hand, starting just after it has sent its first batches.
+type driver struct {
 	t *testing.T
 	c *Client
 	m Moment
 }
 
-func newScript(t *testing.T, spec fault.Client, ops int) *script {
+func newDriver(t *testing.T, spec fault.Client, ops int) *driver {
 	h := &fault.Header{Topics: []fault.Topic{{Name: "a", Partitions: 1}}, Clients: []fault.Client{spec}}
 	var plan []fault.Op
 	for range ops {
 		plan = append(plan, fault.Op{Do: DoProduce, Acks: -1, Records: 2, Bytes: 8})
 	}
-	s := &script{t: t, c: New(0, h, plan)}
+	s := &driver{t: t, c: New(0, h, plan)}
 	s.connect()
 	meta := kmsg.NewPtrMetadataResponse()
 	name := "a"
@@ -114,13 +114,13 @@ func newScript(t *testing.T, spec fault.Client, ops int) *script {
 	return s
 }
 
-func (s *script) tick(d event.Time) {
+func (s *driver) tick(d event.Time) {
 	s.m.Now += d
 	s.m.Event += 2
 	s.c.Tick(s.m)
 }
 
-func (s *script) connect() {
+func (s *driver) connect() {
 	s.tick(event.Second)
 	if !s.c.TakeActions(0).Dial {
 		s.t.Fatal("the client did not dial")
@@ -130,7 +130,7 @@ func (s *script) connect() {
 }
 
 // respond delivers resp for the oldest request in flight.
-func (s *script) respond(resp kmsg.Response, version int16) {
+func (s *driver) respond(resp kmsg.Response, version int16) {
 	if len(s.c.conns[0].waiting) == 0 {
 		s.t.Fatal("no request is in flight")
 	}
@@ -145,7 +145,7 @@ func (s *script) respond(resp kmsg.Response, version int16) {
 	s.c.Received(s.m, 0, frame)
 }
 
-func (s *script) produced(code event.Code, offset int64) {
+func (s *driver) produced(code event.Code, offset int64) {
 	part := kmsg.NewProduceResponseTopicPartition()
 	part.ErrorCode, part.BaseOffset = int16(code), offset
 	topic := kmsg.NewProduceResponseTopic()
@@ -153,10 +153,10 @@ func (s *script) produced(code event.Code, offset int64) {
 	s.respond(&kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{topic}}, 9)
 }
 
-func (s *script) op(n int) *history.Op { return s.c.History()[n] }
+func (s *driver) op(n int) *history.Op { return s.c.History()[n] }
 
 func TestProducer_RetriesWithSameSequence(t *testing.T) {
-	s := newScript(t, fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 2, Timeout: event.Second}, 2)
+	s := newDriver(t, fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 2, Timeout: event.Second}, 2)
 	first := bytes.Clone(s.c.TakeActions(0).Send)
 	batch := bytes.Clone(s.c.role.(*producer).open[0].bytes)
 	s.tick(2 * event.Second) // the requests time out
@@ -186,29 +186,29 @@ func TestProducer_OutcomesAreConservative(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		idempotent bool
-		do         func(s *script)
+		do         func(s *driver)
 		want       history.Outcome
 	}{
-		{"accepted", false, func(s *script) { s.produced(event.CodeNone, 0) }, history.OK},
-		{"rejected", false, func(s *script) { s.produced(event.CodeMessageTooLarge, -1) }, history.Fail},
-		{"no response, not idempotent", false, func(s *script) { s.tick(2 * event.Second) }, history.Unknown},
-		{"timeout reported by the broker", false, func(s *script) {
+		{"accepted", false, func(s *driver) { s.produced(event.CodeNone, 0) }, history.OK},
+		{"rejected", false, func(s *driver) { s.produced(event.CodeMessageTooLarge, -1) }, history.Fail},
+		{"no response, not idempotent", false, func(s *driver) { s.tick(2 * event.Second) }, history.Unknown},
+		{"timeout reported by the broker", false, func(s *driver) {
 			s.produced(event.CodeRequestTimedOut, -1)
 		}, history.Unknown},
-		{"sequence error", true, func(s *script) { s.produced(event.CodeOutOfOrderSequence, -1) }, history.Fail},
-		{"sequence error, second attempt", true, func(s *script) {
+		{"sequence error", true, func(s *driver) { s.produced(event.CodeOutOfOrderSequence, -1) }, history.Fail},
+		{"sequence error, second attempt", true, func(s *driver) {
 			s.tick(2 * event.Second)
 			s.connect()
 			s.produced(event.CodeOutOfOrderSequence, -1)
 		}, history.Unknown},
-		{"rejected, second attempt", true, func(s *script) {
+		{"rejected, second attempt", true, func(s *driver) {
 			s.tick(2 * event.Second)
 			s.connect()
 			s.produced(event.CodeMessageTooLarge, -1)
 		}, history.Unknown},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := newScript(t, fault.Client{
+			s := newDriver(t, fault.Client{
 				Role: fault.Producer, Idempotent: tc.idempotent, InFlight: 1, Timeout: event.Second,
 			}, 1)
 			tc.do(s)
@@ -223,12 +223,12 @@ func TestProducer_OutcomesAreConservative(t *testing.T) {
 }
 
 func TestClient_DetectsProtocolViolations(t *testing.T) {
-	s := newScript(t, fault.Client{Role: fault.Producer, InFlight: 1, Timeout: event.Second}, 1)
+	s := newDriver(t, fault.Client{Role: fault.Producer, InFlight: 1, Timeout: event.Second}, 1)
 	s.produced(event.CodeInvalidRecord, -1)
 	if s.c.Err() == nil {
 		t.Error("got no error for INVALID_RECORD on a valid batch")
 	}
-	s = newScript(t, fault.Client{Role: fault.Producer, InFlight: 1, Timeout: event.Second}, 1)
+	s = newDriver(t, fault.Client{Role: fault.Producer, InFlight: 1, Timeout: event.Second}, 1)
 	s.c.Received(s.m, 0, []byte{0, 0, 0, 4, 0, 0, 0, 99})
 	if s.c.Err() == nil {
 		t.Error("got no error for an unknown correlation ID")

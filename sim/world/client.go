@@ -28,10 +28,17 @@ type clientEnd struct {
 }
 
 func (w *World) addClient(c *workload.Client, id int) {
+	c.OnPanic = w.failOnPanic
 	w.clients = append(w.clients, &client{
 		Client: c, w: w, id: id, ends: make([]clientEnd, len(w.nodes)), wakeAt: event.Never,
 		dialRand: fault.NewRand(w.plan.Header.Seed, fault.StreamDelay, uint64(id)<<48|1<<63),
 	})
+}
+
+func (w *World) closeClients() {
+	for _, c := range w.clients {
+		c.Close()
+	}
 }
 
 // clientsDone runs after every event, so it begins with the client that was unfinished the last time.

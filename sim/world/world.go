@@ -224,6 +224,7 @@ func (w *World) Failf(name property.Name, format string, args ...any) {
 
 // run executes all phases. A panic, whether a failed assertion or an ordinary bug, becomes a failed verdict.
 func (w *World) run() {
+	defer w.closeClients()
 	defer func() { w.failOnPanic(recover()) }()
 	for _, n := range w.nodes {
 		n.boot()
