@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -11,139 +12,104 @@ import (
 
 // admin creates the header's topics, then runs its operations from the plan.
 type admin struct {
-	metadata
+	*script
 	created bool // the header's topics exist
-	busy    bool
-	backoff event.Time
 }
 
-func (a *admin) done(c *Client) bool { return a.created && !a.busy && c.next == len(c.ops) }
-
-func (a *admin) deadline(c *Client) event.Time {
-	switch {
-	case a.busy:
-		return event.Never
-	case !a.created:
-		return a.backoff
-	case a.peekOp(c).Do == DoDeleteRecords && a.needsRefresh(c):
-		return max(a.backoff, a.metadata.deadline())
-	}
-	return max(a.backoff, c.pauseUntil, a.retryAt)
+func newAdmin(c *Client) *admin {
+	a := &admin{}
+	a.script = newScript(c, a.run)
+	a.active = true
+	return a
 }
 
-// nextAttempt returns when a client that repeats one request may send it again.
-func (a *admin) nextAttempt() event.Time {
-	if a.busy {
-		return event.Never
-	}
-	return a.backoff
-}
-
-func (a *admin) pump(c *Client, m Moment) {
-	if a.busy || m.Now < a.backoff || a.done(c) {
-		return
-	}
-	if !a.created {
-		a.createTopics(c, m, c.topics, func() { a.created = true })
-		return
-	}
-	if a.peekOp(c).Do == DoDeleteRecords && !a.ensureFresh(c, m) {
-		return
-	}
-	op := c.nextOp(m)
-	if op == nil {
-		return
-	}
-	switch op.Do {
-	case DoDeleteRecords:
-		t := &c.topics[op.Topic]
-		if led := c.leader(t, op.Partition) != noLeader; led && !a.connectLeader(c, m, t, op.Partition) {
-			return
-		} else {
-			c.advance(m)
-			if led {
-				a.deleteRecords(c, m, t, op)
-			}
-		}
-	case DoCreateTopic, DoDeleteTopic:
-		if op.Key != "" {
-			a.changeSharedTopic(c, m, op)
-			return
-		}
-		if op.Do == DoDeleteTopic {
-			a.deleteTopic(c, m, &c.topics[op.Topic], func() { c.advance(m) })
-			return
-		}
-		t := topic{
-			Topic: fault.Topic{
-				Name: "extra-" + strconv.Itoa(c.next), Partitions: max(1, op.Partition), Replicas: op.Replicas,
-			},
-		}
-		a.createTopics(c, m, []topic{t}, func() { c.advance(m) })
-	case DoCreatePartitions:
-		a.createPartitions(c, m, op, func() { c.advance(m) })
-	case DoAlterConfig:
-		a.alterConfig(c, m, op, func() { c.advance(m) })
-	case DoDescribeConfig:
-		a.describe(c, m, op.Topic, func() { c.advance(m) })
-	case DoReassign:
-		c.advance(m)
-		a.reassign(c, m, op)
-	case DoAutoCreateTopic:
-		c.advance(m)
-		a.autoCreate(c, m, op.Key)
-	case DoChangeVoters:
-		c.advance(m)
-		a.toggleVoter(c, m, op.Partition)
-	}
-}
-
-// changeSharedTopic creates or deletes a topic that other admins also use. It does not retry.
-func (a *admin) changeSharedTopic(c *Client, m Moment, op *fault.Op) {
-	t := topic{Topic: fault.Topic{Name: op.Key, Partitions: max(1, op.Partition), Replicas: op.Replicas}}
-	c.advance(m)
-	if op.Do == DoCreateTopic {
-		a.createTopics(c, m, []topic{t}, func() {})
+func (a *admin) run() {
+	c := a.c
+	if a.created {
+		a.perform(&c.ops[c.next])
 	} else {
-		a.deleteTopic(c, m, &t, func() {})
+		a.repeatUntil(func() bool { return a.createTopics(c.topics) })
+		a.created = true
+	}
+	a.usesMetadata = c.next < len(c.ops) && c.ops[c.next].Do == DoDeleteRecords
+}
+
+// perform runs the next planned operation. If it retries that, the following pause begins only after the success.
+func (a *admin) perform(op *fault.Op) {
+	switch {
+	case op.Do == DoDeleteRecords:
+		t := &a.c.topics[op.Topic]
+		if a.c.leader(t, op.Partition) == noLeader {
+			a.takeOp()
+		} else if a.connectLeader(a.c, a.now, t, op.Partition) {
+			a.deleteRecords(t, a.takeOp())
+		}
+	case op.Do == DoReassign:
+		a.reassign(a.takeOp())
+	case op.Do == DoAutoCreateTopic:
+		a.autoCreate(a.takeOp().Key)
+	case op.Do == DoChangeVoters:
+		a.toggleVoter(a.takeOp().Partition)
+	case op.Key != "" && (op.Do == DoCreateTopic || op.Do == DoDeleteTopic): // Other admins also use this topic.
+		a.try(a.takeOp())
+	default:
+		a.repeatUntil(func() bool { return a.try(op) })
+		a.takeOp()
 	}
 }
 
-// createTopics sends CreateTopics and calls then if all topics exist afterwards. Otherwise pump retries.
-func (a *admin) createTopics(c *Client, m Moment, topics []topic, then func()) {
+// try sends the request of op once, and reports whether it has had its effect.
+func (a *admin) try(op *fault.Op) bool {
+	switch op.Do {
+	case DoCreateTopic:
+		t := fault.Topic{
+			Name: cmp.Or(op.Key, "extra-"+strconv.Itoa(a.c.next)), Partitions: max(1, op.Partition),
+			Replicas: op.Replicas,
+		}
+		return a.createTopics([]topic{{Topic: t}})
+	case DoDeleteTopic:
+		if op.Key != "" {
+			return a.deleteTopic(&topic{Topic: fault.Topic{Name: op.Key}})
+		}
+		return a.deleteTopic(&a.c.topics[op.Topic])
+	case DoCreatePartitions:
+		return a.createPartitions(op)
+	case DoAlterConfig:
+		return a.alterConfig(op)
+	case DoDescribeConfig:
+		return describeConfigs(a.script, op.Topic, false)
+	}
+	return false
+}
+
+// createTopics sends CreateTopics and reports whether all topics exist afterwards.
+func (a *admin) createTopics(topics []topic) bool {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = 7
 	req.TimeoutMillis = 10_000
 	var ops []*history.Op
 	for i := range topics {
-		ops = append(ops, c.beginOp(m, history.CreateTopic, &topics[i], 0))
+		ops = append(ops, a.c.beginOp(a.now, history.CreateTopic, &topics[i], 0))
 		t := kmsg.NewCreateTopicsRequestTopic()
 		t.Topic, t.NumPartitions, t.ReplicationFactor = topics[i].Name, topics[i].Partitions, max(1, topics[i].Replicas)
 		t.Configs = topicConfigs(&topics[i].Topic)
 		req.Topics = append(req.Topics, t)
 	}
-	a.busy = true
-	c.call(m, req, func(m Moment, response kmsg.Response) {
-		a.busy = false
-		a.backoff = c.retryTime(m)
-		resp, ok := response.(*kmsg.CreateTopicsResponse)
-		if !ok {
-			return
+	resp, ok := a.ask(req).(*kmsg.CreateTopicsResponse)
+	if !ok {
+		return false
+	}
+	exist := 0
+	for i := range resp.Topics {
+		code := event.Code(resp.Topics[i].ErrorCode)
+		if i < len(ops) {
+			finishAdminOp(a.now, ops[i], code)
 		}
-		exist := 0
-		for i := range resp.Topics {
-			code := event.Code(resp.Topics[i].ErrorCode)
-			if i < len(ops) {
-				finishAdminOp(m, ops[i], code)
-			}
-			if code == event.CodeNone || code == event.CodeTopicAlreadyExists {
-				exist++
-			}
+		if code == event.CodeNone || code == event.CodeTopicAlreadyExists {
+			exist++
 		}
-		if exist == len(topics) {
-			then()
-		}
-	})
+	}
+	return exist == len(topics)
 }
 
 // topicConfigs returns the configs to create t with.
@@ -170,20 +136,12 @@ func topicConfigs(t *fault.Topic) (list []kmsg.CreateTopicsRequestTopicConfig) {
 	return list
 }
 
-// peekOp returns the next operation, or the zero Op.
-func (a *admin) peekOp(c *Client) fault.Op {
-	if c.next == len(c.ops) {
-		return fault.Op{}
-	}
-	return c.ops[c.next]
-}
-
 // deleteRecords advances a log start offset to op.Percent of the high watermark. For 100 percent it skips
 // ListOffsets, which fails on a damaged log. It does not retry, even if the outcome is unknown.
-func (a *admin) deleteRecords(c *Client, m Moment, t *topic, op *fault.Op) {
+func (a *admin) deleteRecords(t *topic, op *fault.Op) {
 	partition, percent := op.Partition, int64(op.Percent)
 	if percent == 100 {
-		a.deleteRecordsBefore(c, m, t, partition, event.HighWatermark)
+		a.deleteRecordsBefore(t, partition, event.HighWatermark)
 		return
 	}
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -192,61 +150,51 @@ func (a *admin) deleteRecords(c *Client, m Moment, t *topic, op *fault.Op) {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition, p.Timestamp = partition, event.TimestampLatest
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	a.busy = true
-	c.callAt(m, c.leader(t, partition), req, func(m Moment, response kmsg.Response) {
-		a.busy = false
-		a.backoff = c.retryTime(m)
-		resp, ok := response.(*kmsg.ListOffsetsResponse)
-		if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 ||
-			resp.Topics[0].Partitions[0].ErrorCode != 0 {
-			return
-		}
-		target := resp.Topics[0].Partitions[0].Offset * percent / 100
-		if percent > 100 {
-			target += 1000
-		}
-		a.deleteRecordsBefore(c, m, t, partition, target)
-	})
+	resp, ok := a.askAt(a.c.leader(t, partition), req).(*kmsg.ListOffsetsResponse)
+	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 ||
+		resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		return
+	}
+	target := resp.Topics[0].Partitions[0].Offset * percent / 100
+	if percent > 100 {
+		target += 1000
+	}
+	a.deleteRecordsBefore(t, partition, target)
 }
 
-func (a *admin) deleteRecordsBefore(c *Client, m Moment, t *topic, partition int32, target int64) {
+func (a *admin) deleteRecordsBefore(t *topic, partition int32, target int64) {
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Version = 2
-	req.TimeoutMillis = int32(c.spec.Timeout / event.Millisecond)
+	req.TimeoutMillis = int32(a.c.spec.Timeout / event.Millisecond)
 	p := kmsg.NewDeleteRecordsRequestTopicPartition()
 	p.Partition, p.Offset = partition, target
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{
 		Topic: t.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{p},
 	}}
-	op := c.beginOp(m, history.DeleteRecords, t, partition)
+	op := a.c.beginOp(a.now, history.DeleteRecords, t, partition)
 	op.Offset, op.LogStart = target, -1
-	a.busy = true
-	c.callAt(m, c.leader(t, partition), req, func(m Moment, response kmsg.Response) {
-		a.busy = false
-		a.backoff = c.retryTime(m)
-		resp, ok := response.(*kmsg.DeleteRecordsResponse)
-		if !ok {
-			return
-		}
-		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			c.fail("DeleteRecords response does not have exactly the one requested partition")
-			return
-		}
-		part := &resp.Topics[0].Partitions[0]
-		op.Code, op.LogStart = part.ErrorCode, part.LowWatermark
-		switch event.Code(op.Code) {
-		case event.CodeNone:
-			op.Outcome, op.Return = history.OK, m.Event
-		case event.CodeOffsetOutOfRange, event.CodePolicyViolation:
-			op.Outcome, op.Return = history.Fail, m.Event
-		default: // outcome unknown: the leader may have written the deletion before failing
-			a.stale = true
-		}
-	})
+	resp, ok := a.askAt(a.c.leader(t, partition), req).(*kmsg.DeleteRecordsResponse)
+	if !ok {
+		return
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		a.c.fail("DeleteRecords response does not have exactly the one requested partition")
+		return
+	}
+	part := &resp.Topics[0].Partitions[0]
+	op.Code, op.LogStart = part.ErrorCode, part.LowWatermark
+	switch event.Code(op.Code) {
+	case event.CodeNone:
+		op.Outcome, op.Return = history.OK, a.now.Event
+	case event.CodeOffsetOutOfRange, event.CodePolicyViolation:
+		op.Outcome, op.Return = history.Fail, a.now.Event
+	default: // outcome unknown: the leader may have written the deletion before failing
+		a.stale = true
+	}
 }
 
-// deleteTopic sends DeleteTopics and calls then if the topic is gone afterwards. Otherwise pump retries.
-func (a *admin) deleteTopic(c *Client, m Moment, t *topic, then func()) {
+// deleteTopic sends DeleteTopics and reports whether the topic is gone afterwards.
+func (a *admin) deleteTopic(t *topic) bool {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.Version = 6
 	req.TimeoutMillis = 10_000
@@ -254,21 +202,14 @@ func (a *admin) deleteTopic(c *Client, m Moment, t *topic, then func()) {
 	rt := kmsg.NewDeleteTopicsRequestTopic()
 	rt.Topic = &name
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{rt}
-	op := c.beginOp(m, history.DeleteTopic, t, 0)
-	a.busy = true
-	c.call(m, req, func(m Moment, response kmsg.Response) {
-		a.busy = false
-		a.backoff = c.retryTime(m)
-		resp, ok := response.(*kmsg.DeleteTopicsResponse)
-		if !ok || len(resp.Topics) != 1 {
-			return
-		}
-		code := event.Code(resp.Topics[0].ErrorCode)
-		finishAdminOp(m, op, code)
-		if code == event.CodeNone || code == event.CodeUnknownTopicOrPartition {
-			then()
-		}
-	})
+	op := a.c.beginOp(a.now, history.DeleteTopic, t, 0)
+	resp, ok := a.ask(req).(*kmsg.DeleteTopicsResponse)
+	if !ok || len(resp.Topics) != 1 {
+		return false
+	}
+	code := event.Code(resp.Topics[0].ErrorCode)
+	finishAdminOp(a.now, op, code)
+	return code == event.CodeNone || code == event.CodeUnknownTopicOrPartition
 }
 
 // finishAdminOp records the outcome of an admin operation. Transient errors leave it unknown.

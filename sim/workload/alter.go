@@ -7,40 +7,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// createPartitions sends CreatePartitions and calls then if the partitions exist afterwards. Otherwise pump retries.
-func (a *admin) createPartitions(c *Client, m Moment, plan *fault.Op, then func()) {
-	t := &c.topics[plan.Topic]
+// createPartitions sends CreatePartitions and reports whether the partitions exist afterwards.
+func (a *admin) createPartitions(plan *fault.Op) bool {
+	t := &a.c.topics[plan.Topic]
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.Version = 3
 	req.TimeoutMillis = 10_000
 	rt := kmsg.NewCreatePartitionsRequestTopic()
 	rt.Topic, rt.Count = t.Name, plan.Partition
 	req.Topics = []kmsg.CreatePartitionsRequestTopic{rt}
-	op := c.beginOp(m, history.CreatePartitions, t, plan.Partition)
-	a.sendRequest(c, m, req, func(m Moment, response kmsg.Response) {
-		resp := response.(*kmsg.CreatePartitionsResponse)
-		if len(resp.Topics) != 1 {
-			c.fail("CreatePartitions response does not have exactly the one requested topic")
-			return
-		}
-		code := event.Code(resp.Topics[0].ErrorCode)
-		finishAdminOp(m, op, code)
-		if code == event.CodeNone || code == event.CodeInvalidPartitions { // an earlier attempt may have succeeded
-			then()
-		}
-	})
-}
-
-// sendRequest sends req and passes the response to then. If no response arrives, then is not called.
-func (a *admin) sendRequest(c *Client, m Moment, req kmsg.Request, then func(m Moment, response kmsg.Response)) {
-	a.busy = true
-	c.call(m, req, func(m Moment, response kmsg.Response) {
-		a.busy = false
-		a.backoff = c.retryTime(m)
-		if response != nil {
-			then(m, response)
-		}
-	})
+	op := a.c.beginOp(a.now, history.CreatePartitions, t, plan.Partition)
+	resp, ok := a.ask(req).(*kmsg.CreatePartitionsResponse)
+	if !ok {
+		return false
+	}
+	if len(resp.Topics) != 1 {
+		a.c.fail("CreatePartitions response does not have exactly the one requested topic")
+		return false
+	}
+	code := event.Code(resp.Topics[0].ErrorCode)
+	finishAdminOp(a.now, op, code)
+	return code == event.CodeNone || code == event.CodeInvalidPartitions // an earlier attempt may have succeeded
 }
 
 // configResource returns the config resource for topic index n, or the cluster-wide broker default for -1.
@@ -51,9 +38,9 @@ func (c *Client) configResource(n int) (kmsg.ConfigResourceType, *topic) {
 	return kmsg.ConfigResourceTypeTopic, &c.topics[n]
 }
 
-// alterConfig changes one config and calls then on success. Otherwise pump retries.
-func (a *admin) alterConfig(c *Client, m Moment, plan *fault.Op, then func()) {
-	kind, t := c.configResource(plan.Topic)
+// alterConfig changes one config and reports whether that succeeded.
+func (a *admin) alterConfig(plan *fault.Op) bool {
+	kind, t := a.c.configResource(plan.Topic)
 	change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	change.Name, change.Op, change.Value = plan.Key, kmsg.IncrementalAlterConfigOpSet, &plan.Value
 	if plan.Value == "" {
@@ -65,60 +52,45 @@ func (a *admin) alterConfig(c *Client, m Moment, plan *fault.Op, then func()) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{r}
-	op := c.beginOp(m, history.AlterConfig, t, -1)
+	op := a.c.beginOp(a.now, history.AlterConfig, t, -1)
 	op.Key, op.Setting = plan.Key, plan.Value
-	a.sendRequest(c, m, req, func(m Moment, response kmsg.Response) {
-		resp := response.(*kmsg.IncrementalAlterConfigsResponse)
-		if len(resp.Resources) != 1 {
-			c.fail("IncrementalAlterConfigs response does not have exactly the one requested resource")
-			return
-		}
-		code := event.Code(resp.Resources[0].ErrorCode)
-		finishAdminOp(m, op, code)
-		switch code {
-		case event.CodeNone:
-			then()
-		case event.CodeInvalidConfig, event.CodeInvalidRequest:
-			c.fail("valid config " + plan.Key + "=" + plan.Value + " was rejected as invalid")
-		}
-	})
+	resp, ok := a.ask(req).(*kmsg.IncrementalAlterConfigsResponse)
+	if !ok {
+		return false
+	}
+	if len(resp.Resources) != 1 {
+		a.c.fail("IncrementalAlterConfigs response does not have exactly the one requested resource")
+		return false
+	}
+	code := event.Code(resp.Resources[0].ErrorCode)
+	finishAdminOp(a.now, op, code)
+	if code == event.CodeInvalidConfig || code == event.CodeInvalidRequest {
+		a.c.fail("valid config " + plan.Key + "=" + plan.Value + " was rejected as invalid")
+	}
+	return code == event.CodeNone
 }
 
-// describe sends DescribeConfigs, so that the checkers can verify the response.
-func (a *admin) describe(c *Client, m Moment, n int, then func()) {
-	op := describeConfigs(c, m, n)
-	a.sendRequest(c, m, op.req, func(m Moment, response kmsg.Response) {
-		if op.finish(c, m, response) {
-			then()
-		}
-	})
-}
-
-// describeCall is a DescribeConfigs request in flight.
-type describeCall struct {
-	req kmsg.Request
-	op  *history.Op
-}
-
-func describeConfigs(c *Client, m Moment, n int) describeCall {
-	kind, t := c.configResource(n)
+// describeConfigs sends DescribeConfigs, so that the checkers can verify the response. It reports whether that
+// succeeded.
+func describeConfigs(s *script, n int, final bool) bool {
+	kind, t := s.c.configResource(n)
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kind, t.Name
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4
 	req.IncludeSynonyms = true
 	req.Resources = []kmsg.DescribeConfigsRequestResource{r}
-	return describeCall{req, c.beginOp(m, history.DescribeConfig, t, -1)}
-}
-
-// finish records the outcome and reports whether the request succeeded.
-func (d describeCall) finish(c *Client, m Moment, response kmsg.Response) bool {
-	resp := response.(*kmsg.DescribeConfigsResponse)
+	op := s.c.beginOp(s.now, history.DescribeConfig, t, -1)
+	op.Final = final
+	resp, ok := s.ask(req).(*kmsg.DescribeConfigsResponse)
+	if !ok {
+		return false
+	}
 	if len(resp.Resources) != 1 {
-		c.fail("DescribeConfigs response does not have exactly the one requested resource")
+		s.c.fail("DescribeConfigs response does not have exactly the one requested resource")
 		return false
 	}
 	code := event.Code(resp.Resources[0].ErrorCode)
-	finishAdminOp(m, d.op, code)
+	finishAdminOp(s.now, op, code)
 	return code == event.CodeNone
 }

@@ -27,9 +27,9 @@ func addAutoCreates(h *fault.Header, ops []fault.Op) []fault.Op {
 }
 
 // autoCreate sends the request once and ignores the result.
-func (a *admin) autoCreate(c *Client, m Moment, name string) {
+func (a *admin) autoCreate(name string) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.AllowAutoTopicCreation = 12, true
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	a.sendRequest(c, m, req, func(Moment, kmsg.Response) {})
+	a.ask(req)
 }

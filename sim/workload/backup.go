@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strconv"
 
@@ -36,9 +35,9 @@ const (
 // errInterrupted ends a backup as a kill of its process would.
 var errInterrupted = errors.New("the backup was interrupted")
 
-// backupClient is the role of a client that runs backup.Copier. The Copier blocks, so it runs as a coroutine, which
-// pump resumes once the calls or the sleep that it waits for have ended.
+// backupClient is the role of a client that runs backup.Copier.
 type backupClient struct {
+	*script
 	setup fault.BackupSetup
 	rand  *fault.Seq
 
@@ -51,14 +50,7 @@ type backupClient struct {
 	requested bool
 
 	// The backup in progress.
-	resume   func() (struct{}, bool) // nil if there is none
-	stop     func()
-	yield    func(struct{}) bool
 	snapshot *backup.Snapshot
-	now      event.Time
-	wallMs   int64 // at time 0
-	wakeAt   event.Time
-	calls    []*backupCall
 	sent     int
 	cutting  bool
 	seeding  bool // the next ListOffsets reads the seeds
@@ -73,14 +65,17 @@ type backupCall struct {
 	result           event.MirrorResult
 }
 
-// NewBackupClient returns the client for h.Backup. It is always Done, and the caller must call StopBackups.
+// NewBackupClient returns the client for h.Backup. It is always Done.
 func NewBackupClient(id int, h *fault.Header) *Client {
 	c := newClient(id, h, memberSpec(h, ""))
 	c.spec.Timeout = 2 * event.Second
-	c.role = &backupClient{
-		setup: *h.Backup, rand: fault.NewRand(h.Seed, fault.StreamKnobs, 182).Seq(), wallMs: h.WallMs,
+	b := &backupClient{
+		setup: *h.Backup, rand: fault.NewRand(h.Seed, fault.StreamKnobs, 182).Seq(),
 		objects: map[string][]byte{}, saved: []byte("{}"),
 	}
+	b.script = newScript(c, b.run)
+	b.hasMore = func() bool { return b.requested || !b.healed && b.started < b.setup.Count }
+	c.role = b
 	return c
 }
 
@@ -88,7 +83,7 @@ func NewBackupClient(id int, h *fault.Header) *Client {
 // requested, and failure is the error of the last.
 func (c *Client) Backups() (completed []Backup, busy bool, failure error) {
 	b := c.role.(*backupClient)
-	return b.completed, b.resume != nil || b.requested, b.failure
+	return b.completed, b.active || b.requested, b.failure
 }
 
 // EndBackupSchedule interrupts the backup in progress at its next step. Others start only with RequestBackup.
@@ -100,79 +95,24 @@ func (c *Client) EndBackupSchedule() {
 // RequestBackup makes a client that is not busy start a backup at its next tick.
 func (c *Client) RequestBackup() {
 	b := c.role.(*backupClient)
-	b.requested, b.wakeAt = true, 0
+	b.requested, b.notBefore = true, 0
 }
 
-// StopBackups releases the coroutine of the backup in progress.
-func (c *Client) StopBackups() {
-	if b := c.role.(*backupClient); b.resume != nil {
-		b.stop()
-	}
-}
-
-func (b *backupClient) done(*Client) bool {
-	return b.resume == nil && !b.requested && (b.healed || b.started >= b.setup.Count)
-}
-
-func (b *backupClient) deadline(*Client) event.Time {
-	if len(b.calls) == 0 {
-		return b.wakeAt
-	}
-	at := event.Never
-	for _, call := range b.calls {
-		switch {
-		case call.sent || call.ended:
-		case b.now < call.sendAt:
-			at = min(at, call.sendAt)
-		default:
-			at = min(at, call.giveUpAt)
-		}
-	}
-	if !slices.ContainsFunc(b.calls, isUnfinished) {
-		return b.now
-	}
-	return at
-}
-
-func isUnfinished(call *backupCall) bool { return !call.ended }
-
-func (b *backupClient) pump(c *Client, m Moment) {
-	b.now = m.Now
-	for !b.done(c) {
-		for _, call := range b.calls {
-			b.send(c, m, call)
-		}
-		if m.Now < b.wakeAt || slices.ContainsFunc(b.calls, isUnfinished) {
-			return
-		}
-		if b.resume == nil {
-			b.begin()
-		}
-		_, running := b.resume()
-		if !running {
-			b.resume, b.calls = nil, nil
-			b.wakeAt = m.Now + event.Time(b.rand.Between(1, int(b.setup.Pause/event.Microsecond)))*event.Microsecond
-		}
-	}
-}
-
-// begin creates the coroutine of the next backup.
-func (b *backupClient) begin() {
+// run takes one backup.
+func (b *backupClient) run() {
 	b.started++
 	b.requested, b.doomed, b.sent = false, false, 0
 	b.snapshot = decodeSnapshot(b.saved)
-	beganAt := b.now
-	b.resume, b.stop = iter.Pull(func(yield func(struct{}) bool) {
-		b.yield = yield
-		cfg := backup.Config{FetchBytes: b.setup.FetchBytes, RetryFor: backupRetryFor}
-		b.failure = backup.NewCopier(b, cfg, b.snapshot).Run()
-		if b.failure == nil || b.rand.OneIn(2) {
-			b.save()
-		}
-		if b.failure == nil {
-			b.completed = append(b.completed, Backup{decodeSnapshot(b.saved), b.objects, beganAt})
-		}
-	})
+	beganAt := b.now.Now
+	cfg := backup.Config{FetchBytes: b.setup.FetchBytes, RetryFor: backupRetryFor}
+	b.failure = backup.NewCopier(b, cfg, b.snapshot).Run()
+	if b.failure == nil || b.rand.OneIn(2) {
+		b.save()
+	}
+	if b.failure == nil {
+		b.completed = append(b.completed, Backup{decodeSnapshot(b.saved), b.objects, beganAt})
+	}
+	b.notBefore = b.now.Now + event.Time(b.rand.Between(1, int(b.setup.Pause/event.Microsecond)))*event.Microsecond
 }
 
 func (b *backupClient) save() {
@@ -232,10 +172,29 @@ func ownRecords(response kmsg.Response) kmsg.Response {
 	return response
 }
 
-// wait suspends the coroutine until pump resumes it.
-func (b *backupClient) wait() error {
-	resumed := b.yield(struct{}{})
-	if !resumed || b.doomed {
+// complete sends each call when it is due, and waits until all have ended.
+func (b *backupClient) complete(calls []*backupCall) {
+	for {
+		ended, wakeAt := true, event.Never
+		for _, call := range calls {
+			b.send(b.c, b.now, call)
+			ended = ended && call.ended
+			if b.now.Now < call.sendAt {
+				wakeAt = min(wakeAt, call.sendAt)
+			} else if !call.sent && !call.ended {
+				wakeAt = min(wakeAt, call.giveUpAt)
+			}
+		}
+		if ended {
+			return
+		}
+		b.awaitEvent(wakeAt)
+	}
+}
+
+// interruption returns errInterrupted if the backup must end.
+func (b *backupClient) interruption() error {
+	if b.doomed {
 		return errInterrupted
 	}
 	return nil
@@ -266,7 +225,7 @@ func (b *backupClient) callStaggered(calls []backup.Call) ([]event.MirrorResult,
 	results, err := b.call(calls)
 	sent, growth := b.sent, int64(0)
 	wanted := int64(b.rand.Between(2, 6)) // A transaction adds a record and a marker.
-	for giveUpAt := b.now + b.setup.Stagger; growth < wanted && b.now < giveUpAt; b.sent = sent {
+	for giveUpAt := b.now.Now + b.setup.Stagger; growth < wanted && b.now.Now < giveUpAt; b.sent = sent {
 		if err != nil || slices.ContainsFunc(results, listFailed) {
 			break
 		}
@@ -306,20 +265,20 @@ func (b *backupClient) call(calls []backup.Call) ([]event.MirrorResult, error) {
 	if !b.healed && b.sent > maxBackupCalls {
 		return nil, errInterrupted
 	}
+	var pending []*backupCall
 	for _, call := range calls {
-		at := b.now
+		at := b.now.Now
 		if b.isDelayed(call.Request) {
 			at += event.Time(b.rand.Below(int(b.setup.Delay/event.Microsecond))) * event.Microsecond
 		}
-		b.calls = append(b.calls, &backupCall{Call: call, sendAt: at, giveUpAt: at + 200*event.Millisecond})
+		pending = append(pending, &backupCall{Call: call, sendAt: at, giveUpAt: at + 200*event.Millisecond})
 	}
-	err := b.wait()
+	b.complete(pending)
 	results := make([]event.MirrorResult, len(calls))
-	for i, call := range b.calls {
+	for i, call := range pending {
 		results[i] = call.result
 	}
-	b.calls = nil
-	return results, err
+	return results, b.interruption()
 }
 
 // isDelayed decides whether to delay a request. Delays matter most during the cut, which follows DescribeConfigs.
@@ -364,13 +323,14 @@ func (b *backupClient) Report(_ int64, resumable bool) error {
 }
 
 // Now implements backup.Environment.
-func (b *backupClient) Now() event.Time { return b.now }
+func (b *backupClient) Now() event.Time { return b.now.Now }
 
 // WallMs implements backup.Environment.
-func (b *backupClient) WallMs() int64 { return b.wallMs + int64(b.now/event.Millisecond) }
+func (b *backupClient) WallMs() int64 { return b.c.wallMs + int64(b.now.Now/event.Millisecond) }
 
 // Sleep implements backup.Environment.
 func (b *backupClient) Sleep(d event.Time, _ error) error {
-	b.wakeAt = b.now + d
-	return b.wait()
+	b.notBefore = b.now.Now + d
+	b.wait()
+	return b.interruption()
 }

@@ -88,7 +88,7 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 	case fault.Producer:
 		c.role = newProducer()
 	case fault.Consumer:
-		c.role = newConsumer(h)
+		c.role = newConsumer(c, h)
 	case fault.ShareConsumer:
 		c.role = newShareConsumer(c, h)
 	case fault.Member:
@@ -104,7 +104,7 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 	case fault.Explorer:
 		c.role = newExplorer(c, h)
 	default:
-		c.role = &admin{}
+		c.role = newAdmin(c)
 	}
 	return c
 }
@@ -116,7 +116,7 @@ func NewReader(id int, h *fault.Header) *Client {
 	if h.Tier != nil { // a remote read can wait a second for cache memory, and polling would use up the run's events
 		c.spec.MaxWait = 100
 	}
-	c.role = newFinalReader(h)
+	c.role = newFinalReader(c, h)
 	return c
 }
 

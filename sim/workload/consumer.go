@@ -22,10 +22,13 @@ type consumer struct {
 	backoff    event.Time
 	sources    map[partitionRef]int // preferred read replica plus 1; never iterated
 	redirected bool                 // the current operation is being repeated on another replica
+
+	// call is Client.callAt, except in the final reader.
+	call func(m Moment, broker int, req kmsg.Request, then func(Moment, kmsg.Response))
 }
 
-func newConsumer(h *fault.Header) *consumer {
-	r := &consumer{sessions: make([]session, h.NodeCount()), sources: map[partitionRef]int{}}
+func newConsumer(c *Client, h *fault.Header) *consumer {
+	r := &consumer{sessions: make([]session, h.NodeCount()), sources: map[partitionRef]int{}, call: c.callAt}
 	r.session = &r.sessions[0]
 	for _, t := range h.Topics {
 		row := make([]int64, t.MaxPartitions())
@@ -89,7 +92,7 @@ func (r *consumer) listOffsets(c *Client, m Moment, t *topic, partition int32, t
 	p.Partition, p.Timestamp = partition, timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
 	r.busy = true
-	c.callAt(m, c.leader(t, partition), req, func(m Moment, response kmsg.Response) {
+	r.call(m, c.leader(t, partition), req, func(m Moment, response kmsg.Response) {
 		r.busy = false
 		resp, ok := response.(*kmsg.ListOffsetsResponse)
 		if !ok {
@@ -148,7 +151,7 @@ func (r *consumer) fetch(c *Client, m Moment, plan *fault.Op, maxWait int32) *hi
 	if plan.Variant != 0 {
 		varyFetch(req, plan.Variant)
 	}
-	c.callAt(m, source, req, func(m Moment, response kmsg.Response) {
+	r.call(m, source, req, func(m Moment, response kmsg.Response) {
 		r.busy = false
 		resp, ok := response.(*kmsg.FetchResponse)
 		if !ok {

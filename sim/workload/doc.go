@@ -24,10 +24,14 @@
 //	backup     Runs core/backup again and again, with delayed requests and interruptions (backup.go).
 //	reader     At the end of the run, reads every partition up to its high watermark and lists its end offset.
 //
+// The producer, the consumer and the abuser are state machines. Every other role is a script: sequential code on a
+// coroutine (script.go), which routes and retries its requests with a policy of its own (request.go). Write new roles
+// as scripts.
+//
 // A record's value repeats its producer and serial number to fill its length, so any wrong byte is detected.
 //
 // Outcomes are conservative: OK requires a successful response, and Fail requires a response that guarantees the
 // batch will never appear.
 //
-// Start with client.go, then producer.go.
+// Start with client.go, then script.go and producer.go.
 package workload

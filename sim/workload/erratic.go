@@ -101,53 +101,35 @@ func AddErraticClients(p *fault.Plan) (ids []int) {
 // field of a request outdated. It has one request in flight, never retries, and accepts any error: packages
 // coordinators and reference check the responses. If ACLs are enforced, it sends some requests as Tenant.
 type erratic struct {
-	metadata
+	*script
 	*fault.Seq // choices of the current operation
-	c          *Client
 	h          *fault.Header
-	now        Moment
-	busy       bool
-	notBefore  event.Time
-	restricted bool  // the current operation is the tenant's
 	ownTopic   bool  // the current operation may name ErraticTopic
 	pollOffset int64 // of the next long poll
 
-	coordinators map[destination]int // never iterated
-	group        erraticMember
-	producer     erraticProducer
-	share        erraticShareMember
+	group    erraticMember
+	producer erraticProducer
+	share    erraticShareMember
 }
 
 func newErratic(c *Client, h *fault.Header) *erratic {
-	e := &erratic{c: c, h: h, coordinators: map[destination]int{}}
+	e := &erratic{h: h}
+	e.script = newScript(c, e.run)
+	e.usesMetadata = true
 	e.group.classic = !c.spec.Cooperative
 	e.producer.current = event.Producer{ID: -1, Epoch: -1}
 	e.share.sessions = make([]int32, len(c.conns))
 	return e
 }
 
-func (e *erratic) done(c *Client) bool { return !e.busy && c.next == len(c.ops) }
-
-func (e *erratic) deadline(c *Client) event.Time {
-	switch {
-	case e.busy:
-		return event.Never
-	case e.needsRefresh(c):
-		return max(e.notBefore, e.metadata.deadline())
-	}
-	return max(e.notBefore, c.pauseUntil)
-}
-
-func (e *erratic) pump(c *Client, m Moment) {
-	e.now = m
-	if e.done(c) || m.Now < e.deadline(c) || !e.ensureFresh(c, m) {
-		return
-	}
-	op := &c.ops[c.next]
-	c.advance(m)
+func (e *erratic) run() {
+	op := e.takeOp()
 	e.Seq = choices(op.Variant)
 	e.ownTopic = op.Do == DoUseGroup || op.Do == DoUseTransaction
-	e.restricted = e.h.ACLs && e.sendsAsTenant(op.Do)
+	e.clientID = ""
+	if e.h.ACLs && e.sendsAsTenant(op.Do) {
+		e.clientID = Tenant
+	}
 	switch op.Do {
 	case DoContendOffset:
 		e.contendOffset()
@@ -193,59 +175,45 @@ func (e *erratic) anyVersion(req kmsg.Request, oldest int16) kmsg.Request {
 	return req
 }
 
-// sendTo sends req to a broker, or drops it if that is not connected. then receives the response, if there is one.
-func sendTo[R kmsg.Response](e *erratic, broker int, req kmsg.Request, then func(R)) {
-	c := e.c
-	if !c.ensureConnected(broker) {
-		e.notBefore = c.retryTime(e.now)
-		clear(e.coordinators)
-		return
+// send sends req to a broker, or drops it if that is not connected. It returns the response, or nil.
+func (e *erratic) send(broker int, req kmsg.Request) kmsg.Response {
+	o := e.exchange(broker, req)
+	if o.unreachable {
+		e.backOff()
+		clear(e.brokers)
 	}
-	if e.restricted {
-		defer func(name string) { c.name = name }(c.name)
-		c.name = Tenant
-	}
-	e.busy = true
-	c.callAt(e.now, broker, req, func(m Moment, response kmsg.Response) {
-		e.now, e.busy = m, false
-		if r, ok := response.(R); ok {
-			then(r)
-		}
-	})
+	return o.resp
 }
 
-// sendToCoordinator is sendTo for the coordinator of a key, which it first looks up if necessary. then returns the
-// error code of the response.
-func sendToCoordinator[R kmsg.Response](e *erratic, to destination, req kmsg.Request, then func(R) int16) {
-	send := func(broker int) {
-		sendTo(e, broker, req, func(r R) {
-			if code := event.Code(then(r)); code == event.CodeNotCoordinator {
-				delete(e.coordinators, to)
-			} else if code == event.CodeCoordinatorNotAvailable || code == event.CodeCoordinatorLoadInProgress {
-				e.notBefore = e.c.retryTime(e.now)
-			}
-		})
+// call is send for the coordinator of a key.
+func (e *erratic) call(to destination, req kmsg.Request) kmsg.Response {
+	if o := e.do(request{to: to, msg: req}, e.neverRetry(to)); !o.inLookup {
+		return o.resp
 	}
-	if broker, known := e.coordinators[to]; known {
-		send(broker)
-		return
-	}
-	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: to.key, CoordinatorType: to.keyType}
-	sendTo(e, e.c.defaultBroker, find, func(r *kmsg.FindCoordinatorResponse) {
-		if r.ErrorCode != 0 {
-			e.notBefore = e.c.retryTime(e.now)
-			return
-		}
-		e.coordinators[to] = int(r.NodeID)
-		if e.c.ensureConnected(int(r.NodeID)) {
-			send(int(r.NodeID))
-		}
-	})
+	return nil
 }
 
-// tell sends req to the coordinator of a key, and ignores the response.
+// tell is call for a response that the client does not read.
 func (e *erratic) tell(to destination, req kmsg.Request) {
-	sendToCoordinator(e, to, req, func(kmsg.Response) int16 { return 0 })
+	e.do(request{to: to, msg: req, check: func(kmsg.Response) event.Code { return event.CodeNone }}, e.neverRetry(to))
+}
+
+// neverRetry returns the policy for one request to a coordinator.
+func (e *erratic) neverRetry(to destination) retryPolicy {
+	_, known := e.brokers[to] // A coordinator that has just been found may not be connected yet.
+	return func(o outcome) bool {
+		switch {
+		case o.unreachable && (known || o.inLookup):
+			e.backOff()
+			clear(e.brokers)
+		case o.inLookup && o.resp != nil, o.code == event.CodeCoordinatorNotAvailable,
+			o.code == event.CodeCoordinatorLoadInProgress:
+			e.backOff()
+		case o.code == event.CodeNotCoordinator:
+			delete(e.brokers, to)
+		}
+		return false
+	}
 }
 
 // anyTopic returns the name of the first topic, or sometimes of another that may not exist.

@@ -28,7 +28,7 @@ func (e *erratic) useCluster() {
 	default:
 		req = e.configRequest()
 	}
-	sendTo(e, e.c.defaultBroker, req, func(kmsg.Response) {})
+	e.send(e.c.defaultBroker, req)
 }
 
 func (e *erratic) partitionRequest() kmsg.Request {
@@ -161,7 +161,7 @@ func (e *erratic) clusterQuery() kmsg.Request {
 		ResourcePatternType: f.ResourcePatternType, Operation: f.Operation, PermissionType: f.PermissionType,
 	}
 	if e.OneIn(3) {
-		e.restricted = false
+		e.clientID = ""
 		return describeACLs
 	}
 	return fault.Pick[kmsg.Request](e.Seq,
@@ -230,18 +230,20 @@ func (e *erratic) clusterChange() kmsg.Request {
 // moveReplica asks a broker to move a replica to one of its directories. It accepts only the one that has the replica.
 func (e *erratic) moveReplica() {
 	broker := e.c.defaultBroker
-	sendTo(e, broker, &kmsg.DescribeLogDirsRequest{Version: 4}, func(r *kmsg.DescribeLogDirsResponse) {
-		dir := kmsg.AlterReplicaLogDirsRequestDir{
-			Dir: "/missing", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{
-				{Topic: e.anyTopic(), Partitions: allPartitions()},
-			},
-		}
-		if i := e.Below(len(r.Dirs) + 1); i < len(r.Dirs) {
-			dir.Dir = r.Dirs[i].Dir + fault.Pick(e.Seq, "", "/")
-		}
-		req := &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{dir}}
-		sendTo(e, broker, req, func(kmsg.Response) {})
-	})
+	r, ok := e.send(broker, &kmsg.DescribeLogDirsRequest{Version: 4}).(*kmsg.DescribeLogDirsResponse)
+	if !ok {
+		return
+	}
+	dir := kmsg.AlterReplicaLogDirsRequestDir{
+		Dir: "/missing", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{
+			{Topic: e.anyTopic(), Partitions: allPartitions()},
+		},
+	}
+	if i := e.Below(len(r.Dirs) + 1); i < len(r.Dirs) {
+		dir.Dir = r.Dirs[i].Dir + fault.Pick(e.Seq, "", "/")
+	}
+	req := &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{dir}}
+	e.send(broker, req)
 }
 
 // changeACLs creates enough ACLs for about half of the tenant's requests to be allowed, or deletes some.
@@ -254,7 +256,7 @@ func (e *erratic) changeACLs() {
 		}
 		req = create
 	}
-	sendTo(e, e.c.defaultBroker, req, func(kmsg.Response) {})
+	e.send(e.c.defaultBroker, req)
 }
 
 func (e *erratic) drawACL() kmsg.CreateACLsRequestCreation {

@@ -138,7 +138,7 @@ func (e *erratic) someTopics() []string {
 }
 
 // onGroupError makes the member join again if code tells its current membership to.
-func (e *erratic) onGroupError(code int16, current bool) int16 {
+func (e *erratic) onGroupError(code int16, current bool) {
 	if g := &e.group; current {
 		switch event.Code(code) {
 		case event.CodeRebalanceInProgress, event.CodeIllegalGeneration:
@@ -150,7 +150,6 @@ func (e *erratic) onGroupError(code int16, current bool) int16 {
 			g.step = ""
 		}
 	}
-	return code
 }
 
 // timeouts returns the client's session and rebalance timeouts, which differ so that each can be the one that ends.
@@ -172,9 +171,12 @@ func (e *erratic) advanceClassic() {
 	case stepSync:
 		e.sync(as, current)
 	case stepHeartbeat:
-		sendToCoordinator(e, to, &kmsg.HeartbeatRequest{
+		r, ok := e.call(to, &kmsg.HeartbeatRequest{
 			Version: 4, Group: erraticGroup, MemberID: as.id, InstanceID: as.instance, Generation: as.epoch,
-		}, func(r *kmsg.HeartbeatResponse) int16 { return e.onGroupError(r.ErrorCode, current) })
+		}).(*kmsg.HeartbeatResponse)
+		if ok {
+			e.onGroupError(r.ErrorCode, current)
+		}
 	default:
 		e.join(as, current)
 	}
@@ -194,16 +196,18 @@ func (e *erratic) join(as membership, current bool) {
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = e.timeouts()
 	e.anyVersion(req, 5)
 	e.varyJoin(req)
-	sendToCoordinator(e, destination{key: erraticGroup}, req, func(r *kmsg.JoinGroupResponse) int16 {
-		switch event.Code(r.ErrorCode) {
-		case event.CodeNone:
-			g.adopt(membership{id: r.MemberID, epoch: r.Generation, owned: as.owned})
-			g.joined, g.step = r, stepSync
-		case event.CodeMemberIDRequired:
-			g.adopt(membership{id: r.MemberID})
-		}
-		return e.onGroupError(r.ErrorCode, current)
-	})
+	r, ok := e.call(destination{key: erraticGroup}, req).(*kmsg.JoinGroupResponse)
+	if !ok {
+		return
+	}
+	switch event.Code(r.ErrorCode) {
+	case event.CodeNone:
+		g.adopt(membership{id: r.MemberID, epoch: r.Generation, owned: as.owned})
+		g.joined, g.step = r, stepSync
+	case event.CodeMemberIDRequired:
+		g.adopt(membership{id: r.MemberID})
+	}
+	e.onGroupError(r.ErrorCode, current)
 }
 
 // sync sends SyncGroup. Every member offers an assignment, although only the leader's counts.
@@ -231,16 +235,18 @@ func (e *erratic) sync(as membership, current bool) {
 		req.GroupAssignment = append(req.GroupAssignment,
 			kmsg.SyncGroupRequestGroupAssignment{MemberID: m.MemberID, MemberAssignment: a.AppendTo(nil)})
 	}
-	sendToCoordinator(e, destination{key: erraticGroup}, req, func(r *kmsg.SyncGroupResponse) int16 {
-		var a kmsg.ConsumerMemberAssignment
-		if r.ErrorCode == 0 {
-			g.step, g.current.owned = stepHeartbeat, nil
-			if a.ReadFrom(r.MemberAssignment) == nil && len(a.Topics) > 0 {
-				g.current.owned = a.Topics[0].Partitions
-			}
+	r, ok := e.call(destination{key: erraticGroup}, req).(*kmsg.SyncGroupResponse)
+	if !ok {
+		return
+	}
+	var a kmsg.ConsumerMemberAssignment
+	if r.ErrorCode == 0 {
+		g.step, g.current.owned = stepHeartbeat, nil
+		if a.ReadFrom(r.MemberAssignment) == nil && len(a.Topics) > 0 {
+			g.current.owned = a.Topics[0].Partitions
 		}
-		return e.onGroupError(r.ErrorCode, current)
-	})
+	}
+	e.onGroupError(r.ErrorCode, current)
 }
 
 func (e *erratic) consumerHeartbeat(leaving bool) {
@@ -269,19 +275,21 @@ func (e *erratic) consumerHeartbeat(leaving bool) {
 	}
 	e.varyHeartbeat(req)
 	missesResponse := e.OneIn(8)
-	sendToCoordinator(e, destination{key: erraticGroup}, req, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 {
-		if r.ErrorCode == 0 && !missesResponse {
-			as.epoch = max(r.MemberEpoch, 0)
-			if r.Assignment != nil || leaving {
-				as.owned = nil
-			}
-			for i := 0; r.Assignment != nil && i < len(r.Assignment.Topics); i++ {
-				as.topicID, as.owned = r.Assignment.Topics[i].TopicID, r.Assignment.Topics[i].Partitions
-			}
-			g.adopt(as)
+	r, ok := e.call(destination{key: erraticGroup}, req).(*kmsg.ConsumerGroupHeartbeatResponse)
+	if !ok {
+		return
+	}
+	if r.ErrorCode == 0 && !missesResponse {
+		as.epoch = max(r.MemberEpoch, 0)
+		if r.Assignment != nil || leaving {
+			as.owned = nil
 		}
-		return e.onGroupError(r.ErrorCode, current)
-	})
+		for i := 0; r.Assignment != nil && i < len(r.Assignment.Topics); i++ {
+			as.topicID, as.owned = r.Assignment.Topics[i].TopicID, r.Assignment.Topics[i].Partitions
+		}
+		g.adopt(as)
+	}
+	e.onGroupError(r.ErrorCode, current)
 }
 
 func (e *erratic) leave() {
@@ -336,8 +344,7 @@ func (e *erratic) commit() {
 		})
 	}
 	e.varyCommit(req)
-	sendToCoordinator(e, destination{key: group}, req,
-		func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	e.call(destination{key: group}, req)
 }
 
 func (e *erratic) fetchOffsets() {
@@ -352,6 +359,5 @@ func (e *erratic) fetchOffsets() {
 		}
 	}
 	req := &kmsg.OffsetFetchRequest{Version: 9, Groups: []kmsg.OffsetFetchRequestGroup{g}, RequireStable: e.OneIn(2)}
-	sendToCoordinator(e, destination{key: group}, req,
-		func(r *kmsg.OffsetFetchResponse) int16 { return r.Groups[0].ErrorCode })
+	e.call(destination{key: group}, req)
 }

@@ -57,16 +57,19 @@ func (e *erratic) contendOffset() {
 	e.producer.step++
 	switch {
 	case step == 0:
-		sendToCoordinator(e, coordinatorOf(id), &kmsg.AddOffsetsToTxnRequest{
+		r, ok := e.call(coordinatorOf(id), &kmsg.AddOffsetsToTxnRequest{
 			Version: 3, TransactionalID: id, ProducerID: as.ID, ProducerEpoch: as.Epoch, Group: to.key,
-		}, func(r *kmsg.AddOffsetsToTxnResponse) int16 { return e.onProducerError(r.ErrorCode, true) })
+		}).(*kmsg.AddOffsetsToTxnResponse)
+		if ok {
+			e.onProducerError(r.ErrorCode, true)
+		}
 	case step == 1:
-		sendToCoordinator(e, to, &kmsg.TxnOffsetCommitRequest{
+		e.call(to, &kmsg.TxnOffsetCommitRequest{
 			Version: e.txnVersion(), TransactionalID: id, ProducerID: as.ID, ProducerEpoch: as.Epoch, Group: to.key,
 			Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 				Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}},
 			}},
-		}, func(r *kmsg.TxnOffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+		})
 	case step == 2 && !e.OneIn(3):
 		e.tell(to, &kmsg.OffsetCommitRequest{
 			Version: 9, Group: to.key, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
@@ -87,13 +90,13 @@ func (e *erratic) longPoll() {
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: t.Name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{p}},
 	}
-	sendTo(e, e.c.leader(t, 0), req, func(r *kmsg.FetchResponse) {
+	if r, ok := e.send(e.c.leader(t, 0), req).(*kmsg.FetchResponse); ok {
 		for _, topic := range r.Topics {
 			got := &topic.Partitions[0]
 			e.pollOffset = max(e.pollOffset, got.HighWatermark)
 			e.stale = e.stale || event.Code(got.ErrorCode).WrongLeader()
 		}
-	})
+	}
 }
 
 // setRead creates or deletes the ACL that lets Tenant read the first topic.
@@ -110,5 +113,5 @@ func (e *erratic) setRead(allowed bool) {
 			ResourcePatternType: a.ResourcePatternType, Operation: a.Operation, PermissionType: a.PermissionType,
 		}}}
 	}
-	sendTo(e, e.c.defaultBroker, req, func(kmsg.Response) {})
+	e.send(e.c.defaultBroker, req)
 }

@@ -40,7 +40,7 @@ func (e *erratic) useShareGroup() {
 }
 
 func (e *erratic) configureShareGroup() {
-	e.restricted = false
+	e.clientID = ""
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: erraticShareGroup,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
@@ -48,7 +48,9 @@ func (e *erratic) configureShareGroup() {
 		},
 	}}}
 	e.varyShareConfigs(&req.Resources[0])
-	sendTo(e, e.c.defaultBroker, req, func(*kmsg.IncrementalAlterConfigsResponse) { e.share.configured = true })
+	if r := e.send(e.c.defaultBroker, req); r != nil {
+		e.share.configured = true
+	}
 }
 
 func (e *erratic) shareAdminRequest() kmsg.Request {
@@ -99,12 +101,11 @@ func (e *erratic) shareHeartbeat() {
 	if s.epoch > 0 && e.varies(3) {
 		req.MemberEpoch, req.SubscribedTopicNames = s.epoch, nil // unchanged
 	}
-	sendToCoordinator(e, destination{key: erraticShareGroup}, req, func(r *kmsg.ShareGroupHeartbeatResponse) int16 {
+	if r, ok := e.call(destination{key: erraticShareGroup}, req).(*kmsg.ShareGroupHeartbeatResponse); ok {
 		if r.ErrorCode == 0 || event.Code(r.ErrorCode) == event.CodeUnknownMemberID {
 			s.epoch = max(r.MemberEpoch, 0)
 		}
-		return r.ErrorCode
-	})
+	}
 }
 
 // toAcknowledge returns the offsets to acknowledge: usually the oldest that the member holds, and otherwise those of an
@@ -175,19 +176,21 @@ func (e *erratic) shareFetch() {
 			{TopicID: t.id, Partitions: []int32{e.anyPartition()}},
 		}
 	}
-	sendTo(e, broker, req, func(r *kmsg.ShareFetchResponse) {
-		onResult(r.ErrorCode)
-		for _, topic := range r.Topics {
-			for i := range topic.Partitions {
-				got := &topic.Partitions[i]
-				e.stale = e.stale || got.Partition == d.partition && event.Code(got.ErrorCode).WrongLeader()
-				for _, a := range got.AcquiredRecords {
-					s.delivered = append(s.delivered, delivery{got.Partition, a.FirstOffset, a.LastOffset})
-					s.fresh++
-				}
+	r, ok := e.send(broker, req).(*kmsg.ShareFetchResponse)
+	if !ok {
+		return
+	}
+	onResult(r.ErrorCode)
+	for _, topic := range r.Topics {
+		for i := range topic.Partitions {
+			got := &topic.Partitions[i]
+			e.stale = e.stale || got.Partition == d.partition && event.Code(got.ErrorCode).WrongLeader()
+			for _, a := range got.AcquiredRecords {
+				s.delivered = append(s.delivered, delivery{got.Partition, a.FirstOffset, a.LastOffset})
+				s.fresh++
 			}
 		}
-	})
+	}
 }
 
 func (e *erratic) shareAcknowledge(broker int, epoch int32, d delivery, kind event.AckType, onResult func(int16)) {
@@ -197,11 +200,14 @@ func (e *erratic) shareAcknowledge(broker int, epoch int32, d delivery, kind eve
 			{FirstOffset: d.first, LastOffset: d.last, AcknowledgeTypes: []int8{int8(kind)}},
 		},
 	}
-	sendTo(e, broker, &kmsg.ShareAcknowledgeRequest{
+	r, ok := e.send(broker, &kmsg.ShareAcknowledgeRequest{
 		Version: 2, GroupID: new(erraticShareGroup), MemberID: new(e.shareMemberID()), ShareSessionEpoch: epoch,
 		IsRenewAck: kind == event.AckRenew,
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{
 			{TopicID: e.c.topics[0].id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}},
 		},
-	}, func(r *kmsg.ShareAcknowledgeResponse) { onResult(r.ErrorCode) })
+	}).(*kmsg.ShareAcknowledgeResponse)
+	if ok {
+		onResult(r.ErrorCode)
+	}
 }

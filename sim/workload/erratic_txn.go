@@ -49,14 +49,13 @@ func (e *erratic) producerOf() (as event.Producer, current bool) {
 }
 
 // onProducerError makes the client initialize again if code fences its current producer.
-func (e *erratic) onProducerError(code int16, current bool) int16 {
+func (e *erratic) onProducerError(code int16, current bool) {
 	switch p := &e.producer; event.Code(code) {
 	case event.CodeProducerFenced, event.CodeInvalidProducerEpoch, event.CodeInvalidProducerIDMapping:
 		if current {
 			p.former, p.current = p.current, event.Producer{ID: -1, Epoch: -1}
 		}
 	}
-	return code
 }
 
 func (e *erratic) useTransaction() {
@@ -99,16 +98,17 @@ func (e *erratic) initProducer(as event.Producer, current bool) {
 	if e.varies(12) {
 		timeoutMs = fault.Pick[int32](e.Seq, 0, 900_001) // Both are invalid.
 	}
-	sendToCoordinator(e, coordinatorOf(id), &kmsg.InitProducerIDRequest{
+	r, ok := e.call(coordinatorOf(id), &kmsg.InitProducerIDRequest{
 		Version: 4, TransactionalID: &id, ProducerID: as.ID, ProducerEpoch: as.Epoch,
 		TransactionTimeoutMillis: timeoutMs,
-	}, func(r *kmsg.InitProducerIDResponse) int16 {
+	}).(*kmsg.InitProducerIDResponse)
+	if ok {
 		if r.ErrorCode == 0 {
 			e.producer.adopt(r.ProducerID, r.ProducerEpoch)
 			e.producer.open = false
 		}
-		return e.onProducerError(r.ErrorCode, current)
-	})
+		e.onProducerError(r.ErrorCode, current)
+	}
 }
 
 // txnVersion returns the version of a request in the client's transaction protocol.
@@ -121,28 +121,32 @@ func (e *erratic) txnVersion() int16 {
 
 func (e *erratic) endTxn(as event.Producer, current, commit bool) {
 	id := e.transactionalID()
-	sendToCoordinator(e, coordinatorOf(id), &kmsg.EndTxnRequest{
+	r, ok := e.call(coordinatorOf(id), &kmsg.EndTxnRequest{
 		Version: e.txnVersion(), TransactionalID: id, ProducerID: as.ID, ProducerEpoch: as.Epoch, Commit: commit,
-	}, func(r *kmsg.EndTxnResponse) int16 {
+	}).(*kmsg.EndTxnResponse)
+	if ok {
 		if r.ErrorCode == 0 && r.Version >= 5 {
 			e.producer.adopt(r.ProducerID, r.ProducerEpoch)
 		}
 		e.producer.open = e.producer.open && r.ErrorCode != 0
-		return e.onProducerError(r.ErrorCode, current)
-	})
+		e.onProducerError(r.ErrorCode, current)
+	}
 }
 
 func (e *erratic) addToTxn(as event.Producer, current bool) {
 	id := e.transactionalID()
-	onResult := func(code int16) int16 {
+	onResult := func(code int16) {
 		e.producer.open = e.producer.open || code == 0
-		return e.onProducerError(code, current)
+		e.onProducerError(code, current)
 	}
 	if !e.OneIn(3) {
-		sendToCoordinator(e, coordinatorOf(id), &kmsg.AddOffsetsToTxnRequest{
+		r, ok := e.call(coordinatorOf(id), &kmsg.AddOffsetsToTxnRequest{
 			Version: 3, TransactionalID: id, ProducerID: as.ID, ProducerEpoch: as.Epoch,
 			Group: fault.Pick(e.Seq, erraticGroup, erraticGroup, erraticOtherGroup),
-		}, func(r *kmsg.AddOffsetsToTxnResponse) int16 { return onResult(r.ErrorCode) })
+		}).(*kmsg.AddOffsetsToTxnResponse)
+		if ok {
+			onResult(r.ErrorCode)
+		}
 		return
 	}
 
@@ -167,8 +171,9 @@ func (e *erratic) addToTxn(as event.Producer, current bool) {
 		e.tell(coordinatorOf(id), req)
 		return
 	}
-	sendToCoordinator(e, coordinatorOf(id), req,
-		func(r *kmsg.AddPartitionsToTxnResponse) int16 { return onResult(r.Topics[0].Partitions[0].ErrorCode) })
+	if r, ok := e.call(coordinatorOf(id), req).(*kmsg.AddPartitionsToTxnResponse); ok {
+		onResult(r.Topics[0].Partitions[0].ErrorCode)
+	}
 }
 
 func (e *erratic) commitInTxn(producer event.Producer) {
@@ -184,9 +189,8 @@ func (e *erratic) commitInTxn(producer event.Producer) {
 			},
 		})
 	}
-	sendToCoordinator(e, destination{key: group}, req, func(r *kmsg.TxnOffsetCommitResponse) int16 {
+	if r, ok := e.call(destination{key: group}, req).(*kmsg.TxnOffsetCommitResponse); ok {
 		code := r.Topics[0].Partitions[0].ErrorCode
 		e.producer.open = e.producer.open || code == 0
-		return code
-	})
+	}
 }

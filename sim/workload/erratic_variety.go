@@ -58,7 +58,7 @@ func (e *erratic) changeTopic() {
 	}
 	remove := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 500, TopicNames: []string{ErraticTopic}}
 	req := fault.Pick[kmsg.Request](e.Seq, create, create, extend, remove)
-	sendTo(e, e.c.defaultBroker, req, func(kmsg.Response) {})
+	e.send(e.c.defaultBroker, req)
 }
 
 func (e *erratic) varyJoin(req *kmsg.JoinGroupRequest) {

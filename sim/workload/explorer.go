@@ -23,10 +23,9 @@ const ScratchTopic = "scratch.topic"
 // values. It reads all topics, writes only to ScratchTopic, and never retries. It checks the errors that follow from a
 // request alone; package reference checks the rest.
 type explorer struct {
-	metadata
+	*script
 	*fault.Seq // choices of the current operation
 	header     *fault.Header
-	busy       bool
 	found      int64                  // timestamp of the record that ListOffsets last found
 	ends       map[partitionRef]int64 // latest high watermarks; never iterated
 	sessions   []session              // by broker
@@ -45,53 +44,33 @@ type experiment struct {
 
 func newExplorer(c *Client, h *fault.Header) *explorer {
 	c.topics = append(c.topics, topic{Topic: fault.Topic{Name: ScratchTopic, ToDelete: true}}) // it may not exist
-	return &explorer{header: h, ends: map[partitionRef]int64{}, sessions: make([]session, h.NodeCount())}
+	e := &explorer{header: h, ends: map[partitionRef]int64{}, sessions: make([]session, h.NodeCount())}
+	e.script = newScript(c, e.run)
+	e.usesMetadata = true
+	return e
 }
 
-func (e *explorer) done(c *Client) bool { return c.next == len(c.ops) && !e.busy }
-
-func (e *explorer) deadline(c *Client) event.Time {
-	switch {
-	case e.busy:
-		return event.Never
-	case e.needsRefresh(c):
-		return e.metadata.deadline()
-	}
-	return c.pauseUntil
-}
-
-func (e *explorer) pump(c *Client, m Moment) {
-	if e.busy || e.done(c) || !e.ensureFresh(c, m) {
-		return
-	}
-	op := c.nextOp(m)
-	if op == nil {
-		return
-	}
-	c.advance(m)
+func (e *explorer) run() {
+	op := e.takeOp()
 	e.Seq = choices(op.Variant)
 	e.stale = e.OneIn(10)
-	x, to := e.choose(c, m, op)
-	defer func(name string) { c.name = name }(c.name)
-	c.name = cmp.Or(x.clientID, c.name)
+	x, to := e.choose(e.c, e.now, op)
+	e.clientID = x.clientID
 	api, _ := kafka.Lookup(kafka.Key(x.req.Key()))
 	newest := int(api.Max)
 	x.req.SetVersion(int16(fault.Pick(e.Seq, newest, e.Between(int(max(api.Served, x.minVersion)), newest))))
-	e.busy = true
-	c.callAt(m, to, x.req, func(_ Moment, response kmsg.Response) {
-		e.busy = false
-		if response == nil || x.outcome == nil {
-			return
+	response := e.exchange(to, x.req).resp
+	if response == nil || x.outcome == nil {
+		return
+	}
+	switch code := event.Code(x.outcome(response)); code {
+	case event.CodeRequestTimedOut, event.CodeNotController, event.CodeKafkaStorageError,
+		event.CodeNotLeaderOrFollower:
+	default:
+		if x.want != nil && !slices.Contains(x.want, code) {
+			e.c.fail(fmt.Sprintf("%s got error %s, expected one of %v: %+v", api.Name, code, x.want, x.req))
 		}
-		switch code := event.Code(x.outcome(response)); code {
-		case event.CodeRequestTimedOut, event.CodeNotController, event.CodeKafkaStorageError,
-			event.CodeNotLeaderOrFollower:
-		default:
-			if x.want != nil && !slices.Contains(x.want, code) {
-				c.fail(fmt.Sprintf("%s got error %s, expected one of %v: %+v", api.Name, code, x.want, x.req))
-			}
-		}
-	})
+	}
 }
 
 // choose returns the next experiment and the broker to send it to.

@@ -14,111 +14,74 @@ const maxFinalReadErrors = 30
 // finalReader reads every partition up to its high watermark and then lists its latest offset, which is the broker's
 // last chance to report a lost tail as damage. Finally it describes all configs.
 type finalReader struct {
-	consumer
-	topic      int
-	partition  int32
-	reachedEnd bool // the partition was read to its high watermark
-	last       *history.Op
-	errors     int
-	leaderless int // attempts that found no leader
-	described  int // config resources done: the broker default first, then the topics
+	*script
+	consumer   *consumer // builds the requests, and records their results
+	leaderless int       // attempts that found no leader
 }
 
-func newFinalReader(h *fault.Header) *finalReader {
-	return &finalReader{consumer: *newConsumer(h), topic: h.TxnTopics()}
-}
-
-func (r *finalReader) done(c *Client) bool {
-	return r.topic == len(c.topics) && r.described > len(c.topics)
-}
-
-func (r *finalReader) deadline(c *Client) event.Time {
-	switch {
-	case r.needsRefresh(c):
-		return max(r.backoff, r.metadata.deadline())
-	case r.busy:
-		return event.Never
+func newFinalReader(c *Client, h *fault.Header) *finalReader {
+	r := &finalReader{consumer: newConsumer(c, h)}
+	r.script = newTask(c, func(*script) { r.run(h.TxnTopics()) })
+	r.usesMetadata = true
+	r.consumer.call = func(_ Moment, broker int, req kmsg.Request, then func(Moment, kmsg.Response)) {
+		c.history[len(c.history)-1].Final = true
+		resp := r.exchange(broker, req).resp
+		then(r.now, resp)
 	}
-	return r.backoff
+	return r
 }
 
-func (r *finalReader) pump(c *Client, m Moment) {
-	if r.busy || m.Now < r.backoff || !r.ensureFresh(c, m) {
-		return
-	}
-	r.advancePartition(c)
-	if r.topic == len(c.topics) {
-		r.describeNext(c, m)
-		return
-	}
-	t := &c.topics[r.topic]
-	position := &r.positions[r.topic][r.partition]
-	if !r.connectLeader(c, m, t, r.partition) {
-		r.backoff = r.retryAt
-		if c.leader(t, r.partition) == noLeader {
-			r.leaderless++
+func (r *finalReader) run(firstTopic int) {
+	topics := r.c.topics
+	for i := firstTopic; i < len(topics); i++ {
+		for p := int32(0); p < topics[i].partitionCount() && !topics[i].ToDelete; p++ {
+			r.readPartition(i, p)
 		}
-		return
 	}
-	switch {
-	case *position == unset:
-		r.listOffsets(c, m, t, r.partition, event.TimestampEarliest, position)
-	case r.reachedEnd:
-		r.listOffsets(c, m, t, r.partition, event.TimestampLatest, nil)
-	default:
-		r.fetch(c, m, &fault.Op{Topic: r.topic, Partition: r.partition}, c.spec.MaxWait)
+	for i := -1; i < len(topics); i++ { // The broker default comes first.
+		r.awaitStep()
+		if i < 0 || !topics[i].ToDelete {
+			r.repeatUntil(func() bool { return describeConfigs(r.script, i, true) })
+		}
 	}
-	r.last = c.history[len(c.history)-1]
-	r.last.Final = true
 }
 
-// describeNext requests the configs of the next resource.
-func (r *finalReader) describeNext(c *Client, m Moment) {
-	for r.described > 0 && r.described <= len(c.topics) && c.topics[r.described-1].ToDelete {
-		r.described++
-	}
-	if r.done(c) {
-		return
-	}
-	d := describeConfigs(c, m, r.described-1)
-	d.op.Final = true
-	r.busy = true
-	c.call(m, d.req, func(m Moment, response kmsg.Response) {
-		r.busy = false
-		r.backoff = c.retryTime(m)
-		if response != nil && d.finish(c, m, response) {
-			r.described++
+// readPartition returns once the partition is read or has failed too often.
+func (r *finalReader) readPartition(index int, partition int32) {
+	c, t, position := r.c, &r.c.topics[index], &r.consumer.positions[index][partition]
+	reachedEnd, ended := false, false
+	for failures := 0; !ended && max(failures, r.leaderless) < maxFinalReadErrors; r.wait() {
+		if !r.connectLeader(c, r.now, t, partition) {
+			r.backOff()
+			if c.leader(t, partition) == noLeader {
+				r.leaderless++
+			}
+			continue
 		}
-	})
+		switch {
+		case *position == unset:
+			r.consumer.listOffsets(c, r.now, t, partition, event.TimestampEarliest, position)
+		case reachedEnd:
+			r.consumer.listOffsets(c, r.now, t, partition, event.TimestampLatest, nil)
+		default:
+			r.consumer.fetch(c, r.now, &fault.Op{Topic: index, Partition: partition}, c.spec.MaxWait)
+		}
+		op := c.history[len(c.history)-1]
+		if op.Outcome == history.Fail {
+			r.stale = true
+			r.backOff()
+		}
+		if op.Outcome != history.OK {
+			failures++
+		} else if op.Kind == history.Fetch {
+			failures = 0
+			reachedEnd = *position >= op.HighWatermark
+		}
+		ended = op.Kind == history.ListOffsets && op.Timestamp == event.TimestampLatest &&
+			(op.Outcome == history.OK || event.Code(op.Code) == event.CodeKafkaStorageError)
+	}
+	r.leaderless %= maxFinalReadErrors
 }
 
 // partitionCount returns the number of partitions known to exist, capped at the plan's maximum.
 func (t *topic) partitionCount() int32 { return min(max(t.Partitions, t.count), t.MaxPartitions()) }
-
-// advancePartition moves to the next partition once the current one is read or has failed too often.
-func (r *finalReader) advancePartition(c *Client) {
-	if r.last != nil {
-		r.reachedEnd = r.reachedEnd || r.last.Kind == history.Fetch && r.last.Outcome == history.OK &&
-			r.positions[r.topic][r.partition] >= r.last.HighWatermark
-		ended := r.last.Kind == history.ListOffsets && r.last.Timestamp == event.TimestampLatest &&
-			(r.last.Outcome == history.OK || event.Code(r.last.Code) == event.CodeKafkaStorageError)
-		switch {
-		case r.last.Outcome != history.OK:
-			r.errors++
-		case r.last.Kind == history.Fetch:
-			r.errors = 0
-		}
-		r.last = nil
-		if ended || r.errors >= maxFinalReadErrors {
-			r.partition++
-			r.errors, r.reachedEnd = 0, false
-		}
-	}
-	if r.leaderless >= maxFinalReadErrors {
-		r.partition++
-		r.errors, r.leaderless, r.reachedEnd = 0, 0, false
-	}
-	for r.topic < len(c.topics) && (r.partition >= c.topics[r.topic].partitionCount() || c.topics[r.topic].ToDelete) {
-		r.topic, r.partition = r.topic+1, 0
-	}
-}

@@ -22,7 +22,7 @@ const (
 // hoarder is the role of a client that creates groups or transactional IDs in partition 0 until it is refused. It asks
 // one broker after another for the coordinator.
 type hoarder struct {
-	admin
+	*script
 	transactional      bool
 	number             int // of the current key
 	requests, refusals int
@@ -33,7 +33,10 @@ type hoarder struct {
 func NewHoarder(id int, h *fault.Header, transactional bool) *Client {
 	c := newClient(id, h, memberSpec(h, ""))
 	c.spec.Backoff = 20 * event.Millisecond
-	c.name, c.role = fault.Hoarder, &hoarder{transactional: transactional}
+	r := &hoarder{transactional: transactional}
+	r.script = newScript(c, r.run)
+	r.hasMore = func() bool { return r.refusals < hoarderRefusals && r.requests < hoarderRequests }
+	c.name, c.role = fault.Hoarder, r
 	return c
 }
 
@@ -55,35 +58,20 @@ func FitPools(p *fault.Plan) {
 // Hoarded returns the number of groups or transactional IDs that a client from NewHoarder has created.
 func (c *Client) Hoarded() int { return c.role.(*hoarder).created }
 
-func (h *hoarder) done(*Client) bool {
-	return !h.busy && (h.refusals >= hoarderRefusals || h.requests >= hoarderRequests)
-}
-
-func (h *hoarder) deadline(*Client) event.Time { return h.nextAttempt() }
-
-func (h *hoarder) pump(c *Client, m Moment) {
-	if h.busy || h.done(c) || m.Now < h.backoff {
-		return
-	}
+func (h *hoarder) run() {
+	c := h.c
 	h.requests++
-	h.sendRequest(c, m, h.request(c), func(_ Moment, response kmsg.Response) {
-		var code int16
-		switch r := response.(type) {
-		case *kmsg.InitProducerIDResponse:
-			code = r.ErrorCode
-		case *kmsg.OffsetCommitResponse:
-			code = r.Topics[0].Partitions[0].ErrorCode
-		}
-		switch event.Code(code) {
-		case event.CodeNone:
-			h.created++
-			h.number++
-		case event.CodePolicyViolation:
-			h.refusals++
-		case event.CodeNotCoordinator:
-			c.defaultBroker = (c.defaultBroker + 1) % len(c.conns)
-		}
-	})
+	o := h.attempt(request{to: anyBroker, msg: h.request(c)})
+	h.backOff()
+	switch o.code {
+	case event.CodeNone:
+		h.created++
+		h.number++
+	case event.CodePolicyViolation:
+		h.refusals++
+	case event.CodeNotCoordinator:
+		c.defaultBroker = (c.defaultBroker + 1) % len(c.conns)
+	}
 }
 
 func (h *hoarder) request(c *Client) kmsg.Request {

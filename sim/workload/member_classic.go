@@ -9,34 +9,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func (g *member) classicHeartbeat(c *Client, sent Moment) {
-	callGroup(g, c, sent, &kmsg.HeartbeatRequest{
-		Version: 4, Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance, Generation: g.Generation,
-	}, func(_ Moment, r *kmsg.HeartbeatResponse) {
-		if g.succeeded(c, r.ErrorCode) {
-			g.Confirmed = sent.Now
-		}
-	})
+func (g *member) classicHeartbeat() {
+	sent := g.now
+	r, ok := g.call(&kmsg.HeartbeatRequest{
+		Version: 4, Group: g.c.spec.Group, MemberID: g.ID, InstanceID: g.instance, Generation: g.Generation,
+	}).(*kmsg.HeartbeatResponse)
+	if ok && g.succeeded(r.ErrorCode) {
+		g.Confirmed = sent.Now
+	}
 }
 
-func (g *member) join(c *Client, m Moment) {
-	topic := c.topics[0].Name
+func (g *member) join() {
+	topic := g.c.topics[0].Name
 	subscription := kmsg.ConsumerMemberMetadata{
 		Version: 1, Topics: []string{topic},
 		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: topic, Partitions: g.Owned}},
 	}
-	callGroup(g, c, m, &kmsg.JoinGroupRequest{
-		Version: int16(8 + c.id%2), Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance,
-		ProtocolType: "consumer", SessionTimeoutMillis: c.groupSessionMs, RebalanceTimeoutMillis: c.groupSessionMs,
+	r, ok := g.call(&kmsg.JoinGroupRequest{
+		Version: int16(8 + g.c.id%2), Group: g.c.spec.Group, MemberID: g.ID, InstanceID: g.instance,
+		ProtocolType: "consumer", SessionTimeoutMillis: g.c.groupSessionMs, RebalanceTimeoutMillis: g.c.groupSessionMs,
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
-	}, func(m Moment, r *kmsg.JoinGroupResponse) {
-		if event.Code(r.ErrorCode) == event.CodeMemberIDRequired {
-			g.ID = r.MemberID
-		} else if g.succeeded(c, r.ErrorCode) {
-			g.ID = r.MemberID
-			g.sync(c, m, r)
-		}
-	})
+	}).(*kmsg.JoinGroupResponse)
+	if !ok {
+		return
+	}
+	if event.Code(r.ErrorCode) == event.CodeMemberIDRequired {
+		g.ID = r.MemberID
+	} else if g.succeeded(r.ErrorCode) {
+		g.ID = r.MemberID
+		g.sync(r)
+	}
 }
 
 // assignRoundRobin deals out the partitions. One that another member still owns is left for the next round (KIP-429).
@@ -65,28 +67,28 @@ func assignRoundRobin(c *Client, members []kmsg.JoinGroupResponseMember) (list [
 	return list
 }
 
-func (g *member) sync(c *Client, sent Moment, joined *kmsg.JoinGroupResponse) {
+func (g *member) sync(joined *kmsg.JoinGroupResponse) {
+	sent := g.now
 	req := &kmsg.SyncGroupRequest{
-		Version: 4, Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance, Generation: joined.Generation,
+		Version: 4, Group: g.c.spec.Group, MemberID: g.ID, InstanceID: g.instance, Generation: joined.Generation,
 	}
 	if !joined.SkipAssignment {
-		req.GroupAssignment = assignRoundRobin(c, joined.Members)
+		req.GroupAssignment = assignRoundRobin(g.c, joined.Members)
 	}
-	callGroup(g, c, sent, req, func(m Moment, r *kmsg.SyncGroupResponse) {
-		if !g.succeeded(c, r.ErrorCode) {
-			return
-		}
-		var a kmsg.ConsumerMemberAssignment
-		if err := a.ReadFrom(r.MemberAssignment); err != nil || len(a.Topics) > 1 {
-			c.fail(fmt.Sprintf("SyncGroup returned assignment %x, which no leader sent", r.MemberAssignment))
-			return
-		}
-		var assigned []int32
-		for _, t := range a.Topics {
-			assigned = t.Partitions
-		}
-		revoked := slices.ContainsFunc(g.Owned, func(p int32) bool { return !slices.Contains(assigned, p) })
-		g.Generation, g.Owned, g.joined = req.Generation, assigned, !revoked
-		g.recordAssignment(c, sent, m)
-	})
+	r, ok := g.call(req).(*kmsg.SyncGroupResponse)
+	if !ok || !g.succeeded(r.ErrorCode) {
+		return
+	}
+	var a kmsg.ConsumerMemberAssignment
+	if err := a.ReadFrom(r.MemberAssignment); err != nil || len(a.Topics) > 1 {
+		g.c.fail(fmt.Sprintf("SyncGroup returned assignment %x, which no leader sent", r.MemberAssignment))
+		return
+	}
+	var assigned []int32
+	for _, t := range a.Topics {
+		assigned = t.Partitions
+	}
+	revoked := slices.ContainsFunc(g.Owned, func(p int32) bool { return !slices.Contains(assigned, p) })
+	g.Generation, g.Owned, g.joined = req.Generation, assigned, !revoked
+	g.recordAssignment(sent)
 }

@@ -77,30 +77,14 @@ func finalizeRequest(level event.Level) *kmsg.UpdateFeaturesRequest {
 	}
 }
 
-// finalizer is the role of a client that requests the newest feature level until that succeeds.
-type finalizer struct {
-	admin
-	level     event.Level
-	finalized bool
-}
-
 // NewFinalizer returns a client that finalizes the newest feature level once all brokers support it.
 func NewFinalizer(id int, h *fault.Header) *Client {
 	c := newClient(id, h, memberSpec(h, ""))
-	c.role = &finalizer{level: h.NewLevel()}
-	return c
-}
-
-func (f *finalizer) done(*Client) bool { return f.finalized }
-
-func (f *finalizer) deadline(*Client) event.Time { return f.nextAttempt() }
-
-func (f *finalizer) pump(c *Client, m Moment) {
-	if f.busy || f.finalized || m.Now < f.backoff {
-		return
-	}
-	f.sendRequest(c, m, finalizeRequest(f.level), func(_ Moment, response kmsg.Response) {
-		r := response.(*kmsg.UpdateFeaturesResponse)
-		f.finalized = r.ErrorCode == 0 && (len(r.Results) == 0 || r.Results[0].ErrorCode == 0)
+	c.role = newTask(c, func(s *script) {
+		s.repeatUntil(func() bool {
+			r, ok := s.ask(finalizeRequest(h.NewLevel())).(*kmsg.UpdateFeaturesResponse)
+			return ok && r.ErrorCode == 0 && (len(r.Results) == 0 || r.Results[0].ErrorCode == 0)
+		})
 	})
+	return c
 }

@@ -67,7 +67,7 @@ func processorID(client int) string { return fmt.Sprintf("processor-%d", client)
 
 // active returns the role that runs the current operation, or else the next one.
 func (p *processor) active(c *Client) role {
-	if p.member.busy {
+	if p.member.active {
 		return p.member
 	}
 	if !p.txn.active && c.next < len(c.ops) {

@@ -37,16 +37,16 @@ func addReassignments(h *fault.Header, ops []fault.Op) []fault.Op {
 }
 
 // reassign sends the request once. The broker may reject it.
-func (a *admin) reassign(c *Client, m Moment, op *fault.Op) {
+func (a *admin) reassign(op *fault.Op) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.Version = 1
 	part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	part.Partition = op.Partition
 	for i := range int(op.Replicas) {
-		part.Replicas = append(part.Replicas, int32((op.Percent+i)%len(c.conns)))
+		part.Replicas = append(part.Replicas, int32((op.Percent+i)%len(a.c.conns)))
 	}
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
-		Topic: c.topics[op.Topic].Name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{part},
+		Topic: a.c.topics[op.Topic].Name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{part},
 	}}
-	a.sendRequest(c, m, req, func(Moment, kmsg.Response) {})
+	a.ask(req)
 }

@@ -151,6 +151,15 @@ func (s *script) exchange(broker int, req kmsg.Request) outcome {
 	return o
 }
 
+// ask sends req to the default broker once, and then backs off. It returns the response, or nil.
+func (s *script) ask(req kmsg.Request) kmsg.Response { return s.askAt(s.c.defaultBroker, req) }
+
+func (s *script) askAt(broker int, req kmsg.Request) kmsg.Response {
+	resp := s.exchange(broker, req).resp
+	s.backOff()
+	return resp
+}
+
 // errorCode returns the error of a response to a request for one item, such as a partition.
 func errorCode(response kmsg.Response) event.Code {
 	switch r := response.(type) {

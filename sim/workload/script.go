@@ -38,6 +38,14 @@ func newScript(c *Client, operation func()) *script {
 	return &script{c: c, operation: operation, brokers: map[destination]int{}}
 }
 
+// newTask returns a script whose only operation is task, for a client without planned operations.
+func newTask(c *Client, task func(*script)) *script {
+	s := newScript(c, nil)
+	s.operation = func() { task(s) }
+	s.active = true
+	return s
+}
+
 func (s *script) done(c *Client) bool {
 	return !s.active && c.next == len(c.ops) && (s.hasMore == nil || !s.hasMore())
 }
@@ -112,6 +120,14 @@ func (s *script) awaitEvent(limit event.Time) {
 	s.retryAt = limit
 	s.wait()
 	s.retryAt = 0
+}
+
+// repeatUntil calls try once in each step until it returns true. Unlike do, it lets each attempt build its own request
+// and its own entry in the history.
+func (s *script) repeatUntil(try func() bool) {
+	for !try() {
+		s.wait()
+	}
 }
 
 // backOff delays the next step by the client's retry backoff.

@@ -29,6 +29,8 @@ const (
 	ShareLockMs     = 200
 )
 
+var shareCoordinator = destination{key: ShareGroup}
+
 // AddShareConsumers adds the share group to p, and returns the IDs of its clients.
 func AddShareConsumers(p *fault.Plan) (ids []int) {
 	h := &p.Header
@@ -85,20 +87,15 @@ func NewFinalShareConsumer(id int, h *fault.Header) *Client {
 // shareConsumer is the role of a share group's client. It has one request in flight and never retries one. It ignores
 // its assignment, so that all members compete for all records.
 type shareConsumer struct {
-	metadata
-	c         *Client
-	h         *fault.Header
-	now       Moment
-	busy      bool
-	notBefore event.Time
+	*script
+	h *fault.Header
 
-	configured  map[int]bool // the brokers that know the group's configs; never iterated
-	created     bool
-	backoffSet  bool
-	coordinator int
-	member      string
-	epoch       int32
-	sessions    []shareSession // by broker
+	configured map[int]bool // the brokers that know the group's configs; never iterated
+	created    bool
+	backoffSet bool
+	member     string
+	epoch      int32
+	sessions   []shareSession // by broker
 
 	// The final consumer repeats its operations until the group has drained.
 	final, drained bool
@@ -113,75 +110,51 @@ type shareSession struct {
 }
 
 func newShareConsumer(c *Client, h *fault.Header) *shareConsumer {
-	return &shareConsumer{
-		c: c, h: h, coordinator: noLeader, member: c.name, sessions: make([]shareSession, len(c.conns)),
-		configured: map[int]bool{}, lag: math.MaxInt64,
+	s := &shareConsumer{
+		h: h, member: c.name, sessions: make([]shareSession, len(c.conns)), configured: map[int]bool{},
+		lag: math.MaxInt64,
+	}
+	s.script = newScript(c, s.run)
+	s.hasMore = func() bool { return s.final }
+	s.usesMetadata = true
+	return s
+}
+
+// run runs one operation. After a failure, the consumer refreshes its metadata and pauses.
+func (s *shareConsumer) run() {
+	if ok := s.perform(); !ok {
+		s.stale = true
+		s.backOff()
 	}
 }
 
-func (s *shareConsumer) done(c *Client) bool { return !s.busy && !s.final && c.next == len(c.ops) }
-
-func (s *shareConsumer) deadline(c *Client) event.Time {
-	switch {
-	case s.busy:
-		return event.Never
-	case s.needsRefresh(c):
-		return max(s.notBefore, s.metadata.deadline())
-	}
-	return max(s.notBefore, c.pauseUntil)
-}
-
-func (s *shareConsumer) pump(c *Client, m Moment) {
-	s.now = m
-	if s.done(c) || m.Now < s.deadline(c) || !s.ensureFresh(c, m) {
-		return
-	}
+// perform reports whether the next operation succeeded, as do the methods that it calls.
+func (s *shareConsumer) perform() bool {
 	if s.drained {
-		s.readDeadLetters()
-		return
+		return s.readDeadLetters()
 	}
-	c.next %= len(c.ops)
-	op := &c.ops[c.next]
-	c.advance(m)
+	s.c.next %= len(s.c.ops)
+	op := s.takeOp()
 	switch {
 	case op.Do == DoCreateTopic:
-		s.createDeadLetterTopic()
+		return s.created || s.createDeadLetterTopic()
 	case op.Do == DoSetBackoff:
-		s.setBackoff(choices(op.Variant))
-	case s.coordinator == noLeader:
-		req := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: ShareGroup}
-		callShare(s, c.defaultBroker, req, func(r *kmsg.FindCoordinatorResponse) bool {
-			s.coordinator = int(r.NodeID)
-			return r.ErrorCode == 0 && c.ensureConnected(s.coordinator)
-		})
+		return s.final && s.backoffSet || s.setBackoff(choices(op.Variant))
+	case s.brokerOf(shareCoordinator) == noLeader:
+		s.lookUp(shareCoordinator)
+		return s.c.ensureConnected(s.brokerOf(shareCoordinator))
 	case s.epoch == 0 || op.Do == DoHeartbeat:
-		s.heartbeat(s.epoch)
+		return s.heartbeat(s.epoch)
 	case op.Do == DoLeave:
-		s.heartbeat(event.EpochLeave)
+		return s.heartbeat(event.EpochLeave)
 	case op.Do == DoVanish:
-		s.member, s.epoch = fmt.Sprintf("%s-%d", c.name, m.Event), 0
+		s.member, s.epoch = fmt.Sprintf("%s-%d", s.c.name, s.now.Event), 0
 		clear(s.sessions)
+		return true
 	case op.Do == doDescribe:
-		s.describe()
-	default:
-		s.fetch(op)
+		return s.describe()
 	}
-}
-
-// callShare sends req. Unless a response arrives and then returns true, the consumer refreshes its metadata and pauses.
-func callShare[R kmsg.Response](s *shareConsumer, broker int, req kmsg.Request, then func(R) bool) {
-	finish := func(m Moment, response kmsg.Response) {
-		s.busy = false
-		if r, ok := response.(R); !ok || !then(r) {
-			s.stale, s.notBefore = true, s.c.retryTime(m)
-		}
-	}
-	s.busy = s.c.ensureConnected(broker)
-	if s.busy {
-		s.c.callAt(s.now, broker, req, finish)
-	} else {
-		finish(s.now, nil)
-	}
+	return s.fetch(op)
 }
 
 // expect reports whether code is zero, and fails the run unless it is that or one of the allowed errors.
@@ -192,7 +165,7 @@ func (s *shareConsumer) expect(code int16, allowed ...event.Code) bool {
 	return code == 0
 }
 
-func (s *shareConsumer) configure(broker int) {
+func (s *shareConsumer) configure(broker int) bool {
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: ShareGroup,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
@@ -205,19 +178,14 @@ func (s *shareConsumer) configure(broker int) {
 			{Name: "share.isolation.level", Value: new("read_committed")},
 		},
 	}}}
-	callShare(s, broker, req, func(r *kmsg.IncrementalAlterConfigsResponse) bool {
-		s.configured[broker] = r.Resources[0].ErrorCode == 0
-		return s.configured[broker]
-	})
+	s.configured[broker] = s.attempt(request{via: &broker, msg: req}).code == event.CodeNone
+	return s.configured[broker]
 }
 
 // setBackoff changes the group's backoff. Some outlast a change of leader, so the final consumer sets a short one.
-func (s *shareConsumer) setBackoff(rand *fault.Seq) {
+func (s *shareConsumer) setBackoff(rand *fault.Seq) bool {
 	ms := fault.Pick(rand, 0, 5, 60, 400, 5000, 60_000)
 	maxMs := fault.Pick(rand, 0, ms/2, 3*ms, 100*ms)
-	if s.final && s.backoffSet {
-		return
-	}
 	if s.final {
 		ms, maxMs = 10, 30
 	}
@@ -228,16 +196,11 @@ func (s *shareConsumer) setBackoff(rand *fault.Seq) {
 			{Name: "share.redelivery.backoff.max.ms", Value: new(strconv.Itoa(maxMs))},
 		},
 	}}}
-	callShare(s, s.c.defaultBroker, req, func(r *kmsg.IncrementalAlterConfigsResponse) bool {
-		s.backoffSet = r.Resources[0].ErrorCode == 0
-		return s.backoffSet
-	})
+	s.backoffSet = s.attempt(request{to: anyBroker, msg: req}).code == event.CodeNone
+	return s.backoffSet
 }
 
-func (s *shareConsumer) createDeadLetterTopic() {
-	if s.created {
-		return
-	}
+func (s *shareConsumer) createDeadLetterTopic() bool {
 	like, unlimited := &s.h.Topics[0], new(strconv.Itoa(math.MaxInt64))
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: DeadLetterTopic, NumPartitions: 1, ReplicationFactor: max(like.Replicas, 1),
@@ -250,32 +213,30 @@ func (s *shareConsumer) createDeadLetterTopic() {
 				{Name: "retention.bytes", Value: new("-1")}, {Name: "retention.ms", Value: new("-1")},
 			}...),
 	}}}
-	callShare(s, s.c.defaultBroker, req, func(r *kmsg.CreateTopicsResponse) bool {
-		code := event.Code(r.Topics[0].ErrorCode)
-		s.created = code == event.CodeNone || code == event.CodeTopicAlreadyExists
-		return s.created
-	})
+	code := s.attempt(request{to: anyBroker, msg: req}).code
+	s.created = code == event.CodeNone || code == event.CodeTopicAlreadyExists
+	return s.created
 }
 
-func (s *shareConsumer) heartbeat(epoch int32) {
+func (s *shareConsumer) heartbeat(epoch int32) bool {
 	req := &kmsg.ShareGroupHeartbeatRequest{
 		Version: 1, GroupID: ShareGroup, MemberID: s.member, MemberEpoch: epoch,
 		SubscribedTopicNames: []string{s.c.topics[0].Name},
 	}
-	broker := s.coordinator
-	s.coordinator = noLeader
-	callShare(s, broker, req, func(r *kmsg.ShareGroupHeartbeatResponse) bool {
-		s.epoch = max(r.MemberEpoch, 0)
-		if r.ErrorCode == 0 {
-			s.coordinator = broker
-		}
-		return s.expect(r.ErrorCode, event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable,
-			event.CodeCoordinatorLoadInProgress, event.CodeUnknownMemberID, event.CodeFencedMemberEpoch,
-			event.CodeGroupIDNotFound)
-	})
+	r, ok := s.attempt(request{to: shareCoordinator, msg: req}).resp.(*kmsg.ShareGroupHeartbeatResponse)
+	if !ok || r.ErrorCode != 0 {
+		delete(s.brokers, shareCoordinator)
+	}
+	if !ok {
+		return false
+	}
+	s.epoch = max(r.MemberEpoch, 0)
+	return s.expect(r.ErrorCode, event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable,
+		event.CodeCoordinatorLoadInProgress, event.CodeUnknownMemberID, event.CodeFencedMemberEpoch,
+		event.CodeGroupIDNotFound)
 }
 
-func (s *shareConsumer) describe() {
+func (s *shareConsumer) describe() bool {
 	t := kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: s.c.topics[0].Name}
 	for p := range s.c.topics[0].Partitions {
 		t.Partitions = append(t.Partitions, p)
@@ -283,21 +244,20 @@ func (s *shareConsumer) describe() {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{
 		{GroupID: ShareGroup, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{t}},
 	}}
-	callShare(s, s.coordinator, req, func(r *kmsg.DescribeShareGroupOffsetsResponse) bool {
-		if r.Groups[0].ErrorCode != 0 {
+	r, ok := s.exchange(s.brokerOf(shareCoordinator), req).resp.(*kmsg.DescribeShareGroupOffsetsResponse)
+	if !ok || r.Groups[0].ErrorCode != 0 {
+		return false
+	}
+	lag := int64(0)
+	for _, p := range r.Groups[0].Topics[0].Partitions {
+		if p.Lag < 0 { // unknown
 			return false
 		}
-		lag := int64(0)
-		for _, p := range r.Groups[0].Topics[0].Partitions {
-			if p.Lag < 0 { // unknown
-				return false
-			}
-			lag += p.Lag
-		}
-		s.lag = lag
-		s.drained = s.created && lag == 0
-		return s.drained
-	})
+		lag += p.Lag
+	}
+	s.lag = lag
+	s.drained = s.created && lag == 0
+	return s.drained
 }
 
 // ShareLag returns the number of unfinished records that the share group last reported to its final consumer. It
@@ -311,7 +271,7 @@ func (c *Client) ShareLag() int64 {
 
 // readDeadLetters shows the dead letters to the checker. It tries each broker in turn, and asks for the end offset
 // first because a new leader's high watermark may be too low.
-func (s *shareConsumer) readDeadLetters() {
+func (s *shareConsumer) readDeadLetters() bool {
 	p, fetch := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
 	p.FetchOffset, p.PartitionMaxBytes, fetch.Version, fetch.SessionEpoch = s.letterOffset, 1<<20, 12, -1
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: DeadLetterTopic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
@@ -319,21 +279,22 @@ func (s *shareConsumer) readDeadLetters() {
 		Topic:      DeadLetterTopic,
 		Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: event.TimestampLatest}},
 	}}}
-	callShare(s, s.letterBroker, list, func(r *kmsg.ListOffsetsResponse) bool {
-		end := &r.Topics[0].Partitions[0]
-		if end.ErrorCode != 0 {
+	o := s.attempt(request{via: &s.letterBroker, msg: list})
+	if o.code != event.CodeNone {
+		if o.resp != nil {
 			s.letterBroker = (s.letterBroker + 1) % len(s.sessions)
-		} else {
-			s.final = s.letterOffset < end.Offset
-			if s.final {
-				callShare(s, s.letterBroker, fetch, func(r *kmsg.FetchResponse) bool {
-					for b := range record.Batches([][]byte{r.Topics[0].Partitions[0].RecordBatches}) {
-						s.letterOffset = b.NextOffset()
-					}
-					return true
-				})
-			}
 		}
-		return end.ErrorCode == 0
-	})
+		return false
+	}
+	s.final = s.letterOffset < o.resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
+	if !s.final {
+		return true
+	}
+	r, ok := s.exchange(s.letterBroker, fetch).resp.(*kmsg.FetchResponse)
+	if ok {
+		for b := range record.Batches([][]byte{r.Topics[0].Partitions[0].RecordBatches}) {
+			s.letterOffset = b.NextOffset()
+		}
+	}
+	return ok
 }

@@ -9,12 +9,11 @@ import (
 )
 
 // fetch sends a ShareFetch to the leader of op's partition. Only DoFetch acquires records.
-func (s *shareConsumer) fetch(op *fault.Op) {
+func (s *shareConsumer) fetch(op *fault.Op) bool {
 	t, rand := &s.c.topics[0], choices(op.Variant)
 	broker := s.c.leader(t, op.Partition)
 	if !s.configured[broker] {
-		s.configure(broker)
-		return
+		return s.configure(broker)
 	}
 	session := &s.sessions[broker]
 	req := &kmsg.ShareFetchRequest{
@@ -44,19 +43,21 @@ func (s *shareConsumer) fetch(op *fault.Op) {
 		}
 	}
 	req.ForgottenTopicsData, session.epoch = append(req.ForgottenTopicsData, forgotten), event.EpochJoin
-	callShare(s, broker, req, func(r *kmsg.ShareFetchResponse) bool {
-		ok := s.expect(r.ErrorCode, event.CodeShareSessionNotFound, event.CodeInvalidShareSessionEpoch,
-			event.CodeShareSessionLimitReached)
-		if ok {
-			session.epoch = req.ShareSessionEpoch + 1
+	r, ok := s.exchange(broker, req).resp.(*kmsg.ShareFetchResponse)
+	if !ok {
+		return false
+	}
+	ok = s.expect(r.ErrorCode, event.CodeShareSessionNotFound, event.CodeInvalidShareSessionEpoch,
+		event.CodeShareSessionLimitReached)
+	if ok {
+		session.epoch = req.ShareSessionEpoch + 1
+	}
+	for _, topic := range r.Topics {
+		for _, p := range topic.Partitions {
+			ok = s.receive(session, &p) && ok
 		}
-		for _, topic := range r.Topics {
-			for _, p := range topic.Partitions {
-				ok = s.receive(session, &p) && ok
-			}
-		}
-		return ok
-	})
+	}
+	return ok
 }
 
 func (s *shareConsumer) receive(session *shareSession, p *kmsg.ShareFetchResponseTopicPartition) bool {

@@ -125,7 +125,7 @@ func (e *erratic) useStreamsGroup() {
 		})
 	default:
 		req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{ChangelogTopic}, TimeoutMillis: 500}
-		sendTo(e, e.c.defaultBroker, req, func(kmsg.Response) {})
+		e.send(e.c.defaultBroker, req)
 	}
 }
 
@@ -158,12 +158,12 @@ func (e *erratic) sendStreamsHeartbeat(leaving bool) {
 
 	missesResponse := e.OneIn(8)
 	to := destination{key: StreamsGroup}
-	sendToCoordinator(e, to, e.anyVersion(req, 0), func(r *kmsg.StreamsGroupHeartbeatResponse) int16 {
+	if r, ok := e.call(to, e.anyVersion(req, 0)).(*kmsg.StreamsGroupHeartbeatResponse); ok {
 		if r.ErrorCode == 0 && !missesResponse {
 			g.adopt(as.apply(r))
 		}
-		return e.onGroupError(r.ErrorCode, current)
-	})
+		e.onGroupError(r.ErrorCode, current)
+	}
 }
 
 // StreamsState is a final member's own view of its membership.
@@ -176,7 +176,7 @@ type StreamsState struct {
 
 // finalStreamsMember is the role of a member that follows the protocol until it is stopped.
 type finalStreamsMember struct {
-	member  *member // finds the coordinator
+	*member // finds the coordinator
 	as      membership
 	state   StreamsState
 	stopped bool
@@ -185,9 +185,10 @@ type finalStreamsMember struct {
 // NewFinalStreamsMember returns a client that joins StreamsGroup as a thread of the given process.
 func NewFinalStreamsMember(id int, h *fault.Header, process string) *Client {
 	c := newClient(id, h, memberSpec(h, StreamsGroup))
-	c.role = &finalStreamsMember{
-		member: newMember(c), as: membership{id: c.name}, state: StreamsState{Process: process},
-	}
+	f := &finalStreamsMember{member: newMember(c), as: membership{id: c.name}, state: StreamsState{Process: process}}
+	f.script = newScript(c, f.heartbeat)
+	f.hasMore = func() bool { return !f.stopped }
+	c.role = f
 	return c
 }
 
@@ -199,25 +200,20 @@ func (c *Client) StopStreams() { c.role.(*finalStreamsMember).stopped = true }
 
 func (f *finalStreamsMember) done(*Client) bool { return f.stopped }
 
-func (f *finalStreamsMember) deadline(c *Client) event.Time { return f.member.deadline(c) }
-
-func (f *finalStreamsMember) pump(c *Client, m Moment) {
-	g := f.member
-	switch {
-	case f.stopped || m.Now < g.deadline(c):
-	case g.coordinator == noLeader || !c.ensureConnected(g.coordinator):
-		g.findCoordinator(c, m)
-	default:
-		g.retryAt = m.Now + heartbeatInterval
-		req := c.streamsHeartbeat(f.as, f.state.Process)
-		callGroup(g, c, m, req, func(_ Moment, r *kmsg.StreamsGroupHeartbeatResponse) {
-			if g.succeeded(c, r.ErrorCode) {
-				f.as = f.as.apply(r)
-			} else if g.coordinator != noLeader { // it was fenced
-				f.as = membership{id: c.name}
-			}
-			tasks := f.as.tasks
-			f.state = StreamsState{f.state.Process, f.as.epoch, tasks.ActiveTasks, tasks.StandbyTasks, r.Status}
-		})
+func (f *finalStreamsMember) heartbeat() {
+	if !f.c.ensureConnected(f.brokerOf(f.group)) {
+		f.connect()
+		return
 	}
+	f.notBefore = f.now.Now + heartbeatInterval
+	r, ok := f.call(f.c.streamsHeartbeat(f.as, f.state.Process)).(*kmsg.StreamsGroupHeartbeatResponse)
+	if !ok {
+		return
+	}
+	if f.succeeded(r.ErrorCode) {
+		f.as = f.as.apply(r)
+	} else if f.brokerOf(f.group) != noLeader { // it was fenced
+		f.as = membership{id: f.c.name}
+	}
+	f.state = StreamsState{f.state.Process, f.as.epoch, f.as.tasks.ActiveTasks, f.as.tasks.StandbyTasks, r.Status}
 }

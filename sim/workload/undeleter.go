@@ -26,66 +26,55 @@ const (
 // result, and leaves the responses to the checkers, but it repeats an operation that has failed for a passing reason.
 type undeleter struct {
 	*erratic
-	attempts  int                  // of the last operation; 0 once that has ended
+	finished  bool                 // the current operation needs no further attempt
 	sequences map[event.UUID]int32 // by topic, in the current producer epoch; never iterated
 	values    uint64
 }
 
 func newUndeleter(c *Client, h *fault.Header) *undeleter {
-	return &undeleter{erratic: newErratic(c, h), sequences: map[event.UUID]int32{}}
+	u := &undeleter{erratic: newErratic(c, h), sequences: map[event.UUID]int32{}}
+	u.script = newScript(c, u.run)
+	return u
 }
 
-func (u *undeleter) mustRepeat() bool { return u.attempts > 0 && u.attempts < undeleterAttempts }
-
-func (u *undeleter) done(c *Client) bool { return u.erratic.done(c) && !u.mustRepeat() }
-
-func (u *undeleter) deadline(c *Client) event.Time {
-	switch {
-	case u.busy:
-		return event.Never
-	case u.mustRepeat():
-		return u.notBefore
+func (u *undeleter) run() {
+	op := u.takeOp()
+	u.finished = false
+	for n := 1; n <= undeleterAttempts && !u.finished; n++ {
+		u.awaitStep()
+		retryAt := u.now.Now + event.Time(n)*u.c.spec.Backoff
+		u.notBefore = 0
+		u.Seq = choices(op.Variant)
+		u.try(op)
+		u.notBefore = cmp.Or(u.notBefore, retryAt) // A failed request may have backed off already.
 	}
-	return c.pauseUntil
+	u.notBefore = 0
 }
 
-func (u *undeleter) pump(c *Client, m Moment) {
-	u.now = m
-	if u.done(c) || m.Now < u.deadline(c) {
-		return
+// finish ends the operation unless the response is nil or has a transient error.
+func (u *undeleter) finish(resp kmsg.Response) {
+	if resp != nil {
+		u.finishWith(errorCode(resp))
 	}
-	if !u.mustRepeat() {
-		u.attempts = 0
-		c.advance(m)
-	}
-	u.attempts++
-	u.notBefore = m.Now + event.Time(u.attempts)*c.spec.Backoff
-	op := &c.ops[c.next-1]
-	u.Seq = choices(op.Variant)
-	u.start(op)
 }
 
-// finish ends the operation unless code is transient, and returns code.
-func (u *undeleter) finish(code int16) int16 {
-	switch event.Code(code) {
+func (u *undeleter) finishWith(code event.Code) {
+	switch code {
 	case event.CodeNotLeaderOrFollower, event.CodeRequestTimedOut, event.CodeNotEnoughReplicas,
 		event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable, event.CodeCoordinatorLoadInProgress,
 		event.CodeConcurrentTransactions, event.CodeInvalidReplicationFactor:
 	default:
-		u.attempts = 0
+		u.finished = true
 	}
-	return code
 }
 
-func (u *undeleter) start(op *fault.Op) {
+func (u *undeleter) try(op *fault.Op) {
 	switch name := op.Key; op.Do {
 	case DoCreateTopic:
 		u.create(name)
 	case DoDeleteTopic:
 		req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{name}, TimeoutMillis: 1000}
-		sendTo(u.erratic, u.c.defaultBroker, req, func(r *kmsg.DeleteTopicsResponse) {
-			u.finish(r.Topics[0].ErrorCode)
-		})
+		u.finish(u.send(u.c.defaultBroker, req))
 	case DoUndeleteTopic:
 		u.alterDeleted(func(t event.DeletedTopic) event.Operation {
 			return &event.UndeleteTopic{Name: t.Name, ID: t.ID, NewName: name, ValidateOnly: u.OneIn(10)}
@@ -95,9 +84,9 @@ func (u *undeleter) start(op *fault.Op) {
 			return &event.PurgeTopic{Name: t.Name, ID: t.ID, ValidateOnly: u.OneIn(10)}
 		})
 	case DoProtectTopic:
-		u.alter(event.ResourceTopic, name, catalog.DeletionProtection, cmp.Or(op.Value, "false"))
+		u.finish(u.send(u.c.defaultBroker, setTopicConfig(name, catalog.DeletionProtection, cmp.Or(op.Value, "false"))))
 	case DoProduce, DoProduceInTxn, DoFetch, DoDeleteRecords:
-		u.findLeader(name, func(id event.UUID, leader int) { u.useLeader(op, id, leader) })
+		u.useLeader(op)
 	case DoCommit:
 		u.commitOffset(name)
 	case DoCommitInTxn:
@@ -121,89 +110,83 @@ func (u *undeleter) create(name string) {
 	if u.OneIn(4) {
 		t.RetentionMs = int64(u.LogBetween(20, 400) * u.h.NodeCount())
 	}
-	sendTo(u.erratic, u.c.defaultBroker, &kmsg.CreateTopicsRequest{
+	u.finish(u.send(u.c.defaultBroker, &kmsg.CreateTopicsRequest{
 		Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{
 			Topic: name, NumPartitions: 1, ReplicationFactor: max(1, first.Replicas), Configs: topicConfigs(&t),
 		}},
-	}, func(r *kmsg.CreateTopicsResponse) { u.finish(r.Topics[0].ErrorCode) })
-}
-
-func (u *undeleter) alter(kind int8, name, key, value string) {
-	sendTo(u.erratic, u.c.defaultBroker, &kmsg.IncrementalAlterConfigsRequest{
-		Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceType(kind), ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
-		}},
-	}, func(r *kmsg.IncrementalAlterConfigsResponse) { u.finish(r.Resources[0].ErrorCode) })
+	}))
 }
 
 // alterDeleted lists the trash, and undeletes or purges one of the client's topics in it.
 func (u *undeleter) alterDeleted(change func(event.DeletedTopic) event.Operation) {
-	sendOperation(u.erratic, &event.ListDeletedTopics{}, func(r *event.ListDeletedTopicsReply) {
-		own := slices.DeleteFunc(r.Topics, func(t event.DeletedTopic) bool { return !fault.IsUndoTopic(t.Name) })
-		if len(own) == 0 {
-			u.finish(0)
-			return
-		}
-		op := change(fault.Pick(u.Seq, own...))
-		sendOperation(u.erratic, op, func(r *event.AdminReply) { u.finish(int16(r.Code)) })
-	})
+	list, ok := u.sendOperation(&event.ListDeletedTopics{}).(*event.ListDeletedTopicsReply)
+	if !ok {
+		return
+	}
+	own := slices.DeleteFunc(list.Topics, func(t event.DeletedTopic) bool { return !fault.IsUndoTopic(t.Name) })
+	if len(own) == 0 {
+		u.finished = true
+	} else if r, ok := u.sendOperation(change(fault.Pick(u.Seq, own...))).(*event.AdminReply); ok {
+		u.finishWith(r.Code)
+	}
 }
 
-// sendOperation is sendTo for one of Highwater's own operations.
-func sendOperation[R event.OperationReply](e *erratic, op event.Operation, then func(R)) {
-	sendTo(e, e.c.defaultBroker, kafka.OperationRequest(op), func(resp *kmsg.DescribeClusterResponse) {
-		then(protocol.Decode(op, resp).Reply.(R))
-	})
+// sendOperation is send for one of Highwater's own operations.
+func (u *undeleter) sendOperation(op event.Operation) any {
+	if resp := u.send(u.c.defaultBroker, kafka.OperationRequest(op)); resp != nil {
+		return protocol.Decode(op, resp).Reply
+	}
+	return nil
 }
 
-// findLeader calls then if the topic has a leader. If there is no such topic, then gets the default broker.
-func (u *undeleter) findLeader(name string, then func(id event.UUID, leader int)) {
-	req := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
-	sendTo(u.erratic, u.c.defaultBroker, req, func(r *kmsg.MetadataResponse) {
-		switch t := &r.Topics[0]; {
-		case len(t.Partitions) == 0:
-			then(event.UUID{}, u.c.defaultBroker)
-		case t.Partitions[0].Leader >= 0:
-			then(t.TopicID, int(t.Partitions[0].Leader))
-		}
-	})
-}
-
-func (u *undeleter) useLeader(op *fault.Op, id event.UUID, leader int) {
+// useLeader runs op if its topic has a leader. If there is no such topic, it uses the default broker.
+func (u *undeleter) useLeader(op *fault.Op) {
+	req := &kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: &op.Key}}}
+	r, ok := u.send(u.c.defaultBroker, req).(*kmsg.MetadataResponse)
+	if !ok {
+		return
+	}
+	id, leader := event.UUID{}, u.c.defaultBroker
+	if t := &r.Topics[0]; len(t.Partitions) > 0 {
+		id, leader = t.TopicID, int(t.Partitions[0].Leader)
+	}
 	switch {
+	case leader < 0:
 	case op.Do == DoFetch:
 		u.fetch(op.Key, leader)
 	case op.Do == DoDeleteRecords:
-		sendTo(u.erratic, leader, &kmsg.DeleteRecordsRequest{
+		u.finish(u.send(leader, &kmsg.DeleteRecordsRequest{
 			Version: 2, TimeoutMillis: 500, Topics: []kmsg.DeleteRecordsRequestTopic{{
 				Topic: op.Key, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 0}},
 			}},
-		}, func(r *kmsg.DeleteRecordsResponse) { u.finish(r.Topics[0].Partitions[0].ErrorCode) })
+		}))
 	case op.Do == DoProduce:
 		u.produce(op.Key, id, leader, false)
 	case u.producer.current.ID < 0:
-		u.finish(0)
-	case u.c.spec.TxnVersion == 1:
+		u.finished = true
+	default:
 		p := u.producer.current
-		sendToCoordinator(u.erratic, coordinatorOf(undoID), &kmsg.AddPartitionsToTxnRequest{
+		added := u.addToLegacyTxn(&kmsg.AddPartitionsToTxnRequest{
 			Version: 3, TransactionalID: undoID, ProducerID: p.ID, ProducerEpoch: p.Epoch,
 			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: op.Key, Partitions: []int32{0}}},
-		}, func(r *kmsg.AddPartitionsToTxnResponse) int16 {
-			return u.continueAfter(r.Topics[0].Partitions[0].ErrorCode, func() { u.produce(op.Key, id, leader, true) })
 		})
-	default:
-		u.produce(op.Key, id, leader, true)
+		if added {
+			u.produce(op.Key, id, leader, true)
+		}
 	}
 }
 
-// continueAfter calls next if the first request of an operation has succeeded, and returns its code.
-func (u *undeleter) continueAfter(code int16, next func()) int16 {
-	if code != 0 {
-		return u.finish(code)
+// addToLegacyTxn sends req if the client's transaction protocol needs it, and reports whether the operation continues.
+func (u *undeleter) addToLegacyTxn(req kmsg.Request) bool {
+	if u.c.spec.TxnVersion != 1 {
+		return true
 	}
-	next()
-	return code
+	resp := u.call(coordinatorOf(undoID), req)
+	if resp != nil && errorCode(resp) == event.CodeNone {
+		return true
+	}
+	u.finish(resp)
+	return false
 }
 
 // produce writes a new batch. A transactional one is sent once, because each attempt takes a sequence number.
@@ -217,7 +200,7 @@ func (u *undeleter) produce(name string, id event.UUID, leader int, transactiona
 		w.Transactional, w.BaseSequence = true, u.sequences[id]
 		req.Version, req.TransactionID = int16(10+u.c.spec.TxnVersion), new(undoID)
 		u.sequences[id]++
-		u.finish(0)
+		u.finished = true
 	}
 	u.values++
 	number, size := u.values, u.LogBetween(30, 3000)
@@ -232,7 +215,7 @@ func (u *undeleter) produce(name string, id event.UUID, leader int, transactiona
 	req.Topics = []kmsg.ProduceRequestTopic{
 		{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: w.Build()}}},
 	}
-	sendTo(u.erratic, leader, req, func(r *kmsg.ProduceResponse) { u.finish(r.Topics[0].Partitions[0].ErrorCode) })
+	u.finish(u.send(leader, req))
 }
 
 func (u *undeleter) fetch(name string, leader int) {
@@ -241,40 +224,37 @@ func (u *undeleter) fetch(name string, leader int) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.IsolationLevel, req.MaxBytes, req.SessionEpoch = 12, int8(u.Below(2)), 1<<16, -1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	sendTo(u.erratic, leader, req, func(*kmsg.FetchResponse) { u.finish(0) })
+	u.finished = u.send(leader, req) != nil
 }
 
 // commitOffset sometimes uses a version that has a retention time.
 func (u *undeleter) commitOffset(name string) {
-	sendToCoordinator(u.erratic, destination{key: undoGroup}, &kmsg.OffsetCommitRequest{
+	u.finish(u.call(destination{key: undoGroup}, &kmsg.OffsetCommitRequest{
 		Version: fault.Pick[int16](u.Seq, 4, 8, 8), Group: undoGroup, Generation: -1,
 		RetentionTimeMillis: fault.TrashDayMs, Topics: []kmsg.OffsetCommitRequestTopic{{
 			Topic:      name,
 			Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: int64(u.now.Event), LeaderEpoch: -1}},
 		}},
-	}, func(r *kmsg.OffsetCommitResponse) int16 { return u.finish(r.Topics[0].Partitions[0].ErrorCode) })
+	}))
 }
 
 func (u *undeleter) commitOffsetInTxn(name string) {
 	p := u.producer.current
-	commit := func() {
-		sendToCoordinator(u.erratic, destination{key: undoGroup}, &kmsg.TxnOffsetCommitRequest{
+	if p.ID < 0 {
+		u.finished = true
+		return
+	}
+	added := u.addToLegacyTxn(&kmsg.AddOffsetsToTxnRequest{
+		Version: 3, TransactionalID: undoID, ProducerID: p.ID, ProducerEpoch: p.Epoch, Group: undoGroup,
+	})
+	if added {
+		u.finish(u.call(destination{key: undoGroup}, &kmsg.TxnOffsetCommitRequest{
 			Version: u.txnVersion(), TransactionalID: undoID, ProducerID: p.ID, ProducerEpoch: p.Epoch,
 			Group: undoGroup, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 				Topic:      name,
 				Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(u.now.Event), LeaderEpoch: -1}},
 			}},
-		}, func(r *kmsg.TxnOffsetCommitResponse) int16 { return u.finish(r.Topics[0].Partitions[0].ErrorCode) })
-	}
-	switch {
-	case p.ID < 0:
-		u.finish(0)
-	case u.c.spec.TxnVersion == 1:
-		sendToCoordinator(u.erratic, coordinatorOf(undoID), &kmsg.AddOffsetsToTxnRequest{
-			Version: 3, TransactionalID: undoID, ProducerID: p.ID, ProducerEpoch: p.Epoch, Group: undoGroup,
-		}, func(r *kmsg.AddOffsetsToTxnResponse) int16 { return u.continueAfter(r.ErrorCode, commit) })
-	default:
-		commit()
+		}))
 	}
 }
 
@@ -283,38 +263,34 @@ func (u *undeleter) fetchOffsets(name string) {
 	if !u.OneIn(3) { // otherwise all of them
 		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: name, Partitions: []int32{0}}}
 	}
-	sendToCoordinator(u.erratic, destination{key: undoGroup}, req, func(r *kmsg.OffsetFetchResponse) int16 {
-		return u.finish(r.ErrorCode)
-	})
+	u.finish(u.call(destination{key: undoGroup}, req))
 }
 
 func (u *undeleter) restartProducer() {
 	u.producer.current = event.Producer{ID: -1, Epoch: -1}
-	sendToCoordinator(u.erratic, coordinatorOf(undoID), &kmsg.InitProducerIDRequest{
+	resp := u.call(coordinatorOf(undoID), &kmsg.InitProducerIDRequest{
 		Version: 4, TransactionalID: new(undoID), ProducerID: -1, ProducerEpoch: -1,
 		TransactionTimeoutMillis: int32(u.LogBetween(100, 2000) * u.h.NodeCount()),
-	}, func(r *kmsg.InitProducerIDResponse) int16 {
-		if r.ErrorCode == 0 {
-			u.producer.adopt(r.ProducerID, r.ProducerEpoch)
-			clear(u.sequences)
-		}
-		return u.finish(r.ErrorCode)
 	})
+	if r, ok := resp.(*kmsg.InitProducerIDResponse); ok && r.ErrorCode == 0 {
+		u.producer.adopt(r.ProducerID, r.ProducerEpoch)
+		clear(u.sequences)
+	}
+	u.finish(resp)
 }
 
 // finishTxn ends the transaction. The producer then writes nothing until it is initialized again.
 func (u *undeleter) finishTxn(commit bool) {
 	p := u.producer.current
 	if p.ID < 0 {
-		u.finish(0)
+		u.finished = true
 		return
 	}
-	sendToCoordinator(u.erratic, coordinatorOf(undoID), &kmsg.EndTxnRequest{
+	resp := u.call(coordinatorOf(undoID), &kmsg.EndTxnRequest{
 		Version: u.txnVersion(), TransactionalID: undoID, ProducerID: p.ID, ProducerEpoch: p.Epoch, Commit: commit,
-	}, func(r *kmsg.EndTxnResponse) int16 {
-		if r.ErrorCode == 0 {
-			u.producer.current = event.Producer{ID: -1, Epoch: -1}
-		}
-		return u.finish(r.ErrorCode)
 	})
+	if r, ok := resp.(*kmsg.EndTxnResponse); ok && r.ErrorCode == 0 {
+		u.producer.current = event.Producer{ID: -1, Epoch: -1}
+	}
+	u.finish(resp)
 }

@@ -69,12 +69,3 @@ func (w *World) Backups() []workload.Backup {
 	completed, _, _ := featureOf[*backupFeature](w).client.Backups()
 	return completed
 }
-
-// stopBackups releases the backup that a failed run may have left in progress.
-func (w *World) stopBackups() {
-	for _, f := range w.features {
-		if b, ok := f.(*backupFeature); ok && b.client != nil {
-			b.client.StopBackups()
-		}
-	}
-}

@@ -128,7 +128,6 @@ func Run(plan *fault.Plan, opt Options) *Result {
 	if opt.Pin {
 		w.pinner = &fault.Pinner{}
 	}
-	defer w.stopBackups()
 	w.run()
 	w.finish()
 	return &w.result
