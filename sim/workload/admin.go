@@ -34,7 +34,7 @@ func (a *admin) run() {
 	a.usesMetadata = c.next < len(c.ops) && c.ops[c.next].Do == DoDeleteRecords
 }
 
-// perform runs the next planned operation. If it retries that, the following pause begins only after the success.
+// perform runs the next planned operation. If it retries that, the following pause counts from the last attempt.
 func (a *admin) perform(op *fault.Op) {
 	switch {
 	case op.Do == DoDeleteRecords:
@@ -53,8 +53,12 @@ func (a *admin) perform(op *fault.Op) {
 	case op.Key != "" && (op.Do == DoCreateTopic || op.Do == DoDeleteTopic): // Other admins also use this topic.
 		a.try(a.takeOp())
 	default:
-		a.repeatUntil(func() bool { return a.try(op) })
-		a.takeOp()
+		sent := a.now
+		for !a.try(op) {
+			a.wait()
+			sent = a.now
+		}
+		a.c.advance(sent)
 	}
 }
 

@@ -19,11 +19,11 @@ const maxLookups = 6
 type member struct {
 	*script
 	MemberState
-	stale    MemberState // before it last gave up all partitions
+	former   MemberState // before it last gave up all partitions
 	instance *string     // nil unless the member is static
 	classic  bool        // uses JoinGroup and SyncGroup
 	joined   bool
-	topicID  [16]byte
+	ownedID  [16]byte // the ID of the topic of Owned
 
 	group   destination
 	lookups int // since the last request to the coordinator
@@ -71,8 +71,8 @@ func (g *member) perform(do string) {
 		g.commit(do, MemberState{Generation: -1, Owned: allPartitions()})
 	case do == DoCommit && len(g.Owned) > 0:
 		g.commit(DoCommit, g.MemberState)
-	case do == DoStaleCommit && len(g.stale.Owned) > 0:
-		g.commit(DoCommit, g.stale)
+	case do == DoStaleCommit && len(g.former.Owned) > 0:
+		g.commit(DoCommit, g.former)
 	case do == DoVanish:
 		g.reset("")
 	case do == DoLeave:
@@ -92,7 +92,7 @@ func (g *member) perform(do string) {
 // reset gives up all partitions. The member joins again with the given ID.
 func (g *member) reset(id string) {
 	if len(g.Owned) > 0 {
-		g.stale = g.MemberState
+		g.former = g.MemberState
 	}
 	g.MemberState, g.joined = MemberState{ID: id}, false
 }
@@ -175,7 +175,7 @@ func (g *member) consumerHeartbeat() {
 		req.ServerAssignor = new("range")
 	}
 	if len(g.Owned) > 0 {
-		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.topicID, Partitions: g.Owned}}
+		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.ownedID, Partitions: g.Owned}}
 	}
 	r, ok := g.call(req).(*kmsg.ConsumerGroupHeartbeatResponse)
 	if !ok || !g.succeeded(r.ErrorCode) {
@@ -184,7 +184,7 @@ func (g *member) consumerHeartbeat() {
 	if r.Assignment != nil {
 		g.Owned = nil
 		for _, t := range r.Assignment.Topics {
-			g.topicID, g.Owned = t.TopicID, t.Partitions
+			g.ownedID, g.Owned = t.TopicID, t.Partitions
 		}
 	}
 	g.Generation, g.Confirmed, g.joined = r.MemberEpoch, sent.Now, true

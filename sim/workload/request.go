@@ -74,7 +74,9 @@ func (s *script) attempt(r request) outcome {
 		if o := s.lookUp(r.to); o.code != event.CodeNone {
 			return o
 		}
-		s.wait()
+		if s.now.Now < s.notBefore {
+			s.wait()
+		}
 		broker = s.brokerOf(r.to)
 	}
 	for limit := s.now.Now + r.dialWait; !s.c.ensureConnected(broker) && s.now.Now < limit; {
