@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,7 @@ import (
 
 // formats returns the names of the formats that this build knows, each with the level that the controller enforces
 // for it, or 0 if its writer checks the level.
-func formats() map[string]event.Level {
+func formats(t *testing.T) map[string]event.Level {
 	all := map[string]event.Level{}
 	for key := range int16(1<<15 - 1) {
 		for version := int16(0); ; version++ {
@@ -43,6 +44,13 @@ func formats() map[string]event.Level {
 			all[fmt.Sprintf("peer/%s/v%d", api.Name, v)] = 0
 		}
 	}
+	codecs, err := os.ReadFile("event/wire_generated.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`\(\*(\w+)\) WireName`).FindAllSubmatch(codecs, -1) {
+		all["message/"+string(m[1])] = 0
+	}
 	for v := uint32(store.OldestFormatVersion); v <= store.FormatVersion; v++ {
 		all[fmt.Sprintf("store/v%d", v)] = 0
 	}
@@ -52,12 +60,12 @@ func formats() map[string]event.Level {
 // Every format has a feature level, and the formats of a released level never change.
 func TestLevels(t *testing.T) {
 	const file = "testdata/levels.txt"
-	checksums := map[event.Level]uint32{event.BaseLevel: 0xd954eb84}
+	checksums := map[event.Level]uint32{event.BaseLevel: 0xef799f18}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	unlisted := formats()
+	unlisted := formats(t)
 	byLevel := map[event.Level][]string{}
 	for line := range strings.Lines(string(text)) {
 		var name string

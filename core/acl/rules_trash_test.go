@@ -33,17 +33,17 @@ func TestOperations_NeedEveryPermission(t *testing.T) {
 		&event.UndeleteTopic{Name: "a", NewName: "b"}: {
 			remove, allowOnTopic(event.ACLCreate, "b"), allowOnTopic(event.ACLRead, "a"),
 		},
-		&event.CreateMirror{}:                {configure},
-		&event.CreateMirror{Configs: copies}: {configure, alter},
-		&event.CreateMirror{Owned: "x"}:      {configure, alter},
-		&event.AlterMirror{}:                 {configure},
-		&event.AlterMirror{Configs: copies}:  {configure, alter},
-		&event.PromoteMirror{}:               {configure},
-		&event.PromoteTopic{}:                {configure},
-		&event.DeleteMirror{}:                {configure},
-		&event.FailBack{ValidateOnly: true}:  {configure, alter},
-		&event.CreateMirrorTopic{Name: "a"}:  {configure, create},
-		&event.DescribeMirrors{}:             {onCluster(event.ACLDescribeConfigs)},
+		&event.CreateMirror{}:                 {configure},
+		&event.CreateMirror{Configs: copies}:  {configure, alter},
+		&event.CreateMirror{Owned: []byte{1}}: {configure, alter},
+		&event.AlterMirror{}:                  {configure},
+		&event.AlterMirror{Configs: copies}:   {configure, alter},
+		&event.PromoteMirror{}:                {configure},
+		&event.PromoteTopic{}:                 {configure},
+		&event.DeleteMirror{}:                 {configure},
+		&event.FailBack{ValidateOnly: true}:   {configure, alter},
+		&event.CreateMirrorTopic{Name: "a"}:   {configure, create},
+		&event.DescribeMirrors{}:              {onCluster(event.ACLDescribeConfigs)},
 	} {
 		allowed := func(acls []event.ACL) bool {
 			g := &Guard{policy: &Policy{}, cache: map[cacheKey]event.ACLOperations{}}

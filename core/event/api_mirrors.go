@@ -14,7 +14,7 @@ type CreateMirror struct {
 	Configs []ConfigEntry `wire:"3"` // Those that are Null are left unset.
 	// A failback presets MirrorStatus.SourceCluster and MirrorCopied.Owned.
 	SourceCluster string `wire:"4"`
-	Owned         string `wire:"5"`
+	Owned         []byte `wire:"5"`
 	ValidateOnly  bool   `wire:"6"`
 }
 

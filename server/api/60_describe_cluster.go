@@ -1,6 +1,8 @@
 package api
 
 import (
+	"fmt"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -33,8 +35,12 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeClusterRequest)
 	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
 	switch op, f := kafka.ReadOperation(req); {
-	case op != nil:
+	case op != nil && stringsFit(op):
 		return op, nil
+	case op != nil:
+		resp.ErrorCode = int16(event.CodeInvalidRequest)
+		resp.ErrorMessage = text(fmt.Sprintf("%s has a name or a value of more than %d bytes: shorten it.",
+			op.WireName(), kafka.MaxString))
 	case f.Code != event.CodeNone:
 		resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Reason)
 	case req.Version < 1 || req.EndpointType == endpointBrokers:
@@ -51,12 +57,10 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 
 func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req := p.request.(*kmsg.DescribeClusterRequest)
-	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
 	if kafka.HasOperation(req) {
-		kafka.SetOperationReply(resp, as[event.OperationReply](p, reply))
-		return p.reply(resp, 0)
+		return a.encodeOperation(p, as[event.OperationReply](p, reply))
 	}
-	r := as[*event.DescribeClusterReply](p, reply)
+	r, resp := as[*event.DescribeClusterReply](p, reply), response(p, kmsg.NewPtrDescribeClusterResponse)
 	resp.ClusterID, resp.ControllerID, resp.EndpointType = r.ClusterID, int32(r.Controller), endpointBrokers
 	resp.ClusterAuthorizedOperations = authorizedOperations(req.IncludeClusterAuthorizedOperations,
 		clusterOperations, r.Denied)
@@ -69,19 +73,21 @@ func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte,
 		to.NodeID, to.Host, to.Port, to.Rack, to.IsFenced = int32(b.Node), b.Host, b.Port, text(b.Rack), b.Fenced
 		resp.Brokers = append(resp.Brokers, to)
 	}
-	if _, asked := tagged(&req.UnknownTags, tagConditions, 0); asked && r.Denied&(1<<event.ACLDescribe) == 0 {
-		setConditions(&resp.UnknownTags, a.conditions.List())
-	}
-	if _, asked := tagged(&req.UnknownTags, tagPrincipal, 0); asked {
-		resp.UnknownTags.Set(tagPrincipal, []byte(r.Principal))
-	}
 	return p.reply(resp, len(r.Brokers))
 }
 
-// RequestPrincipal makes req ask for the principal that the broker has derived from the client's credentials.
-func RequestPrincipal(req *kmsg.DescribeClusterRequest) { req.UnknownTags.Set(tagPrincipal, nil) }
-
-// Principal returns the principal in resp, or "" if it has none.
-func Principal(resp *kmsg.DescribeClusterResponse) string {
-	return taggedString(&resp.UnknownTags, tagPrincipal)
+// encodeOperation repeats the outcome in Kafka's own fields, where code that knows no operations can see it.
+func (a *API) encodeOperation(p *Pending, reply event.OperationReply) (bufs [][]byte, closing bool) {
+	f, resp := reply.Outcome(), response(p, kmsg.NewPtrDescribeClusterResponse)
+	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Reason)
+	if node, ok := reply.(*event.DescribeNodeReply); ok && f.Code == event.CodeNone {
+		for _, c := range a.conditions.List() {
+			node.Conditions = append(node.Conditions, event.Condition{
+				Kind: c.Kind.ID, Remedy: c.Kind.Remedy, Subject: c.Subject, Detail: c.Detail,
+				SinceMs: c.Since.UnixMilli(),
+			})
+		}
+	}
+	kafka.SetOperationReply(resp, reply)
+	return p.reply(resp, 0)
 }

@@ -103,7 +103,8 @@ func (d *administrator) changeIdle() {
 		d.sendOperation(&event.DeleteMirror{Mirror: idleName})
 		return
 	case n < 2:
-		changes = append(changes, event.ConfigEntry{Key: pick(d.rand, mirrorValues...)[0], Value: "1", Null: !d.oneIn(4)})
+		key := pick(d.rand, mirrorValues...)[0]
+		changes = append(changes, event.ConfigEntry{Key: key, Value: "1", Null: !d.oneIn(4)})
 	case n < 4:
 		set(metadata.MirrorProtocol, pick(d.rand, "SASL_SSL", "SASL_PLAINTEXT"))
 		for _, values := range mirrorValues[2:7] {

@@ -54,7 +54,7 @@ type backupClient struct {
 	sent     int
 	cutting  bool
 	seeding  bool // the next ListOffsets reads the seeds
-	doomed   bool // it ends at its next step
+	aborted  bool // it ends at its next step
 }
 
 // backupCall is a request that the Copier waits for.
@@ -89,7 +89,7 @@ func (c *Client) Backups() (completed []Backup, busy bool, failure error) {
 // EndBackupSchedule interrupts the backup in progress at its next step. Others start only with RequestBackup.
 func (c *Client) EndBackupSchedule() {
 	b := c.role.(*backupClient)
-	b.healed, b.doomed = true, true
+	b.healed, b.aborted = true, true
 }
 
 // RequestBackup makes a client that is not busy start a backup at its next tick.
@@ -101,7 +101,7 @@ func (c *Client) RequestBackup() {
 // run takes one backup.
 func (b *backupClient) run() {
 	b.started++
-	b.requested, b.doomed, b.sent = false, false, 0
+	b.requested, b.aborted, b.sent = false, false, 0
 	b.snapshot = decodeSnapshot(b.saved)
 	beganAt := b.now.Now
 	cfg := backup.Config{FetchBytes: b.setup.FetchBytes, RetryFor: backupRetryFor}
@@ -194,7 +194,7 @@ func (b *backupClient) complete(calls []*backupCall) {
 
 // interruption returns errInterrupted if the backup must end.
 func (b *backupClient) interruption() error {
-	if b.doomed {
+	if b.aborted {
 		return errInterrupted
 	}
 	return nil

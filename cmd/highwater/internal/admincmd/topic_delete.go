@@ -90,7 +90,7 @@ topic.trash.retention.ms, one day by default, unless a disk fills. See 'highwate
 }
 
 func (d *deletion) preview(ctx context.Context, cl *kgo.Client, t *admin.Topic, purge bool) error {
-	if err := admin.PurgeLive(ctx, cl, t, true); err != nil && !errors.Is(err, admin.ErrNoTrash) {
+	if err := admin.PurgeLive(ctx, cl, t, true); err != nil && !errors.Is(err, admin.ErrNotHighwater) {
 		return err
 	}
 	d.Contents = &admin.Measure(ctx, cl, *t)[0]
@@ -110,7 +110,7 @@ func (d *deletion) preview(ctx context.Context, cl *kgo.Client, t *admin.Topic, 
 
 func (d *deletion) apply(ctx context.Context, cl *kgo.Client, t *admin.Topic, purge bool) error {
 	if purge {
-		if err := admin.PurgeLive(ctx, cl, t, false); !errors.Is(err, admin.ErrNoTrash) {
+		if err := admin.PurgeLive(ctx, cl, t, false); !errors.Is(err, admin.ErrNotHighwater) {
 			return err
 		}
 	}

@@ -82,7 +82,7 @@ func (c *canary) apply(ctx context.Context, v *view, change change) error {
 	if v.topic != nil { // The ID keeps an old view from removing a newer topic.
 		old := &admin.Topic{Name: c.topic, ID: base64.RawURLEncoding.EncodeToString(v.topic.ID[:])}
 		err := admin.PurgeLive(ctx, c.control, old, false)
-		if errors.Is(err, admin.ErrNoTrash) {
+		if errors.Is(err, admin.ErrNotHighwater) {
 			err = admin.DeleteTopic(ctx, c.control, c.topic)
 		}
 		if err != nil {
