@@ -128,7 +128,6 @@ func Run(plan *fault.Plan, opt Options) *Result {
 	if opt.Pin {
 		w.pinner = &fault.Pinner{}
 	}
-	defer w.stopBackups()
 	w.run()
 	w.finish()
 	return &w.result
@@ -224,6 +223,7 @@ func (w *World) Failf(name property.Name, format string, args ...any) {
 
 // run executes all phases. A panic, whether a failed assertion or an ordinary bug, becomes a failed verdict.
 func (w *World) run() {
+	defer w.closeClients()
 	defer func() { w.failOnPanic(recover()) }()
 	for _, n := range w.nodes {
 		n.boot()
