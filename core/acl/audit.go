@@ -125,6 +125,9 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 	case *metadata.PartitionRecord:
 		return describePartition(im, r.Topic, r.Partition)
 	case *metadata.PartitionChangeRecord:
+		if r.Truncation != (event.Truncation{}) {
+			return fmt.Sprintf("truncate %s to %d", describePartition(im, r.Topic, r.Partition), r.Truncation.Offset)
+		}
 		return describePartition(im, r.Topic, r.Partition)
 	case *metadata.MirrorRecord:
 		return describeMirror(r)

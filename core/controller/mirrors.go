@@ -108,8 +108,7 @@ func changeMirror(
 	case old.State == metadata.MirrorPromoted:
 		return nil, reject(event.CodePolicyViolation, "Mirror %q has been promoted, and can only be deleted.", old.Name)
 	case old.State == metadata.MirrorRestoring:
-		return nil, reject(event.CodePolicyViolation, "%q is an unfinished restore. Repeat highwater backup restore "+
-			"to finish it, or add --cancel.", old.Name)
+		return nil, rejectUnfinishedRestore(old.Name)
 	case state == metadata.MirrorRestoring: // It has no source to check.
 		return []metadata.Record{record}, nil
 	case redirectsSecret(&old.Source, &next.Source, changes):
@@ -117,6 +116,11 @@ func changeMirror(
 			"The credentials of mirror %q must be given again to change where or how it connects.", old.Name)
 	}
 	return []metadata.Record{record}, checkMirror(&next)
+}
+
+func rejectUnfinishedRestore(name string) *rejection {
+	return reject(event.CodePolicyViolation,
+		"%q is an unfinished restore. Repeat highwater backup restore to finish it, or add --cancel.", name)
 }
 
 // applyMirrorConfigs validates changes, and returns a copy of configs that has them.
@@ -213,7 +217,10 @@ func deleteMirror(im *metadata.Image, req *event.DeleteMirror) ([]metadata.Recor
 	if rej != nil {
 		return nil, rej
 	}
-	if n := len(im.TopicsOf(m)); n > 0 && m.State != metadata.MirrorPromoted {
+	switch n := len(im.TopicsOf(m)); {
+	case n > 0 && m.State == metadata.MirrorRestoring:
+		return nil, rejectUnfinishedRestore(m.Name)
+	case n > 0 && m.State != metadata.MirrorPromoted:
 		return nil, reject(event.CodePolicyViolation,
 			"Mirror %q still writes %d topic(s). Promote it first, or pause it and delete them.", m.Name, n)
 	}
@@ -229,6 +236,9 @@ func promoteTopic(im *metadata.Image, req *event.PromoteTopic) ([]metadata.Recor
 	if t == nil || role != event.Mirrored || origin.Mirror != req.Mirror {
 		return nil, reject(event.CodeInvalidConfig, "Mirror %q does not write topic %.255q.", req.Mirror, req.Topic)
 	}
+	if im.IsRestore(origin) {
+		return nil, rejectUnfinishedRestore(req.Mirror)
+	}
 	return []metadata.Record{promotionRecord(t, origin)}, nil
 }
 
@@ -242,6 +252,9 @@ func (c *Controller) createMirrorTopic(
 ) ([]metadata.Record, *rejection) {
 	if !im.IsActive(req.Origin) { // The request may have been delayed.
 		return nil, reject(event.CodeResourceNotFound, "Mirror %.255q has been promoted or deleted.", req.Origin.Mirror)
+	}
+	if metadata.IsCoordinatorTopic(req.Name) {
+		return nil, reject(event.CodeInvalidTopic, "Topic %q is internal, and cannot be mirrored.", req.Name)
 	}
 	records, reply := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{
 		{Name: req.Name, Partitions: req.Partitions, Replicas: req.Replicas, Configs: req.Configs},

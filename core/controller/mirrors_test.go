@@ -52,6 +52,9 @@ func withMirror(t *testing.T) (*metadata.Image, metadata.Mirror) {
 
 func TestMirror_Rejects(t *testing.T) {
 	im, m := withMirror(t)
+	im, _ = operate(im, &event.CreateMirror{Mirror: "restore", State: metadata.MirrorRestoring})
+	restore, _ := im.Mirror("restore")
+	im, _ = operate(im, newMirrorTopic("partial", restore))
 	alter := func(pairs ...string) event.Body {
 		return &event.AlterMirror{Mirror: "m", Configs: configPairs(pairs...)}
 	}
@@ -59,6 +62,10 @@ func TestMirror_Rejects(t *testing.T) {
 		req  event.Body
 		want string
 	}{
+		{&event.PromoteTopic{Mirror: "restore", Topic: "partial"}, "unfinished restore"},
+		{&event.PromoteMirror{Mirror: "restore"}, "unfinished restore"},
+		{&event.DeleteMirror{Mirror: "restore"}, "unfinished restore"},
+		{newMirrorTopic(metadata.OffsetsTopic, restore), "is internal"},
 		{newMirror("a b"), "Mirror names"},
 		{newMirror("m"), "already exists"},
 		{&event.CreateMirror{Mirror: "new", State: "running"}, "needs bootstrap.servers"},

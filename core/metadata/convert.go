@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"encoding/hex"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,9 +21,10 @@ const (
 )
 
 // CheckFormerResource returns the error for a request from a command of those builds, or the zero Failure. The command
-// would take the usual error for an unknown type to mean that there is no such mirror, or no trash.
-func CheckFormerResource(kind int8) event.Failure {
-	if kind != formerMirror && kind != formerBackup && kind != formerTrash {
+// would take the usual response for an unknown type or key to mean that there is no such mirror, trash or origin.
+func CheckFormerResource(kind int8, keys ...string) event.Failure {
+	isFormer := kind == formerMirror || kind == formerBackup || kind == formerTrash
+	if !isFormer && !slices.Contains(keys, "mirror.promoted.origin") {
 		return event.Failure{}
 	}
 	return event.Failure{
@@ -42,15 +44,24 @@ func convertConfig(im *Image, r *ConfigRecord) Record {
 	case r.Type == formerBackup:
 		return &BackupRecord{AttemptedMs: formerNumber(r.Value), CompletedMs: im.backup.CompletedMs}
 	case r.Type == event.ResourceTopic && r.Key == OriginConfig:
-		t, f := cmp.Or(im.TopicNamed(r.Name), im.DeletedTopic(r.Name)), strings.SplitN(r.Value, " ", 5)
-		if t != nil && len(f) == 5 {
-			return &OriginRecord{Topic: t.ID, Origin: event.Origin{
-				Mirror: f[0], MirrorID: formerNumber(f[1]), Topic: formerID(f[2]), CreatedMs: formerNumber(f[3]),
-				Clusters: strings.Split(f[4], ","),
-			}}
+		t := cmp.Or(im.TopicNamed(r.Name), im.DeletedTopic(r.Name))
+		if origin, ok := ConvertOrigin(r.Value); ok && t != nil {
+			return &OriginRecord{Topic: t.ID, Origin: origin}
 		}
 	}
 	return r
+}
+
+// ConvertOrigin decodes a value of OriginConfig, if that has the former form.
+func ConvertOrigin(text string) (_ event.Origin, ok bool) {
+	f := strings.SplitN(text, " ", 5)
+	if len(f) < 5 {
+		return event.Origin{}, false
+	}
+	return event.Origin{
+		Mirror: f[0], MirrorID: formerNumber(f[1]), Topic: formerID(f[2]), CreatedMs: formerNumber(f[3]),
+		Clusters: strings.Split(f[4], ","),
+	}, true
 }
 
 func convertMirror(im *Image, r *ConfigRecord) Record {

@@ -166,8 +166,9 @@ func (r *round) readConfigs(topics []*event.MetadataTopicReply, defaults map[str
 // readOrigin finds out where a topic of the source is copied from, if it is a copy, and then synchronizes it. It asks
 // only about a topic with metadata.OriginConfig, so no other product receives the operation.
 func (r *round) readOrigin(topic *event.MetadataTopicReply, configs *configSync) {
-	if configs.sourceValue(metadata.OriginConfig) == "" {
-		r.syncTopic(topic, configs, event.Origin{})
+	value := configs.sourceValue(metadata.OriginConfig)
+	if origin, isFormer := metadata.ConvertOrigin(value); isFormer || value == "" {
+		r.syncTopic(topic, configs, origin)
 		return
 	}
 	req := r.link.toSource(event.NoNode, &event.DescribeOrigins{Topics: []event.UUID{topic.ID}})

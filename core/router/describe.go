@@ -1,7 +1,6 @@
 package router
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -50,6 +49,10 @@ func (rt *Router) describeConfigs(req *event.DescribeConfigs) *event.DescribeCon
 
 func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceReply {
 	out := event.ConfigResourceReply{Type: r.Type, Name: r.Name}
+	if f := metadata.CheckFormerResource(r.Type, r.Keys...); f.Code != event.CodeNone {
+		out.Code, out.Reason = f.Code, f.Reason
+		return out
+	}
 	all, settings := r.All || r.Keys == nil, rt.cfg.Settings.At(rt.image, rt.cfg.Node)
 	switch r.Type {
 	case event.ResourceTopic:
@@ -99,10 +102,7 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 				rt.cfg.Node, r.Name)
 		}
 	default:
-		f := cmp.Or(metadata.CheckFormerResource(r.Type), event.Failure{
-			Code: event.CodeInvalidRequest, Reason: fmt.Sprintf("Resource type %d is not supported.", r.Type),
-		})
-		out.Code, out.Reason = f.Code, f.Reason
+		out.Code, out.Reason = event.CodeInvalidRequest, fmt.Sprintf("Resource type %d is not supported.", r.Type)
 	}
 	return out
 }

@@ -65,6 +65,22 @@ func refuseOlderCommand(req *kmsg.DescribeClusterRequest) (f event.Failure) {
 	return f
 }
 
+// WarnOlderStatus makes the `cluster status` of a build from before the first release report that it is too old. That
+// command ignores the error code, and would call the broker healthy, so the response needs a condition in its encoding.
+func WarnOlderStatus(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	const retiredConditions = 10_050
+	if _, asked := Tag(&req.UnknownTags, retiredConditions); !asked {
+		return
+	}
+	w := wire.NewWriter(nil)
+	w.CompactString("command-too-old")
+	w.CompactString("use the highwater command of the broker's release")
+	w.CompactString("this command")
+	w.CompactString("it is older than the broker, and cannot read its problems")
+	w.Int64(0)
+	resp.UnknownTags.Set(retiredConditions, w.Bytes())
+}
+
 // SetOperationReply makes resp carry the result of an operation.
 func SetOperationReply(resp *kmsg.DescribeClusterResponse, reply event.OperationReply) {
 	resp.UnknownTags.Set(tagOperation, wire.Marshal(nil, reply))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,22 +37,42 @@ func explainIgnored(ctx context.Context, broker kmsg.Requestor) error {
 
 // Call sends one of Highwater's own operations to any broker of a client, or to one broker. R is the type of its
 // response. The error wraps a *kerr.Error if the broker has refused, and is ErrNotHighwater for another product.
+// It wraps kerr.RequestTimedOut if a change may have taken effect.
 func Call[R event.OperationReply](ctx context.Context, to kmsg.Requestor, op event.Operation) (result R, err error) {
-	resp, err := kafka.OperationRequest(op).RequestWith(ctx, to)
+	req := &countedRequest{Request: kafka.OperationRequest(op)}
+	resp, err := to.Request(ctx, req)
 	if err != nil {
 		return result, err
 	}
-	reply, err := kafka.ReadOperationReply(op, resp)
+	reply, err := kafka.ReadOperationReply(op, resp.(*kmsg.DescribeClusterResponse))
 	if errors.Is(err, kafka.ErrNoOperations) {
 		return result, explainIgnored(ctx, to)
 	}
 	if err != nil {
 		return result, err
 	}
-	if f := reply.Outcome(); f.Code != event.CodeNone {
-		return result, withMessage(kerr.ErrorForCode(int16(f.Code)), f.Reason)
+	f := reply.Outcome()
+	if f.Code == event.CodeNone {
+		return reply.(R), nil
 	}
-	return reply.(R), nil
+	if req.sent.Load() > 1 && op.Descriptor().Route == event.RouteController {
+		// The first attempt may be the reason for the refusal, as when it has created the mirror that now exists.
+		return result, withMessage(kerr.RequestTimedOut, "The response was lost, so the request may have taken effect "+
+			"unless it was a dry run. A second attempt was refused: "+f.Reason)
+	}
+	return result, withMessage(kerr.ErrorForCode(int16(f.Code)), f.Reason)
+}
+
+// countedRequest counts how often the client has sent a request, which it repeats when a connection breaks.
+type countedRequest struct {
+	kmsg.Request
+	sent atomic.Int32
+}
+
+// AppendTo implements kmsg.Request.
+func (r *countedRequest) AppendTo(dst []byte) []byte {
+	r.sent.Add(1)
+	return r.Request.AppendTo(dst)
 }
 
 // Do is Call for an operation that has no result.

@@ -43,6 +43,7 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			op.WireName(), kafka.MaxString))
 	case f.Code != event.CodeNone:
 		resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Reason)
+		kafka.WarnOlderStatus(req, resp)
 	case req.Version < 1 || req.EndpointType == endpointBrokers:
 		return &event.DescribeCluster{IncludeFenced: req.IncludeFencedBrokers}, nil
 	case req.EndpointType == endpointControllers:

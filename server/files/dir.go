@@ -62,7 +62,7 @@ func Open(root string) (*Dir, error) {
 // remedy returns advice to append to a permission error, or "" for other errors.
 func remedy(err error) string {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS) {
-		return ": make the directory writable by this user, or choose another one with --data"
+		return ": make the directory writable by this user, or choose another one with --data or log.dirs"
 	}
 	return ""
 }

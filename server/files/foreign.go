@@ -31,7 +31,7 @@ type Foreign struct {
 // Error implements error.
 func (e *Foreign) Error() string {
 	return fmt.Sprintf("directory %s contains %q and no broker data: choose an empty directory or an existing data "+
-		"directory with --data. The directory was not modified", e.Root, e.Name)
+		"directory with --data or log.dirs. The directory was not modified", e.Root, e.Name)
 }
 
 // CheckNotForeign rejects a directory that contains unrelated entries and no store. It accepts a missing directory,
@@ -44,7 +44,7 @@ func CheckNotForeign(root string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is not a directory: choose one with --data", root)
+		return fmt.Errorf("%s is not a directory: choose one with --data or log.dirs", root)
 	}
 	entries, err := os.ReadDir(root)
 	if err != nil {

@@ -27,7 +27,7 @@ func (e *InUse) Error() string {
 	if e.PID != 0 {
 		holder = "pid " + strconv.Itoa(e.PID)
 	}
-	return fmt.Sprintf("data directory %s in use by %s: stop it, or choose another directory with --data",
+	return fmt.Sprintf("data directory %s in use by %s: stop it, or choose another directory with --data or log.dirs",
 		e.Root, holder)
 }
 

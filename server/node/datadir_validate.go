@@ -59,7 +59,7 @@ func (s *Server) validateDataDir(shards int) error {
 func checkOwner(meta *store.HardState, node event.NodeID) error {
 	if !meta.Cluster.IsZero() && meta.Node != node {
 		return dataDirError("it belongs to broker %d, but this is broker %d. Start with --node-id %d, or choose "+
-			"another directory with --data", meta.Node, node, meta.Node)
+			"another directory with --data or log.dirs", meta.Node, node, meta.Node)
 	}
 	return nil
 }
@@ -141,7 +141,8 @@ func recordedShards(hard store.HardState) int { return max(1, int(hard.Shards)) 
 
 func wrapReadError(err error) error {
 	if errors.Is(err, syscall.ENOTDIR) {
-		err = fmt.Errorf("%w. Restore the directory at that path, or choose an empty directory with --data", err)
+		err = fmt.Errorf("%w. Restore the directory at that path, or choose an empty directory with --data or "+
+			"log.dirs", err)
 	}
 	return fmt.Errorf("read data directory: %w", err)
 }
@@ -165,7 +166,7 @@ func (x *dirState) findMissingStore() (string, error) {
 				return "", err
 			} else if !unused {
 				return fmt.Sprintf("directory %s is missing or empty, but %s has been used. Restore this broker's "+
-					"%s/ subdirectory, or choose an empty directory with --data",
+					"%s/ subdirectory, or choose an empty directory with --data or log.dirs",
 					storeDir(missing), storeDir(present), storeDir(missing)), nil
 			}
 		}

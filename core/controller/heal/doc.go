@@ -26,7 +26,7 @@
 //	HL-5  A move removes a replica only when all others are in sync. (checked in simulation)
 //	HL-6  No move starts toward a disk that it would fill. (checked in simulation)
 //
-// The simulator judges the outcomes in sim/check/healing.go.
+// The simulator checks the outcomes in sim/check/healing.go.
 //
 // The package elects no unclean leader, unregisters no broker, and moves no replica between the disks of one broker.
 //

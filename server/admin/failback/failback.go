@@ -3,6 +3,7 @@
 package failback
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,24 +64,31 @@ type Failback struct {
 func Open(ctx context.Context, local mirrors.Client, name string, configs mirrors.Configs) (*Failback, error) {
 	set := slices.DeleteFunc(admin.ConfigEntries(configs), func(c event.ConfigEntry) bool { return c.Null })
 	f := &Failback{local: local, configs: configs, def: metadata.NewMirror(name, event.MirrorDefinition{Configs: set})}
-	switch s, err := local.Describe(ctx, name); {
-	case errors.Is(err, mirrors.ErrNotFound):
-	case err != nil:
+	if err := f.findMirror(ctx); err != nil {
 		return nil, err
-	case s.State != metadata.MirrorRunning && s.State != metadata.MirrorPaused || s.Source != f.def.Source.Servers:
-		return nil, fmt.Errorf("mirror %q already exists, with the source %s and the state %s: choose another name",
-			name, s.Source, s.State)
-	default:
-		f.exists = true
-		f.def.Status.SourceCluster = s.SourceCluster
 	}
-
 	opts, err := mirror.SourceOptions(&f.def.Source)
 	if err != nil {
 		return nil, err
 	}
 	f.source, err = admin.NewClient(ctx, mirror.ClientID, append(opts, mirror.ClientOptions()...)...)
 	return f, err
+}
+
+// findMirror looks for the mirror of an earlier attempt.
+func (f *Failback) findMirror(ctx context.Context) error {
+	switch s, err := f.local.Definition(ctx, f.def.Name); {
+	case errors.Is(err, mirrors.ErrNotFound):
+	case err != nil:
+		return err
+	case s.State != metadata.MirrorRunning && s.State != metadata.MirrorPaused || s.Source != f.def.Source.Servers:
+		return fmt.Errorf("mirror %q already exists, with the source %s and the state %s: choose another name",
+			s.Name, s.Source, s.State)
+	default:
+		f.exists = true
+		f.def.Status.SourceCluster = cmp.Or(f.def.Status.SourceCluster, s.SourceCluster)
+	}
+	return nil
 }
 
 // Close closes the connections to the source.
@@ -243,6 +251,7 @@ func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duratio
 		}
 		if !defined {
 			if err := f.defineMirror(ctx, accepted.owned, false); err != nil {
+				_ = f.findMirror(ctx) // The request may have taken effect. If this fails too, so does the next attempt.
 				return err
 			}
 			defined = true

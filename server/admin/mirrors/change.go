@@ -42,8 +42,8 @@ func (c Client) Describe(ctx context.Context, name string) (*Status, error) {
 	return Describe(ctx, c.Kafka, name)
 }
 
-// definition is like Describe without the progress, so it needs no group coordinator.
-func (c Client) definition(ctx context.Context, name string) (*Status, error) {
+// Definition is like Describe without the progress, so it needs no group coordinator.
+func (c Client) Definition(ctx context.Context, name string) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	return readDefinition(ctx, c.Kafka, name)
@@ -56,7 +56,7 @@ func (c Client) Create(ctx context.Context, op *event.CreateMirror) error {
 
 // Alter changes the configs of an existing mirror.
 func (c Client) Alter(ctx context.Context, name string, configs Configs) error {
-	before, err := c.definition(ctx, name)
+	before, err := c.Definition(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -169,9 +169,8 @@ func (c Client) Promote(
 	if err != nil || before.State == metadata.MirrorPromoted {
 		return before, err
 	}
-	if before.Checked && before.Healthy() && len(before.Partitions) == 0 {
-		return before, fmt.Errorf("mirror %q %w: it has no topics; check its pattern and its user's ACLs, or delete it",
-			name, ErrIncomplete)
+	if err := before.CheckHasTopics(); err != nil {
+		return before, err
 	}
 	promoted := hasState(metadata.MirrorPromoted)
 	stopped := func(p Partition) bool { return p.State == mirror.Stopped }
@@ -206,6 +205,15 @@ func (c Client) Promote(
 	return c.Describe(ctx, name)
 }
 
+// CheckHasTopics returns an error that wraps ErrIncomplete if an unforced promotion would leave nothing to write to.
+func (s *Status) CheckHasTopics() error {
+	if s.Checked && s.Healthy() && len(s.Partitions) == 0 {
+		return fmt.Errorf("mirror %q %w: it has no topics; check its pattern and its user's ACLs, or delete it",
+			s.Name, ErrIncomplete)
+	}
+	return nil
+}
+
 func incomplete(name, state string, last *Status, cause error) error {
 	reason := "its brokers have not checked the source"
 	if last != nil && last.Waiting != "" {
@@ -224,7 +232,7 @@ func incomplete(name, state string, last *Status, cause error) error {
 // Force makes the topics of a mirror writable without asking the source. It pauses the mirror first, so that the result
 // has the exact end of each copy, unless its leader is unavailable. It needs only the active controller.
 func (c Client) Force(ctx context.Context, name string) (*Status, error) {
-	s, err := c.definition(ctx, name)
+	s, err := c.Definition(ctx, name)
 	if err != nil {
 		return nil, err
 	}

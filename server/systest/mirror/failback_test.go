@@ -1,12 +1,15 @@
 package mirror
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -249,5 +252,33 @@ func TestCreate_OneOfConcurrentRequestsWins(t *testing.T) {
 			t.Fatalf("%s: got %v, want one success and one duplicate", name, errs)
 		}
 		c.await(name, func(s *mirrors.Status) bool { return s.Topics == fmt.Sprint(winner) })
+	}
+}
+
+// lossyConn breaks instead of delivering the first response to CreateMirror.
+type lossyConn struct {
+	net.Conn
+	creations *atomic.Int32
+}
+
+func (c lossyConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if bytes.Contains(p, []byte("CreateMirror")) && c.creations.Add(1) == 1 {
+		c.Read(make([]byte, 1))
+		c.Close()
+	}
+	return n, err
+}
+
+func TestCreate_LostResponseIsNoRefusal(t *testing.T) {
+	c, creations := start(t, 1), new(atomic.Int32)
+	client := c.Client(t, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return lossyConn{conn, creations}, err
+	}))
+	op := &event.CreateMirror{Mirror: "m", State: "restoring"}
+	err := mirrors.Client{Kafka: client, Timeout: timeout}.Create(t.Context(), op)
+	if !errors.Is(err, kerr.RequestTimedOut) {
+		t.Errorf("got %v after %d attempts, want an unknown outcome", err, creations.Load())
 	}
 }

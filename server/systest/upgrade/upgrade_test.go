@@ -60,6 +60,7 @@ func keepsEverything(t *testing.T, old string) {
 	target.Must(t, txn.BeginTransaction())
 	uncommitted := write(t, txn, "orders", 20)
 	state := c.describe()
+	c.expectMismatch(highwater, "older than this program")
 
 	c.stop()
 	source.stop()
@@ -67,6 +68,7 @@ func keepsEverything(t *testing.T, old string) {
 	c.startWith(highwater)
 
 	c.expectState(state)
+	c.expectMismatch(old, "older than the broker")
 	c.await("topic undelete trashed")
 	c.expectRecords(want)
 	target.Must(t, txn.EndTransaction(target.Deadline(t, timeout), kgo.TryCommit))
@@ -148,6 +150,16 @@ func (c *cluster) startWith(binary string) {
 		target.Must(c.t, b.AwaitReady())
 	}
 	c.await("cluster status")
+}
+
+// expectMismatch checks that the commands of the other build fail with a reason, instead of omitting something.
+func (c *cluster) expectMismatch(binary, reason string) {
+	for _, line := range []string{"cluster status", "mirror status mirrored", "topic delete orders --purge"} {
+		r := process.Run(c.t, timeout, binary, append(strings.Fields(line), "-b", c.Bootstrap())...)
+		if r.Code == 0 || !strings.Contains(r.Stdout+r.Stderr, reason) {
+			c.t.Errorf("%s exits with %d, and should say %q:\n%s%s", line, r.Code, reason, r.Stdout, r.Stderr)
+		}
+	}
 }
 
 // await repeats a command until it succeeds and prints each of texts, and returns its output.

@@ -1,11 +1,13 @@
 package admincmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/event"
@@ -27,6 +29,9 @@ func (o *mirrorOptions) previewPromotion(cmd *cobra.Command, c mirrors.Client, n
 		if err := c.Do(cmd.Context(), name, op); err != nil {
 			return err
 		}
+	}
+	if err := s.CheckHasTopics(); err != nil && !force {
+		return err
 	}
 	lag, unknown := int64(0), 0
 	for _, p := range s.Partitions {
@@ -70,6 +75,9 @@ func promotionRequests(s *mirrors.Status, topic string, force bool) []event.Oper
 // previewDeletion is the dry run of `mirror delete`.
 func (o *mirrorOptions) previewDeletion(cmd *cobra.Command, c mirrors.Client, name string) error {
 	s, err := c.Describe(cmd.Context(), name)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) { // A deletion needs no access to the checkpoints.
+		s, err = c.Definition(cmd.Context(), name)
+	}
 	if err != nil {
 		return err
 	}
