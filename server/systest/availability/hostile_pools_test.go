@@ -126,15 +126,6 @@ func callHTTP(ctx context.Context, address, user, method, path, body string) err
 		target.Expect(resp.StatusCode == http.StatusOK, "%s %s: %s: %.300s", method, path, resp.Status, reply))
 }
 
-// poolSleep waits for d, and reports whether ctx is still active.
-func poolSleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // holdConnections keeps n connections to address, from another host address than the well-behaved clients have. It
 // calls use for each, waits until the broker closes it, and replaces it after a pause.
 func holdConnections(ctx context.Context, address string, n int, pause time.Duration, use func(net.Conn) error) {
@@ -142,7 +133,7 @@ func holdConnections(ctx context.Context, address string, n int, pause time.Dura
 	var running sync.WaitGroup
 	for range n {
 		running.Go(func() {
-			for active := true; active; active = poolSleep(ctx, pause) {
+			for active := true; active; active = target.Sleep(ctx, pause) {
 				conn, err := dialer.DialContext(ctx, "tcp", address)
 				if err != nil {
 					continue
@@ -155,7 +146,7 @@ func holdConnections(ctx context.Context, address string, n int, pause time.Dura
 				_ = conn.Close()
 			}
 		})
-		poolSleep(ctx, time.Millisecond)
+		target.Sleep(ctx, time.Millisecond)
 	}
 	running.Wait()
 }
@@ -194,7 +185,7 @@ func slowUploadLoad(ctx context.Context, _ testing.TB, c *target.Cluster, user s
 			return err
 		}
 		_, err := conn.Write(request[:30<<20])
-		for err == nil && poolSleep(ctx, time.Second) {
+		for err == nil && target.Sleep(ctx, time.Second) {
 			_, err = conn.Write([]byte{0})
 		}
 		return err
@@ -233,7 +224,7 @@ func repeatLoad(ctx context.Context, t testing.TB, add func(i int) error) {
 	for i := 0; ctx.Err() == nil; i++ {
 		if err := add(i); err != nil {
 			first.Do(func() { t.Logf("first refusal, at number %d: %v", i, err) })
-			poolSleep(ctx, 500*time.Millisecond)
+			target.Sleep(ctx, 500*time.Millisecond)
 		}
 	}
 }

@@ -18,15 +18,6 @@ const (
 	exitTimeout = 3
 )
 
-func properties(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // A usage error is reported immediately, with a suggestion where possible.
 func TestMistypedCommands(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
@@ -41,11 +32,11 @@ func TestMistypedCommands(t *testing.T) {
 		{"subcommand", "topic craete t", `did you mean "create"?`},
 		{"no similar command", "zookeeper", `unknown command "zookeeper"`},
 		{"too many arguments", "serve " + data, "takes 0 argument(s)"},
-		{"key in a file", "serve --data " + data + " --config " + properties(t, "node.idd=1"),
+		{"key in a file", "serve --data " + data + " --config " + process.ConfigFile(t, "node.idd=1"),
 			`unknown key "node.idd": did you mean "node.id"?`},
-		{"unsupported Kafka key", "serve --data " + data + " --config " + properties(t, "zookeeper.connect=x"),
+		{"unsupported Kafka key", "serve --data " + data + " --config " + process.ConfigFile(t, "zookeeper.connect=x"),
 			"does not use ZooKeeper"},
-		{"value in a file", "serve --data " + data + " --config " + properties(t, "\nnum.partitions=many"),
+		{"value in a file", "serve --data " + data + " --config " + process.ConfigFile(t, "\nnum.partitions=many"),
 			`server.properties:2: num.partitions: "many"`},
 		{"no file", "serve --data " + data + " --config /nowhere/at.all", "/nowhere/at.all"},
 		{"config file is a directory", "serve --data " + data + " --config " + t.TempDir(), "is a directory"},
@@ -53,7 +44,7 @@ func TestMistypedCommands(t *testing.T) {
 		{"port", "serve --data " + data + " --listen :99999", "0 to 65535"},
 		{"node id", "serve --data " + data + " --node-id -1", "out of range"},
 		{"batch limit above 64 MiB",
-			"serve --data " + data + " --config " + properties(t, "message.max.bytes=67108865"),
+			"serve --data " + data + " --config " + process.ConfigFile(t, "message.max.bytes=67108865"),
 			"message.max.bytes: 67108865 bytes is out of range: 1024 to 67108864"},
 		{"bootstrap server", "topic list -b nowhere", "HOST:PORT"},
 	} {
@@ -72,7 +63,7 @@ func TestMistypedCommands(t *testing.T) {
 // message.max.bytes is exact for the largest batch that fits in a journal frame.
 func TestMaxMessageBytes_UpperLimit(t *testing.T) {
 	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--config",
-		properties(t, "message.max.bytes=3137536"))
+		process.ConfigFile(t, "message.max.bytes=3137536"))
 	b.Start(t)
 	w := dial(t, b.Address)
 	if code, reason := create(w, topic(target)); code != 0 {

@@ -2,7 +2,6 @@ package badinput
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -93,14 +91,9 @@ func corruptSlots(content []byte) {
 	}
 }
 
-// bumpVersion increments the format version in a file's envelope and recomputes the checksum
-// (docs/internals/formats/README.md).
+// bumpVersion increments the format version in a file's envelope.
 func bumpVersion(content []byte) {
-	le := binary.LittleEndian
-	size := 24 + le.Uint64(content[8:])
-	le.PutUint32(content[4:], store.FormatVersion+1)
-	le.PutUint32(content[16:], 0)
-	le.PutUint32(content[16:], record.Checksum(content[:size]))
+	process.SetFormatVersion(content, store.FormatVersion+1)
 }
 
 func TestDamagedDirectories(t *testing.T) {

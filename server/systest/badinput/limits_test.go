@@ -19,16 +19,7 @@ import (
 // newHarnessWithConfig starts a broker with the given configuration file lines.
 func newHarnessWithConfig(t *testing.T, settings ...string) *harness {
 	t.Helper()
-	return newHarnessWithArgs(t, "--config", settingsFile(t, settings...))
-}
-
-func settingsFile(t *testing.T, settings ...string) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte(strings.Join(settings, "\n")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
+	return newHarnessWithArgs(t, "--config", process.ConfigFile(t, settings...))
 }
 
 // waitClosed waits for the broker to close the connection, and returns how long that took.
@@ -143,7 +134,7 @@ func TestConnections_RateLimitPerIP(t *testing.T) {
 	}
 	loopback := process.FreeAddress(t)
 	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--listen", loopback+","+outside, "--config",
-		settingsFile(t, "max.connection.rate.per.ip=10"))
+		process.ConfigFile(t, "max.connection.rate.per.ip=10"))
 	b.Address = loopback
 	r := newHarnessFor(t, b)
 	accepted := 0

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,15 +10,6 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
-
-func propertiesFile(t *testing.T, lines ...string) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
-}
 
 func expectCommand(t *testing.T, code int, text string, args ...string) {
 	t.Helper()
@@ -35,9 +24,9 @@ func TestRoles_DedicatedController(t *testing.T) {
 	data, address := process.DataDirs(t, 2), process.FreeAddress(t)
 	common := "num.shards=1\ndelete.topic.enable=false\ncontroller.quorum.voters=1@" + address
 	process.New(t, highwater, data[0], "--listen", "CONTROLLER://"+address,
-		"--config", propertiesFile(t, common, "process.roles=controller")).Launch(t)
+		"--config", process.ConfigFile(t, common, "process.roles=controller")).Launch(t)
 	b := process.New(t, highwater, data[1], "--config",
-		propertiesFile(t, common, "process.roles=broker", "broker.id=2"))
+		process.ConfigFile(t, common, "process.roles=broker", "broker.id=2"))
 	b.Start(t)
 	adm := admin(t, b)
 	if _, err := adm.CreateTopic(t.Context(), 1, 2, nil, "t"); !errors.Is(err, kerr.InvalidReplicationFactor) {
@@ -58,10 +47,10 @@ func TestRoles_DedicatedController(t *testing.T) {
 
 	// The check reads the directory of a running broker.
 	dirs := "log.dirs=" + data[1]
-	expectCommand(t, 0, "errors: 0", "config", "check", propertiesFile(t, dirs, "node.id=2"))
-	expectCommand(t, 10, "belongs to broker 2", "config", "check", propertiesFile(t, dirs, "node.id=3"))
+	expectCommand(t, 0, "errors: 0", "config", "check", process.ConfigFile(t, dirs, "node.id=2"))
+	expectCommand(t, 10, "belongs to broker 2", "config", "check", process.ConfigFile(t, dirs, "node.id=3"))
 	expectCommand(t, 0, "errors: 0", "config", "check", // A member may gain a disk and a shard.
-		propertiesFile(t, dirs+","+t.TempDir(), "node.id=2", "num.shards=2"))
+		process.ConfigFile(t, dirs+","+t.TempDir(), "node.id=2", "num.shards=2"))
 }
 
 func TestAdvertisedAddress_Unreachable(t *testing.T) {
@@ -83,10 +72,10 @@ func TestConfigCheck(t *testing.T) {
 	const sample = "../../config/testdata/kafka_sample.properties"
 	expectCommand(t, 0, `"errors": []`, "config", "check", sample, "--output", "json")
 	expectCommand(t, 10, "num.io.threads: no effect", "config", "check", sample, "--strict")
-	expectCommand(t, 10, "errors: 2", "config", "check", propertiesFile(t, "node.idd=1", "num.partitions=0"))
+	expectCommand(t, 10, "errors: 2", "config", "check", process.ConfigFile(t, "node.idd=1", "num.partitions=0"))
 	expectCommand(t, 10, "/absent.pem", "config", "check",
-		propertiesFile(t, "listeners=SSL://:1", "ssl.keystore.location=/absent.pem"))
+		process.ConfigFile(t, "listeners=SSL://:1", "ssl.keystore.location=/absent.pem"))
 	expectCommand(t, 10, "errors: 2", "config", "check",
-		propertiesFile(t, "num.partitions=0", "listeners=SSL://:9092", "ssl.keystore.location=/absent.pem"))
+		process.ConfigFile(t, "num.partitions=0", "listeners=SSL://:9092", "ssl.keystore.location=/absent.pem"))
 	expectCommand(t, 2, "/absent", "config", "check", "/absent")
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -21,12 +20,9 @@ import (
 func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 	t.Parallel()
 	const topic, partitions, perRound = "events", 4, 40
-	file := filepath.Join(t.TempDir(), "server.properties")
 	const properties = "offsets.topic.num.partitions=1\ngroup.initial.rebalance.delay.ms=0\n" +
 		"group.consumer.heartbeat.interval.ms=100\ngroup.consumer.assignment.interval.ms=0\n"
-	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := process.ConfigFile(t, properties)
 	brokers := start(t, "--config", file)
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

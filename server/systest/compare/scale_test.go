@@ -6,8 +6,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -294,8 +292,7 @@ func startWithControllers(t *testing.T, controllers, brokers int) (nodes []*proc
 		if i < controllers {
 			properties, listeners = "process.roles=controller", "CONTROLLER://"+addresses[i]
 		}
-		config := filepath.Join(t.TempDir(), "server.properties")
-		target.Must(t, os.WriteFile(config, []byte(properties), 0o600))
+		config := process.ConfigFile(t, properties)
 		nodes = append(nodes, process.New(t, highwater, data, "--config", config, "--listen", listeners,
 			"--node-id", strconv.Itoa(i+1), "--quorum", strings.Join(voters, ",")))
 		nodes[i].Launch(t)

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // row is one test case: damage applied to a copy of a data directory.
@@ -290,8 +290,7 @@ func damageAll(inject func(string, Location) error, places ...Location) func(str
 	}
 }
 
-// bumpVersion increments the format version in a file's envelope and recomputes the checksum
-// (docs/internals/formats/README.md).
+// bumpVersion increments the format version in a file's envelope.
 func bumpVersion(name string) func(string) error {
 	return func(data string) error {
 		path := filepath.Join(data, name)
@@ -299,11 +298,7 @@ func bumpVersion(name string) func(string) error {
 		if err != nil {
 			return err
 		}
-		le := binary.LittleEndian
-		size := 24 + le.Uint64(content[8:])
-		le.PutUint32(content[4:], store.FormatVersion+1)
-		le.PutUint32(content[16:], 0)
-		le.PutUint32(content[16:], record.Checksum(content[:size]))
+		process.SetFormatVersion(content, store.FormatVersion+1)
 		return os.WriteFile(path, content, 0o600)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -212,8 +213,7 @@ func TestManifest_Properties(t *testing.T) {
 	text := shipped(t, "package/server.properties")
 	cluster := regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(strings.Replace(text, "\nlisteners=", "\n# ", 1), "$1")
 	for _, properties := range []string{text, cluster} {
-		file := filepath.Join(t.TempDir(), "server.properties")
-		target.Must(t, os.WriteFile(file, []byte(properties), 0o600))
+		file := process.ConfigFile(t, properties)
 		run(t, highwater, "config", "check", "--strict", file)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -51,10 +50,7 @@ type harness struct {
 func newHarness(t *testing.T, kind, binary string) *harness {
 	t.Helper()
 	r := &harness{disk: device.New(t, kind), binary: binary, http: process.FreeAddress(t)}
-	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := process.ConfigFile(t, settings)
 	r.broker = process.New(t, binary, filepath.Join(r.disk.Dir, "data"), "--config", file, "--http", r.http)
 	r.broker.Start(t)
 	var err error

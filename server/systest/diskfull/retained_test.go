@@ -2,7 +2,6 @@ package diskfull
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -25,9 +24,8 @@ func TestDiskFull_RetainedChunks(t *testing.T) {
 		t.Skipf("test device unavailable: %s", reason)
 	}
 	h := &harness{disk: device.New(t, "ext4"), binary: highwater, http: process.FreeAddress(t), stop: func() {}}
-	file := filepath.Join(t.TempDir(), "server.properties")
 	const properties = "journal.bytes=67108864\nlog.reserve.bytes=4194304\n"
-	target.Must(t, os.WriteFile(file, []byte(properties), 0o600))
+	file := process.ConfigFile(t, properties)
 	args := []string{"--config", file, "--http", h.http, "--shards", "1"}
 	h.broker = process.New(t, highwater, filepath.Join(h.disk.Dir, "data"), args...)
 	h.broker.Start(t)

@@ -94,9 +94,8 @@ func TestAddedDisk_SingleBroker(t *testing.T) {
 	b.Data = dirs[0] + "," + dirs[1]
 	c.expectRefusal(b, "Start with num.shards=3 or more, and list all its directories")
 	b.Data = strings.Join(dirs, ",")
-	config := filepath.Join(t.TempDir(), "server.properties")
 	text := "journal.bytes=67108864\nlog.reserve.bytes=0\ncordoned.log.dirs=" + dirs[1] + "/"
-	target.Must(c, os.WriteFile(config, []byte(text), 0o600))
+	config := process.ConfigFile(t, text)
 	b.AddArgs("--config", config)
 	b.Start(t)
 	checkOld()

@@ -70,12 +70,3 @@ func connect(t *testing.T, c *target.Cluster, opts ...kgo.Opt) client {
 	t.Cleanup(cl.CloseAllowingRebalance)
 	return client{cl, disconnect}
 }
-
-// sleep waits for d, and reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}

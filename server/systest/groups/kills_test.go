@@ -73,7 +73,7 @@ func TestNightly_KilledBrokersAndMembers(t *testing.T) {
 // injectFaults kills brokers and members until ctx is done, and leaves all of them running.
 func injectFaults(ctx context.Context, t *testing.T, c *target.Cluster, groups []*group) {
 	var brokerKills, memberKills, leaves int
-	for begun, round := time.Now(), 1; sleep(ctx, 3*time.Second+rand.N(4*time.Second)) && !t.Failed(); round++ {
+	for begun, round := time.Now(), 1; target.Sleep(ctx, 3*time.Second+rand.N(4*time.Second)) && !t.Failed(); round++ {
 		if peaks := checkMemory(t, c); round%8 == 0 {
 			t.Logf("%s: peak MiB by broker: %v", time.Since(begun).Round(time.Second), peaks)
 		}
@@ -98,7 +98,7 @@ func injectFaults(ctx context.Context, t *testing.T, c *target.Cluster, groups [
 			b.Kill(t)
 			brokerKills++
 		}
-		sleep(ctx, rand.N(4*time.Second))
+		target.Sleep(ctx, rand.N(4*time.Second))
 		for _, b := range victims {
 			b.Launch(t)
 		}
@@ -138,7 +138,7 @@ func produce(ctx context.Context, t *testing.T, cl client) map[position]uint64 {
 		}
 		acknowledged[at] = binary.BigEndian.Uint64(r.Value)
 	}
-	for n := uint64(0); sleep(ctx, tick); {
+	for n := uint64(0); target.Sleep(ctx, tick); {
 		for range recordsPerTick {
 			n++
 			value := make([]byte, 100)
@@ -163,7 +163,7 @@ func onceKey(n int) (string, int32) { return fmt.Sprint("once-", n/partitions), 
 // commitOnce commits to a new key each time, so that no later commit can hide a loss. It returns the acknowledged
 // offsets when ctx is done.
 func commitOnce(ctx context.Context, adm *kadm.Client) (acknowledged []int) {
-	for n := 0; sleep(ctx, tick/2); n++ {
+	for n := 0; target.Sleep(ctx, tick/2); n++ {
 		name, p := onceKey(n)
 		var offsets kadm.Offsets
 		offsets.AddOffset(topic, p, int64(n), -1)
@@ -212,7 +212,7 @@ func (g *group) join(t *testing.T, c *target.Cluster) (stop func(kill bool)) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for sleep(ctx, 2*tick) {
+		for target.Sleep(ctx, 2*tick) {
 			poll, cancel := context.WithTimeout(ctx, time.Second)
 			g.consume(t, cl.PollFetches(poll))
 			cancel()

@@ -61,10 +61,7 @@ func newLoadedHarness(
 ) *harness {
 	t.Helper()
 	r := &harness{disk: device.New(t, kind), binary: binary, rand: rand.New(rand.NewPCG(seed, 1))}
-	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := process.ConfigFile(t, settings)
 	r.args = append([]string{"--config", file}, args...)
 	var addresses []string
 	for _, b := range r.start(t, brokers) {

@@ -2,8 +2,6 @@ package scrape
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -27,11 +25,8 @@ func TestGroupLag(t *testing.T) {
 }
 
 func startLagBrokers(t *testing.T, n int) (brokers []*harness) {
-	file := filepath.Join(t.TempDir(), "server.properties")
 	const properties = "offsets.topic.num.partitions=1\ngroup.lag.interval.ms=100\ngroup.lag.max.series=2\n"
-	if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	file := process.ConfigFile(t, properties)
 	if n == 1 {
 		h := newHarness(t, "--config", file)
 		h.Start(t)

@@ -11,10 +11,7 @@ import (
 
 // The scrubber finds corruption that no client reads. The broker reports it like a failed read and stays ready.
 func TestScrub_FindsUnreadCorruption(t *testing.T) {
-	keys := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(keys, []byte("log.scrub.period.ms=300\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	keys := process.ConfigFile(t, "log.scrub.period.ms=300\n")
 	r := newHarness(t, "--config", keys)
 	r.Start(t)
 	fill(t, r.Address, 1)
@@ -36,10 +33,7 @@ func TestScrub_FindsUnreadCorruption(t *testing.T) {
 // A running broker repairs a corrupt metadata log from its in-memory state and logs the repair. No metadata is
 // missing after a restart.
 func TestScrub_RepairsMetadataLog(t *testing.T) {
-	keys := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(keys, []byte("log.scrub.period.ms=300\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	keys := process.ConfigFile(t, "log.scrub.period.ms=300\n")
 	r := newHarness(t, "--config", keys)
 	r.Start(t)
 	if done := process.Run(t, timeout, highwater, "topic", "create", "wide", "--partitions", "200", "-b",

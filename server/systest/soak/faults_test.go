@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // scope is what a fault affects.
@@ -107,7 +109,7 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 		fmt.Println(line)
 		return f.inject(victim)
 	}
-	sleep(s.ctx, 10*time.Second)
+	target.Sleep(s.ctx, 10*time.Second)
 	for order := []int{0}; time.Since(s.begun) < s.duration; order = order[1:] {
 		if len(order) == 0 {
 			order = rng.Perm(len(kinds))
@@ -130,14 +132,14 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 			ends = append(ends, start(second, rng.IntN(members)))
 		}
 		for _, end := range ends {
-			sleep(s.ctx, between(500*time.Millisecond, 7*time.Second))
+			target.Sleep(s.ctx, between(500*time.Millisecond, 7*time.Second))
 			end()
 		}
 		ended := time.Now()
 		s.awaitHealthy()
 		s.healthy <- struct{}{}
 		slowest = max(slowest, time.Since(ended))
-		sleep(s.ctx, time.Until(next))
+		target.Sleep(s.ctx, time.Until(next))
 		s.abortOn(s.ctx.Err())
 	}
 	report("faults: %s; the slowest recovery took %s", strings.TrimPrefix(fmt.Sprint(counts), "map"),

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // runMembers keeps two members of a group running. Each leaves after about a minute, and is replaced.
@@ -48,7 +50,7 @@ func (s *soak) startGroups(st *stream) {
 			cl := s.connect("app", protocol, kgo.ConsumerGroup(name), kgo.ConsumeTopics(st.topic),
 				kgo.AutoCommitInterval(time.Second))
 			defer cl.Close()
-			for sleep(ctx, 2*tick) {
+			for target.Sleep(ctx, 2*tick) {
 				records, err := poll(ctx, cl)
 				for i := 0; i < len(records) && err == nil; i++ {
 					err = consume(records[i])
@@ -88,7 +90,7 @@ func (s *soak) startTransactions(st *stream) {
 				return err
 			}
 			defer session.Close()
-			for sleep(ctx, time.Second) {
+			for target.Sleep(ctx, time.Second) {
 				records, err := poll(s.ctx, session.Client())
 				if err != nil {
 					return err
@@ -167,7 +169,7 @@ func (s *soak) startShareGroup(st *stream) {
 		cl := s.connect("app", kgo.ShareGroup("share"), kgo.ConsumeTopics(st.topic),
 			kgo.ShareAckCallback(func(_ *kgo.Client, r kgo.ShareAckResults) { failed.CompareAndSwap(false, !r.Ok()) }))
 		defer cl.Close()
-		for sleep(ctx, tick) {
+		for target.Sleep(ctx, tick) {
 			failed.Store(false)
 			records, err1 := poll(ctx, cl)
 			accepted, err2 := g.acknowledge(records)

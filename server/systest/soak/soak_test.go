@@ -115,7 +115,7 @@ func (g *tasks) init(c *cluster) {
 // repeat calls step at most once per period, until the tasks stop. An error fails the run.
 func (g *tasks) repeat(name string, period time.Duration, step func(context.Context) error) {
 	g.running.Go(func() {
-		for next := time.Now(); sleep(g.ctx, time.Until(next)); {
+		for next := time.Now(); target.Sleep(g.ctx, time.Until(next)); {
 			next = time.Now().Add(period)
 			if err := step(g.ctx); err != nil && !errors.Is(err, context.Canceled) {
 				g.cluster.fail(fmt.Errorf("%s: %w", name, err))
@@ -130,15 +130,6 @@ func (g *tasks) stop() {
 	g.running.Wait()
 	late.Stop()
 	g.cluster.abortOn(g.cluster.ctx.Err())
-}
-
-// sleep waits for d, and reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }
 
 // counter counts what a workload has completed. It must keep growing.

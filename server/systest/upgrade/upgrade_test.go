@@ -3,7 +3,6 @@ package upgrade
 import (
 	"cmp"
 	"crypto/rand"
-	"encoding/binary"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -258,12 +257,10 @@ func (c *cluster) expectRecords(want map[string][]string) {
 
 // setVersion changes the envelope version in both slots of the metadata store's hard state.
 func setVersion(t *testing.T, b *process.Broker, version uint32) {
-	path, le := filepath.Join(b.Data, "home", "hard-state"), binary.LittleEndian
+	path := filepath.Join(b.Data, "home", "hard-state")
 	data := target.Value(os.ReadFile(path))
 	for slot := range slices.Chunk(data, len(data)/2) {
-		le.PutUint32(slot[4:], version)
-		le.PutUint32(slot[16:], 0)
-		le.PutUint32(slot[16:], record.Checksum(slot[:24+le.Uint64(slot[8:])]))
+		process.SetFormatVersion(slot, version)
 	}
 	target.Must(t, os.WriteFile(path, data, 0o600))
 }
