@@ -21,9 +21,9 @@ type TopicStats struct {
 	LagRecords       int64 // the sum of the known values
 	LagMs            int64 // the largest known value
 	Failing, Stopped int   // partitions in these states
-	// Partition, Reason and State belong to the first stopped partition, or else the first failing one.
-	Partition     int32
-	Reason, State string
+	// Partition and Reason belong to the first stopped partition, or else the first failing one.
+	Partition int32
+	Reason    string
 }
 
 // Stats returns the last sample, or nil if no mirror is active.
@@ -63,6 +63,5 @@ func (t *TopicStats) add(partition int32, c *Checkpoint, nowMs int64) {
 	if worstSoFar {
 		t.Partition = partition
 		t.Reason = c.Reason
-		t.State = c.State
 	}
 }

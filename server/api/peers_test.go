@@ -405,22 +405,6 @@ func (d generator) controllerReply(request event.Body) event.Body {
 			r.Topics = append(r.Topics, t)
 		}
 		return r
-	case *event.CreatePartitions:
-		r := &event.CreatePartitionsReply{}
-		for i := range b.Topics {
-			r.Topics = append(r.Topics, event.CreatePartitionsResult{
-				Code: d.code(), Reason: d.text(), Name: b.Topics[i].Name,
-			})
-		}
-		return r
-	case *event.AlterConfigs:
-		r := &event.AlterConfigsReply{}
-		for i := range b.Resources {
-			r.Resources = append(r.Resources, event.ConfigAlterationReply{
-				Code: d.code(), Reason: d.text(), Type: b.Resources[i].Type, Name: b.Resources[i].Name,
-			})
-		}
-		return r
 	}
 	return d.reply(request)
 }
