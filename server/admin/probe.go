@@ -71,7 +71,7 @@ func (c *Cluster) unwritablePartitions(leader int32, resp *kmsg.ListOffsetsRespo
 			name := fmt.Sprintf("%s-%d", t.Topic, p.Partition)
 			switch code := event.Code(p.ErrorCode); {
 			case code == event.CodeNone:
-			case code == event.CodeUnsupportedVersion: // an older release, during an upgrade
+			case code == event.CodeUnsupportedVersion: // another product, which lacks this probe
 			case code == event.CodeNotEnoughReplicas && slices.Contains(c.UnderMinISR, name):
 			default:
 				reason := kerr.TypedErrorForCode(p.ErrorCode).Message

@@ -35,7 +35,7 @@ func (c *Cluster) checkRedundancy(ctx context.Context, cl *kgo.Client, topics []
 	if len(c.Brokers) < redundantBrokers || len(reachable) == 0 {
 		return
 	}
-	// During an upgrade, it is the controller's release that decides whether internal topics grow.
+	// It is the controller that decides whether internal topics grow.
 	asked := max(slices.IndexFunc(reachable, func(b Broker) bool { return b.Node == c.Quorum.Leader }), 0)
 	c.addRedundancy(topics, readRedundancy(ctx, cl, reachable[asked].Node, topics))
 }
@@ -70,7 +70,7 @@ func parseRedundancy(resources []kmsg.DescribeConfigsResponseResource) redundanc
 	r := redundancy{factors: map[string]int{}, manual: map[string]bool{}}
 	for _, resource := range resources {
 		if resource.ResourceType == kmsg.ConfigResourceTypeTopic && resource.ErrorCode == 0 {
-			// A release that lacks the config adds no replicas.
+			// Another product lacks the config, and adds no replicas.
 			r.manual[resource.ResourceName] = len(resource.Configs) == 0
 		}
 		for _, config := range resource.Configs {

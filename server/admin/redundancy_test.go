@@ -26,7 +26,7 @@ func TestRedundancy_DeliberateChoicesAreOnlyWarnings(t *testing.T) {
 		{"not grown yet", offsets, 2, redundancy{}, 1, 0},
 		{"enabled", offsets, 1, described(0, enabled), 1, 0},
 		{"not authorized", offsets, 1, described(29), 1, 0},
-		{"older controller", offsets, 1, described(0), 0, 1},
+		{"another product", offsets, 1, described(0), 0, 1},
 		{"configured", offsets, 1, redundancy{factors: map[string]int{"offsets.topic.replication.factor": 1}}, 0, 1},
 		{"reassigned", offsets, 1, redundancy{manual: map[string]bool{offsets: true}}, 0, 1},
 		{"one replica", "t", 1, redundancy{}, 0, 1},

@@ -1,7 +1,7 @@
 // Package condition lets any part of a broker report a local problem, which `highwater cluster status` and the
 // console show as a finding with a remedy.
 //
-//	reporter --Report, Clear--> Table --DescribeCluster response, tagged field--> server/admin --> finding
+//	reporter --Report, Clear--> Table --DescribeNode response--> server/admin --> finding
 //
 // A reporter declares a Kind, and reports to its broker's Table, which is the field conditions of node.Server:
 //
@@ -16,5 +16,5 @@
 // List it in docs/operating/cluster.md and in the help of `cluster status`.
 //
 // The Table is bounded, does no I/O and does not log. Callers with Describe on the cluster can read it, so a detail
-// must not contain secrets. A broker of an older release sends no conditions.
+// must not contain secrets.
 package condition
