@@ -69,9 +69,6 @@ func (b *Broker) supervise(stopping, aborting context.Context) error {
 	for restarts := 0; ; restarts++ {
 		in := b.current.Load()
 		err := b.runInstance(stopping, aborting, in)
-		if err == nil {
-			b.Logger().Info("stopped")
-		}
 		h, halted := errors.AsType[*node.Halted](err)
 		if !halted || !h.Restart || restarts == maxRestarts || stopping.Err() != nil {
 			return err
@@ -106,7 +103,12 @@ func (b *Broker) runInstance(stopping, aborting context.Context, in *instance) e
 		}
 	case <-s.Done():
 	}
-	return s.Wait()
+	err := s.Wait()
+	if err == nil {
+		// This precedes the end of the health checks, after which a supervisor may kill the process.
+		in.log.Info("stopped")
+	}
+	return err
 }
 
 func isClosed(c <-chan struct{}) bool {
