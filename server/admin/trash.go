@@ -206,7 +206,10 @@ func Purge(ctx context.Context, cl *kgo.Client, d *DeletedTopic, validateOnly bo
 // PurgeLive erases a topic without moving it to the trash. With validateOnly, it checks what DeleteTopic would too.
 func PurgeLive(ctx context.Context, cl *kgo.Client, t *Topic, validateOnly bool) error {
 	op := &event.PurgeTopic{Name: t.Name, Live: true, ValidateOnly: validateOnly}
-	id, _ := base64.RawURLEncoding.DecodeString(t.ID) // A malformed ID matches no topic.
+	id, err := base64.RawURLEncoding.DecodeString(t.ID)
+	if err != nil {
+		return fmt.Errorf("topic %q has the malformed ID %q: %w", t.Name, t.ID, err)
+	}
 	copy(op.ID[:], id)
 	return Do(ctx, cl, op)
 }
