@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"sync"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -61,8 +62,19 @@ func (seen shortagePoller) poll(s *Server) {
 
 // connectionShares counts the identified client connections of each principal.
 type connectionShares struct {
-	mu   sync.Mutex
-	pool fair.Pool
+	mu      sync.Mutex
+	pool    fair.Pool
+	members map[*connection]string // the principal of each counted connection
+}
+
+// leave stops counting c, if it is counted.
+func (s *connectionShares) leave(c *connection) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if principal, counted := s.members[c]; counted {
+		delete(s.members, c)
+		s.pool.Add(principal, -1)
+	}
 }
 
 const connectionPool = "connections"
@@ -77,6 +89,11 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 	shares := &s.connectionShares
 	shares.mu.Lock()
 	defer shares.mu.Unlock()
+	select {
+	case <-c.done: // An evicted connection must not take the place of the one that has replaced it.
+		return nil, net.ErrClosed
+	default:
+	}
 	shares.pool.Limit = s.clients.limit.Load()
 	if !shares.pool.Admit(s.PrincipalShare(), principal, 1) {
 		s.ReportShortage(connectionPool, shares.pool.Shortage)
@@ -85,11 +102,11 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 			principal, shares.pool.Held(principal), config.MaxConns, fair.ShareConfig)}
 	}
 	shares.pool.Add(principal, 1)
-	return func() {
-		shares.mu.Lock()
-		defer shares.mu.Unlock()
-		shares.pool.Add(principal, -1)
-	}, nil
+	if shares.members == nil {
+		shares.members = map[*connection]string{}
+	}
+	shares.members[c] = principal
+	return func() { shares.leave(c) }, nil
 }
 
 // reportConnectionsFull reports a connection that was rejected at max.connections, before its principal was known.

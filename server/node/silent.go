@@ -72,5 +72,7 @@ func (cs *clients) evictSilent() bool {
 	c := oldest.Value.(*connection)
 	cs.forgetSilent(c)
 	c.fail(errEvicted) // not in the background, because max.connections also bounds descriptors
+	// The new connection may need the share before the reader of this one has ended.
+	c.server.connectionShares.leave(c)
 	return true
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 func TestSilentConnection_MaySpeakLater(t *testing.T) {
@@ -75,5 +77,30 @@ func TestMaxConnections_IsDynamic(t *testing.T) {
 	change(kadm.AlterConfig{Name: "max.connections", Op: kadm.DeleteConfig}, 100)
 	if !responds(t, dialRaw(t, s), apiVersions(1)) {
 		t.Error("no connection is admitted after the override was removed")
+	}
+}
+
+func TestSilentConnection_EvictionFreesItsShareAtOnce(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir())
+	accepted, client := net.Pipe()
+	defer client.Close()
+	// The connection has no reader, like one whose reader has not noticed the eviction yet.
+	c := newConnection(accepted, s, false)
+	c.identity = &event.Identity{Principal: "User:silent"}
+	s.admit(c)
+	defer s.served.Done()
+	if _, err := c.joinConnectionPool(); err != nil {
+		t.Fatal(err)
+	}
+	s.clients.mu.Lock()
+	c.silent = s.clients.silent.PushBack(c)
+	s.clients.evictSilent()
+	s.clients.mu.Unlock()
+
+	s.connectionShares.mu.Lock()
+	defer s.connectionShares.mu.Unlock()
+	if held := s.connectionShares.pool.Held(c.Principal()); held != 0 {
+		t.Errorf("the principal still has %d connections", held)
 	}
 }
