@@ -97,7 +97,7 @@ var policy = []row{
 		"these packages work on the metadata image; core/broker combines them"},
 	{"core/controller/planner", "core/event", "", "the planner works on plain lists, so that commands can use it too"},
 	{"core/controller/heal",
-		"core/event core/invariant core/rand core/metadata core/controller core/controller/planner", "",
+		"core/event core/invariant core/quorum core/rand core/metadata core/controller core/controller/planner", "",
 		"self-healing works on the metadata image and on load reports; core/broker drives it"},
 	{"core/router", "core/event core/fair core/record core/invariant core/timer core/wait core/metadata core/acl", "",
 		"the router communicates with shards only by messages"},

@@ -57,10 +57,14 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 	}
 }
 
-func (l *loadReporter) onShardLoad(m *event.ShardLoad) {
+func (l *loadReporter) onShardLoad(store event.UUID, m *event.ShardLoad) {
 	l.awaited--
 	l.measured.Flush = max(l.measured.Flush, m.Flush)
 	l.measured.Partitions = append(l.measured.Partitions, m.Partitions...)
+	l.measured.Diverged = l.measured.Diverged || m.Diverged
+	if m.Hung > 0 {
+		l.measured.Hung = append(l.measured.Hung, event.HungStore{Store: store, For: m.Hung})
+	}
 }
 
 // takeReport returns the report that has not been sent yet, or nil.
@@ -103,8 +107,9 @@ type healedQuorum struct {
 func (q healedQuorum) Members() (members []heal.Member) {
 	recent := max(q.mm.now-q.mm.times.fetch, 0)
 	for _, r := range q.mm.log.Replicas() {
-		members = append(members,
-			heal.Member{ID: r.ID, IsVoter: r.IsVoter, CaughtUp: r.LastCaughtUp >= recent, LastFetch: r.LastFetch})
+		members = append(members, heal.Member{
+			ID: r.ID, IsVoter: r.IsVoter, CaughtUp: r.LastCaughtUp >= recent, LastFetch: r.LastFetch, End: r.End,
+		})
 	}
 	return members
 }

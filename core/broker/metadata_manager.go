@@ -184,7 +184,7 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.DiskSpace:
 		mm.onDiskSpace(m, out)
 	case *event.ShardLoad:
-		mm.load.onShardLoad(m)
+		mm.load.onShardLoad(mm.directories()[1+int(ev.From.Index)], m)
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
 	case *event.AdminReply: // of an eviction, which is repeated if the disk stays full

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metadata/metalog"
@@ -50,11 +51,16 @@ func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
 	d := &mm.active
 	if len(d.queue) > 0 && changesVoters(d.queue[0].body) {
 		q := d.queue[0]
-		d.queue = slices.Delete(d.queue, 0, 1)
 		reply, denied := d.guard.Screen(mm.image, q.client, q.body.(event.Request), out).Reply.(event.ControllerReply)
 		if !denied {
+			// The choice is committed first, because a leader that removes itself may commit nothing afterwards.
+			if records := mm.recordVoterChoice(q.body); len(records) > 0 {
+				d.round = round{open: true, end: mm.log.End(), waiting: mm.buildBatches(records), progressAt: mm.now}
+				return true
+			}
 			reply = mm.changeVoters(q.body, out)
 		}
+		d.queue = slices.Delete(d.queue, 0, 1)
 		d.round = round{open: true, voterChange: true, end: mm.log.End(), responses: []response{{q, reply}}}
 		return true
 	}
@@ -79,6 +85,24 @@ func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
 	}
 	d.round = round{open: true, voterChange: true, end: mm.log.End()}
 	return true
+}
+
+// recordVoterChoice returns the records that keep self-healing from undoing an operator's AddVoter or RemoveVoter
+// request. It returns none if they are committed, or if the request names no suitable member of this cluster.
+func (mm *metadataManager) recordVoterChoice(body event.Body) []metadata.Record {
+	var id event.VoterID
+	cluster, add := "", false
+	switch req := body.(type) {
+	case *event.AddVoter:
+		id, cluster, add = req.Voter.VoterID, req.Cluster, true
+	case *event.RemoveVoter:
+		id, cluster = req.Voter, req.Cluster
+	}
+	suitable := func(m raft.Replica) bool { return m.ID == id && m.IsVoter != add }
+	if cluster != "" && cluster != mm.image.ClusterID() || !slices.ContainsFunc(mm.log.Replicas(), suitable) {
+		return nil
+	}
+	return controller.RecordVoterChoice(mm.image, id.Node, add)
 }
 
 // changeVoters validates and applies an operator's AddVoter or RemoveVoter request.

@@ -36,7 +36,8 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 			out.Code, out.Reason = rej.code, rej.reason
 			continue
 		}
-		budget, bytes = budget-len(created), bytes-encodedSize(created)
+		budget -= int(t.Count - draft.TopicNamed(t.Name).Count())
+		bytes -= encodedSize(created)
 		draft = Draft(draft, created)
 		if !req.ValidateOnly {
 			records = append(records, created...)
@@ -92,6 +93,9 @@ func (c *Controller) addPartitions(
 	minISR, records := im.MinISR(), make([]metadata.Record, 0, len(plan))
 	for i, replicas := range plan {
 		records = append(records, newPartitionRecord(im, minISR, topic, now+int32(i), replicas))
+	}
+	if t.Assignment == nil {
+		records = append(records, spreadGoals(im, topic, now, plan)...)
 	}
 	return records, nil
 }

@@ -161,6 +161,9 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 			out = append(out, &metadata.TierRecord{TP: tp, State: t.Restore.States[p]})
 		}
 	}
+	if len(t.Assignment) == 0 {
+		out = append(out, spreadGoals(im, topic, 0, plan)...)
+	}
 	return out
 }
 

@@ -18,7 +18,7 @@ func (c *Controller) autoCreatedTopic(im *metadata.Image, name string) event.Cre
 		return event.CreateTopic{Name: name, Partitions: -1, Replicas: -1}
 	}
 	s, prefix := c.cfg.Settings, metadata.TopicConfigPrefix(name)
-	replicas := c.internalReplicas(im, name)
+	replicas := cmp.Or(int(s.Int32(prefix+metadata.SuffixReplicationFactor)), im.InitialInternalReplicas(c.cfg.Voters))
 	topic := event.CreateTopic{
 		Name: name, Partitions: s.Int32(prefix + metadata.SuffixPartitions), Replicas: int16(replicas),
 		Configs: []event.ConfigEntry{

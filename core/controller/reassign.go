@@ -23,10 +23,13 @@ func (c *Controller) AlterPartitionReassignments(
 		func(i int, t *metadata.Topic, p *metadata.Partition) ([]metadata.Record, *rejection) {
 			r := &req.Partitions[i]
 			changes, rej := reassign(im, newPartitionChange(minISR, t, p), minISR, r, req.KeepFactor)
-			if len(changes) == 0 {
+			if rej != nil {
 				return nil, rej
 			}
-			return append(c.keepFewerReplicas(im, t, p, r), changes...), nil
+			if len(changes) > 0 {
+				changes = append(c.keepFewerReplicas(im, t, p, r), changes...)
+			}
+			return append(changes, dropSpreadGoal(t, p)...), nil
 		})
 	return records, &event.AlterPartitionReassignmentsReply{Partitions: results}
 }

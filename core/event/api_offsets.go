@@ -132,7 +132,7 @@ type DeleteRecords struct {
 func (r *DeleteRecords) Descriptor() Descriptor {
 	return Descriptor{
 		Route:    RouteShards,
-		Timeout:  millis(r.TimeoutMs),
+		Timeout:  writeTimeout(r.TimeoutMs),
 		NotReady: Failure{Code: CodeNotLeaderOrFollower},
 	}
 }

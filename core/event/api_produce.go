@@ -22,7 +22,7 @@ type ProduceTxn struct {
 func (r *Produce) Descriptor() Descriptor {
 	return Descriptor{
 		Route:    RouteShards,
-		Timeout:  millis(r.TimeoutMs),
+		Timeout:  writeTimeout(r.TimeoutMs),
 		NotReady: Failure{Code: CodeNotLeaderOrFollower},
 	}
 }

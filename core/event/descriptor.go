@@ -87,6 +87,15 @@ const (
 // millis converts a request's timeout field. Negative values mean 0.
 func millis(ms int32) Time { return Time(max(ms, 0)) * Millisecond }
 
+// writeTimeout converts the timeout field of a request that writes to a log. Kafka completes the leader's own write
+// even if the field is not positive, so such a request gets DefaultTimeout.
+func writeTimeout(ms int32) Time {
+	if ms <= 0 {
+		return DefaultTimeout
+	}
+	return millis(ms)
+}
+
 // failed calls Fail on reply and returns it.
 func failed(reply ControllerReply, f Failure) Body {
 	reply.Fail(f)

@@ -26,6 +26,8 @@ type MeasureLoad struct{ Limit int }
 type ShardLoad struct {
 	Flush      Time
 	Partitions []PartitionLoad
+	Hung       Time // as in HungStore; 0 if the disk responds
+	Diverged   bool
 }
 
 // LoadReport describes one broker during one LoadInterval.
@@ -35,6 +37,15 @@ type LoadReport struct {
 	Disks []DiskLoad `wire:"2"`
 	// Partitions has some of the partitions that the broker leads. Successive reports cover them all.
 	Partitions []PartitionLoad `wire:"3"`
+	Hung       []HungStore     `wire:"4"`
+	// Diverged is set if a follower has stopped, because it has committed records that its leader lacks.
+	Diverged bool `wire:"5"`
+}
+
+// HungStore is a shard that waits for a write which its disk neither completes nor fails.
+type HungStore struct {
+	Store UUID `wire:"1"` // as in RegisterBroker.Directories
+	For   Time `wire:"2"`
 }
 
 // DiskLoad describes the file system of a data directory whose size is known.
@@ -44,11 +55,20 @@ type DiskLoad struct {
 	Size   int64  `wire:"3"` // bytes
 }
 
-// PartitionLoad is the local size and the traffic of one replica.
+// PartitionLoad describes a partition as its leader sees it. Bytes is its local size.
 type PartitionLoad struct {
 	TP      TP    `wire:"1"`
 	Bytes   int64 `wire:"2"`
 	Traffic `wire:"3"`
+	// Lagging lists the followers that must advance before they can join the ISR.
+	Lagging []FollowerOffset `wire:"4"`
+	Damaged bool             `wire:"5"` // the leader cannot read some of its records
+}
+
+// FollowerOffset is how far a follower has copied its leader's log.
+type FollowerOffset struct {
+	Node    NodeID `wire:"1"`
+	Flushed int64  `wire:"2"` // -1 if its log has not matched in this leader epoch
 }
 
 // Traffic is what producers write to a replica and consumers read from it, in bytes per second. The rates are averages
@@ -66,10 +86,29 @@ type MoveCause int8
 // Causes of reassignments.
 const (
 	MoveRequested   MoveCause = iota // by an operator, or to add replicas to an internal topic
-	MoveLostReplica                  // a broker or a disk has been down for too long
+	MoveLostReplica                  // a broker or a disk has been down, or a replica has not advanced, for too long
 	MoveFillingDisk
 	MoveBalance
+	MoveRacks // to regain a SpreadGoal
 )
+
+// SpreadGoal is what a partition should regain, after the controller had to put several of its replicas in one rack.
+//
+//wire:message
+type SpreadGoal struct {
+	TP     TP    `wire:"1"`
+	Spread int32 `wire:"2"` // pairs of replicas in different racks; 0 for no goal
+}
+
+// QuorumGoal tells the operator's choice of voters from the changes of self-healing.
+//
+//wire:message
+type QuorumGoal struct {
+	// Voters are those from before self-healing first replaced one. An operator's change empties the list.
+	Voters []NodeID `wire:"1"`
+	// Removed lists the nodes whose votes an operator has taken away. Self-healing gives them none.
+	Removed []NodeID `wire:"2"`
+}
 
 // HealingStatus is what the active controller does to heal the cluster. It is immutable.
 type HealingStatus struct {

@@ -126,6 +126,8 @@ func newMessage(name string) wire.Named {
 		return new(PromoteTopic)
 	case "PurgeTopic":
 		return new(PurgeTopic)
+	case "QuorumGoal":
+		return new(QuorumGoal)
 	case "RegisterBroker":
 		return new(RegisterBroker)
 	case "RegisterBrokerReply":
@@ -146,6 +148,8 @@ func newMessage(name string) wire.Named {
 		return new(ReportCanary)
 	case "ReportMirror":
 		return new(ReportMirror)
+	case "SpreadGoal":
+		return new(SpreadGoal)
 	case "TierStatus":
 		return new(TierStatus)
 	case "Traffic":
@@ -690,6 +694,11 @@ func (m *FeatureUpdate) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.Mode, wire.Int)
 }
 
+func (m *FollowerOffset) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Node, wire.Int)
+	wire.Field(c, 2, &m.Flushed, wire.Int)
+}
+
 func (m *Forward) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Broker, wire.Int)
 	wire.Optional(c, 2, &m.Client, wire.Nested)
@@ -724,6 +733,11 @@ func (m *HealingStatus) WireFields(c *wire.Codec) {
 
 func (m *Hello) WireFields(c *wire.Codec) {
 	wire.Optional(c, 1, &m.Client, wire.Nested)
+}
+
+func (m *HungStore) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Store, wire.UUID)
+	wire.Field(c, 2, &m.For, wire.Int)
 }
 
 func (m *ISRMember) WireFields(c *wire.Codec) {
@@ -799,6 +813,8 @@ func (m *LoadReport) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Flush, wire.Int)
 	wire.List(c, 2, &m.Disks, wire.Nested)
 	wire.List(c, 3, &m.Partitions, wire.Nested)
+	wire.List(c, 4, &m.Hung, wire.Nested)
+	wire.Field(c, 5, &m.Diverged, wire.Bool)
 }
 
 func (m *LogDir) WireFields(c *wire.Codec) {
@@ -916,6 +932,8 @@ func (m *PartitionLoad) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.TP, wire.Nested)
 	wire.Field(c, 2, &m.Bytes, wire.Int)
 	wire.Field(c, 3, &m.Traffic, wire.Nested)
+	wire.List(c, 4, &m.Lagging, wire.Nested)
+	wire.Field(c, 5, &m.Damaged, wire.Bool)
 }
 
 func (m *PartitionNamed) WireFields(c *wire.Codec) {
@@ -963,6 +981,13 @@ func (m *PurgeTopic) WireFields(c *wire.Codec) {
 func (*PurgeTopic) WireName() string { return "PurgeTopic" }
 func (*PurgeTopic) body()            {}
 func (*PurgeTopic) operation()       {}
+
+func (m *QuorumGoal) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Voters, wire.Int)
+	wire.List(c, 2, &m.Removed, wire.Int)
+}
+func (*QuorumGoal) WireName() string { return "QuorumGoal" }
+func (*QuorumGoal) body()            {}
 
 func (m *QuorumMember) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Voter, wire.Nested)
@@ -1124,6 +1149,13 @@ func (m *SkippedOffsets) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.From, wire.Int)
 	wire.Field(c, 2, &m.To, wire.Int)
 }
+
+func (m *SpreadGoal) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TP, wire.Nested)
+	wire.Field(c, 2, &m.Spread, wire.Int)
+}
+func (*SpreadGoal) WireName() string { return "SpreadGoal" }
+func (*SpreadGoal) body()            {}
 
 func (m *TP) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Topic, wire.UUID)

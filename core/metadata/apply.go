@@ -114,6 +114,11 @@ func (e *Edit) apply(r Record) error {
 		return nil
 	case *TierRecord:
 		return e.setTier(r)
+	case *SpreadGoalRecord:
+		return e.setSpreadGoal(r)
+	case *QuorumGoalRecord:
+		e.im.quorumGoal = event.QuorumGoal(*r)
+		return nil
 	case *PurgeRecord:
 		return e.setPurge(r)
 	case *NoOpRecord, *TestRecord:

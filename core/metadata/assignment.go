@@ -102,6 +102,21 @@ func (im *Image) ReplicatesAutomatically(topic string) bool {
 // InternalReplicas returns the default replication factor of an internal topic, given the size of the metadata quorum.
 // Voters that have not registered yet count, so that a starting cluster does not get too few replicas.
 func (im *Image) InternalReplicas(voters int) int {
+	return min(3, im.expectedBrokers(voters))
+}
+
+// InitialInternalReplicas is InternalReplicas for a new topic, which cannot use cordoned brokers.
+func (im *Image) InitialInternalReplicas(voters int) int {
+	open := im.expectedBrokers(voters)
+	for b := range im.Brokers() {
+		if !b.ControllerOnly() && im.IsCordoned(b.Node) {
+			open--
+		}
+	}
+	return min(im.InternalReplicas(voters), max(open, 1))
+}
+
+func (im *Image) expectedBrokers(voters int) int {
 	controllers := im.BrokerCount() - im.DataBrokerCount()
-	return min(3, max(im.DataBrokerCount(), voters-controllers))
+	return max(im.DataBrokerCount(), voters-controllers)
 }

@@ -59,6 +59,10 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &RemoveACLRecord{}, 0
 	case keyQuota:
 		return &QuotaRecord{}, 0
+	case keySpreadGoal:
+		return &SpreadGoalRecord{}, 0
+	case keyQuorumGoal:
+		return &QuorumGoalRecord{}, 0
 	case keyTier:
 		return &TierRecord{}, 0
 	case keyPurge:

@@ -39,8 +39,8 @@ func healingConfigs() []ConfigDef {
 		},
 		{
 			Name: ReplacementTimeout, Type: event.ConfigTypeLong, Default: "900000", Rule: between(1000, yearMs),
-			Doc: "Milliseconds for which a broker or one of its disks must be down before its replicas and its vote " +
-				"go to other brokers. Keep it above the time that a reboot takes." + controllers,
+			Doc: "Milliseconds for which a broker or one of its disks must be down, or make no progress, before its " +
+				"replicas and its vote go to other brokers. Keep it above the time that a reboot takes." + controllers,
 		},
 		{
 			Name: HealingRate, Type: event.ConfigTypeLong, Default: "104857600", Rule: atLeast(1024),

@@ -24,6 +24,7 @@ type Image struct {
 	nextPID    int64
 
 	healingMoves int // partitions for which IsHealing is true
+	quorumGoal   event.QuorumGoal
 
 	credentials sorted[credentialKey, *CredentialRecord]
 	acls        sorted[event.ACL, *ACLRecord]
@@ -96,6 +97,7 @@ type Partition struct {
 	Adding            []event.NodeID  // replicas being added by a reassignment
 	Removing          []event.NodeID  // replicas to remove when it completes
 	Cause             event.MoveCause // of the reassignment; the zero value without one
+	SpreadGoal        int32           // the Image.Spread that self-healing restores; 0 for none
 	Directories       []event.UUID    // aligned with Replicas; see ShardDirectory
 	ELR               []event.NodeID  // eligible leader replicas, disjoint from ISR (KIP-966)
 	LastELR           []event.NodeID

@@ -13,7 +13,7 @@ const SchemasTopic = "__schemas"
 // SchemasTopicDefinition returns how SchemasTopic is created, given the size of the metadata quorum.
 func (im *Image) SchemasTopicDefinition(voters int) event.CreateTopic {
 	return event.CreateTopic{
-		Name: SchemasTopic, Partitions: 1, Replicas: int16(im.InternalReplicas(voters)),
+		Name: SchemasTopic, Partitions: 1, Replicas: int16(im.InitialInternalReplicas(voters)),
 		Configs: []event.ConfigEntry{
 			{Key: "cleanup.policy", Value: "compact"},
 			{Key: "delete.retention.ms", Value: "86400000"},

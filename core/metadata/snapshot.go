@@ -59,6 +59,7 @@ const (
 	partACLs
 	partQuotas
 	partPurges
+	partQuorumGoal
 	partPIDs
 )
 
@@ -107,7 +108,14 @@ func (im *Image) appendRecords(records []Record, at SnapshotCursor) (_ []Record,
 		if p.Tier.Version > 0 {
 			records = append(records, &TierRecord{TP: event.TP{Topic: t.ID, Partition: p.Number}, State: p.Tier})
 		}
+		if p.SpreadGoal > 0 {
+			records = append(records, &SpreadGoalRecord{TP: t.TP(p.Number), Spread: p.SpreadGoal})
+		}
 		return records, next, true
+	case partQuorumGoal:
+		next.item.at++
+		ok = len(im.quorumGoal.Voters)+len(im.quorumGoal.Removed) > 0 && at.item.at == 0
+		return append(records, new(QuorumGoalRecord(im.quorumGoal))), next, ok
 	case partPurges:
 		id, _, after, ok := im.purges.entry(at.item)
 		next.item = after

@@ -341,13 +341,17 @@ const (
 	HealDropsSourceEarly    // a replica leaves a filling disk before its replacement is in sync
 	HealKeepsLostTarget     // a move waits forever for a target that is lost
 	HealKeepsLostVoter      // a lost voter stays in the quorum after a spare has joined
+	HealIgnoresHungDisk     // idle replicas stay on a disk that hangs
+	HealKeepsStalledVoter   // a voter that sends heartbeats keeps its vote, although its log does not advance
+	HealForgetsRacks        // replicas keep sharing a rack after another has returned
+	HealForgetsVoterRacks   // voters keep sharing a rack after another has returned
 	SlowLeaderReturns       // preferred leader elections return leaderships to a slow broker
 	SlowFollowerNeverCounts // a slow follower leaves the ISR even if that stops commits
 
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
 	AnnouncementIsContact    // BeginQuorumEpoch and its response always count as contact
 	BrokenLinksIgnored       // a broker that others cannot reach keeps its leaderships
-	TimeoutIgnoresJoining    // a write that waits only for a proposed ISR member does not time out
+	TimeoutIgnoresDisk       // a write does not time out while the leader's disk is busy
 	ControllerTimeoutIgnored // a request waits for the controller beyond its timeout
 	RebalanceIgnoresLinks    // preferred leaders are restored although others cannot reach them
 	CutOffLeaderWaits        // a leader without followers and controller holds requests until they time out

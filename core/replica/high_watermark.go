@@ -20,16 +20,6 @@ func (r *Replica) MinISR() int {
 // EnoughReplicas reports whether the committed ISR has MinISR members. If not, acks=all is rejected before appending.
 func (r *Replica) EnoughReplicas() bool { return len(r.assignment.ISR) >= r.MinISR() }
 
-// NeedsFollowers reports whether the leader cannot commit alone. A follower that the leader has proposed for the ISR
-// counts already, for as long as the controller has not decided.
-func (r *Replica) NeedsFollowers() bool {
-	expanding := slices.ContainsFunc(r.peers, func(p peer) bool { return r.inProposedISR(p.node) })
-	if mutant.Enabled(mutant.TimeoutIgnoresJoining) {
-		expanding = false
-	}
-	return len(r.assignment.ISR) > 1 || !r.EnoughReplicas() || expanding
-}
-
 // advanceHW moves the leader's high watermark to the minimum flushed offset in the maximal ISR (committed plus
 // proposed members). The committed ISR must include the leader and have MinISR members, and every member of the
 // maximal ISR must have fetched with a matching log in this epoch.

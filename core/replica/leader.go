@@ -139,6 +139,20 @@ func (r *Replica) MaxFollowerLag() (records int64) {
 	return records
 }
 
+// LaggingFollowers returns the followers that must advance before they can join the ISR.
+func (r *Replica) LaggingFollowers() (followers []event.FollowerOffset) {
+	for i := range r.peers {
+		switch p := &r.peers[i]; {
+		case slices.Contains(r.assignment.ISR, p.node):
+		case !p.matched:
+			followers = append(followers, event.FollowerOffset{Node: p.node, Flushed: -1})
+		case p.silent || p.flushed < r.log.Flushed() || p.logStart < r.log.Start():
+			followers = append(followers, event.FollowerOffset{Node: p.node, Flushed: p.flushed})
+		}
+	}
+	return followers
+}
+
 // OnAppended must be called after the leader appends. It records the time for measuring follower lag.
 func (r *Replica) OnAppended(now event.Time) {
 	if r.role != Leader {

@@ -43,6 +43,9 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 	return true
 }
 
+// IsStoppedFollower reports whether this replica should follow a leader, but has stopped to keep its records.
+func (r *Replica) IsStoppedFollower() bool { return r.fatal }
+
 // roleIn returns the role that a assigns to this broker.
 func (r *Replica) roleIn(a event.Assignment) Role {
 	switch {

@@ -14,9 +14,8 @@ type pendingTrim struct {
 	key       uint64 // key in Shard.deadlines and Shard.trims
 	tps       []event.TP
 	items     []event.DeleteRecordsPartition
-	next      int  // first item not yet attempted
-	remaining int  // items without a result
-	overdue   bool // the request's timeout has passed, and localWriteGrace is running
+	next      int // first item not yet attempted
+	remaining int // items without a result
 	mirrored  bool
 	response  event.ShardDeletedRecords
 }

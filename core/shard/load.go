@@ -36,7 +36,24 @@ func (m *trafficMeter) update(now event.Time) {
 }
 
 // loadMeter answers MeasureLoad. Each response continues with the partition after the last one of the previous.
-type loadMeter struct{ next int }
+type loadMeter struct {
+	next         int
+	at           event.Time // of the last measurement
+	stalledSince event.Time // the store's StalledSince then
+	hung         event.Time
+}
+
+// measureHang returns for how long the same write has been overdue. A pause of the process does not count.
+func (l *loadMeter) measureHang(s *Shard) event.Time {
+	since := s.store.StalledSince()
+	if since == l.stalledSince && since <= s.now-stalledFlush && !s.store.Full() {
+		l.hung += min(s.now-l.at, 2*event.LoadInterval)
+	} else {
+		l.hung = 0
+	}
+	l.at, l.stalledSince = s.now, since
+	return l.hung
+}
 
 func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *event.ShardLoad {
 	load := &event.ShardLoad{}
@@ -44,6 +61,11 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 		return load
 	}
 	load.Flush = s.store.TakeFlushTime()
+	if s.replication.Followed+len(s.replication.trash) > 0 { // The ISR check probes only in a shard that leads.
+		s.store.ProbeDisk(s.now, out)
+	}
+	load.Hung = l.measureHang(s)
+	load.Diverged = s.replication.stopped > 0
 	all := s.store.Partitions()
 	n := min(m.Limit, len(all))
 	out.Touch(n)
@@ -55,8 +77,10 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 		}
 		p.traffic.update(s.now)
 		if p.replica.Role() == replica.Leader {
-			load.Partitions = append(load.Partitions,
-				event.PartitionLoad{TP: p.tp, Bytes: p.localBytes(), Traffic: p.traffic.rates})
+			load.Partitions = append(load.Partitions, event.PartitionLoad{
+				TP: p.tp, Bytes: p.localBytes(), Traffic: p.traffic.rates,
+				Lagging: p.replica.LaggingFollowers(), Damaged: len(p.log.Damaged()) > 0,
+			})
 		}
 	}
 	return load

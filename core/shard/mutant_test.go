@@ -14,7 +14,6 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.ResetReportedEarly:     checkFollowerReset,
 		mutant.RepairIgnoresEpoch:     checkDivergedRepair,
 		mutant.FullFollowerSkipsPages: checkFullFollower,
-		mutant.TimeoutIgnoresJoining:  checkTimeoutsDuringExpansion,
 		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
 		mutant.CompactSkipsDeleted:    func(t *testing.T) error { return checkCompactionOfDeletedRecords(t, 100) },

@@ -26,7 +26,6 @@ type pendingProduce struct {
 	next      int         // first item not yet attempted
 	remaining int         // items without a result
 	closed    bool        // the response was sent, or the client disconnected
-	overdue   bool        // the request's timeout has passed, and localWriteGrace is running
 	converted *conversion // of the item that waits for the store
 	preparing bool        // it waits for a segment, not for a busy disk
 	// response is filled in as items complete. Incomplete items have the code codePending.

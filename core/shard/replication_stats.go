@@ -29,19 +29,20 @@ type Diverged struct {
 type replicationCounts struct {
 	ReplicationStats
 	withFollowers int          // led partitions that have other replicas, including those of deleted topics
+	stopped       int          // followers that have stopped to keep their records
 	slowest       *partition   // the one that determines Lag; nil if that is 0
 	trash         []*partition // includes all whose topics are deleted
 }
 
 // countedRole lists the counts that include a partition.
 type countedRole struct {
-	led, followed, underReplicated, underMinISR, withFollowers, inTrash bool
+	led, followed, underReplicated, underMinISR, withFollowers, stopped, inTrash bool
 }
 
 func roleOf(p *partition) countedRole {
 	r, a := p.replica, p.replica.Assignment()
 	leads := r.Role() == replica.Leader
-	role := countedRole{withFollowers: leads && len(a.Replicas) > 1, inTrash: p.deleted}
+	role := countedRole{withFollowers: leads && len(a.Replicas) > 1, stopped: r.IsStoppedFollower(), inTrash: p.deleted}
 	if !p.deleted {
 		role.led, role.followed = leads, r.Role() == replica.Follower
 		role.underReplicated, role.underMinISR = leads && len(a.ISR) < len(a.Replicas), leads && !r.EnoughReplicas()
@@ -65,6 +66,7 @@ func (c *replicationCounts) count(p *partition, role countedRole) {
 	adjust(&c.UnderReplicated, old.underReplicated, role.underReplicated)
 	adjust(&c.UnderMinISR, old.underMinISR, role.underMinISR)
 	adjust(&c.withFollowers, old.withFollowers, role.withFollowers)
+	adjust(&c.stopped, old.stopped, role.stopped)
 	if role.inTrash && !old.inTrash {
 		c.trash = append(c.trash, p)
 	}

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,15 +10,8 @@ import (
 )
 
 // A leader that is alone in the ISR waits for a follower from the moment that it proposes to add it. If it then hears
-// from neither the follower nor the controller, its requests must fail at their timeout, and not localWriteGrace later.
+// from neither the follower nor the controller, its requests must fail at their timeout.
 func TestTimeouts_CoverProposedISRMember(t *testing.T) {
-	if err := checkTimeoutsDuringExpansion(t); err != nil {
-		t.Error(err)
-	}
-}
-
-func checkTimeoutsDuringExpansion(t *testing.T) error {
-	t.Helper()
 	for request, want := range map[string]string{
 		"produce 1/1 -1 1 1": "c1/1 produced 0:error 7",
 		"trim 1/1 10000 1@1": "c1/1 deleted 0:error 7",
@@ -39,10 +31,9 @@ func checkTimeoutsDuringExpansion(t *testing.T) error {
 		c.command(strings.Fields("1: " + request))
 		c.run(10 * event.Second)
 		if !slices.ContainsFunc(c.transcript, func(line string) bool { return strings.HasSuffix(line, want) }) {
-			return fmt.Errorf("%q has not timed out, want %q in:\n%s", request, want, strings.Join(c.transcript, "\n"))
+			t.Errorf("%q has not timed out, want %q in:\n%s", request, want, strings.Join(c.transcript, "\n"))
 		}
 	}
-	return nil
 }
 
 // The leader of a tiered log waits for the controller to commit a new log start offset, even if it has no followers.

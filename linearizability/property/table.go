@@ -226,7 +226,7 @@ var table = []Property{
 			"regardless of the wall clock."},
 	{Name: RequestDeadline, KillsMutants: true,
 		Statement: "A Produce outside a transaction, a DeleteRecords and a request for the controller get a response " +
-			"by their timeout, not counting the time that the broker waits for its own disk."},
+			"by their timeout, even while the broker waits for its own disk."},
 	{Name: ProducerState, Class: Invariant,
 		Statement: "A replica's producer state equals a replay of its log, apart from producers that were idle for " +
 			"long enough to expire."},
@@ -429,7 +429,8 @@ var table = []Property{
 			"records only when a full set of others is in sync."},
 	{Name: HealingCautious, KillsMutants: true,
 		Statement: "The controller starts no move before the timeout, during maintenance or another reassignment, " +
-			"while many brokers are down, to a disk without room, or to a worse rack than necessary."},
+			"while many brokers are down, to a disk without room, or to a worse rack than necessary. It " +
+			"does not undo an operator's reassignment for the sake of racks."},
 
 	{Name: TrashLifetime, KillsMutants: true,
 		Statement: "A protected topic is not deleted. Any other keeps its configs in the trash, until a request, a " +

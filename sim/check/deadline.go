@@ -11,8 +11,8 @@ import (
 // deadlineSlack covers late timers and the messages between the workers of a broker.
 const deadlineSlack = 200 * event.Millisecond
 
-// deadlineChecker checks that one process responds to requests by their timeout (request-deadline). A timeout limits
-// the wait for other brokers, so time counts only while the process is ready, runs, and does not wait for its disk.
+// deadlineChecker checks that one process responds to requests by their timeout (request-deadline). Time counts while
+// the process is ready and runs, whatever it waits for.
 type deadlineChecker struct {
 	ready   bool
 	now     event.Time // the broker's monotonic clock at the last event
@@ -34,7 +34,7 @@ func attachDeadlines(r *run) world.Hooks {
 		OnEvent: func(w *world.World, node int, ev *event.Event) {
 			c := &nodes[node]
 			elapsed := ev.Now - c.now
-			if len(c.open) > 0 && elapsed > 0 && c.ready && wasIdle(w, node, ev, elapsed) {
+			if len(c.open) > 0 && elapsed > 0 && c.ready && wasRunning(w, node, elapsed) {
 				report(w, c.advance(node, elapsed))
 			}
 			c.onEvent(ev)
@@ -43,10 +43,10 @@ func attachDeadlines(r *run) world.Hooks {
 	}
 }
 
-// wasIdle reports whether a node was neither paused nor waiting for its disk in the given time before ev. The factor
-// of two allows for the drift of its clock.
-func wasIdle(w *world.World, node int, ev *event.Event, elapsed event.Time) bool {
-	return ev.Kind != event.KindIODone && !w.WaitsForDisk(node) && w.Now()-2*elapsed > w.PausedUntil(node)
+// wasRunning reports whether a node was not paused in the time that has just elapsed. The factor of two allows for the
+// drift of its clock.
+func wasRunning(w *world.World, node int, elapsed event.Time) bool {
+	return w.Now()-2*elapsed > w.PausedUntil(node)
 }
 
 // advance adds to the counted time, and returns a violation if a request is then overdue.
@@ -79,7 +79,7 @@ func (c *deadlineChecker) onReply(id event.RequestID) {
 	c.open = slices.DeleteFunc(c.open, func(o openRequest) bool { return o.id == id })
 }
 
-// hasDeadline reports whether the timeout of req covers all its waits for other brokers.
+// hasDeadline reports whether the timeout of req covers all its waits.
 func hasDeadline(req event.Request) bool {
 	switch r := req.(type) {
 	case *event.Produce:

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,8 +14,23 @@ import (
 // committed image, which is the one that the ledger had before the change.
 type healingChecker struct {
 	image   *metadata.Image
-	outages []firstOutage // by node
-	hadRoom []bool        // by node: some report has shown room for a replica
+	outages []firstOutage                // by node
+	hadRoom []bool                       // by node: some report has shown room for a replica
+	disks   []diskWait                   // by node
+	leftISR map[placedReplica]event.Time // since when a replica has been out of sync
+	// byHand holds the partitions that an operator has reassigned, and that have lost no replica since.
+	byHand map[event.TP]bool
+}
+
+type placedReplica struct {
+	tp   event.TP
+	node event.NodeID
+}
+
+// diskWait is the latest period in which a node was waiting for its disk at every report.
+type diskWait struct {
+	since event.Time // 0 if that period is over
+	hung  bool       // some period has lasted for the timeout
 }
 
 // firstOutage is when a registration was first fenced or had an offline disk.
@@ -25,14 +41,25 @@ type firstOutage struct {
 
 func attachHealing(r *run) world.Hooks {
 	nodes := r.plan.Header.NodeCount()
-	c := &healingChecker{outages: make([]firstOutage, nodes), hadRoom: make([]bool, nodes)}
+	c := &healingChecker{
+		outages: make([]firstOutage, nodes), hadRoom: make([]bool, nodes), disks: make([]diskWait, nodes),
+		byHand: map[event.TP]bool{},
+	}
 	return world.Hooks{OnEvent: c.onEvent, OnStepped: c.onStepped}
 }
 
-func (c *healingChecker) onEvent(_ *world.World, node int, ev *event.Event) {
+func (c *healingChecker) onEvent(w *world.World, node int, ev *event.Event) {
 	if space, ok := ev.Body.(*event.DiskSpace); ok {
 		c.hadRoom[node] = c.hadRoom[node] ||
 			slices.ContainsFunc(space.Dirs, func(d event.DirSpace) bool { return d.Free >= d.Size/100*15 })
+		switch d := &c.disks[node]; {
+		case !w.WaitsForDisk(node):
+			d.since = 0
+		case d.since == 0:
+			d.since = w.Now()
+		case timeoutHasPassed(w, d.since):
+			d.hung = true
+		}
 	}
 }
 
@@ -55,11 +82,32 @@ func (c *healingChecker) onStepped(w *world.World, _ int) {
 			}
 		}
 	}
+	c.trackReplicas(w, im)
 	for b := range im.Brokers() {
 		if o := &c.outages[b.Node]; (b.Fenced || len(b.Offline) > 0) && (o.at == 0 || o.epoch != b.Epoch) {
 			*o = firstOutage{b.Epoch, w.Now()}
 		}
 	}
+}
+
+// trackReplicas notes which replicas are out of sync in im, and who has placed them.
+func (c *healingChecker) trackReplicas(w *world.World, im *metadata.Image) {
+	leftISR := map[placedReplica]event.Time{}
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			tp := t.TP(p.Number)
+			for _, id := range without(p.Replicas, p.ISR) {
+				leftISR[placedReplica{tp, id}] = cmp.Or(c.leftISR[placedReplica{tp, id}], w.Now())
+			}
+			switch {
+			case p.Cause == event.MoveLostReplica:
+				delete(c.byHand, tp)
+			case len(p.Removing) > 0 && !p.IsHealing():
+				c.byHand[tp] = true
+			}
+		}
+	}
+	c.leftISR = leftISR
 }
 
 func without(list, other []event.NodeID) []event.NodeID {
@@ -105,9 +153,11 @@ func (c *healingChecker) checkCause(
 		problem = "although a target has never had room"
 	case slices.ContainsFunc(added, before.IsCordoned):
 		problem = "although a target is cordoned"
+	case p.Cause == event.MoveRacks && c.byHand[t.TP(p.Number)]:
+		problem = "although an operator has chosen its racks"
 	case p.Cause == event.MoveLostReplica && slices.ContainsFunc(without(p.Removing, old.Removing),
-		func(n event.NodeID) bool { return !c.isOverdue(w, before.Broker(n)) }):
-		problem = "before the former have been down for the timeout"
+		func(n event.NodeID) bool { return !c.isOverdue(w, before.Broker(n), t.TP(p.Number)) }):
+		problem = "before the former have been down or out of sync for the timeout"
 	default:
 		return violation{}
 	}
@@ -115,13 +165,20 @@ func (c *healingChecker) checkCause(
 		p.Removing, p.Adding, problem)
 }
 
-// isOverdue reports whether b is unregistered, or could have been down for the timeout by any broker's clock.
-func (c *healingChecker) isOverdue(w *world.World, b *metadata.Broker) bool {
+// isOverdue reports whether b is unregistered, or could have been down for the timeout. If b runs, it is enough that
+// it has waited for its disk, or that its replica of tp has been out of sync, for so long.
+func (c *healingChecker) isOverdue(w *world.World, b *metadata.Broker, tp event.TP) bool {
 	if b == nil {
 		return true
 	}
 	o := c.outages[b.Node]
-	elapsed := w.Now() - o.at
+	return o.epoch == b.Epoch && timeoutHasPassed(w, o.at) ||
+		!b.Fenced && (c.disks[b.Node].hung || timeoutHasPassed(w, c.leftISR[placedReplica{tp, b.Node}]))
+}
+
+// timeoutHasPassed reports whether since, which is 0 for never, is a replacement timeout ago by any broker's clock.
+func timeoutHasPassed(w *world.World, since event.Time) bool {
+	elapsed := w.Now() - since
 	elapsed += elapsed * event.Time(w.MaxDrift()) / 1_000_000
-	return o.at != 0 && o.epoch == b.Epoch && elapsed >= event.Time(w.Plan().Header.Healing.TimeoutMs)*event.Millisecond
+	return since != 0 && elapsed >= event.Time(w.Plan().Header.Healing.TimeoutMs)*event.Millisecond
 }

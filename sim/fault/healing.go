@@ -35,11 +35,17 @@ const (
 	HealLostTarget = "lost-target" // one does, and then the first broker that gets one of its replicas
 	HealFailover   = "failover"    // one does, and the controller crashes when it has started a move
 	HealReturns    = "returns"     // one does, until a move has started
+	HealLostRack   = "lost-rack"   // one does, preferably a voter that is alone in its rack
 	HealFilling    = "filling"     // other files fill a disk
 	HealSlow       = "slow"        // the flushes of one broker take long
+	HealHung       = "hung"        // the disk of one broker stops responding
+	HealHungTarget = "hung-target" // like lost-target, but the disk of the second broker stops responding
 )
 
-var healingFaults = []string{HealLost, HealLostPair, HealLostTarget, HealFailover, HealReturns, HealFilling, HealSlow}
+var healingFaults = []string{
+	HealLost, HealLostPair, HealLostTarget, HealFailover, HealReturns, HealFilling, HealSlow, HealHung, HealHungTarget,
+	HealLostRack,
+}
 
 // drawHealingTopology gives self-healing to some replicated runs, and a spare broker to most of those.
 func (p *Profile) drawHealingTopology(seed uint64) {
@@ -76,6 +82,12 @@ func DrawHealing(h *Header) {
 	}
 	if x.Fault == HealSlow { // the other disks must be far faster, even when they are unlucky
 		h.Disk.Flush, h.Disk.TailRatio = min(h.Disk.Flush, 300*event.Microsecond), min(h.Disk.TailRatio, 50)
+	}
+	if x.Fault == HealHungTarget { // The metadata does not show whether the second broker counts as down.
+		x.LostPercent = 100
+	}
+	if x.Fault == HealLostRack && h.NodeCount() > 3 {
+		h.Racks, h.Voters, x.Victim = 3, 3, 2
 	}
 	h.Healing = x
 }

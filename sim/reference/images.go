@@ -73,6 +73,10 @@ func (n *node) diffImages(a, b *metadata.Image) string {
 			return fmt.Sprintf("broker %+v or its configs, expected %+v", y, x)
 		}
 	}
+	if x, y := a.QuorumGoal(), b.QuorumGoal(); !slices.Equal(x.Voters, y.Voters) ||
+		!slices.Equal(x.Removed, y.Removed) {
+		return fmt.Sprintf("quorum goal %+v, expected %+v", y, x)
+	}
 	if len(a.Trash()) != len(b.Trash()) {
 		return "number of deleted topics"
 	}
@@ -129,7 +133,7 @@ func samePartition(p, q *metadata.Partition) bool {
 		p.PartitionEpoch == q.PartitionEpoch && p.Recovering == q.Recovering && slices.Equal(p.Replicas, q.Replicas) &&
 		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastELR, q.LastELR) &&
 		slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
-		slices.Equal(p.Directories, q.Directories) && p.Cause == q.Cause
+		slices.Equal(p.Directories, q.Directories) && p.Cause == q.Cause && p.SpreadGoal == q.SpreadGoal
 }
 
 func (m *Model) checkImageChange(before, im *metadata.Image) {

@@ -3,6 +3,7 @@ package world
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/quorum"
@@ -33,6 +34,8 @@ type healingFeature struct {
 	canaries   []*workload.Canary
 
 	victims    []int
+	hung       []int           // the victims that run with a disk that does not respond
+	voters     []event.NodeID  // when the fault began
 	otherFiles int64           // bytes on the disk of the first victim
 	before     *metadata.Image // when the fault began
 	struckAt   event.Time      // of the last part of the fault
@@ -63,6 +66,11 @@ func (f *healingFeature) configure(c *brokerSetup) {
 	}
 	if x.Maintenance {
 		c.setInt(metadata.HealingPausedUntil, 1<<50)
+	}
+	if x.Fault == fault.HealHung || x.Fault == fault.HealHungTarget {
+		for i := range c.Shards {
+			c.Shards[i].ProbeAfter = broker.DiskProbeInterval
+		}
 	}
 	f.room = topicRoom{c.MaxTopics, c.MaxPartitions}
 }
@@ -146,6 +154,8 @@ func (f *healingFeature) pending(w *World) string {
 		return "a pause or a clock drift must end before the fault that must be healed"
 	case hasSlowBroker(w.Image(0)):
 		return "a broker is still marked as slow"
+	case f.stage == healingEnding && f.describeSharedRack(w) != "":
+		return f.describeSharedRack(w)
 	case f.stage == healingEnding || !f.isPossible(w):
 		f.stage, f.nextReport = healingOver, w.now+2*reportInterval+4*w.peerRoundTrip()
 	case f.stage == healingNotStarted:
@@ -200,6 +210,7 @@ func (f *healingFeature) begin(w *World) {
 	x := w.plan.Header.Healing
 	f.victims, f.before = []int{f.nextVictim(w)}, w.Image(0)
 	f.stage, f.struckAt = healingActive, w.now
+	f.voters = w.currentVoters()
 	w.enterPhase(phaseLiveness)
 	for p := range f.before.TopicNamed(workload.CanaryTopic).Partitions() {
 		k := &workload.Canary{Op: workload.CanaryProduce, Partitions: []int32{p.Number}}
@@ -211,6 +222,8 @@ func (f *healingFeature) begin(w *World) {
 	switch x.Fault {
 	case fault.HealSlow:
 		w.nodes[f.victims[0]].flushDelay = slowFlush
+	case fault.HealHung:
+		f.hang(w, f.victims[0])
 	case fault.HealFilling:
 		f.otherFiles = x.DiskBytes/100*fullPercent - w.logBytes(f.victims[0], event.TP{})/2
 	case fault.HealLostPair:
@@ -232,6 +245,19 @@ func (f *healingFeature) crash(w *World, id int, downtime event.Time) {
 	}
 	f.struckAt = w.now
 	w.nodes[id].inject(x, fault.Occurrence{Point: fault.AtEvent}, 0)
+}
+
+func (f *healingFeature) hang(w *World, id int) {
+	d, lasts := &w.plan.Header.Disk, 10*settleTime
+	x := &fault.Fault{Do: fault.DoSlow, For: lasts, Factor: int(lasts / max(1, min(d.Read, d.Write, d.Flush)))}
+	f.hung = append(f.hung, id)
+	f.struckAt = w.now
+	w.nodes[id].inject(x, fault.Occurrence{Point: fault.AtEvent}, 0)
+}
+
+// works reports whether a node runs, and its disk responds.
+func (f *healingFeature) works(w *World, id event.NodeID) bool {
+	return w.nodes[id].up && !slices.Contains(f.hung, int(id))
 }
 
 // followUp injects the second part of a fault as soon as the controller has started to replace a replica.
@@ -257,6 +283,12 @@ func (f *healingFeature) followUp(w *World) {
 			w.hit("world/move-loses-target")
 			f.victims = append(f.victims, target)
 			f.crash(w, target, 100*settleTime)
+		}
+	case fault.HealHungTarget:
+		if f.canSpare(w, target) {
+			w.hit("world/move-target-hangs")
+			f.victims = append(f.victims, target)
+			f.hang(w, target)
 		}
 	case fault.HealFailover:
 		if leader >= 0 {
@@ -294,6 +326,7 @@ func (f *healingFeature) checkProgress(w *World) {
 		f.checkRacks(w, w.ledger.Image())
 		f.stage = healingEnding
 		w.nodes[f.victims[0]].flushDelay = 0
+		f.hung = nil
 		for _, k := range f.canaries {
 			k.Stop()
 		}

@@ -18,13 +18,15 @@ func (f *healingFeature) describeUnhealed(w *World, im *metadata.Image) string {
 	x := w.plan.Header.Healing
 	paused := x.Maintenance || TooManyDown(im, x.LostPercent)
 	for _, n := range w.nodes {
-		if b := im.Broker(event.NodeID(n.id)); b == nil || b.Fenced == n.up {
+		// An observer whose disk hangs stops fetching metadata, so it may lose track of the controller and be fenced.
+		if b := im.Broker(event.NodeID(n.id)); b == nil || b.Fenced == n.up && !slices.Contains(f.hung, n.id) {
 			return fmt.Sprintf("the metadata does not show whether broker %d runs", n.id)
 		}
 	}
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
-			if p.Leader == metadata.NoLeader || w.waivers.Skips("healing", w.currentDamage(t.TP(p.Number))) {
+			if p.Leader == metadata.NoLeader || !f.works(w, p.Leader) ||
+				w.waivers.Skips("healing", w.currentDamage(t.TP(p.Number))) {
 				continue
 			}
 			problem := f.describeLostReplica(w, im, t, p, paused)
@@ -44,7 +46,7 @@ func (f *healingFeature) describeUnhealed(w *World, im *metadata.Image) string {
 	if paused {
 		return ""
 	}
-	return w.describeLostVoter()
+	return f.describeLostVoter(w, im)
 }
 
 // TooManyDown reports whether more brokers with replicas are down in im than percent of them, and than one.
@@ -79,8 +81,8 @@ func (f *healingFeature) spares(w *World, im *metadata.Image, t *metadata.Topic,
 	limit := w.plan.Header.Healing.DiskBytes/100*roomyPercent - w.logBytes(int(p.Leader), t.TP(p.Number))
 	for _, n := range w.nodes {
 		id := event.NodeID(n.id)
-		if n.up && !slices.Contains(p.Replicas, id) && !im.Broker(id).Slow && len(im.Broker(id).Offline) == 0 &&
-			!im.IsCordoned(id) && f.used(w, n.id) <= limit {
+		if f.works(w, id) && !slices.Contains(p.Replicas, id) && !im.Broker(id).Slow &&
+			len(im.Broker(id).Offline) == 0 && !im.IsCordoned(id) && f.used(w, n.id) <= limit {
 			ids = append(ids, n.id)
 		}
 	}
@@ -92,12 +94,14 @@ func (f *healingFeature) describeLostReplica(
 ) string {
 	complete := true
 	for _, id := range targetsOf(p) {
-		if w.nodes[id].up {
+		if f.works(w, id) {
 			continue
 		}
 		complete = false
 		switch {
 		case slices.Contains(p.ELR, id) && slices.Contains(p.Adding, id):
+		case slices.Contains(p.ISR, id) && slices.Contains(p.Adding, id): // Its copy was complete when it hung.
+		case w.nodes[id].up && len(f.spares(w, im, t, p)) == 0:
 		case slices.Contains(p.Adding, id) && p.IsHealing():
 			return fmt.Sprintf("is still moving to the lost broker %d", id)
 		case !paused && (p.IsHealing() || !p.IsReassigning()) && len(f.spares(w, im, t, p)) > 0:
@@ -159,25 +163,81 @@ func (f *healingFeature) hasCanaryReplica(im *metadata.Image, node event.NodeID)
 	return false
 }
 
-// describeLostVoter describes a voter that is down although the quorum would be as safe or safer without it.
-func (w *World) describeLostVoter() string {
-	leader := w.activeController()
-	if leader < 0 {
-		return "there is no active controller"
-	}
-	log, _ := w.nodes[leader].broker.Quorum()
-	voters, running := log.Voters(), 0
-	for _, n := range w.nodes {
-		if n.up {
-			running++
+// currentVoters returns the voters that the active controller knows, or nil if there is none.
+func (w *World) currentVoters() (voters []event.NodeID) {
+	if leader := w.activeController(); leader >= 0 {
+		log, _ := w.nodes[leader].broker.Quorum()
+		for _, v := range log.Voters() {
+			voters = append(voters, v.Node)
 		}
 	}
-	for _, v := range voters {
-		if !w.nodes[v.Node].up && (len(voters)%2 == 0 || running >= len(voters)) {
-			return fmt.Sprintf("the lost broker %d is still one of %d voters", v.Node, len(voters))
+	return voters
+}
+
+// spareVoters returns the working observers whose votes no operator has removed.
+func (f *healingFeature) spareVoters(w *World, im *metadata.Image) (ids []int) {
+	taken := slices.Concat(w.currentVoters(), im.QuorumGoal().Removed)
+	for _, n := range w.nodes {
+		if id := event.NodeID(n.id); f.works(w, id) && !slices.Contains(taken, id) {
+			ids = append(ids, n.id)
+		}
+	}
+	return ids
+}
+
+// describeLostVoter describes a voter that is down, or cannot flush the metadata, although the quorum would be as safe
+// or safer without it.
+func (f *healingFeature) describeLostVoter(w *World, im *metadata.Image) string {
+	voters := w.currentVoters()
+	if voters == nil {
+		return "there is no active controller"
+	}
+	log, _ := w.nodes[w.activeController()].broker.Quorum()
+	for _, m := range log.Replicas() {
+		id := m.ID.Node
+		lost := !w.nodes[id].up || !f.works(w, id) && m.End <= im.Offset()
+		if m.IsVoter && lost && (len(voters)%2 == 0 || len(f.spareVoters(w, im)) > 0) {
+			return fmt.Sprintf("the lost broker %d is still one of %d voters", id, len(voters))
 		}
 	}
 	return ""
+}
+
+// describeSharedRack describes voters or replicas that are in fewer racks than before the fault, although that is over
+// and a node of another rack could take one. Otherwise it returns "".
+func (f *healingFeature) describeSharedRack(w *World) string {
+	if f.before == nil || w.plan.Header.Racks == 0 {
+		return ""
+	}
+	isWeaker := func(now, before []event.NodeID, spares []int) bool {
+		inOtherRack := func(id int) bool { return w.sharingRack(now, id, event.NoNode) == 0 }
+		return len(now) == len(before) && w.countRacks(now) < w.countRacks(before) &&
+			slices.ContainsFunc(spares, inOtherRack)
+	}
+	im, voters := w.ledger.Image(), w.currentVoters()
+	if len(f.voters)%2 == 1 && (len(voters) > len(f.voters) || isWeaker(voters, f.voters, f.spareVoters(w, im))) {
+		return fmt.Sprintf("the voters %v have not returned to the racks of %v", voters, f.voters)
+	}
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			_, old := f.before.StoredPartition(t.TP(p.Number))
+			if old != nil && p.Leader != metadata.NoLeader && len(p.ISR) == len(p.Replicas) &&
+				isWeaker(p.Replicas, old.Replicas, f.spares(w, im, t, p)) {
+				return fmt.Sprintf("the replicas %v of %s-%d have not returned to the racks of %v", p.Replicas, t.Name,
+					p.Number, old.Replicas)
+			}
+		}
+	}
+	return ""
+}
+
+func (w *World) countRacks(nodes []event.NodeID) (racks int) {
+	for i, id := range nodes {
+		if w.sharingRack(nodes[:i], int(id), event.NoNode) == 0 {
+			racks++
+		}
+	}
+	return racks
 }
 
 // checkRacks checks the replacements of a single lost broker, which the controller chose in an undisturbed cluster.

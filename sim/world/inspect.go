@@ -19,7 +19,6 @@ func (w *World) WaitsForDisk(node int) bool {
 	}
 	for i := 0; n.ready && i < len(n.workers); i++ {
 		if s := n.broker.Shard(i).Store(); s.State() == store.Ready && s.Full() && s.StalledSince() != event.Never {
-			w.hit("world/append-awaits-free-space")
 			return true
 		}
 	}

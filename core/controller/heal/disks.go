@@ -99,7 +99,8 @@ func (v *pass) diskOf(id event.NodeID, p *partition) *disk {
 
 // targetDisk implements planner.Cluster.DiskOf.
 func (v *pass) targetDisk(n *node, p *partition) int {
-	if v.isDown(n, p) || len(n.shards) == 0 && len(controller.ShardChoices(v.Image, n.broker)) > 0 {
+	if v.isDown(n, p) || slices.Contains(p.hold.stalledOn, n.id) ||
+		len(n.shards) == 0 && len(controller.ShardChoices(v.Image, n.broker)) > 0 {
 		return -1
 	}
 	return n.diskWith(v.storeOf(n, p))
@@ -235,9 +236,7 @@ func (v *pass) relieve(pl *planner.Planner, n *node, d *disk) {
 		if v.waitsForTarget(p, n.id, target, refusal) {
 			continue
 		}
-		to := slices.Clone(controller.TargetReplicas(p.Partition))
-		to[slices.Index(to, n.id)] = target
-		v.setTarget(p, to, event.MoveFillingDisk)
+		v.setTarget(p, replaced(controller.TargetReplicas(p.Partition), n.id, target), event.MoveFillingDisk)
 		v.out.Hit("heal/disk-relieved")
 		v.act(ActionRelieve, n.id, 1, "%s moves from broker %d to broker %d, because the former's disk is %d%% full", p,
 			n.id, target, d.percent())

@@ -3,9 +3,9 @@
 //	metadata image ----> Outages (every broker) --.
 //	                                              v
 //	load reports ------> Healer (active controller): one pass per report of its own broker
-//	                       1. replace a lost voter          4. replace lost replicas      \
+//	                       1. replace or spread voters      4. replace lost replicas      \
 //	                       2. mark or clear slow brokers    5. relieve filling disks       > core/controller/planner
-//	                       3. withdraw hopeless moves       6. balance, if enabled        /
+//	                       3. withdraw or redirect moves    6. spread over racks; balance /
 //	                              |
 //	                              '--> records from core/controller, audit entries, event.HealingStatus
 //
@@ -20,11 +20,16 @@
 //	HL-2  A partition gains a replica only while it has a leader and healing is not paused, and only on a broker
 //	      that is fit for new replicas.
 //	HL-3  A move gives up an original replica only if that is lost, or if the partition has no hold and at most
-//	      one replica out of sync. Lost means that the broker is unregistered, or has been down for the timeout.
+//	      one replica out of sync. Lost means that the broker is unregistered, or that the replica has been down
+//	      or has not advanced for the timeout.
 //	HL-4  A voter change never lowers the number of failures that the quorum survives: it adds an observer that is
-//	      caught up, or removes a lost voter from an even number. None happens while healing is paused.
+//	      caught up, or removes from an even number a lost voter, or a surplus one while all are caught up.
+//	      None happens while healing is paused.
 //	HL-5  A move removes a replica only when all others are in sync. (checked in simulation)
 //	HL-6  No move starts toward a disk that it would fill. (checked in simulation)
+//	HL-7  No move starts off a running broker's replica that may have diverged, and none drops an incomplete copy
+//	      while the leader is missing or has reported damage.
+//	HL-8  A move that is started for the sake of racks raises the partition's spread over them.
 //
 // The simulator checks the outcomes in sim/check/healing.go.
 //

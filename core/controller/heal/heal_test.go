@@ -31,6 +31,9 @@ type cluster struct {
 	flush    map[event.NodeID]event.Time
 	written  int64 // bytes per second to each partition
 	log      []string
+
+	amend func(b *metadata.Broker, report *event.LoadReport) // if not nil, changes each report
+	stuck event.NodeID                                       // a broker whose metadata log does not advance
 }
 
 // newCluster registers a broker for each letter in racks, from ID 1, and creates the topic "t".
@@ -87,7 +90,11 @@ func (x *cluster) reassign(r event.Reassignment) {
 func (x *cluster) Members() (members []Member) {
 	for b := range x.im.Brokers() {
 		id := event.VoterID{Node: b.Node, Directory: b.Directories[0]}
-		members = append(members, Member{ID: id, IsVoter: slices.Contains(x.voters, b.Node), CaughtUp: !b.Fenced})
+		m := Member{ID: id, IsVoter: slices.Contains(x.voters, b.Node)}
+		if !b.Fenced && b.Node != x.stuck {
+			m.CaughtUp, m.End = true, x.im.Offset()+1
+		}
+		members = append(members, m)
 	}
 	return members
 }
@@ -129,6 +136,9 @@ func (x *cluster) run(seconds int) {
 				}
 			}
 			report.Disks = append(report.Disks, disk)
+			if x.amend != nil {
+				x.amend(b, report)
+			}
 			if !b.Fenced {
 				x.healer.Report(x.now, b, report)
 			}

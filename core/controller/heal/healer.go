@@ -22,6 +22,11 @@ type Healer struct {
 	moves   []*move
 	balance balanceState
 
+	lags       map[event.TP]lag
+	presence   map[event.NodeID]presence
+	lastPass   event.Time
+	lastOffset int64 // of the image in the last pass
+
 	stranded   []event.NodeID // brokers that have been overdue since too many are down
 	graceUntil event.Time     // no broker is overdue before this, because others have just returned
 
@@ -39,6 +44,8 @@ type report struct {
 	speed   diskSpeed
 	// wasInSync is set once all replicas of the broker have been in sync. Any later lag is not due to its start.
 	wasInSync bool
+	hung      []event.HungStore
+	diverged  bool
 }
 
 const (
@@ -54,7 +61,7 @@ const (
 func New(c *controller.Controller, now event.Time) *Healer {
 	return &Healer{
 		controller: c, started: now, reports: map[event.NodeID]*report{}, loads: map[event.TP]event.PartitionLoad{},
-		balance: balanceState{calmSince: now},
+		balance: balanceState{calmSince: now}, lags: map[event.TP]lag{},
 	}
 }
 
@@ -66,11 +73,13 @@ func (h *Healer) Report(now event.Time, b *metadata.Broker, load *event.LoadRepo
 		h.reports[b.Node] = r
 	}
 	r.at, r.disks = now, load.Disks
+	r.hung, r.diverged = load.Hung, load.Diverged
 	if load.Flush > 0 {
 		r.speed.flush, r.speed.measuredAt = load.Flush, now
 	}
 	for _, p := range load.Partitions {
 		h.loads[p.TP] = p
+		h.observeLag(now, b.Node, &p)
 	}
 }
 
@@ -111,6 +120,8 @@ type pass struct {
 	out     *event.Buf
 	timeout event.Time // replica.replacement.timeout.ms
 	rate    int64      // self.healing.throttled.rate
+	// stallTimeout adds to timeout the time for which the throttles may keep a replica from advancing.
+	stallTimeout event.Time
 
 	nodes      []*node // the registered brokers by ID, then the unregistered ones that have replicas
 	byID       map[event.NodeID]*node
@@ -127,7 +138,8 @@ type node struct {
 	report *report          // nil if there is none from this incarnation
 	disks  []disk           // empty without a recent report
 	shards []int            // where the controller chooses: those that get new replicas, all on one disk
-	outage event.Time       // for how long it has been fenced or has had an offline disk
+	hung   []event.UUID     // its stores whose disk does not respond
+	outage event.Time       // for how long it has been fenced or has had an offline or hung disk
 	down   int              // its replicas that this affects
 	behind int              // its other replicas that are not in sync
 	// copies and copyBytes describe the replicas that reassignments are adding to it.
@@ -143,6 +155,7 @@ type partition struct {
 	load    event.PartitionLoad
 	sized   bool // its leader has reported load
 	hold    hold
+	stalls  []stall
 	changed bool // this pass has moved it or changed its leader
 }
 
@@ -160,17 +173,23 @@ func (h *Healer) Run(in Input, out *event.Buf) []metadata.Record {
 	v.survey()
 	h.skip = len(v.partitions) / partitionsPerRun
 	out.Touch(len(v.partitions))
+	v.trackPresence()
+	v.trackStalls()
 	v.trackMoves()
 	v.checkPause()
+	v.describeVoterRacks()
 	if v.replaceVoter() { // the quorum takes no other record until that is committed
 		v.keepWaits()
 	} else {
 		v.demoteSlowBrokers()
 		v.withdrawMoves()
+		v.redirectStalledMoves()
 		v.replaceLostReplicas()
 		v.relieveDisks()
+		v.spreadReplicas()
 		v.balance()
 		v.describeOutages()
+		v.describeStalls()
 	}
 	v.publish()
 	return v.records
@@ -189,7 +208,8 @@ func (v *pass) survey() {
 		if r := h.reports[b.Node]; r != nil && r.epoch == b.Epoch {
 			reports[b.Node], n.report = r, r
 		}
-		if n.report != nil && v.Now-n.report.at <= reportLifetime {
+		if v.hasReported(n) {
+			n.noteHungStores()
 			for _, d := range n.report.disks {
 				n.disks = append(n.disks, disk{DiskLoad: d})
 			}
@@ -221,6 +241,10 @@ func (v *pass) survey() {
 	}
 }
 
+func (v *pass) hasReported(n *node) bool {
+	return n.report != nil && v.Now-n.report.at <= reportLifetime
+}
+
 func countPartitions(im *metadata.Image) (n int) {
 	for t := range im.StoredTopics() {
 		n += int(t.Count())
@@ -243,9 +267,10 @@ func (n *node) isActive() bool {
 	return n.broker != nil && !n.broker.Fenced && !n.broker.InControlledShutdown
 }
 
-// isDown reports whether n's replica of p is on a broker that does not run, or on an offline disk.
+// isDown reports whether n's replica of p is on a broker that does not run, or on an offline or hung disk.
 func (v *pass) isDown(n *node, p *partition) bool {
-	return n.broker == nil || n.broker.Fenced || len(n.broker.Offline) > 0 && v.Image.IsOffline(n.id, p.tp())
+	return n.broker == nil || n.broker.Fenced || len(n.broker.Offline) > 0 && v.Image.IsOffline(n.id, p.tp()) ||
+		len(n.hung) > 0 && slices.Contains(n.hung, v.storeOf(n, p))
 }
 
 // isOverdue reports whether the outage of n, if it has one, has lasted too long. An operator who unregisters a broker
@@ -260,7 +285,7 @@ func (v *pass) isOverdue(n *node) bool {
 // isLost reports whether broker id's replica of p should be given up.
 func (v *pass) isLost(id event.NodeID, p *partition) bool {
 	n := v.node(id)
-	return v.isDown(n, p) && v.isOverdue(n)
+	return v.isDown(n, p) && v.isOverdue(n) || v.isStalled(id, p)
 }
 
 // faultLimit returns how many brokers may be down at once, and how many there are. A broker that is down counts only
@@ -306,7 +331,7 @@ func (v *pass) checkPause() {
 			formatSeconds(leftMs/1000))
 	case len(down) > limit:
 		v.out.Hit("heal/mass-loss")
-		v.pause(PauseMassLoss, "%d of %d brokers are down or have an offline disk: %v. Bring them back, unregister "+
+		v.pause(PauseMassLoss, "%d of %d brokers are down or have a failed disk: %v. Bring them back, unregister "+
 			"those that are gone for good, or raise %s", len(down), brokers, down, metadata.HealingLostPercent)
 	}
 }
@@ -336,7 +361,9 @@ func (v *pass) isPaused() bool { return v.status.Paused.Kind != "" }
 func (v *pass) describeOutages() {
 	for _, n := range v.nodes {
 		what := "has been down"
-		if n.broker != nil && !n.broker.Fenced {
+		if len(n.hung) > 0 {
+			what = "has had a disk that does not respond"
+		} else if n.broker != nil && !n.broker.Fenced {
 			what = "has had an offline disk"
 		}
 		switch {

@@ -28,6 +28,8 @@ type move struct {
 type hold struct {
 	until    event.Time
 	canceled bool
+	// stalledOn lists the brokers on which its copy did not advance. It does not move there again.
+	stalledOn []event.NodeID
 }
 
 const (
@@ -98,8 +100,15 @@ func (v *pass) continueMove(p *partition, m *move) {
 			if slices.Contains(p.Adding, id) {
 				v.waitFor(WaitNoLeader, id, 1, "broker %d copies %s when that has a leader again", id, p)
 			}
+		case p.load.Damaged:
+			v.waitForRepair(p)
+			return
 		case !copying:
 			v.waitFor(WaitOutOfSync, id, 1, "the move of %s is copied, and ends when broker %d is in sync too", p, id)
+		case p.stallOf(id) >= v.stallTimeout/2 && slices.Contains(p.Adding, id):
+			v.waitFor(WaitStalled, id, 1, "the copy of %s on broker %d has not advanced for %s. After %s it goes to "+
+				"another broker, if one can take it. Check this broker's log, disks and network", p, id,
+				formatTime(p.stallOf(id)), formatTime(v.stallTimeout))
 		case late && slices.Contains(p.Adding, id):
 			v.waitFor(WaitStalled, id, 1, "broker %d has been copying %s for %s. Producers write %d bytes per second "+
 				"to it; check that %s and the disks allow more, and that the broker reaches the leader", id, p,
@@ -125,6 +134,7 @@ func (v *pass) endMove(p *partition, m *move) {
 // setTarget makes the controller move p to the given replicas.
 func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause) {
 	v.checkTarget(p, to)
+	v.recordSpreadGoal(p, to)
 	if r := v.h.controller.Move(v.Image, p.topic, p.Partition, to, cause); r != nil {
 		for i, id := range r.Replicas {
 			if shard, chosen := v.node(id).newShard(p); chosen {
@@ -134,7 +144,7 @@ func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause)
 		v.records = append(v.records, r)
 	}
 	p.changed = true
-	v.h.holds[p.tp()] = hold{until: v.Now + v.timeout}
+	v.h.holds[p.tp()] = hold{until: v.Now + v.timeout, stalledOn: p.hold.stalledOn}
 	if p.IsHealing() {
 		v.h.moves = slices.DeleteFunc(v.h.moves, func(m *move) bool { return m.tp == p.tp() && m.finished == 0 })
 		v.status.Moves--
@@ -153,7 +163,7 @@ func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause)
 	v.status.MoveBytes += p.load.Bytes * int64(len(adding))
 }
 
-// checkTarget checks HL-1 to HL-3 for a move of p to the given replicas.
+// checkTarget checks HL-1 to HL-3 and HL-7 for a move of p to the given replicas.
 func (v *pass) checkTarget(p *partition, to []event.NodeID) {
 	if p.changed {
 		invariant.Violated("HL-1: %s moves to %v after another change in the same pass", p, to)
@@ -170,6 +180,12 @@ func (v *pass) checkTarget(p *partition, to []event.NodeID) {
 			invariant.Violated("HL-3: %s leaves broker %d, which is not lost, with replicas %v, ISR %v and hold %+v",
 				p, id, p.Replicas, p.ISR, p.hold)
 		}
+		if v.mayHaveDiverged(id, p) {
+			invariant.Violated("HL-7: %s leaves broker %d, which has a diverged replica", p, id)
+		}
+	}
+	if dropped := except(p.Adding, to); len(dropped) > 0 && (p.load.Damaged || p.Leader == metadata.NoLeader) {
+		invariant.Violated("HL-7: %s drops its copies on brokers %v without an intact leader", p, dropped)
 	}
 }
 
@@ -200,19 +216,17 @@ func (v *pass) isBusy(p *partition, id event.NodeID) bool {
 }
 
 // withdrawMoves takes a new replica out of a move if it is lost, or if its disk has filled up before it is in sync. A
-// later pass looks for another broker. A partition without a leader keeps its incomplete copy, which may be all that
-// is left of it.
+// later pass looks for another broker. A partition without an intact leader keeps its incomplete copy, which may be
+// all that is left of some records.
 func (v *pass) withdrawMoves() {
 	for i := 0; v.status.Moves > 0 && i < len(v.partitions) && len(v.records) < maxRecords; i++ {
 		p := &v.partitions[i]
-		if !p.IsHealing() || p.changed || p.Leader == metadata.NoLeader {
+		if !p.IsHealing() || p.changed || p.Leader == metadata.NoLeader || p.load.Damaged {
 			continue
 		}
 		for k, id := range p.Adding {
 			if reason := v.whyHopeless(p, id); reason != "" && k < len(p.Removing) {
-				to := slices.Clone(controller.TargetReplicas(p.Partition))
-				to[slices.Index(to, id)] = p.Removing[k]
-				v.setTarget(p, to, p.Cause)
+				v.setTarget(p, replaced(controller.TargetReplicas(p.Partition), id, p.Removing[k]), p.Cause)
 				v.out.Hit("heal/move-withdrawn")
 				v.act(ActionWithdraw, id, 1, "%s no longer moves to broker %d, %s", p, id, reason)
 				break
@@ -223,13 +237,15 @@ func (v *pass) withdrawMoves() {
 
 // whyHopeless returns why the new replica of p on broker id should be given up, or "".
 func (v *pass) whyHopeless(p *partition, id event.NodeID) string {
-	lost := v.isLost(id, p) && !v.isSuspended()
+	lost := v.isDown(v.node(id), p) && v.isOverdue(v.node(id)) && !v.isSuspended()
 	if mutant.Enabled(mutant.HealKeepsLostTarget) {
 		lost = false
 	}
 	switch d := v.diskOf(id, p); {
 	case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
 		return ""
+	case slices.ContainsFunc(p.Removing, func(old event.NodeID) bool { return v.mayHaveDiverged(old, p) }):
+		return "because the replica that it would replace may have the only copy of some records"
 	case lost:
 		return "where it is lost too"
 	case d != nil && d.used() >= v.fullAt(d, 0):
@@ -270,7 +286,14 @@ func (v *pass) newPlanner(margin int64) *planner.Planner {
 // canReceive reports whether n is fit for new replicas.
 func (v *pass) canReceive(n *node) bool {
 	return n.isActive() && len(n.disks) > 0 && !n.broker.Slow && !slices.Contains(v.Isolated, n.id) &&
-		!v.Image.IsCordoned(n.id)
+		len(n.hung) == 0 && !v.Image.IsCordoned(n.id)
+}
+
+// replaced returns a copy of nodes that has to in the place of from.
+func replaced(nodes []event.NodeID, from, to event.NodeID) []event.NodeID {
+	nodes = slices.Clone(nodes)
+	nodes[slices.Index(nodes, from)] = to
+	return nodes
 }
 
 // except returns the elements of list that are not in other.

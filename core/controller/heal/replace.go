@@ -12,38 +12,42 @@ import (
 // replaceLostReplicas starts a move for each partition that has a lost replica, or adds to the move that it has. A move
 // continues if the lost broker returns, because canceling it would waste the copy if the broker left again.
 func (v *pass) replaceLostReplicas() {
-	if v.isPaused() || !slices.ContainsFunc(v.nodes, func(n *node) bool { return n.down > 0 && v.isOverdue(n) }) {
+	overdue := slices.ContainsFunc(v.nodes, func(n *node) bool { return n.down > 0 && v.isOverdue(n) })
+	if v.isPaused() || !overdue && len(v.h.lags) == 0 {
 		return
 	}
 	var pl *planner.Planner
 	for _, i := range v.byUrgency(func(p *partition) bool { return !p.changed && len(v.lostReplicas(p)) > 0 }) {
 		p := &v.partitions[i]
 		lost := v.lostReplicas(p)
-		if v.waitsForSource(p, lost[0]) {
+		if slices.ContainsFunc(lost, func(id event.NodeID) bool { return v.waitsForSource(p, id) }) {
 			continue
 		}
 		if pl == nil {
 			pl = v.newPlanner(replaceMargin)
 		}
-		to, replaced := slices.Clone(controller.TargetReplicas(p.Partition)), false
+		to, moved := slices.Clone(controller.TargetReplicas(p.Partition)), false
 		for _, from := range lost {
 			target, refusal := pl.Replace(i, from)
 			if v.waitsForTarget(p, from, target, refusal) {
 				continue
 			}
-			to[slices.Index(to, from)], replaced = target, true
+			to[slices.Index(to, from)], moved = target, true
+			if v.isStalled(from, p) {
+				v.out.Hit("heal/stalled-replica-replaced")
+			}
 			v.out.Hit("heal/replica-replaced")
 			v.act(ActionReplace, from, 1, "%s moves from broker %d to broker %d, because %s", p, from, target,
-				v.node(from).describeLoss())
+				v.node(from).describeLoss(p))
 		}
-		if replaced {
+		if moved {
 			v.setTarget(p, to, event.MoveLostReplica)
 		}
 	}
 }
 
 // lostReplicas returns the lost replicas that p would still have after its reassignment. Those that the controller is
-// adding are left to withdrawMoves.
+// adding are left to withdrawMoves and redirectStalledMoves.
 func (v *pass) lostReplicas(p *partition) (lost []event.NodeID) {
 	for _, id := range controller.TargetReplicas(p.Partition) {
 		if v.isLost(id, p) && (!p.IsHealing() || !slices.Contains(p.Adding, id)) {
@@ -53,12 +57,16 @@ func (v *pass) lostReplicas(p *partition) (lost []event.NodeID) {
 	return lost
 }
 
-func (n *node) describeLoss() string {
+func (n *node) describeLoss(p *partition) string {
 	switch {
 	case n.broker == nil:
 		return "the former is unregistered"
 	case n.broker.Fenced:
 		return "the former has been down for " + formatTime(n.outage)
+	case p.stallOf(n.id) > 0:
+		return "the former's replica has not advanced for " + formatTime(p.stallOf(n.id))
+	case len(n.hung) > 0:
+		return "the former's disk has not responded for " + formatTime(n.outage)
 	}
 	return "the former's disk has been offline for " + formatTime(n.outage)
 }
@@ -74,6 +82,10 @@ func (v *pass) waitsForSource(p *partition, from event.NodeID) bool {
 			"controller tries again in %s", p, from, formatTime(p.hold.until-v.Now))
 	case p.Leader == metadata.NoLeader:
 		v.waitFor(WaitNoLeader, from, 1, "%s has no leader to copy from. For details, run: highwater cluster elect", p)
+	case v.mayHaveDiverged(from, p):
+		if findNote(v.status.Waits, WaitDiverged, from) < 0 {
+			v.waitForDiverged(p, from)
+		}
 	case !p.sized:
 		v.waitFor(WaitNoReport, from, 1, "broker %d has not reported the size of %s yet", p.Leader, p)
 	case v.Now < v.h.started+reportLifetime && slices.ContainsFunc(v.nodes, (*node).lacksReport):
@@ -83,6 +95,12 @@ func (v *pass) waitsForSource(p *partition, from event.NodeID) bool {
 		return false
 	}
 	return true
+}
+
+// mayHaveDiverged reports whether broker id runs, and its replica of p may have committed records that no other has.
+func (v *pass) mayHaveDiverged(id event.NodeID, p *partition) bool {
+	n := v.node(id)
+	return n.isActive() && n.report != nil && n.report.diverged && !slices.Contains(p.ISR, id)
 }
 
 // lacksReport reports whether n might be a target, but its free space is unknown.

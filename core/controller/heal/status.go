@@ -31,10 +31,18 @@ const (
 	WaitSlowDisk     = "disk-slow"
 	WaitSlowLeader   = "slow-leader" // no other replica can lead
 
+	WaitReplicaStalled = "replica-stalled"   // it is out of sync, and does not advance
+	WaitVoterStalled   = "voter-stalled"     // its metadata log does not advance
+	WaitLeaderDamaged  = "leader-damaged"    // the log to copy is corrupt
+	WaitDiverged       = "replica-diverged"  // it may have the only copy of some records
+	WaitVoterRacks     = "voters-share-rack" // the quorum would not survive the loss of one rack
+
 	ActionReplace     = "replace-replica"
 	ActionRelieve     = "relieve-disk"
 	ActionBalance     = "balance"
 	ActionWithdraw    = "withdraw-move"
+	ActionRedirect    = "redirect-move"
+	ActionSpread      = "spread-replicas"
 	ActionFinish      = "move-finished"
 	ActionAddVoter    = "add-voter"
 	ActionRemoveVoter = "remove-voter"

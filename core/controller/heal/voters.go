@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -25,9 +26,21 @@ type Member struct {
 	IsVoter   bool
 	CaughtUp  bool       // it has just had the whole log
 	LastFetch event.Time // negative for never
+	End       int64      // the offset below which it has flushed the log; -1 if unknown
 }
 
-// replaceVoter takes one step in replacing a lost voter, and reports whether it did.
+func votersOf(members []Member) []Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.IsVoter })
+}
+
+func nodesOf(members []Member) (nodes []event.NodeID) {
+	for _, m := range members {
+		nodes = append(nodes, m.ID.Node)
+	}
+	return nodes
+}
+
+// replaceVoter takes one step in replacing a lost voter, or else in spreadVoters, and reports whether it did.
 //
 //	1 2 (3)       an odd number of voters gains a spare
 //	1 2 (3) 4     an even number loses the lost one
@@ -37,7 +50,7 @@ type Member struct {
 // next, so a new controller needs no record of the first.
 func (v *pass) replaceVoter() bool {
 	members := v.Quorum.Members()
-	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.IsVoter })
+	voters := votersOf(members)
 	lost, add := event.VoterID{Node: event.NoNode}, len(voters)%2 == 1
 	if i := slices.IndexFunc(voters, v.isLostVoter); i >= 0 {
 		lost = voters[i].ID
@@ -46,7 +59,7 @@ func (v *pass) replaceVoter() bool {
 		switch {
 		case !v.isLostVoter(Member{ID: event.VoterID{Node: id}}):
 			return false // its own change comes first
-		case lost.Node == event.NoNode && !add:
+		case lost.Node == event.NoNode && !add && !v.hasSurplusVoter(voters):
 			lost.Node, add = id, true // it was removed, and lost before it could return
 		}
 	}
@@ -55,28 +68,37 @@ func (v *pass) replaceVoter() bool {
 	}
 	switch {
 	case lost.Node == event.NoNode:
-		return false
+		return v.spreadVoters(members, voters)
 	case v.isPaused():
 		if n := v.byID[lost.Node]; n == nil || n.down == 0 { // otherwise its replicas have a note
 			v.waitFor(WaitPaused, lost.Node, 0, "voter %d is lost, but self-healing is paused", lost.Node)
 		}
 		return false
 	case !add:
-		return v.changeVoter(lost, false, lost.Node)
+		return v.changeVoter(lost, false, lost.Node, "is lost")
 	}
 	spare, found := v.chooseVoter(members, lost.Node)
 	if !found {
 		v.waitFor(WaitNoVoter, lost.Node, 0, "voter %d is lost, and no observer with the same roles is caught up. "+
-			"Add a node", lost.Node)
+			"Add a node. One whose vote an operator has removed needs: highwater cluster add-voter", lost.Node)
+		return false
 	}
-	return found && v.changeVoter(spare, true, lost.Node)
+	if goal := v.Image.QuorumGoal(); len(voters)%2 == 1 && len(goal.Voters) != len(voters) {
+		v.records = append(v.records, &metadata.QuorumGoalRecord{Voters: nodesOf(voters), Removed: goal.Removed})
+		return true
+	}
+	return v.changeVoter(spare, true, lost.Node, "is lost")
 }
 
-// isLostVoter reports whether m has been down for the timeout. A voter need not have registered yet, so one without a
-// registration must have been silent that long.
+// isLostVoter reports whether m has been down, or its log has not advanced, for the timeout. A voter need not have
+// registered yet, so one without a registration must have been silent that long.
 func (v *pass) isLostVoter(m Member) bool {
 	if b := v.Image.Broker(m.ID.Node); b != nil {
-		return b.Fenced && v.isOverdue(v.node(b.Node)) && !m.CaughtUp
+		stalled := v.h.presence[b.Node].stalled >= v.timeout
+		if mutant.Enabled(mutant.HealKeepsStalledVoter) {
+			stalled = false
+		}
+		return stalled || b.Fenced && v.isOverdue(v.node(b.Node)) && !m.CaughtUp
 	}
 	return v.Now-max(m.LastFetch, v.h.started) >= v.timeout
 }
@@ -95,7 +117,7 @@ func (v *pass) chooseVoter(members []Member, lost event.NodeID) (best event.Vote
 	candidates := slices.DeleteFunc(slices.Clone(members), func(m Member) bool {
 		n := v.byID[m.ID.Node]
 		return votes[m.ID.Node] || !m.CaughtUp || n == nil || !n.isActive() || n.broker.Slow ||
-			len(n.broker.Directories) == 0 || n.broker.Directories[0] != m.ID.Directory ||
+			!n.isMember(m) || v.isLostVoter(m) || slices.Contains(v.Image.QuorumGoal().Removed, n.id) ||
 			dedicated && !n.broker.ControllerOnly() || slices.Contains(v.Links.Demoted, n.id)
 	})
 	if len(candidates) == 0 {
@@ -103,23 +125,39 @@ func (v *pass) chooseVoter(members []Member, lost event.NodeID) (best event.Vote
 	}
 	return slices.MinFunc(candidates, func(a, b Member) int {
 		x, y := v.Image.Broker(a.ID.Node), v.Image.Broker(b.ID.Node)
-		return cmp.Or(inRack[x.Rack]-inRack[y.Rack], cmp.Compare(x.Node, y.Node))
+		return cmp.Or(inRack[x.Rack]-inRack[y.Rack], v.compareVoters(x.Node, y.Node))
 	}).ID, true
 }
 
-func (v *pass) changeVoter(id event.VoterID, add bool, lost event.NodeID) bool {
+// compareVoters orders nodes by their claim to a vote. The configuration files list the original voters, and a
+// cordoned broker may be about to leave.
+func (v *pass) compareVoters(a, b event.NodeID) int {
+	rank := func(id event.NodeID) int {
+		switch {
+		case slices.Contains(v.Image.QuorumGoal().Voters, id):
+			return 0
+		case !v.Image.IsCordoned(id):
+			return 1
+		}
+		return 2
+	}
+	return cmp.Or(rank(a)-rank(b), cmp.Compare(a, b))
+}
+
+// changeVoter adds or removes id in order to replace the voter old, and reports whether the quorum has accepted that.
+func (v *pass) changeVoter(id event.VoterID, add bool, old event.NodeID, why string) bool {
 	v.checkVoterChange(id, add)
 	switch refusal := v.Quorum.Change(id, add); {
 	case refusal != "":
-		v.waitFor(WaitVoterRefused, lost, 0, "voter %d is lost, and cannot be replaced yet: %s", lost, refusal)
+		v.waitFor(WaitVoterRefused, old, 0, "voter %d %s, but the quorum cannot change yet: %s", old, why, refusal)
 		return false
 	case add:
 		v.out.Hit("heal/voter-added")
-		v.act(ActionAddVoter, id.Node, 0, "node %d becomes a voter, because voter %d is lost. Update "+
-			"controller.quorum.voters in the configuration files", id.Node, lost)
+		v.act(ActionAddVoter, id.Node, 0, "node %d becomes a voter, because voter %d %s. Update "+
+			"controller.quorum.voters in the configuration files", id.Node, old, why)
 	default:
 		v.out.Hit("heal/voter-removed")
-		v.act(ActionRemoveVoter, id.Node, 0, "node %d stops being a voter, because it is lost", id.Node)
+		v.act(ActionRemoveVoter, id.Node, 0, "node %d stops being a voter, because it %s", id.Node, why)
 	}
 	return true
 }
@@ -127,15 +165,16 @@ func (v *pass) changeVoter(id event.VoterID, add bool, lost event.NodeID) bool {
 // checkVoterChange checks HL-4.
 func (v *pass) checkVoterChange(id event.VoterID, add bool) {
 	members := v.Quorum.Members()
-	voters := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.IsVoter })
+	voters := votersOf(members)
 	isSpare := func(m Member) bool { return m.ID == id && !m.IsVoter && m.CaughtUp }
 	isLost := func(m Member) bool { return m.ID == id && v.isLostVoter(m) }
+	isSurplus := v.hasSurplusVoter(voters) && v.allSteady(voters)
 	switch {
 	case v.isPaused():
 		invariant.Violated("HL-4: voter %d changes while healing is paused", id.Node)
 	case add && !slices.ContainsFunc(members, isSpare):
 		invariant.Violated("HL-4: node %d becomes a voter, but is no caught-up observer in %+v", id.Node, members)
-	case !add && (len(voters)%2 == 1 || !slices.ContainsFunc(voters, isLost)):
+	case !add && (len(voters)%2 == 1 || !isSurplus && !slices.ContainsFunc(voters, isLost)):
 		invariant.Violated("HL-4: node %d is removed from the voters %+v", id.Node, voters)
 	}
 }

@@ -1,7 +1,7 @@
 // Package planner decides which brokers should hold each partition. Self-healing, continuous balancing and the
 // commands that drain and rebalance brokers all use it.
 //
-//	Cluster --> New --> Planner --+-- Replace, Relieve: one replica at a time --+--> Replicas, Usage
+//	Cluster --> New --> Planner --+-- Replace, Relieve, Spread: one replica ----+--> Replicas, Usage
 //	                              '-- Balance: racks, bytes, traffic, leaders --'
 //
 // A Planner holds an assignment in memory and changes it one replica at a time, so each choice accounts for the

@@ -137,19 +137,32 @@ func (pl *Planner) Usage(node event.NodeID) Usage {
 // Replace moves partition i off broker from, which must have a replica, and returns the broker that takes its place. It
 // prefers the rack with the fewest other replicas, and then the least loaded broker.
 func (pl *Planner) Replace(i int, from event.NodeID) (event.NodeID, Refusal) {
-	return pl.moveToBest(&pl.partitions[i], pl.byNode[from], false)
+	return pl.moveToBest(&pl.partitions[i], pl.byNode[from], len(pl.partitions[i].Replicas))
 }
 
 // Relieve is Replace for a replica that still works. It does not make the partition depend more on one rack.
 func (pl *Planner) Relieve(i int, from event.NodeID) (event.NodeID, Refusal) {
-	return pl.moveToBest(&pl.partitions[i], pl.byNode[from], true)
+	p, h := &pl.partitions[i], pl.byNode[from]
+	return pl.moveToBest(p, h, p.inRack(h.Rack, h))
 }
 
-func (pl *Planner) moveToBest(p *partition, from *host, keepSpread bool) (event.NodeID, Refusal) {
+// Spread moves one replica of partition i from the rack that has the most, and there from the broker with the most
+// replicas, to a rack that has at least two fewer.
+func (pl *Planner) Spread(i int) (from, to event.NodeID, refusal Refusal) {
+	p := &pl.partitions[i]
+	h := slices.MaxFunc(p.hosts, func(x, y *host) int {
+		return cmp.Or(p.inRack(x.Rack, x)-p.inRack(y.Rack, y), x.usage.Replicas-y.usage.Replicas)
+	})
+	to, refusal = pl.moveToBest(p, h, p.inRack(h.Rack, h)-1)
+	return h.Node, to, refusal
+}
+
+// moveToBest moves the replica on from to a rack that has at most maxInRack others.
+func (pl *Planner) moveToBest(p *partition, from *host, maxInRack int) (event.NodeID, Refusal) {
 	var to *host
 	refusal := NoBroker
 	for _, h := range pl.hosts {
-		if refusal == NoSpace && h.lacksRoom(p) || keepSpread && !p.keepsSpread(from, h) {
+		if refusal == NoSpace && h.lacksRoom(p) || p.inRack(h.Rack, from) > maxInRack {
 			continue // before canTake, which costs far more
 		}
 		switch eligible, fits := pl.canTake(p, h); {

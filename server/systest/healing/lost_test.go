@@ -29,13 +29,10 @@ func placement(t *testing.T, c *target.Cluster) (text string) {
 // Five brokers with three voters are restarted in turn, and then lose two voters with their disks, one after the other.
 func TestLostBrokers(t *testing.T) {
 	t.Parallel()
-	c := start(t, process.DataDirs(t, 5), "replica.replacement.timeout.ms=30000")
-	for _, node := range []string{"4", "5"} {
-		target.Eventually(t, maxWait, func() error {
-			_, err := c.Try(t, 0, "cluster remove-voter "+node)
-			return err
-		})
-	}
+	const timeout = "replica.replacement.timeout.ms=30000"
+	c := start(t, process.DataDirs(t, 3), timeout)
+	addObserver(t, c, timeout)
+	addObserver(t, c, timeout)
 	l, verify := startLoad(t, c, ledger.Config{
 		Partitions: testsize.Pick(10, 10, 60), Clients: 2, Window: 500, Size: 1000, Burst: testsize.Pick(2, 2, 10),
 		Pause: 20 * time.Millisecond,
@@ -91,6 +88,26 @@ func TestLostBrokers(t *testing.T) {
 	if described := c.Run(t, 0, "topic describe "+topic); strings.Contains(described, "throttled") {
 		t.Errorf("a throttle is left:\n%s", described)
 	}
+}
+
+// The only spare node is one whose vote an operator has removed.
+func TestRemovedVoterStaysAnObserver(t *testing.T) {
+	t.Parallel()
+	c := start(t, process.DataDirs(t, 3))
+	addObserver(t, c)
+	for _, command := range []string{"cluster add-voter 4", "cluster remove-voter 1"} {
+		target.Eventually(t, maxWait, func() error {
+			_, err := c.Try(t, 0, command)
+			return err
+		})
+	}
+	setConfig(t, c, "replica.replacement.timeout.ms", "1000")
+	destroy(t, c, 4)
+	awaitStatus(t, c, "a lasting lack of a spare voter", func(s *admin.Cluster) bool {
+		return slices.ContainsFunc(s.Healing.Waits, func(n admin.HealingNote) bool {
+			return n.Kind == "no-spare-voter" && time.Since(n.Time) > 2*time.Second
+		})
+	})
 }
 
 // Maintenance holds a replacement back. Afterwards, the copy runs at the throttled rate.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -32,13 +33,34 @@ const (
 	maxWait = 3 * time.Minute
 )
 
-// start starts a broker for each data directory. By default, the tests work however full the machine's disk is.
+// start starts a broker for each data directory.
 func start(t *testing.T, data []string, properties ...string) *target.Cluster {
+	return target.Start(t, highwater, target.Options{Data: data, Properties: withDefaults(properties)})
+}
+
+// addObserver starts a further broker, which has no vote.
+func addObserver(t *testing.T, c *target.Cluster, properties ...string) {
+	var voters []string
+	for _, m := range awaitStatus(t, c, "a healthy cluster", isHealthy).Quorum.Voters() {
+		voters = append(voters, fmt.Sprintf("%d@%s", m.Node, m.Address))
+	}
+	config := filepath.Join(t.TempDir(), "server.properties")
+	target.Must(t, os.WriteFile(config, []byte(strings.Join(withDefaults(properties), "\n")), 0o600))
+	b := process.New(t, highwater, process.DataDirs(t, 1)[0], "--node-id", fmt.Sprint(len(c.Brokers)+1),
+		"--quorum", strings.Join(voters, ","), "--shards", "1", "--config", config,
+		"--listen", "{address},CONTROLLER://"+process.FreeAddress(t))
+	b.Start(t)
+	c.Brokers = append(c.Brokers, b)
+	c.Nodes = append(c.Nodes, target.Node{Process: b, Address: b.Address, Data: b.Data})
+}
+
+// withDefaults adds the properties with which the tests work however full the machine's disk is.
+func withDefaults(properties []string) []string {
 	properties = append(properties, "journal.bytes=67108864", "log.reserve.bytes=0")
 	if !strings.Contains(strings.Join(properties, " "), "disk.full.percent") {
 		properties = append(properties, "self.healing.disk.full.percent=100")
 	}
-	return target.Start(t, highwater, target.Options{Data: data, Properties: properties})
+	return properties
 }
 
 func setConfig(t *testing.T, c *target.Cluster, key, value string) {
