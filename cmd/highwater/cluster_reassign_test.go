@@ -38,7 +38,15 @@ func testReassignCommands(must func(code int, want string, args ...string) strin
 	}
 	must(cli.ExitOK, "NEW REPLICAS", "cluster", "drain", "2", "--plan")
 	must(cli.ExitOK, "reassignment accepted", "cluster", "drain", "2", "--wait", "1m")
+	must(cli.ExitOK, "created", "topic", "create", "later", "--partitions", "8", "--replication-factor", "1")
 	must(cli.ExitOK, "broker 2 hosts no partitions", "cluster", "drain", "2", "--plan")
+	must(cli.ExitOK, "deleted", "topic", "delete", "later")
+	const undo = "cluster config unset cordoned.log.dirs --broker 2"
+	must(cli.ExitFinding, undo, "cluster", "status")
+	must(cli.ExitOK, "", strings.Fields(undo)...)
+	must(cli.ExitOK, undo, "cluster", "rebalance", "--exclude", "2", "--execute")
+	reassign(cli.ExitError, "cordoned", "moved=1,2")
+	must(cli.ExitOK, "", strings.Fields(undo)...)
 	reassign(cli.ExitOK, "reassignment accepted", "moved=1,2", "--wait", "1m")
 	must(cli.ExitError, "a replica on every other live broker", "cluster", "drain", "2")
 	must(cli.ExitOK, "led by its preferred replica", "cluster", "elect", "moved")

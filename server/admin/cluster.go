@@ -94,6 +94,8 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
 	c.checkRedundancy(ctx, cl, topics)
+	c.checkRacks(topics)
+	c.checkDrained(ctx, cl)
 	c.checkTrash(ctx, view.source)
 	return c, topics, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/controller/planner"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // PlanDrain computes the reassignments that move every replica off node; pass them to Reassign to start them. It
@@ -39,6 +40,49 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 			len(stuck), summarize(stuck))
 	}
 	return moves, current, nil
+}
+
+// Cordon keeps new replicas off a broker, which need not be running (KIP-1066). It returns the command that undoes it.
+func Cordon(ctx context.Context, cl *kgo.Client, node int32) (undo string, err error) {
+	changes := []ConfigChange{{Key: metadata.CordonedDirs, Value: new("*")}}
+	if err := AlterBrokerConfigs(ctx, cl, node, changes, false); err != nil {
+		return "", fmt.Errorf("cordon broker %d, so that it stays empty: %w", node, err)
+	}
+	for _, old := range changes[0].Before {
+		if old.Source == SourceBroker && old.Value != nil && *old.Value != "*" {
+			return fmt.Sprintf("highwater cluster config set %s=%q --broker %d", old.Key, *old.Value, node), nil
+		}
+	}
+	return uncordonCommand(node), nil
+}
+
+func uncordonCommand(node int32) string {
+	return fmt.Sprintf("highwater cluster config unset %s --broker %d", metadata.CordonedDirs, node)
+}
+
+// WarningDrained is the Finding.ID for running brokers that are empty and cordoned.
+const WarningDrained = "broker-drained"
+
+// checkDrained adds that warning. A cordon belongs to the node ID, so it would surprise the operator of a new broker.
+func (c *Cluster) checkDrained(ctx context.Context, cl *kgo.Client) {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	var drained []int32
+	for _, b := range c.Brokers {
+		if b.Replicas > 0 || b.Fenced || !b.mayDescribe {
+			continue
+		}
+		resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, cl.Broker(int(b.Node)))
+		isOpen := func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned }
+		if err == nil && len(resp.Dirs) > 0 && !slices.ContainsFunc(resp.Dirs, isOpen) {
+			drained = append(drained, b.Node)
+		}
+	}
+	if len(drained) > 0 {
+		c.Warnings = append(c.Warnings, Finding{WarningDrained, len(drained), fmt.Sprintf(
+			"brokers %v are cordoned, and stay empty. To use one again, run: %s", drained,
+			uncordonCommand(drained[0]))})
+	}
 }
 
 // CheckSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other

@@ -132,6 +132,7 @@ var remedies = map[string]string{
 	admin.FindingUnderReplicated:  "Start any stopped broker. If all are running, check the followers' disks.",
 	admin.FindingUnderMinISR:      "Start the missing replicas. Writes resume when they have caught up.",
 	admin.FindingInternalReplicas: "Start all brokers, and the controller adds replicas.",
+	admin.FindingVoterRacks:       "Bring the missing rack back, or move a vote to another rack.",
 	admin.FindingVoterLagging:     "Check that the voter is running, and can reach the active controller.",
 	admin.FindingVoterReplaced:    "Let it catch up, and follow its progress with `highwater cluster quorum`.",
 	admin.FindingNoSpareVoter: "Do not restart a voter now. Restore the missing one, or add one with " +

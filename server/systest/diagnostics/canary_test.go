@@ -129,6 +129,7 @@ func TestCanary_FollowsTheCluster(t *testing.T) {
 	target.Until(t, timeout, "broker 4 to be fenced", func() bool {
 		return k.value(`unprobed_seconds{broker="4"}`) == 0
 	})
+	s.await("admin", 0, "cluster config unset cordoned.log.dirs --broker 4")
 	added.Start(t) // A broker that returns gets a partition again.
 	k.awaitProbes(4)
 	added.Stop(t)

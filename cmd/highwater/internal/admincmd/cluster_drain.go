@@ -22,6 +22,9 @@ func newClusterDrain() *cobra.Command {
 preferring a different rack from the other replicas, then the least loaded broker. The drained
 broker keeps serving meanwhile.
 
+The broker is cordoned first, so it gets no new replica, even after a restart, until you run
+'cluster config unset cordoned.log.dirs --broker NODE'.
+
 --plan prints the reassignments without starting them. Add --output json for the format that
 'cluster reassign --plan' reads.`,
 		Example: `  highwater cluster drain 3 --plan
@@ -48,7 +51,10 @@ broker keeps serving meanwhile.
 					plan := admin.ReassignmentPlan{Version: 1, Partitions: moves}
 					return r.out.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { printMoves(w, node, all, moves) })
 				}
-				return r.submit(cmd, ctx, cl, moves)
+				if r.out.IsDryRun() {
+					return r.submit(cmd, ctx, cl, moves)
+				}
+				return r.drain(cmd, ctx, cl, node)
 			})
 			if err != nil {
 				return err
@@ -62,6 +68,39 @@ broker keeps serving meanwhile.
 	cmd.Flags().BoolVar(&planOnly, "plan", false, "print the reassignments without starting them")
 	addWaitFlag(cmd, &r.wait)
 	return cmd
+}
+
+// drain cordons a broker and starts its moves. It plans them afterwards, to include the topics created until then.
+func (r *reassigner) drain(cmd *cobra.Command, ctx context.Context, cl *kgo.Client, node int32) error {
+	if err := cordon(ctx, cl, cmd.ErrOrStderr(), node); err != nil {
+		return err
+	}
+	moves, _, err := admin.PlanDrain(ctx, cl, node)
+	if err != nil {
+		return err
+	}
+	if err := r.submit(cmd, ctx, cl, moves); err != nil {
+		return err
+	}
+
+	// The broker is empty only when the moves that were already leaving it have finished too.
+	moving, err := admin.ListReassignments(ctx, cl)
+	for _, m := range moving {
+		same := func(a admin.Assignment) bool { return a.Topic == m.Topic && a.Partition == m.Partition }
+		if slices.Contains(m.Removing, node) && !slices.ContainsFunc(moves, same) {
+			r.submitted = append(r.submitted, m.Assignment)
+		}
+	}
+	return err
+}
+
+// cordon keeps new replicas off a broker, and says how to undo that.
+func cordon(ctx context.Context, cl *kgo.Client, w io.Writer, node int32) error {
+	undo, err := admin.Cordon(ctx, cl, node)
+	if err == nil {
+		cli.Linef(w, "broker %d is cordoned, and gets no new replicas. To undo that, run: %s", node, undo)
+	}
+	return err
 }
 
 func printMoves(w io.Writer, node int32, all, moves []admin.Assignment) {

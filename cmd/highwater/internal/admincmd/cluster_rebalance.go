@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/rebalance"
 )
 
@@ -55,7 +57,7 @@ To run exactly the plan that you reviewed, save it with --output json and pass i
 	f.BoolVar(&c.execute, "execute", false, "run the plan and wait until it completes")
 	f.BoolVar(&c.cancel, "cancel", false, "cancel all reassignments in progress and remove the throttles")
 	f.StringVar(&c.file, "plan", "", "use the plan in a JSON `FILE`")
-	f.Int32SliceVar(&c.exclude, "exclude", nil, "move all replicas off these `BROKERS`")
+	f.Int32SliceVar(&c.exclude, "exclude", nil, "move all replicas off these `BROKERS`, and cordon them")
 	f.Float64Var(&c.tolerance, "tolerance", 10, "accepted distance from the mean, in `PERCENT`")
 	f.StringVar(&c.throttle, "throttle", "50MB", "`BYTES` per second that each broker may copy; 0 for no limit")
 	f.IntVar(&c.maxMoves, "max-moves", 8, "`NUMBER` of replicas that each broker copies at a time")
@@ -92,6 +94,9 @@ func (c *rebalancer) run(cmd *cobra.Command) error {
 	if err != nil || !c.execute {
 		return err
 	}
+	if err := c.cordonExcluded(cmd, plan); err != nil {
+		return err
+	}
 	cl, err := c.Open(cmd.Context())
 	if err != nil {
 		return err
@@ -107,6 +112,28 @@ func (c *rebalancer) run(cmd *cobra.Command) error {
 	}
 	cli.Linef(cmd.ErrOrStderr(), "rebalance complete")
 	return nil
+}
+
+// cordonExcluded keeps the registered brokers that the plan empties from filling again.
+func (c *rebalancer) cordonExcluded(cmd *cobra.Command, plan *rebalance.Plan) error {
+	excluded := slices.Clone(c.exclude) // The plan omits a broker that is empty already.
+	for _, b := range plan.Brokers {
+		if b.Excluded {
+			excluded = append(excluded, b.Node)
+		}
+	}
+	if len(excluded) == 0 {
+		return nil
+	}
+	return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		cluster, err := admin.DescribeCluster(ctx, cl)
+		for i := 0; err == nil && i < len(cluster.Brokers); i++ {
+			if node := cluster.Brokers[i].Node; slices.Contains(excluded, node) {
+				err = cordon(ctx, cl, cmd.ErrOrStderr(), node)
+			}
+		}
+		return err
+	})
 }
 
 func (c *rebalancer) runCancel(cmd *cobra.Command) error {

@@ -54,6 +54,7 @@ scripts:
   voter-lagging                 a voter has not caught up with the metadata log for 5s
   voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority
+  voters-share-rack             the quorum depends on one rack, although three have nodes that could vote
   canary-failing                a canary's writes, reads or connections have failed for 30s
   canary-violation              a canary has found a record lost, duplicated, reordered or corrupted
   internal-topics-few-replicas  offsets, transactions or schemas have fewer replicas than the cluster should give them
@@ -61,6 +62,7 @@ scripts:
 The warning topics-few-replicas lists topics with one replica, or fewer than the default. It does not
 change the exit code. Neither do the lines on self-healing, which say what the controller has done, and
 what it is waiting for. Neither do canary-silent and canary-unprobed; see 'highwater canary'.
+Other warnings are replicas-share-rack, for partitions that could be spread better, and broker-drained.
 
 With --restart, report instead whether stopping that broker would interrupt service:
 
