@@ -54,7 +54,8 @@ groups:
           description: Find it with `highwater topic describe`. Check `highwater cluster status --restart N` before any restart.
       - alert: HighwaterHealingBlocked
         expr: >-
-          max by (job, reason) (highwater_healing_waiting{reason=~"no-spare-.*|no-space|nothing-to-move|move-stalled"}
+          max by (job, reason) (highwater_healing_waiting{
+          reason=~"no-spare-.*|no-space|nothing-to-move|move-stalled|leader-damaged|replica-diverged"}
           or highwater_healing_paused{reason="too-many-down"}) > 0
         for: 15m
         labels: {severity: warning}
