@@ -131,6 +131,11 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 		return describePartition(im, r.Topic, r.Partition)
 	case *metadata.MirrorRecord:
 		return describeMirror(r)
+	case *metadata.FenceRecord:
+		if r.Mirror == "" {
+			return "remove the fence of topic " + im.StoredTopic(r.Topic).Name
+		}
+		return "fence topic " + im.StoredTopic(r.Topic).Name + " for mirror " + r.Mirror
 	case *metadata.OriginRecord:
 		if t := im.StoredTopic(r.Topic); t != nil {
 			return "topic " + t.Name + " of mirror " + r.Origin.Mirror

@@ -24,6 +24,10 @@ func (a access) screenOperation(req event.Request) Decision {
 		return whole(req, a.changeMirror(req.Mirror, false))
 	case *event.FailBack: // It discards records.
 		return whole(req, a.changeMirror(req.Origin.Mirror, true))
+	case *event.FenceTopic, *event.RemoveFences, *event.EnforceFences:
+		return whole(req.(event.Operation), cmp.Or(a.cluster(event.ACLAlter), a.cluster(event.ACLAlterConfigs)))
+	case *event.ListFences:
+		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.CreateMirrorTopic:
 		return whole(req, cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name)))
 	case *event.DescribeMirrors:

@@ -42,6 +42,10 @@ func TestOperations_NeedEveryPermission(t *testing.T) {
 		&event.PromoteTopic{}:                 {configure},
 		&event.DeleteMirror{}:                 {configure},
 		&event.FailBack{ValidateOnly: true}:   {configure, alter},
+		&event.FenceTopic{}:                   {configure, alter},
+		&event.RemoveFences{}:                 {configure, alter},
+		&event.EnforceFences{}:                {configure, alter},
+		&event.ListFences{}:                   {onCluster(event.ACLDescribeConfigs)},
 		&event.CreateMirrorTopic{Name: "a"}:   {configure, create},
 		&event.DescribeMirrors{}:              {onCluster(event.ACLDescribeConfigs)},
 	} {

@@ -83,6 +83,11 @@ func (c *Controller) dispatchOperation(im *metadata.Image, req event.Body) ([]me
 	case *event.DeleteMirror:
 		records, rej = deleteMirror(im, req)
 		validateOnly = req.ValidateOnly
+	case *event.FenceTopic:
+		records, rej = fenceTopic(im, req.Fence)
+	case *event.RemoveFences:
+		records = removeFences(im, req.Mirror)
+		validateOnly = req.ValidateOnly
 	case *event.FailBack:
 		records, rej = failBack(im, req)
 		validateOnly = req.ValidateOnly

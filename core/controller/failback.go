@@ -8,7 +8,43 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// failBack truncates a topic and makes it part of a mirror, in one batch (ADR 0082).
+// fenceTopic makes a topic read-only (ADR 0100). Each partition begins a leader epoch, so a leader that responds in the
+// current epoch of a fenced topic has appended nothing but markers in it.
+func fenceTopic(im *metadata.Image, fence event.Fence) ([]metadata.Record, *rejection) {
+	t := im.Topic(fence.Topic)
+	if reason := metadata.BadTopicName(fence.Mirror); reason != "" {
+		return nil, reject(event.CodeInvalidRequest, "Mirror names follow the rules for topics: %s.", reason)
+	}
+	if rej := checkCanFailBack(im, fence.Topic); rej != nil {
+		return nil, rej
+	}
+	if p := t.Partition(0); p == nil || p.Leader == metadata.NoLeader || fence.Epoch != p.LeaderEpoch+1 {
+		return nil, reject(event.CodeInvalidUpdateVersion, "The leader of %s-0 is changing: retry.", t.Name)
+	}
+
+	records := []metadata.Record{new(metadata.FenceRecord(fence))}
+	minISR := im.MinISR()
+	for p := range t.Partitions() {
+		if p.Leader != metadata.NoLeader { // Otherwise its election begins the epoch.
+			change := newPartitionChange(minISR, t, p)
+			change.bumpLeaderEpoch = true
+			records = append(records, change.buildRecord())
+		}
+	}
+	return records, nil
+}
+
+// removeFences includes the topics in the trash, so that they are writable if they are undeleted.
+func removeFences(im *metadata.Image, mirror string) (records []metadata.Record) {
+	for t := range im.StoredTopics() {
+		if t.IsFenced() && t.Fence().Mirror == mirror {
+			records = append(records, &metadata.FenceRecord{Topic: t.ID})
+		}
+	}
+	return records
+}
+
+// failBack truncates a fenced topic and makes it part of a mirror, in one batch (ADR 0082).
 //
 // Each leader becomes the only electable replica, as in an unclean election. The others join the ISR again once their
 // logs match its log, so the replicas agree even if some cannot truncate theirs in place.
@@ -46,7 +82,7 @@ func failBack(im *metadata.Image, req *event.FailBack) ([]metadata.Record, *reje
 			})
 		}
 	}
-	return records, nil
+	return append(records, &metadata.FenceRecord{Topic: t.ID}), nil
 }
 
 // checkFailBack validates a failback of t, which may be nil, except for its partitions.
@@ -58,19 +94,35 @@ func checkFailBack(im *metadata.Image, m *metadata.Mirror, t *metadata.Topic, re
 	case known != "" && known != req.Origin.SourceCluster():
 		return reject(code, "Mirror %q copies from cluster %s, not %.100s: choose another mirror.",
 			m.Name, known, req.Origin.SourceCluster())
-	case t == nil:
-		return reject(changed, "Topic %s has been deleted: plan the failback again.", metadata.IDString(req.Topic))
+	}
+	if rej := checkCanFailBack(im, req.Topic); rej != nil {
+		return rej
+	}
+	switch fence := (event.Fence{Topic: t.ID, Mirror: m.Name, Epoch: req.FenceEpoch}); {
 	case int(t.Count()) != len(req.Partitions):
 		return reject(changed, "Topic %q has %d partitions, not %d: plan the failback again.",
 			t.Name, t.Count(), len(req.Partitions))
+	case slices.Contains(req.Origin.Clusters, im.ClusterID()):
+		return reject(code, "Topic %q cannot be a copy of its own cluster.", t.Name)
+	case t.Fence() != fence && !req.ValidateOnly:
+		return reject(changed, "Topic %q has not been read-only since it was examined: plan the failback again.",
+			t.Name)
+	}
+	return nil
+}
+
+// checkCanFailBack returns why no failback may fence or truncate a topic, or nil.
+func checkCanFailBack(im *metadata.Image, id event.UUID) *rejection {
+	const code, changed = event.CodePolicyViolation, event.CodeInvalidUpdateVersion
+	switch t := im.Topic(id); {
+	case t == nil:
+		return reject(changed, "Topic %s has been deleted: plan the failback again.", metadata.IDString(id))
 	case im.IsMirrored(t.Name):
 		return reject(changed, "Topic %q is already written by a mirror: plan the failback again.", t.Name)
 	case im.IsProtected(t.Name):
 		return reject(code, "Topic %q has %s=true: set that to false first.", t.Name, metadata.DeletionProtection)
 	case metadata.InternalTopic(t.Name) && t.Name != metadata.SchemasTopic:
 		return reject(code, "Topic %q is internal, and cannot be mirrored.", t.Name)
-	case slices.Contains(req.Origin.Clusters, im.ClusterID()):
-		return reject(code, "Topic %q cannot be a copy of its own cluster.", t.Name)
 	}
 	return nil
 }

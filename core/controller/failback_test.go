@@ -8,15 +8,18 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// withFailBack returns an image with the promoted topic t, and a valid request to make it part of the mirror back.
+// withFailBack returns an image with the fenced topic t, and a valid request to make it part of the mirror back.
 func withFailBack(t *testing.T) (*metadata.Image, *event.FailBack) {
 	im, _ := withMirror(t)
 	back := newMirror("back")
 	back.SourceCluster = "standby"
 	im, _ = operate(im, &event.PromoteMirror{Mirror: "m", Force: true}, back)
+	fence := nextFence(im)
+	im, _ = operate(im, fence)
 	topic := im.TopicNamed("t")
 	return im, &event.FailBack{
-		Topic: topic.ID, Origin: event.Origin{Mirror: "back", Clusters: []string{"standby"}},
+		FenceEpoch: fence.Fence.Epoch,
+		Topic:      topic.ID, Origin: event.Origin{Mirror: "back", Clusters: []string{"standby"}},
 		Partitions: []event.Truncation{{Epoch: topic.Partition(0).LeaderEpoch + 1}},
 	}
 }
@@ -86,5 +89,31 @@ func TestFailBack_RestartsAnEmptyRemoteLog(t *testing.T) {
 	}
 	if _, reason := failBack(8); !strings.Contains(reason, "is in remote storage") {
 		t.Errorf("with a remote record, the result is %q", reason)
+	}
+}
+
+func nextFence(im *metadata.Image) *event.FenceTopic {
+	t := im.TopicNamed("t")
+	return &event.FenceTopic{Fence: event.Fence{Topic: t.ID, Mirror: "back", Epoch: t.Partition(0).LeaderEpoch + 1}}
+}
+
+func TestFailBack_NeedsAnUninterruptedFence(t *testing.T) {
+	im, req := withFailBack(t)
+	first := &event.FenceTopic{Fence: im.TopicNamed("t").Fence()}
+	if done, reason := operate(im, &event.RemoveFences{Mirror: "other"}, req); done.TopicNamed("t").IsFenced() ||
+		!done.IsMirrored("t") {
+		t.Errorf("the failback has not replaced the fence with the mirror: %s", reason)
+	}
+
+	canceled, _ := operate(im, &event.RemoveFences{Mirror: "back"})
+	if again, _ := operate(canceled, first); again.TopicNamed("t").IsFenced() {
+		t.Error("a delayed duplicate has fenced the topic again")
+	}
+	refenced, _ := operate(canceled, nextFence(canceled))
+	for _, im := range []*metadata.Image{canceled, refenced} {
+		req.Partitions[0].Epoch = nextFence(im).Fence.Epoch
+		if _, reason := operate(im, req); !strings.Contains(reason, "has not been read-only") {
+			t.Errorf("got %q with the fence %+v", reason, im.TopicNamed("t").Fence())
+		}
 	}
 }

@@ -77,8 +77,10 @@ type FailBack struct {
 	Origin Origin `wire:"2"` // The controller sets its MirrorID.
 	// Partitions has one element for each partition, in order. Its Epoch must follow the current leader epoch.
 	Partitions []Truncation `wire:"3"`
-	// ValidateOnly also accepts a mirror that has yet to be created.
+	// ValidateOnly also accepts a mirror that has yet to be created, and a topic without a fence.
 	ValidateOnly bool `wire:"4"`
+	// FenceEpoch is the Epoch of the topic's fence, which the failback removes.
+	FenceEpoch int32 `wire:"5"`
 }
 
 // CreateMirrorTopic creates a topic that only the mirror in Origin may write. A client may send it for a restore

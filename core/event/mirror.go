@@ -8,6 +8,7 @@ const (
 	NotMirrored MirrorRole = iota
 	Mirrored               // only the mirror may change the log
 	Promoted               // writable, but the log may have open transactions of the source's producers
+	FailingBack            // the topic has a Fence; only an Assignment has this role
 )
 
 // MirroredProducers is the bit that is set in the producer ID of a mirrored batch. No cluster allocates such IDs.

@@ -67,13 +67,31 @@ func FindOrigin(list []TopicOrigin, topic UUID) Origin {
 // StopCause says why the copy of a partition cannot continue. The values are stored, and appear in JSON output.
 type StopCause string
 
-// Causes of a stop. A copy can resume after the first three.
+// Causes of a stop. A copy can resume after any but StopDiverged and StopTooLarge.
 const (
 	StopDeleted   StopCause = "deleted"   // the source has deleted records before they were copied
 	StopCompacted StopCause = "compacted" // the source may have removed tombstones before they were copied
 	StopRecreated StopCause = "recreated" // the source's topic has another ID
 	StopDiverged  StopCause = "diverged"  // the source's log no longer has the records that were copied
 	StopTooLarge  StopCause = "too-large" // a batch or an offset of the source exceeds a limit
+	// StopHanging means that the copy has an open transaction which the source does not have, and so will never end.
+	StopHanging StopCause = "hanging-transaction"
+)
+
+// FailureCause says why the last attempt to copy a partition failed. The values are stored, and appear in JSON output.
+type FailureCause string
+
+// Causes of a failure. The copy continues by itself once the cause has ended.
+const (
+	FailUnreachable FailureCause = "unreachable" // the source does not respond, or rejects the credentials
+	FailDenied      FailureCause = "denied"      // the mirror's user lacks a permission
+	FailUnavailable FailureCause = "unavailable" // the source has no leader that serves the partition
+	FailMissing     FailureCause = "missing"     // the source does not have the topic
+	FailChanged     FailureCause = "changed"     // a truncation or another topic ID has yet to be confirmed
+	FailUnreadable  FailureCause = "unreadable"  // a batch is corrupt, or has an obsolete format
+	FailMemory      FailureCause = "memory"      // a batch decompresses to more than the broker allows
+	FailNoRoom      FailureCause = "no-room"     // the skipped offsets are too few for the abort markers
+	FailTarget      FailureCause = "target"      // this cluster cannot append, or cannot read the checkpoints
 )
 
 // MirrorCheckpoint is what the leader of a mirrored partition reports about it. It is stored as a committed offset of
@@ -104,6 +122,8 @@ type MirrorCheckpoint struct {
 	// Clean is the lowest offset below which a leader of the source had compacted its log when it served the copy. The
 	// copy needs no tombstone below it. It is 0 if the source does not report that, as Kafka does not.
 	Clean int64 `wire:"18"`
+	// Failure is "" unless the state is failing.
+	Failure FailureCause `wire:"19"`
 }
 
 // SkippedOffsets is the offsets [From, To).

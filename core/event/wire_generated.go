@@ -98,10 +98,16 @@ func newMessage(name string) wire.Named {
 		return new(ElectLeaders)
 	case "ElectLeadersReply":
 		return new(ElectLeadersReply)
+	case "EnforceFences":
+		return new(EnforceFences)
+	case "EnforceFencesReply":
+		return new(EnforceFencesReply)
 	case "EvictTopics":
 		return new(EvictTopics)
 	case "FailBack":
 		return new(FailBack)
+	case "FenceTopic":
+		return new(FenceTopic)
 	case "Forward":
 		return new(Forward)
 	case "Forwarded":
@@ -116,6 +122,10 @@ func newMessage(name string) wire.Named {
 		return new(ListDeletedTopics)
 	case "ListDeletedTopicsReply":
 		return new(ListDeletedTopicsReply)
+	case "ListFences":
+		return new(ListFences)
+	case "ListFencesReply":
+		return new(ListFencesReply)
 	case "PIDBlock":
 		return new(PIDBlock)
 	case "PIDRequest":
@@ -138,6 +148,8 @@ func newMessage(name string) wire.Named {
 		return new(RelayTxn)
 	case "RelayTxnReply":
 		return new(RelayTxnReply)
+	case "RemoveFences":
+		return new(RemoveFences)
 	case "RemoveVoter":
 		return new(RemoveVoter)
 	case "ReportBackup":
@@ -657,6 +669,26 @@ func (m *Endpoint) WireFields(c *wire.Codec) {
 	wire.Field(c, 4, &m.Security, wire.Int)
 }
 
+func (m *EnforceFences) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Groups, wire.Bool)
+	wire.List(c, 2, &m.Fences, wire.Nested)
+	wire.List(c, 3, &m.Producers, wire.Int)
+	wire.Field(c, 4, &m.ListOnly, wire.Bool)
+}
+func (*EnforceFences) WireName() string { return "EnforceFences" }
+func (*EnforceFences) body()            {}
+func (*EnforceFences) operation()       {}
+
+func (m *EnforceFencesReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.List(c, 2, &m.Partitions, wire.Int)
+	wire.Field(c, 3, &m.Total, wire.Int)
+	wire.List(c, 4, &m.Producers, wire.Int)
+	wire.List(c, 5, &m.Transactions, wire.String)
+}
+func (*EnforceFencesReply) WireName() string { return "EnforceFencesReply" }
+func (*EnforceFencesReply) body()            {}
+
 func (m *EvictTopics) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.Topics, wire.UUID)
 }
@@ -668,6 +700,7 @@ func (m *FailBack) WireFields(c *wire.Codec) {
 	wire.Field(c, 2, &m.Origin, wire.Nested)
 	wire.List(c, 3, &m.Partitions, wire.Nested)
 	wire.Field(c, 4, &m.ValidateOnly, wire.Bool)
+	wire.Field(c, 5, &m.FenceEpoch, wire.Int)
 }
 func (*FailBack) WireName() string { return "FailBack" }
 func (*FailBack) body()            {}
@@ -688,6 +721,24 @@ func (m *FeatureUpdate) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Name, wire.String)
 	wire.Field(c, 2, &m.Level, wire.Int)
 	wire.Field(c, 3, &m.Mode, wire.Int)
+}
+
+func (m *Fence) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Topic, wire.UUID)
+	wire.Field(c, 2, &m.Mirror, wire.String)
+	wire.Field(c, 3, &m.Epoch, wire.Int)
+}
+
+func (m *FenceTopic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Fence, wire.Nested)
+}
+func (*FenceTopic) WireName() string { return "FenceTopic" }
+func (*FenceTopic) body()            {}
+func (*FenceTopic) operation()       {}
+
+func (m *FencedTopic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.Fence, wire.Nested)
 }
 
 func (m *Forward) WireFields(c *wire.Codec) {
@@ -795,6 +846,19 @@ func (m *ListDeletedTopicsReply) WireFields(c *wire.Codec) {
 func (*ListDeletedTopicsReply) WireName() string { return "ListDeletedTopicsReply" }
 func (*ListDeletedTopicsReply) body()            {}
 
+func (m *ListFences) WireFields(c *wire.Codec) {
+}
+func (*ListFences) WireName() string { return "ListFences" }
+func (*ListFences) body()            {}
+func (*ListFences) operation()       {}
+
+func (m *ListFencesReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.List(c, 2, &m.Topics, wire.Nested)
+}
+func (*ListFencesReply) WireName() string { return "ListFencesReply" }
+func (*ListFencesReply) body()            {}
+
 func (m *LoadReport) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Flush, wire.Int)
 	wire.List(c, 2, &m.Disks, wire.Nested)
@@ -851,6 +915,7 @@ func (m *MirrorCheckpoint) WireFields(c *wire.Codec) {
 	wire.Field(c, 16, &m.Reason, wire.String)
 	wire.Field(c, 17, &m.Floor, wire.Int)
 	wire.Field(c, 18, &m.Clean, wire.Int)
+	wire.Field(c, 19, &m.Failure, wire.String)
 }
 
 func (m *MirrorDefinition) WireFields(c *wire.Codec) {
@@ -1051,6 +1116,14 @@ func (m *RelayTxnReply) WireFields(c *wire.Codec) {
 }
 func (*RelayTxnReply) WireName() string { return "RelayTxnReply" }
 func (*RelayTxnReply) body()            {}
+
+func (m *RemoveFences) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Mirror, wire.String)
+	wire.Field(c, 2, &m.ValidateOnly, wire.Bool)
+}
+func (*RemoveFences) WireName() string { return "RemoveFences" }
+func (*RemoveFences) body()            {}
+func (*RemoveFences) operation()       {}
 
 func (m *RemoveVoter) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Cluster, wire.String)

@@ -107,6 +107,8 @@ func (e *Edit) apply(r Record) error {
 		return e.setQuota(r)
 	case *MirrorRecord:
 		return e.changeMirror(r)
+	case *FenceRecord:
+		return e.setFence(r)
 	case *OriginRecord:
 		return e.setOrigin(r)
 	case *BackupRecord:

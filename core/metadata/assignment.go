@@ -44,6 +44,9 @@ func (x *Assigner) selectTopic(t *Topic) {
 	x.topic, x.configs, x.limits = t, configs, limits
 	x.jitterMs = jitterMs
 	_, x.mirror = x.Image.Origin(t.Name)
+	if t.IsFenced() {
+		x.mirror = event.FailingBack
+	}
 }
 
 // Assignment is Image.Assignment.

@@ -65,6 +65,8 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &PurgeRecord{}, 0
 	case keyMirror:
 		return &MirrorRecord{}, 0
+	case keyFence:
+		return &FenceRecord{}, 0
 	case keyOrigin:
 		return &OriginRecord{}, 0
 	case keyBackup:

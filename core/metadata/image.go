@@ -80,6 +80,7 @@ type Topic struct {
 	DeletedMs  int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
 	firstName  string        // empty if the topic has never been deleted
 	origin     *event.Origin // nil unless a mirror has written the topic
+	fence      *event.Fence  // nil unless a failback is in progress
 	partitions sorted[int32, *Partition]
 }
 

@@ -40,7 +40,7 @@ func (p *partition) accept(result *event.FetchPartitionReply, sentMs int64) {
 	p.sourceStart = result.LogStart
 	if p.backlog == 0 { // Otherwise the append decides whether the attempt has succeeded.
 		p.progress.Started = !p.fresh
-		p.failure = ""
+		p.failure = attemptFailure{}
 	}
 	p.observeSourceEnd(result.HighWatermark, sentMs)
 }
@@ -168,7 +168,7 @@ func (p *partition) onTruncated(reason string) {
 		p.stop(event.StopDiverged, reason)
 		return
 	}
-	p.setFailure(reason)
+	p.setFailure(event.FailChanged, reason)
 	p.retryAt = p.manager.now + retryDelay()
 	p.link.refreshBy(p.manager.now)
 }

@@ -34,6 +34,10 @@ func (p *partition) checkpoint() Checkpoint {
 	}
 	c.Drained = c.Settled && p.drained()
 	c.State, c.Reason = p.reportedState()
+	c.Failure = ""
+	if c.State == Failing {
+		c.Failure = p.failure.cause
+	}
 	return c
 }
 
@@ -42,7 +46,7 @@ func (p *partition) drained() bool {
 	foundNothingLeft := p.link.promoting() && p.drainedAt == p.link.def.Revision
 	hasAllRecords := p.progress.End == p.position
 	trimmed := p.logStart >= p.wantedStart()
-	return foundNothingLeft && hasAllRecords && trimmed && !p.stopped()
+	return foundNothingLeft && hasAllRecords && trimmed && !p.stopped() && p.open.overdue == nil
 }
 
 // reportedState returns Checkpoint.State and Checkpoint.Reason.
@@ -50,8 +54,8 @@ func (p *partition) reportedState() (state, reason string) {
 	switch {
 	case p.stopped():
 		return Stopped, p.progress.Reason
-	case p.failure != "":
-		return Failing, p.failure
+	case p.failure.cause != "":
+		return Failing, p.failure.reason
 	case p.link.paused():
 		return Paused, ""
 	case !p.probed || p.sourceLeader.Node < 0 || p.progress.SourceEnd < 0:
@@ -143,7 +147,7 @@ func (cp *checkpointer) onLoaded(asked []*partition, found map[event.TP]Checkpoi
 	if failure != "" {
 		cp.loadAt = cp.link.manager.now + retryDelay()
 		for _, p := range asked {
-			p.setFailure(failure)
+			p.setFailure(event.FailTarget, failure)
 		}
 		return
 	}
@@ -153,7 +157,7 @@ func (cp *checkpointer) onLoaded(asked []*partition, found map[event.TP]Checkpoi
 			p.restore(stored)
 		}
 		p.loaded = true
-		p.setFailure("")
+		p.failure = attemptFailure{}
 		p.resumeOvertaken()
 		p.advance()
 	}

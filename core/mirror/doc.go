@@ -26,7 +26,8 @@
 //
 // A partition that could lose or misplace a record stops for good, except as skip.go describes. One whose source topic
 // has another ID stops until the source names its own again. Other errors are retried. The end of the leader epoch or
-// of the mirror closes the partition, in any state.
+// of the mirror closes the partition, in any state. hanging.go stops a copy whose open transaction will never end.
+// causes.go has the remedy for each stop and failure.
 //
 // The partitions that one source broker leads share a stream, which has one fetch in flight.
 //

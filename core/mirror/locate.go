@@ -48,7 +48,7 @@ func (l *link) onRefreshed(asked []*partition, reply *event.MetadataReply, failu
 	if failure != "" {
 		l.refreshBy(now + relocateDelay)
 		for _, p := range asked {
-			p.setFailure("cannot reach the source: " + failure)
+			p.setFailure(event.FailUnreachable, "cannot reach the source: "+failure)
 		}
 		return
 	}
@@ -82,19 +82,19 @@ func (p *partition) locate(topic *event.MetadataTopicReply) {
 	number := int(p.tp.Partition)
 	switch {
 	case topic == nil || topic.Code == event.CodeUnknownTopicOrPartition:
-		p.setFailure("the topic has been deleted from the source")
+		p.setFailure(event.FailMissing, "the topic has been deleted from the source")
 	case topic.Code != event.CodeNone:
-		p.setFailure("cannot describe the source topic: " + describe(topic.Code))
+		p.setFailure(causeOf(topic.Code), "cannot describe the source topic: "+describe(topic.Code))
 	case topic.ID != p.origin.Topic:
 		reason := fmt.Sprintf("the source topic was recreated: its ID is %s, not %s",
 			metadata.IDString(topic.ID), metadata.IDString(p.origin.Topic))
-		p.setFailure(reason)
+		p.setFailure(event.FailChanged, reason)
 		p.idMismatches = earlierMismatches + 1
 		if p.idMismatches >= recreatedAfter {
 			p.stop(event.StopRecreated, reason)
 		}
 	case number >= len(topic.Partitions) || topic.Partitions[number].Leader.Node < 0:
-		p.setFailure("the source partition has no leader")
+		p.setFailure(event.FailUnavailable, "the source partition has no leader")
 	default:
 		// A broker with old metadata may name a deposed leader, which can lack records that have been committed since.
 		if named := topic.Partitions[number].Leader; named.Epoch >= p.newestLeader.Epoch {

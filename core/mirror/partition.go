@@ -46,10 +46,10 @@ type partition struct {
 	sourceStart  int64        // the source's log start offset
 
 	// The state of the copy.
-	closed  bool   // this broker no longer copies the partition
-	loaded  bool   // progress includes the stored checkpoint
-	probed  bool   // the offsets below match the log
-	failure string // why the last attempt failed, or ""
+	closed  bool           // this broker no longer copies the partition
+	loaded  bool           // progress includes the stored checkpoint
+	probed  bool           // the offsets below match the log
+	failure attemptFailure // of the last attempt
 
 	// Requests.
 	fetching      bool       // a stream has a request in flight for the partition
@@ -68,6 +68,7 @@ type partition struct {
 	queue     []record.Batch
 	backlog   int64 // bytes queued or being appended
 	skip      *skip // nil unless deleted offsets are being skipped
+	open      openTransactions
 	// resumed maps the ID with which a producer comes back from the source to the ID of its open transaction here.
 	resumed   map[int64]int64
 	sample    sample // the zero value unless the copy has yet to reach an observed end of the source
@@ -99,9 +100,9 @@ func (p *partition) close() {
 	p.discardQueue()
 }
 
-// setFailure notes an error that a later attempt may not have. An empty reason clears the last one.
-func (p *partition) setFailure(reason string) {
-	p.failure = reason
+// setFailure notes an error that a later attempt may not have.
+func (p *partition) setFailure(cause event.FailureCause, reason string) {
+	p.failure = attemptFailure{cause, reason}
 	p.drainedAt = 0
 }
 
@@ -159,7 +160,7 @@ func (p *partition) onProbed(log *event.MirrorProbed) {
 	}
 	if log.Code != event.CodeNone {
 		// Unlike a failed append, a failed probe wastes no fetch, so it does not lengthen the backoff.
-		p.retryFromProbe(log.Failure, p.appendBackoff.Peek())
+		p.retryFromProbe(event.FailTarget, log.Failure, p.appendBackoff.Peek())
 		return
 	}
 
@@ -171,6 +172,7 @@ func (p *partition) onProbed(log *event.MirrorProbed) {
 	p.position = log.End
 	p.lastEpoch = p.progress.Epoch
 	p.drainedAt = 0
+	p.open = newOpenTransactions(log.Open)
 	p.beginSkip(log.Open)
 	p.resumeTransactions(log.Open)
 	p.resumeStream()
@@ -209,8 +211,8 @@ func (p *partition) fitProgressToLog(log *event.MirrorProbed) {
 }
 
 // retryFromProbe notes an error of the local log, and makes the partition probe it again after delay.
-func (p *partition) retryFromProbe(cause event.Failure, delay event.Time) {
-	p.setFailure("cannot append: " + cmp.Or(cause.Reason, describe(cause.Code)))
+func (p *partition) retryFromProbe(cause event.FailureCause, f event.Failure, delay event.Time) {
+	p.setFailure(cause, "cannot append: "+cmp.Or(f.Reason, describe(f.Code)))
 	p.retryAt = p.manager.now + delay
 	p.rewind()
 }
@@ -234,6 +236,7 @@ func (p *partition) enqueue(batch record.Batch) {
 	}
 	p.queue = append(p.queue, batch)
 	p.queueEnd = batch.NextOffset()
+	p.open.apply(batch)
 	p.addBacklog(int64(len(batch)))
 }
 
@@ -291,7 +294,7 @@ func (p *partition) onAppended(sent appended, results []event.ProducePartitionRe
 	for i := range results {
 		if result := &results[i]; p.probed && result.Code != event.CodeNone {
 			delay := p.appendBackoff.Next()
-			p.retryFromProbe(event.Failure{Code: result.Code, Reason: result.Reason}, delay)
+			p.retryFromProbe(event.FailTarget, event.Failure{Code: result.Code, Reason: result.Reason}, delay)
 		}
 	}
 	if p.probed && sent.end > p.progress.End {
@@ -308,7 +311,7 @@ func (p *partition) onCommitted(sent appended) {
 		invariant.Violated("MI-7: %s is committed up to offset %d, but its queue ends at %d",
 			p.tp, sent.end, p.queueEnd)
 	}
-	p.failure = ""
+	p.failure = attemptFailure{}
 	p.appendBackoff.Reset()
 	p.link.copied += uint64(sent.bytes)
 

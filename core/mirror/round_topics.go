@@ -204,6 +204,8 @@ func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync, 
 	case local != nil:
 		r.addPartitions(topic, local)
 		r.alterConfigs(name, configs.changes())
+	case m.image.TopicNamed(name).IsFenced():
+		r.addProblem("topic %s has not failed back yet: repeat highwater mirror failback, or add --cancel", name)
 	case r.owns(name):
 		r.addProblem("topic %s was recreated at the source: delete it here to copy the new one", name)
 	case m.image.TopicNamed(name) != nil:

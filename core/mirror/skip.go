@@ -22,7 +22,8 @@ type skip struct {
 // resumeOvertaken continues a partition that has stopped at deleted or compacted offsets, if it may now skip them.
 func (p *partition) resumeOvertaken() {
 	cause := p.progress.Cause
-	if p.skipsDeleted && cause == event.StopDeleted || p.skipsCompacted && cause == event.StopCompacted {
+	lacksCompacted := cause == event.StopCompacted || cause == event.StopHanging
+	if p.skipsDeleted && cause == event.StopDeleted || p.skipsCompacted && lacksCompacted {
 		p.progress.Cause = ""
 	}
 }
@@ -55,7 +56,7 @@ func (p *partition) endSkip(next int64) {
 		reason := fmt.Sprintf("the %d deleted offset(s) from %d leave no room to abort %d open transactions: "+
 			"the copy continues once the source has deleted more", gap, p.queueEnd, len(open))
 		delay := p.appendBackoff.Next()
-		p.retryFromProbe(event.Failure{Reason: reason}, delay)
+		p.retryFromProbe(event.FailNoRoom, event.Failure{Reason: reason}, delay)
 		return
 	}
 

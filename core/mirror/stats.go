@@ -1,5 +1,7 @@
 package mirror
 
+import "cmp"
+
 // Stats describes the mirrored partitions that a broker leads. It is sampled once per second, and immutable.
 type Stats struct {
 	Mirrors []LinkStats
@@ -21,9 +23,10 @@ type TopicStats struct {
 	LagRecords       int64 // the sum of the known values
 	LagMs            int64 // the largest known value
 	Failing, Stopped int   // partitions in these states
-	// Partition and Reason belong to the first stopped partition, or else the first failing one.
+	// Partition, Reason and Cause belong to the first stopped partition, or else the first failing one.
 	Partition int32
 	Reason    string
+	Cause     string // an event.StopCause or event.FailureCause
 }
 
 // Stats returns the last sample, or nil if no mirror is active.
@@ -63,5 +66,6 @@ func (t *TopicStats) add(partition int32, c *Checkpoint, nowMs int64) {
 	if worstSoFar {
 		t.Partition = partition
 		t.Reason = c.Reason
+		t.Cause = cmp.Or(string(c.Cause), string(c.Failure))
 	}
 }

@@ -174,14 +174,16 @@ func (s *stream) setBusy(items []fetchItem, busy bool) {
 func (s *stream) onFetched(sent *sentFetch, reply *event.FetchReply, failure string) {
 	s.manager.buffered -= sent.size
 	s.setBusy(sent.items, false)
+	cause := event.FailUnreachable
 	if failure == "" {
+		cause = causeOf(reply.Code)
 		failure = describe(reply.Code)
 	}
 	if failure != "" {
 		s.nextSize = minFetch
 		s.linkLimit.OnFailure(s.manager.now - sent.at)
 		for _, it := range sent.items {
-			s.retryLater(it.partition, failure)
+			s.retryLater(it.partition, cause, failure)
 		}
 		return
 	}
@@ -224,8 +226,8 @@ func (l *link) throttle(sent *sentFetch, received int64) {
 }
 
 // retryLater makes p fetch again after a delay, from the leader that the source then names.
-func (s *stream) retryLater(p *partition, failure string) {
-	p.setFailure(fmt.Sprintf("cannot fetch offset %d from source broker %d: %s", p.position, s.broker, failure))
+func (s *stream) retryLater(p *partition, cause event.FailureCause, failure string) {
+	p.setFailure(cause, fmt.Sprintf("cannot fetch offset %d from source broker %d: %s", p.position, s.broker, failure))
 	p.retryAt = s.manager.now + retryDelay()
 	s.link.refreshBy(s.link.refreshedAt + retryDelay())
 }
@@ -252,7 +254,7 @@ func (s *stream) applyResults(sent *sentFetch, results []event.FetchPartitionRep
 		case result.Code == event.CodeOffsetOutOfRange:
 			outOfRange = append(outOfRange, it)
 		case result.Code != event.CodeNone:
-			s.retryLater(p, describe(result.Code))
+			s.retryLater(p, causeOf(result.Code), describe(result.Code))
 		case result.Diverging:
 			p.onTruncated(fmt.Sprintf("the source was truncated: its leader epoch %d ends at offset %d, but the "+
 				"copy has epoch %d up to offset %d", result.DivergingEpoch, result.DivergingEnd, p.lastEpoch,
@@ -260,6 +262,7 @@ func (s *stream) applyResults(sent *sentFetch, results []event.FetchPartitionRep
 		default:
 			p.progress.Floor = it.sourceEpoch
 			p.onFetched(sent, result)
+			p.checkHanging(result, it.sourceEpoch)
 			hadRecords[p] = len(result.Records) > 0
 		}
 	}
@@ -307,9 +310,9 @@ func (s *stream) findStarts(items []fetchItem) {
 			}
 			switch {
 			case failure != "":
-				s.retryLater(it.partition, failure)
+				s.retryLater(it.partition, event.FailUnreachable, failure)
 			case reply.Partitions[i].Code != event.CodeNone:
-				s.retryLater(it.partition, describe(reply.Partitions[i].Code))
+				s.retryLater(it.partition, causeOf(reply.Partitions[i].Code), describe(reply.Partitions[i].Code))
 			default:
 				it.partition.onOutOfRange(reply.Partitions[i].Offset)
 			}
@@ -354,7 +357,7 @@ func (s *stream) measureIdle() {
 func (p *partition) onMeasured(sourceEnd, sentMs int64) {
 	p.observeSourceEnd(sourceEnd, sentMs)
 	if !p.shouldFetch() { // No fetch will clear an earlier error, but the source has now responded.
-		p.failure = ""
+		p.failure = attemptFailure{}
 	}
 }
 

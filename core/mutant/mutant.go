@@ -291,15 +291,20 @@ const (
 	MirrorTrustsGroupList   // a promotion ignores that the source may not have listed a group
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 	MirrorUnthrottled       // a mirror ignores its rate limit
+	MirrorKeepsHanging      // a copy continues with an open transaction that the source does not have
 	MirrorKeepsConfigs      // a copy keeps its configs when the source's change
 	MirrorHidesDeletion     // the status omits that the source has deleted a topic
 	MirrorNeedsNoAlter      // AlterConfigs alone permits a failback, or a mirror of users and ACLs
 
 	// Failbacks.
-	FailbackKeepsTail     // replicas keep the records that a failback discards
-	FailbackTrustsOffsets // a batch counts as shared if both logs have one at its offsets
-	FailbackLeavesOpen    // a transaction that is open at the truncation is not ended by the source's marker
-	FailbackKeepsOffsets  // groups keep offsets that lie among the discarded records
+	FailbackKeepsTail      // replicas keep the records that a failback discards
+	FailbackTrustsOffsets  // a batch counts as shared if both logs have one at its offsets
+	FailbackLeavesOpen     // a transaction that is open at the truncation is not ended by the source's marker
+	FailbackKeepsOffsets   // groups keep offsets that lie among the discarded records
+	FailbackLeavesWritable // the leaders of a fenced topic accept records
+	FailbackKeepsTxns      // coordinators ignore the transactions of a fenced topic
+	FailbackTakesCommits   // groups can advance their offsets in a fenced topic
+	FailbackSkipsRecheck   // a failback discards what was written between its plan and its fence
 
 	// Backups.
 	BackupMarkersUnstamped  // each partition's leader chooses the timestamp of a commit marker

@@ -93,6 +93,8 @@ func (rt *Router) sendToCoordinators(name string, t event.RequestID, req event.R
 		for _, item := range req.Items {
 			w.callByKey(rt, topic, item, out)
 		}
+	case *event.EnforceFences:
+		w.enforceFences(rt, topic, req, out)
 	case *event.ListGroups:
 		w.merge = mergeGroupLists
 		w.callAll(rt, topic, req, out)

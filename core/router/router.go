@@ -181,6 +181,8 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeConfigs(req))
 	case *event.DescribeMirrors:
 		out.Reply(t, describeMirrors(rt.image, req))
+	case *event.ListFences:
+		out.Reply(t, listFences(rt.image))
 	case *event.DescribeOrigins:
 		out.Reply(t, describeOrigins(rt.image, req))
 	case *event.ListDeletedTopics:

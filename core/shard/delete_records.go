@@ -129,6 +129,7 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64, mirrored bool) (in
 	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader || p.divergesFromTier():
 		return -1, event.CodeNotLeaderOrFollower
 	case mirrored != (p.replica.Assignment().Mirror == event.Mirrored),
+		p.replica.Assignment().Mirror == event.FailingBack,
 		!mirrored && p.replica.Assignment().Limits.Compacted && !p.replica.Assignment().Limits.Deleted:
 		return -1, event.CodePolicyViolation
 	}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -8,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -110,4 +112,35 @@ func (s *Shard) resumeTruncations(out *event.Buf) (resumed bool) {
 func (p *partition) precedesTruncation(offset int64) bool {
 	l, t := p.log.Log(), p.replica.Assignment().Truncation
 	return offset < t.Offset && (offset < l.Start() || tier.EpochAt(l.Epochs(), offset) < t.Epoch)
+}
+
+// checkFailback returns the error for a batch that no mirror has copied, if a failback keeps it out of the log of p.
+func checkFailback(p *partition, item *event.ShardProduceItem) (event.Code, string) {
+	role, batch := p.replica.Assignment().Mirror, record.Batch(item.Batch)
+	if role == event.NotMirrored {
+		return event.CodeNone, ""
+	}
+	fenced := role == event.FailingBack
+	if mutant.Enabled(mutant.FailbackLeavesWritable) {
+		fenced = false
+	}
+	isOwnAbort := item.Internal && item.Marker == nil // from abortMirrored
+	switch {
+	case fenced && !batch.Control():
+		return event.CodePolicyViolation, fmt.Sprintf("topic %s is read-only during a failback: repeat highwater "+
+			"mirror failback to finish it, or add --cancel", p.name)
+	case batch.Transactional() && !isOwnAbort && p.hasReopened(batch.ProducerID()):
+		// The producer's next transaction would otherwise share an outcome with that one. Clients retry this code.
+		return event.CodeNotEnoughReplicas, "the producer's transaction from before a failback is being aborted"
+	}
+	return event.CodeNone, ""
+}
+
+// hasReopened reports whether a producer has an open transaction in p because a failback has discarded its marker.
+func (p *partition) hasReopened(producerID int64) bool {
+	truncatedAt := p.replica.Assignment().Truncation.Offset
+	if p.producers().LastStable(max(truncatedAt, p.log.Log().End())) >= truncatedAt {
+		return false
+	}
+	return slices.ContainsFunc(openMirrored(p), func(x event.ProducerState) bool { return x.ID == producerID })
 }

@@ -24,6 +24,7 @@ func checkMirroring(p *partition, item *event.ShardProduceItem) (event.Code, str
 	case mirrored && !item.Mirrored:
 		return event.CodePolicyViolation, fmt.Sprintf("topic %s is a read-only mirror", p.name)
 	case !item.Mirrored:
+		return checkFailback(p, item)
 	case !mirrored:
 		return event.CodePolicyViolation, "the mirror has been promoted"
 	case base != end:

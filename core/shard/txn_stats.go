@@ -44,7 +44,8 @@ func (m *txnMonitor) run(s *Shard, out *event.Buf) {
 		m.stats.Open += open
 		m.stats.Oldest = max(m.stats.Oldest, age)
 		m.stats.StableLag = max(m.stats.StableLag, lag)
-		if open > 0 && p.replica.Assignment().Mirror == event.Promoted && !p.log.Rebuilding() {
+		role := p.replica.Assignment().Mirror
+		if open > 0 && (role == event.Promoted || role == event.FailingBack) && !p.log.Rebuilding() {
 			abortMirrored(s, p, out)
 		}
 	}

@@ -91,6 +91,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	c.checkConditions()
 	c.readCanaries(ctx, cl)
 	c.checkCanaries()
+	c.checkFailbacks(ctx, view.source)
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
 	c.checkRedundancy(ctx, cl, topics)

@@ -1,11 +1,14 @@
 package node
 
 import (
+	"cmp"
+	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	coremirror "github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/mirror"
 	"github.com/highwater-log/highwater/server/mirror/standby"
 	"github.com/highwater-log/highwater/server/node/peers"
@@ -40,8 +43,46 @@ func (o outbound) Send(e *event.Effect) {
 // mirrorWarningDelay is how long an error that is retried must last before it is logged.
 const mirrorWarningDelay = 5 * time.Second
 
-// mirrorLogger logs the errors of mirrors once for as long as they last.
-type mirrorLogger struct{ known map[string]mirrorError }
+const mirrorRemedy = "`highwater mirror status` shows every cause and its remedy."
+
+// The findings about mirrors.
+var (
+	mirrorStopped = condition.Kind{ID: "mirror-stopped", Remedy: mirrorRemedy}
+	mirrorFailing = condition.Kind{ID: "mirror-failing", Remedy: mirrorRemedy}
+)
+
+// mirrorLogger logs the errors of mirrors once, and reports them as conditions for as long as they last.
+type mirrorLogger struct {
+	known      map[string]mirrorError
+	conditions *condition.Table
+	reported   map[mirrorCondition]bool
+}
+
+type mirrorCondition struct {
+	kind    condition.Kind
+	subject string
+}
+
+// report replaces the conditions of the last poll with those of stats, which may be nil.
+func (m *mirrorLogger) report(stats *coremirror.Stats) {
+	ended := m.reported
+	m.reported = map[mirrorCondition]bool{}
+	for _, t := range cmp.Or(stats, &coremirror.Stats{}).Topics {
+		c := mirrorCondition{mirrorFailing, "mirror " + t.Mirror}
+		if t.Stopped > 0 {
+			c.kind = mirrorStopped
+		} else if !m.known[t.Topic+"\nfailing"].logged {
+			continue
+		}
+		// The detail names no topic, because the reader may not be allowed to describe it.
+		m.conditions.Report(c.kind, c.subject, fmt.Sprintf("a partition is not being copied (%s)", t.Cause))
+		m.reported[c] = true
+		delete(ended, c)
+	}
+	for c := range ended {
+		m.conditions.Clear(c.kind, c.subject)
+	}
+}
 
 type mirrorError struct {
 	since  time.Time
@@ -49,6 +90,7 @@ type mirrorError struct {
 }
 
 func (m *mirrorLogger) poll(log *slog.Logger, stats *coremirror.Stats, now time.Time) {
+	defer m.report(stats)
 	previous := m.known
 	m.known = nil
 	if stats == nil {

@@ -32,7 +32,7 @@ const maxNamePolls = 5
 // the loops do not log, because writing a log line can block.
 func (s *Server) logStatusChanges() {
 	w := statusLogger{server: s, workers: make([]workerStatus, len(s.counters.Workers))}
-	var mirrors mirrorLogger
+	mirrors := mirrorLogger{conditions: s.conditions}
 	shortages := shortagePoller{}
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()

@@ -150,6 +150,8 @@ func (c *Coordinator) dispatch(call *coordinator.Call) {
 		c.runtime.Reply(call, c.describeStreamsGroup(req))
 	case *event.ShareOffsets:
 		c.serveShareOffsets(call, req)
+	case *event.EnforceFences:
+		c.runtime.Reply(call, c.enforceFences(req))
 	case *event.ShareOp:
 		c.runtime.Reply(call, c.serveShareOp(req))
 	case *event.OffsetCommit:

@@ -47,6 +47,8 @@ func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer
 				code = event.CodeUnknownTopicOrPartition
 			case groupCode != event.CodeNone:
 				code = groupCode
+			case g.violatesFence(topic, p, txn != nil):
+				code = event.CodePolicyViolation
 			default:
 				code = g.commit(topic, p, expiresAt, txn)
 			}

@@ -25,7 +25,7 @@ const (
 func (c *Coordinator) serveShareOp(op *event.ShareOp) event.Body {
 	g, _ := c.findShareGroup(op.GroupID, false)
 	switch {
-	case g == nil:
+	case g == nil, mayPrecedeTruncation(c.runtime.Image(), op):
 		return fencedShareOp(op)
 	case op.Kind == event.ShareLoad:
 		return g.loadState(op)

@@ -78,6 +78,8 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	switch req := call.Request.(type) {
 	case *event.ListTransactions:
 		c.list(call, req)
+	case *event.EnforceFences:
+		c.runtime.Reply(call, c.enforceFences(req))
 	case *event.DescribeTransaction:
 		c.runtime.Reply(call, c.describe(req))
 	default:

@@ -9,7 +9,7 @@
 //	      |                         +--EndTxn(commit)--> PrepareCommit --all markers--> CompleteCommit
 //	      v                         |
 //	    Empty ---add---> Ongoing ---+--EndTxn(abort), -> PrepareAbort  --all markers--> CompleteAbort
-//	                                   timeout, or InitProducerID
+//	                                   timeout, failback, or InitProducerID
 //
 // The two Complete states behave like Empty: adding a partition starts the next transaction, InitProducerID leads to
 // Empty with a new epoch, and an idle ID is deleted after transactional.id.expiration.ms. A version 2 client (KIP-890)

@@ -182,15 +182,17 @@ func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTx
 
 // checkAddable returns an error code unless a transaction may write to p.
 func (c *Coordinator) checkAddable(p partition) event.Code {
-	if _, current := c.lookup(p); current == nil {
+	topic, current := c.lookup(p)
+	if current == nil {
 		return event.CodeUnknownTopicOrPartition
 	}
 	// A client cannot write these topics, so it must not have markers appended to them either.
 	if metadata.InternalTopic(p.topic) && p.topic != metadata.OffsetsTopic {
 		return event.CodeInvalidTopic
 	}
-	// A mirror keeps the offsets of its source, and a marker would take one of them.
-	if c.runtime.Image().IsMirrored(p.topic) {
+	// A mirror keeps the offsets of its source, and a marker would take one of them. A fenced topic is about to
+	// become a mirror.
+	if c.runtime.Image().IsMirrored(p.topic) || topic.IsFenced() {
 		return event.CodePolicyViolation
 	}
 	return event.CodeNone
@@ -267,7 +269,7 @@ func (c *Coordinator) checkPartition(t *transaction, req *event.VerifyTxn) (part
 	topic, current := c.runtime.Image().Partition(req.TP)
 	// This broker's metadata may be behind the sender's. The partition must not be added yet, because sendUnsent would
 	// treat it as deleted and send no marker.
-	if current == nil || c.runtime.Image().IsMirrored(topic.Name) {
+	if current == nil || c.runtime.Image().IsMirrored(topic.Name) || topic.IsFenced() {
 		return partition{}, event.CodeCoordinatorNotAvailable
 	}
 	p := c.newPartition(topic.Name, current.Number)

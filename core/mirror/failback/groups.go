@@ -169,8 +169,9 @@ func (x *examination) examineGroup(id string) error {
 	if mutant.Enabled(mutant.FailbackKeepsOffsets) {
 		return nil
 	}
-	// An outdated offset could be below the point of divergence although the current one is beyond it.
-	topics, err := fetchOffsets(x.request.Local, id, true)
+	// An outdated offset could be below the point of divergence although the current one is beyond it. Before the
+	// fence, the offsets are only shown, and open transactions must not prevent that.
+	topics, err := fetchOffsets(x.request.Local, id, x.plan.fenced)
 	if err != nil || !slices.ContainsFunc(topics, func(t event.TopicOffsets) bool { return x.topics[t.Name] != nil }) {
 		return err
 	}

@@ -84,6 +84,7 @@ func (committingCluster) Call(_ event.NodeID, req event.Body) event.MirrorResult
 func TestExamineGroup_FailsWhileAnOffsetIsUnstable(t *testing.T) {
 	x := &examination{
 		request: &Request{Local: committingCluster{}, SelectsGroup: func(string) bool { return false }},
+		plan:    Plan{fenced: true},
 		topics:  map[string]*Topic{"t": {Partitions: []Partition{{Divergence: 5}}}},
 	}
 	err := x.examineGroup("g")

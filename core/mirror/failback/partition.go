@@ -25,12 +25,36 @@ type Partition struct {
 	// Records and Bytes measure what is discarded. They include aborted transactions, and Bytes also markers.
 	Records int64 `json:"discarded_records"`
 	Bytes   int64 `json:"discarded_bytes"`
+	// Commits counts the discarded commit markers. Their transactions also lose their records below Divergence, which
+	// the source has aborted.
+	Commits int64 `json:"discarded_commits"`
 	// Expired counts the local offsets below Divergence that the source has deleted, and that are deleted here too.
 	Expired int64 `json:"expired_offsets"`
 	// Recopy is why the records below Divergence are copied again too, or "" if they are kept.
 	Recopy string `json:"recopy_reason,omitempty"`
 
 	truncation event.Truncation
+	last       batchID // the last discarded batch that is no abort marker, if there is one
+}
+
+// batchID identifies a batch of the local log, and everything before it.
+type batchID struct {
+	end   int64
+	epoch int32
+}
+
+// discard counts a batch. Its records below offset from have been deleted.
+func (p *Partition) discard(b record.Batch, from int64) {
+	p.Bytes += int64(len(b))
+	switch marker, isMarker := b.Marker(); {
+	case !isMarker:
+		p.Records += min(int64(b.Count()), b.NextOffset()-from)
+	case marker.Commit:
+		p.Commits++
+	default:
+		return
+	}
+	p.last = batchID{b.NextOffset(), b.LeaderEpoch()}
 }
 
 const (
@@ -277,11 +301,7 @@ func (c *comparison) countDiscarded() error {
 		}
 		for b := range record.Batches(batches) {
 			if b.Count() > 0 && b.NextOffset() > offset && b.BaseOffset() < c.local.end {
-				c.result.Bytes += int64(len(b))
-				if _, isMarker := b.Marker(); !isMarker {
-					// The log may start within its first batch.
-					c.result.Records += min(int64(b.Count()), b.NextOffset()-offset)
-				}
+				c.result.discard(b, offset)
 			}
 			offset = max(offset, b.NextOffset())
 		}

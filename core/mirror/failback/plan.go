@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -37,6 +35,13 @@ type Plan struct {
 	Topics  []*Topic  `json:"topics"`
 	Refused []Refusal `json:"refused"`
 	Rewinds []Rewind  `json:"group_offsets"`
+	// Transactions has the transactional IDs whose unfinished transactions have records or offsets in Topics.
+	Transactions []string `json:"open_transactions"`
+	// Unmatched has the selected topics that the source lacks. They keep their records, and stay writable.
+	Unmatched []string `json:"unmatched_topics"`
+
+	mirror string
+	fenced bool // no client could change the topics while they were examined
 }
 
 // Topic is a local topic that becomes a copy.
@@ -46,6 +51,7 @@ type Topic struct {
 
 	local, source *event.MetadataTopicReply
 	origin        event.Origin
+	fence         event.Fence
 }
 
 // Refusal is a local topic that the mirror selects, but that cannot fail back.
@@ -80,7 +86,7 @@ func call[R event.Body](c Cluster, broker event.NodeID, req event.Body) (reply R
 	return result.Reply.(R), nil
 }
 
-// examination is one run of Examine.
+// examination is one comparison of the clusters.
 type examination struct {
 	request       *Request
 	local, source *event.MetadataReply
@@ -89,9 +95,28 @@ type examination struct {
 }
 
 // Examine compares the topics that both clusters have and the mirror selects.
-func Examine(request *Request) (_ *Plan, err error) {
+func Examine(request *Request) (*Plan, error) {
+	x, err := beginExamination(request)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.compare(); err != nil {
+		return nil, err
+	}
+	open, err := x.findTransactions(true)
+	if err != nil {
+		return nil, err
+	}
+	x.plan.Transactions = append([]string{}, open.Transactions...)
+	return &x.plan, nil
+}
+
+// beginExamination reads the metadata of both clusters, and selects the topics.
+func beginExamination(request *Request) (_ *examination, err error) {
 	x := &examination{request: request}
-	x.plan = Plan{Topics: []*Topic{}, Refused: []Refusal{}, Rewinds: []Rewind{}}
+	x.plan = Plan{
+		Topics: []*Topic{}, Refused: []Refusal{}, Rewinds: []Rewind{}, Unmatched: []string{}, mirror: request.Mirror,
+	}
 	x.local, err = call[*event.MetadataReply](request.Local, event.NoNode, &event.Metadata{All: true})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list this cluster's topics: %w", err)
@@ -100,19 +125,18 @@ func Examine(request *Request) (_ *Plan, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the source: %w", err)
 	}
-	if err := x.selectTopics(); err != nil {
-		return nil, err
-	}
+	return x, x.selectTopics()
+}
+
+// compare finds what the selected topics and their groups lose.
+func (x *examination) compare() error {
 	if err := x.comparePartitions(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := x.validateTopics(); err != nil {
-		return nil, err
+		return err
 	}
-	if err := x.findRewinds(); err != nil {
-		return nil, err
-	}
-	return &x.plan, nil
+	return x.findRewinds()
 }
 
 func (x *examination) selectTopics() error {
@@ -124,7 +148,11 @@ func (x *examination) selectTopics() error {
 		local := &x.local.Topics[i]
 		internal := metadata.InternalTopic(local.Name) && local.Name != metadata.SchemasTopic
 		canary := strings.HasPrefix(local.Name, mirror.CanaryTopicPrefix)
-		if internal || canary || atSource[local.Name] == nil || !x.request.Selects(local.Name) {
+		if internal || canary || !x.request.Selects(local.Name) {
+			continue
+		}
+		if atSource[local.Name] == nil {
+			x.plan.Unmatched = append(x.plan.Unmatched, local.Name)
 			continue
 		}
 		if err := x.addTopic(&Topic{Name: local.Name, local: local, source: atSource[local.Name]}); err != nil {
@@ -180,6 +208,7 @@ func (x *examination) addTopic(t *Topic) error {
 			len(t.local.Partitions), len(t.source.Partitions))
 	default:
 		t.Partitions = make([]Partition, len(t.local.Partitions))
+		t.fence = event.Fence{Topic: t.local.ID, Mirror: x.request.Mirror}
 		t.origin = event.Origin{
 			Mirror: x.request.Mirror, Topic: t.source.ID, CreatedMs: x.request.NowMs,
 			Clusters: []string{x.source.ClusterID},
@@ -230,24 +259,14 @@ func (x *examination) validateTopics() error {
 	return nil
 }
 
-// Covers reports whether a later plan discards nothing that p does not list, so that it needs no new confirmation.
-func (p *Plan) Covers(later *Plan) bool {
-	accepted := map[event.UUID]*Topic{}
-	for _, t := range p.Topics {
-		accepted[t.local.ID] = t
-	}
-	same := func(a, b Partition) bool { return a.Divergence == b.Divergence && a.End == b.End }
-	return len(later.Refused) == 0 && !slices.ContainsFunc(later.Topics, func(t *Topic) bool {
-		return accepted[t.local.ID] == nil || !slices.EqualFunc(accepted[t.local.ID].Partitions, t.Partitions, same)
-	})
-}
-
 // Apply rewinds the groups, and then truncates the topics one at a time and adds them to the mirror, which must exist.
-// In that order, an interruption can only make consumers repeat records. It stops with ErrChanged at a topic that has
-// been written to since it was examined.
+// In that order, an interruption can only make consumers repeat records. p must be a result of Plan.Fence.
 func (p *Plan) Apply(local Cluster) error {
 	if len(p.Refused) > 0 {
 		invariant.Violated("FB-1: a plan is applied although it refuses topic %s", p.Refused[0].Topic)
+	}
+	if !p.fenced {
+		invariant.Violated("FB-3: a plan of mirror %s is applied although its topics were writable", p.mirror)
 	}
 	for _, r := range p.Rewinds {
 		if err := r.apply(local); err != nil {
@@ -255,53 +274,24 @@ func (p *Plan) Apply(local Cluster) error {
 		}
 	}
 	for _, t := range p.Topics {
-		if err := t.apply(local); err != nil {
+		if err := t.failBack(local, false); err != nil {
 			return fmt.Errorf("cannot truncate topic %s: %w", t.Name, err)
 		}
 	}
-	return nil
-}
-
-// checkEnds returns ErrChanged unless each partition still ends where it did. Nothing fences producers until the
-// truncation is committed, so this takes only one request for each leader.
-func (t *Topic) checkEnds(local Cluster) error {
-	byLeader := map[event.NodeID][]event.ListOffsetsPartition{}
-	for _, p := range t.Partitions {
-		leader := t.local.Partitions[p.Partition].Leader
-		byLeader[leader.Node] = append(byLeader[leader.Node], event.ListOffsetsPartition{
-			Name: t.Name, Partition: p.Partition, CurrentEpoch: leader.Epoch, Timestamp: event.TimestampLatest,
-		})
-	}
-	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
-		reply, err := call[*event.ListOffsetsReply](local, node, &event.ListOffsets{Partitions: byLeader[node]})
-		if err != nil {
-			return err
-		}
-		for i, asked := range byLeader[node] {
-			switch now, end := reply.Partitions[i], t.Partitions[asked.Partition].End; {
-			case now.Code != event.CodeNone:
-				return errorOf(now.Code, "")
-			case now.Offset != end:
-				return fmt.Errorf("%w: partition %d ends at offset %d instead of %d",
-					ErrChanged, asked.Partition, now.Offset, end)
-			}
-		}
-	}
-	return nil
-}
-
-func (t *Topic) apply(local Cluster) error {
-	if err := t.checkEnds(local); err != nil {
-		return err
-	}
-	return t.failBack(local, false)
+	// An earlier attempt may have fenced topics that are excluded now.
+	return operate(local, &event.RemoveFences{Mirror: p.mirror})
 }
 
 func (t *Topic) failBack(local Cluster, validateOnly bool) error {
-	req := &event.FailBack{Topic: t.local.ID, Origin: t.origin, ValidateOnly: validateOnly}
+	req := &event.FailBack{Topic: t.local.ID, Origin: t.origin, FenceEpoch: t.fence.Epoch, ValidateOnly: validateOnly}
 	for _, p := range t.Partitions {
 		req.Partitions = append(req.Partitions, p.truncation)
 	}
+	return operate(local, req)
+}
+
+// operate sends a request to the controller.
+func operate(local Cluster, req event.Operation) error {
 	reply, err := call[*event.AdminReply](local, event.NoNode, req)
 	if err != nil {
 		return err

@@ -162,7 +162,8 @@ func (f *Failback) identifySource(ctx context.Context) error {
 	return nil
 }
 
-func (f *Failback) examine(ctx context.Context) (*core.Plan, error) {
+// examine calls core.Examine or core.Plan.Fence for the two clusters.
+func (f *Failback) examine(ctx context.Context, with func(*core.Request) (*core.Plan, error)) (*core.Plan, error) {
 	if err := f.identifySource(ctx); err != nil {
 		return nil, err
 	}
@@ -174,7 +175,7 @@ func (f *Failback) examine(ctx context.Context) (*core.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return core.Examine(&core.Request{
+	return with(&core.Request{
 		Local: f.cluster(ctx, f.local.Kafka), Source: f.cluster(ctx, f.source), Mirror: f.def.Name,
 		Selects: topics, SelectsGroup: groups, NowMs: time.Now().UnixMilli(), Each: f.each,
 	})
@@ -203,7 +204,7 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 		if err := f.defineMirror(ctx, "", true); err != nil {
 			return err
 		}
-		plan.Plan, err = f.examine(ctx)
+		plan.Plan, err = f.examine(ctx, core.Examine)
 		return err
 	})
 	plan.examined = time.Now()
@@ -229,11 +230,11 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 	return plan, nil
 }
 
-// Apply creates the mirror and truncates the topics. It examines them again first, and returns ErrChanged if it would
-// discard anything that accepted does not list. After an error, another run continues where this one has ended.
+// Apply makes the topics read-only, ends their transactions, creates the mirror and truncates the topics. It returns
+// ErrChanged instead if it would discard anything that accepted does not list. After an error the topics may still be
+// read-only, and another run continues where this one has ended.
 //
-// Apply cannot stop producers. To notice one that is still running, it begins no sooner than quiet after accepted was
-// made.
+// It begins no sooner than quiet after accepted was made, so that it discards nothing from a cluster that is in use.
 func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duration) error {
 	select {
 	case <-time.After(time.Until(accepted.examined.Add(quiet))):
@@ -242,12 +243,9 @@ func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duratio
 	}
 	defined := false
 	return f.retry(ctx, func() error {
-		plan, err := f.examine(ctx)
+		plan, err := f.examine(ctx, accepted.Fence)
 		if err != nil {
 			return err
-		}
-		if !accepted.Covers(plan) {
-			return ErrChanged
 		}
 		if !defined {
 			if err := f.defineMirror(ctx, accepted.owned, false); err != nil {

@@ -236,16 +236,10 @@ func (c Client) Force(ctx context.Context, name string) (*Status, error) {
 	if err != nil {
 		return nil, err
 	}
+	var open *openTransactions
 	if s.State != metadata.MirrorPromoted {
-		if err := c.SetState(ctx, name, metadata.MirrorPaused); err != nil {
-			return nil, err
-		}
-		settle, cancel := context.WithTimeout(ctx, settleTimeout)
-		defer cancel()
-		_, _ = c.Await(settle, name, func(s *Status) bool { // the result shows which partitions are not final
-			return !slices.ContainsFunc(s.Partitions, func(p Partition) bool { return !p.Final })
-		})
-		if err := c.PromoteNow(ctx, name); err != nil {
+		open, err = c.pauseAndPromote(ctx, name)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -253,7 +247,78 @@ func (c Client) Force(ctx context.Context, name string) (*Status, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mirror %q has been promoted, but its last offsets are unavailable: %w", name, err)
 	}
+	open.addTo(s)
 	return s, nil
+}
+
+// pauseAndPromote returns the transactions that the promotion aborts.
+func (c Client) pauseAndPromote(ctx context.Context, name string) (*openTransactions, error) {
+	if err := c.SetState(ctx, name, metadata.MirrorPaused); err != nil {
+		return nil, err
+	}
+	settle, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	settled, _ := c.Await(settle, name, func(s *Status) bool { // the result shows which partitions are not final
+		return !slices.ContainsFunc(s.Partitions, func(p Partition) bool { return !p.Final })
+	})
+	op := &event.PromoteMirror{Mirror: name, Force: true}
+	open := &openTransactions{}
+	if hasState(metadata.MirrorPaused)(settled) {
+		op.Revision = settled.revision // The ends are exact only if the mirror has not been resumed since.
+		open = c.findOpenTransactions(ctx, settled.Partitions)
+	}
+	return open, c.apply(ctx, name, op, hasState(metadata.MirrorPromoted))
+}
+
+// openTransactions is what the leaders of some copies have reported about their producers.
+type openTransactions struct{ topics kadm.DescribedProducersTopics }
+
+func (c Client) findOpenTransactions(ctx context.Context, partitions []Partition) *openTransactions {
+	if len(partitions) == 0 { // An empty set would select all topics.
+		return &openTransactions{}
+	}
+	var set kadm.TopicsSet
+	for _, p := range partitions {
+		set.Add(p.Topic, p.Partition)
+	}
+	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
+	defer cancel()
+	topics, _ := kadm.NewClient(c.Kafka).DescribeProducers(ctx, set) // addTo counts the partitions that are missing.
+	return &openTransactions{topics}
+}
+
+// addTo adds the transactions to the result of a promotion. o may be nil.
+func (o *openTransactions) addTo(s *Status) {
+	for i := 0; o != nil && i < len(s.Partitions); i++ {
+		p := &s.Partitions[i]
+		described, found := o.topics[p.Topic].Partitions[p.Partition]
+		if !found || described.Err != nil {
+			s.AbortsUnknown++
+		}
+		for _, producer := range described.ActiveProducers {
+			if producer.CurrentTxnStartOffset >= 0 {
+				p.Aborted = append(p.Aborted, producer.CurrentTxnStartOffset)
+			}
+		}
+		slices.Sort(p.Aborted)
+	}
+}
+
+// FencedTopics returns the topics that a failback with the named mirror has made read-only, and not truncated.
+func (c Client) FencedTopics(ctx context.Context, name string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	reply, err := admin.Call[*event.ListFencesReply](ctx, c.Kafka, &event.ListFences{})
+	if err != nil {
+		return nil, fmt.Errorf("list the topics of failback %q: %w", name, err)
+	}
+	topics := []string{}
+	for _, t := range reply.Topics {
+		if t.Fence.Mirror == name {
+			topics = append(topics, t.Name)
+		}
+	}
+	return topics, nil
 }
 
 // ForceTopic makes one topic of a mirror writable without asking the source, while the mirror continues with the
@@ -264,14 +329,17 @@ func (c Client) ForceTopic(ctx context.Context, name, topic string) (*Status, er
 		return nil, err
 	}
 	inTopic := func(p Partition) bool { return p.Topic == topic }
+	s.Partitions = slices.DeleteFunc(s.Partitions, func(p Partition) bool { return !inTopic(p) })
+	open := c.findOpenTransactions(ctx, s.Partitions)
 	if err := c.apply(ctx, name, &event.PromoteTopic{Mirror: name, Topic: topic}, func(s *Status) bool {
 		return s == nil || !slices.ContainsFunc(s.Partitions, inTopic)
 	}); err != nil {
 		return nil, err
 	}
-	s.Partitions = slices.DeleteFunc(s.Partitions, func(p Partition) bool { return !inTopic(p) })
+	open.addTo(s)
 	for i := range s.Partitions {
 		s.Partitions[i].State = metadata.MirrorPromoted
+		s.Partitions[i].Remedy = ""
 	}
 	return s, nil
 }

@@ -66,6 +66,8 @@ type Status struct {
 	Partitions []Partition `json:"partitions"`
 	// SourceCluster is the ID of the only cluster that the mirror copies from, once it has reached that.
 	SourceCluster string `json:"source_cluster,omitempty"`
+	// AbortsUnknown counts the partitions for which a forced promotion could not determine Partition.Aborted.
+	AbortsUnknown int `json:"partitions_with_unknown_aborts,omitempty"`
 
 	revision int64
 }
@@ -92,6 +94,11 @@ type Partition struct {
 	Skipped *Offsets `json:"skipped,omitempty"`
 	// Cause says why the copy has stopped, if it has.
 	Cause event.StopCause `json:"cause,omitempty"`
+	// Failure says why the copy is failing, if it is. Remedy tells the operator what to do about either.
+	Failure event.FailureCause `json:"failure,omitempty"`
+	Remedy  string             `json:"remedy,omitempty"`
+	// Aborted has the first offset of each transaction that a forced promotion aborts. Only its result has them.
+	Aborted []int64 `json:"aborted_transactions,omitempty"`
 	// Final is set if the mirror has been paused or promoted, and has copied nothing after End.
 	Final bool `json:"final"`
 
@@ -271,6 +278,8 @@ func (s *Status) addCheckpoint(p *Partition, c *mirror.Checkpoint, nowMs int64) 
 			time.UnixMilli(c.WrittenMs).UTC().Format(time.RFC3339)
 	default:
 		p.Final = c.Settled && c.Paused && c.Revision == s.revision
+		p.Failure = c.Failure
+		p.Remedy = c.Remedy()
 	}
 	if c.SourceEnd >= 0 {
 		p.SourceEnd, p.Records = new(c.SourceEnd), new(c.LagRecords())

@@ -228,6 +228,9 @@ func (s *store) update(
 		if s.image().IsMirrored(metadata.SchemasTopic) {
 			return nil, errorf(codeNotPermitted, "The registry is a read-only mirror: change the schema at its source.")
 		}
+		if s.image().TopicNamed(metadata.SchemasTopic).IsFenced() {
+			return nil, errorf(codeNotPermitted, "The registry is read-only during a failback: finish or cancel that.")
+		}
 		s.attempts++
 		write := fmt.Sprint(s.process, "-", s.attempts, writerSeparator, writerDigest(principal))
 		results[write] = result

@@ -3,6 +3,7 @@ package mirror
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -82,6 +85,17 @@ func TestFailback_AsksOnATerminal(t *testing.T) {
 	}
 	late := func() { east.write("orders", 1, "late") }
 	wantText(t, east.answerFailback(10, west, "yes\n", late), "changed since the plan was shown")
+
+	// The topic stays read-only, also after a restart, until the failback is canceled.
+	east.Brokers[0].Stop(t)
+	east.Brokers[0].Start(t)
+	err := east.Client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr()
+	if !errors.Is(err, kerr.PolicyViolation) {
+		t.Fatalf("a write to the fenced topic returns %v, want POLICY_VIOLATION", err)
+	}
+	wantText(t, east.run(10, "cluster", "status"), "orders (mirror back)")
+	wantText(t, east.run(10, "mirror", "status", "back"), "is unfinished", "--cancel")
+	wantText(t, east.run(0, "mirror", "failback", "back", "--cancel"), "1 topic(s) writable")
 
 	// A producer that writes only after the answer is noticed within the quiet period.
 	written := make(chan struct{})

@@ -88,6 +88,40 @@ func TestFailback_RewindsGroups(t *testing.T) {
 	}
 }
 
+func TestFailback_AbortsTransactionsEverywhere(t *testing.T) {
+	nightly(t)
+	east, west := start(t, 1), start(t, 1)
+	east.CreateTopic(t, "orders", 1)
+	east.CreateTopic(t, "audit", 1)
+	producer := east.Client(t, kgo.TransactionalID("bank"), kgo.TransactionTimeout(5*timeout))
+	target.Must(t, producer.BeginTransaction())
+	records := []*kgo.Record{{Topic: "orders", Value: []byte("transfer")}, {Topic: "audit", Value: []byte("transfer")}}
+	target.Must(t, producer.ProduceSync(t.Context(), records...).FirstErr())
+	west.mirror(0, "m", east, "orders")
+	awaitOffsets(t, east, west, "orders")
+	wantText(t, west.run(0, "mirror", "promote", "m", "--force"), "orders-0: aborted the transactions")
+
+	wantText(t, east.run(10, failbackArgs(west, "--yes")...), "abort the open transaction of bank",
+		"left out: topic audit", "the failback is complete")
+	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) {
+		t.Errorf("the commit returns %v, want PRODUCER_FENCED", err)
+	}
+	target.Eventually(t, timeout, func() error {
+		_, got, _ := east.offsetsOf("orders")
+		return target.Expect(got == "[0, 2) ", "the copy has the offsets %s, want a record and a marker", got)
+	})
+	if visible := fmt.Sprint(east.read("orders"), east.read("audit")); strings.Contains(visible, "transfer") {
+		t.Errorf("a part of the transaction is visible: %s", visible)
+	}
+
+	west.deleteTopic("orders")
+	west.CreateTopic(t, "orders", 1)
+	target.Eventually(t, timeout, func() error {
+		printed := east.Command(t, "cluster", "status").Stdout
+		return target.Expect(strings.Contains(printed, "is not being copied (recreated)"), "no finding:\n%s", printed)
+	})
+}
+
 func TestFailback_EmptyLogEndsBeyondTheDivergence(t *testing.T) {
 	nightly(t)
 	east, west := start(t, 1), start(t, 1)

@@ -47,6 +47,9 @@ scripts:
   directory-unused              a directory of log.dirs has no shard
   shard-damaged                 a shard cannot be recovered, and waits to be rebuilt
   disk-stalled                  a disk has not completed a read or write for 10s
+  mirror-failing                a mirror has failed to copy a partition for 5s
+  mirror-stopped                a mirror has stopped copying a partition
+  failback-unfinished           a failback has made topics read-only, and has not truncated them
   log-output-blocked            a broker cannot write to its standard error
   certificate-reload-failing    a broker cannot read or use its TLS files, and keeps the previous ones
   signing-keys-failing          a broker cannot fetch the keys that sign OAuth tokens

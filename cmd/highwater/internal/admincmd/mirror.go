@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -295,13 +296,15 @@ A promotion cannot be undone.`,
 		case err != nil:
 			return err
 		}
-		return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
+		err = o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
 			printMirrorPartitions(w, s)
+			printAborted(w, s)
 			cli.Linef(w, "%s", outcome)
 			if force {
 				cli.Linef(w, "the source's records from each END on are lost; it may have had more than last known")
 			}
 		})
+		return cmp.Or(err, checkNoFences(cmd, c, name))
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/failback"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
@@ -22,7 +23,7 @@ import (
 func newMirrorFailback() *cobra.Command {
 	o := mirrorOptions{clientOptions: mirror.ClientOptions()}
 	var d mirrorDefinition
-	var yes bool
+	var yes, cancel bool
 	var quiet time.Duration
 	cmd := &cobra.Command{
 		Use:   "failback NAME --source HOST:PORT --topics PATTERN",
@@ -32,17 +33,33 @@ clients first. The command creates a mirror like create, but continues in the to
 truncates each partition to where the standby's copy ended, and discards the records that only this cluster has.
 
 It first shows what it will discard, and then asks for confirmation. Without a terminal it needs --yes. If any
-topic cannot be truncated, it says why, changes nothing and exits with 10. It also exits with 10 if a topic is
-written to within --quiet-period, or before its turn. Repeat it after an interruption.`,
+topic cannot be truncated, it says why, changes nothing and exits with 10.
+
+After --quiet-period it makes the topics read-only, aborts their open transactions and fences those producers.
+If the topics then have anything that it has not shown, it discards nothing and exits with 10. After that, or an
+interruption, they stay read-only: repeat the command, or run it with --cancel.
+
+A selected topic that the source lacks keeps its records. The others fail back, and the exit code is 10.`,
 		Example: `  highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --dry-run
   highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --copy users,acls,quotas`,
 	}
 	d.addFlags(cmd, "source", "topics")
+	parseDefinition := cmd.PreRunE
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		if cancel {
+			return nil
+		}
+		return parseDefinition(cmd, args)
+	}
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "make the topics writable that have not been truncated yet")
 	cmd.Flags().BoolVar(&yes, "yes", false, "discard what the plan shows without asking")
 	cmd.Flags().DurationVar(&quiet, "quiet-period", time.Duration(metadata.DefaultQuietPeriod),
 		"how long this cluster's topics must stay unchanged, as evidence that its producers have stopped")
 	o.AddDryRunFlag(cmd, "show exactly what would be discarded")
 	return o.command(cmd, func(c mirrors.Client, name string) error {
+		if cancel {
+			return o.cancelFailback(cmd, c, name)
+		}
 		if err := checkQuietPeriod(quiet); err != nil {
 			return err
 		}
@@ -67,17 +84,47 @@ written to within --quiet-period, or before its turn. Repeat it after an interru
 		case !yes && !confirmFailback(cmd):
 			return cli.Usagef("nothing was changed: confirm the failback, or add --yes")
 		}
-		return o.reportFailback(cmd, c, name, f.Apply(cmd.Context(), plan, quiet))
+		err = o.reportFailback(cmd, c, name, f.Apply(cmd.Context(), plan, quiet))
+		if err == nil && len(plan.Unmatched) > 0 {
+			return cli.WithCode(cli.ExitFinding, "the failback is complete, except for %d topic(s) that the source "+
+				"lacks: delete them here, or exclude them", len(plan.Unmatched))
+		}
+		return err
 	})
+}
+
+func (o *mirrorOptions) cancelFailback(cmd *cobra.Command, c mirrors.Client, name string) error {
+	topics, err := c.FencedTopics(cmd.Context(), name)
+	if err != nil {
+		return err
+	}
+	if err := c.Do(cmd.Context(), name, &event.RemoveFences{Mirror: name, ValidateOnly: o.IsDryRun()}); err != nil {
+		return err
+	}
+	return o.Print(cmd.OutOrStdout(), map[string]any{"name": name, "writable_topics": topics}, func(w io.Writer) {
+		cli.Linef(w, "canceling failback %s makes %d topic(s) writable again: %v", name, len(topics), topics)
+		cli.Linef(w, "any topics that it has truncated stay in mirror %s", name)
+	})
+}
+
+// checkNoFences returns a finding if a failback with the named mirror has left topics read-only.
+func checkNoFences(cmd *cobra.Command, c mirrors.Client, name string) error {
+	topics, err := c.FencedTopics(cmd.Context(), name)
+	if err != nil || len(topics) == 0 {
+		return err
+	}
+	return cli.WithCode(cli.ExitFinding, "failback %q is unfinished, and %d topic(s) such as %s are read-only: repeat "+
+		"highwater mirror failback, or add --cancel", name, len(topics), topics[0])
 }
 
 // reportFailback reports the outcome of a failback that has returned err.
 func (o *mirrorOptions) reportFailback(cmd *cobra.Command, c mirrors.Client, name string, err error) error {
+	const remedy = "Its topics may be read-only now. Repeat the command to continue the failback, or add --cancel"
 	switch {
 	case errors.Is(err, failback.ErrChanged):
-		return cli.WithCode(cli.ExitFinding, "%w: stop this cluster's producers, and repeat the command", err)
+		return cli.WithCode(cli.ExitFinding, "%w: stop this cluster's producers\n%s", err, remedy)
 	case err != nil:
-		return fmt.Errorf("%w\nRepeat the command to continue the failback", err)
+		return fmt.Errorf("%w\n%s", err, remedy)
 	case o.JSON(): // The plan is the only value in the output.
 		return nil
 	}
@@ -129,6 +176,11 @@ func printFailback(w io.Writer, plan *failback.Plan) {
 				if p.Recopy != "" {
 					notes = append(notes, fmt.Sprintf("%s-%d is copied whole: %s", t.Name, p.Partition, p.Recopy))
 				}
+				if p.Commits > 0 {
+					notes = append(notes, fmt.Sprintf("%s-%d loses %d committed transaction(s), with any records "+
+						"that they have before offset %d; their parts in other partitions may stay committed",
+						t.Name, p.Partition, p.Commits, p.Divergence))
+				}
 				if p.Expired > 0 {
 					notes = append(notes, fmt.Sprintf("%s-%d also loses its first %d offset(s), which the source has "+
 						"deleted", t.Name, p.Partition, p.Expired))
@@ -142,6 +194,13 @@ func printFailback(w io.Writer, plan *failback.Plan) {
 			format = "rewind share group %s in %s-%d from offset %d to %d, and forget its later acknowledgements"
 		}
 		notes = append(notes, fmt.Sprintf(format, r.Group, r.Topic, r.Partition, r.From, r.To))
+	}
+	for _, id := range plan.Transactions {
+		notes = append(notes, "abort the open transaction of "+id+" in all its topics, and fence its producer")
+	}
+	for _, name := range plan.Unmatched {
+		notes = append(notes, "left out: topic "+name+" keeps its records and stays writable: the source has deleted "+
+			"it, has never copied it, or hides it from the mirror's user")
 	}
 	for _, r := range plan.Refused {
 		notes = append(notes, "refused: topic "+r.Topic+": "+r.Reason)

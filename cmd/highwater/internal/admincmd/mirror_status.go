@@ -1,7 +1,9 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -13,9 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 )
 
@@ -53,6 +53,9 @@ partition is failing, stopped or unreported, or if something else cannot be mirr
 	}
 	return o.command(cmd, func(c mirrors.Client, name string) error {
 		s, err := c.Describe(cmd.Context(), name)
+		if errors.Is(err, mirrors.ErrNotFound) { // A failback creates its mirror only after its last check.
+			return cmp.Or(checkNoFences(cmd, c, name), err)
+		}
 		if err != nil {
 			return err
 		}
@@ -61,7 +64,7 @@ partition is failing, stopped or unreported, or if something else cannot be mirr
 			return cli.WithCode(cli.ExitFinding, "mirror %q has %d unhealthy partition(s) and %d other problem(s)",
 				name, s.Unhealthy, len(s.Problems))
 		}
-		return err
+		return cmp.Or(err, checkNoFences(cmd, c, name))
 	})
 }
 
@@ -125,17 +128,23 @@ func printMirrorPartitions(w io.Writer, s *mirrors.Status) {
 		if p.Reason != "" {
 			cli.Linef(w, "%s: %s", name, printable(p.Reason))
 		}
-		if p.State != mirror.Stopped {
-			continue
+		if p.Remedy != "" {
+			cli.Linef(w, "  %s", p.Remedy)
 		}
-		if p.Cause == event.StopDeleted {
-			cli.Linef(w, "  To continue without those records, use alter --skip-deleted.")
+	}
+}
+
+// printAborted lists the transactions that a forced promotion has aborted.
+func printAborted(w io.Writer, s *mirrors.Status) {
+	for _, p := range s.Partitions {
+		if len(p.Aborted) > 0 {
+			cli.Linef(w, "%s-%d: aborted the transactions that begin at the offsets %v; they may be committed in "+
+				"other partitions", p.Topic, p.Partition, p.Aborted)
 		}
-		if p.Cause == event.StopCompacted {
-			cli.Linef(w, "  To continue at the risk of keeping deleted keys, use alter --skip-compacted.")
-		}
-		cli.Linef(w, "  To copy it again, delete topic %s here. To keep it, use promote --force --topic %[1]s.",
-			p.Topic)
+	}
+	if s.AbortsUnknown > 0 {
+		cli.Linef(w, "cannot list the aborted transactions of %d partition(s): that needs their leaders, and Read on "+
+			"the topics", s.AbortsUnknown)
 	}
 }
 

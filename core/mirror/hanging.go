@@ -1,0 +1,87 @@
+package mirror
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// If an unclean election replaces copied records, and the source deletes those offsets before the next fetch, no leader
+// epoch is left to reveal the truncation. The copy deletes the offsets too. But a transaction that began among them
+// stays open, and blocks read_committed consumers. The source's last stable offset reveals that (ADR 0100).
+
+// openTransactions follows the transactions that are open at the end of a partition's queue.
+type openTransactions struct {
+	first   map[int64]int64 // by producer ID: the first offset
+	overdue *overdue        // nil unless the source's last stable offset has passed the oldest
+}
+
+// overdue is a transaction that is open in the copy, but not at the source. Usually its marker has yet to be fetched.
+type overdue struct {
+	first       int64
+	sourceEpoch int32 // of the leader that has reported it as ended; another leader may have lost the marker
+	markerBelow int64 // a high watermark of that leader after the report, or -1
+}
+
+func newOpenTransactions(open []event.ProducerState) openTransactions {
+	o := openTransactions{first: map[int64]int64{}}
+	for _, txn := range open {
+		o.first[txn.ID] = txn.TxnStart
+	}
+	return o
+}
+
+// apply notes a batch that has been queued.
+func (o *openTransactions) apply(b record.Batch) {
+	if !b.Transactional() {
+		return
+	}
+	if b.Control() {
+		delete(o.first, b.ProducerID())
+	} else if _, isOpen := o.first[b.ProducerID()]; !isOpen {
+		o.first[b.ProducerID()] = b.BaseOffset()
+	}
+}
+
+// findHanging returns the first offset of a transaction whose marker will never come. result is from the source's
+// leader in sourceEpoch, and has been queued up to position.
+func (o *openTransactions) findHanging(
+	result *event.FetchPartitionReply, sourceEpoch int32, position int64,
+) (first int64, found bool) {
+	offsets := slices.Sorted(maps.Values(o.first))
+	// A last stable offset is never below the log start offset, even if a transaction is open there.
+	if len(offsets) == 0 || result.LastStable <= max(offsets[0], result.LogStart) {
+		o.overdue = nil
+		return 0, false
+	}
+	if o.overdue == nil || o.overdue.first != offsets[0] || o.overdue.sourceEpoch != sourceEpoch {
+		// A source need not read the offsets of a response at one instant, so only the next one bounds the marker.
+		o.overdue = &overdue{first: offsets[0], sourceEpoch: sourceEpoch, markerBelow: -1}
+		return 0, false
+	}
+	if o.overdue.markerBelow < 0 {
+		o.overdue.markerBelow = result.HighWatermark
+	}
+	return offsets[0], position >= o.overdue.markerBelow
+}
+
+// checkHanging stops the partition if a fetch that it has accepted proves that one of its transactions will never end.
+func (p *partition) checkHanging(result *event.FetchPartitionReply, sourceEpoch int32) {
+	if mutant.Enabled(mutant.MirrorKeepsHanging) {
+		return
+	}
+	// A skip aborts every open transaction. An operator who skips compacted records has accepted missing markers.
+	if !p.probed || p.skip != nil || p.skipsCompacted {
+		p.open.overdue = nil
+		return
+	}
+	if first, found := p.open.findHanging(result, sourceEpoch, p.position); found {
+		p.stop(event.StopHanging, fmt.Sprintf("a transaction from offset %d is open in the copy and blocks "+
+			"read_committed consumers, but the source is stable up to offset %d and has no marker for it: an unclean "+
+			"election has replaced it, or compaction has removed the marker", first, result.LastStable))
+	}
+}

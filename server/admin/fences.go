@@ -1,0 +1,29 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// FindingFailback is the ID of the finding for topics that a failback has made read-only, and not truncated.
+const FindingFailback = "failback-unfinished"
+
+func (c *Cluster) checkFailbacks(ctx context.Context, source kmsg.Requestor) {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	reply, err := Call[*event.ListFencesReply](ctx, source, &event.ListFences{})
+	if err != nil || len(reply.Topics) == 0 { // Another finding reports a broker that does not respond.
+		return
+	}
+	var names []string
+	for _, t := range reply.Topics {
+		names = append(names, fmt.Sprintf("%s (mirror %s)", t.Name, t.Fence.Mirror))
+	}
+	c.Findings = append(c.Findings, Finding{FindingFailback, len(names), fmt.Sprintf(
+		"%d topic(s) are read-only for an unfinished failback: %s. Repeat 'mirror failback', or add --cancel",
+		len(names), summarize(names))})
+}
