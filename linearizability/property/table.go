@@ -172,6 +172,7 @@ const (
 	MirrorPermissions    Name = "mirror-permissions"
 	MirrorProgress       Name = "mirror-progress"
 	FailbackExact        Name = "failback-exact"
+	FailbackFenced       Name = "failback-fenced"
 	FailbackConverges    Name = "failback-converges"
 
 	// The run as a whole.
@@ -558,6 +559,10 @@ var table = []Property{
 	{Name: FailbackExact, KillsMutants: true,
 		Statement: "A failback finds the offset at which the standby's copy ended, counts the records after it, and " +
 			"refuses a topic that is not the origin of that copy."},
+	{Name: FailbackFenced, KillsMutants: true,
+		Statement: "A failback discards no acknowledged record or commit that its accepted plan does not list. It " +
+			"ends the transactions of its topics everywhere, no group advances in them, and canceling it makes " +
+			"them writable."},
 	{Name: FailbackConverges, KillsMutants: true,
 		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
 			"is beyond the point of divergence."},

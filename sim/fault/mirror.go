@@ -30,6 +30,8 @@ type MirrorSetup struct {
 // FailbackSetup adds a third cluster, the standby, which mirrors the target and is promoted by force. At the end of the
 // run, the target fails back from it.
 type FailbackSetup struct {
+	// PromoteAt is the earliest time of the standby's promotion. With 0, it follows the target's, once the standby has
+	// copied open transactions of the target's own clients.
 	PromoteAt event.Time `json:"promote_at_ns"`
 	Faults    int        `json:"faults,omitempty"` // of the target and the link, during the failback
 }
@@ -128,6 +130,9 @@ func (p *Plan) AddMirror() {
 		h.Mirror.Failback = &FailbackSetup{PromoteAt: event.Second + drawMirrorTime(g.Seq)/2, Faults: g.Below(5)}
 	}
 	h.Mirror.Second = Pick(g.Seq, 3*event.Second, 4*event.Second, 6*event.Second)
+	if f := h.Mirror.Failback; f != nil && !g.OneIn(4) {
+		f.PromoteAt = 0
+	}
 }
 
 // drawMirrorTime returns a time within mirrorSpan, after the clusters have started.

@@ -82,8 +82,15 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 		got = withoutPromotionAborts(got, branches)
 	}
 	copied := a.copiedPart(got, t.TP(at.partition), limit)
+	forced := limit < got.end
+	// Only the records that follow can show a mirror that the source has replaced and deleted a transaction. The copy
+	// must then stop instead of being promoted, so the promotion is the deadline for this check.
+	mayStop := !a.isPromoted() && l.forked() && got.stable <= l.deleted
 	for i := range branches {
-		violated, how := compare(copied, branches[i:], l.compacted, limit < got.end)
+		violated, how := compare(copied, branches[i:], l.compacted, forced)
+		if violated == "" && !forced && !mayStop {
+			violated, how = compareStable(copied, branches[i])
+		}
 		if i == 0 || violated == "" {
 			checker, text = violated, how
 		}
@@ -170,30 +177,20 @@ func compare(got *contents, branches [][]entry, compacted, forced bool) (checker
 			open[e.producer] = at
 		}
 	}
-	if first := firstOpen(history[:got.end]); got.stable < first && !forced && !hangsFromReplaced(got, branches) {
+	return "", ""
+}
+
+// compareStable is like compare for the last stable offset of got, which is a copy of a prefix of history.
+func compareStable(got *contents, history []entry) (checker property.Name, text string) {
+	if first := firstOpen(history[:got.end]); got.stable < first {
 		return property.MirrorTombstones, fmt.Sprintf(
 			"has last stable offset %d, but the source has ended every transaction before offset %d", got.stable, first)
 	}
 	return "", ""
 }
 
-// hangsFromReplaced reports whether the last stable offset of got can be that of a transaction in records which an
-// unclean election has replaced. If the source deleted those offsets before the next fetch, no epoch was left to reveal
-// the truncation, and the copy has continued with the first branch.
-func hangsFromReplaced(got *contents, branches [][]entry) bool {
-	history := branches[0][:got.end]
-	for _, replaced := range branches[1:] {
-		for n := range min(got.start, got.end, int64(len(replaced))) {
-			if firstOpen(slices.Concat(replaced[:n+1], history[n+1:])) <= got.stable {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// withoutPromotionAborts returns got without the markers at its end with which a promotion has aborted the
-// transactions that hangsFromReplaced describes. The source has no such markers.
+// withoutPromotionAborts returns got without the markers with which a promotion has aborted replaced transactions, if
+// it has nothing else. Such a transaction blocks no consumer of an empty log, so it is no reason to stop.
 func withoutPromotionAborts(got *contents, branches [][]entry) *contents {
 	rest, aborted := *got, map[int64]bool{}
 	for i, e := range slices.Backward(got.records) {
@@ -204,6 +201,9 @@ func withoutPromotionAborts(got *contents, branches [][]entry) *contents {
 		}
 		aborted[e.producer] = true
 		rest.end, rest.stable, rest.records = e.offset, min(rest.stable, e.offset), got.records[:i]
+	}
+	if rest.end > got.start {
+		return got
 	}
 	return &rest
 }

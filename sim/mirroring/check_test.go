@@ -35,20 +35,20 @@ func TestCompare_BranchReachesTheStartOfItsLeader(t *testing.T) {
 func TestPromotion_MayAbortOnlyReplacedTransactions(t *testing.T) {
 	abort := func(offset, producer int64) entry { return entry{offset: offset, producer: producer, marker: true} }
 	replaced := []entry{{producer: 1}, {offset: 1, producer: 2}, {offset: 2, producer: 3}, {offset: 3, producer: 4}}
-	current := append(withGap([]entry{replaced[0]}, 3), abort(3, 3))
+	current := withGap([]entry{replaced[0]}, 3)
 	for _, tc := range []struct {
 		name  string
 		added []entry
 		end   int64
 	}{
-		{"replaced and deleted", []entry{abort(4, 2)}, 4},
-		{"aborted twice", []entry{abort(4, 2), abort(5, 2)}, 5},
-		{"committed", []entry{{offset: 4, producer: 2, marker: true, commit: true}}, 5},
-		{"not replaced", []entry{abort(4, 1)}, 5},
-		{"ended by the source", []entry{abort(4, 3)}, 5},
-		{"not deleted", []entry{abort(4, 4)}, 5},
+		{"replaced and deleted", []entry{abort(3, 2)}, 3},
+		{"aborted twice", []entry{abort(3, 2), abort(4, 2)}, 5},
+		{"committed", []entry{{offset: 3, producer: 2, marker: true, commit: true}}, 4},
+		{"not replaced", []entry{abort(3, 1)}, 4},
+		{"not deleted", []entry{abort(3, 4)}, 4},
+		{"blocking a record", []entry{{offset: 3, producer: -1}, abort(4, 2)}, 5},
 	} {
-		got := &contents{start: 3, end: int64(4 + len(tc.added)), records: append([]entry{current[3]}, tc.added...)}
+		got := &contents{start: 3, end: int64(3 + len(tc.added)), records: tc.added}
 		if end := withoutPromotionAborts(got, [][]entry{current, replaced}).end; end != tc.end {
 			t.Errorf("%s: the copied records end at offset %d, want %d", tc.name, end, tc.end)
 		}

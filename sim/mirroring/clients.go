@@ -35,16 +35,29 @@ func (a *actor) produceLocal(at place) (base int64, code event.Code) {
 
 // produce appends a record with the given key to a partition, with acks=all.
 func (a *actor) produce(c *cluster, at place, key string) (base int64, code event.Code) {
+	w := record.NewBuilder()
+	w.Add(a.wallMs(), []byte(key), []byte(key))
+	return a.produceBatch(c, at, nil, w.Build())
+}
+
+// transactionalBatch returns the first batch of a transactional producer in a partition.
+func (a *actor) transactionalBatch(p event.Producer) record.Batch {
+	w := record.NewBuilder()
+	w.Transactional, w.ProducerID, w.ProducerEpoch, w.BaseSequence = true, p.ID, p.Epoch, 0
+	w.Add(a.wallMs(), []byte("transfer"), []byte("value"))
+	return w.Build()
+}
+
+// produceBatch appends a batch with acks=all. transactionalID may be nil.
+func (a *actor) produceBatch(c *cluster, at place, transactionalID *string, b record.Batch) (int64, event.Code) {
 	t := c.topic(at.topic)
 	if t == nil {
 		return -1, noResponse
 	}
-	w := record.NewBuilder()
-	w.Add(a.wallMs(), []byte(key), []byte(key))
 	resp := request[*kmsg.ProduceResponse](a, c, c.leader(at.topic, at.partition), &kmsg.ProduceRequest{
-		Acks: -1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{{
+		TransactionID: transactionalID, Acks: -1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{{
 			TopicID:    t.ID,
-			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: at.partition, Records: w.Build()}},
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: at.partition, Records: b}},
 		}},
 	})
 	if resp == nil {

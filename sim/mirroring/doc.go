@@ -14,7 +14,8 @@
 // source has lost a partition or has a hanging transaction. The source's history must explain every stop.
 //
 // With fault.FailbackSetup, a third cluster mirrors the target and is promoted by force, so that the two diverge. At
-// the end, the target fails back from it under further faults (failback.go).
+// the end, the target fails back from it under further faults (failback.go), while its producers, transactions and
+// groups keep running (failback_clients.go).
 //
 // With fault.MirrorSetup.Second, the target has a second mirror, whose source is a table in memory
 // (scripted_source.go). Its operator changes its patterns, rate and state at random, and finally deletes it, while

@@ -1,6 +1,7 @@
 package mirroring
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -29,10 +30,17 @@ type standby struct {
 	began       event.Time
 	promoted    bool // and has taken writes
 	failingBack bool
+	clients     runningClients
+}
+
+// accepted is a partition of a plan that the operator has confirmed.
+type accepted struct {
+	failback.Partition
+	at event.Time
 }
 
 func newStandby(r *run, opt world.Options) *standby {
-	s := &standby{run: r}
+	s := &standby{run: r, clients: runningClients{acknowledged: map[place]int64{}}}
 	h := r.plan.Header
 	h.Seed, h.Mirror = h.Seed+1, &fault.MirrorSetup{Nodes: 1}
 	h = h.TargetHeader()
@@ -71,21 +79,43 @@ func setMirror(a *actor, c *cluster, name, state string, configs ...string) {
 
 func createMirror(a *actor, c *cluster, name string) {
 	setMirror(a, c, name, metadata.MirrorRunning, metadata.MirrorServers, "node-0:9092", metadata.MirrorRefresh, "300",
-		metadata.MirrorTopics, a.plan.Header.Mirror.Topics, metadata.MirrorSkipDeleted, ".*",
+		metadata.MirrorTopics, a.topicPattern(), metadata.MirrorSkipDeleted, ".*",
 		metadata.MirrorSkipCompacted, ".*", metadata.MirrorReplicas, strconv.Itoa(min(3, c.brokers)))
 }
 
-// follow mirrors the target, promotes the standby, and writes to it.
+// follow mirrors the target, promotes the standby, and writes to it. The promotion waits until there is something to
+// keep: any record if the plan has a time for it, and otherwise the open transactions of the target's own clients.
 func (s *standby) follow(a *actor) {
-	a.await(func() bool { return s.LatestImage() != nil && s.LatestImage().BrokerCount() > 0 || a.settled })
-	if s.LatestImage().BrokerCount() > 0 {
-		createMirror(a, s.cluster, standbyName)
-		a.await(func() bool { return a.now >= a.plan.Header.Mirror.Failback.PromoteAt })
+	promoteAt := a.plan.Header.Mirror.Failback.PromoteAt
+	a.await(func() bool { return promoteAt > 0 || s.failingBack })
+	createMirror(a, s.cluster, standbyName)
+	if promoteAt > 0 {
+		for a.now < promoteAt || !s.failingBack && !slices.ContainsFunc(a.places(s.cluster), s.hasRecords) {
+			a.sleep(50 * ms)
+		}
 		a.awaitOpenTransaction(s.cluster)
-		setMirror(a, s.cluster, standbyName, metadata.MirrorPromoted)
-		s.write(a)
+	} else {
+		a.retry(property.MirrorProgress, s.compareAccounts)
 	}
+	setMirror(a, s.cluster, standbyName, metadata.MirrorPromoted)
+	s.write(a)
 	s.promoted = true
+}
+
+func (s *standby) hasRecords(at place) bool {
+	end, _ := s.highWatermark(at)
+	return end > 0
+}
+
+// compareAccounts returns "" if the standby has all of accountsTopic.
+func (s *standby) compareAccounts() string {
+	for _, at := range []place{{accountsTopic, 0}, {accountsTopic, 1}} {
+		want, _ := s.run.target.highWatermark(at)
+		if got, _ := s.highWatermark(at); got < want {
+			return fmt.Sprintf("the standby has copied %s up to offset %d of %d", at, got, want)
+		}
+	}
+	return ""
 }
 
 // write appends a few records to each partition of the standby.
@@ -104,6 +134,7 @@ type caller struct {
 }
 
 func (c caller) Call(broker event.NodeID, req event.Body) event.MirrorResult {
+	c.actor.standby.clients.interfere(c.actor, req)
 	resp := c.actor.exchange(c.cluster.Dial, c.actor.route(c.cluster, broker, req), protocol.EncodeFailback(req))
 	if resp == nil {
 		return event.MirrorResult{Error: "no response"}
@@ -111,8 +142,8 @@ func (c caller) Call(broker event.NodeID, req event.Body) event.MirrorResult {
 	return protocol.DecodeFailback(req, resp)
 }
 
-func (s *standby) examine(a *actor, refused map[string]bool) (*failback.Plan, error) {
-	return failback.Examine(&failback.Request{
+func (s *standby) request(a *actor, refused map[string]bool) *failback.Request {
+	return &failback.Request{
 		Local: caller{a, a.target}, Source: caller{a, s.cluster}, Mirror: failbackName, NowMs: a.wallMs(),
 		Selects:      func(topic string) bool { return !refused[topic] },
 		SelectsGroup: func(string) bool { return true },
@@ -122,48 +153,100 @@ func (s *standby) examine(a *actor, refused map[string]bool) (*failback.Plan, er
 			}
 			return err
 		},
-	})
+	}
 }
 
-// failBack makes the target, which has been promoted, a copy of the standby. Like an operator, it excludes the topics
-// that are refused, and repeats the command after an error.
-func (s *standby) failBack(a *actor) {
-	a.await(func() bool { return s.promoted })
-	if len(a.places(s.cluster)) == 0 {
-		return
-	}
+// diverge starts clients in the target, which keep writing after the standby has been promoted.
+func (s *standby) diverge(a *actor) {
+	c := &s.clients
+	c.createTopics(a)
+	c.begin(a, "copied-1", true)
+	c.begin(a, "copied-2", true)
 	s.failingBack = true
+	a.await(func() bool { return s.promoted })
+	if a.rand.IntN(2) == 0 {
+		c.commitOne(a)
+	}
+	for _, at := range a.places(a.target) {
+		c.write(a, at)
+	}
+	c.begin(a, "late", true)
+	c.begin(a, "processor", false)
 	s.commitEnds(a)
+	if a.rand.IntN(2) == 0 {
+		a.spawn(c.keepWriting)
+	}
+}
+
+// failBack makes the target, which has been promoted, a copy of the standby.
+func (s *standby) failBack(a *actor) {
+	s.diverge(a)
 	injector := a.spawn(s.injectFaults)
 	createMirror(a, a.target, failbackName)
-
-	planned, refused := map[place]failback.Partition{}, map[string]bool{}
-	a.retry(property.Liveness, func() string {
-		plan, err := s.examine(a, refused)
-		if err != nil {
-			return err.Error()
-		}
-		for _, r := range plan.Refused {
-			s.checkRefusal(a, r)
-			refused[r.Topic] = true
-		}
-		if len(plan.Refused) > 0 {
-			return "topics are refused"
-		}
-		s.checkPlan(a, plan, planned)
-		if err := plan.Apply(caller{a, a.target}); err != nil {
-			return err.Error()
-		}
-		return ""
-	})
+	planned, refused := map[place]accepted{}, map[string]bool{}
+	s.repeatCommand(a, planned, refused)
 	s.write(a)
 	a.await(func() bool { return injector.ended })
+	s.clients.finish(a)
 	a.await(func() bool { return a.target.LatestImage() != nil })
 	for _, at := range a.places(a.target) {
 		if p, found := planned[at]; found && !refused[at.topic] {
+			s.clients.check(a, at, p)
 			s.checkConverged(a, at, p.Divergence)
 		}
 	}
+}
+
+// repeatCommand runs the failback until it is complete. Like an operator, it excludes the topics that are refused, and
+// accepts a new plan if the topics have changed. It may cancel the failback once before that.
+func (s *standby) repeatCommand(a *actor, planned map[place]accepted, refused map[string]bool) {
+	var plan *failback.Plan
+	cancels := a.rand.IntN(3) == 0
+	a.retry(property.Liveness, func() string {
+		request := s.request(a, refused)
+		if plan == nil {
+			shown, err := failback.Examine(request)
+			if err != nil {
+				return err.Error()
+			}
+			for _, r := range shown.Refused {
+				s.checkRefusal(a, r)
+				refused[r.Topic] = true
+			}
+			if len(shown.Refused) > 0 {
+				return "topics are refused"
+			}
+			s.checkPlan(a, shown, planned)
+			plan = shown
+		}
+		fenced, err := plan.Fence(request)
+		if err == nil {
+			err = fenced.Apply(request.Local)
+		}
+		if err == nil {
+			return ""
+		}
+		if errors.Is(err, failback.ErrChanged) {
+			a.source.Hit("mirroring/failback-changed")
+			plan = nil
+			if cancels {
+				s.cancel(a)
+			}
+			cancels = false
+		}
+		return err.Error()
+	})
+}
+
+// cancel ends the failback, after which a topic that has not been truncated must take writes (failback-fenced).
+func (s *standby) cancel(a *actor) {
+	a.retry(property.FailbackFenced, func() string {
+		a.tryOperation(a.target, &event.RemoveFences{Mirror: failbackName})
+		if a.target.Ledger().Image().IsMirrored(accountsTopic) {
+			return ""
+		}
+		return s.clients.write(a, place{accountsTopic, 0})
+	})
 }
 
 // commitEnds commits the end of each partition of the target for aheadGroup.
@@ -179,20 +262,25 @@ func (s *standby) commitEnds(a *actor) {
 	}
 }
 
-// injectFaults injects one fault after the other. Most of them begin just after a topic has been truncated.
+// injectFaults injects one fault after the other. Most of them begin just after a topic has been fenced or
+// truncated.
 func (s *standby) injectFaults(a *actor) {
 	actions := []string{fault.DoKill, fault.DoPowerLoss, fault.DoOutage}
 	if a.target.brokers > 1 {
 		actions = append(actions, fault.DoPause, fault.DoPartition)
 	}
 	injector := newInjector(a.run)
-	revision := func() int64 {
-		m := a.target.mirror(failbackName)
-		return m.Revision - m.ID
+	fences := func() (n int) {
+		for t := range a.target.Ledger().Image().Topics() {
+			if t.IsFenced() {
+				n++
+			}
+		}
+		return n
 	}
 	for range a.plan.Header.Mirror.Failback.Faults {
-		before, limit := revision(), a.now+a.between(0, 2*event.Second)
-		a.await(func() bool { return revision() > before || a.now >= limit })
+		before, limit := fences(), a.now+a.between(0, 4*event.Second)
+		a.await(func() bool { return fences() != before || a.now >= limit })
 		f := fault.Fault{
 			Do: actions[a.rand.IntN(len(actions))], On: fault.Trigger{Node: a.rand.IntN(a.target.brokers)},
 			For: a.between(50*ms, 2*event.Second), Seed: a.rand.Uint64(), All: a.rand.IntN(4) == 0,
@@ -242,7 +330,7 @@ func (s *standby) copiedEnd(at place) (end int64) {
 }
 
 // checkPlan compares a plan with the ledgers of both clusters (failback-exact), and adds its partitions to planned.
-func (s *standby) checkPlan(a *actor, plan *failback.Plan, planned map[place]failback.Partition) {
+func (s *standby) checkPlan(a *actor, plan *failback.Plan, planned map[place]accepted) {
 	for _, t := range plan.Topics {
 		if a.target.Ledger().Image().IsMirrored(t.Name) {
 			continue // An earlier request has taken effect since, so the controller refuses this one.
@@ -253,7 +341,7 @@ func (s *standby) checkPlan(a *actor, plan *failback.Plan, planned map[place]fai
 		}
 		for _, p := range t.Partitions {
 			at := place{t.Name, p.Partition}
-			planned[at] = p
+			planned[at] = accepted{p, a.now}
 			s.checkPartition(a, at, p)
 		}
 	}

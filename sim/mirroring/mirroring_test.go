@@ -57,12 +57,12 @@ func TestRun_FollowsTheLinesOfThePlan(t *testing.T) {
 func TestRun_FailsBack(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates three clusters")
 	p := mirrored(nil)
-	p.Header.Mirror.Nodes, p.Header.Mirror.Failback = 3, &fault.FailbackSetup{PromoteAt: 2000 * ms, Faults: 2}
+	p.Header.Mirror.Nodes, p.Header.Mirror.Failback = 3, &fault.FailbackSetup{Faults: 2}
 	r := check.Run(p, world.Options{Probes: true}, check.Options{})
 	if r.Verdict != world.VerdictOK {
 		t.Fatalf("%s: %s", r.Line(), r.Text)
 	}
-	for _, probe := range []string{"shard/failback-truncated", "mirroring/failed-back"} {
+	for _, probe := range []string{"shard/failback-truncated", "mirroring/failback-fenced", "mirroring/failed-back"} {
 		if !slices.Contains(r.Probes, probe) {
 			t.Errorf("the run has not reached %s", probe)
 		}

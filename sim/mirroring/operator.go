@@ -120,13 +120,16 @@ func (r *run) mirror() metadata.Mirror { return r.target.mirror(mirrorName) }
 
 func (r *run) isPromoted() bool { return r.mirror().State == metadata.MirrorPromoted }
 
+// topicPattern matches the topics of the plan's mirror, and the one that only the target and the standby have.
+func (r *run) topicPattern() string { return r.plan.Header.Mirror.Topics + "|" + accountsTopic }
+
 // places lists the partitions of c whose topics the mirror selects.
 func (r *run) places(c *cluster) (list []place) {
 	im := c.LatestImage()
 	if im == nil {
 		return nil
 	}
-	selects := regexp.MustCompile("^(" + r.plan.Header.Mirror.Topics + ")$") // the plan has been validated
+	selects := regexp.MustCompile("^(" + r.topicPattern() + ")$") // the plan has been validated
 	for t := range im.Topics() {
 		for i := int32(0); i < t.Count() && selects.MatchString(t.Name) && !metadata.InternalTopic(t.Name); i++ {
 			list = append(list, place{t.Name, i})
@@ -227,7 +230,7 @@ func (o *operator) repair() {
 			o.repairStopped(at, &c)
 		} else if o.settled && o.isOrphan(at.topic) {
 			o.deleteCopy(at.topic)
-		} else if o.settled && c.State == mirror.Failing && o.lacksRoom(at, c.End) {
+		} else if o.settled && c.Failure == event.FailNoRoom && o.lacksRoom(at, c.End) {
 			o.checkCopy(at, math.MaxInt64)
 			o.deleteCopy(at.topic)
 		}
@@ -241,15 +244,6 @@ func (r *run) lacksRoom(at place, end int64) bool {
 	if l == nil || l.deleted <= end {
 		return false
 	}
-	open := map[int64]bool{}
-	_, copied := r.target.committed(at)
-	for _, b := range copied.Below(end) {
-		if b.Header.Control() {
-			delete(open, b.Header.ProducerID())
-		} else if b.Header.Transactional() {
-			open[b.Header.ProducerID()] = true
-		}
-	}
 	// The copy continues with the whole batch in which the source's log starts.
 	next := l.deleted
 	for _, b := range l.partition.Branches[len(l.partition.Branches)-1].Committed {
@@ -257,7 +251,21 @@ func (r *run) lacksRoom(at place, end int64) bool {
 			next = b.Base
 		}
 	}
-	return next > end && next-end < int64(len(open))
+	return next > end && next-end < int64(r.target.countOpen(at, end))
+}
+
+// countOpen returns how many transactions are open at offset end of a partition.
+func (c *cluster) countOpen(at place, end int64) int {
+	open := map[int64]bool{}
+	_, path := c.committed(at)
+	for _, b := range path.Below(end) {
+		if b.Header.Control() {
+			delete(open, b.Header.ProducerID())
+		} else if b.Header.Transactional() {
+			open[b.Header.ProducerID()] = true
+		}
+	}
+	return len(open)
 }
 
 // isOrphan reports whether the source has deleted the topic of a copy.
@@ -287,7 +295,8 @@ func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 	switch {
 	case c.Cause == event.StopDeleted && l.deleted > c.End:
 		o.source.Hit("mirroring/overtaken")
-	case c.Cause == event.StopDiverged && l.forked():
+	case c.Cause == event.StopDiverged && l.forked(),
+		c.Cause == event.StopHanging && l.forked() && o.target.countOpen(at, math.MaxInt64) > 0:
 		o.source.Hit("mirroring/truncated")
 	case c.Cause == event.StopRecreated && o.isOrphan(at.topic):
 		o.source.Hit("mirroring/recreated")

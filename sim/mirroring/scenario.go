@@ -38,7 +38,7 @@ func (r *run) startScenario() *scenario {
 	s.actor = r.spawn(func(*actor) {
 		s.createSource()
 		s.changeSource()
-		s.removeTombstone()
+		pick(script.rand, s.removeTombstone, s.removeTombstone, s.replaceTransaction)()
 		pick(script.rand, s.deleteTopic, s.deleteTopic, s.pause)()
 		s.promote()
 	})
@@ -145,6 +145,33 @@ func (s *scenario) removeTombstone() {
 		}
 		return cmp.Or(s.compareStatus(s.changes, mirror.Stopped), s.compareStoppedMetric(1))
 	})
+	s.copyAgain(at)
+}
+
+// replaceTransaction has an unclean election replace an open transaction that has been copied, and deletes its offsets
+// before the mirror can notice. The copy must stop, because its read_committed consumers can never continue.
+func (s *scenario) replaceTransaction() {
+	l, at := s.changes.partitions[0], place{s.changes.name, 0}
+	l.open = []openTransaction{{producer: 1, first: l.end}}
+	l.append(s.transactionalBatch(event.Producer{ID: 1}))
+	s.expect(property.MirrorFollows, func() string { return s.compareTopic(s.changes) })
+
+	l.electKnown(0)
+	l.batches = nil
+	l.open = nil
+	l.start = l.end
+	s.write(l, "blocked", []byte("value"))
+	s.expect(property.MirrorStatus, func() string {
+		if c := s.checkpoint(at); c.Cause != event.StopHanging {
+			return fmt.Sprintf("%s has a transaction that will never end, but reports %+v", at, c)
+		}
+		return s.compareStoppedMetric(1)
+	})
+	s.copyAgain(at)
+}
+
+// copyAgain deletes the copy of s.changes, which has stopped, and waits for a new one.
+func (s *scenario) copyAgain(at place) {
 	s.expect(property.MirrorProgress, func() string {
 		if s.checkpoint(at).State == mirror.Stopped {
 			s.deleteCopy(at.topic)
@@ -159,6 +186,9 @@ func (s *scenario) deleteTopic() {
 	s.expect(property.MirrorStatus, func() string {
 		if !s.reportsProblem(s.orders.name) {
 			return fmt.Sprintf("the source has deleted topic %s, but no problem names it", s.orders.name)
+		}
+		if c := s.checkpoint(place{s.orders.name, 0}); c.Failure != event.FailMissing {
+			return fmt.Sprintf("the source has deleted topic %s, but its copy reports %+v", s.orders.name, c)
 		}
 		return s.compareStatus(s.orders, mirror.Failing)
 	})

@@ -72,7 +72,7 @@ func (s *scenario) compareStatus(t *scriptedTopic, state string) string {
 		at := place{t.name, int32(i)}
 		c := s.checkpoint(at)
 		end, _ := s.target.highWatermark(at)
-		if c.State != state || !isAccurate(&c, end, l.end, s.wallMs()) {
+		if c.State != state || (c.Remedy() == "") != (c.Reason == "") || !isAccurate(&c, end, l.end, s.wallMs()) {
 			return fmt.Sprintf("%s should be %s at offset %d of %d, but reports %+v", at, state, end, l.end, c)
 		}
 	}

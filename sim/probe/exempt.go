@@ -72,6 +72,8 @@ var Exempt = map[string]string{
 	"world/object-lost":              needsTiering,
 
 	"mirroring/failed-back":        needsMirror,
+	"mirroring/failback-changed":   needsMirror,
+	"mirroring/failback-fenced":    needsMirror,
 	"mirroring/failback-refused":   needsMirror,
 	"shard/failback-reset":         needsMirror,
 	"shard/failback-truncated":     needsMirror,

@@ -147,6 +147,8 @@ var Names = []string{
 	"metalog/snapshot-made",
 	"metalog/truncated",
 	"metalog/voters-changed",
+	"mirroring/failback-changed",
+	"mirroring/failback-fenced",
 	"mirroring/failback-refused",
 	"mirroring/failed-back",
 	"mirroring/forced",

@@ -49,4 +49,8 @@ func (f *companionFeature) pending(*World) string {
 // targetFeature configures the target of a mirror, which stores its progress and the copied offsets in groups.
 type targetFeature struct{ featureDefaults }
 
-func (*targetFeature) configure(c *brokerSetup) { c.configureGroupCoordinator() }
+func (*targetFeature) configure(c *brokerSetup) {
+	c.configureGroupCoordinator()
+	c.set("transaction.state.log.num.partitions", "2")
+	c.set("transaction.state.log.segment.bytes", "4096")
+}

@@ -272,6 +272,7 @@ func (d *decision) failBack(def *definition, f *event.FailBack) {
 	}
 	changed := t == nil || int(t.Count()) != len(f.Partitions) || isMirrored(d.before, topic)
 	d.refuseIf(changed, event.CodeInvalidUpdateVersion)
+	d.refuseIf(!f.ValidateOnly && (!t.IsFenced() || t.Fence().Epoch != f.FenceEpoch), event.CodeInvalidUpdateVersion)
 	d.refuseIf(def.exists() && !isSettable(def.state) || d.hasOtherSource(def, f.Origin.SourceCluster()) ||
 		d.before.Override(event.ResourceTopic, topic, metadata.DeletionProtection) == "true" ||
 		metadata.InternalTopic(topic) && topic != metadata.SchemasTopic ||

@@ -20,7 +20,8 @@ type storedOffset struct {
 	committedAt int64
 }
 
-// offsetChecker follows the group coordinators of one broker. It assumes that no transaction commits offsets.
+// offsetChecker follows the group coordinators of one broker. It assumes that no transaction commits offsets for a
+// group that a mirror copies.
 type offsetChecker struct {
 	*checker
 	partitions map[*coordinators.Partition]*offsetsPartition

@@ -1,0 +1,210 @@
+package mirroring
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
+)
+
+const (
+	accountsTopic  = "accounts"  // fails back, if the standby is promoted after the target
+	auditTopic     = "audit"     // is not mirrored
+	readerGroup    = "reader"    // commits the end of accountsTopic during the failback
+	processorGroup = "processor" // commits beyond that end in a transaction
+)
+
+// runningClients are the clients of the target that the operator has not stopped before the failback. Besides running
+// on their own, they act just before the command's requests, where a missing fence would matter.
+type runningClients struct {
+	acknowledged map[place]int64 // the offset after the last acknowledged record; never iterated
+	open         []*transaction
+	// committedAt is when the last successful commit of a transaction with records in accountsTopic was sent.
+	committedAt event.Time
+	// readerInDoubt is set if a commit of readerGroup got no response, and so may arrive after the failback.
+	readerInDoubt bool
+	stopped       bool
+}
+
+// transaction is open in the target. Its timeout is longer than the run.
+type transaction struct {
+	id       string
+	producer event.Producer
+	writes   bool // it has a record in accountsTopic
+}
+
+// createTopics creates the clients' topics in the target, and writes to them.
+func (c *runningClients) createTopics(a *actor) {
+	for _, at := range []place{{accountsTopic, 0}, {accountsTopic, 1}, {auditTopic, 0}} {
+		a.retry(property.Liveness, func() string {
+			a.exchange(a.target.Dial, a.rand.IntN(a.target.brokers), &kmsg.CreateTopicsRequest{
+				TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{
+					{Topic: at.topic, NumPartitions: 2, ReplicationFactor: int16(min(3, a.target.brokers))},
+				},
+			})
+			return c.write(a, at)
+		})
+	}
+}
+
+// write tries once to append a record, and returns the obstacle or "".
+func (c *runningClients) write(a *actor, at place) string {
+	base, code := a.produceLocal(at)
+	if code != event.CodeNone {
+		return fmt.Sprintf("%s rejects a record with %d", at, code)
+	}
+	c.acknowledged[at] = max(c.acknowledged[at], base+1)
+	return ""
+}
+
+// keepWriting writes to all mirrored topics until the failback has ended.
+func (c *runningClients) keepWriting(a *actor) {
+	for places := a.places(a.target); !c.stopped && len(places) > 0; a.sleep(a.between(20*ms, 300*ms)) {
+		c.write(a, pick(a.rand, places...))
+	}
+}
+
+// transactionCoordinator returns the target's coordinator of a transactional ID, or -1.
+func (a *actor) transactionCoordinator(id string) int {
+	if t := a.target.topic(metadata.TransactionsTopic); t != nil {
+		return int(t.PartitionFor(id).Leader)
+	}
+	a.exchange(a.target.Dial, a.rand.IntN(a.target.brokers),
+		&kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{id}})
+	return -1
+}
+
+// begin opens a transaction with a record in auditTopic, and either a record or an offset in accountsTopic.
+func (c *runningClients) begin(a *actor, id string, writes bool) {
+	t := &transaction{id: id, writes: writes}
+	a.retry(property.Liveness, func() string {
+		resp := request[*kmsg.InitProducerIDResponse](a, a.target, a.transactionCoordinator(id),
+			&kmsg.InitProducerIDRequest{
+				TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1,
+			})
+		if resp == nil || resp.ErrorCode != 0 {
+			return fmt.Sprintf("transactional ID %s gets no producer: %+v", id, resp)
+		}
+		t.producer = event.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}
+		if code := t.fill(a); code != event.CodeNone {
+			return fmt.Sprintf("the transaction of %s fails with %d", id, code)
+		}
+		return ""
+	})
+	c.open = append(c.open, t)
+}
+
+func (t *transaction) fill(a *actor) event.Code {
+	_, code := a.produceBatch(a.target, place{auditTopic, 0}, &t.id, a.transactionalBatch(t.producer))
+	if code != event.CodeNone {
+		return code
+	}
+	if t.writes {
+		_, code = a.produceBatch(a.target, place{accountsTopic, a.rand.Int32N(2)}, &t.id,
+			a.transactionalBatch(t.producer))
+		return code
+	}
+	resp := request[*kmsg.TxnOffsetCommitResponse](a, a.target, a.coordinator(a.target, processorGroup),
+		&kmsg.TxnOffsetCommitRequest{
+			TransactionalID: t.id, Group: processorGroup, ProducerID: t.producer.ID, ProducerEpoch: t.producer.Epoch,
+			Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+				Topic: accountsTopic, TopicID: a.target.Ledger().Image().TopicNamed(accountsTopic).ID,
+				Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: movedOffset, LeaderEpoch: -1}},
+			}},
+		})
+	if resp == nil {
+		return noResponse
+	}
+	return event.Code(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// commitOne tries once to commit one of the open transactions, if any is left.
+func (c *runningClients) commitOne(a *actor) {
+	if len(c.open) == 0 {
+		return
+	}
+	i := a.rand.IntN(len(c.open))
+	t, sentAt := c.open[i], a.now
+	c.open = slices.Delete(c.open, i, i+1)
+	resp := request[*kmsg.EndTxnResponse](a, a.target, a.transactionCoordinator(t.id), &kmsg.EndTxnRequest{
+		TransactionalID: t.id, ProducerID: t.producer.ID, ProducerEpoch: t.producer.Epoch, Commit: true,
+	})
+	switch {
+	case resp == nil:
+	case resp.ErrorCode == 0 && t.writes:
+		c.committedAt = sentAt
+	case event.Code(resp.ErrorCode) == event.CodeProducerFenced:
+		a.source.Hit("mirroring/failback-fenced")
+	}
+}
+
+// interfere runs just before the command sends req.
+func (c *runningClients) interfere(a *actor, req event.Body) {
+	accounts, at := a.target.Ledger().Image().TopicNamed(accountsTopic), place{accountsTopic, 0}
+	switch req := req.(type) {
+	case *event.FenceTopic:
+		if req.Fence.Topic == accounts.ID {
+			pick(a.rand, func() {}, func() { c.write(a, at) }, func() { c.commitOne(a) })()
+		}
+	case *event.FailBack:
+		if req.Topic == accounts.ID && !req.ValidateOnly {
+			c.write(a, at)
+			c.commitOne(a)
+			c.commitEnd(a, at)
+		}
+	}
+}
+
+// commitEnd commits the end of a partition for readerGroup.
+func (c *runningClients) commitEnd(a *actor, at place) {
+	reply := ask[*event.GroupReply](a, a.target, a.coordinator(a.target, readerGroup), &event.OffsetCommit{
+		GroupID: readerGroup, Generation: -1, Topics: []event.TopicOffsets{{
+			MetadataTopic: event.MetadataTopic{Name: at.topic},
+			Partitions:    []event.PartitionOffset{{Partition: at.partition, Offset: c.acknowledged[at]}},
+		}},
+	})
+	// An earlier request of the command may have completed the failback meanwhile.
+	c.readerInDoubt = c.readerInDoubt || reply == nil || a.target.Ledger().Image().IsMirrored(at.topic)
+}
+
+// finish ends the clients after the failback. The idle producers try to commit.
+func (c *runningClients) finish(a *actor) {
+	c.stopped = true
+	for len(c.open) > 0 {
+		c.commitOne(a)
+	}
+}
+
+// check verifies that no client has succeeded with something that a partition has lost, and that the last accepted plan
+// does not list (failback-fenced).
+func (c *runningClients) check(a *actor, at place, listed accepted) {
+	if end := c.acknowledged[at]; end > listed.End {
+		a.fail(property.FailbackFenced, "%s has acknowledged offset %d, but the plan is %+v", at, end-1, listed)
+	}
+	if at != (place{accountsTopic, 0}) {
+		return
+	}
+	if c.committedAt >= listed.at {
+		a.fail(property.FailbackFenced, "a transaction has committed after the plan, and lost its record in topic %s",
+			at.topic)
+	}
+	groups := []string{processorGroup}
+	if !c.readerInDoubt {
+		groups = append(groups, readerGroup)
+	}
+	a.retry(property.FailbackFenced, func() string {
+		if got := a.read(a.target, place{auditTopic, 0}); got == nil || got.stable < got.end {
+			return "a transaction is still open in the topic that is not mirrored"
+		}
+		for _, id := range groups {
+			if got := a.stableOffsets(a.target, id); got == nil || got[at].Offset > listed.Divergence {
+				return fmt.Sprintf("%s diverges at offset %d, but group %s has %+v", at, listed.Divergence, id, got[at])
+			}
+		}
+		return ""
+	})
+}
