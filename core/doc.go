@@ -23,7 +23,7 @@
 //	metadata                   records and the image that they build
 //	  raft  metalog  dirlayout   the quorum, the stored log, the encoding of directories and shards
 //	controller                 cluster decisions
-//	  heal  planner              self-healing, the choice of brokers for replicas
+//	  heal  planner  trash       self-healing, the choice of brokers for replicas, the order of early purges
 //	acl                        authorization of client requests
 //
 // Coordinators and copies:

@@ -272,6 +272,10 @@ func (mm *metadataManager) decideOne(
 			reply.Code = event.CodeBrokerIDNotRegistered
 		}
 		return records, reply
+	case *event.DeleteTopics:
+		if q.client != nil {
+			req.Principal = q.client.Principal
+		}
 	case *event.AddVoter, *event.RemoveVoter: // applied by startVoterChange
 		return nil, &event.AdminReply{}
 	case *event.DescribeQuorum:

@@ -85,6 +85,14 @@ func (b *Broker) Ready() bool {
 	return true
 }
 
+// Cluster returns the ID of the cluster, or zero until the broker has joined it. Call it on worker 0's thread.
+func (b *Broker) Cluster() event.UUID {
+	if b.manager.log == nil {
+		return event.UUID{}
+	}
+	return b.manager.cluster
+}
+
 // Status is a summary of a broker's state for operators.
 type Status struct {
 	State       string // name of the lifecycle.State

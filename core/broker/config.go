@@ -197,11 +197,14 @@ func uuid(rng controller.Rand) (id event.UUID) {
 	return id
 }
 
-// SetRetainAge sets for how long the shards retain journal chunks. 0 means never.
+// SetRetainAge sets for how long the shards retain journal chunks, where 0 means never, and for how long removed data
+// may wait to be erased. That wait has a minimum, which bounds the cost of erasing.
 func (c *Config) SetRetainAge(age event.Time) {
 	for i := range c.Shards {
 		c.Shards[i].Retain.MaxAge = age
+		c.Shards[i].EraseAfter = max(age, 10*event.Second)
 	}
+	c.Metadata.EraseAfter = max(age/2, 30*event.Second) // It can take two snapshots to remove a segment.
 }
 
 // SetJournalBytes sets each shard's journal size to n bytes, rounded down to whole chunks.

@@ -86,6 +86,7 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 	s.unreachable = b.Unreachable
 	if b.Load != nil {
 		mm.healer().Report(mm.now, known, b.Load)
+		mm.active.trash.sizes.Record(mm.image, b.Load.Partitions)
 	}
 	if known.Fenced { // A ping that was postponed during the outage is obsolete now.
 		s.needsPing = false

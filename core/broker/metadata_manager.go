@@ -182,9 +182,11 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.onShardFailed(int(ev.From.Index))
 		mm.noteDamage(int(ev.From.Index), m.Damage, out)
 	case *event.DiskSpace:
+		mm.checkTrashSpace(m, out)
 		mm.onDiskSpace(m, out)
 	case *event.ShardLoad:
 		mm.load.onShardLoad(m)
+		mm.measureTrash(m)
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
 	case *event.AdminReply: // of an eviction, which is repeated if the disk stays full
@@ -237,7 +239,7 @@ func (mm *metadataManager) NextDeadline() event.Time {
 		}
 	}
 	for _, at := range [...]event.Time{
-		mm.rebuild.notBefore, mm.eviction.metadataDueAt(), mm.resignationTime(),
+		mm.rebuild.notBefore, mm.eviction.metadataDueAt(), mm.resignationTime(), mm.snapshot.dueAt,
 	} {
 		if at > mm.now {
 			next = min(next, at)

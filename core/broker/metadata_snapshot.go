@@ -5,6 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // snapshotLoader rebuilds the image from a snapshot, at startup or after this broker fell behind the leader's log
@@ -61,6 +62,7 @@ type snapshotWriter struct {
 	batches []record.Batch // encoded but not yet written
 	// tooSmall is the log that snapshotDue last found too small. It is asked at every poll, and measuring is slow.
 	tooSmall logExtent
+	dueAt    event.Time // when the log is old enough for a snapshot; 0 if that is not known yet
 }
 
 // logExtent is the start and end offset of a log.
@@ -69,7 +71,7 @@ type logExtent struct{ start, end int64 }
 // snapshotRecords limits the snapshot records encoded in one step.
 const snapshotRecords = 128
 
-// maybeSnapshot starts or continues a snapshot if the log is large or corrupt, so that the log's prefix can be
+// maybeSnapshot starts or continues a snapshot if the log is large, old or corrupt, so that the log's prefix can be
 // deleted.
 func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 	s, damaged := &mm.snapshot, mm.log.Damaged()
@@ -79,7 +81,9 @@ func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 	}
 	mm.damaged = damaged
 	if s.image == nil {
-		if !damaged && !mm.snapshotDue(out) || mm.store.Full() ||
+		mm.scheduleSnapshot()
+		old := s.dueAt != 0 && mm.now >= s.dueAt && !mm.log.ServingDownload()
+		if !damaged && !old && !mm.snapshotDue(out) || mm.store.Full() ||
 			!mm.log.BeginSnapshot(event.SnapshotID{End: mm.image.Offset() + 1, Epoch: mm.image.Epoch()}, out) {
 			return
 		}
@@ -103,6 +107,17 @@ func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 	if mm.log.PutSnapshot(s.batches[0], out) {
 		s.batches = s.batches[1:]
 		mm.moreWork = true
+	}
+}
+
+// scheduleSnapshot bounds the time for which the log keeps replaced records, such as the credentials of deleted users.
+func (mm *metadataManager) scheduleSnapshot() {
+	s, period := &mm.snapshot, mm.store.EraseAfter()
+	switch {
+	case period == 0 || mm.image.Offset() < mm.log.Partition().StagedStart():
+		s.dueAt = 0
+	case s.dueAt == 0:
+		s.dueAt = mm.now + timer.UntilAligned(mm.wall, period, 0)
 	}
 }
 

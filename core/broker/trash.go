@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/controller/trash"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -13,6 +14,7 @@ import (
 type trashExpiry struct {
 	checked *metadata.Image // the last image that was searched
 	next    event.Time      // when to search it again; valid if checked is set
+	sizes   trash.Sizes     // at the leaders
 }
 
 func (x *trashExpiry) deadline() event.Time {
@@ -31,8 +33,9 @@ func (mm *metadataManager) expireTrash(out *event.Buf) []metadata.Record {
 	if x.checked == mm.image && mm.now < x.next {
 		return nil
 	}
-	records, notices, nextMs := mm.active.controller.ExpireTrash(mm.image)
-	*x = trashExpiry{checked: mm.image, next: event.Never}
+	records, notices, nextMs := mm.active.controller.ExpireTrash(mm.image, &x.sizes)
+	x.checked = mm.image
+	x.next = event.Never
 	if nextMs != math.MaxInt64 {
 		x.next = mm.now + event.Time(min(nextMs-mm.wall, maxTrashWaitMs))*event.Millisecond
 	}
@@ -43,12 +46,14 @@ func (mm *metadataManager) expireTrash(out *event.Buf) []metadata.Record {
 	return records
 }
 
-// trashEviction purges deleted topics while a disk of this broker is full. The controller erases each on all brokers,
-// so no topic is ever undeleted from replicas that have dropped it.
+// trashEviction purges deleted topics while a disk of this broker is full, or nearly so. The controller erases each on
+// all brokers, so no topic is ever undeleted from replicas that have dropped it.
 type trashEviction struct {
-	last              event.Time // of the last request
-	count             int        // topics in that request
-	metadataFullSince event.Time // 0 unless the metadata store is full
+	last              event.Time   // of the last request
+	count             int          // topics in that request
+	metadataFullSince event.Time   // 0 unless the metadata store is full
+	sizes             trash.Sizes  // of this broker's replicas
+	disks             []trash.Disk // by the first shard of a directory
 }
 
 const (
@@ -79,7 +84,48 @@ func (mm *metadataManager) checkMetadataSpace(out *event.Buf) {
 	}
 }
 
-// evictTrash asks the controller to purge the oldest deleted topic that has a replica in the directory of a full shard.
+// measureTrash records the sizes of deleted partitions from a shard.
+func (mm *metadataManager) measureTrash(m *event.ShardLoad) {
+	mm.eviction.sizes.Record(mm.image, m.Trash)
+	if _, leads := mm.log.Leads(); leads && len(m.Trash) > 0 {
+		mm.active.trash.sizes.Record(mm.image, m.Partitions)
+	}
+}
+
+// checkTrashSpace purges as many deleted topics as the nearly full directories need.
+func (mm *metadataManager) checkTrashSpace(m *event.DiskSpace, out *event.Buf) {
+	if mm.phase != serving {
+		return
+	}
+	e := &mm.eviction
+	e.sizes.Keep(mm.image.Trash())
+	if e.disks == nil {
+		e.disks = make([]trash.Disk, mm.shards)
+	}
+	for _, dir := range m.Dirs {
+		if len(dir.Shards) == 0 {
+			continue
+		}
+		disk := &e.disks[dir.Shards[0]]
+		shortfall := disk.Shortfall(mm.now, dir)
+		if shortfall == 0 {
+			continue
+		}
+		var chosen []trash.Entry
+		for _, entry := range mm.trashIn(dir.Shards[0]) {
+			if entry.Amount > 0 && shortfall > 0 && len(chosen) < maxEvicted {
+				chosen = append(chosen, entry)
+				shortfall -= entry.Amount
+			}
+		}
+		if shortfall <= 0 {
+			disk.NotePurge(mm.now)
+		}
+		mm.evict(chosen, "a disk is nearly full: purging deleted topics", out)
+	}
+}
+
+// evictTrash asks the controller to purge a deleted topic that has a replica in the directory of a full shard.
 // While the disk stays full, each request has twice as many topics as the one before.
 func (mm *metadataManager) evictTrash(shard int, out *event.Buf) {
 	e := &mm.eviction
@@ -91,30 +137,46 @@ func (mm *metadataManager) evictTrash(shard int, out *event.Buf) {
 		count = min(max(2*e.count, 1), maxEvicted)
 	}
 
-	req, names := &event.EvictTopics{}, []string(nil)
-	for _, t := range mm.image.Trash() {
-		if len(names) < count && mm.sharesDirectory(t, shard) {
-			names = append(names, t.Name)
-			req.Topics = append(req.Topics, t.ID)
-		}
-	}
-	if len(names) == 0 {
+	entries := mm.trashIn(shard)
+	if len(entries) == 0 {
 		return
 	}
-	e.last, e.count = mm.now, len(names)
+	e.last = mm.now
+	e.count = min(count, len(entries))
+	mm.evict(entries[:e.count], "a disk is full: purging deleted topics", out)
+}
+
+func (mm *metadataManager) evict(entries []trash.Entry, reason string, out *event.Buf) {
+	if len(entries) == 0 {
+		return
+	}
+	req, names := &event.EvictTopics{}, []string(nil)
+	for _, e := range entries {
+		names = append(names, e.Topic.Name)
+		req.Topics = append(req.Topics, e.Topic.ID)
+	}
 	out.Hit("broker/trash-evicted")
-	out.Audit(event.Audit{Request: "a disk is full: purging deleted topics", Detail: strings.Join(names, ", ")})
+	out.Audit(event.Audit{Request: reason, Detail: strings.Join(names, ", ")})
 	mm.submit(event.MetadataManager, event.RequestID{}, nil, req)
 }
 
-// sharesDirectory reports whether this broker has a replica of t in the same directory as the shard.
-func (mm *metadataManager) sharesDirectory(t *metadata.Topic, shard int) bool {
+// trashIn returns the deleted topics that have a replica in the same directory as the shard, with the measured bytes of
+// those replicas, in the order in which they are purged.
+func (mm *metadataManager) trashIn(shard int) (entries []trash.Entry) {
 	neighbors := logDirOf(mm.logDirs, shard).Shards
-	for p := range t.Partitions() {
-		owner := int(mm.image.ShardOf(mm.node, mm.shards, t.ID, p))
-		if slices.Contains(p.Replicas, mm.node) && (len(mm.logDirs) <= 1 || slices.Contains(neighbors, owner)) {
-			return true
+	for _, t := range mm.image.Trash() {
+		var entry trash.Entry
+		for p := range t.Partitions() {
+			owner := int(mm.image.ShardOf(mm.node, mm.shards, t.ID, p))
+			if slices.Contains(p.Replicas, mm.node) && (len(mm.logDirs) <= 1 || slices.Contains(neighbors, owner)) {
+				bytes, _ := mm.eviction.sizes.Of(t, p)
+				entry = trash.Entry{Topic: t, Amount: entry.Amount + bytes}
+			}
+		}
+		if entry.Topic != nil {
+			entries = append(entries, entry)
 		}
 	}
-	return false
+	trash.Order(entries)
+	return entries
 }

@@ -52,3 +52,26 @@ func TestTrash_Expires(t *testing.T) {
 		t.Errorf("the topic was kept for %d ms, want 500", kept/event.Millisecond)
 	}
 }
+
+func TestNearlyFullDisk_PurgesWhatItNeeds(t *testing.T) {
+	w := newWorld(t)
+	w.start()
+	load := &event.ShardLoad{}
+	for i, bytes := range []int64{0, 10, 200, 200} {
+		id := w.create(fmt.Sprint("t", i), 1).Topics[0].ID
+		call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000, Topics: []event.MetadataTopic{{ID: id}}})
+		load.Trash = append(load.Trash, event.PartitionLoad{TP: event.TP{Topic: id}, Bytes: bytes})
+	}
+	w.step(event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: load})
+	w.step(event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: &event.DiskSpace{
+		Dirs: []event.DirSpace{{Shards: []int{0}, Size: 1000, Free: 80}},
+	}})
+	w.run(func() bool { return len(w.broker.Image().Trash()) < 4 })
+	var left []string
+	for _, topic := range w.broker.Image().Trash() {
+		left = append(left, topic.ClientName())
+	}
+	if fmt.Sprint(left) != "[t0 t3]" {
+		t.Errorf("the trash has %v, want the empty topic and the newest", left)
+	}
+}

@@ -21,7 +21,7 @@ func (c *Controller) DeleteTopics(im *metadata.Image, req *event.DeleteTopics) (
 		rej = cmp.Or(c.checkDeletable(im, topic), rej)
 		var deletion []metadata.Record
 		if rej == nil {
-			deletion = []metadata.Record{c.deletionRecord(im, topic)}
+			deletion = []metadata.Record{c.deletionRecord(im, topic, req.Principal)}
 		}
 		switch {
 		case rej == nil && draft.Topic(topic.ID) == nil:
@@ -59,12 +59,14 @@ func (c *Controller) checkDeletable(im *metadata.Image, t *metadata.Topic) *reje
 
 // deletionRecord returns the record that moves t to the trash or, if it cannot be kept there, erases it. The markers of
 // a coordinator's topic pass through that coordinator, so they could not reach it in the trash.
-func (c *Controller) deletionRecord(im *metadata.Image, t *metadata.Topic) metadata.Record {
+func (c *Controller) deletionRecord(im *metadata.Image, t *metadata.Topic, principal string) metadata.Record {
 	retention := c.cfg.Settings.At(im, c.cfg.Node).Int64(metadata.TrashRetention)
 	if retention == 0 || metadata.IsCoordinatorTopic(t.Name) {
 		return &metadata.RemoveTopicRecord{Topic: t.ID}
 	}
-	return t.NameRecord(t.Name, max(c.cfg.Wall(), 1))
+	r := t.NameRecord(t.Name, max(c.cfg.Wall(), 1))
+	r.Deleter = metadata.DeleterID(principal)
+	return r
 }
 
 func lookupTopic(im *metadata.Image, t event.MetadataTopic) (*metadata.Topic, *rejection) {

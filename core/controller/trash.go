@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/trash"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -78,32 +79,50 @@ func (c *Controller) undeleteTopic(im *metadata.Image, req *event.UndeleteTopic)
 	return slices.Concat(records, changes), nil
 }
 
+// measureWaitMs is how long a full trash waits to learn whether a newly deleted topic is empty.
+const measureWaitMs = 5000
+
 // ExpireTrash purges the deleted topics that exceed topic.trash.retention.ms or topic.trash.max.partitions, as many as
-// fit in one batch. notices describes them for the operator. next is when another one expires, in Unix milliseconds.
-func (c *Controller) ExpireTrash(im *metadata.Image) (records []metadata.Record, notices []string, next int64) {
-	trash := im.Trash()
-	if len(trash) == 0 {
+// fit in one batch. sizes holds what their leaders have measured. notices describes the purges for the operator. next
+// is when to call it again for the same image, in Unix milliseconds.
+func (c *Controller) ExpireTrash(
+	im *metadata.Image, sizes *trash.Sizes,
+) (records []metadata.Record, notices []string, next int64) {
+	topics := im.Trash()
+	sizes.Keep(topics)
+	if len(topics) == 0 {
 		return nil, nil, math.MaxInt64
 	}
-	settings := c.cfg.Settings.At(im, c.cfg.Node)
-	limit := min(c.cfg.MaxTopics, c.cfg.MaxBytes/encodedSize([]metadata.Record{&metadata.RemoveTopicRecord{}}))
-	excess := -settings.Int64(metadata.TrashMaxPartitions)
-	for _, t := range trash {
-		excess += int64(t.Count())
-	}
-	for i, t := range trash[:min(len(trash), limit)] {
-		var exceeded string
-		switch expiry := settings.PurgeTime(t); {
-		case expiry <= c.cfg.Wall():
-			exceeded = metadata.TrashRetention
-		case excess > 0 && i < len(trash)-1:
-			exceeded = metadata.TrashMaxPartitions
-		default:
-			return records, notices, expiry
+	settings, wall := c.cfg.Settings.At(im, c.cfg.Node), c.cfg.Wall()
+	batch := min(c.cfg.MaxTopics, c.cfg.MaxBytes/encodedSize([]metadata.Record{&metadata.RemoveTopicRecord{}}))
+	purge := func(t *metadata.Topic, exceeded string) {
+		if len(records) < batch {
+			records = append(records, &metadata.RemoveTopicRecord{Topic: t.ID})
+			notices = append(notices, fmt.Sprintf("%s exceeds %s=%d", t.Name, exceeded, settings.Int64(exceeded)))
 		}
-		excess -= int64(t.Count())
-		records = append(records, &metadata.RemoveTopicRecord{Topic: t.ID})
-		notices = append(notices, fmt.Sprintf("%s exceeds %s=%d", t.Name, exceeded, settings.Int64(exceeded)))
 	}
-	return records, notices, math.MaxInt64
+	for len(topics) > 0 && settings.PurgeTime(topics[0]) <= wall {
+		purge(topics[0], metadata.TrashRetention)
+		topics = topics[1:]
+	}
+
+	if len(topics) == 0 {
+		return records, notices, math.MaxInt64
+	}
+	next = settings.PurgeTime(topics[0])
+	limit := settings.Int64(metadata.TrashMaxPartitions)
+	// A topic that may turn out to be empty displaces no other for a while, unless the trash is twice its limit.
+	if n := trash.Partitions(topics); n > limit && n-limit <= limit {
+		topics = slices.DeleteFunc(topics, func(t *metadata.Topic) bool {
+			_, known := sizes.Emptiness(t)
+			return !known && t.DeletedMs <= wall && wall < t.DeletedMs+measureWaitMs
+		})
+		if trash.Partitions(topics) < n {
+			next = min(next, wall+measureWaitMs/5)
+		}
+	}
+	for _, t := range trash.Excess(topics, limit, sizes) {
+		purge(t, metadata.TrashMaxPartitions)
+	}
+	return records, notices, next
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/controller/trash"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -133,7 +134,7 @@ func TestDeletion_BypassesTheTrash(t *testing.T) {
 }
 
 func TestExpireTrash(t *testing.T) {
-	f := newTrashFixture(t, event.ConfigEntry{Key: metadata.TrashRetention, Value: "100"},
+	f := newTrashFixture(t, event.ConfigEntry{Key: metadata.TrashRetention, Value: "10000"},
 		event.ConfigEntry{Key: metadata.TrashMaxPartitions, Value: "4"})
 	var names []string
 	for _, name := range []string{"c", "b", "a"} {
@@ -141,10 +142,14 @@ func TestExpireTrash(t *testing.T) {
 		f.delete(name)
 	}
 	expire := func() int64 {
-		records, _, next := f.c.ExpireTrash(f.im)
+		records, _, next := f.c.ExpireTrash(f.im, &trash.Sizes{})
 		f.im = Draft(f.im, records)
 		return next
 	}
+	expire()
+	f.wantTrash(names...) // The newest may turn out to be empty.
+	f.wall += measureWaitMs
+	expire()
 	next := expire()
 	f.wantTrash(names[1:]...)
 	f.wall = next - 1

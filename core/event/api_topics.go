@@ -84,6 +84,8 @@ type CreateTopicReply struct {
 type DeleteTopics struct {
 	Topics    []MetadataTopic `wire:"1"`
 	TimeoutMs int32           `wire:"2"`
+	// Principal is who deletes the topics. The active controller sets it from the identity of the request.
+	Principal string `wire:"-"`
 }
 
 // Descriptor implements Request.

@@ -26,6 +26,7 @@ type MeasureLoad struct{ Limit int }
 type ShardLoad struct {
 	Flush      Time
 	Partitions []PartitionLoad
+	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
 }
 
 // LoadReport describes one broker during one LoadInterval.

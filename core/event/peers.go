@@ -21,6 +21,18 @@ package event
 type Hello struct {
 	// Client, unless it is nil, turns the connection into a client connection with that identity.
 	Client *Identity `wire:"1"`
+	To     BrokerID  `wire:"2"` // the broker that the sender means to reach
+}
+
+// BrokerID identifies a broker among those of all clusters.
+type BrokerID struct {
+	Cluster UUID   `wire:"1"` // zero for a broker that has not joined one
+	Node    NodeID `wire:"2"`
+}
+
+// Matches reports whether b and other can be the same broker. One that has not joined a cluster may join any.
+func (b BrokerID) Matches(other BrokerID) bool {
+	return b.Node == other.Node && (b.Cluster == other.Cluster || b.Cluster.IsZero() || other.Cluster.IsZero())
 }
 
 // Voter is a member of the metadata quorum with its inter-broker address.

@@ -313,6 +313,11 @@ func (m *BrokerHeartbeatReply) WireFields(c *wire.Codec) {
 func (*BrokerHeartbeatReply) WireName() string { return "BrokerHeartbeatReply" }
 func (*BrokerHeartbeatReply) body()            {}
 
+func (m *BrokerID) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Cluster, wire.UUID)
+	wire.Field(c, 2, &m.Node, wire.Int)
+}
+
 func (m *ClientFilter) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Principal, wire.String)
 	wire.Field(c, 2, &m.ClientID, wire.String)
@@ -724,6 +729,7 @@ func (m *HealingStatus) WireFields(c *wire.Codec) {
 
 func (m *Hello) WireFields(c *wire.Codec) {
 	wire.Optional(c, 1, &m.Client, wire.Nested)
+	wire.Field(c, 2, &m.To, wire.Nested)
 }
 
 func (m *ISRMember) WireFields(c *wire.Codec) {

@@ -26,6 +26,7 @@ var wireStructs = []wire.Struct{
 	new(BackupStatus),
 	new(BrokerHeartbeat),
 	new(BrokerHeartbeatReply),
+	new(BrokerID),
 	new(ClientFilter),
 	new(CommitTier),
 	new(CommitTierReply),

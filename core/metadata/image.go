@@ -78,6 +78,7 @@ type Topic struct {
 	ID         event.UUID
 	Name       string        // a TrashName if the topic is deleted
 	DeletedMs  int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
+	Deleter    uint64        // the DeleterID of the principal that deleted it; 0 if unknown or not deleted
 	firstName  string        // empty if the topic has never been deleted
 	origin     *event.Origin // nil unless a mirror has written the topic
 	partitions sorted[int32, *Partition]

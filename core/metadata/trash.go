@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
@@ -24,12 +25,25 @@ const (
 // keyTopicName is the API key of TopicNameRecord, far above Kafka's.
 const keyTopicName = 10_020
 
+// tagDeleter is the tagged field of TopicNameRecord.Deleter.
+const tagDeleter = 0
+
 // TopicNameRecord moves a topic with its configs into or out of the trash.
 type TopicNameRecord struct {
 	Topic     event.UUID
 	Name      string // as clients know it, or last knew it
 	FirstName string // with which the topic was created
 	DeletedMs int64  // Unix milliseconds; 0 if the topic is not deleted
+	Deleter   uint64 // as in Topic
+}
+
+// DeleterID returns the value of Topic.Deleter for a principal: its FNV-1a hash. Unlike the name, it has a fixed size.
+func DeleterID(principal string) uint64 {
+	id := uint64(14695981039346656037)
+	for _, b := range []byte(principal) {
+		id = (id ^ uint64(b)) * 1099511628211
+	}
+	return id
 }
 
 // TrashName returns the name of a topic while it is in the trash.
@@ -55,7 +69,11 @@ func (t *Topic) FirstName() string { return cmp.Or(t.firstName, t.Name) }
 
 // NameRecord returns the record that gives t a name, and moves it into the trash unless deletedMs is 0.
 func (t *Topic) NameRecord(name string, deletedMs int64) *TopicNameRecord {
-	return &TopicNameRecord{Topic: t.ID, Name: name, FirstName: t.FirstName(), DeletedMs: deletedMs}
+	r := &TopicNameRecord{Topic: t.ID, Name: name, FirstName: t.FirstName(), DeletedMs: deletedMs}
+	if deletedMs != 0 {
+		r.Deleter = t.Deleter
+	}
+	return r
 }
 
 // StoredTopic is like Topic, but includes the trash.
@@ -142,6 +160,7 @@ func (e *Edit) renameTopic(r *TopicNameRecord) error {
 	}
 	t := *old
 	t.Name, t.firstName, t.DeletedMs = r.Name, r.FirstName, r.DeletedMs
+	t.Deleter = r.Deleter
 	if t.IsDeleted() {
 		t.Name = TrashName(r.Name, t.ID)
 	} else if other := e.im.TopicNamed(t.Name); other != nil && other.ID != t.ID {
@@ -169,10 +188,18 @@ func (t *TopicNameRecord) encode(w *wire.Writer, _ int16) {
 	w.CompactString(t.Name)
 	w.CompactString(t.FirstName)
 	w.Int64(t.DeletedMs)
-	w.Tags()
+	var tags []wire.Tag
+	if t.Deleter != 0 {
+		tags = append(tags, wire.Tag{Number: tagDeleter, Data: binary.BigEndian.AppendUint64(nil, t.Deleter)})
+	}
+	w.Tags(tags...)
 }
 
 func (t *TopicNameRecord) decode(r *wire.Reader, _ int16) {
 	t.Topic, t.Name, t.FirstName, t.DeletedMs = r.UUID(), r.CompactString(), r.CompactString(), r.Int64()
-	r.SkipTags()
+	for tag, field := range r.Tags() {
+		if tag == tagDeleter {
+			t.Deleter = uint64(field.Int64())
+		}
+	}
 }

@@ -146,6 +146,9 @@ const (
 	LiveChunkRecycled          // the journal overwrites a retained chunk that still has a few live bytes
 	RecycledChunkUnlisted      // the checkpoint omits recycled chunks from the ring, so recovery ignores their frames
 	MoveUnverified             // a move copies a range without verifying its batches
+	JournalNeverErased         // removed records stay in the journal's ring until new frames overwrite them
+	NewestFramesErased         // the journal erases the frames that tell it from an older copy
+	DeletedBatchesStay         // batches below the log start offset stay for as long as their segment
 
 	RereadDiscarded      // recovery discards the parts of a journal chunk that it reads separately
 	UnreadableAsZeros    // recovery takes an unreadable journal block for zeros

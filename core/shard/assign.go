@@ -137,7 +137,7 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	s.assignTier(p, a)
 	s.assignmentSeq++
 	p.assignmentSeq = s.assignmentSeq
-	s.cleaner.enabled = s.cleaner.enabled || a.Limits.Compacted
+	s.cleaner.enabled = s.cleaner.enabled || a.Limits.Compacted || s.cleaner.eraseAfter > 0
 	if p.replica.Role() == replica.Leader && !s.readOnly {
 		s.store.Rewriter().Inherit(p.log, event.Compaction{}, out) // an unclean election can end a copy midway
 	}

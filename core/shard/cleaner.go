@@ -36,16 +36,18 @@ const (
 	cleanerStepSegments = 2048      // segments to consider when looking for work
 )
 
-// cleaner compacts the shard's logs, one at a time and in partition order. Each replica compacts its own log.
+// cleaner compacts the shard's logs, one at a time and in partition order. Each replica compacts its own log. It also
+// erases deleted batches (cleaner_erase.go).
 type cleaner struct {
 	cfg        CleanerConfig
 	store      *store.Store
 	partitions map[event.TP]*partition
 	readBytes  int64
+	eraseAfter event.Time // store.Config.EraseAfter
 	// read starts a store read whose result goes to onRead.
 	read func(r store.Read, out *event.Buf)
 
-	enabled  bool       // a compacted partition has been assigned
+	enabled  bool       // a partition that may need a pass has been assigned
 	stopped  bool       // for the rest of this incarnation
 	at       event.Time // earliest time of the next step
 	from     event.TP   // where the search for work resumes
@@ -64,13 +66,17 @@ type cleaning struct {
 	pass       *compact.Pass
 	scanned    bool           // the key map is complete
 	next       int64          // next offset to process
+	copyTo     int64          // the end of the segment that an erasure copies; 0 for a compaction
 	base, end  int64          // offsets of the segment being written; end is 0 if there is none
 	input      store.ReadDone // batches from next on
 	ahead      *readAhead     // the batches after input; may be nil
 }
 
 func newCleaner(s *Shard) *cleaner {
-	c := &cleaner{cfg: s.cfg.Cleaner, store: s.store, partitions: s.partitions, readBytes: s.cfg.Store.MaxReadBytes}
+	c := &cleaner{
+		cfg: s.cfg.Cleaner, store: s.store, partitions: s.partitions, readBytes: s.cfg.Store.MaxReadBytes,
+		eraseAfter: s.cfg.Store.EraseAfter,
+	}
 	c.read = func(r store.Read, out *event.Buf) {
 		done, now := s.readLog(r, c, 0, out)
 		if now {
@@ -133,9 +139,9 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 	}
 }
 
-// isCleanable reports whether the log of p, which may be nil, can be compacted now.
+// isCleanable reports whether the log of p, which may be nil, can be rewritten now.
 func isCleanable(p *partition) bool {
-	return p != nil && p.replica.Assignment().Limits.Compacted && len(p.log.Damaged()) == 0 && !p.log.Rebuilding()
+	return p != nil && len(p.log.Damaged()) == 0 && !p.log.Rebuilding()
 }
 
 // findWork starts a pass over the next log that needs one.
@@ -161,7 +167,10 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 		if !isCleanable(p) {
 			continue
 		}
-		began := c.beginPass(p, now, wall, out)
+		began := p.replica.Assignment().Limits.Compacted && c.beginPass(p, now, wall, out)
+		if !began {
+			began = c.beginErasure(p, now, wall, out)
+		}
 		if began {
 			c.from.Partition++
 			return
@@ -212,8 +221,9 @@ func (c *cleaner) validate(out *event.Buf) {
 	l := job.log.Log()
 	sameLog := c.partitions[job.p.tp] == job.p && job.p.log == job.log && l.Generation() == job.generation
 	trimmed := sameLog && (l.Start() > job.next || job.end > 0 && l.Segments()[0].Base > job.base)
+	wanted := job.erases() || job.p.replica.Assignment().Limits.Compacted
 	switch {
-	case c.store.State() != store.Ready || !sameLog || !isCleanable(job.p) || trimmed:
+	case c.store.State() != store.Ready || !sameLog || !isCleanable(job.p) || !wanted || trimmed:
 		out.Hit("shard/compaction-interrupted")
 		c.endPass(out)
 	case c.store.Full():
@@ -300,8 +310,12 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 func (c *cleaner) process(wall int64, out *event.Buf) {
 	job := c.job
 	in := &job.input
-	if job.scanned && job.end == 0 && firstBatch(in.Batches).BaseOffset() >= job.pass.End {
+	if job.scanned && job.end == 0 && firstBatch(in.Batches).BaseOffset() >= job.limit() {
 		c.endPass(out) // A trim has deleted every batch of the range.
+		return
+	}
+	if job.erases() && job.end == 0 && firstBatch(in.Batches).BaseOffset() == job.log.Log().Segments()[0].Base {
+		c.endErasure(out) // The log starts inside its first batch.
 		return
 	}
 
@@ -339,7 +353,7 @@ func (c *cleaner) processBatch(b record.Batch) error {
 	}
 	if job.end == 0 {
 		job.base = b.BaseOffset()
-		job.end = compact.GroupEnd(job.log.Log(), &job.p.replica.Assignment().Limits, job.base, job.pass.End)
+		job.end = compact.GroupEnd(job.log.Log(), &job.p.replica.Assignment().Limits, job.base, job.limit())
 		c.store.Rewriter().Begin(job.log, job.base)
 	}
 	return job.pass.Filter(b, c.emit)
@@ -369,6 +383,9 @@ func (c *cleaner) write(wall int64, out *event.Buf) {
 		c.fail(reasonNoSpace, out)
 	case c.writing || job.next < job.end:
 		// The group of segments is not finished yet.
+	case job.erases():
+		out.Hit("shard/deleted-batches-erased")
+		c.endErasure(out)
 	case job.end < job.pass.End:
 		// The next batch begins another group.
 		job.generation = l.Generation()

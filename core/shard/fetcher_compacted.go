@@ -11,6 +11,7 @@ import (
 type compactionState struct {
 	rollAt      event.Time // earliest time of the next roll for max.compaction.lag.ms
 	purgeAt     event.Time // tombstones stay until this time, because a follower is copying the log
+	eraseAt     event.Time // when to erase the batches below the log start offset; 0 if none are known
 	sourceEpoch int32      // follower: leader epoch of the last fetched records plus one, or 0
 }
 

@@ -54,6 +54,9 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 			continue
 		}
 		p.traffic.update(s.now)
+		if p.replica.Assignment().Deleted {
+			load.Trash = append(load.Trash, event.PartitionLoad{TP: p.tp, Bytes: p.localBytes()})
+		}
 		if p.replica.Role() == replica.Leader {
 			load.Partitions = append(load.Partitions,
 				event.PartitionLoad{TP: p.tp, Bytes: p.localBytes(), Traffic: p.traffic.rates})

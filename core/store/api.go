@@ -43,6 +43,7 @@ type Config struct {
 	ScrubRate     int64                        // maximum scrub read rate, in bytes per second
 	ProbeAfter    event.Time                   // idle time after which ProbeDisk writes; 0 for never
 	Retain        RetainConfig                 // when to retain journal chunks instead of copying their batches
+	EraseAfter    event.Time                   // longest wait before removed records are erased; 0 for never
 	Consolidate   bool                         // empty all retained chunks before stopping, as Reshard requires
 	Alloc         func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
 	NewDerived    func(event.TP) Derived       // creates a partition's derived state; may be nil

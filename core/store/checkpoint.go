@@ -48,6 +48,7 @@ type checkpointer struct {
 		scheduleSave(p *Partition, f *segmentFile)
 	}
 	retain *retainer
+	eraser *eraser
 
 	phase        checkpointPhase
 	nextCopy     int    // file to write next; never the one that recovery relies on
@@ -293,6 +294,9 @@ func (c *checkpointer) releaseFrames(out *event.Buf) {
 	c.releasedSeq = c.seq
 	c.direct.releaseReferenced(c.directBytes)
 	c.directBytes = 0
+	if c.journal.IsRecycling() {
+		c.eraser.noteRemoval()
+	}
 	c.journal.Reuse(c.seq)
 	c.parts.pruneDeletions(c.seq)
 }
@@ -383,6 +387,7 @@ func (c *checkpointer) beginForRecovery(hooks recoveryHooks, out *event.Buf) {
 // endRecovery switches to a new, empty journal incarnation that starts at frame first.
 func (c *checkpointer) endRecovery(first uint64) {
 	c.recovery = nil
+	c.eraser.noteRecovery()
 	c.releasedSeq, c.dirtySince = first, event.Never
 }
 

@@ -44,6 +44,7 @@ func (s *Store) Delete(tp event.TP, out *event.Buf) {
 	s.ckpt.abortIfWaitingFor(p, out)
 	s.writer.markDeleted(p, out)
 	s.writer.expediteIfFull(seq, out)
+	s.ckpt.eraser.noteRemoval()
 }
 
 // markDeleted removes p from the live partitions and queues its files for deletion.

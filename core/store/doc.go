@@ -26,6 +26,7 @@
 //	checkpointer     checkpoint*                     saves the log state and releases journal space
 //	retainer         retain*                         keeps full journal chunks instead of copying them, and reads them
 //	consolidator     consolidate                     copies batches out of retained chunks, and frees those
+//	eraser           erase                           destroys the leftover copies of removed records
 //	logReader        read*, segment_verify           reads by offset or timestamp, and verifies batches
 //	derivedState     derived                         snapshots derived state and rebuilds it after a truncation
 //	scrubber         scrub*                          reads everything periodically to find corruption

@@ -187,6 +187,7 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	p.files = slices.Insert(p.files, first, f)
 	p.markBusy(f) // to save its index
 	rw.disk.noteObsoleteFiles()
+	rw.ckpt.eraser.noteRemoval()
 	rw.segments.enqueue(p)
 	rw.job = nil
 	return RewriteDone

@@ -44,6 +44,8 @@ type segmentFile struct {
 	prefixSeq uint64
 	// trailingGarbage means that the last block may have nonzero bytes after size (segment_truncate.go).
 	trailingGarbage bool
+	// excessBlocks means that the blocks after usedLength must be removed, as they may hold old records (erase.go).
+	excessBlocks bool
 	// guardSeq is the frame that must be proven before the file is truncated, removed or rewritten from head; 0 for
 	// none.
 	guardSeq uint64
@@ -125,8 +127,11 @@ func (f *segmentFile) mayHaveIOOnDiscardedContent() bool {
 	return f.savingIndex && f.staleIndex || f.readers > 0 && (f.resets > 0 || f.staleIndex)
 }
 
-// needsCleanup reports whether a truncation, a recovery or the scrubber has left work that must precede new bytes.
-func (f *segmentFile) needsCleanup() bool { return f.unresolved || f.headSuspect || f.staleIndex }
+// needsCleanup reports whether a truncation, a recovery, the scrubber or the eraser has left work that must precede
+// new bytes.
+func (f *segmentFile) needsCleanup() bool {
+	return f.unresolved || f.headSuspect || f.staleIndex || f.excessBlocks
+}
 
 // needsFinalLength reports whether the file is fully written, and has yet to be truncated to finalLength.
 func (f *segmentFile) needsFinalLength() bool {
@@ -205,7 +210,7 @@ func (f *segmentFile) nextWrite(threshold int64) (from, to int64, ok bool) {
 // direct writes, or to truncate it after direct writes filled it. A checkpoint may be waiting for that truncation.
 func (f *segmentFile) hasWork(threshold int64) bool {
 	from, to, ok := f.nextWrite(threshold)
-	return ok && to > from || f.wantsDirect && !f.dirSynced || f.exact && !f.isSettled()
+	return ok && to > from || f.wantsDirect && !f.dirSynced || f.exact && !f.isSettled() || f.excessBlocks
 }
 
 // maxWriteBytes is the maximum size of one write-behind write.

@@ -123,6 +123,8 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 		if proven {
 			sw.indexes.removeStale(p, f, out)
 		}
+	case f.excessBlocks && f.exists && proven && len(f.direct) == 0 && f.readers == 0:
+		sw.removeExcessBlocks(p, f, out)
 	case ok && !f.exists:
 		sw.createSegment(p, f, out)
 	case f.wantsDirect && !f.dirSynced && f.createSeq < sw.journal.Durable():

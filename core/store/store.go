@@ -79,6 +79,9 @@ func (s *Store) OnTick(now event.Time, out *event.Buf) {
 	if (s.state == Ready || s.state == Stopping) && !s.ckpt.final || s.isStartingIncarnation() {
 		s.journal.OnTick(now, out)
 	}
+	if now >= s.ckpt.eraser.nextDeadline() {
+		s.ckpt.eraser.advance(out)
+	}
 	s.advance(out)
 }
 
@@ -129,7 +132,7 @@ func (s *Store) nextWriteDeadline() event.Time {
 	if s.ckpt.isCapturing() || s.writer.staged && s.journal.CanSubmit() {
 		return s.now
 	}
-	return min(s.journal.NextDeadline(), s.hard.nextDeadline(), s.ckpt.nextDeadline())
+	return min(s.journal.NextDeadline(), s.hard.nextDeadline(), s.ckpt.nextDeadline(), s.ckpt.eraser.nextDeadline())
 }
 
 // appendOverhead is the journal space kept for entries that may accompany a batch: a block prefix and a roll.

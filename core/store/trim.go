@@ -49,6 +49,7 @@ func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	p.trims = append(p.trims, pendingTrim{seq, start})
 	s.writer.trims = append(s.writer.trims, frameWaiter{seq, p})
 	s.writer.expediteIfFull(seq, out)
+	s.ckpt.eraser.noteRemoval()
 	if mutant.Enabled(mutant.TrimEarly) {
 		s.writer.applyTrim(p, start, 0, out)
 	}

@@ -43,6 +43,7 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	}
 	s.writer.unproven = append(s.writer.unproven, frameWaiter{seq: seq, p: p})
 	s.ckpt.abortIfWaitingFor(p, out)
+	s.ckpt.eraser.noteRemoval()
 	s.writer.truncateInFlight(p, to, size)
 	s.writer.applyTruncate(p, to, size, seq, out)
 	f := p.active()

@@ -31,6 +31,9 @@ func (s *Store) wire() {
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
 		writer: &s.writer, direct: &s.direct, segments: &s.segments, indexes: &s.indexes, dirtySince: event.Never,
 		retain: &s.retain,
+		eraser: &eraser{
+			env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, segments: &s.segments, ckpt: &s.ckpt,
+		},
 	}
 	s.reader = logReader{
 		env: &s.env, disk: &s.disk, parts: &s.parts, segments: &s.segments, indexes: &s.indexes,

@@ -123,6 +123,7 @@ const (
 	CompactedReads        Name = "compacted-reads"
 	CompactionBounds      Name = "compaction-bounds"
 	CompactionProgress    Name = "compaction-progress"
+	Erasure               Name = "erasure"
 	CompactedProducers    Name = "compacted-producers"
 	CompactionLayout      Name = "compaction-layout"
 
@@ -463,6 +464,8 @@ var table = []Property{
 	{Name: CompactionProgress, KillsMutants: true,
 		Statement: "Tombstones and markers wait to expire, and are then removed. After faults end, every replica " +
 			"makes the compaction passes that its configs require."},
+	{Name: Erasure, KillsMutants: true,
+		Statement: "After faults end, deleted batches leave the journals and the segment files within a bounded time."},
 	{Name: CompactedProducers, KillsMutants: true,
 		Statement: "Compaction keeps the headers of each live producer's last batches, its last marker, and the " +
 			"marker of every remaining record."},

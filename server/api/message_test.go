@@ -120,13 +120,13 @@ func TestForward_LimitsRepeatedNames(t *testing.T) {
 }
 
 func FuzzHello(f *testing.F) {
-	f.Add(EncodeHello(nil)[4:])
-	f.Add(EncodeHello(&event.Identity{Principal: "User:a", Host: "::1"})[4:])
+	f.Add(EncodeHello(event.Hello{To: event.BrokerID{Cluster: event.UUID{1}, Node: 2}})[4:])
+	f.Add(EncodeHello(event.Hello{Client: &event.Identity{Principal: "User:a", Host: "::1"}})[4:])
 	f.Fuzz(func(t *testing.T, p []byte) {
-		d := fuzz.Decoder[*event.Identity]{
+		d := fuzz.Decoder[event.Hello]{
 			Decode: DecodeHello,
-			Encode: func(client *event.Identity) []byte { return EncodeHello(client)[4:] },
-			Same:   func(a, b *event.Identity) bool { return reflect.DeepEqual(a, b) },
+			Encode: func(hello event.Hello) []byte { return EncodeHello(hello)[4:] },
+			Same:   func(a, b event.Hello) bool { return reflect.DeepEqual(a, b) },
 		}
 		d.Check(t, p)
 	})

@@ -32,6 +32,7 @@ type connection struct {
 
 	listener  *listener       // nil unless accepted on a client listener
 	identity  *event.Identity // set before the first request; nil for inter-broker requests
+	addressee *event.BrokerID // from a broker's Hello, or nil
 	certified event.NodeID    // the node in a broker's certificate, or NoNode
 	head      []byte          // bytes that were read before the connection was admitted
 	shard     int             // the shard that a broker fetches from; 0 for its other connections

@@ -24,6 +24,8 @@ var (
 		Remedy: "Check the identity provider. Only tokens that are signed with a known key are accepted meanwhile."}
 	dnsFailing = condition.Kind{ID: "dns-failing",
 		Remedy: "Check the name servers. The last known addresses stay in use meanwhile."}
+	wrongBroker = condition.Kind{ID: "wrong-broker-at-address",
+		Remedy: "Check controller.quorum.voters and the name servers. The broker keeps dialing."}
 )
 
 // logBlockedAfter is how long a write to the log may take before it is reported.
@@ -66,6 +68,7 @@ func (s *Server) watchDependencies(logOutput *blocking.Writer) {
 			s.setCondition(logBlocked, "standard error", problem)
 		}
 		s.setCondition(dnsFailing, "inter-broker addresses", s.peers.DNSProblem())
+		s.setCondition(wrongBroker, "inter-broker addresses", s.peers.AddressProblem())
 	}
 }
 

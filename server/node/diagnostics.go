@@ -134,7 +134,7 @@ func (s *Server) forwardQuery(ctx context.Context, client *event.Identity, q *di
 	}
 	delegated := &event.Identity{Listener: event.PeerListener, Principal: client.Principal, Host: client.Host}
 	return admin.DiagnoseThrough(ctx, q, func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return s.dialPeerAs(ctx, node, address, delegated)
+		return s.peers.DialAs(ctx, node, address, delegated)
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/api"
 )
 
 // InternalSeed is the bootstrap address for DialInternal and DialAs. It stands for this broker.
@@ -42,26 +41,12 @@ func (s *Server) DialAs(principal, host string) func(ctx context.Context, networ
 		if s.isFenced(node) {
 			return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("broker %d at %s is fenced", node, address)}
 		}
-		socket, err := s.dialPeerAs(ctx, node, address, client)
+		socket, err := s.peers.DialAs(ctx, node, address, client)
 		if err != nil {
 			return nil, err
 		}
 		return closeWhen(socket, func() bool { return s.isFenced(node) }), nil
 	}
-}
-
-// dialPeerAs connects to the inter-broker listener of another node, which then serves the connection as client's.
-func (s *Server) dialPeerAs(
-	ctx context.Context, node event.NodeID, address string, client *event.Identity,
-) (net.Conn, error) {
-	socket, err := s.peers.Dial(ctx, node, address)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := socket.Write(api.EncodeHello(client)); err != nil {
-		return nil, errors.Join(err, socket.Close())
-	}
-	return socket, nil
 }
 
 // isFenced reports whether node is fenced or no longer registered. Without metadata, no node is known to be.

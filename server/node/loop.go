@@ -63,6 +63,7 @@ type loop struct {
 	stats        loopStats
 	writes       writeTracker
 	audit        auditLog
+	afterStep    func()                         // runs before the effects of a step; may be nil
 	currentImage func() *metadata.Image         // may be nil
 	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
 
@@ -214,6 +215,9 @@ func (l *loop) step(ev *event.Event) {
 	l.trace.addEvent(ev)
 	l.out.Reset()
 	l.machine.Step(ev, &l.out)
+	if l.afterStep != nil {
+		l.afterStep()
+	}
 	for _, entry := range l.out.Audits() {
 		l.audit.write(ev.Now, entry)
 	}

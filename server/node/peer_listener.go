@@ -93,28 +93,46 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 	if err != nil {
 		return nil, err
 	}
+	var addressee *event.BrokerID
 	if kafka.KeyOf(head[4:]) != kafka.KeyAPIVersions { // That response tells a client that it has the wrong listener.
-		client, err := readHello(socket, head)
+		hello, err := readHello(socket, head)
 		if err != nil {
 			return nil, err
 		}
-		if client != nil {
-			return newDelegatedConnection(socket, s, client), nil
-		}
-		if _, err := io.WriteString(socket, api.HelloAccepted); err != nil {
+		if err := s.respondToHello(socket, hello); err != nil {
 			return nil, err
 		}
+		if hello.Client != nil {
+			return newDelegatedConnection(socket, s, hello.Client), nil
+		}
+		addressee = &hello.To
 		head, err = readHead(socket)
 		if err != nil {
 			return nil, err
 		}
 	}
 	c := newConnection(socket, s, true)
-	c.certified, c.head = node, head
+	c.certified, c.addressee, c.head = node, addressee, head
 	if kafka.KeyOf(head[4:]) == kafka.KeyFetch {
 		return c, c.readFirstFetch()
 	}
 	return c, nil
+}
+
+// respondToHello tells the sender who this broker is. It returns an error if the sender wanted another.
+func (s *Server) respondToHello(socket net.Conn, hello event.Hello) error {
+	self := s.peers.Identify(event.NodeID(s.config.NodeID))
+	if _, err := socket.Write(api.EncodeHelloResponse(self)); err != nil {
+		return err
+	}
+	err := api.CheckBroker(self, hello.To)
+	if err != nil {
+		// Closing with unread requests would reset the connection, and the sender might not get the response.
+		_, _ = io.CopyN(io.Discard, socket, maxHelloBytes)
+	} else if hello.Client != nil && self != hello.To {
+		return errors.New("a broker connects for a client, but one of the two has not joined a cluster yet")
+	}
+	return err
 }
 
 // readHead reads the length and the API key of a frame.
@@ -124,15 +142,15 @@ func readHead(socket net.Conn) ([]byte, error) {
 	return head, err
 }
 
-// readHello reads the rest of a connection's first frame, and returns the client in it, if any.
-func readHello(socket net.Conn, head []byte) (*event.Identity, error) {
+// readHello reads the rest of a connection's first frame.
+func readHello(socket net.Conn, head []byte) (hello event.Hello, _ error) {
 	if key := kafka.KeyOf(head[4:]); key != kafka.KeyHello {
-		return nil, fmt.Errorf("the connection starts with API key %d instead of Hello. If it comes from a broker, "+
+		return hello, fmt.Errorf("the connection starts with API key %d instead of Hello. If it comes from a broker, "+
 			"compare the TLS settings and the releases; %s", key, api.OlderBrokerRemedy)
 	}
 	frame, err := readFrame(io.MultiReader(bytes.NewReader(head), socket), maxHelloBytes)
 	if err != nil {
-		return nil, err
+		return hello, err
 	}
 	return api.DecodeHello(frame)
 }
@@ -150,8 +168,14 @@ func (c *connection) readFirstFetch() error {
 	return nil
 }
 
-// checkSender rejects a request that claims another node ID than the connection's certificate.
+// checkSender rejects a request that claims another node ID than the connection's certificate, or that comes from
+// another cluster than the one that this broker has joined since the Hello.
 func (c *connection) checkSender(request event.Body) error {
+	if to := c.addressee; to != nil {
+		if err := api.CheckBroker(c.server.peers.Identify(to.Node), *to); err != nil {
+			return &closeError{metrics.AuthenticationFailed, err.Error()}
+		}
+	}
 	if c.certified == event.NoNode {
 		return nil
 	}

@@ -229,7 +229,8 @@ func TestListeners_ServeSeparateAPIs(t *testing.T) {
 		want          string
 	}{{"Vote on the client listener", s.Addresses()[0], vote, ""},
 		{"Metadata on the inter-broker listener", s.peerListener.Addr().String(),
-			append(api.EncodeHello(nil), metadata...), api.HelloAccepted}} {
+			append(api.EncodeHello(event.Hello{To: brokerOne}), metadata...),
+			string(api.EncodeHelloResponse(brokerOne))}} {
 		socket, err := net.Dial("tcp", c.address)
 		if err != nil {
 			t.Fatal(err)

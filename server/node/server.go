@@ -277,6 +277,13 @@ func (s *Server) createLoops(b *broker.Broker) {
 	for _, l := range s.loops {
 		l.loops = s.loops
 	}
+	// The connections to other brokers must know the cluster before the first request of a member.
+	s.loops[0].afterStep = func() {
+		if cluster := b.Cluster(); !cluster.IsZero() {
+			s.peers.SetCluster(cluster)
+			s.loops[0].afterStep = nil
+		}
+	}
 }
 
 // maxConnections returns max.connections, reduced to fit the open file limit.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/certs"
 )
@@ -78,8 +78,8 @@ func responds(t *testing.T, socket net.Conn, frame []byte) bool {
 	socket.SetDeadline(time.Now().Add(20 * time.Second))
 	socket.Write(frame)
 	var err error
-	if bytes.HasPrefix(frame, api.EncodeHello(nil)) {
-		_, err = io.ReadFull(socket, []byte(api.HelloAccepted))
+	if len(frame) >= 6 && kafka.KeyOf(frame[4:]) == kafka.KeyHello {
+		_, err = io.ReadFull(socket, api.EncodeHelloResponse(brokerOne))
 	}
 	if err == nil {
 		_, err = readFrame(socket, 1<<20)
@@ -146,9 +146,9 @@ func TestTLS_IdentifiesClientsAndBrokers(t *testing.T) {
 		"ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:CN=(A.*)/$1_x/L")...)
 	client, metadata := s.Addresses()[0], frameOf(&kmsg.MetadataRequest{})
 	heartbeat := api.NewPeerRequest(event.RequestID{}, &event.BrokerHeartbeat{Broker: 2}).Frame(1)
-	greeted := append(api.EncodeHello(nil), heartbeat...)
+	greeted := append(api.EncodeHello(event.Hello{To: brokerOne}), heartbeat...)
 	bob := event.Identity{Listener: event.PeerListener, Principal: "User:bob", Host: "10.0.0.1"}
-	delegated := append(api.EncodeHello(&bob), metadata...)
+	delegated := append(api.EncodeHello(event.Hello{Client: &bob, To: brokerOne}), metadata...)
 	alice, two := must(ca.Issue("Alice", event.NoNode, tomorrow)), must(ca.Issue("A", 2, tomorrow))
 	expired, foreign := must(ca.Issue("A", 2, time.Now().Add(-time.Hour))), must(newCA().Issue("A", 2, tomorrow))
 	for _, tc := range []struct {

@@ -65,7 +65,7 @@ func reportLog(w *world.World, r *ledger.Replica, f violation, scopes ...waiver.
 func (c *passChecker) onChange(w *world.World, change ledger.Change) {
 	r := change.Replica
 	last := c.replicas[r]
-	if change.View == nil || last == nil && !r.Limits.Compacted && r.Rewritten == 0 {
+	if change.View == nil || last == nil && !r.Limits.Compacted && r.Rewritten == 0 && r.Start == 0 {
 		return
 	}
 	if last == nil {
@@ -128,6 +128,18 @@ func readSegment(w *world.World, r *ledger.Replica, g *log.Segment) []byte {
 	return nil
 }
 
+// omitsOnlyDeleted reports whether g can be the first segment without its batches below the log start offset. It must
+// have every later batch as it was appended, unless an earlier pass has compacted them.
+func (last *cleanedReplica) omitsOnlyDeleted(r *ledger.Replica, g *log.Segment) bool {
+	if len(last.segments) == 0 {
+		return false
+	}
+	old := &last.segments[0]
+	appended, _ := r.Path.Below(g.End).From(g.Base).Measure()
+	return old.Base < g.Base && g.Base <= r.Start && g.End == old.End &&
+		(g.Size == appended || g.Base < last.state.Rewritten && g.Size < old.Size)
+}
+
 // checkReplacement checks the new segment g.
 func (c *passChecker) checkReplacement(
 	w *world.World, r *ledger.Replica, last *cleanedReplica, g *log.Segment,
@@ -141,11 +153,12 @@ func (c *passChecker) checkReplacement(
 	if f := pass.addAll(readSegment(w, r, g)); f.text != "" {
 		return f
 	}
+	erasure := w.Plan().Header.Store.EraseAfter > 0 && last.omitsOnlyDeleted(r, g)
 	switch {
 	case pass.next != g.End:
 		return violated(property.CompactionSubsequence, "has a segment [%d, %d) whose batches end at offset %d", g.Base,
 			g.End, pass.next)
-	case !r.Limits.Compacted:
+	case !r.Limits.Compacted && !erasure:
 		return violated(property.CompactionDelay, "is compacted, although cleanup.policy does not ask for that")
 	case pass.undecided > 0 || g.End > r.Flushed:
 		return violated(property.CompactionDelay, "is compacted up to offset %d, but flushed up to %d, and the "+
@@ -164,6 +177,10 @@ func (c *passChecker) checkReplacement(
 		return x.base == g.Base && x.revision == g.Revision
 	})
 	last.removals = append(last.removals, removal{g.Base, g.End, g.Revision, pass.purged, state})
+	if erasure && state.Clean == last.state.Clean && state.TombstonesSince == last.state.TombstonesSince {
+		pass.uncertain = true // It may also be the start of a compaction that has removed nothing so far.
+		return violation{}
+	}
 	if f := last.checkGroup(r, g); f.text != "" {
 		return f
 	}

@@ -23,6 +23,7 @@ var features = []struct {
 	{"several-disks", func(h *Header) bool { return h.LogDirs }},
 	{"mirroring", func(h *Header) bool { return h.Mirror != nil }},
 	{"trash", func(h *Header) bool { return h.Trash != nil }},
+	{"erasure", func(h *Header) bool { return h.Store.EraseAfter > 0 }},
 	{"retained-chunks", func(h *Header) bool { return h.Store.Retain != nil }},
 	{"backups", func(h *Header) bool { return h.Backup != nil }},
 	{"pools", func(h *Header) bool { return h.Pools }},

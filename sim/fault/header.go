@@ -93,6 +93,9 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.LargeJournal || p.Enabled(seed, JournalDamage) {
 		h.Store.keepJournal()
 	}
+	if s := NewRand(seed, StreamKnobs, 105).Seq(); p.drawsAllFeatures() && s.OneIn(3) {
+		h.Store.EraseAfter = Pick[event.Time](s, 100, 500, 2000) * event.Millisecond
+	}
 	if p.Retained {
 		drawRetained(&h, NewRand(seed, StreamKnobs, 185).Seq())
 	}

@@ -269,7 +269,8 @@ type Store struct {
 	MaxReadBytes  int64      `json:"max_read_bytes"`
 	ScrubPeriod   event.Time `json:"scrub_period_ns,omitempty"`
 
-	Retain *RetainLimits `json:"retain,omitempty"` // nil if no journal chunks are retained
+	Retain     *RetainLimits `json:"retain,omitempty"`         // nil if no journal chunks are retained
+	EraseAfter event.Time    `json:"erase_after_ns,omitempty"` // 0 if removed records are not erased
 }
 
 // Op is one client operation. It starts once the client is free and Pause has elapsed since its previous one.

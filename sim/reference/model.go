@@ -27,6 +27,7 @@ type Model struct {
 	clock   uint64 // counts state machine steps; orders states and requests
 
 	highestWall int64                   // of any node so far
+	lowSpace    bool                    // a disk has been reported as more than half full
 	partitions  map[event.TP]*partition // never iterated
 	images      []*metadata.Image       // committed images, by offset
 	creatable   map[string]bool         // topics that a request may have created
@@ -120,6 +121,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
 	m.w, m.node, m.stepped, m.now, m.wall = w, m.nodes[id], w.Broker(id), ev.Now, ev.Wall
 	m.highestWall = max(m.highestWall, ev.Wall)
+	m.noteDiskSpace(ev)
 	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status == event.StatusNoSpace) {
 		m.node.ioFailed = true
 	}

@@ -56,16 +56,41 @@ func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
 		return
 	}
 
-	trash, partitions := before.Trash(), int64(0)
-	for _, other := range trash[slices.Index(trash, t):] {
-		partitions += int64(other.Count())
-	}
-	displaced := partitions > limits.MaxPartitions && t != trash[len(trash)-1]
+	displaced := m.lowSpace || m.mayBeDisplaced(before.Trash(), t, limits.MaxPartitions)
 	// Any broker may have been the controller that decided, at any earlier time.
 	if age := m.highestWall - t.DeletedMs; !displaced && age < limits.RetentionMs {
 		m.unless(waiver.Of(waiver.Space)).failf(property.TrashLifetime,
 			"deleted topic %s is purged after %d ms, within the limits %+v", t.Name, age, *limits)
 	}
+}
+
+func (m *Model) noteDiskSpace(ev *event.Event) {
+	if space, ok := ev.Body.(*event.DiskSpace); ok {
+		isLow := func(d event.DirSpace) bool { return d.Free < d.Size/2 }
+		m.lowSpace = m.lowSpace || slices.ContainsFunc(space.Dirs, isLow)
+	}
+}
+
+// mayBeDisplaced reports whether the limit on partitions allows purging t. Each principal keeps its newest topics that
+// have records, up to an equal share of the limit.
+func (m *Model) mayBeDisplaced(trash []*metadata.Topic, t *metadata.Topic, limit int64) bool {
+	var total, own int64
+	principals := map[uint64]bool{} // never iterated
+	for i, other := range trash {
+		principals[other.Deleter] = true
+		total += int64(other.Count())
+		if other.Deleter == t.Deleter && i >= slices.Index(trash, t) {
+			own += int64(other.Count())
+		}
+	}
+	empty := true
+	for p := range t.Partitions() {
+		if held := m.w.Ledger().Partition(event.TP{Topic: t.ID, Partition: p.Number}); held != nil {
+			empty = empty && held.Branches[len(held.Branches)-1].Committed.End() <= held.Visible
+		}
+	}
+	isLast := len(principals) == 1 && t == trash[len(trash)-1]
+	return total > limit && (empty || !isLast && own*int64(len(principals)) > limit)
 }
 
 func describesDeleted(t *metadata.Topic, d event.DeletedTopic) bool {

@@ -52,6 +52,7 @@ var allFeatures = []struct {
 	{func(h *fault.Header) bool { return h.Pools }, func() feature { return &poolFeature{} }},
 	{func(h *fault.Header) bool { return h.Backup != nil }, func() feature { return &backupFeature{} }},
 	{func(h *fault.Header) bool { return h.MirrorTarget }, func() feature { return &targetFeature{} }},
+	{func(h *fault.Header) bool { return h.Store.EraseAfter > 0 }, func() feature { return &erasureFeature{} }},
 }
 
 func always(*fault.Header) bool { return true }

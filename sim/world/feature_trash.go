@@ -24,15 +24,22 @@ func (*trashFeature) pending(w *World) string {
 	if limits == nil {
 		return ""
 	}
-	trash, partitions := w.Image(0).Trash(), int64(0)
+	trash, partitions, largest := w.Image(0).Trash(), int64(0), int64(0)
+	deleters := map[uint64]int{} // topics by principal; never iterated
 	for _, t := range trash {
 		partitions += int64(t.Count())
+		deleters[t.Deleter]++
+	}
+	for _, t := range trash {
+		if deleters[t.Deleter] == 1 { // One such topic does not count.
+			largest = max(largest, int64(t.Count()))
+		}
 	}
 	// One controller records the time of a deletion, and another may compare it with its own clock.
 	const longestWaitMs = 20_000
 	expires := len(trash) > 0 && limits.RetentionMs+w.plan.Header.ClockSpreadMs() < longestWaitMs &&
 		!w.waivers.Skips("trash-expiry", waiver.Of(waiver.Clock))
-	if expires || len(trash) > 1 && partitions > limits.MaxPartitions {
+	if expires || partitions-largest > limits.MaxPartitions {
 		return fmt.Sprintf("deleted topic %s is not purged", trash[0].Name)
 	}
 	return ""

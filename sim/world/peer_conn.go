@@ -171,10 +171,16 @@ func (pc *peerConn) onDialArrived() {
 		return
 	}
 	var l *link
-	if to != nil && !blocked && to.listening() {
+	if to != nil && !blocked && to.listening() && pc.isMeantFor(to) {
 		l = to.acceptBroker(pc)
 	}
 	pc.schedule(duePeerDialDone, world.now+pc.dialTime(), l)
+}
+
+// isMeantFor reports whether the running broker to would accept the connection's Hello.
+func (pc *peerConn) isMeantFor(to *node) bool {
+	want := event.BrokerID{Cluster: pc.n.broker.Cluster(), Node: pc.to}
+	return want.Matches(event.BrokerID{Cluster: to.broker.Cluster(), Node: event.NodeID(to.id)})
 }
 
 // onDialDone handles the result of a connection attempt. l is nil if it was refused.

@@ -249,6 +249,9 @@ func (l *Log) trimToSnapshot(out *event.Buf) {
 		l.checkDurable(l.latest)
 		l.trimming = l.latest.id.End
 		l.store.Trim(l.part, l.trimming, out)
+		if log.Active().Base < l.trimming && !l.logDamaged() && l.store.AppendCapacity() > 0 {
+			l.store.Rewriter().Roll(l.part, out) // The next snapshot can then remove the file of the trimmed records.
+		}
 	}
 }
 

@@ -12,5 +12,7 @@ func (j *Journal) Close(out *event.Buf) {
 	j.slab = slab{}
 }
 
-// Quiet reports whether the journal has no frame or chunk preparation in flight.
-func (j *Journal) Quiet() bool { return len(j.inFlight) == 0 && !j.prepare.busy }
+// Quiet reports whether the journal has no frame, chunk preparation or erasure in flight.
+func (j *Journal) Quiet() bool {
+	return len(j.inFlight) == 0 && !j.prepare.busy && j.eraser.target == nil
+}

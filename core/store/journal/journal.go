@@ -20,6 +20,7 @@ type Journal struct {
 	reader  *recoveryReader
 	ring    ring
 	prepare preparer
+	eraser  eraser
 	// unregistered chunks are prepared, but cannot hold frames until the superblock records them.
 	unregistered []freeChunk
 	layout       Layout  // as recovered
@@ -91,6 +92,9 @@ func (j *Journal) Begin(now event.Time, super Superblock, out *event.Buf) {
 				super.Incarnation, super.First)
 		}
 		j.prepare.adoptFiles(r.found, &j.cfg)
+		for _, number := range j.prepare.numbers {
+			j.eraser.contentOf(number).end = j.cfg.ChunkSize
+		}
 		j.reader = nil
 	}
 	j.super, j.began = super, true

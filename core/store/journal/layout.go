@@ -121,6 +121,9 @@ func (j *Journal) Recycle(number int64) {
 	j.recycled = append(j.recycled, number)
 }
 
+// IsRecycling reports whether a chunk joins the ring at the next Reuse.
+func (j *Journal) IsRecycling() bool { return len(j.recycled) > 0 }
+
 // applyLayout follows a durable checkpoint, which has recorded that the given chunks left and the recycled ones joined.
 func (j *Journal) applyLayout(left []int64) {
 	p := &j.prepare
@@ -128,7 +131,11 @@ func (j *Journal) applyLayout(left []int64) {
 		return
 	}
 	p.numbers = slices.DeleteFunc(p.numbers, func(number int64) bool { return slices.Contains(left, number) })
+	j.eraser.contents = slices.DeleteFunc(j.eraser.contents, func(c *chunkContent) bool {
+		return slices.Contains(left, c.number)
+	})
 	for _, number := range j.recycled {
+		j.eraser.contentOf(number).end = j.cfg.ChunkSize
 		p.numbers = append(p.numbers, number)
 		j.ring.free = append(j.ring.free, freeChunk{number: number, lapped: true})
 	}

@@ -96,7 +96,7 @@ func (j *Journal) prepareChunks(now event.Time, out *event.Buf) {
 }
 
 func (j *Journal) needsGrowth() bool {
-	return len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0 &&
+	return len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0 && j.eraser.target == nil &&
 		j.ring.space()+int64(len(j.unregistered))*j.cfg.ChunkSize < j.headroom()
 }
 
@@ -121,8 +121,10 @@ func (j *Journal) NeedsRegistration() bool {
 	return j.ring.space() < needed
 }
 
-// preparing reports whether a chunk is being prepared or awaits registration.
-func (j *Journal) preparing() bool { return len(j.prepare.jobs)+len(j.unregistered) > 0 }
+// preparing reports whether a chunk is being prepared or erased, or awaits registration.
+func (j *Journal) preparing() bool {
+	return len(j.prepare.jobs)+len(j.unregistered) > 0 || j.eraser.target != nil
+}
 
 // Starved reports whether chunk preparation is waiting for file system space.
 func (j *Journal) Starved() bool { return j.failure == "" && j.prepare.retryAt != 0 }

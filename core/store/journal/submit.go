@@ -71,6 +71,7 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 		invariant.Violated("J-5: frame %d would record durable bound %d", g.seq, j.durable)
 	}
 	j.ring.noteBody(offset + int64(g.header()))
+	j.eraser.noteFrame(number, g.seq, Span{offset, offset + size})
 	j.submittedBytes += size
 	frame := g.frame()
 	j.previous = encodeHeader(frame[:g.header()], &j.super.Secret, &Header{
@@ -110,6 +111,10 @@ func (j *Journal) checkBacklog(out *event.Buf) {
 func (j *Journal) OnIO(ev *event.Event, out *event.Buf) bool {
 	if j.prepare.busy && ev.IO == j.prepare.io {
 		j.onPrepared(ev, out)
+		return true
+	}
+	if j.eraser.target != nil && ev.IO == j.eraser.io {
+		j.onZerosWritten(ev, out)
 		return true
 	}
 	for i := range j.inFlight {

@@ -202,8 +202,9 @@ func (c *connection) dial() {
 	c.socket = socket
 	c.client.Connected()
 	c.mu.Unlock()
-	c.peers.running.Go(func() { c.read(socket) })
-	c.send(api.EncodeHello(nil), false) // The caller holds writeMu, so this precedes every request.
+	hello := event.Hello{To: c.peers.Identify(c.key.peer)}
+	c.peers.running.Go(func() { c.read(socket, hello.To) })
+	c.send(api.EncodeHello(hello), false) // The caller holds writeMu, so this precedes every request.
 }
 
 // send writes p, blocking for at most the lane's timeout.
@@ -231,9 +232,9 @@ func (c *connection) send(p []byte, last bool) {
 }
 
 // read passes received bytes to the client until socket closes.
-func (c *connection) read(socket net.Conn) {
+func (c *connection) read(socket net.Conn, want event.BrokerID) {
 	defer c.peers.config.Recover()
-	if err := c.awaitAccepted(socket); err != nil {
+	if err := c.awaitAccepted(socket, want); err != nil {
 		c.handleError(socket, err)
 		return
 	}
@@ -248,17 +249,18 @@ func (c *connection) read(socket net.Conn) {
 }
 
 // awaitAccepted reads the response to Hello. The timeout of the first request ends the wait, by closing socket.
-func (c *connection) awaitAccepted(socket net.Conn) error {
-	response := make([]byte, len(api.HelloAccepted))
-	_, err := io.ReadFull(socket, response)
+func (c *connection) awaitAccepted(socket net.Conn, want event.BrokerID) error {
+	err := api.ReadHelloResponse(socket, want)
 	c.mu.Lock()
 	address := c.address
 	c.mu.Unlock()
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		c.peers.logFailure(c.key.peer, address, warnRefused, err.Error())
-	case err == nil && string(response) != api.HelloAccepted:
-		err = fmt.Errorf("the response to Hello starts with %q", response)
+	case errors.Is(err, api.ErrWrongBroker):
+		c.peers.logFailure(c.key.peer, address, warnWrongBroker, err.Error())
+		c.peers.mismatch.Store(&mismatch{c.peers.config.Now(), fmt.Sprintf("%s: %v", address, err)})
+	case errors.Is(err, api.ErrNotHelloResponse):
 		c.peers.logFailure(c.key.peer, address, warnInvalid, err.Error())
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/peer"
@@ -35,6 +36,8 @@ type Peers struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	resolver resolver
+	cluster  atomic.Pointer[event.UUID] // nil until SetCluster
+	mismatch atomic.Pointer[mismatch]   // the latest; may be nil
 
 	mu     sync.Mutex
 	conns  map[connKey]*connection
@@ -79,18 +82,22 @@ func (p *Peers) connectionTo(key connKey) *connection {
 	return w
 }
 
-// resetOtherLanes fails the requests on a peer's other lanes after one lane timed out (NP-6). It releases mu first,
-// because Deliver may call Send.
+// resetOtherLanes fails the requests on a peer's other lanes after one lane timed out (NP-6).
 func (p *Peers) resetOtherLanes(timedOut connKey) {
-	var others []*connection
+	p.reset(func(key connKey) bool { return key.peer == timedOut.peer && key.lane != timedOut.lane })
+}
+
+// reset fails the requests on the selected connections. It releases mu first, because Deliver may call Send.
+func (p *Peers) reset(selects func(connKey) bool) {
+	var selected []*connection
 	p.mu.Lock()
 	for key, w := range p.conns {
-		if key.peer == timedOut.peer && key.lane != timedOut.lane {
-			others = append(others, w)
+		if selects(key) {
+			selected = append(selected, w)
 		}
 	}
 	p.mu.Unlock()
-	for _, w := range others {
+	for _, w := range selected {
 		w.reset()
 	}
 }
@@ -112,6 +119,7 @@ const (
 	warnUnreachable = "broker unreachable: check that it is running and that its address is correct"
 	warnTimeout     = "broker does not respond: check its load, its disk and the network"
 	warnInvalid     = "broker sent an invalid response: check that the address is its inter-broker listener"
+	warnWrongBroker = "another broker responds at the address: check controller.quorum.voters and the name servers"
 	warnRefused     = "broker closed the connection without accepting it: check its log, address and release; " +
 		api.OlderBrokerRemedy
 )

@@ -40,6 +40,8 @@ func nextEvent(t *testing.T, events chan event.Event) event.Event {
 	}
 }
 
+var fakeBroker = event.BrokerID{Node: 2}
+
 // startFakeBroker starts a broker that responds only to heartbeats and replica fetches.
 func startFakeBroker(t *testing.T, address string) net.Listener {
 	t.Helper()
@@ -62,10 +64,10 @@ func startFakeBroker(t *testing.T, address string) net.Listener {
 
 func serveFakeBroker(socket net.Conn) {
 	defer socket.Close()
-	if _, err := io.ReadFull(socket, api.EncodeHello(nil)); err != nil {
+	if _, err := io.ReadFull(socket, api.EncodeHello(event.Hello{To: fakeBroker})); err != nil {
 		return
 	}
-	io.WriteString(socket, api.HelloAccepted)
+	socket.Write(api.EncodeHelloResponse(fakeBroker))
 	frames, a := conn.New(1, conn.Limits{}), api.NewForBrokers()
 	for {
 		n, err := socket.Read(frames.Space())
@@ -207,7 +209,11 @@ func TestPeers_TimeoutFailsAllLanes(t *testing.T) {
 
 func TestPeers_LogsInvalidResponse(t *testing.T) {
 	expectWarning(t, "HTTP/1.1 400 Bad Request\r\n", warnInvalid)
-	expectWarning(t, api.HelloAccepted+"\xff\xff\xff\xff", warnInvalid)
+	expectWarning(t, string(api.EncodeHelloResponse(fakeBroker))+"\xff\xff\xff\xff", warnInvalid)
+}
+
+func TestPeers_LogsWrongBroker(t *testing.T) {
+	expectWarning(t, string(api.EncodeHelloResponse(event.BrokerID{Node: 7})), warnWrongBroker)
 }
 
 // A broker that does not know Hello closes the connection.

@@ -1,0 +1,60 @@
+package shard
+
+import (
+	"encoding/binary"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/compact"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/timer"
+)
+
+// beginErasure starts a pass that copies the first segment of p without the batches below the log start offset, and
+// reports whether one was due. Otherwise those would stay for as long as the rest of the segment. Each log gets at most
+// one such pass per store.Config.EraseAfter, and the logs' turns are spread over that time.
+func (c *cleaner) beginErasure(p *partition, now event.Time, wall int64, out *event.Buf) bool {
+	if mutant.Enabled(mutant.DeletedBatchesStay) {
+		return false
+	}
+	l := p.log.Log()
+	first := l.Segments()[0]
+	if c.eraseAfter == 0 || first.Base >= l.Start() || first.End <= l.Start() {
+		p.eraseAt = 0
+		return false
+	}
+	if p.eraseAt == 0 {
+		phase := record.Checksum(binary.BigEndian.AppendUint32(p.tp.Topic[:], uint32(p.tp.Partition)))
+		p.eraseAt = now + timer.UntilAligned(wall, c.eraseAfter, phase)
+	}
+	stable := p.lastStable(min(p.replica.HighWatermark(), l.Flushed()))
+	if now < p.eraseAt || l.Rewritten() > stable {
+		return false
+	}
+	if len(l.Segments()) == 1 {
+		if c.store.AppendCapacity() > 0 {
+			c.store.Rewriter().Roll(p.log, out)
+		}
+		return false
+	}
+	if first.End > stable {
+		return false
+	}
+	c.job = &cleaning{
+		p: p, log: p.log, generation: l.Generation(), next: l.Start(), scanned: true, copyTo: first.End,
+		pass: compact.NewPass(compact.Config{}, compact.Range{}), // It keeps every batch, since its range is empty.
+	}
+	return true
+}
+
+// erases reports whether beginErasure started the pass.
+func (job *cleaning) erases() bool { return job.copyTo > 0 }
+
+// limit returns the offset below which the segments to replace begin.
+func (job *cleaning) limit() int64 { return max(job.pass.End, job.copyTo) }
+
+// endErasure ends a pass after which no whole batch is left below its log start offset.
+func (c *cleaner) endErasure(out *event.Buf) {
+	c.job.p.eraseAt = 0
+	c.endPass(out)
+}

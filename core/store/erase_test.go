@@ -1,0 +1,71 @@
+package store
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// Once the store is quiet, a record is in no file unless a segment of its log has it, whatever crashes there were.
+func TestEraser_LeavesNoRemovedRecord(t *testing.T) {
+	removed, excess := 0, 0
+	for seed := range int64(60) {
+		w := newWorld(t, seed)
+		w.churn = true
+		w.randomizeConfig()
+		w.randomizeDirect()
+		w.cfg.EraseAfter = 5 * event.Millisecond
+		w.recoverWithCrashes()
+		var appends []op
+		for round := range 3 {
+			w.runTurns(60)
+			appends = append(appends, w.ops...)
+			if round < 2 || seed%2 == 0 {
+				w.crash(round == 1)
+				w.recoverWithCrashes()
+				w.verify()
+			}
+		}
+		for end := w.now + 10*event.Second; w.now < end; {
+			w.step()
+		}
+		for _, o := range appends {
+			if len(o.batch) >= record.HeaderSize+16 && w.isRemoved(o) {
+				removed++
+				w.checkErased(o)
+			}
+		}
+		excess += w.disk.probes["store/excess-blocks-removed"]
+		w.crash(true)
+		w.recoverWithCrashes()
+		w.verify()
+	}
+	if removed < 100 || excess == 0 {
+		t.Errorf("%d batches were removed, and %d files had excess blocks", removed, excess)
+	}
+}
+
+// isRemoved reports whether the batch of an append is outside the segments of its log.
+func (w *world) isRemoved(o op) bool {
+	p := w.store.Get(o.tp)
+	if p == nil {
+		return true
+	}
+	for _, f := range p.files {
+		if bytes.Contains(w.disk.volatile[w.store.pathOf(p, event.FileSegment, f)][:f.size], o.batch) {
+			return false
+		}
+	}
+	return true
+}
+
+func (w *world) checkErased(o op) {
+	for file, content := range w.disk.volatile {
+		if at := bytes.Index(content, o.batch[record.HeaderSize:][:16]); at >= 0 {
+			w.fatal("%s holds the removed batch at offset %d of partition %d, at byte %d", file.Path(),
+				o.batch.BaseOffset(), o.tp.Partition, at)
+		}
+	}
+}

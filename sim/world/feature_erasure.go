@@ -1,0 +1,117 @@
+package world
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/store/journal"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+// erasureFeature makes the brokers erase removed records, and searches their files for deleted batches.
+type erasureFeature struct {
+	featureDefaults
+	found   string     // by the last search
+	since   event.Time // first search that found it
+	checkAt event.Time // next search
+	erased  bool       // a search has found nothing
+}
+
+// erasureBackoffMs is the cleaner's pause in runs that do not choose one.
+const erasureBackoffMs = 200
+
+func (*erasureFeature) configure(c *brokerSetup) {
+	if !c.background {
+		return
+	}
+	for i := range c.Shards {
+		c.Shards[i].EraseAfter = c.header.Store.EraseAfter
+	}
+	c.Metadata.EraseAfter = 4 * c.header.Store.EraseAfter
+	if c.header.Cleaner == nil {
+		c.setInt("log.cleaner.backoff.ms", erasureBackoffMs)
+	}
+}
+
+func (f *erasureFeature) pending(w *World) string {
+	if f.erased || w.now < f.checkAt {
+		return f.found
+	}
+	f.checkAt = w.now + 500*event.Millisecond
+	found := ""
+	for _, n := range w.nodes {
+		if found == "" && n.up && n.halted == 0 {
+			found = n.findDeletedBatch()
+		}
+	}
+	if found != f.found {
+		f.found = found
+		f.since = w.now
+	}
+	f.erased = found == ""
+	k := &w.plan.Header.Store
+	if !f.erased && w.now > max(w.healthySince, f.since)+2*k.EraseAfter+4*k.CheckpointAge+10*event.Second {
+		w.Fail(property.Erasure, found)
+	}
+	return found
+}
+
+// findDeletedBatch describes a deleted batch in the ring of a shard's journal or in a segment file, or returns "".
+// Retained chunks have a deadline of their own.
+func (n *node) findDeletedBatch() string {
+	for _, info := range n.disk.Files() {
+		f, found := info.File, ""
+		if f.Store.Role != event.RoleShard || int(f.Store.Index) >= len(n.workers) ||
+			n.broker.Shard(int(f.Store.Index)).Store().State() != store.Ready {
+			continue
+		}
+		switch f.Kind {
+		case event.FileChunk:
+			found = n.deletedInChunk(f)
+		case event.FileSegment:
+			found = n.deletedInSegment(f)
+		}
+		if found != "" && !n.w.waivers.Skips("erasure", waiver.Of(waiver.Files).On(event.NodeID(n.id))) {
+			return fmt.Sprintf("%s on node %d still holds the deleted %s", f.Path(), n.id, found)
+		}
+	}
+	return ""
+}
+
+func (n *node) deletedInChunk(f event.File) string {
+	s := n.broker.Shard(int(f.Store.Index)).Store()
+	chunk := []journal.ChunkImage{{Number: f.Base, Data: n.disk.View(f)}}
+	for _, frame := range journal.Scan(s.Hard().Super.Secret, chunk) {
+		for _, e := range frame.Entries {
+			if p := s.Get(e.TP); e.Kind != journal.EntryAppend || p != nil && e.End > p.Log().Start() {
+				continue
+			}
+			if n.isRetainedChunk(f) {
+				return ""
+			}
+			return fmt.Sprintf("offsets [%d, %d) of %v", e.Base, e.End, e.TP)
+		}
+	}
+	return ""
+}
+
+func (n *node) deletedInSegment(f event.File) string {
+	held, ok := n.broker.Shard(int(f.Store.Index)).Replica(f.TP())
+	data := n.disk.View(f)
+	if !ok || held.Log == nil || len(data) < record.HeaderSize || int64(binary.BigEndian.Uint64(data)) != f.Base {
+		return ""
+	}
+	// The cleaner replaces only stable records, and in some runs it is too slow to finish.
+	stable := held.Producers().LastStable(held.Replica.HighWatermark())
+	if c := n.w.plan.Header.Cleaner; c != nil && !c.Converges || stable < max(held.Log.End(), held.Log.Rewritten()) {
+		return ""
+	}
+	if next := record.Batch(data).NextOffset(); next <= held.Log.Start() {
+		return fmt.Sprintf("offsets [%d, %d)", f.Base, next)
+	}
+	return ""
+}
