@@ -28,6 +28,7 @@ type ShardLoad struct {
 	Partitions []PartitionLoad
 	Hung       Time // as in HungStore; 0 if the disk responds
 	Diverged   bool
+	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
 }
 
 // LoadReport describes one broker during one LoadInterval.

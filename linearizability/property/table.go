@@ -123,6 +123,7 @@ const (
 	CompactedReads        Name = "compacted-reads"
 	CompactionBounds      Name = "compaction-bounds"
 	CompactionProgress    Name = "compaction-progress"
+	Erasure               Name = "erasure"
 	CompactedProducers    Name = "compacted-producers"
 	CompactionLayout      Name = "compaction-layout"
 
@@ -172,6 +173,7 @@ const (
 	MirrorPermissions    Name = "mirror-permissions"
 	MirrorProgress       Name = "mirror-progress"
 	FailbackExact        Name = "failback-exact"
+	FailbackFenced       Name = "failback-fenced"
 	FailbackConverges    Name = "failback-converges"
 
 	// The run as a whole.
@@ -464,6 +466,8 @@ var table = []Property{
 	{Name: CompactionProgress, KillsMutants: true,
 		Statement: "Tombstones and markers wait to expire, and are then removed. After faults end, every replica " +
 			"makes the compaction passes that its configs require."},
+	{Name: Erasure, KillsMutants: true,
+		Statement: "After faults end, deleted batches leave the journals and the segment files within a bounded time."},
 	{Name: CompactedProducers, KillsMutants: true,
 		Statement: "Compaction keeps the headers of each live producer's last batches, its last marker, and the " +
 			"marker of every remaining record."},
@@ -559,6 +563,10 @@ var table = []Property{
 	{Name: FailbackExact, KillsMutants: true,
 		Statement: "A failback finds the offset at which the standby's copy ended, counts the records after it, and " +
 			"refuses a topic that is not the origin of that copy."},
+	{Name: FailbackFenced, KillsMutants: true,
+		Statement: "A failback discards no acknowledged record or commit that its accepted plan does not list. It " +
+			"ends the transactions of its topics everywhere, no group advances in them, and canceling it makes " +
+			"them writable."},
 	{Name: FailbackConverges, KillsMutants: true,
 		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
 			"is beyond the point of divergence."},
