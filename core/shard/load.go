@@ -61,9 +61,6 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 		return load
 	}
 	load.Flush = s.store.TakeFlushTime()
-	if s.replication.Followed+len(s.replication.trash) > 0 { // The ISR check probes only in a shard that leads.
-		s.store.ProbeDisk(s.now, out)
-	}
 	load.Hung = l.measureHang(s)
 	load.Diverged = s.replication.stopped > 0
 	all := s.store.Partitions()
@@ -78,6 +75,9 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 		p.traffic.update(s.now)
 		if p.replica.Assignment().Deleted {
 			load.Trash = append(load.Trash, event.PartitionLoad{TP: p.tp, Bytes: p.localBytes()})
+		}
+		if p.replica.Role() == replica.Follower { // The ISR check probes the disk only in a shard that leads.
+			s.store.ProbeDisk(s.now, out)
 		}
 		if p.replica.Role() == replica.Leader {
 			load.Partitions = append(load.Partitions, event.PartitionLoad{
