@@ -141,6 +141,8 @@ var policy = []row{
 	{"server/systest/smoke", "server/systest/harness/*", "", "the smoke tests use only clients and the binary"},
 	{"server/systest/backup", "server/admin server/backup server/objectstore server/systest/harness/*",
 		"github.com/twmb/franz-go golang.org/x/sync", "the backup tests use clients, the binary and its output types"},
+	{"server/systest/recovery", "server/objectstore server/systest/harness/*", "github.com/twmb/franz-go",
+		"the model of recovery knows only what clients, the commands and a backup's location show"},
 	{"server/systest/healing", "server/admin server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests of self-healing read the status that the binary prints"},
 	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
