@@ -34,6 +34,7 @@
 //	mirror                     copies of topics from other clusters
 //	  failback                   where a former source is truncated to become a copy of its standby
 //	backup                     the consistent cut of a backup, which a client runs
+//	clusterstate  autocreated  the state that each recovery carries, the empty topics that it may replace
 //
 // The broker:
 //

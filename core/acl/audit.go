@@ -115,6 +115,8 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 		return fmt.Sprintf("%+v: %s=%v", r.Entity, r.Key, math.Float64frombits(r.Bits)) //pure:ok only printed
 	case *metadata.TopicRecord:
 		return "topic " + r.Name
+	case *metadata.AutoCreatedRecord: // Another record of the batch names the topic.
+		return ""
 	case *metadata.RemoveTopicRecord:
 		return "topic " + im.StoredTopic(r.Topic).Name
 	case *metadata.TopicNameRecord:

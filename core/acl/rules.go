@@ -112,6 +112,8 @@ func (a access) screenKeyed(req event.KeyedRequest) Decision {
 		return a.heartbeat(req, req.Topology.Topics())
 	case *event.DescribeStreamsGroup:
 		return a.describeStreamsGroup(req)
+	case *event.CopyShareOffsets:
+		return whole(req, cmp.Or(a.cluster(event.ACLAlterConfigs), a.group(event.ACLRead, key)))
 	case *event.ShareOffsets:
 		return a.shareOffsets(req)
 	case *event.DescribeConsumerGroup, *event.DescribeShareGroup:

@@ -25,7 +25,8 @@ func (a access) screenOperation(req event.Request) Decision {
 	case *event.FailBack: // It discards records.
 		return whole(req, a.changeMirror(req.Origin.Mirror, true))
 	case *event.CreateMirrorTopic:
-		return whole(req, cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name)))
+		return whole(req,
+			cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name), a.replace(req.Name, req.Replace)))
 	case *event.DescribeMirrors:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.DescribeOrigins:
@@ -35,6 +36,8 @@ func (a access) screenOperation(req event.Request) Decision {
 			a.describesAll(event.ACLTransactionalID)))
 	case *event.ListDeletedTopics:
 		return then(serve(req), a.filterTrash)
+	case *event.ListAutoCreatedTopics:
+		return then(serve(req), a.filterAutoCreated)
 	case *event.UndeleteTopic:
 		return whole(req, a.undelete(req))
 	case *event.PurgeTopic:

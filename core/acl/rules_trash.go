@@ -24,7 +24,7 @@ func (a access) purge(name string) event.Failure {
 // undelete requires the permissions to purge the topic and to create it. A client that chooses another name, and so
 // other ACLs, must also be allowed to read the records.
 func (a access) undelete(req *event.UndeleteTopic) event.Failure {
-	f := cmp.Or(a.purge(req.Name), a.create(req.NewName))
+	f := cmp.Or(a.purge(req.Name), a.create(req.NewName), a.replace(req.NewName, req.Replace))
 	if req.NewName != req.Name {
 		f = cmp.Or(f, a.topic(event.ACLRead, req.Name))
 	}
@@ -32,4 +32,17 @@ func (a access) undelete(req *event.UndeleteTopic) event.Failure {
 		f = cmp.Or(f, a.topic(event.ACLAlterConfigs, req.NewName))
 	}
 	return f
+}
+
+// replace requires the permission to delete the automatically created topic with the given ID, unless that is zero.
+func (a access) replace(name string, id event.UUID) event.Failure {
+	if id.IsZero() {
+		return event.Failure{}
+	}
+	return a.purge(name)
+}
+
+// filterAutoCreated removes the topics that the client may not describe.
+func (a access) filterAutoCreated(reply *event.ListAutoCreatedTopicsReply) {
+	reply.Topics = slices.DeleteFunc(reply.Topics, func(t event.AutoCreatedTopic) bool { return !a.seesTopic(t.Name) })
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -19,7 +20,7 @@ const cleanupPolicy = "cleanup.policy"
 
 // ErrDenied is wrapped by the error for a request that the ACLs refuse.
 var ErrDenied = errors.New("a backup needs Alter and DescribeConfigs on the cluster, Read and DescribeConfigs on all " +
-	"topics, and Describe on all transactional IDs")
+	"topics, DescribeConfigs on all groups, and Describe on all transactional IDs")
 
 // failure returns the error for a code in a response.
 func failure(code event.Code, format string, args ...any) error {
@@ -202,15 +203,12 @@ func (c *Copier) readConfigs() error {
 func (t *Topic) setConfigs(configs []event.Config) {
 	t.Configs, t.Inherited = map[string]string{}, map[string]string{}
 	for _, c := range configs {
-		switch c.Key {
-		case metadata.OriginConfig, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas":
-			continue // They refer to this cluster's mirrors and brokers.
-		case cleanupPolicy, "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms":
-			t.Inherited[c.Key] = c.Value
-		}
-		if c.Source == event.SourceTopic {
+		switch {
+		case c.Key == metadata.OriginConfig, clusterstate.IsTemporary(c.Key):
+		case c.Source == event.SourceTopic:
 			t.Configs[c.Key] = c.Value
-			delete(t.Inherited, c.Key)
+		default:
+			t.Inherited[c.Key] = c.Value
 		}
 	}
 }

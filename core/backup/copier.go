@@ -91,6 +91,12 @@ func NewCopier(env Environment, cfg Config, s *Snapshot) *Copier {
 	if s.Commits == nil {
 		s.Commits = map[int64]Stamp{}
 	}
+	if t := s.Topic(metadata.OffsetsTopic); t != nil && !s.HasShareOffsets {
+		for _, l := range t.Logs {
+			*l = Log{}
+		}
+	}
+	s.HasShareOffsets = true
 	for _, t := range s.Topics {
 		compacted := strings.Contains(t.Configs[cleanupPolicy]+t.Inherited[cleanupPolicy], "compact")
 		for _, l := range t.Logs {

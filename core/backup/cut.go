@@ -116,10 +116,14 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 func readOffsets(b record.Batch, table *map[string]Offset) error {
 	return b.WalkStored(b.Records(), func(r *record.Record) error {
 		o, isOffset, err := group.DecodeOffsetRecord(r.Key, r.Value)
+		if mutant.Enabled(mutant.BackupOmitsShareOffsets) {
+			isOffset = isOffset && !o.Share
+		}
 		if isOffset && err == nil {
 			put(table, hex.EncodeToString(r.Key), Offset{
 				Group: o.Group, Topic: o.Topic, TopicID: o.TopicID, Partition: o.Partition, Offset: o.Offset,
 				Metadata: []byte(o.Metadata), Deleted: o.Deleted, Position: b.BaseOffset() + int64(r.Index),
+				Share: o.Share,
 			})
 		}
 		return err
@@ -278,6 +282,12 @@ func (c *cutter) offsets() (all []Offset) {
 }
 
 func compareOffsets(a, b Offset) int {
+	if a.Group == b.Group && a.Share != b.Share { // An old transactional producer can commit to a share group.
+		if a.Share {
+			return 1
+		}
+		return -1
+	}
 	return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 

@@ -18,6 +18,8 @@ type Snapshot struct {
 	Topics []*Topic `json:"topics"` // by name
 	// Offsets are those of the cut, by group, topic and partition. Replay.Clamp must limit them.
 	Offsets []Offset `json:"offsets"`
+	// HasShareOffsets is false if an older release has read the offsets topic, and skipped the share groups.
+	HasShareOffsets bool `json:"has_share_offsets,omitempty"`
 	// Commits has each producer's last copied commit, if other markers of that transaction may still be missing.
 	Commits map[int64]Stamp `json:"commits,omitempty"`
 }
@@ -28,7 +30,7 @@ type Topic struct {
 	ID       event.UUID        `json:"id"`
 	Replicas int               `json:"replicas"`
 	Configs  map[string]string `json:"configs"` // those that were set on the topic
-	// Inherited has the cluster's defaults for the other configs that decide which records the topic keeps.
+	// Inherited has the cluster's defaults for all other configs.
 	Inherited map[string]string `json:"inherited"`
 	Logs      []*Log            `json:"logs"` // by partition
 }
@@ -143,6 +145,7 @@ type Offset struct {
 	Metadata  []byte     `json:"metadata,omitempty"`
 	Position  int64      `json:"position"` // of its record in the offsets topic
 	Deleted   bool       `json:"deleted,omitempty"`
+	Share     bool       `json:"share,omitempty"` // Offset is the start offset of a share group
 }
 
 // Topic returns the topic with the given name, or nil.

@@ -239,7 +239,7 @@ func TestAutoCreate_ExistingTopicSucceeds(t *testing.T) {
 	if want := []event.Code{event.CodeNone, event.CodeNone, event.CodeInvalidTopic}; !slices.Equal(reply.Codes, want) {
 		t.Errorf("%v, want %v", reply.Codes, want)
 	}
-	if len(records) != 2 {
+	if len(records) != 3 { // the topic, its partition and its AutoCreatedRecord
 		t.Errorf("%d records for one topic of one partition", len(records))
 	}
 }

@@ -45,6 +45,9 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 		var created []metadata.Record
 		if rej == nil {
 			created = c.topicRecords(draft, t, plan)
+			if req.Automatic && !metadata.IsCoordinatorTopic(t.Name) {
+				created = append(created, &metadata.AutoCreatedRecord{Topic: created[0].(*metadata.TopicRecord).ID})
+			}
 			rej = c.checkTiering(draft, Draft(draft, created[:1+len(t.Configs)]), t.Name)
 			if encodedSize(created) > bytes {
 				rej = reject(event.CodePolicyViolation,
@@ -71,7 +74,7 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 // AutoCreate creates topics with the broker's defaults. A topic that already exists counts as success.
 func (c *Controller) AutoCreate(im *metadata.Image, names []string) ([]metadata.Record, *event.AutoCreated) {
 	reply := &event.AutoCreated{Codes: make([]event.Code, len(names))}
-	req, at := &event.CreateTopics{}, []int(nil)
+	req, at := &event.CreateTopics{Automatic: true}, []int(nil)
 	for i, name := range names {
 		if im.TopicNamed(name) == nil {
 			req.Topics = append(req.Topics, c.autoCreatedTopic(im, name))

@@ -87,13 +87,15 @@ func (c *Controller) dispatchOperation(im *metadata.Image, req event.Body) ([]me
 		records, rej = failBack(im, req)
 		validateOnly = req.ValidateOnly
 	case *event.UndeleteTopic:
-		records, rej = c.undeleteTopic(im, req)
+		records, rej = c.replaceTopic(im, req.NewName, req.Replace,
+			func(im *metadata.Image) ([]metadata.Record, *rejection) { return c.undeleteTopic(im, req) })
 		validateOnly = req.ValidateOnly
 	case *event.PurgeTopic:
 		records, rej = c.purgeTopic(im, req)
 		validateOnly = req.ValidateOnly
 	case *event.CreateMirrorTopic:
-		records, rej = c.createMirrorTopic(im, req)
+		records, rej = c.replaceTopic(im, req.Name, req.Replace,
+			func(im *metadata.Image) ([]metadata.Record, *rejection) { return c.createMirrorTopic(im, req) })
 	case *event.ReportMirror:
 		records, rej = reportMirror(im, req)
 	case *event.ReportBackup:

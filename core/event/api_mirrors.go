@@ -93,6 +93,8 @@ type CreateMirrorTopic struct {
 	Replicas   int16         `wire:"3"`
 	Configs    []ConfigEntry `wire:"4"`
 	Origin     Origin        `wire:"5"`
+	// Replace, unless it is zero, is the automatically created topic that has Name. It moves to the trash.
+	Replace UUID `wire:"6"`
 }
 
 // Descriptor implements Request.

@@ -7,6 +7,8 @@ type CreateTopics struct {
 	Topics       []CreateTopic `wire:"1"`
 	TimeoutMs    int32         `wire:"2"`
 	ValidateOnly bool          `wire:"3"`
+	// Automatic says that the cluster creates the topics on demand. Clients cannot set it.
+	Automatic bool `wire:"4"`
 }
 
 // Descriptor implements Request.

@@ -37,7 +37,7 @@ type MirrorCall struct {
 	Source *MirrorSource // nil for the broker's own cluster
 	Broker NodeID        // NoNode for the coordinator of the request's group, or else any broker
 	// Request is a *Metadata, *DescribeConfigs, *Fetch, *ListOffsets, *ListGroups, *OffsetFetch, *OffsetCommit,
-	// *DescribeOrigins or *MirrorCopy.
+	// *ListConfigResources, *ShareOffsets that describes, *MirrorCopy or an Operation.
 	Request Body
 }
 

@@ -38,6 +38,8 @@ type ShareState struct {
 	Blocked     string `wire:"7"` // why those cannot be written, or ""
 	// Spans holds the states of the offsets from Start, as encoded by core/coordinator/share. It is immutable.
 	Spans []byte `wire:"8"`
+	// CopiedBy is the ID of the last mirror that has set Start, or 0. Only the coordinator uses it.
+	CopiedBy int64 `wire:"9"`
 }
 
 // ErrorReply implements Rejectable.

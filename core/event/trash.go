@@ -54,6 +54,8 @@ type UndeleteTopic struct {
 	// Configs are set in the same batch, so that a longer retention applies before the old one can delete anything.
 	Configs      []ConfigEntry `wire:"4"`
 	ValidateOnly bool          `wire:"5"`
+	// Replace, unless it is zero, is the automatically created topic that has NewName. It moves to the trash.
+	Replace UUID `wire:"6"`
 }
 
 // PurgeTopic erases a topic for good.

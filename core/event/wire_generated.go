@@ -46,6 +46,8 @@ func newMessage(name string) wire.Named {
 		return new(CommitTier)
 	case "CommitTierReply":
 		return new(CommitTierReply)
+	case "CopyShareOffsets":
+		return new(CopyShareOffsets)
 	case "CreateACLs":
 		return new(CreateACLs)
 	case "CreateMirror":
@@ -112,6 +114,10 @@ func newMessage(name string) wire.Named {
 		return new(Introduced)
 	case "ItemsReply":
 		return new(ItemsReply)
+	case "ListAutoCreatedTopics":
+		return new(ListAutoCreatedTopics)
+	case "ListAutoCreatedTopicsReply":
+		return new(ListAutoCreatedTopicsReply)
 	case "ListDeletedTopics":
 		return new(ListDeletedTopics)
 	case "ListDeletedTopicsReply":
@@ -288,6 +294,18 @@ func (m *AutoCreated) WireFields(c *wire.Codec) {
 func (*AutoCreated) WireName() string { return "AutoCreated" }
 func (*AutoCreated) body()            {}
 
+func (m *AutoCreatedPartition) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Leader, wire.Int)
+	wire.Field(c, 2, &m.LeaderEpoch, wire.Int)
+}
+
+func (m *AutoCreatedTopic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.ID, wire.UUID)
+	wire.Field(c, 3, &m.Replaced, wire.Bool)
+	wire.List(c, 4, &m.Partitions, wire.Nested)
+}
+
 func (m *BackupStatus) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.AttemptedMs, wire.Int)
 	wire.Field(c, 2, &m.CompletedMs, wire.Int)
@@ -375,6 +393,22 @@ func (m *ConfigOp) WireFields(c *wire.Codec) {
 	wire.Field(c, 4, &m.Null, wire.Bool)
 }
 
+func (m *CopiedShareOffset) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Topic, wire.UUID)
+	wire.Field(c, 2, &m.Partition, wire.Int)
+	wire.Field(c, 3, &m.Start, wire.Int)
+}
+
+func (m *CopyShareOffsets) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Group, wire.String)
+	wire.Field(c, 2, &m.Mirror, wire.String)
+	wire.Field(c, 3, &m.Revision, wire.Int)
+	wire.List(c, 4, &m.Offsets, wire.Nested)
+}
+func (*CopyShareOffsets) WireName() string { return "CopyShareOffsets" }
+func (*CopyShareOffsets) body()            {}
+func (*CopyShareOffsets) operation()       {}
+
 func (m *CreateACLs) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.ACLs, wire.Nested)
 }
@@ -399,6 +433,7 @@ func (m *CreateMirrorTopic) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.Replicas, wire.Int)
 	wire.List(c, 4, &m.Configs, wire.Nested)
 	wire.Field(c, 5, &m.Origin, wire.Nested)
+	wire.Field(c, 6, &m.Replace, wire.UUID)
 }
 func (*CreateMirrorTopic) WireName() string { return "CreateMirrorTopic" }
 func (*CreateMirrorTopic) body()            {}
@@ -454,6 +489,7 @@ func (m *CreateTopics) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.Topics, wire.Nested)
 	wire.Field(c, 2, &m.TimeoutMs, wire.Int)
 	wire.Field(c, 3, &m.ValidateOnly, wire.Bool)
+	wire.Field(c, 4, &m.Automatic, wire.Bool)
 }
 func (*CreateTopics) WireName() string { return "CreateTopics" }
 func (*CreateTopics) body()            {}
@@ -780,6 +816,20 @@ func (m *Link) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.From, wire.Int)
 	wire.Field(c, 2, &m.To, wire.Int)
 }
+
+func (m *ListAutoCreatedTopics) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+}
+func (*ListAutoCreatedTopics) WireName() string { return "ListAutoCreatedTopics" }
+func (*ListAutoCreatedTopics) body()            {}
+func (*ListAutoCreatedTopics) operation()       {}
+
+func (m *ListAutoCreatedTopicsReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.List(c, 2, &m.Topics, wire.Nested)
+}
+func (*ListAutoCreatedTopicsReply) WireName() string { return "ListAutoCreatedTopicsReply" }
+func (*ListAutoCreatedTopicsReply) body()            {}
 
 func (m *ListDeletedTopics) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Name, wire.String)
@@ -1118,6 +1168,7 @@ func (m *ShareState) WireFields(c *wire.Codec) {
 	wire.Field(c, 6, &m.DeadLetters, wire.Int)
 	wire.Field(c, 7, &m.Blocked, wire.String)
 	wire.Field(c, 8, &m.Spans, wire.Bytes)
+	wire.Field(c, 9, &m.CopiedBy, wire.Int)
 }
 
 func (m *SkippedOffsets) WireFields(c *wire.Codec) {
@@ -1188,6 +1239,7 @@ func (m *UndeleteTopic) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.NewName, wire.String)
 	wire.List(c, 4, &m.Configs, wire.Nested)
 	wire.Field(c, 5, &m.ValidateOnly, wire.Bool)
+	wire.Field(c, 6, &m.Replace, wire.UUID)
 }
 func (*UndeleteTopic) WireName() string { return "UndeleteTopic" }
 func (*UndeleteTopic) body()            {}

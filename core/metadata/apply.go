@@ -83,6 +83,8 @@ func (e *Edit) apply(r Record) error {
 		return e.createTopic(r)
 	case *RemoveTopicRecord:
 		return e.removeTopic(r)
+	case *AutoCreatedRecord:
+		return e.markAutoCreated(r)
 	case *TopicNameRecord:
 		return e.renameTopic(r)
 	case *PartitionRecord:

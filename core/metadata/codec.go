@@ -69,6 +69,8 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &OriginRecord{}, 0
 	case keyBackup:
 		return &BackupRecord{}, 0
+	case keyAutoCreated:
+		return &AutoCreatedRecord{}, 0
 	case keyTopicName:
 		return &TopicNameRecord{}, 0
 	case keyNoOp:

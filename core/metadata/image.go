@@ -75,12 +75,13 @@ func (b *Broker) PeerAddress() string {
 
 // Topic is one topic. Its partitions are numbered from 0 without a gap (M-5).
 type Topic struct {
-	ID         event.UUID
-	Name       string        // a TrashName if the topic is deleted
-	DeletedMs  int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
-	firstName  string        // empty if the topic has never been deleted
-	origin     *event.Origin // nil unless a mirror has written the topic
-	partitions sorted[int32, *Partition]
+	ID          event.UUID
+	Name        string        // a TrashName if the topic is deleted
+	DeletedMs   int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
+	firstName   string        // empty if the topic has never been deleted
+	origin      *event.Origin // nil unless a mirror has written the topic
+	autoCreated bool          // see AutoCreatedRecord
+	partitions  sorted[int32, *Partition]
 }
 
 // Partition holds a partition's replicas, leader and epochs.

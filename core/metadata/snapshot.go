@@ -151,6 +151,9 @@ func (t *Topic) records() []Record {
 	if t.firstName != "" {
 		records = append(records, t.NameRecord(t.ClientName(), t.DeletedMs))
 	}
+	if t.autoCreated {
+		records = append(records, &AutoCreatedRecord{Topic: t.ID})
+	}
 	if t.origin != nil {
 		records = append(records, &OriginRecord{Topic: t.ID, Origin: *t.origin})
 	}

@@ -142,6 +142,7 @@ func (e *Edit) renameTopic(r *TopicNameRecord) error {
 	}
 	t := *old
 	t.Name, t.firstName, t.DeletedMs = r.Name, r.FirstName, r.DeletedMs
+	t.autoCreated = false
 	if t.IsDeleted() {
 		t.Name = TrashName(r.Name, t.ID)
 	} else if other := e.im.TopicNamed(t.Name); other != nil && other.ID != t.ID {

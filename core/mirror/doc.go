@@ -35,7 +35,8 @@
 // One broker, the mirror's coordinator, repeats these steps. A step starts when all requests of the previous one have
 // ended. A new revision of the mirror abandons the round.
 //
-//	readSource --> syncTopics --> readProgress --> listGroups --> syncGroups --> checkDrained --> finish
+//	readSource --> syncTopics --> purgeReplaced --> readProgress --> listGroups --> syncGroups
+//	           --> syncGroupConfigs --> checkDrained --> finish
 //
 // readSource ends the round if the source's cluster ID is not the one that the mirror first found.
 //
@@ -67,7 +68,7 @@
 //	MI-8  The memory that is counted is that of the fetches, queues and appends in progress.
 //	MI-9  A round finishes at most once, and has no request in flight by then.
 //
-// It does not copy transactional IDs or the progress of share groups. It only schedules the copies of users, ACLs,
+// Package clusterstate lists the state that it leaves out. It only schedules the copies of users, ACLs,
 // quotas and schemas (copier.go), which server/mirror/standby makes. It does not keep clients from writing a mirrored
 // topic: the router and the shard do. Package failback decides where an existing topic can continue as a copy.
 //

@@ -37,6 +37,7 @@ func newLink(m *Manager) *link {
 	l := &link{manager: m}
 	l.checkpointer.link = l
 	l.rounds.link = l
+	l.rounds.agreed = map[event.GroupID]configValues{}
 	l.copier.link = l
 	return l
 }

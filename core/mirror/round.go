@@ -44,14 +44,19 @@ type round struct {
 	source      *event.MetadataReply
 	topics      []*event.MetadataTopicReply // those of the source to mirror
 	checkpoints map[event.TP]Checkpoint
-	groups      []event.GroupID // those of the source to mirror
-	movedGroup  event.GroupID   // a group whose offsets have changed since the last round, if any
-	endsDigest  uint64          // of the end offsets of all partitions
+	groups      []event.GroupID          // those of the source to mirror
+	groupTypes  map[event.GroupID]string // of those, in lower case; never iterated
+	configured  map[event.GroupID]bool   // the selected groups with configs; nil if the source does not list them
+	movedGroup  event.GroupID            // a group whose offsets have changed since the last round, if any
+	endsDigest  uint64                   // of the end offsets of all partitions
 }
 
 func newRound(l *link) *round {
-	r := &round{manager: l.manager, link: l, rounds: &l.rounds}
-	r.steps = []func(){r.readSource, r.syncTopics, r.readProgress, r.listGroups, r.syncGroups, r.checkDrained}
+	r := &round{manager: l.manager, link: l, rounds: &l.rounds, groupTypes: map[event.GroupID]string{}}
+	r.steps = []func(){
+		r.readSource, r.syncTopics, r.purgeReplaced, r.readProgress, r.listGroups, r.syncGroups, r.syncGroupConfigs,
+		r.checkDrained,
+	}
 	return r
 }
 

@@ -2,8 +2,8 @@ package mirror
 
 import (
 	"strconv"
-	"strings"
 
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -13,8 +13,6 @@ const (
 	maxMessageBytesConfig     = "max.message.bytes"
 	localRetentionBytesConfig = "local.retention.bytes"
 	localRetentionMsConfig    = "local.retention.ms"
-	remoteConfigPrefix        = "remote."
-	localRetentionPrefix      = "local.retention."
 
 	// sameAsTotalRetention is the value of a local retention config that sets no limit of its own.
 	sameAsTotalRetention = "-2"
@@ -50,12 +48,7 @@ func (c *configSync) override(key string) (value string, isSet bool) {
 
 // describesCluster reports whether a topic config describes the cluster rather than the records.
 func describesCluster(key string) bool {
-	switch key {
-	case metadata.MinInsyncReplicas, metadata.UncleanElection, metadata.LeaderThrottledReplicas,
-		metadata.FollowerThrottledReplicas, metadata.OriginConfig, metadata.DeletionProtection:
-		return true
-	}
-	return strings.HasPrefix(key, remoteConfigPrefix) || strings.HasPrefix(key, localRetentionPrefix)
+	return clusterstate.IsPolicy(key) || clusterstate.IsTemporary(key) || key == metadata.OriginConfig
 }
 
 // changes returns the changes that give the copy the effective configs of its source. It adds a note to the round for

@@ -12,8 +12,9 @@ import (
 // recommitInterval is how often unchanged offsets are committed again, so that they do not expire.
 const recommitInterval = 60 * event.Second
 
-// listGroups is the step that asks every source broker for its groups.
+// listGroups is the step that asks every source broker for its groups, and one of them for the configs.
 func (r *round) listGroups() {
+	r.listConfigs()
 	if r.link.def.Groups == "" {
 		return
 	}
@@ -41,10 +42,7 @@ func (r *round) onGroupsListed(broker event.NodeID, reply *event.ListGroupsReply
 		if holdsCheckpoints || !r.rounds.selectsGroup(group.ID) {
 			continue
 		}
-		if strings.EqualFold(group.Type, "share") {
-			r.addNote("share group %s: its progress is not copied", group.ID)
-			continue
-		}
+		r.groupTypes[event.GroupID(group.ID)] = strings.ToLower(group.Type)
 		r.groups = append(r.groups, event.GroupID(group.ID))
 	}
 }
@@ -91,6 +89,10 @@ func (r *round) syncGroups() {
 	}
 	rs.withOffsets = nil
 	for _, id := range r.groups {
+		if r.groupTypes[id] == shareType {
+			step.syncShareGroup(id)
+			continue
+		}
 		req := &event.OffsetFetch{GroupID: id, All: true, RequireStable: l.promoting()}
 		addCall(r, l.toSource(event.NoNode, req), func(reply *event.OffsetFetchReply, failure string) {
 			step.onOffsets(id, reply, failure)
@@ -141,16 +143,23 @@ func (s *groupSync) onOffsets(id event.GroupID, reply *event.OffsetFetchReply, f
 	if len(commit.Topics) == 0 {
 		return
 	}
+	due := s.recordOffsets(id, sum)
+	if due {
+		addCall(r, toTarget(commit), func(reply *event.GroupReply, failure string) {
+			r.onGroupCommitted(id, reply, failure)
+		})
+	}
+}
+
+// recordOffsets notes that a group has offsets with the given digest, and reports whether they must be stored.
+func (s *groupSync) recordOffsets(id event.GroupID, sum uint64) (due bool) {
+	r := s.round
 	r.rounds.withOffsets = append(r.rounds.withOffsets, id)
 	moved := sum != s.copiedBefore[id]
 	if moved {
 		r.movedGroup = id
 	}
-	if moved || s.commitAll || s.activeBefore[id] {
-		addCall(r, toTarget(commit), func(reply *event.GroupReply, failure string) {
-			r.onGroupCommitted(id, reply, failure)
-		})
-	}
+	return moved || s.commitAll || s.activeBefore[id]
 }
 
 // buildCommit returns the commit for a group's offsets in the mirrored topics, and its digest.

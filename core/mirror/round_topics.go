@@ -206,7 +206,7 @@ func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync, 
 		r.alterConfigs(name, configs.changes())
 	case r.owns(name):
 		r.addProblem("topic %s was recreated at the source: delete it here to copy the new one", name)
-	case m.image.TopicNamed(name) != nil:
+	case r.isTaken(name):
 		r.addProblem("topic %s already exists in this cluster: delete it here, or exclude it from the mirror", name)
 	default:
 		origin := event.Origin{
@@ -224,7 +224,7 @@ func (r *round) createTopic(source *event.MetadataTopicReply, ops []event.Config
 	for _, op := range ops {
 		req.Configs = append(req.Configs, event.ConfigEntry{Key: op.Key, Value: op.Value})
 	}
-	addControllerCall(r, req, func(reply *event.AdminReply) {
+	r.createOrReplace(req, func(reply *event.AdminReply) {
 		r.onTopicChanged(source.Name, "create it", reply.Code, reply.Reason)
 	})
 }

@@ -29,6 +29,8 @@ type rounds struct {
 	active      map[event.GroupID]bool   // groups whose members here have prevented the last commit
 	allCopiedAt event.Time               // when even unchanged offsets were last committed
 
+	agreed map[event.GroupID]configValues // the source's group configs when this broker last copied them
+
 	quiet quiet
 }
 
@@ -37,6 +39,7 @@ func (rs *rounds) reset() {
 	def := &rs.link.def
 	*rs = rounds{
 		link:         rs.link,
+		agreed:       rs.agreed,
 		selectsTopic: selector(def.Topics, def.Exclude),
 		selectsGroup: selector(def.Groups, def.ExcludeGroups),
 	}

@@ -309,6 +309,11 @@ const (
 	BackupIgnoresCompaction // a cut is accepted although later records have displaced earlier ones
 	BackupMissesTombstones  // a copy continues although the tombstones after it have expired
 
+	// The state that a recovery carries or replaces.
+	ShareCopyKeepsLocalStart // a share group that has started at the end of a copy ignores its copied start offset
+	MirrorPurgesUnchecked    // a replaced topic is purged without checking that it has stayed empty
+	BackupOmitsShareOffsets  // a backup lacks the start offsets of share groups
+
 	// Outdated participants, lifetimes and administrative requests.
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
 	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition

@@ -183,6 +183,8 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, describeMirrors(rt.image, req))
 	case *event.DescribeOrigins:
 		out.Reply(t, describeOrigins(rt.image, req))
+	case *event.ListAutoCreatedTopics:
+		out.Reply(t, &event.ListAutoCreatedTopicsReply{Topics: rt.image.AutoCreatedTopics(req.Name)})
 	case *event.ListDeletedTopics:
 		settings := rt.cfg.Settings.At(rt.image, rt.cfg.Node)
 		out.Reply(t, &event.ListDeletedTopicsReply{Topics: settings.DescribeTrash(rt.image, req.Name)})

@@ -189,12 +189,15 @@ func (c *Cluster) checkTrash(ctx context.Context, source kmsg.Requestor) {
 }
 
 // Undelete restores d under a name, and in the same step sets some of its configs. If that name is in use, the error
-// wraps kerr.TopicAlreadyExists.
+// wraps kerr.TopicAlreadyExists, except as CreateOrReplace describes.
 func Undelete(
 	ctx context.Context, cl *kgo.Client, d *DeletedTopic, name string, configs map[string]*string, validateOnly bool,
 ) error {
-	return Do(ctx, cl, &event.UndeleteTopic{
-		Name: d.Name, ID: d.id, NewName: name, Configs: ConfigEntries(configs), ValidateOnly: validateOnly,
+	return CreateOrReplace(ctx, cl, name, validateOnly, func(replace event.UUID) error {
+		return Do(ctx, cl, &event.UndeleteTopic{
+			Name: d.Name, ID: d.id, NewName: name, Configs: ConfigEntries(configs), ValidateOnly: validateOnly,
+			Replace: replace,
+		})
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/access"
@@ -197,7 +198,7 @@ func (c *creation) note(format string, args ...any) {
 	c.result.Notes = append(c.result.Notes, fmt.Sprintf(format, args...))
 }
 
-// readAccess reads the users, ACLs and quotas.
+// readAccess reads the users, ACLs and quotas, and the configs that do not belong to a topic.
 func (c *creation) readAccess() error {
 	m, cl := c.manifest, c.cluster.Client
 	err := c.repository.retry(c.ctx, c.cluster, func(ctx context.Context) (err error) {
@@ -210,9 +211,12 @@ func (c *creation) readAccess() error {
 		if err == nil {
 			m.Quotas, err = access.ReadQuotas(ctx, cl)
 		}
+		if err == nil {
+			m.Configs, err = readClusterConfigs(ctx, c.cluster)
+		}
 		return err
 	})
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) {
 		return fmt.Errorf("%w: %w", err, backup.ErrDenied)
 	}
 	return err
@@ -269,6 +273,7 @@ func (c *creation) commit() error {
 		return fmt.Errorf("another process has written backup %s: repeat the command", m.Summary.ID)
 	}
 	c.result.Summary = m.Summary
+	c.result.Notes = append(c.result.Notes, m.Configs.notes(clusterstate.Backup)...)
 	_ = store.Delete(c.ctx, []string{checkpointKey}) // The next backup ignores it, because this one is newer.
 	return nil
 }

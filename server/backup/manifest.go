@@ -70,6 +70,7 @@ type manifest struct {
 	Users    []access.User   `json:"users"`
 	ACLs     []admin.ACL     `json:"acls"`
 	Quotas   []admin.Quota   `json:"quotas"`
+	Configs  *clusterConfigs `json:"configs"` // nil in the backups of older releases
 }
 
 // chunks calls f for each chunk.

@@ -23,6 +23,7 @@ const (
 	PartUsers   = "users"
 	PartACLs    = "acls"
 	PartQuotas  = "quotas"
+	PartConfigs = "configs" // of groups, client metrics subscriptions and the cluster
 )
 
 // ErrInexact is wrapped by the error for a time whose state the backup may not have completely.
@@ -53,9 +54,10 @@ type Restored struct {
 	Topics  []RestoredTopic `json:"topics"`
 	Groups  int             `json:"groups"`
 	Offsets int             `json:"offsets"`
-	Users   int             `json:"users"` // that the cluster lacked, as for the next two
+	Users   int             `json:"users"` // that the cluster lacked, as for the next three
 	ACLs    int             `json:"acls"`
 	Quotas  int             `json:"quotas"`
+	Configs int             `json:"configs"`
 	Notes   []string        `json:"notes,omitempty"`
 	DryRun  bool            `json:"dry_run"`
 }
@@ -78,6 +80,7 @@ type restoration struct {
 	manifest   *manifest // with only what is to be restored
 	mirror     string    // the name of the mirror that keeps clients from writing the topics
 	topics     []*targetTopic
+	configs    []configResource // to be set
 	result     Restored
 }
 
@@ -92,6 +95,9 @@ func (r *Repository) Restore(ctx context.Context, cluster Cluster, options Resto
 	if err != nil {
 		return nil, err
 	}
+	if err := x.selectConfigs(ctx); err != nil {
+		return nil, err
+	}
 	state, err := x.checkTarget(ctx)
 	if err != nil {
 		return nil, err
@@ -103,6 +109,7 @@ func (r *Repository) Restore(ctx context.Context, cluster Cluster, options Resto
 		return nil, err
 	}
 	x.noteRetention()
+	x.notePolicies()
 
 	if options.DryRun {
 		err = x.measure(ctx)

@@ -35,6 +35,8 @@ type targetTopic struct {
 	replicas int
 	configs  map[string]string
 	replays  []*backup.Replay // by partition
+
+	otherPolicies []string // see notePolicies
 }
 
 // restoreMirror is the mirror of a restore, as a broker describes it.
@@ -92,6 +94,9 @@ func (x *restoration) checkTarget(ctx context.Context) (state string, err error)
 	if err != nil {
 		return "", fmt.Errorf("read the cluster's topics and mirrors: %w", err)
 	}
+	if err := x.hideAutoCreated(ctx, view, mirror.State != ""); err != nil {
+		return "", err
+	}
 	if err := x.checkEmpty(view, &mirror); err != nil {
 		return "", err
 	}
@@ -119,9 +124,8 @@ func (x *restoration) checkEmpty(view *kmsg.MetadataResponse, mirror *restoreMir
 	for _, t := range view.Topics {
 		name := *t.Topic
 		_, isOwn := mirror.topicIDs[name]
-		isNeeded := slices.ContainsFunc(x.topics, func(t *targetTopic) bool { return t.name == name })
 		mustBeEmpty := len(x.options.Topics) == 0 && mirror.State == "" && !metadata.IsCoordinatorTopic(name)
-		if !isOwn && (isNeeded || mustBeEmpty) {
+		if !isOwn && (x.needsName(name) || mustBeEmpty) {
 			existing = append(existing, name)
 		}
 	}
@@ -139,19 +143,17 @@ func (x *restoration) checkEmpty(view *kmsg.MetadataResponse, mirror *restoreMir
 		len(existing), names, ErrNotEmpty, other)
 }
 
-// checkConfigs asks whether t can be created, and pins the configs whose defaults here would keep other records.
+// checkConfigs asks whether t can be created, and pins the configs that have other defaults here.
 func (x *restoration) checkConfigs(ctx context.Context, t *targetTopic) error {
 	created, err := x.validateTopic(ctx, t)
 	if err != nil {
 		return err
 	}
-	for _, c := range created.Configs {
-		_, isSet := t.configs[c.Name]
-		if before, found := t.source.Inherited[c.Name]; found && !isSet && c.Value != nil && *c.Value != before {
-			t.configs[c.Name] = before
-		}
+	pinned := x.pinInherited(t, created.Configs)
+	if pinned {
+		_, err = x.validateTopic(ctx, t)
 	}
-	return nil
+	return err
 }
 
 func (x *restoration) validateTopic(ctx context.Context, t *targetTopic) (*kmsg.CreateTopicsResponseTopic, error) {
@@ -165,6 +167,11 @@ func (x *restoration) validateTopic(ctx context.Context, t *targetTopic) (*kmsg.
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics, req.ValidateOnly = []kmsg.CreateTopicsRequestTopic{topic}, true
 	resp, err := req.RequestWith(ctx, x.cluster.Client)
+	if err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAlreadyExists.Code {
+		// An automatically created topic has the name until the restore replaces it.
+		req.Topics[0].Topic = fmt.Sprintf("%.200s-%s", t.name, x.mirror)
+		resp, err = req.RequestWith(ctx, x.cluster.Client)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -194,8 +201,17 @@ func (x *restoration) noteRetention() {
 
 // restoreTopics creates and fills the topics, commits the groups' offsets, and makes the topics writable.
 func (x *restoration) restoreTopics(ctx context.Context) error {
+	if err := x.purgeReplaced(ctx); err != nil {
+		return err
+	}
+	if err := x.setConfigs(ctx, []configResource{x.topicDefaults()}, false); err != nil {
+		return err
+	}
 	mirror, err := x.openMirror(ctx)
 	if err != nil {
+		return err
+	}
+	if err := x.setConfigs(ctx, x.configs, false); err != nil {
 		return err
 	}
 	if err := x.appendLogs(ctx, &mirror); err != nil {
@@ -270,7 +286,10 @@ func (x *restoration) addTopic(ctx context.Context, mirror *restoreMirror, t *ta
 		}
 	}
 	err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
-		err := admin.Do(ctx, x.cluster.Client, op)
+		err := admin.CreateOrReplace(ctx, x.cluster.Client, t.name, false, func(replace event.UUID) error {
+			op.Replace = replace
+			return admin.Do(ctx, x.cluster.Client, op)
+		})
 		if errors.Is(err, kerr.ResourceNotFound) {
 			return errNotVisible
 		}
@@ -290,8 +309,11 @@ func (x *restoration) commitOffsets(ctx context.Context, mirror *restoreMirror) 
 	for _, t := range x.topics {
 		topics[t.source.Name] = t
 	}
+	if err := x.restoreShareOffsets(ctx, mirror, topics); err != nil {
+		return err
+	}
 	var requests []*kmsg.OffsetCommitRequest
-	for offsets := x.manifest.Snapshot.Offsets; len(offsets) > 0; {
+	for offsets := x.consumerOffsets(); len(offsets) > 0; {
 		first, t := offsets[0], topics[offsets[0].Topic]
 		if t == nil { // The group reads the offsets topic.
 			offsets = offsets[1:]
@@ -314,10 +336,7 @@ func (x *restoration) commitOffsets(ctx context.Context, mirror *restoreMirror) 
 	return inParallel(ctx, requests, func(ctx context.Context, req *kmsg.OffsetCommitRequest) error {
 		topic := req.Topics[0].Topic
 		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error { return x.commit(ctx, req) })
-		if errors.Is(err, kerr.GroupSubscribedToTopic) {
-			return fmt.Errorf("group %q has members that consume topic %s: stop them, or add --without offsets",
-				req.Group, topic)
-		} else if err != nil {
+		if err != nil {
 			return fmt.Errorf("commit the offsets of group %q for topic %s: %w", req.Group, topic, err)
 		}
 		return nil

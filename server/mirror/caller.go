@@ -131,7 +131,12 @@ func (c *Caller) request(call *event.MirrorCall) (kmsg.Response, error) {
 	if call.Broker != event.NoNode {
 		return cl.Broker(int(call.Broker)).Request(ctx, req)
 	}
-	return cl.Request(ctx, req)
+	resp, err := cl.Request(ctx, req)
+	// Kafka before 3.7 lacks this API, and franz-go has no type for the error.
+	if req.Key() == int16(kmsg.ListConfigResources) && err != nil && strings.Contains(err.Error(), "is too old") {
+		return &kmsg.ListConfigResourcesResponse{ErrorCode: kerr.UnsupportedVersion.Code}, nil
+	}
+	return resp, err
 }
 
 // copy copies users, ACLs, quotas and schemas once.

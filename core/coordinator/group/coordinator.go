@@ -150,6 +150,9 @@ func (c *Coordinator) dispatch(call *coordinator.Call) {
 		c.runtime.Reply(call, c.describeStreamsGroup(req))
 	case *event.ShareOffsets:
 		c.serveShareOffsets(call, req)
+	case *event.CopyShareOffsets:
+		outcome := c.copyShareOffsets(req)
+		c.runtime.Reply(call, &event.AdminReply{Code: outcome.Code, Reason: outcome.Reason})
 	case *event.ShareOp:
 		c.runtime.Reply(call, c.serveShareOp(req))
 	case *event.OffsetCommit:

@@ -85,6 +85,8 @@
 //	G-16  The targets of a streams group have each task once as active, and at most once in each process.
 //	G-17  A change between the classic and the KIP-848 type reuses no generation or epoch, so a member that joins
 //	      again with its old ID cannot commit under its earlier membership. (checked in simulation)
+//	G-18  A copied start offset fences the partition's leader. After it, a share group is ahead of that offset only
+//	      by what it has finished in this cluster since an earlier copy of the same mirror.
 //
 // Stored epochs and assignments come from a disk, so the package asserts nothing about their values. It does not
 // replicate or retry writes (core/coordinator), authorize requests, or track the records of share groups

@@ -39,7 +39,7 @@ func (c *Coordinator) commitMirrored(name string, req *event.OffsetCommit) *even
 			switch {
 			case topic == nil || topic.Partition(p.Partition) == nil || !image.IsMirrored(topic.Name):
 				code = event.CodeUnknownTopicOrPartition
-			case !known || subscribed[topic.Name]:
+			case (!known || subscribed[topic.Name]) && !image.IsRestoring(topic.Name): // see isRestoring
 				code = event.CodeGroupSubscribedToTopic
 			case !g.isAhead(topic, &p):
 				p.LeaderEpoch = mirroredEpoch

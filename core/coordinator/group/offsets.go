@@ -160,6 +160,9 @@ func (c *Coordinator) fetchOffsets(req *event.OffsetFetch) *event.OffsetFetchRep
 
 	reply := &event.OffsetFetchReply{Topics: make([]event.TopicOffsets, len(req.Topics))}
 	for i, requested := range req.Topics {
+		if c.isRestoring(requested.MetadataTopic) {
+			return &event.OffsetFetchReply{Code: event.CodeCoordinatorLoadInProgress}
+		}
 		topic := c.topic(requested.MetadataTopic)
 		results := make([]event.PartitionOffset, len(requested.Partitions))
 		for j, partition := range requested.Partitions {

@@ -128,12 +128,18 @@ type OffsetRecord struct {
 	Offset       int64
 	Metadata     string
 	Deleted      bool
+	Share        bool // Offset is the start offset of a share group, and Topic is empty
 }
 
 // DecodeOffsetRecord decodes a record of __consumer_offsets. ok is false for a record of another type.
 func DecodeOffsetRecord(key, value []byte) (r OffsetRecord, ok bool, err error) {
 	d := newDecoder(key)
-	if kind := d.Int16(); kind != keyLegacyOffset && kind != keyOffset {
+	kind := d.Int16()
+	if kind == keyShareState {
+		r, err = decodeShareOffset(d, value)
+		return r, true, err
+	}
+	if kind != keyLegacyOffset && kind != keyOffset {
 		return r, false, nil
 	}
 	r = OffsetRecord{Group: d.string(), Topic: d.string(), Partition: d.Int32(), Deleted: value == nil}

@@ -2,6 +2,8 @@ package group
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/wire"
@@ -63,7 +65,11 @@ func (g *shareGroup) putState(tp event.TP, state event.ShareState) {
 	w.Int64(state.DeadLetters)
 	w.CompactString(state.Blocked)
 	w.CompactBytes(state.Spans)
-	w.Tags()
+	if state.CopiedBy == 0 {
+		w.Tags()
+	} else {
+		putTag(w, binary.BigEndian.AppendUint64(nil, uint64(state.CopiedBy)))
+	}
 	g.group.write(g.stateKey(tp), w.Bytes())
 }
 
@@ -106,10 +112,33 @@ func (g *group) replayShare(kind int16, key decoder, value []byte) error {
 		share.members[m.MemberID] = m
 	case keyShareState:
 		tp := event.TP{Topic: key.UUID(), Partition: key.Int32()}
-		share.states[tp] = event.ShareState{
-			LeaderEpoch: d.Int32(), Token: d.Int64(), Version: d.Int64(), Start: d.Int64(), Finished: d.Int64(),
-			DeadLetters: d.Int64(), Blocked: d.string(), Spans: bytes.Clone(d.stringView()),
-		}
+		share.states[tp] = readShareState(d)
 	}
 	return d.Err()
+}
+
+func readShareState(d decoder) event.ShareState {
+	state := event.ShareState{
+		LeaderEpoch: d.Int32(), Token: d.Int64(), Version: d.Int64(), Start: d.Int64(), Finished: d.Int64(),
+		DeadLetters: d.Int64(), Blocked: d.string(), Spans: bytes.Clone(d.stringView()),
+	}
+	for tag, field := range d.Tags() {
+		if tag == 0 {
+			state.CopiedBy = field.Int64()
+		}
+	}
+	return state
+}
+
+// decodeShareOffset decodes the start offset in a share group's state. key is positioned after the record type.
+func decodeShareOffset(key decoder, value []byte) (OffsetRecord, error) {
+	r := OffsetRecord{Group: key.string(), TopicID: key.UUID(), Partition: key.Int32(), Share: true, Deleted: true}
+	if value == nil {
+		return r, key.Err()
+	}
+	d := newDecoder(value)
+	d.version(0, 0)
+	r.Offset = readShareState(d).Start
+	r.Deleted = r.Offset < 0
+	return r, cmp.Or(key.Err(), d.Err())
 }

@@ -25,7 +25,7 @@ const (
 func (c *Coordinator) serveShareOp(op *event.ShareOp) event.Body {
 	g, _ := c.findShareGroup(op.GroupID, false)
 	switch {
-	case g == nil:
+	case g == nil, c.isRestoring(event.MetadataTopic{ID: op.TP.Topic}):
 		return fencedShareOp(op)
 	case op.Kind == event.ShareLoad:
 		return g.loadState(op)
@@ -78,7 +78,9 @@ func (g *shareGroup) saveState(op *event.ShareOp) event.Body {
 		}
 	}
 	if write {
-		g.putState(op.TP, op.State)
+		saved := op.State
+		saved.CopiedBy = state.CopiedBy
+		g.putState(op.TP, saved)
 	}
 
 	if op.State.DeadLetters > 0 && !g.runtime.Scheduled(&g.reminder) {
@@ -179,7 +181,8 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 		}
 		for j := range topic.Partitions {
 			o := &topic.Partitions[j]
-			o.Code = g.alterStart(event.TP{Topic: topic.ID, Partition: o.Partition}, o.Start)
+			tp := event.TP{Topic: topic.ID, Partition: o.Partition}
+			o.Code = g.alterStart(tp, o.Start, g.states[tp].CopiedBy)
 		}
 	}
 
@@ -188,7 +191,7 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 }
 
 // alterStart replaces the state of a partition with one that has only a start offset.
-func (g *shareGroup) alterStart(tp event.TP, start int64) event.Code {
+func (g *shareGroup) alterStart(tp event.TP, start, copiedBy int64) event.Code {
 	_, partition := g.runtime.Image().Partition(tp)
 	unwritable := g.runtime.Unwritable() // checked for each partition, to bound the records of one request
 	switch {
@@ -202,7 +205,7 @@ func (g *shareGroup) alterStart(tp event.TP, start int64) event.Code {
 		return event.CodePolicyViolation
 	}
 
-	g.putState(tp, event.ShareState{LeaderEpoch: g.states[tp].LeaderEpoch, Start: start})
+	g.putState(tp, event.ShareState{LeaderEpoch: g.states[tp].LeaderEpoch, Start: start, CopiedBy: copiedBy})
 	g.group.recharge()
 	return event.CodeNone
 }

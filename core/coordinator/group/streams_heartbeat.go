@@ -295,7 +295,7 @@ func (g *streamsGroup) createMissingTopics(client *event.Identity) {
 	}
 	g.creation.notBefore = event.Never
 	missing = missing[:min(len(missing), maxCreatedTopics)]
-	req := &event.CreateTopics{Topics: slices.Clone(missing), TimeoutMs: createTimeoutMs}
+	req := &event.CreateTopics{Topics: slices.Clone(missing), TimeoutMs: createTimeoutMs, Automatic: true}
 	g.runtime.CreateTopics(client, req, func(reply *event.CreateTopicsReply) {
 		g.creation = topicCreation{}
 		for _, result := range reply.Topics {

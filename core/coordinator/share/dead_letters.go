@@ -135,7 +135,7 @@ func (p *partition) createDeadLetterTopic() {
 			{Key: metadata.DeadLetterEnable, Value: "true"},
 		},
 	}
-	req := &event.CreateTopics{TimeoutMs: createTimeoutMs, Topics: []event.CreateTopic{topic}}
+	req := &event.CreateTopics{TimeoutMs: createTimeoutMs, Topics: []event.CreateTopic{topic}, Automatic: true}
 	call(p.manager, event.MetadataManager, req, func(reply *event.CreateTopicsReply) {
 		result := &reply.Topics[0]
 		if result.Code == event.CodeNone || result.Code == event.CodeTopicAlreadyExists {

@@ -171,8 +171,7 @@ func (x *examination) addTopic(t *Topic) error {
 	case source.mirrored.Mirror != "":
 		x.refuse(t, "mirror %s still writes it at the source: promote that first", source.mirrored.Mirror)
 	case !isCopyOf(source.promoted, x.local, t.local):
-		x.refuse(t, "the source's topic is not a promoted copy of this one: delete it here, so that the mirror "+
-			"copies it whole, or exclude it")
+		return x.examineUnrelated(t)
 	case isCopyOf(local.promoted, x.source, t.source) && local.promoted.CreatedMs > source.promoted.CreatedMs:
 		x.refuse(t, "it was promoted here more recently than at the source: fail back in the other direction")
 	case len(t.local.Partitions) > len(t.source.Partitions):

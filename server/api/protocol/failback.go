@@ -12,13 +12,8 @@ import (
 // EncodeFailback is EncodeBackup for a request of core/mirror/failback.
 func EncodeFailback(body event.Body) kmsg.Request {
 	b, isShare := body.(*event.ShareOffsets)
-	switch {
-	case !isShare:
+	if !isShare || b.Action == event.DescribeOffsets {
 		return EncodeBackup(body)
-	case b.Action == event.DescribeOffsets: // all of them
-		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-		req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: string(b.GroupID)}}
-		return req
 	}
 	req, t := kmsg.NewPtrAlterShareGroupOffsetsRequest(), b.Topics[0] // one partition
 	req.GroupID = string(b.GroupID)
@@ -38,8 +33,6 @@ func DecodeFailback(sent event.Body, resp kmsg.Response) event.MirrorResult {
 		if r.Version >= minFetchVersion {
 			return event.MirrorResult{Reply: decodeFetch(sent.(*event.Fetch), r, mirror.Split)}
 		}
-	case *kmsg.DescribeShareGroupOffsetsResponse:
-		return event.MirrorResult{Reply: decodeShareOffsets(r)}
 	case *kmsg.AlterShareGroupOffsetsResponse:
 		code := missing
 		if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {

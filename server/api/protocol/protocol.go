@@ -44,6 +44,14 @@ func Encode(body event.Body) kmsg.Request {
 		return encodeListOffsets(b)
 	case *event.ListGroups:
 		return kmsg.NewPtrListGroupsRequest()
+	case *event.ListConfigResources:
+		req := kmsg.NewPtrListConfigResourcesRequest()
+		req.ResourceTypes = b.Types
+		return req
+	case *event.ShareOffsets: // It describes all of them.
+		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+		req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: string(b.GroupID)}}
+		return req
 	case *event.OffsetFetch:
 		req, group := kmsg.NewPtrOffsetFetchRequest(), kmsg.NewOffsetFetchRequestGroup()
 		group.Group = string(b.GroupID)
@@ -83,6 +91,9 @@ func encodeFetch(b *event.Fetch) kmsg.Request {
 func encodeListOffsets(b *event.ListOffsets) kmsg.Request {
 	req, at := kmsg.NewPtrListOffsetsRequest(), map[string]int{}
 	req.ReplicaID = -1
+	if b.DebugReplica {
+		req.ReplicaID = -2
+	}
 	for _, from := range b.Partitions {
 		if _, listed := at[from.Name]; !listed {
 			at[from.Name] = len(req.Topics)
@@ -136,6 +147,10 @@ func Decode(sent event.Body, resp kmsg.Response) *event.MirrorResult {
 			list.Groups = append(list.Groups, event.ListedGroup{ID: g.Group, Type: g.GroupType})
 		}
 		reply = list
+	case *kmsg.ListConfigResourcesResponse:
+		reply = decodeConfigResources(r)
+	case *kmsg.DescribeShareGroupOffsetsResponse:
+		reply = decodeShareOffsets(r)
 	case *kmsg.OffsetFetchResponse:
 		reply = decodeOffsets(r)
 	case *kmsg.OffsetCommitResponse:
@@ -216,6 +231,17 @@ func decodeConfigs(sent *event.DescribeConfigs, r *kmsg.DescribeConfigsResponse)
 			}
 		}
 		reply.Resources = append(reply.Resources, to)
+	}
+	return reply
+}
+
+func decodeConfigResources(r *kmsg.ListConfigResourcesResponse) event.Body {
+	if r.Version == 0 { // It cannot list groups.
+		return &event.ListConfigResourcesReply{Code: event.CodeUnsupportedVersion}
+	}
+	reply := &event.ListConfigResourcesReply{Code: event.Code(r.ErrorCode)}
+	for _, from := range r.ConfigResources {
+		reply.Resources = append(reply.Resources, event.ConfigResource{Type: from.Type, Name: from.Name})
 	}
 	return reply
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	corebackup "github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/backup"
 	"github.com/highwater-log/highwater/server/objectstore"
@@ -149,7 +150,8 @@ quotas. Every transaction is wholly in the backup or wholly out, together with i
 Only what the previous backup lacks is copied. After an interruption, repeat the command to continue.
 The command writes the store itself, with the credentials in its own environment.
 
-A backup holds the keys that verify users' passwords: restrict who can read it.`,
+A backup holds the keys that verify users' passwords: restrict who can read it.` +
+			clusterstate.Backup.Help(),
 		Example: `  highwater backup create --to s3://backups/prod
   highwater backup create --to file:///mnt/backups/prod --rate 0`,
 		Args: cli.ExactArgs(0),

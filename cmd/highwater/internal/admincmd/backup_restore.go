@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/backup"
 )
@@ -35,7 +36,8 @@ those topics and their groups' offsets into a cluster that may be in use. Nothin
 Records keep their offsets. The topics become writable together, when all is in place. After an
 interruption, repeat the command to continue. Start applications only when it has finished.
 
-The exit code is 10 if the backup is damaged, or may lack records of the time --until.`,
+The exit code is 10 if the backup is damaged, or may lack records of the time --until.` +
+			clusterstate.Restore.Help(),
 		Example: `  highwater backup restore --from s3://backups/prod
   highwater backup restore orders --as orders-before --until 2030-01-31T09:00:00Z --from s3://backups/prod`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
@@ -63,7 +65,8 @@ The exit code is 10 if the backup is damaged, or may lack records of the time --
 	flags.StringVar(&o.until, "until", "", "restore the state at this `TIME`, such as 3h or a timestamp")
 	flags.BoolVar(&o.restore.AllowInexact, "allow-inexact", false,
 		"with --until, continue although compaction or deletion may have removed records of that time")
-	flags.StringSliceVar(&o.restore.Without, "without", nil, "leave out these `PARTS`: offsets, users, acls, quotas")
+	flags.StringSliceVar(&o.restore.Without, "without", nil,
+		"leave out these `PARTS`: offsets, users, acls, quotas, configs")
 	flags.IntVar(&o.restore.Replicas, "replicas", 0,
 		"replication factor (default: as before, or the number of brokers)")
 	flags.StringArrayVar(&o.configs, "config", nil, "set a config of every topic, as `KEY=VALUE`; may be repeated")
@@ -83,7 +86,7 @@ func (o *backupRestoreOptions) parse(topics []string) (err error) {
 	case r.Replicas < 0 || r.Replicas > math.MaxInt16:
 		return cli.Usagef("--replicas must be from 1 to %d, not %d", math.MaxInt16, r.Replicas)
 	}
-	parts := []string{backup.PartOffsets, backup.PartUsers, backup.PartACLs, backup.PartQuotas}
+	parts := []string{backup.PartOffsets, backup.PartUsers, backup.PartACLs, backup.PartQuotas, backup.PartConfigs}
 	for _, part := range r.Without {
 		if !slices.Contains(parts, part) {
 			return cli.Usagef("--without: %q is not one of %s", part, strings.Join(parts, ", "))
@@ -138,6 +141,9 @@ func printRestored(w io.Writer, r *backup.Restored) {
 	verb := "restored"
 	if r.DryRun {
 		verb = "would restore"
+	}
+	if r.Configs > 0 {
+		cli.Linef(w, "%s %d config(s) of groups, client metrics and the cluster", verb, r.Configs)
 	}
 	cli.Linef(w, "%s backup %s as of %s: %d topic(s), %d offset(s) of %d group(s), %d user(s), %d ACL(s), %d quota(s)",
 		verb, r.Backup, r.Time.Format(backupTimeLayout), len(r.Topics), r.Offsets, r.Groups, r.Users, r.ACLs, r.Quotas)

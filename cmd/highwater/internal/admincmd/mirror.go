@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
@@ -166,7 +167,8 @@ offsets, configs and group offsets. The copies are read-only until the mirror is
 asynchronous.
 
 The command waits for the first contact with the source. If something cannot be mirrored, it says why and
-exits with 10; the mirror then exists and keeps trying.`,
+exits with 10; the mirror then exists and keeps trying.` +
+			clusterstate.Mirror.Help(),
 		Example: `  highwater mirror create east --source kafka-1:9092 --topics 'orders|payments\..*' -b west-1:9092
   highwater mirror create east --source kafka-1:9093 --source-config east.properties --topics '.*'`,
 	}
@@ -297,6 +299,9 @@ A promotion cannot be undone.`,
 		}
 		return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
 			printMirrorPartitions(w, s)
+			for _, note := range s.Notes {
+				cli.Linef(w, "note: %s", printable(note))
+			}
 			cli.Linef(w, "%s", outcome)
 			if force {
 				cli.Linef(w, "the source's records from each END on are lost; it may have had more than last known")

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/failback"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
@@ -33,7 +34,8 @@ truncates each partition to where the standby's copy ended, and discards the rec
 
 It first shows what it will discard, and then asks for confirmation. Without a terminal it needs --yes. If any
 topic cannot be truncated, it says why, changes nothing and exits with 10. It also exits with 10 if a topic is
-written to within --quiet-period, or before its turn. Repeat it after an interruption.`,
+written to within --quiet-period, or before its turn. Repeat it after an interruption.` +
+			clusterstate.Failback.Help(),
 		Example: `  highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --dry-run
   highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --copy users,acls,quotas`,
 	}
