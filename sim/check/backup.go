@@ -131,6 +131,7 @@ func (r *restore) check() {
 		}
 		if log.partition.Name == metadata.OffsetsTopic {
 			r.checkOffsets(log)
+			r.checkShareOffsets(log)
 		} else {
 			r.checkContent(log)
 		}
@@ -348,7 +349,7 @@ func (r *restore) checkOffsets(log *committedLog) {
 
 func (r *restore) restoredOffset(group, topic string, partition int32) *backup.Offset {
 	for i := range r.snapshot.Offsets {
-		if o := &r.snapshot.Offsets[i]; o.Group == group && o.Topic == topic && o.Partition == partition {
+		if o := &r.snapshot.Offsets[i]; !o.Share && o.Group == group && o.Topic == topic && o.Partition == partition {
 			return o
 		}
 	}

@@ -374,6 +374,9 @@ func (s *configChecker) checkConfigs(req *event.DescribeConfigs, r *event.Descri
 // overrideOf returns the value of key that is set on the resource itself, ignoring inherited values.
 func overrideOf(r *event.ConfigResourceReply, key string) event.ConfigEntry {
 	source := event.SourceTopic
+	if r.Type == event.ResourceGroup {
+		source = event.SourceGroup
+	}
 	if r.Type == event.ResourceBroker {
 		source = event.SourceBroker
 		if r.Name == "" {

@@ -90,6 +90,9 @@ func (h *Header) TargetHeader() Header {
 	t.PeerNet = t.Net
 	t.Store.ScrubPeriod = 0
 	t.Store.keepJournal()
+	if h.Mirror.Second > 0 { // A mirror needs the trash to replace an automatically created topic.
+		t.Trash = &TrashLimits{RetentionMs: 24 * 3_600_000, MaxPartitions: 10_000}
+	}
 	if l := h.Tier; l != nil && h.Mirror.Tiered {
 		t.Tier = &TierLimits{
 			IntervalMs: l.IntervalMs, Memory: l.Memory, BlockBytes: l.BlockBytes, PageKeys: l.PageKeys,

@@ -350,6 +350,9 @@ func (a *actor) coordinator(c *cluster, group string) int {
 
 // callMirror executes a request of a target broker, as server/mirror does.
 func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResult)) {
+	if r.scenario != nil && call.Source == nil {
+		respond = r.scenario.withFirstWrite(call, respond)
+	}
 	switch call.Mirror {
 	case secondName:
 		r.scripted.call(call, respond)

@@ -29,6 +29,8 @@ type scenario struct {
 	script          *scriptedSource
 	orders, changes *scriptedTopic
 	group           *scriptedGroup
+	queues          []*scriptedGroup // the share groups
+	auto            autoCreation
 	state           string // that the mirror should have
 }
 
@@ -38,6 +40,7 @@ func (r *run) startScenario() *scenario {
 	s.actor = r.spawn(func(*actor) {
 		s.createSource()
 		s.changeSource()
+		s.addShareGroups()
 		s.removeTombstone()
 		pick(script.rand, s.deleteTopic, s.deleteTopic, s.pause)()
 		s.promote()
@@ -104,6 +107,7 @@ const scenarioTombstoneMs = 200
 // changeSource adds a topic and a partition, changes a config, and writes and deletes records.
 func (s *scenario) changeSource() {
 	retention := pick(s.script.rand, scenarioTombstoneMs, 3_600_000)
+	s.createAutomatically(firstTopic + ".changes")
 	s.changes = s.script.addTopic(firstTopic+".changes", 1)
 	s.changes.configs = []event.Config{
 		{Key: "delete.retention.ms", Value: strconv.Itoa(retention), Source: event.SourceTopic},
@@ -116,6 +120,7 @@ func (s *scenario) changeSource() {
 	s.orders.partitions[0].start = 1
 	s.orders.configs[0] = event.Config{Key: "retention.ms", Value: "-1", Source: event.SourceTopic}
 
+	s.awaitReplacement()
 	for _, t := range []*scriptedTopic{s.orders, s.changes} {
 		s.expect(property.MirrorFollows, func() string { return s.compareTopic(t) })
 		s.expect(property.MirrorStatus, func() string { return s.compareStatus(t, mirror.Copying) })
@@ -178,6 +183,7 @@ func (s *scenario) pause() {
 func (s *scenario) promote() {
 	records := s.orders.partitions[0]
 	s.setOffset(s.group, records.end)
+	s.advanceShareGroup()
 	offline := s.script.topic(metadata.OffsetsTopic).partitions[0]
 	if s.script.oneIn(4) {
 		offline = records
@@ -196,7 +202,7 @@ func (s *scenario) promote() {
 		return ""
 	})
 	s.expect(property.PromotionComplete, func() string {
-		return cmp.Or(s.compareGroups(), s.compareTopic(s.orders), s.compareTopic(s.changes))
+		return cmp.Or(s.compareGroups(), s.compareShareGroups(), s.compareTopic(s.orders), s.compareTopic(s.changes))
 	})
 
 	im := s.target.Ledger().Image()

@@ -54,6 +54,7 @@ type openTransaction struct{ producer, first int64 }
 type scriptedGroup struct {
 	event.ListedGroup
 	offsets []event.TopicOffsets
+	configs []event.Config
 }
 
 const (
@@ -82,7 +83,7 @@ func (s *scriptedSource) call(call *event.MirrorCall, respond func(*event.Mirror
 			result = &event.MirrorResult{Reply: s.reply(call, event.CodeLeaderNotAvailable)}
 		}
 		delay := pick(s.rand, 5*ms, 5*ms, 10*ms, 10*ms, 20*ms, 20*ms, 40*ms, 150*ms)
-		if _, ok := call.Request.(*event.DescribeConfigs); ok {
+		if req, ok := call.Request.(*event.DescribeConfigs); ok && req.Resources[0].Type == event.ResourceTopic {
 			s.describedAt = a.now + delay
 		}
 		a.sleep(delay)
@@ -99,7 +100,7 @@ func (s *scriptedSource) reply(call *event.MirrorCall, code event.Code) event.Bo
 	case *event.DescribeConfigs:
 		reply := &event.DescribeConfigsReply{}
 		for _, r := range req.Resources {
-			configs := slices.Clone(s.topic(r.Name).configs)
+			configs := s.configsOf(r)
 			reply.Resources = append(reply.Resources, event.ConfigResourceReply{Code: code, Configs: configs})
 		}
 		return reply
@@ -126,6 +127,10 @@ func (s *scriptedSource) reply(call *event.MirrorCall, code event.Code) event.Bo
 			}
 		}
 		return reply
+	case *event.ListConfigResources:
+		return s.listConfigured(code)
+	case *event.ShareOffsets:
+		return s.describeShareOffsets(string(req.GroupID), code)
 	case *event.OffsetFetch:
 		return s.fetchOffsets(string(req.GroupID), whole, code)
 	}

@@ -103,7 +103,9 @@ func mismatch(im *metadata.Image, principal string, body, reply event.Body) (pro
 	var readOnly string
 	switch req := body.(type) {
 	case *event.DescribeConfigs:
-		return checkOriginConfig(im, req.Resources[0].Name, &reply.(*event.DescribeConfigsReply).Resources[0])
+		if req.Resources[0].Type == event.ResourceTopic {
+			return checkOriginConfig(im, req.Resources[0].Name, &reply.(*event.DescribeConfigsReply).Resources[0])
+		}
 	case *event.DescribeOrigins:
 		return checkOrigin(im, req.Topics[0], reply.(*event.DescribeOriginsReply))
 	case *event.DescribeMirrors:
