@@ -22,7 +22,7 @@ func (c *Controller) replaceTopic(
 	if rej := c.checkDeletable(im, t); rej != nil {
 		return nil, reject(rej.code, "Topic %q was created automatically, and cannot be replaced. %s", name, rej.reason)
 	}
-	deletion, kept := c.deletionRecord(im, t).(*metadata.TopicNameRecord)
+	deletion, kept := c.deletionRecord(im, t, event.BrokerPrincipal).(*metadata.TopicNameRecord)
 	if !kept {
 		return nil, reject(event.CodePolicyViolation, "Topic %q was created automatically, and replacing it needs "+
 			"the trash. Set %s above 0, or %s.", name, metadata.TrashRetention, autocreated.Remedy)

@@ -16,9 +16,9 @@ type AutoCreatedRecord struct {
 	Topic event.UUID
 }
 
-// IsAutoCreated reports whether the cluster has created t on demand, and no operator has since deleted it or made it a
-// copy. Such a topic is in the trash only if a recovery has replaced it.
-func (t *Topic) IsAutoCreated() bool { return t.autoCreated && t.origin == nil }
+// IsAutoCreated reports whether the cluster has created t on demand, and no operator has since deleted it, fenced it
+// or made it a copy. Such a topic is in the trash only if a recovery has replaced it.
+func (t *Topic) IsAutoCreated() bool { return t.autoCreated && t.origin == nil && t.fence == nil }
 
 // DescribeAutoCreated describes t, for which IsAutoCreated must be true.
 func (t *Topic) DescribeAutoCreated() event.AutoCreatedTopic {

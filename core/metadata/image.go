@@ -75,13 +75,16 @@ func (b *Broker) PeerAddress() string {
 
 // Topic is one topic. Its partitions are numbered from 0 without a gap (M-5).
 type Topic struct {
-	ID          event.UUID
-	Name        string        // a TrashName if the topic is deleted
-	DeletedMs   int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
-	firstName   string        // empty if the topic has never been deleted
-	origin      *event.Origin // nil unless a mirror has written the topic
-	autoCreated bool          // see AutoCreatedRecord
-	partitions  sorted[int32, *Partition]
+	ID         event.UUID
+	Name       string        // a TrashName if the topic is deleted
+	DeletedMs  int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
+	Deleter    uint64        // the DeleterID of the principal that deleted it; 0 if unknown or not deleted
+	firstName  string        // empty if the topic has never been deleted
+	origin     *event.Origin // nil unless a mirror has written the topic
+	fence      *event.Fence  // nil unless a failback is in progress
+	partitions sorted[int32, *Partition]
+
+	autoCreated bool // see AutoCreatedRecord
 }
 
 // Partition holds a partition's replicas, leader and epochs.

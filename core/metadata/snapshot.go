@@ -154,6 +154,9 @@ func (t *Topic) records() []Record {
 	if t.autoCreated {
 		records = append(records, &AutoCreatedRecord{Topic: t.ID})
 	}
+	if t.fence != nil {
+		records = append(records, new(FenceRecord(*t.fence)))
+	}
 	if t.origin != nil {
 		records = append(records, &OriginRecord{Topic: t.ID, Origin: *t.origin})
 	}

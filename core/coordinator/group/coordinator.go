@@ -153,6 +153,8 @@ func (c *Coordinator) dispatch(call *coordinator.Call) {
 	case *event.CopyShareOffsets:
 		outcome := c.copyShareOffsets(req)
 		c.runtime.Reply(call, &event.AdminReply{Code: outcome.Code, Reason: outcome.Reason})
+	case *event.EnforceFences:
+		c.runtime.Reply(call, c.enforceFences(req))
 	case *event.ShareOp:
 		c.runtime.Reply(call, c.serveShareOp(req))
 	case *event.OffsetCommit:

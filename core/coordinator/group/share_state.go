@@ -25,7 +25,7 @@ const (
 func (c *Coordinator) serveShareOp(op *event.ShareOp) event.Body {
 	g, _ := c.findShareGroup(op.GroupID, false)
 	switch {
-	case g == nil, c.isRestoring(event.MetadataTopic{ID: op.TP.Topic}):
+	case g == nil, c.isRestoring(event.MetadataTopic{ID: op.TP.Topic}), mayPrecedeTruncation(c.runtime.Image(), op):
 		return fencedShareOp(op)
 	case op.Kind == event.ShareLoad:
 		return g.loadState(op)
