@@ -120,7 +120,7 @@ func clusterKinds() []Kind {
 		},
 		{StaticConfigs, "file", neverCopied("deploy them with the brokers, including defaults for groups", Unaffected)},
 		{
-			Mirrors, "metadata/MirrorRecord metadata/OriginRecord",
+			Mirrors, "metadata/MirrorRecord metadata/OriginRecord metadata/FenceRecord",
 			reportedByBackups("brokers do not disclose their credentials, so their topics are copied as ordinary ones"),
 		},
 		{

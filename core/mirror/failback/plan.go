@@ -152,7 +152,7 @@ func (x *examination) selectTopics() error {
 			continue
 		}
 		if atSource[local.Name] == nil {
-			x.plan.Unmatched = append(x.plan.Unmatched, local.Name)
+			x.addUnmatched(local)
 			continue
 		}
 		if err := x.addTopic(&Topic{Name: local.Name, local: local, source: atSource[local.Name]}); err != nil {
