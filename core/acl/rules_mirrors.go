@@ -29,7 +29,8 @@ func (a access) screenOperation(req event.Request) Decision {
 	case *event.ListFences:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.CreateMirrorTopic:
-		return whole(req, cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name)))
+		return whole(req,
+			cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name), a.replace(req.Name, req.Replace)))
 	case *event.DescribeMirrors:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.DescribeOrigins:
@@ -39,6 +40,8 @@ func (a access) screenOperation(req event.Request) Decision {
 			a.describesAll(event.ACLTransactionalID)))
 	case *event.ListDeletedTopics:
 		return then(serve(req), a.filterTrash)
+	case *event.ListAutoCreatedTopics:
+		return then(serve(req), a.filterAutoCreated)
 	case *event.UndeleteTopic:
 		return whole(req, a.undelete(req))
 	case *event.PurgeTopic:

@@ -160,6 +160,7 @@ func (e *Edit) renameTopic(r *TopicNameRecord) error {
 	}
 	t := *old
 	t.Name, t.firstName, t.DeletedMs = r.Name, r.FirstName, r.DeletedMs
+	t.autoCreated = false
 	t.Deleter = r.Deleter
 	if t.IsDeleted() {
 		t.Name = TrashName(r.Name, t.ID)

@@ -150,6 +150,9 @@ func (c *Coordinator) dispatch(call *coordinator.Call) {
 		c.runtime.Reply(call, c.describeStreamsGroup(req))
 	case *event.ShareOffsets:
 		c.serveShareOffsets(call, req)
+	case *event.CopyShareOffsets:
+		outcome := c.copyShareOffsets(req)
+		c.runtime.Reply(call, &event.AdminReply{Code: outcome.Code, Reason: outcome.Reason})
 	case *event.EnforceFences:
 		c.runtime.Reply(call, c.enforceFences(req))
 	case *event.ShareOp:
