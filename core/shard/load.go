@@ -54,7 +54,7 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 			continue
 		}
 		p.traffic.update(s.now)
-		if p.replica.Assignment().Deleted {
+		if p.deleted {
 			load.Trash = append(load.Trash, event.PartitionLoad{TP: p.tp, Bytes: p.localBytes()})
 		}
 		if p.replica.Role() == replica.Leader {

@@ -353,6 +353,7 @@ func (s *standby) checkPartition(a *actor, at place, p failback.Partition) {
 	want := s.copiedEnd(at)
 	compacted := own.Rewritten > 0 || copied.Rewritten > 0
 	deleted := max(own.Trimmed, own.Expired, copied.Trimmed)
+	mayLackEarlier := max(own.Trimmed, own.Expired) > 0 // The standby may have kept records that are deleted here.
 	records := int64(0)
 	for _, b := range path.Below(p.End).From(p.Divergence) {
 		if !b.Header.Control() {
@@ -362,7 +363,7 @@ func (s *standby) checkPartition(a *actor, at place, p failback.Partition) {
 	switch {
 	case p.Recopy == "" && p.Divergence > want, !compacted && deleted < want && p.Divergence != want:
 		a.fail(property.FailbackExact, "%s diverges at offset %d, but the plan is %+v", at, want, p)
-	case !compacted && deleted < want && p.Recopy != "":
+	case !compacted && deleted < want && p.Recopy != "" && !mayLackEarlier:
 		a.fail(property.FailbackExact, "%s is copied again without cause: %+v", at, p)
 	case !compacted && deleted <= p.Divergence && p.Records != records:
 		a.fail(property.FailbackExact, "%s loses %d records, but the plan is %+v", at, records, p)

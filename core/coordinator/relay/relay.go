@@ -22,10 +22,11 @@ type Config struct {
 // Relay is the state machine that routes the coordinators' messages of one worker. It has no timers: the receivers and
 // the inter-broker connections enforce the timeouts.
 type Relay struct {
-	cfg   Config
-	image *metadata.Image // nil until the broker is ready
-	calls *wait.Calls     // to state machines of this broker, and to other brokers
-	local int             // requests in progress on this broker
+	cfg      Config
+	image    *metadata.Image // nil until the broker is ready
+	calls    *wait.Calls     // to state machines of this broker, and to other brokers
+	local    int             // requests in progress on this broker
+	creating bool            // a request to create __transaction_state is in progress
 
 	links  map[linkKey]*link
 	ready  []*link                      // have requests to send at the end of the turn
@@ -128,6 +129,9 @@ func (r *Relay) route(req request, allowed reach) {
 	topic, partition := r.destination(req.body)
 	switch {
 	case partition == nil:
+		if _, verifies := req.body.(*event.VerifyTxn); verifies {
+			r.createTransactionsTopic()
+		}
 		req.fail()
 	case partition.Leader == r.cfg.Node && r.local < maxPending:
 		r.deliver(req, topic, partition)
@@ -136,6 +140,18 @@ func (r *Relay) route(req request, allowed reach) {
 	default:
 		req.fail()
 	}
+}
+
+// createTransactionsTopic requests the topic that FindCoordinator usually creates. A producer that has moved here from
+// another cluster sends none, and would retry forever unless a coordinator tells it that its ID is unknown. The relay
+// cannot say so itself, because its image may be behind.
+func (r *Relay) createTransactionsTopic() {
+	if r.creating || r.image == nil || r.image.TopicNamed(metadata.TransactionsTopic) != nil {
+		return
+	}
+	r.creating = true
+	create := &event.AutoCreate{Names: []string{metadata.TransactionsTopic}}
+	wait.Send(r.calls, r.out, event.MetadataManager, create, func(event.Body) { r.creating = false })
 }
 
 // destination returns the partition whose leader serves body, or nil.

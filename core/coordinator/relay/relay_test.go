@@ -97,3 +97,19 @@ func TestFencedLeader_FailsItsRequestsOnce(t *testing.T) {
 		t.Fatalf("the late response caused %v, want nothing", got)
 	}
 }
+
+// After a promotion, franz-go 1.22 continues its transactions with Produce, and sends no FindCoordinator.
+func TestVerify_CreatesTheMissingTopicOnce(t *testing.T) {
+	r, verify := newRelay(t, 1), &event.VerifyTxn{TransactionalID: "moved"}
+	got := step(r, event.KindMessage, event.RequestID{}, verify)
+	if create, ok := got[0].Body.(*event.AutoCreate); !ok || create.Names[0] != metadata.TransactionsTopic {
+		t.Fatalf("got %v, want a request for the topic", got)
+	}
+	if again := step(r, event.KindMessage, event.RequestID{}, verify); len(again) != 1 {
+		t.Errorf("got %v while that request is in progress, want only an error", again)
+	}
+	step(r, event.KindMessage, got[0].RequestID, &event.AutoCreated{})
+	if again := step(r, event.KindMessage, event.RequestID{}, verify); len(again) != 2 {
+		t.Errorf("got %v after that request has failed, want another and an error", again)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fetchsize"
@@ -184,6 +186,7 @@ func (l *remoteLog) lastMatch(from, to int64, matches func(record.Batch) (bool, 
 type comparison struct {
 	local, source remoteLog
 	result        *Partition
+	nowMs         int64
 	// lastEpoch is the local leader epoch of the last batch for which isShared was true. It is -1 if compaction has
 	// removed that batch here.
 	lastEpoch int32
@@ -201,6 +204,10 @@ func (c *comparison) run() error {
 	if err != nil {
 		return err
 	}
+	lacksRecords, err := c.lacksEarlierRecords()
+	if err != nil {
+		return err
+	}
 
 	result.End, result.SourceEnd = local.end, source.end
 	result.Expired = max(min(source.start, result.Divergence)-local.start, 0)
@@ -213,10 +220,46 @@ func (c *comparison) run() error {
 		result.Recopy = "discarded records may have displaced earlier ones in a compaction here"
 	case source.clean > result.Divergence:
 		result.Recopy = "the source has compacted the records after the divergence, and may have removed tombstones"
+	case lacksRecords:
+		result.Recopy = "the source has earlier records, which were deleted here"
 	default:
 		c.keepUpTo(shared)
 	}
 	return c.countDiscarded()
+}
+
+// lacksEarlierRecords reports whether the source has records before the local log that it is going to keep. Records
+// beyond its retention.ms do not count: the clusters delete those at different times, since their segments differ.
+func (c *comparison) lacksEarlierRecords() (bool, error) {
+	source, end := &c.source, min(c.local.start, c.source.end)
+	if source.start >= end {
+		return false, nil
+	}
+	retentionMs, err := source.retentionMs()
+	if err != nil || retentionMs < 0 {
+		return true, err
+	}
+	kept, err := source.listOffset(max(c.nowMs-retentionMs, 0))
+	return 0 <= kept && kept < end, err
+}
+
+// retentionMs returns the age at which the topic deletes records, or -1 if it does not.
+func (l *remoteLog) retentionMs() (int64, error) {
+	reply, err := call[*event.DescribeConfigsReply](l.cluster, event.NoNode, &event.DescribeConfigs{
+		Resources: []event.ConfigResource{{Type: event.ResourceTopic, Name: l.topic.Name}},
+	})
+	if err != nil {
+		return 0, l.wrap(err)
+	}
+	result, values := &reply.Resources[0], map[string]string{}
+	for _, config := range result.Configs {
+		values[config.Key] = config.Value
+	}
+	ms, err := strconv.ParseInt(values["retention.ms"], 10, 64)
+	if err != nil || !strings.Contains(values["cleanup.policy"], "delete") {
+		ms = -1
+	}
+	return ms, l.wrap(errorOf(result.Code, result.Reason))
 }
 
 // findDivergence sets the point of divergence. It returns the source's batch that ends there, if both logs have it.

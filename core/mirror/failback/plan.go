@@ -233,7 +233,7 @@ func (x *examination) comparePartitions() error {
 				source: remoteLog{
 					cluster: x.request.Source, topic: t.source, partition: number, where: " at the source",
 				},
-				result: &t.Partitions[i],
+				result: &t.Partitions[i], nowMs: x.request.NowMs,
 			})
 		}
 	}
