@@ -31,8 +31,7 @@ func (a access) screenOperation(req event.Request) Decision {
 	case *event.DescribeOrigins:
 		return whole(req, a.describeOrigins(req))
 	case *event.ReportBackup:
-		return whole(req, cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic),
-			a.describesAll(event.ACLTransactionalID)))
+		return whole(req, a.reportBackup(req))
 	case *event.ListDeletedTopics:
 		return then(serve(req), a.filterTrash)
 	case *event.UndeleteTopic:
@@ -41,6 +40,14 @@ func (a access) screenOperation(req event.Request) Decision {
 		return whole(req, a.purge(req.Name))
 	}
 	return Decision{}
+}
+
+// reportBackup tells a backup whether its listings are complete.
+func (a access) reportBackup(req *event.ReportBackup) event.Failure {
+	if req.Partial && !req.Completed {
+		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTransactionalID))
+	}
+	return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic), a.describesAll(event.ACLTransactionalID))
 }
 
 // changeMirror requires AlterConfigs on the cluster. It also requires Alter for a privileged change, and for a mirror

@@ -30,35 +30,33 @@ func failure(code event.Code, format string, args ...any) error {
 	case event.CodeUnsupportedVersion, event.CodeInvalidRequest:
 		return errors.New(text)
 	}
-	return &temporary{text}
+	return &temporary{reason: text}
 }
 
-// callAll sends requests, and returns their responses if all have one. action completes the phrase "cannot ...".
-func callAll[R event.Body](c *Copier, action string, calls []Call) ([]R, error) {
-	results, err := c.env.Call(calls)
-	if err != nil {
-		return nil, err
+// ErrOtherCluster is wrapped by the error for a cluster that is not the one of the backups.
+var ErrOtherCluster = errors.New("check the address. If this cluster replaces that one, as after a restore, give it " +
+	"a location of its own, and keep the old location for as long as you need its backups")
+
+// CheckCluster returns an error if s is of another cluster than the one with the given ID.
+func (s *Snapshot) CheckCluster(id string) error {
+	if s.Cluster == "" || s.Cluster == id {
+		return nil
 	}
-	replies := make([]R, len(results))
-	for i, result := range results {
-		if result.Error != "" && calls[i].Broker == event.NoNode {
-			return nil, retryf("cannot %s: %s", action, result.Error)
-		}
-		if result.Error != "" {
-			return nil, retryf("cannot %s on broker %d: %s", action, calls[i].Broker, result.Error)
-		}
-		replies[i] = result.Reply.(R)
-	}
-	return replies, nil
+	return fmt.Errorf("the location belongs to cluster %s, and this is cluster %s: %w", s.Cluster, id, ErrOtherCluster)
 }
 
-// ask sends a request to the contact.
+// ask sends a request to the contact. action completes the phrase "cannot ...".
 func ask[R event.Body](c *Copier, action string, req event.Body) (reply R, err error) {
-	replies, err := callAll[R](c, action, []Call{{c.contact, req}})
-	if err != nil {
+	results, err := c.env.Call([]Call{{c.contact, req}})
+	switch {
+	case err != nil:
 		return reply, err
+	case results[0].Error == "":
+		return results[0].Reply.(R), nil
+	case c.contact == event.NoNode:
+		return reply, retryf("cannot %s: %s", action, results[0].Error)
 	}
-	return replies[0], nil
+	return reply, retryf("cannot %s on broker %d: %s", action, c.contact, results[0].Error)
 }
 
 func topicIn(view *event.MetadataReply, name string) *event.MetadataTopicReply {
@@ -76,39 +74,39 @@ func (c *Copier) refresh() error {
 	if err != nil {
 		return err
 	}
-	if c.snapshot.Cluster != "" && c.snapshot.Cluster != view.ClusterID {
-		return fmt.Errorf(
-			"the earlier backups are of cluster %s, and this is cluster %s: give it a location of its own",
-			c.snapshot.Cluster, view.ClusterID)
-	}
-	c.snapshot.Cluster = view.ClusterID
 	c.view = view
 
 	var topics []*Topic
+	var culprits []Omission
 	for i := range view.Topics {
 		from := &view.Topics[i]
-		if err := checkAvailable(from); err != nil {
-			return err
+		culprits = append(culprits, c.findUnavailable(from)...)
+		if len(from.Partitions) == 0 {
+			continue
 		}
 		if !metadata.IsCoordinatorTopic(from.Name) || from.Name == metadata.OffsetsTopic {
 			topics = append(topics, c.updateTopic(from))
 		}
+	}
+	if len(culprits) > 0 {
+		return failedBy(culprits...)
 	}
 	c.snapshot.Topics = topics
 	c.cutter = newCutter(c.snapshot, c.snapshot.Commits)
 	return nil
 }
 
-func checkAvailable(t *event.MetadataTopicReply) error {
+// findUnavailable returns the parts of a topic that cannot be read and have not been given up.
+func (c *Copier) findUnavailable(t *event.MetadataTopicReply) (culprits []Omission) {
+	if t.Code != event.CodeNone && !c.isOmitted(t.Name, AllPartitions) {
+		return c.refused(t.Name, AllPartitions, t.Code, "cannot be described")
+	}
 	for _, p := range t.Partitions {
-		if p.Leader.Node < 0 {
-			return retryf("%s-%d has no leader: see highwater cluster status", t.Name, p.Partition)
+		if p.Leader.Node < 0 && !c.isOmitted(t.Name, p.Partition) {
+			culprits = append(culprits, omissionf(t.Name, p.Partition, remedyRepair, "has no leader"))
 		}
 	}
-	if t.Code != event.CodeNone {
-		return failure(t.Code, "cannot describe topic %s", t.Name)
-	}
-	return nil
+	return culprits
 }
 
 // updateTopic returns the snapshot's topic for one of the cluster, with a log and a source for each partition.
@@ -125,7 +123,7 @@ func (c *Copier) updateTopic(from *event.MetadataTopicReply) *Topic {
 			t.Logs = append(t.Logs, &Log{Epoch: -1})
 		}
 		if c.sources[t.Logs[i]] == nil {
-			c.sources[t.Logs[i]] = &source{fetchedEpoch: -1}
+			c.sources[t.Logs[i]] = &source{fetchedEpoch: -1, goal: -1}
 		}
 		c.sources[t.Logs[i]].leader = p.Leader
 	}
@@ -136,7 +134,7 @@ func (c *Copier) updateTopic(from *event.MetadataTopicReply) *Topic {
 // write only when it has applied it, and so all earlier changes.
 func (c *Copier) readCurrentMetadata() (*event.MetadataReply, error) {
 	if c.contact == event.NoNode {
-		view, err := ask[*event.MetadataReply](c, "read metadata", &event.Metadata{All: true})
+		view, err := c.readMetadata()
 		if err != nil {
 			return nil, err
 		}
@@ -146,14 +144,45 @@ func (c *Copier) readCurrentMetadata() (*event.MetadataReply, error) {
 		c.view = view
 		c.contact = view.Brokers[0].Node
 	}
-	reply, err := ask[*event.AdminReply](c, "reach the controller", &event.ReportBackup{TimeMs: max(c.env.WallMs(), 0)})
+	report := &event.ReportBackup{TimeMs: max(c.env.WallMs(), 0), Partial: c.isOmitted("", AllPartitions)}
+	reply, err := ask[*event.AdminReply](c, "reach the controller", report)
 	if err != nil {
 		return nil, err
+	}
+	if reply.Code == event.CodeTopicAuthorizationFailed && !report.Partial {
+		c.omit(omissionf("", AllPartitions, remedyAllow, "may be hidden by ACLs: %s", reply.Code))
+		return c.readCurrentMetadata()
 	}
 	if reply.Code != event.CodeNone {
 		return nil, failure(reply.Code, "the cluster does not accept a backup (%s)", reply.Reason)
 	}
-	return ask[*event.MetadataReply](c, "read metadata", &event.Metadata{All: true})
+	return c.readMetadata()
+}
+
+// readMetadata returns the contact's metadata without the excluded topics, if it is that of the snapshot's cluster.
+func (c *Copier) readMetadata() (*event.MetadataReply, error) {
+	view, err := ask[*event.MetadataReply](c, "read metadata", &event.Metadata{All: true})
+	if err != nil {
+		return nil, err
+	}
+	if view.ClusterID == "" {
+		return nil, retryf("a broker has not joined a cluster yet")
+	}
+	if err := c.snapshot.CheckCluster(view.ClusterID); err != nil {
+		return nil, err
+	}
+	c.snapshot.Cluster = view.ClusterID
+	c.snapshot.Excluded = nil
+	var included []event.MetadataTopicReply
+	for _, t := range view.Topics {
+		if c.cfg.Exclude != nil && !metadata.InternalTopic(t.Name) && c.cfg.Exclude(t.Name) {
+			c.snapshot.Excluded = append(c.snapshot.Excluded, t.Name)
+		} else {
+			included = append(included, t)
+		}
+	}
+	view.Topics = included
+	return view, nil
 }
 
 // confirmLeaders checks that the partitions and their leaders are still those of the view. Otherwise a response may
@@ -168,18 +197,22 @@ func (c *Copier) confirmLeaders() error {
 	if !slices.EqualFunc(current.Topics, c.view.Topics, sameTopic) {
 		return retryf("topics were created or deleted during the cut")
 	}
-	sameLeader := func(a, b event.MetadataPartition) bool { return a.Leader == b.Leader }
-	for i := range current.Topics {
-		now := &current.Topics[i]
-		if !slices.EqualFunc(now.Partitions, c.view.Topics[i].Partitions, sameLeader) {
-			return retryf("the leaders of topic %s changed during the cut", now.Name)
+	var culprits []Omission
+	for i, t := range current.Topics {
+		before := c.view.Topics[i].Partitions
+		for j, p := range t.Partitions {
+			if (j >= len(before) || p.Leader != before[j].Leader) && !c.isOmitted(t.Name, p.Partition) {
+				culprits = append(culprits,
+					omissionf(t.Name, p.Partition, remedyRepair, "has changed its leader during the cut"))
+			}
 		}
 	}
-	return nil
+	return failedBy(culprits...)
 }
 
 // readConfigs reads the configs of all topics.
 func (c *Copier) readConfigs() error {
+	var culprits []Omission
 	for topics := range slices.Chunk(c.snapshot.Topics, topicsPerCall) {
 		req := &event.DescribeConfigs{}
 		for _, t := range topics {
@@ -190,13 +223,14 @@ func (c *Copier) readConfigs() error {
 			return err
 		}
 		for i, r := range reply.Resources {
-			if r.Code != event.CodeNone {
-				return failure(r.Code, "cannot read the configs of topic %s", topics[i].Name)
+			if name := topics[i].Name; r.Code == event.CodeNone {
+				topics[i].setConfigs(r.Configs)
+			} else if !c.isOmitted(name, AllPartitions) {
+				culprits = append(culprits, c.refused(name, AllPartitions, r.Code, "has unreadable configs")...)
 			}
-			topics[i].setConfigs(r.Configs)
 		}
 	}
-	return nil
+	return failedBy(culprits...)
 }
 
 func (t *Topic) setConfigs(configs []event.Config) {
@@ -235,18 +269,19 @@ func (c *Copier) byLeader(scans []int) (shares []*share) {
 	return shares
 }
 
-// allScans returns the indexes of cutter.scans.
-func (c *Copier) allScans() []int {
-	all := make([]int, len(c.cutter.scans))
-	for i := range all {
-		all[i] = i
+// activeScans returns the indexes of those of cutter.scans that have not been given up.
+func (c *Copier) activeScans() (active []int) {
+	for i, s := range c.cutter.scans {
+		if !c.isOmitted(s.topic.Name, s.partition) {
+			active = append(active, i)
+		}
 	}
-	return all
+	return active
 }
 
-// listOffsets returns the log start offset or the high watermark for each scan, from the leaders of the view.
+// listOffsets returns the log start offset or the high watermark for each active scan, from the leaders of the view.
 func (c *Copier) listOffsets(timestamp int64) ([]int64, error) {
-	shares := c.byLeader(c.allScans())
+	shares := c.byLeader(c.activeScans())
 	calls := make([]Call, len(shares))
 	for n, share := range shares {
 		req := &event.ListOffsets{}
@@ -259,16 +294,33 @@ func (c *Copier) listOffsets(timestamp int64) ([]int64, error) {
 		}
 		calls[n] = Call{share.broker, req}
 	}
-	replies, err := callAll[*event.ListOffsetsReply](c, "list offsets", calls)
+	results, err := c.env.Call(calls)
+	if err != nil {
+		return nil, err
+	}
 	offsets := make([]int64, len(c.cutter.scans))
-	for n, reply := range replies {
-		for j, p := range reply.Partitions {
+	var culprits []Omission
+	for n, result := range results {
+		if result.Error != "" {
+			culprits = append(culprits, c.unreachable(shares[n], result.Error)...)
+			continue
+		}
+		for j, p := range result.Reply.(*event.ListOffsetsReply).Partitions {
 			i := shares[n].scans[j]
-			if p.Code != event.CodeNone {
-				return nil, failure(p.Code, "cannot list the offsets of %s", c.cutter.scans[i])
+			if s := c.cutter.scans[i]; p.Code != event.CodeNone {
+				culprits = append(culprits, c.refused(s.topic.Name, s.partition, p.Code, "reports no offsets")...)
 			}
 			offsets[i] = p.Offset
 		}
 	}
-	return offsets, err
+	return offsets, failedBy(culprits...)
+}
+
+// unreachable returns the logs of a request that has no response.
+func (c *Copier) unreachable(share *share, cause string) (culprits []Omission) {
+	for _, i := range share.scans {
+		culprits = append(culprits,
+			c.cutter.scans[i].omissionf(remedyRepair, "cannot be read from broker %d: %s", share.broker, cause))
+	}
+	return culprits
 }

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fetchsize"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -38,8 +38,11 @@ type Environment interface {
 // Config configures a Copier.
 type Config struct {
 	FetchBytes int32 // limit on each response
-	// RetryFor is how long failures may outweigh progress before the backup is given up.
+	// RetryFor is how long failures may outweigh progress before the Copier gives up the partitions that
+	// fail, or the whole backup if the failures concern the cluster.
 	RetryFor event.Time
+	// Exclude, unless it is nil, reports whether to leave out a topic. It is not asked about internal topics.
+	Exclude func(topic string) bool
 }
 
 // Limits on the steps of an attempt.
@@ -64,11 +67,16 @@ const (
 var ErrUnavailable = errors.New("the cluster is unavailable")
 
 // temporary is a failure after which a Copier starts another attempt.
-type temporary struct{ reason string }
+type temporary struct {
+	reason   string
+	culprits []Omission // what the backup would have to give up to avoid the failure
+}
 
 func (t *temporary) Error() string { return t.reason }
 
-func retryf(format string, args ...any) error { return &temporary{fmt.Sprintf(format, args...)} }
+func retryf(format string, args ...any) error {
+	return &temporary{reason: fmt.Sprintf(format, args...)}
+}
 
 // Copier makes one backup.
 type Copier struct {
@@ -81,6 +89,11 @@ type Copier struct {
 	contact event.NodeID         // the broker for requests that any can serve
 	sources map[*Log]*source     // never iterated
 	copying event.Time           // spent on fetches that returned records, in the current attempt
+	// progress is the part of copying that brought a log nearer to its source's goal. Its sum over all attempts is
+	// finite, however busy the cluster is.
+	progress event.Time
+	blamed   map[subject]int // failed attempts since the last omission; never iterated
+	omitted  map[subject]Omission
 	// fetchSize limits the next response.
 	fetchSize fetchsize.Limit
 }
@@ -92,9 +105,9 @@ func NewCopier(env Environment, cfg Config, s *Snapshot) *Copier {
 		s.Commits = map[int64]Stamp{}
 	}
 	for _, t := range s.Topics {
-		compacted := strings.Contains(t.Configs[cleanupPolicy]+t.Inherited[cleanupPolicy], "compact")
+		t.WasCompacted = t.WasCompacted || t.hasPolicy("compact")
 		for _, l := range t.Logs {
-			if compacted && l.FirstBytes > 0 && l.Bytes() > regrowthFactor*l.FirstBytes+regrowthBytes {
+			if t.hasPolicy("compact") && l.FirstBytes > 0 && l.Bytes() > regrowthFactor*l.FirstBytes+regrowthBytes {
 				*l = Log{}
 			}
 		}
@@ -102,26 +115,38 @@ func NewCopier(env Environment, cfg Config, s *Snapshot) *Copier {
 	return &Copier{
 		env: env, cfg: cfg, snapshot: s, cutter: newCutter(s, s.Commits), contact: event.NoNode,
 		sources: map[*Log]*source{}, fetchSize: fetchsize.New(minFetchBytes, cfg.FetchBytes),
+		blamed: map[subject]int{}, omitted: map[subject]Omission{},
 	}
 }
 
-// Run copies the cluster until the snapshot has a consistent cut. After an error the snapshot has no valid cut, but
-// another Copier can continue from it if everything stored is durable.
+// Run copies the cluster until the snapshot has a consistent cut of all but what it lists as missing. After an error
+// the snapshot has no valid cut, but another Copier can continue from it if everything stored is durable.
 func (c *Copier) Run() error {
-	wasted, backoff := event.Time(0), minBackoff
+	var onCluster, onCulprits event.Time // time lost to failures without and with culprits
+	backoff := minBackoff
 	for {
 		began := c.env.Now()
-		c.copying = 0
+		c.copying, c.progress = 0, 0
 		err := c.attempt()
 		c.cutter.includeAll()
-		if _, again := errors.AsType[*temporary](err); !again {
+		failed, again := errors.AsType[*temporary](err)
+		if !again {
 			return err
 		}
 
-		failing := c.env.Now() - began - c.copying + backoff
-		wasted = max(wasted-c.copying, 0) + failing
-		if wasted > c.cfg.RetryFor {
+		onCluster = max(onCluster-c.progress, 0)
+		onCulprits = max(onCulprits-c.progress, 0)
+		if lost := c.env.Now() - began - c.copying + backoff; len(failed.culprits) == 0 {
+			onCluster += lost
+		} else {
+			onCulprits += lost
+		}
+		if onCluster > c.cfg.RetryFor {
 			return fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
+		gaveUp := c.blame(failed.culprits, onCulprits > c.cfg.RetryFor)
+		if gaveUp { // One outage shows in several steps of an attempt, so the next culprits get less time.
+			onCulprits = c.cfg.RetryFor - c.cfg.RetryFor/4
 		}
 		if err := c.env.Sleep(backoff, err); err != nil {
 			return err
@@ -176,8 +201,8 @@ func (c *Copier) catchUp() error {
 	if err != nil {
 		return err
 	}
-	for i, s := range c.cutter.scans {
-		s.log.trim(starts[i])
+	for _, i := range c.activeScans() {
+		c.cutter.scans[i].log.trim(starts[i])
 	}
 	ends, err := c.listOffsets(event.TimestampLatest)
 	if err != nil {
@@ -208,6 +233,14 @@ func (c *Copier) cut() error {
 
 	for i, s := range c.cutter.scans {
 		l := s.log
+		if c.isOmitted(s.topic.Name, s.partition) {
+			l.Cut = s.cut(min(l.Next, s.limit))
+			continue
+		}
+		if l.Next < s.limit {
+			invariant.Violated("BA-6: %s is copied up to offset %d of %d, but is not listed as missing",
+				s, l.Next, s.limit)
+		}
 		l.Cut = s.cut(s.limit)
 		if n := len(l.Gaps); n > 0 && l.Gaps[n-1].Below == 0 {
 			l.Gaps[n-1].Below = seeds[i]
@@ -217,6 +250,7 @@ func (c *Copier) cut() error {
 		}
 	}
 	c.snapshot.TimeMs = timeMs
+	c.snapshot.Missing = c.missing()
 	c.snapshot.Offsets = c.cutter.offsets()
 	c.snapshot.Commits = c.cutter.commits(func(*scan, *ending) bool { return true })
 	return nil
@@ -240,8 +274,12 @@ func (c *Copier) copyDecided(seeds []int64) error {
 	}
 
 	for i, s := range c.cutter.scans {
+		if c.isOmitted(s.topic.Name, s.partition) {
+			s.limit = s.log.Next
+			continue
+		}
 		if s.log.Next > ends[i] {
-			return c.restart(s, true, "has been truncated")
+			return c.restart(s, true, "has been truncated", remedyRepeat)
 		}
 		s.decided, s.limit = decided[i], ends[i]
 	}
@@ -257,8 +295,7 @@ func (c *Copier) awaitMarkers() error {
 	deadline := c.env.Now() + markerWait
 	for pause := markerPoll; err == nil && len(waiting) > 0; pause = min(pause+pause/4, maxBackoff) {
 		if c.env.Now() > deadline {
-			return retryf("the transaction of %q has not written its commit markers: see highwater txn describe",
-				waiting[0])
+			return unfinished(waiting)
 		}
 		if err := c.env.Sleep(pause, nil); err != nil {
 			return err
@@ -273,26 +310,57 @@ func (c *Copier) awaitMarkers() error {
 	return err
 }
 
-// listCommitting returns the transactional IDs in the state PrepareCommit, in order.
+// unfinished returns the failure for transactions that do not get their markers.
+func unfinished(ids []string) error {
+	var culprits []Omission
+	for _, id := range ids {
+		culprits = append(culprits, Omission{
+			Topic: metadata.TransactionsTopic, Partition: AllPartitions, Transaction: id,
+			Reason: "has not written all its commit markers", Remedy: "see highwater txn describe",
+		})
+	}
+	return failedBy(culprits...)
+}
+
+// listCommitting returns the transactional IDs in the state PrepareCommit, in order, apart from those given up.
 func (c *Copier) listCommitting() (ids []string, err error) {
 	var calls []Call
+	led := map[event.NodeID][]int32{}
 	if t := topicIn(c.view, metadata.TransactionsTopic); t != nil {
 		req := &event.ListTransactions{States: []string{event.TxnPrepareCommit.String()}, MinDurationMs: -1}
 		for _, p := range t.Partitions {
-			if !slices.Contains(calls, Call{p.Leader.Node, req}) {
+			if c.isOmitted(t.Name, p.Partition) {
+				continue
+			}
+			if led[p.Leader.Node] == nil {
 				calls = append(calls, Call{p.Leader.Node, req})
+			}
+			led[p.Leader.Node] = append(led[p.Leader.Node], p.Partition)
+		}
+	}
+	results, err := c.env.Call(calls)
+	if err != nil {
+		return nil, err
+	}
+	var culprits []Omission
+	for i, result := range results {
+		reply, _ := result.Reply.(*event.ListTransactionsReply)
+		if result.Error == "" && reply.Code != event.CodeNone {
+			result.Error = reply.Code.String()
+		}
+		if result.Error != "" {
+			for _, partition := range led[calls[i].Broker] {
+				culprits = append(culprits, omissionf(metadata.TransactionsTopic, partition, remedyRepair,
+					"cannot be listed on broker %d: %s", calls[i].Broker, result.Error))
+			}
+			continue
+		}
+		for _, t := range reply.Transactions {
+			if _, gaveUp := c.omitted[subject{metadata.TransactionsTopic, AllPartitions, t.ID}]; !gaveUp {
+				ids = append(ids, t.ID)
 			}
 		}
 	}
-	replies, err := callAll[*event.ListTransactionsReply](c, "list transactions", calls)
-	for i, reply := range replies {
-		if reply.Code != event.CodeNone {
-			return nil, failure(reply.Code, "cannot list the transactions of broker %d", calls[i].Broker)
-		}
-		for _, t := range reply.Transactions {
-			ids = append(ids, t.ID)
-		}
-	}
 	slices.Sort(ids)
-	return ids, err
+	return ids, failedBy(culprits...)
 }

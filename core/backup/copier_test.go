@@ -28,6 +28,7 @@ var races = map[string]func(reporter){
 	"compaction":        repeatsACutThatCompactionOvertakes,
 	"leader change":     repeatsACutAfterALeaderChange,
 	"deleted topic":     repeatsACutAfterADeletion,
+	"lower log start":   copiesALogAgainWhoseStartHasDecreased,
 }
 
 func TestCopier_Races(t *testing.T) {
@@ -46,6 +47,16 @@ type script struct {
 	now    event.Time
 	epoch  int32
 
+	starts  map[string]int64 // the log start offsets, by topic
+	wallMs  int64
+	exclude func(string) bool
+	// change, unless it is nil, modifies each response.
+	change func(request, reply event.Body)
+
+	// The script is also the Archive of the backups that save has made.
+	headers []Header
+	saved   map[string][]byte
+
 	// after has what happens once the nth reading of the end offsets has covered a topic. The key is "n topic". Reading
 	// 1 is for catching up, 2 for the seeds, 3 for what is decided, and 4 for the ends.
 	after      map[string]func()
@@ -61,7 +72,10 @@ const (
 var scriptTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic, input, output}
 
 func newScript(t reporter) *script {
-	return &script{t: t, topics: scriptTopics, logs: map[string][]record.Batch{}, after: map[string]func(){}}
+	return &script{
+		t: t, topics: scriptTopics, logs: map[string][]record.Batch{}, after: map[string]func(){},
+		starts: map[string]int64{}, wallMs: 1000, saved: map[string][]byte{},
+	}
 }
 
 func (s *script) end(topic string) int64 {
@@ -72,7 +86,7 @@ func (s *script) end(topic string) int64 {
 }
 
 func (s *script) append(topic string, b record.Batch) {
-	b.Stamp(s.end(topic), 0)
+	b.Stamp(s.end(topic), s.epoch)
 	s.logs[topic] = append(s.logs[topic], b)
 }
 
@@ -101,7 +115,11 @@ func (s *script) process(producer, ms, offset int64) {
 
 func (s *script) Call(calls []Call) (results []event.MirrorResult, _ error) {
 	for _, call := range calls {
-		results = append(results, event.MirrorResult{Reply: s.serve(call.Request)})
+		reply := s.serve(call.Request)
+		if s.change != nil {
+			s.change(call.Request, reply)
+		}
+		results = append(results, event.MirrorResult{Reply: reply})
 	}
 	return results, nil
 }
@@ -149,7 +167,7 @@ func (s *script) listOffsets(req *event.ListOffsets) event.Body {
 		s.readings++
 	}
 	for i, p := range req.Partitions {
-		reply.Partitions[i].Offset = 0
+		reply.Partitions[i].Offset = s.starts[p.Name]
 		if !latest {
 			continue
 		}
@@ -169,18 +187,18 @@ func (s *script) Store(batches [][]byte) (Location, error) {
 
 func (*script) Report(int64, bool) error { return nil }
 func (s *script) Now() event.Time        { return s.now }
-func (*script) WallMs() int64            { return 1000 }
+func (s *script) WallMs() int64          { return s.wallMs }
 
 func (s *script) Sleep(d event.Time, _ error) error {
 	s.now += d
 	return nil
 }
 
-func (s *script) read(c *Chunk) ([]record.Batch, error) { return c.Batches(s.object[c.At:][:c.Size]) }
+func (s *script) Read(c *Chunk) ([]record.Batch, error) { return c.Batches(s.object[c.At:][:c.Size]) }
 
 func (s *script) backUp(snapshot *Snapshot) *Snapshot {
 	s.t.Helper()
-	if err := NewCopier(s, Config{RetryFor: event.Second}, snapshot).Run(); err != nil {
+	if err := NewCopier(s, Config{RetryFor: event.Second, Exclude: s.exclude}, snapshot).Run(); err != nil {
 		s.t.Fatal(err)
 	}
 	return snapshot
@@ -194,7 +212,7 @@ func (s *script) want(snapshot *Snapshot, want string) {
 		l, offsets := snapshot.Topic(topic).Logs[0], []int64{}
 		replay := NewReplay(l)
 		for i := range l.Chunks {
-			batches, err := s.read(&l.Chunks[i])
+			batches, err := s.Read(&l.Chunks[i])
 			if err != nil {
 				s.t.Fatal(err)
 			}
@@ -286,9 +304,13 @@ func repeatsACutAfterADeletion(t reporter) {
 
 func TestCopier_GivesUp(t *testing.T) {
 	s := newScript(t)
-	s.committing = slices.Repeat([]func(){func() {}}, 1000)
+	s.change = func(_, reply event.Body) {
+		if r, ok := reply.(*event.AdminReply); ok {
+			r.Code = event.CodeNotController
+		}
+	}
 	if err := NewCopier(s, Config{RetryFor: event.Second}, &Snapshot{}).Run(); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("a transaction that never ends gives %v", err)
+		t.Errorf("a cluster without a controller gives %v", err)
 	}
 }
 
@@ -300,13 +322,9 @@ func TestUntil_FollowsInputAgainstTheClocks(t *testing.T) {
 	s.process(2, 20, 3)
 	s.write(input, -1, 700, nil, []byte("plain"))
 	s.process(2, 30, 4)
-	snapshot := s.backUp(&Snapshot{})
+	s.save(1000)
 	for ms, want := range map[int64]string{19: "[] [] -1", 20: "[0 1 2] [0 1] 3", 30: "[0 1 2 3] [0 1 2 3] 4"} {
-		earlier, inexact, err := snapshot.Until(ms, s.read)
-		if err != nil || inexact != nil {
-			t.Fatal(inexact, err)
-		}
-		s.want(earlier, want)
+		s.want(s.until(ms, ""), want)
 	}
 }
 
@@ -316,10 +334,17 @@ func TestUntil_ReportsAValueThatALaterOneHasDisplaced(t *testing.T) {
 		s.write(input, -1, int64(10*(i+1)), []byte(key), []byte("x"))
 	}
 	s.logs[input] = slices.Delete(s.logs[input], 1, 2)
-	snapshot := s.backUp(&Snapshot{})
-	for ms, wantInexact := range map[int64]bool{5: false, 25: true, 35: true, 40: false} {
-		if _, inexact, err := snapshot.Until(ms, s.read); err != nil || (inexact != nil) != wantInexact {
-			t.Errorf("until %d: %q, %v", ms, inexact, err)
-		}
+	s.save(1000)
+	for ms, want := range map[int64]string{5: "", 25: "was compacted", 35: "was compacted", 40: ""} {
+		s.until(ms, want)
 	}
+}
+
+func copiesALogAgainWhoseStartHasDecreased(t reporter) {
+	s := newScript(t)
+	s.put(input, 10, 10, 10)
+	s.starts[input] = 2
+	s.want(s.save(100), "[2] [] -1")
+	s.starts[input] = 0
+	s.want(s.save(200), "[0 1 2] [] -1")
 }

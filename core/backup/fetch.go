@@ -2,6 +2,8 @@ package backup
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -25,7 +27,9 @@ type source struct {
 	leader       event.Leader
 	fetchedEpoch int32 // the leader's epoch in the last successful fetch, or -1
 	restarted    bool
-	lastRead     *logRead // of the last response with records, or nil
+	lastRead     *logRead    // of the last response with records, or nil
+	goal         int64       // the end of the first copy, or -1 before it; 0 once that is complete or discarded
+	discardedAt  *event.Time // when the Copier first discarded records that it had fetched, or nil
 }
 
 // logRead identifies the replica that records came from, and the removals that it had made.
@@ -34,54 +38,82 @@ type logRead struct {
 	purged      int64
 }
 
-// trim drops the chunks below a log start offset.
+// trim drops the chunks below a log start offset. If that has decreased, as in a failback, the copy starts again.
 func (l *Log) trim(start int64) {
-	if start > l.Next || len(l.Chunks) == 0 {
+	if mutant.Enabled(mutant.BackupKeepsOldStart) {
+		start = max(start, l.Start)
+	}
+	if start < l.Start || start > l.Next || len(l.Chunks) == 0 {
 		*l = Log{Start: start, Next: start, Epoch: -1}
 		return
 	}
-	l.Start = max(l.Start, start)
+	l.Start = start
 	l.Chunks = slices.DeleteFunc(l.Chunks, func(c Chunk) bool { return c.Next <= l.Start })
 	l.Gaps = slices.DeleteFunc(l.Gaps, func(g Gap) bool { return g.Below != 0 && g.Below <= l.Start })
 }
 
 // restart discards the copy of a log. That ends the attempt, except the first time before the cut: thousands of logs
-// may need it after a long pause between backups.
-func (c *Copier) restart(s *scan, cutting bool, condition string) error {
+// may need it after a long pause between backups. A log whose copies are discarded for too long is given up.
+func (c *Copier) restart(s *scan, cutting bool, condition, remedy string) error {
 	*s.log = Log{Start: s.log.Start, Next: s.log.Start, Epoch: -1}
 	s.pending, s.late = nil, nil
-	if source := c.sources[s.log]; !cutting && !source.restarted {
+	source, culprit := c.sources[s.log], s.omissionf(remedy, "%s, so its copy was discarded", condition)
+	switch {
+	case source.lastRead == nil: // The copy was that of an earlier backup.
+	case source.discardedAt == nil:
+		source.discardedAt = new(c.env.Now())
+		source.goal = 0
+	case c.env.Now() > *source.discardedAt+c.cfg.RetryFor:
+		c.omit(culprit)
+	}
+	if !cutting && !source.restarted {
 		source.restarted = true
 		return nil
 	}
-	return retryf("%s %s, and is copied again", s, condition)
+	return failedBy(culprit)
 }
 
 // copyTo copies each log up to its offset in ends. seeds is nil before the cut, when every batch is a seed.
 func (c *Copier) copyTo(ends, seeds []int64) error {
 	// A log is fetched even if it has not grown, because only a fetch shows that the leader has the copied records.
+	var culprits []Omission
+	failed := map[subject]bool{}
 	isDone := func(i int) bool {
-		l := c.cutter.scans[i].log
-		return l.Next >= ends[i] && (len(l.Chunks) == 0 || c.sources[l].fetchedEpoch == c.sources[l].leader.Epoch)
+		s := c.cutter.scans[i]
+		l, source := s.log, c.sources[s.log]
+		isCopied := l.Next >= ends[i] && (len(l.Chunks) == 0 || source.fetchedEpoch == source.leader.Epoch)
+		return isCopied || failed[subject{topic: s.topic.Name, partition: s.partition}] ||
+			c.isOmitted(s.topic.Name, s.partition)
 	}
-	queue := slices.DeleteFunc(c.allScans(), isDone)
+	queue := slices.DeleteFunc(c.activeScans(), isDone)
 	for movedAt := c.env.Now(); len(queue) > 0; {
 		began := c.env.Now()
-		moved, err := c.fetch(queue, ends, seeds)
-		if len(moved) > 0 {
-			movedAt = c.env.Now()
-			c.copying += movedAt - began
-		}
+		moved, failures, err := c.fetch(queue, ends, seeds)
 		if err != nil {
 			return err
+		}
+		if len(moved) > 0 {
+			movedAt = c.env.Now()
+			c.countCopying(moved, ends, movedAt-began)
+		}
+		culprits = append(culprits, failures...)
+		// A partial backup continues, and so finds the other damaged logs in one attempt.
+		if len(culprits) > 0 && len(c.omitted) == 0 {
+			break
+		}
+		for _, o := range failures {
+			failed[o.subject()] = true
 		}
 
 		// The logs that have had records go last, so that they do not fill every response.
 		queue = slices.DeleteFunc(queue, func(i int) bool { return slices.Contains(moved, i) })
 		queue = slices.DeleteFunc(append(queue, moved...), isDone)
 		if len(queue) > 0 && c.env.Now() > movedAt+maxStall {
-			s := c.cutter.scans[queue[0]]
-			return retryf("the leader of %s returns no records at offset %d", s, s.log.Next)
+			for _, i := range queue {
+				s := c.cutter.scans[i]
+				culprits = append(culprits, s.omissionf(remedyRepair, "returns no records at offset %d", s.log.Next))
+			}
+			break
 		}
 
 		remaining := int64(0)
@@ -92,11 +124,31 @@ func (c *Copier) copyTo(ends, seeds []int64) error {
 			return err
 		}
 	}
-	return nil
+	return failedBy(culprits...)
 }
 
-// fetch sends one request to each leader of the logs in queue, and returns those that have advanced.
-func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, err error) {
+// countCopying accounts for a fetch in which some logs have advanced.
+func (c *Copier) countCopying(moved []int, ends []int64, took event.Time) {
+	c.copying += took
+	isProgress := false
+	for _, i := range moved {
+		l := c.cutter.scans[i].log
+		source := c.sources[l]
+		if source.goal < 0 {
+			source.goal = ends[i]
+		}
+		isProgress = isProgress || source.goal > 0
+		if l.Next >= source.goal {
+			source.goal = 0
+		}
+	}
+	if isProgress {
+		c.progress += took
+	}
+}
+
+// fetch sends one request to each leader of the logs in queue, and returns those that have advanced or failed.
+func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, culprits []Omission, err error) {
 	var shares []*share
 	var calls []Call
 	for _, share := range c.byLeader(queue) {
@@ -106,13 +158,22 @@ func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, err error
 		}
 	}
 	began := c.env.Now()
-	replies, err := callAll[*event.FetchReply](c, "fetch", calls)
-	if took := c.env.Now() - began; err != nil {
+	results, err := c.env.Call(calls)
+	if err != nil {
+		return nil, nil, err
+	}
+	hasFailed := func(r event.MirrorResult) bool { return r.Error != "" }
+	if took := c.env.Now() - began; slices.ContainsFunc(results, hasFailed) {
 		c.fetchSize.OnFailure(took)
 	} else {
 		c.fetchSize.OnResponse(took, fetchBudget)
 	}
-	for n, reply := range replies {
+	for n := range results {
+		if hasFailed(results[n]) {
+			culprits = append(culprits, c.unreachable(shares[n], results[n].Error)...)
+			continue
+		}
+		reply := results[n].Reply.(*event.FetchReply)
 		for j, i := range shares[n].scans {
 			s, result := c.cutter.scans[i], &reply.Partitions[j]
 			result.Code = cmp.Or(reply.Code, result.Code)
@@ -121,15 +182,18 @@ func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, err error
 				seedEnd = seeds[i]
 			}
 			before := s.log.Next
-			if err := c.accept(s, result, ends[i], seedEnd, seeds != nil); err != nil {
-				return moved, err
+			err := c.accept(s, result, ends[i], seedEnd, seeds != nil)
+			if failed, again := errors.AsType[*temporary](err); again {
+				culprits = append(culprits, failed.culprits...)
+			} else if err != nil {
+				return nil, nil, err
 			}
 			if s.log.Next > before {
 				moved = append(moved, i)
 			}
 		}
 	}
-	return moved, err
+	return moved, culprits, nil
 }
 
 func (c *Copier) fetchRequest(share *share) *event.Fetch {
@@ -150,12 +214,14 @@ func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd
 	switch {
 	case result.Code == event.CodeThrottlingQuotaExceeded:
 		return nil
+	case result.Code == event.CodeOffsetOutOfRange && l.Next > end, result.Code == event.CodeNone && result.Diverging:
+		return c.restart(s, cutting, "has been truncated", remedyRepeat)
 	case result.Code != event.CodeNone:
-		return failure(result.Code, "cannot fetch offset %d of %s", l.Next, s)
-	case result.Diverging:
-		return c.restart(s, cutting, "has been truncated")
+		condition := fmt.Sprint("cannot be read at offset ", l.Next)
+		return failedBy(c.refused(s.topic.Name, s.partition, result.Code, condition)...)
 	case c.hasMissedRemovals(l, result):
-		return c.restart(s, cutting, "has lost tombstones or markers to compaction since it was last copied")
+		return c.restart(s, cutting, "has lost tombstones or markers to compaction before they were copied",
+			"raise its delete.retention.ms above the time that a copy takes, raise --rate, or use --exclude")
 	}
 	source := c.sources[l]
 	source.fetchedEpoch = source.leader.Epoch
@@ -165,14 +231,14 @@ func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd
 
 	batches, next, epoch, gap := selectBatches(l, result.Records, end)
 	if len(batches) > 0 && len(l.Chunks) > 0 && record.Batch(batches[0]).BaseOffset() < l.Next {
-		return c.restart(s, cutting, "has other batches than before")
+		return c.restart(s, cutting, "has other batches than before", remedyRepeat)
 	}
 	overtaken := gap >= 0 && cutting
 	if mutant.Enabled(mutant.BackupIgnoresCompaction) {
 		overtaken = false
 	}
 	if overtaken { // BA-4
-		return retryf("%s was compacted during the cut", s)
+		return failedBy(s.omissionf("raise its min.compaction.lag.ms", "was compacted during the cut"))
 	}
 	if len(batches) > 0 {
 		if len(l.Chunks) == 0 || result.Clean < l.Clean {
@@ -247,8 +313,7 @@ func (c *Copier) store(s *scan, batches [][]byte, seedEnd int64) error {
 		}
 		chunk.add(b)
 		if err := c.cutter.observe(s, b, b.BaseOffset() < seedEnd); err != nil {
-			*l = Log{}
-			return err
+			return c.restart(s, true, fmt.Sprintf("cannot be cut (%v)", err), remedyRepair)
 		}
 	}
 	return nil

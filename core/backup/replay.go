@@ -78,10 +78,30 @@ func (r *Replay) Add(batches []record.Batch) (appends []record.Batch) {
 		r.End = b.NextOffset()
 		r.Bytes += int64(len(b))
 		if !b.Control() {
-			r.Records += int64(b.Count())
+			r.Records += countFrom(b, r.log.Start)
 		}
 	}
 	return appends
+}
+
+// countFrom returns the number of records of b from an offset on. For a batch that begins below that offset and is both
+// compressed and compacted, it returns an upper bound.
+func countFrom(b record.Batch, offset int64) int64 {
+	bound := min(int64(b.Count()), b.NextOffset()-offset)
+	if b.BaseOffset() >= offset || b.Codec() != record.CodecNone {
+		return bound
+	}
+	n := int64(0)
+	err := b.WalkStored(b.Records(), func(r *record.Record) error {
+		if b.BaseOffset()+int64(r.Index) >= offset {
+			n++
+		}
+		return nil
+	})
+	if err != nil {
+		return bound
+	}
+	return n
 }
 
 // Finish returns the last batches to append, which bring a log without records to its start offset. Any other log ends

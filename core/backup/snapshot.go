@@ -20,6 +20,10 @@ type Snapshot struct {
 	Offsets []Offset `json:"offsets"`
 	// Commits has each producer's last copied commit, if other markers of that transaction may still be missing.
 	Commits map[int64]Stamp `json:"commits,omitempty"`
+	// Missing has what the backup has given up, by topic and partition. A backup with any is partial.
+	Missing []Omission `json:"missing,omitempty"`
+	// Excluded has the names of the topics that the operator has left out, in order.
+	Excluded []string `json:"excluded,omitempty"`
 }
 
 // Topic is a topic in a Snapshot.
@@ -31,9 +35,11 @@ type Topic struct {
 	// Inherited has the cluster's defaults for the other configs that decide which records the topic keeps.
 	Inherited map[string]string `json:"inherited"`
 	Logs      []*Log            `json:"logs"` // by partition
+	// WasCompacted is set if compaction was on during an earlier backup, so that the logs may have replaced values.
+	WasCompacted bool `json:"was_compacted,omitempty"`
 }
 
-// IsRestored reports whether a restore creates the topic. The offsets topic is kept only for Until.
+// IsRestored reports whether a restore creates the topic. The offsets topic is kept only for restores to a time.
 func (t *Topic) IsRestored() bool { return t.Name != metadata.OffsetsTopic }
 
 // Log is the copy of one partition. Its batches have passed through mirror.Convert.
@@ -55,6 +61,8 @@ type Log struct {
 	Open map[int64]*Txn `json:"open,omitempty"`
 	// Offsets is the content of a partition of the offsets topic, by the record's key in hexadecimal.
 	Offsets map[string]Offset `json:"offsets,omitempty"`
+
+	regained bool // a Plan has brought back deleted records
 }
 
 // Bytes returns the size of the chunks.
@@ -80,6 +88,8 @@ type Chunk struct {
 	Next         int64  `json:"next"`
 	Records      int64  `json:"records"` // without markers
 	MaxTimestamp int64  `json:"max_timestamp"`
+	// MinTimestamp is the lowest timestamp with which a batch begins, or 0 if that is unknown.
+	MinTimestamp int64 `json:"min_timestamp,omitempty"`
 	// Transactional is set if any of the batches belongs to a transaction.
 	Transactional bool `json:"transactional,omitempty"`
 }
@@ -88,7 +98,9 @@ type Chunk struct {
 func (c *Chunk) add(b record.Batch) {
 	if c.Size == 0 {
 		c.Base, c.MaxTimestamp = b.BaseOffset(), b.MaxTimestamp()
+		c.MinTimestamp = firstTimestamp(b)
 	}
+	c.MinTimestamp = min(c.MinTimestamp, firstTimestamp(b))
 	c.Size += int64(len(b))
 	c.Checksum = record.ChecksumUpdate(c.Checksum, b)
 	c.Next = b.NextOffset()
@@ -97,6 +109,14 @@ func (c *Chunk) add(b record.Batch) {
 	if !b.Control() {
 		c.Records += int64(b.Count())
 	}
+}
+
+// firstTimestamp returns the timestamp of the first record that was written in b.
+func firstTimestamp(b record.Batch) int64 {
+	if b.LogAppendTime() {
+		return b.MaxTimestamp()
+	}
+	return min(b.BaseTimestamp(), b.MaxTimestamp())
 }
 
 // Cut selects the batches of a log that are restored.
@@ -116,7 +136,7 @@ func (c *Cut) keeps(b record.Batch) bool {
 // Gap records that compaction had removed records from offset First on, which records below offset Below displaced.
 type Gap struct {
 	First int64 `json:"first"`
-	Below int64 `json:"below"` // 0 until the backup is complete
+	Below int64 `json:"below"` // 0 until a backup has the whole log
 }
 
 // Stamp orders the commits of one producer. All markers of a transaction have the same.
@@ -156,15 +176,23 @@ func (s *Snapshot) Topic(name string) *Topic {
 	return s.Topics[i]
 }
 
+// topicWithID returns the topic with the given ID, or nil. It looks under name first.
+func (s *Snapshot) topicWithID(id event.UUID, name string) *Topic {
+	if t := s.Topic(name); t != nil && t.ID == id {
+		return t
+	}
+	if i := slices.IndexFunc(s.Topics, func(t *Topic) bool { return t.ID == id }); i >= 0 {
+		return s.Topics[i]
+	}
+	return nil
+}
+
 // locate returns the topic and the log that o refers to, or nil if they have been deleted. The ID decides, because the
 // name in an offset's key is out of date for a while after its topic has been deleted or undeleted (ADR 0080).
 func (s *Snapshot) locate(o *Offset) (*Topic, *Log) {
 	t := s.Topic(o.Topic)
-	if !o.TopicID.IsZero() && (t == nil || t.ID != o.TopicID) {
-		t = nil
-		if i := slices.IndexFunc(s.Topics, func(t *Topic) bool { return t.ID == o.TopicID }); i >= 0 {
-			t = s.Topics[i]
-		}
+	if !o.TopicID.IsZero() {
+		t = s.topicWithID(o.TopicID, o.Topic)
 	}
 	if t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Logs) {
 		return nil, nil

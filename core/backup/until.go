@@ -1,94 +1,132 @@
 package backup
 
 import (
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Reader returns the verified batches of a chunk. They are valid until the next call.
-type Reader func(*Chunk) ([]record.Batch, error)
+// Tolerances for the clocks of producers, in milliseconds.
+const (
+	// maxDisorderMs is how much older than its predecessor a record may be because it has waited in a producer.
+	maxDisorderMs = 1000
+	// maxCutMs is how much later than a backup's time its last records may have been written.
+	maxCutMs = 60_000
+)
 
-// Until returns the earlier state of a complete snapshot at a time in Unix milliseconds. The result shares its chunks,
-// and can only be restored.
+// rewind moves the cuts of a snapshot back to an earlier time.
 //
-// The seeds are the transactions that committed by then, and in each log the other batches before the first with a
-// later timestamp. inexact describes each log in which compaction or deletion may have removed records of that state
-// before they were copied.
-func (s *Snapshot) Until(ms int64, read Reader) (earlier *Snapshot, inexact []string, err error) {
-	if ms >= s.TimeMs {
-		return s, nil, nil
-	}
-	earlier = &Snapshot{Cluster: s.Cluster, TimeMs: ms}
-	for _, t := range s.Topics {
-		copied := new(*t)
-		copied.Logs = nil
-		for _, l := range t.Logs {
-			copied.Logs = append(copied.Logs, &Log{Start: l.Start, Chunks: l.Chunks, Gaps: l.Gaps, Cut: l.Cut})
-		}
-		earlier.Topics = append(earlier.Topics, copied)
-	}
+// The seeds are the cut of the backup before that time, the transactions that committed by then, and in each log the
+// other batches before the first with a later timestamp.
+type rewind struct {
+	archive Archive
+	plan    *Plan
+	ms      int64
+	laterMs int64        // the time of the backup after ms
+	floors  map[*Log]Cut // of the backup before ms; never iterated
+}
 
-	c := newCutter(earlier, map[int64]Stamp{})
-	for _, scan := range c.scans {
-		scan.decided, scan.limit = math.MaxInt64, scan.log.Cut.End
+// lateBatch is the first batch of a log, outside transactions and the floor, with a timestamp after the rewind's.
+type lateBatch struct {
+	offset int64 // the end of the cut if there is none
+	ms     int64
+	// doubtful is the offset of the last batch from there on that may yet have been written in time, or -1.
+	doubtful int64
+}
+
+// cutLogs narrows the cuts of the plan's logs, and chooses its offsets.
+func (r *rewind) cutLogs() (err error) {
+	c := newCutter(r.plan.Snapshot, map[int64]Stamp{})
+	var always []*Chunk
+	for _, s := range c.scans {
+		s.decided, s.limit = math.MaxInt64, s.log.Cut.End
+		for i := range s.log.Chunks {
+			if chunk := &s.log.Chunks[i]; !s.isPlain(chunk) && chunk.Base < s.limit {
+				always = append(always, chunk)
+			}
+		}
 	}
-	firstLate := make([]int64, len(c.scans))
-	for i, scan := range c.scans {
-		firstLate[i], err = c.scanUntil(scan, ms, read)
+	r.archive.ReadAhead(always)
+	late := make([]lateBatch, len(c.scans))
+	for i, s := range c.scans {
+		late[i], err = r.scanLog(c, s)
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
 	}
 	c.addDependencies()
 
-	for i, scan := range c.scans {
-		scan.narrowCut()
-		if scan.mayLackRecords(firstLate[i]) {
-			inexact = append(inexact, fmt.Sprintf("%s was compacted with later records before it was copied", scan))
+	for i, s := range c.scans {
+		s.narrowCut()
+		if floor := r.floors[s.log].End; s.log.Cut.End < floor {
+			invariant.Violated("BA-7: %s ends at offset %d, and in an earlier backup at %d", s, s.log.Cut.End, floor)
+		}
+		if s.mayLackRecords(late[i].offset) {
+			r.plan.lack(s.omissionf(remedyWhole, "was compacted with later records before it was copied"))
+		}
+		if late[i].doubtful >= s.log.Cut.End {
+			r.plan.lack(s.omissionf(remedyWhole, "ends at a timestamp that is %d ms after that time, but the batches "+
+				"at offsets %d to %d may have been written before", late[i].ms-r.ms, s.log.Cut.End, late[i].doubtful))
 		}
 	}
-	earlier.Offsets = c.offsets()
-	return earlier, append(inexact, earlier.findDeletedInput(s.Offsets)...), nil
+	r.plan.Snapshot.Offsets = c.offsets()
+	return nil
 }
 
-// scanUntil observes the batches in the current cut of a log. It returns the offset of the first batch outside
-// transactions that is later than ms, or the end of the cut.
-func (c *cutter) scanUntil(s *scan, ms int64, read Reader) (firstLate int64, err error) {
-	cut := &s.log.Cut
-	firstLate = cut.End
+// isPlain reports whether a chunk has neither transactions nor group offsets.
+func (s *scan) isPlain(c *Chunk) bool { return !c.Transactional && s.topic.IsRestored() }
+
+// scanLog observes the batches in the current cut of a log.
+func (r *rewind) scanLog(c *cutter, s *scan) (lateBatch, error) {
+	cut, floor := &s.log.Cut, r.floors[s.log]
+	late := lateBatch{offset: cut.End, doubtful: -1}
+	s.end = max(s.end, floor.End)
 	for i := range s.log.Chunks {
 		chunk := &s.log.Chunks[i]
-		plain := !chunk.Transactional && s.topic.IsRestored()
+		plain, isLate := s.isPlain(chunk), chunk.Base > late.offset
 		switch {
-		case chunk.Base >= cut.End, plain && chunk.Base > firstLate:
+		case chunk.Base >= cut.End, plain && isLate && chunk.MinTimestamp > r.ms:
 			continue
-		case plain && chunk.MaxTimestamp <= ms:
+		case plain && !isLate && (chunk.MaxTimestamp <= r.ms || chunk.Next <= floor.End):
 			s.end = max(s.end, chunk.Next)
 			continue
 		}
 
-		batches, err := read(chunk)
+		batches, err := r.archive.Read(chunk)
 		if err != nil {
-			return 0, err
+			return late, err
 		}
 		for _, b := range batches {
 			if !cut.keeps(b) {
 				continue
 			}
-			seed := b.MaxTimestamp() <= ms
-			if !b.Transactional() && !seed && b.NextOffset() > s.log.Start {
-				firstLate = min(firstLate, b.BaseOffset())
+			seed := b.MaxTimestamp() <= r.ms || floor.keeps(b)
+			if !b.Transactional() && b.NextOffset() > max(s.log.Start, floor.End) {
+				r.checkTime(b, &late)
+				seed = b.BaseOffset() < late.offset
 			}
-			if err := c.observe(s, b, seed && (b.Transactional() || b.BaseOffset() < firstLate)); err != nil {
-				return 0, err
+			if err := c.observe(s, b, seed); err != nil {
+				return late, err
 			}
 		}
 	}
-	return firstLate, nil
+	return late, nil
+}
+
+// checkTime updates late for the next batch outside transactions and the floor.
+func (r *rewind) checkTime(b record.Batch, late *lateBatch) {
+	if b.BaseOffset() < late.offset && b.MaxTimestamp() > r.ms {
+		late.offset, late.ms = b.BaseOffset(), b.MaxTimestamp()
+		if late.ms > r.laterMs+maxCutMs {
+			late.doubtful = late.offset
+		}
+	}
+	if b.BaseOffset() >= late.offset && firstTimestamp(b) <= min(r.ms, late.ms-maxDisorderMs) {
+		late.doubtful = b.BaseOffset()
+	}
 }
 
 // narrowCut replaces the cut of a log with the part of it that the scan has chosen.
@@ -113,19 +151,7 @@ func (s *scan) mayLackRecords(firstLate int64) bool {
 	}
 	// The records that a gap at the end of the cut once had may have been seeds.
 	reach := max(s.log.Cut.End, leftOut)
-	return slices.ContainsFunc(s.log.Gaps, func(g Gap) bool { return g.First < reach && leftOut < g.Below })
-}
-
-// findDeletedInput describes the logs that no longer have records which a group has consumed since the time of s. later
-// has the offsets after that.
-func (s *Snapshot) findDeletedInput(later []Offset) (inexact []string) {
-	for _, now := range later {
-		_, l := s.locate(&now)
-		i, found := slices.BinarySearchFunc(s.Offsets, now, compareOffsets)
-		if found && l != nil && s.Offsets[i].Offset < min(l.Start, now.Offset) {
-			inexact = append(inexact, fmt.Sprintf("%s-%d starts at offset %d, but group %q was then at %d",
-				now.Topic, now.Partition, l.Start, now.Group, s.Offsets[i].Offset))
-		}
-	}
-	return inexact
+	return slices.ContainsFunc(s.log.Gaps, func(g Gap) bool {
+		return g.First < reach && (leftOut < g.Below || g.Below == 0)
+	})
 }

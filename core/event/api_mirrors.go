@@ -185,4 +185,6 @@ type ReportBackup struct {
 
 	TimeMs    int64 `wire:"1"` // the present time, or that of a complete backup's cut, in Unix milliseconds
 	Completed bool  `wire:"2"`
+	// Partial is set by a backup in progress which knows that ACLs hide topics from it.
+	Partial bool `wire:"3"`
 }

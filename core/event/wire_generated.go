@@ -1067,6 +1067,7 @@ func (m *ReplicaLogDir) WireFields(c *wire.Codec) {
 func (m *ReportBackup) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.TimeMs, wire.Int)
 	wire.Field(c, 2, &m.Completed, wire.Bool)
+	wire.Field(c, 3, &m.Partial, wire.Bool)
 }
 func (*ReportBackup) WireName() string { return "ReportBackup" }
 func (*ReportBackup) body()            {}

@@ -308,6 +308,9 @@ const (
 	BackupIgnoresInput      // a transaction is kept without the transactions that it has read
 	BackupIgnoresCompaction // a cut is accepted although later records have displaced earlier ones
 	BackupMissesTombstones  // a copy continues although the tombstones after it have expired
+	BackupHidesOmission     // a backup does not list the partitions that it has given up
+	BackupForgetsDeleted    // a restore to a time starts each log where the next backup does
+	BackupKeepsOldStart     // a copy keeps its start although the log start offset has decreased
 
 	// Outdated participants, lifetimes and administrative requests.
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group

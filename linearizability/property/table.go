@@ -413,7 +413,8 @@ var table = []Property{
 		Statement: "A cut that has a transaction has the committed records below the offsets that it commits."},
 	{Name: BackupOffsets, KillsMutants: true,
 		Statement: "A restored group offset is the last one that the cut commits, and at most the end of its log."},
-	{Name: BackupProgress, KillsMutants: true, Statement: "A backup succeeds once the faults have ended."},
+	{Name: BackupProgress, KillsMutants: true,
+		Statement: "A backup succeeds once the faults have ended, and lacks only what damage has made unreadable."},
 	{Name: PoolShare, KillsMutants: true,
 		Statement: "A principal holds at most its share of a coordinator's groups or transactional IDs, also after " +
 			"a failover."},

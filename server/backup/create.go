@@ -45,7 +45,8 @@ func (r *Repository) retry(ctx context.Context, c Cluster, attempt func(context.
 		defer cancel()
 		err := attempt(limited)
 		code, isCode := errors.AsType[*kerr.Error](err)
-		final := isCode && !code.Retriable || errors.Is(err, access.ErrNoExport)
+		final := isCode && !code.Retriable || errors.Is(err, access.ErrNoExport) ||
+			errors.Is(err, backup.ErrOtherCluster)
 		switch {
 		case err == nil || final || ctx.Err() != nil:
 			return false, err
@@ -62,11 +63,13 @@ type CreateOptions struct {
 	Rate         int64 // bytes per second; 0 for no limit
 	Full         bool  // copy everything, and share no object with earlier backups
 	WithoutUsers bool
+	Exclude      func(topic string) bool // see backup.Config
 }
 
 // Created is the result of Create.
 type Created struct {
 	Summary
+	Omissions
 	Resumed bool     `json:"resumed"` // it continued an interrupted backup
 	Notes   []string `json:"notes,omitempty"`
 }
@@ -88,7 +91,7 @@ type creation struct {
 }
 
 // Create adds a backup of the cluster. It copies only what the previous backup, or an interrupted one, lacks. After an
-// error, the earlier backups are unchanged.
+// error, the earlier backups are unchanged. A partial backup is not an error.
 func (r *Repository) Create(ctx context.Context, cluster Cluster, options CreateOptions) (*Created, error) {
 	if err := r.checkLocation(ctx); err != nil {
 		return nil, err
@@ -115,13 +118,15 @@ func (r *Repository) Create(ctx context.Context, cluster Cluster, options Create
 		return nil, err
 	}
 	if err := c.copyAndCommit(); err != nil {
-		if c.manifest.Summary.NewBytes > 0 && c.checkpoint() == nil {
+		if c.manifest.Summary.NewBytes > 0 && !errors.Is(err, backup.ErrOtherCluster) && c.checkpoint() == nil {
 			err = fmt.Errorf("%w\nThe next backup without --full continues from what has been copied", err)
 		}
 		c.uploader.running.Wait()
 		return nil, err
 	}
-	c.announce()
+	if !c.result.Partial {
+		c.announce()
+	}
 	return &c.result, nil
 }
 
@@ -138,7 +143,8 @@ func (c *creation) loadBase() error {
 	}
 	previous := c.manifest.Summary.Previous
 	if c.options.Full {
-		return c.loadCluster(previous)
+		c.manifest.Snapshot.Cluster, err = r.readOwner(c.ctx, ids)
+		return err
 	}
 
 	base, err := r.readManifest(c.ctx, checkpointKey)
@@ -160,19 +166,6 @@ func (c *creation) loadBase() error {
 	c.manifest.Snapshot = base.Snapshot
 	c.manifest.Snapshot.Offsets = nil
 	return c.dropLostLogs()
-}
-
-// loadCluster takes only the cluster's ID from the previous backup, if there is one and it can be read.
-func (c *creation) loadCluster(previous string) error {
-	if previous == "" {
-		return nil
-	}
-	summary, err := c.repository.readSummary(c.ctx, previous)
-	c.manifest.Snapshot.Cluster = summary.Cluster
-	if errors.Is(err, ErrDamaged) {
-		return nil
-	}
-	return err
 }
 
 // dropLostLogs makes the backup copy again each log for which the base refers to a missing object.
@@ -210,6 +203,9 @@ func (c *creation) readAccess() error {
 		if err == nil {
 			m.Quotas, err = access.ReadQuotas(ctx, cl)
 		}
+		if err == nil {
+			err = c.confirmCluster(ctx, cl)
+		}
 		return err
 	})
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
@@ -219,7 +215,7 @@ func (c *creation) readAccess() error {
 }
 
 func (c *creation) copyAndCommit() error {
-	cfg := backup.Config{FetchBytes: maxFetch, RetryFor: event.Time(c.repository.RetryFor)}
+	cfg := backup.Config{FetchBytes: maxFetch, RetryFor: event.Time(c.repository.RetryFor), Exclude: c.options.Exclude}
 	if rate := c.options.Rate; rate > 0 {
 		cfg.FetchBytes = int32(min(max(rate/fetchesPerSecond, minFetch), maxFetch))
 	}
@@ -269,6 +265,7 @@ func (c *creation) commit() error {
 		return fmt.Errorf("another process has written backup %s: repeat the command", m.Summary.ID)
 	}
 	c.result.Summary = m.Summary
+	c.result.Omissions = omissionsOf(&m.Snapshot)
 	_ = store.Delete(c.ctx, []string{checkpointKey}) // The next backup ignores it, because this one is newer.
 	return nil
 }
@@ -304,18 +301,21 @@ func (c *creation) checkpoint() error {
 	})
 }
 
-// Call implements backup.Environment.
+// Call implements backup.Environment. It also asks each broker for its cluster, because the client reconnects by
+// itself, and another cluster may have the same address and topics.
 func (c *creation) Call(calls []backup.Call) ([]event.MirrorResult, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.cluster.Timeout)
 	defer cancel()
 	results := make([]event.MirrorResult, len(calls))
+	identities := make([]error, len(calls))
 	var all sync.WaitGroup
 	for i, call := range calls {
+		var to kmsg.Requestor = c.cluster.Client
+		if call.Broker != event.NoNode {
+			to = c.cluster.Client.Broker(int(call.Broker))
+			all.Go(func() { identities[i] = c.confirmCluster(ctx, to) })
+		}
 		all.Go(func() {
-			var to kmsg.Requestor = c.cluster.Client
-			if call.Broker != event.NoNode {
-				to = c.cluster.Client.Broker(int(call.Broker))
-			}
 			if resp, err := to.Request(ctx, protocol.EncodeBackup(call.Request)); err != nil {
 				results[i].Error = err.Error()
 			} else {
@@ -324,6 +324,14 @@ func (c *creation) Call(calls []backup.Call) ([]event.MirrorResult, error) {
 		})
 	}
 	all.Wait()
+	for i, err := range identities {
+		if errors.Is(err, backup.ErrOtherCluster) {
+			return nil, err
+		}
+		if err != nil {
+			results[i] = event.MirrorResult{Error: err.Error()}
+		}
+	}
 	return results, c.ctx.Err()
 }
 

@@ -61,6 +61,32 @@ type Summary struct {
 	// Bytes is the size of the batches that the backup refers to, and NewBytes that of those which it has copied.
 	Bytes    int64 `json:"bytes"`
 	NewBytes int64 `json:"new_bytes"`
+	// Partial is set if the backup has given up anything. ExcludedTopics counts what the operator has left out.
+	Partial        bool `json:"partial"`
+	ExcludedTopics int  `json:"excluded_topics"`
+}
+
+// Omissions lists what a backup or a restore does not have.
+type Omissions struct {
+	Missing  []backup.Omission `json:"missing,omitempty"`
+	Excluded []string          `json:"excluded,omitempty"` // topics that the operator has left out of the backup
+}
+
+func omissionsOf(s *backup.Snapshot) Omissions { return Omissions{s.Missing, s.Excluded} }
+
+// Lines describes the first few omissions.
+func (o Omissions) Lines() (lines []string) {
+	for _, missing := range o.Missing[:min(len(o.Missing), maxProblems)] {
+		lines = append(lines, "missing: "+missing.String())
+	}
+	if n := len(o.Missing) - maxProblems; n > 0 {
+		lines = append(lines, fmt.Sprintf("missing: %d more, which --output json lists", n))
+	}
+	if n := len(o.Excluded); n > 0 {
+		lines = append(lines,
+			fmt.Sprintf("excluded: %d topic(s), such as %s", n, strings.Join(o.Excluded[:min(n, maxProblems)], ", ")))
+	}
+	return lines
 }
 
 // manifest is all of a backup but its batches.
@@ -86,6 +112,7 @@ func (m *manifest) chunks(f func(t *backup.Topic, partition int, c *backup.Chunk
 // summarize fills in the counts of the summary.
 func (m *manifest) summarize() {
 	s := &m.Summary
+	s.Partial, s.ExcludedTopics = len(m.Snapshot.Missing) > 0, len(m.Snapshot.Excluded)
 	s.Cluster, s.Time = m.Snapshot.Cluster, time.UnixMilli(m.Snapshot.TimeMs).UTC()
 	s.Users, s.ACLs, s.Quotas, s.Groups = len(m.Users), len(m.ACLs), len(m.Quotas), countGroups(m.Snapshot.Offsets)
 	for _, t := range m.Snapshot.Topics {

@@ -16,11 +16,13 @@ import (
 const deletesPerRequest = 1000
 
 // PruneOptions select the backups to remove: those in IDs if there are any, and otherwise each that no rule keeps.
+// Without IDs and rules, no backup is removed.
 type PruneOptions struct {
-	IDs       []string
-	KeepLast  int       // the newest backups to keep; the rules keep at least one
-	KeepSince time.Time // the zero value keeps none
-	DryRun    bool
+	IDs        []string
+	KeepLast   int       // see backup.Rules
+	KeepSince  time.Time // the zero value keeps none
+	Unfinished bool      // also discard what an interrupted backup has copied
+	DryRun     bool
 }
 
 // Pruned is the result of Prune.
@@ -28,9 +30,10 @@ type Pruned struct {
 	Removed []string `json:"removed"`
 	Kept    []string `json:"kept"`
 	// Objects and Bytes count the data objects that nothing refers to any longer.
-	Objects int   `json:"objects"`
-	Bytes   int64 `json:"bytes"`
-	DryRun  bool  `json:"dry_run"`
+	Objects int      `json:"objects"`
+	Bytes   int64    `json:"bytes"`
+	DryRun  bool     `json:"dry_run"`
+	Notes   []string `json:"notes,omitempty"`
 }
 
 // Prune removes backups, and then the data objects that neither the others nor the checkpoint refer to. It removes
@@ -53,6 +56,9 @@ func (r *Repository) Prune(ctx context.Context, o PruneOptions) (*Pruned, error)
 	for _, id := range result.Removed {
 		manifests = append(manifests, manifestKey(id))
 	}
+	if o.Unfinished {
+		manifests = append(manifests, checkpointKey)
+	}
 	// The manifests go first, so that an interruption leaves no backup without its data.
 	for _, keys := range [][]string{manifests, unused} {
 		for part := range slices.Chunk(keys, deletesPerRequest) {
@@ -67,12 +73,23 @@ func (r *Repository) Prune(ctx context.Context, o PruneOptions) (*Pruned, error)
 	return result, nil
 }
 
-func (o *PruneOptions) keeps(ids []string, i int) bool {
-	if len(o.IDs) > 0 {
-		return !slices.Contains(o.IDs, ids[i])
+// decide returns the verdict for each backup.
+func (r *Repository) decide(ctx context.Context, ids []string, o PruneOptions) (verdicts []backup.Verdict, _ error) {
+	rules := backup.Rules{Last: o.KeepLast}
+	if !o.KeepSince.IsZero() {
+		rules.Since = o.KeepSince.UTC().Format(idLayout)
 	}
-	isRecent := !o.KeepSince.IsZero() && ids[i] >= o.KeepSince.UTC().Format(idLayout)
-	return isRecent || i >= len(ids)-max(o.KeepLast, 1)
+	if len(o.IDs) > 0 || rules == (backup.Rules{}) {
+		for _, id := range ids {
+			verdicts = append(verdicts, backup.Verdict{Selected: !slices.Contains(o.IDs, id)})
+		}
+		return verdicts, nil
+	}
+	headers, err := r.readHeaders(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	return backup.PlanPrune(&archive{ctx: ctx, repository: r}, headers, rules)
 }
 
 // planPrune returns the result of a prune, and the data objects that it deletes.
@@ -81,10 +98,15 @@ func (r *Repository) planPrune(ctx context.Context, o PruneOptions) (result *Pru
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := requireIDs(ids, o.IDs...); err != nil {
+	sizes, err := r.readInventory(ctx)
+	if err != nil {
 		return nil, nil, err
 	}
-	sizes, err := r.readInventory(ctx)
+	hasLeftovers := len(o.IDs) == 0 && (len(sizes) > 0 || o.Unfinished)
+	if err := requireIDs(ids, o.IDs...); err != nil && !hasLeftovers {
+		return nil, nil, err
+	}
+	verdicts, err := r.decide(ctx, ids, o)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,7 +114,10 @@ func (r *Repository) planPrune(ctx context.Context, o PruneOptions) (result *Pru
 	unreferenced := maps.Clone(sizes)
 	keep := func(_ *backup.Topic, _ int, c *backup.Chunk) { delete(unreferenced, c.Object) }
 	for i, id := range ids {
-		if !o.keeps(ids, i) {
+		v := verdicts[i]
+		if !v.Selected && v.Needed != "" {
+			result.Notes = append(result.Notes, fmt.Sprintf("backup %s is kept, because %s", id, v.Needed))
+		} else if !v.Selected {
 			if _, err := r.readSummary(ctx, id); err != nil && !errors.Is(err, ErrDamaged) {
 				return nil, nil, err
 			}
@@ -100,7 +125,7 @@ func (r *Repository) planPrune(ctx context.Context, o PruneOptions) (result *Pru
 			continue
 		}
 		m, err := r.readManifest(ctx, manifestKey(id))
-		if err == nil && i == len(ids)-1 && len(o.IDs) == 0 { // An older backup may be the only one that works.
+		if err == nil && v.Needed != "" { // An older backup may be the only one that works.
 			err = sizes.checkAll(m)
 		}
 		if errors.Is(err, ErrDamaged) {
@@ -113,9 +138,14 @@ func (r *Repository) planPrune(ctx context.Context, o PruneOptions) (result *Pru
 		result.Kept = append(result.Kept, id)
 	}
 
+	newest := ""
+	if len(ids) > 0 {
+		newest = ids[len(ids)-1]
+	}
 	switch m, err := r.readManifest(ctx, checkpointKey); {
-	case err == nil && m.Summary.Previous == ids[len(ids)-1]:
+	case err == nil && m.Summary.Previous == newest && !o.Unfinished:
 		m.chunks(keep)
+		result.Notes = append(result.Notes, "the data of an interrupted backup is kept; --unfinished removes it")
 	case err != nil && !errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, ErrDamaged):
 		return nil, nil, err
 	}

@@ -69,3 +69,40 @@ func TestCreate_RefusesALocationWithOtherContent(t *testing.T) {
 		}
 	}
 }
+
+func TestPrune_RemovesLeftoversWithoutABackup(t *testing.T) {
+	const saved, abandoned = testRun + "00000000", testRun + "00000001"
+	r, m := repositoryWith(t, saved, abandoned, "data/notes"), exampleManifest()
+	m.Snapshot.Topics[0].Logs[0].Chunks[0].Object = saved
+	putManifest(t, r, checkpointKey, m)
+	for _, o := range []PruneOptions{{KeepLast: 1}, {Unfinished: true}} {
+		if got, err := r.Prune(t.Context(), o); err != nil || got.Objects != 1 {
+			t.Errorf("%+v gives %+v, %v; want one object", o, got, err)
+		}
+	}
+	if left, err := r.Store.List(t.Context(), "", "", 0); err != nil || len(left) != 1 || left[0].Key != "data/notes" {
+		t.Errorf("the location has %v, %v", left, err)
+	}
+	if _, err := r.Prune(t.Context(), PruneOptions{KeepLast: 1}); !errors.Is(err, ErrNotFound) {
+		t.Errorf("a location with nothing of a backup gives %v", err)
+	}
+}
+
+func putManifest(t *testing.T, r *Repository, key string, m *manifest) {
+	data, err := m.encode()
+	if err == nil {
+		err = r.Store.Put(t.Context(), key, data, objectstore.PutOptions{})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestCreate_KnowsTheOwnerDespiteADamagedManifest(t *testing.T) {
+	r := repositoryWith(t, manifestKey("20300131T100000Z"))
+	putManifest(t, r, manifestKey(testID), &manifest{Summary: Summary{Cluster: "east"}})
+	c := &creation{ctx: t.Context(), repository: r, options: CreateOptions{Full: true}}
+	if err := c.loadBase(); err != nil || c.manifest.Snapshot.CheckCluster("west") == nil {
+		t.Errorf("a full backup accepts another cluster; error %v", err)
+	}
+}

@@ -26,11 +26,11 @@ const (
 )
 
 // ErrInexact is wrapped by the error for a time whose state the backup may not have completely.
-var ErrInexact = errors.New("the backup may lack records of that time")
+var ErrInexact = errors.New("the backups may lack records of that time")
 
 // RestoreOptions modify Restore.
 type RestoreOptions struct {
-	// ID names the backup. If it is "", Restore uses the oldest backup that reaches Until, or else that of an
+	// ID names the backup. If it is "", Restore uses the backups before and after Until, or else that of an
 	// unfinished restore with the same options, or else the newest.
 	ID string
 	// Topics, if there are any, are restored into a cluster that may be in use, with their groups' offsets. Otherwise
@@ -58,6 +58,10 @@ type Restored struct {
 	Quotas  int             `json:"quotas"`
 	Notes   []string        `json:"notes,omitempty"`
 	DryRun  bool            `json:"dry_run"`
+
+	Earlier []string `json:"earlier_backups,omitempty"` // the IDs of the other backups that were used
+	Partial bool     `json:"partial"`                   // Missing is not empty
+	Omissions
 }
 
 // RestoredTopic describes a topic. Records and Bytes include aborted transactions, and omit what an interrupted
@@ -97,9 +101,6 @@ func (r *Repository) Restore(ctx context.Context, cluster Cluster, options Resto
 		return nil, err
 	}
 	if err := x.selectAccess(ctx); err != nil {
-		return nil, err
-	}
-	if err := x.rewind(ctx); err != nil {
 		return nil, err
 	}
 	x.noteRetention()
@@ -156,74 +157,78 @@ func (x *restoration) note(format string, args ...any) {
 	x.result.Notes = append(x.result.Notes, fmt.Sprintf(format, args...))
 }
 
-// chooseBackup returns the ID of the backup to restore.
-func (x *restoration) chooseBackup(ctx context.Context) (string, error) {
+// plan returns what to restore, and the manifest of the newest backup that it uses.
+func (x *restoration) plan(ctx context.Context) (*backup.Plan, *manifest, error) {
 	r, o := x.repository, &x.options
 	ids, err := r.ids(ctx)
+	if err == nil && o.ID != "" {
+		err = requireIDs(ids, o.ID)
+	}
+	if err := cmp.Or(err, requireIDs(ids)); err != nil {
+		return nil, nil, err
+	}
+	headers, err := r.readHeaders(ctx, ids)
 	if err != nil {
-		return "", err
+		return nil, nil, err
 	}
-	if o.ID != "" {
-		return o.ID, requireIDs(ids, o.ID)
+	req := backup.Request{Backup: o.ID, Selects: o.selects}
+	if !o.Until.IsZero() {
+		req.UntilMs = new(o.Until.UnixMilli())
 	}
-	if err := requireIDs(ids); err != nil {
-		return "", err
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	a := &archive{ctx: ctx, repository: r}
+	plan, err := backup.PlanRestore(a, headers, req)
+	if err != nil {
+		return nil, nil, err
 	}
-	for _, id := range ids[:len(ids)-1] {
-		// An ID is never earlier than the second of its backup.
-		if !o.Until.IsZero() && id >= o.Until.UTC().Format(idLayout) {
-			if s, err := r.readSummary(ctx, id); err != nil || !s.Time.Before(o.Until) {
-				return id, err
-			}
-		}
-	}
-	return ids[len(ids)-1], nil
+	m, err := a.manifest(plan.Backups[0])
+	return plan, m, err
 }
 
-// load reads the manifest, keeps the selected parts of it, and checks that their objects exist.
+// selects is the Selects of a backup.Request.
+func (o *RestoreOptions) selects(topic string) bool {
+	switch {
+	case topic == metadata.OffsetsTopic:
+		return !slices.Contains(o.Without, PartOffsets)
+	case len(o.Topics) > 0:
+		return slices.Contains(o.Topics, topic)
+	}
+	return !strings.HasPrefix(topic, mirror.CanaryTopicPrefix) // the target may have its own canary
+}
+
+// load chooses what to restore, and checks that its objects exist.
 func (x *restoration) load(ctx context.Context) error {
 	o := &x.options
-	id, err := x.chooseBackup(ctx)
+	plan, m, err := x.plan(ctx)
 	if err != nil {
 		return err
 	}
-	m, err := x.repository.readManifest(ctx, manifestKey(id))
-	if err != nil {
-		return err
-	}
+	m.Snapshot = *plan.Snapshot
+	m.Snapshot.Topics = slices.DeleteFunc(m.Snapshot.Topics, func(t *backup.Topic) bool { return !t.IsRestored() })
+	id, withOffsets := plan.Backups[0], o.selects(metadata.OffsetsTopic)
 	for _, name := range o.Topics {
-		if t := m.Snapshot.Topic(name); t == nil || !t.IsRestored() {
-			return fmt.Errorf("backup %s has no topic %q: if it was deleted, choose an earlier one with --backup",
+		if m.Snapshot.Topic(name) == nil {
+			return fmt.Errorf(
+				"backup %s has no topic %q: if it was deleted or left out, choose an earlier one with --backup",
 				id, name)
 		}
 	}
-	if !o.Until.Before(m.Summary.Time) {
-		o.Until = time.Time{}
+	x.manifest = m
+	x.result = Restored{
+		Backup: id, Earlier: plan.Backups[1:], Time: time.UnixMilli(m.Snapshot.TimeMs).UTC(), Notes: plan.Notes,
+		Partial: len(m.Snapshot.Missing) > 0, Omissions: omissionsOf(&m.Snapshot), DryRun: o.DryRun,
 	}
-	selected := func(name string) bool {
-		if len(o.Topics) > 0 {
-			return slices.Contains(o.Topics, name)
-		}
-		return !strings.HasPrefix(name, mirror.CanaryTopicPrefix) // the target may have its own canary
+	if x.result.Partial && !o.Until.IsZero() && !o.AllowInexact {
+		return fmt.Errorf("%w:\n  %s\nNothing was changed. Restore what backup %s can give with --allow-inexact, or a "+
+			"whole backup with --backup", ErrInexact, strings.Join(x.result.Lines(), "\n  "),
+			strings.Join(plan.Backups, " and "))
 	}
-	withOffsets := !slices.Contains(o.Without, PartOffsets)
-	m.Snapshot.Topics = slices.DeleteFunc(m.Snapshot.Topics, func(t *backup.Topic) bool {
-		if t.IsRestored() {
-			return !selected(t.Name)
-		}
-		return o.Until.IsZero() || !withOffsets
-	})
-	m.Snapshot.Offsets = slices.DeleteFunc(m.Snapshot.Offsets, func(offset backup.Offset) bool {
-		return !selected(offset.Topic) || !withOffsets
-	})
 
-	x.manifest, x.result = m, Restored{Backup: id, Time: cmp.Or(o.Until, m.Summary.Time).UTC(), DryRun: o.DryRun}
-	var identity []string // A restore must not continue one that has written other batches.
+	identity := slices.Clone(x.result.Earlier) // A restore must not continue one that has written other batches.
 	for _, t := range m.Snapshot.Topics {
-		if t.IsRestored() {
-			x.topics = append(x.topics, &targetTopic{source: t, name: cmp.Or(o.As, t.Name)})
-			identity = append(identity, t.Name, t.ID.String())
-		}
+		x.topics = append(x.topics, &targetTopic{source: t, name: cmp.Or(o.As, t.Name)})
+		identity = append(identity, t.Name, t.ID.String())
 	}
 	identity = append(identity, o.As, fmt.Sprint(x.result.Time.UnixMilli(), withOffsets || o.Until.IsZero()))
 	x.mirror = fmt.Sprintf("%s%s-%08x", mirrorPrefix, id, record.Checksum([]byte(strings.Join(identity, " "))))
@@ -233,62 +238,6 @@ func (x *restoration) load(ctx context.Context) error {
 		return err
 	}
 	return sizes.checkAll(m)
-}
-
-// rewind moves the cut back to the requested time.
-func (x *restoration) rewind(ctx context.Context) error {
-	if x.options.Until.IsZero() {
-		return nil
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	read := x.untilReader(ctx)
-	earlier, inexact, err := x.manifest.Snapshot.Until(x.options.Until.UnixMilli(), read)
-	if err != nil {
-		return err
-	}
-	if len(inexact) > maxProblems {
-		inexact = append(inexact[:maxProblems], fmt.Sprintf("and %d more", len(inexact)-maxProblems))
-	}
-	if len(inexact) > 0 && !x.options.AllowInexact {
-		return fmt.Errorf("%w:\n  %s\nRestore a whole backup, or accept that with --allow-inexact",
-			ErrInexact, strings.Join(inexact, "\n  "))
-	}
-	x.result.Notes = append(x.result.Notes, inexact...)
-	x.manifest.Snapshot = *earlier
-	for _, t := range x.topics {
-		t.source = earlier.Topic(t.source.Name)
-	}
-	return nil
-}
-
-// untilReader returns the reader for backup.Snapshot.Until. It reads ahead the chunks that Until needs for any time.
-func (x *restoration) untilReader(ctx context.Context) backup.Reader {
-	var ahead []*backup.Chunk
-	x.manifest.chunks(func(t *backup.Topic, partition int, c *backup.Chunk) {
-		if (c.Transactional || !t.IsRestored()) && c.Base < t.Logs[partition].Cut.End {
-			ahead = append(ahead, c)
-		}
-	})
-	stream, bytes := x.repository.newChunkReader().stream(ctx, ahead), int64(0)
-	var last *chunkRead
-	var buffer []byte
-	return func(c *backup.Chunk) (_ []record.Batch, err error) {
-		bytes += c.Size
-		x.repository.report(Progress{Bytes: bytes})
-		if len(ahead) == 0 || ahead[0] != c {
-			return x.repository.readChunk(ctx, c, &buffer)
-		}
-		ahead = ahead[1:]
-		if last != nil {
-			last.release()
-		}
-		last, err = stream.next(ctx)
-		if err != nil {
-			return nil, err
-		}
-		return last.batches, last.err
-	}
 }
 
 // selectAccess keeps the users, ACLs and quotas that are wanted and that the cluster lacks.

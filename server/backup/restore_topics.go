@@ -99,6 +99,9 @@ func (x *restoration) checkTarget(ctx context.Context) (state string, err error)
 		t.replicas = cmp.Or(x.options.Replicas, max(min(t.source.Replicas, len(view.Brokers)), 1))
 		t.configs = map[string]string{}
 		maps.Copy(t.configs, t.source.Configs)
+		if limit, raised := t.source.RetentionLimit(); raised {
+			t.configs[backup.RetentionBytes] = strconv.FormatInt(limit, 10)
+		}
 		if t.name != metadata.SchemasTopic {
 			maps.Copy(t.configs, x.options.Configs)
 		}
@@ -174,9 +177,16 @@ func (x *restoration) validateTopic(ctx context.Context, t *targetTopic) (*kmsg.
 	return &resp.Topics[0], admin.ResponseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }
 
-// noteRetention warns of the topics whose retention would delete restored records at once.
+// noteRetention warns of the topics whose retention would delete restored records at once, or was raised to
+// prevent that.
 func (x *restoration) noteRetention() {
 	for _, t := range x.topics {
+		const key = backup.RetentionBytes
+		if limit, raised := t.source.RetentionLimit(); raised && x.options.Configs[key] == "" {
+			x.note("topic %s gets %s=%d, because its backup also has replaced or deleted records; set it back to %s "+
+				"once those are compacted or no longer needed",
+				t.name, key, limit, cmp.Or(t.source.Configs[key], t.source.Inherited[key]))
+		}
 		config := func(key string) string { return cmp.Or(t.configs[key], t.source.Inherited[key]) }
 		ms, err := strconv.ParseInt(config("retention.ms"), 10, 64)
 		if err != nil || ms < 0 || !strings.Contains(config("cleanup.policy"), "delete") {

@@ -16,6 +16,8 @@ type Verdict struct {
 	ID       string   `json:"id"`
 	Bytes    int64    `json:"bytes"`
 	Problems []string `json:"problems"` // empty if the backup can be restored
+	Partial  bool     `json:"partial"`
+	Omissions
 }
 
 // Verify reads everything that the named backups refer to, or all backups if there are no names. It reads shared
@@ -81,6 +83,7 @@ func (r *Repository) verifyChunks(ctx context.Context, m *manifest, checked map[
 
 func verdictOf(id string, m *manifest, checked map[backup.Chunk]error) Verdict {
 	v, problems := Verdict{ID: id, Problems: []string{}}, 0
+	v.Partial, v.Omissions = m.Summary.Partial, omissionsOf(&m.Snapshot)
 	m.chunks(func(t *backup.Topic, partition int, c *backup.Chunk) {
 		v.Bytes += c.Size
 		if err := inChunk(checked[*c], t.Name, partition, c); err != nil {

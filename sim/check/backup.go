@@ -41,8 +41,9 @@ func attachBackups(r *run) world.Hooks {
 		},
 		OnEnd: func(w *world.World, _ *world.Result) {
 			h.build(w.Ledger())
-			for i, b := range w.Backups() {
-				checkBackup(w, h, b, i+1)
+			var earlier []*restore
+			for _, b := range w.Backups() {
+				earlier = append(earlier, checkBackup(w, h, b, earlier))
 			}
 		},
 	}
@@ -57,21 +58,89 @@ func (h *backupHistory) noteCommits(path ledger.Path, now event.Time) {
 	}
 }
 
-func checkBackup(w *world.World, h *backupHistory, b workload.Backup, number int) {
+// checkBackup checks a backup, given the restores of those before it, and returns its own.
+func checkBackup(w *world.World, h *backupHistory, b workload.Backup, earlier []*restore) *restore {
+	number := len(earlier) + 1
 	whole := &restore{w: w, history: h, backup: b, snapshot: b.Snapshot, name: fmt.Sprint("backup ", number)}
 	whole.check()
-	for i := 0; i < untilsPerBackup && len(whole.markerTimes) > 0; i++ {
-		ms := whole.markerTimes[rand.Mix2(uint64(number), uint64(i))%uint64(len(whole.markerTimes))]
-		earlier, inexact, err := b.Snapshot.Until(ms, whole.read)
+	archive := backupArchive(append(slices.Clip(earlier), whole))
+	times := []int64{b.Snapshot.TimeMs - 1}
+	for i := 1; i < untilsPerBackup && len(whole.markerTimes) > 0; i++ {
+		times = append(times, whole.markerTimes[rand.Mix2(uint64(number), uint64(i))%uint64(len(whole.markerTimes))])
+	}
+	for _, ms := range times {
+		if ms >= b.Snapshot.TimeMs {
+			continue
+		}
+		req := backup.Request{Backup: whole.name, UntilMs: &ms, Selects: func(string) bool { return true }}
+		plan, err := backup.PlanRestore(archive, archive.headers(), req)
 		if err != nil {
 			w.Fail(property.BackupContent, whole.name+": "+err.Error())
-			return
+			break
+		}
+		if plan.Backups[0] != whole.name { // It is the time of an earlier backup, which has been checked.
+			continue
 		}
 		part := &restore{
-			w: w, history: h, backup: b, snapshot: earlier, whole: whole, inexact: len(inexact) > 0,
+			w: w, history: h, backup: b, snapshot: plan.Snapshot, whole: whole,
 			name: fmt.Sprint(whole.name, " until ", ms),
 		}
 		part.check()
+		for _, before := range slices.Backward(earlier) {
+			if before.snapshot.TimeMs <= ms {
+				part.checkIncludes(before)
+				break
+			}
+		}
+	}
+	return whole
+}
+
+// backupArchive is the backup.Archive of some backups, oldest first. Their names are their IDs.
+type backupArchive []*restore
+
+func (a backupArchive) headers() (headers []backup.Header) {
+	for _, r := range a {
+		s := r.snapshot
+		headers = append(headers,
+			backup.Header{ID: r.name, Cluster: s.Cluster, TimeMs: s.TimeMs, Partial: len(s.Missing) > 0})
+	}
+	return headers
+}
+
+func (a backupArchive) Load(id string) (*backup.Snapshot, error) {
+	return a[slices.IndexFunc(a, func(r *restore) bool { return r.name == id })].snapshot, nil
+}
+
+func (a backupArchive) Read(c *backup.Chunk) ([]record.Batch, error) { return a[0].read(c) }
+func (backupArchive) ReadAhead([]*backup.Chunk)                      {}
+
+// checkIncludes checks that a restore to a time has every record of the last backup before that time.
+func (r *restore) checkIncludes(before *restore) {
+	for _, t := range before.snapshot.Topics {
+		for i := range int32(len(t.Logs)) {
+			log := r.history.logs[event.TP{Topic: t.ID, Partition: i}]
+			had, has := before.logs[log], r.logs[log]
+			isReplaced := has == nil && r.snapshot.Topic(t.Name) != nil && r.snapshot.Lacks(t.Name, i)
+			if had.partial || isReplaced {
+				continue
+			}
+			if has == nil {
+				r.w.Failf(property.BackupContent, "%s lacks %s, which %s has", r.name, log.partition, before.name)
+				return
+			}
+			restored := map[int64]bool{}
+			for _, rec := range has.visible {
+				restored[rec.offset] = rec.offset >= has.Start
+			}
+			for _, rec := range had.visible {
+				if rec.offset >= had.Start && !restored[rec.offset] {
+					r.w.Failf(property.BackupContent, "%s lacks offset %d of %s, which %s has",
+						r.name, rec.offset, log.partition, before.name)
+					return
+				}
+			}
+		}
 	}
 }
 
@@ -82,8 +151,7 @@ type restore struct {
 	backup   workload.Backup
 	snapshot *backup.Snapshot
 	name     string
-	whole    *restore // nil unless the snapshot is from Until
-	inexact  bool     // Until has warned that records may be missing
+	whole    *restore // nil unless the snapshot is of an earlier time
 
 	logs        map[*committedLog]*restoredLog
 	markerTimes []int64
@@ -95,6 +163,7 @@ type restoredLog struct {
 	replay  *backup.Replay
 	visible []loggedRecord
 	markers map[int64]bool // by offset
+	partial bool           // the operator has been told that records may be missing
 }
 
 func (r *restore) read(c *backup.Chunk) ([]record.Batch, error) {
@@ -118,6 +187,7 @@ func (r *restore) check() {
 		for i, l := range t.Logs {
 			log := r.history.logs[event.TP{Topic: t.ID, Partition: int32(i)}]
 			r.logs[log] = r.replay(log, l)
+			r.logs[log].partial = r.snapshot.Lacks(t.Name, int32(i))
 			logs = append(logs, log)
 		}
 	}
@@ -125,10 +195,10 @@ func (r *restore) check() {
 		r.checkAtomic(txn)
 	}
 	for _, log := range logs {
-		r.checkComplete(log)
-		if r.inexact {
+		if r.logs[log].partial {
 			continue
 		}
+		r.checkComplete(log)
 		if log.partition.Name == metadata.OffsetsTopic {
 			r.checkOffsets(log)
 		} else {
@@ -201,10 +271,24 @@ func (r *restore) has(log *committedLog, rec *loggedRecord) bool {
 	return has
 }
 
+// maySplit reports whether the backup has warned of incomplete transactions, and txn was not complete when it began.
+func (r *restore) maySplit(txn *committedTxn) bool {
+	warned := slices.ContainsFunc(r.snapshot.Missing, func(o backup.Omission) bool {
+		return o.Topic == metadata.TransactionsTopic
+	})
+	return warned && slices.ContainsFunc(txn.parts, func(part *txnPart) bool {
+		return r.history.committedAt[part.marker] >= r.backup.BeganAt
+	})
+}
+
 func (r *restore) checkAtomic(txn *committedTxn) {
+	if r.maySplit(txn) {
+		return
+	}
 	var in, out *txnPart
 	for _, part := range txn.parts {
 		switch has, known := r.hasPart(part); {
+		case known && r.logs[part.log].partial:
 		case known && has:
 			in = part
 		case known:
@@ -239,6 +323,8 @@ func (r *restore) isRequired(log *committedLog, rec *loggedRecord) bool {
 	switch {
 	case r.whole == nil && rec.part == nil:
 		return r.history.committedAt[rec.batch] < r.backup.BeganAt
+	case rec.part != nil && r.maySplit(rec.part.txn):
+		return false
 	case r.whole == nil:
 		return slices.ContainsFunc(rec.part.txn.parts, func(part *txnPart) bool {
 			return r.history.committedAt[part.marker] < r.backup.BeganAt
@@ -359,7 +445,7 @@ func (r *restore) restoredOffset(group, topic string, partition int32) *backup.O
 // committed when it wrote that offset.
 func (r *restore) checkCausal(log *committedLog, commit *loggedRecord, o *loggedOffset) {
 	input, _ := r.inputOf(o)
-	if _, known := r.hasPart(commit.part); input == nil || !known {
+	if _, known := r.hasPart(commit.part); input == nil || !known || r.logs[input].partial {
 		return
 	}
 	wasCommitted := func(b *ledger.Batch) bool { return r.history.committedAt[b] < commit.batch.AppendedAt }

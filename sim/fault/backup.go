@@ -11,6 +11,8 @@ type BackupSetup struct {
 	// Stagger is the longest time between the readings of the partitions' first end offsets in a cut. A transaction can
 	// be a seed without its input only if both commit within that time.
 	Stagger event.Time `json:"stagger_ns,omitempty"`
+	// RetryFor, unless it is 0, is a short limit on the retries during the faults, which leads to partial backups.
+	RetryFor event.Time `json:"retry_for_ns,omitempty"`
 }
 
 // drawBackup adds backups to some runs of the profile Mixed, more often with transactions, and to all of Backup.
@@ -27,6 +29,7 @@ func drawBackup(h *Header, p *Profile, s *Seq) {
 		Delay:      Pick[event.Time](s, 5, 100, 400, 1000) * event.Millisecond,
 		FetchBytes: Pick[int32](s, 2<<10, 16<<10, 1<<20),
 		Stagger:    Pick[event.Time](s, 0, 500, 3000, 3000) * event.Millisecond,
+		RetryFor:   Pick[event.Time](s, 0, 0, 50, 500) * event.Millisecond,
 	}
 }
 

@@ -199,7 +199,11 @@ func (p *principal) denials(req event.Body) (d denials) {
 	case *event.PurgeTopic:
 		d.whole = p.topicOrCluster(event.ACLDelete, event.ACLDelete, req.Name)
 	case *event.ReportBackup: // Listings must omit nothing, or the backup would be incomplete.
-		d.whole = cmp.Or(p.cluster(event.ACLAlter), p.describesAll(event.ACLTopic, event.CodeTopicAuthorizationFailed),
+		topics := event.CodeNone
+		if req.Completed || !req.Partial {
+			topics = p.describesAll(event.ACLTopic, event.CodeTopicAuthorizationFailed)
+		}
+		d.whole = cmp.Or(p.cluster(event.ACLAlter), topics,
 			p.describesAll(event.ACLTransactionalID, event.CodeTxnIDAuthorizationFailed))
 	case *event.FindCoordinator:
 		d.items = each(req.Keys, func(key *string) event.Code {

@@ -16,7 +16,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// Backup is a complete backup of a simulated cluster.
+// Backup is a finished backup of a simulated cluster. It may be partial.
 type Backup struct {
 	Snapshot *backup.Snapshot
 	Objects  map[string][]byte // shared by all backups of a client
@@ -79,7 +79,7 @@ func NewBackupClient(id int, h *fault.Header) *Client {
 	return c
 }
 
-// Backups returns the complete backups of a client from NewBackupClient. busy is set while one is in progress or
+// Backups returns the finished backups of a client from NewBackupClient. busy is set while one is in progress or
 // requested, and failure is the error of the last.
 func (c *Client) Backups() (completed []Backup, busy bool, failure error) {
 	b := c.role.(*backupClient)
@@ -105,6 +105,9 @@ func (b *backupClient) run() {
 	b.snapshot = decodeSnapshot(b.saved)
 	beganAt := b.now.Now
 	cfg := backup.Config{FetchBytes: b.setup.FetchBytes, RetryFor: backupRetryFor}
+	if !b.healed && b.setup.RetryFor > 0 {
+		cfg.RetryFor = b.setup.RetryFor
+	}
 	b.failure = backup.NewCopier(b, cfg, b.snapshot).Run()
 	if b.failure == nil || b.rand.OneIn(2) {
 		b.save()

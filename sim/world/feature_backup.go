@@ -1,7 +1,13 @@
 package world
 
 import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
@@ -13,6 +19,7 @@ type backupFeature struct {
 	id        int
 	healed    bool
 	requested bool // the last backup
+	checked   bool // its result
 }
 
 func (*backupFeature) configure(*brokerSetup) {}
@@ -30,11 +37,11 @@ func (f *backupFeature) afterEvent(w *World) {
 }
 
 func (f *backupFeature) pending(w *World) string {
-	_, busy, failure := f.client.Backups()
+	completed, busy, failure := f.client.Backups()
 	switch {
 	case busy:
 		return "a backup is in progress"
-	case w.waivers.Skips("last-backup", waiver.Of(waiver.Damage|waiver.Metadata)): // A backup reads every partition.
+	case w.waivers.Skips("last-backup", waiver.Of(waiver.Metadata)): // The brokers may disagree about the topics.
 	case !f.requested && w.now < w.pausesEnd:
 		return "a pause must end before the last backup"
 	case !f.requested && w.startPurge():
@@ -45,9 +52,32 @@ func (f *backupFeature) pending(w *World) string {
 		w.tickClient(f.id)
 		return "a backup is about to start"
 	case failure != nil:
-		w.Report(property.BackupProgress, "a backup fails without faults: "+failure.Error(), waiver.Of(waiver.Records))
+		w.Fail(property.BackupProgress, "a backup fails without faults: "+failure.Error())
+	case !f.checked:
+		f.checked = true
+		checkOmissions(w, completed[len(completed)-1].Snapshot)
 	}
 	return ""
+}
+
+// checkOmissions requires a loss in each partition that the last backup lacks. The checker of backups compares the
+// other partitions with the ledger.
+func checkOmissions(w *World, s *backup.Snapshot) {
+	for _, o := range s.Missing {
+		// A transaction waits for any partition, and a broker lists those of all its coordinators or none.
+		explains := func(p *ledger.Partition) bool {
+			concerns := o.Transaction != "" ||
+				p.Name == o.Topic && (p.TP.Partition == o.Partition || o.Topic == metadata.TransactionsTopic)
+			if t := s.Topic(o.Topic); t != nil { // An undelete may have changed its name.
+				concerns = p.TP == event.TP{Topic: t.ID, Partition: o.Partition}
+			}
+			return concerns && (w.partitionLost(p.TP) || w.waivers.Covers(waiver.Of(waiver.Damage).In(p.TP)))
+		}
+		if !slices.ContainsFunc(w.ledger.Partitions(), explains) {
+			w.Fail(property.BackupProgress, "a backup without faults lacks something intact: "+o.String())
+		}
+		w.hit("world/last-backup-partial")
+	}
 }
 
 // startPurge simulates an operator who purges a deleted topic that has lost a partition, and reports whether there is

@@ -275,7 +275,7 @@ func TestFaults(t *testing.T) {
 	run(t, 0, "backup verify"+from)
 }
 
-// The documented permissions suffice for a backup, and a user who cannot see everything gets an error.
+// The documented permissions suffice for a backup, and a user who cannot see everything gets a partial one.
 func TestPermissions(t *testing.T) {
 	t.Parallel()
 	dir, c := t.TempDir(), startSecure(t, 1, "admin")
@@ -293,7 +293,17 @@ func TestPermissions(t *testing.T) {
 	run(t, 1, create, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
 	allow("describe --transactional-id *")
 	run(t, 0, create, "1 topic(s)", "2 user(s)")
+	allow("read --deny --topic secret")
+	complete := decode[backup.Created](t, c.line("backup create --to file://"+dir))
+	from := " --from file://" + dir
+	run(t, 15, create+" --full", "missing: secret-0", "TOPIC_AUTHORIZATION_FAILED", "--exclude")
+	run(t, 0, "backup prune --keep-last 1"+from, "2 backup(s) remain")
+	run(t, 0, "backup list"+from, complete.ID, "partial")
+	run(t, 15, "backup verify"+from, "intact but partial", "missing: secret-0")
+	c.run(15, "backup restore secret --as copy"+from, "secret-0 is taken from backup "+complete.ID)
+	c.wantDigest("copy", c.digest("secret"))
+	run(t, 0, create+" --exclude sec.* --exclude cop", "excluded: 1 topic(s), such as secret")
 	allow("describe --deny --topic secret")
-	run(t, 1, create, "TOPIC_AUTHORIZATION_FAILED")
+	run(t, 15, create, "some topics may be hidden", "1 topic(s)")
 	start(t, 1).run(1, "backup restore --from file://"+dir, "does not enforce", "--without acls")
 }

@@ -1,8 +1,11 @@
 package admincmd
 
 import (
+	"cmp"
 	"errors"
 	"io"
+	"regexp"
+	"strings"
 	"sync"
 	"time"
 
@@ -137,9 +140,39 @@ func printNotes(w io.Writer, notes []string) {
 	}
 }
 
+func printOmissions(w io.Writer, prefix string, o backup.Omissions) {
+	for _, line := range o.Lines() {
+		cli.Linef(w, "%s%s", prefix, line)
+	}
+}
+
+// partialError returns the error for a result that lacks something, and otherwise nil.
+func partialError(result string, o backup.Omissions) error {
+	if len(o.Missing) == 0 {
+		return nil
+	}
+	return cli.WithCode(cli.ExitPartial, "%s is partial: see the %d missing item(s) in the output",
+		result, len(o.Missing))
+}
+
+// parseExclude returns a function that reports whether a pattern matches the whole name of a topic.
+func parseExclude(patterns []string) (func(string) bool, error) {
+	for _, pattern := range patterns {
+		if _, err := regexp.Compile(pattern); err != nil {
+			return nil, cli.Usagef("--exclude: %w", err)
+		}
+	}
+	whole, err := regexp.Compile("^(?:(?:" + strings.Join(patterns, ")|(?:") + "))$")
+	if err != nil {
+		return nil, cli.Usagef("--exclude: %w", err)
+	}
+	return whole.MatchString, nil
+}
+
 func newBackupCreate() *cobra.Command {
 	var o backupOptions
 	var create backup.CreateOptions
+	var exclude []string
 	cmd := &cobra.Command{
 		Use:   "create --to URL",
 		Short: "Make a consistent backup while the cluster runs",
@@ -149,23 +182,33 @@ quotas. Every transaction is wholly in the backup or wholly out, together with i
 Only what the previous backup lacks is copied. After an interruption, repeat the command to continue.
 The command writes the store itself, with the credentials in its own environment.
 
+A partition that cannot be copied within --retry-for is given up, and the rest is saved as a partial
+backup. The output lists what is missing, and the exit code is 15.
+
 A backup holds the keys that verify users' passwords: restrict who can read it.`,
 		Example: `  highwater backup create --to s3://backups/prod
   highwater backup create --to file:///mnt/backups/prod --rate 0`,
 		Args: cli.ExactArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			create.Exclude, err = parseExclude(exclude)
+			if err != nil {
+				return err
+			}
 			return o.withCluster(cmd, func(r *backup.Repository, c backup.Cluster, rate int64) error {
 				create.Rate = rate
 				result, err := r.Create(cmd.Context(), c, create)
 				if err != nil {
 					return err
 				}
-				return o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printCreatedBackup(w, result) })
+				err = o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printCreatedBackup(w, result) })
+				return cmp.Or(err, partialError("backup "+result.ID, result.Omissions))
 			})
 		},
 	}
 	o.addFlags(cmd, "to")
 	o.addClusterFlags(cmd, "50MiB")
+	cmd.Flags().StringArrayVar(&exclude, "exclude", nil,
+		"leave out the topics whose whole name matches this `REGEXP`; may be repeated")
 	cmd.Flags().BoolVar(&create.Full, "full", false, "copy everything, and share no data with earlier backups")
 	cmd.Flags().BoolVar(&create.WithoutUsers, "without-users", false, "leave out users and their credentials")
 	return cmd
@@ -176,6 +219,7 @@ func printCreatedBackup(w io.Writer, c *backup.Created) {
 		cli.Linef(w, "continued an interrupted backup")
 	}
 	printNotes(w, c.Notes)
+	printOmissions(w, "", c.Omissions)
 	cli.Linef(w, "created backup %s: %d topic(s), %d group(s), %d user(s), %d ACL(s), %d quota(s); %s, %s new",
 		c.ID, c.Topics, c.Groups, c.Users, c.ACLs, c.Quotas, formatBytes(c.Bytes), formatBytes(c.NewBytes))
 }
@@ -208,14 +252,18 @@ func printBackups(w io.Writer, entries []backup.Entry) {
 		return
 	}
 	cli.Table(w, func(row func(...any)) {
-		row("ID", "TIME", "TOPICS", "GROUPS", "USERS", "SIZE", "COPIED")
+		row("ID", "TIME", "TOPICS", "GROUPS", "USERS", "SIZE", "COPIED", "EXCLUDED", "STATE")
 		for _, e := range entries {
 			if e.Problem != "" {
-				row(e.ID, "-", "-", "-", "-", "-", "-")
+				row(e.ID, "-", "-", "-", "-", "-", "-", "-", "unreadable")
 				continue
 			}
+			state := "complete"
+			if e.Partial {
+				state = "partial"
+			}
 			row(e.ID, e.Time.Format(backupTimeLayout), e.Topics, e.Groups, e.Users, formatBytes(e.Bytes),
-				formatBytes(e.NewBytes))
+				formatBytes(e.NewBytes), e.ExcludedTopics, state)
 		}
 	})
 	for _, e := range entries {
@@ -233,7 +281,8 @@ func newBackupVerify() *cobra.Command {
 		Use:   "verify [ID...] --from URL",
 		Short: "Read backups and check every byte",
 		Long: `Read the named backups, or all, and check their checksums. Data that backups share is read once.
-No cluster is needed. The exit code is 10 if a backup cannot be restored completely.`,
+No cluster is needed. The exit code is 10 if a backup is damaged. Otherwise it is 15 if a named backup
+is partial, or without names the newest.`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			r, err := o.open(cmd)
 			if err != nil {
@@ -250,6 +299,12 @@ No cluster is needed. The exit code is 10 if a backup cannot be restored complet
 						"share its data: make the next one with --full", v.ID)
 				}
 			}
+			if len(ids) == 0 { // An older partial backup has been superseded.
+				verdicts = verdicts[len(verdicts)-1:]
+			}
+			for _, v := range verdicts {
+				printed = cmp.Or(printed, partialError("backup "+v.ID, v.Omissions))
+			}
 			return printed
 		},
 	}
@@ -259,9 +314,12 @@ No cluster is needed. The exit code is 10 if a backup cannot be restored complet
 
 func printVerdicts(w io.Writer, verdicts []backup.Verdict) {
 	for _, v := range verdicts {
-		if len(v.Problems) == 0 {
+		if len(v.Problems) == 0 && v.Partial {
+			cli.Linef(w, "%s: intact but partial, %s", v.ID, formatBytes(v.Bytes))
+		} else if len(v.Problems) == 0 {
 			cli.Linef(w, "%s: intact, %s", v.ID, formatBytes(v.Bytes))
 		}
+		printOmissions(w, v.ID+": ", v.Omissions)
 		for _, problem := range v.Problems {
 			cli.Linef(w, "%s: %s", v.ID, problem)
 		}
@@ -276,12 +334,13 @@ func newBackupPrune() *cobra.Command {
 		Use:   "prune [ID...] --from URL",
 		Short: "Remove backups, and the data that only they need",
 		Long: `Remove the named backups, or each that neither --keep-last nor --keep-since keeps. Those two always
-keep the newest backup. Data that a remaining backup needs is never removed.`,
+keep the newest backup, the newest complete one, and the newest with a partition that the later ones
+lack or exclude. Data that a remaining backup needs is never removed.`,
 		Example: `  highwater backup prune --from s3://backups/prod --keep-last 7 --keep-since 30d --dry-run`,
 		RunE: func(cmd *cobra.Command, ids []string) (err error) {
 			hasLast := cmd.Flags().Changed("keep-last")
 			switch hasRule := hasLast || since != ""; {
-			case hasRule == (len(ids) > 0):
+			case hasRule && len(ids) > 0, !hasRule && len(ids) == 0 && !prune.Unfinished:
 				return cli.Usagef("backup prune: give either IDs, or --keep-last or --keep-since")
 			case hasLast && prune.KeepLast < 1:
 				return cli.Usagef("--keep-last must be at least 1, not %d", prune.KeepLast)
@@ -304,8 +363,9 @@ keep the newest backup. Data that a remaining backup needs is never removed.`,
 		},
 	}
 	o.addFlags(cmd, "from")
-	cmd.Flags().IntVar(&prune.KeepLast, "keep-last", 0, "keep the newest `N` backups")
+	cmd.Flags().IntVar(&prune.KeepLast, "keep-last", 0, "keep the newest `N` backups, and the newest N complete ones")
 	cmd.Flags().StringVar(&since, "keep-since", "", "keep the backups since this `TIME`, such as 30d or a timestamp")
+	cmd.Flags().BoolVar(&prune.Unfinished, "unfinished", false, "remove what an interrupted backup has copied")
 	cmd.Flags().BoolVar(&prune.DryRun, "dry-run", false, "show what would be removed")
 	return cmd
 }
@@ -315,6 +375,7 @@ func printPruned(w io.Writer, p *backup.Pruned) {
 	if p.DryRun {
 		verb = "would remove"
 	}
+	printNotes(w, p.Notes)
 	for _, id := range p.Removed {
 		cli.Linef(w, "%s backup %s", verb, id)
 	}

@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"math"
@@ -35,7 +36,8 @@ those topics and their groups' offsets into a cluster that may be in use. Nothin
 Records keep their offsets. The topics become writable together, when all is in place. After an
 interruption, repeat the command to continue. Start applications only when it has finished.
 
-The exit code is 10 if the backup is damaged, or may lack records of the time --until.`,
+The exit code is 10 if the backup is damaged, or may lack records of the time --until. It is 15 if
+the restore has finished without something that it lists: from a partial backup, or with --allow-inexact.`,
 		Example: `  highwater backup restore --from s3://backups/prod
   highwater backup restore orders --as orders-before --until 2030-01-31T09:00:00Z --from s3://backups/prod`,
 		RunE: func(cmd *cobra.Command, topics []string) error {
@@ -51,14 +53,15 @@ The exit code is 10 if the backup is damaged, or may lack records of the time --
 				if err != nil {
 					return err
 				}
-				return o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printRestored(w, result) })
+				err = o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printRestored(w, result) })
+				return cmp.Or(err, partialError("the restore", result.Omissions))
 			})
 		},
 	}
 	o.addFlags(cmd, "from")
 	o.addClusterFlags(cmd, "0")
 	flags := cmd.Flags()
-	flags.StringVar(&o.restore.ID, "backup", "", "`ID` of the backup (default: the newest, or the first after --until)")
+	flags.StringVar(&o.restore.ID, "backup", "", "`ID` of the backup (default: the newest, or those around --until)")
 	flags.StringVar(&o.restore.As, "as", "", "give the restored topic this `NAME`")
 	flags.StringVar(&o.until, "until", "", "restore the state at this `TIME`, such as 3h or a timestamp")
 	flags.BoolVar(&o.restore.AllowInexact, "allow-inexact", false,
@@ -135,6 +138,10 @@ func printRestored(w io.Writer, r *backup.Restored) {
 		}
 	})
 	printNotes(w, r.Notes)
+	if len(r.Earlier) > 0 {
+		cli.Linef(w, "earlier backups used: %s", strings.Join(r.Earlier, ", "))
+	}
+	printOmissions(w, "", r.Omissions)
 	verb := "restored"
 	if r.DryRun {
 		verb = "would restore"

@@ -20,6 +20,7 @@ const (
 	ExitStuck          = 12 // a liveness invariant was violated
 	ExitNondeterminism = 13
 	ExitCheckerUnknown = 14
+	ExitPartial        = 15 // the command has finished, but its result lacks what the output lists
 )
 
 // CodedError is an error that determines the process exit code.
