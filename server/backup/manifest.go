@@ -80,7 +80,7 @@ func (o Omissions) Lines() (lines []string) {
 		lines = append(lines, "missing: "+missing.String())
 	}
 	if n := len(o.Missing) - maxProblems; n > 0 {
-		lines = append(lines, fmt.Sprintf("missing: %d more, which --output json lists", n))
+		lines = append(lines, fmt.Sprintf("missing: %d more", n))
 	}
 	if n := len(o.Excluded); n > 0 {
 		lines = append(lines,

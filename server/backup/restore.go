@@ -220,9 +220,8 @@ func (x *restoration) load(ctx context.Context) error {
 		Partial: len(m.Snapshot.Missing) > 0, Omissions: omissionsOf(&m.Snapshot), DryRun: o.DryRun,
 	}
 	if x.result.Partial && !o.Until.IsZero() && !o.AllowInexact {
-		return fmt.Errorf("%w:\n  %s\nNothing was changed. Restore what backup %s can give with --allow-inexact, or a "+
-			"whole backup with --backup", ErrInexact, strings.Join(x.result.Lines(), "\n  "),
-			strings.Join(plan.Backups, " and "))
+		return fmt.Errorf("%w:\n  %s\nNothing was changed. Restore the rest with --allow-inexact, or a whole backup "+
+			"with --backup %s", ErrInexact, strings.Join(x.result.Lines(), "\n  "), strings.Join(plan.Backups, " or "))
 	}
 
 	identity := slices.Clone(x.result.Earlier) // A restore must not continue one that has written other batches.

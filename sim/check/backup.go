@@ -163,7 +163,8 @@ type restoredLog struct {
 	replay  *backup.Replay
 	visible []loggedRecord
 	markers map[int64]bool // by offset
-	partial bool           // the operator has been told that records may be missing
+	inexact bool           // the operator has been told that records may be missing
+	partial bool           // it is inexact, and takes no part in the cut of the other logs
 }
 
 func (r *restore) read(c *backup.Chunk) ([]record.Batch, error) {
@@ -187,7 +188,8 @@ func (r *restore) check() {
 		for i, l := range t.Logs {
 			log := r.history.logs[event.TP{Topic: t.ID, Partition: int32(i)}]
 			r.logs[log] = r.replay(log, l)
-			r.logs[log].partial = r.snapshot.Lacks(t.Name, int32(i))
+			r.logs[log].inexact = r.snapshot.Lacks(t.Name, int32(i))
+			r.logs[log].partial = r.logs[log].inexact && !r.isContinued(log)
 			logs = append(logs, log)
 		}
 	}
@@ -199,12 +201,24 @@ func (r *restore) check() {
 			continue
 		}
 		r.checkComplete(log)
+		if r.logs[log].inexact {
+			continue
+		}
 		if log.partition.Name == metadata.OffsetsTopic {
 			r.checkOffsets(log)
 		} else {
 			r.checkContent(log)
 		}
 	}
+}
+
+// isContinued reports whether the restore is to a time, and the backup after that time continues its copy of a log.
+func (r *restore) isContinued(log *committedLog) bool {
+	if r.whole == nil {
+		return false
+	}
+	later := r.whole.logs[log]
+	return later != nil && !later.partial && later.Start >= r.logs[log].Start
 }
 
 // replay restores a log, and reads it as a consumer would.
@@ -253,7 +267,10 @@ func (r *restore) hasPart(part *txnPart) (has, known bool) {
 		return false, false
 	}
 	if r.whole != nil {
-		if inWhole, _ := r.whole.hasPart(part); inWhole && !r.whole.logs[part.log].markers[marker.Base] {
+		inWhole, known := r.whole.hasPart(part)
+		isCompacted := inWhole && !r.whole.logs[part.log].markers[marker.Base]
+		isDeleted := !known && l.inexact
+		if (isCompacted || isDeleted) && !l.markers[marker.Base] {
 			return marker.Base < l.Cut.End, false
 		}
 	}
@@ -445,7 +462,7 @@ func (r *restore) restoredOffset(group, topic string, partition int32) *backup.O
 // committed when it wrote that offset.
 func (r *restore) checkCausal(log *committedLog, commit *loggedRecord, o *loggedOffset) {
 	input, _ := r.inputOf(o)
-	if _, known := r.hasPart(commit.part); input == nil || !known || r.logs[input].partial {
+	if _, known := r.hasPart(commit.part); input == nil || !known || r.logs[input].inexact {
 		return
 	}
 	wasCommitted := func(b *ledger.Batch) bool { return r.history.committedAt[b] < commit.batch.AppendedAt }

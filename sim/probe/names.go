@@ -406,6 +406,7 @@ var Names = []string{
 	"world/final-read-awaits-damaged-leader",
 	"world/full-disk-ends-a-stop",
 	"world/journal-damage-repaired",
+	"world/last-backup-partial",
 	"world/last-in-sync-struck",
 	"world/leader-lacks-producer-page",
 	"world/long-waiter-closed",

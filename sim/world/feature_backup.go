@@ -3,7 +3,6 @@ package world
 import (
 	"slices"
 
-	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -55,14 +54,15 @@ func (f *backupFeature) pending(w *World) string {
 		w.Fail(property.BackupProgress, "a backup fails without faults: "+failure.Error())
 	case !f.checked:
 		f.checked = true
-		checkOmissions(w, completed[len(completed)-1].Snapshot)
+		checkOmissions(w, completed[len(completed)-1])
 	}
 	return ""
 }
 
 // checkOmissions requires a loss in each partition that the last backup lacks. The checker of backups compares the
 // other partitions with the ledger.
-func checkOmissions(w *World, s *backup.Snapshot) {
+func checkOmissions(w *World, last workload.Backup) {
+	s := last.Snapshot
 	for _, o := range s.Missing {
 		// A transaction waits for any partition, and a broker lists those of all its coordinators or none.
 		explains := func(p *ledger.Partition) bool {
