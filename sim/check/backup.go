@@ -163,6 +163,7 @@ type restoredLog struct {
 	replay  *backup.Replay
 	visible []loggedRecord
 	markers map[int64]bool // by offset
+	stored  map[int64]bool // by offset: the batches in the chunks, whether the cut selects them or not
 	inexact bool           // the operator has been told that records may be missing
 	partial bool           // it is inexact, and takes no part in the cut of the other logs
 }
@@ -223,12 +224,15 @@ func (r *restore) isContinued(log *committedLog) bool {
 
 // replay restores a log, and reads it as a consumer would.
 func (r *restore) replay(log *committedLog, l *backup.Log) *restoredLog {
-	to := &restoredLog{Log: l, replay: backup.NewReplay(l), markers: map[int64]bool{}}
+	to := &restoredLog{Log: l, replay: backup.NewReplay(l), markers: map[int64]bool{}, stored: map[int64]bool{}}
 	var batches []record.Batch
 	for i := range l.Chunks {
 		stored, err := r.read(&l.Chunks[i])
 		if err != nil {
 			r.w.Fail(property.BackupContent, r.name+": "+err.Error())
+		}
+		for _, b := range stored {
+			to.stored[b.BaseOffset()] = true
 		}
 		batches = append(batches, to.replay.Add(stored)...)
 	}
@@ -270,7 +274,7 @@ func (r *restore) hasPart(part *txnPart) (has, known bool) {
 		inWhole, known := r.whole.hasPart(part)
 		isCompacted := inWhole && !r.whole.logs[part.log].markers[marker.Base]
 		isDeleted := !known && l.inexact
-		if (isCompacted || isDeleted) && !l.markers[marker.Base] {
+		if (isCompacted || isDeleted) && !l.stored[marker.Base] { // The earlier backup may have it.
 			return marker.Base < l.Cut.End, false
 		}
 	}
