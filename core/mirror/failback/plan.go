@@ -152,7 +152,7 @@ func (x *examination) selectTopics() error {
 			continue
 		}
 		if atSource[local.Name] == nil {
-			x.plan.Unmatched = append(x.plan.Unmatched, local.Name)
+			x.addUnmatched(local)
 			continue
 		}
 		if err := x.addTopic(&Topic{Name: local.Name, local: local, source: atSource[local.Name]}); err != nil {
@@ -199,8 +199,7 @@ func (x *examination) addTopic(t *Topic) error {
 	case source.mirrored.Mirror != "":
 		x.refuse(t, "mirror %s still writes it at the source: promote that first", source.mirrored.Mirror)
 	case !isCopyOf(source.promoted, x.local, t.local):
-		x.refuse(t, "the source's topic is not a promoted copy of this one: delete it here, so that the mirror "+
-			"copies it whole, or exclude it")
+		return x.examineUnrelated(t)
 	case isCopyOf(local.promoted, x.source, t.source) && local.promoted.CreatedMs > source.promoted.CreatedMs:
 		x.refuse(t, "it was promoted here more recently than at the source: fail back in the other direction")
 	case len(t.local.Partitions) > len(t.source.Partitions):
@@ -234,7 +233,7 @@ func (x *examination) comparePartitions() error {
 				source: remoteLog{
 					cluster: x.request.Source, topic: t.source, partition: number, where: " at the source",
 				},
-				result: &t.Partitions[i],
+				result: &t.Partitions[i], nowMs: x.request.NowMs,
 			})
 		}
 	}
