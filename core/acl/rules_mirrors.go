@@ -33,6 +33,8 @@ func (a access) screenOperation(req event.Request) Decision {
 	case *event.ReportBackup:
 		return whole(req, cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic),
 			a.describesAll(event.ACLTransactionalID)))
+	case *event.ForceLeader:
+		return whole(req, a.cluster(event.ACLAlter))
 	case *event.ListDeletedTopics:
 		return then(serve(req), a.filterTrash)
 	case *event.UndeleteTopic:

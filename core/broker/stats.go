@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -9,11 +11,13 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// Stats is a snapshot of a worker's statistics. All fields but Shard and Shortages are set only in worker 0.
+// Stats is a snapshot of a worker's statistics. The fields from Metadata on are set only in worker 0.
 type Stats struct {
 	Shard     shard.Stats
 	Shortages [poolCount]fair.Shortage // indexed by Pool
-	Metadata  store.Stats
+	// LoadFailure is why a group or transaction coordinator cannot replay its partition, or "".
+	LoadFailure string
+	Metadata    store.Stats
 	// MetadataRepairs counts the times that a snapshot repaired metadata log corruption. MetadataReadOnly is set if
 	// the log accepts no more appends.
 	MetadataRepairs  uint64
@@ -38,6 +42,7 @@ type Stats struct {
 // Stats returns the worker's statistics without scanning or modifying any state. Call it on the worker's thread.
 func (w *Worker) Stats() Stats {
 	s := Stats{Shard: w.shard.Stats(), Shortages: w.shortages()}
+	s.LoadFailure = cmp.Or(w.groups.LoadFailure(), w.txns.LoadFailure())
 	if w.mirrors != nil {
 		s.Mirrors = w.mirrors.Stats()
 	}

@@ -92,6 +92,9 @@ func (c *Controller) dispatchOperation(im *metadata.Image, req event.Body) ([]me
 	case *event.PurgeTopic:
 		records, rej = c.purgeTopic(im, req)
 		validateOnly = req.ValidateOnly
+	case *event.ForceLeader:
+		records, rej = forceLeader(im, req)
+		validateOnly = req.ValidateOnly
 	case *event.CreateMirrorTopic:
 		records, rej = c.createMirrorTopic(im, req)
 	case *event.ReportMirror:

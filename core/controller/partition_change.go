@@ -143,8 +143,11 @@ func (s *partitionChange) buildRecord() *metadata.PartitionChangeRecord {
 	removesReplica := slices.ContainsFunc(s.old.Replicas, func(n event.NodeID) bool {
 		return !slices.Contains(s.placement.replicas, n)
 	})
-	if s.bumpLeaderEpoch || removesReplica || s.leader != s.old.Leader {
+	if s.bumpLeaderEpoch || s.unclean || removesReplica || s.leader != s.old.Leader {
 		r.Leader = s.leader
+	}
+	if s.unclean {
+		r.UncleanEpoch = s.old.LeaderEpoch + 1
 	}
 	if !slices.Equal(s.isr, s.old.ISR) {
 		r.ISR = s.isr

@@ -41,3 +41,23 @@ func (c *Controller) ElectUnclean(im *metadata.Image) (records []metadata.Record
 	}
 	return records, notices
 }
+
+// forceLeader elects req.Leader uncleanly, provided that the partition is as the caller saw it.
+func forceLeader(im *metadata.Image, req *event.ForceLeader) ([]metadata.Record, *rejection) {
+	t, p := im.Partition(req.TP)
+	switch {
+	case p == nil:
+		return nil, reject(event.CodeUnknownTopicID, "Partition %s does not exist.", req.TP)
+	case p.LeaderEpoch != req.LeaderEpoch || !slices.Equal(p.ISR, req.ISR):
+		return nil, reject(event.CodeInvalidUpdateVersion,
+			"Partition %s-%d has changed, and now has leader epoch %d and the ISR %v: compare its logs again.",
+			t.Name, p.Number, p.LeaderEpoch, p.ISR)
+	case !slices.Contains(p.Replicas, req.Leader) || !canHost(im, req.Leader, req.TP):
+		return nil, reject(event.CodeEligibleLeadersNotAvailable,
+			"Broker %d has no online replica of %s-%d, whose replicas are %v: see highwater cluster status.",
+			req.Leader, t.Name, p.Number, p.Replicas)
+	}
+	s := newPartitionChange(im.MinISR(), t, p)
+	s.setUncleanLeader(req.Leader)
+	return s.appendIfChanged(nil), nil
+}

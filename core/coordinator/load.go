@@ -5,23 +5,26 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/timer"
 )
 
 // load creates the State of a partition and starts replaying its log.
-func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
+func (r *Runtime) load(tp event.TP, assignment *metadata.Partition) *Partition {
 	p := &Partition{
 		rt:        r,
 		id:        r.requests.NextNumber(),
 		tp:        tp,
-		epoch:     epoch,
+		epoch:     assignment.LeaderEpoch,
 		charges:   charges{bytes: map[string]int64{}},
 		calls:     map[uint64]*Call{},
 		callbacks: map[uint64]func(){},
 		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress},
 		writer:    writer{open: record.NewBuilder()},
 		backoff:   timer.Backoff{Min: minBackoff, Max: maxBackoff},
+
+		uncleanEpoch: assignment.UncleanEpoch,
 	}
 	p.state = r.cfg.NewState(p)
 	r.byID[p.id] = p
@@ -52,6 +55,7 @@ func (p *Partition) onLogEnd(r *event.ListOffsetsPartitionReply) {
 func (p *Partition) readPage() {
 	if p.loadNext >= p.loadEnd {
 		p.notLoaded = event.Failure{}
+		p.predatesLoss = false
 		p.backoff.Reset()
 		p.state.Loaded()
 		return
@@ -111,6 +115,7 @@ func (p *Partition) replay(batches []byte) error {
 		if err != nil {
 			return err
 		}
+		p.predatesLoss = batch.LeaderEpoch() < p.uncleanEpoch
 		if err := p.replayBatch(batch); err != nil {
 			return err
 		}

@@ -31,7 +31,10 @@ type Partition struct {
 	notLoaded event.Failure // the response to calls; zero once loaded
 	loadNext  int64         // the next offset to replay
 	loadEnd   int64         // the end of the log when loading began
-	purged    int64         // tombstones below this offset were removed before the last page was read
+	// uncleanEpoch is the leader epoch that the last unclean election began, or 0.
+	uncleanEpoch int32
+	predatesLoss bool  // see PredatesLoss
+	purged       int64 // tombstones below this offset were removed before the last page was read
 
 	writer // the partition's own write state, in write.go
 }
@@ -52,6 +55,10 @@ func (p *Partition) TP() event.TP { return p.tp }
 
 // Epoch returns the leader epoch, which Kafka calls the coordinator epoch.
 func (p *Partition) Epoch() int32 { return p.epoch }
+
+// PredatesLoss reports whether the record being replayed was written before an unclean election, which may have lost
+// the records that followed it.
+func (p *Partition) PredatesLoss() bool { return p.predatesLoss }
 
 // Now returns the monotonic clock.
 func (p *Partition) Now() event.Time { return p.rt.now }

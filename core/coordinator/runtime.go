@@ -112,6 +112,16 @@ func (r *Runtime) flush() {
 // NextDeadline returns when the next KindTick is due.
 func (r *Runtime) NextDeadline() event.Time { return r.deadlines.Next() }
 
+// LoadFailure returns why the first partition with a record that cannot be replayed has stopped loading, or "".
+func (r *Runtime) LoadFailure() string {
+	for _, p := range r.partitions {
+		if p != nil && p.notLoaded.Reason != "" {
+			return p.notLoaded.Reason
+		}
+	}
+	return ""
+}
+
 // HasWrites reports whether records are waiting for the end of the turn.
 func (r *Runtime) HasWrites() bool { return len(r.unflushed) > 0 }
 
@@ -161,7 +171,7 @@ func (r *Runtime) onImage(image *metadata.Image) {
 		led := assignment.Leader == r.cfg.Node &&
 			image.ShardOf(r.cfg.Node, r.cfg.Shards, topic.ID, assignment) == r.cfg.Shard
 		if led && r.partitions[tp.Partition] == nil {
-			r.partitions[tp.Partition] = r.load(tp, assignment.LeaderEpoch)
+			r.partitions[tp.Partition] = r.load(tp, assignment)
 		}
 	}
 }

@@ -13,6 +13,9 @@ const (
 	TimestampWritable = -10_000
 	// TimestampTierStatus is another such extension. It returns no offset, only the leader's TierStatus.
 	TimestampTierStatus = -10_001
+	// TimestampDivergence is a third. It returns the offset from which a stopped follower has committed records that
+	// its leader lacks, or -1 for any other replica.
+	TimestampDivergence = -10_002
 )
 
 // ListOffsets looks up offsets by timestamp. With DebugReplica it queries the local replica, leader or not, and

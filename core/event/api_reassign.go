@@ -166,3 +166,18 @@ type OngoingReassignment struct {
 
 func (*ListPartitionReassignments) body()      {}
 func (*ListPartitionReassignmentsReply) body() {}
+
+// ForceLeader is an unclean election in a partition that may have a leader. The other replicas discard the records that
+// the elected one lacks, and followers that have stopped because their logs diverged resume.
+//
+//wire:operation
+type ForceLeader struct {
+	controllerOperation `wire:"-"`
+
+	TP     TP     `wire:"1"`
+	Leader NodeID `wire:"2"`
+	// LeaderEpoch and ISR are what the caller saw before it compared the logs. The election is refused if they differ.
+	LeaderEpoch  int32    `wire:"3"`
+	ISR          []NodeID `wire:"4"`
+	ValidateOnly bool     `wire:"5"`
+}

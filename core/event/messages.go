@@ -243,7 +243,10 @@ type Assignment struct {
 	// Recovering is set from an unclean leader election until all replicas have followed the new leader (REPL8,
 	// KIP-704).
 	Recovering bool
-	Limits     TopicLimits
+	// UncleanEpoch is the leader epoch that the last unclean election began, or 0. Committed records of earlier epochs
+	// may be lost.
+	UncleanEpoch int32
+	Limits       TopicLimits
 	// LeaderBrokerEpoch is the broker epoch to which LeaderEpoch was granted. A restarted broker must not lead in the
 	// same leader epoch (REPL16).
 	LeaderBrokerEpoch int64

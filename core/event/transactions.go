@@ -66,6 +66,10 @@ type Marker struct {
 	CommittedMs int64 `wire:"5"`
 }
 
+// Identifies reports whether m can only belong to the transaction with the given producer epoch. In transaction version
+// 1, many transactions share an epoch, so no marker does.
+func (m *Marker) Identifies(epoch int16) bool { return m.Bumped && m.Producer.Epoch-1 == epoch }
+
 // WriteMarker appends a marker and waits until it is committed. The results CodeInvalidProducerEpoch and
 // CodeTxnCoordinatorFenced mean that the marker is obsolete. All other errors are retriable.
 type WriteMarker struct {
@@ -88,13 +92,49 @@ type TxnResult struct {
 	CoordinatorEpoch int32 `wire:"2"`
 }
 
-// RelayTxn carries verifications or markers to another broker.
+// QueryTxn asks about a transaction that is open in the sender's partition. Batches do not name their transactional ID,
+// so the sender's relay asks every coordinator. The result is a TxnStatus.
+type QueryTxn struct {
+	Producer    Producer  `wire:"1"`
+	TP          TP        `wire:"2"`
+	LeaderEpoch int32     `wire:"3"` // of TP; a coordinator that knows another one refuses
+	Mode        QueryMode `wire:"4"`
+	Coordinator TP        `wire:"5"` // the partition of __transaction_state; the relay sets it
+}
+
+// QueryMode says what a QueryTxn costs and what its result proves.
+type QueryMode int8
+
+// Query modes, in the order in which a leader uses them.
+const (
+	QueryPeek    QueryMode = iota // writes nothing, so a deposed coordinator may respond
+	QueryConfirm                  // the coordinator responds only after a write has committed
+	QueryFence                    // it also aborts an ongoing transaction of that producer epoch
+)
+
+// Descriptor implements Request.
+func (*QueryTxn) Descriptor() Descriptor { return TransactionalID("").Descriptor() }
+
+// ErrorReply implements Rejectable.
+func (*QueryTxn) ErrorReply(f Failure) Body { return &TxnStatus{Code: f.Code} }
+
+// TxnStatus is the response to QueryTxn. Every error is retriable.
+type TxnStatus struct {
+	Code    Code   `wire:"1"`
+	ID      string `wire:"2"` // the transactional ID that has the producer ID, or "" if there is none
+	Pending bool   `wire:"3"` // the coordinator has yet to write a marker of that producer to the partition
+	// CommittedMs is Marker.CommittedMs if the transaction is known to have committed, and otherwise 0.
+	CommittedMs int64 `wire:"4"`
+}
+
+// RelayTxn carries verifications and queries, or markers, to another broker.
 //
 //wire:message
 type RelayTxn struct {
 	Origin  RelayOrigin   `wire:"1"`
 	Verify  []VerifyTxn   `wire:"2"`
 	Markers []WriteMarker `wire:"3"`
+	Queries []QueryTxn    `wire:"4"`
 }
 
 // RelayOrigin identifies the sender of a RelayTxn. BrokerEpoch and Sequence order the requests of one worker.
@@ -109,9 +149,12 @@ type RelayOrigin struct {
 //
 //wire:message
 type RelayTxnReply struct {
-	Results []TxnResult `wire:"1"`
+	Results  []TxnResult `wire:"1"`
+	Statuses []TxnStatus `wire:"2"` // one for each query
 }
 
 func (*VerifyTxn) body()   {}
 func (*WriteMarker) body() {}
 func (*TxnResult) body()   {}
+func (*QueryTxn) body()    {}
+func (*TxnStatus) body()   {}

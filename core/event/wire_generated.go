@@ -102,6 +102,8 @@ func newMessage(name string) wire.Named {
 		return new(EvictTopics)
 	case "FailBack":
 		return new(FailBack)
+	case "ForceLeader":
+		return new(ForceLeader)
 	case "Forward":
 		return new(Forward)
 	case "Forwarded":
@@ -690,6 +692,17 @@ func (m *FeatureUpdate) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.Mode, wire.Int)
 }
 
+func (m *ForceLeader) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TP, wire.Nested)
+	wire.Field(c, 2, &m.Leader, wire.Int)
+	wire.Field(c, 3, &m.LeaderEpoch, wire.Int)
+	wire.List(c, 4, &m.ISR, wire.Int)
+	wire.Field(c, 5, &m.ValidateOnly, wire.Bool)
+}
+func (*ForceLeader) WireName() string { return "ForceLeader" }
+func (*ForceLeader) body()            {}
+func (*ForceLeader) operation()       {}
+
 func (m *Forward) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Broker, wire.Int)
 	wire.Optional(c, 2, &m.Client, wire.Nested)
@@ -964,6 +977,14 @@ func (*PurgeTopic) WireName() string { return "PurgeTopic" }
 func (*PurgeTopic) body()            {}
 func (*PurgeTopic) operation()       {}
 
+func (m *QueryTxn) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Producer, wire.Nested)
+	wire.Field(c, 2, &m.TP, wire.Nested)
+	wire.Field(c, 3, &m.LeaderEpoch, wire.Int)
+	wire.Field(c, 4, &m.Mode, wire.Int)
+	wire.Field(c, 5, &m.Coordinator, wire.Nested)
+}
+
 func (m *QuorumMember) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Voter, wire.Nested)
 	wire.Field(c, 2, &m.End, wire.Int)
@@ -1042,12 +1063,14 @@ func (m *RelayTxn) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Origin, wire.Nested)
 	wire.List(c, 2, &m.Verify, wire.Nested)
 	wire.List(c, 3, &m.Markers, wire.Nested)
+	wire.List(c, 4, &m.Queries, wire.Nested)
 }
 func (*RelayTxn) WireName() string { return "RelayTxn" }
 func (*RelayTxn) body()            {}
 
 func (m *RelayTxnReply) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.Results, wire.Nested)
+	wire.List(c, 2, &m.Statuses, wire.Nested)
 }
 func (*RelayTxnReply) WireName() string { return "RelayTxnReply" }
 func (*RelayTxnReply) body()            {}
@@ -1180,6 +1203,13 @@ func (m *Truncation) WireFields(c *wire.Codec) {
 func (m *TxnResult) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Code, wire.Int)
 	wire.Field(c, 2, &m.CoordinatorEpoch, wire.Int)
+}
+
+func (m *TxnStatus) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.ID, wire.String)
+	wire.Field(c, 3, &m.Pending, wire.Bool)
+	wire.Field(c, 4, &m.CommittedMs, wire.Int)
 }
 
 func (m *UndeleteTopic) WireFields(c *wire.Codec) {

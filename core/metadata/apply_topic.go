@@ -89,6 +89,7 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 		ELR:            r.ELR,
 		LastELR:        r.LastELR,
 		Recovering:     r.Recovering == 1,
+		UncleanEpoch:   r.UncleanEpoch,
 		Truncation:     r.Truncation,
 		Cause:          r.Cause,
 
@@ -117,6 +118,7 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	if r.Recovering != RecoveringUnchanged {
 		p.Recovering = r.Recovering == 1
 	}
+	p.UncleanEpoch = cmp.Or(r.UncleanEpoch, p.UncleanEpoch)
 	p.Truncation = cmp.Or(r.Truncation, p.Truncation)
 	if r.Adding != nil || r.Removing != nil {
 		p.Cause = r.Cause

@@ -82,6 +82,7 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 		Adding:            p.Adding,
 		Slow:              im.slowReplicas(p),
 		Recovering:        p.Recovering,
+		UncleanEpoch:      p.UncleanEpoch,
 		Tier:              tier,
 		Limits:            limits,
 	}, true

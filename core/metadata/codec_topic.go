@@ -51,6 +51,7 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 	}
 	tags.addTruncation(p.Truncation)
 	tags.addInt8(tagCause, int8(p.Cause), 0)
+	tags.addUncleanEpoch(p.UncleanEpoch)
 	w.Tags(tags...)
 }
 
@@ -58,7 +59,14 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 const (
 	tagLeaderBrokerEpoch = 10_000
 	tagTruncation        = 10_001
+	tagUncleanEpoch      = 10_102
 )
+
+func (tags *tagSet) addUncleanEpoch(epoch int32) {
+	if epoch != 0 {
+		tags.add(tagUncleanEpoch, func(w *wire.Writer) { w.Int32(epoch) })
+	}
+}
 
 func (tags *tagSet) addTruncation(t event.Truncation) {
 	if t == (event.Truncation{}) {
@@ -101,6 +109,8 @@ func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 			p.LeaderBrokerEpoch = field.Int64()
 		case tag == tagTruncation:
 			p.Truncation = readTruncation(field)
+		case tag == tagUncleanEpoch:
+			p.UncleanEpoch = field.Int32()
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}
@@ -128,6 +138,7 @@ func (p *PartitionChangeRecord) encode(w *wire.Writer, v int16) {
 	}
 	tags.addTruncation(p.Truncation)
 	tags.addInt8(tagCause, int8(p.Cause), 0)
+	tags.addUncleanEpoch(p.UncleanEpoch)
 	w.Tags(tags...)
 }
 
@@ -157,6 +168,8 @@ func (p *PartitionChangeRecord) decode(r *wire.Reader, v int16) {
 			p.Directories = readNullableUUIDs(field)
 		case tag == tagTruncation:
 			p.Truncation = readTruncation(field)
+		case tag == tagUncleanEpoch:
+			p.UncleanEpoch = field.Int32()
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}

@@ -99,7 +99,8 @@ type Partition struct {
 	Directories       []event.UUID    // aligned with Replicas; see ShardDirectory
 	ELR               []event.NodeID  // eligible leader replicas, disjoint from ISR (KIP-966)
 	LastELR           []event.NodeID
-	Recovering        bool // from an unclean election
+	Recovering        bool  // from an unclean election
+	UncleanEpoch      int32 // the leader epoch that the last unclean election began, or 0
 	Tier              event.TierState
 	Truncation        event.Truncation // of the last failback
 }

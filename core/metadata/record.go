@@ -90,24 +90,26 @@ type PartitionRecord struct {
 	LeaderBrokerEpoch int64
 	Truncation        event.Truncation // only set in snapshots
 	Cause             event.MoveCause  // only set in snapshots
+	UncleanEpoch      int32            // only set in snapshots
 }
 
 // PartitionChangeRecord updates a partition. Nil slices, LeaderUnchanged and RecoveringUnchanged keep the current
 // values. It increments the partition epoch and, if Leader is set (even to the same broker), the leader epoch.
 type PartitionChangeRecord struct {
-	Partition   int32
-	Topic       event.UUID
-	ISR         []event.NodeID
-	Leader      event.NodeID
-	Replicas    []event.NodeID
-	Removing    []event.NodeID
-	Adding      []event.NodeID
-	Recovering  int8
-	Directories []event.UUID
-	ELR         []event.NodeID
-	LastELR     []event.NodeID
-	Truncation  event.Truncation // the zero value keeps the current one
-	Cause       event.MoveCause  // applies only if Adding or Removing is set
+	Partition    int32
+	Topic        event.UUID
+	ISR          []event.NodeID
+	Leader       event.NodeID
+	Replicas     []event.NodeID
+	Removing     []event.NodeID
+	Adding       []event.NodeID
+	Recovering   int8
+	Directories  []event.UUID
+	ELR          []event.NodeID
+	LastELR      []event.NodeID
+	Truncation   event.Truncation // the zero value keeps the current one
+	Cause        event.MoveCause  // applies only if Adding or Removing is set
+	UncleanEpoch int32            // the new leader epoch in an unclean election; 0 keeps the current value
 }
 
 // RecoveringUnchanged is the PartitionChangeRecord.Recovering value that keeps the current state.

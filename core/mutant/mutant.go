@@ -160,6 +160,12 @@ const (
 	TruncationExposesTrim  // a truncation applies a log start offset that is not durable
 	TxnStaysStable         // a transaction stays stable although the high watermark falls back to its marker
 
+	TxnInDoubtContinues   // a transaction that was open at an unclean election takes more batches and any marker
+	TxnOrphanUnasked      // a leader aborts a transaction that its coordinator is still going to end
+	TxnLossUnfenced       // a coordinator keeps its producers after an unclean election of its own partition
+	TxnCommitsAcrossLoss  // a transaction commits although one of its partitions has had an unclean election
+	TierProducersUnloaded // a log restarts at the end of remote storage without the uploaded producer state
+
 	CodecIgnored        // a batch keeps the producer's codec although the topic sets another
 	OversizedUnprepared // a batch larger than a frame is written before its segment's name is durable
 	LeaderUnthrottled   // a leader ignores its replication throttle

@@ -37,6 +37,7 @@
 //	R-6  A follower's progress counts only with a matching log, the current leader epoch and the follower's
 //	     latest broker epoch. (by construction)
 //	R-7  A replica never truncates below its high watermark. It goes offline instead, and describes both logs.
+//	     It resumes after the next unclean election.
 //	R-8  At most one ISR change is in flight, and the maximal ISR applies until it is resolved. (by construction)
 //
 // Sources: KIP-101, KIP-279, KIP-320 (epochs and truncation), KIP-207 (latest offset after an election), KIP-497

@@ -45,6 +45,7 @@ func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDeci
 		return FetchDecision{Action: Reset, To: resp.LogStart, Reason: logs}
 	}
 	r.fatal = true
+	r.divergedAt = to
 	r.transitionTo(now, Offline, "cannot truncate the log below its "+logs)
 	return FetchDecision{Action: Stop, Reason: r.reason}
 }

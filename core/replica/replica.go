@@ -59,7 +59,7 @@ type Replica struct {
 	role   Role
 	since  event.Time // time of the last role transition
 	reason string     // reason for that transition
-	fatal  bool       // stopped by R-7: offline for the rest of this incarnation
+	fatal  bool       // stopped by R-7: offline until a restart or an unclean election
 	unfit  bool       // see SetUnfitToLead
 	// stalled is set while the disk hangs; see SetStalled.
 	stalled bool
@@ -78,6 +78,7 @@ type Replica struct {
 	pendingISR isrChange
 
 	// Follower state.
+	divergedAt        int64 // see Divergence
 	leaderBrokerEpoch int64 // from the first response in this leader epoch; -1 until then
 	leaderRestarted   bool  // within its epoch (REPL16); fetching stops until the next epoch
 }
@@ -100,6 +101,9 @@ func (r *Replica) Role() Role { return r.role }
 
 // Reason explains the last role transition.
 func (r *Replica) Reason() string { return r.reason }
+
+// Divergence reports whether R-7 has stopped the replica and, if so, where its leader asked it to truncate.
+func (r *Replica) Divergence() (offset int64, stopped bool) { return r.divergedAt, r.fatal }
 
 // Assignment returns the current assignment. The caller must not modify it.
 func (r *Replica) Assignment() *event.Assignment { return &r.assignment }

@@ -11,6 +11,9 @@ import (
 // Assign applies a committed assignment and this incarnation's broker epoch. It returns false for a stale or repeated
 // assignment. Follower progress is kept only within one leader epoch.
 func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) bool {
+	if a.UncleanEpoch > r.assignment.LeaderEpoch { // The election has decided which log continues.
+		r.fatal = false
+	}
 	if r.fatal || a.LeaderEpoch < r.assignment.LeaderEpoch || a.PartitionEpoch < r.assignment.PartitionEpoch {
 		return false
 	}

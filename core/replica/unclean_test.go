@@ -125,3 +125,21 @@ func TestCluster_UncleanLeaderExpandsOrHandsOver(t *testing.T) {
 		}
 	}
 }
+
+//
+func TestReplica_StoppedFollowerResumesOnlyAfterAnUncleanElection(t *testing.T) {
+	a := event.Assignment{Leader: 1, LeaderEpoch: 3, UncleanEpoch: 3, Replicas: []event.NodeID{1, 2}}
+	r := New(Config{Self: 2, Lag: event.Second}, filledLog{log.New(log.Settings{}, 0), 300}, 300)
+	r.Assign(0, a, 0)
+	r.decideTruncation(0, FetchResponse{ReplicaResponse: event.ReplicaResponse{Diverging: true, DivergingEnd: 100}})
+	a.LeaderEpoch++
+	r.Assign(0, a, 0)
+	if offset, stopped := r.Divergence(); !stopped || offset != 100 || r.Role() != Offline {
+		t.Fatalf("got %s, diverged %t at %d, want it stopped at 100", r.Role(), stopped, offset)
+	}
+	a.Leader, a.LeaderEpoch, a.UncleanEpoch = 2, 5, 5
+	r.Assign(0, a, 0)
+	if _, stopped := r.Divergence(); stopped || r.Role() != Leader {
+		t.Errorf("got %s (%s), want the leader", r.Role(), r.Reason())
+	}
+}

@@ -55,6 +55,8 @@
 //	H-15  A replica leads or follows only after it has discarded the records that a failback truncates.
 //	H-16  The counts of roles include every change of a role or an assignment, so no led partition misses an
 //	     ISR check.
+//	H-17  A leader ends a transaction by itself only after it has stopped that transaction's writes, and the
+//	     coordinators have fenced it.
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

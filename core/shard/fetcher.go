@@ -319,7 +319,7 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 			s.applyRepairResponse(p, a, out)
 		case p.needsReset():
 			s.applyRequestedReset(p, a, out)
-		case inheritPage(s.store, p, a, out):
+		case isProducerPage(a) && inheritPage(s.store, p, a.Producers, out):
 			out.Hit("shard/producer-page-inherited")
 		case isProducerPage(a) && s.store.Full():
 			// The follower cannot store the page, so it stays out of the ISR. Deleting records may free the space.

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
@@ -74,6 +75,9 @@ func (s *Shard) resetLog(p *partition, start int64, snapshot []byte, out *event.
 	}
 	if s.store.Full() && len(snapshot) > 0 {
 		snapshot = []byte{} // the journal reserve is only for entries that free space
+	}
+	if len(snapshot) > 0 && !producer.IsFirstPage(snapshot, start) {
+		snapshot = []byte{} // The replica asks for pages instead, and Table.Merge adopts no transactions from those.
 	}
 	out.Hit("shard/replica-reset")
 	a := *p.replica.Assignment()

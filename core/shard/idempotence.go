@@ -77,10 +77,9 @@ func isProducerPage(resp *event.ReplicaResponse) bool {
 	return resp.Code == event.CodeOffsetNotAvailable && len(resp.Producers) > 0
 }
 
-// inheritPage reports whether resp had the next page of producer state for follower p, and there was space for it.
-func inheritPage(s *store.Store, p *partition, resp *event.ReplicaResponse, out *event.Buf) bool {
-	return isProducerPage(resp) && !p.log.Rebuilding() && !s.Full() &&
-		s.AppendCapacity() >= int64(len(resp.Producers)) && s.InheritPage(p.log, resp.Producers, out)
+// inheritPage adds page to the producer state of p. It reports whether that was the next one, and there was space.
+func inheritPage(s *store.Store, p *partition, page []byte, out *event.Buf) bool {
+	return !p.log.Rebuilding() && !s.Full() && s.AppendCapacity() >= int64(len(page)) && s.InheritPage(p.log, page, out)
 }
 
 // maxDescribedProducers is the number of producers after which a shard adds no further partition to a response.

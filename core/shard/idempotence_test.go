@@ -126,8 +126,7 @@ func TestResetLog_InheritsAllProducers(t *testing.T) {
 				t.Error("the election of an incomplete replica was not counted")
 			}
 			page := leader.Page(producers, p.producers().Missing(), int(r.s.store.MaxBatch()))
-			resp := event.ReplicaResponse{Code: event.CodeOffsetNotAvailable, Producers: page}
-			ok = inheritPage(r.s.store, p, &resp, &r.out)
+			ok = inheritPage(r.s.store, p, page, &r.out)
 		}
 		if table := p.producers(); table.Len() != producers || table.Missing() != 0 {
 			t.Errorf("inherited %d of %d producers, cursor %d", table.Len(), producers, table.Missing())

@@ -73,6 +73,9 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 		}
 	} else if w.ofReplica && w.items[i].Timestamp == event.TimestampTierStatus {
 		r.Code = checkLeader(p, -1)
+		if p.divergesFromTier() { // The status says what the restart of the log is waiting for.
+			r.Code = event.CodeNone
+		}
 		if r.Code == event.CodeNone && p.tier.leader != nil {
 			r.Tier = p.tier.leader.Status()
 		} else if problem := s.tier.StoreProblem(); r.Code == event.CodeNone && problem != "" {
@@ -151,6 +154,10 @@ func lookupReplicaOffset(p *partition, special int64, r *event.ListOffsetsPartit
 	switch log := p.log.Log(); {
 	case special == event.TimestampEarliest:
 		r.Offset = log.Start()
+	case special == event.TimestampDivergence:
+		if offset, stopped := p.replica.Divergence(); stopped {
+			r.Offset = offset
+		}
 	case special != event.TimestampLatest:
 		r.Code = event.CodeUnsupportedVersion
 	case len(p.log.Damaged()) > 0:

@@ -17,6 +17,8 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.TimeoutIgnoresJoining:  checkTimeoutsDuringExpansion,
 		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
+		mutant.TxnInDoubtContinues:    checkTransactionInDoubt,
+		mutant.TxnOrphanUnasked:       checkOrphan,
 		mutant.CompactSkipsDeleted:    func(t *testing.T) error { return checkCompactionOfDeletedRecords(t, 100) },
 	} {
 		mutant.Enable(m)

@@ -153,9 +153,8 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		return true
 	}
 	v := checkProducer(p.producers(), item)
-	if batch.Transactional() && !item.Internal {
-		obsolete := v.Kind == producer.Duplicate || v.Code == event.CodeInvalidProducerEpoch
-		if code, reason := s.verifier.admit(p, queuedBatch{w, i}, obsolete, out); code != event.CodeNone {
+	if batch.Transactional() {
+		if code, reason := s.admitTransactional(p, queuedBatch{w, i}, v, out); code != event.CodeNone {
 			if code != codePending {
 				s.completeProduceItem(w, i, errorReply(code, reason), out)
 			}

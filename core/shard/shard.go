@@ -117,6 +117,7 @@ type partition struct {
 	owners     producer.Owners
 	tier       tiering
 	failback   failbackState
+	inquiry    *inquiry // leader: about the oldest open transaction; may be nil or outdated
 	traffic    trafficMeter
 	counted    countedRole
 	compactionState
@@ -146,7 +147,7 @@ func New(cfg Config) *Shard {
 		expiry:         producerExpiry{cfg: cfg.Producers},
 		producerLimits: newProducerLimits(cfg.Producers),
 		verifier:       newVerifier(cfg.Store.Machine),
-		txnMonitor:     txnMonitor{at: event.Never},
+		txnMonitor:     txnMonitor{at: event.Never, resolver: resolver{inFlight: map[uint64]*inquiry{}}},
 		watches:        map[event.RequestID]*watch{},
 		reads:          map[uint64]readTarget{},
 	}
@@ -251,6 +252,9 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.onProduce(ev, m, out)
 	case *event.TxnResult:
 		s.verifier.onResult(ev.RequestID, m)
+		s.txnMonitor.resolver.onMarkerResult(s, ev.RequestID, m, out)
+	case *event.TxnStatus:
+		s.txnMonitor.resolver.onStatus(s, ev.RequestID, m, out)
 	case *event.ShardDescribeProducers:
 		out.SendMachine(ev.From, ev.RequestID, describeProducers(s.partitions, m))
 	case *event.ShardDescribeSizes:

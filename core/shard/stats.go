@@ -16,6 +16,7 @@ type Stats struct {
 	UncleanTruncations Recent[Diverged] // followers that discarded records after an unclean leader election (REPL8)
 	Repaired           Recent[Repaired] // damage repaired from other replicas
 	Mismatches         Recent[Mismatch] // ranges in which a follower differs from this leader
+	Orphans            Recent[Orphan]   // transactions that this leader has ended after a loss of records
 
 	Producers      ProducerStats
 	Transactions   TransactionStats
@@ -47,6 +48,7 @@ func (s *Shard) Stats() Stats {
 		UncleanTruncations: s.uncleanTruncations,
 		Repaired:           s.repaired,
 		Mismatches:         s.mismatches,
+		Orphans:            s.txnMonitor.resolver.ended,
 		Producers:          s.count.producers,
 		Transactions:       s.txnMonitor.stats,
 		Store:              s.store.Stats(),

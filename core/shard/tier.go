@@ -50,7 +50,18 @@ func (p *partition) divergesFromTier() bool {
 		return true
 	}
 	intact := len(p.log.Damaged()) == 0
-	return intact && tier.Diverged(&p.tier.state, p.log.Log(), p.replica.Assignment().Recovering)
+	return intact && (p.needsRestart() || p.lacksRemoteProducers())
+}
+
+func (p *partition) needsRestart() bool {
+	return tier.Diverged(&p.tier.state, p.log.Log(), p.replica.Assignment().Recovering)
+}
+
+// lacksRemoteProducers reports whether the log of p is empty at the end of the remote one, and has only some pages of
+// the producer state.
+func (p *partition) lacksRemoteProducers() bool {
+	l, end := p.log.Log(), p.tier.state.End
+	return l.Start() == end && l.End() == end && p.producers().Missing() > 0
 }
 
 // assignTier starts, updates or ends the tiered storage of p after its replica has applied a.
@@ -93,20 +104,37 @@ func (r tieredReplica) Prepare(out *event.Buf) bool {
 		p.tier.restarting = !s.store.IsCreateDurable(p.log)
 		s.refreshWatches(p)
 	} else if p.divergesFromTier() {
-		restarted := s.resetLog(p, p.tier.state.End, nil, out)
-		if restarted {
-			out.Hit("shard/log-restarted-at-tier")
-			p.tier.restarting = true
-			s.onRoleChanged(p)
-			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
-		}
+		r.restart(out)
 	}
 	return !p.divergesFromTier()
 }
 
+// restart takes the next step towards an empty log at the end of the remote one, with its producer state.
+func (r tieredReplica) restart(out *event.Buf) {
+	s, p := r.shard, r.partition
+	producers := p.tier.leader.Producers(p.replica.Assignment().UncleanEpoch)
+	if producers == nil {
+		return
+	}
+	end, pageBytes := p.tier.state.End, s.cfg.Producers.pageBytes(s.store.MaxBatch())
+	if !p.needsRestart() {
+		inheritPage(s.store, p, producers.Page(end, p.producers().Missing(), pageBytes), out)
+		s.refreshWatches(p)
+		return
+	}
+
+	restarted := s.resetLog(p, end, producers.Page(end, 0, pageBytes), out)
+	if restarted {
+		out.Hit("shard/log-restarted-at-tier")
+		p.tier.restarting = true
+		s.onRoleChanged(p)
+		s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
+	}
+}
+
 func (r tieredReplica) Local() tier.Local {
 	p := r.partition
-	local := tier.Local{Log: p.log.Log(), Start: p.log.StagedStart()}
+	local := tier.Local{Log: p.log.Log(), Start: p.log.StagedStart(), Producers: p.producers()}
 	local.Committed = min(p.replica.HighWatermark(), local.Log.Flushed())
 	local.Stable = p.lastStable(local.Committed)
 	for _, trim := range p.trims {

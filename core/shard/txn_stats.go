@@ -12,19 +12,22 @@ type TransactionStats struct {
 	StableLag int64      // largest distance from the last stable offset to the high watermark
 }
 
-// txnMonitor samples TransactionStats. It needs no ticks while no transaction is open.
+// txnMonitor samples TransactionStats and drives the resolver. It needs no ticks while no transaction is open.
 type txnMonitor struct {
-	at    event.Time // of the next sample, or Never
-	stats TransactionStats
+	at       event.Time // of the next sample, or Never
+	stats    TransactionStats
+	resolver resolver
 }
 
 // wake schedules a sample within a second.
 func (m *txnMonitor) wake(now event.Time) { m.at = min(m.at, now+event.Second) }
 
-// run takes a sample, which must be due, and aborts the transactions that a promoted mirror has left open.
+// run takes a sample, which must be due, and looks for transactions that no coordinator will end.
 func (m *txnMonitor) run(s *Shard, out *event.Buf) {
-	*m = txnMonitor{at: event.Never}
+	m.at = event.Never
+	m.stats = TransactionStats{}
 
+	var due []*partition
 	for _, stored := range s.store.Partitions() {
 		p := s.partitions[stored.TP()]
 		if p == nil || !p.producers().Transactional() {
@@ -47,5 +50,10 @@ func (m *txnMonitor) run(s *Shard, out *event.Buf) {
 		if open > 0 && p.replica.Assignment().Mirror == event.Promoted && !p.log.Rebuilding() {
 			abortMirrored(s, p, out)
 		}
+		p.updateInquiry(s.now + orphanAge - age)
+		if p.inquiry != nil && p.inquiry.due <= s.now {
+			due = append(due, p)
+		}
 	}
+	m.resolver.start(s, due, out)
 }

@@ -68,6 +68,23 @@ func newVerifier(shard event.Machine) verifier {
 	}
 }
 
+// admitTransactional is verifier.admit for any transactional batch or marker, on which the producer state has given the
+// verdict v.
+func (s *Shard) admitTransactional(
+	p *partition, queued queuedBatch, v producer.Verdict, out *event.Buf,
+) (event.Code, string) {
+	item := &queued.w.response.Items[queued.i]
+	obsolete := v.Kind == producer.Duplicate || v.Code == event.CodeInvalidProducerEpoch
+	switch {
+	case !obsolete && p.awaitsResolver(item):
+		out.Hit("shard/txn-in-doubt")
+		return event.CodeNotEnoughReplicas, "the producer's open transaction may have lost records, and is being ended"
+	case item.Internal:
+		return event.CodeNone, ""
+	}
+	return s.verifier.admit(p, queued, obsolete, out)
+}
+
 // admit decides on a client's transactional batch for leader p. It returns CodeNone if the batch may proceed,
 // codePending if resume will retry it, and otherwise the error for the client. obsolete is set if the batch will not
 // be appended in any case.

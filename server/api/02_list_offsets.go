@@ -40,7 +40,7 @@ func listOffsets() handler {
 func sinceVersion(timestamp int64) int16 {
 	switch {
 	case timestamp >= event.TimestampEarliest, timestamp == event.TimestampWritable,
-		timestamp == event.TimestampTierStatus:
+		timestamp == event.TimestampTierStatus, timestamp == event.TimestampDivergence:
 		return 0
 	case timestamp == event.TimestampMax:
 		return 7

@@ -152,7 +152,7 @@ func answers(request, reply event.Body) bool {
 		return isType[*event.BrokerHeartbeatReply](reply)
 	case *event.RelayTxn:
 		r, ok := reply.(*event.RelayTxnReply)
-		return ok && len(r.Results) == len(q.Verify)+len(q.Markers)
+		return ok && len(r.Results) == len(q.Verify)+len(q.Markers) && len(r.Statuses) == len(q.Queries)
 	case *event.RelayShare:
 		r, ok := reply.(*event.RelayShareReply)
 		return ok && len(r.Results) == len(q.Ops)

@@ -272,6 +272,9 @@ func (d generator) peerResponse(request event.Body) event.Body {
 		return r
 	case *event.RelayTxn:
 		r := &event.RelayTxnReply{}
+		for range b.Queries {
+			r.Statuses = append(r.Statuses, event.TxnStatus{ID: "x", Pending: true})
+		}
 		for range len(b.Verify) + len(b.Markers) {
 			r.Results = append(r.Results, event.TxnResult{Code: event.Code(d.IntN(99)), CoordinatorEpoch: 7})
 		}

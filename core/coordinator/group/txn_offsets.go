@@ -58,6 +58,9 @@ type txnProducer struct {
 	markers          uint64              // markers applied so far
 	verifying        int                 // VerifyTxn requests in progress
 	lastUse          uint64              // value of producerTable.uses
+	// inDoubt is set if the transaction was open at an unclean election, which may have lost its marker. Until the
+	// shard has resolved it, it takes no more offsets, and no commit that may be meant for a later one.
+	inDoubt bool
 }
 
 // stagedKey locates one of a producer's staged offsets. The offset, and even its group, may since have been deleted.
@@ -116,6 +119,8 @@ func (c *Coordinator) commitTxnOffsets(call *coordinator.Call, req *event.TxnOff
 	switch {
 	case req.Producer.Epoch < p.Epoch:
 		c.fail(call, event.CodeInvalidProducerEpoch)
+	case p.inDoubt:
+		c.fail(call, event.CodeCoordinatorNotAvailable)
 	case alreadyVerified:
 		c.runtime.Reply(call, c.commitOffsets(&req.OffsetCommit, &req.Producer))
 	case c.producers.verifying >= maxVerifying:
@@ -178,6 +183,7 @@ func (g *group) putOffset(topic string, o offset, attrs offsetAttrs, txn *event.
 
 	p := g.coordinator.producers.use(txn.ID)
 	p.Epoch = txn.Epoch
+	p.inDoubt = p.inDoubt || g.runtime.PredatesLoss()
 	o.attrs = new(attrs)
 	growth := stagedBytes + attrs.footprint()
 
@@ -211,6 +217,8 @@ func (c *Coordinator) writeMarker(req *event.WriteMarker) event.Code {
 		return event.CodeInvalidProducerEpoch
 	case req.CoordinatorEpoch >= 0 && req.CoordinatorEpoch < p.coordinatorEpoch:
 		return event.CodeTxnCoordinatorFenced
+	case p.inDoubt && req.Commit && !req.Identifies(p.Epoch):
+		return event.CodeConcurrentTransactions
 	}
 
 	for _, key := range p.staged { // the marker must not change one of the two copies that an interrupted move has left
@@ -236,6 +244,7 @@ func (c *Coordinator) ReplayMarker(marker event.Marker) {
 
 	c.runtime.Charge(&p.charged, 0)
 	p.staged = nil
+	p.inDoubt = false
 	p.Epoch = marker.Producer.Epoch
 	p.coordinatorEpoch = max(p.coordinatorEpoch, marker.CoordinatorEpoch)
 	p.markers++

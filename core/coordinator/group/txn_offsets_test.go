@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 )
 
@@ -128,4 +129,20 @@ func TestTxnOffsets_StableFetchNeedsLeadership(t *testing.T) {
 	h.Failure = event.CodeRequestTimedOut
 	h.is("deposed, without RequireStable", h.offset("t"), 1)
 	h.is("deposed", h.fetchStable(), event.CodeCoordinatorNotAvailable)
+}
+
+// The election may have lost an abort marker.
+func TestTxnOffsets_OpenAtAnUncleanElectionTakeNoLaterCommit(t *testing.T) {
+	h := newHarness(t)
+	h.stage(0, adminCommit("t", 1))
+	h.ElectUncleanly(metadata.OffsetsTopic)
+	h.is("next offsets", h.stage(0, adminCommit("t", 2)), event.CodeCoordinatorNotAvailable)
+	h.mark(event.Marker{Commit: true})
+	h.is("offset after the next commit", h.offset("t"), int64(-1))
+
+	h.mark(event.Marker{})
+	h.stage(0, adminCommit("t", 3))
+	h.Reload()
+	h.mark(event.Marker{Commit: true})
+	h.is("offset of a later transaction", h.offset("t"), int64(3))
 }

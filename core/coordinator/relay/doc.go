@@ -1,5 +1,6 @@
 // Package relay carries VerifyTxn to transaction coordinators and WriteMarker to partition leaders, so that their
-// senders need not know where those run. It does the same for each ShareOp. Each worker has a Relay.
+// senders need not know where those run. It does the same for each ShareOp, and passes a QueryTxn to all
+// transaction coordinators. Each worker has a Relay.
 //
 //	sender --> relay ----------------------------------------> coordinator or shard on this broker
 //	             +-- one RelayTxn per turn --> relay of worker 0 --> coordinator or shard on that broker

@@ -38,10 +38,10 @@ type Relay struct {
 	out  *event.Buf
 }
 
-// request is a VerifyTxn, WriteMarker or ShareOp in progress.
+// request is a VerifyTxn, QueryTxn, WriteMarker or ShareOp in progress.
 type request struct {
 	body event.Rejectable
-	// done is called exactly once (RL-1), with a *event.TxnResult or, for a ShareOp, a *event.ShareResult.
+	// done is called exactly once (RL-1), with the type that body.ErrorReply returns.
 	done func(result event.Body)
 }
 
@@ -99,6 +99,8 @@ func (r *Relay) onMessage(from event.Machine, id event.RequestID, body event.Bod
 	case *event.VerifyTxn, *event.WriteMarker, *event.ShareOp:
 		respond := func(result event.Body) { r.out.SendMachine(from, id, result) }
 		r.route(request{m.(event.Rejectable), respond}, anyBroker)
+	case *event.QueryTxn:
+		r.queryAll(m, func(status *event.TxnStatus) { r.out.SendMachine(from, id, status) })
 	case *event.CoordinatorCall: // The router sends one for each marker of an operator's request.
 		respond := func(result event.Body) {
 			r.out.SendMachine(from, id, &event.CoordinatorResult{Index: m.Index, Reply: result})
@@ -148,6 +150,8 @@ func (r *Relay) destination(body event.Rejectable) (*metadata.Topic, *metadata.P
 		return r.image.StoredPartition(body.TP)
 	case *event.ShareOp:
 		return r.shareDestination(body)
+	case *event.QueryTxn:
+		return r.queryDestination(body)
 	default:
 		return r.coordinator(metadata.TransactionsTopic, body.(*event.VerifyTxn))
 	}

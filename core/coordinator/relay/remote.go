@@ -134,10 +134,13 @@ func (r *Relay) newRelayTxn(self *metadata.Broker, id event.IOID, batch []reques
 		Node: self.Node, BrokerEpoch: self.Epoch, Worker: r.cfg.Worker, Sequence: int64(id.Ordinal()),
 	}}
 	for _, req := range batch {
-		if marker, ok := req.body.(*event.WriteMarker); ok {
-			relayed.Markers = append(relayed.Markers, *marker)
-		} else {
-			relayed.Verify = append(relayed.Verify, *req.body.(*event.VerifyTxn))
+		switch body := req.body.(type) {
+		case *event.WriteMarker:
+			relayed.Markers = append(relayed.Markers, *body)
+		case *event.QueryTxn:
+			relayed.Queries = append(relayed.Queries, *body)
+		case *event.VerifyTxn:
+			relayed.Verify = append(relayed.Verify, *body)
 		}
 	}
 	return relayed
@@ -187,11 +190,16 @@ func (r *Relay) onResponse(sent *sentBatch, reply event.Body) {
 		return
 	}
 
+	queries := 0
 	for i, req := range batch {
-		if l.key.share {
+		switch req.body.(type) {
+		case *event.ShareOp:
 			req.done(&reply.(*event.RelayShareReply).Results[i])
-		} else {
-			req.done(&reply.(*event.RelayTxnReply).Results[i])
+		case *event.QueryTxn:
+			req.done(&reply.(*event.RelayTxnReply).Statuses[queries])
+			queries++
+		default:
+			req.done(&reply.(*event.RelayTxnReply).Results[i-queries])
 		}
 	}
 	if len(l.queue) > 0 {
@@ -199,17 +207,24 @@ func (r *Relay) onResponse(sent *sentBatch, reply event.Body) {
 	}
 }
 
-// serveRelayTxn serves another broker's relay. It responds once every verification and marker has its result.
+// serveRelayTxn serves another broker's relay. It responds once every request has its result.
 func (r *Relay) serveRelayTxn(id event.RequestID, batch *event.RelayTxn) {
-	remaining := len(batch.Verify) + len(batch.Markers)
-	reply := &event.RelayTxnReply{Results: make([]event.TxnResult, remaining)}
+	reply := &event.RelayTxnReply{
+		Results:  make([]event.TxnResult, len(batch.Verify)+len(batch.Markers)),
+		Statuses: make([]event.TxnStatus, len(batch.Queries)),
+	}
+	remaining := len(reply.Results) + len(reply.Statuses)
 	if remaining == 0 {
 		r.out.Reply(id, reply)
 		return
 	}
 	newRequest := func(index int, body event.Rejectable) request {
 		return request{body, func(result event.Body) {
-			reply.Results[index] = *result.(*event.TxnResult)
+			if status, ok := result.(*event.TxnStatus); ok {
+				reply.Statuses[index] = *status
+			} else {
+				reply.Results[index] = *result.(*event.TxnResult)
+			}
 			remaining--
 			if remaining == 0 {
 				r.out.Reply(id, reply)
@@ -219,6 +234,9 @@ func (r *Relay) serveRelayTxn(id event.RequestID, batch *event.RelayTxn) {
 
 	for i := range batch.Verify {
 		r.route(newRequest(i, &batch.Verify[i]), thisBroker)
+	}
+	for i := range batch.Queries {
+		r.route(newRequest(i, &batch.Queries[i]), thisBroker)
 	}
 	if len(batch.Markers) == 0 {
 		return

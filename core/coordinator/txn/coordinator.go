@@ -37,6 +37,8 @@ type Coordinator struct {
 	txns    map[event.TransactionalID]*transaction
 	buf     []byte // scratch space for one record
 
+	byProducer map[int64]*transaction // by producer ID, once loaded; lookups only
+
 	ids          event.PIDBlock // unused producer IDs
 	idsRequested bool           // a request for the next block is in flight
 	awaitingIDs  waitList       // calls that need a producer ID
@@ -46,13 +48,18 @@ type Coordinator struct {
 
 // New returns an empty coordinator.
 func New(cfg *Config, runtime *coordinator.Partition) *Coordinator {
-	return &Coordinator{cfg: cfg, runtime: runtime, txns: map[event.TransactionalID]*transaction{}}
+	return &Coordinator{
+		cfg: cfg, runtime: runtime, txns: map[event.TransactionalID]*transaction{},
+		byProducer: map[int64]*transaction{},
+	}
 }
 
 // Loaded implements coordinator.State. It finishes the transactions that an earlier leader prepared.
 func (c *Coordinator) Loaded() {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		t := c.txns[id]
+		c.byProducer[t.producer.ID] = t
+		t.fenceIfOutdated()
 		t.recharge()
 		if !t.prepared() {
 			t.scheduleTimeout()
@@ -78,6 +85,8 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	switch req := call.Request.(type) {
 	case *event.ListTransactions:
 		c.list(call, req)
+	case *event.QueryTxn:
+		c.query(call, req)
 	case *event.DescribeTransaction:
 		c.runtime.Reply(call, c.describe(req))
 	default:

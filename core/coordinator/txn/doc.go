@@ -42,8 +42,10 @@
 //	TX-7  Every new producer ID comes from a block that the controller has allocated, and is taken once.
 //	TX-8  A transactional ID expires only while it is idle, and is not stored afterwards.
 //	TX-9  The size that is checked when partitions are added bounds the record in every later state.
-//	TX-10 All commit markers of a transaction have one timestamp, which is above that of the
+//	TX-10  All commit markers of a transaction have one timestamp, which is above that of the
 //	      earlier commits in the same producer epoch. (by construction)
+//	TX-11  After an unclean election of the coordinator's partition, no earlier producer ID starts or commits a
+//	      transaction. Its ID becomes Empty, whatever its state was (loss.go).
 //
 // The package does not write markers to a log or track the last stable offset (core/shard, core/log/producer), stage
 // offsets (core/coordinator/group), or replicate and retry its own writes (core/coordinator).

@@ -131,10 +131,11 @@ func (t *transaction) completeIfDone() {
 		t.setState(event.TxnCompleteAbort)
 	}
 	if t.nextID >= 0 {
-		t.producer = event.Producer{ID: t.nextID}
+		t.setProducer(event.Producer{ID: t.nextID})
 		t.nextID = -1
 	}
 	t.partitions = nil
+	t.fenceIfOutdated()
 	t.store()
 
 	t.scheduleTimeout()

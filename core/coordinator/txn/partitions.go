@@ -132,6 +132,11 @@ func (t *transaction) add(partitions ...partition) event.Code {
 		return event.CodePolicyViolation
 	}
 
+	if t.state != event.TxnOngoing {
+		t.uncleanEpochs = 0
+	}
+	added := slices.DeleteFunc(partitionSet(nil).union(partitions), t.partitions.contains)
+	t.uncleanEpochs += t.coordinator.sumUncleanEpochs(added)
 	t.partitions = all
 	if t.state != event.TxnOngoing {
 		t.setState(event.TxnOngoing)

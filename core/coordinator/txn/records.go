@@ -21,6 +21,7 @@ const (
 	// Kafka 4.4 does not store the previous epoch, and its readers skip this field.
 	tagPreviousEpoch = 10_000
 	tagCommittedAt   = 10_001
+	tagUncleanEpochs = 10_002
 	// tagTopicID is a field of a topic entry. Kafka does not store it either.
 	tagTopicID = 10_000
 
@@ -58,6 +59,10 @@ func (t *transaction) store() {
 	c := t.coordinator
 	if c.txns[t.id] != t {
 		invariant.Violated("TX-8: transactional ID %q is stored after it has expired", t.id)
+	}
+	if t.outdated {
+		invariant.Violated("TX-11: transactional ID %q is stored after a loss, but producer %d is not fenced",
+			t.id, t.producer.ID)
 	}
 	t.recharge()
 	t.updatedAt = t.runtime.Wall()
@@ -125,6 +130,9 @@ func (t *transaction) tags() []wire.Tag {
 	if t.committedAt != 0 {
 		put(tagCommittedAt, t.committedAt, 8)
 	}
+	if t.state == event.TxnOngoing && t.uncleanEpochs != 0 {
+		put(tagUncleanEpochs, t.uncleanEpochs, 8)
+	}
 	return tags
 }
 
@@ -148,6 +156,7 @@ func (c *Coordinator) Replay(key, value []byte) error {
 		return fmt.Errorf("record for transactional ID %q: %w", id, err)
 	}
 
+	t.outdated = c.runtime.PredatesLoss()
 	c.runtime.RestoreOwner(&t.charged)
 	c.txns[id] = t
 	return nil
@@ -197,6 +206,8 @@ func (t *transaction) decode(r *wire.Reader) error {
 			t.bumped = field.Int16() >= bumpingVersion
 		case tagCommittedAt:
 			t.committedAt = field.Int64()
+		case tagUncleanEpochs:
+			t.uncleanEpochs = field.Int64()
 		case tagPreviousEpoch:
 			t.previous.Epoch = field.Int16()
 		}

@@ -29,6 +29,11 @@ type transaction struct {
 	updatedAt, startedAt int64 // Unix milliseconds
 	// committedAt is the event.Marker.CommittedMs of the last commit in the producer's epoch, or 0.
 	committedAt int64
+	// uncleanEpochs is the sum of the partitions' UncleanEpoch, each as of when it was added. It is stored only while
+	// the transaction is ongoing.
+	uncleanEpochs int64
+
+	outdated bool // its record predates an unclean election of the coordinator's partition; see fenceIfOutdated
 
 	timer           coordinator.Timer   // by state: the transaction timeout, the marker retry or the ID's expiry
 	awaitingMarkers waitList            // calls that arrived while it is prepared
@@ -96,7 +101,7 @@ func checkProducer(t *transaction, id event.TransactionalID, p event.Producer) e
 		return event.CodeInvalidRequest
 	case t == nil:
 		return event.CodeInvalidProducerIDMapping
-	case p == t.producer:
+	case p == t.producer && p.Epoch <= lastEpoch:
 		return event.CodeNone
 	case p.ID == t.producer.ID || t.wasProducer(p):
 		return event.CodeProducerFenced
@@ -171,7 +176,7 @@ func (c *Coordinator) initFirstProducer(call *coordinator.Call, req *event.InitP
 // grant makes the caller of InitProducerID the producer p.
 func (t *transaction) grant(call *coordinator.Call, req *event.InitProducerID, p event.Producer) {
 	t.setState(event.TxnEmpty)
-	t.producer = p
+	t.setProducer(p)
 	t.previous = event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	t.timeoutMs = req.TimeoutMs
 	t.startedAt = -1
@@ -180,6 +185,20 @@ func (t *transaction) grant(call *coordinator.Call, req *event.InitProducerID, p
 
 	t.scheduleTimeout()
 	t.replyProducer(call)
+}
+
+// setProducer gives t a producer, which may have another ID.
+func (t *transaction) setProducer(p event.Producer) {
+	t.unindex()
+	t.producer = p
+	t.coordinator.byProducer[p.ID] = t
+}
+
+// unindex removes t from the index by producer ID, if it is there.
+func (t *transaction) unindex() {
+	if index := t.coordinator.byProducer; index[t.producer.ID] == t {
+		delete(index, t.producer.ID)
+	}
 }
 
 // replyProducer responds with the producer ID and epoch of the next transaction.
@@ -229,6 +248,8 @@ func (c *Coordinator) endTransaction(call *coordinator.Call, t *transaction, req
 		c.fail(call, code)
 	case t.state != event.TxnOngoing && !allowedWhileIdle:
 		c.fail(call, event.CodeInvalidTxnState)
+	case req.Commit && t.mayHaveLostRecords():
+		t.refuseCommit(call)
 	case req.Bump && !t.canBump():
 		c.awaitIDs(call)
 	default:
@@ -296,5 +317,6 @@ func (t *transaction) expire() {
 	}
 	t.runtime.Write(appendKey(nil, t.id), nil)
 	delete(t.coordinator.txns, t.id)
+	t.unindex()
 	t.runtime.Charge(&t.charged, 0)
 }

@@ -94,6 +94,13 @@ func (h *Harness) Reload() {
 	h.Advance(event.Millisecond)
 }
 
+// ElectUncleanly records an unclean election in the first partition of a topic, and waits like Reload.
+func (h *Harness) ElectUncleanly(topic string) {
+	t := h.Image.TopicNamed(topic)
+	h.Apply(&metadata.PartitionChangeRecord{Topic: t.ID, Leader: 1, UncleanEpoch: t.Partition(0).LeaderEpoch + 1})
+	h.Advance(event.Millisecond)
+}
+
 // Call sends a request.
 func (h *Harness) Call(req event.Rejectable) *Result {
 	r := &Result{}

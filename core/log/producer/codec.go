@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -132,7 +133,8 @@ func (t *Table) loadTrailer(p []byte) (rest []byte, ok bool) {
 			last = x.Marker
 		}
 	}
-	return p, t.hasTrailer()
+	byFirst := func(a, b Txn) int { return cmp.Compare(a.First, b.First) }
+	return p, t.hasTrailer() && slices.IsSortedFunc(t.unstable, byFirst)
 }
 
 func (e *entry) encodedSize() int {
@@ -232,7 +234,7 @@ func (t *Table) load(p []byte) error {
 		}
 		t.link(t.add(e))
 		if e.txn.open {
-			t.open = append(t.open, openTxn{e.txn.first, event.Never})
+			t.open = append(t.open, openTxn{e.producer, e.txn.first, event.Never})
 		}
 	}
 	slices.SortFunc(t.open, compareOpen)

@@ -30,12 +30,10 @@
 //	     (by construction)
 //	P-3  A table at its producer limit evicts the least recently active producer. Neither eviction nor expiry
 //	     removes one with an open transaction.
-//	P-4  Every open transaction is in the list from which the last stable offset is derived.
+//	P-4  Every open transaction is in the sorted list from which the last stable offset is derived.
 //	P-5  Each producer ID has one entry, and every other entry is free.
 //	P-6  The list by last write has every producer, so an encoding omits none.
 //	P-7  A page is no larger than its receiver allows.
-//
-// The order of the transactions' offsets is not an invariant, because a table can be loaded from another broker.
 //
 // An evicted producer's retry would be appended again, so a leader must reject new producers before its table is
 // full (ADR 0029).

@@ -74,6 +74,18 @@ func (t *Table) Page(offset, cursor int64, maxBytes int) []byte {
 
 const maxCursor = 1<<63 - 1
 
+// IsFirstPage reports whether p can be the result of Page for the given offset and a cursor of 0. State from another
+// broker must pass this before Load: a transaction in it would hold back the last stable offset, or hide records.
+func IsFirstPage(p []byte, offset int64) bool {
+	page := New(len(p))
+	if page.Load(p) != nil || page.cursor != 0 || len(page.open)+len(page.unstable) > 0 || page.HasAbortedFrom(0) {
+		return false
+	}
+	return !slices.ContainsFunc(page.entries, func(e entry) bool {
+		return e.txn.markerEnd > offset || e.n > 0 && e.window[e.n-1].end > offset
+	})
+}
+
 // Merge adds a page. ok is false, and nothing changes, unless it is valid and the one that Missing asks for.
 func (t *Table) Merge(p []byte) (complete, ok bool) {
 	page := New(len(p))

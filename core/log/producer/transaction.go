@@ -26,8 +26,9 @@ type Txn struct{ Producer, First, Marker int64 }
 
 // openTxn is a transaction without a marker.
 type openTxn struct {
-	first int64
-	seen  event.Time // when OldestOpenAge first saw it, or Never
+	producer int64
+	first    int64
+	seen     event.Time // when OldestOpenAge first saw it, or Never
 }
 
 // maxUnstable bounds Table.unstable. Beyond it the last stable offset advances in larger steps.
@@ -58,7 +59,9 @@ func (s *txnState) truncate(below int64) {
 func (t *Table) beginTxn(e *entry, b record.Batch) {
 	if !e.txn.open {
 		e.txn.open, e.txn.first, e.txn.openEpoch = true, b.BaseOffset(), b.ProducerEpoch()
-		t.open = append(t.open, openTxn{e.txn.first, event.Never})
+		x := openTxn{e.producer, e.txn.first, event.Never}
+		i, _ := slices.BinarySearchFunc(t.open, x, compareOpen)
+		t.open = slices.Insert(t.open, i, x)
 	}
 }
 
@@ -74,9 +77,9 @@ func (t *Table) applyMarker(e *entry, b record.Batch) {
 	}
 	x := Txn{e.producer, s.first, b.BaseOffset()}
 	s.close()
-	if i, found := slices.BinarySearchFunc(t.open, openTxn{first: x.First}, compareOpen); found {
+	if i, found := slices.BinarySearchFunc(t.open, openTxn{producer: e.producer, first: x.First}, compareOpen); found {
 		t.open = slices.Delete(t.open, i, i+1)
-	} else if !slices.ContainsFunc(t.open, func(o openTxn) bool { return o.first == x.First }) {
+	} else {
 		invariant.Violated("P-4: transaction %+v ends, but was not listed as open", x)
 	}
 	if whole && !m.Commit {
@@ -93,7 +96,9 @@ func (t *Table) applyMarker(e *entry, b record.Batch) {
 	t.unstable = append(t.unstable[:n], x)
 }
 
-func compareOpen(a, b openTxn) int { return cmp.Compare(a.first, b.first) }
+func compareOpen(a, b openTxn) int {
+	return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.producer, b.producer))
+}
 
 // searchMarker returns the index of the first transaction whose marker is at or after offset.
 func searchMarker(list []Txn, offset int64) int {
@@ -125,6 +130,30 @@ func (t *Table) Release(start, committed int64) {
 
 // OpenCount returns the number of open transactions.
 func (t *Table) OpenCount() int { return len(t.open) }
+
+// Open is a transaction without a marker.
+type Open struct {
+	Producer event.Producer
+	First    int64 // offset of its first batch
+}
+
+// OpenOf returns the open transaction of a producer ID, and whether there is one.
+func (t *Table) OpenOf(id int64) (x Open, open bool) {
+	i, known := t.index[id]
+	if !known {
+		return Open{}, false
+	}
+	s := &t.entries[i].txn
+	return Open{event.Producer{ID: id, Epoch: s.openEpoch}, s.first}, s.open
+}
+
+// OldestOpen returns the open transaction with the lowest first offset, and whether there is one.
+func (t *Table) OldestOpen() (x Open, open bool) {
+	if len(t.open) == 0 {
+		return Open{}, false
+	}
+	return t.OpenOf(t.open[0].producer)
+}
 
 // OpenEpoch returns the epoch of a producer's open transaction, and whether it has one.
 func (t *Table) OpenEpoch(id int64) (epoch int16, open bool) {

@@ -40,6 +40,9 @@
 // later sweep deletes them. After a failed task, the partition starts no other until the next pass, except to load the
 // manifest for a reader. The objects of a deleted topic are removed by the purger (sweep.go).
 //
+// Each manifest comes with a snapshot of the producer state at its end. A leader that lacks uploaded records after an
+// unclean election loads it, and restarts its log there (producers.go).
+//
 // # Reading
 //
 // Probe, Read and Find never wait. They return Loading while the manifest, an index or a block is being fetched, and

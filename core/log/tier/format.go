@@ -16,14 +16,15 @@ import (
 
 // The layouts are specified in docs/internals/formats/tiered-storage.md.
 const (
-	manifestMagic = "HWTM"
-	indexMagic    = "HWTI"
-	formatVersion = 1
-	headerSize    = 4 + 1 + 4 // magic, version, total length
-	checksumSize  = 4
-	segmentSize   = 20 + 5*8 + 4
-	blockSize     = 2*8 + 5*4
-	abortedSize   = 3 * 8
+	manifestMagic  = "HWTM"
+	indexMagic     = "HWTI"
+	producersMagic = "HWTP"
+	formatVersion  = 1
+	headerSize     = 4 + 1 + 4 // magic, version, total length
+	checksumSize   = 4
+	segmentSize    = 20 + 5*8 + 4
+	blockSize      = 2*8 + 5*4
+	abortedSize    = 3 * 8
 )
 
 // Manifest lists what remote storage holds of a partition, and all else that is needed to restore it.

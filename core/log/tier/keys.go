@@ -29,6 +29,9 @@ func stem(tp event.TP, id event.ObjectID) string {
 // ManifestKey returns the key of a manifest.
 func ManifestKey(tp event.TP, id event.ObjectID) string { return stem(tp, id) + ".manifest" }
 
+// ProducersKey returns the key of the producer snapshot that belongs to a manifest. It follows the manifest's key.
+func ProducersKey(tp event.TP, id event.ObjectID) string { return stem(tp, id) + ".producers" }
+
 // IndexKey returns the key of a segment's index.
 func IndexKey(tp event.TP, id event.ObjectID) string { return stem(tp, id) + ".index" }
 

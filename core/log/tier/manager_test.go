@@ -26,10 +26,13 @@ type rig struct {
 	objects map[string][]byte
 	fails   func(*event.ObjectRequest) bool // nil if no request fails
 	hangs   bool
+
+	producers *producer.Table
+	diverged  bool // Prepare waits
 }
 
 func newRig(t *testing.T) *rig {
-	r := &rig{t: t, objects: map[string][]byte{}}
+	r := &rig{t: t, objects: map[string][]byte{}, producers: producer.New(10)}
 	r.log = log.New(log.Settings{SegmentBytes: 1 << 20, IndexInterval: 1}, 0)
 	r.m = New(Config{
 		Configured: true, Interval: event.Second, Memory: 1 << 20, BlockBytes: 4096,
@@ -48,12 +51,12 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-func (*rig) Prepare(*event.Buf) bool     { return true }
+func (r *rig) Prepare(*event.Buf) bool   { return !r.diverged }
 func (*rig) Trim(int64, *event.Buf) bool { return true }
 func (*rig) OnRemoteData()               {}
 
 func (r *rig) Local() Local {
-	return Local{Log: r.log, Start: r.log.Start(), Committed: r.log.End(), Stable: r.log.End()}
+	return Local{Log: r.log, Start: r.log.Start(), Committed: r.log.End(), Stable: r.log.End(), Producers: r.producers}
 }
 
 func (r *rig) Read(from, _, _ int64, then func([][]byte, producer.Aborted), _ *event.Buf) {
@@ -72,6 +75,7 @@ func (r *rig) append(b record.Batch) {
 		r.batches = append(r.batches, b)
 	}
 	r.log.Append(b)
+	r.producers.Apply(b)
 }
 
 const rigStep = 10 * event.Millisecond

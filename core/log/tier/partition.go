@@ -31,6 +31,7 @@ type Replica interface {
 // Local is the state of a leader's log.
 type Local struct {
 	Log          *log.Log
+	Producers    *producer.Table
 	Start        int64 // the local log start offset, once all trims are durable
 	Committed    int64 // records below it are committed and flushed
 	Stable       int64 // the last stable offset, at most Committed
@@ -67,6 +68,7 @@ type Partition struct {
 	uploaded   *upload // finished, and waiting to become the proposal
 	sweep      sweep
 	readers    readers
+	producers  *producer.Table // loaded for a restart of the log, until that is complete
 
 	due, waiting, polled bool   // listed in the Manager's field of that name
 	taskProblem          string // why the last upload, or load of the manifest, failed
@@ -193,9 +195,11 @@ func (p *Partition) plan(hasTurn bool) {
 	m := p.manager
 	ready := p.replica.Prepare(m.out)
 	if !ready {
+		p.report(contribution{remote: p.remoteBytes(), problem: p.taskProblem})
 		p.poll()
 		return
 	}
+	p.producers = nil
 	local := p.replica.Local()
 
 	if p.proposal == nil {

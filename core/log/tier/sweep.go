@@ -49,7 +49,8 @@ func (s *sweep) onReplaced(p *Partition, old event.ObjectRef, next *Manifest) {
 		return
 	}
 
-	remove := &event.ObjectRequest{Op: event.ObjectDelete, Keys: []string{ManifestKey(p.tp, old.ID)}}
+	keys := []string{ManifestKey(p.tp, old.ID), ProducersKey(p.tp, old.ID)}
+	remove := &event.ObjectRequest{Op: event.ObjectDelete, Keys: keys}
 	p.manager.send(remove, func(result *event.ObjectResult) {
 		if result.Error != "" {
 			s.restart()

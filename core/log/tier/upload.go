@@ -37,7 +37,7 @@ type upload struct {
 	stopped   bool
 	problem   string // why it stopped; "" if it is merely no longer wanted
 
-	// Set by putManifest.
+	// Set by putManifest, except that putProducers chooses the ID.
 	manifest *Manifest
 	ref      event.ObjectRef
 }
@@ -163,6 +163,7 @@ func (u *upload) proceed() {
 		m.uploads.releaseBuffer(m, u.part)
 		u.part = nil
 	}
+	u.putProducers()
 	u.complete()
 }
 
@@ -337,7 +338,7 @@ func (u *upload) endSegment() {
 	u.put(IndexKey(u.partition.tp, s.Index.ID), index, func() {})
 }
 
-// put writes a data object or an index. It calls release once data is no longer needed.
+// put writes a data object, an index or a producer snapshot. It calls release once data is no longer needed.
 func (u *upload) put(key string, data []byte, release func()) {
 	m := u.partition.manager
 	u.written[key] = int64(len(data))
@@ -364,7 +365,7 @@ func (u *upload) complete() {
 		clear(u.written)
 	}
 	if len(u.segments) == 0 {
-		u.verify("")
+		u.verify(stem(u.partition.tp, u.ref.ID))
 		return
 	}
 	u.verify(stem(u.partition.tp, u.segments[0].Index.ID))
@@ -416,7 +417,7 @@ func (u *upload) putManifest() {
 	}
 	u.manifest = p.nextManifest(u.segments)
 	data := u.manifest.Encode()
-	u.ref = RefTo(p.nextID(), data)
+	u.ref = RefTo(u.ref.ID, data)
 	m.out.Touch(len(data) / event.BlockSize)
 
 	put := &event.ObjectRequest{Op: event.ObjectPut, Key: ManifestKey(p.tp, u.ref.ID), Data: data}
