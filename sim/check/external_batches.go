@@ -162,7 +162,14 @@ func (l *seenBatches) checkLog(w *world.World, node int, held *shard.ReplicaView
 				offset), replacedSince(w, held.TP, offset, b.at))
 		}
 	}
-	l.txns.checkLog(held.TP, data, from, func(f violation, marker int64) {
-		fail(f, append(coordinatorLoss(w), waiver.Of(waiver.Records).In(held.TP).Offsets(0, marker+1))...)
+	l.txns.checkLog(held.TP, data, from, func(f violation, marker int64, commits bool) {
+		var scopes []waiver.Scope
+		if !commits { // A loss can undo a commit, but not an abort.
+			scopes = lossIn(w, waiver.Records|waiver.Damage, 0, metadata.TransactionsTopic)
+		}
+		if !commits || f.invariant == property.LostTransaction { // The fetch may have read another branch.
+			scopes = append(scopes, waiver.Of(waiver.Records).In(held.TP).Offsets(0, marker+1))
+		}
+		fail(f, scopes...)
 	})
 }

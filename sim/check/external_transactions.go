@@ -46,8 +46,9 @@ func (c *txnOutcomes) onRead(tp event.TP, got *event.FetchPartitionReply) {
 }
 
 // checkLog checks the batches of a final log from the given offset. Markers may still be missing, because the
-// coordinator writes them after its response. It passes each violation to fail, with the offset of the marker.
-func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64, fail func(f violation, marker int64)) {
+// coordinator writes them after its response. It passes each violation to fail, with the offset of the marker and
+// whether that commits.
+func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64, fail func(violation, int64, bool)) {
 	var batches []record.Batch
 	for b, rest, err := record.Parse(data); err == nil; b, rest, err = record.Parse(rest) {
 		if b.Transactional() && b.BaseOffset() >= from {
@@ -76,6 +77,6 @@ func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64, fail func(f
 			continue
 		}
 		v.text = fmt.Sprintf("has a batch of producer %d at offset %d with %s", b.ProducerID(), b.BaseOffset(), v.text)
-		fail(v, cmp.Or(markerAt[b.ProducerID()], waiver.Unbounded-1))
+		fail(v, cmp.Or(markerAt[b.ProducerID()], waiver.Unbounded-1), committed)
 	}
 }

@@ -115,9 +115,9 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 			on = c.markFollowerReads(on)
 		}
 		lost := lostOnlyCopy(p, &topic)
-		var restarted []waiver.Scope // A log that restarts at the end of remote storage has no producer state.
+		var restarted []waiver.Scope // Neither a replica nor remote storage may have had the producer state.
 		if i > 0 && topic.Tiered != nil {
-			restarted = append(restarted, waiver.Of(waiver.Records).In(p.TP))
+			restarted = append(restarted, waiver.Of(waiver.Producers).In(p.TP))
 		}
 		on, destroyed := c.splitRepeatedWrites(p, on, restarted)
 		for _, v := range direct.Check(on, opt).Violations {

@@ -224,6 +224,9 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 		return
 	}
 	l.keys = append(l.keys, key)
+	if producers := tier.ProducersKey(tp, state.Manifest.ID); c.w.Object(producers) != nil {
+		l.keys = append(l.keys, producers)
+	}
 	if state.Start < state.End && (m.Start > state.Start || m.End() != state.End) {
 		c.failf(property.UploadedRecords, tp, "the committed manifest covers [%d, %d), but the state is %+v", m.Start,
 			m.End(), state)

@@ -1,28 +1,114 @@
 package check
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replica"
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/world"
 )
+
+// orphanChecker checks that a leader ends a transaction by itself only after a loss. Otherwise the transaction was
+// hanging because of a bug, or its coordinator was still going to end it.
+type orphanChecker struct {
+	world.NopObserver
+	w       *world.World
+	aborted abortedOrphans
+}
+
+// abortedOrphans holds the producers, with their epochs, of the transactions that leaders have aborted.
+type abortedOrphans map[event.Producer]bool // never iterated
+
+// Stepped implements event.Observer.
+func (c *orphanChecker) Stepped(ev *event.Event, effects []event.Effect) {
+	if ev.To.Role != event.RoleShard {
+		return
+	}
+	for i := range effects {
+		m, ok := effects[i].Body.(*event.WriteMarker)
+		if !ok {
+			continue
+		}
+		if !m.Commit {
+			c.aborted[event.Producer{ID: m.Producer.ID, Epoch: m.Producer.Epoch - 1}] = true
+		}
+		if !c.followsElection(m.TP) {
+			scopes := lossIn(c.w, waiver.Damage, 0, metadata.TransactionsTopic)
+			report(c.w, violated(property.HangingTransaction,
+				"the leader of %s ends a transaction of producer %d by itself, although no record was lost", m.TP,
+				m.Producer.ID), append(scopes, waiver.Of(waiver.Damage).In(m.TP), waiver.Of(waiver.Metadata))...)
+		}
+	}
+}
+
+// followsElection reports whether tp or a transaction coordinator has had an unclean election.
+func (c *orphanChecker) followsElection(tp event.TP) bool {
+	im := c.w.Ledger().Image()
+	if t := im.TopicNamed(metadata.TransactionsTopic); t != nil {
+		for p := range t.Partitions() {
+			if p.UncleanEpoch > 0 {
+				return true
+			}
+		}
+	}
+	_, p := im.StoredPartition(tp)
+	return p == nil || p.UncleanEpoch > 0
+}
+
+// checkOpenAtElection checks that a leader adds no batch to a transaction that was open at an unclean election, and
+// commits it only with the epoch that follows its own. Consumers would otherwise take it for part of a later one.
+func checkOpenAtElection(w *world.World, a ledger.Append) {
+	r := a.Replica
+	if r.Role != replica.Leader || len(r.Partition.Branches) == 1 || a.Batch == nil || !a.Data.Transactional() {
+		return
+	}
+	held, ok := w.Replica(r.Node, r.Partition.TP)
+	if !ok || held.Replica.Assignment().Mirror == event.Mirrored {
+		return
+	}
+	var last *ledger.Batch
+	for _, b := range a.Batch.Path.From(max(r.Start, r.Rewritten)) {
+		if b != a.Batch && b.Header.ProducerID() == a.Data.ProducerID() {
+			last = b
+		}
+	}
+	isOpen := last != nil && last.Header.Transactional() && !last.Header.Control()
+	if !isOpen || last.Epoch >= held.Replica.Assignment().UncleanEpoch {
+		return
+	}
+	if m, isMarker := a.Data.Marker(); !isMarker || m.Commit && m.Producer.Epoch != last.Header.ProducerEpoch()+1 {
+		report(w, violated(property.TransactionFencing,
+			"%s: offset %d continues the transaction of offset %d, which was open at an unclean election", r.Partition,
+			a.Batch.Base, last.Base), waiver.Of(waiver.Damage).In(r.Partition.TP))
+	}
+}
+
+// has reports whether a leader has aborted a transaction of the producer epoch of op.
+func (a abortedOrphans) has(op *history.Op) bool {
+	return op.Kind == history.Transaction && a[event.Producer{ID: op.PID, Epoch: op.Epoch}]
+}
 
 // txnLoss returns the scopes of the records whose loss would explain v, a violation in the history ops.
 //
-// A transaction coordinator that loses records can give a transaction the outcome of the next one. Through compaction
-// and committed offsets, that affects the transactions of other coordinators too.
-func txnLoss(partitions []*ledger.Partition, ops []*history.Op, v *direct.Violation) (scopes []waiver.Scope) {
+// No loss explains a read of an aborted record. A committed transaction can lack its part in a partition that has lost
+// that part or its marker. It can also lack the parts that had no marker yet when its coordinator lost the decision.
+func txnLoss(
+	partitions []*ledger.Partition, ops []*history.Op, aborted abortedOrphans, v *direct.Violation,
+) (scopes []waiver.Scope) {
 	replaced, lost := waiver.Of(waiver.Records), waiver.Of(waiver.Records|waiver.Damage)
-	until := uint64(waiver.Unbounded)
-	if v.Op.Kind == history.ReadCommitted {
-		until = outcomesKnownAt(ops, v.Op)
-		scopes = append(scopes, replaced.In(tpOf(v.Op)).Offsets(0, v.Op.HighWatermark).During(0, v.Op.Return))
+	switch {
+	case v.Invariant == property.AbortedRead:
+		return nil
+	case v.Op.Kind == history.ReadCommitted: // Two branches have different records at one offset.
+		return []waiver.Scope{replaced.In(tpOf(v.Op)).Offsets(0, v.Op.HighWatermark).During(0, v.Op.Return)}
 	}
 	since := v.Op.Invoke
 	if v.Other != nil {
@@ -45,14 +131,14 @@ func txnLoss(partitions []*ledger.Partition, ops []*history.Op, v *direct.Violat
 		uses := func(op *history.Op) bool { return writesTo(op, p) || consumesFrom(op, p) }
 		switch {
 		case p.Name == metadata.TransactionsTopic:
-			scopes = append(scopes, lost.In(p.TP).During(0, until))
+			if aborted.has(v.Op) || v.Invariant == property.ExactlyOnce && slices.ContainsFunc(group, aborted.has) {
+				scopes = append(scopes, lost.In(p.TP))
+			}
 		case p.Name == metadata.OffsetsTopic && slices.ContainsFunc(v.Op.Consumed, storesGroup):
 			scopes = append(scopes, lost.In(p.TP))
 		case v.Invariant == property.ExactlyOnce && slices.ContainsFunc(group, uses):
 			scopes = append(scopes, replaced.In(p.TP))
-		case writesTo(v.Op, p):
-			// A transaction that has lost its abort marker in one partition looks committed there, and so incomplete
-			// in its others.
+		case v.Log == fmt.Sprintf("%s-%d", p.Name, p.TP.Partition):
 			scopes = append(scopes, replaced.In(p.TP).During(since, waiver.Unbounded))
 		}
 	}
@@ -60,52 +146,33 @@ func txnLoss(partitions []*ledger.Partition, ops []*history.Op, v *direct.Violat
 }
 
 // progressLoss returns the scopes of the records whose loss would explain the error of op that checkProgress reports.
+// Only a log that stays unreadable makes a transaction hang.
 func progressLoss(partitions []*ledger.Partition, h *fault.Header, op *history.Op) (scopes []waiver.Scope) {
-	lost, code := waiver.Of(waiver.Records|waiver.Damage), event.Code(op.Code)
+	lost, damaged, code := waiver.Of(waiver.Records|waiver.Damage), waiver.Of(waiver.Damage), event.Code(op.Code)
 	if op.Kind == history.ReadCommitted {
-		scopes = append(scopes, lost.In(tpOf(op)))
 		if code != event.CodeUnstableOffsetCommit {
-			return scopes
+			return []waiver.Scope{lost.In(tpOf(op))}
 		}
+		scopes = append(scopes, damaged.In(tpOf(op)))
 	}
 	for _, p := range partitions {
 		holdsPartition := func(t fault.Topic) bool { return t.Name == p.Name }
 		switch {
 		case p.Name == metadata.TransactionsTopic:
-			// The coordinator may have forgotten a transaction, or granted an epoch twice.
-			scopes = append(scopes, lost.In(p.TP))
+			scopes = append(scopes, damaged.In(p.TP))
 		case op.Kind == history.ReadCommitted:
 		case code == event.CodeOutOfOrderSequence:
 			if writesTo(op, p) {
 				scopes = append(scopes, lost.In(p.TP))
 			}
 		case p.Name == metadata.OffsetsTopic:
-			// Offsets that have lost their marker stay pending.
-			scopes = append(scopes, lost.In(p.TP))
+			scopes = append(scopes, damaged.In(p.TP))
 		case slices.ContainsFunc(h.Topics[:h.TxnTopics()], holdsPartition):
 			// A coordinator ends a transaction only once all of its partitions have taken the marker.
-			scopes = append(scopes, waiver.Of(waiver.Damage).In(p.TP).During(op.Invoke, waiver.Unbounded))
+			scopes = append(scopes, damaged.In(p.TP).During(op.Invoke, waiver.Unbounded))
 		}
 	}
 	return scopes
-}
-
-// outcomesKnownAt returns the event by which read and the transactions that wrote its records had all returned.
-func outcomesKnownAt(ops []*history.Op, read *history.Op) uint64 {
-	wasRead := func(w history.TxnWrite) bool {
-		return slices.ContainsFunc(read.Records, func(r history.Record) bool { return r.Value == w.Value })
-	}
-	last := read.Return
-	for _, op := range ops {
-		if !slices.ContainsFunc(op.Writes, wasRead) {
-			continue
-		}
-		if op.Return == 0 {
-			return waiver.Unbounded
-		}
-		last = max(last, op.Return)
-	}
-	return last
 }
 
 func sharesGroup(a, b *history.Op) bool {

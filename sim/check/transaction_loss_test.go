@@ -27,8 +27,8 @@ func TestTxnLoss_CoversOnlyRelatedRecords(t *testing.T) {
 
 	consumed := []history.Consumed{{Group: "g", Topic: "input"}}
 	first := &history.Op{
-		Kind: history.Transaction, Invoke: 10, Return: 40, Consumed: consumed,
-		Writes: []history.TxnWrite{{Topic: "output"}},
+		Kind: history.Transaction, PID: 7, Invoke: 10, Return: 40, Consumed: consumed,
+		Writes: []history.TxnWrite{{Topic: "output"}, {Topic: "input"}},
 	}
 	second := &history.Op{Kind: history.Transaction, Invoke: 50, Return: 60, Consumed: consumed}
 	read := &history.Op{
@@ -37,6 +37,9 @@ func TestTxnLoss_CoversOnlyRelatedRecords(t *testing.T) {
 	}
 	repeated := direct.Violation{Invariant: property.ExactlyOnce, Op: second}
 	aborted := direct.Violation{Invariant: property.AbortedRead, Op: read}
+	partial := func(op *history.Op) direct.Violation {
+		return direct.Violation{Invariant: property.PartialTransaction, Op: op, Log: "output-0"}
+	}
 
 	for _, tt := range []struct {
 		name   string
@@ -50,14 +53,17 @@ func TestTxnLoss_CoversOnlyRelatedRecords(t *testing.T) {
 		{"own group", repeated, ownGroup, 45, true},
 		{"unrelated topic", repeated, unrelated, 45, false},
 		{"other group", repeated, otherGroup, 45, false},
-		{"partition before the read", aborted, output, 25, true},
-		{"coordinator before the outcome", aborted, coordinator, 35, true},
-		{"coordinator after the outcome", aborted, coordinator, 45, false},
+		{"partition before the read", aborted, output, 25, false},
+		{"coordinator before the outcome", aborted, coordinator, 35, false},
+		{"coordinator of an orphan", partial(first), coordinator, 45, true},
+		{"coordinator of a completed transaction", partial(second), coordinator, 65, false},
+		{"partition that lacks its part", partial(first), output, 45, true},
+		{"partition that has its part", partial(first), input, 45, false},
 		{"group and a read", aborted, ownGroup, 5, false},
 	} {
 		var waivers waiver.Set
 		waivers.Issue(waiver.UncleanElection, waiver.Of(waiver.Records).In(tt.lost), tt.at)
-		scopes := txnLoss(partitions, []*history.Op{read, first, second}, &tt.v)
+		scopes := txnLoss(partitions, []*history.Op{read, first, second}, abortedOrphans{{ID: 7}: true}, &tt.v)
 		if got := waivers.Match(scopes...); got != tt.waived {
 			t.Errorf("%s: got waived %t, want %t", tt.name, got, tt.waived)
 		}
@@ -92,10 +98,12 @@ func TestProgressLoss_CoversOnlyWhatCanCauseTheError(t *testing.T) {
 		{stuck, waiver.Damage, "output", true},
 		{stuck, waiver.Records, "output", false},
 		{stuck, waiver.Damage, "plain", false},
-		{stuck, waiver.Records, metadata.OffsetsTopic, true},
+		{stuck, waiver.Records, metadata.OffsetsTopic, false},
 		{rejected, waiver.Records, "output", true},
 		{rejected, waiver.Damage, "other", false},
-		{hanging, waiver.Records, metadata.TransactionsTopic, true},
+		{hanging, waiver.Records, metadata.TransactionsTopic, false},
+		{hanging, waiver.Records, "output", false},
+		{hanging, waiver.Damage, metadata.TransactionsTopic, true},
 		{hanging, waiver.Records, metadata.OffsetsTopic, false},
 		{unreadable, waiver.Damage, "output", true},
 		{unreadable, waiver.Damage, metadata.TransactionsTopic, false},

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
@@ -160,15 +159,9 @@ func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request
 	}
 }
 
-// coordinatorLoss returns the scopes of the records of the coordinators. Losing one can leave a transaction hanging in
-// any partition, or give it the outcome of the next one.
-func coordinatorLoss(w *world.World) []waiver.Scope {
-	return lossIn(w, waiver.Records|waiver.Damage, 0, metadata.TransactionsTopic, metadata.OffsetsTopic)
-}
-
-// checkTxnHistory checks the history of the transactional clients. A partition may stop early if it is damaged or has
-// lost a marker, but what it serves up to there must be right.
-func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections) {
+// checkTxnHistory checks the history of the transactional clients. A partition may stop early if it is damaged, but
+// what it serves up to there must be right.
+func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections, aborted abortedOrphans) {
 	stopped := map[partitionKey]bool{} // never iterated
 	for _, op := range r.History {
 		if op.Kind != history.Transaction && op.Kind != history.ReadCommitted || op.Final && r.HaltReason != "" {
@@ -196,7 +189,7 @@ func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections) {
 	// Of two reads that contradict each other, the later one is reported.
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
 	direct.Check(ops, direct.Options{OnTxnViolation: func(v direct.Violation) {
-		report(w, violation{v.Invariant, v.Detail()}, txnLoss(w.Ledger().Partitions(), ops, &v)...)
+		report(w, violation{v.Invariant, v.Detail()}, txnLoss(w.Ledger().Partitions(), ops, aborted, &v)...)
 	}})
 }
 
@@ -255,12 +248,16 @@ func checkProgress(op *history.Op, stale staleRejections) violation {
 
 func attachTransactions(*run) world.Hooks {
 	c, stale := txnChecker{}, &staleRejections{}
+	orphans := &orphanChecker{aborted: abortedOrphans{}}
 	return world.Hooks{
+		OnAppend:  checkOpenAtElection,
+		Observer:  orphans,
+		OnBoot:    func(w *world.World, _ int) { orphans.w = w },
 		OnStepped: onTouched(c.checkReplica),
 		OnReply: func(w *world.World, node int, id event.RequestID, request, reply event.Body) {
 			c.onReply(w, node, id, request, reply)
 			stale.onReply(w, node, request, reply)
 		},
-		OnEnd: func(w *world.World, r *world.Result) { checkTxnHistory(w, r, *stale) },
+		OnEnd: func(w *world.World, r *world.Result) { checkTxnHistory(w, r, *stale, orphans.aborted) },
 	}
 }

@@ -56,7 +56,7 @@ func (c *trashChecker) onReply(w *world.World, _ int, _ event.RequestID, request
 		}
 		last := lastBatchOf(p, r.ProducerID)
 		if last != nil && last.Transactional() && !last.Control() && last.ProducerEpoch() < r.ProducerEpoch {
-			scopes := lossIn(w, waiver.Records|waiver.Damage|waiver.Copy, 0, metadata.TransactionsTopic)
+			scopes := lossIn(w, waiver.Damage, 0, metadata.TransactionsTopic)
 			report(w, violated(property.TrashTransactions,
 				"producer %d has reached epoch %d, but its transaction of epoch %d has no marker in %s", r.ProducerID,
 				r.ProducerEpoch, last.ProducerEpoch(), p), append(scopes, lossOf(p))...)

@@ -23,6 +23,7 @@ type checker struct {
 
 	groupLogs map[event.TP]*storedViews[group.View]
 	txnLogs   map[event.TP]*storedViews[txn.View]
+	grantedIn map[int64]int32 // by producer ID: the first coordinator epoch that had it
 	snapshots map[snapshotKey][]segment
 	delays    map[snapshotKey]*savedDelays
 	patterns  map[string]*regexp.Regexp
@@ -60,7 +61,7 @@ func Hooks(h *fault.Header) world.Hooks {
 	c := &checker{
 		header: h, nodes: make([]*process, h.NodeCount()), groupLogs: map[event.TP]*storedViews[group.View]{},
 		txnLogs: map[event.TP]*storedViews[txn.View]{}, snapshots: map[snapshotKey][]segment{},
-		delays: map[snapshotKey]*savedDelays{}, patterns: map[string]*regexp.Regexp{},
+		delays: map[snapshotKey]*savedDelays{}, patterns: map[string]*regexp.Regexp{}, grantedIn: map[int64]int32{},
 	}
 	return world.Hooks{
 		Observer: c,

@@ -17,6 +17,7 @@ type txnStep struct {
 	id            string
 	image         *metadata.Image
 	before, after *txn.View
+	tracked       *trackedTxn
 }
 
 func (s *txnStep) failf(name property.Name, format string, args ...any) {
@@ -44,7 +45,7 @@ func (s *txnStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 	mayWait := !s.before.Exists || s.before.Producer.Epoch >= lastEpoch
 	if mayWait && s.is(*s.before) {
 		_, isInit := req.(*event.InitProducerID)
-		if isInit || code == event.CodeNone {
+		if isInit || code == event.CodeNone || want.State != s.before.State {
 			return
 		}
 	}
@@ -111,7 +112,7 @@ func (s *txnStep) checkProducer(p event.Producer) event.Code {
 	switch v := s.before; {
 	case !v.Exists:
 		return event.CodeInvalidProducerIDMapping
-	case p == v.Producer:
+	case p == v.Producer && p.Epoch <= lastEpoch:
 		return event.CodeNone
 	case p.ID == v.Producer.ID && p.Epoch > v.Producer.Epoch:
 		s.w.Hit("fencing/producer-epoch-newer")
@@ -195,6 +196,8 @@ func (s *txnStep) endTransaction(req *event.EndTxn) (txn.View, event.Code) {
 	case v.State != event.TxnOngoing && (!req.Bump || req.Commit):
 		s.w.Hit("fencing/end-without-transaction")
 		return v, event.CodeInvalidTxnState
+	case req.Commit && s.refusesCommit():
+		return s.prepared(event.TxnPrepareAbort, true, v.Producer), event.CodeProducerFenced
 	case req.Bump:
 		return s.prepared(outcome, true, v.Producer), event.CodeNone
 	}

@@ -30,6 +30,9 @@ type trackedTxn struct {
 	// Its transaction times out, or the idle ID expires, between these times of the coordinator's monotonic clock.
 	earliest, latest event.Time
 	prepareRecord    int64 // the outcome is not committed before this many records are
+	// addedAfter has the last unclean election of each partition, as of when the checker first saw it in the ongoing
+	// transaction. It is never iterated.
+	addedAfter map[event.TP]int32
 }
 
 // txnRetry is how long a coordinator may wait before it tries a timeout again.
@@ -55,11 +58,12 @@ func (c *checker) txnsStepped(p *coordinator.Partition, ev *event.Event) {
 	c.txnLogs[p.TP()].advance(p)
 	req := requestFor(ev, p.TP())
 	keyed, isKeyed := req.(event.KeyedRequest)
+	list, isList := req.(*event.ListTransactions)
 	switch operations := p.Progress().Operations; {
 	case isKeyed:
 		c.checkTxn(tp, keyed.CoordinatorKey(), state, ev, keyed)
-	case req != nil:
-		c.awaitTxnList(tp, ev, req.(*event.ListTransactions))
+	case isList:
+		c.awaitTxnList(tp, ev, list)
 	case operations != tp.operations:
 		for _, id := range state.IDs() {
 			tp.track(id)
@@ -87,6 +91,7 @@ func (c *checker) loadTxns(p *coordinator.Partition, state *txn.Coordinator) *tx
 	views := map[string]txn.View{}
 	for _, id := range state.IDs() {
 		v := state.View(id)
+		c.checkRetired(p, id, &v)
 		since, limit := v.UpdatedAt, c.lifetime(&v)
 		if v.State == event.TxnOngoing {
 			since = v.StartedAt
@@ -97,7 +102,12 @@ func (c *checker) loadTxns(p *coordinator.Partition, state *txn.Coordinator) *tx
 	if c.txnLogs[p.TP()] == nil {
 		c.txnLogs[p.TP()] = &storedViews[txn.View]{}
 	}
-	c.txnLogs[p.TP()].load(c, p, views, txnFacts)
+	c.txnLogs[p.TP()].load(c, p, views, func(v txn.View) facts {
+		if c.predatesLoss(p, &v) { // checkRetired checks the rest.
+			return facts{"state": "retired"}
+		}
+		return txnFacts(v)
+	})
 	c.process.txns[p.TP()] = tp
 	return tp
 }
@@ -116,7 +126,7 @@ func (c *checker) checkTxn(
 ) {
 	t := tp.track(id)
 	before, after := t.view, state.View(id)
-	s := &txnStep{checker: c, id: id, image: tp.runtime.Image(), before: &before, after: &after}
+	s := &txnStep{checker: c, id: id, image: tp.runtime.Image(), before: &before, after: &after, tracked: t}
 	changed := !sameTxn(&before, &after)
 	switch {
 	case req != nil && tp.writable:
@@ -125,6 +135,12 @@ func (c *checker) checkTxn(
 		s.checkTimeout(t)
 	case changed && isPrepared(&before):
 		s.checkCompletion()
+	case changed:
+		s.checkQuery(requestFor(ev, tp.runtime.TP()))
+	}
+	if changed {
+		c.checkRetired(tp.runtime, id, &after)
+		s.notePartitions()
 	}
 
 	if isPrepared(&after) && (before.State != after.State || before.Producer != after.Producer) {

@@ -103,6 +103,9 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Transactions {
 		drawTransactions(&h, p.Plain, NewRand(seed, StreamKnobs, 40).Seq())
 	}
+	if p.Name == TransactionsUnclean {
+		h.Transactions.ForcedElections = 2
+	}
 	if p.Enabled(seed, StaleLeader) {
 		allowStaleLeader(&h)
 	}

@@ -79,6 +79,7 @@ const (
 	GroupsCluster       = "groups-clusters"
 	Transactions        = "transactions"
 	TransactionsCluster = "transactions-clusters"
+	TransactionsUnclean = "transactions-unclean"
 	Share               = "share"
 	ShareCluster        = "share-clusters"
 	Tier                = "tier"
@@ -280,6 +281,12 @@ var profiles = []Profile{
 		base: replicatedCluster, Features: Features{Transactions: true}, vary: varyTransactions,
 	},
 	{
+		Name: TransactionsUnclean, summary: "a cluster, transactions while outdated replicas are forced to lead",
+		Cluster: true, Nodes: 3, Replicated: true, LargeJournal: true, NoFinalRestart: true,
+		Features: Features{Transactions: true}, Families: []Chance{{Crash, 1, 3}, {PeerNet, 1, 4}, {Net, 1, 4}},
+		vary: varyForcedElections,
+	},
+	{
 		Name: Share, summary: "one broker, a share group with a dead-letter topic",
 		base: singleBroker, Features: Features{Share: true}, vary: varyShare,
 	},
@@ -377,7 +384,7 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	var p Profile
 	switch row.base {
 	case ownFaults:
-		return *row, true
+		p = *row
 	case anyOfMix:
 		return drawMixed(seed, row.Name), true
 	case singleBroker:
@@ -387,7 +394,7 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	case replicatedCluster:
 		p = drawReplicatedProfile(seed)
 	}
-	if row.Features != (Features{}) {
+	if row.base != ownFaults && row.Features != (Features{}) {
 		p.Name = row.Name
 		p.Weight = 0
 		p.Features = row.Features

@@ -22,6 +22,9 @@ type TxnLimits struct {
 	DelayOneIn int `json:"delay_one_in,omitempty"`
 	// StaleMarkers is set if the clients send abort markers for their earlier epochs, as a mistaken operator would.
 	StaleMarkers bool `json:"stale_markers,omitempty"`
+	// ForcedElections is how often a broker stops replicating, and an operator then makes it the leader of partitions
+	// that transactions use.
+	ForcedElections int `json:"forced_elections,omitempty"`
 	// PlainTopics is the number of topics, counted from the last, that plain producers and consumers use. The
 	// transactional clients use the others.
 	PlainTopics int `json:"plain_topics,omitempty"`
@@ -52,6 +55,13 @@ func (h *Header) TopicsOf(role string) (from, to int) {
 // varyTransactions compacts the topics in half of all runs.
 func varyTransactions(p *Profile, seed uint64) {
 	p.Compacted = NewRand(seed, StreamProfile, 40).Below(0, 2) == 0
+}
+
+// varyForcedElections adds tiered topics with idempotent producers to half of all runs, and compaction to a quarter.
+func varyForcedElections(p *Profile, seed uint64) {
+	p.Tiered = seed%2 == 1
+	p.Plain = p.Tiered
+	p.Compacted = seed%4 == 2
 }
 
 // drawTransactions gives h four transactional clients and two readers. Two of the four share a transactional ID, so

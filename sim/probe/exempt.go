@@ -42,6 +42,9 @@ var Exempt = map[string]string{
 	"shard/marker-lookahead":        needsTransactions,
 	"shard/producer-page-inherited": needsTransactions,
 	"shard/txn-verified-again":      needsTransactions,
+	"shard/txn-still-pending":       needsTransactions,
+	"shard/txn-in-doubt":            "needs the profile transactions-unclean",
+	"shard/orphan-ended":            "needs the profile transactions-unclean",
 
 	"check/future-timestamp-deleted": needsTiering,
 
@@ -62,6 +65,7 @@ var Exempt = map[string]string{
 	"tier/object-corrupt":            needsTiering,
 	"tier/objects-deleted":           needsTiering,
 	"tier/prefix-claimed":            needsTiering,
+	"tier/producers-loaded":          needsTiering,
 	"tier/topic-purged":              needsTiering,
 	"tier/upload-abandoned":          needsTiering,
 	"tier/upload-incomplete":         needsTiering,

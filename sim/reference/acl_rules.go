@@ -272,7 +272,7 @@ func (p *principal) clusterDenial(req event.Body) event.Code {
 		return p.cluster(event.ACLDescribe)
 	case *event.CreateACLs, *event.DeleteACLs, *event.AlterCredentials, *event.AlterPartitionReassignments,
 		*event.ElectLeaders, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter,
-		*event.AlterReplicaLogDirs:
+		*event.AlterReplicaLogDirs, *event.ForceLeader:
 		return p.cluster(event.ACLAlter)
 	case *event.DescribeQuotas, *event.ListConfigResources:
 		return p.cluster(event.ACLDescribeConfigs)

@@ -129,7 +129,7 @@ func samePartition(p, q *metadata.Partition) bool {
 		p.PartitionEpoch == q.PartitionEpoch && p.Recovering == q.Recovering && slices.Equal(p.Replicas, q.Replicas) &&
 		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastELR, q.LastELR) &&
 		slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
-		slices.Equal(p.Directories, q.Directories) && p.Cause == q.Cause
+		slices.Equal(p.Directories, q.Directories) && p.Cause == q.Cause && p.UncleanEpoch == q.UncleanEpoch
 }
 
 func (m *Model) checkImageChange(before, im *metadata.Image) {

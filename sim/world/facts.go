@@ -97,7 +97,7 @@ func (r *recorder) Changed(c ledger.Change) {
 	if c.View != nil {
 		r.node.waiveOnlyCopy(c.View)
 		r.w.waiveProducers(c.Replica, c.View.Producers())
-		r.w.waiveUploadedProducers(c)
+		r.w.waiveUnsavedProducers(c)
 	}
 	if r.w.hooks.OnChange != nil {
 		r.w.hooks.OnChange(r.w, c)

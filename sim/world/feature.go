@@ -41,6 +41,7 @@ var allFeatures = []struct {
 	{always, func() feature { return &compactionFeature{} }},
 	{always, func() feature { return &policyFeature{} }},
 	{func(h *fault.Header) bool { return h.Transactions != nil }, func() feature { return &transactionFeature{} }},
+	{forcesElections, func() feature { return &forcedElectionFeature{} }},
 	{func(h *fault.Header) bool { return h.Share != nil }, func() feature { return &shareFeature{} }},
 	{func(h *fault.Header) bool { return h.Groups }, newGroupFeature},
 	{always, func() feature { return &trashFeature{} }}, // before tiering, which must then delete objects

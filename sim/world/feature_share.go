@@ -34,14 +34,9 @@ func (f *shareFeature) startFinalClients(w *World) {
 	state, _ := GroupPartition(w.ledger.Image(), workload.ShareGroup)
 	mayHang := w.hasOpenTransaction(source)
 	for _, p := range w.ledger.Partitions() {
-		var loss waiver.Loss
-		switch {
-		case mayHang && (p.Name == source || p.Name == metadata.TransactionsTopic):
-			loss = waiver.Damage | waiver.Records
-		case p.Name == source || p.TP == state || p.Name == workload.DeadLetterTopic:
-			loss = waiver.Damage
-		}
-		if w.waivers.Skips("share-drain", waiver.Of(loss).In(p.TP)) {
+		needed := p.Name == source || p.TP == state || p.Name == workload.DeadLetterTopic ||
+			mayHang && p.Name == metadata.TransactionsTopic
+		if needed && w.waivers.Skips("share-drain", waiver.Of(waiver.Damage).In(p.TP)) {
 			return // The group's lag may never reach 0.
 		}
 	}

@@ -30,7 +30,7 @@ func (c *brokerSetup) configureTransactionCoordinator() {
 
 // startFinalClients adds a client that reads the logs of the transactional clients with read_committed.
 func (*transactionFeature) startFinalClients(w *World) {
-	mayHang := w.waivers.Covers(waiver.Of(waiver.Damage | waiver.Records))
+	mayHang := w.waivers.Covers(waiver.Of(waiver.Damage))
 	w.startClient(workload.NewTxnReader(len(w.clients), &w.plan.Header, mayHang))
 }
 

@@ -44,6 +44,9 @@ func (n *node) sendRequest(e *event.Effect) {
 	pc.client.Send(n.now(), e.RequestID, api.NewPeerRequest(e.RequestID, e.Body))
 	pc.tick()
 	pc.maybeDelayRelay()
+	if _, ok := e.Body.(*event.ReplicaFetch); ok {
+		pc.maybeHoldFetch()
+	}
 }
 
 // peerConnTo returns the connection to a broker on a lane, creating it if needed.

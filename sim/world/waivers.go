@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/producer"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -102,6 +103,7 @@ func (w *World) currentDamage(tp event.TP) waiver.Scope {
 type uncleanElection struct {
 	tp      event.TP
 	waivers []*waiver.Waiver // to be closed when it has recovered
+	epoch   int32            // a forced election is still possible before this leader epoch
 }
 
 func (w *World) electionOf(tp event.TP) int {
@@ -113,7 +115,7 @@ func (w *World) allowUncleanElection(tp event.TP) {
 	w.uncleanElected[tp] = true
 	if w.electionOf(tp) < 0 {
 		allowed := w.waive(waiver.UncleanElection, waiver.Of(waiver.Election).In(tp))
-		w.elections = append(w.elections, uncleanElection{tp, []*waiver.Waiver{allowed}})
+		w.elections = append(w.elections, uncleanElection{tp: tp, waivers: []*waiver.Waiver{allowed}})
 	}
 }
 
@@ -160,6 +162,9 @@ func (w *World) waiveProducers(r *ledger.Replica, producers *producer.Table) {
 	if r.Role != replica.Leader || r.PageCursor == 0 || w.electionOf(r.Partition.TP) < 0 {
 		return
 	}
+	if r.Tier.Active && r.Start == r.Tier.End && r.End == r.Tier.End { // The leader is loading the uploaded state.
+		return
+	}
 	for _, b := range r.Path.Below(r.Start) {
 		if b.Header.ProducerID() < r.PageCursor-1 || b.Header.Control() {
 			continue
@@ -172,15 +177,21 @@ func (w *World) waiveProducers(r *ledger.Replica, producers *producer.Table) {
 	}
 }
 
-// waiveUploadedProducers waives the producers of the uploaded batches, if an unclean election has made a leader restart
-// its log at the end of remote storage, which holds no producer state. The loss remains if tiering is disabled later.
-func (w *World) waiveUploadedProducers(c ledger.Change) {
+// waiveUnsavedProducers waives the producers of deleted batches that were never uploaded, if an unclean election has
+// made a leader restart its log after them. No replica and no object has their state. A leader of a topic whose tiering
+// is being disabled does not wait for the store, so it loses all of the state.
+func (w *World) waiveUnsavedProducers(c ledger.Change) {
 	r, end := c.Replica, c.Replica.Tier.End
-	if !c.NewLog || r.Role != replica.Leader || end == 0 || r.Start != end || r.End != end || r.Producers > 0 {
+	if r.Role != replica.Leader || end == 0 || r.Start != end || r.End != end || !c.NewLog && r.PageCursor == 0 {
 		return
 	}
-	if w.waivers.Covers(waiver.Of(waiver.Records).In(r.Partition.TP).Offsets(0, end+1)) {
-		w.waive(waiver.UncleanElection, waiver.Of(waiver.Producers).In(r.Partition.TP).Offsets(0, end))
+	tp, saved := r.Partition.TP, int64(0)
+	manifest, err := tier.DecodeManifest(w.Object(tier.ManifestKey(tp, r.Tier.Manifest.ID)))
+	if err == nil && r.Limits.Tier.Enabled {
+		saved = manifest.End()
+	}
+	if saved < end && w.waivers.Covers(waiver.Of(waiver.Records).In(tp).Offsets(0, end+1)) {
+		w.waive(waiver.UncleanElection, waiver.Of(waiver.Producers).In(tp).Offsets(saved, end))
 	}
 }
 
@@ -188,7 +199,7 @@ func (w *World) waiveUploadedProducers(c ledger.Change) {
 func (w *World) settleElections() {
 	w.elections = slices.DeleteFunc(w.elections, func(e uncleanElection) bool {
 		_, p := w.ledger.Image().StoredPartition(e.tp)
-		if p == nil || p.Leader == metadata.NoLeader || p.Recovering ||
+		if p == nil || p.Leader == metadata.NoLeader || p.Recovering || p.LeaderEpoch < e.epoch ||
 			!w.ledger.Partition(e.tp).Settle(p.LeaderEpoch, w.event) {
 			return false
 		}

@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-func TestWaiveUploadedProducers_CoversOnlyARestartedLeader(t *testing.T) {
+func TestWaiveUnsavedProducers_CoversOnlyARestartedLeader(t *testing.T) {
 	const uploaded = 36
 	tp := event.TP{Topic: event.UUID{2}}
 	for _, tt := range []struct {
@@ -17,31 +18,36 @@ func TestWaiveUploadedProducers_CoversOnlyARestartedLeader(t *testing.T) {
 		role         replica.Role
 		end          int64
 		replacedFrom int64
+		saved        int64
 		want         bool
 	}{
-		{"restarted leader", replica.Leader, uploaded, uploaded, true},
-		{"follower", replica.Follower, uploaded, uploaded, false},
-		{"leader with records", replica.Leader, uploaded + 1, uploaded, false},
-		{"only later records replaced", replica.Leader, uploaded, uploaded + 1, false},
+		{"restarted leader", replica.Leader, uploaded, uploaded, uploaded - 1, true},
+		{"complete manifest", replica.Leader, uploaded, uploaded, uploaded, false},
+		{"follower", replica.Follower, uploaded, uploaded, 0, false},
+		{"leader with records", replica.Leader, uploaded + 1, uploaded, 0, false},
+		{"only later records replaced", replica.Leader, uploaded, uploaded + 1, 0, false},
 	} {
 		w := &World{}
 		w.waive(waiver.UncleanElection, waiver.Of(waiver.Records).In(tp).Offsets(tt.replacedFrom, waiver.Unbounded))
 		r := &ledger.Replica{Partition: &ledger.Partition{TP: tp}}
 		r.Progress = ledger.Progress{Role: tt.role, Start: uploaded, End: tt.end}
 		r.Tier.End = uploaded
+		r.Limits.Tier.Enabled = true
+		manifest := &tier.Manifest{Start: tt.saved}
+		w.store.objects = map[string][]byte{tier.ManifestKey(tp, event.ObjectID{}): manifest.Encode()}
 		lost := waiver.Of(waiver.Producers).In(tp)
 
-		w.waiveUploadedProducers(ledger.Change{Replica: r})
+		w.waiveUnsavedProducers(ledger.Change{Replica: r})
 		if w.waivers.Covers(lost) {
 			t.Errorf("%s: producers are waived although the log was only trimmed", tt.name)
 		}
 
-		w.waiveUploadedProducers(ledger.Change{Replica: r, NewLog: true})
+		w.waiveUnsavedProducers(ledger.Change{Replica: r, NewLog: true})
 		if got := w.waivers.Covers(lost.Offsets(0, uploaded)); got != tt.want {
-			t.Errorf("%s: waived is %t for the uploaded batches, want %t", tt.name, got, tt.want)
+			t.Errorf("%s: waived is %t for the unsaved batches, want %t", tt.name, got, tt.want)
 		}
-		if w.waivers.Covers(lost.Offsets(uploaded, waiver.Unbounded)) {
-			t.Errorf("%s: batches after the uploaded ones are waived", tt.name)
+		if w.waivers.Covers(lost.Offsets(0, tt.saved)) || w.waivers.Covers(lost.Offsets(uploaded, waiver.Unbounded)) {
+			t.Errorf("%s: saved or later batches are waived", tt.name)
 		}
 	}
 }
