@@ -87,6 +87,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	c.Quorum, c.Healing = view.quorum, view.quorum.healing
 	c.probeBrokers(ctx, cl, topics)
 	c.checkLinks(ctx, cl)
+	c.checkDiverged(ctx, cl, topics)
 	c.checkHealth()
 	c.checkConditions()
 	c.readCanaries(ctx, cl)

@@ -46,12 +46,16 @@ func (c *Cluster) probeBrokers(ctx context.Context, cl *kgo.Client, topics []Top
 }
 
 func probeRequest(leader int32, topics []Topic, timestamp int64) *kmsg.ListOffsetsRequest {
+	return probeMatching(topics, func(p *Partition) bool { return p.Leader == leader }, timestamp)
+}
+
+func probeMatching(topics []Topic, match func(*Partition) bool, timestamp int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = debuggingReplicaID
 	for _, t := range topics {
 		topic := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
 		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.Leader == leader {
+			if p := &t.Partitions[i]; match(p) {
 				part := kmsg.NewListOffsetsRequestTopicPartition()
 				part.Partition, part.Timestamp = p.Partition, timestamp
 				topic.Partitions = append(topic.Partitions, part)

@@ -80,6 +80,7 @@ type statusLogger struct {
 
 // workerStatus records what has already been logged about one worker.
 type workerStatus struct {
+	stops           stopReporter
 	logged          []damagedRange // damaged ranges already logged
 	stopped         int            // stopped replicas already logged
 	truncated       int            // unclean truncations already logged
@@ -110,6 +111,7 @@ func (w *statusLogger) poll(now time.Time) {
 	for i, c := range w.server.counters.Workers {
 		s := c.Read()
 		w.workers[i].logNewDamage(w.server, &s)
+		w.workers[i].stops.report(w.server, &s)
 		w.workers[i].logReplicaProblems(w.server, &s)
 		w.workers[i].logProducerLimits(w.server, &s)
 		w.workers[i].logTierProblems(w.server, i, &s)

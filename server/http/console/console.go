@@ -128,6 +128,7 @@ var remedies = map[string]string{
 	admin.FindingUnwritable: "Check the leader's `/readyz`. Free space on a full disk, or replace a failed one.",
 	admin.FindingOffline: "Start a broker that was in sync. `highwater cluster elect` explains why no other " +
 		"replica can lead.",
+	admin.FindingDiverged:         "Stop the producers, and run `highwater cluster reconcile`.",
 	admin.FindingRecovering:       "Keep all replicas running until they have caught up.",
 	admin.FindingUnderReplicated:  "Start any stopped broker. If all are running, check the followers' disks.",
 	admin.FindingUnderMinISR:      "Start the missing replicas. Writes resume when they have caught up.",

@@ -41,6 +41,12 @@ scripts:
   partitions-under-min-isr      too few replicas are in sync: acks=all is rejected and consumers see no new records
   partitions-recovering         not all replicas have caught up since an unclean leader election
   partitions-under-replicated   partitions have replicas that are out of sync
+  replicas-diverged             followers have stopped, because their leader lacks committed records
+  replica-damaged               a replica has lost or corrupt records that are not repaired yet
+  replica-mismatch              two intact replicas have different committed records
+  coordinator-stopped           a coordinator cannot replay a record of its internal topic
+  metadata-log-read-only        a broker cannot append to its metadata log
+  transactions-ended            in the last 30s, a leader has ended transactions after a loss of records
   pool-full                     a client is refused, because a pool of memory, connections or groups is full
   dead-letters-blocked          a share group cannot write to its dead-letter topic, and will stall
   remote-storage-failing        tiered storage cannot upload, delete or read objects
