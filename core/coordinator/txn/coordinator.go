@@ -87,6 +87,8 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		c.list(call, req)
 	case *event.QueryTxn:
 		c.query(call, req)
+	case *event.EnforceFences:
+		c.runtime.Reply(call, c.enforceFences(req))
 	case *event.DescribeTransaction:
 		c.runtime.Reply(call, c.describe(req))
 	default:
