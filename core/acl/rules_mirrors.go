@@ -29,24 +29,34 @@ func (a access) screenOperation(req event.Request) Decision {
 	case *event.ListFences:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.CreateMirrorTopic:
-		return whole(req, cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name)))
+		return whole(req,
+			cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name), a.replace(req.Name, req.Replace)))
 	case *event.DescribeMirrors:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.DescribeOrigins:
 		return whole(req, a.describeOrigins(req))
 	case *event.ReportBackup:
-		return whole(req, cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic),
-			a.describesAll(event.ACLTransactionalID)))
+		return whole(req, a.reportBackup(req))
 	case *event.ForceLeader:
 		return whole(req, a.cluster(event.ACLAlter))
 	case *event.ListDeletedTopics:
 		return then(serve(req), a.filterTrash)
+	case *event.ListAutoCreatedTopics:
+		return then(serve(req), a.filterAutoCreated)
 	case *event.UndeleteTopic:
 		return whole(req, a.undelete(req))
 	case *event.PurgeTopic:
 		return whole(req, a.purge(req.Name))
 	}
 	return Decision{}
+}
+
+// reportBackup tells a backup whether its listings are complete.
+func (a access) reportBackup(req *event.ReportBackup) event.Failure {
+	if req.Partial && !req.Completed {
+		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTransactionalID))
+	}
+	return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic), a.describesAll(event.ACLTransactionalID))
 }
 
 // changeMirror requires AlterConfigs on the cluster. It also requires Alter for a privileged change, and for a mirror

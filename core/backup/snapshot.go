@@ -18,8 +18,14 @@ type Snapshot struct {
 	Topics []*Topic `json:"topics"` // by name
 	// Offsets are those of the cut, by group, topic and partition. Replay.Clamp must limit them.
 	Offsets []Offset `json:"offsets"`
+	// HasShareOffsets is false if an older release has read the offsets topic, and skipped the share groups.
+	HasShareOffsets bool `json:"has_share_offsets,omitempty"`
 	// Commits has each producer's last copied commit, if other markers of that transaction may still be missing.
 	Commits map[int64]Stamp `json:"commits,omitempty"`
+	// Missing has what the backup has given up, by topic and partition. A backup with any is partial.
+	Missing []Omission `json:"missing,omitempty"`
+	// Excluded has the names of the topics that the operator has left out, in order.
+	Excluded []string `json:"excluded,omitempty"`
 }
 
 // Topic is a topic in a Snapshot.
@@ -28,12 +34,14 @@ type Topic struct {
 	ID       event.UUID        `json:"id"`
 	Replicas int               `json:"replicas"`
 	Configs  map[string]string `json:"configs"` // those that were set on the topic
-	// Inherited has the cluster's defaults for the other configs that decide which records the topic keeps.
+	// Inherited has the cluster's defaults for all other configs.
 	Inherited map[string]string `json:"inherited"`
 	Logs      []*Log            `json:"logs"` // by partition
+	// WasCompacted is set if compaction was on during an earlier backup, so that the logs may have replaced values.
+	WasCompacted bool `json:"was_compacted,omitempty"`
 }
 
-// IsRestored reports whether a restore creates the topic. The offsets topic is kept only for Until.
+// IsRestored reports whether a restore creates the topic. The offsets topic is kept only for restores to a time.
 func (t *Topic) IsRestored() bool { return t.Name != metadata.OffsetsTopic }
 
 // Log is the copy of one partition. Its batches have passed through mirror.Convert.
@@ -55,6 +63,8 @@ type Log struct {
 	Open map[int64]*Txn `json:"open,omitempty"`
 	// Offsets is the content of a partition of the offsets topic, by the record's key in hexadecimal.
 	Offsets map[string]Offset `json:"offsets,omitempty"`
+
+	regained bool // a Plan has brought back deleted records
 }
 
 // Bytes returns the size of the chunks.
@@ -80,6 +90,8 @@ type Chunk struct {
 	Next         int64  `json:"next"`
 	Records      int64  `json:"records"` // without markers
 	MaxTimestamp int64  `json:"max_timestamp"`
+	// MinTimestamp is the lowest timestamp with which a batch begins, or 0 if that is unknown.
+	MinTimestamp int64 `json:"min_timestamp,omitempty"`
 	// Transactional is set if any of the batches belongs to a transaction.
 	Transactional bool `json:"transactional,omitempty"`
 }
@@ -88,7 +100,9 @@ type Chunk struct {
 func (c *Chunk) add(b record.Batch) {
 	if c.Size == 0 {
 		c.Base, c.MaxTimestamp = b.BaseOffset(), b.MaxTimestamp()
+		c.MinTimestamp = firstTimestamp(b)
 	}
+	c.MinTimestamp = min(c.MinTimestamp, firstTimestamp(b))
 	c.Size += int64(len(b))
 	c.Checksum = record.ChecksumUpdate(c.Checksum, b)
 	c.Next = b.NextOffset()
@@ -97,6 +111,14 @@ func (c *Chunk) add(b record.Batch) {
 	if !b.Control() {
 		c.Records += int64(b.Count())
 	}
+}
+
+// firstTimestamp returns the timestamp of the first record that was written in b.
+func firstTimestamp(b record.Batch) int64 {
+	if b.LogAppendTime() {
+		return b.MaxTimestamp()
+	}
+	return min(b.BaseTimestamp(), b.MaxTimestamp())
 }
 
 // Cut selects the batches of a log that are restored.
@@ -116,7 +138,7 @@ func (c *Cut) keeps(b record.Batch) bool {
 // Gap records that compaction had removed records from offset First on, which records below offset Below displaced.
 type Gap struct {
 	First int64 `json:"first"`
-	Below int64 `json:"below"` // 0 until the backup is complete
+	Below int64 `json:"below"` // 0 until a backup has the whole log
 }
 
 // Stamp orders the commits of one producer. All markers of a transaction have the same.
@@ -143,6 +165,7 @@ type Offset struct {
 	Metadata  []byte     `json:"metadata,omitempty"`
 	Position  int64      `json:"position"` // of its record in the offsets topic
 	Deleted   bool       `json:"deleted,omitempty"`
+	Share     bool       `json:"share,omitempty"` // Offset is the start offset of a share group
 }
 
 // Topic returns the topic with the given name, or nil.
@@ -156,15 +179,23 @@ func (s *Snapshot) Topic(name string) *Topic {
 	return s.Topics[i]
 }
 
+// topicWithID returns the topic with the given ID, or nil. It looks under name first.
+func (s *Snapshot) topicWithID(id event.UUID, name string) *Topic {
+	if t := s.Topic(name); t != nil && t.ID == id {
+		return t
+	}
+	if i := slices.IndexFunc(s.Topics, func(t *Topic) bool { return t.ID == id }); i >= 0 {
+		return s.Topics[i]
+	}
+	return nil
+}
+
 // locate returns the topic and the log that o refers to, or nil if they have been deleted. The ID decides, because the
 // name in an offset's key is out of date for a while after its topic has been deleted or undeleted (ADR 0080).
 func (s *Snapshot) locate(o *Offset) (*Topic, *Log) {
 	t := s.Topic(o.Topic)
-	if !o.TopicID.IsZero() && (t == nil || t.ID != o.TopicID) {
-		t = nil
-		if i := slices.IndexFunc(s.Topics, func(t *Topic) bool { return t.ID == o.TopicID }); i >= 0 {
-			t = s.Topics[i]
-		}
+	if !o.TopicID.IsZero() {
+		t = s.topicWithID(o.TopicID, o.Topic)
 	}
 	if t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Logs) {
 		return nil, nil

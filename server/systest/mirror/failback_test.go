@@ -142,6 +142,22 @@ func TestFailback_EmptyLogEndsBeyondTheDivergence(t *testing.T) {
 	}
 }
 
+func TestFailback_CopiesRecordsThatWereDeletedHere(t *testing.T) {
+	nightly(t)
+	east, west := start(t, 1), start(t, 1)
+	east.CreateTopic(t, "orders", 1)
+	east.write("orders", 10, "deleted")
+	east.write("orders", 10, "kept")
+	promoteCopy(east, west)
+	deleted, err := east.adm.DeleteRecords(t.Context(), kadm.OffsetsList{{Topic: "orders", At: 10}}.Offsets())
+	target.Must(t, errors.Join(err, deleted.Error()))
+
+	wantText(t, east.run(0, failbackArgs(west, "--yes")...), "copied whole")
+	if n := wantSame(t, west, east, "orders"); n != 20 {
+		t.Errorf("the topic has %d records, want 20", n)
+	}
+}
+
 func TestFailback_WithAnExistingMirrorListsWhatStays(t *testing.T) {
 	nightly(t)
 	east, west := start(t, 1), start(t, 1)

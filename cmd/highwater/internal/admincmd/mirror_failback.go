@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/failback"
@@ -39,7 +40,8 @@ After --quiet-period it makes the topics read-only, aborts their open transactio
 If the topics then have anything that it has not shown, it discards nothing and exits with 10. After that, or an
 interruption, they stay read-only: repeat the command, or run it with --cancel.
 
-A selected topic that the source lacks keeps its records. The others fail back, and the exit code is 10.`,
+A selected topic that the source lacks keeps its records. The others fail back, and the exit code is 10.` +
+			clusterstate.Failback.Help(),
 		Example: `  highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --dry-run
   highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --copy users,acls,quotas`,
 	}
