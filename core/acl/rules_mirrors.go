@@ -37,6 +37,8 @@ func (a access) screenOperation(req event.Request) Decision {
 		return whole(req, a.describeOrigins(req))
 	case *event.ReportBackup:
 		return whole(req, a.reportBackup(req))
+	case *event.ForceLeader:
+		return whole(req, a.cluster(event.ACLAlter))
 	case *event.ListDeletedTopics:
 		return then(serve(req), a.filterTrash)
 	case *event.ListAutoCreatedTopics:

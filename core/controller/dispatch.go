@@ -98,6 +98,9 @@ func (c *Controller) dispatchOperation(im *metadata.Image, req event.Body) ([]me
 	case *event.PurgeTopic:
 		records, rej = c.purgeTopic(im, req)
 		validateOnly = req.ValidateOnly
+	case *event.ForceLeader:
+		records, rej = forceLeader(im, req)
+		validateOnly = req.ValidateOnly
 	case *event.CreateMirrorTopic:
 		records, rej = c.replaceTopic(im, req.Name, req.Replace,
 			func(im *metadata.Image) ([]metadata.Record, *rejection) { return c.createMirrorTopic(im, req) })

@@ -16,6 +16,8 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.FullFollowerSkipsPages: checkFullFollower,
 		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
+		mutant.TxnInDoubtContinues:    checkTransactionInDoubt,
+		mutant.TxnOrphanUnasked:       checkOrphan,
 		mutant.CompactSkipsDeleted:    func(t *testing.T) error { return checkCompactionOfDeletedRecords(t, 100) },
 	} {
 		mutant.Enable(m)
