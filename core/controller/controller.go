@@ -1,6 +1,9 @@
 package controller
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
@@ -45,20 +48,53 @@ func New(cfg Config) *Controller {
 // PIDBlockSize is the number of producer IDs allocated to a broker at a time, as in Kafka.
 const PIDBlockSize = 1000
 
-// A cluster's first producer ID is one of firstPIDRange values from minFirstPID. That is above the IDs of a cluster
-// that counts from 0, as Kafka does. It leaves over 2^46 IDs below 2^48, which a mirror adds to the IDs that it copies.
-// Such IDs are also exact in clients that hold them as floating-point numbers.
 const (
-	minFirstPID   = 1 << 40
+	// A cluster's first producer ID is one of firstPIDRange values from metadata.MinProducerID. That leaves over 2^46
+	// IDs below 2^48, which a mirror adds to the IDs that it copies. Such IDs are also exact in clients that hold them
+	// as floating-point numbers.
 	firstPIDRange = 1 << 47
+	// sourcePIDs is the number of IDs that are left to each source of a copy, from its first one.
+	sourcePIDs = 1 << 36
 )
 
-// nextProducerID returns the first producer ID that may be allocated. Each cluster starts at a point that follows from
-// its random ID. A producer keeps its ID when a restored or promoted cluster takes over the address, and if a producer
-// of that cluster had the same ID, partitions would discard the batches of one as duplicates of the other's.
+// firstProducerID returns where the cluster with the given ID starts to allocate.
+func firstProducerID(cluster string) int64 {
+	return metadata.MinProducerID + int64(rand.New(0).Split(cluster).Uint64()%firstPIDRange)
+}
+
+// nextProducerID returns the start of the next block, which lies outside the range of every cluster from which a topic
+// has been copied. A producer keeps its ID when a restored or promoted cluster takes over the address, and if a
+// producer of that cluster had the same ID, partitions would discard the batches of one as duplicates of the other's.
 func nextProducerID(im *metadata.Image) int64 {
-	hash := rand.New(0).Split(im.ClusterID()).Uint64()
-	return max(im.NextProducerID(), minFirstPID+int64(hash%firstPIDRange))
+	own := firstProducerID(im.ClusterID())
+	next := max(im.NextProducerID(), own)
+	for _, first := range sourceRanges(im) {
+		if next <= first-PIDBlockSize || next >= first+sourcePIDs {
+			continue
+		}
+		next = first + sourcePIDs
+		if own < first { // Two clusters that copy from each other must not move to the same IDs.
+			next += sourcePIDs
+		}
+	}
+	return next
+}
+
+// sourceRanges returns the first producer IDs of the other clusters that any origin names, in order.
+func sourceRanges(im *metadata.Image) []int64 {
+	if !im.HasCopies() {
+		return nil
+	}
+	own, firsts := im.ClusterID(), map[int64]bool{}
+	for t := range im.StoredTopics() {
+		origin, _ := im.Origin(t.Name)
+		for _, cluster := range origin.Clusters {
+			if cluster != own {
+				firsts[firstProducerID(cluster)] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(firsts))
 }
 
 // ProducerIDs allocates a block of producer IDs. It returns no records if the broker is not registered or the IDs are

@@ -169,7 +169,7 @@ func newPartitionRecord(
 ) *metadata.PartitionRecord {
 	s := initialPartitionState(im, minISR, t, number, replicas)
 	r := &metadata.PartitionRecord{
-		Partition: number, Topic: t.ID, Replicas: replicas, Leader: s.leader, ISR: s.isr,
+		Partition: number, Topic: t.ID, Replicas: replicas, Leader: s.leader, LeaderEpoch: t.Copy.MinEpoch, ISR: s.isr,
 		Directories: make([]event.UUID, len(replicas)),
 	}
 	if len(s.elr) > 0 {

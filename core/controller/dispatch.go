@@ -75,10 +75,10 @@ func (c *Controller) dispatchOperation(im *metadata.Image, req event.Body) ([]me
 		records, rej = alterMirror(im, req)
 		validateOnly = req.ValidateOnly
 	case *event.PromoteMirror:
-		records, rej = promoteMirror(im, req)
+		records, rej = c.promoteMirror(im, req)
 		validateOnly = req.ValidateOnly
 	case *event.PromoteTopic:
-		records, rej = promoteTopic(im, req)
+		records, rej = c.promoteTopic(im, req)
 		validateOnly = req.ValidateOnly
 	case *event.DeleteMirror:
 		records, rej = deleteMirror(im, req)
@@ -95,7 +95,7 @@ func (c *Controller) dispatchOperation(im *metadata.Image, req event.Body) ([]me
 	case *event.CreateMirrorTopic:
 		records, rej = c.createMirrorTopic(im, req)
 	case *event.ReportMirror:
-		records, rej = reportMirror(im, req)
+		records, rej = c.reportMirror(im, req)
 	case *event.ReportBackup:
 		records, rej = reportBackup(im, req)
 	case *event.EvictTopics:

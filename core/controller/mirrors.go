@@ -67,7 +67,7 @@ func alterMirror(im *metadata.Image, req *event.AlterMirror) ([]metadata.Record,
 	return changeMirror(im, m, cmp.Or(req.State, m.State), req.Configs)
 }
 
-func promoteMirror(im *metadata.Image, req *event.PromoteMirror) ([]metadata.Record, *rejection) {
+func (c *Controller) promoteMirror(im *metadata.Image, req *event.PromoteMirror) ([]metadata.Record, *rejection) {
 	m, rej := findMirror(im, req.Mirror)
 	if rej != nil || m.State == metadata.MirrorPromoted {
 		return nil, rej
@@ -77,7 +77,7 @@ func promoteMirror(im *metadata.Image, req *event.PromoteMirror) ([]metadata.Rec
 			m.Name, m.Revision, req.Revision)
 	}
 	if req.Force {
-		return []metadata.Record{reviseMirror(im, m, metadata.MirrorPromoted)}, nil
+		return []metadata.Record{c.mirrorPromotion(im, m)}, nil
 	}
 	var changes []event.ConfigEntry
 	if ms := req.QuietPeriodMs; ms != 0 {
@@ -195,7 +195,7 @@ func checkCopy(m *metadata.Mirror) *rejection {
 	return nil
 }
 
-func reportMirror(im *metadata.Image, req *event.ReportMirror) ([]metadata.Record, *rejection) {
+func (c *Controller) reportMirror(im *metadata.Image, req *event.ReportMirror) ([]metadata.Record, *rejection) {
 	m, rej := findMirror(im, req.Mirror)
 	if rej != nil {
 		return nil, rej
@@ -206,7 +206,8 @@ func reportMirror(im *metadata.Image, req *event.ReportMirror) ([]metadata.Recor
 	}
 	records := []metadata.Record{&metadata.MirrorRecord{Name: m.Name, Status: &req.Status, Owned: req.Owned}}
 	if req.Promote {
-		records = append(records, reviseMirror(im, m, metadata.MirrorPromoted))
+		m.Status = req.Status
+		records = append(records, c.mirrorPromotion(im, m))
 	}
 	return records, nil
 }
@@ -227,7 +228,7 @@ func deleteMirror(im *metadata.Image, req *event.DeleteMirror) ([]metadata.Recor
 	return []metadata.Record{&metadata.MirrorRecord{Name: m.Name, Remove: true}}, nil
 }
 
-func promoteTopic(im *metadata.Image, req *event.PromoteTopic) ([]metadata.Record, *rejection) {
+func (c *Controller) promoteTopic(im *metadata.Image, req *event.PromoteTopic) ([]metadata.Record, *rejection) {
 	if _, rej := findMirror(im, req.Mirror); rej != nil {
 		return nil, rej
 	}
@@ -239,12 +240,7 @@ func promoteTopic(im *metadata.Image, req *event.PromoteTopic) ([]metadata.Recor
 	if im.IsRestore(origin) {
 		return nil, rejectUnfinishedRestore(req.Mirror)
 	}
-	return []metadata.Record{promotionRecord(t, origin)}, nil
-}
-
-func promotionRecord(t *metadata.Topic, origin event.Origin) metadata.Record {
-	origin.MirrorID = 0
-	return &metadata.OriginRecord{Topic: t.ID, Origin: origin}
+	return []metadata.Record{c.topicPromotion(im, t)}, nil
 }
 
 func (c *Controller) createMirrorTopic(
@@ -263,9 +259,7 @@ func (c *Controller) createMirrorTopic(
 	if created.Code != event.CodeNone {
 		return nil, &rejection{created.Code, created.Reason}
 	}
-	// The origin precedes the partitions, so that no prefix of the records has a writable one.
-	var origin metadata.Record = &metadata.OriginRecord{Topic: created.ID, Origin: req.Origin}
-	return slices.Insert(records, 1, origin), checkOrigin(&req.Origin)
+	return asCopy(im, records, c.copyOrigin(im, req, created.ID)), checkOrigin(&req.Origin)
 }
 
 // maxOriginBytes limits the encoded size of an origin. It leaves room for a chain of over 100 clusters.

@@ -60,17 +60,27 @@ func checkRestore(im *metadata.Image, t *event.CreateTopic, partitions int) *rej
 	})
 	switch r := t.Restore; {
 	case r == nil:
-	case im.StoredTopic(r.ID) != nil:
+	case userOfID(im, r.ID) != nil:
 		return reject(event.CodeTopicAlreadyExists, "Topic ID %s is in use by topic %q.", metadata.IDString(r.ID),
-			im.StoredTopic(r.ID).Name)
+			userOfID(im, r.ID).Name)
 	case im.IsPurging(r.ID):
 		return reject(event.CodeInvalidRequest, "Topic ID %s was deleted, and its objects are being removed.",
 			metadata.IDString(r.ID))
 	case !tiered || r.ID.IsZero() || metadata.ReservedID(r.ID) || len(r.States) != partitions ||
-		r.LeaderEpoch < 0 || r.LeaderEpoch > 1<<30 ||
+		r.LeaderEpoch < 0 || r.LeaderEpoch > maxForeignEpoch ||
 		slices.ContainsFunc(r.States, func(s event.TierState) bool { return !s.Valid() || !s.Active }):
 		return reject(event.CodeInvalidRequest, "A restored topic needs %s=true, an ID and a valid state for each "+
 			"partition.", metadata.RemoteEnable)
+	}
+	return nil
+}
+
+// userOfID returns the topic that has an ID, as its own or in remote storage, or nil.
+func userOfID(im *metadata.Image, id event.UUID) *metadata.Topic {
+	for t := range im.StoredTopics() {
+		if t.ID == id || t.RemoteID() == id {
+			return t
+		}
 	}
 	return nil
 }

@@ -62,8 +62,8 @@ func (c *Controller) undeleteTopic(im *metadata.Image, req *event.UndeleteTopic)
 
 	records := []metadata.Record{t.NameRecord(name, 0)}
 	// A mirror finds its topics by the names that they have at the source.
-	if origin, role := im.Origin(t.Name); renamed && role == event.Mirrored {
-		records = append(records, promotionRecord(t, origin))
+	if renamed && im.IsMirrored(t.Name) {
+		records = append(records, c.topicPromotion(im, t))
 	}
 	var ops []event.ConfigOp
 	for _, entry := range req.Configs {

@@ -184,3 +184,11 @@ func (*FindCoordinator) body()              {}
 func (*FindCoordinatorReply) body()         {}
 func (*DescribeTopicPartitions) body()      {}
 func (*DescribeTopicPartitionsReply) body() {}
+
+// HighestEpoch returns the highest leader epoch of the topic's partitions, or 0.
+func (t *MetadataTopicReply) HighestEpoch() (epoch int32) {
+	for i := range t.Partitions {
+		epoch = max(epoch, t.Partitions[i].Leader.Epoch)
+	}
+	return epoch
+}

@@ -93,6 +93,7 @@ type CreateMirrorTopic struct {
 	Replicas   int16         `wire:"3"`
 	Configs    []ConfigEntry `wire:"4"`
 	Origin     Origin        `wire:"5"`
+	Renamed    bool          `wire:"20"` // The source topic has another name, so the copy must not take its ID.
 }
 
 // Descriptor implements Request.

@@ -257,6 +257,7 @@ type Assignment struct {
 	Deleted    bool // the topic is in the trash: the replica serves no client and appends only markers
 	Mirror     MirrorRole
 	Truncation Truncation
+	Copy       CopyState
 	Level      Level // the finalized feature level
 	Tier       TierAssignment
 }

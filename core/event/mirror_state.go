@@ -20,6 +20,7 @@ type MirrorStatus struct {
 	Copied   string   `wire:"6"` // MirrorCopied.Summary, or "" before the first copy at Revision
 	// SourceCluster is the ID of the only cluster that the mirror copies from, or "" until it has reached one.
 	SourceCluster string `wire:"7"`
+	SourceEpoch   int32  `wire:"20"` // the highest leader epoch that has been seen in the mirrored topics of the source
 }
 
 // MirrorChange replaces those parts of a mirror that are not nil, or removes the mirror.
@@ -29,6 +30,7 @@ type MirrorChange struct {
 	Status     *MirrorStatus     `wire:"3"`
 	Owned      *string           `wire:"4"` // see MirrorCopied
 	Remove     bool              `wire:"5"`
+	Promotion  int32             `wire:"20"` // unless it is 0, the leader epoch that the mirror's topics start
 }
 
 // Origin records which source topic a mirror has created a topic for.
@@ -38,6 +40,8 @@ type Origin struct {
 	Topic     UUID     `wire:"3"` // the ID of the source topic
 	CreatedMs int64    `wire:"4"`
 	Clusters  []string `wire:"5"` // IDs of the clusters that the records pass through, ending with the source
+	// SourceEpoch is the highest leader epoch that the source topic was known to have at CreatedMs.
+	SourceEpoch int32 `wire:"20"`
 }
 
 // SourceCluster returns the ID of the cluster that has o.Topic, or "" for the zero Origin.
@@ -52,6 +56,19 @@ func (o Origin) SourceCluster() string {
 type TopicOrigin struct {
 	Topic  UUID   `wire:"1"`
 	Origin Origin `wire:"2"`
+
+	// Only metadata records have the following fields. Their zero values change nothing.
+	Copy      CopyState `wire:"20"`
+	Promotion int32     `wire:"21"` // the leader epoch that the topic starts
+}
+
+// CopyState tells a topic apart from the one in another cluster that has the same clients, and may have the same ID
+// (ADR 0101). It outlasts a change of the origin.
+type CopyState struct {
+	RemoteID      UUID  `wire:"1"` // replaces the topic ID in remote storage, unless it is zero
+	FirstEpoch    int32 `wire:"2"` // Lower leader epochs are those of other clusters.
+	PromotedEpoch int32 `wire:"3"` // the leader epoch that the first promotion started, or 0
+	MinEpoch      int32 `wire:"4"` // the leader epoch of new partitions
 }
 
 // FindOrigin returns the origin of a topic in list, or the zero Origin.

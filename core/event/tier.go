@@ -127,6 +127,7 @@ type TierStatus struct {
 	RemoteBytes   int64     `wire:"5"` // of record batches; -1 until the manifest is loaded
 	PendingBytes  int64     `wire:"6"` // due for upload
 	Problem       string    `wire:"7"` // "" if there is none
+	RemoteID      UUID      `wire:"8"` // the topic ID in the keys of its objects
 }
 
 // ObjectOp is an operation of an object store.

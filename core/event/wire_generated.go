@@ -375,6 +375,13 @@ func (m *ConfigOp) WireFields(c *wire.Codec) {
 	wire.Field(c, 4, &m.Null, wire.Bool)
 }
 
+func (m *CopyState) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.RemoteID, wire.UUID)
+	wire.Field(c, 2, &m.FirstEpoch, wire.Int)
+	wire.Field(c, 3, &m.PromotedEpoch, wire.Int)
+	wire.Field(c, 4, &m.MinEpoch, wire.Int)
+}
+
 func (m *CreateACLs) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.ACLs, wire.Nested)
 }
@@ -399,6 +406,7 @@ func (m *CreateMirrorTopic) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.Replicas, wire.Int)
 	wire.List(c, 4, &m.Configs, wire.Nested)
 	wire.Field(c, 5, &m.Origin, wire.Nested)
+	wire.Field(c, 20, &m.Renamed, wire.Bool)
 }
 func (*CreateMirrorTopic) WireName() string { return "CreateMirrorTopic" }
 func (*CreateMirrorTopic) body()            {}
@@ -830,6 +838,7 @@ func (m *MirrorChange) WireFields(c *wire.Codec) {
 	wire.Optional(c, 3, &m.Status, wire.Nested)
 	wire.Optional(c, 4, &m.Owned, wire.String)
 	wire.Field(c, 5, &m.Remove, wire.Bool)
+	wire.Field(c, 20, &m.Promotion, wire.Int)
 }
 
 func (m *MirrorCheckpoint) WireFields(c *wire.Codec) {
@@ -868,6 +877,7 @@ func (m *MirrorStatus) WireFields(c *wire.Codec) {
 	wire.Field(c, 5, &m.Quiet, wire.Bool)
 	wire.Field(c, 6, &m.Copied, wire.String)
 	wire.Field(c, 7, &m.SourceCluster, wire.String)
+	wire.Field(c, 20, &m.SourceEpoch, wire.Int)
 }
 
 func (m *MirrorTopic) WireFields(c *wire.Codec) {
@@ -893,6 +903,7 @@ func (m *Origin) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.Topic, wire.UUID)
 	wire.Field(c, 4, &m.CreatedMs, wire.Int)
 	wire.List(c, 5, &m.Clusters, wire.String)
+	wire.Field(c, 20, &m.SourceEpoch, wire.Int)
 }
 
 func (m *PIDBlock) WireFields(c *wire.Codec) {
@@ -1154,6 +1165,7 @@ func (m *TierStatus) WireFields(c *wire.Codec) {
 	wire.Field(c, 5, &m.RemoteBytes, wire.Int)
 	wire.Field(c, 6, &m.PendingBytes, wire.Int)
 	wire.Field(c, 7, &m.Problem, wire.String)
+	wire.Field(c, 8, &m.RemoteID, wire.UUID)
 }
 func (*TierStatus) WireName() string { return "TierStatus" }
 func (*TierStatus) body()            {}
@@ -1161,6 +1173,8 @@ func (*TierStatus) body()            {}
 func (m *TopicOrigin) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Topic, wire.UUID)
 	wire.Field(c, 2, &m.Origin, wire.Nested)
+	wire.Field(c, 20, &m.Copy, wire.Nested)
+	wire.Field(c, 21, &m.Promotion, wire.Int)
 }
 
 func (m *Traffic) WireFields(c *wire.Codec) {

@@ -35,6 +35,7 @@ var wireStructs = []wire.Struct{
 	new(ConfigAlterationReply),
 	new(ConfigEntry),
 	new(ConfigOp),
+	new(CopyState),
 	new(CreateACLs),
 	new(CreateMirror),
 	new(CreateMirrorTopic),

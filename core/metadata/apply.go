@@ -114,6 +114,8 @@ func (e *Edit) apply(r Record) error {
 		return nil
 	case *TierRecord:
 		return e.setTier(r)
+	case *RemovedIDsRecord:
+		return e.addRemovedIDs(r)
 	case *PurgeRecord:
 		return e.setPurge(r)
 	case *NoOpRecord, *TestRecord:

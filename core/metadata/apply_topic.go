@@ -50,12 +50,15 @@ func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 		e.removed = append(e.removed, event.TP{Topic: t.ID, Partition: p.Number})
 		e.countHealing(p, -1)
 		if p.Tier.Version > 0 {
-			e.im.purges.put(e.token, t.ID, t.ID)
+			e.im.purges.put(e.token, t.RemoteID(), t.RemoteID())
 		}
 	}
 	e.im.topics.remove(e.token, t.ID)
 	e.releaseName(t)
-	return nil
+	if t.origin != nil {
+		e.im.copies--
+	}
+	return e.addRemovedIDs(filterEntry(t.ID))
 }
 
 // releaseName removes everything that is indexed by the name of t.

@@ -69,6 +69,7 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 		TP:                tp,
 		Mirror:            x.mirror,
 		Truncation:        p.Truncation,
+		Copy:              t.Copy,
 		Deleted:           t.IsDeleted(),
 		Level:             im.Level(),
 		Name:              t.Name,

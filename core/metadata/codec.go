@@ -61,6 +61,8 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &QuotaRecord{}, 0
 	case keyTier:
 		return &TierRecord{}, 0
+	case keyRemovedIDs:
+		return &RemovedIDsRecord{}, 0
 	case keyPurge:
 		return &PurgeRecord{}, 0
 	case keyMirror:

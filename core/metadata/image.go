@@ -24,11 +24,13 @@ type Image struct {
 	nextPID    int64
 
 	healingMoves int // partitions for which IsHealing is true
+	copies       int // stored topics that have an origin
 
 	credentials sorted[credentialKey, *CredentialRecord]
 	acls        sorted[event.ACL, *ACLRecord]
 	aclIDs      sorted[event.UUID, *ACLRecord]
 	purges      sorted[event.UUID, event.UUID]
+	removedIDs  sorted[int32, int64] // see RemovedIDsRecord
 	quotas      sorted[quotaKey, *QuotaRecord]
 	mirrors     sorted[string, *Mirror]
 	backup      event.BackupStatus
@@ -80,6 +82,7 @@ type Topic struct {
 	DeletedMs  int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
 	firstName  string        // empty if the topic has never been deleted
 	origin     *event.Origin // nil unless a mirror has written the topic
+	Copy       event.CopyState
 	partitions sorted[int32, *Partition]
 }
 
@@ -128,6 +131,7 @@ func New(cluster event.UUID) *Image {
 		acls:        sorted[event.ACL, *ACLRecord]{cmp: compareACLs},
 		aclIDs:      sorted[event.UUID, *ACLRecord]{cmp: event.UUID.Compare},
 		purges:      sorted[event.UUID, event.UUID]{cmp: event.UUID.Compare},
+		removedIDs:  sorted[int32, int64]{cmp: cmp.Compare[int32]},
 		quotas:      sorted[quotaKey, *QuotaRecord]{cmp: compareQuotas},
 		mirrors:     sorted[string, *Mirror]{cmp: strings.Compare},
 	}

@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/wire"
@@ -42,8 +43,12 @@ func (e *Edit) changeMirror(r *MirrorRecord) error {
 	}
 
 	if r.Remove || next.State != old.State { // Assignments carry the mirror role.
-		for t := range e.im.StoredTopics() {
-			if t.origin != nil && t.origin.Mirror == r.Name {
+		for _, t := range slices.Collect(e.im.StoredTopics()) {
+			switch {
+			case t.origin == nil || t.origin.Mirror != r.Name:
+			case r.Promotion > 0 && t.origin.MirrorID == old.ID:
+				e.promoteTopic(t.ID, r.Promotion)
+			default:
 				e.touch(t)
 			}
 		}
@@ -56,10 +61,17 @@ func (e *Edit) setOrigin(r *OriginRecord) error {
 	if old == nil {
 		return fmt.Errorf("an origin refers to the unknown topic ID %s", r.Topic)
 	}
+	if old.origin == nil {
+		e.im.copies++
+	}
 	t := *old
 	t.origin = new(r.Origin)
+	t.Copy = cmp.Or(r.Copy, old.Copy)
 	e.putTopic(&t)
 	e.touch(&t)
+	if r.Promotion > 0 {
+		e.promoteTopic(t.ID, r.Promotion)
+	}
 	return nil
 }
 

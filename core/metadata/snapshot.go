@@ -59,6 +59,7 @@ const (
 	partACLs
 	partQuotas
 	partPurges
+	partRemovedIDs
 	partPIDs
 )
 
@@ -112,6 +113,10 @@ func (im *Image) appendRecords(records []Record, at SnapshotCursor) (_ []Record,
 		id, _, after, ok := im.purges.entry(at.item)
 		next.item = after
 		return append(records, &PurgeRecord{Topic: id, Pending: true}), next, ok
+	case partRemovedIDs:
+		word, bits, after, ok := im.removedIDs.entry(at.item)
+		next.item = after
+		return append(records, &RemovedIDsRecord{Word: word, Bits: bits}), next, ok
 	case partCredentials:
 		_, c, after, ok := im.credentials.entry(at.item)
 		next.item = after
@@ -152,7 +157,7 @@ func (t *Topic) records() []Record {
 		records = append(records, t.NameRecord(t.ClientName(), t.DeletedMs))
 	}
 	if t.origin != nil {
-		records = append(records, &OriginRecord{Topic: t.ID, Origin: *t.origin})
+		records = append(records, &OriginRecord{Topic: t.ID, Origin: *t.origin, Copy: t.Copy})
 	}
 	return records
 }

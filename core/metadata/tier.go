@@ -29,7 +29,7 @@ type PurgeRecord struct {
 	Pending bool
 }
 
-// Purges yields the deleted topics that may still have objects, by ID.
+// Purges yields the deleted topics that may still have objects, by Topic.RemoteID.
 func (im *Image) Purges() iter.Seq[event.UUID] { return im.purges.all() }
 
 // IsPurging reports whether id is among Purges.
@@ -72,7 +72,7 @@ func (e *Edit) setTier(r *TierRecord) error {
 }
 
 func (e *Edit) setPurge(r *PurgeRecord) error {
-	if e.im.StoredTopic(r.Topic) != nil {
+	if t := e.im.StoredTopic(r.Topic); t != nil && t.RemoteID() == r.Topic {
 		return fmt.Errorf("topic ID %s is purged, but still exists", r.Topic)
 	}
 	if r.Pending {

@@ -58,7 +58,12 @@ func (l *link) onRefreshed(asked []*partition, reply *event.MetadataReply, failu
 		topics[reply.Topics[i].Name] = &reply.Topics[i]
 	}
 	for _, p := range asked {
-		p.locate(topics[p.topic])
+		if known := p.origin.SourceCluster(); reply.ClusterID == known {
+			p.locate(topics[p.topic])
+		} else { // A copy of the source has the same topic IDs.
+			p.sourceLeader = event.UnknownLeader()
+			p.setFailure(fmt.Sprintf("the source is now cluster %.100s, not %.100s", reply.ClusterID, known))
+		}
 		if p.sourceLeader.Node < 0 && !p.stopped() {
 			l.refreshBy(now + relocateDelay)
 		}

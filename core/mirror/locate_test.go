@@ -22,6 +22,18 @@ func TestLocate_NeverReturnsToADeposedLeader(t *testing.T) {
 	}
 }
 
+func TestLocate_IgnoresACopyAtTheSourcesAddress(t *testing.T) {
+	l := newLink(New(Config{Shards: 1}))
+	p := newPartition(l, "t", event.TP{}, 0, event.Origin{Topic: event.UUID{1}, Clusters: []string{"source"}})
+	topics := []event.MetadataTopicReply{{Name: "t", ID: event.UUID{1}, Partitions: []event.MetadataPartition{{}}}}
+	for _, cluster := range []string{"source", "copy", "source"} {
+		l.onRefreshed([]*partition{p}, &event.MetadataReply{ClusterID: cluster, Topics: topics}, "")
+		if (p.sourceLeader.Node >= 0) != (cluster == "source") {
+			t.Errorf("got the leader %+v from cluster %s", p.sourceLeader, cluster)
+		}
+	}
+}
+
 // A broker with old metadata can report an earlier topic of the same name, however often it is asked.
 func TestLocate_ContinuesWhenTheSourceNamesTheTopicAgain(t *testing.T) {
 	own := &event.MetadataTopicReply{Partitions: []event.MetadataPartition{{}}}

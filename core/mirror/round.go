@@ -193,6 +193,10 @@ func (r *round) storeOutcome(promote bool) {
 		Revision: def.Revision, Problems: r.rounds.problems, Notes: shorten(r.notes), Waiting: r.waiting,
 		Quiet: r.rounds.quiet.started, SourceCluster: cmp.Or(def.Status.SourceCluster, r.cluster),
 	}}
+	report.Status.SourceEpoch = def.Status.SourceEpoch
+	for _, topic := range r.topics {
+		report.Status.SourceEpoch = max(report.Status.SourceEpoch, topic.HighestEpoch())
+	}
 	r.link.copier.addResult(report)
 	sameStatus := slices.Equal(wire.Marshal(nil, &report.Status), wire.Marshal(nil, &def.Status))
 	if sameStatus && report.Owned == nil && !promote {

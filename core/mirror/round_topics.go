@@ -202,6 +202,9 @@ func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync, 
 		r.addProblem("topic %s: mirror loop: the source copies it from this cluster, with mirror %s",
 			name, upstream.Mirror)
 	case local != nil:
+		if local.ID != topic.ID {
+			r.addNote("topic %s has another ID than at the source: restart its clients when they move here", name)
+		}
 		r.addPartitions(topic, local)
 		r.alterConfigs(name, configs.changes())
 	case r.owns(name):
@@ -211,7 +214,7 @@ func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync, 
 	default:
 		origin := event.Origin{
 			Mirror: r.link.def.Name, MirrorID: r.link.def.ID, Topic: topic.ID, CreatedMs: m.wall,
-			Clusters: append(upstream.Clusters, r.source.ClusterID),
+			Clusters: append(upstream.Clusters, r.source.ClusterID), SourceEpoch: topic.HighestEpoch(),
 		}
 		r.createTopic(topic, configs.changes(), origin)
 	}

@@ -295,6 +295,10 @@ const (
 	MirrorHidesDeletion     // the status omits that the source has deleted a topic
 	MirrorNeedsNoAlter      // AlterConfigs alone permits a failback, or a mirror of users and ACLs
 
+	// Clients that move to a copy.
+	PromotionKeepsEpoch // a promotion starts no leader epoch
+	CopyDeniesEpochs    // a copy takes the leader epochs of its source for deleted ones
+
 	// Failbacks.
 	FailbackKeepsTail     // replicas keep the records that a failback discards
 	FailbackTrustsOffsets // a batch counts as shared if both logs have one at its offsets

@@ -296,6 +296,8 @@ func All() []Info {
 		{MirrorKeepsConfigs, "mirror-keeps-configs", Simulator, "mirror"},
 		{MirrorHidesDeletion, "mirror-hides-deletion", Simulator, "mirror"},
 		{MirrorNeedsNoAlter, "mirror-needs-no-alter", Simulator, "mirror"},
+		{PromotionKeepsEpoch, "promotion-keeps-epoch", Simulator, "mirror"},
+		{CopyDeniesEpochs, "copy-denies-epochs", Simulator, "mirror"},
 		{FailbackKeepsTail, "failback-keeps-tail", Simulator, "mirror"},
 		{FailbackTrustsOffsets, "failback-trusts-offsets", Simulator, "mirror"},
 		{FailbackLeavesOpen, "failback-leaves-open", Simulator, "mirror"},

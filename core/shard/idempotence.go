@@ -20,9 +20,16 @@ func (c ProducerConfig) newTable(event.TP) store.Derived {
 }
 
 // checkProducer applies the producer's rules to a batch or marker. A coordinator fences the batches for its own log.
-func checkProducer(t *producer.Table, item *event.ShardProduceItem) producer.Verdict {
+func checkProducer(p *partition, item *event.ShardProduceItem) producer.Verdict {
+	t := p.producers()
 	if !item.Internal {
-		return t.Check(record.Batch(item.Batch))
+		batch := record.Batch(item.Batch)
+		v := t.Check(batch)
+		// A producer that returns after a failback has sent the missing batches to the other cluster (ADR 0101).
+		if v.Code == event.CodeOutOfOrderSequence && p.precedesTruncation(t.LastOffset(batch.ProducerID())) {
+			return producer.Verdict{Kind: producer.Append}
+		}
+		return v
 	}
 	if item.Marker != nil {
 		if code := t.CheckMarker(*item.Marker); code != event.CodeNone {

@@ -1,6 +1,9 @@
 package shard
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // onFindEpochEnds serves OffsetForLeaderEpoch from the in-memory leader epoch cache, without I/O.
 func (s *Shard) onFindEpochEnds(ev *event.Event, m *event.ShardFindEpochEnds, out *event.Buf) {
@@ -43,6 +46,30 @@ func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) 
 	if epoch < 0 || epoch > p.replica.Epoch() {
 		return -1, -1, true
 	}
+	a := p.replica.Assignment()
+	foreign := epoch < a.Copy.FirstEpoch
+	if mutant.Enabled(mutant.CopyDeniesEpochs) {
+		foreign = false
+	}
+	if foreign {
+		_, end, exact = endOfOwnEpoch(p, lastSharedEpoch(a))
+		return epoch, end, exact
+	}
+	return endOfOwnEpoch(p, epoch)
+}
+
+// lastSharedEpoch returns the leader epoch up to which a copy has the records that a consumer can have read in another
+// cluster, in an epoch from before the copy (ADR 0101). That is up to the promotion. A later failback has shown that
+// the clusters agree up to its truncation, and the other's later records have epochs from after the copy began.
+func lastSharedEpoch(a *event.Assignment) int32 {
+	if a.Copy.PromotedEpoch == 0 {
+		return a.LeaderEpoch
+	}
+	return max(a.Copy.PromotedEpoch, a.Truncation.Epoch) - 1
+}
+
+// endOfOwnEpoch is endOfEpoch for a valid epoch of this cluster.
+func endOfOwnEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) {
 	known, end = p.replica.EndOffsetFor(epoch)
 	if known >= 0 {
 		return known, end, true

@@ -152,7 +152,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 			"the new leader is still restoring its producer state; nothing was appended"), out)
 		return true
 	}
-	v := checkProducer(p.producers(), item)
+	v := checkProducer(p, item)
 	if batch.Transactional() && !item.Internal {
 		obsolete := v.Kind == producer.Duplicate || v.Code == event.CodeInvalidProducerEpoch
 		if code, reason := s.verifier.admit(p, queuedBatch{w, i}, obsolete, out); code != event.CodeNone {

@@ -164,6 +164,7 @@ const (
 	MirrorOffsets        Name = "mirror-offsets"
 	PromotionComplete    Name = "promotion-complete"
 	PromotionQuiet       Name = "promotion-quiet"
+	PromotionPositions   Name = "promotion-positions"
 	PromotionWritable    Name = "promotion-writable"
 	MirrorRate           Name = "mirror-rate"
 	MirrorStatus         Name = "mirror-status"
@@ -553,6 +554,9 @@ var table = []Property{
 	{Name: PromotionQuiet, KillsMutants: true,
 		Statement: "A promotion without force waits until the source's groups have not committed for the quiet " +
 			"period."},
+	{Name: PromotionPositions, KillsMutants: true,
+		Statement: "After any promotion, a consumer from the source finds a later leader epoch, and learns that its " +
+			"own ends where the copied records do."},
 	{Name: PromotionWritable, KillsMutants: true,
 		Statement: "After any promotion, the topics take writes and have no open transaction."},
 	{Name: FailbackExact, KillsMutants: true,

@@ -31,7 +31,8 @@ type TieredPartition struct {
 	PendingBytes  int64  `json:"pending_bytes"`
 	Problem       string `json:"problem,omitempty"`
 
-	State event.TierState `json:"-"`
+	State    event.TierState `json:"-"`
+	RemoteID event.UUID      `json:"-"` // see event.TierStatus
 }
 
 // Tiering is the state of tiered storage in a cluster.
@@ -105,6 +106,7 @@ func describeLed(
 					Topic: t.Topic, Partition: p.Partition, Leader: leader, LogStart: s.LogStart,
 					LocalStart: s.LocalStart, RemoteEnd: s.State.End, HighWatermark: s.HighWatermark,
 					RemoteBytes: s.RemoteBytes, PendingBytes: s.PendingBytes, Problem: s.Problem, State: s.State,
+					RemoteID: s.RemoteID,
 				})
 			} else if p.ErrorCode != 0 {
 				reason := kerr.TypedErrorForCode(p.ErrorCode).Message

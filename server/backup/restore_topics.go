@@ -261,8 +261,12 @@ func (x *restoration) addTopic(ctx context.Context, mirror *restoreMirror, t *ta
 		Mirror: x.mirror, MirrorID: mirror.ID, Clusters: []string{x.manifest.Snapshot.Cluster}, Topic: t.source.ID,
 		CreatedMs: time.Now().UnixMilli(),
 	}
+	for _, l := range t.source.Logs {
+		origin.SourceEpoch = max(origin.SourceEpoch, l.Epoch)
+	}
 	op := &event.CreateMirrorTopic{
 		Name: t.name, Partitions: int32(len(t.source.Logs)), Replicas: int16(t.replicas), Origin: origin,
+		Renamed: t.name != t.source.Name,
 	}
 	for key, value := range t.configs {
 		if key != metadata.DeletionProtection { // It would refuse the DeleteRecords that sets a log start offset.

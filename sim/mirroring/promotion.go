@@ -301,5 +301,6 @@ func (o *operator) checkWritable() {
 			}
 			return ""
 		})
+		o.checkPositions(at)
 	}
 }

@@ -18,7 +18,7 @@ func (c *Coordinator) consumerHeartbeat(req *event.ConsumerHeartbeat) event.Body
 		g, rejection = c.upgrade(req)
 	}
 	if g == nil {
-		return req.ErrorReply(rejection)
+		return req.ErrorReply(c.heartbeatFailure(req.GroupID, req.Epoch, rejection))
 	}
 	m, rejection := g.sender(req)
 	if rejection.Code != event.CodeNone {

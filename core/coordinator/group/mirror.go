@@ -59,3 +59,18 @@ func (g *group) isAhead(topic *metadata.Topic, p *event.PartitionOffset) bool {
 	o := g.offsets.get(topic.Name, p.Partition)
 	return o != nil && o.belongsTo(topic) && o.leaderEpoch != mirroredEpoch && o.offset >= p.Offset
 }
+
+// mayHaveMoved reports whether the sender of a request for an unknown group may be its member in another cluster,
+// whose address this one has taken over. Kafka's GROUP_ID_NOT_FOUND would stop it, where UNKNOWN_MEMBER_ID makes it
+// join again (ADR 0101).
+func (c *Coordinator) mayHaveMoved(memberEpoch int32) bool {
+	return memberEpoch > 0 && c.runtime.Image().HasCopies()
+}
+
+// heartbeatFailure returns the error for a heartbeat whose group could not be found, for the reason cause.
+func (c *Coordinator) heartbeatFailure(id event.GroupID, memberEpoch int32, cause event.Failure) event.Failure {
+	if cause.Code == event.CodeGroupIDNotFound && c.mayHaveMoved(memberEpoch) {
+		return failure(event.CodeUnknownMemberID, "Group %s has no such member in this cluster: join it again.", id)
+	}
+	return cause
+}

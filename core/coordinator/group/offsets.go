@@ -68,6 +68,9 @@ const maxCommitRecords = 4
 // the group, so the caller must call dropIfUnused.
 func (c *Coordinator) groupForCommit(req *event.OffsetCommit, transactional bool) (*group, event.Code) {
 	if req.Generation >= 0 && c.groups[string(req.GroupID)] == nil {
+		if c.mayHaveMoved(req.Generation) {
+			return nil, event.CodeUnknownMemberID
+		}
 		if req.KnowsEpochs {
 			return nil, event.CodeGroupIDNotFound
 		}

@@ -71,7 +71,7 @@ func (c *Coordinator) shareHeartbeat(req *event.ShareHeartbeat) event.Body {
 	joining := req.Epoch == event.EpochJoin
 	g, rejection := c.findShareGroup(req.GroupID, joining)
 	if g == nil {
-		return req.ErrorReply(rejection)
+		return req.ErrorReply(c.heartbeatFailure(req.GroupID, req.Epoch, rejection))
 	}
 
 	m := g.members[req.MemberID]

@@ -26,7 +26,7 @@ func (c *Coordinator) streamsHeartbeat(req *event.StreamsHeartbeat) event.Body {
 		g, rejection = c.groupToJoin(req, common)
 	}
 	if g == nil {
-		return req.ErrorReply(rejection)
+		return req.ErrorReply(c.heartbeatFailure(req.GroupID, req.Epoch, rejection))
 	}
 	m, rejection := g.sender(common)
 	if rejection.Code != event.CodeNone {

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/timer"
 )
@@ -110,6 +111,13 @@ func (t *transaction) wasProducer(p event.Producer) bool { return p == t.previou
 // canBump reports whether the epoch can increase now. The last epoch needs a new producer ID.
 func (t *transaction) canBump() bool { return t.producer.Epoch < lastEpoch || t.coordinator.hasID() }
 
+// needsNewID reports whether the next producer cannot keep the producer ID. An earlier release allocated the same IDs
+// as the source of a copy may have, whose producers can move here (ADR 0101).
+func (t *transaction) needsNewID() bool {
+	mayCollide := t.producer.ID < metadata.MinProducerID && t.coordinator.runtime.Image().HasCopies()
+	return t.producer.Epoch >= lastEpoch || mayCollide
+}
+
 // initProducer gives the caller a new epoch, after aborting any ongoing transaction. A caller that names its current
 // epoch gets a new one only if no other client has taken over (KIP-360).
 func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *event.InitProducerID) {
@@ -123,7 +131,7 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 	case t == nil:
 		c.initFirstProducer(call, req)
 		return
-	case !t.canBump():
+	case t.needsNewID() && !c.hasID():
 		c.awaitIDs(call)
 		return
 	}
@@ -145,7 +153,7 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 		c.hold(&t.awaitingMarkers, call)
 		t.bump(caller)
 		t.prepare(event.TxnPrepareAbort)
-	case t.producer.Epoch >= lastEpoch:
+	case t.needsNewID():
 		t.grant(call, req, event.Producer{ID: c.takeID()})
 	default:
 		t.grant(call, req, event.Producer{ID: t.producer.ID, Epoch: t.producer.Epoch + 1})

@@ -154,6 +154,12 @@ func (t *Table) Check(b record.Batch) Verdict {
 	return t.entries[i].check(b)
 }
 
+// LastOffset returns the offset of the last record of a producer for which Check has found a sequence out of order.
+func (t *Table) LastOffset(producer int64) int64 {
+	e := &t.entries[t.index[producer]]
+	return e.window[e.n-1].end - 1
+}
+
 // Apply records an appended batch, even one that Check would reject.
 func (t *Table) Apply(b record.Batch) {
 	if b.ProducerID() < 0 || !b.Transactional() && (b.Control() || b.BaseSequence() < 0) {

@@ -143,7 +143,9 @@ func (p *Partition) index(s Segment, prefetch bool) ([]Block, Availability) {
 
 // loadIndex requests the index of s for the new entry e.
 func (p *Partition) loadIndex(s Segment, e *entry) {
-	get := &event.ObjectRequest{Op: event.ObjectGet, Key: IndexKey(p.tp, s.Index.ID), Data: make([]byte, s.Index.Size)}
+	get := &event.ObjectRequest{
+		Op: event.ObjectGet, Key: IndexKey(p.remote, s.Index.ID), Data: make([]byte, s.Index.Size),
+	}
 	p.manager.send(get, func(result *event.ObjectResult) {
 		blocks, err := s.DecodeIndex(get.Data[:result.N])
 		e.index = blocks
@@ -197,7 +199,7 @@ func (p *Partition) blockEntry(s *Segment, blocks []Block, i int, prefetch bool)
 	e.verified = make([]bool, end-i)
 
 	get := &event.ObjectRequest{
-		Op: event.ObjectGet, Key: DataKey(p.tp, s.Index.ID, blocks[i].Part), Offset: int64(blocks[i].Pos),
+		Op: event.ObjectGet, Key: DataKey(p.remote, s.Index.ID, blocks[i].Part), Offset: int64(blocks[i].Pos),
 		Data: e.memory.Bytes[:size],
 	}
 	from := blockBase(s, blocks, i)

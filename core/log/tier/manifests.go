@@ -150,7 +150,7 @@ func (p *Partition) requireManifest() Availability {
 func (p *Partition) loadManifest() {
 	m := p.manager
 	ref := p.state.Manifest
-	get := &event.ObjectRequest{Op: event.ObjectGet, Key: ManifestKey(p.tp, ref.ID), Data: make([]byte, ref.Size)}
+	get := &event.ObjectRequest{Op: event.ObjectGet, Key: ManifestKey(p.remote, ref.ID), Data: make([]byte, ref.Size)}
 	m.cache.manifests += int64(ref.Size)
 	m.send(get, func(result *event.ObjectResult) {
 		m.cache.manifests -= int64(ref.Size)

@@ -43,6 +43,7 @@ type Partition struct {
 	manager *Manager
 	replica Replica
 	tp      event.TP
+	remote  event.TP // names its objects
 	epoch   int32
 	closed  bool
 
@@ -89,6 +90,7 @@ func (m *Manager) Lead(a *event.Assignment, replica Replica, previous *Partition
 	}
 
 	p := &Partition{manager: m, replica: replica, tp: a.TP, epoch: a.LeaderEpoch, state: a.Tier.State}
+	p.remote = event.TP{Topic: cmp.Or(a.Copy.RemoteID, a.TP.Topic), Partition: a.TP.Partition}
 	if p.state.Manifest == (event.ObjectRef{}) {
 		p.setManifest(emptyManifest())
 	} else if previous != nil && previous.state.Manifest == p.state.Manifest {
@@ -486,7 +488,7 @@ func (p *Partition) Status() *event.TierStatus {
 	s := &event.TierStatus{
 		State: p.state, LogStart: LogStart(&p.state, local.Log.Start()), LocalStart: local.Log.Start(),
 		HighWatermark: local.Committed, RemoteBytes: p.remoteBytes(), PendingBytes: p.pendingBytes(&local),
-		Problem: cmp.Or(p.manager.StoreProblem(), p.problem(&local)),
+		Problem: cmp.Or(p.manager.StoreProblem(), p.problem(&local)), RemoteID: p.remote.Topic,
 	}
 	if p.summary == nil {
 		s.RemoteBytes = -1

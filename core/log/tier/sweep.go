@@ -49,7 +49,7 @@ func (s *sweep) onReplaced(p *Partition, old event.ObjectRef, next *Manifest) {
 		return
 	}
 
-	remove := &event.ObjectRequest{Op: event.ObjectDelete, Keys: []string{ManifestKey(p.tp, old.ID)}}
+	remove := &event.ObjectRequest{Op: event.ObjectDelete, Keys: []string{ManifestKey(p.remote, old.ID)}}
 	p.manager.send(remove, func(result *event.ObjectResult) {
 		if result.Error != "" {
 			s.restart()
@@ -65,7 +65,7 @@ func (p *Partition) sweepPage() {
 	s.running = true
 
 	front := s.front
-	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.tp), Limit: m.cfg.PageKeys}
+	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.remote), Limit: m.cfg.PageKeys}
 	if !front {
 		list.After = s.after
 	}
@@ -114,7 +114,7 @@ func (p *Partition) findGarbage(listing *event.ObjectResult) (garbage []string) 
 }
 
 func (p *Partition) isGarbage(key string) bool {
-	id, ok := ParseKey(p.tp, key)
+	id, ok := ParseKey(p.remote, key)
 	ofLaterLeader := id.Epoch > p.epoch
 	if mutant.Enabled(mutant.TierSweepsLaterEpochs) {
 		ofLaterLeader = false

@@ -306,7 +306,7 @@ func (u *upload) lastSegment() *Segment { return &u.segments[len(u.segments)-1] 
 func (u *upload) putPart() {
 	m := u.partition.manager
 	s := u.lastSegment()
-	key := DataKey(u.partition.tp, s.Index.ID, s.Parts)
+	key := DataKey(u.partition.remote, s.Index.ID, s.Parts)
 	s.Parts++
 
 	part := u.part
@@ -334,7 +334,7 @@ func (u *upload) endSegment() {
 				s.Base, s.End, u.partition.tp, err)
 		}
 	}
-	u.put(IndexKey(u.partition.tp, s.Index.ID), index, func() {})
+	u.put(IndexKey(u.partition.remote, s.Index.ID), index, func() {})
 }
 
 // put writes a data object or an index. It calls release once data is no longer needed.
@@ -367,7 +367,7 @@ func (u *upload) complete() {
 		u.verify("")
 		return
 	}
-	u.verify(stem(u.partition.tp, u.segments[0].Index.ID))
+	u.verify(stem(u.partition.remote, u.segments[0].Index.ID))
 }
 
 // verify lists the keys that follow after, until it has seen every object of the upload with its size. The store has
@@ -385,7 +385,9 @@ func (u *upload) verify(after string) {
 		return
 	}
 
-	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.tp), After: after, Limit: m.cfg.PageKeys}
+	list := &event.ObjectRequest{
+		Op: event.ObjectList, Key: PartitionPrefix(p.remote), After: after, Limit: m.cfg.PageKeys,
+	}
 	m.send(list, func(result *event.ObjectResult) {
 		for _, object := range result.Objects {
 			after = object.Key
@@ -419,7 +421,7 @@ func (u *upload) putManifest() {
 	u.ref = RefTo(p.nextID(), data)
 	m.out.Touch(len(data) / event.BlockSize)
 
-	put := &event.ObjectRequest{Op: event.ObjectPut, Key: ManifestKey(p.tp, u.ref.ID), Data: data}
+	put := &event.ObjectRequest{Op: event.ObjectPut, Key: ManifestKey(p.remote, u.ref.ID), Data: data}
 	m.send(put, func(result *event.ObjectResult) {
 		if result.Error != "" {
 			u.fail(result.Error)

@@ -182,7 +182,7 @@ func (x *examination) addTopic(t *Topic) error {
 		t.Partitions = make([]Partition, len(t.local.Partitions))
 		t.origin = event.Origin{
 			Mirror: x.request.Mirror, Topic: t.source.ID, CreatedMs: x.request.NowMs,
-			Clusters: []string{x.source.ClusterID},
+			Clusters: []string{x.source.ClusterID}, SourceEpoch: t.source.HighestEpoch(),
 		}
 		x.plan.Topics = append(x.plan.Topics, t)
 	}

@@ -2,7 +2,6 @@ package tiered
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -184,10 +183,11 @@ func Committed(ctx context.Context, store objectstore.Store, tp event.TP, state 
 	return p, nil
 }
 
-// askLeader returns the state of a partition. A verification can take hours, so the leader in topic may be outdated.
+// askLeader returns the state of a partition, and the topic ID of its objects. A verification can take hours, so the
+// leader in topic may be outdated.
 func askLeader(
 	ctx context.Context, cl *kgo.Client, topic admin.Topic, number int32,
-) (state event.TierState, err error) {
+) (state event.TierState, remoteID event.UUID, err error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	err = admin.Retry(ctx, admin.Every(250*time.Millisecond), func() (again bool, err error) {
@@ -197,7 +197,7 @@ func askLeader(
 		t := admin.DescribeTiering(ctx, cl, []admin.Topic{topic})
 		switch {
 		case len(t.Partitions) > 0:
-			state = t.Partitions[0].State
+			state, remoteID = t.Partitions[0].State, t.Partitions[0].RemoteID
 			return false, nil
 		case len(t.Unknown) == 0:
 			return false, fmt.Errorf("the leader of %s-%d no longer reports it as tiered: try again",
@@ -214,7 +214,7 @@ func askLeader(
 		return true, fmt.Errorf("no leader has reported on %s for %v: try again, or use --from",
 			t.Unknown[0], leaderTimeout)
 	})
-	return state, err
+	return state, remoteID, err
 }
 
 // VerifyLive checks a partition of a running cluster. Its leader may meanwhile replace the manifest and delete
@@ -222,23 +222,19 @@ func askLeader(
 func (v *Verifier) VerifyLive(
 	ctx context.Context, cl *kgo.Client, topic admin.Topic, number int32,
 ) (r Report, err error) {
-	raw, err := base64.RawURLEncoding.DecodeString(topic.ID)
-	if err != nil || len(raw) != len(event.UUID{}) {
-		return r, fmt.Errorf("topic %q has the invalid ID %q", topic.Name, topic.ID)
-	}
-	id := event.UUID(raw)
 	current := func() (p *Partition, err error) {
 		var last event.TierState
 		for range 10 {
 			var state event.TierState
-			state, err = askLeader(ctx, cl, topic, number)
+			var remoteID event.UUID
+			state, remoteID, err = askLeader(ctx, cl, topic, number)
 			if err != nil {
 				return nil, err
 			}
 			if p != nil && state.Manifest == last.Manifest {
 				break
 			}
-			p, err = Committed(ctx, v.Store, event.TP{Topic: id, Partition: number}, state)
+			p, err = Committed(ctx, v.Store, event.TP{Topic: remoteID, Partition: number}, state)
 			last = state
 			if err != nil || len(p.Problems) == 0 {
 				break
