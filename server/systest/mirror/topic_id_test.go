@@ -18,7 +18,7 @@ func TestCopy_LeavesTheSourcesObjectsAlone(t *testing.T) {
 	source := start(t, 1, settings...)
 	for _, name := range []string{"t", "other"} {
 		source.CreateTopic(t, name, 1, "remote.storage.enable=true", "segment.bytes=262144", "local.retention.bytes=1")
-		source.write(name, 2500, strings.Repeat("x", 1000))
+		source.write(name, 3500, strings.Repeat("x", 1000))
 		source.awaitRemote(name)
 	}
 	standby := start(t, 1, settings...)

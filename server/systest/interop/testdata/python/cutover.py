@@ -4,11 +4,13 @@ import asyncio
 import contextlib
 import importlib
 import itertools
+import logging
 import os
 import sys
 import threading
 import time
 
+logging.basicConfig()
 client, bootstrap, *roles = sys.argv[1:]
 lib = importlib.import_module({"confluent-kafka": "confluent_kafka", "kafka-python": "kafka"}.get(client, client))
 
