@@ -47,10 +47,14 @@ scripts:
   directory-unused              a directory of log.dirs has no shard
   shard-damaged                 a shard cannot be recovered, and waits to be rebuilt
   disk-stalled                  a disk has not completed a read or write for 10s
+  mirror-failing                a mirror has failed to copy a partition for 5s
+  mirror-stopped                a mirror has stopped copying a partition
+  failback-unfinished           a failback has made topics read-only, and has not truncated them
   log-output-blocked            a broker cannot write to its standard error
   certificate-reload-failing    a broker cannot read or use its TLS files, and keeps the previous ones
   signing-keys-failing          a broker cannot fetch the keys that sign OAuth tokens
   dns-failing                   a broker's name servers do not resolve the names of other brokers
+  wrong-broker-at-address       another broker, or one of another cluster, responds at a broker's address
   voter-lagging                 a voter has not caught up with the metadata log for 5s
   voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority

@@ -91,7 +91,8 @@ def kafka_python(role):
     consumer = new_consumer(lib.KafkaConsumer, role)
     while True:
         with attempt(role):
-            for m in itertools.chain(*consumer.poll(1000).values()):
+            # The client needs a poll that outlasts a rebalance to go on committing offsets.
+            for m in itertools.chain(*consumer.poll(300_000).values()):
                 show(role, m.value)
 
 
