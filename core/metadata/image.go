@@ -84,7 +84,7 @@ type Topic struct {
 	firstName  string        // empty if the topic has never been deleted
 	origin     *event.Origin // nil unless a mirror has written the topic
 	Copy       event.CopyState
-	fence      *event.Fence  // nil unless a failback is in progress
+	fence      *event.Fence // nil unless a failback is in progress
 	partitions sorted[int32, *Partition]
 }
 

@@ -62,7 +62,8 @@ func (l *link) onRefreshed(asked []*partition, reply *event.MetadataReply, failu
 			p.locate(topics[p.topic])
 		} else { // A copy of the source has the same topic IDs.
 			p.sourceLeader = event.UnknownLeader()
-			p.setFailure(fmt.Sprintf("the source is now cluster %.100s, not %.100s", reply.ClusterID, known))
+			p.setFailure(event.FailChanged,
+				fmt.Sprintf("the source is now cluster %.100s, not %.100s", reply.ClusterID, known))
 		}
 		if p.sourceLeader.Node < 0 && !p.stopped() {
 			l.refreshBy(now + relocateDelay)

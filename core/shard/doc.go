@@ -55,6 +55,7 @@
 //	H-15  A replica leads or follows only after it has discarded the records that a failback truncates.
 //	H-16  The counts of roles include every change of a role or an assignment, so no led partition misses an
 //	     ISR check.
+//	H-21  Every partition of a copy has reached the leader epoch of its topic's creation and last promotion.
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -62,6 +63,10 @@ func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) 
 // cluster, in an epoch from before the copy (ADR 0101). That is up to the promotion. A later failback has shown that
 // the clusters agree up to its truncation, and the other's later records have epochs from after the copy began.
 func lastSharedEpoch(a *event.Assignment) int32 {
+	if a.LeaderEpoch < a.Copy.MinEpoch {
+		invariant.Violated("H-21: %s has leader epoch %d, but its topic was copied or promoted in epoch %d",
+			a.TP, a.LeaderEpoch, a.Copy.MinEpoch)
+	}
 	if a.Copy.PromotedEpoch == 0 {
 		return a.LeaderEpoch
 	}

@@ -75,7 +75,8 @@ func (w *World) describeTierLag() string {
 			if text := w.describeUploadLag(tp, p); text != "" && !excused {
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
 			}
-			m, _ := tier.DecodeManifest(w.Object(tier.ManifestKey(tp, p.Tier.Manifest.ID))) // nil if there is none
+			remote := event.TP{Topic: t.RemoteID(), Partition: p.Number}
+			m, _ := tier.DecodeManifest(w.Object(tier.ManifestKey(remote, p.Tier.Manifest.ID))) // nil if there is none
 			if w.plan.Header.Tier.Expires && !excused {
 				if text := cmp.Or(w.describeRetentionLag(tp, p, m), w.describeManifestLag(t, p, m)); text != "" {
 					return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
@@ -86,10 +87,10 @@ func (w *World) describeTierLag() string {
 			}
 			allLed = allLed && (!excused || !p.Tier.Active)
 			maps.DeleteFunc(unclaimed, func(key string, _ []byte) bool {
-				if !strings.HasPrefix(key, tier.PartitionPrefix(tp)) {
+				if !strings.HasPrefix(key, tier.PartitionPrefix(remote)) {
 					return false
 				}
-				id, _ := tier.ParseKey(tp, key)
+				id, _ := tier.ParseKey(remote, key)
 				return excused || m != nil && (id == p.Tier.Manifest.ID || m.HasSegment(id))
 			})
 		}

@@ -239,6 +239,11 @@ const (
 	behind                      // The cluster also lacks some earlier records.
 )
 
+// reportsTheMove reports whether an error only says that the connection or the membership has ended, as both must.
+func reportsTheMove(text string) bool {
+	return strings.Contains(text, "KafkaConnectionError") || strings.Contains(text, "UNKNOWN_MEMBER_ID")
+}
+
 // judge prints what each client has done since the mark, and requires that it has continued and has missed nothing.
 // fed are the records that have been written since.
 func (c *cutover) judge(step string, kind recovery, fed []string) {
@@ -262,8 +267,7 @@ func (c *cutover) judge(step string, kind recovery, fed []string) {
 		if err := c.checkCaughtUp(client); err != nil {
 			c.Errorf("%s: %.500v", step, err)
 		}
-		// kafka-python can pass on the closing of its connection, which is the proxy's doing.
-		errs = slices.DeleteFunc(errs, func(text string) bool { return strings.Contains(text, "KafkaConnectionError") })
+		errs = slices.DeleteFunc(errs, reportsTheMove)
 		if kind == planned && client.role != "transactional" && len(errs) > 0 {
 			c.Errorf("%s: %s has seen the %s", step, client, errs[0])
 		}
@@ -272,7 +276,9 @@ func (c *cutover) judge(step string, kind recovery, fed []string) {
 		if len(missed) > 0 && !canSkip {
 			c.Errorf("%s: %s has missed %q", step, client, missed)
 		}
-		if complete && !client.produces() && repeated > 0 {
+		// A member may read new records before it learns that it must join again, and then repeats only those.
+		readsOld := slices.ContainsFunc(got, func(v string) bool { return !slices.Contains(fed, v) })
+		if complete && !client.produces() && (readsOld || repeated > 0 && !client.inGroup()) {
 			c.Errorf("%s: %s has gone back beyond its committed offset: it has read %q", step, client, got)
 		}
 	}
