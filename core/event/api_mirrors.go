@@ -95,7 +95,9 @@ type CreateMirrorTopic struct {
 	Replicas   int16         `wire:"3"`
 	Configs    []ConfigEntry `wire:"4"`
 	Origin     Origin        `wire:"5"`
-	Renamed    bool          `wire:"20"` // The source topic has another name, so the copy must not take its ID.
+	// Replace, unless it is zero, is the automatically created topic that has Name. It moves to the trash.
+	Replace UUID `wire:"6"`
+	Renamed bool `wire:"20"` // The source topic has another name, so the copy must not take its ID.
 }
 
 // Descriptor implements Request.
@@ -188,4 +190,6 @@ type ReportBackup struct {
 
 	TimeMs    int64 `wire:"1"` // the present time, or that of a complete backup's cut, in Unix milliseconds
 	Completed bool  `wire:"2"`
+	// Partial is set by a backup in progress which knows that ACLs hide topics from it.
+	Partial bool `wire:"3"`
 }

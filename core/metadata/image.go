@@ -86,6 +86,8 @@ type Topic struct {
 	Copy       event.CopyState
 	fence      *event.Fence // nil unless a failback is in progress
 	partitions sorted[int32, *Partition]
+
+	autoCreated bool // see AutoCreatedRecord
 }
 
 // Partition holds a partition's replicas, leader and epochs.
