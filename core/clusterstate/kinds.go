@@ -64,7 +64,7 @@ func topicKinds() []Kind {
 			neverCopied("each cluster places and uploads the records itself", Carried),
 		},
 		{
-			DeletedTopics, "metadata/TopicNameRecord metadata/AutoCreatedRecord",
+			DeletedTopics, "metadata/TopicNameRecord metadata/AutoCreatedRecord metadata/RemovedIDsRecord",
 			reportedByBackups("clients cannot read the trash, so a topic must be undeleted to be copied"),
 		},
 		{Schemas, "topic/SchemasTopic", answers(

@@ -97,6 +97,7 @@ type CreateMirrorTopic struct {
 	Origin     Origin        `wire:"5"`
 	// Replace, unless it is zero, is the automatically created topic that has Name. It moves to the trash.
 	Replace UUID `wire:"6"`
+	Renamed bool `wire:"20"` // The source topic has another name, so the copy must not take its ID.
 }
 
 // Descriptor implements Request.

@@ -40,6 +40,7 @@ var wireStructs = []wire.Struct{
 	new(ConfigOp),
 	new(CopiedShareOffset),
 	new(CopyShareOffsets),
+	new(CopyState),
 	new(CreateACLs),
 	new(CreateMirror),
 	new(CreateMirrorTopic),

@@ -123,6 +123,8 @@ func (e *Edit) apply(r Record) error {
 	case *QuorumGoalRecord:
 		e.im.quorumGoal = event.QuorumGoal(*r)
 		return nil
+	case *RemovedIDsRecord:
+		return e.addRemovedIDs(r)
 	case *PurgeRecord:
 		return e.setPurge(r)
 	case *NoOpRecord, *TestRecord:

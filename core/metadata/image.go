@@ -25,11 +25,13 @@ type Image struct {
 
 	healingMoves int // partitions for which IsHealing is true
 	quorumGoal   event.QuorumGoal
+	copies       int // stored topics that have an origin
 
 	credentials sorted[credentialKey, *CredentialRecord]
 	acls        sorted[event.ACL, *ACLRecord]
 	aclIDs      sorted[event.UUID, *ACLRecord]
 	purges      sorted[event.UUID, event.UUID]
+	removedIDs  sorted[int32, int64] // see RemovedIDsRecord
 	quotas      sorted[quotaKey, *QuotaRecord]
 	mirrors     sorted[string, *Mirror]
 	backup      event.BackupStatus
@@ -82,7 +84,8 @@ type Topic struct {
 	Deleter    uint64        // the DeleterID of the principal that deleted it; 0 if unknown or not deleted
 	firstName  string        // empty if the topic has never been deleted
 	origin     *event.Origin // nil unless a mirror has written the topic
-	fence      *event.Fence  // nil unless a failback is in progress
+	Copy       event.CopyState
+	fence      *event.Fence // nil unless a failback is in progress
 	partitions sorted[int32, *Partition]
 
 	autoCreated bool // see AutoCreatedRecord
@@ -135,6 +138,7 @@ func New(cluster event.UUID) *Image {
 		acls:        sorted[event.ACL, *ACLRecord]{cmp: compareACLs},
 		aclIDs:      sorted[event.UUID, *ACLRecord]{cmp: event.UUID.Compare},
 		purges:      sorted[event.UUID, event.UUID]{cmp: event.UUID.Compare},
+		removedIDs:  sorted[int32, int64]{cmp: cmp.Compare[int32]},
 		quotas:      sorted[quotaKey, *QuotaRecord]{cmp: compareQuotas},
 		mirrors:     sorted[string, *Mirror]{cmp: strings.Compare},
 	}

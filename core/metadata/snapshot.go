@@ -60,6 +60,7 @@ const (
 	partQuotas
 	partPurges
 	partQuorumGoal
+	partRemovedIDs
 	partPIDs
 )
 
@@ -120,6 +121,10 @@ func (im *Image) appendRecords(records []Record, at SnapshotCursor) (_ []Record,
 		id, _, after, ok := im.purges.entry(at.item)
 		next.item = after
 		return append(records, &PurgeRecord{Topic: id, Pending: true}), next, ok
+	case partRemovedIDs:
+		word, bits, after, ok := im.removedIDs.entry(at.item)
+		next.item = after
+		return append(records, &RemovedIDsRecord{Word: word, Bits: bits}), next, ok
 	case partCredentials:
 		_, c, after, ok := im.credentials.entry(at.item)
 		next.item = after
@@ -166,7 +171,7 @@ func (t *Topic) records() []Record {
 		records = append(records, new(FenceRecord(*t.fence)))
 	}
 	if t.origin != nil {
-		records = append(records, &OriginRecord{Topic: t.ID, Origin: *t.origin})
+		records = append(records, &OriginRecord{Topic: t.ID, Origin: *t.origin, Copy: t.Copy})
 	}
 	return records
 }

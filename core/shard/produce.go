@@ -151,7 +151,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 			"the new leader is still restoring its producer state; nothing was appended"), out)
 		return true
 	}
-	v := checkProducer(p.producers(), item)
+	v := checkProducer(p, item)
 	if batch.Transactional() {
 		if code, reason := s.admitTransactional(p, queuedBatch{w, i}, v, out); code != event.CodeNone {
 			if code != codePending {

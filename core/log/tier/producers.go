@@ -44,7 +44,7 @@ func (u *upload) putProducers() {
 	state := p.replica.Local().Producers.Page(max(u.next, p.state.End), 0, maxProducersBytes)
 	if state != nil {
 		p.manager.out.Touch(len(state) / event.BlockSize)
-		u.put(ProducersKey(p.tp, u.ref.ID), encodeProducers(p.manager.cluster, state), func() {})
+		u.put(ProducersKey(p.remote, u.ref.ID), encodeProducers(p.manager.cluster, state), func() {})
 	}
 }
 
@@ -71,13 +71,13 @@ func (p *Partition) Producers(uncleanEpoch int32) *producer.Table {
 // findProducers is the task that loads the snapshot of a manifest. It first asks for its size.
 func (p *Partition) findProducers(id event.ObjectID) {
 	list := &event.ObjectRequest{
-		Op: event.ObjectList, Key: PartitionPrefix(p.tp), After: ManifestKey(p.tp, id), Limit: 1,
+		Op: event.ObjectList, Key: PartitionPrefix(p.remote), After: ManifestKey(p.remote, id), Limit: 1,
 	}
 	p.manager.send(list, func(result *event.ObjectResult) {
 		switch {
 		case result.Error != "" || p.closed:
 			p.endTask(result.Error)
-		case len(result.Objects) == 0 || result.Objects[0].Key != ProducersKey(p.tp, id):
+		case len(result.Objects) == 0 || result.Objects[0].Key != ProducersKey(p.remote, id):
 			p.producers = producer.New(1)
 			p.endTask("")
 		default:
