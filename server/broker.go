@@ -8,13 +8,15 @@ import (
 	"log/slog"
 	"os"
 	"sync/atomic"
+	"time"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/node"
 	"github.com/highwater-log/highwater/server/platform"
 )
 
-// maxRestarts limits how often a Broker starts again after one of its stores has failed.
+// maxRestarts limits how often a Broker starts again to replace a damaged store.
 const maxRestarts = 3
 
 // Broker is a broker that [Start] has started. Its methods are safe for concurrent use.
@@ -64,18 +66,27 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	return b, nil
 }
 
-// supervise runs the current instance, and replaces it each time that it has set a damaged store aside.
+// supervise runs the current instance, and replaces it each time that it has set a damaged store aside, or has stopped
+// to reopen its stores after a write error.
 func (b *Broker) supervise(stopping, aborting context.Context) error {
-	for restarts := 0; ; restarts++ {
+	for restarts := 0; ; {
 		in := b.current.Load()
 		err := b.runInstance(stopping, aborting, in)
 		h, halted := errors.AsType[*node.Halted](err)
-		if !halted || !h.Restart || restarts == maxRestarts || stopping.Err() != nil {
+		switch {
+		case !halted || stopping.Err() != nil:
+			return err
+		case h.Reopens > 0:
+			b.Logger().Warn("restarting to reopen the stores after a write error", "attempt", h.Reopens,
+				"limit", broker.MaxReopens, "error", err)
+		case h.Restart && restarts < maxRestarts:
+			restarts++
+			b.Logger().Warn("restarting to fetch a damaged store from the other brokers", "error", err)
+		default:
 			return err
 		}
 		b.restarting.Store(true)
-		b.Logger().Warn("restarting to fetch a damaged store from the other brokers", "error", err)
-		next, err := startInstance(stopping, in.configWithBoundPorts(), b.options)
+		next, err := b.startSuccessor(stopping, in, h)
 		if errors.Is(err, context.Canceled) {
 			return nil
 		}
@@ -84,6 +95,26 @@ func (b *Broker) supervise(stopping, aborting context.Context) error {
 		}
 		b.current.Store(next)
 		b.restarting.Store(false)
+	}
+}
+
+// startSuccessor starts the instance that follows one which has halted with h. A disk that fails again before the
+// stores are opened uses up an attempt to reopen them.
+func (b *Broker) startSuccessor(stopping context.Context, in *instance, h *node.Halted) (*instance, error) {
+	options, delay := b.options, h.Delay
+	options.Reopens = h.Reopens
+	for {
+		select {
+		case <-stopping.Done():
+		case <-time.After(delay):
+		}
+		next, err := startInstance(stopping, in.configWithBoundPorts(), options)
+		if err == nil || stopping.Err() != nil || options.Reopens == 0 || options.Reopens == broker.MaxReopens {
+			return next, err
+		}
+		b.Logger().Warn("cannot reopen the stores", "attempt", options.Reopens, "error", err)
+		options.Reopens++
+		delay = time.Duration(options.Reopens.Backoff())
 	}
 }
 

@@ -39,6 +39,7 @@ func New(cfg Config) (*Broker, error) {
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		s.Offline = logDirOf(cfg.LogDirs, i).Offline
+		s.RecheckAfter = (cfg.Reopens + 1).Backoff()
 		var resolve shard.OffsetResolver
 		if cfg.NewOffsetResolver != nil {
 			resolve = cfg.NewOffsetResolver()
@@ -51,6 +52,7 @@ func New(cfg Config) (*Broker, error) {
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
 			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1, NewConverter: cfg.NewConverter,
 			Rebuildable: cfg.RebuildsShards, AssignmentsPerStep: cfg.changesPerStep(),
+			LastAttempt: cfg.Reopens >= MaxReopens,
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)

@@ -182,8 +182,12 @@ func (c *cluster) deliver(l packet) {
 	if l.isRequest {
 		w.peerRequests[w.seq] = l
 		w.seq++
+		conn := peerConn(l.from)
+		if fetch, ok := l.body.(*event.ReplicaFetch); ok {
+			conn += event.ConnID(fetch.To)
+		}
 		w.step(event.Event{
-			Kind: event.KindRequest, RequestID: event.RequestID{Conn: peerConn(l.from), Seq: w.seq - 1}, Body: l.body,
+			Kind: event.KindRequest, RequestID: event.RequestID{Conn: conn, Seq: w.seq - 1}, Body: l.body,
 		})
 		return
 	}

@@ -56,6 +56,8 @@ type Config struct {
 	// RebuildsShards makes a cluster member run without a shard that cannot be recovered, and stop once that shard can
 	// be replaced; see Broker.ReplaceableShards.
 	RebuildsShards bool
+	// Reopens is the result of Broker.Reopen for the previous broker of this process, or 0.
+	Reopens Reopens
 	// MaxLevel, if not 0, makes the broker act as a release with that newest feature level. It is for tests.
 	MaxLevel event.Level
 	// RecoveryEpoch is described in metalog.Config.

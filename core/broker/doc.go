@@ -41,7 +41,7 @@
 // The active controller also fences silent brokers (fencing.go), moves leaderships off broken links
 // (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Resharding is an
 // offline step before startup (reshard.go). A broker can also gain empty shards (layout.go) and replace a damaged one
-// (rebuild.go).
+// (rebuild.go), and it reopens its stores after a write error (reopen.go).
 //
 // Invariants:
 //
@@ -65,6 +65,7 @@
 //	K-20  A broker registers only with a shard count that has every shard to which its replicas are assigned.
 //	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
+//	K-22  A broker reopens its stores only through recovery, and at most MaxReopens times in a row.
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker

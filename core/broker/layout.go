@@ -70,6 +70,9 @@ func (mm *metadataManager) misplacedCopy() string {
 			if p == nil || p.Leader != metadata.NoLeader || !slices.Contains(p.Replicas, mm.node) {
 				continue
 			}
+			if future, moving := p.FutureShard(mm.node); moving && int(future) == i {
+				continue
+			}
 			if at := int(mm.image.ShardOf(mm.node, mm.shards, t.ID, p)); at != i {
 				return fmt.Sprintf("shard-%d holds partition %d of topic %s, which has no leader, but the metadata "+
 					"assigns it to shard-%d. Copy its records with 'highwater log dump', or elect another replica",

@@ -45,7 +45,8 @@ func (ss suspects) unreachable() (nodes []event.NodeID) {
 
 // onPeerFailed starts to probe broker n. The failure alone proves nothing: a busy shard lets fetches time out too.
 func (mm *metadataManager) onPeerFailed(n event.NodeID) {
-	if !slices.ContainsFunc(mm.suspects, func(s suspect) bool { return s.node == n }) {
+	// A future replica may fetch from its own broker.
+	if n != mm.node && !slices.ContainsFunc(mm.suspects, func(s suspect) bool { return s.node == n }) {
 		mm.suspects = append(mm.suspects, suspect{node: n})
 	}
 }

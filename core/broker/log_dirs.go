@@ -76,15 +76,15 @@ const (
 )
 
 // MetadataFault returns the failure that halted the broker, or 0. Call it after the halt.
-func (b *Broker) MetadataFault() MetadataFault { return b.manager.fault }
+func (b *Broker) MetadataFault() MetadataFault { return b.manager.failures.metadata }
 
 // haltOnMetadata halts the broker because of its metadata store.
 func (mm *metadataManager) haltOnMetadata(r store.Refusal, out *event.Buf) {
 	switch {
 	case r.Code == event.HaltDisk:
-		mm.fault = MetadataUnwritable
+		mm.failures.metadata = MetadataUnwritable
 	case !r.OtherVersion:
-		mm.fault = MetadataDamaged
+		mm.failures.metadata = MetadataDamaged
 	}
 	mm.halt(r.Code, r.Text, out)
 }

@@ -51,7 +51,7 @@ type metadataManager struct {
 	offline         []bool // by shard: its disk is missing or has failed
 	registersLayout bool   // see Config.RegistersLayout
 	rebuild         rebuildState
-	fault           MetadataFault
+	failures        storeFailures
 	level           levelGate
 	// unreadable is nil unless the broker is about to halt because it cannot read its metadata log.
 	unreadable *suspectedDamage
@@ -96,6 +96,7 @@ type metadataManager struct {
 func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {
 	s := cfg.Metadata
 	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewControlState
+	s.RecheckAfter = (cfg.Reopens + 1).Backoff()
 	limit := int(maxBatch(&s))
 	var mm *metadataManager
 	mm = &metadataManager{
@@ -106,6 +107,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		snapshotBytes: cfg.SnapshotBytes, changesPerStep: cfg.changesPerStep(),
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
+		failures:        storeFailures{status: ReopenStatus{Count: cfg.Reopens}},
 		registersLayout: cfg.RegistersLayout,
 		level:           levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
 		lifecycle: lifecycle.New(lifecycle.Identity{
@@ -143,6 +145,7 @@ func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
 	}
 	switch ev.Kind {
 	case event.KindStart:
+		mm.failures.startedAt = ev.Now
 		mm.store.Open(ev.Now, out)
 	case event.KindTick:
 		mm.store.OnTick(ev.Now, out)
@@ -162,6 +165,7 @@ func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
 	default:
 		invariant.Violated("K-4: metadata manager got unexpected event kind %d", ev.Kind)
 	}
+	mm.maybeReopen(out)
 	mm.poll(out)
 	if !ev.More {
 		busy := mm.moreWork || mm.NeedsEndTurn()
@@ -181,6 +185,8 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardFailed:
 		mm.onShardFailed(int(ev.From.Index))
 		mm.noteDamage(int(ev.From.Index), m.Damage, out)
+	case *event.ShardWritable:
+		mm.failures.shardWritable = true
 	case *event.DiskSpace:
 		mm.onDiskSpace(m, out)
 	case *event.ShardLoad:
@@ -271,7 +277,7 @@ func (mm *metadataManager) poll(out *event.Buf) {
 			return
 		}
 		mm.runReadOnly(mm.store.Refusal(),
-			"the metadata disk failed; repair it and restart the broker", out)
+			"the metadata disk failed; see 'highwater cluster status'", out)
 		return
 	case store.Refused, store.Failed:
 		mm.haltOnMetadata(mm.store.Refusal(), out)

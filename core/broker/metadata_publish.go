@@ -15,7 +15,7 @@ import (
 //
 //	ShardAssign to affected shards --> all ShardAssigned --> ImageUpdate to routers --> all ImageAdopted --> responses
 //
-// A replica that moves is assigned to its new shard only after the former one has acknowledged its removal.
+// A future replica becomes the current one only after the former shard has acknowledged the removal of its own.
 //
 // At most one image is in flight. Records applied meanwhile are published with the next one.
 type publisher struct {
@@ -164,13 +164,18 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 			}
 			a.Throttled = mm.image.Throttled(t, p, mm.node)
 			s := mm.shardIn(mm.image, tp)
+			mm.assignFuture(&a, at)
+			mm.removeFuture(previous, tp, at)
 			if previous != nil && hasReplica(previous, tp, mm.node) {
 				switch was := mm.shardIn(previous, tp); {
 				case !slices.Contains(a.Replicas, mm.node):
 					s = was
 				case was != s:
 					out.Hit("broker/replica-moved")
-					at(was).Removed = append(at(was).Removed, tp)
+					if future, moving := p.FutureShard(mm.node); !moving || future != was {
+						at(was).Removed = append(at(was).Removed, tp)
+					}
+					at(s).Incoming = append(at(s).Incoming, tp)
 					mm.publisher.deferMoved(s, mm.shards, a)
 					continue
 				}
@@ -185,6 +190,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 	for _, tp := range removed {
 		m := at(mm.shardIn(previous, tp))
 		m.Removed = append(m.Removed, tp)
+		mm.removeFuture(previous, tp, at)
 	}
 	throttle := mm.image.ThrottleRates(settings, mm.node, mm.shards)
 	toAll := full || throttle != mm.publisher.throttle
@@ -213,6 +219,53 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		m.Full, m.Cleaner, m.RemoteRecords = full, newPace, remoteRecords
 		mm.sendToShard(s, m, out)
 	}
+}
+
+// assignFuture adds this broker's future replica of a partition, if it has one, to the message of its shard.
+func (mm *metadataManager) assignFuture(current *event.Assignment, messageOf func(uint8) *event.ShardAssign) {
+	isLocal := func(n event.NodeID) bool { return n == mm.node }
+	for _, f := range current.Futures {
+		if !isLocal(f.Node) {
+			continue
+		}
+		a := *current
+		a.IsFuture = true
+		a.ISR = slices.DeleteFunc(slices.Clone(a.ISR), isLocal)
+		a.ELR = slices.DeleteFunc(slices.Clone(a.ELR), isLocal)
+		if isLocal(a.Leader) {
+			a.LeaderAddress, a.LeaderShard = mm.log.Address(mm.node), mm.shardIn(mm.image, a.TP)
+		}
+		m := messageOf(f.Shard)
+		m.Assign = append(m.Assign, a)
+	}
+}
+
+// removeFuture removes the future replica of tp that previous had, unless its shard is still to have a copy.
+func (mm *metadataManager) removeFuture(
+	previous *metadata.Image, tp event.TP, messageOf func(uint8) *event.ShardAssign,
+) {
+	was, ok := futureShard(previous, tp, mm.node)
+	if !ok {
+		return
+	}
+	future, moving := futureShard(mm.image, tp, mm.node)
+	if moving && future == was || hasReplica(mm.image, tp, mm.node) && mm.shardIn(mm.image, tp) == was {
+		return
+	}
+	m := messageOf(was)
+	m.Removed = append(m.Removed, tp)
+}
+
+// futureShard returns the shard of broker n's future replica of tp in im, which may be nil.
+func futureShard(im *metadata.Image, tp event.TP, n event.NodeID) (shard uint8, ok bool) {
+	if im == nil {
+		return 0, false
+	}
+	_, p := im.StoredPartition(tp)
+	if p == nil {
+		return 0, false
+	}
+	return p.FutureShard(n)
 }
 
 // deferMoved saves the assignment of a replica that moves to shard s.

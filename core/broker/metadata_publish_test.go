@@ -25,14 +25,12 @@ func TestPublishAll_DefersMovedReplica(t *testing.T) {
 	tp := c.createOn("a", 1, 2, 3)
 	mm := c.at(1).broker.manager
 	before, target := mm.image, 1-mm.shardIn(mm.image, tp)
-	reply := call[*event.AlterReplicaLogDirsReply](c.at(1), &event.AlterReplicaLogDirs{
+	call[*event.AlterReplicaLogDirsReply](c.at(1), &event.AlterReplicaLogDirs{
 		Replicas: []event.ReplicaLogDir{
 			{PartitionNamed: event.PartitionNamed{Name: "a"}, Path: fmt.Sprint("/", target)},
 		},
 	})
-	if mm.shardIn(before, tp) == mm.shardIn(mm.image, tp) {
-		t.Fatalf("the replica has not moved: %+v", reply)
-	}
+	c.run(func() bool { return mm.shardIn(mm.image, tp) == target })
 
 	var out event.Buf
 	isAssigned := func() bool {
@@ -44,6 +42,9 @@ func TestPublishAll_DefersMovedReplica(t *testing.T) {
 	mm.publishAll(&out)
 	if isAssigned() {
 		t.Fatal("the new shard gets the replica before the former one has removed it")
+	}
+	if m := out.Effects()[target].Body.(*event.ShardAssign); !slices.Contains(m.Incoming, tp) {
+		t.Fatal("the full assignment makes the new shard delete its copy")
 	}
 	for _, e := range out.Effects() {
 		mm.publisher.onAck(e.Machine)

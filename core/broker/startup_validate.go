@@ -36,6 +36,10 @@ func (mm *metadataManager) storeMismatch() string {
 	}
 	if me == nil {
 		for i, ready := range mm.ready {
+			if slices.Contains(mm.rebuild.damaged, i) {
+				return fmt.Sprintf("shard-%d is damaged, and cannot be rebuilt because the metadata does not list "+
+					"this broker. Run 'highwater storage replace DIR --shard %[1]d'", i)
+			}
 			if ready.Directory.IsZero() {
 				return fmt.Sprintf("shard-%d is missing, and the metadata does not list this broker. Mount all "+
 					"directories of log.dirs", i)

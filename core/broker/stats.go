@@ -18,6 +18,7 @@ type Stats struct {
 	// the log accepts no more appends.
 	MetadataRepairs  uint64
 	MetadataReadOnly bool
+	Reopen           ReopenStatus
 	// IsController is set on the active controller; HasController is set if this broker knows of one.
 	IsController, HasController bool
 	// Controller is the quorum's epoch and leader, and Voters its immutable voter set. Early in startup, the leader is
@@ -46,6 +47,7 @@ func (w *Worker) Stats() Stats {
 			w.manager.readOnly,
 			w.manager.image
 		s.Healing, s.HealingActions = w.manager.active.healer.Status(), w.manager.active.healer.Actions()
+		s.Reopen = w.manager.failures.status
 		s.Controller = event.UnknownLeader()
 		if l := w.manager.log; l != nil {
 			s.Controller, s.Voters = l.Leader(), l.Voters()

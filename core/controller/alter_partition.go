@@ -70,7 +70,7 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 	case q.LeaderEpoch > p.LeaderEpoch || q.PartitionEpoch > p.PartitionEpoch:
 		return event.CodeNotController
 	case q.LeaderEpoch < p.LeaderEpoch ||
-		!isFollowerLeavingISR(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
+		!mayFollowerPropose(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
 		return event.CodeFencedLeaderEpoch
 	}
 	stale := q.PartitionEpoch < p.PartitionEpoch
@@ -80,7 +80,31 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 	if stale {
 		return event.CodeInvalidUpdateVersion
 	}
-	return validateISR(im, q.TP, p, q.ISR)
+	switch q.Kind {
+	case event.ProposeISR:
+		return validateISR(im, q.TP, p, q.ISR)
+	case event.ProposeSwitch:
+		return validateSwitch(im, p, q.Future)
+	case event.ProposeNewEpoch, event.ProposeRemoval:
+		if mayFollowerPropose(p, req.Broker, q) && isActive(im.Broker(req.Broker)) {
+			return event.CodeNone
+		}
+	}
+	return event.CodeInvalidRequest
+}
+
+// mayFollowerPropose reports whether broker n may propose q without being the leader.
+func mayFollowerPropose(p *metadata.Partition, n event.NodeID, q *event.ISRProposal) bool {
+	switch q.Kind {
+	case event.ProposeISR:
+		return isFollowerLeavingISR(p, n, q)
+	case event.ProposeNewEpoch:
+		_, moving := p.FutureShard(n)
+		return moving
+	case event.ProposeRemoval:
+		return len(p.Removing) > 0 && slices.Contains(p.ISR, n) && !slices.Contains(p.Removing, n)
+	}
+	return false
 }
 
 // isFollowerLeavingISR reports whether n is a follower that proposes the current ISR without itself.
@@ -144,6 +168,17 @@ func acceptProposal(
 ) metadata.Record {
 	t, p := im.StoredPartition(q.TP)
 	s := newPartitionChange(minISR, t, p)
+	switch q.Kind {
+	case event.ProposeSwitch:
+		return s.switchToFuture(q.Future.Node)
+	case event.ProposeNewEpoch:
+		s.bumpLeaderEpoch = true
+		return s.buildRecord()
+	case event.ProposeRemoval:
+		s.verified = true
+		s.maybeCompleteReassignment(im)
+		return s.buildRecord()
+	}
 	isr := make([]event.NodeID, len(q.ISR))
 	for i, m := range q.ISR {
 		isr[i] = m.Node

@@ -37,8 +37,7 @@
 //	C-16  The controller's own moves keep the replication factor, drop no added replica that is electable, and never
 //	      change an operator's reassignment.
 //	C-20  No new replica is placed in a cordoned directory (KIP-1066). (by construction)
-//	C-21  A replica moves to another shard only while other replicas lead and accept writes. It leaves the ISR, and
-//	      the leader epoch changes.
+//	C-21  A move between shards changes neither the ISR nor the ELR. Each of its steps starts a leader epoch.
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it

@@ -28,6 +28,7 @@ type partitionChange struct {
 	isr             []event.NodeID // empty only if all electable replicas lost their data
 	elr             []event.NodeID // empty if isr has minISR members
 	unclean         bool           // the leader may lack committed records
+	verified        bool           // a replica that the reassignment keeps has just verified its log
 	placement       placement
 }
 

@@ -199,6 +199,9 @@ func (w *walk) reassign() {
 		Partitions: []event.Reassignment{r},
 	})
 	w.commit(records)
+	if rapid.Bool().Draw(w.T, "verified") {
+		w.commit(verifyRemovals(w.im))
+	}
 	if r.Cancel {
 		r.Replicas = originalReplicas(old)
 	}
@@ -369,6 +372,9 @@ func TestRandomWalk_LeadersHaveAllCommittedRecords(t *testing.T) {
 		old := w.im
 		w.wiped = 0
 		w.recoverAll()
+		w.check(old)
+		old = w.im
+		w.commit(verifyRemovals(w.im))
 		w.check(old)
 		for topic := range w.im.Topics() {
 			for p := range topic.Partitions() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // placement is a partition's replica set. A reassignment has two steps (KIP-455), so that no replica is removed
@@ -45,7 +46,7 @@ func (l *placement) writeChanges(r *metadata.PartitionChangeRecord, old *metadat
 	}
 }
 
-// startReassignment starts moving the partition. It completes immediately if all target replicas are in sync.
+// startReassignment starts moving the partition.
 func (s *partitionChange) startReassignment(im *metadata.Image, to []event.NodeID) {
 	from := originalReplicas(s.old)
 	s.placement.adding, s.placement.removing = except(to, from), except(from, to)
@@ -55,10 +56,17 @@ func (s *partitionChange) startReassignment(im *metadata.Image, to []event.NodeI
 
 // maybeCompleteReassignment removes the old replicas once all target replicas are in the ISR and one is active. It
 // runs after every accepted ISR proposal.
+//
+// A replica can be in sync and have corruption that no read has found. One of the remaining copies must therefore be
+// new, or have been verified.
 func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 	to, l := s.placement.targetReplicas(), &s.placement
 	missing := func(n event.NodeID) bool { return !slices.Contains(s.isr, n) }
-	if len(l.adding)+len(l.removing) == 0 || slices.ContainsFunc(to, missing) ||
+	intact := len(l.adding) > 0 || s.verified
+	if mutant.Enabled(mutant.RemovalUnverified) {
+		intact = len(l.adding)+len(l.removing) > 0
+	}
+	if !intact || slices.ContainsFunc(to, missing) ||
 		!slices.ContainsFunc(to, func(n event.NodeID) bool { return s.canHost(im, n) }) {
 		return
 	}

@@ -53,6 +53,25 @@ func proposeISR(t *testing.T, im *metadata.Image, nodes ...event.NodeID) *metada
 	return Draft(im, records)
 }
 
+// verifyRemovals returns the records that follow once the replicas that reassignments keep have verified their logs.
+func verifyRemovals(im *metadata.Image) (records []metadata.Record) {
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			n := TargetReplicas(p)[0]
+			changes, _ := controller().AlterPartition(im, &event.AlterPartition{
+				Broker: n, Epoch: lastBrokerEpoch(im, n), Partitions: []event.ISRProposal{{
+					TP: t.TP(p.Number), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+					Kind: event.ProposeRemoval,
+				}},
+			})
+			records = append(records, changes...)
+		}
+	}
+	return records
+}
+
+func verified(im *metadata.Image) *metadata.Image { return Draft(im, verifyRemovals(im)) }
+
 // C-12.
 func TestReassign_StartsAndCompletes(t *testing.T) {
 	type (
@@ -80,14 +99,15 @@ func TestReassign_StartsAndCompletes(t *testing.T) {
 		{"canceled", steps{mv(4, 2, 3), mv()}, "1 [1 2 3] [1 2 3] +[] -[]"},
 		{"canceled after catch-up", steps{mv(4, 2, 3), in(1, 2, 4), mv()}, "1 [1 2 3] [1 2] +[] -[]"},
 		{"redirected", steps{mv(4, 2, 3), mv(1, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[2 3]"},
-		{"fewer", steps{mv(1, 3)}, "1 [1 3] [1 3] +[] -[]"},
-		{"fewer, without the leader", steps{mv(3, 2)}, "3 [3 2] [2 3] +[] -[]"},
-		{"fewer, one of them is behind", steps{on("-3"), mv(1, 3)}, "1 [1 2 3] [1 2] +[] -[2]"},
+		{"fewer, not verified", steps{mv(1, 3), in(1, 2, 3), complete}, "1 [1 2 3] [1 2 3] +[] -[2]"},
+		{"fewer", steps{mv(1, 3), verified}, "1 [1 3] [1 3] +[] -[]"},
+		{"fewer, without the leader", steps{mv(3, 2), verified}, "3 [3 2] [2 3] +[] -[]"},
+		{"fewer, one of them is behind", steps{on("-3"), mv(1, 3), verified}, "1 [1 2 3] [1 2] +[] -[2]"},
 		{"more", steps{mv(1, 2, 3, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[]"},
 		{"reorder", steps{mv(3, 2, 1)}, "1 [3 2 1] [1 2 3] +[] -[]"},
 		{"reorder and replace", steps{mv(3, 4, 1)}, "1 [3 4 1 2] [1 2 3] +[4] -[2]"},
 		{"unchanged", steps{mv(1, 2, 3)}, "1 [1 2 3] [1 2 3] +[] -[]"},
-		{"last replica restarts", steps{mv(2), on("-2 -3 -1 +2"), complete}, "2 [2] [2] +[] -[]"},
+		{"last replica restarts", steps{mv(2), verified, on("-2 -3 -1 +2"), complete}, "2 [2] [2] +[] -[]"},
 	} {
 		im := replicatedCluster(t, "2")
 		for _, do := range c.do {
@@ -165,7 +185,7 @@ func TestReassign_KeepsFencedReplica(t *testing.T) {
 // Adding replicas do not raise the effective min ISR, so a partition growing from one to three replicas stays
 // writable.
 func TestReassign_MinISRIgnoresAddingReplicas(t *testing.T) {
-	im := move(t, replicatedCluster(t, "2"), to(1))
+	im := verified(move(t, replicatedCluster(t, "2"), to(1)))
 	m := func() int {
 		topic := im.TopicNamed("t")
 		minISR := im.MinISR().Of(topic, topic.Partition(0))
@@ -216,7 +236,7 @@ func TestReassign_RemovalBumpsLeaderEpoch(t *testing.T) {
 	im := replicatedCluster(t, "2")
 	epoch := func() int32 { return im.TopicNamed("t").Partition(0).LeaderEpoch }
 	before := epoch()
-	im = move(t, im, to(1, 2))
+	im = verified(move(t, im, to(1, 2)))
 	if epoch() != before+1 {
 		t.Errorf("after removing 3, %s: got leader epoch %d, want %d + 1", formatPlacement(im), epoch(), before)
 	}

@@ -109,7 +109,9 @@ func (c *shardChooser) load(b *metadata.Broker) []int {
 	load := make([]int, b.ShardCount())
 	for t := range c.im.StoredTopics() {
 		for p := range t.Partitions() {
-			if slices.Contains(p.Replicas, b.Node) {
+			if future, moving := p.FutureShard(b.Node); moving && int(future) < len(load) {
+				load[future]++
+			} else if slices.Contains(p.Replicas, b.Node) {
 				load[b.ShardOf(t.ID, p)]++
 			}
 		}
@@ -118,8 +120,8 @@ func (c *shardChooser) load(b *metadata.Broker) []int {
 	return load
 }
 
-// MoveReplicas handles an AlterReplicaLogDirs request that broker from received (KIP-113). A replica that moves leaves
-// the ISR, starts empty in its new shard and fetches the log from the leader.
+// MoveReplicas handles an AlterReplicaLogDirs request that broker from received (KIP-113). A replica that moves stays
+// as it is, while a future replica in the new shard fetches the log. Naming its present directory cancels the move.
 func (c *Controller) MoveReplicas(
 	im *metadata.Image, from event.NodeID, req *event.AlterReplicaLogDirs,
 ) (records []metadata.Record, reply *event.AlterReplicaLogDirsReply) {
@@ -143,52 +145,71 @@ func (c *Controller) MoveReplicas(
 	return records, reply
 }
 
-// moveReplica returns the record that moves a replica of b, unless it is in place. The other replicas must be in sync,
-// and enough to accept writes, because the move deletes this one (C-21).
+// moveReplica returns the record that starts, redirects or cancels the move of a replica of b, if one is needed.
 func moveReplica(
 	im *metadata.Image, chooser *shardChooser, b *metadata.Broker, r event.ReplicaLogDir,
 ) ([]metadata.Record, event.Code) {
 	dir, shards := shardsAt(b.Layout, strings.TrimSuffix(r.Path, "/"))
 	online := slices.DeleteFunc(slices.Clone(shards), b.IsShardOffline)
 	t, p, unknown := partitionNamed(im, r.PartitionNamed)
+	hosted := unknown == nil && slices.Contains(p.Replicas, b.Node)
 	switch {
 	case len(shards) == 0:
 		return nil, event.CodeLogDirNotFound
 	case len(online) == 0:
 		return nil, event.CodeKafkaStorageError
+	case hosted && slices.Contains(online, int(b.ShardOf(t.ID, p))):
+		if _, moving := p.FutureShard(b.Node); !moving {
+			return nil, event.CodeNone
+		}
+		stay := metadata.ShardDirectory(b.ShardOf(t.ID, p))
+		return []metadata.Record{newPartitionChange(im.MinISR(), t, p).setDirectory(b.Node, stay)}, event.CodeNone
 	case im.IsDirCordoned(b.Node, dir):
 		return nil, event.CodeInvalidReplicaAssignment
-	case unknown != nil || !slices.Contains(p.Replicas, b.Node):
+	case !hosted:
 		return nil, event.CodeReplicaNotAvailable
-	case slices.Contains(online, int(b.ShardOf(t.ID, p))):
+	case len(p.Replicas) == 1:
+		return nil, event.CodePolicyViolation
+	}
+	if future, moving := p.FutureShard(b.Node); moving && slices.Contains(online, int(future)) {
 		return nil, event.CodeNone
 	}
-	s := newPartitionChange(im.MinISR(), t, p)
-	others := without(originalReplicas(p), b.Node)
-	lags := func(n event.NodeID) bool { return !slices.Contains(p.ISR, n) || !s.canHost(im, n) }
-	switch {
-	case len(others) < max(1, s.minISR):
-		return nil, event.CodePolicyViolation
-	case slices.ContainsFunc(others, lags):
-		return nil, event.CodeReplicaNotAvailable
-	}
-	s.setISR(without(p.ISR, b.Node))
-	if p.Leader == b.Node || p.Leader == metadata.NoLeader {
-		s.electLeader(im, p.Replicas)
-	}
-	if s.leader == metadata.NoLeader || s.inISROrELR(b.Node) {
-		invariant.Violated("C-21: moving the replica of %s on broker %d leaves leader %d, ISR %v and ELR %v",
-			t.TP(p.Number), b.Node, s.leader, s.isr, s.elr)
-	}
-	if mutant.Enabled(mutant.MovedReplicaTrusted) {
-		s.isr = p.ISR
-	}
-	s.bumpLeaderEpoch = true // the fetches of the old shard must not bring the replica back into the ISR
+	move := metadata.MovingDirectory(b.ShardOf(t.ID, p), chooser.choose(b, online))
+	return []metadata.Record{newPartitionChange(im.MinISR(), t, p).setDirectory(b.Node, move)}, event.CodeNone
+}
+
+// setDirectory returns the record of s with another directory for the replica of n. It starts a leader epoch, so that
+// the leader never takes the progress of one shard for that of another.
+func (s *partitionChange) setDirectory(n event.NodeID, directory event.UUID) metadata.Record {
+	s.bumpLeaderEpoch = true
 	change := s.buildRecord()
-	change.Directories = make([]event.UUID, len(p.Replicas))
-	copy(change.Directories, p.Directories)
-	change.Directories[slices.Index(p.Replicas, b.Node)] = metadata.ShardDirectory(chooser.choose(b, online))
-	return []metadata.Record{change}, event.CodeNone
+	if change.ISR != nil || change.ELR != nil {
+		invariant.Violated("C-21: moving the replica of %s on broker %d leaves ISR %v and ELR %v",
+			s.topic.TP(s.old.Number), n, s.isr, s.elr)
+	}
+	change.Directories = make([]event.UUID, len(s.old.Replicas))
+	copy(change.Directories, s.old.Directories)
+	change.Directories[slices.Index(s.old.Replicas, n)] = directory
+	return change
+}
+
+// validateSwitch checks that the future replica that the leader has seen in sync is still running.
+func validateSwitch(im *metadata.Image, p *metadata.Partition, future event.ISRMember) event.Code {
+	shard, moving := p.FutureShard(future.Node)
+	switch b := im.Broker(future.Node); {
+	case !moving:
+		return event.CodeInvalidRequest
+	case !isActive(b) || b.Epoch != future.BrokerEpoch || b.IsShardOffline(int(shard)):
+		return event.CodeIneligibleReplica
+	}
+	return event.CodeNone
+}
+
+// switchToFuture returns the record that replaces the replica of n with its future replica, which has every committed
+// record and so takes its place in the ISR or ELR.
+func (s *partitionChange) switchToFuture(n event.NodeID) metadata.Record {
+	shard, _ := s.old.FutureShard(n)
+	return s.setDirectory(n, metadata.ShardDirectory(shard))
 }
 
 // shardsAt returns the shards that path names, which is that of a directory or of one shard, and their directory.

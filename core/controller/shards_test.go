@@ -117,20 +117,23 @@ func TestMoveReplicas(t *testing.T) {
 	}
 	d.register(1, 3, 2)
 	d.register(2, 3, 2)
-	d.cordon("1", event.ConfigSet, "/a")
+	d.register(3, 3, 2)
+	d.cordon("3", event.ConfigSet, "/c")
 	before := d.im.TopicNamed("three").Partition(0)
+	tp := d.im.TopicNamed("three").TP(0)
 	for _, c := range []struct {
 		broker      event.NodeID
 		topic, path string
 		want        event.Code
 	}{
 		{1, "three", "/d", event.CodeLogDirNotFound},
-		{1, "three", "/a", event.CodeInvalidReplicaAssignment},
+		{3, "three", "/c", event.CodeInvalidReplicaAssignment},
 		{1, "missing", "/c", event.CodeReplicaNotAvailable},
 		{1, "one", "/c", event.CodePolicyViolation},
 		{1, "three", "/c/shard-2", event.CodeNone},
 		{1, "three", "/c", event.CodeNone},
-		{2, "three", "/c", event.CodeReplicaNotAvailable}, // broker 1 is still out of sync
+		{2, "three", "/c", event.CodeNone},
+		{2, "three", []string{"/a", "/b"}[d.im.Broker(2).ShardOf(tp.Topic, before)], event.CodeNone}, // cancels
 	} {
 		records, reply := d.c.MoveReplicas(d.im, c.broker, &event.AlterReplicaLogDirs{
 			Replicas: []event.ReplicaLogDir{{PartitionNamed: event.PartitionNamed{Name: c.topic}, Path: c.path}},
@@ -141,8 +144,21 @@ func TestMoveReplicas(t *testing.T) {
 		}
 	}
 	p := d.im.TopicNamed("three").Partition(0)
-	shard, _ := p.AssignedShard(1)
-	if shard != 2 || p.Leader != 2 || slices.Contains(p.ISR, 1) || p.LeaderEpoch != before.LeaderEpoch+1 {
-		t.Errorf("got %+v, want broker 1 in shard 2, out of the ISR, and one new leader epoch", p)
+	if !slices.Equal(p.Futures(), []event.FutureReplica{{Node: 1, Shard: 2}}) || !slices.Equal(p.ISR, before.ISR) {
+		t.Fatalf("got %+v, want one future replica and the ISR %v", p, before.ISR)
+	}
+	// The progress of a future replica counts only in the incarnation that has reported it.
+	for age, want := range slices.Backward([]event.Code{event.CodeNone, event.CodeIneligibleReplica}) {
+		records, reply := d.c.AlterPartition(d.im, &event.AlterPartition{
+			Broker: p.Leader, Epoch: p.LeaderBrokerEpoch, Partitions: []event.ISRProposal{{
+				TP: tp, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Kind: event.ProposeSwitch,
+				Future: event.ISRMember{Node: 1, BrokerEpoch: d.im.Broker(1).Epoch - int64(age)},
+			}},
+		})
+		d.commit(records)
+		_, p = d.im.StoredPartition(tp)
+		if shard, _ := p.AssignedShard(1); reply.Codes[0] != want || (shard == 2) != (want == event.CodeNone) {
+			t.Errorf("got %s and %+v, want %s", reply.Codes[0], p, want)
+		}
 	}
 }

@@ -70,6 +70,7 @@ type ReplicaSize struct {
 	PartitionNamed
 	Bytes   int64
 	Traffic Traffic
+	Future  bool // it is the new copy of a replica that moves between shards
 }
 
 // AlterReplicaLogDirs asks for replicas to be in particular data directories (KIP-113).
@@ -130,6 +131,10 @@ type ShardFailed struct {
 	Damage string // why the store cannot be recovered; "" if the disk is missing or has failed
 }
 
+// ShardWritable tells the metadata manager that the disk of a read-only shard accepts writes again.
+type ShardWritable struct{}
+
+func (*ShardWritable) body()        {}
 func (*DescribeLogDirs) body()      {}
 func (*DescribeLogDirsReply) body() {}
 func (*ShardDescribeSizes) body()   {}

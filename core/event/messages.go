@@ -205,9 +205,11 @@ type ShardDeletedRecords struct {
 // other partition on the shard is a stray; otherwise it is a delta. Removed lists partitions whose deletion is
 // committed.
 type ShardAssign struct {
-	Full     bool
-	Assign   []Assignment
-	Removed  []TP
+	Full    bool
+	Assign  []Assignment
+	Removed []TP
+	// Incoming lists replicas that the next message assigns. A full assignment does not delete their logs.
+	Incoming []TP
 	Throttle ThrottleRates
 	// Cleaner is nil unless a dynamic config has changed it.
 	Cleaner *CleanerPace
@@ -239,6 +241,7 @@ type Assignment struct {
 	ISR            []NodeID
 	ELR            []NodeID // eligible leader replicas (KIP-966)
 	Adding         []NodeID // replicas that the current reassignment adds (KIP-455)
+	Removing       []NodeID // replicas that it removes
 	Slow           []NodeID // replicas on slow disks, which the leader keeps out of the ISR while it can spare them
 	// Recovering is set from an unclean leader election until all replicas have followed the new leader (REPL8,
 	// KIP-704).
@@ -259,6 +262,16 @@ type Assignment struct {
 	Truncation Truncation
 	Level      Level // the finalized feature level
 	Tier       TierAssignment
+	// Futures lists the moves between shards that are in progress. It is immutable, and changes only with LeaderEpoch.
+	Futures []FutureReplica
+	// IsFuture is set if the recipient holds one of them. ISR and ELR then omit its broker.
+	IsFuture bool
+}
+
+// FutureReplica is a second copy of a broker's replica, in the shard to which that replica moves (KIP-113).
+type FutureReplica struct {
+	Node  NodeID
+	Shard uint8
 }
 
 // TopicLimits holds the topic configuration that shards enforce.

@@ -106,8 +106,25 @@ type ISRProposal struct {
 	ISR            []ISRMember `wire:"4"` // in node order
 	// Intact is set by a leader that leaves the ISR only because its disk is slow. It has lost no records, so it stays
 	// eligible like any other replica that leaves.
-	Intact bool `wire:"5"`
+	Intact bool         `wire:"5"`
+	Kind   ProposalKind `wire:"6"`
+	// Future is the broker whose future replica has caught up, for ProposeSwitch.
+	Future ISRMember `wire:"7"`
 }
+
+// ProposalKind is what an ISRProposal asks for. Only ProposeISR changes the members of the ISR.
+type ProposalKind int8
+
+// The kinds of proposal.
+const (
+	ProposeISR ProposalKind = iota
+	// ProposeSwitch is the leader's request to replace a replica with its future replica.
+	ProposeSwitch
+	// ProposeNewEpoch comes from a future replica that has lost records, whose progress the leader must forget.
+	ProposeNewEpoch
+	// ProposeRemoval comes from a replica that has verified its log, so that a reassignment may remove others.
+	ProposeRemoval
+)
 
 // ISRMember is a member of a proposed ISR. BrokerEpoch is the epoch in which the leader saw it in sync, so that a
 // broker that has since restarted is rejected. It is -1 for an existing member that has not fetched in this leader

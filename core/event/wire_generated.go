@@ -737,6 +737,8 @@ func (m *ISRProposal) WireFields(c *wire.Codec) {
 	wire.Field(c, 3, &m.PartitionEpoch, wire.Int)
 	wire.List(c, 4, &m.ISR, wire.Nested)
 	wire.Field(c, 5, &m.Intact, wire.Bool)
+	wire.Field(c, 6, &m.Kind, wire.Int)
+	wire.Field(c, 7, &m.Future, wire.Nested)
 }
 
 func (m *Identity) WireFields(c *wire.Codec) {

@@ -80,6 +80,8 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 		ISR:               p.ISR,
 		ELR:               p.ELR,
 		Adding:            p.Adding,
+		Removing:          p.Removing,
+		Futures:           p.Futures(),
 		Slow:              im.slowReplicas(p),
 		Recovering:        p.Recovering,
 		Tier:              tier,

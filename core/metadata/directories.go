@@ -20,7 +20,31 @@ func (t *Topic) TP(n int32) event.TP { return event.TP{Topic: t.ID, Partition: n
 // shard's store, because the assignment outlives a replaced disk.
 func ShardDirectory(shard uint8) event.UUID { return event.UUID{14: 1, 15: shard} }
 
-func namesShard(id event.UUID) bool { return id == ShardDirectory(id[15]) }
+// MovingDirectory is ShardDirectory for a replica that also has a future replica in another shard.
+func MovingDirectory(shard, future uint8) event.UUID { return event.UUID{13: future, 14: 2, 15: shard} }
+
+func namesMove(id event.UUID) bool { return id == MovingDirectory(id[15], id[13]) }
+
+func namesShard(id event.UUID) bool { return id == ShardDirectory(id[15]) || namesMove(id) }
+
+// FutureShard returns the shard to which node's replica is moving. ok is false if it is not moving.
+func (p *Partition) FutureShard(node event.NodeID) (shard uint8, ok bool) {
+	i := slices.Index(p.Replicas, node)
+	if i < 0 || i >= len(p.Directories) || !namesMove(p.Directories[i]) {
+		return 0, false
+	}
+	return p.Directories[i][13], true
+}
+
+// Futures returns the future replicas of p, or nil.
+func (p *Partition) Futures() (list []event.FutureReplica) {
+	for i, id := range p.Directories {
+		if namesMove(id) {
+			list = append(list, event.FutureReplica{Node: p.Replicas[i], Shard: id[13]})
+		}
+	}
+	return list
+}
 
 // AssignedShard returns the shard that the controller chose for node's replica. ok is false if it chose none.
 func (p *Partition) AssignedShard(node event.NodeID) (shard uint8, ok bool) {
@@ -102,7 +126,8 @@ func (im *Image) RequiredShards(node event.NodeID) int {
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if shard, ok := p.AssignedShard(node); ok {
-				n = max(n, int(shard)+1)
+				future, _ := p.FutureShard(node)
+				n = max(n, int(max(shard, future))+1)
 			}
 		}
 	}

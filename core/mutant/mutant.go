@@ -80,7 +80,9 @@ const (
 	OfflineShardLeads        // replicas on an offline disk stay leaders and ISR members
 	ReplacedShardTrusted     // the empty replicas on a replaced disk stay electable
 	AddedShardsRehash        // replicas are looked for in other shards once the broker has gained some
-	MovedReplicaTrusted      // a replica stays in the ISR when it starts empty in another shard
+	MovedReplicaTrusted      // a replica switches to another shard before the copy there has caught up
+	RemovalUnverified        // the replication factor is lowered although no remaining replica has read its log
+	NeverReopens             // a store stays read-only although its disk works again
 	CordonIgnored            // new replicas are placed in cordoned directories
 	OnlyCopyDiscarded        // a damaged shard is rebuilt although no other broker leads its partitions
 	RecordBeforeFinalization // a record is written before its level is finalized

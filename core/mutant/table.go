@@ -124,6 +124,8 @@ func All() []Info {
 		{ReplacedShardTrusted, "replaced-shard-trusted", Simulator, "disk-loss"},
 		{AddedShardsRehash, "added-shards-rehash", Simulator, "disk-changes"},
 		{MovedReplicaTrusted, "moved-replica-trusted", Simulator, "disk-changes"},
+		{RemovalUnverified, "removal-unverified", Simulator, "disk-changes"},
+		{NeverReopens, "never-reopens", Simulator, "disk-errors"},
 		{CordonIgnored, "cordon-ignored", Simulator, "disk-changes"},
 		{OnlyCopyDiscarded, "only-copy-discarded", Simulator, "disk-changes"},
 		{RecordBeforeFinalization, "record-before-finalization", Simulator, "upgrade"},

@@ -69,8 +69,8 @@ func (r *Replica) truncationOffset(resp FetchResponse) int64 {
 // MayDiscardCommitted reports whether the leader's log overrides even committed local records (REPL8). That applies to
 // a replica in neither the ISR nor the ELR, while the partition is recovering from an unclean leader election or the
 // replica is being added. An added replica may have a log from before such an election, if it was removed and added
-// again before it had deleted that log.
+// again before it had deleted that log. So may a future replica, because the recovery does not wait for it.
 func (r *Replica) MayDiscardCommitted() bool {
 	a := &r.assignment
-	return (a.Recovering || slices.Contains(a.Adding, r.cfg.Self)) && !r.inISROrELR()
+	return (a.Recovering || a.IsFuture || slices.Contains(a.Adding, r.cfg.Self)) && !r.inISROrELR()
 }

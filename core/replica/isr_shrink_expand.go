@@ -25,6 +25,9 @@ func (c *isrChange) reset() { c.inFlight, c.p.ISR = false, c.p.ISR[:0] }
 
 // has reports whether n is a member of the proposed set.
 func (c *isrChange) has(n event.NodeID) bool {
+	if c.p.Kind == event.ProposeSwitch && n == futureID(c.p.Future.Node) {
+		return true
+	}
 	return slices.ContainsFunc(c.p.ISR, func(m event.ISRMember) bool { return m.Node == n })
 }
 
@@ -37,6 +40,7 @@ func (c *isrChange) has(n event.NodeID) bool {
 //   - A leader that is unfit or stalled, or whose own flushes lag, removes itself if another replica can take over,
 //     because it would otherwise block all commits. Only an unfit one gives up its place in the ELR.
 //   - A leader that may lose inherited records adds followers only to hand over to them, and leaves the ELR too.
+//   - Otherwise, a future replica that has caught up replaces the replica of its broker.
 func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	if r.role != Leader || r.pendingISR.inFlight {
 		return event.ISRProposal{}, false
@@ -74,6 +78,9 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
 		ISR: next, Intact: intact,
 	}
+	if !changed && expand {
+		changed = r.proposeSwitch(now)
+	}
 	if !changed {
 		return event.ISRProposal{}, false
 	}
@@ -96,7 +103,7 @@ func (r *Replica) hasSuccessor(now event.Time) bool {
 		if slices.Contains(r.assignment.ISR, p.node) {
 			return now < r.shrinkISRDeadline(&p)
 		}
-		return fromOutsideISR && r.canExpandISR(now, &p) && r.isNextToJoin(now, &p)
+		return fromOutsideISR && !p.isFuture() && r.canExpandISR(now, &p) && r.isNextToJoin(now, &p)
 	})
 }
 
@@ -130,7 +137,7 @@ func (r *Replica) canSpare(now event.Time, n event.NodeID) bool {
 // the common case in which there is nothing to propose.
 func (r *Replica) FullyReplicated() bool {
 	if r.unfit || r.stalled || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
-		r.log.Flushed() < r.log.End() || len(r.assignment.Slow) > 0 {
+		r.log.Flushed() < r.log.End() || len(r.assignment.Slow)+len(r.assignment.Futures) > 0 {
 		return false
 	}
 	for i := range r.peers {
@@ -155,6 +162,10 @@ func (r *Replica) SetStalled(yes bool) { r.stalled = yes }
 func (r *Replica) ProposeLeavingISR(reported bool) (event.ISRProposal, bool) {
 	p := event.ISRProposal{
 		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
+	}
+	if r.assignment.IsFuture {
+		p.Kind = event.ProposeNewEpoch
+		return p, r.role == Follower && r.assignment.Leader >= 0 && reported
 	}
 	for _, n := range r.assignment.ISR {
 		if n != r.cfg.Self {
@@ -215,8 +226,8 @@ func (r *Replica) OnProposalResponse(now event.Time, resp ProposalResponse) {
 	if len(r.pendingISR.p.ISR) == 0 {
 		r.offerRefused = true
 	}
-	for _, m := range r.pendingISR.p.ISR {
-		if p := r.peer(m.Node); p != nil && !slices.Contains(r.assignment.ISR, m.Node) {
+	for i := range r.peers {
+		if p := &r.peers[i]; r.pendingISR.has(p.node) && !slices.Contains(r.assignment.ISR, p.node) {
 			p.rejected, p.rejectedAt = true, now
 		}
 	}
@@ -319,7 +330,7 @@ func (r *Replica) canExpandISR(now event.Time, p *peer) bool {
 func (r *Replica) isNextToJoin(now event.Time, p *peer) bool {
 	return p.notAddedAt == 0 || !slices.ContainsFunc(r.peers, func(q peer) bool {
 		earlier := q.notAddedAt < p.notAddedAt || q.notAddedAt == p.notAddedAt && q.node < p.node
-		return earlier && !slices.Contains(r.assignment.ISR, q.node) && r.canExpandISR(now, &q)
+		return earlier && !q.isFuture() && !slices.Contains(r.assignment.ISR, q.node) && r.canExpandISR(now, &q)
 	})
 }
 

@@ -94,7 +94,8 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 // At the log start offset, only the follower knows whether it has restarted its log there; see MayHaveStaleState.
 func (r *Replica) mayHaveDeletedOtherRecords(p *peer, f FetchState) bool {
 	electable := slices.Contains(r.assignment.ISR, p.node) || slices.Contains(r.assignment.ELR, p.node)
-	return r.assignment.Recovering && !electable && !p.matched && f.LastEpoch < 0 && f.Offset > r.log.Start()
+	mayBeStale := r.assignment.Recovering && !electable || p.isFuture()
+	return mayBeStale && !p.matched && f.LastEpoch < 0 && f.Offset > r.log.Start()
 }
 
 // recordProgress records the offsets of a follower whose log matches, and advances the high watermark.
@@ -132,7 +133,7 @@ func (r *Replica) FollowerMatches(n event.NodeID, brokerEpoch, to int64) bool {
 // log has not matched in this epoch.
 func (r *Replica) MaxFollowerLag() (records int64) {
 	for i := range r.peers {
-		if p := &r.peers[i]; p.matched {
+		if p := &r.peers[i]; p.matched && !p.isFuture() {
 			records = max(records, r.log.End()-max(p.flushed, r.log.Start()))
 		}
 	}
@@ -158,8 +159,12 @@ func (r *Replica) OnFlushed() { r.advanceHW() }
 
 // reconcilePeers updates the follower table to match the assignment, keeping the progress of remaining followers.
 func (r *Replica) reconcilePeers() {
-	r.peers = slices.DeleteFunc(r.peers, func(p peer) bool { return !slices.Contains(r.assignment.Replicas, p.node) })
-	for _, n := range r.assignment.Replicas {
+	ids := slices.Clip(r.assignment.Replicas)
+	for _, f := range r.assignment.Futures {
+		ids = append(ids, futureID(f.Node))
+	}
+	r.peers = slices.DeleteFunc(r.peers, func(p peer) bool { return !slices.Contains(ids, p.node) })
+	for _, n := range ids {
 		if n != r.cfg.Self && r.peer(n) == nil {
 			r.peers = append(r.peers, peer{node: n, brokerEpoch: -1})
 		}

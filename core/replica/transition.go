@@ -46,7 +46,7 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 // roleIn returns the role that a assigns to this broker.
 func (r *Replica) roleIn(a event.Assignment) Role {
 	switch {
-	case a.Leader == r.cfg.Self:
+	case a.Leader == r.cfg.Self && !a.IsFuture:
 		return Leader
 	case slices.Contains(a.Replicas, r.cfg.Self):
 		return Follower
@@ -113,6 +113,7 @@ func cloneAssignment(a event.Assignment) event.Assignment {
 	a.ISR = slices.Clone(a.ISR)
 	a.ELR = slices.Clone(a.ELR)
 	a.Adding = slices.Clone(a.Adding)
+	a.Removing = slices.Clone(a.Removing)
 	a.Slow = slices.Clone(a.Slow)
 	return a
 }

@@ -27,6 +27,10 @@ func (rt *Router) describeLogDirs(t event.RequestID, req *event.DescribeLogDirs,
 		}
 		if at.code == event.CodeNone {
 			parts[at.shard].TP = append(parts[at.shard].TP, at.tp)
+			_, stored := rt.image.StoredPartition(at.tp)
+			if future, moving := stored.FutureShard(rt.cfg.Node); moving {
+				parts[future].TP = append(parts[future].TP, at.tp)
+			}
 		}
 	}
 	w := &logDirsWait{dirOf: make([]int, rt.cfg.Shards)}

@@ -90,6 +90,9 @@ func (s *Shard) removeUnassigned(m *event.ShardAssign, out *event.Buf) {
 	for i := range m.Assign {
 		listed[m.Assign[i].TP] = true
 	}
+	for _, tp := range m.Incoming {
+		listed[tp] = true
+	}
 	for _, sp := range slices.Clone(s.store.Partitions()) {
 		if !listed[sp.TP()] {
 			out.Hit("shard/stray-deleted")
@@ -108,6 +111,10 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 			s.removePartition(a.TP, event.Leader{Node: a.Leader, Epoch: a.LeaderEpoch}, out)
 		}
 		return
+	}
+	if p != nil && a.IsFuture && !p.isFuture() { // The replica has moved away, and is now to move back.
+		s.removePartition(a.TP, unknownLeader(), out)
+		p = nil
 	}
 	if p == nil {
 		sp := s.store.Get(a.TP)
@@ -150,6 +157,7 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	}
 	s.addToFetcher(p)
 	s.onRoleChanged(p)
+	s.isr.removals.update(p, s.cfg.Node)
 	if s.isImpaired(p) || len(s.damage.parts) > 0 {
 		s.damage.valid = false
 	}
@@ -166,6 +174,7 @@ func (s *Shard) removePartition(tp event.TP, leader event.Leader, out *event.Buf
 		p.owners.Prune(nil, &s.producerLimits.owned)
 		s.removeFromFetcher(p)
 		s.isr.led = nil
+		s.isr.removals.forget(p)
 		s.replication.count(p, countedRole{})
 		s.failPending(p, notLeaderReply(leader), out)
 		s.detachWatches(p)

@@ -135,7 +135,8 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 
 // isCleanable reports whether the log of p, which may be nil, can be compacted now.
 func isCleanable(p *partition) bool {
-	return p != nil && p.replica.Assignment().Limits.Compacted && len(p.log.Damaged()) == 0 && !p.log.Rebuilding()
+	return p != nil && p.replica.Assignment().Limits.Compacted && len(p.log.Damaged()) == 0 && !p.log.Rebuilding() &&
+		!p.isFuture()
 }
 
 // findWork starts a pass over the next log that needs one.

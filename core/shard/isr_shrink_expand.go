@@ -21,6 +21,7 @@ type isrState struct {
 	// giveUpAt is when stalled writes next fail unless the controller decides a proposal first; 0 if none is due.
 	giveUpAt event.Time
 	cutOff   bool // giveUpAt has passed at least once
+	removals removalChecks
 }
 
 // isrChecksPerLag is the number of ISR checks per Config.Lag.
@@ -52,7 +53,7 @@ func (s *Shard) listLedPartitions() {
 
 // isrCheckDeadline returns the time of the next ISR check.
 func (s *Shard) isrCheckDeadline() event.Time {
-	if s.replication.withFollowers == 0 && len(s.damage.parts) == 0 {
+	if s.replication.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.isr.removals) == 0 {
 		return event.Never
 	}
 	giveUp := cmp.Or(s.isr.giveUpAt, event.Never)
@@ -98,6 +99,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 			proposals = append(proposals, x)
 		}
 	}
+	proposals = s.isr.removals.advance(s.store, proposals, out)
 	if len(proposals) == 0 {
 		s.isr.giveUpAt, s.isr.cutOff = 0, false
 		return

@@ -2,7 +2,7 @@ package shard
 
 import "github.com/highwater-log/highwater/core/event"
 
-// After a failed write or flush, a shard is read-only until a restart recovers from the disk (DISK6):
+// After a failed write or flush, a shard is read-only until the broker reopens its stores (DISK6):
 //   - Requests waiting for an acknowledgement fail in the same step. Their outcome is unknown.
 //   - Reads and watches are still served. Produce and DeleteRecords are rejected.
 //   - A stop request halts the shard without marking the directory as cleanly shut down.

@@ -57,7 +57,7 @@ func (s *Shard) refreshDamaged(out *event.Buf) {
 				s.store.ForgetDeletedDamage(p.log, out) // No replica could supply better producer state.
 				s.refreshWatches(p)
 			}
-			if s.isImpaired(p) && len(p.replica.Assignment().Replicas) > 1 {
+			if s.isImpaired(p) && (len(p.replica.Assignment().Replicas) > 1 || p.isFuture()) {
 				s.damage.parts = append(s.damage.parts, p)
 			}
 		}

@@ -69,7 +69,7 @@ func (s *Shard) compareRanges(f *session, ranges []event.RangeChecksum, out *eve
 	for i := range ranges {
 		x := &ranges[i]
 		p := s.partitions[x.TP]
-		if p == nil || !p.replica.FollowerMatches(f.node, f.brokerEpoch, x.To) {
+		if p == nil || !p.replica.FollowerMatches(p.replica.FollowerID(f.node, f.shard), f.brokerEpoch, x.To) {
 			continue
 		}
 		switch sum := p.rangeChecksum(x.From, x.To); sum {

@@ -131,7 +131,8 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 		return
 	}
 	before := p.replica.HighWatermark()
-	a := p.replica.OnFollowerFetch(replica.FetchState{Node: f.node, BrokerEpoch: f.brokerEpoch, ReplicaState: *st})
+	id := p.replica.FollowerID(f.node, f.shard)
+	a := p.replica.OnFollowerFetch(replica.FetchState{Node: id, BrokerEpoch: f.brokerEpoch, ReplicaState: *st})
 	if p.replica.HighWatermark() > before || len(p.trims) > 0 {
 		s.notifyProgress(p, out)
 	}
@@ -140,7 +141,7 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 		if st.Offset < 0 {
 			p.describeLogStart(&a.ReplicaResponse)
 		}
-		mayReset := a.DivergingEpoch < 0 || p.replica.Assignment().Recovering
+		mayReset := a.DivergingEpoch < 0 || p.replica.Assignment().Recovering || id != f.node
 		if a.Code == event.CodeOffsetOutOfRange || a.Diverging && mayReset {
 			if f.readyBytes < fetchMaxBytes {
 				a.Producers = s.producerSnapshot(p, a.LogStart, s.store.MaxBatch())

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
@@ -41,7 +42,7 @@ func (s *Shard) Replicas() iter.Seq[*ReplicaView] {
 		var v ReplicaView
 		for _, p := range s.orderedPartitions() {
 			v.set(p)
-			if !yield(&v) {
+			if !p.isFuture() && !yield(&v) {
 				return
 			}
 		}
@@ -51,11 +52,22 @@ func (s *Shard) Replicas() iter.Seq[*ReplicaView] {
 // Replica returns the shard's replica of tp, if it has one.
 func (s *Shard) Replica(tp event.TP) (v ReplicaView, ok bool) {
 	p := s.partitions[tp]
-	if p != nil {
-		v.set(p)
+	if p == nil || p.isFuture() {
+		return v, false
 	}
-	return v, p != nil
+	return p.View(), true
 }
+
+// Future returns the shard's future replica of tp, if it has one. The other views omit future replicas.
+func (s *Shard) Future(tp event.TP) (v ReplicaView, ok bool) {
+	p := s.partitions[tp]
+	if p == nil || !p.isFuture() {
+		return v, false
+	}
+	return p.View(), true
+}
+
+func (p *partition) isFuture() bool { return p.replica.Assignment().IsFuture }
 
 // set makes v a view of p. It assigns each field, which is several times faster than copying a literal.
 func (v *ReplicaView) set(p *partition) {
@@ -81,7 +93,13 @@ func (v *ReplicaView) LogStart() int64 { return tier.LogStart(v.Tier, v.Log.Star
 type HostedReplica = partition
 
 // Hosted returns the replicas that Replicas yields, in the same order. The caller must not modify or retain the slice.
-func (s *Shard) Hosted() []*HostedReplica { return s.orderedPartitions() }
+func (s *Shard) Hosted() []*HostedReplica {
+	all := s.orderedPartitions()
+	if slices.ContainsFunc(all, (*partition).isFuture) {
+		return slices.DeleteFunc(slices.Clone(all), (*partition).isFuture)
+	}
+	return all
+}
 
 // View returns the whole view of p.
 func (p *partition) View() (v ReplicaView) {

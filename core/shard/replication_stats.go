@@ -41,8 +41,8 @@ type countedRole struct {
 func roleOf(p *partition) countedRole {
 	r, a := p.replica, p.replica.Assignment()
 	leads := r.Role() == replica.Leader
-	role := countedRole{withFollowers: leads && len(a.Replicas) > 1, inTrash: p.deleted}
-	if !p.deleted {
+	role := countedRole{withFollowers: leads && len(a.Replicas)+len(a.Futures) > 1, inTrash: p.deleted}
+	if !p.deleted && !a.IsFuture {
 		role.led, role.followed = leads, r.Role() == replica.Follower
 		role.underReplicated, role.underMinISR = leads && len(a.ISR) < len(a.Replicas), leads && !r.EnoughReplicas()
 	}

@@ -23,6 +23,9 @@ type Config struct {
 	FailsAlone bool
 	// Rebuildable is set if other brokers can restore a damaged store. The shard then goes offline instead of halting.
 	Rebuildable bool
+	// LastAttempt is set if the broker will not reopen its stores again. A shard that FailsAlone then goes offline
+	// after a write error in recovery, instead of halting.
+	LastAttempt bool
 	// AssignmentsPerStep limits the partitions that are assigned in one step. 0 means unlimited.
 	AssignmentsPerStep int
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
@@ -127,7 +130,8 @@ type partition struct {
 	positions []followerPosition // leader: followers waiting for an update
 	updated   bool               // leader: listed in Shard.updated
 
-	assignmentSeq uint64 // Shard.assignmentSeq after its latest assignment
+	assignmentSeq uint64              // Shard.assignmentSeq after its latest assignment
+	verification  *store.Verification // nil unless listed in removalChecks
 }
 
 // New returns a shard. It opens its store when it receives a KindStart event.
@@ -177,7 +181,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	case event.KindStart:
 		s.store.Open(ev.Now, out)
 	case event.KindIODone:
-		if s.unrecoverable == "" { // otherwise the operation belongs to the store that was abandoned
+		if s.cfg.Store.Offline == "" { // otherwise the operation belongs to the store that was abandoned
 			s.store.OnIO(ev, out)
 		}
 	case event.KindTick:
@@ -375,7 +379,8 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 		}
 	case store.Refused:
 		if r := s.store.Refusal(); s.cfg.Rebuildable && !r.OtherVersion && r.Code != event.HaltDisk {
-			s.abandonStore(r.Text, out)
+			s.unrecoverable = r.Problem()
+			s.abandonStore(s.unrecoverable, out)
 			return
 		}
 		s.terminated = true
@@ -384,7 +389,14 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 		if !s.readOnly {
 			s.enterReadOnly(out)
 		}
+		if s.store.TakeWritable() {
+			out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardWritable{})
+		}
 	case store.Failed:
+		if s.cfg.FailsAlone && s.cfg.LastAttempt && !s.readySent {
+			s.abandonStore(s.store.Refusal().Text, out)
+			return
+		}
 		s.terminated = true
 		out.Halt(event.HaltDisk, s.store.Refusal().Text)
 	case store.Stopped:
@@ -396,7 +408,7 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 // abandonStore takes the shard offline, as if its directory were missing. The damaged files stay as they are.
 func (s *Shard) abandonStore(reason string, out *event.Buf) {
 	out.Hit("shard/store-abandoned")
-	s.cfg.Store.Offline, s.cfg.FailsAlone, s.unrecoverable = reason, true, reason
+	s.cfg.Store.Offline, s.cfg.FailsAlone = reason, true
 	s.store = store.New(s.cfg.Store)
 	s.store.Open(s.now, out)
 	s.cleaner = newCleaner(s)

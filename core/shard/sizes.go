@@ -19,7 +19,7 @@ func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.
 		}
 		reply.Replicas = append(reply.Replicas, event.ReplicaSize{
 			PartitionNamed: event.PartitionNamed{Name: p.name, Partition: p.tp.Partition}, Bytes: p.localBytes(),
-			Traffic: p.traffic.rates,
+			Traffic: p.traffic.rates, Future: p.isFuture(),
 		})
 	}
 	return reply

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"strings"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
@@ -42,6 +44,7 @@ type Config struct {
 	ScrubPeriod   event.Time                   // interval between full scrubs; 0 disables scrubbing
 	ScrubRate     int64                        // maximum scrub read rate, in bytes per second
 	ProbeAfter    event.Time                   // idle time after which ProbeDisk writes; 0 for never
+	RecheckAfter  event.Time                   // first wait of a ReadOnly store before it tests its disk; 0 for never
 	Retain        RetainConfig                 // when to retain journal chunks instead of copying their batches
 	Consolidate   bool                         // empty all retained chunks before stopping, as Reshard requires
 	Alloc         func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
@@ -108,6 +111,12 @@ type Refusal struct {
 	Code         event.HaltCode
 	Text         string
 	OtherVersion bool // a newer or an older release wrote the files, which are not damaged
+}
+
+// Problem returns the first sentence of Text, which says what is wrong but not what the operator should do.
+func (r Refusal) Problem() string {
+	problem, _, _ := strings.Cut(r.Text, ". ")
+	return problem
 }
 
 // Read is a request to read batches from a partition.

@@ -33,6 +33,7 @@ type diskIO struct {
 	pending []pendingIO // by increasing ID
 	retries retryQueue
 	reserve reserveState
+	check   writeCheck
 }
 
 // completion is the callback of a disk operation.

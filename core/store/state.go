@@ -47,6 +47,7 @@ func (s *Store) fail(text string, out *event.Buf) {
 		out.Hit("store/read-only")
 		s.state = ReadOnly
 		s.disk.cancelRetries()
+		s.disk.check.schedule(s.now, s.cfg.RecheckAfter)
 		s.ckpt.cancelCapture()
 		s.journal.Fail(text)
 		s.reader.resumeParked(out)
@@ -54,7 +55,7 @@ func (s *Store) fail(text string, out *event.Buf) {
 		s.state = Failed
 	}
 	s.refusal = Refusal{Code: event.HaltDisk, Text: text + "; no later write was acknowledged. " +
-		"Repair or replace the disk and restart to recover all acknowledged records"}
+		"Recovery restores all acknowledged records. If the error persists, repair or replace the disk"}
 	out.Hit("store/failed")
 }
 

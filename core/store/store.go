@@ -182,6 +182,8 @@ func (s *Store) advance(out *event.Buf) {
 	}
 	if s.state != ReadOnly {
 		s.advanceWrites(out)
+	} else {
+		s.disk.check.run(&s.disk, out)
 	}
 	if s.reader.cache.evictionDue || s.state == Stopped {
 		s.reader.cache.evict(out)

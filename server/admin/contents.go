@@ -160,7 +160,9 @@ func addSizes(ctx context.Context, broker *kgo.Broker, topics []Topic, sizes map
 	for _, dir := range resp.Dirs {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
-				sizes[t.Topic] += p.Size
+				if !p.IsFuture {
+					sizes[t.Topic] += p.Size
+				}
 			}
 		}
 	}

@@ -74,7 +74,7 @@ func sizesByTopic(replicas []event.ReplicaSize, traffic bool) (topics []kmsg.Des
 			topics = append(topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: r.Name})
 		}
 		t := &topics[len(topics)-1]
-		p := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.Partition, Size: r.Bytes}
+		p := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.Partition, Size: r.Bytes, IsFuture: r.Future}
 		if traffic {
 			setDetails(&p.UnknownTags, &replicas[i].Traffic)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -112,4 +113,23 @@ func orUnexpectedEOF(err error) error {
 		return io.ErrUnexpectedEOF
 	}
 	return err
+}
+
+// DropPageCache evicts the clean pages of the files under root. After a failed writeback, Linux marks pages as clean
+// although the disk lacks them, and a buffered read would return them. It skips what it cannot open, which recovery
+// then reports.
+func DropPageCache(root string) {
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // The function never fails.
+		if err == nil && entry.Type().IsRegular() {
+			dropPages(path)
+		}
+		return nil
+	})
+}
+
+func dropPages(path string) {
+	if fd, err := openRetry(path, unix.O_RDONLY|unix.O_CLOEXEC); err == nil {
+		_ = platform.DropPages(fd) // It fails only for an invalid descriptor.
+		_ = unix.Close(fd)         // Nothing was written.
+	}
 }

@@ -192,7 +192,7 @@ var (
 	compactionResets = metric("compaction_replica_resets_total",
 		"Follower logs copied again because they had missed expired tombstones.", "shard")
 	diskFailed = metric("disk_failed",
-		"1 if a write or flush failed. The store is read-only until the broker restarts.", "store")
+		"1 if a write or flush failed. The store is read-only until the broker reopens it.", "store")
 	diskFull = metric("disk_full",
 		"1 if the store is waiting for free disk space and rejecting produce requests.", "store")
 	diskFree = metric("disk_free_bytes", "Bytes available to the broker on the data directory's file system.")

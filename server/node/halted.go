@@ -2,7 +2,9 @@ package node
 
 import (
 	"strings"
+	"time"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -12,6 +14,10 @@ type Halted struct {
 	Text string
 	// Restart means that a new Server would fetch what was damaged from other brokers: the metadata store or a shard.
 	Restart bool
+	// Reopens, if not 0, means that a write has failed, and that the caller should wait for Delay and then start a new
+	// Server with this value in its Options.
+	Reopens broker.Reopens
+	Delay   time.Duration
 }
 
 // Error returns a message for the operator.

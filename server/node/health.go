@@ -106,7 +106,7 @@ func (s *Server) checkDisk() health.Check {
 		now := c.Read()
 		if now.Shard.Store.ReadOnly && !s.hasWorkingDir() || now.Metadata.ReadOnly {
 			return health.Failed("disk", "disk write or flush failed: writes are rejected, reads are still served. "+
-				"Repair or replace the disk, then restart the broker")
+				"'highwater cluster status' shows whether the store will reopen")
 		}
 		if now.Shard.Store.Full || now.Metadata.Full {
 			return health.Failed("disk", "file system is full: produce requests are rejected, reads and deletions "+

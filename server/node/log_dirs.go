@@ -32,6 +32,7 @@ var (
 
 // reportDirs renews the conditions of the data directories and shards.
 func (s *Server) reportDirs() {
+	s.reportFailedStores()
 	for _, path := range s.dirs.Unused() {
 		s.conditions.Report(directoryUnused, path, "it has no shard")
 	}
@@ -95,8 +96,6 @@ func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
 		if restart {
 			h.Text = "the damaged metadata store was set aside"
 		}
-	case fault == broker.MetadataUnwritable:
-		restart = s.dirs.Several()
 	}
 	return restart, err
 }

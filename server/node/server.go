@@ -117,6 +117,8 @@ type Options struct {
 	HTTPCertificates *certs.Store
 	// WriteMetrics, if not nil, writes the metrics of the process for `debug bundle`.
 	WriteMetrics func(io.Writer) error
+	// Reopens is Halted.Reopens of the previous server.
+	Reopens broker.Reopens
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -144,7 +146,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)), poolWarmBytes)
-	b, err := s.openBroker(o.Stop)
+	b, err := s.openBroker(o.Stop, o.Reopens)
 	if err != nil {
 		if s.disk != nil {
 			s.disk.Close()
@@ -218,7 +220,7 @@ func (s *Server) deliverResponse(ev event.Event) {
 }
 
 // openBroker validates the data directory, opens the disk loop, reshards if needed and creates the broker.
-func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
+func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*broker.Broker, error) {
 	hard, err := readMetadataHardState(s.dirs.Home().Root())
 	if err != nil {
 		return nil, err
@@ -255,6 +257,7 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Reopens = reopens
 	return broker.New(c)
 }
 
@@ -320,14 +323,16 @@ func (s *Server) run() {
 		s.closing.Lock()
 		defer s.closing.Unlock()
 		s.dirsClosed = true
+		s.dropPageCache(halted)
 		restart, err = s.prepareRestart(halted)
 		return errors.Join(err, s.dirs.Close())
 	})
 	if !errors.Is(err, errNotReleased) {
 		halted.Restart = restart
+		s.planReopen(halted)
 	}
 	errs = append(errs, err)
-	if halted.Code != event.HaltClean || halted.Restart {
+	if halted.Code != event.HaltClean || halted.Restart || halted.Reopens > 0 {
 		errs = append([]error{halted}, errs...)
 	}
 	s.err = errors.Join(errs...)

@@ -247,13 +247,15 @@ func (c *workerStatus) logThrottling(server *Server, worker int, s *metrics.Snap
 
 // logDiskState logs when the disk fails, fills up, or has free space again.
 func (c *workerStatus) logDiskState(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
-	if failed := s.Shard.Store.ReadOnly || s.Metadata.ReadOnly; failed && !c.diskFailed {
+	// A damaged shard and a missing directory have their own messages.
+	shardFailed := s.Shard.Store.ReadOnly && s.Shard.Unrecoverable == "" && server.dirOf(worker).Offline == ""
+	if failed := shardFailed || s.Metadata.ReadOnly; failed && !c.diskFailed {
 		c.diskFailed = true
 		effect := "writes are rejected, reads are still served"
 		if server.dirs.Several() {
 			effect = "the shard's replicas are offline"
 		}
-		server.log.Error("disk failed: "+effect+". Repair or replace the disk, then restart the broker",
+		server.log.Error("disk failed: "+effect+". 'highwater cluster status' shows whether the store will reopen",
 			"shard", worker, "data", server.dirOf(worker).Path)
 	}
 	switch full := s.Shard.Store.Full || s.Metadata.Full; {

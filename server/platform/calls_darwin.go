@@ -36,6 +36,7 @@ func Fdatasync(fd int) error {
 	return err
 }
 
+func DropPages(int) error                         { return unix.ENOSYS }
 func Syncfs(int) error                            { return unix.ENOSYS }
 func Allocate(int, int64, int64) error            { return unix.EOPNOTSUPP }
 func AllocateKeepSize(int, int64) error           { return unix.EOPNOTSUPP }

@@ -44,6 +44,9 @@ func Pwrite(fd int, p []byte, offset int64, dsync bool) (int, error) {
 // Fdatasync makes the content and size of a file durable.
 func Fdatasync(fd int) error { return unix.Fdatasync(fd) }
 
+// DropPages evicts the clean pages of a file from the page cache.
+func DropPages(fd int) error { return unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) }
+
 // Syncfs writes back the whole file system that contains fd.
 func Syncfs(fd int) error { return unix.Syncfs(fd) }
 

@@ -48,7 +48,9 @@ func Read(ctx context.Context, cl *kgo.Client, broker int32) (shards []Shard, er
 			for _, p := range t.Partitions {
 				r := Replica{Topic: t.Topic, Partition: p.Partition, Bytes: p.Size}
 				r.Fixed = len(partitions[r.String()].Replicas) < 2
-				s.Replicas = append(s.Replicas, r)
+				if !p.IsFuture {
+					s.Replicas = append(s.Replicas, r)
+				}
 			}
 		}
 		if d.ErrorCode == 0 {
@@ -80,7 +82,7 @@ func readPartitions(
 // Executor runs moves.
 type Executor struct {
 	Client   *kgo.Client
-	MaxMoves int           // replicas that are out of sync at a time
+	MaxMoves int           // replicas that are copied at a time
 	Timeout  time.Duration // of one request
 	// Report is called when a move has ended. problem is why it was skipped, or "".
 	Report func(m Move, problem string)
@@ -92,7 +94,7 @@ const (
 	stallLimit = 5 * time.Minute
 )
 
-// Run makes the moves, which must belong to one broker, and waits until their replicas are in sync again. It skips
+// Run makes the moves, which must belong to one broker, and waits until their replicas have switched. It skips
 // those that the controller refuses.
 func (e *Executor) Run(ctx context.Context, moves []Move) error {
 	var copying []Move
@@ -116,8 +118,8 @@ func (e *Executor) Run(ctx context.Context, moves []Move) error {
 		case size != copied || len(left) < len(copying):
 			progressAt = time.Now()
 		case len(left) > 0 && time.Since(progressAt) > stallLimit:
-			return fmt.Errorf("broker %d has copied nothing of %s for %s: see 'highwater cluster status'",
-				left[0].Broker, left[0].Replica, stallLimit)
+			return fmt.Errorf("broker %d has copied nothing of %s for %s, and keeps the old copy: see "+
+				"'highwater cluster status'", left[0].Broker, left[0].Replica, stallLimit)
 		}
 		copying, copied = left, size
 	}
@@ -125,7 +127,7 @@ func (e *Executor) Run(ctx context.Context, moves []Move) error {
 }
 
 // start requests a move, and returns why the controller refuses it, or "". The broker responds once its own metadata
-// shows the replica out of sync.
+// shows the future replica.
 func (e *Executor) start(ctx context.Context, m Move) (problem string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
@@ -142,9 +144,9 @@ func (e *Executor) start(ctx context.Context, m Move) (problem string, err error
 	case err == nil:
 		return "", nil
 	case errors.Is(err, kerr.PolicyViolation):
-		return "its other replicas are fewer than min.insync.replicas", nil
+		return "it is the only replica", nil
 	case errors.Is(err, kerr.ReplicaNotAvailable):
-		return "another replica is out of sync, or this one no longer exists", nil
+		return "the replica no longer exists", nil
 	case errors.Is(err, kerr.LogDirNotFound):
 		err = errors.New("the broker has no such shard")
 	}
@@ -163,39 +165,44 @@ func (e *Executor) poll(ctx context.Context, copying []Move) (left []Move, size 
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
-	broker := copying[0].Broker
-	partitions, err := readPartitions(ctx, e.Client, broker)
-	if err != nil {
-		return nil, 0, err
-	}
 	req := kmsg.NewPtrDescribeLogDirsRequest()
+	api.DescribeShards(req)
 	for _, m := range copying {
-		if p := partitions[m.String()]; slices.Contains(p.ISR, broker) || !slices.Contains(p.Replicas, broker) {
-			e.Report(m, "")
-			continue
-		}
-		left = append(left, m)
 		req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{
 			Topic: m.Topic, Partitions: []int32{m.Partition},
 		})
 	}
-	if len(left) > 0 {
-		size, err = totalSize(ctx, e.Client.Broker(int(broker)), req)
+	resp, err := req.RequestWith(ctx, e.Client.Broker(int(copying[0].Broker)))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
-	return left, size, err
+	if err != nil {
+		return nil, 0, fmt.Errorf("read the sizes of the moving replicas: %w", err)
+	}
+	for _, m := range copying {
+		switch p := findTarget(resp, m); {
+		case p == nil:
+			e.Report(m, "the new disk has failed, the move was canceled, or the replica no longer exists")
+		case p.IsFuture:
+			left = append(left, m)
+			size += p.Size
+		default:
+			e.Report(m, "")
+		}
+	}
+	return left, size, nil
 }
 
-func totalSize(ctx context.Context, broker *kgo.Broker, req *kmsg.DescribeLogDirsRequest) (size int64, err error) {
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return 0, fmt.Errorf("read the sizes of the moving replicas: %w", err)
-	}
+// findTarget returns the copy in the shard to which m moves its replica, or nil.
+func findTarget(resp *kmsg.DescribeLogDirsResponse, m Move) *kmsg.DescribeLogDirsResponseDirTopicPartition {
 	for _, d := range resp.Dirs {
 		for _, t := range d.Topics {
-			for _, p := range t.Partitions {
-				size += p.Size
+			for i, p := range t.Partitions {
+				if d.Dir == m.To && t.Topic == m.Topic && p.Partition == m.Partition {
+					return &t.Partitions[i]
+				}
 			}
 		}
 	}
-	return size, nil
+	return nil
 }

@@ -84,6 +84,11 @@ func CheckShardCount(hard *store.HardState, was, n int, several bool) error {
 // Place assigns each of n shards to a directory, and logs the directories that need attention.
 func (s *Set) Place(n int) error {
 	was := cmp.Or(s.recorded(), n)
+	if n < was && len(s.dirs) == 1 && s.owned > 0 && len(s.hard.BootstrapVoters) == 0 {
+		return fmt.Errorf("the broker has %d shards, and cannot have fewer because it has used several data "+
+			"directories, which may have tied replicas to their shards. Start with num.shards=%[1]d or more. Nothing "+
+			"was modified", was)
+	}
 	if err := CheckShardCount(&s.hard, was, n, s.Several()); err != nil {
 		return err
 	}

@@ -126,3 +126,10 @@ func TestExtend(t *testing.T) {
 		}
 	}
 }
+
+func TestPlace_ExplainsWhyAGrownBrokerCannotShrink(t *testing.T) {
+	s := &Set{dirs: []*dir{{}}, owned: 4}
+	if err := s.Place(2); err == nil || !strings.Contains(err.Error(), "has used several data directories") {
+		t.Errorf("got %v", err)
+	}
+}

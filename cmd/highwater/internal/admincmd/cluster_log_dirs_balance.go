@@ -36,9 +36,8 @@ func newLogDirsBalance() *cobra.Command {
 		Long: `Print a plan that empties the cordoned directories, and gives the other directories and shards of each
 broker equal bytes. Nothing changes without --execute.
 
-A replica that moves is deleted and fetched from its leader, so its partition has one copy fewer meanwhile.
-It moves only while all other replicas are in sync and reach min.insync.replicas. Exits with code 10 if a
-move was skipped for that reason. After an interruption, repeat the command.`,
+A replica that moves keeps serving until its new copy is in sync, so it needs space on both disks meanwhile.
+Exits with code 10 if a move was skipped or has failed. After an interruption, repeat the command.`,
 		Example: `  highwater cluster log-dirs balance
   highwater cluster log-dirs balance --broker 2 --execute`,
 		Args: cli.ExactArgs(0),

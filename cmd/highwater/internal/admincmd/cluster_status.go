@@ -46,6 +46,8 @@ scripts:
   remote-storage-failing        tiered storage cannot upload, delete or read objects
   directory-unused              a directory of log.dirs has no shard
   shard-damaged                 a shard cannot be recovered, and waits to be rebuilt
+  store-read-only               a write has failed, and the store reopens once its disk works
+  store-failed                  a write has failed, and the broker no longer reopens the store
   disk-stalled                  a disk has not completed a read or write for 10s
   log-output-blocked            a broker cannot write to its standard error
   certificate-reload-failing    a broker cannot read or use its TLS files, and keeps the previous ones

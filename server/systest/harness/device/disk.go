@@ -148,6 +148,12 @@ func (d *Disk) SetDelay(t testing.TB, delay time.Duration) {
 // Hang is an effectively infinite delay for SetDelay.
 const Hang = 24 * time.Hour
 
+// FailWrite makes the next write that contains content fail with an I/O error. Choosing it by content spares the file
+// system's own journal, whose failure would last until the next mount.
+func (d *Disk) FailWrite(content string) {
+	call("FailWrite", FailWriteArgs{d.device, []byte(content)}, &Empty{})
+}
+
 // MakeUnreadable makes reads of the block at byte offset at of path fail with an I/O error until the block is
 // overwritten. It remounts the disk to drop the page cache.
 func (d *Disk) MakeUnreadable(t testing.TB, path string, at int64) {

@@ -1,6 +1,7 @@
 package device
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -69,6 +70,7 @@ type image struct {
 	dropFlushes  bool
 	delay        time.Duration  // added to each request
 	delayChanged chan struct{}  // closed when delay changes
+	failing      []byte         // if not empty, the next write that contains these bytes fails
 	bad          map[int64]bool // numbers of blocks that are unreadable until overwritten
 
 	boot      int           // power-on count; requests from earlier boots fail
@@ -192,6 +194,11 @@ func (m *image) read(boot int, p []byte, offset int64) bool {
 // write caches p. It returns false if power is lost before the write is acknowledged.
 func (m *image) write(boot int, p []byte, offset int64) bool {
 	if !m.enter(boot) {
+		return false
+	}
+	if len(m.failing) > 0 && bytes.Contains(p, m.failing) {
+		m.failing = nil
+		m.leave(false)
 		return false
 	}
 	for n := offset / block; len(m.bad) > 0 && n*block < offset+int64(len(p)); n++ {

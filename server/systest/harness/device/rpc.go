@@ -50,6 +50,12 @@ type DelayArgs struct {
 	Delay  time.Duration
 }
 
+// FailWriteArgs selects a write by some of its bytes.
+type FailWriteArgs struct {
+	Device  int
+	Content []byte
+}
+
 // BlockArgs identifies a device block by its byte offset.
 type BlockArgs struct {
 	Device int
@@ -158,6 +164,15 @@ func (s *service) SetDelay(d DelayArgs, _ *Empty) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.setDelay(d.Delay)
+	return nil
+}
+
+// FailWrite makes one write fail.
+func (s *service) FailWrite(a FailWriteArgs, _ *Empty) error {
+	m := s.image(a.Device)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.failing = a.Content
 	return nil
 }
 

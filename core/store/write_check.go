@@ -1,0 +1,52 @@
+package store
+
+import "github.com/highwater-log/highwater/core/event"
+
+// writeCheck finds out whether the disk of a ReadOnly store works again, with a durable write to the reserve file,
+// which holds no data. The store stays ReadOnly: only a new recovery can tell what the failure has left on the disk.
+type writeCheck struct {
+	at     event.Time // of the next attempt; 0 for none
+	delay  event.Time
+	passed bool
+}
+
+// maxWriteCheckDelay limits the backoff of a writeCheck.
+const maxWriteCheckDelay = 8 * event.Second
+
+func (c *writeCheck) schedule(now, delay event.Time) {
+	if delay > 0 {
+		c.at, c.delay = now+delay, delay
+	}
+}
+
+// run makes an attempt, if one is due.
+func (c *writeCheck) run(d *diskIO, out *event.Buf) {
+	if c.at == 0 || d.now < c.at {
+		return
+	}
+	c.at = 0
+	retry := func() { c.schedule(d.now, min(2*c.delay, maxWriteCheckDelay)) }
+	out.CreateFile(d.register(func(ev *event.Event, out *event.Buf) {
+		if ev.Status != event.StatusOK {
+			retry()
+			return
+		}
+		memory := d.cfg.Alloc(event.BlockSize)
+		block := memory.Bytes[:event.BlockSize]
+		clear(block)
+		out.WriteFile(d.register(func(ev *event.Event, out *event.Buf) {
+			out.Drop(memory)
+			c.passed = ev.Status == event.StatusOK && ev.N == event.BlockSize
+			if !c.passed {
+				retry()
+			}
+		}), d.reserveFile(), 0, block, true)
+	}), d.reserveFile())
+}
+
+// TakeWritable reports, once, that the disk of a ReadOnly store has accepted a write again.
+func (s *Store) TakeWritable() bool {
+	passed := s.disk.check.passed
+	s.disk.check.passed = false
+	return passed
+}

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/files"
+)
+
+// The conditions of a store after a write error.
+var (
+	storeReadOnly = condition.Kind{ID: "store-read-only", Remedy: "The broker reopens it once the disk accepts " +
+		"writes. If this lasts, check the disk and its mount with `highwater doctor`."}
+	storeFailed = condition.Kind{ID: "store-failed", Remedy: "Repair the disk and restart the broker. Or stop the " +
+		"broker, mount a new disk, and run `highwater storage replace DIR`."}
+)
+
+// reportFailedStores renews the conditions of the stores that have failed a write.
+func (s *Server) reportFailedStores() {
+	first := s.counters.Workers[0].Read()
+	report := func(path string) {
+		r := first.Reopen
+		if r.Refusal == "" && r.Count < broker.MaxReopens {
+			s.conditions.Report(storeReadOnly, path,
+				fmt.Sprintf("a write has failed; reopening is attempt %d of %d", r.Count+1, broker.MaxReopens))
+			return
+		}
+		s.conditions.Clear(storeReadOnly, path)
+		s.conditions.Report(storeFailed, path, cmp.Or(r.Refusal, "a write has failed after the last attempt to reopen"))
+	}
+	if first.Metadata.ReadOnly {
+		report(filepath.Join(s.dirs.Home().Root(), storeDir(event.MetadataManager)))
+	}
+	for i, w := range s.counters.Workers {
+		shard, dir := w.Read().Shard, s.dirOf(i)
+		if shard.Store.ReadOnly && shard.Unrecoverable == "" && dir.Offline == "" {
+			report(dir.ShardPath(i))
+		}
+	}
+}
+
+// planReopen records in h whether the core wants its stores reopened.
+func (s *Server) planReopen(h *Halted) {
+	if next, delay, ok := s.broker.Reopen(h.Code); ok && !s.stopping.Load() {
+		h.Reopens, h.Delay = next, time.Duration(delay)
+		h.Text = cmp.Or(h.Text, "a disk accepts writes again")
+	}
+}
+
+// dropPageCache makes the recovery after a write error read from the disks.
+func (s *Server) dropPageCache(h *Halted) {
+	if _, _, reopens := s.broker.Reopen(h.Code); !reopens && h.Code != event.HaltDisk {
+		return
+	}
+	files.DropPageCache(filepath.Join(s.dirs.Home().Root(), storeDir(event.MetadataManager)))
+	for i := range s.loops {
+		if dir := s.dirOf(i); dir.Offline == "" {
+			files.DropPageCache(dir.ShardPath(i))
+		}
+	}
+}
