@@ -223,6 +223,7 @@ var profiles = []Profile{
 		Name: "disk-changes", summary: "like disk-loss, with added and cordoned disks, moves and lost journals",
 		Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
 			{DiskChange, 1, 1}, {DiskLoss, 1, 3}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {BootCrash, 1, 3},
+			{ReplicaDamage, 1, 2},
 		},
 	},
 	{

@@ -23,7 +23,7 @@ func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP, old, 
 	}
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		was, is := before.Broker(id), im.Broker(id)
-		if was != nil && is != nil && was.StoreOf(tp.Topic, old) != is.StoreOf(tp.Topic, p) {
+		if was != nil && is != nil && was.StoreOf(tp.Topic, p) != is.StoreOf(tp.Topic, p) {
 			m.unless(m.ongoing(waiver.Election, m.partitions[tp])).failf(property.DiskIsolation,
 				"broker %d stays electable for %s although its shard is new: %+v", id, tp, p)
 		}
@@ -47,6 +47,9 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 			name, i := event.PartitionNamed{Name: t.Name, Partition: p.Number}, im.ShardOf(m.node.id, shards, t.ID, p)
 			if slices.Contains(p.Replicas, m.node.id) && (req.All || slices.Contains(req.Partitions, name)) {
 				want[i] = append(want[i], name)
+				if future, moving := p.FutureShard(m.node.id); moving {
+					want[future] = append(want[future], name)
+				}
 			}
 		}
 	}

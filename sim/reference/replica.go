@@ -43,6 +43,7 @@ type replicaModel struct {
 	lastBoot int             // the node's boots when last was observed
 	reported map[int32]int64 // highest flushed offset sent to the leader, by leader epoch
 	proposed int32           // one more than the partition epoch of the last ISR proposal
+	moved    bool            // it has switched to another shard at some point
 	removed  bool            // a reassignment has removed this replica at some point
 	savedHW  int64           // high watermark when the last shutdown began
 	trimming int64           // highest log start offset requested in this incarnation
@@ -124,6 +125,7 @@ func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 	for i := range effects {
 		switch body := effects[i].Body.(type) {
 		case *event.ReplicaFetch:
+			body = m.withoutFutures(body)
 			m.checkReport(body)
 			m.checkFollowerThrottle(body)
 		case *event.AlterPartition:
@@ -145,7 +147,10 @@ func (m *Model) onChange(_ *world.World, c ledger.Change) {
 			w := &m.node.workers[i]
 			w.replicas = slices.DeleteFunc(w.replicas, func(other *replicaModel) bool { return other == r })
 		}
-		r.states, r.last = append(r.states, &state{clock: m.clock}), nil
+		r.states = append(r.states, &state{clock: m.clock})
+		if !r.moved || !m.hasFuture(tp) { // Otherwise the new copy is checked when it takes over.
+			r.last = nil
+		}
 		return
 	}
 	if prev.Log == nil {
@@ -184,7 +189,7 @@ func (m *Model) checkState(r *replicaModel, prev, s *state, commits bool) {
 		m.failf(property.Retention, "%s: log start offset is %d, but leaders deleted only up to %d", r, s.Start,
 			deletable)
 	}
-	if commits {
+	if commits || r.moved && prev.Log == nil {
 		m.checkElectable(r.partition, s)
 	}
 	if s.HW != prev.HW || s.Generation != prev.Generation {

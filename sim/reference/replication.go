@@ -153,6 +153,9 @@ func (m *Model) sparesSlowFollower(r *replicaModel, q *event.ISRProposal, id eve
 func (m *Model) checkProposals(req *event.AlterPartition) {
 	for _, q := range req.Partitions {
 		r := m.localReplica(q.TP)
+		if q.Kind == event.ProposeNewEpoch || q.Kind == event.ProposeRemoval {
+			continue // These name no members.
+		}
 		if r == nil || r.current().Role != replica.Leader || r.proposed > q.PartitionEpoch {
 			continue // a repeated proposal was checked the first time
 		}

@@ -27,11 +27,15 @@ func (m *Model) checkShardChoice(before, im *metadata.Image, part *partition, ol
 		}
 		shard := int(is.ShardOf(part.TP.Topic, p))
 		existed := old != nil && slices.Contains(old.Replicas, id)
+		if existed {
+			m.checkMoveStep(before, part, old, p, id)
+		}
 		if existed && int(was.ShardOf(part.TP.Topic, old)) == shard {
 			continue
 		}
 		if existed {
 			part.replicas[id].removed = true
+			part.replicas[id].moved = true
 		}
 		switch {
 		case existed && was.Epoch != is.Epoch:
@@ -39,14 +43,50 @@ func (m *Model) checkShardChoice(before, im *metadata.Image, part *partition, ol
 				m.failf(property.ShardPlacement, "%s: a restart of broker %d moves its replica to shard %d",
 					part, id, shard)
 			}
-		case isCordoned(before, id, shard):
+		case !existed && isCordoned(before, id, shard):
 			m.failf(property.ShardPlacement, "%s: broker %d gets a replica in shard %d, which is cordoned",
 				part, id, shard)
-		case existed && (isElectable(p, id) || p.Leader == metadata.NoLeader || len(p.ELR) > 0):
-			m.failf(property.ShardPlacement, "%s: the replica of broker %d moves to shard %d, which leaves %+v",
+		case existed && !slices.Contains(old.Futures(), event.FutureReplica{Node: id, Shard: uint8(shard)}):
+			m.failf(property.ShardPlacement, "%s: the replica of broker %d moves to shard %d without a copy: %+v",
 				part, id, shard, p)
 		}
 	}
+}
+
+// checkMoveStep checks that the start or the end of a move between shards costs no redundancy (shard-placement).
+func (m *Model) checkMoveStep(before *metadata.Image, part *partition, old, p *metadata.Partition, id event.NodeID) {
+	from, wasMoving := old.FutureShard(id)
+	switch to, moving := p.FutureShard(id); {
+	case from == to && wasMoving == moving:
+	case moving && isCordoned(before, id, int(to)):
+		m.failf(property.ShardPlacement, "%s: broker %d copies its replica to the cordoned shard %d", part, id, to)
+	case p.PartitionEpoch == old.PartitionEpoch+1 && len(p.ISR)+len(p.ELR) < len(old.ISR)+len(old.ELR):
+		m.failf(property.ShardPlacement, "%s: a move on broker %d changes %+v to %+v", part, id, old, p)
+	}
+}
+
+// hasFuture reports whether a shard of the current node has a future replica of tp.
+func (m *Model) hasFuture(tp event.TP) bool {
+	for i := range m.node.workers {
+		if _, ok := m.broker().Shard(i).Future(tp); ok {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutFutures returns a fetch of the current shard without the positions of its future replicas.
+func (m *Model) withoutFutures(f *event.ReplicaFetch) *event.ReplicaFetch {
+	isFuture := func(s event.ReplicaState) bool {
+		_, ok := m.broker().Shard(m.worker).Future(s.TP)
+		return ok
+	}
+	if !slices.ContainsFunc(f.Partitions, isFuture) {
+		return f
+	}
+	rest := *f
+	rest.Partitions = slices.DeleteFunc(slices.Clone(f.Partitions), isFuture)
+	return &rest
 }
 
 // checkControllerMoves checks that the result of each move was true of some image committed while the request was in
@@ -85,7 +125,7 @@ func readOnlyMetadata(id event.NodeID, first, last uint64) []waiver.Scope {
 }
 
 // moveResult returns the result of moving a replica of broker id according to im. final is false if the replica has to
-// move, in which case a later image must show it in place.
+// move, in which case a later image must show it in place or on its way.
 func moveResult(im *metadata.Image, id event.NodeID, r event.ReplicaLogDir) (code event.Code, final bool) {
 	b := im.Broker(id)
 	if b == nil || b.Layout == nil {
@@ -102,24 +142,17 @@ func moveResult(im *metadata.Image, id event.NodeID, r event.ReplicaLogDir) (cod
 		return event.CodeLogDirNotFound, true
 	case slices.Contains(b.Offline, b.Directories[1+shard]):
 		return event.CodeKafkaStorageError, true
+	case p != nil && slices.Contains(p.Replicas, id) && int(b.ShardOf(t.ID, p)) == shard:
+		_, moving := p.FutureShard(id)
+		return event.CodeNone, !moving
 	case isCordoned(im, id, shard):
 		return event.CodeInvalidReplicaAssignment, true
 	case p == nil || !slices.Contains(p.Replicas, id):
 		return event.CodeReplicaNotAvailable, true
-	case int(b.ShardOf(t.ID, p)) == shard:
-		return event.CodeNone, true
-	}
-	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(other event.NodeID) bool {
-		return other == id || slices.Contains(p.Adding, other)
-	})
-	minISR := int(configsOf(im, id, t.Name).number("min.insync.replicas", 1))
-	if len(others) < max(1, min(minISR, len(p.Replicas)-len(p.Adding))) {
+	case len(p.Replicas) == 1:
 		return event.CodePolicyViolation, true
 	}
-	return event.CodeReplicaNotAvailable, slices.ContainsFunc(others, func(other event.NodeID) bool {
-		return !slices.Contains(p.ISR, other) || isDown(im, other, t.TP(p.Number)) ||
-			im.Broker(other).InControlledShutdown
-	})
+	return event.CodeNone, slices.Contains(p.Futures(), event.FutureReplica{Node: id, Shard: uint8(shard)})
 }
 
 // checkReplaceableShards checks that the shards which the current node has just offered for replacement hold no

@@ -28,8 +28,12 @@ func addReassignments(h *fault.Header, ops []fault.Op) []fault.Op {
 			continue
 		}
 		op.Percent = s.Below(h.NodeCount())
-		if !s.OneIn(5) { // keep the replication factor, which the durability check relies on
-			op.Replicas = max(1, h.Topics[op.Topic].Replicas)
+		if !s.OneIn(5) {
+			t := &h.Topics[op.Topic]
+			op.Replicas = max(1, t.Replicas)
+			if h.DiskChanges && s.OneIn(2) { // The durability check relies on min.insync.replicas copies.
+				op.Replicas = min(op.Replicas, max(1, int16(t.MinInsync)))
+			}
 		}
 		ops = slices.Insert(ops, s.Below(len(ops)), op) // the position sets the order among the admin's operations
 	}

@@ -3,15 +3,17 @@ package world
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // One node of a cluster may have a bad disk (fault.Header.BadDisk). Any file on it may be damaged, yet clients must
-// see no data loss. Either the broker keeps running and repairs its data from other replicas, or it halts with a
-// reason and the simulated operator gives it an empty disk.
+// see no data loss. The broker repairs its records, rebuilds a shard or fetches the metadata again, as the server does.
+// If it refuses to start for another reason, the simulated operator gives it an empty disk.
 
 // badDiskDamaged reports whether the node has the bad disk and a fault has damaged it.
 func (n *node) badDiskDamaged() bool { return n.damaged && n.w.plan.Header.HasBadDisk(n.id) }
@@ -19,6 +21,53 @@ func (n *node) badDiskDamaged() bool { return n.damaged && n.w.plan.Header.HasBa
 // badDiskMayLack reports whether the node has the bad disk, and damage there may have taken records of tp.
 func (n *node) badDiskMayLack(tp event.TP) bool {
 	return n.badDiskDamaged() && n.w.waivers.Covers(n.scope(waiver.Copy).In(tp))
+}
+
+// noteDamagedShard checks a shard that the broker has taken offline to rebuild it.
+func (n *node) noteDamagedShard(index int) {
+	if (n.dirs.abandoned|n.dirs.damaged)>>index&1 != 0 {
+		return
+	}
+	n.dirs.abandoned |= 1 << index
+	n.w.hit("world/bad-disk-shard-offline")
+	if !n.mayHalt() {
+		n.w.Failf(property.UnexpectedHalt, "the broker gave up shard %d, but only records are damaged", index)
+	}
+}
+
+// giveUpOnlyCopies plays the operator of a broker that must keep a damaged shard, because no other replica of one of
+// its partitions is electable. The internal topics allow that with their min.insync.replicas of 1.
+func (n *node) giveUpOnlyCopies() {
+	if n.dirs.abandoned == 0 || !n.ready || n.halted != 0 {
+		return
+	}
+	im, id := n.w.ledger.Image(), event.NodeID(n.id)
+	another := func(other event.NodeID) bool { return other != id }
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			index := im.ShardOf(id, n.shards(), t.ID, p)
+			if slices.Contains(p.Replicas, id) && n.dirs.abandoned>>index&1 != 0 &&
+				!slices.ContainsFunc(p.ISR, another) && !slices.ContainsFunc(p.ELR, another) {
+				n.w.result.excuse(ExcuseOnlyCopy)
+				n.restart(disk.Crash{}, 200*event.Millisecond)
+				n.setAside(int(index))
+				n.w.electionsDue = true
+				clear(n.w.uncleanElected)
+				return
+			}
+		}
+	}
+}
+
+// restartAfterDamage restarts a broker that has halted because of its bad disk.
+func (n *node) restartAfterDamage() {
+	if n.broker.MetadataFault() != broker.MetadataDamaged {
+		n.replaceDisk()
+		return
+	}
+	n.w.hit("world/bad-disk-metadata-discarded")
+	n.restart(disk.Crash{}, 10*event.Millisecond)
+	n.loseMetadata()
 }
 
 // replaceDisk restarts a broker on an empty disk after it halted because of its bad one.

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
@@ -101,8 +102,8 @@ func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
 	return blockRef{}, false
 }
 
-// targetPartition returns the partition that t names and its ISR. ok is false if the partition has, or is being
-// reassigned to, a single replica: the others could be removed before the corruption is detected.
+// targetPartition returns the partition that t names and its ISR, without the replicas that a lower replication factor
+// is removing: the others may have been verified already. ok is false if only one replica is to remain.
 func (w *World) targetPartition(t *fault.Trigger) (tp event.TP, inSync []event.NodeID, ok bool) {
 	var im *metadata.Image
 	for _, other := range w.nodes {
@@ -114,7 +115,8 @@ func (w *World) targetPartition(t *fault.Trigger) (tp event.TP, inSync []event.N
 	if part == nil {
 		return tp, nil, false
 	}
-	return tp, part.ISR, len(part.Replicas)-len(part.Removing) > 1
+	leaves := func(id event.NodeID) bool { return len(part.Adding) == 0 && slices.Contains(part.Removing, id) }
+	return tp, slices.DeleteFunc(slices.Clone(part.ISR), leaves), len(part.Replicas)-len(part.Removing) > 1
 }
 
 // affectedOffsets returns the records that n must fetch again if the block is damaged. For a segment these are the
@@ -192,14 +194,13 @@ func (n *node) recordCorruption(f *fault.Fault) {
 }
 
 // waiveDiscardedCopies waives the corrupt records whose last intact copy the operator has given up between two images,
-// by an unclean election or a move to another disk. The controller cannot know of corruption that no broker has
-// detected.
+// by an unclean election. The controller cannot know of corruption that no broker has detected.
 func (w *World) waiveDiscardedCopies(before, after *metadata.Image) {
 	for _, n := range w.nodes {
 		for _, d := range n.corruptions {
 			_, old := before.StoredPartition(d.tp)
 			_, p := after.StoredPartition(d.tp)
-			if old == nil || p == nil || !movesReplica(old, p) && !electsUncleanly(old, p) {
+			if old == nil || p == nil || !electsUncleanly(old, p) {
 				continue
 			}
 			intact := func(id event.NodeID) bool { return !w.nodes[id].hasCorruptionIn(d.tp, d.affected) }
@@ -215,13 +216,21 @@ func (w *World) waiveDiscardedCopies(before, after *metadata.Image) {
 	}
 }
 
-// movesReplica reports whether a replica has left the ISR of old because p assigns it to another shard of its broker.
-func movesReplica(old, p *metadata.Partition) bool {
-	return slices.ContainsFunc(old.ISR, func(id event.NodeID) bool {
-		from, wasAssigned := old.AssignedShard(id)
-		to, assigned := p.AssignedShard(id)
-		return assigned && (!wasAssigned || from != to) && !slices.Contains(p.ISR, id)
-	})
+// checkRemovals checks that a lower replication factor has left an intact copy of each record (shard-placement).
+func (w *World) checkRemovals(before, after *metadata.Image) {
+	for _, n := range w.nodes {
+		for _, d := range n.corruptions {
+			_, old := before.StoredPartition(d.tp)
+			_, p := after.StoredPartition(d.tp)
+			lowered := old != nil && p != nil && len(old.Adding) == 0 && len(p.Replicas) < len(old.Replicas)
+			intact := func(id event.NodeID) bool { return !w.nodes[id].hasCorruptionIn(d.tp, d.affected) }
+			if lowered && !slices.ContainsFunc(p.Replicas, intact) && n.unrepairedIn(&d) != "" &&
+				slices.Contains(p.Replicas, event.NodeID(n.id)) {
+				w.Failf(property.ShardPlacement, "%s goes from replicas %v to %v, where offset %d is corrupt",
+					d.tp, old.Replicas, p.Replicas, d.affected.from)
+			}
+		}
+	}
 }
 
 // electsUncleanly reports whether the leader of p was in neither the ISR nor the ELR of old.
@@ -263,28 +272,35 @@ func (n *node) hasCorruptionIn(tp event.TP, offsets offsetRange) bool {
 // unrepairedSegment returns the path of a live segment whose corruption is repairable but not yet repaired, or "".
 func (n *node) unrepairedSegment() string {
 	for i := range n.corruptions {
-		d := &n.corruptions[i]
-		held, ok := n.w.Replica(event.NodeID(n.id), d.tp)
-		if !ok || !n.stillCorrupt(d) || n.w.partitionLost(d.tp) {
-			continue
+		if path := n.unrepairedIn(&n.corruptions[i]); path != "" {
+			return path
 		}
-		// A later fault may have destroyed the copy from which the node would repair its own.
-		if n.w.waivers.Covers(waiver.Of(waiver.Damage).In(d.tp).Offsets(d.affected.from, d.affected.to).
-			During(n.w.event, n.w.event)) {
-			continue
+	}
+	return ""
+}
+
+// unrepairedIn is unrepairedSegment for one corruption.
+func (n *node) unrepairedIn(d *corruption) string {
+	held, ok := n.w.Replica(event.NodeID(n.id), d.tp)
+	if !ok || !n.stillCorrupt(d) || n.w.partitionLost(d.tp) {
+		return ""
+	}
+	// A later fault may have destroyed the copy from which the node would repair its own.
+	if n.w.waivers.Covers(waiver.Of(waiver.Damage).In(d.tp).Offsets(d.affected.from, d.affected.to).
+		During(n.w.event, n.w.event)) {
+		return ""
+	}
+	retained := n.isRetainedChunk(d.at.file) // Such a chunk can hold the only copy of bytes of any segment.
+	for _, s := range held.Log.Segments() {
+		f := event.File{
+			Kind: event.FileSegment, Store: d.at.file.Store, Topic: d.tp.Topic, Partition: d.tp.Partition,
+			Base: s.Base, Revision: s.Revision,
 		}
-		retained := n.isRetainedChunk(d.at.file) // Such a chunk can hold the only copy of bytes of any segment.
-		for _, s := range held.Log.Segments() {
-			f := event.File{
-				Kind: event.FileSegment, Store: d.at.file.Store, Topic: d.tp.Topic, Partition: d.tp.Partition,
-				Base: s.Base, Revision: s.Revision,
+		if (f == d.at.file || retained) && d.alters(n.disk, f, held.Log.Start()) {
+			if retained {
+				n.w.hit("world/retained-corruption-awaited")
 			}
-			if (f == d.at.file || retained) && d.alters(n.disk, f, held.Log.Start()) {
-				if retained {
-					n.w.hit("world/retained-corruption-awaited")
-				}
-				return f.Path()
-			}
+			return f.Path()
 		}
 	}
 	return ""

@@ -19,7 +19,8 @@ type addedDisks struct {
 const maxAddedDisks = 3
 
 func (n *node) configureDiskChanges(c *broker.Config) {
-	c.RegistersLayout, c.RebuildsShards = n.w.plan.Header.DiskChanges, n.dirs.damaged != 0
+	c.RegistersLayout = n.w.plan.Header.DiskChanges
+	c.RebuildsShards = n.dirs.damaged != 0 || n.w.plan.Header.HasBadDisk(n.id)
 }
 
 // mayChangeDisks reports whether the plan allows it, and the node's metadata store has recorded its shards.
@@ -92,6 +93,7 @@ func (n *node) restartForRebuild() bool {
 
 func (n *node) setAside(shard int) {
 	n.disk.LoseFile(event.File{Kind: event.DirStore, Store: event.Machine{Role: event.RoleShard, Index: uint8(shard)}})
+	n.wiped = true
 	n.dirs.damaged &^= 1 << shard
 	n.dirs.setAside |= 1 << shard
 	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})

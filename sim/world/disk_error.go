@@ -3,7 +3,6 @@ package world
 import (
 	"slices"
 
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/disk"
@@ -76,16 +75,7 @@ func (n *node) trackSyncFs(e *event.Effect) {
 	}
 }
 
-// restartIfReadOnly schedules an operator restart once a store has become read-only. The random delay lets clients
-// read from it in the meantime.
-func (n *node) restartIfReadOnly(s broker.Stats) {
-	if !s.Shard.Store.ReadOnly && !s.Metadata.ReadOnly {
-		return
-	}
-	n.w.hit("world/disk-error-freezes")
-	n.scheduleRestart()
-}
-
+// scheduleRestart makes the operator restart the broker. The random delay lets clients read from it in the meantime.
 func (n *node) scheduleRestart() {
 	n.readOnly = true
 	after := event.Time(rand.Mix2(n.w.event, uint64(n.incarnation))%500) * event.Millisecond

@@ -52,6 +52,7 @@ func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 		advanced := w.ledger.ObserveImage(r.node.broker.Image())
 		if advanced {
 			w.waiveDiscardedCopies(before, w.ledger.Image())
+			w.checkRemovals(before, w.ledger.Image())
 			w.allowRequestedElections(w.ledger.Image())
 		}
 	}

@@ -54,7 +54,7 @@ func (f *budgetFeature) pending(w *World) string {
 		return "clients still hold memory of a broker"
 	case f.stage == abuseOver:
 		return ""
-	case h.Budgets.Abuse == "" || w.skipsForDamage("client-isolation") ||
+	case h.Budgets.Abuse == "" || w.skipsForLoss("client-isolation") ||
 		f.stage == abuseNotStarted && !f.room.fits(w, 1, len(w.nodes)):
 		f.stage = abuseOver
 		return ""

@@ -163,7 +163,7 @@ func (f *healingFeature) pending(w *World) string {
 // isPossible reports whether the topic of the canaries fits, and the cluster is able to heal the fault.
 func (f *healingFeature) isPossible(w *World) bool {
 	fits := f.stage != healingNotStarted || f.room.fits(w, 1, len(w.nodes))
-	return fits && !w.skipsForDamage("healing") && w.Image(0).Level() == w.plan.Header.NewLevel() &&
+	return fits && !w.skipsForLoss("healing") && w.Image(0).Level() == w.plan.Header.NewLevel() &&
 		f.nextVictim(w) >= 0
 }
 

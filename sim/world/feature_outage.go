@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -109,19 +110,16 @@ func (f *outageFeature) pending(w *World) string {
 // isPossible reports whether the canaries' topics fit, and the cluster can spare a broker.
 func (f *outageFeature) isPossible(w *World) bool {
 	fits := f.stage != outageNotStarted || f.room.fits(w, 3, len(w.nodes)+4)
-	return fits && !w.skipsForDamage("liveness-phase") && len(f.chooseBroken(w, 0)) > 0
+	return fits && !w.skipsForLoss("liveness-phase") && len(f.chooseBroken(w, 0)) > 0
 }
 
-// hasDamagedDisk reports whether a fault has not stopped: a broker may halt whenever it finds the damage.
+// hasDamagedDisk reports whether a fault has damaged the disk of any node.
 func (w *World) hasDamagedDisk() bool { return !w.allNodes(func(n *node) bool { return !n.damaged }) }
 
-// skipsForDamage reports whether a damaged disk prevents the named goal, and counts the goal as skipped if so.
-func (w *World) skipsForDamage(goal string) bool {
-	if !w.hasDamagedDisk() {
-		return false
-	}
-	w.waivers.CountSkipped(goal)
-	return true
+// skipsForLoss reports whether damage may have destroyed the last copy of data that the named goal needs, and counts
+// the goal as skipped if so. One bad disk among intact replicas does not qualify.
+func (w *World) skipsForLoss(goal string) bool {
+	return w.waivers.Skips(goal, waiver.Of(waiver.Damage|waiver.Quorum|waiver.Halt).During(w.event, w.event))
 }
 
 // topicRoom is how many topics and partitions the brokers allow.

@@ -19,6 +19,8 @@ type dirFaults struct {
 	damaged      uint64         // their journals are lost
 	setAside     uint64         // since the node was last ready
 	lostMetadata bool           // at some point, and with it the node's vote
+	reopen       reopenState
+	abandoned    uint64 // the broker has found them damaged in this incarnation
 }
 
 // LogDirPath returns the directory of a shard in a run with fault.Header.LogDirs.
@@ -30,10 +32,15 @@ func (n *node) remountDirs() {
 		n.dirs.unmounted.Close(n.w.event)
 	}
 	n.dirs.failed, n.dirs.missing, n.dirs.unmounted = nil, 0, nil
+	n.dirs.abandoned = 0
+	n.dirs.reopen.onBoot()
 }
 
 // logDirs returns the directories as the server would find them.
 func (n *node) logDirs() (dirs []event.LogDir) {
+	if !n.w.plan.Header.LogDirs && n.dirs.setAside != 0 {
+		return []event.LogDir{{Path: "/data", Shards: n.shardsIn(^uint64(0)), SetAside: n.shardsIn(n.dirs.setAside)}}
+	}
 	for i := 0; n.w.plan.Header.LogDirs && i < n.shards(); i++ {
 		d := event.LogDir{Path: LogDirPath(i), Shards: []int{i}, Replacement: n.dirs.replaced>>i&1 != 0}
 		if n.dirs.missing>>i&1 != 0 {
@@ -45,6 +52,16 @@ func (n *node) logDirs() (dirs []event.LogDir) {
 		dirs = append(dirs, d)
 	}
 	return dirs
+}
+
+// shardsIn lists the node's shards in a set.
+func (n *node) shardsIn(set uint64) (shards []int) {
+	for i := range n.shards() {
+		if set>>i&1 != 0 {
+			shards = append(shards, i)
+		}
+	}
+	return shards
 }
 
 // applyDirFault fails, removes or replaces one disk. In one case of four, that disk has the metadata store.

@@ -55,7 +55,7 @@ type node struct {
 
 	syncFsOps    []event.IOID   // syncfs operations of this incarnation
 	syncFsFailed bool           // one has failed, so all later ones fail
-	readOnly     bool           // a store is read-only and a restart is scheduled
+	readOnly     bool           // a store is read-only or offline until the next boot
 	stopping     bool           // a fault caused a clean shutdown
 	restartDelay event.Time     // downtime after that shutdown
 	noSpace      bool           // this incarnation has seen ENOSPC
@@ -199,6 +199,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	}
 	c.NewOffsetResolver = api.NewOffsetResolver
 	if background {
+		c.Reopens = n.dirs.reopen.count
 		c.SetScrub(k.ScrubPeriod, scrubRate)
 	}
 	return c
@@ -215,6 +216,7 @@ const retentionCheckKey = "log.retention.check.interval.ms"
 // compared.
 func (w *World) Config(node int, seed uint64) broker.Config {
 	c := w.nodes[node].config(seed, false)
+	c.RebuildsShards = w.nodes[node].dirs.damaged != 0 // A trial must show the refusal of a bad disk.
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
 		s.Alloc = func(size int) *event.Buffer {
 			b := w.arena.Take(size)

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/shard"
 )
 
 // NopObserver is an event.Observer that does nothing. A checker embeds it and overrides the methods that it needs.
@@ -95,5 +96,26 @@ func (l *observerList) Decided(im *metadata.Image, request event.Body, records [
 func (l *observerList) Saved(store event.Machine, state any) {
 	for _, o := range *l {
 		o.Saved(store, state)
+	}
+}
+
+// futureFilter hides the changes to the future replicas of a shard, because the checkers know one replica of a
+// partition for each node. They judge the new copy when it replaces the old one.
+type futureFilter struct {
+	observerList
+	shard *shard.Shard
+}
+
+// Appending implements event.Observer.
+func (f *futureFilter) Appending(tp event.TP, batch []byte) {
+	if _, future := f.shard.Future(tp); !future {
+		f.observerList.Appending(tp, batch)
+	}
+}
+
+// Trimming implements event.Observer.
+func (f *futureFilter) Trimming(tp event.TP, start int64) {
+	if _, future := f.shard.Future(tp); !future {
+		f.observerList.Trimming(tp, start)
 	}
 }

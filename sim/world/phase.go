@@ -37,6 +37,9 @@ func (w *World) advancePhase() {
 	for _, f := range w.watchers {
 		f.afterEvent(w)
 	}
+	if bad := w.plan.Header.BadDisk; bad != nil && w.phase != phaseChaos {
+		w.nodes[*bad].giveUpOnlyCopies()
+	}
 	switch w.phase {
 	case phaseChaos:
 		mayEnd := w.now >= w.plan.Header.FaultsUntil || w.queue.len() == 0

@@ -52,6 +52,14 @@ func (w *World) totalFlushed() (records int64) {
 	for _, n := range w.nodes {
 		for held := range n.broker.Replicas() {
 			records += held.Log.Flushed()
+			for _, f := range held.Replica.Assignment().Futures {
+				if int(f.Node) != n.id {
+					continue
+				}
+				if future, ok := n.broker.Shard(int(f.Shard)).Future(held.TP); ok {
+					records += future.Log.Flushed()
+				}
+			}
 		}
 	}
 	return records
@@ -121,7 +129,7 @@ func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) l
 	if p.Leader == metadata.NoLeader && w.uncleanElected[tp] && !t.IsDeleted() {
 		return lagf("has no leader after an unclean election")
 	}
-	if len(p.Replicas) == 1 {
+	if len(p.Replicas) == 1 && p.Futures() == nil {
 		return nil
 	}
 	if w.waivers.Skips("replica-convergence", w.currentDamage(tp)) {
@@ -149,6 +157,9 @@ func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) l
 		if follower.Log == nil || !slices.Contains(p.ISR, n) || follower.Flushed < leader.End {
 			return lagf("is not in sync on node %d", n)
 		}
+	}
+	if len(p.Futures())+len(p.Removing) > 0 {
+		return lagf("has not finished moving %v or removing %v", p.Futures(), p.Removing)
 	}
 	return nil
 }

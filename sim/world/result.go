@@ -52,7 +52,8 @@ type Result struct {
 
 // An excuse is a halt that a fault explains, and after which the simulated operator acts.
 const (
-	ExcuseDiskError    = "disk-error"    // a broker halted after a failed write or sync and was restarted
+	ExcuseReopenLimit  = "reopen-limit"  // a broker gave up on a disk that kept failing, and was restarted
+	ExcuseOnlyCopy     = "only-copy"     // a damaged shard had a partition without another leader, and was given up
 	ExcuseFull         = "full"          // a full disk prevented a clean shutdown and the broker was restarted
 	ExcuseStaleRestore = "stale-restore" // a broker rejected stale files and the current ones were restored
 	ExcuseReplaced     = "replaced"      // a broker halted on its bad disk and got an empty one; no loss is allowed

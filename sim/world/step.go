@@ -33,6 +33,8 @@ func (c *worker) apply(ev *event.Event) bool {
 	w.buf.Observer = w.observer
 	if n.reshard != nil {
 		w.buf.Observer = nil
+	} else if w.observer != nil && (w.plan.Header.DiskChanges || w.IsExternal()) {
+		w.buf.Observer = &futureFilter{observerList{w.observer}, n.broker.Shard(c.index)}
 	}
 	early := ev.Kind == event.KindTick && !c.midTurn && ev.Now < c.deadline
 	c.midTurn = ev.More
@@ -55,8 +57,8 @@ func (c *worker) apply(ev *event.Event) bool {
 	if w.hooks.OnStepped != nil {
 		w.hooks.OnStepped(w, n.id)
 	}
-	if len(n.failing) > 0 && !n.readOnly && n.reshard == nil {
-		n.restartIfReadOnly(n.broker.Workers()[c.index].Stats())
+	if (len(n.failing) > 0 || n.damaged) && n.reshard == nil {
+		n.watchStores(c.index)
 	}
 	if !n.ready && n.reshard == nil && n.broker.Ready() {
 		n.ready = true
@@ -185,6 +187,9 @@ func (n *node) halt(e *event.Effect) {
 	w.trace.Note(w.event, w.now, n.id, n.incarnation, "halt", uint64(e.Halt), 0, func() string {
 		return e.Halt.String() + ": " + e.Text
 	})
+	if n.restartAfterWriteError(e.Halt) {
+		return
+	}
 	switch e.Halt {
 	case event.HaltClean:
 		if n.restartForRebuild() {
@@ -201,12 +206,6 @@ func (n *node) halt(e *event.Effect) {
 		}
 		return
 	case event.HaltDisk:
-		if len(n.failing) > 0 {
-			w.result.excuse(ExcuseDiskError)
-			w.hit("world/disk-error-halts")
-			n.restart(disk.Crash{Seed: w.event, InFlight: disk.KeepSome}, 50*event.Millisecond)
-			return
-		}
 		if n.noSpace && (n.stopping || n.reshard != nil) { // resharding also shuts down the metadata store
 			w.result.excuse(ExcuseFull)
 			w.hit("world/full-disk-ends-a-stop")
@@ -227,7 +226,7 @@ func (n *node) halt(e *event.Effect) {
 		}
 	}
 	if n.badDiskDamaged() && n.mayHalt() {
-		n.replaceDisk()
+		n.restartAfterDamage()
 		return
 	}
 	reason := e.Halt.String() + ": " + e.Text
