@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/node"
 	"github.com/highwater-log/highwater/server/platform"
@@ -77,8 +76,7 @@ func (b *Broker) supervise(stopping, aborting context.Context) error {
 		case !halted || stopping.Err() != nil:
 			return err
 		case h.Reopens > 0:
-			b.Logger().Warn("restarting to reopen the stores after a write error", "attempt", h.Reopens,
-				"limit", broker.MaxReopens, "error", err)
+			b.Logger().Warn("restarting to reopen the stores after a write error", "attempt", h.Reopens, "error", err)
 		case h.Restart && restarts < maxRestarts:
 			restarts++
 			b.Logger().Warn("restarting to fetch a damaged store from the other brokers", "error", err)
@@ -109,7 +107,7 @@ func (b *Broker) startSuccessor(stopping context.Context, in *instance, h *node.
 		case <-time.After(delay):
 		}
 		next, err := startInstance(stopping, in.configWithBoundPorts(), options)
-		if err == nil || stopping.Err() != nil || options.Reopens == 0 || options.Reopens == broker.MaxReopens {
+		if err == nil || stopping.Err() != nil || options.Reopens == 0 || options.Reopens == node.MaxReopens {
 			return next, err
 		}
 		b.Logger().Warn("cannot reopen the stores", "attempt", options.Reopens, "error", err)

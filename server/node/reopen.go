@@ -12,6 +12,9 @@ import (
 	"github.com/highwater-log/highwater/server/files"
 )
 
+// MaxReopens is the limit on Options.Reopens.
+const MaxReopens = broker.MaxReopens
+
 // The conditions of a store after a write error.
 var (
 	storeReadOnly = condition.Kind{ID: "store-read-only", Remedy: "The broker reopens it once the disk accepts " +
