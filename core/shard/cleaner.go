@@ -167,7 +167,8 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 		if !isCleanable(p) {
 			continue
 		}
-		began := p.replica.Assignment().Limits.Compacted && c.beginPass(p, now, wall, out)
+		// A future replica copies what its leader has compacted, and starts its own passes after the switch.
+		began := p.replica.Assignment().Limits.Compacted && !p.isFuture() && c.beginPass(p, now, wall, out)
 		if !began {
 			began = c.beginErasure(p, now, wall, out)
 		}
