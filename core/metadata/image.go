@@ -83,6 +83,8 @@ type Topic struct {
 	origin     *event.Origin // nil unless a mirror has written the topic
 	fence      *event.Fence  // nil unless a failback is in progress
 	partitions sorted[int32, *Partition]
+
+	autoCreated bool // see AutoCreatedRecord
 }
 
 // Partition holds a partition's replicas, leader and epochs.
