@@ -105,8 +105,8 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	},
 	{
 		Name: TrashMaxPartitions, Type: event.ConfigTypeInt, Default: "10000", Rule: atLeast(1), NotInKafka: true,
-		Doc: "Number of partitions of deleted topics above which the oldest topics are purged. The topic that was " +
-			"deleted last stays. The active controller's value applies.",
+		Doc: "Number of partitions of deleted topics above which some are purged: empty ones, and then the " +
+			"oldest of the principal that has the most. The active controller's value applies.",
 	},
 	{
 		Name: TrashRetention, Type: event.ConfigTypeLong, Default: "86400000", Rule: atLeast(0), NotInKafka: true,

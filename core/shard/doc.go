@@ -57,7 +57,7 @@
 //	     ISR check.
 //	H-17  A leader ends a transaction by itself only after it has stopped that transaction's writes, and the
 //	     coordinators have fenced it.
-//	H-21  Every partition of a copy has reached the leader epoch of its topic's creation and last promotion.
+//	H-18  Every partition of a copy has reached the leader epoch of its topic's creation and last promotion.
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

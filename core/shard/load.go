@@ -73,7 +73,7 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 			continue
 		}
 		p.traffic.update(s.now)
-		if p.deleted {
+		if p.deleted && !p.isFuture() {
 			load.Trash = append(load.Trash, event.PartitionLoad{TP: p.tp, Bytes: p.localBytes()})
 		}
 		if p.replica.Role() == replica.Follower { // The ISR check probes the disk only in a shard that leads.

@@ -64,7 +64,7 @@ func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) 
 // the clusters agree up to its truncation, and the other's later records have epochs from after the copy began.
 func lastSharedEpoch(a *event.Assignment) int32 {
 	if a.LeaderEpoch < a.Copy.MinEpoch {
-		invariant.Violated("H-21: %s has leader epoch %d, but its topic was copied or promoted in epoch %d",
+		invariant.Violated("H-18: %s has leader epoch %d, but its topic was copied or promoted in epoch %d",
 			a.TP, a.LeaderEpoch, a.Copy.MinEpoch)
 	}
 	if a.Copy.PromotedEpoch == 0 {

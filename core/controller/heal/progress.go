@@ -169,7 +169,7 @@ func (v *pass) waitForRepair(p *partition) {
 
 func (v *pass) waitForDiverged(p *partition, id event.NodeID) {
 	v.waitFor(WaitDiverged, id, 1, "%s stays on broker %d, whose replicas that are out of sync may have the only "+
-		"copy of some records: at least one has diverged from its leader. That broker's log names it", p, id)
+		"copy of some records: at least one has diverged from its leader. Run: highwater cluster reconcile", p, id)
 }
 
 // stallOf returns for how long broker id's replica of p has not advanced, or 0.

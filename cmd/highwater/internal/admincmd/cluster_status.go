@@ -52,6 +52,8 @@ scripts:
   remote-storage-failing        tiered storage cannot upload, delete or read objects
   directory-unused              a directory of log.dirs has no shard
   shard-damaged                 a shard cannot be recovered, and waits to be rebuilt
+  store-read-only               a write has failed, and the store reopens once its disk works
+  store-failed                  a write has failed, and the broker no longer reopens the store
   disk-stalled                  a disk has not completed a read or write for 10s
   mirror-failing                a mirror has failed to copy a partition for 5s
   mirror-stopped                a mirror has stopped copying a partition
