@@ -109,7 +109,8 @@ func (p *partition) updateInquiry(due event.Time) {
 // isLeftByMirror reports whether abortMirrored ends x.
 func (p *partition) isLeftByMirror(x producer.Open) bool {
 	isSame := func(other event.ProducerState) bool { return other.ID == x.Producer.ID }
-	return p.replica.Assignment().Mirror == event.Promoted && slices.ContainsFunc(openMirrored(p), isSame)
+	role := p.replica.Assignment().Mirror
+	return (role == event.Promoted || role == event.FailingBack) && slices.ContainsFunc(openMirrored(p), isSame)
 }
 
 // start queries the coordinators for those of the due partitions that have waited longest.

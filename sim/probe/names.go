@@ -397,7 +397,6 @@ var Names = []string{
 	"trash/undeleted-as",
 	"world/all-ended-at-once",
 	"world/all-replicas-corrupted",
-	"world/append-awaits-free-space",
 	"world/bad-disk-metadata-discarded",
 	"world/bad-disk-replaced",
 	"world/bad-disk-replaced-late",
