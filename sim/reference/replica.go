@@ -166,6 +166,9 @@ func (m *Model) onChange(_ *world.World, c ledger.Change) {
 	if prev.Log == nil || s.Epoch != prev.Epoch || s.Role != prev.Role {
 		s.epochStart, s.epochSince = s.End, m.now
 	}
+	if s.Log != prev.Log { // A leader that restarts its log at the end of remote storage begins its epoch there.
+		s.epochStart = s.End
+	}
 	r.states = append(r.states, s)
 	switch {
 	case !s.Known && !s.Damaged:
