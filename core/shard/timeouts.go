@@ -17,6 +17,9 @@ func (s *Shard) expireRequests(out *event.Buf) {
 	}
 	for w, due := s.produces.Pop(s.now); due; w, due = s.produces.Pop(s.now) {
 		out.Hit("shard/produce-timed-out")
+		if s.store.Full() && s.store.StalledSince() != event.Never {
+			out.Hit("shard/produce-timed-out-for-space")
+		}
 		s.expireProduce(w, out)
 	}
 }

@@ -16,6 +16,7 @@ var Exempt = map[string]string{
 	"world/retained-corruption-awaited":      "rare; the witness of a plan in sim/regress",
 	"world/volatile-proof-ignored":           "rare; the witness of a plan in sim/regress",
 	"shard/follower-read-overtaken":          "rare; the witness of a plan in sim/regress",
+	"shard/produce-timed-out-for-space":      "rare; the witness of a plan in sim/regress",
 	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
 	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",
 	"broker/hung-controller-resigns":         "rare; see TestCluster_AControllerWithAHungDiskResigns",

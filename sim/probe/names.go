@@ -218,6 +218,7 @@ var Names = []string{
 	"shard/produce-held",
 	"shard/produce-refused-full",
 	"shard/produce-timed-out",
+	"shard/produce-timed-out-for-space",
 	"shard/producer-expired",
 	"shard/producer-page-inherited",
 	"shard/producers-rebuilding",
