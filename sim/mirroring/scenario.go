@@ -177,9 +177,13 @@ func (s *scenario) replaceTransaction() {
 
 // copyAgain deletes the copy of s.changes, which has stopped, and waits for a new one.
 func (s *scenario) copyAgain(at place) {
+	stopped := s.target.Ledger().Image().TopicNamed(at.topic).ID
 	s.expect(property.MirrorProgress, func() string {
 		if s.checkpoint(at).State == mirror.Stopped {
 			s.deleteCopy(at.topic)
+		}
+		if t := s.target.topic(at.topic); t != nil && t.ID == stopped { // It may have all of the source's records.
+			return fmt.Sprintf("the stopped copy of topic %s has not been deleted", at.topic)
 		}
 		return s.compareTopic(s.changes)
 	})
@@ -227,7 +231,8 @@ func (s *scenario) promote() {
 	offline.electKnown(0)
 	s.expect(property.MirrorProgress, func() string {
 		if s.currentState() != metadata.MirrorPromoted {
-			return fmt.Sprintf("mirror %s has not been promoted", scenarioName)
+			return fmt.Sprintf("mirror %s has not been promoted: %s", scenarioName,
+				s.target.mirror(scenarioName).Status.Waiting)
 		}
 		return ""
 	})
