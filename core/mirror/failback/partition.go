@@ -99,9 +99,6 @@ func (l *remoteLog) listOffset(timestamp int64) (int64, error) {
 		return 0, l.wrap(err)
 	}
 	result := reply.Partitions[0]
-	if timestamp == event.TimestampLatestTiered && result.Code == event.CodeUnknownServer { // There is no such offset.
-		return -1, nil
-	}
 	return result.Offset, l.wrap(errorOf(result.Code, ""))
 }
 

@@ -292,12 +292,17 @@ func decodeListOffsets(sent *event.ListOffsets, r *kmsg.ListOffsetsResponse) eve
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
 			i, asked := at[event.PartitionNamed{Name: t.Topic, Partition: p.Partition}]
-			if asked && (p.ErrorCode != 0 || p.Offset >= 0) {
+			if asked && (p.ErrorCode != 0 || p.Offset >= 0 || mayFindNothing(sent.Partitions[i].Timestamp)) {
 				reply.Partitions[i].Code, reply.Partitions[i].Offset = event.Code(p.ErrorCode), p.Offset
 			}
 		}
 	}
 	return reply
+}
+
+// mayFindNothing reports whether -1 is a valid result of a ListOffsets request for timestamp.
+func mayFindNothing(timestamp int64) bool {
+	return timestamp >= 0 || timestamp == event.TimestampLatestTiered
 }
 
 func decodeOffsets(r *kmsg.OffsetFetchResponse) event.Body {
