@@ -187,6 +187,9 @@ func (s *standby) failBack(a *actor) {
 	s.repeatCommand(a, planned, refused)
 	s.write(a)
 	a.await(func() bool { return injector.ended })
+	if _, found := planned[place{accountsTopic, 0}]; found && !refused[accountsTopic] {
+		checkAborted(a)
+	}
 	s.clients.finish(a)
 	a.await(func() bool { return a.target.LatestImage() != nil })
 	for _, at := range a.places(a.target) {

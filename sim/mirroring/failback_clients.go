@@ -171,6 +171,17 @@ func (c *runningClients) commitEnd(a *actor, at place) {
 	c.readerInDoubt = c.readerInDoubt || reply == nil || a.target.Ledger().Image().IsMirrored(at.topic)
 }
 
+// checkAborted verifies that the failback of accountsTopic has ended the transactions of idle producers
+// (failback-fenced). It must precede finish, because a refused commit ends a transaction too.
+func checkAborted(a *actor) {
+	a.retry(property.FailbackFenced, func() string {
+		if got := a.read(a.target, place{auditTopic, 0}); got == nil || got.stable < got.end {
+			return "a transaction is still open in the topic that is not mirrored"
+		}
+		return ""
+	})
+}
+
 // finish ends the clients after the failback. The idle producers try to commit.
 func (c *runningClients) finish(a *actor) {
 	c.stopped = true
@@ -197,9 +208,6 @@ func (c *runningClients) check(a *actor, at place, listed accepted) {
 		groups = append(groups, readerGroup)
 	}
 	a.retry(property.FailbackFenced, func() string {
-		if got := a.read(a.target, place{auditTopic, 0}); got == nil || got.stable < got.end {
-			return "a transaction is still open in the topic that is not mirrored"
-		}
 		for _, id := range groups {
 			if got := a.stableOffsets(a.target, id); got == nil || got[at].Offset > listed.Divergence {
 				return fmt.Sprintf("%s diverges at offset %d, but group %s has %+v", at, listed.Divergence, id, got[at])
