@@ -30,6 +30,7 @@ func (n *node) noteDamagedShard(index int) {
 	}
 	n.dirs.abandoned |= 1 << index
 	n.w.hit("world/bad-disk-shard-offline")
+	n.noteReplacement()
 	if !n.mayHalt() {
 		n.w.Failf(property.UnexpectedHalt, "the broker gave up shard %d, but only records are damaged", index)
 	}
@@ -61,6 +62,7 @@ func (n *node) giveUpOnlyCopies() {
 
 // restartAfterDamage restarts a broker that has halted because of its bad disk.
 func (n *node) restartAfterDamage() {
+	n.noteReplacement()
 	if n.broker.MetadataFault() != broker.MetadataDamaged {
 		n.replaceDisk()
 		return
@@ -81,6 +83,10 @@ func (n *node) replaceDisk() {
 	// The operator's earlier elections do not cover that loss.
 	n.w.electionsDue = true
 	clear(n.w.uncleanElected)
+}
+
+// noteReplacement must be called when the bad disk, or one of its stores, is going to be replaced.
+func (n *node) noteReplacement() {
 	if n.w.phase == phaseRejoin {
 		n.w.hit("world/bad-disk-replaced-late")
 	}
