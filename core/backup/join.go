@@ -26,7 +26,7 @@ func planBetween(a Archive, earlier *Plan, laterID string, req Request) (*Plan, 
 	if len(earlier.Backups) == 0 {
 		p.notef("no backup precedes that time, so the topics and configs are those of backup %s", laterID)
 	}
-	r := &rewind{archive: a, plan: p, ms: *req.UntilMs, laterMs: later.TimeMs, floors: map[*Log]Cut{}}
+	r := &rewind{archive: a, plan: p, before: earlier, ms: *req.UntilMs, laterMs: later.TimeMs, floors: map[*Log]Cut{}}
 	pairs, err := r.pairTopics(earlier.Snapshot, later, req.Selects)
 	if err != nil {
 		return nil, err
@@ -40,7 +40,10 @@ func planBetween(a Archive, earlier *Plan, laterID string, req Request) (*Plan, 
 		}
 		s.Topics = append(s.Topics, t)
 	}
-	s.Excluded = slices.DeleteFunc(s.Excluded, func(name string) bool { return s.Topic(name) != nil })
+	excluded := slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Excluded, earlier.Snapshot.Excluded))))
+	s.Excluded = slices.DeleteFunc(excluded, func(name string) bool {
+		return s.Topic(name) != nil || !req.Selects(name)
+	})
 	return p, r.cutLogs()
 }
 
@@ -65,7 +68,8 @@ func (r *rewind) pairTopics(earlier, later *Snapshot, selects func(string) bool)
 			pairs[t.Name] = pair
 			continue
 		}
-		existed, err := r.beginsAfter(t, earlier.TimeMs)
+		origin := r.before.originOf(predecessor.earlier)
+		existed, err := r.beginsAfter(t, origin.TimeMs)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +84,7 @@ func (r *rewind) pairTopics(earlier, later *Snapshot, selects func(string) bool)
 		}
 		r.plan.lack(omissionf(t.Name, AllPartitions, "for the other one, restore a whole backup",
 			"was created again between backups %s and %s, and the timestamps suggest that the %s topic existed then",
-			r.plan.Backups[1], r.plan.Backups[0], choice))
+			origin.ID, r.plan.Backups[0], choice))
 	}
 	return pairs, nil
 }
@@ -107,10 +111,14 @@ func (r *rewind) joinTopic(name string, pair topicPair, later *Snapshot) (*Topic
 	t.Name, t.Logs = name, slices.Clone(t.Logs)
 	switch {
 	case pair.later == nil:
-		r.plan.lack(omissionf(name, AllPartitions, remedyNone, "is not in backup %s, so it is taken from backup %s "+
-			"and lacks any records that were written after that", r.plan.Backups[0], r.plan.Backups[1]))
+		remedy := remedyNone
+		if later.mayOmit(name) {
+			remedy = "if a later backup has it, name that with --backup"
+		}
+		r.plan.lack(omissionf(name, AllPartitions, remedy, "is not in backup %s, so it is taken from backup %s "+
+			"and lacks any records that were written after that", r.plan.Backups[0], r.before.originOf(t).ID))
 	case pair.earlier != nil && t.IsRestored():
-		r.plan.revertConfigs(t, pair.earlier)
+		r.plan.revertConfigs(t, pair.earlier, r.before.originOf(t).ID)
 	}
 	for i, next := range t.Logs {
 		j := &junction{rewind: r, topic: t, partition: int32(i), earlier: &Log{}, later: next}
@@ -143,6 +151,8 @@ type junction struct {
 	earlier, later *Log
 }
 
+func (j *junction) earlierID() string { return j.rewind.before.originOf(j.topic).ID }
+
 func (j *junction) lackf(remedy, format string, args ...any) {
 	j.rewind.plan.lack(omissionf(j.topic.Name, j.partition, remedy, format, args...))
 }
@@ -158,7 +168,7 @@ func (j *junction) join() (*Log, error) {
 	if rewritten {
 		j.lackf("if that happened first, restore the second one whole",
 			"was truncated or rewritten between backups %s and %s, and is taken from the first",
-			plan.Backups[1], plan.Backups[0])
+			j.earlierID(), plan.Backups[0])
 		return l, nil
 	}
 	if later.Start > earlier.Next {
@@ -174,7 +184,7 @@ func (j *junction) join() (*Log, error) {
 	if later.Start > l.Start {
 		l.regained = true
 		plan.notef("%s-%d starts at offset %d as in backup %s, although the offsets below %d are gone in backup %s",
-			j.topic.Name, j.partition, l.Start, plan.Backups[1], later.Start, plan.Backups[0])
+			j.topic.Name, j.partition, l.Start, j.earlierID(), later.Start, plan.Backups[0])
 	}
 	l.Cut = later.Cut
 	return l, j.joinChunks(l)

@@ -1,11 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -47,6 +49,9 @@ type Plan struct {
 	// Backups has the IDs of the backups that it comes from. The first is the newest.
 	Backups []string
 	Notes   []string // for the operator
+
+	// origins has the backup of each topic that addOmitted has added, by topic ID. It is never iterated.
+	origins map[event.UUID]Header
 }
 
 func (p *Plan) notef(format string, args ...any) {
@@ -208,16 +213,28 @@ func planUntil(a Archive, before, after []Header, req Request) (*Plan, error) {
 		if !errors.Is(err, ErrDamaged) {
 			return nil, err
 		}
-		unreadable = append(unreadable, omissionf("", AllPartitions, "see highwater backup verify",
-			"may be only in backup %s, which is damaged", before[len(before)-1].ID))
+		unreadable = append(unreadable, damagedBackup(before[len(before)-1].ID))
+	}
+	later, err := selectFrom(a, after[0].ID, req.Selects)
+	if err != nil {
+		return nil, err
+	}
+	skipped, err := earlier.addOmitted(a, before, func(name string) bool {
+		return req.Selects(name) && !slices.Contains(later.Snapshot.Excluded, name)
+	})
+	if err != nil {
+		return nil, err
 	}
 	p, err := planBetween(a, earlier, after[0].ID, req)
 	if err != nil {
 		return nil, err
 	}
 
-	complete := slices.IndexFunc(after, func(h Header) bool { return !h.Partial && h.Cluster != "" })
-	if first := p.Snapshot; complete > 0 && len(first.Missing) > 0 {
+	complete, err := p.findComplete(a, after, req.Selects)
+	if err != nil {
+		return nil, err
+	}
+	if first := p.Snapshot; complete > 0 {
 		selects := req.Selects
 		req.Selects = func(name string) bool { return first.Topic(name) != nil || selects(name) && first.mayOmit(name) }
 		other, err := planBetween(a, earlier, after[complete].ID, req)
@@ -228,8 +245,84 @@ func planUntil(a Archive, before, after []Header, req Request) (*Plan, error) {
 			p = other
 		}
 	}
-	p.Snapshot.Missing = append(p.Snapshot.Missing, unreadable...)
+	p.Snapshot.Missing = slices.Concat(p.Snapshot.Missing, unreadable, skipped)
 	return p, nil
+}
+
+func damagedBackup(id string) Omission {
+	return omissionf("", AllPartitions, "see highwater backup verify", "may be only in backup %s, which is damaged", id)
+}
+
+// addOmitted adds the wanted topics that the last of headers has excluded or could not see, each from the newest backup
+// that has it. p is the plan for that last backup. The result lists the damaged backups that might have had one.
+func (p *Plan) addOmitted(a Archive, headers []Header, wants func(string) bool) (unreadable []Omission, _ error) {
+	// Every backup since headers[i] has left out the named topics. If hidden is set, it may have left out any other.
+	names := slices.DeleteFunc(slices.Clone(p.Snapshot.Excluded), func(name string) bool { return !wants(name) })
+	hidden := p.Snapshot.Lacks("", AllPartitions)
+	for i := len(headers) - 2; i >= 0 && (hidden || len(names) > 0); i-- {
+		older, err := planWhole(a, headers[:i+1], func(name string) bool {
+			omitted := hidden && wants(name) || slices.Contains(names, name)
+			return omitted && name != "" && p.Snapshot.Topic(name) == nil
+		})
+		if errors.Is(err, ErrDamaged) {
+			unreadable = append(unreadable, damagedBackup(headers[i].ID))
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		p.addTopics(older)
+
+		whole, err := a.Load(headers[i].ID)
+		if err != nil {
+			return nil, err
+		}
+		if !whole.Lacks("", AllPartitions) {
+			hidden = false
+			names = older.Snapshot.Excluded
+		}
+	}
+	return unreadable, nil
+}
+
+// addTopics adds the topics of an older plan, except those that p has under another name.
+func (p *Plan) addTopics(older *Plan) {
+	for _, t := range older.Snapshot.Topics {
+		if p.Snapshot.topicWithID(t.ID, t.Name) != nil {
+			continue
+		}
+		p.Snapshot.Topics = append(p.Snapshot.Topics, t)
+		slices.SortFunc(p.Snapshot.Topics, func(a, b *Topic) int { return cmp.Compare(a.Name, b.Name) })
+		put(&p.origins, t.ID, older.originOf(t))
+		for _, id := range older.Backups {
+			if !slices.Contains(p.Backups, id) {
+				p.Backups = append(p.Backups, id)
+			}
+		}
+	}
+}
+
+// originOf returns the ID and time of the newest backup from which p has t.
+func (p *Plan) originOf(t *Topic) Header {
+	return cmp.Or(p.origins[t.ID], Header{ID: p.Backups[0], TimeMs: p.Snapshot.TimeMs})
+}
+
+// findComplete returns the index of the first backup that lacks nothing selected and excludes no topic of p. It returns
+// -1 if there is none, or if p lacks nothing.
+func (p *Plan) findComplete(a Archive, headers []Header, selects func(string) bool) (int, error) {
+	isPlanned := func(name string) bool { return p.Snapshot.Topic(name) != nil }
+	for i := 0; i < len(headers) && len(p.Snapshot.Missing) > 0; i++ {
+		if headers[i].Cluster == "" {
+			continue
+		}
+		other, err := selectFrom(a, headers[i].ID, selects)
+		if err != nil && !errors.Is(err, ErrDamaged) {
+			return -1, err
+		}
+		if err == nil && len(other.Snapshot.Missing) == 0 && !slices.ContainsFunc(other.Snapshot.Excluded, isPlanned) {
+			return i, nil
+		}
+	}
+	return -1, nil
 }
 
 // improves reports whether s has every topic of other, and lacks only some of what that lacks.

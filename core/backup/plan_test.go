@@ -32,6 +32,13 @@ func (s *script) save(ms int64) *Snapshot {
 
 func (s *script) saveFull(ms int64) *Snapshot { return s.saveFrom(&Snapshot{}, ms) }
 
+func (s *script) saveWithout(topic string, ms int64) {
+	previous := s.exclude
+	s.exclude = func(name string) bool { return name == topic }
+	s.save(ms)
+	s.exclude = previous
+}
+
 func (s *script) saveFrom(base *Snapshot, ms int64) *Snapshot {
 	s.wallMs = ms
 	s.saved[fmt.Sprint(ms)], _ = json.Marshal(s.backUp(base))
@@ -151,6 +158,26 @@ func TestUntil_BetweenTwoBackups(t *testing.T) {
 			s.save(190)
 			s.change = nil
 		}, "[0 1 2]", ""},
+		"excluded later": {[]int64{120}, func(s *script) { s.saveWithout(output, 190) }, "[0 1 2]", ""},
+		"excluded, and records deleted": {[]int64{120}, func(s *script) {
+			s.saveWithout(output, 130)
+			s.starts[output] = 2
+		}, "[0 1 2]", ""},
+		"excluded twice, and deleted": {nil, func(s *script) {
+			s.saveWithout(output, 130)
+			s.saveWithout(output, 140)
+			s.topics = s.topics[:3]
+		}, "[0 1]", "taken from backup 100"},
+		"excluded, and created again": {nil, func(s *script) {
+			s.saveWithout(output, 130)
+			s.recreate(output)
+		}, "[0 1]", "between backups 100 and 200"},
+		"hidden, and deleted": {nil, func(s *script) {
+			s.topics = s.topics[:3]
+			partial := s.save(130)
+			partial.Missing = []Omission{{Partition: AllPartitions}}
+			s.saved["130"], _ = json.Marshal(partial)
+		}, "[0 1]", "taken from backup 100"},
 		"damaged backup": {[]int64{120}, func(s *script) {
 			s.save(130)
 			s.save(190)
@@ -167,6 +194,23 @@ func TestUntil_BetweenTwoBackups(t *testing.T) {
 				save(s, 200)
 				s.want(s.until(150, c.missing), "[] "+c.want+" -1")
 			})
+		}
+	}
+}
+
+func TestUntil_NamesTheTopicsThatStayExcluded(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		s := newScript(t)
+		if !deleted {
+			s.save(50)
+		}
+		s.saveWithout(output, 100)
+		if deleted {
+			s.topics = s.topics[:3]
+		}
+		s.saveWithout(output, 200)
+		if got := s.until(150, "").Excluded; !slices.Equal(got, []string{output}) {
+			t.Errorf("deleted=%t: the excluded topics are %v, want %s", deleted, got, output)
 		}
 	}
 }

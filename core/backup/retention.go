@@ -46,7 +46,7 @@ func (t *Topic) RetentionLimit() (bytes int64, raised bool) {
 
 // revertConfigs gives t the configs of an earlier backup. It is unknown whether a change preceded the restored time, so
 // a limit that was raised stays raised: the old one could delete or refuse records.
-func (p *Plan) revertConfigs(t, earlier *Topic) {
+func (p *Plan) revertConfigs(t, earlier *Topic, earlierID string) {
 	if earlier.Configs == nil { // That backup could not read them.
 		return
 	}
@@ -69,7 +69,7 @@ func (p *Plan) revertConfigs(t, earlier *Topic) {
 			t.Configs[key] = after
 		}
 		p.notef("topic %s has %s=%q in backup %s and %q in backup %s; the restore chooses %q",
-			t.Name, key, before, p.Backups[1], after, p.Backups[0], t.config(key))
+			t.Name, key, before, earlierID, after, p.Backups[0], t.config(key))
 	}
 	for _, policy := range []string{"compact", "delete"} {
 		if earlier.hasPolicy(policy) && !later.hasPolicy(policy) {

@@ -24,6 +24,7 @@ const (
 type rewind struct {
 	archive Archive
 	plan    *Plan
+	before  *Plan // of the backups before ms
 	ms      int64
 	laterMs int64        // the time of the backup after ms
 	floors  map[*Log]Cut // of the backup before ms; never iterated
