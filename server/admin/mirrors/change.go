@@ -304,19 +304,17 @@ func (o *openTransactions) addTo(s *Status) {
 	}
 }
 
-// FencedTopics returns the topics that a failback with the named mirror has made read-only, and not truncated.
-func (c Client) FencedTopics(ctx context.Context, name string) ([]string, error) {
+// FencedTopics returns the topics that failbacks have made read-only and not truncated, by the names of their mirrors.
+func (c Client) FencedTopics(ctx context.Context) (map[string][]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	reply, err := admin.Call[*event.ListFencesReply](ctx, c.Kafka, &event.ListFences{})
 	if err != nil {
-		return nil, fmt.Errorf("list the topics of failback %q: %w", name, err)
+		return nil, fmt.Errorf("list the topics of unfinished failbacks: %w", err)
 	}
-	topics := []string{}
+	topics := map[string][]string{}
 	for _, t := range reply.Topics {
-		if t.Fence.Mirror == name {
-			topics = append(topics, t.Name)
-		}
+		topics[t.Fence.Mirror] = append(topics[t.Fence.Mirror], t.Name)
 	}
 	return topics, nil
 }

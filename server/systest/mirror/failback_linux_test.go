@@ -95,6 +95,8 @@ func TestFailback_AsksOnATerminal(t *testing.T) {
 	}
 	wantText(t, east.run(10, "cluster", "status"), "orders (mirror back)")
 	wantText(t, east.run(10, "mirror", "status", "back"), "is unfinished", "--cancel")
+	wantText(t, east.run(10, "mirror", "promote", "back"), "is unfinished", "--cancel")
+	wantText(t, east.run(1, "mirror", "failback", "bak", "--cancel"), `["back"]`)
 	wantText(t, east.run(0, "mirror", "failback", "back", "--cancel"), "1 topic(s) writable")
 
 	// A producer that writes only after the answer is noticed within the quiet period.

@@ -274,6 +274,11 @@ A promotion cannot be undone.`,
 	}
 	o.AddDryRunFlag(cmd, "show where each copy ends now, and how many records it is known to lack")
 	return o.command(cmd, func(c mirrors.Client, name string) (err error) {
+		if !force { // Waiting does not finish a failback.
+			if err := checkNoFences(cmd, c, name); err != nil {
+				return err
+			}
+		}
 		if o.IsDryRun() {
 			return o.previewPromotion(cmd, c, name, topic, force)
 		}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -96,9 +98,14 @@ A selected topic that the source lacks keeps its records. The others fail back, 
 }
 
 func (o *mirrorOptions) cancelFailback(cmd *cobra.Command, c mirrors.Client, name string) error {
-	topics, err := c.FencedTopics(cmd.Context(), name)
+	fenced, err := c.FencedTopics(cmd.Context())
 	if err != nil {
 		return err
+	}
+	topics := append([]string{}, fenced[name]...)
+	if len(topics) == 0 && len(fenced) > 0 {
+		return fmt.Errorf("failback %q has no read-only topics: the unfinished failbacks are %q",
+			name, slices.Sorted(maps.Keys(fenced)))
 	}
 	if err := c.Do(cmd.Context(), name, &event.RemoveFences{Mirror: name, ValidateOnly: o.IsDryRun()}); err != nil {
 		return err
@@ -111,7 +118,8 @@ func (o *mirrorOptions) cancelFailback(cmd *cobra.Command, c mirrors.Client, nam
 
 // checkNoFences returns a finding if a failback with the named mirror has left topics read-only.
 func checkNoFences(cmd *cobra.Command, c mirrors.Client, name string) error {
-	topics, err := c.FencedTopics(cmd.Context(), name)
+	fenced, err := c.FencedTopics(cmd.Context())
+	topics := fenced[name]
 	if err != nil || len(topics) == 0 {
 		return err
 	}
