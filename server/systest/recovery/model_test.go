@@ -82,7 +82,6 @@ type topic struct {
 // bounds describe a partition's log.
 type bounds struct {
 	start, stable, end int64
-	future             int64 // the offset of the first record with a future timestamp, or -1
 }
 
 func newTopic() *topic { return &topic{records: map[*record]int64{}, progress: map[position]int64{}} }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -154,14 +156,12 @@ func (m *machine) readState(s *site) *state {
 func (m *machine) readConfigs(s *site) map[string]string {
 	got := map[string]string{}
 	m.retry("read the configs", func(ctx context.Context) error {
-		group, groupErr := s.readConfig(ctx, kmsg.ConfigResourceTypeGroupConfig, shareGroup, groupConfig)
-		cluster, err := s.readConfig(ctx, kmsg.ConfigResourceTypeBroker, "", defaultConfig)
-		for key, value := range map[string]string{groupConfig: group, defaultConfig: cluster} {
-			if value != "" {
-				got[key] = value
-			}
+		values, err := s.readSettings(ctx, setting{kmsg.ConfigResourceTypeGroupConfig, shareGroup, groupConfig},
+			setting{kmsg.ConfigResourceTypeBroker, "", defaultConfig})
+		for at, value := range values {
+			got[at.key] = value
 		}
-		return cmp.Or(groupErr, err)
+		return err
 	})
 	return got
 }
@@ -174,43 +174,56 @@ func (m *machine) readTopics(s *site, names ...string) (topics map[string]*topic
 			return err
 		}
 		topics = map[string]*topic{}
+		var settings []setting
+		byLeader := map[int32][]*partitionLog{}
 		for _, name := range names {
-			if _, found := listed[name]; found {
-				topics[name] = newTopic()
+			t, found := listed[name]
+			if !found {
+				continue
+			}
+			topics[name] = newTopic()
+			settings = append(settings, setting{kmsg.ConfigResourceTypeTopic, name, topicConfig})
+			for _, p := range t.Partitions {
+				log := &partitionLog{topic: name, id: t.TopicID, partition: p.Partition}
+				byLeader[p.Leader] = append(byLeader[p.Leader], log)
 			}
 		}
 		if err := s.readProgress(ctx, topics); err != nil {
 			return err
 		}
-		for name, t := range topics {
-			t.config, err = s.readConfig(ctx, kmsg.ConfigResourceTypeTopic, name, topicConfig)
-			for _, p := range listed[name].Partitions {
-				err = cmp.Or(err, m.readPartition(ctx, s.client.Broker(int(p.Leader)), listed[name], p.Partition, t))
+		for leader, logs := range byLeader {
+			if err := fetchLogs(ctx, s.client.Broker(int(leader)), logs); err != nil {
+				return err
 			}
-			if err != nil {
-				return fmt.Errorf("topic %s: %w", name, err)
+			for _, log := range logs {
+				m.addLog(topics[log.topic], log)
 			}
 		}
-		return nil
+		values, err := s.readSettings(ctx, settings...)
+		for at, value := range values {
+			topics[at.name].config = value
+		}
+		return err
 	})
 	return topics
 }
 
-// readPartition adds a partition to t. It interprets the markers itself, because a read_committed consumer would not
-// see what follows an open transaction.
-func (m *machine) readPartition(
-	ctx context.Context, leader *kgo.Broker, listed kmsg.MetadataResponseTopic, partition int32, t *topic,
-) error {
-	log, fetched, err := fetchLog(ctx, leader, listed, partition)
-	if err != nil {
-		return err
-	}
+// partitionLog is a partition with all its records and markers.
+type partitionLog struct {
+	topic     string
+	id        [16]byte
+	partition int32
+	bounds    bounds
+	records   []*kgo.Record
+	next      int64 // the offset to fetch
+}
+
+// addLog adds a partition to t. It interprets the markers itself, because a read_committed consumer would not see what
+// follows an open transaction.
+func (m *machine) addLog(t *topic, log *partitionLog) {
 	var committed []*kgo.Record
 	open := map[int64][]*kgo.Record{}
-	for _, r := range fetched {
-		if log.future < 0 && time.Until(r.Timestamp) > time.Minute {
-			log.future = r.Offset
-		}
+	for _, r := range log.records {
 		switch {
 		case r.Attrs.IsControl():
 			if kmsg.ControlRecordKeyType(r.Key[3]) == kmsg.ControlRecordKeyTypeCommit {
@@ -225,60 +238,92 @@ func (m *machine) readPartition(
 	}
 	for _, got := range committed {
 		r := m.records[string(got.Value)]
-		if r == nil || t.has(r) || r.partition != partition || r.key != string(got.Key) ||
+		if r == nil || t.has(r) || r.partition != log.partition || r.key != string(got.Key) ||
 			r.sent.Add(r.skew).UnixMilli() != got.Timestamp.UnixMilli() {
 			m.abandon(recordsGenuine, "%s-%d@%d is a duplicate, or differs from what was sent: %q",
-				*listed.Topic, partition, got.Offset, got.Value)
+				log.topic, log.partition, got.Offset, got.Value)
 		}
 		t.records[r] = got.Offset
 	}
-	t.logs[partition] = log
+	t.logs[log.partition] = log.bounds
+}
+
+// listStarts sets the start offsets of the logs of one leader.
+func listStarts(ctx context.Context, leader *kgo.Broker, logs []*partitionLog) error {
+	request := kmsg.NewPtrListOffsetsRequest()
+	for i, log := range logs {
+		if i == 0 || logs[i-1].topic != log.topic {
+			request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: log.topic})
+		}
+		t := &request.Topics[len(request.Topics)-1]
+		t.Partitions = append(t.Partitions,
+			kmsg.ListOffsetsRequestTopicPartition{Partition: log.partition, CurrentLeaderEpoch: -1, Timestamp: -2})
+	}
+	response, err := request.RequestWith(ctx, leader)
+	if err != nil {
+		return err
+	}
+	for _, t := range response.Topics {
+		for _, p := range t.Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, err)
+			}
+			matches := func(log *partitionLog) bool { return log.topic == t.Topic && log.partition == p.Partition }
+			log := logs[slices.IndexFunc(logs, matches)]
+			log.bounds.start, log.next = p.Offset, p.Offset
+		}
+	}
 	return nil
 }
 
-// fetchLog returns all records and markers of a partition.
-func fetchLog(
-	ctx context.Context, leader *kgo.Broker, t kmsg.MetadataResponseTopic, partition int32,
-) (log bounds, records []*kgo.Record, _ error) {
-	earliest := kmsg.NewPtrListOffsetsRequest()
-	earliest.Topics = []kmsg.ListOffsetsRequestTopic{{
-		Topic: *t.Topic,
-		Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{Partition: partition, CurrentLeaderEpoch: -1, Timestamp: -2},
-		},
-	}}
-	listed, err := earliest.RequestWith(ctx, leader)
-	if err != nil {
-		return log, nil, err
+// fetchLogs reads the logs of one leader. They share their requests, which cost more than the few records do.
+func fetchLogs(ctx context.Context, leader *kgo.Broker, logs []*partitionLog) error {
+	if err := listStarts(ctx, leader, logs); err != nil {
+		return err
 	}
-	start := listed.Topics[0].Partitions[0]
-	if err := kerr.ErrorForCode(start.ErrorCode); err != nil {
-		return log, nil, err
-	}
-
-	asked := kmsg.NewFetchRequestTopicPartition()
-	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, start.Offset, 1<<20
-	for {
-		fetch := kmsg.NewPtrFetchRequest()
-		fetch.Topics = []kmsg.FetchRequestTopic{
-			{TopicID: t.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{asked}},
-		}
-		response, err := fetch.RequestWith(ctx, leader)
+	for unread := slices.Clone(logs); len(unread) > 0; {
+		response, err := newFetch(unread).RequestWith(ctx, leader)
 		if err != nil {
-			return log, nil, err
+			return err
 		}
-		got, next := kgo.ProcessFetchPartition(
-			kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: asked.FetchOffset},
-			&response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-		records = append(records, got.Records...)
-		if got.Err != nil || next >= got.HighWatermark {
-			return bounds{start.Offset, got.LastStableOffset, got.HighWatermark, -1}, records, got.Err
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				matches := func(log *partitionLog) bool { return log.id == t.TopicID && log.partition == p.Partition }
+				log := unread[slices.IndexFunc(unread, matches)]
+				if err := log.add(&p); err != nil {
+					return fmt.Errorf("%s-%d@%d: %w", log.topic, log.partition, log.next, err)
+				}
+				if log.next >= log.bounds.end {
+					unread = slices.DeleteFunc(unread, matches)
+				}
+			}
 		}
-		if next == asked.FetchOffset {
-			return log, nil, fmt.Errorf("partition %d returns nothing at offset %d", partition, next)
-		}
-		asked.FetchOffset = next
 	}
+	return nil
+}
+
+func newFetch(logs []*partitionLog) *kmsg.FetchRequest {
+	request := kmsg.NewPtrFetchRequest()
+	for i, log := range logs {
+		if i == 0 || logs[i-1].topic != log.topic {
+			request.Topics = append(request.Topics, kmsg.FetchRequestTopic{TopicID: log.id})
+		}
+		t, p := &request.Topics[len(request.Topics)-1], kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = log.partition, log.next, 1<<20
+		t.Partitions = append(t.Partitions, p)
+	}
+	return request
+}
+
+func (log *partitionLog) add(fetched *kmsg.FetchResponseTopicPartition) error {
+	options := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: log.next}
+	got, next := kgo.ProcessFetchPartition(options, fetched, kgo.DefaultDecompressor(), nil)
+	if got.Err == nil && next == log.next && next < got.HighWatermark {
+		return errors.New("the leader returns nothing")
+	}
+	log.records = append(log.records, got.Records...)
+	log.next, log.bounds.stable, log.bounds.end = next, got.LastStableOffset, got.HighWatermark
+	return got.Err
 }
 
 func (s *site) readProgress(ctx context.Context, topics map[string]*topic) error {
@@ -306,29 +351,40 @@ func (s *site) readProgress(ctx context.Context, topics map[string]*topic) error
 	return nil
 }
 
-// readConfig returns "" if the config has its built-in default.
-func (s *site) readConfig(ctx context.Context, kind kmsg.ConfigResourceType, name, key string) (string, error) {
+// setting identifies a config of a resource.
+type setting struct {
+	kind      kmsg.ConfigResourceType
+	name, key string
+}
+
+// readSettings returns the values on which all brokers agree. It leaves out those that have their built-in default.
+func (s *site) readSettings(ctx context.Context, settings ...setting) (agreed map[setting]string, _ error) {
 	request := kmsg.NewPtrDescribeConfigsRequest()
-	request.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kind, ResourceName: name, ConfigNames: []string{key}},
+	for _, at := range settings {
+		request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: at.kind, ResourceName: at.name, ConfigNames: []string{at.key},
+		})
 	}
-	var values []string
-	for _, broker := range s.running() {
+	for i, broker := range s.running() {
 		response, err := request.RequestWith(ctx, broker)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		described, value := response.Resources[0], ""
-		if len(described.Configs) > 0 && described.Configs[0].Source != kmsg.ConfigSourceDefaultConfig {
-			value = *described.Configs[0].Value
+		values := map[setting]string{}
+		for _, r := range response.Resources {
+			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+				return nil, fmt.Errorf("the configs of %q: %w", r.ResourceName, err)
+			}
+			if len(r.Configs) > 0 && r.Configs[0].Source != kmsg.ConfigSourceDefaultConfig {
+				values[setting{r.ResourceType, r.ResourceName, r.Configs[0].Name}] = *r.Configs[0].Value
+			}
 		}
-		values = append(values, value)
-		agreed := target.Expect(value == values[0], "the brokers disagree about %s: %q", key, values)
-		if err := cmp.Or(kerr.ErrorForCode(described.ErrorCode), agreed); err != nil {
-			return "", err
+		if i > 0 && !maps.Equal(values, agreed) {
+			return nil, fmt.Errorf("the brokers disagree about configs: %v and %v", agreed, values)
 		}
+		agreed = values
 	}
-	return values[0], nil
+	return agreed, nil
 }
 
 // setConfig sets a config in the primary, and waits until all brokers have it.
@@ -350,7 +406,9 @@ func (m *machine) setConfig(kind kmsg.ConfigResourceType, name, key, value strin
 
 func (m *machine) awaitConfig(s *site, kind kmsg.ConfigResourceType, name, key, value string) {
 	m.retry("see the new "+key, func(ctx context.Context) error {
-		got, err := s.readConfig(ctx, kind, name, key)
+		at := setting{kind, name, key}
+		values, err := s.readSettings(ctx, at)
+		got := values[at]
 		return cmp.Or(err, target.Expect(got == value, "it is %q in cluster %s, want %q", got, s.name, value))
 	})
 }
