@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 
 // Each seed is one sequence. rapid.Check would run them one at a time, and repeat cases between adjacent seeds.
 func TestSequences(t *testing.T) {
-	first, server, counts := testsize.Seed(t), startS3(t), newTally()
+	first, server, counts := firstSeed(t), startS3(t), newTally()
 	t.Cleanup(func() { counts.report(t) })
 	for i := range *sequences {
 		seed := int(first) + i
@@ -61,6 +61,14 @@ func TestSequences(t *testing.T) {
 			}).Example(seed)
 		})
 	}
+}
+
+// firstSeed is random only at the nightly size, because some sequences cost several times as much as others.
+func firstSeed(t *testing.T) uint64 {
+	if os.Getenv("TEST_SEED") == "" && !testsize.AtLeast(testsize.Nightly) {
+		return 1
+	}
+	return testsize.Seed(t)
 }
 
 // TestShrink minimizes the sequence of TestSequences whose seed is -rapid.seed.
