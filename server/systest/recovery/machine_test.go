@@ -176,6 +176,7 @@ func runSequence(t testing.TB, draws *rapid.T, server *s3.Server, counts *tally)
 	m.checkPrimary()
 	m.consume(arguments{})
 	m.backUp(arguments{})
+	m.destroyAll() // The restore must need only the location.
 	m.restoreCluster(arguments{})
 }
 
@@ -252,7 +253,8 @@ func (m *machine) log(format string, args ...any) {
 	m.trace = append(m.trace, fmt.Sprintf("%6.2fs ", time.Since(m.begun).Seconds())+fmt.Sprintf(format, args...))
 }
 
-func (m *machine) stop() {
+// destroyAll stops the clients and destroys the clusters.
+func (m *machine) destroyAll() {
 	for _, p := range m.allProducers() {
 		p.close()
 	}
@@ -260,6 +262,10 @@ func (m *machine) stop() {
 	for _, s := range m.sites {
 		s.destroy()
 	}
+}
+
+func (m *machine) stop() {
+	m.destroyAll()
 	if m.t.Failed() {
 		m.t.Logf("the sequence, on %d broker(s):\n%s", m.brokers, strings.Join(m.trace, "\n"))
 	}
