@@ -32,3 +32,20 @@ func TestFence_KeepsGroupsFromAdvancing(t *testing.T) {
 	h.is("advance without the fence", h.code(adminCommit("fenced", 6)), event.CodeNone)
 	h.is("share state without the fence", load(), event.CodeNone)
 }
+
+// The promoted cluster may get its first offset of a group only after the failback.
+func TestFence_LetsTheMirrorLowerARewoundOffset(t *testing.T) {
+	h := newHarness(t)
+	id := h.CreateTopic("fenced", 1)
+	isProtected := func() bool {
+		g := h.c.groups[string(adminCommit("fenced", 0).GroupID)]
+		return g.isAhead(h.c.runtime.Image().Topic(id), &event.PartitionOffset{Offset: 6})
+	}
+	h.is("commit", h.code(adminCommit("fenced", 13)), event.CodeNone)
+	h.Apply(&metadata.FenceRecord{Topic: id, Mirror: "m", Epoch: 1})
+	h.is("rewind", h.code(adminCommit("fenced", 8)), event.CodeNone)
+	h.Apply(&metadata.FenceRecord{Topic: id})
+	h.is("a rewound offset is protected", isProtected(), false)
+	h.is("advance", h.code(adminCommit("fenced", 9)), event.CodeNone)
+	h.is("later progress is protected", isProtected(), true)
+}

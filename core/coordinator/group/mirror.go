@@ -8,8 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// mirroredEpoch is the stored leader epoch of an offset that a mirror has copied. Clients see -1, because the epochs of
-// another cluster mean nothing here.
+// mirroredEpoch is the stored leader epoch of an offset that a mirror has copied or a failback has set. Clients see -1,
+// because the epochs of another cluster mean nothing here.
 const mirroredEpoch = math.MinInt32
 
 // commitMirrored stores the offsets that the named mirror has copied (ADR 0061).

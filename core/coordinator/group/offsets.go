@@ -49,6 +49,10 @@ func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer
 				code = groupCode
 			case g.violatesFence(topic, p, txn != nil):
 				code = event.CodePolicyViolation
+			case topic.IsFenced(): // This is no progress in the copy, so the failback's mirror may lower it.
+				rewound := *p
+				rewound.LeaderEpoch = mirroredEpoch
+				code = g.commit(topic, &rewound, expiresAt, txn)
 			default:
 				code = g.commit(topic, p, expiresAt, txn)
 			}

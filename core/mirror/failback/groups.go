@@ -189,14 +189,18 @@ func (x *examination) examineGroup(id string) error {
 				return fmt.Errorf("the offset of %s-%d is unavailable, so stop the group's application and let its "+
 					"transactions end: %w", t.Name, o.Partition, err)
 			}
-			to := p.Divergence
-			if offset, found := atSource[p]; found {
+			to := min(o.Offset, p.Divergence)
+			offset, found := atSource[p]
+			if found {
 				to = min(to, offset)
 			}
-			if o.Offset > to {
-				x.plan.Rewinds = append(x.plan.Rewinds, Rewind{
-					Group: id, Topic: t.Name, Partition: o.Partition, From: o.Offset, To: to, metadata: o.Metadata,
-				})
+			r := Rewind{
+				Group: id, Topic: t.Name, Partition: o.Partition, From: o.Offset, To: to, metadata: o.Metadata,
+			}
+			if to < o.Offset {
+				x.plan.Rewinds = append(x.plan.Rewinds, r)
+			} else if !found && to > 0 && x.request.SelectsGroup(id) {
+				x.plan.recommits = append(x.plan.recommits, r)
 			}
 		}
 	}
@@ -238,6 +242,15 @@ func (r *Rewind) apply(local Cluster) error {
 	default:
 		return errorOf(code, "")
 	}
+}
+
+// recommit commits an unchanged offset. A group that has members here keeps its own offsets, so that is no error.
+func (r *Rewind) recommit(local Cluster) error {
+	code, err := r.commit(local)
+	if err != nil || code == event.CodeUnknownMemberID {
+		return err
+	}
+	return errorOf(code, "")
 }
 
 func (r *Rewind) commit(local Cluster) (event.Code, error) {

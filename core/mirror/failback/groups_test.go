@@ -97,3 +97,28 @@ func TestExamineGroup_FailsWhileAnOffsetIsUnstable(t *testing.T) {
 		t.Errorf("got %v for a topic that does not fail back, want no error", err)
 	}
 }
+
+// offsetCluster has a group at this offset of partition t-0, or without an offset if it is -1.
+type offsetCluster int64
+
+func (c offsetCluster) Call(event.NodeID, event.Body) event.MirrorResult {
+	return event.MirrorResult{Reply: &event.OffsetFetchReply{Topics: []event.TopicOffsets{{
+		MetadataTopic: event.MetadataTopic{Name: "t"}, Partitions: []event.PartitionOffset{{Offset: int64(c)}},
+	}}}}
+}
+
+func TestExamineGroup_CommitsEveryOffsetThatTheSourceLacks(t *testing.T) {
+	for _, tc := range []struct {
+		local, source      offsetCluster
+		rewinds, recommits int
+	}{{8, -1, 1, 0}, {5, -1, 0, 1}, {4, 3, 1, 0}, {4, 4, 0, 0}} {
+		x := &examination{
+			request: &Request{Local: tc.local, Source: tc.source, SelectsGroup: func(string) bool { return true }},
+			topics:  map[string]*Topic{"t": {Partitions: []Partition{{Divergence: 5}}}},
+		}
+		err := x.examineGroup("g")
+		if err != nil || len(x.plan.Rewinds) != tc.rewinds || len(x.plan.recommits) != tc.recommits {
+			t.Errorf("%+v: got the plan %+v and the error %v", tc, x.plan, err)
+		}
+	}
+}

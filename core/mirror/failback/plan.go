@@ -42,6 +42,9 @@ type Plan struct {
 
 	mirror string
 	fenced bool // no client could change the topics while they were examined
+	// recommits are the unchanged offsets that the source lacks. The group may yet start below them there, and the
+	// mirror can lower only an offset that was committed under the fence.
+	recommits []Rewind
 }
 
 // Topic is a local topic that becomes a copy.
@@ -270,6 +273,11 @@ func (p *Plan) Apply(local Cluster) error {
 	for _, r := range p.Rewinds {
 		if err := r.apply(local); err != nil {
 			return fmt.Errorf("cannot rewind group %s in %s-%d: %w", r.Group, r.Topic, r.Partition, err)
+		}
+	}
+	for _, r := range p.recommits {
+		if err := r.recommit(local); err != nil {
+			return fmt.Errorf("cannot commit the offset of group %s in %s-%d: %w", r.Group, r.Topic, r.Partition, err)
 		}
 	}
 	for _, t := range p.Topics {
