@@ -187,7 +187,8 @@ func (h *repairHarness) checkUnrepairable(s *testTopic) {
 	h.t.Helper()
 	operator{h.t, h.Brokers[0]}.awaitStatus(fmt.Sprint("partitions-under-min-isr ", len(s.corruptions)),
 		fmt.Sprint("partitions-under-replicated ", len(s.corruptions)),
-		fmt.Sprint("partitions-unwritable ", len(s.corruptions)))
+		fmt.Sprint("partitions-unwritable ", len(s.corruptions)),
+		fmt.Sprint("replica-damaged ", members*len(s.corruptions)))
 	target.Within(h.t, timeout, func(ctx context.Context) error {
 		got, err := s.Scan(ctx, h.Brokers[0].Address)
 		for p, g := range got {
