@@ -51,17 +51,15 @@ func killNine(t *testing.T, loop, shards string) {
 	var group sync.WaitGroup
 	group.Go(func() { p.Run(producing) })
 	for round := range n {
-		// Every third kill comes right after the restart.
-		pause := 200*time.Millisecond + rand.N(600*time.Millisecond)
-		if round%3 == 2 {
-			pause = rand.N(60 * time.Millisecond)
-		}
+		// Every third kill comes right after the restart. The others come once writes have resumed.
 		before := p.Acked()
+		pause := rand.N(60 * time.Millisecond)
+		if round%3 != 2 {
+			target.Must(t, p.AwaitAck(ctx, 1))
+			pause = 200*time.Millisecond + rand.N(600*time.Millisecond)
+		}
 		time.Sleep(pause)
 		b.Kill(t)
-		if round%3 != 2 && p.Acked() == before {
-			t.Errorf("round %d: nothing was acknowledged in the %s before the kill", round, pause)
-		}
 		verify(t, b)
 		took := b.Start(t)
 		t.Logf("round %d: killed after %s with %d acknowledged (%d of them this round), up again in %s",
