@@ -36,6 +36,8 @@ func (c *Checkpoint) Remedy() string {
 		return "To continue without those records, use alter --skip-deleted. " + copyOrKeep
 	case event.StopCompacted:
 		return "To continue at the risk of keeping deleted keys, use alter --skip-compacted. " + copyOrKeep
+	case event.StopRecreated:
+		return "If the source topic was deleted by mistake, undelete it there, and the copy continues. " + copyOrKeep
 	case event.StopDiverged:
 		return "First save the records that only the copy has. " + copyOrKeep
 	case event.StopTooLarge:

@@ -37,9 +37,16 @@ func TestCheckCovers_AllowsOnlyNewAbortMarkers(t *testing.T) {
 	}
 }
 
+// noAutoCreated is a cluster in which an operator has created every topic.
+type noAutoCreated struct{}
+
+func (noAutoCreated) Call(event.NodeID, event.Body) event.MirrorResult {
+	return event.MirrorResult{Reply: &event.ListAutoCreatedTopicsReply{}}
+}
+
 func TestSelectTopics_ListsWhatTheSourceLacks(t *testing.T) {
 	x := &examination{
-		request: &Request{Selects: func(name string) bool { return name != "excluded" }},
+		request: &Request{Local: noAutoCreated{}, Selects: func(name string) bool { return name != "excluded" }},
 		local: &event.MetadataReply{Topics: []event.MetadataTopicReply{
 			{Name: "__consumer_offsets"}, {Name: "excluded"}, {Name: "purged"},
 		}},
