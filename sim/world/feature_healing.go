@@ -41,6 +41,9 @@ type healingFeature struct {
 	struckAt   event.Time      // of the last part of the fault
 	followedUp bool            // the part that waits for a move is over
 	healedAt   event.Time      // since when nothing has been left to heal; 0 if something is
+
+	noted    *metadata.Image                  // the last that noteReplacements has seen
+	replaced map[event.TP]*metadata.Partition // its result; never iterated
 }
 
 type healingStage uint8
@@ -76,6 +79,9 @@ func (f *healingFeature) configure(c *brokerSetup) {
 }
 
 func (f *healingFeature) afterEvent(w *World) {
+	if f.stage == healingActive {
+		f.noteReplacements(w.ledger.Image())
+	}
 	if f.stage == healingActive && !f.followedUp {
 		f.followUp(w)
 	}

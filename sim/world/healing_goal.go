@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -240,6 +241,25 @@ func (w *World) countRacks(nodes []event.NodeID) (racks int) {
 	return racks
 }
 
+// noteReplacements remembers how each partition was placed when it had just left the first victim.
+func (f *healingFeature) noteReplacements(im *metadata.Image) {
+	if im == f.noted || len(f.victims) == 0 {
+		return
+	}
+	if f.noted == nil {
+		f.replaced = map[event.TP]*metadata.Partition{}
+	}
+	f.noted = im
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			hasLeft := !p.IsReassigning() && !slices.Contains(p.Replicas, event.NodeID(f.victims[0]))
+			if tp := t.TP(p.Number); hasLeft && f.replaced[tp] == nil {
+				f.replaced[tp] = p
+			}
+		}
+	}
+}
+
 // checkRacks checks the replacements of a single lost broker, which the controller chose in an undisturbed cluster.
 func (f *healingFeature) checkRacks(w *World, im *metadata.Image) {
 	x, victim := w.plan.Header.Healing, event.NodeID(f.victims[0])
@@ -253,6 +273,7 @@ func (f *healingFeature) checkRacks(w *World, im *metadata.Image) {
 				!slices.Contains(old.Replicas, victim) {
 				continue
 			}
+			p = cmp.Or(f.replaced[t.TP(p.Number)], p) // A later move may have corrected the choice.
 			chosen := p.Replicas[slices.Index(old.Replicas, victim)]
 			for _, id := range f.spares(w, im, t, p) {
 				if w.sharingRack(p.Replicas, id, chosen) < w.sharingRack(p.Replicas, int(chosen), chosen) {
