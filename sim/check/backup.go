@@ -73,16 +73,16 @@ func checkBackup(w *world.World, h *backupHistory, b workload.Backup, earlier []
 			continue
 		}
 		req := backup.Request{Backup: whole.name, UntilMs: &ms, Selects: func(string) bool { return true }}
-		plan, err := backup.PlanRestore(archive, archive.headers(), req)
+		chosen, err := backup.PlanRestore(archive, archive.headers(), req)
 		if err != nil {
 			w.Fail(property.BackupContent, whole.name+": "+err.Error())
 			break
 		}
-		if plan.Backups[0] != whole.name { // It is the time of an earlier backup, which has been checked.
+		if chosen.Backups[0] != whole.name { // It is the time of an earlier backup, which has been checked.
 			continue
 		}
 		part := &restore{
-			w: w, history: h, backup: b, snapshot: plan.Snapshot, whole: whole,
+			w: w, history: h, backup: b, snapshot: chosen.Snapshot, whole: whole,
 			name: fmt.Sprint(whole.name, " until ", ms),
 		}
 		part.check()

@@ -13,10 +13,10 @@ import (
 
 // storeWrites tracks the control files of one store in one incarnation.
 type storeWrites struct {
-	slots      []slotWrite // in flight
-	syncFs     event.IOID  // the latest file system sync
-	synced     bool        // it has completed, and no checkpoint has been published since
-	checkpoint event.File  // written since the last publication; zero if none
+	slots      []slotWrite  // in flight
+	syncs      []event.IOID // the file system syncs that have begun since the last publication; they may overlap
+	synced     bool         // one of them has completed
+	checkpoint event.File   // written since the last publication; zero if none
 	published  event.File
 	saved      store.HardState
 }
@@ -39,14 +39,15 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 		if len(s.slots) > 0 {
 			s.slots = slices.DeleteFunc(s.slots, func(w slotWrite) bool { return w.io == ev.IO })
 		}
-		s.synced = s.synced || ev.IO == s.syncFs && ev.Status == event.StatusOK
+		s.synced = s.synced || slices.Contains(s.syncs, ev.IO) && ev.Status == event.StatusOK
 	}
 	for i := range effects {
 		switch e := &effects[i]; {
 		case e.Op == event.OpHalt:
 			m.node.stopped = e.Halt == event.HaltClean
 		case e.Op == event.OpSyncFs:
-			m.writesOf(ev.To).syncFs = e.IO
+			s := m.writesOf(ev.To)
+			s.syncs = append(s.syncs, e.IO)
 		case e.Op != event.OpWriteFile:
 		case e.File.Kind == event.FileCheckpoint:
 			s := m.writesOf(ev.To)
@@ -77,6 +78,7 @@ func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 			"publishes %s before it is durable", s.checkpoint.Path())
 	}
 	s.published, s.checkpoint, s.synced = s.checkpoint, event.File{}, false
+	s.syncs = nil
 }
 
 // diskFaultSinceBoot returns the scope of a fault that may have undone a write of the current process.

@@ -12,7 +12,7 @@ import (
 )
 
 // Broker 0 leaves the ISR while broker 1 has corruption at offsets [5, 10).
-func TestMoveOrUncleanElection_WaivesOnlyLastIntactCopy(t *testing.T) {
+func TestUncleanElection_WaivesOnlyLastIntactCopy(t *testing.T) {
 	tp, replicas := event.TP{Topic: event.UUID{2}}, []event.NodeID{0, 1, 2}
 	image := func(isr []event.NodeID, shard uint8) *metadata.Image {
 		return controller.Draft(metadata.New(event.UUID{1}), []metadata.Record{
@@ -36,7 +36,7 @@ func TestMoveOrUncleanElection_WaivesOnlyLastIntactCopy(t *testing.T) {
 		repaired, want bool
 		elected        event.NodeID // uncleanly, if not 0
 	}{
-		{name: "last intact copy", shard: 1, other: offsetRange{5, 10}, want: true},
+		{name: "a move of the last intact copy is not excused", shard: 1, other: offsetRange{5, 10}},
 		{name: "no move", other: offsetRange{5, 10}},
 		{name: "intact on broker 2", shard: 1, other: offsetRange{10, 15}},
 		{name: "repaired on broker 2", shard: 1, other: offsetRange{5, 10}, repaired: true},
