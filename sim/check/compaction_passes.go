@@ -130,14 +130,14 @@ func readSegment(w *world.World, r *ledger.Replica, g *log.Segment) []byte {
 
 // omitsOnlyDeleted reports whether g can be the first segment without its batches below the log start offset. It must
 // have every later batch as it was appended, unless an earlier pass has compacted them.
-func (last *cleanedReplica) omitsOnlyDeleted(r *ledger.Replica, g *log.Segment) bool {
-	if len(last.segments) == 0 {
+func (c *cleanedReplica) omitsOnlyDeleted(r *ledger.Replica, g *log.Segment) bool {
+	if len(c.segments) == 0 {
 		return false
 	}
-	old := &last.segments[0]
+	old := &c.segments[0]
 	appended, _ := r.Path.Below(g.End).From(g.Base).Measure()
 	return old.Base < g.Base && g.Base <= r.Start && g.End == old.End &&
-		(g.Size == appended || g.Base < last.state.Rewritten && g.Size < old.Size)
+		(g.Size == appended || g.Base < c.state.Rewritten && g.Size < old.Size)
 }
 
 // checkReplacement checks the new segment g.
