@@ -142,8 +142,26 @@ func (c *runningClients) commitOne(a *actor) {
 	}
 }
 
+// forgetExpired forgets the acknowledged records of a topic that retention has deleted before its truncation. The
+// failback does not discard those.
+func (c *runningClients) forgetExpired(a *actor, topic event.UUID) {
+	t := a.target.Ledger().Image().Topic(topic)
+	if t == nil || !t.IsFenced() {
+		return
+	}
+	for number := range t.Count() {
+		at := place{t.Name, number}
+		if own, _ := a.target.committed(at); c.acknowledged[at] <= own.Visible {
+			delete(c.acknowledged, at)
+		}
+	}
+}
+
 // interfere runs just before the command sends req.
 func (c *runningClients) interfere(a *actor, req event.Body) {
+	if truncation, ok := req.(*event.FailBack); ok && !truncation.ValidateOnly {
+		c.forgetExpired(a, truncation.Topic)
+	}
 	accounts, at := a.target.Ledger().Image().TopicNamed(accountsTopic), place{accountsTopic, 0}
 	switch req := req.(type) {
 	case *event.FenceTopic:

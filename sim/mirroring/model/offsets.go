@@ -100,7 +100,8 @@ func (c *offsetChecker) onCall(p *coordinators.Partition, key callKey, body even
 	}
 	for i := range after.Offsets {
 		if o := &after.Offsets[i]; !slices.Contains(before, *o) {
-			c.local[identify(id, o)] = true
+			// A commit under the fence of a failback cannot be progress in the copy.
+			c.local[identify(id, o)] = !p.Image().TopicNamed(o.Topic).IsFenced()
 		}
 	}
 }
