@@ -283,6 +283,8 @@ func (m *machine) failBack(a arguments) bool {
 func (m *machine) runFailback(a arguments, old *site, definition string) (plans []failbackPlan) {
 	// A forgotten producer wakes up at about the time when the command stops watching for one.
 	wrote := false
+	// The cleaner changes a log too. One pass can follow the last write, and move the point of divergence.
+	mayCompact := true
 	forgotten := func(running context.Context) {
 		target.Sleep(running, quietPeriod+time.Duration(a.Percent)*time.Millisecond)
 		for pause := time.Millisecond; a.Busy && target.Sleep(running, pause); pause *= 2 {
@@ -303,7 +305,10 @@ func (m *machine) runFailback(a arguments, old *site, definition string) (plans 
 		}
 		m.counts.add(failbackRefused)
 		if !wrote && len(plan.Refused)+len(plan.Unmatched) == 0 {
-			m.abandon(honestExit, "nothing was written, but %s", r)
+			if !mayCompact || !strings.Contains(r.Stderr, "was shown: "+compactedTopic+"-") {
+				m.abandon(honestExit, "nothing was written, but %s", r)
+			}
+			mayCompact = false
 		}
 		a.Busy, wrote = false, false
 		for _, name := range plan.Unmatched {
