@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/wire"
 )
 
@@ -38,13 +39,7 @@ type TopicNameRecord struct {
 }
 
 // DeleterID returns the value of Topic.Deleter for a principal: its FNV-1a hash. Unlike the name, it has a fixed size.
-func DeleterID(principal string) uint64 {
-	id := uint64(14695981039346656037)
-	for _, b := range []byte(principal) {
-		id = (id ^ uint64(b)) * 1099511628211
-	}
-	return id
-}
+func DeleterID(principal string) uint64 { return rand.Label(principal) }
 
 // TrashName returns the name of a topic while it is in the trash.
 func TrashName(name string, id event.UUID) string { return name + "@" + IDString(id) }

@@ -100,7 +100,7 @@ func (l *observerList) Saved(store event.Machine, state any) {
 }
 
 // futureFilter hides the changes to the future replicas of a shard, because the checkers know one replica of a
-// partition for each node. They judge the new copy when it replaces the old one.
+// partition for each node. They check the new copy when it replaces the old one.
 type futureFilter struct {
 	observerList
 	shard *shard.Shard

@@ -127,7 +127,7 @@ func (v *pass) allSteady(voters []Member) bool {
 }
 
 // describeVoterRacks adds a note if the quorum would not survive the loss of one rack, although three have nodes that
-// could vote. It does so whoever has chosen the voters, and also while healing is paused.
+// could vote. It does so also if an operator has chosen the voters, or healing is paused.
 func (v *pass) describeVoterRacks() {
 	voters := nodesOf(votersOf(v.Quorum.Members()))
 	if len(voters) < 3 || slices.ContainsFunc(voters, func(id event.NodeID) bool { return v.Image.Rack(id) == "" }) {

@@ -33,7 +33,7 @@ func TestNightly_Cutover(t *testing.T) {
 	t.Run("kafka", func(t *testing.T) {
 		t.Parallel()
 		c := newCutover(t, (*cutover).newKafkaSite)
-		c.judge("from Kafka", planned, c.moveTo(c.newStandby(), "mirror promote m"))
+		c.checkClients("from Kafka", planned, c.moveTo(c.newStandby(), "mirror promote m"))
 	})
 }
 
@@ -150,7 +150,7 @@ func (c *cutover) end(s *site) int64 {
 	return ends["in"][0].Offset
 }
 
-// mark starts the part of the output that judge examines.
+// mark starts the part of the output that checkClients examines.
 func (c *cutover) mark() {
 	for _, client := range c.clients {
 		client.skip = len(c.read(client.output))
@@ -182,28 +182,28 @@ func (c *cutover) moveTo(s *site, command string) []string {
 
 func (c *cutover) promoteTwice() {
 	first, second := c.active, c.newStandby()
-	c.judge("promotion", planned, c.moveTo(second, "mirror promote m"))
+	c.checkClients("promotion", planned, c.moveTo(second, "mirror promote m"))
 
 	c.await(func() error {
 		groups, err := first.admin.ListGroups(c.Context(), "Stable")
 		return cmp.Or(err, target.Expect(len(groups) == 0, "the groups %v still have members", groups))
 	})
 	first.Run(c, 0, "mirror failback back --yes --topics in|out --refresh 500ms --source "+second.Bootstrap())
-	c.judge("second promotion", planned, c.moveTo(first, "mirror promote back"))
+	c.checkClients("second promotion", planned, c.moveTo(first, "mirror promote back"))
 }
 
 func (c *cutover) force() {
 	standby := c.newStandby()
 	standby.Run(c, 0, "mirror pause m")
 	c.work()
-	c.judge("forced promotion", behind, c.moveTo(standby, "mirror promote m --force"))
+	c.checkClients("forced promotion", behind, c.moveTo(standby, "mirror promote m --force"))
 }
 
 func (c *cutover) restore() {
 	location := "file://" + c.TempDir()
 	c.active.Run(c, 0, "backup create --to "+location)
 	c.work()
-	c.judge("restore", behind, c.moveTo(c.newSite(), "backup restore --from "+location))
+	c.checkClients("restore", behind, c.moveTo(c.newSite(), "backup restore --from "+location))
 }
 
 func (c *cutover) undelete() {
@@ -212,7 +212,7 @@ func (c *cutover) undelete() {
 	target.Sleep(c.Context(), 10*time.Second)
 	c.active.Run(c, 0, "topic undelete in")
 	c.active.Run(c, 0, "topic undelete out")
-	c.judge("undelete", interrupted, c.feed(30))
+	c.checkClients("undelete", interrupted, c.feed(30))
 }
 
 // stored returns the committed values of the topic "out".
@@ -244,9 +244,10 @@ func reportsTheMove(text string) bool {
 	return strings.Contains(text, "KafkaConnectionError") || strings.Contains(text, "UNKNOWN_MEMBER_ID")
 }
 
-// judge prints what each client has done since the mark, and requires that it has continued and has missed nothing.
+// checkClients prints what each client has done since the mark, and requires that it has continued and has missed
+// nothing.
 // fed are the records that have been written since.
-func (c *cutover) judge(step string, kind recovery, fed []string) {
+func (c *cutover) checkClients(step string, kind recovery, fed []string) {
 	complete := kind != behind
 	_ = target.Retry(c.Context(), timeout/2, c.checkAllCaughtUp) // Each client is reported below.
 	for _, client := range c.clients {

@@ -85,8 +85,8 @@ func (app *application) close() {
 	}
 }
 
-// judge records the outcome of an application's request to s.
-func (m *machine) judge(app *application, name string, s *site, err error) {
+// checkOutcome records the outcome of an application's request to s.
+func (m *machine) checkOutcome(app *application, name string, s *site, err error) {
 	switch {
 	case err == nil:
 		if app.last != nil && app.last != s {
@@ -172,7 +172,7 @@ func (m *machine) request(p *producer, do func(context.Context) error) bool {
 	case err = <-done:
 	case <-time.After(timeout / 2): // A context does not end the retries of an idempotent producer.
 	}
-	m.judge(&p.application, p.String(), cmp.Or(p.site, m.primary), err)
+	m.checkOutcome(&p.application, p.String(), cmp.Or(p.site, m.primary), err)
 	if err != nil {
 		p.close()
 	}
@@ -192,7 +192,7 @@ func (m *machine) send(p *producer, name string, partition int32, skew time.Dura
 	client := p.client
 	if p.id != "" && p.open == nil {
 		if err := client.BeginTransaction(); err != nil {
-			m.judge(&p.application, p.String(), s, err)
+			m.checkOutcome(&p.application, p.String(), s, err)
 			p.close()
 			return false
 		}
@@ -356,7 +356,7 @@ func (m *machine) consume(arguments) bool {
 		if err == nil {
 			err = m.commitOffsets(ends)
 		}
-		m.judge(&c.application, "the consumer", s, err)
+		m.checkOutcome(&c.application, "the consumer", s, err)
 		if err == nil {
 			break
 		}

@@ -226,6 +226,18 @@ type failbackPlan struct {
 	Unmatched []string `json:"unmatched_topics"`
 }
 
+// compactedDivergence returns the point of divergence of each partition of the compacted topic.
+func (plan failbackPlan) compactedDivergence() (offsets []int64) {
+	for _, t := range plan.Topics {
+		for _, p := range t.Partitions {
+			if t.Name == compactedTopic {
+				offsets = append(offsets, p.Divergence)
+			}
+		}
+	}
+	return offsets
+}
+
 // lists reports whether the plan announces the loss of a record of the given state.
 func (plan failbackPlan) lists(r *record, s *state) bool {
 	for _, t := range plan.Topics {
@@ -283,8 +295,7 @@ func (m *machine) failBack(a arguments) bool {
 func (m *machine) runFailback(a arguments, old *site, definition string) (plans []failbackPlan) {
 	// A forgotten producer wakes up at about the time when the command stops watching for one.
 	wrote := false
-	// The cleaner changes a log too. One pass can follow the last write, and move the point of divergence.
-	mayCompact := true
+	unexplained := "" // the last run, if it was refused although nothing was written
 	forgotten := func(running context.Context) {
 		target.Sleep(running, quietPeriod+time.Duration(a.Percent)*time.Millisecond)
 		for pause := time.Millisecond; a.Busy && target.Sleep(running, pause); pause *= 2 {
@@ -299,16 +310,18 @@ func (m *machine) runFailback(a arguments, old *site, definition string) (plans 
 		}
 		var plan failbackPlan
 		m.decode(r, &plan)
+		// The cleaner changes a log too. The next plan must then show that it has moved the point of divergence.
+		if unexplained != "" && slices.Equal(plan.compactedDivergence(), plans[len(plans)-1].compactedDivergence()) {
+			m.abandon(honestExit, "nothing was written or compacted, but %s", unexplained)
+		}
+		unexplained = ""
 		plans = append(plans, plan)
 		if r.Code == 0 {
 			return plans
 		}
 		m.counts.add(failbackRefused)
 		if !wrote && len(plan.Refused)+len(plan.Unmatched) == 0 {
-			if !mayCompact || !strings.Contains(r.Stderr, "was shown: "+compactedTopic+"-") {
-				m.abandon(honestExit, "nothing was written, but %s", r)
-			}
-			mayCompact = false
+			unexplained = r.String()
 		}
 		a.Busy, wrote = false, false
 		for _, name := range plan.Unmatched {
