@@ -242,7 +242,7 @@ func (t *Topic) setConfigs(configs []event.Config) {
 	t.Configs, t.Inherited = map[string]string{}, map[string]string{}
 	for _, c := range configs {
 		switch {
-		case c.Key == metadata.OriginConfig, clusterstate.IsTemporary(c.Key):
+		case c.Key == metadata.OriginConfig, c.Key == metadata.ImplicitConfigs, clusterstate.IsTemporary(c.Key):
 		case c.Source == event.SourceTopic:
 			t.Configs[c.Key] = c.Value
 		default:

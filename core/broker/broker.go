@@ -131,7 +131,7 @@ func (c *Config) producerConfig(s *metadata.Settings) shard.ProducerConfig {
 	return shard.ProducerConfig{
 		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes, MaxBytes: c.ProducerBytes,
 		Limit:      int(s.Int64(metadata.MaxProducerIDs)),
-		Expiration: event.Time(s.Int64(metadata.ProducerExpiration)) * event.Millisecond,
+		Expiration: c.initialLimits(s).ProducerExpiration,
 		Check:      event.Time(s.Int64(metadata.ProducerCheckInterval)) * event.Millisecond,
 	}
 }

@@ -79,6 +79,8 @@ type Config struct {
 	ChangesPerStep int
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// MaxCleanerBytes caps log.cleaner.dedupe.buffer.size, which can be raised at run time; 0 means no limit.
+	MaxCleanerBytes int64
 	// TierBytes limits the buffers and cache of tiered storage over all shards. The simulator also lowers
 	// the other three. Zero keeps the defaults of tier.Config.
 	TierBytes, TierBlockBytes, TierManifestBytes int64
@@ -175,7 +177,7 @@ func productionShard() store.Config {
 		Retain: store.RetainConfig{
 			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20,
 		},
-		CacheReadAge: 600 * event.Second,
+		CacheReadAge: 600 * event.Second, EarlyRolls: 8,
 	}
 }
 
@@ -383,25 +385,14 @@ func retentionCheck(s *metadata.Settings) event.Time {
 
 // cleanerConfig returns one shard's share of the log cleaner's limits.
 func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
-	pace := cleanerPace(s, len(c.Shards))
+	limits := c.initialLimits(s)
 	cleaner := shard.CleanerConfig{
-		Backoff: pace.Backoff, Rate: pace.Rate, MapBytes: s.Int64(metadata.CleanerBuffer) / int64(len(c.Shards)),
+		Backoff: limits.CleanerBackoff, Rate: limits.CleanerRate, MapBytes: limits.CleanerMapBytes,
 	}
 	if c.NewCodec != nil {
 		cleaner.Codec = c.NewCodec()
 	}
 	return cleaner
-}
-
-// cleanerPace returns the dynamic part of cleanerConfig.
-func cleanerPace(s *metadata.Settings, shards int) (pace event.CleanerPace) {
-	if ms := s.Int64(metadata.CleanerBackoff); ms < int64(event.Never/event.Millisecond/2) {
-		pace.Backoff = event.Time(max(ms, 1)) * event.Millisecond
-	}
-	if rate := s.Int64(metadata.CleanerRate); rate > 0 {
-		pace.Rate = max(rate/int64(shards), 1)
-	}
-	return pace
 }
 
 func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {

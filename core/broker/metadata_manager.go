@@ -103,7 +103,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
 		address: cfg.Address, times: cfg.quorumTimes(),
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
-		publisher:     publisher{cleaner: cleanerPace(settings, len(cfg.Shards))},
+		publisher:     publisher{shardLimits: cfg.initialLimits(settings), cleanerBytes: cfg.MaxCleanerBytes},
 		snapshotBytes: cfg.SnapshotBytes, changesPerStep: cfg.changesPerStep(),
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,

@@ -26,11 +26,13 @@ type publisher struct {
 	touched  []event.TP      // partitions changed since image
 	removed  []event.TP
 	throttle event.ThrottleRates  // as last sent to the shards
-	cleaner  event.CleanerPace    // likewise, or as the shards were created
 	purges   []event.UUID         // as last sent to shard 0
 	moved    []*event.ShardAssign // by shard: the replicas that it gets from other shards; nil if there are none
 	all      bool                 // the next publication must be a full assignment
 	limits   metadata.LimitsCache
+
+	shardLimits  event.ShardLimits // as last sent to the shards, or as they were created
+	cleanerBytes int64             // Config.MaxCleanerBytes
 }
 
 type publishStage uint8
@@ -197,11 +199,11 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 	throttle := mm.image.ThrottleRates(settings, mm.node, mm.shards)
 	toAll := full || throttle != mm.publisher.throttle
 	mm.publisher.throttle = throttle
-	var newPace *event.CleanerPace
-	if pace := cleanerPace(settings, mm.shards); pace != mm.publisher.cleaner {
+	var newLimits *event.ShardLimits
+	if limits := shardLimits(settings, mm.shards, mm.publisher.cleanerBytes); limits != mm.publisher.shardLimits {
 		toAll = true
-		newPace = &pace
-		mm.publisher.cleaner = pace
+		newLimits = &limits
+		mm.publisher.shardLimits = limits
 	}
 	var purges []event.UUID
 	if mm.image.Purger() == mm.node {
@@ -218,7 +220,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		if m == nil {
 			continue
 		}
-		m.Full, m.Cleaner, m.RemoteRecords = full, newPace, remoteRecords
+		m.Full, m.Limits, m.RemoteRecords = full, newLimits, remoteRecords
 		mm.sendToShard(s, m, out)
 	}
 }

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"math"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -11,13 +9,9 @@ import (
 // tierConfig returns one shard's share of the limits of tiered storage.
 func (c *Config) tierConfig(s *metadata.Settings) tier.Config {
 	shards := int64(len(c.Shards))
-	t := tier.Config{
+	return tier.Config{
 		Configured: s.String(metadata.RemoteURL) != "", Memory: c.TierBytes / shards, BlockBytes: c.TierBlockBytes,
 		Interval: event.Time(s.Int64(metadata.RemoteInterval)) * event.Millisecond, PageKeys: c.TierPageKeys,
-		Stopped: c.draining, ManifestBytes: c.TierManifestBytes,
+		Stopped: c.draining, ManifestBytes: c.TierManifestBytes, CopyRate: c.initialLimits(s).CopyRate,
 	}
-	if rate := s.Int64(metadata.RemoteCopyRate); rate < math.MaxInt64 {
-		t.CopyRate = max(rate/shards, 1)
-	}
-	return t
 }

@@ -30,7 +30,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			rej = c.checkTiering(draft, Draft(draft, changes), r.Name)
 		}
 		if len(changes) > 0 && r.Type == event.ResourceBroker {
-			rej = checkCordonChange(draft, r.Name, changes)
+			rej = c.checkBrokerChanges(draft, r.Name, changes)
 		}
 		if len(changes) > 0 && (r.Type == event.ResourceTopic || r.Type == event.ResourceBroker ||
 			r.Type == event.ResourceBrokerLogger) {
@@ -58,6 +58,18 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		}
 	}
 	return records, reply
+}
+
+// checkBrokerChanges applies the rules for the configs of a broker resource that depend on more than one value.
+func (c *Controller) checkBrokerChanges(im *metadata.Image, name string, changes []metadata.Record) *rejection {
+	after, b := Draft(im, changes), brokerNamed(im, name)
+	for _, change := range changes {
+		r := change.(*metadata.ConfigRecord)
+		if reason := c.cfg.Settings.CheckBrokerChange(after, b, r.Key, r.Null); reason != "" {
+			return &rejection{event.CodeInvalidRequest, reason}
+		}
+	}
+	return checkCordonChange(im, name, changes)
 }
 
 func countResource(resources []event.ConfigAlteration, r *event.ConfigAlteration) int {
@@ -122,21 +134,42 @@ func (c *Controller) alterResource(
 		replace = true
 	}
 	if replace {
-		for _, entry := range a.set {
-			if !slices.ContainsFunc(r.Ops, func(op event.ConfigOp) bool { return op.Key == entry.Key }) {
-				a.addRecord(entry.Key, "", true)
-			}
-		}
+		a.removeOthers(r.Ops)
 	}
 	for i, op := range r.Ops {
-		if slices.ContainsFunc(r.Ops[:i], func(before event.ConfigOp) bool { return before.Key == op.Key }) {
+		if mentions(r.Ops[:i], op.Key) {
 			return nil, reject(event.CodeInvalidRequest, "Configuration %s is given twice.", op.Key)
 		}
 		if rej := a.apply(op); rej != nil {
 			return nil, rej
 		}
 	}
+	a.makeExplicit(r.Ops)
 	return a.records, nil
+}
+
+func mentions(ops []event.ConfigOp, key string) bool {
+	return slices.ContainsFunc(ops, func(op event.ConfigOp) bool { return op.Key == key })
+}
+
+// removeOthers deletes the overrides that ops do not mention. Implicit ones stay, because the client has seen them as
+// defaults and does not mean to change them.
+func (a *configChange) removeOthers(ops []event.ConfigOp) {
+	kept := append(metadata.ImplicitKeys(a.set), metadata.ImplicitConfigs)
+	for _, entry := range a.set {
+		if !mentions(ops, entry.Key) && !slices.Contains(kept, entry.Key) {
+			a.addRecord(entry.Key, "", true)
+		}
+	}
+}
+
+// makeExplicit removes the keys of ops from metadata.ImplicitConfigs, unless ops set that list themselves.
+func (a *configChange) makeExplicit(ops []event.ConfigOp) {
+	before := metadata.ImplicitKeys(a.set)
+	after := slices.DeleteFunc(slices.Clone(before), func(key string) bool { return mentions(ops, key) })
+	if len(after) < len(before) && !mentions(ops, metadata.ImplicitConfigs) {
+		a.addRecord(metadata.ImplicitConfigs, metadata.ImplicitList(after), len(after) == 0)
+	}
 }
 
 // alterLogger changes the root logger of a broker (KIP-412), which is its logging.level.

@@ -116,7 +116,7 @@ func extendReplicas(im *metadata.Image, t *metadata.Topic, p *metadata.Partition
 	return to
 }
 
-// keepFewerReplicas returns the record that turns automatic replication off, if an operator's reassignment leaves p
+// keepFewerReplicas returns the records that turn automatic replication off, if an operator's reassignment leaves p
 // with fewer replicas than the controller would give it. Otherwise the controller would undo the reassignment.
 func (c *Controller) keepFewerReplicas(
 	im *metadata.Image, t *metadata.Topic, p *metadata.Partition, r *event.Reassignment,
@@ -128,7 +128,9 @@ func (c *Controller) keepFewerReplicas(
 	if !im.ReplicatesAutomatically(t.Name) || replicas >= c.internalReplicas(im, t.Name) {
 		return nil
 	}
-	return []metadata.Record{
-		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: metadata.AutoReplication, Value: "false"},
-	}
+	implicit := append(metadata.ImplicitKeys(im.Configs(event.ResourceTopic, t.Name)), metadata.AutoReplication)
+	a := configChange{kind: event.ResourceTopic, name: t.Name}
+	a.addRecord(metadata.AutoReplication, "false", false)
+	a.addRecord(metadata.ImplicitConfigs, metadata.ImplicitList(implicit), false)
+	return a.records
 }

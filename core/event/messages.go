@@ -211,8 +211,8 @@ type ShardAssign struct {
 	// Incoming lists replicas that the next message assigns. A full assignment does not delete their logs.
 	Incoming []TP
 	Throttle ThrottleRates
-	// Cleaner is nil unless a dynamic config has changed it.
-	Cleaner *CleanerPace
+	// Limits is nil unless a dynamic config has changed it.
+	Limits *ShardLimits
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch int64
 	Cluster     string // the cluster ID
@@ -221,10 +221,13 @@ type ShardAssign struct {
 	RemoteRecords bool
 }
 
-// CleanerPace limits how fast one shard compacts its logs.
-type CleanerPace struct {
-	Backoff Time  // pause when no log needs compaction; 0 disables compaction
-	Rate    int64 // limit on bytes read and written per second; 0 means unlimited
+// ShardLimits is one shard's part of the broker configs that can change at run time.
+type ShardLimits struct {
+	CleanerBackoff     Time  // pause when no log needs compaction; 0 disables compaction
+	CleanerRate        int64 // limit on bytes read and written per second; 0 means unlimited
+	CleanerMapBytes    int64 // limit on the key map of a compaction pass
+	ProducerExpiration Time  // idle time after which a producer is forgotten
+	CopyRate           int64 // limit on uploads to remote storage, in bytes per second; 0 means unlimited
 }
 
 // ShardAssigned acknowledges that the shard has applied a ShardAssign.

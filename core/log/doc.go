@@ -8,7 +8,7 @@
 //	index       . . . . . . . . . . . . . . . . . . .            every few KiB: offset, byte position and
 //	                                                             largest timestamp so far
 //
-// To append, the store checks NeedsRoll, calls Roll if needed, then calls Append, and later Flush once the batch is
+// To append, the store calls ClaimRoll, calls Roll if needed, then calls Append, and later Flush once the batch is
 // durable. Readers use Locate. Truncate removes a suffix. RetentionStart computes how much retention may delete, and
 // AdvanceStart removes that prefix.
 //
@@ -22,6 +22,7 @@
 //	L-5  A log is never truncated below its start offset.
 //	L-6  Segments are in offset order. Only the last may be empty, and an empty segment is never rolled.
 //	L-7  Compaction replaces only whole sealed segments, with one that covers the same offsets.
+//	L-8  Timestamps roll a bounded number of small segments ahead of the broker's clock.
 //
 // Callers validate data from disk before applying it, and Decode returns an error for bad input, so corruption never
 // violates an invariant.

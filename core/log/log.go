@@ -20,6 +20,7 @@ type Log struct {
 	segments   []Segment
 	epochs     []EpochEntry
 	compaction Compaction
+	rollDebt   rollDebt
 }
 
 // New returns an empty log that starts at offset base.
@@ -65,9 +66,9 @@ func (l *Log) Segments() []Segment { return l.segments }
 // Active returns the segment that receives appends.
 func (l *Log) Active() *Segment { return &l.segments[len(l.segments)-1] }
 
-// NeedsRoll reports whether a batch with the given size in bytes and largest timestamp (-1 for none) must start a new
-// segment. An oversized batch gets a segment to itself. Age is measured by record timestamps, not the clock, so all
-// replicas roll at the same offsets.
+// NeedsRoll reports whether a batch with the given size in bytes and largest timestamp (-1 for none) exceeds the limits
+// of the active segment. An oversized batch gets a segment to itself. Age is measured by record timestamps, so that
+// replicas roll at the same offsets unless ClaimRoll defers a roll.
 func (l *Log) NeedsRoll(size, maxTimestamp int64) bool {
 	a := l.Active()
 	if a.Size == 0 {

@@ -29,4 +29,5 @@ type Settings struct {
 	SegmentBytes  int64 // roll before a segment would exceed this size
 	SegmentMs     int64 // roll before its timestamps would span more milliseconds; 0 means unlimited
 	IndexInterval int64 // minimum bytes between index entries
+	EarlyRolls    int64 // small segments that timestamps may roll ahead of the broker's clock; 0 means unlimited
 }

@@ -68,7 +68,7 @@ const (
 
 // MaxValue returns the maximum length of a config's value, in bytes.
 func MaxValue(key string) int {
-	if key == LeaderThrottledReplicas || key == FollowerThrottledReplicas {
+	if key == LeaderThrottledReplicas || key == FollowerThrottledReplicas || key == ConnectionOverrides {
 		return 1<<15 - 1 // as in Kafka
 	}
 	return 1024

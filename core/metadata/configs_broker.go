@@ -72,7 +72,8 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	{
 		Name: CleanerBuffer, Type: event.ConfigTypeLong, Default: "134217728", Rule: atLeast(1),
 		File: FileSyntax{Bytes: true, Min: 64 << 10},
-		Doc:  "Bytes of memory for the log cleaner's key maps, divided among the shards. A key takes 56 bytes.",
+		Doc: "Bytes of memory for the log cleaner's key maps, divided among the shards. A key takes 56 bytes. A " +
+			"dynamic value counts as at most a twentieth of memory.max.bytes, or the value at startup if that is more.",
 	},
 	{
 		Name: CleanerRate, Type: event.ConfigTypeLong, Default: "0", Rule: atLeast(0),

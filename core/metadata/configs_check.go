@@ -1,15 +1,25 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
 )
 
+// findTopicConfig returns the definition of a config that a request may set on a topic, or nil.
+func findTopicConfig(key string) *ConfigDef {
+	if key == ImplicitConfigs {
+		return implicitConfigsDef()
+	}
+	return findConfig(topicConfigs, key)
+}
+
 // ParseTopicConfig returns the canonical value of a topic config, or event.CodeInvalidConfig and a message.
 func ParseTopicConfig(c event.ConfigEntry, s *Settings) (value string, code event.Code, reason string) {
-	d := findConfig(topicConfigs, c.Key)
+	d := findTopicConfig(c.Key)
 	if d == nil {
 		return "", event.CodeInvalidConfig, unknownConfigMessage(topicConfigs, "topic", c.Key)
 	}
@@ -30,18 +40,49 @@ func ParseBrokerConfig(c event.ConfigEntry, s *Settings) (value string, code eve
 	if code != event.CodeNone {
 		return "", code, reason
 	}
-	value, reason = s.parse(findConfig(s.table, c.Key), c.Value)
+	d, _ := findTLSFileConfig(c.Key)
+	value, reason = s.parse(cmp.Or(d, findConfig(s.table, c.Key)), c.Value)
+	reason = cmp.Or(reason, s.checkGroupDefault(c.Key, value), checkCleanerBuffer(c.Key, value))
 	if reason != "" {
 		return "", event.CodeInvalidRequest, reason
 	}
 	return value, event.CodeNone, ""
 }
 
+// checkCleanerBuffer applies Kafka's minimum to a dynamic CleanerBuffer. Only the simulator needs less.
+func checkCleanerBuffer(key, value string) string {
+	const least = 1 << 20
+	if n, _ := strconv.ParseInt(value, 10, 64); key == CleanerBuffer && n < least {
+		return fmt.Sprintf("Invalid value %q for configuration %s: it must be at least %d.", value, key, least)
+	}
+	return ""
+}
+
+// CheckBrokerChange returns why a change of the dynamic config key is invalid, or "". im includes the change. b is the
+// broker whose config it is, or nil for the cluster's defaults. s must hold only static configs.
+func (s *Settings) CheckBrokerChange(im *Image, b *Broker, key string, deleted bool) string {
+	node := event.NoNode
+	if b != nil {
+		node = b.Node
+	}
+	switch {
+	case key == MaxConnectionsPerIP, key == ConnectionOverrides:
+		return s.At(im, node).checkConnectionLimits()
+	case deleted: // The listener may be gone.
+		return ""
+	}
+	return checkTLSFileConfig(b, key)
+}
+
 // CheckDynamic returns an error code and message unless key is a broker config that can be changed at runtime.
 func (s *Settings) CheckDynamic(key string) (event.Code, string) {
 	d := findConfig(s.table, key)
 	ofServer := slices.ContainsFunc(s.server, func(c event.Config) bool { return c.Key == key })
-	switch {
+	switch file, _ := findTLSFileConfig(key); {
+	case file != nil:
+	case IsTLSFileConfig(key):
+		return event.CodeInvalidRequest,
+			fmt.Sprintf("Configuration %s can be updated only for one listener: use %sNAME.%[1]s.", key, ListenerPrefix)
 	case d == nil && !ofServer && s.unimplemented != nil && s.unimplemented(key) != "":
 		return event.CodeInvalidRequest,
 			fmt.Sprintf("Highwater does not implement Kafka's configuration %s: %s.", key, s.unimplemented(key))
@@ -57,7 +98,7 @@ func (s *Settings) CheckDynamic(key string) (event.Code, string) {
 
 // KnownTopicConfig returns an error code and message unless key is a topic config.
 func KnownTopicConfig(key string) (event.Code, string) {
-	if findConfig(topicConfigs, key) == nil {
+	if findTopicConfig(key) == nil {
 		return event.CodeInvalidConfig, unknownConfigMessage(topicConfigs, "topic", key)
 	}
 	return event.CodeNone, ""

@@ -35,7 +35,7 @@ const (
 	SuffixSegmentBytes      = "segment.bytes"
 )
 
-// CoordinatorConfigs returns the static broker configs of the group and transaction coordinators. Source: Kafka's
+// CoordinatorConfigs returns the broker configs of the group and transaction coordinators. Source: Kafka's
 // GroupCoordinatorConfig.
 func CoordinatorConfigs() []ConfigDef {
 	return slices.Concat(groupDefaults(), []ConfigDef{

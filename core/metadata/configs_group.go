@@ -14,6 +14,8 @@ const (
 	GroupAssignmentInterval = "consumer.assignment.interval.ms"
 	GroupHeartbeatInterval  = "consumer.heartbeat.interval.ms"
 	GroupSessionTimeout     = "consumer.session.timeout.ms"
+
+	shareAssignmentInterval = "share.assignment.interval.ms"
 )
 
 // groupConfigs returns the group configs in name order, with their default ranges. Source: Kafka's GroupConfig.
@@ -80,6 +82,36 @@ func groupDefaults() (defs []ConfigDef) {
 	return defs
 }
 
+// checkGroupDefault returns why the broker config key, if it is the default of a group config, is outside the range
+// that groups may set, or "".
+func (s *Settings) checkGroupDefault(key, value string) string {
+	for _, d := range groupConfigs() {
+		if d.Broker == key {
+			d.Rule = s.groupRule(&d)
+			d.Name = key
+			_, reason := d.Parse(value)
+			return reason
+		}
+	}
+	return ""
+}
+
+// groupRule returns the rule of group config d, with the range that the broker configs give it.
+func (s *Settings) groupRule(d *ConfigDef) Rule {
+	rule := d.Rule
+	if d.Broker == "" {
+		return rule
+	}
+	least, most := d.limitNames()
+	if least != "" {
+		rule.Min = s.Int64(least)
+	}
+	if most != "" {
+		rule.Max = s.Int64(most)
+	}
+	return rule
+}
+
 // KnownGroupConfig returns an error code and message unless key is a group config.
 func KnownGroupConfig(key string) (event.Code, string) {
 	if table := groupConfigs(); findConfig(table, key) == nil {
@@ -95,15 +127,7 @@ func ParseGroupConfig(c event.ConfigEntry, s *Settings) (value string, code even
 		return "", code, reason
 	}
 	d := findConfig(groupConfigs(), c.Key)
-	if d.Broker != "" {
-		least, most := d.limitNames()
-		if least != "" {
-			d.Rule.Min = s.Int64(least)
-		}
-		if most != "" {
-			d.Rule.Max = s.Int64(most)
-		}
-	}
+	d.Rule = s.groupRule(d)
 	value, reason = d.Parse(c.Value)
 	if reason == "" {
 		reason = checkShareConfig(c.Key, value)

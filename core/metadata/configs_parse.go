@@ -58,6 +58,10 @@ func (d *ConfigDef) parseType(text string) (value, reason string) {
 	case event.ConfigTypeList:
 		return d.Rule.parseList(text)
 	}
+	if d.Name == ConnectionOverrides {
+		_, reason = ParseConnectionOverrides(text)
+		return text, reason
+	}
 	return text, d.Rule.checkChoice(text)
 }
 

@@ -18,7 +18,6 @@ const (
 	FollowerThrottledReplicas = "follower.replication.throttled.replicas"
 	UncleanElection           = "unclean.leader.election.enable"
 	LoggingLevel              = "logging.level"
-	MaxConnections            = "max.connections"
 	// RootLogger is the only key of a BROKER_LOGGER resource. It stands for the broker's LoggingLevel.
 	RootLogger = "root"
 )
@@ -68,11 +67,6 @@ func dynamicBrokerConfigs() []ConfigDef {
 			Name: LoggingLevel, Type: event.ConfigTypeString, Default: "info", NotInKafka: true,
 			Rule: oneOf("debug", "info", "warn", "error"),
 			Doc:  "Minimum severity of messages logged to standard error. debug logs every closed connection.",
-		},
-		{
-			Name: MaxConnections, Type: event.ConfigTypeInt, Default: "10000", Rule: atLeast(1),
-			Doc: "Maximum number of client connections. Further connections are closed immediately. A lower dynamic " +
-				"value closes no open connection, and counts as at least 16 so that it can be changed again.",
 		},
 	}
 }

@@ -42,7 +42,7 @@ func shareConfigs() []ConfigDef {
 			Name: DeadLetterTopicName, Type: event.ConfigTypeString,
 			Doc: "The topic for records that a share group rejects or cannot process; empty to discard them.",
 		},
-		groupNumber("share.assignment.interval.ms", "1000", between(0, 15_000),
+		groupNumber(shareAssignmentInterval, "1000", between(0, 15_000),
 			"Ignored: a share group is assigned at once."),
 		{
 			Name: "share.assignor.offload.enable", Type: event.ConfigTypeBoolean,

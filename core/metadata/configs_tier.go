@@ -14,7 +14,7 @@ const (
 	RemoteDeleteOnDisable = "remote.log.delete.on.disable"
 )
 
-// tierConfigs returns the static broker configs of tiered storage.
+// tierConfigs returns the broker configs of tiered storage.
 func tierConfigs() []ConfigDef {
 	return []ConfigDef{
 		{

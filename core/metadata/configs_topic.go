@@ -110,7 +110,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Rule: atLeast(0), Doc: "Maximum record batch size after compression, in bytes; at most 64 MiB.",
 	},
 	{
-		Name: "message.timestamp.after.max.ms", Type: event.ConfigTypeLong, Default: never,
+		Name: "message.timestamp.after.max.ms", Type: event.ConfigTypeLong, Default: "3600000",
 		Broker: "log.message.timestamp.after.max.ms", Rule: atLeast(0),
 		Doc: "How far a record's timestamp may be ahead of the broker's clock, in milliseconds.",
 	},
@@ -202,7 +202,8 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	{
 		Name: "segment.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.roll.ms",
 		Rule: atLeast(1), UnitSynonyms: []UnitSynonym{{"log.roll.hours", hourMs}},
-		Doc: "A segment is rolled before its records' timestamps span more than this, in milliseconds.",
+		Doc: "A segment is rolled before its records' timestamps span more than this, in milliseconds. Small " +
+			"segments are rolled at most once in this time, after the first eight.",
 	},
 	{
 		Name: UncleanElection, Type: event.ConfigTypeBoolean, Default: "false", Broker: UncleanElection,

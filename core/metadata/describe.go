@@ -7,9 +7,11 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// DescribeTopic returns all topic configs, or those in keys, sorted by name. set holds the topic's overrides.
+// DescribeTopic returns all topic configs, or those in keys, sorted by name. set holds the topic's overrides. Only
+// those that a user has set have the source event.SourceTopic. ImplicitConfigs comes last, if the topic has any.
 func (s *Settings) DescribeTopic(set []event.ConfigEntry, keys []string, all bool) []event.Config {
 	var out []event.Config
+	implicit := ImplicitKeys(set)
 	for i := range topicConfigs {
 		d := &topicConfigs[i]
 		if !all && !slices.Contains(keys, d.Name) {
@@ -18,12 +20,21 @@ func (s *Settings) DescribeTopic(set []event.ConfigEntry, keys []string, all boo
 		value, source := s.topicValue(d, set)
 		c := event.Config{Key: d.Name, Value: value, Source: source, Type: d.Type, Doc: d.Doc}
 		if source == event.SourceTopic {
-			c.Synonyms = append(c.Synonyms, event.ConfigSynonym{Key: d.Name, Value: value, Source: source})
+			if slices.Contains(implicit, d.Name) {
+				c.Source = event.SourceAllBrokers
+			}
+			c.Synonyms = append(c.Synonyms, event.ConfigSynonym{Key: d.Name, Value: value, Source: c.Source})
 		}
 		if d.Broker != "" {
 			c.Synonyms = append(c.Synonyms, s.synonyms(d.Broker)...)
 		}
 		out = append(out, c)
+	}
+	if len(implicit) > 0 && (all || slices.Contains(keys, ImplicitConfigs)) {
+		d := implicitConfigsDef()
+		out = append(out, event.Config{
+			Key: d.Name, Value: ImplicitList(implicit), Source: event.SourceDefault, Type: d.Type, Doc: d.Doc,
+		})
 	}
 	return out
 }
@@ -47,7 +58,7 @@ func (s *Settings) DescribeBroker(keys []string, all bool) []event.Config {
 		}
 		out = append(out, c)
 	}
-	for _, c := range s.server {
+	for _, c := range s.serverConfigs() {
 		if all || slices.Contains(keys, c.Key) {
 			out = append(out, c)
 		}

@@ -47,7 +47,8 @@ func (*TestRecord) apiKey() int16 { return keyTest }
 
 // DynamicConfigs returns the topic, group, client metrics and broker configs that the metadata log can hold.
 func DynamicConfigs() []ConfigDef {
-	defs := slices.Concat(groupConfigs(), topicConfigs, ClientMetricsConfigs())
+	defs := slices.Concat(groupConfigs(), topicConfigs, ClientMetricsConfigs(), tlsFileConfigs())
+	defs = append(defs, *implicitConfigsDef())
 	for _, d := range brokerTable {
 		if !d.Static {
 			defs = append(defs, d)

@@ -56,16 +56,19 @@ func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
 		}
 		s.set[i].Value = value
 	}
+	if reason := s.checkConnectionLimits(); reason != "" {
+		return nil, fmt.Errorf("%s", reason)
+	}
 	return s, nil
 }
 
 // ServerConfigs is what the program that runs the core adds to the broker configs.
 type ServerConfigs struct {
-	// Described lists the configs that only the server reads. The core reports them, and refuses to change them. One
-	// of type event.ConfigTypePassword must have no value, so that no secret enters the core or its traces.
+	// Described lists the configs that only the server reads. The core reports them, and lets only a listener's TLS
+	// files change. One of type event.ConfigTypePassword must have no value, so that no secret enters the core or its
+	// traces.
 	Described []event.Config
-	// Defaults replace the defaults of the core's static configs and of MaxConnections, for example to fit a memory
-	// budget.
+	// Defaults replace the defaults of the core's configs, for example to fit a memory budget.
 	Defaults []event.ConfigEntry
 	// Unimplemented, if not nil, returns why Highwater lacks a broker config that Kafka has, or "" for any other key.
 	Unimplemented func(key string) string
@@ -85,8 +88,8 @@ func (s *Settings) WithServer(server ServerConfigs) (*Settings, error) {
 	}
 	for _, c := range server.Defaults {
 		d := findConfig(with.table, c.Key)
-		if d == nil || !d.Static && d.Name != MaxConnections {
-			return nil, fmt.Errorf("the default of %s cannot be replaced: it is not a static config of the core", c.Key)
+		if d == nil {
+			return nil, fmt.Errorf("the default of %s cannot be replaced: it is not a config of the core", c.Key)
 		}
 		value, reason := s.parse(d, c.Value)
 		if reason != "" {
@@ -129,12 +132,14 @@ func indexByName(table []ConfigDef) map[string]int {
 func buildBrokerTable() []ConfigDef {
 	table := slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs())
 	dynamic := []string{
-		DeadLetterAutoCreate, DeadLetterPrefix, CleanerBackoff, CleanerRate, TrashMaxPartitions, TrashRetention,
+		DeadLetterAutoCreate, DeadLetterPrefix, CleanerBackoff, CleanerBuffer, CleanerRate, ProducerExpiration,
+		RemoteCopyRate, TrashMaxPartitions, TrashRetention,
+		"group." + GroupAssignmentInterval, "group." + shareAssignmentInterval, "group." + StreamsAssignmentInterval,
 	}
 	for i := range table {
 		table[i].Static = !slices.Contains(dynamic, table[i].Name)
 	}
-	table = slices.Concat(table, dynamicBrokerConfigs(), healingConfigs())
+	table = slices.Concat(table, dynamicBrokerConfigs(), connectionConfigs(), healingConfigs())
 	for _, d := range topicConfigs {
 		if d.Broker == "" {
 			continue
@@ -264,9 +269,7 @@ func (s *Settings) topicValue(d *ConfigDef, set []event.ConfigEntry) (value stri
 		return v, event.SourceTopic
 	}
 	if d.Broker != "" {
-		if v, source := s.override(d.Broker, d.UnitSynonyms); source != event.SourceDefault {
-			return v, source
-		}
+		return s.value(d.Broker)
 	}
 	return d.Default, event.SourceDefault
 }

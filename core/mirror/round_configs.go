@@ -24,17 +24,21 @@ type configSync struct {
 	topic    string
 	source   []event.Config    // the effective configs at the source
 	defaults map[string]string // this cluster's default of each topic config
+	implicit []string          // the overrides that the copy needs only because the source has other defaults
+}
+
+// sourceConfig returns a config of the source, or the zero value.
+func (c *configSync) sourceConfig(key string) event.Config {
+	for _, config := range c.source {
+		if config.Key == key {
+			return config
+		}
+	}
+	return event.Config{}
 }
 
 // sourceValue returns the value of a config at the source, or "".
-func (c *configSync) sourceValue(key string) string {
-	for _, config := range c.source {
-		if config.Key == key {
-			return config.Value
-		}
-	}
-	return ""
-}
+func (c *configSync) sourceValue(key string) string { return c.sourceConfig(key).Value }
 
 // override returns the value that is set on the copy, if there is one.
 func (c *configSync) override(key string) (value string, isSet bool) {
@@ -48,7 +52,8 @@ func (c *configSync) override(key string) (value string, isSet bool) {
 
 // describesCluster reports whether a topic config describes the cluster rather than the records.
 func describesCluster(key string) bool {
-	return clusterstate.IsPolicy(key) || clusterstate.IsTemporary(key) || key == metadata.OriginConfig
+	return clusterstate.IsPolicy(key) || clusterstate.IsTemporary(key) || key == metadata.OriginConfig ||
+		key == metadata.ImplicitConfigs
 }
 
 // changes returns the changes that give the copy the effective configs of its source. It adds a note to the round for
@@ -59,7 +64,27 @@ func (c *configSync) changes() (ops []event.ConfigOp) {
 			ops = append(ops, op)
 		}
 	}
-	return append(ops, c.tierChanges()...)
+	ops = append(ops, c.tierChanges()...)
+	return append(ops, c.implicitChange(len(ops) > 0)...)
+}
+
+// implicitChange returns the change of metadata.ImplicitConfigs, if one is needed. It must accompany any other change,
+// which would otherwise count as a user's.
+func (c *configSync) implicitChange(withOthers bool) []event.ConfigOp {
+	current := metadata.ImplicitKeys(c.round.manager.image.Configs(event.ResourceTopic, c.topic))
+	for _, key := range current {
+		if describesCluster(key) {
+			c.implicit = append(c.implicit, key)
+		}
+	}
+	list := metadata.ImplicitList(c.implicit)
+	switch {
+	case list == "" && len(current) > 0:
+		return []event.ConfigOp{{Op: event.ConfigDelete, Key: metadata.ImplicitConfigs}}
+	case list != "" && (withOthers || list != metadata.ImplicitList(current)):
+		return []event.ConfigOp{{Key: metadata.ImplicitConfigs, Value: list}}
+	}
+	return nil
 }
 
 // changeFor returns the change that copies one config, if one is needed. A default of the source is copied too if this
@@ -87,6 +112,9 @@ func (c *configSync) changeFor(config event.Config) (op event.ConfigOp, needed b
 	}
 
 	current, isSet := c.override(key)
+	if !setAtSource && value != localDefault {
+		c.implicit = append(c.implicit, key)
+	}
 	if setAtSource || value != localDefault {
 		return event.ConfigOp{Key: key, Value: value}, !isSet || current != value
 	}
@@ -123,8 +151,12 @@ func (c *configSync) tierChanges() (ops []event.ConfigOp) {
 		_, isSet := c.override(key)
 		limitedAtSource := value != "" && value != sameAsTotalRetention
 		chosenHere := isSet || c.defaults[key] != sameAsTotalRetention
-		if limitedAtSource && !chosenHere {
-			ops = append(ops, event.ConfigOp{Key: key, Value: value})
+		if !limitedAtSource || chosenHere {
+			continue
+		}
+		ops = append(ops, event.ConfigOp{Key: key, Value: value})
+		if c.sourceConfig(key).Source != event.SourceTopic {
+			c.implicit = append(c.implicit, key)
 		}
 	}
 	return append(ops, event.ConfigOp{Key: metadata.RemoteEnable, Value: "true"})

@@ -56,6 +56,7 @@ const (
 	CompletionByOrder         // a completion is credited to the oldest frame in flight
 	StateBeforeAppend         // producer state includes a batch that is still waiting for journal space
 	ProducersForgotten        // recovery does not apply replayed batches to producer state
+	RollsUnbounded            // timestamps roll any number of small segments
 	ConfigReset               // changing one topic config resets the others
 	CopyIgnored               // recovery ignores the directory copy of a corrupt frame (WAL3)
 	LostAtRoll                // a segment write that hit a full disk is dropped when the log rolls

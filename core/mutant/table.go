@@ -245,6 +245,7 @@ func All() []Info {
 		{CheckpointCapturedLate, "image-of-later", StoreTests, ""},
 		{PatchUnproven, "patch-unproven", StoreTests, ""},
 		{ResetReportedEarly, "copy-unmade", ShardTests, ""},
+		{RollsUnbounded, "rolls-unbounded", ShardTests, ""},
 		{RepairIgnoresEpoch, "repair-ignores-epoch", ShardTests, ""},
 		{ReadIgnoresMemory, "read-ignores-memory", ShardTests, ""},
 		{RaftVoteEarly, "raft-vote-early", RaftTests, "quorum"},

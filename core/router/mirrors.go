@@ -50,14 +50,15 @@ func describeOrigins(im *metadata.Image, req *event.DescribeOrigins) event.Body 
 	return reply
 }
 
-// addOriginConfig adds metadata.OriginConfig to the configs of a topic, if a mirror writes it.
+// addOriginConfig adds metadata.OriginConfig to the configs of a topic, if a mirror writes it. Its source is not the
+// topic, because tools that manage topics would try to delete it.
 func addOriginConfig(im *metadata.Image, topic string, configs []event.Config) []event.Config {
 	o, role := im.Origin(topic)
 	if role != event.Mirrored {
 		return configs
 	}
 	return append(configs, event.Config{
-		Key: metadata.OriginConfig, Value: o.Mirror, Source: event.SourceTopic, Type: event.ConfigTypeString,
+		Key: metadata.OriginConfig, Value: o.Mirror, Source: event.SourceDefault, Type: event.ConfigTypeString,
 		ReadOnly: true, Doc: "The mirror that writes this topic.",
 	})
 }

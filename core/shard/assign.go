@@ -71,8 +71,10 @@ func (s *Shard) applyShardSettings(m *event.ShardAssign) {
 		s.tier.ExpectOwner()
 	}
 	s.throttles.setRates(s.now, m.Throttle)
-	if m.Cleaner != nil {
-		s.cleaner.setPace(s.now, m.Cleaner)
+	if m.Limits != nil {
+		s.cleaner.setLimits(s.now, m.Limits)
+		s.tier.SetCopyRate(m.Limits.CopyRate)
+		s.expiry.cfg.Expiration = m.Limits.ProducerExpiration
 	}
 }
 

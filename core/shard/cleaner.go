@@ -102,10 +102,12 @@ func (c *cleaner) stop(out *event.Buf) {
 	c.stopped = true
 }
 
-// setPace applies a change of the broker's configs. It ends the current pause, which the old values have set.
-func (c *cleaner) setPace(now event.Time, pace *event.CleanerPace) {
-	c.cfg.Backoff = pace.Backoff
-	c.cfg.Rate = pace.Rate
+// setLimits applies a change of the broker's configs. It ends the current pause, which the old values have set. A pass
+// in progress keeps its key map.
+func (c *cleaner) setLimits(now event.Time, limits *event.ShardLimits) {
+	c.cfg.Backoff = limits.CleanerBackoff
+	c.cfg.Rate = limits.CleanerRate
+	c.cfg.MapBytes = limits.CleanerMapBytes
 	c.at = min(c.at, now)
 }
 
@@ -190,7 +192,8 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event.Buf) bool {
 	l := p.log.Log()
 	policy := p.replica.Assignment().Limits.Compaction
-	if now >= p.rollAt && compact.NeedsRoll(l, policy, wall) && c.store.AppendCapacity() > 0 {
+	overdue := now >= p.rollAt && compact.NeedsRoll(l, policy, wall)
+	if overdue && c.store.AppendCapacity() > 0 && l.ClaimTimedRoll(policy.MaxLagMs, now) {
 		out.Hit("shard/compaction-rolled")
 		c.store.Rewriter().Roll(p.log, out)
 		p.rollAt = now + c.cfg.Backoff

@@ -38,6 +38,7 @@ type Config struct {
 	IndexBytes    int64      // memory for index entries that can be loaded again; 0 for no limit
 	MaxReads      int        // reads of segment and index files in flight; 0 for no limit
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
+	EarlyRolls    int64      // see log.Settings
 	IndexInterval int64
 	MaxReadBytes  int64                        // size of one segment read; also spaces snapshots of Derived
 	ImageStep     int                          // partitions that a checkpoint captures per tick; 0 for all at once

@@ -68,7 +68,7 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 			batch.BaseOffset(), batch.NextOffset(), p.tp.Topic, p.tp.Partition)
 	}
 	s.ckpt.captureBeforeChange(p) // needed before staging: capturing sets needPrefix, and a run is staged only later
-	if p.log.NeedsRoll(int64(len(batch)), batch.MaxTimestamp()) {
+	if p.log.ClaimRoll(int64(len(batch)), batch.MaxTimestamp(), s.now) {
 		s.writer.roll(p, out)
 	}
 	if out.Observer != nil {

@@ -30,7 +30,9 @@ func (e *env) pathOf(p *Partition, kind event.FileKind, f *segmentFile) event.Fi
 }
 
 func (e *env) settings() log.Settings {
-	return log.Settings{SegmentBytes: e.cfg.SegmentBytes, IndexInterval: e.cfg.IndexInterval}
+	return log.Settings{
+		SegmentBytes: e.cfg.SegmentBytes, IndexInterval: e.cfg.IndexInterval, EarlyRolls: e.cfg.EarlyRolls,
+	}
 }
 
 // dir returns the name of a store-level directory or file.

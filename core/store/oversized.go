@@ -52,7 +52,7 @@ func (s *Store) PrepareAppend(now event.Time, p *Partition, size int, maxTimesta
 
 func (dw *directWriter) prepareOversized(p *Partition, size, maxTimestamp int64, out *event.Buf) Admission {
 	dw.closeRun(p, out)
-	if p.log.NeedsRoll(size, maxTimestamp) {
+	if p.log.ClaimRoll(size, maxTimestamp, dw.now) {
 		dw.writer.roll(p, out)
 	}
 	f := p.active()

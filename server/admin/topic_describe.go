@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api"
 )
@@ -209,7 +211,7 @@ func (t *Topic) readBrokerLogs(ctx context.Context, cl Client, node int32) map[i
 	return logs
 }
 
-// readTopicConfigs returns the topic-level configuration overrides.
+// readTopicConfigs returns the topic-level configuration overrides, including those that Highwater has set.
 func readTopicConfigs(ctx context.Context, adm *kadm.Client, topic string) (map[string]string, error) {
 	described, err := adm.DescribeTopicConfigs(ctx, topic)
 	if err != nil {
@@ -220,8 +222,15 @@ func readTopicConfigs(ctx context.Context, adm *kadm.Client, topic string) (map[
 		if resource.Err != nil {
 			return nil, resource.Err
 		}
+		var implicit []string
 		for _, c := range resource.Configs {
-			if c.Source.String() == "DYNAMIC_TOPIC_CONFIG" {
+			if c.Key == metadata.ImplicitConfigs {
+				implicit = append(strings.Split(c.MaybeValue(), ","), c.Key)
+			}
+		}
+		for _, c := range resource.Configs {
+			if c.Source.String() == "DYNAMIC_TOPIC_CONFIG" || slices.Contains(implicit, c.Key) ||
+				c.Key == metadata.OriginConfig {
 				set[c.Key] = c.MaybeValue()
 			}
 		}

@@ -141,6 +141,21 @@ func (x *restoration) pinInherited(t *targetTopic, effective []kmsg.CreateTopics
 	return pinned
 }
 
+// listImplicit marks the configs of t that neither its source nor the operator has set.
+func (x *restoration) listImplicit(t *targetTopic) {
+	var keys []string
+	for key := range t.configs {
+		_, ofSource := t.source.Configs[key]
+		_, ofOperator := x.options.Configs[key]
+		if !ofSource && !ofOperator && key != metadata.ImplicitConfigs {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) > 0 {
+		t.configs[metadata.ImplicitConfigs] = metadata.ImplicitList(keys)
+	}
+}
+
 // notePolicies reports the defaults that pinInherited has left to the cluster.
 func (x *restoration) notePolicies() {
 	var all []string

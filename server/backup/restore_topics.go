@@ -155,6 +155,7 @@ func (x *restoration) checkConfigs(ctx context.Context, t *targetTopic) error {
 		return err
 	}
 	pinned := x.pinInherited(t, created.Configs)
+	x.listImplicit(t)
 	if pinned {
 		_, err = x.validateTopic(ctx, t)
 	}

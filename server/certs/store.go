@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -28,6 +29,8 @@ const (
 	handshakeWait = 500 * time.Millisecond
 	// readTimeout is how long a read may take before it counts as failed.
 	readTimeout = 5 * time.Second
+	// maxFileBytes limits the size of each file.
+	maxFileBytes = 16 << 20
 )
 
 // Store holds the certificate and the trusted authorities of one listener. A handshake first checks the files for
@@ -37,6 +40,7 @@ type Store struct {
 	settings *config.Security
 	node     event.NodeID
 	log      *slog.Logger
+	files    atomic.Pointer[Files]
 	current  atomic.Pointer[tls.Config]
 
 	reloads blocking.Call[error]
@@ -46,16 +50,47 @@ type Store struct {
 // Open loads a listener's files. Unless node is event.NoNode, the certificate must be that broker's.
 func Open(settings *config.Security, node event.NodeID, log *slog.Logger) (*Store, error) {
 	s := &Store{settings: settings, node: node, log: log}
+	s.files.Store(new(FilesOf(settings)))
 	return s, s.load()
 }
 
+// Files holds the paths of a listener's PEM files. PrivateKey and Truststore may be empty.
+type Files struct{ Keystore, PrivateKey, Truststore string }
+
+// FilesOf returns the files that settings names.
+func FilesOf(settings *config.Security) Files {
+	return Files{Keystore: settings.Keystore, PrivateKey: settings.PrivateKey, Truststore: settings.Truststore}
+}
+
+// SetFiles changes the paths that s reads. If the new files are unusable, the previous contents stay in use, and
+// Problem says why.
+func (s *Store) SetFiles(files Files) {
+	if previous := s.files.Swap(&files); *previous != files {
+		_ = s.Reload() // Problem reports a failure
+	}
+}
+
+// readFile is os.ReadFile for at most maxFileBytes, since a path that is set at run time can name any file.
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if len(data) > maxFileBytes {
+		return nil, fmt.Errorf("%s has more than %d bytes: name a PEM file", path, maxFileBytes)
+	}
+	return data, err
+}
+
 func (s *Store) load() error {
-	c := s.settings
+	c := s.files.Load()
 	keyFile := cmp.Or(c.PrivateKey, c.Keystore)
 	files := make([][]byte, 3)
 	for i, path := range []string{c.Keystore, keyFile, c.Truststore} {
 		var err error
-		files[i], err = os.ReadFile(path)
+		files[i], err = readFile(path)
 		if err != nil && path != "" {
 			return err
 		}
@@ -77,8 +112,8 @@ func (s *Store) load() error {
 	}
 	s.loaded = files
 	s.current.Store(&tls.Config{
-		Certificates: []tls.Certificate{pair}, RootCAs: trusted, ClientCAs: trusted, ClientAuth: c.ClientAuth,
-		MinVersion: c.MinTLS, MaxVersion: c.MaxTLS, DynamicRecordSizingDisabled: true,
+		Certificates: []tls.Certificate{pair}, RootCAs: trusted, ClientCAs: trusted, ClientAuth: s.settings.ClientAuth,
+		MinVersion: s.settings.MinTLS, MaxVersion: s.settings.MaxTLS, DynamicRecordSizingDisabled: true,
 		SessionTicketsDisabled: true, // every connection is verified against the current files
 	})
 	s.log.Info("loaded TLS files", "certificate", c.Keystore, "subject", Subject(pair.Leaf),
@@ -130,7 +165,7 @@ func (s *Store) Reload() error {
 }
 
 func (s *Store) noResponse() error {
-	return fmt.Errorf("%s, its key or its truststore: no response from the file system", s.settings.Keystore)
+	return fmt.Errorf("%s, its key or its truststore: no response from the file system", s.files.Load().Keystore)
 }
 
 // Problem returns why the latest read of the files has failed or hangs, or "". After a failure it starts another read,

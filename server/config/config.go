@@ -41,11 +41,9 @@ type Config struct {
 	MaxRequestBytes int32
 	MaxIdle         time.Duration // idle time after which a connection is closed
 
-	MaxConnectionsPerIP int
-	MaxConnectionRate   int           // new connections per second from one address; 0 for no limit
-	FirstRequest        time.Duration // timeout for a connection's first request
-	QueuedBytes         int64         // memory limit for large requests being received
-	ResponseBytes       int64         // memory limit for records being sent
+	FirstRequest  time.Duration // timeout for a connection's first request
+	QueuedBytes   int64         // memory limit for large requests being received
+	ResponseBytes int64         // memory limit for records being sent
 
 	HTTP          *Address // metrics and health listener; nil if disabled
 	LoggingFormat string

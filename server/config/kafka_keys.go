@@ -130,8 +130,8 @@ var kafkaKeys = []kafkaKey{
 		strict: true,
 	},
 	{
-		reason:   "use max.connections.per.ip, max.connection.rate.per.ip or an IP quota",
-		names:    strings.Fields(`max.connections.per.ip.overrides max.connection.creation.rate`),
+		reason:   "use max.connection.rate.per.ip or an IP quota",
+		names:    strings.Fields(`max.connection.creation.rate`),
 		strict:   true,
 		harmless: strings.Fields(`2147483647`),
 	},

@@ -52,9 +52,7 @@ const (
 	ScrubPeriod = "log.scrub.period.ms"
 	ScrubRate   = "log.scrub.max.bytes.per.second"
 
-	MaxConnsPerIP = "max.connections.per.ip"
-	MaxConnRate   = "max.connection.rate.per.ip"
-	FirstRequest  = "connections.first.request.ms"
+	FirstRequest = "connections.first.request.ms"
 
 	QueuedBytes = "queued.max.request.bytes"
 	// ResponseBytes has no Kafka equivalent.
@@ -176,15 +174,6 @@ func serverKeys() []Key {
 				}
 				return parseMillis(&c.MaxIdle, v)
 			}},
-		{Name: MaxConnsPerIP, Type: "int", Default: "2147483647", Kafka: MaxConnsPerIP,
-			Doc: "Maximum number of client connections per IP address (per /64 network for IPv6). Further " +
-				"connections are closed immediately.",
-			set: func(c *Config, v string) error { return parseInt(&c.MaxConnectionsPerIP, v, 1, math.MaxInt32) }},
-		{Name: MaxConnRate, Type: "int", Default: "200",
-			Doc: "Maximum new client connections per second per IP address (per /64 network for IPv6), averaged " +
-				"over five seconds. Further connections are closed immediately. 0 means no limit. Loopback " +
-				"addresses are exempt.",
-			set: func(c *Config, v string) error { return parseInt(&c.MaxConnectionRate, v, 0, 1_000_000) }},
 		{Name: FirstRequest, Type: "milliseconds", Default: "30000",
 			Doc: "Milliseconds from a client's first byte until it has authenticated or completed its first " +
 				"request. Before and after that, connections.max.idle.ms applies.",

@@ -32,7 +32,7 @@ const (
 	memoryJournals     MemoryShare = 250 // records that are not in their segments yet
 	memoryResponses    MemoryShare = 100
 	memoryIndexes      MemoryShare = 40
-	memoryCleaner      MemoryShare = 50
+	MemoryCleaner      MemoryShare = 50
 	memoryConnections  MemoryShare = 250
 
 	MemoryDecompression MemoryShare = 100 // one decompressed batch, and as much again for decoders
@@ -77,7 +77,7 @@ func (c *Config) FitMemory(shards int) error {
 		{IndexCache, &c.IndexCacheBytes, memoryIndexes, n, 1 << 20},
 		{QueuedBytes, &c.QueuedBytes, MemoryRequests, 1, 1 << 20},
 		{ResponseBytes, &c.ResponseBytes, memoryResponses, 1, 1 << 20},
-		{metadata.CleanerBuffer, &cleanerBuffer, memoryCleaner, 1, 1 << 20},
+		{metadata.CleanerBuffer, &cleanerBuffer, MemoryCleaner, 1, 1 << 20},
 	} {
 		switch share := max(c.Memory.Of(limit.share)/limit.count, limit.least); {
 		case !c.IsSet(limit.key) || *limit.value == math.MaxInt64:

@@ -13,14 +13,15 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // Names of the security keys.
 const (
 	ProtocolMap       = "listener.security.protocol.map"
-	Keystore          = "ssl.keystore.location"
-	PrivateKey        = "ssl.key.location"
-	Truststore        = "ssl.truststore.location"
+	Keystore          = metadata.Keystore
+	PrivateKey        = metadata.PrivateKey
+	Truststore        = metadata.Truststore
 	ClientAuth        = "ssl.client.auth"
 	Mechanisms        = "sasl.enabled.mechanisms"
 	MaxSASLReceive    = "sasl.server.max.receive.size"
@@ -42,7 +43,7 @@ const (
 const HTTPName = "HTTP"
 
 // listenerPrefix starts a key that applies to one listener: listener.name.NAME.KEY.
-const listenerPrefix = "listener.name."
+const listenerPrefix = metadata.ListenerPrefix
 
 // Security holds the TLS and SASL settings of one listener.
 type Security struct {
@@ -94,6 +95,9 @@ var listenerKeys = sync.OnceValue(func() []Key {
 	keys := slices.Concat(tlsKeys(), saslKeys())
 	for i := range keys {
 		keys[i].Doc += " The prefix " + listenerPrefix + "NAME. sets it for one listener."
+		if metadata.IsTLSFileConfig(keys[i].Name) {
+			keys[i].Doc += " With the prefix, it can change at run time for a client listener of one broker."
+		}
 		keys[i].Env = EnvName(keys[i].Name)
 		if keys[i].Name != PrivateKey {
 			keys[i].Kafka = keys[i].Name

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"time"
 
@@ -37,9 +36,7 @@ func (c *connection) authenticate() error {
 }
 
 // host returns the canonical IP address of a connection on a client listener.
-func (c *connection) host() string {
-	return c.socket.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap().WithZone("").String()
-}
+func (c *connection) host() string { return canonicalIP(c.socket.RemoteAddr()).String() }
 
 func (c *connection) principal() (string, error) {
 	if err := c.socket.SetDeadline(c.firstDeadline); err != nil {

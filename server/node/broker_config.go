@@ -72,6 +72,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.Lag, c.NewConverter = event.Time(s.config.ReplicaLag), func() shard.Converter { return kafka.NewConverter() }
 	c.CatchUpRate = s.config.Int64(metadata.FollowerThrottledRate)
 	c.MaxResponseBytes = s.config.ResponseBytes
+	c.MaxCleanerBytes = max(s.config.Memory.Of(config.MemoryCleaner), s.config.Int64(metadata.CleanerBuffer))
 	c.TierBytes = s.config.Memory.Of(config.MemoryRemoteCache)
 	c.ShareBytes = s.config.Memory.Of(config.MemoryShareGroups)
 	c.MirrorBytes = s.config.Memory.Of(config.MemoryMirror)

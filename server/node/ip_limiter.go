@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"net"
 	"net/netip"
 	"sync"
@@ -9,48 +10,69 @@ import (
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
-// An address may open burstWindow's worth of connections at once. At most maxTrackedIPs addresses are tracked
-// individually.
+// An address may open burstWindow's worth of connections at once. At the default rate that is more than the default
+// max.connections, so all clients behind one address can reconnect together. At most maxTrackedIPs addresses are
+// tracked individually.
 const (
-	burstWindow   = 5 * event.Second
+	burstWindow   = 60 * event.Second
 	maxTrackedIPs = 1 << 16
 )
+
+// ipLimits holds the limits for each address.
+type ipLimits struct {
+	open        int                // connections
+	overrides   map[netip.Addr]int // replace open; never modified
+	leastForOwn int                // the least number of connections that the broker's own address may have
+	rate        int                // new connections per second; 0 means no limit
+}
 
 // ipLimiter enforces the per-address limits on open connections and connection rate. When its table is full it evicts
 // idle addresses; if none are idle, new addresses share one overflow entry.
 type ipLimiter struct {
-	limit    int        // open connections per address
-	interval event.Time // average time between new connections; 0 means no rate limit
-
 	mu        sync.Mutex
+	limits    ipLimits
 	byAddr    map[netip.Addr]*ipState
 	overflow  ipState
 	evictedAt event.Time
 }
 
-// ipState is the state of one IPv4 address or IPv6 /64 network.
+// ipState is the state of one IPv4 address or IPv6 /64 network, or of an IPv6 address with an override.
 type ipState struct {
 	open int
 	// usedUntil is the time up to which the rate allowance is spent. It may be up to burstWindow in the future.
 	usedUntil event.Time
 }
 
-func newIPLimiter(limit, rate int) *ipLimiter {
-	s := &ipLimiter{limit: limit, byAddr: make(map[netip.Addr]*ipState)}
-	if rate > 0 {
-		s.interval = event.Second / event.Time(rate)
+// newIPLimiter returns a limiter that admits every connection until setLimits is called.
+func newIPLimiter() *ipLimiter {
+	return &ipLimiter{limits: ipLimits{open: math.MaxInt32}, byAddr: make(map[netip.Addr]*ipState)}
+}
+
+// setLimits changes the limits for new connections.
+func (s *ipLimiter) setLimits(limits ipLimits) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limits = limits
+}
+
+// remoteHost describes where a connection comes from.
+type remoteHost struct {
+	ip       netip.Addr
+	isOwn    bool // ip is the address that the client has connected to
+	hasQuota bool // a connection_creation_rate quota applies, which replaces ipLimits.rate
+}
+
+func canonicalIP(addr net.Addr) netip.Addr {
+	at, ok := addr.(*net.TCPAddr)
+	if !ok {
+		return netip.Addr{}
 	}
-	return s
+	return at.AddrPort().Addr().Unmap().WithZone("")
 }
 
 // sourceOf returns the address that a connection counts against. IPv6 addresses are reduced to their /64, because one
 // host can use any address in it.
-func sourceOf(socket net.Conn) netip.Addr {
-	at, ok := socket.RemoteAddr().(*net.TCPAddr)
-	if !ok {
-		return netip.Addr{}
-	}
-	ip := at.AddrPort().Addr().Unmap().WithZone("")
+func sourceOf(ip netip.Addr) netip.Addr {
 	if ip.Is4() || ip.IsLoopback() {
 		return ip
 	}
@@ -61,23 +83,33 @@ func sourceOf(socket net.Conn) netip.Addr {
 	return network.Addr()
 }
 
-// admit counts a new connection from an address, or returns the reason for rejecting it.
-func (s *ipLimiter) admit(from netip.Addr, now event.Time) (reason metrics.RejectReason, ok bool) {
+// admit counts a new connection, and returns the source to pass to release. Otherwise it returns the reason for
+// rejecting the connection.
+func (s *ipLimiter) admit(from remoteHost, now event.Time) (source netip.Addr, reason metrics.RejectReason, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	x := s.find(from, now)
-	if x.open >= s.limit && x != &s.overflow {
-		return metrics.TooManyPerIP, false
+	source, limit := sourceOf(from.ip), s.limits.open
+	if override, found := s.limits.overrides[from.ip]; found {
+		source = from.ip
+		limit = override
 	}
-	if s.interval > 0 && !from.IsLoopback() {
+	if from.isOwn {
+		limit = max(limit, s.limits.leastForOwn)
+	}
+	x := s.find(source, now)
+	if limit == 0 || x.open >= limit && x != &s.overflow {
+		return source, metrics.TooManyPerIP, false
+	}
+	if s.limits.rate > 0 && !from.ip.IsLoopback() && !from.hasQuota {
+		interval := event.Second / event.Time(s.limits.rate)
 		x.usedUntil = max(x.usedUntil, now)
-		if x.usedUntil-now > burstWindow-s.interval {
-			return metrics.RateLimited, false
+		if x.usedUntil-now > burstWindow-interval {
+			return source, metrics.RateLimited, false
 		}
-		x.usedUntil += s.interval
+		x.usedUntil += interval
 	}
 	x.open++
-	return 0, true
+	return source, 0, true
 }
 
 // release records that a connection from an address has closed.

@@ -149,8 +149,8 @@ func (s *Server) start(c *connection) bool {
 func (s *Server) admit(c *connection) (reason metrics.RejectReason, ok bool) {
 	if c.listener != nil {
 		now, _ := s.clock.read()
-		c.source = sourceOf(c.socket)
-		if reason, ok := s.ipLimits.admit(c.source, now); !ok {
+		c.source, reason, ok = s.ipLimits.admit(s.remoteHostOf(c.socket), now)
+		if !ok {
 			return reason, false
 		}
 	}
@@ -170,6 +170,14 @@ func (s *Server) admit(c *connection) (reason metrics.RejectReason, ok bool) {
 		s.ipLimits.release(c.source)
 	}
 	return reason, ok
+}
+
+func (s *Server) remoteHostOf(socket net.Conn) remoteHost {
+	ip, im := canonicalIP(socket.RemoteAddr()), s.loops[0].image.Load()
+	return remoteHost{
+		ip: ip, isOwn: ip == canonicalIP(socket.LocalAddr()),
+		hasQuota: im != nil && s.quotas.LimitsConnections(im, ip.String()),
+	}
 }
 
 // limitsOf returns the limits for c. A broker can forward a client request of maximum size.
@@ -197,10 +205,10 @@ func (s *Server) reject(socket net.Conn, reason metrics.RejectReason, broker boo
 		s.warnings.warn("total limit", "connection rejected: max.connections reached", "client", client,
 			"limit", s.clients.limit.Load())
 	case reason == metrics.TooManyPerIP:
-		s.warnings.warn("per-IP limit", "connection rejected: max.connections.per.ip reached", "client", client,
-			"limit", s.config.MaxConnectionsPerIP)
+		s.warnings.warn("per-IP limit", "connection rejected: max.connections.per.ip reached: raise it, or give the "+
+			"address its own limit in max.connections.per.ip.overrides", "client", client)
 	case reason == metrics.RateLimited:
-		s.warnings.warn("rate limit", "connection rejected: max.connection.rate.per.ip exceeded", "client", client,
-			"per_second", s.config.MaxConnectionRate)
+		s.warnings.warn("rate limit", "connection rejected: max.connection.rate.per.ip exceeded: raise it, or give "+
+			"the address a "+event.QuotaConnections+" quota", "client", client)
 	}
 }

@@ -173,9 +173,10 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.monitorGroupLag()
 	go s.counters.RecordTraffic(s.done)
 	go s.watchDependencies(o.LogOutput)
+	configs := newConfigWatcher(s, b.Settings(), o.Level)
 	s.acceptAll()
 	go s.checkAdvertisedAddresses()
-	go s.watchConfigs(b.Settings(), o.Level)
+	go configs.run()
 	return s, nil
 }
 
@@ -185,7 +186,7 @@ func newServer(c config.Config, o Options) *Server {
 	s := &Server{
 		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits, httpTLS: o.HTTPCertificates,
 		poolPolicy: c.PoolPolicy(), done: make(chan struct{}),
-		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
+		ipLimits: newIPLimiter(), warnings: newRateLimitedLog(o.Log),
 		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
 	}
 	s.requestBudget.Pool.Limit, s.requestBudget.Share = requestBytes, s.PrincipalShare

@@ -115,12 +115,21 @@ func (l *Limiter) charge(now event.Time, q limit, tokens float64, longest time.D
 	return time.Duration(math.Ceil(min(max(0, used/q.rate-l.burst), maxThrottle.Seconds())*1000)) * time.Millisecond
 }
 
+func (l *Limiter) connectionQuota(im *metadata.Image, ip string) limit {
+	source := metadata.QuotaEntity{IP: ip}
+	return cmp.Or(l.lookup(im, event.QuotaConnections, source, source),
+		l.lookup(im, event.QuotaConnections, metadata.QuotaEntity{IP: metadata.QuotaDefault}, source))
+}
+
+// LimitsConnections reports whether a quota applies to new connections from the canonical address ip.
+func (l *Limiter) LimitsConnections(im *metadata.Image, ip string) bool {
+	return l.connectionQuota(im, ip).rate > 0
+}
+
 // Connect charges a new connection from the canonical address ip. It returns how long to delay the connection, or
 // false to close it.
 func (l *Limiter) Connect(now event.Time, im *metadata.Image, ip string) (delay time.Duration, ok bool) {
-	source := metadata.QuotaEntity{IP: ip}
-	q := cmp.Or(l.lookup(im, event.QuotaConnections, source, source),
-		l.lookup(im, event.QuotaConnections, metadata.QuotaEntity{IP: metadata.QuotaDefault}, source))
+	q := l.connectionQuota(im, ip)
 	delay = l.charge(now, q, 1, maxThrottle)
 	if delay > maxConnectionDelay {
 		l.charge(now, q, -1, maxThrottle)

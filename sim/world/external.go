@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/compact"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -125,6 +126,7 @@ func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
 		s.SealAfter = event.Second // saves a write after each append; only the deletion of records waits for it
 		s.IndexInterval, s.Alloc = externalIndexInterval, n.heap.alloc
 	}
+	brokertest.AllowAnyTimestamps(&c)
 	c.SetDiskReserve(0)
 	c.SetScrub(5*event.Second, scrubRate)
 	c.Metadata.ScrubPeriod = 0 // no fault damages it

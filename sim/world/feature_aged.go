@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/compact"
 	"github.com/highwater-log/highwater/core/rand"
@@ -48,6 +49,7 @@ func (n *node) agedConfig(seed uint64) broker.Config {
 	c.SetShards(n.shards(), source)
 	c.SetRetainAge(broker.RetainAge)
 	c.SetScrub(broker.ScrubPeriod, broker.ScrubRate)
+	brokertest.AllowAnyTimestamps(&c)
 	c.SetDiskReserve(0)
 	k := &h.Store
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {

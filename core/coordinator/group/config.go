@@ -100,11 +100,11 @@ func consumerKind(s *metadata.Settings) incrementalKind {
 	return incrementalKind{
 		name: consumerProtocolType, keyGroupEpoch: keyGroupEpoch, keyMember: keyMember,
 		keyAssignmentEpoch: keyAssignmentEpoch, keyTarget: keyTarget, keyAssignment: keyAssignment,
-		session:            newSetting(s, metadata.GroupSessionTimeout),
-		heartbeat:          newSetting(s, metadata.GroupHeartbeatInterval),
-		assignmentInterval: newSetting(s, metadata.GroupAssignmentInterval),
-		sizeConfig:         metadata.ConsumerMaxSize,
-		maxSize:            int(s.Int32(metadata.ConsumerMaxSize)),
+		session:        newSetting(s, metadata.GroupSessionTimeout),
+		heartbeat:      newSetting(s, metadata.GroupHeartbeatInterval),
+		intervalConfig: metadata.GroupAssignmentInterval,
+		sizeConfig:     metadata.ConsumerMaxSize,
+		maxSize:        int(s.Int32(metadata.ConsumerMaxSize)),
 	}
 }
 
@@ -112,11 +112,11 @@ func streamsKind(s *metadata.Settings) incrementalKind {
 	return incrementalKind{
 		name: streamsProtocolType, keyGroupEpoch: keyStreamsEpoch, keyMember: keyStreamsMember,
 		keyAssignmentEpoch: keyStreamsAssignmentEpoch, keyTarget: keyStreamsTarget, keyAssignment: keyStreamsAssignment,
-		session:            newSetting(s, metadata.StreamsSessionTimeout),
-		heartbeat:          newSetting(s, metadata.StreamsHeartbeatInterval),
-		assignmentInterval: newSetting(s, metadata.StreamsAssignmentInterval),
-		sizeConfig:         metadata.StreamsMaxSize,
-		maxSize:            int(s.Int32(metadata.StreamsMaxSize)),
+		session:        newSetting(s, metadata.StreamsSessionTimeout),
+		heartbeat:      newSetting(s, metadata.StreamsHeartbeatInterval),
+		intervalConfig: metadata.StreamsAssignmentInterval,
+		sizeConfig:     metadata.StreamsMaxSize,
+		maxSize:        int(s.Int32(metadata.StreamsMaxSize)),
 	}
 }
 

@@ -52,9 +52,10 @@ type incrementalKind struct {
 
 	keyGroupEpoch, keyMember, keyAssignmentEpoch, keyTarget, keyAssignment int16
 
-	session, heartbeat, assignmentInterval setting
-	sizeConfig                             string
-	maxSize                                int
+	session, heartbeat setting
+	intervalConfig     string // the name of the group config for the assignment interval
+	sizeConfig         string
+	maxSize            int
 }
 
 // incrementalProtocol is the behaviour in which the types of incrementalGroup differ.
@@ -151,6 +152,11 @@ func newIncrementalGroup(g *group, protocol incrementalProtocol, kind *increment
 // configured returns the group's value of a setting.
 func (g *incrementalGroup) configured(s setting) int32 {
 	return g.runtime.Image().GroupConfig(g.group.id, s.name, s.fallback)
+}
+
+// assignmentInterval returns the group's assignment interval in milliseconds. Its default can change at run time.
+func (g *incrementalGroup) assignmentInterval() int32 {
+	return g.configured(newSetting(g.runtime.Settings(), g.kind.intervalConfig))
 }
 
 // sortedMembers orders by instance ID first, so that a restarted static member keeps its position.

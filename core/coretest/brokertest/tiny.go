@@ -62,5 +62,16 @@ func Tiny(source *rand.Source) broker.Config {
 	}
 	inherit(&c.Metadata, &base.Metadata)
 	inherit(&c.Shards[0], &base.Shards[0])
+	AllowAnyTimestamps(&c)
 	return c
+}
+
+// AllowAnyTimestamps lifts the defaults that relate the timestamps of records to the broker's clock, which a simulation
+// moves by days at a time. A topic can still set message.timestamp.after.max.ms.
+func AllowAnyTimestamps(c *broker.Config) {
+	c.Server.Defaults = append(c.Server.Defaults,
+		event.ConfigEntry{Key: "log.message.timestamp.after.max.ms", Value: "9223372036854775807"})
+	for i := range c.Shards {
+		c.Shards[i].EarlyRolls = 0
+	}
 }

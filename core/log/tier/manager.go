@@ -129,6 +129,14 @@ func (m *Manager) SetCluster(id string, deleted []event.UUID) {
 	m.purger.set(m, deleted)
 }
 
+// SetCopyRate changes Config.CopyRate. A new rate ends the current pause of the uploads, which the old one has set.
+func (m *Manager) SetCopyRate(rate int64) {
+	if rate != m.cfg.CopyRate {
+		m.cfg.CopyRate = rate
+		m.uploads.notBefore = 0
+	}
+}
+
 // ExpectOwner records that the cluster has remote records. A store without an owner is then the wrong one, or is not
 // mounted, and the Manager does not claim it.
 func (m *Manager) ExpectOwner() { m.wasOwned = true }

@@ -183,6 +183,10 @@ func (r *Restorer) create(ctx context.Context, t *Topic, name string, restored *
 		}
 	}
 	maps.Copy(configs, r.Configs)
+	isGiven := func(key string) bool { _, given := r.Configs[key]; return given }
+	if implicit := metadata.ImplicitKeys(t.Latest.Configs); implicit != nil {
+		configs[metadata.ImplicitConfigs] = metadata.ImplicitList(slices.DeleteFunc(implicit, isGiven))
+	}
 	topic := kmsg.CreateTopicsRequestTopic{
 		Topic: name, NumPartitions: int32(len(t.Partitions)), ReplicationFactor: r.Replicas,
 	}

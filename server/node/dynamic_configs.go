@@ -1,0 +1,146 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/files"
+)
+
+const (
+	// minDynamicConnections keeps a dynamic limit from locking out the client that would change it again.
+	minDynamicConnections = 16
+	// lookupRetry is the time after which a host of max.connections.per.ip.overrides is looked up again, if that failed.
+	lookupRetry = 30 * time.Second
+)
+
+// configWatcher applies the dynamic configs that the server reads, as opposed to the core.
+type configWatcher struct {
+	server *Server
+	static *metadata.Settings
+	level  *slog.LevelVar // may be nil
+
+	overrides     map[netip.Addr]int // resolved from overridesText
+	overridesText string
+	retryAt       time.Time // zero unless a host of overridesText is unresolved
+}
+
+// newConfigWatcher applies the static limits on connections. The caller then starts run.
+func newConfigWatcher(s *Server, static *metadata.Settings, level *slog.LevelVar) *configWatcher {
+	w := &configWatcher{server: s, static: static, level: level}
+	w.applyConnectionLimits(static)
+	return w
+}
+
+// run follows the metadata until the broker stops.
+func (w *configWatcher) run() {
+	s := w.server
+	defer s.recoverFatal()
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	node, last := event.NodeID(s.config.NodeID), metadata.New(event.UUID{})
+	for {
+		select {
+		case <-s.done:
+			return
+		case <-ticker.C:
+		}
+		im := s.loops[0].image.Load()
+		if im == nil || im == last && !w.isRetryDue() {
+			continue
+		}
+		now := w.static.At(im, node)
+		if w.level != nil {
+			_ = w.level.UnmarshalText([]byte(now.String(metadata.LoggingLevel))) // validated when it was set
+		}
+		w.applyConnectionLimits(now)
+		w.applyTLSFiles(now)
+		w.logUncleanElections(last, im)
+		last = im
+	}
+}
+
+func (w *configWatcher) isRetryDue() bool { return !w.retryAt.IsZero() && time.Now().After(w.retryAt) }
+
+func (w *configWatcher) applyConnectionLimits(now *metadata.Settings) {
+	least := min(minDynamicConnections, w.static.Int64(metadata.MaxConnections))
+	w.server.clients.limit.Store(min(max(now.Int64(metadata.MaxConnections), least), int64(files.MaxConnections())))
+
+	if text := now.String(metadata.ConnectionOverrides); text != w.overridesText || w.isRetryDue() {
+		w.resolveOverrides(text)
+	}
+	limits := ipLimits{
+		open: int(now.Int64(metadata.MaxConnectionsPerIP)), overrides: w.overrides,
+		rate: int(now.Int64(metadata.MaxConnectionRate)),
+	}
+	isDynamic := func(key string) bool { return now.String(key) != w.static.String(key) }
+	if isDynamic(metadata.MaxConnectionsPerIP) || isDynamic(metadata.ConnectionOverrides) {
+		limits.leastForOwn = minDynamicConnections
+	}
+	w.server.ipLimits.setLimits(limits)
+}
+
+// resolveOverrides sets w.overrides from a value of max.connections.per.ip.overrides. All lookups share one deadline.
+func (w *configWatcher) resolveOverrides(text string) {
+	ctx, cancel := context.WithTimeout(w.server.ctx, lookupTimeout)
+	defer cancel()
+	w.overridesText = text
+	w.overrides = map[netip.Addr]int{}
+	w.retryAt = time.Time{}
+	limits, _ := metadata.ParseConnectionOverrides(text) // validated when it was set
+	for _, limit := range limits {
+		addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", limit.Host)
+		if err != nil {
+			w.server.warnings.warn("override", "a host in "+metadata.ConnectionOverrides+" does not resolve, so "+
+				metadata.MaxConnectionsPerIP+" applies to it: correct the name", "host", limit.Host, "error", err)
+			w.retryAt = time.Now().Add(lookupRetry)
+		}
+		for _, ip := range addresses {
+			w.overrides[ip.Unmap().WithZone("")] = limit.Connections
+		}
+	}
+}
+
+// applyTLSFiles points each client listener at its current files. If they are unusable, the previous contents stay in
+// use, and watchDependencies reports it.
+func (w *configWatcher) applyTLSFiles(now *metadata.Settings) {
+	for _, l := range w.server.listeners {
+		if l.tls == nil {
+			continue
+		}
+		paths := certs.FilesOf(l.security)
+		if path := now.TLSFile(l.name, metadata.Keystore); path != "" && path != paths.Keystore {
+			paths.Keystore = path
+			paths.PrivateKey = "" // it belongs to the former certificate
+		}
+		if path := now.TLSFile(l.name, metadata.PrivateKey); path != "" {
+			paths.PrivateKey = path
+		}
+		if path := now.TLSFile(l.name, metadata.Truststore); path != "" {
+			paths.Truststore = path
+		}
+		l.tls.SetFiles(paths)
+	}
+}
+
+// logUncleanElections logs the topics for which unclean elections are enabled in im, but were not in last.
+func (w *configWatcher) logUncleanElections(last, im *metadata.Image) {
+	node := event.NodeID(w.server.config.NodeID)
+	before, now := w.static.At(last, node), w.static.At(im, node)
+	var topics []string
+	for t := range im.Topics() {
+		if now.AllowsUncleanElection(im, t) && (last.Topic(t.ID) == nil || !before.AllowsUncleanElection(last, t)) {
+			topics = append(topics, t.Name)
+		}
+	}
+	if len(topics) > 0 {
+		w.server.log.Warn(metadata.UncleanElection+"=true: acknowledged records are lost when all in-sync replicas "+
+			"of a partition are down", "count", len(topics), "topics", topics[:min(len(topics), 20)])
+	}
+}
