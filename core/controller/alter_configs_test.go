@@ -266,3 +266,66 @@ func TestAlterConfigs_IsAtomic(t *testing.T) {
 		}
 	})
 }
+
+func TestAlterConfigs_ImplicitConfigs(t *testing.T) {
+	const list = metadata.ImplicitConfigs
+	alter := func(im *metadata.Image, replace bool, ops ...event.ConfigOp) *metadata.Image {
+		records, reply := controller().AlterConfigs(im, &event.AlterConfigs{
+			Resources: []event.ConfigAlteration{topic(ops...)}, Replace: replace,
+		})
+		if reply.Resources[0].Code != event.CodeNone {
+			t.Fatalf("%+v", reply.Resources[0])
+		}
+		return Draft(im, records)
+	}
+	before := alter(configured(t), false, set("flush.ms", "9"), set(list, "flush.ms,retention.ms"))
+	for name, c := range map[string]struct {
+		got  *metadata.Image
+		want string
+	}{
+		"replacing keeps them": {
+			alter(before, true), "flush.ms=9 implicit.configs=flush.ms,retention.ms retention.ms=5",
+		},
+		"the same value is then the user's": {
+			alter(before, true, set("retention.ms", "5")), "flush.ms=9 implicit.configs=flush.ms retention.ms=5",
+		},
+		"deleting all": {alter(before, false, unset("flush.ms"), unset("retention.ms")), "segment.bytes=8192"},
+		"changed with the list": {
+			alter(before, true, set("flush.ms", "1"), set("retention.ms", "2"), set(list, "flush.ms")),
+			"flush.ms=1 implicit.configs=flush.ms retention.ms=2",
+		},
+	} {
+		if got := formatConfigs(c.got.Configs(event.ResourceTopic, "taken.1")); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// Apache Kafka 4.4.0 gives the same results, except that it does not check a listener's name.
+func TestAlterConfigs_ValidatesDynamicBrokerConfigs(t *testing.T) {
+	const perIP, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
+	for _, c := range []struct {
+		change event.ConfigAlteration
+		want   string // part of the error
+	}{
+		{broker("", set(perIP, "0")), "refuse every client"},
+		{broker("1", set(perIP, "0"), set(overrides, "localhost:5,127.0.0.2:0")), ""},
+		{broker("", set(overrides, "::1:5, 1.2.3.4:-5,no.such.invalid:5")), ""},
+		{broker("", set(overrides, "a")), "HOST:COUNT"},
+		{broker("", set(overrides, "[::1]:5")), "HOST:COUNT"},
+		{broker("", set("log.cleaner.dedupe.buffer.size", "1")), "at least 1048576"},
+		{broker("", set("producer.id.expiration.ms", "0")), "at least 1"},
+		{broker("", set("group.consumer.assignment.interval.ms", "99999")), "at most 15000"},
+		{broker("1", set("ssl.keystore.location", "/a")), "listener.name.NAME.ssl.keystore.location"},
+		{broker("", set("listener.name.ssl.ssl.keystore.location", "/a")), "name a broker"},
+		{broker("1", set("listener.name.controller.ssl.keystore.location", "/a")), "no client listener with TLS"},
+	} {
+		_, reply := controller().AlterConfigs(cluster(3), &event.AlterConfigs{
+			Resources: []event.ConfigAlteration{c.change},
+		})
+		got := reply.Resources[0]
+		if (got.Code == event.CodeInvalidRequest) != (c.want != "") || !strings.Contains(got.Reason, c.want) {
+			t.Errorf("%+v: got %+v, want %q", c.change, got, c.want)
+		}
+	}
+}

@@ -153,7 +153,7 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 		},
 		MaxRecordBytes:  2147483639,
 		MaxMessageBytes: 77, SegmentBytes: 1 << 30, MinInsyncReplicas: 2, LogAppendTime: true,
-		TimestampBefore: maxInt64, TimestampAfter: maxInt64,
+		TimestampBefore: maxInt64, TimestampAfter: 3_600_000,
 		Deleted: true, RetentionBytes: -1, RetentionMs: 604800000, SegmentMs: 604800000,
 	}
 	if got != want {

@@ -83,18 +83,31 @@ func TestSettingsAt_Precedence(t *testing.T) {
 	}
 }
 
-// Broker-only configs are static, except those for dead letters, the trash and the cleaner's pace.
-// Topic defaults are dynamic.
+// server/config checks which configs are dynamic against Kafka's list.
 func TestParseBrokerConfig_FollowsTheTables(t *testing.T) {
 	s := settings(t)
 	for _, d := range brokerTable {
 		_, code, reason := ParseBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
-		own := findConfig(slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs()), d.Name) != nil &&
-			!strings.HasPrefix(d.Name, "errors.deadletterqueue.") && !strings.HasPrefix(d.Name, "topic.trash.") &&
-			d.Name != CleanerBackoff && d.Name != CleanerRate
-		if own != (code == event.CodeInvalidRequest) || own != strings.Contains(reason, "read at start") {
+		if d.Static != (code == event.CodeInvalidRequest) || d.Static != strings.Contains(reason, "read at start") {
 			t.Errorf("%s: code %d %q", d.Name, code, reason)
 		}
+	}
+}
+
+func TestDescribeTopic_ReportsOnlyAUsersConfigsAsTheTopics(t *testing.T) {
+	set := []event.ConfigEntry{
+		{Key: "flush.ms", Value: "1"}, {Key: ImplicitConfigs, Value: "retention.ms"}, {Key: "retention.ms", Value: "5"},
+	}
+	values := map[string]string{}
+	for _, c := range settings(t).DescribeTopic(set, nil, true) {
+		values[c.Key] = c.Value
+		ofTopic := func(s event.ConfigSynonym) bool { return s.Source == event.SourceTopic }
+		if (c.Source == event.SourceTopic || slices.ContainsFunc(c.Synonyms, ofTopic)) != (c.Key == "flush.ms") {
+			t.Errorf("got %+v", c)
+		}
+	}
+	if values["retention.ms"] != "5" || values[ImplicitConfigs] != "retention.ms" {
+		t.Errorf("got %v", values)
 	}
 }
 
@@ -138,11 +151,14 @@ func TestSettings_WithServer(t *testing.T) {
 	if err != nil || s.Int64(CleanerBuffer) != 5000 || base.Int64(CleanerBuffer) == 5000 {
 		t.Errorf("the default must change in the result, and only there (error %v)", err)
 	}
+	s, err = base.WithServer(ServerConfigs{Defaults: []event.ConfigEntry{{Key: "log.roll.ms", Value: "7"}}})
+	if err != nil || s.Limits(nil).SegmentMs != 7 {
+		t.Errorf("topics must inherit the default (error %v)", err)
+	}
 	for name, server := range map[string]ServerConfigs{
-		"a second definition":        {Described: []event.Config{{Key: CleanerBuffer}}},
-		"an unknown default":         {Defaults: []event.ConfigEntry{{Key: "x", Value: "1"}}},
-		"an invalid default":         {Defaults: []event.ConfigEntry{{Key: CleanerBuffer, Value: "0"}}},
-		"a default that topics have": {Defaults: []event.ConfigEntry{{Key: LogSegmentBytes, Value: "8192"}}},
+		"a second definition": {Described: []event.Config{{Key: CleanerBuffer}}},
+		"an unknown default":  {Defaults: []event.ConfigEntry{{Key: "x", Value: "1"}}},
+		"an invalid default":  {Defaults: []event.ConfigEntry{{Key: CleanerBuffer, Value: "0"}}},
 	} {
 		if _, err := base.WithServer(server); err == nil {
 			t.Errorf("%s was accepted", name)

@@ -95,7 +95,7 @@ func TestCleaner_CorruptionIsRepaired(t *testing.T) {
 func TestCleaner_SmallKeyMapTakesSeveralPasses(t *testing.T) {
 	c := newCompactedCluster(t, 1, 0)
 	r := c.node(1)
-	r.s.cleaner.cfg.MapBytes = 4 * compact.KeyBytes
+	r.setLimits(event.ShardLimits{CleanerBackoff: event.Second, CleanerMapBytes: 4 * compact.KeyBytes})
 	c.run(event.Second)
 	if s := r.s.Stats().Cleaner; s.Passes != 10 || s.RecordsRemoved != 20 || len(r.segmentFiles()) > 2 {
 		t.Errorf("%d segment files and %+v, want at most 2, and 20 records removed in 10 passes",

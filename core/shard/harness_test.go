@@ -219,6 +219,12 @@ func (r *harness) configure(key string, value int64, topics ...int) {
 	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
 }
 
+// setLimits sends the shard a change of the broker's dynamic configs.
+func (r *harness) setLimits(limits event.ShardLimits) {
+	m := &event.ShardAssign{BrokerEpoch: r.broker, Limits: &limits}
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
+}
+
 func (r *harness) assignment(n int) event.Assignment {
 	return event.Assignment{
 		TP: partitionOf(n), Name: fmt.Sprintf("topic-%d", n), Leader: 1, LeaderEpoch: r.epoch,

@@ -133,3 +133,17 @@ func TestResetLog_InheritsAllProducers(t *testing.T) {
 		}
 	}
 }
+
+func TestProducerExpiration_ChangesAtRunTime(t *testing.T) {
+	r := newHarness(t)
+	r.producers = ProducerConfig{Expiration: 1000 * event.Second, Check: event.Second}
+	r.boot()
+	r.assign(true, 1)
+	r.produceAs(1, 0, event.CodeNone, 0)
+	r.wait(5 * event.Second)
+	r.setLimits(event.ShardLimits{ProducerExpiration: 2 * event.Second})
+	r.wait(4 * event.Second)
+	if got := r.s.Stats().Producers.Expired; got != 1 {
+		t.Errorf("%d producers have expired, want 1", got)
+	}
+}

@@ -108,7 +108,7 @@ func TestEffective_ExplainsWhyAKeyIsNotDynamic(t *testing.T) {
 	}
 	for key, want := range map[string]string{
 		"cordoned.log.dirs": "", "sasl.kerberos.service.name": "does not implement",
-		"max.connections": "", "max.connections.per.ip": "only read at startup",
+		"max.connections": "", "connections.max.idle.ms": "only read at startup",
 		"log.cleaner.backoff.ms": "", "sasl.kerberos.min.time.before.relogin": "", "log.cleaner.backof.ms": "Unknown",
 	} {
 		if _, got := settings.CheckDynamic(key); !strings.Contains(got, want) || want == "" && got != "" {
@@ -142,7 +142,8 @@ func TestMigrationGuide_ExcludesOwnTopicConfigs(t *testing.T) {
 	}
 	patterns := splitList(lookup(settings, "config.properties.exclude").Value)
 	excluded := regexp.MustCompile("^(" + strings.Join(patterns, "|") + ")$")
-	for _, d := range append(metadata.TopicConfigs(), metadata.ConfigDef{Name: metadata.OriginConfig}) {
+	for _, d := range append(metadata.TopicConfigs(), metadata.ConfigDef{Name: metadata.OriginConfig},
+		metadata.ConfigDef{Name: metadata.ImplicitConfigs}) {
 		if !slices.Contains(strings.Fields(kafkaTopicConfigs), d.Name) && !excluded.MatchString(d.Name) {
 			t.Errorf("add %s to config.properties.exclude in %s", d.Name, path)
 		}

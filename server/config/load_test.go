@@ -12,7 +12,7 @@ func TestLoad_IgnoresForeignVariables(t *testing.T) {
 		"HIGHWATER_HTTP_PORT=9644", "HIGHWATER_NODE_IP=10.0.0.2",
 	}
 	c, err := Load("", append(foreign, "HIGHWATER_MAX_CONNECTIONS_PER_IP=3"), nil)
-	if err != nil || c.MaxConnectionsPerIP != 3 || len(c.IgnoredEnv) != len(foreign) {
+	if err != nil || c.Int64("max.connections.per.ip") != 3 || len(c.IgnoredEnv) != len(foreign) {
 		t.Errorf("got %+v, %v; want only the foreign variables ignored", c, err)
 	}
 }

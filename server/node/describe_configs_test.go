@@ -124,7 +124,7 @@ func TestDescribeConfigs_Broker(t *testing.T) {
 			change := []kadm.AlterConfig{{Name: key, Value: new("500")}}
 			return must(kadm.NewClient(cl).AlterBrokerConfigs(t.Context(), change, 1))[0]
 		}
-		r := alter(config.MaxConnsPerIP)
+		r := alter(config.MaxIdle)
 		if !errors.Is(r.Err, kerr.InvalidRequest) || !strings.Contains(r.ErrMessage, "only read at startup") {
 			t.Errorf("changing a key of the server: got %+v", r)
 		}

@@ -16,7 +16,7 @@ import (
 const (
 	// minDynamicConnections keeps a dynamic limit from locking out the client that would change it again.
 	minDynamicConnections = 16
-	// lookupRetry is the time after which a host of max.connections.per.ip.overrides is looked up again, if that failed.
+	// lookupRetry is the time after a failed lookup of a host in max.connections.per.ip.overrides until the next.
 	lookupRetry = 30 * time.Second
 )
 

@@ -76,6 +76,15 @@ func TestKafka44_AssignmentBatching(t *testing.T) {
 	h.consumer("d", "").expect("7 [] Reconciling")
 }
 
+func TestKafka44_DefaultAssignmentIntervalIsDynamic(t *testing.T) {
+	h := newHarness(t)
+	h.consumer("a", "").expect("2 [0 1 2 3 4 5] Stable")
+	h.Apply(&metadata.ConfigRecord{
+		Type: event.ResourceBroker, Key: "group.consumer.assignment.interval.ms", Value: "0",
+	})
+	h.consumer("b", "").expect("3 [] Reconciling")
+}
+
 func TestKafka44_CommitToConsumerGroup(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.pair("")

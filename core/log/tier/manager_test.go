@@ -144,7 +144,9 @@ func TestManifest_RecordsInheritedRetention(t *testing.T) {
 		r.p.Assign(&r.a)
 		r.run(event.Second)
 		m, err := DecodeManifest(r.objects[ManifestKey(r.a.TP, r.a.Tier.State.Manifest.ID)])
-		want := []event.ConfigEntry{r.a.Tier.Configs[0], {Key: "retention.ms", Value: text}}
+		want := []event.ConfigEntry{
+			r.a.Tier.Configs[0], {Key: "retention.ms", Value: text}, {Key: "implicit.configs", Value: "retention.ms"},
+		}
 		if err != nil || !slices.Equal(m.Configs, want) {
 			t.Errorf("manifest %+v, %v; expected the configs %v", m, err, want)
 		}
@@ -264,4 +266,24 @@ func TestUpload_PaceFollowsTheBacklog(t *testing.T) {
 			t.Errorf("step %+v: got %d", step, got)
 		}
 	}
+}
+
+// A higher rate also ends the pause that the lower one has caused.
+func TestSetCopyRate_AppliesAtOnce(t *testing.T) {
+	r := newRig(t)
+	r.m.SetCopyRate(1)
+	upload := func() {
+		r.produce()
+		r.log.Roll()
+		r.p.Wake()
+		r.run(5 * event.Second)
+	}
+	upload()
+	upload()
+	if end := r.a.Tier.State.End; end == 2 {
+		t.Fatal("two batches were uploaded in 10 s at 1 byte per second")
+	}
+	r.m.SetCopyRate(0)
+	r.run(5 * event.Second)
+	r.wantEnd(2)
 }

@@ -154,17 +154,29 @@ func (p *Partition) Assign(a *event.Assignment) {
 // restoreConfigs returns the configs for a manifest: the topic's overrides, and the retention that it inherits. Without
 // that, a cluster with shorter defaults would delete the history as soon as it restored the topic.
 func restoreConfigs(a *event.Assignment) []event.ConfigEntry {
-	configs := slices.Clip(a.Tier.Configs)
+	configs := slices.Clone(a.Tier.Configs)
 	inherit := func(key string, limit int64) {
 		if !a.Limits.Deleted || limit < 0 {
 			limit = -1
 		}
 		if !slices.ContainsFunc(configs, func(c event.ConfigEntry) bool { return c.Key == key }) {
 			configs = append(configs, event.ConfigEntry{Key: key, Value: strconv.FormatInt(limit, 10)})
+			configs = listImplicit(configs, key)
 		}
 	}
 	inherit("retention.bytes", a.Limits.RetentionBytes)
 	inherit("retention.ms", a.Limits.RetentionMs)
+	return configs
+}
+
+// listImplicit adds key to the topic config that lists the configs that no user has set. It modifies configs.
+func listImplicit(configs []event.ConfigEntry, key string) []event.ConfigEntry {
+	const list = "implicit.configs"
+	i := slices.IndexFunc(configs, func(c event.ConfigEntry) bool { return c.Key == list })
+	if i < 0 {
+		return append(configs, event.ConfigEntry{Key: list, Value: key})
+	}
+	configs[i].Value += "," + key
 	return configs
 }
 

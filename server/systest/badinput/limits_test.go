@@ -134,7 +134,7 @@ func TestConnections_RateLimitPerIP(t *testing.T) {
 	}
 	loopback := process.FreeAddress(t)
 	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--listen", loopback+","+outside, "--config",
-		process.ConfigFile(t, "max.connection.rate.per.ip=10"))
+		process.ConfigFile(t, "max.connection.rate.per.ip=1"))
 	b.Address = loopback
 	r := newHarnessFor(t, b)
 	accepted := 0
@@ -146,8 +146,8 @@ func TestConnections_RateLimitPerIP(t *testing.T) {
 		}
 		w.close()
 	}
-	if accepted < 50 || accepted > 100 { // a burst of 5 s at 10/s, plus the refill
-		t.Errorf("%d of 200 connections accepted, want 50 to 100", accepted)
+	if accepted < 60 || accepted > 100 { // a burst of 60 s at 1/s, plus the refill
+		t.Errorf("%d of 200 connections accepted, want 60 to 100", accepted)
 	}
 	for range 200 {
 		w := dial(t, loopback)

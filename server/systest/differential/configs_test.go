@@ -70,7 +70,8 @@ func configs(s *session) {
 		"auto.create.topics.enable", "offsets.topic.num.partitions", "offsets.retention.minutes"))
 	for _, config := range []string{
 		"log.cleaner.backoff.ms=200", "log.cleaner.io.max.bytes.per.second=1.0E9", "log.cleaner.io.buffer.size=524288",
-		"sasl.kerberos.min.time.before.relogin=60000",
+		"sasl.kerberos.min.time.before.relogin=60000", "producer.id.expiration.ms=3600000",
+		"max.connections.per.ip=5000", "max.connections.per.ip.overrides=localhost:5,127.0.0.2:0",
 	} {
 		r := resource{kmsg.ConfigResourceTypeBroker, "1"}.alter(set, config)
 		r.ValidateOnly = true
