@@ -301,7 +301,7 @@ func TestAlterConfigs_ImplicitConfigs(t *testing.T) {
 	}
 }
 
-// Apache Kafka 4.4.0 gives the same results, except that it does not check a listener's name.
+// Except for the last two, each change was sent to Apache Kafka 4.4.0, which accepts and refuses the same.
 func TestAlterConfigs_ValidatesDynamicBrokerConfigs(t *testing.T) {
 	const perIP, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
 	for _, c := range []struct {

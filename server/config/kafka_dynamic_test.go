@@ -9,7 +9,7 @@ import (
 )
 
 // ofNewListeners are the keys whose dynamic values Kafka uses to add or remove a listener, which Highwater cannot do.
-// Kafka does not let them change an existing listener either.
+// Kafka 4.4.0 accepts the last three for a running listener too, which keeps its values.
 var ofNewListeners = map[string]bool{
 	Listeners: true, ProtocolMap: true, Mechanisms: true, ClientAuth: true, "ssl.enabled.protocols": true,
 }

@@ -80,7 +80,7 @@ var keyTable = sync.OnceValue(buildKeys)
 func buildKeys() []Key {
 	keys := serverKeys()
 	for i := range keys {
-		keys[i].Restart = true
+		keys[i].Restart = !metadata.IsTLSFileConfig(keys[i].Name)
 	}
 	keys = append(keys, coreKeys()...)
 	for i := range keys {
