@@ -69,10 +69,8 @@ func (p *Partition) Wall() int64 { return p.rt.wall }
 // Image returns the current metadata. It is at least as recent as any image that an earlier leader used.
 func (p *Partition) Image() *metadata.Image { return p.rt.image }
 
-// Settings returns the broker's configs, including the dynamic ones of Image.
-func (p *Partition) Settings() *metadata.Settings {
-	return p.rt.cfg.Settings.At(p.rt.image, p.rt.cfg.Node)
-}
+// Node returns the ID of this broker.
+func (p *Partition) Node() event.NodeID { return p.rt.cfg.Node }
 
 // Reply responds to c once all records written so far are committed, or with an error if that fails (CO-3).
 func (p *Partition) Reply(c *Call, reply event.Body) {

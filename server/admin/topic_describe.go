@@ -211,7 +211,7 @@ func (t *Topic) readBrokerLogs(ctx context.Context, cl Client, node int32) map[i
 	return logs
 }
 
-// readTopicConfigs returns the topic-level configuration overrides, including those that Highwater has set.
+// readTopicConfigs returns the topic-level configuration overrides.
 func readTopicConfigs(ctx context.Context, adm *kadm.Client, topic string) (map[string]string, error) {
 	described, err := adm.DescribeTopicConfigs(ctx, topic)
 	if err != nil {
@@ -222,20 +222,27 @@ func readTopicConfigs(ctx context.Context, adm *kadm.Client, topic string) (map[
 		if resource.Err != nil {
 			return nil, resource.Err
 		}
-		var implicit []string
-		for _, c := range resource.Configs {
-			if c.Key == metadata.ImplicitConfigs {
-				implicit = append(strings.Split(c.MaybeValue(), ","), c.Key)
-			}
-		}
-		for _, c := range resource.Configs {
-			if c.Source.String() == "DYNAMIC_TOPIC_CONFIG" || slices.Contains(implicit, c.Key) ||
-				c.Key == metadata.OriginConfig {
-				set[c.Key] = c.MaybeValue()
-			}
-		}
+		set = TopicOverrides(resource.Configs)
 	}
 	return set, nil
+}
+
+// TopicOverrides returns those of a topic's configs that it does not inherit, including the ones that Highwater has
+// set and therefore describes as defaults.
+func TopicOverrides(configs []kadm.Config) map[string]string {
+	implicit := []string{metadata.ImplicitConfigs, metadata.OriginConfig}
+	for _, c := range configs {
+		if c.Key == metadata.ImplicitConfigs {
+			implicit = append(implicit, strings.Split(c.MaybeValue(), ",")...)
+		}
+	}
+	set := make(map[string]string)
+	for _, c := range configs {
+		if !c.Sensitive && (c.Source == kmsg.ConfigSourceDynamicTopicConfig || slices.Contains(implicit, c.Key)) {
+			set[c.Key] = c.MaybeValue()
+		}
+	}
+	return set
 }
 
 // brokers returns those that have a replica of t, in ascending order.

@@ -51,6 +51,16 @@ func newSetting(s *metadata.Settings, name string) setting {
 	return setting{name, s.Int32(defaultPrefix + name)}
 }
 
+// dynamicSetting is a numeric group config whose default is a dynamic broker config.
+type dynamicSetting struct {
+	name, defaultName string
+	static            *metadata.Settings
+}
+
+func newDynamicSetting(s *metadata.Settings, name string) dynamicSetting {
+	return dynamicSetting{name, defaultPrefix + name, s}
+}
+
 // NewConfig reads the group settings and checks that they are consistent.
 func NewConfig(s *metadata.Settings) (*Config, error) {
 	for _, pair := range [][2]string{
@@ -100,11 +110,11 @@ func consumerKind(s *metadata.Settings) incrementalKind {
 	return incrementalKind{
 		name: consumerProtocolType, keyGroupEpoch: keyGroupEpoch, keyMember: keyMember,
 		keyAssignmentEpoch: keyAssignmentEpoch, keyTarget: keyTarget, keyAssignment: keyAssignment,
-		session:        newSetting(s, metadata.GroupSessionTimeout),
-		heartbeat:      newSetting(s, metadata.GroupHeartbeatInterval),
-		intervalConfig: metadata.GroupAssignmentInterval,
-		sizeConfig:     metadata.ConsumerMaxSize,
-		maxSize:        int(s.Int32(metadata.ConsumerMaxSize)),
+		session:            newSetting(s, metadata.GroupSessionTimeout),
+		heartbeat:          newSetting(s, metadata.GroupHeartbeatInterval),
+		assignmentInterval: newDynamicSetting(s, metadata.GroupAssignmentInterval),
+		sizeConfig:         metadata.ConsumerMaxSize,
+		maxSize:            int(s.Int32(metadata.ConsumerMaxSize)),
 	}
 }
 
@@ -112,11 +122,11 @@ func streamsKind(s *metadata.Settings) incrementalKind {
 	return incrementalKind{
 		name: streamsProtocolType, keyGroupEpoch: keyStreamsEpoch, keyMember: keyStreamsMember,
 		keyAssignmentEpoch: keyStreamsAssignmentEpoch, keyTarget: keyStreamsTarget, keyAssignment: keyStreamsAssignment,
-		session:        newSetting(s, metadata.StreamsSessionTimeout),
-		heartbeat:      newSetting(s, metadata.StreamsHeartbeatInterval),
-		intervalConfig: metadata.StreamsAssignmentInterval,
-		sizeConfig:     metadata.StreamsMaxSize,
-		maxSize:        int(s.Int32(metadata.StreamsMaxSize)),
+		session:            newSetting(s, metadata.StreamsSessionTimeout),
+		heartbeat:          newSetting(s, metadata.StreamsHeartbeatInterval),
+		assignmentInterval: newDynamicSetting(s, metadata.StreamsAssignmentInterval),
+		sizeConfig:         metadata.StreamsMaxSize,
+		maxSize:            int(s.Int32(metadata.StreamsMaxSize)),
 	}
 }
 

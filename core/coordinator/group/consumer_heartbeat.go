@@ -96,7 +96,7 @@ func (g *consumerGroup) advance(m *consumerMember, req *event.ConsumerHeartbeat)
 		g.regexes.changed = true
 	}
 
-	rejection := g.assignIfDue(g.assignmentInterval())
+	rejection := g.assignIfDue(g.configuredNow(g.kind.assignmentInterval))
 	if rejection.Code != event.CodeNone {
 		return req.ErrorReply(rejection)
 	}

@@ -53,7 +53,7 @@ type incrementalKind struct {
 	keyGroupEpoch, keyMember, keyAssignmentEpoch, keyTarget, keyAssignment int16
 
 	session, heartbeat setting
-	intervalConfig     string // the name of the group config for the assignment interval
+	assignmentInterval dynamicSetting
 	sizeConfig         string
 	maxSize            int
 }
@@ -154,9 +154,10 @@ func (g *incrementalGroup) configured(s setting) int32 {
 	return g.runtime.Image().GroupConfig(g.group.id, s.name, s.fallback)
 }
 
-// assignmentInterval returns the group's assignment interval in milliseconds. Its default can change at run time.
-func (g *incrementalGroup) assignmentInterval() int32 {
-	return g.configured(newSetting(g.runtime.Settings(), g.kind.intervalConfig))
+// configuredNow is configured for a setting whose default can change at run time.
+func (g *incrementalGroup) configuredNow(s dynamicSetting) int32 {
+	fallback := s.static.At(g.runtime.Image(), g.runtime.Node()).Int32(s.defaultName)
+	return g.configured(setting{s.name, fallback})
 }
 
 // sortedMembers orders by instance ID first, so that a restarted static member keeps its position.

@@ -52,7 +52,7 @@ func (g *streamsGroup) assignIfDue() (delay string, _ event.Failure) {
 		return "", event.Failure{}
 	case g.runtime.Scheduled(&g.initialDelay):
 		return "initial rebalance delay", event.Failure{}
-	case g.assignedRecently(g.assignmentInterval()):
+	case g.assignedRecently(g.configuredNow(g.kind.assignmentInterval)):
 		return "assignment interval", event.Failure{}
 	case g.oversized.epoch == g.epoch && g.oversized.failure.Code != event.CodeNone:
 		return "", g.oversized.failure

@@ -81,7 +81,7 @@ func readTopics(ctx context.Context, cl *kgo.Client) ([]admin.Topic, error) {
 		}
 		for _, resource := range described {
 			if i := slices.Index(names, resource.Name); i >= 0 {
-				batch[i].Configs = valuesFrom(resource.Configs, kmsg.ConfigSourceDynamicTopicConfig)
+				batch[i].Configs = admin.TopicOverrides(resource.Configs)
 			}
 		}
 	}
