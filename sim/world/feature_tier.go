@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -223,7 +224,7 @@ func (w *World) describeManifestLag(t *metadata.Topic, p *metadata.Partition, m 
 	if !ok || m == nil || len(held.Damage) > 0 || held.Log.Start() > p.Tier.End {
 		return ""
 	}
-	// A manifest also has the retention that the topic inherits.
+	// A manifest also has the retention that the topic inherits, and lists it as implicit.
 	limits := held.Replica.Assignment().Limits
 	if !limits.Deleted {
 		limits.RetentionBytes, limits.RetentionMs = -1, -1
@@ -231,13 +232,20 @@ func (w *World) describeManifestLag(t *metadata.Topic, p *metadata.Partition, m 
 	want := map[string]string{
 		"retention.bytes": fmt.Sprint(limits.RetentionBytes), "retention.ms": fmt.Sprint(limits.RetentionMs),
 	}
-	for _, c := range w.Image(0).Configs(event.ResourceTopic, t.Name) {
+	set := w.Image(0).Configs(event.ResourceTopic, t.Name)
+	implicit := append(metadata.ImplicitKeys(set), "retention.bytes", "retention.ms")
+	for _, c := range set {
 		want[c.Key] = c.Value
+		if !slices.Contains(metadata.ImplicitKeys(set), c.Key) {
+			implicit = slices.DeleteFunc(implicit, func(key string) bool { return key == c.Key })
+		}
 	}
 	got := map[string]string{}
 	for _, c := range m.Configs {
 		got[c.Key] = c.Value
 	}
+	want[metadata.ImplicitConfigs] = metadata.ImplicitList(implicit)
+	got[metadata.ImplicitConfigs] = metadata.ImplicitList(metadata.ImplicitKeys(m.Configs))
 	// A restore also counts the partitions that it finds, so older manifests need not follow when a topic grows.
 	if m.Topic != t.Name || m.Partitions <= p.Number || m.Partitions > t.Count() || !maps.Equal(got, want) {
 		return fmt.Sprintf("has a manifest for topic %s with %d partitions and the configs %v, expected %d and %v",
