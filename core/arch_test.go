@@ -149,6 +149,8 @@ var policy = []row{
 		"github.com/twmb/franz-go golang.org/x/sync", "the backup tests use clients, the binary and its output types"},
 	{"server/systest/recovery", "server/objectstore server/systest/harness/*", "github.com/twmb/franz-go",
 		"the model of recovery knows only what clients, the commands and a backup's location show"},
+	{"server/systest/iceberg", "server/systest/harness/*", "github.com/twmb/franz-go golang.org/x/sync",
+		"the test of the Iceberg recipe uses its files, clients and the binary"},
 	{"server/systest/healing", "server/admin server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests of self-healing read the status that the binary prints"},
 	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",

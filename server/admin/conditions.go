@@ -38,7 +38,7 @@ func (b *Broker) readConditions(ctx context.Context, cl Client) error {
 	return nil
 }
 
-// checkConditions adds one finding for each kind of condition that the brokers report.
+// checkConditions adds one finding or warning for each kind of condition that the brokers report.
 func (c *Cluster) checkConditions() {
 	var kinds []Condition
 	reasons := map[string][]string{}
@@ -52,7 +52,11 @@ func (c *Cluster) checkConditions() {
 		}
 	}
 	for _, k := range kinds {
-		c.Findings = append(c.Findings,
-			Finding{k.Kind, len(reasons[k.Kind]), summarize(reasons[k.Kind]) + ". " + k.Remedy})
+		f := Finding{k.Kind, len(reasons[k.Kind]), summarize(reasons[k.Kind]) + ". " + k.Remedy}
+		if k.Kind == WarningRemoteOverwrites {
+			c.Warnings = append(c.Warnings, f)
+		} else {
+			c.Findings = append(c.Findings, f)
+		}
 	}
 }

@@ -18,6 +18,14 @@ import (
 // FindingRemoteStorage is the Finding.ID for failing uploads, deletions or reads of tiered storage.
 const FindingRemoteStorage = "remote-storage-failing"
 
+// WarningRemoteOverwrites is the Finding.ID for a store of tiered storage that ignores create-only writes. Brokers report
+// it as a condition. It is only a warning, because such a store is safe while no two clusters share a prefix.
+const WarningRemoteOverwrites = "remote-storage-overwrites"
+
+// RemoteOverwritesRemedy is the consequence and the remedy of WarningRemoteOverwrites.
+const RemoteOverwritesRemedy = "Two clusters that claim the same prefix at once can both write to it, until one " +
+	"reads the owner again. Give each cluster a prefix of its own, or use a store that honors If-None-Match."
+
 // TieredPartition is a leader's report on a tiered partition. Remote storage holds the offsets [LogStart, RemoteEnd),
 // and the leader's disk those from LocalStart on.
 type TieredPartition struct {

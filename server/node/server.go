@@ -134,7 +134,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, err
 	}
 	s := newServer(c, o)
-	err := s.openObjectStore()
+	remoteStore, err := s.openObjectStore()
 	if err != nil {
 		return nil, err
 	}
@@ -173,6 +173,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.monitorGroupLag()
 	go s.counters.RecordTraffic(s.done)
 	go s.watchDependencies(o.LogOutput)
+	go s.probeObjectStore(remoteStore)
 	s.acceptAll()
 	go s.checkAdvertisedAddresses()
 	go s.watchConfigs(b.Settings(), o.Level)

@@ -1,23 +1,28 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/tiered"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
 
 // openObjectStore prepares the execution of object requests. It fails only for an invalid configuration: a broker
 // starts and serves its local logs while the store is unavailable.
-func (s *Server) openObjectStore() error {
+func (s *Server) openObjectStore() (objectstore.Store, error) {
 	store, err := openRemoteStorage(&s.config)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s.objects = objectstore.NewExecutor(s.ctx, store, s.enqueue)
-	return nil
+	return store, nil
 }
 
 // openRemoteStorage returns the store of tiered storage, or nil if c has none. It sends no request.
@@ -31,6 +36,46 @@ func openRemoteStorage(c *config.Config) (store objectstore.Store, err error) {
 		return nil, fmt.Errorf("%s: %w", metadata.RemoteURL, err)
 	}
 	return store, nil
+}
+
+var remoteOverwrites = condition.Kind{ID: admin.WarningRemoteOverwrites, Remedy: admin.RemoteOverwritesRemedy}
+
+// maxProbePause is the longest wait between two attempts to probe the object store.
+const maxProbePause = time.Minute
+
+// probeObjectStore finds out once whether the store ignores create-only writes, and reports that until the broker stops.
+// Other errors only lead to another attempt, because core/log/tier reports a store that does not work.
+func (s *Server) probeObjectStore(store objectstore.Store) {
+	defer s.recoverFatal()
+	if store == nil {
+		return
+	}
+	probe := objectstore.NewProbe(store)
+	var err error
+	for pause := pollInterval; !errors.Is(err, objectstore.ErrOverwrites); pause = min(2*pause, maxProbePause) {
+		if admin.Sleep(s.ctx, pause) != nil {
+			return
+		}
+		if !s.ownsStore(store) {
+			continue
+		}
+		err = probe.Run(s.ctx)
+		if err == nil {
+			return
+		}
+	}
+	s.log.Warn(err.Error(), "remedy", remoteOverwrites.Remedy)
+	for s.ctx.Err() == nil {
+		s.conditions.Report(remoteOverwrites, metadata.RemoteURL, err.Error())
+		_ = admin.Sleep(s.ctx, condition.Lifetime/3) // The loop ends with the context.
+	}
+}
+
+// ownsStore reports whether the store names this cluster as its owner. A broker writes to no other store.
+func (s *Server) ownsStore(store objectstore.Store) bool {
+	owner, err := tiered.Owner(s.ctx, store)
+	im := s.Image()
+	return err == nil && im != nil && owner != "" && owner == im.ClusterID()
 }
 
 // logTierProblems logs when tiered storage starts and stops failing.

@@ -23,6 +23,9 @@ type directory struct {
 // copyPiece is the size of the buffer between a file and a caller, whose own buffer a hung call must not hold.
 const copyPiece = 128 << 10
 
+// String names the store in messages.
+func (d *directory) String() string { return "file://" + d.root }
+
 func (d *directory) path(key string) string { return filepath.Join(d.root, filepath.FromSlash(key)) }
 
 // explain adds context to err, which may be nil. It tells a missing root from a missing file.

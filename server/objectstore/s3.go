@@ -77,6 +77,11 @@ func openS3(c Config, name, prefix string) (Store, error) {
 	}, nil
 }
 
+// String names the store in messages.
+func (b *bucket) String() string {
+	return fmt.Sprintf("s3://%s/%s at %s", b.name, b.prefix, b.client.EndpointURL().Host)
+}
+
 // do runs an operation that transfers size bytes, and repeats it after errors that may be transient.
 func (b *bucket) do(ctx context.Context, op, key string, size int, attempt func(context.Context) error) error {
 	for n := 1; ; n++ {

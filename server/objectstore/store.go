@@ -35,7 +35,7 @@ type Store interface {
 
 // PutOptions modify a Put.
 type PutOptions struct {
-	// IfAbsent keeps an existing object if the store supports that. The call then succeeds.
+	// IfAbsent keeps an existing object, and the call then succeeds. Some stores ignore it; see Probe.
 	IfAbsent bool
 	// Spread is how long the call should take, so that it uses the processors evenly. A directory ignores it.
 	Spread time.Duration

@@ -65,6 +65,18 @@ func Cluster(ctx context.Context, cl *kgo.Client) (id string, c objectstore.Conf
 	return cluster.ClusterID, c, err
 }
 
+// Claim makes a cluster the owner of a store that has none, and returns the owner, which may be another cluster.
+func Claim(ctx context.Context, store objectstore.Store, cluster string) (owner string, err error) {
+	owner, err = Owner(ctx, store)
+	if err != nil || owner != "" {
+		return owner, err
+	}
+	if err := store.Put(ctx, tier.OwnerKey, []byte(cluster+"\n"), objectstore.PutOptions{IfAbsent: true}); err != nil {
+		return "", err
+	}
+	return Owner(ctx, store)
+}
+
 // TakeOver makes a cluster the owner of a store. The previous owner stops using it at its next check.
 func TakeOver(ctx context.Context, store objectstore.Store, cluster string) error {
 	return store.Put(ctx, tier.OwnerKey, []byte(cluster+"\n"), objectstore.PutOptions{})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -54,7 +55,14 @@ func Run(ctx context.Context, c *config.Config, timeout time.Duration) (results 
 		d := &directory{path: path, config: c}
 		results = append(results, runChecks(ctx, path, d.checks(timeout), timeout)...)
 	}
-	for _, one := range hostChecks(c, paths) {
+	checks := hostChecks(c, paths)
+	if c.Value(metadata.RemoteURL) != "" {
+		// The store's own deadline comes first, so that its error is reported.
+		checks = append(checks, check{id: "object-store", probe: func() Result {
+			return checkObjectStore(ctx, c, timeout*3/4)
+		}})
+	}
+	for _, one := range checks {
 		results = append(results, runChecks(ctx, "", []check{one}, timeout)...)
 	}
 	return results

@@ -41,6 +41,9 @@ type RemoteRegistry struct {
 	base, userInfo string
 	client         *http.Client
 	received       atomic.Int64 // bytes
+
+	mu        sync.Mutex // guards remainder
+	remainder Remainder
 }
 
 // NewRemoteRegistry returns a reader for the registry at a URL. userInfo is USER:PASSWORD, or "".
@@ -99,6 +102,71 @@ func (r *RemoteRegistry) getOptional(ctx context.Context, path string, v any) er
 	return nil
 }
 
+// inspected is a response, and the fields that decoding it has dropped.
+type inspected[T any] struct {
+	value   T
+	unknown []string
+}
+
+func (i *inspected[T]) UnmarshalJSON(text []byte) error {
+	i.unknown = schema.UnknownFields[T](text)
+	return json.Unmarshal(text, &i.value)
+}
+
+// describeScope names a subject or a context in messages.
+func describeScope(name string) string {
+	if name == "" {
+		return "the default context"
+	}
+	return fmt.Sprintf("%.100q", name)
+}
+
+// readSettings returns the settings of a subject or a context. query is "" or starts with a question mark.
+func (r *RemoteRegistry) readSettings(ctx context.Context, name, query string) (schema.Settings, error) {
+	var response inspected[struct {
+		schema.Settings
+		OtherLevel string `json:"compatibility"` // the key in requests, which a registry may repeat
+	}]
+	err := r.getOptional(ctx, strings.TrimSuffix("/config/"+url.PathEscape(name), "/")+query, &response)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, field := range response.unknown {
+		r.remainder.Fields = append(r.remainder.Fields, fmt.Sprintf("the setting %.100q of %s", field, describeScope(name)))
+	}
+	settings := response.value.Settings
+	settings.Level = cmp.Or(settings.Level, response.value.OtherLevel)
+	return settings, err
+}
+
+// readMode adds the mode of a subject or a context to the remainder. A registry without modes can still be copied.
+func (r *RemoteRegistry) readMode(ctx context.Context, name string) {
+	var response struct{ Mode string }
+	err := r.getOptional(ctx, strings.TrimSuffix("/mode/"+url.PathEscape(name), "/"), &response)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	// The least error is kept, so that the status does not change with the order of the requests.
+	if old := r.remainder.ModesErr; err != nil && (old == nil || err.Error() < old.Error()) {
+		r.remainder.ModesErr = err
+	}
+	if response.Mode != "" && response.Mode != "READWRITE" {
+		r.remainder.Modes = append(r.remainder.Modes, fmt.Sprintf("%.20s for %s", response.Mode, describeScope(name)))
+	}
+}
+
+// accept returns a version of a subject, and adds the unknown fields of its references, metadata and rules to the
+// remainder. Other fields of a response, such as its timestamp, are not part of the schema.
+func (r *RemoteRegistry) accept(subject string, v inspected[schema.Version]) schema.Version {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, field := range v.unknown {
+		if strings.Contains(field, ".") {
+			r.remainder.Fields = append(r.remainder.Fields,
+				fmt.Sprintf("the field %.100q in versions of %s", field, describeScope(subject)))
+		}
+	}
+	return v.value
+}
+
 // Catalog reads all versions, including softly deleted ones, and the settings of their subjects and contexts.
 func (r *RemoteRegistry) Catalog(ctx context.Context) (*schema.Catalog, error) {
 	var subjects []string
@@ -115,6 +183,7 @@ func (r *RemoteRegistry) Catalog(ctx context.Context) (*schema.Catalog, error) {
 	group.SetLimit(parallelRequests)
 	for _, subject := range slices.AppendSeq(subjects, maps.Keys(contexts)) {
 		group.Go(func() error {
+			r.readMode(groupCtx, subject)
 			found, settings, err := r.readSubject(groupCtx, subject)
 			mu.Lock()
 			defer mu.Unlock()
@@ -141,8 +210,8 @@ func (r *RemoteRegistry) readAliases(ctx context.Context, settings map[string]sc
 		}
 		for _, s := range page {
 			for _, alias := range s.Aliases {
-				var own schema.Settings
-				if err := r.getOptional(ctx, "/config/"+url.PathEscape(alias), &own); err != nil {
+				own, err := r.readSettings(ctx, alias, "")
+				if err != nil {
 					return err
 				}
 				settings[alias] = own
@@ -155,13 +224,18 @@ func (r *RemoteRegistry) readAliases(ctx context.Context, settings map[string]sc
 }
 
 // readBehindAlias returns the versions that a subject had before it became an alias. Records still have their IDs.
-func (r *RemoteRegistry) readBehindAlias(ctx context.Context, subject string) ([]schema.Version, error) {
-	var all, live []schema.Version
+func (r *RemoteRegistry) readBehindAlias(ctx context.Context, subject string) (all []schema.Version, _ error) {
+	var listed []inspected[schema.Version]
+	var live []schema.Version
 	path := "/schemas?subjectPrefix=" + url.QueryEscape(subject)
-	if err := cmp.Or(r.get(ctx, path+"&deleted=true", &all), r.get(ctx, path, &live)); err != nil {
+	if err := cmp.Or(r.get(ctx, path+"&deleted=true", &listed), r.get(ctx, path, &live)); err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(v schema.Version) bool { return v.Subject != subject })
+	for _, v := range listed {
+		if v.value.Subject == subject {
+			all = append(all, r.accept(subject, v))
+		}
+	}
 	for i := range all {
 		all[i].Deleted = !slices.ContainsFunc(live, func(v schema.Version) bool {
 			return v.Subject == subject && v.Number == all[i].Number
@@ -174,13 +248,13 @@ func (r *RemoteRegistry) readBehindAlias(ctx context.Context, subject string) ([
 // because registries differ in what a context inherits.
 func (r *RemoteRegistry) readSubject(
 	ctx context.Context, subject string,
-) (found []schema.Version, settings schema.Settings, _ error) {
-	config := strings.TrimSuffix("/config/"+url.PathEscape(subject), "/")
+) (found []schema.Version, settings schema.Settings, err error) {
 	if schema.ContextOf(subject) == subject {
-		err := r.getOptional(ctx, config+"?defaultToGlobal=true", &settings)
+		settings, err = r.readSettings(ctx, subject, "?defaultToGlobal=true")
 		return nil, settings, err
 	}
-	if err := r.getOptional(ctx, config, &settings); err != nil {
+	settings, err = r.readSettings(ctx, subject, "")
+	if err != nil {
 		return nil, settings, err
 	}
 	if settings.Alias != "" { // The registry would answer with the versions of the other subject.
@@ -197,10 +271,11 @@ func (r *RemoteRegistry) readSubject(
 		return nil, settings, err
 	}
 	for _, number := range all {
-		var v schema.Version
-		if err := r.get(ctx, path+"/"+strconv.Itoa(number)+"?deleted=true", &v); err != nil {
+		var response inspected[schema.Version]
+		if err := r.get(ctx, path+"/"+strconv.Itoa(number)+"?deleted=true", &response); err != nil {
 			return nil, settings, err
 		}
+		v := r.accept(subject, response)
 		v.Subject, v.Number, v.Deleted = subject, number, !slices.Contains(live, number)
 		found = append(found, v)
 	}

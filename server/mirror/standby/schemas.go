@@ -24,6 +24,7 @@ func describeVersion(v schema.Version) entry {
 }
 
 func (p *pass) copySchemas(ctx context.Context) {
+	p.result.Notes = append(p.result.Notes, unlistedNote)
 	source, err := p.SourceSchemas.Catalog(ctx)
 	if err == nil {
 		err = p.checkSource(ctx, p.Source)
@@ -43,10 +44,12 @@ func (p *pass) copySchemas(ctx context.Context) {
 		p.skip(versions, err.Error())
 		p.keep(levels)
 		p.keep(settings)
+		p.recallOmissions()
 		return
 	}
 	p.copySettings(ctx, levelPart, source.Settings, target.Settings)
 	p.copySettings(ctx, otherPart, source.Settings, target.Settings)
+	p.reportOmissions(p.SourceSchemas.Remainder())
 }
 
 func (p *pass) copyVersions(ctx context.Context, source, target []schema.Version) error {
@@ -184,18 +187,19 @@ func (p *pass) copySettings(ctx context.Context, part settingsPart, source, targ
 		}
 		return entry{name: fmt.Sprintf(part.name, i.subject), value: part.value(i.settings)}
 	}
-	set := func(ctx context.Context, all []item) (first error) {
-		for _, i := range all {
-			err := p.TargetSchemas.Configure(ctx, i.subject, func(s *schema.Settings) { part.copy(s, i.settings) })
-			if err != nil && first == nil {
-				first = fmt.Errorf("%s: %w", describe(i).name, err)
-			}
-		}
-		return first
+	set := func(subject string, from schema.Settings) error {
+		return p.TargetSchemas.Configure(ctx, subject, func(s *schema.Settings) { part.copy(s, from) })
 	}
 	d := compare(p, part.kind, list(source), list(target), describe)
-	for i := range d.remove {
-		d.remove[i].settings = schema.Settings{}
+	for _, i := range d.put {
+		if err := set(i.subject, i.settings); err != nil {
+			p.omit("cannot copy %s: %v", describe(i).name, err)
+			p.disown(part.kind, describe(i))
+		}
 	}
-	apply(ctx, p, part.kind, d, describe, set, set)
+	for _, i := range d.remove {
+		if err := set(i.subject, schema.Settings{}); err != nil {
+			p.addProblem("cannot delete %s, which the source has deleted: %v", describe(i).name, err)
+		}
+	}
 }

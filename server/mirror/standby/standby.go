@@ -45,6 +45,7 @@ type pass struct {
 	counts             []string
 	visited            []byte   // the letters of the kinds that are done
 	replaced           []string // while claiming
+	omitted            int      // settings, modes and fields of the source's registry that are not copied
 	result             event.MirrorCopied
 }
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,19 +22,94 @@ import (
 
 const maxSubjectBytes = 512
 
+// route is a request of the REST API.
+type route struct {
+	pattern string
+	// op is required on the subject in the path. Without one, operations other than Describe are required on the cluster.
+	op     event.ACLOperation
+	params string // the query parameters that it has, separated by spaces
+	handle handler
+}
+
+const (
+	subjectPath = "/subjects/{subject}"
+	versionPath = subjectPath + "/versions/{version}"
+)
+
+func (g *Registry) routes() []route {
+	const (
+		read, configure = event.ACLDescribe, event.ACLAlterConfigs
+
+		paging     = " offset limit"
+		formatting = " format referenceFormat fetchMaxId findTags"
+		// A version needs no hint at its subject, but franz-go repeats the one with which it has asked for an ID.
+		ofVersion = "deleted subject"
+	)
+	release := map[string]string{"version": g.config.Version, "commitId": g.config.Revision}
+	routes := []route{
+		{"GET /v1/metadata/id", read, "", getClusterID},
+		{"GET /v1/metadata/version", read, "", constant(release)},
+		{"GET /contexts", read, "contextPrefix" + paging, fresh(listContexts)},
+		{"DELETE /contexts/{name}", configure, "", updating(deleteContext)},
+		{"GET /schemas/types", read, "", constant([]string{schema.JSON, schema.Protobuf, schema.Avro})},
+		{
+			"GET /schemas", read, "subjectPrefix aliases deleted latestOnly ruleType resourceType associationType " +
+				"lifecycle" + formatting + paging, fresh(listSchemas),
+		},
+		{"GET /schemas/ids/{id}", read, "subject" + formatting, cached(getSchema)},
+		{"GET /schemas/ids/{id}/schema", read, "subject format", textOnly(cached(getSchema))},
+		{"GET /schemas/ids/{id}/subjects", read, "subject deleted" + paging, fresh(listSchemaSubjects)},
+		{"GET /schemas/ids/{id}/versions", read, "subject deleted" + paging, fresh(listSchemaVersions)},
+		{"GET /schemas/guids/{guid}", read, "subject" + formatting, cached(getSchema)},
+		{"GET /schemas/guids/{guid}/ids", read, "", fresh(listSchemaIDs)},
+		{"GET /subjects", read, "subjectPrefix deleted deletedOnly" + paging, fresh(listSubjects)},
+		{"GET " + subjectPath + "/versions", read, "deleted deletedOnly deletedAsNegative" + paging, fresh(listVersions)},
+		{"GET " + subjectPath + "/metadata", read, "key value deleted" + formatting, fresh(getByMetadata)},
+		{"GET " + versionPath, read, ofVersion + formatting, fresh(getVersion)},
+		{"GET " + versionPath + "/schema", read, ofVersion + " format", textOnly(fresh(getVersion))},
+		{"GET " + versionPath + "/referencedby", read, "deleted" + paging, fresh(listReferrers)},
+		{"POST " + subjectPath, read, "normalize deleted" + formatting, fresh(limited(lookUp))},
+		{"POST /compatibility" + subjectPath + "/versions", read, "normalize verbose", fresh(limited(testCompatibility))},
+		{"POST /compatibility" + versionPath, read, "normalize verbose", fresh(limited(testCompatibility))},
+		{"POST " + subjectPath + "/versions", event.ACLWrite, "normalize force deleted" + formatting, updating(register)},
+		{"DELETE " + subjectPath, event.ACLDelete, "permanent", updating(deleteSubject)},
+		{"DELETE " + versionPath, event.ACLDelete, "permanent", updating(deleteVersion)},
+	}
+	for _, scope := range []string{"", "/{subject}"} {
+		routes = append(routes, []route{
+			{"GET /config" + scope, read, "defaultToGlobal", fresh(getConfig)},
+			{"PUT /config" + scope, configure, "", updating(putConfig)},
+			{"DELETE /config" + scope, configure, "", updating(deleteConfig)},
+			{"GET /mode" + scope, read, "defaultToGlobal", fresh(getMode)},
+			{"PUT /mode" + scope, configure, "force", updating(putMode)},
+			{"DELETE /mode" + scope, configure, "recursive", updating(deleteMode)},
+		}...)
+	}
+	for _, pattern := range []string{
+		"POST /associations", "PUT /associations", "PUT /associations/resources/{id}", "POST /associations:batchMutate",
+	} {
+		routes = append(routes, route{
+			pattern, read, "context dryRun", refuse("Associating a subject with a topic", "use a subject name strategy"),
+		})
+	}
+	return append(routes, []route{
+		{"POST " + versionPath + "/tags", read, "", refuse("Editing tags", tagsRemedy)},
+		{"POST /exporters", read, "", refuse("Exporting schemas", "let a mirror in the target copy them")},
+		{"POST /dek-registry/v1/keks", read, "testSharing", refuse("Storing encryption keys", "use a registry that does")},
+	}...)
+}
+
 // Mount adds the REST API to gw.
 func (g *Registry) Mount(gw *gateway.Gateway) {
-	const (
-		subject = "/subjects/{subject}"
-		version = subject + "/versions/{version}"
-		read    = event.ACLDescribe
-	)
-	// op is required on the subject in the path. Without one, operations other than read are required on the cluster.
-	handle := func(pattern string, op event.ACLOperation, h handler) {
-		method, path, _ := strings.Cut(pattern, " ")
+	for _, rt := range g.routes() {
+		method, path, _ := strings.Cut(rt.pattern, " ")
+		params := strings.Fields(rt.params)
+		if rt.op == event.ACLDescribe {
+			params = slices.Compact(slices.Sorted(slices.Values(append(params, readParams...))))
+		}
 		serve := func(w http.ResponseWriter, r *gateway.Request) error {
-			c := &call{Request: r, registry: g, op: op, aboutSchemas: strings.Contains(path, subject)}
-			result, err := c.serve(h)
+			c := &call{Request: r, registry: g, op: rt.op, aboutSchemas: strings.Contains(path, subjectPath)}
+			result, err := c.serve(rt.handle, params)
 			return respond(w, result, err)
 		}
 		for _, prefix := range []string{"", "/contexts/{context}"} {
@@ -42,45 +117,6 @@ func (g *Registry) Mount(gw *gateway.Gateway) {
 			gw.Handle(method+" "+prefix+path+"/{$}", serve)
 		}
 	}
-	handle("GET /v1/metadata/id", read, getClusterID)
-	handle("GET /v1/metadata/version", read,
-		constant(map[string]string{"version": g.config.Version, "commitId": g.config.Revision}))
-	handle("GET /contexts", read, fresh(listContexts))
-	handle("DELETE /contexts/{name}", event.ACLAlterConfigs, updating(deleteContext))
-	handle("GET /schemas/types", read, constant([]string{schema.JSON, schema.Protobuf, schema.Avro}))
-	handle("GET /schemas", read, fresh(listSchemas))
-	handle("GET /schemas/ids/{id}", read, cached(getSchema))
-	handle("GET /schemas/ids/{id}/schema", read, textOnly(cached(getSchema)))
-	handle("GET /schemas/ids/{id}/subjects", read, fresh(listSchemaSubjects))
-	handle("GET /schemas/ids/{id}/versions", read, fresh(listSchemaVersions))
-	handle("GET /schemas/guids/{guid}", read, cached(getSchema))
-	handle("GET /schemas/guids/{guid}/ids", read, fresh(listSchemaIDs))
-	handle("GET /subjects", read, fresh(listSubjects))
-	handle("GET "+subject+"/versions", read, fresh(listVersions))
-	handle("GET "+subject+"/metadata", read, fresh(getByMetadata))
-	handle("GET "+version, read, fresh(getVersion))
-	handle("GET "+version+"/schema", read, textOnly(fresh(getVersion)))
-	handle("GET "+version+"/referencedby", read, fresh(listReferrers))
-	handle("POST "+subject, read, fresh(limited(lookUp)))
-	handle("POST /compatibility"+subject+"/versions", read, fresh(limited(testCompatibility)))
-	handle("POST /compatibility"+version, read, fresh(limited(testCompatibility)))
-	handle("POST "+subject+"/versions", event.ACLWrite, updating(register))
-	handle("DELETE "+subject, event.ACLDelete, updating(deleteSubject))
-	handle("DELETE "+version, event.ACLDelete, updating(deleteVersion))
-	for _, scope := range []string{"", "/{subject}"} {
-		handle("GET /config"+scope, read, fresh(getConfig))
-		handle("PUT /config"+scope, event.ACLAlterConfigs, updating(putConfig))
-		handle("DELETE /config"+scope, event.ACLAlterConfigs, updating(deleteConfig))
-		handle("GET /mode"+scope, read, fresh(getMode))
-		handle("PUT /mode"+scope, event.ACLAlterConfigs, updating(putMode))
-		handle("DELETE /mode"+scope, event.ACLAlterConfigs, updating(deleteMode))
-	}
-	handle("POST "+version+"/tags", read, refuse("Editing tags", tagsRemedy))
-	for _, pattern := range []string{"POST /associations", "PUT /associations"} {
-		handle(pattern, read, refuse("Associating a subject with a topic", "use a subject name strategy"))
-	}
-	handle("POST /exporters", read, refuse("Exporting schemas", "let a mirror in the target copy them"))
-	handle("POST /dek-registry/v1/keks", read, refuse("Storing encryption keys", "use a registry that does"))
 }
 
 // call is a request and the state in which it is served.
@@ -94,6 +130,7 @@ type call struct {
 	named        string // the full name of the subject in the path, or else context
 	subject      string // named, or the subject of which that is an alias
 	format       string // in which to return schemas
+	query        url.Values
 	body         []byte
 	st           *state
 	changes      []change
@@ -122,20 +159,21 @@ func checkSubject(name string) error {
 	return checkScope(name)
 }
 
-func (c *call) serve(h handler) (_ any, err error) {
+func (c *call) serve(h handler, params []string) (_ any, err error) {
 	if name := c.PathValue("context"); strings.Contains(strings.Trim(name, ":"), ":") {
 		return nil, errorf(codeBadRequest, "Context %.100q is invalid: remove the colon.", name)
 	}
 	c.context = schema.ContextNamed(c.PathValue("context"))
 	c.named = schema.Qualify(c.context, c.PathValue("subject"))
-	c.format = strings.ToLower(c.param("format"))
 	check := checkScope
 	if c.aboutSchemas {
 		check = checkSubject
 	}
-	if err := cmp.Or(check(c.named), c.checkParams()); err != nil {
+	c.query, err = checkQuery(c.URL.Query(), params)
+	if err := cmp.Or(check(c.named), err); err != nil {
 		return nil, err
 	}
+	c.format = strings.ToLower(c.param("format"))
 	if !isContext(c.named) || c.op != event.ACLDescribe {
 		if err := c.require(c.op, c.named); err != nil {
 			return nil, err
@@ -144,6 +182,9 @@ func (c *call) serve(h handler) (_ any, err error) {
 	c.body, err = c.ReadBody()
 	if err != nil {
 		return nil, err
+	}
+	if c.Method != http.MethodPost && c.Method != http.MethodPut && len(schema.UnknownFields[struct{}](c.body)) > 0 {
+		return nil, errorf(codeBadRequest, "A %s request has no body: send its options in the query.", c.Method)
 	}
 	return h(c)
 }
@@ -280,35 +321,15 @@ func (c *call) seesSchema(stored *storedSchema) bool {
 	return slices.ContainsFunc(c.st.uses[stored], func(u use) bool { return c.sees(u.subject) })
 }
 
-// pythonNames has the parameters that confluent-kafka 2.16 for Python spells differently.
-var pythonNames = map[string]string{"deletedOnly": "deleted_only", "referenceFormat": "reference_format"}
-
-func (c *call) param(name string) string {
-	query := c.URL.Query()
-	return cmp.Or(query.Get(name), query.Get(cmp.Or(pythonNames[name], name)))
-}
-
-// checkParams refuses the values that have no meaning here.
-func (c *call) checkParams() error {
-	for _, name := range []string{"offset", "limit"} {
-		if _, err := strconv.Atoi(cmp.Or(c.param(name), "0")); err != nil {
-			return errorf(codeBadRequest, "The parameter %s is %.40q: use a whole number.", name, c.param(name))
-		}
-	}
-	switch references := c.param("referenceFormat"); {
-	case !slices.Contains([]string{"", "default", formatSerialized, formatResolved}, c.format):
-		return unsupported(fmt.Sprintf("The format %.40q", c.format), "omit it, or use serialized or resolved")
-	case !slices.Contains([]string{"", "default", "qualified"}, references):
-		return unsupported(fmt.Sprintf("The reference format %.40q", references), "omit it, or use qualified")
-	case c.param("findTags") != "":
-		return unsupported("The parameter findTags", "read the tags in the schema's text and metadata")
+// checkFields refuses a body that has a field which T lacks. A misspelled ruleSet, for example, could otherwise leave
+// data unencrypted.
+func checkFields[T any](body []byte, code int) error {
+	if unknown := schema.UnknownFields[T](body); len(unknown) > 0 {
+		return errorf(code, "The field %.100q is not supported: correct its name, or omit it.", unknown[0])
 	}
 	return nil
 }
 
-func (c *call) flag(name string) bool { return strings.EqualFold(c.param(name), "true") }
-
-// decode ignores unknown fields, which newer clients send, as Confluent's registry does.
 func (c *call) decode(v any) error {
 	err := json.Unmarshal(c.body, v)
 	switch e, mismatch := errors.AsType[*json.UnmarshalTypeError](err); {

@@ -41,6 +41,19 @@ type proposal struct {
 	deletedReference error
 }
 
+// proposalBody has the fields of a request with a schema. Clients send back what they have fetched, so it also has the
+// fields with which a response describes where a schema is stored. Those say nothing about the schema.
+type proposalBody struct {
+	proposal
+	Subject      any `json:"subject"`
+	Deleted      any `json:"deleted"`
+	Timestamp    any `json:"ts"`
+	MaxID        any `json:"maxId"`
+	Aliases      any `json:"aliases"`
+	Associations any `json:"associations"`
+	FoundTags    any `json:"schemaTags"`
+}
+
 // jsonSize measures a field without building its value. It adds up repeated fields, which a decoder would merge.
 type jsonSize int
 
@@ -89,7 +102,7 @@ func (c *call) decodeProposal() (p *proposal, _ error) {
 	if p.Type == schema.Avro {
 		p.Type = ""
 	}
-	return p, checkSize(p.Contract)
+	return p, cmp.Or(checkFields[proposalBody](c.body, codeInvalidSchema), checkSize(p.Contract))
 }
 
 // proposal compiles the request's schema for a subject. It accepts any schema that could be stored, so that clients can

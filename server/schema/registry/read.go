@@ -145,7 +145,7 @@ func listSchemaVersions(c *call) (any, error) {
 // only settings. Without the parameter and a context in the path, it uses defaultPrefix.
 func (c *call) subjects(defaultPrefix string) []string {
 	prefix := c.param("subjectPrefix")
-	if !c.URL.Query().Has("subjectPrefix") && c.PathValue("context") == "" {
+	if !c.query.Has("subjectPrefix") && c.PathValue("context") == "" {
 		prefix = defaultPrefix
 	}
 	prefix, anyContext := strings.CutPrefix(prefix, schema.AllContexts)
@@ -177,7 +177,7 @@ func listSubjects(c *call) (any, error) {
 
 // selectVersions returns the versions of the given subjects that the parameters of GET /schemas select.
 func (c *call) selectVersions(names []string) (uses []use) {
-	query := c.URL.Query()
+	query := c.query
 	if (query.Has("resourceType") || query.Has("associationType") || query.Has("lifecycle")) &&
 		!slices.Contains(query["lifecycle"], "NONE") {
 		return nil // no subject has an association
@@ -301,7 +301,7 @@ func lookUp(c *call) (any, error) {
 }
 
 func getByMetadata(c *call) (any, error) {
-	keys, values := c.URL.Query()["key"], c.URL.Query()["value"]
+	keys, values := c.query["key"], c.query["value"]
 	if len(keys) != len(values) {
 		return nil, errorf(codeBadRequest, "There are %d keys and %d values: send them in pairs.", len(keys),
 			len(values))

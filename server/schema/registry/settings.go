@@ -99,13 +99,19 @@ func getConfig(c *call) (any, error) {
 	return c.ownSettings(codeNoSubjectConfig)
 }
 
+// settingsBody has the fields of a request that changes settings.
+type settingsBody struct {
+	schema.Settings
+	RequestedLevel string `json:"compatibility"`
+}
+
 // putConfig replaces each setting in the request as a whole. A null value removes it.
 func putConfig(c *call) (any, error) {
 	var req map[string]json.RawMessage
 	if len(c.body) > maxExtraBytes {
 		return nil, errorf(codeBadRequest, "The settings exceed %d bytes.", maxExtraBytes)
 	}
-	if err := c.decode(&req); err != nil {
+	if err := cmp.Or(c.decode(&req), checkFields[settingsBody](c.body, codeNotPermitted)); err != nil {
 		return nil, err
 	}
 	settings, err := overlay(c.st.subjects[c.subject].Config, req)
@@ -143,7 +149,7 @@ func overlay(old schema.Settings, req map[string]json.RawMessage) (settings sche
 		return settings, err
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields() // a misspelled overrideRuleSet, for example, could leave fields unencrypted
+	decoder.DisallowUnknownFields() // This finds keyLevel in another case, which checkFields allows.
 	err = decoder.Decode(&settings)
 	settings.Level, settings.Policy = strings.ToUpper(settings.Level), strings.ToUpper(settings.Policy)
 	return settings, err
@@ -197,7 +203,7 @@ func getMode(c *call) (any, error) {
 
 func putMode(c *call) (any, error) {
 	var req modeBody
-	if err := c.decode(&req); err != nil {
+	if err := cmp.Or(c.decode(&req), checkFields[modeBody](c.body, codeInvalidMode)); err != nil {
 		return nil, err
 	}
 	req.Mode = strings.ToUpper(req.Mode)

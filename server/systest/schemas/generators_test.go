@@ -112,7 +112,7 @@ func TestGenerators(t *testing.T) {
 	b.CreateTopic(t, "t", 1, "confluent.value.schema.validation=true", "schema.validation.mode=payload")
 	b.script(`PUT /config {"compatibility":"NONE"} => 200`)
 	producer := b.Client(t, kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
-	all := slices.Concat(runScript[generated](t, "generate.py", nil), runScript[generated](t, "generate.cjs", nil))
+	all := slices.Concat(runScript[generated](t, generators, "generate.py", nil), runScript[generated](t, generators, "generate.cjs", nil))
 	var differences, published []string
 	for _, g := range []struct{ name, validator, otherValidator string }{
 		{"pydantic", "read.py", "read.cjs"}, {"msgspec", "read.py", "read.cjs"},
@@ -122,10 +122,10 @@ func TestGenerators(t *testing.T) {
 			return !strings.HasPrefix(s.Name, g.name)
 		})
 		requests, before := withMutations(t, schemas), len(published)
-		for i, want := range runScript[readResult](t, g.validator, requests) {
+		for i, want := range answerEach[readResult](t, generators, g.validator, requests) {
 			if want.Error != "" {
 				t.Logf("%s is judged by %s, because of %s", schemas[i].Name, g.otherValidator, want.Error)
-				want = runScript[readResult](t, g.otherValidator, requests[i:i+1])[0]
+				want = answerEach[readResult](t, generators, g.otherValidator, requests[i:i+1])[0]
 			}
 			if want.Error != "" {
 				t.Fatalf("%s: %s", schemas[i].Name, want.Error)

@@ -2,6 +2,12 @@ package schemas
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,4 +61,66 @@ func TestMirror_CopiesContextsGUIDsAndSettings(t *testing.T) {
 		GET /subjects/:.prod:other/versions/1?format=resolved => 200 PROD
 		GET /config/:.prod: => 200 {"compatibilityLevel":"FULL","overrideRuleSet":` + set + `}
 		POST /subjects/:.prod:new/versions {"schema":"'int'"} => 200 "id":3,"schema":"\"int\"","ruleSet":` + set)
+}
+
+// newerRegistry serves the registry of source as one would that has more settings and fields than Highwater's.
+func newerRegistry(source *broker) *httptest.Server {
+	additions := map[string][2]string{
+		"/config/a":              {`{`, `{"retention":"1d","unset":null,`},
+		"/config/b":              {`{`, `{"validateFields":true,`},
+		"/config/c":              {`{`, `{"validateRules":true,`},
+		"/subjects/a/versions/1": {`"ruleSet":{`, `"ts":1,"ruleSet":{"laterRules":[{}]`},
+	}
+	proxy := httputil.NewSingleHostReverseProxy(target.Value(url.Parse(source.url)))
+	proxy.ModifyResponse = func(r *http.Response) error {
+		body, err := io.ReadAll(r.Body)
+		change := additions[r.Request.URL.Path]
+		r.Body = io.NopCloser(strings.NewReader(strings.Replace(string(body), change[0], change[1], 1)))
+		r.Header.Del("Content-Length")
+		return err
+	}
+	server := httptest.NewServer(proxy)
+	source.Cleanup(server.Close)
+	return server
+}
+
+func TestMirror_ReportsWhatItOmits(t *testing.T) {
+	testsize.Require(t, testsize.CI, "waits for several rounds of a mirror")
+	source := start(t)
+	source.CreateTopic(t, "t", 1)
+	for _, subject := range []string{"a", "b", "c"} {
+		source.script(`
+			POST /subjects/` + subject + `/versions {"schema":"'int'","ruleSet":{}} => 200
+			PUT /config/` + subject + ` {"compatibility":"FULL"} => 200`)
+	}
+	source.script(`PUT /mode/a {"mode":"READONLY"} => 200`)
+	newer := newerRegistry(source)
+	create := "mirror create m --refresh 1s --topics t --source " + source.Bootstrap() + " --schema-registry "
+	notes := []string{`1 other than READWRITE, such as READONLY for "a"`, "subjects and contexts without versions"}
+	problems := append([]string{
+		`the setting "retention" of "a"`, `the field "ruleSet.laterRules" in versions of "a"`,
+		`subject "b": validateFields`, `subject "c": validateRules`,
+	}, notes...)
+
+	planned := source.another().Cluster
+	planned.Run(t, 0, create+source.url, notes...)
+	planned.Run(t, 0, "mirror promote m --quiet-period 1s", notes...)
+	planned.Run(t, 0, "mirror status m", notes...)
+
+	forced := source.another().Cluster
+	forced.Run(t, 10, create+newer.URL, problems...)
+	forced.Run(t, 0, "mirror promote m --force --dry-run", problems...)
+	forced.Run(t, 0, "mirror promote m --force", problems...)
+
+	// The number of omissions outlasts the source's registry, and a restart of the mirror's broker.
+	late := source.another().Cluster
+	late.Run(t, 10, create+newer.URL, problems...)
+	newer.Close()
+	late.Nodes[0].Kill(t)
+	late.Nodes[0].Start(t)
+	target.Eventually(t, time.Minute, func() error {
+		_, err := late.Try(t, 10, "mirror status m", "cannot copy schema versions")
+		return err
+	})
+	late.Run(t, 0, "mirror promote m --force", "has left out 5 setting(s)", notes[1])
 }

@@ -87,7 +87,7 @@ func TestStrictReaders(t *testing.T) {
 	for _, text := range protobufSources {
 		sources = append(sources, readRequest{Type: "PROTOBUF", Text: text})
 	}
-	for i, r := range runScript[readResult](t, "read.py", sources) {
+	for i, r := range answerEach[readResult](t, generators, "read.py", sources) {
 		if r.Error != "" {
 			t.Fatalf("%s: %s", sources[i].Text, r.Error)
 		}
@@ -117,8 +117,8 @@ func TestStrictReaders(t *testing.T) {
 
 // refusals returns for each schema the errors of the parsers for Python and JavaScript, or "".
 func refusals(t *testing.T, schemas []readRequest) (all []string) {
-	javaScript := runScript[readResult](t, "read.cjs", schemas)
-	for i, python := range runScript[readResult](t, "read.py", schemas) {
+	javaScript := answerEach[readResult](t, generators, "read.cjs", schemas)
+	for i, python := range answerEach[readResult](t, generators, "read.py", schemas) {
 		all = append(all, python.Error+javaScript[i].Error)
 	}
 	return all

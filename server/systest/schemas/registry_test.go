@@ -75,7 +75,7 @@ func TestREST(t *testing.T) {
 		GET /config => 200 "BACKWARD"
 		GET /schemas/ids/1 => 404 40403
 		POST /compatibility/subjects/a/versions/latest {"schema":"'int'"} => 200 true
-		POST /subjects/a/versions {"schema":"'int'","future":1} => 200 "version":1,"id":1
+		POST /subjects/a/versions {"schema":"'int'","future":null} => 200 "version":1,"id":1
 		POST /subjects/a/versions {"schema":"{'type': 'int'}"} => 200 "version":1,"id":1
 		POST /subjects/b%2Fc/versions {"schema":"'int'"} => 200 "version":1,"id":1
 		GET /schemas/ids/1/subjects => 200 ["a","b/c"]

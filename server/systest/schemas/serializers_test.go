@@ -1,33 +1,22 @@
 package schemas
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
-	"github.com/highwater-log/highwater/server/systest/harness/cache"
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-const (
-	serializersFromPyPI = "confluent-kafka[avro,json,protobuf]==2.16.2 cel-python==0.5.0 fastavro==1.14.0 " +
-		"jsonschema==4.26.0 protobuf==7.37.1"
-	serializersFromNPM = "@confluentinc/schemaregistry@1.10.1 @bufbuild/protobuf@2.17.0"
-	schemaIDHeader     = "__value_schema_id"
-)
+const schemaIDHeader = "__value_schema_id"
 
 // serdeScripts are in testdata/serializers.
 var serdeScripts = []string{"serde.py", "serde.cjs"}
@@ -46,27 +35,6 @@ type serdeResult struct {
 	Value        map[string]any
 	Data, Header []byte
 	Error        string
-}
-
-func runSerde(t *testing.T, script string, jobs []serdeJob) (results []serdeResult) {
-	t.Helper()
-	dir := cache.Dir(t, "serializers", []byte(serializersFromPyPI+serializersFromNPM), func(dir string) {
-		cache.Run(t, dir, "python3", "-m", "venv", dir)
-		cache.Run(t, dir, dir+"/bin/pip", strings.Fields("install --no-compile "+serializersFromPyPI)...)
-		cache.Run(t, dir, "npm", strings.Fields("install --prefix . --ignore-scripts "+serializersFromNPM)...)
-	})
-	program := "node"
-	if strings.HasSuffix(script, ".py") {
-		program = dir + "/bin/python"
-	}
-	cmd := exec.Command(program, "testdata/serializers/"+script)
-	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
-	cmd.Stdin = bytes.NewReader(target.Value(json.Marshal(jobs)))
-	r := process.RunCommand(t, 10*time.Minute, cmd)
-	if err := json.Unmarshal([]byte(r.Stdout), &results); err != nil || len(results) != len(jobs) {
-		t.Fatalf("%s: exit code %d, %v\n%s", script, r.Code, err, r.Stderr)
-	}
-	return results
 }
 
 // personSchemas has, for each format, the name of a reference, its schema and a schema that uses it. FIELD stands for a
@@ -161,7 +129,7 @@ func (b *broker) writeWith(script string, topics []*serdeTopic) {
 		job.Value = s.value("1")
 		jobs = append(jobs, job)
 	}
-	for i, r := range runSerde(b.T, script, jobs) {
+	for i, r := range answerEach[serdeResult](b.T, serializers, script, jobs) {
 		job := jobs[i]
 		about := fmt.Sprintf("%s writes to %s (register %t, GUID %t)", script, job.Topic, job.Register, job.GUID)
 		if job.Value["ssn"] == "1" {
@@ -207,7 +175,7 @@ func (b *broker) readAll(topics []*serdeTopic) {
 		}
 	}
 	for _, script := range serdeScripts {
-		for i, r := range runSerde(b.T, script, jobs) {
+		for i, r := range answerEach[serdeResult](b.T, serializers, script, jobs) {
 			if job := jobs[i]; !reflect.DeepEqual(r.Value, job.Value) {
 				b.Errorf("%s reads %q (header %x) of %s: got %+v", script, job.Data, job.Header, job.Topic, r)
 			}

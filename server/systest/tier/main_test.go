@@ -111,12 +111,15 @@ func offloaded(p admin.TieredPartition) bool {
 	return p.PendingBytes == 0 && p.LocalStart > 0 && p.LocalStart == p.RemoteEnd
 }
 
+// keys lists the objects of tiered storage. It leaves out a probe, which a broker may be making at any time.
 func (c *cluster) keys(prefix string) (keys []string) {
 	c.t.Helper()
 	objects, err := c.store.List(c.t.Context(), prefix, "", 0)
 	target.Must(c.t, err)
 	for _, o := range objects {
-		keys = append(keys, o.Key)
+		if !strings.HasPrefix(o.Key, objectstore.ProbePrefix) {
+			keys = append(keys, o.Key)
+		}
 	}
 	return keys
 }

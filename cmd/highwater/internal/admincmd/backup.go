@@ -170,6 +170,10 @@ func parseExclude(patterns []string) (func(string) bool, error) {
 	return whole.MatchString, nil
 }
 
+// backupOverwritesRemedy is the consequence and the remedy of a store that ignores create-only writes.
+const backupOverwritesRemedy = "A backup that stalls until its lock has expired can replace the manifest of another. " +
+	"Start no backup to this location while one is running, or use a store that honors If-None-Match."
+
 func newBackupCreate() *cobra.Command {
 	var o backupOptions
 	var create backup.CreateOptions
@@ -202,6 +206,7 @@ A backup holds the keys that verify users' passwords: restrict who can read it.`
 				if err != nil {
 					return err
 				}
+				warnIfOverwrites(cmd.Context(), cmd.ErrOrStderr(), r.Store, backupOverwritesRemedy)
 				err = o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printCreatedBackup(w, result) })
 				return cmp.Or(err, partialError("backup "+result.ID, result.Omissions))
 			})

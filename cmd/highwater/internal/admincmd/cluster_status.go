@@ -74,7 +74,8 @@ scripts:
 The warning topics-few-replicas lists topics with one replica, or fewer than the default. It does not
 change the exit code. Neither do the lines on self-healing, which say what the controller has done, and
 what it is waiting for. Neither do canary-silent and canary-unprobed; see 'highwater canary'.
-Other warnings are replicas-share-rack, for partitions that could be spread better, and broker-drained.
+Other warnings are replicas-share-rack, for partitions that could be spread better, broker-drained,
+and remote-storage-overwrites, for an object store that ignores create-only writes.
 
 With --restart, report instead whether stopping that broker would interrupt service:
 

@@ -305,9 +305,7 @@ A promotion cannot be undone.`,
 		}
 		err = o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
 			printMirrorPartitions(w, s)
-			for _, note := range s.Notes {
-				cli.Linef(w, "note: %s", printable(note))
-			}
+			printMirrorOmissions(w, s)
 			printAborted(w, s)
 			cli.Linef(w, "%s", outcome)
 			if force {

@@ -51,6 +51,7 @@ func (o *mirrorOptions) previewPromotion(cmd *cobra.Command, c mirrors.Client, n
 	}
 	return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
 		printMirrorPartitions(w, s)
+		printMirrorOmissions(w, s)
 		cli.Linef(w, "would promote %d partition(s), and %s the %d offset(s) that they are known to lack",
 			len(s.Partitions), outcome, lag)
 		if unknown > 0 {

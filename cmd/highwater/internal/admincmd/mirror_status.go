@@ -148,13 +148,18 @@ func printAborted(w io.Writer, s *mirrors.Status) {
 	}
 }
 
-func printMirrorMessages(w io.Writer, s *mirrors.Status) {
+// printMirrorOmissions prints what a mirror cannot copy, and what it leaves out on purpose.
+func printMirrorOmissions(w io.Writer, s *mirrors.Status) {
 	for _, text := range s.Problems {
 		cli.Linef(w, "problem: %s", printable(text))
 	}
 	for _, text := range s.Notes {
 		cli.Linef(w, "note: %s", printable(text))
 	}
+}
+
+func printMirrorMessages(w io.Writer, s *mirrors.Status) {
+	printMirrorOmissions(w, s)
 	if s.Waiting != "" {
 		cli.Linef(w, "waiting: %s", printable(s.Waiting))
 	}

@@ -2,6 +2,7 @@ package admincmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -9,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/tiered"
+	"github.com/highwater-log/highwater/server/objectstore"
 )
 
 func newTierClaim() *cobra.Command {
@@ -25,7 +28,7 @@ with the credentials in its own environment.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				cluster, err := o.claim(ctx, cl)
+				cluster, err := o.claim(ctx, cl, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}
@@ -39,17 +42,28 @@ with the credentials in its own environment.`,
 	return cmd
 }
 
-func (o *tierOptions) claim(ctx context.Context, cl *kgo.Client) (cluster string, err error) {
+func (o *tierOptions) claim(ctx context.Context, cl *kgo.Client, stderr io.Writer) (cluster string, err error) {
 	cluster, store, err := o.clusterStore(ctx, cl)
 	if err != nil {
 		return "", err
 	}
-	switch owner, err := tiered.Owner(ctx, store); {
-	case err != nil || owner == cluster:
-		return cluster, err
-	case owner != "":
+	switch owner, err := tiered.Claim(ctx, store, cluster); {
+	case err != nil:
+		return "", err
+	case owner != cluster:
 		return "", fmt.Errorf("the store belongs to cluster %q, not to this one (%s): choose another prefix, or adopt "+
 			"its data with 'highwater tier restore --take-over'", owner, cluster)
 	}
-	return cluster, tiered.TakeOver(ctx, store, cluster)
+	warnIfOverwrites(ctx, stderr, store, admin.RemoteOverwritesRemedy)
+	return cluster, nil
+}
+
+// warnIfOverwrites probes a store on whose create-only writes a command has relied. remedy starts with the consequence.
+func warnIfOverwrites(ctx context.Context, stderr io.Writer, store objectstore.Store, remedy string) {
+	switch err := objectstore.NewProbe(store).Run(ctx); {
+	case errors.Is(err, objectstore.ErrOverwrites):
+		cli.Linef(stderr, "warning: %v. %s", err, remedy)
+	case err != nil:
+		cli.Linef(stderr, "warning: the check for create-only writes has failed: %v", err)
+	}
 }

@@ -28,12 +28,12 @@ func NewDoctorCommand() *cobra.Command {
 		Use:   "doctor",
 		Short: "Check whether this host suits a broker",
 		Long: `Check each data directory (access, file system, free space, direct I/O, io_uring, flush latency) and
-the host (open files, file size, memory, clock). Each check has a verdict: ok, warning, failure or
-skipped. A warning or a failure comes with a remedy.
+the host (open files, file size, memory, clock, the store of tiered storage). Each check has a verdict:
+ok, warning, failure or skipped. A warning or a failure comes with a remedy.
 
 The configuration is read as by 'highwater serve'. Run the command as the broker's user, and in its
 container if it has one. A broker may be running: the command takes no lock, and writes less than
-1 MiB for each directory to temporary files.
+1 MiB for each directory to temporary files. It writes one small object to the store, and deletes it.
 
 The exit code is 0 without failures, 10 with a failure, and 2 if the configuration is invalid.`,
 		Example: `  highwater doctor --data /var/lib/highwater

@@ -24,13 +24,14 @@ import (
 const (
 	MinIO     = "minio-server=2025.01.20.14.49.07"
 	SeaweedFS = "seaweedfs=4.18"
+	Garage    = "garage=2.2.0" // ignores create-only writes
 )
 
-// Every server has this bucket and these credentials.
+// Every server has this bucket and these credentials, whose form is the one that Garage requires.
 const (
 	Bucket = "highwater"
-	Key    = "testkey"
-	Secret = "testsecret"
+	Key    = "GK000000000000000000000001"
+	Secret = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 )
 
 // UseCredentials gives the credentials to this process and to the brokers and commands that it starts.
@@ -50,6 +51,7 @@ type Server struct {
 	args    []string
 	log     string
 	cmd     *exec.Cmd
+	setUp   func(context.Context) error // if not nil, it must succeed once before the server accepts requests
 }
 
 // New installs an implementation if necessary, starts it and creates Bucket.
@@ -78,8 +80,12 @@ func newServer(t testing.TB, implementation, dir string, wrapper ...string) *Ser
 			implementation)
 	}), "env", "bin")
 	s := &Server{Address: process.FreeAddress(t), log: filepath.Join(t.TempDir(), "log")}
-	s.args = []string{filepath.Join(bin, "minio"), "server", dir, "--address", s.Address}
-	if implementation != MinIO {
+	switch implementation {
+	case MinIO:
+		s.args = []string{filepath.Join(bin, "minio"), "server", dir, "--address", s.Address}
+	case Garage:
+		s.configureGarage(t, filepath.Join(bin, "garage"), dir)
+	default:
 		port := func(address string) string { return address[len("127.0.0.1:"):] }
 		s.args = []string{
 			filepath.Join(bin, "weed"), "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3",
@@ -137,6 +143,12 @@ func (s *Server) Start(t testing.TB) {
 func (s *Server) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+	if s.setUp != nil {
+		if err := s.setUp(ctx); err != nil {
+			return err
+		}
+		s.setUp = nil
+	}
 	exists, err := s.client.BucketExists(ctx, Bucket)
 	if err == nil && !exists {
 		err = s.CreateBucket(ctx, Bucket)
@@ -151,6 +163,14 @@ func (s *Server) ready(ctx context.Context) error {
 // CreateBucket creates an empty bucket.
 func (s *Server) CreateBucket(ctx context.Context, name string) error {
 	return s.client.MakeBucket(ctx, name, minio.MakeBucketOptions{})
+}
+
+// CreateLockedBucket creates a bucket in which no version of an object can be deleted for a day.
+func (s *Server) CreateLockedBucket(ctx context.Context, name string) error {
+	if err := s.client.MakeBucket(ctx, name, minio.MakeBucketOptions{ObjectLocking: true}); err != nil {
+		return err
+	}
+	return s.client.SetObjectLockConfig(ctx, name, new(minio.Compliance), new(uint(1)), new(minio.Days))
 }
 
 // Kill sends SIGKILL, if the server is running, and waits for the exit.
