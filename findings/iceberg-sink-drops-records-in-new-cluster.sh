@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Apache Iceberg's sink for Kafka Connect 1.12.0, with Apache Kafka 4.3.2: a table that outlives its cluster loses records.
+# Apache Iceberg's sink for Kafka Connect 1.12.0 on Kafka 4.3.2: a table that outlives its cluster loses records.
 #
 # The table stores the offset up to which the sink's control topic has been committed, but no topic ID or cluster ID. In
 # a cluster whose control topic is shorter, such as a new or a restored one, the sink takes each announcement of a file
@@ -77,7 +77,7 @@ public class Main {
         for (int i = 0; i < 10; i++) producer.send(new ProducerRecord<>("t", "{\"id\":" + i + "}")).get();
         while (committed(admin, "connect-s", "t") < 10) Thread.sleep(200);
         var control = new TopicPartition("control-iceberg", 0);
-        long announced = admin.listOffsets(Map.of(control, OffsetSpec.latest())).partitionResult(control).get().offset();
+        long announced = admin.listOffsets(Map.of(control, OffsetSpec.latest())).all().get().get(control).offset();
         while (committed(admin, "connect-s-coord", "control-iceberg") < announced) Thread.sleep(200);
 
         var table = new org.apache.iceberg.hadoop.HadoopTables().load(Path.of("warehouse/db/t").toAbsolutePath() + "");

@@ -18,8 +18,8 @@ import (
 // FindingRemoteStorage is the Finding.ID for failing uploads, deletions or reads of tiered storage.
 const FindingRemoteStorage = "remote-storage-failing"
 
-// WarningRemoteOverwrites is the Finding.ID for a store of tiered storage that ignores create-only writes. Brokers report
-// it as a condition. It is only a warning, because such a store is safe while no two clusters share a prefix.
+// WarningRemoteOverwrites is the Finding.ID for a store of tiered storage that ignores create-only writes. Brokers
+// report it as a condition. It is only a warning, because such a store is safe while no two clusters share a prefix.
 const WarningRemoteOverwrites = "remote-storage-overwrites"
 
 // RemoteOverwritesRemedy is the consequence and the remedy of WarningRemoteOverwrites.

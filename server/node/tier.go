@@ -43,8 +43,8 @@ var remoteOverwrites = condition.Kind{ID: admin.WarningRemoteOverwrites, Remedy:
 // maxProbePause is the longest wait between two attempts to probe the object store.
 const maxProbePause = time.Minute
 
-// probeObjectStore finds out once whether the store ignores create-only writes, and reports that until the broker stops.
-// Other errors only lead to another attempt, because core/log/tier reports a store that does not work.
+// probeObjectStore finds out once whether the store ignores create-only writes, and reports that until the broker
+// stops. Other errors only lead to another attempt, because core/log/tier reports a store that does not work.
 func (s *Server) probeObjectStore(store objectstore.Store) {
 	defer s.recoverFatal()
 	if store == nil {

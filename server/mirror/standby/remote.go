@@ -131,7 +131,8 @@ func (r *RemoteRegistry) readSettings(ctx context.Context, name, query string) (
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, field := range response.unknown {
-		r.remainder.Fields = append(r.remainder.Fields, fmt.Sprintf("the setting %.100q of %s", field, describeScope(name)))
+		r.remainder.Fields = append(r.remainder.Fields,
+			fmt.Sprintf("the setting %.100q of %s", field, describeScope(name)))
 	}
 	settings := response.value.Settings
 	settings.Level = cmp.Or(settings.Level, response.value.OtherLevel)

@@ -25,7 +25,7 @@ const maxSubjectBytes = 512
 // route is a request of the REST API.
 type route struct {
 	pattern string
-	// op is required on the subject in the path. Without one, operations other than Describe are required on the cluster.
+	// op is required on the subject in the path. Without one, any but Describe is required on the cluster.
 	op     event.ACLOperation
 	params string // the query parameters that it has, separated by spaces
 	handle handler
@@ -44,6 +44,7 @@ func (g *Registry) routes() []route {
 		formatting = " format referenceFormat fetchMaxId findTags"
 		// A version needs no hint at its subject, but franz-go repeats the one with which it has asked for an ID.
 		ofVersion = "deleted subject"
+		versions  = subjectPath + "/versions"
 	)
 	release := map[string]string{"version": g.config.Version, "commitId": g.config.Revision}
 	routes := []route{
@@ -63,15 +64,15 @@ func (g *Registry) routes() []route {
 		{"GET /schemas/guids/{guid}", read, "subject" + formatting, cached(getSchema)},
 		{"GET /schemas/guids/{guid}/ids", read, "", fresh(listSchemaIDs)},
 		{"GET /subjects", read, "subjectPrefix deleted deletedOnly" + paging, fresh(listSubjects)},
-		{"GET " + subjectPath + "/versions", read, "deleted deletedOnly deletedAsNegative" + paging, fresh(listVersions)},
+		{"GET " + versions, read, "deleted deletedOnly deletedAsNegative" + paging, fresh(listVersions)},
 		{"GET " + subjectPath + "/metadata", read, "key value deleted" + formatting, fresh(getByMetadata)},
 		{"GET " + versionPath, read, ofVersion + formatting, fresh(getVersion)},
 		{"GET " + versionPath + "/schema", read, ofVersion + " format", textOnly(fresh(getVersion))},
 		{"GET " + versionPath + "/referencedby", read, "deleted" + paging, fresh(listReferrers)},
 		{"POST " + subjectPath, read, "normalize deleted" + formatting, fresh(limited(lookUp))},
-		{"POST /compatibility" + subjectPath + "/versions", read, "normalize verbose", fresh(limited(testCompatibility))},
+		{"POST /compatibility" + versions, read, "normalize verbose", fresh(limited(testCompatibility))},
 		{"POST /compatibility" + versionPath, read, "normalize verbose", fresh(limited(testCompatibility))},
-		{"POST " + subjectPath + "/versions", event.ACLWrite, "normalize force deleted" + formatting, updating(register)},
+		{"POST " + versions, event.ACLWrite, "normalize force deleted" + formatting, updating(register)},
 		{"DELETE " + subjectPath, event.ACLDelete, "permanent", updating(deleteSubject)},
 		{"DELETE " + versionPath, event.ACLDelete, "permanent", updating(deleteVersion)},
 	}
@@ -88,14 +89,16 @@ func (g *Registry) routes() []route {
 	for _, pattern := range []string{
 		"POST /associations", "PUT /associations", "PUT /associations/resources/{id}", "POST /associations:batchMutate",
 	} {
-		routes = append(routes, route{
-			pattern, read, "context dryRun", refuse("Associating a subject with a topic", "use a subject name strategy"),
-		})
+		refusal := refuse("Associating a subject with a topic", "use a subject name strategy")
+		routes = append(routes, route{pattern, read, "context dryRun", refusal})
 	}
 	return append(routes, []route{
 		{"POST " + versionPath + "/tags", read, "", refuse("Editing tags", tagsRemedy)},
 		{"POST /exporters", read, "", refuse("Exporting schemas", "let a mirror in the target copy them")},
-		{"POST /dek-registry/v1/keks", read, "testSharing", refuse("Storing encryption keys", "use a registry that does")},
+		{
+			"POST /dek-registry/v1/keks", read, "testSharing",
+			refuse("Storing encryption keys", "use a registry that does"),
+		},
 	}...)
 }
 

@@ -35,8 +35,8 @@ func checkQuery(sent url.Values, allowed []string) (url.Values, error) {
 		values := query[name]
 		switch {
 		case !slices.Contains(allowed, name):
-			return nil, errorf(codeBadRequest, "This request has no parameter %.40q: correct it, or omit it. It has %s.",
-				name, cmp.Or(strings.Join(allowed, ", "), "none"))
+			return nil, errorf(codeBadRequest, "This request has no parameter %.40q: correct it, or omit it. "+
+				"It has %s.", name, cmp.Or(strings.Join(allowed, ", "), "none"))
 		case !slices.Contains(listParams, name) && len(slices.Compact(slices.Clone(values))) > 1:
 			return nil, errorf(codeBadRequest, "The parameter %s has different values: send one.", name)
 		}

@@ -167,6 +167,5 @@ func TestContexts_ACLs(t *testing.T) {
 
 // guid returns the GUID of a subject's first version.
 func (b *broker) guid(subject string) []byte {
-	text := target.Value(b.registry.SchemaByVersion(b.Context(), subject, 1)).GUID
-	return target.Value(hex.DecodeString(strings.ReplaceAll(text, "-", "")))
+	return target.Value(hex.DecodeString(strings.ReplaceAll(b.guidText(subject), "-", "")))
 }

@@ -112,7 +112,8 @@ func TestGenerators(t *testing.T) {
 	b.CreateTopic(t, "t", 1, "confluent.value.schema.validation=true", "schema.validation.mode=payload")
 	b.script(`PUT /config {"compatibility":"NONE"} => 200`)
 	producer := b.Client(t, kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
-	all := slices.Concat(runScript[generated](t, generators, "generate.py", nil), runScript[generated](t, generators, "generate.cjs", nil))
+	all := slices.Concat(runScript[generated](t, generators, "generate.py", nil),
+		runScript[generated](t, generators, "generate.cjs", nil))
 	var differences, published []string
 	for _, g := range []struct{ name, validator, otherValidator string }{
 		{"pydantic", "read.py", "read.cjs"}, {"msgspec", "read.py", "read.cjs"},

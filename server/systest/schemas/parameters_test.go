@@ -157,8 +157,9 @@ func TestRequests_OfConfluentsClients(t *testing.T) {
 			PUT /mode/p?force=False {"mode":"READWRITE"} => 200
 			PUT /config/p {"compatibility":null,"compatibilityLevel":"FULL"} => 200`,
 		"JavaScript, which sends back what it has fetched": `
-			POST /subjects/b?normalize=false {"subject":"b","version":1,"id":1,"schema":"'int'","ts":1,"deleted":false,` +
-			`"maxId":6,"aliases":["other"],"associations":[],"schemaTags":[],"guid":"` + b.guidText("b") + `"} => 200
+			POST /subjects/b?normalize=false {"subject":"b","version":1,"id":1,"schema":"'int'","ts":1,` +
+			`"deleted":false,"maxId":6,"aliases":["other"],"associations":[],"schemaTags":[],` +
+			`"guid":"` + b.guidText("b") + `"} => 200
 			GET /subjects/a/metadata?deleted=false&&key=k&value=v => 200 "version":2
 			GET /schemas/ids/1?subject= => 200 int`,
 		"Go": `
@@ -198,7 +199,7 @@ func TestRequests_WithUnknownPartsAreRefused(t *testing.T) {
 		POST /compatibility/subjects/b/versions {"schema":"'int'","compatibility":"NONE"} => 422 \"compatibility\"
 		POST /subjects/b/versions {"metadata":{"property":{}}} => 422 metadata.property
 		POST /subjects/b/versions {"ruleset":{"rules":[]}} => 422 ruleset.rules
-		POST /subjects/b/versions {"ruleSet":{"domainRules":[{"name":"n","type":"CEL","exp":""}]}} => 422 domainRules.exp
+		POST /subjects/b/versions {"ruleSet":{"domainRules":[{"name":"n","type":"T","exp":""}]}} => 422 domainRules.exp
 		POST /subjects/b/versions {"schema":"'F'","references":[{"name":"F","subject":"f","id":4}]} => 422 references.id
 		PUT /config/b {"defaultRuleSet":{"domainRules":[{"name":"n","type":"CEL","tag":"T"}]}} => 422 domainRules.tag
 		PUT /config/b {"Compatibility":"NONE"} => 422 42205

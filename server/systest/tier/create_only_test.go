@@ -62,7 +62,8 @@ func TestCreateOnlyWrites(t *testing.T) {
 				output := run("backup", "create", "--to", backups.URL, "--endpoint", backups.Endpoint)
 				requireWarning("backup create", output, backups.URL, "Start no backup")
 			}
-			config := process.ConfigFile(t, "remote.storage.url="+tiers.URL, "remote.storage.s3.endpoint="+tiers.Endpoint)
+			config := process.ConfigFile(t, "remote.storage.url="+tiers.URL,
+				"remote.storage.s3.endpoint="+tiers.Endpoint)
 			doctor := process.Run(t, timeout, highwater, "doctor", "--config", config, "--data", t.TempDir())
 			requireWarning("doctor", doctor.Stdout, tiers.URL, ownPrefix)
 			if strings.Contains(doctor.Stdout, "honors create-only writes") == test.overwrites {

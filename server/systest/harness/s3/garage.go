@@ -33,7 +33,8 @@ func (s *Server) configureGarage(t testing.TB, program, dir string) {
 	}
 	s.args = []string{program, "-c", config, "server"}
 	garage := func(ctx context.Context, line string) (string, error) {
-		out, err := exec.CommandContext(ctx, program, append([]string{"-c", config}, strings.Fields(line)...)...).Output()
+		args := append([]string{"-c", config}, strings.Fields(line)...)
+		out, err := exec.CommandContext(ctx, program, args...).Output()
 		if err != nil {
 			return "", fmt.Errorf("garage %s: %w", line, err)
 		}
