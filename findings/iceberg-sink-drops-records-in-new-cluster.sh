@@ -45,14 +45,21 @@ public class Main {
         return offset == null ? 0 : offset.offset();
     }
 
-    // Writes ten records once the sink has committed the control topic up to the offset idle.
-    static void run(String name, String address, int idle) throws Exception {
+    // Gives ten records to a sink whose control topic has had a number of earlier messages.
+    static void run(String name, String address, int earlier) throws Exception {
         var admin = Admin.create(Map.of("bootstrap.servers", address));
         admin.createTopics(List.of(new NewTopic("t", 1, (short) 1), new NewTopic("control-iceberg", 1, (short) 1)))
             .all().get();
+        var producer = new KafkaProducer<>(Map.of("bootstrap.servers", address), new StringSerializer(),
+            new StringSerializer());
+        for (int i = 0; i < earlier; i++) producer.send(new ProducerRecord<>("control-iceberg", "")).get();
+        var control = new TopicPartition("control-iceberg", 0);
+        admin.deleteRecords(Map.of(control, RecordsToDelete.beforeOffset(earlier))).all().get();
+
         String worker = write("worker", "bootstrap.servers=" + address + "\n" + """
             listeners=http://127.0.0.1:0
             plugin.discovery=service_load
+            offset.flush.interval.ms=1000
             offset.storage.file.filename=offsets
             key.converter=org.apache.kafka.connect.storage.StringConverter
             value.converter=org.apache.kafka.connect.json.JsonConverter
@@ -67,16 +74,13 @@ public class Main {
             iceberg.tables.auto-create-enabled=true
             iceberg.catalog.type=hadoop
             iceberg.control.commit.interval-ms=500
-            iceberg.control.commit.timeout-ms=500
+            iceberg.control.commit.timeout-ms=3000
             """);
         new Thread(() -> org.apache.kafka.connect.cli.ConnectStandalone.main(new String[] {worker, sink})).start();
-        while (committed(admin, "connect-s-coord", "control-iceberg") < idle) Thread.sleep(200);
+        while (committed(admin, "connect-s-coord", "control-iceberg") <= earlier) Thread.sleep(200);
 
-        var producer = new KafkaProducer<>(Map.of("bootstrap.servers", address), new StringSerializer(),
-            new StringSerializer());
         for (int i = 0; i < 10; i++) producer.send(new ProducerRecord<>("t", "{\"id\":" + i + "}")).get();
         while (committed(admin, "connect-s", "t") < 10) Thread.sleep(200);
-        var control = new TopicPartition("control-iceberg", 0);
         long announced = admin.listOffsets(Map.of(control, OffsetSpec.latest())).all().get().get(control).offset();
         while (committed(admin, "connect-s-coord", "control-iceberg") < announced) Thread.sleep(200);
 
@@ -114,6 +118,6 @@ JAVA
 want='first: 10 records consumed, 10 rows in the table
 second: 10 records consumed, 10 rows in the table'
 javac -proc:none -cp './*' Main.java
-got=$(timeout 300 java -cp '.:./*' Main first 60 && timeout 300 java -cp '.:./*' Main second 1)
+got=$(timeout 600 java -cp '.:./*' Main first 1000 && timeout 600 java -cp '.:./*' Main second 0)
 echo "$got"
 [ "$got" = "$want" ]

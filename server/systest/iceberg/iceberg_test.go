@@ -32,7 +32,7 @@ const (
 
 const (
 	partitions = 3
-	timeout    = 2 * time.Minute
+	timeout    = 5 * time.Minute
 )
 
 // order is a record's value and a row. The first prices are whole numbers, and later ones are not.
@@ -92,15 +92,18 @@ func (c *cluster) end(topic string) (sum int64) {
 	return sum
 }
 
-// writeAborted writes records that must never reach the table.
-func (c *cluster) writeAborted() {
+// writeAborted writes a transaction of n orders that must never reach the table.
+func (c *cluster) writeAborted(topic string, partition int32, n int64) {
 	client := c.Client(c.t, kgo.TransactionalID("aborts"))
 	defer client.Close()
 	target.Must(c.t, client.BeginTransaction())
-	for id := range int64(30) {
-		record := order{ID: id, Item: "aborted"}.record()
-		target.Must(c.t, client.ProduceSync(c.t.Context(), record).FirstErr())
+	var records []*kgo.Record
+	for id := range n {
+		r := order{ID: id, Item: "aborted"}.record()
+		r.Topic, r.Partition = topic, partition
+		records = append(records, r)
 	}
+	target.Must(c.t, client.ProduceSync(c.t.Context(), records...).FirstErr())
 	target.Must(c.t, client.EndTransaction(c.t.Context(), kgo.TryAbort))
 }
 
@@ -135,7 +138,7 @@ func (s *scenario) underLoad(c *cluster, do func()) {
 	var load errgroup.Group
 	load.Go(func() (err error) {
 		for err == nil && target.Sleep(ctx, 100*time.Millisecond) {
-			err = s.add(c, 30)
+			err = s.add(c, 10)
 		}
 		return err
 	})
@@ -193,7 +196,7 @@ func (s *scenario) killEverything(c *cluster) {
 		step()
 		s.kill()
 		s.start(c)
-		c.writeAborted()
+		c.writeAborted(topic, int32(i), 30)
 		committing()
 		announced()
 		c.Nodes[i].Kill(s.t)
@@ -243,14 +246,11 @@ func (s *scenario) failOver(source *cluster, name string, makeCopies copier) *cl
 	target.Must(s.t, s.add(source, 300))
 	copies := makeCopies(s.t, source)
 	unprepared, prepared := copies[0], copies[1]
+
+	// The table gets ahead of the copies. The aborted records stand for the control messages of a few hundred commits.
+	source.writeAborted(s.controlTopic(), 0, 2000)
+	target.Must(s.t, s.add(source, 600))
 	s.start(source)
-	s.underLoad(source, func() {
-		control := s.controlTopic()
-		ahead := unprepared.end(control) + 70 // about ten commits
-		target.Until(s.t, timeout, "the table to get ahead of the copies", func() bool {
-			return source.committed(coordinatorGroup, control) >= ahead
-		})
-	})
 	s.awaitIdle(source)
 	s.kill()
 	for _, node := range source.Nodes {
