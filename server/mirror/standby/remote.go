@@ -121,7 +121,7 @@ func describeScope(name string) string {
 	return fmt.Sprintf("%.100q", name)
 }
 
-// readSettings returns the settings of a subject or a context. query is "" or starts with a question mark.
+// readSettings returns the settings of a subject or a context. query is "" or starts with "?".
 func (r *RemoteRegistry) readSettings(ctx context.Context, name, query string) (schema.Settings, error) {
 	var response inspected[struct {
 		schema.Settings
