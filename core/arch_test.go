@@ -98,9 +98,11 @@ var policy = []row{
 		"", "a coordinator reaches the log only through its runtime"},
 	{"core/controller core/broker/lifecycle",
 		"core/event core/invariant core/record core/timer core/log core/log/producer core/quorum core/wait core/rand " +
-			"core/wire core/metadata core/acl core/coordinator core/controller/trash core/autocreated", "",
+			"core/wire core/metadata core/acl core/coordinator core/controller/trash core/autocreated " +
+			"core/controller/placement", "",
 		"these packages work on the metadata image; core/broker combines them"},
 	{"core/controller/trash", "core/event core/metadata", "", "the order of purges depends only on topics and sizes"},
+	{"core/controller/placement", "core/event core/metadata", "", "placement depends only on brokers and replicas"},
 	{"core/controller/planner", "core/event", "", "the planner works on plain lists, so that commands can use it too"},
 	{"core/controller/heal",
 		"core/event core/invariant core/quorum core/rand core/metadata core/controller core/controller/planner", "",

@@ -97,9 +97,8 @@ type Config struct {
 	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
 	MaxPartitions, MaxTopics int
-	// MaxSessions limits the fetch sessions of the broker; MaxSessionPartitions limits the session partitions of each
-	// router.
-	MaxSessions, MaxSessionPartitions int
+	// SessionBytes limits the memory of the fetch sessions of each router.
+	SessionBytes int64
 	// SessionIdle is how long a fetch session must be idle before it can be evicted (KIP-227).
 	SessionIdle event.Time
 	// The simulator uses these to reach limits in a short run; zero keeps the defaults. See shard.ProducerConfig and
@@ -136,7 +135,7 @@ func Production(rng controller.Rand) Config {
 	c := Config{
 		Rand: rng, Metadata: meta, Shards: []store.Config{shard},
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
-		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000,
+		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, SessionBytes: 128 << 20,
 		SessionIdle:      120 * event.Second,
 		MaxResponseBytes: 512 << 20, SnapshotBytes: 8 << 20, CatchUpBytes: 1 << 20, RegistersLayout: true,
 	}
@@ -173,7 +172,8 @@ func productionShard() store.Config {
 		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
 		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, ProbeAfter: DiskProbeInterval, Alloc: alloc,
 		Retain: store.RetainConfig{
-			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20,
+			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20, FanIn: 16,
+			CopyRate: 32 << 20,
 		},
 		CacheReadAge: 600 * event.Second,
 	}
@@ -206,8 +206,8 @@ func uuid(rng controller.Rand) (id event.UUID) {
 	return id
 }
 
-// SetRetainAge sets for how long the shards retain journal chunks, where 0 means never, and for how long removed data
-// may wait to be erased. That wait has a minimum, which bounds the cost of erasing.
+// SetRetainAge sets for how long removed data may wait to be erased. With 0, the shards retain no journal chunks, and
+// the wait has a minimum, which bounds the cost of erasing.
 func (c *Config) SetRetainAge(age event.Time) {
 	for i := range c.Shards {
 		c.Shards[i].Retain.MaxAge = age
@@ -409,8 +409,8 @@ func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {
 		Machine: event.Machine{Role: event.RoleRouter, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards),
 		Settings: s, LogDirs: c.logDirs(),
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
-		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions,
-		SessionIdle: c.SessionIdle, Pools: c.Pools,
+		MaxSessionEntries: int(c.SessionBytes / router.SessionEntryBytes),
+		SessionIdle:       c.SessionIdle, Pools: c.Pools,
 		Rand: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]),
 			binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
 	}

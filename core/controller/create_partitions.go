@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/placement"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -14,7 +15,7 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 	*event.CreatePartitionsReply) {
 	draft, records := im, []metadata.Record(nil)
 	reply := &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, len(req.Topics))}
-	budget, bytes := c.cfg.MaxPartitions, c.cfg.MaxBytes
+	budget, bytes, placer := c.cfg.MaxPartitions, c.cfg.MaxBytes, c.lazyPlacer(im)
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &reply.Topics[i]
 		out.Name = t.Name
@@ -24,7 +25,7 @@ func (c *Controller) CreatePartitions(im *metadata.Image, req *event.CreateParti
 					c.cfg.MaxTopics)
 			continue
 		}
-		created, rej := c.addPartitions(draft, t, budget)
+		created, rej := c.addPartitions(draft, placer, t, budget)
 		switch {
 		case isDuplicateTopic(req.Topics, t.Name):
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", t.Name)
@@ -58,7 +59,7 @@ func isDuplicateTopic(topics []event.CreatePartitionsTopic, name string) bool {
 
 // addPartitions validates one topic and returns the records of its new partitions, at the same replication factor.
 func (c *Controller) addPartitions(
-	im *metadata.Image, t *event.CreatePartitionsTopic, budget int,
+	im *metadata.Image, placer func() *placement.Placer, t *event.CreatePartitionsTopic, budget int,
 ) ([]metadata.Record, *rejection) {
 	topic := im.TopicNamed(t.Name)
 	if topic == nil {
@@ -86,7 +87,7 @@ func (c *Controller) addPartitions(
 				p.Number, t.Name)
 		}
 	}
-	plan, rej := c.placeNewPartitions(im, t, topic)
+	plan, rej := placeNewPartitions(im, placer, t, topic)
 	if rej != nil {
 		return nil, rej
 	}
@@ -101,8 +102,8 @@ func (c *Controller) addPartitions(
 }
 
 // placeNewPartitions returns the replicas of each new partition.
-func (c *Controller) placeNewPartitions(
-	im *metadata.Image, t *event.CreatePartitionsTopic, topic *metadata.Topic,
+func placeNewPartitions(
+	im *metadata.Image, placer func() *placement.Placer, t *event.CreatePartitionsTopic, topic *metadata.Topic,
 ) ([][]event.NodeID, *rejection) {
 	more, replicas := int(t.Count-topic.Count()), int(topic.ReplicationFactor())
 	if t.Assignment == nil {
@@ -115,7 +116,7 @@ func (c *Controller) placeNewPartitions(
 				"Topic %q has replication factor %d, but %d broker(s) are registered and %d are active.",
 				t.Name, replicas, im.DataBrokerCount(), len(brokers))
 		}
-		return c.placeReplicas(im, brokers, more, replicas), nil
+		return placeReplicas(im, placer(), topic, more, replicas), nil
 	}
 	if len(t.Assignment) != more {
 		return nil, reject(event.CodeInvalidReplicaAssignment, "%d partition(s) would be added, but %d are assigned.",

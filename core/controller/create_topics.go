@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/controller/placement"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -26,7 +27,7 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 	*event.CreateTopicsReply) {
 	draft, records := im, []metadata.Record(nil)
 	reply := &event.CreateTopicsReply{Topics: make([]event.CreateTopicReply, len(req.Topics))}
-	budget, bytes := c.cfg.MaxPartitions, c.cfg.MaxBytes
+	budget, bytes, placer := c.cfg.MaxPartitions, c.cfg.MaxBytes, c.lazyPlacer(im)
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &reply.Topics[i]
 		*out = event.CreateTopicReply{Name: t.Name, Partitions: -1, Replicas: -1}
@@ -35,12 +36,12 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 				c.cfg.MaxTopics)
 			continue
 		}
-		plan, rej := c.planTopic(draft, t, budget)
+		plan, rej := c.planTopic(draft, placer, t, budget)
 		if countTopic(req.Topics, t.Name) > 1 {
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", t.Name)
 		}
 		if rej == nil {
-			rej = checkRestore(draft, t, len(plan))
+			rej = checkRestore(draft, t, len(plan.replicas))
 		}
 		var created []metadata.Record
 		if rej == nil {
@@ -58,9 +59,9 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 			out.Code, out.Reason = rej.code, rej.reason
 			continue
 		}
-		budget, bytes = budget-len(plan), bytes-encodedSize(created)
+		budget, bytes = budget-len(plan.replicas), bytes-encodedSize(created)
 		draft = Draft(draft, created)
-		out.Partitions, out.Replicas = int32(len(plan)), int16(len(plan[0]))
+		out.Partitions, out.Replicas = int32(len(plan.replicas)), int16(len(plan.replicas[0]))
 		out.Configs = c.cfg.Settings.At(draft, c.cfg.Node).DescribeTopic(draft.Configs(event.ResourceTopic, t.Name),
 			nil, true)
 		if !req.ValidateOnly {
@@ -98,12 +99,14 @@ func countTopic(topics []event.CreateTopic, name string) int {
 	return n
 }
 
-// planTopic validates a topic and returns the replicas of each partition. On success, no list is empty.
-func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget int) ([][]event.NodeID, *rejection) {
+// planTopic validates a topic and places it. On success, it has a partition, and each partition has a replica.
+func (c *Controller) planTopic(
+	im *metadata.Image, placer func() *placement.Placer, t *event.CreateTopic, budget int,
+) (*newTopic, *rejection) {
 	if rej := cmp.Or(checkNewName(im, t.Name), c.checkConfigs(t.Configs)); rej != nil {
 		return nil, rej
 	}
-	return c.placeTopic(im, t, budget)
+	return c.placeTopic(im, placer, t, budget)
 }
 
 // checkNewName rejects a topic name that is illegal or in use.
@@ -139,12 +142,8 @@ func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
 }
 
 // topicRecords returns the topic, config and partition records that create one topic.
-func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan [][]event.NodeID) []metadata.Record {
-	id := c.newTopicID(im)
-	if t.Restore != nil {
-		id = t.Restore.ID
-	}
-	out := []metadata.Record{&metadata.TopicRecord{Name: t.Name, ID: id}}
+func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan *newTopic) []metadata.Record {
+	out := []metadata.Record{&metadata.TopicRecord{Name: t.Name, ID: plan.id}}
 	configs := slices.SortedFunc(slices.Values(t.Configs), func(a,
 		b event.ConfigEntry) int {
 		return strings.Compare(a.Key, b.Key)
@@ -154,18 +153,17 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 		out = append(out, &metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: entry.Key, Value: value})
 	}
 	im = Draft(im, out)
-	minISR, topic := im.MinISR(), im.Topic(id)
-	for p, replicas := range plan {
+	minISR, topic := im.MinISR(), im.Topic(plan.id)
+	for p, replicas := range plan.replicas {
 		r := newPartitionRecord(im, minISR, topic, int32(p), replicas)
 		out = append(out, r)
 		if t.Restore != nil {
 			r.LeaderEpoch = t.Restore.LeaderEpoch
-			tp := event.TP{Topic: id, Partition: int32(p)}
-			out = append(out, &metadata.TierRecord{TP: tp, State: t.Restore.States[p]})
+			out = append(out, &metadata.TierRecord{TP: topic.TP(int32(p)), State: t.Restore.States[p]})
 		}
 	}
 	if len(t.Assignment) == 0 {
-		out = append(out, spreadGoals(im, topic, 0, plan)...)
+		out = append(out, spreadGoals(im, topic, 0, plan.replicas)...)
 	}
 	return out
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/placement"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -15,7 +16,7 @@ func spreadGoals(im *metadata.Image, t *metadata.Topic, first int32, plan [][]ev
 	brokers := slices.DeleteFunc(slices.Collect(im.Brokers()), func(b *metadata.Broker) bool {
 		return b.ControllerOnly() || im.IsCordoned(b.Node)
 	})
-	best := im.Spread(newRackPlacer(brokers, racksOf(brokers), 0).place(len(plan[0])))
+	best := placement.WidestSpread(im, brokers, len(plan[0]))
 	for i, replicas := range plan {
 		if best > 0 && im.Spread(replicas) < best {
 			goals = append(goals, &metadata.SpreadGoalRecord{TP: t.TP(first + int32(i)), Spread: best})

@@ -29,7 +29,7 @@ type partitionChange struct {
 	elr             []event.NodeID // empty if isr has minISR members
 	unclean         bool           // the leader may lack committed records
 	verified        bool           // a replica that the reassignment keeps has just verified its log
-	placement       placement
+	placement       replicaSet
 }
 
 func newPartitionChange(minISR metadata.MinISR, t *metadata.Topic, p *metadata.Partition) *partitionChange {

@@ -3,14 +3,42 @@ package controller
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/placement"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// placeTopic returns the replicas of each partition of a new topic, assigned manually or automatically.
-func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget int) ([][]event.NodeID, *rejection) {
+// newTopic is the ID of a topic that is about to be created, and the replicas of each of its partitions.
+type newTopic struct {
+	id       event.UUID
+	replicas [][]event.NodeID
+}
+
+// lazyPlacer returns a function that returns the placer for one request. That counts the cluster's replicas, which a
+// rejected request or a manual assignment does not need. The function may be called only if a broker is active.
+func (c *Controller) lazyPlacer(im *metadata.Image) func() *placement.Placer {
+	var placer *placement.Placer
+	return func() *placement.Placer {
+		if placer == nil {
+			placer = placement.New(im, activeBrokers(im), c.cfg.Rand.Uint64())
+		}
+		return placer
+	}
+}
+
+// placeTopic chooses the ID of a new topic and, unless they are assigned manually, its replicas.
+func (c *Controller) placeTopic(
+	im *metadata.Image, placer func() *placement.Placer, t *event.CreateTopic, budget int,
+) (*newTopic, *rejection) {
 	if len(t.Assignment) > 0 {
-		return placeManually(im, t, budget)
+		plan, rej := placeManually(im, t, budget)
+		if rej != nil {
+			return nil, rej
+		}
+		if t.Restore != nil {
+			return &newTopic{t.Restore.ID, plan}, nil
+		}
+		return &newTopic{c.newTopicID(im), plan}, nil
 	}
 	partitions, replicas := t.Partitions, int32(t.Replicas)
 	if partitions == -1 {
@@ -38,16 +66,22 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 		return nil, reject(event.CodeInvalidReplicationFactor,
 			"Replication factor %d is larger than the number of brokers, %d.", replicas, im.DataBrokerCount())
 	}
-	return c.placeReplicas(im, brokers, int(partitions), int(replicas)), nil
+	topic := &metadata.Topic{}
+	if t.Restore != nil {
+		topic.ID = t.Restore.ID
+	} else {
+		topic.ID = placer().ChooseID(int(partitions), func() event.UUID { return c.newTopicID(im) })
+	}
+	return &newTopic{topic.ID, placeReplicas(im, placer(), topic, int(partitions), int(replicas))}, nil
 }
 
-// placeReplicas places partitions on the given active brokers. Only if those are too few does it also use inactive
-// brokers, which catch up when they return.
-func (c *Controller) placeReplicas(
-	im *metadata.Image, brokers []*metadata.Broker, partitions, replicas int,
+// placeReplicas places the next partitions of t on the active brokers. Only if those are too few does it also use
+// inactive brokers, which catch up when they return.
+func placeReplicas(
+	im *metadata.Image, placer *placement.Placer, t *metadata.Topic, partitions, replicas int,
 ) [][]event.NodeID {
-	plan := c.placeOnActive(brokers, partitions, min(replicas, len(brokers)))
-	if replicas <= len(brokers) {
+	plan := placer.Place(t, partitions, min(replicas, placer.Brokers()))
+	if replicas <= placer.Brokers() {
 		return plan
 	}
 	var inactive []event.NodeID
@@ -57,7 +91,7 @@ func (c *Controller) placeReplicas(
 		}
 	}
 	for p := range plan {
-		for r := range replicas - len(brokers) {
+		for r := range replicas - placer.Brokers() {
 			plan[p] = append(plan[p], inactive[(p+r)%len(inactive)])
 		}
 	}

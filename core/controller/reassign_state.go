@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// placement is a partition's replica set. A reassignment has two steps (KIP-455), so that no replica is removed
+// replicaSet is a partition's replicas. A reassignment has two steps (KIP-455), so that no replica is removed
 // before all target replicas are in sync:
 //
 //	1 2 3              request: replace 2 with 4
@@ -16,25 +16,25 @@ import (
 //	1 4 3              the record that adds 4 to the ISR also removes 2
 //
 // A canceled or redirected reassignment starts from the original replicas, which are kept throughout.
-type placement struct {
+type replicaSet struct {
 	replicas    []event.NodeID // in order of preference
 	directories []event.UUID   // parallel to replicas
 	adding      []event.NodeID
 	removing    []event.NodeID
 }
 
-func placementOf(p *metadata.Partition) placement {
-	return placement{replicas: p.Replicas, directories: p.Directories, adding: p.Adding, removing: p.Removing}
+func placementOf(p *metadata.Partition) replicaSet {
+	return replicaSet{replicas: p.Replicas, directories: p.Directories, adding: p.Adding, removing: p.Removing}
 }
 
 // originalReplicas returns the replicas before the current reassignment, which canceling it restores.
 func originalReplicas(p *metadata.Partition) []event.NodeID { return except(p.Replicas, p.Adding) }
 
 // targetReplicas returns the replicas after the reassignment completes.
-func (l *placement) targetReplicas() []event.NodeID { return except(l.replicas, l.removing) }
+func (l *replicaSet) targetReplicas() []event.NodeID { return except(l.replicas, l.removing) }
 
 // writeChanges sets the replica fields of r that differ from old.
-func (l *placement) writeChanges(r *metadata.PartitionChangeRecord, old *metadata.Partition) {
+func (l *replicaSet) writeChanges(r *metadata.PartitionChangeRecord, old *metadata.Partition) {
 	if !slices.Equal(l.replicas, old.Replicas) {
 		r.Replicas, r.Directories = l.replicas, l.directories
 	}

@@ -15,6 +15,7 @@ import (
 type shardChooser struct {
 	im     *metadata.Image
 	loads  map[event.NodeID][]int // replicas by shard; counted on first use
+	leads  map[shardID]int        // the preferred leaders that this decision has added
 	chosen map[replicaID]event.UUID
 }
 
@@ -23,8 +24,15 @@ type replicaID struct {
 	node event.NodeID
 }
 
+type shardID struct {
+	node  event.NodeID
+	shard int
+}
+
 func newShardChooser(im *metadata.Image) *shardChooser {
-	return &shardChooser{im: im, loads: map[event.NodeID][]int{}, chosen: map[replicaID]event.UUID{}}
+	return &shardChooser{
+		im: im, loads: map[event.NodeID][]int{}, leads: map[shardID]int{}, chosen: map[replicaID]event.UUID{},
+	}
 }
 
 // AssignShards completes the records of a decision on im, in place: it chooses a shard for each new replica on a broker
@@ -57,7 +65,7 @@ func (c *shardChooser) assign(tp event.TP, replicas []event.NodeID, directories 
 		}
 		id := replicaID{tp, n}
 		if c.chosen[id].IsZero() {
-			c.chosen[id] = metadata.ShardDirectory(c.choose(b, open))
+			c.chosen[id] = metadata.ShardDirectory(c.choose(b, open, tp, i == 0))
 		}
 		directories[i] = c.chosen[id]
 	}
@@ -79,9 +87,11 @@ func ShardChoices(im *metadata.Image, b *metadata.Broker) []int {
 	return open
 }
 
-// choose counts a new replica in one of the candidates, and returns that shard. It prefers one that is online, then the
-// directory with the fewest replicas, as Kafka does, and then the shard with the fewest.
-func (c *shardChooser) choose(b *metadata.Broker, candidates []int) uint8 {
+// choose counts a new replica of tp in one of the candidates, and returns that shard. It prefers one that is online,
+// then the directory with the fewest replicas, as Kafka does, and then the shard with the fewest. Among those that
+// have nearly as few, it takes the shard that other brokers use for tp, which saves connections, or else spreads the
+// leaders.
+func (c *shardChooser) choose(b *metadata.Broker, candidates []int, tp event.TP, leader bool) uint8 {
 	if online := slices.DeleteFunc(slices.Clone(candidates), b.IsShardOffline); len(online) > 0 {
 		candidates = online
 	}
@@ -97,6 +107,20 @@ func (c *shardChooser) choose(b *metadata.Broker, candidates []int) uint8 {
 		}
 	}
 	best := slices.MinFunc(candidates, func(x, y int) int { return cmp.Or(inDir[x]-inDir[y], load[x]-load[y]) })
+	isNear := func(n, least int) bool { return n <= least+least/4 }
+	near := slices.DeleteFunc(slices.Clone(candidates), func(shard int) bool {
+		return !isNear(inDir[shard], inDir[best]) || !isNear(load[shard], load[best])
+	})
+	if usual := int(metadata.HashShard(tp, b.ShardCount())); slices.Contains(near, usual) {
+		best = usual
+	} else if leader {
+		best = slices.MinFunc(near, func(x, y int) int {
+			return cmp.Or(c.leads[shardID{b.Node, x}]-c.leads[shardID{b.Node, y}], inDir[x]-inDir[y], load[x]-load[y])
+		})
+	}
+	if leader {
+		c.leads[shardID{b.Node, best}]++
+	}
 	load[best]++
 	return uint8(best)
 }
@@ -174,7 +198,7 @@ func moveReplica(
 	if future, moving := p.FutureShard(b.Node); moving && slices.Contains(online, int(future)) {
 		return nil, event.CodeNone
 	}
-	move := metadata.MovingDirectory(b.ShardOf(t.ID, p), chooser.choose(b, online))
+	move := metadata.MovingDirectory(b.ShardOf(t.ID, p), chooser.choose(b, online, t.TP(p.Number), false))
 	return []metadata.Record{newPartitionChange(im.MinISR(), t, p).setDirectory(b.Node, move)}, event.CodeNone
 }
 

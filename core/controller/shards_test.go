@@ -79,10 +79,10 @@ func TestAssignShards_FillsAddedShardAndAvoidsCordon(t *testing.T) {
 		}
 	}
 	d.create(event.CreateTopic{Name: "new", Partitions: 12, Replicas: 3})
-	d.expectLoad(6, 5, 5)
+	d.expectLoad(5, 6, 5)
 	d.cordon("1", event.ConfigSet, "/b/")
 	d.create(event.CreateTopic{Name: "later", Partitions: 5, Replicas: 3})
-	d.expectLoad(8, 5, 8)
+	d.expectLoad(7, 6, 8)
 }
 
 // The codes are those of Kafka 4.4.0.

@@ -75,9 +75,13 @@ type ShardWatch struct {
 	// MinBytes is the total over all shards that completes the fetch, or 0 if it does not wait. The shard reads to
 	// remove the Slack of its items while they could decide that.
 	MinBytes int64
+	// Session, unless it is 0, identifies a watch that outlasts the request. Items then lists only the partitions to add
+	// or to report in any case, and Removed has the Index of those to drop. The shard reports any other when it changes.
+	Session int32
+	Removed []int
 }
 
-// ShardFetchItem is one partition of a fetch. Index is its position in the client's request.
+// ShardFetchItem is one partition of a fetch. Index identifies it within the request or the session.
 type ShardFetchItem struct {
 	Index            int
 	TP               TP
@@ -151,7 +155,10 @@ type ShardData struct {
 type ReturnBuffers struct{ Held []*Buffer }
 
 // ShardUnwatch ends a watch without a read.
-type ShardUnwatch struct{}
+type ShardUnwatch struct {
+	// Session, unless it is 0, is the watch that no longer outlasts its request. The present request keeps it.
+	Session int32
+}
 
 // CancelRequest reports that a request's client has disconnected. Work that is still waiting for journal space or for
 // a controller is dropped. Appended batches stay, and a request already sent to the controller may still be

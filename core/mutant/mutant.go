@@ -15,59 +15,62 @@ type ID uint16
 
 // Mutants and variants. Each has a row in table.go, and their order has no meaning. D is the journal's durable bound.
 const (
-	None                   ID = iota
-	AckBeforeFlush            // a produce is acknowledged when its journal frame is submitted
-	AckOutOfOrder             // frame N+1 counts as durable while frame N is in flight
-	ReuseEarly                // journal space is reused before the checkpoint that frees it is durable
-	TornTailAccepted          // recovery accepts a frame at or above D with a bad payload checksum
-	DiscardBelowDurable       // a corrupt frame below D is discarded as a torn tail
-	TornFrameReturns          // recovery reuses the incarnation, so discarded frames can reappear
-	CountVolatile             // recovered data counts as durable before it is synced (WAL10)
-	RewriteUnjournaled        // a partial segment block is rewritten without a journaled copy (WAL4)
-	DedupWindow               // the idempotence window remembers four batches, not five
-	ReplayTwice               // recovery replays a frame that the checkpoint covers (WAL9)
-	DuplicateEarly            // a duplicate is acknowledged before the original is durable
-	ReadUncommitted           // a fetch returns records above the high watermark
-	ReadReleased              // a buffer is released while a response references it
-	MetadataEarly             // metadata changes are acknowledged before they commit
-	StaleLimits               // a leader ignores topic config changes until its next epoch
-	TrimEarly                 // a new log start offset takes effect before it is durable (WAL8)
-	ReplyByArrival            // a fetch response lists partitions in completion order, not request order
-	BudgetPerShard            // each shard gets the whole byte limit of a fetch
-	ReadIgnoresMemory         // a first batch is read although response memory is exhausted
-	BudgetByLowerBound        // a fetch is charged the least that each read may return
-	CacheChargesBatches       // the tail cache counts the bytes of batches, not of their buffers
-	IndexNeverEvicted         // segment indexes stay in memory
-	ReadCacheUnbounded        // the read cache evicts nothing
-	ReadCacheReleasesEarly    // the read cache does not keep its buffers
-	ReadIgnoresIndex          // a read scans its segment from the start
-	ImageBeforeShards         // routers get a new metadata image before the shards do
-	AckBeforeDirect           // a frame counts as durable while a dependent write is in flight
-	DirectRewrites            // a direct write overwrites a partial block without journaling it
-	ShardsUndrained           // resharding uses the old checkpoints and ignores the old journals
-	NoSeal                    // an idle journal writes no seal, so its last frames stay above D (WAL2)
-	LengthTrusted             // recovery trusts a segment's length as proof of its contents (WAL5)
-	OneSlot                   // the hard state is always written to the same slot (WAL7)
-	CheckpointUnsynced        // a checkpoint is written before the data it covers is synced (WAL6)
-	ImageUnsynced             // the checkpoint file is not synced
-	DirUnsynced               // a segment's directory entry is not synced
-	ErrorIgnored              // the store treats a failed disk operation as successful
-	FrameErrorIgnored         // a frame counts as durable although its write failed
-	CompletionByOrder         // a completion is credited to the oldest frame in flight
-	StateBeforeAppend         // producer state includes a batch that is still waiting for journal space
-	ProducersForgotten        // recovery does not apply replayed batches to producer state
-	ConfigReset               // changing one topic config resets the others
-	CopyIgnored               // recovery ignores the directory copy of a corrupt frame (WAL3)
-	LostAtRoll                // a segment write that hit a full disk is dropped when the log rolls
-	WaitByWall                // request timeouts use the wall clock, which may jump
-	FilesFirst                // segments are deleted before the new log start offset is durable (WAL8)
-	ChunkUnregistered         // a journal chunk is used before the hard state records it
-	RetentionEarly            // retention.bytes deletes a segment that is needed to keep that many bytes
-	RetentionLate             // retention.ms is ignored
-	TimestampSkipped          // a lookup by time skips a record with exactly that timestamp
-	SequenceUnwrapped         // sequence number 0 does not follow the largest one
-	VoteUnsaved               // the hard state is saved without the directory that was voted for
-	MirrorUnwritten           // the mirror copy in a checkpoint file is not written
+	None                     ID = iota
+	AckBeforeFlush              // a produce is acknowledged when its journal frame is submitted
+	AckOutOfOrder               // frame N+1 counts as durable while frame N is in flight
+	ReuseEarly                  // journal space is reused before the checkpoint that frees it is durable
+	TornTailAccepted            // recovery accepts a frame at or above D with a bad payload checksum
+	DiscardBelowDurable         // a corrupt frame below D is discarded as a torn tail
+	TornFrameReturns            // recovery reuses the incarnation, so discarded frames can reappear
+	CountVolatile               // recovered data counts as durable before it is synced (WAL10)
+	RewriteUnjournaled          // a partial segment block is rewritten without a journaled copy (WAL4)
+	DedupWindow                 // the idempotence window remembers four batches, not five
+	ReplayTwice                 // recovery replays a frame that the checkpoint covers (WAL9)
+	DuplicateEarly              // a duplicate is acknowledged before the original is durable
+	ReadUncommitted             // a fetch returns records above the high watermark
+	ReadReleased                // a buffer is released while a response references it
+	MetadataEarly               // metadata changes are acknowledged before they commit
+	StaleLimits                 // a leader ignores topic config changes until its next epoch
+	TrimEarly                   // a new log start offset takes effect before it is durable (WAL8)
+	ReplyByArrival              // a fetch response lists partitions in completion order, not request order
+	BudgetPerShard              // each shard gets the whole byte limit of a fetch
+	SessionIgnoresImage         // a fetch session keeps the leaders and permissions that its idle partitions had at first
+	PausedWatchMissesChanges    // a session's watch ignores the changes between two fetches
+	LateReportLost              // a change that the router learns of after its response is not reported again
+	ReadIgnoresMemory           // a first batch is read although response memory is exhausted
+	BudgetByLowerBound          // a fetch is charged the least that each read may return
+	CacheChargesBatches         // the tail cache counts the bytes of batches, not of their buffers
+	IndexNeverEvicted           // segment indexes stay in memory
+	ReadCacheUnbounded          // the read cache evicts nothing
+	ReadCacheReleasesEarly      // the read cache does not keep its buffers
+	ReadIgnoresIndex            // a read scans its segment from the start
+	ImageBeforeShards           // routers get a new metadata image before the shards do
+	AckBeforeDirect             // a frame counts as durable while a dependent write is in flight
+	DirectRewrites              // a direct write overwrites a partial block without journaling it
+	ShardsUndrained             // resharding uses the old checkpoints and ignores the old journals
+	NoSeal                      // an idle journal writes no seal, so its last frames stay above D (WAL2)
+	LengthTrusted               // recovery trusts a segment's length as proof of its contents (WAL5)
+	OneSlot                     // the hard state is always written to the same slot (WAL7)
+	CheckpointUnsynced          // a checkpoint is written before the data it covers is synced (WAL6)
+	ImageUnsynced               // the checkpoint file is not synced
+	DirUnsynced                 // a segment's directory entry is not synced
+	ErrorIgnored                // the store treats a failed disk operation as successful
+	FrameErrorIgnored           // a frame counts as durable although its write failed
+	CompletionByOrder           // a completion is credited to the oldest frame in flight
+	StateBeforeAppend           // producer state includes a batch that is still waiting for journal space
+	ProducersForgotten          // recovery does not apply replayed batches to producer state
+	ConfigReset                 // changing one topic config resets the others
+	CopyIgnored                 // recovery ignores the directory copy of a corrupt frame (WAL3)
+	LostAtRoll                  // a segment write that hit a full disk is dropped when the log rolls
+	WaitByWall                  // request timeouts use the wall clock, which may jump
+	FilesFirst                  // segments are deleted before the new log start offset is durable (WAL8)
+	ChunkUnregistered           // a journal chunk is used before the hard state records it
+	RetentionEarly              // retention.bytes deletes a segment that is needed to keep that many bytes
+	RetentionLate               // retention.ms is ignored
+	TimestampSkipped            // a lookup by time skips a record with exactly that timestamp
+	SequenceUnwrapped           // sequence number 0 does not follow the largest one
+	VoteUnsaved                 // the hard state is saved without the directory that was voted for
+	MirrorUnwritten             // the mirror copy in a checkpoint file is not written
 
 	// Clusters.
 	StaleController    // a re-elected controller treats its old, overwritten records as committed
@@ -149,6 +152,10 @@ const (
 	LiveChunkRecycled          // the journal overwrites a retained chunk that still has a few live bytes
 	RecycledChunkUnlisted      // the checkpoint omits recycled chunks from the ring, so recovery ignores their frames
 	MoveUnverified             // a move copies a range without verifying its batches
+	TrimKeepsChunks            // a trim gives no deadline to the retained chunks that hold its records
+	RemovalInRingForgotten     // chunks are retained without a deadline, although records in them were removed before
+	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
+	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
 	JournalNeverErased         // removed records stay in the journal's ring until new frames overwrite them
 	NewestFramesErased         // the journal erases the frames that tell it from an older copy
 	DeletedBatchesStay         // batches below the log start offset stay for as long as their segment

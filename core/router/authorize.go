@@ -50,16 +50,18 @@ func (rt *Router) finishScreened(effects []event.Effect) {
 	}
 }
 
-// authorize replaces the results of the partitions that the client may not read. It runs when a fetch starts and, if
-// the image has changed, again before the response, so that a long poll does not outlast a permission.
-func (w *fetchWait) authorize(rt *Router, out *event.Buf) {
+// authorize calls deny for the items that the client may not read. It runs when a fetch starts and, if the image has
+// changed, again before the response, so that a long poll does not outlast a permission.
+func (w *fetchWait) authorize(rt *Router, out *event.Buf, deny func(i int, code event.Code)) {
 	if rt.guard == nil || w.authorized == rt.image {
 		return
 	}
 	w.authorized = rt.image
-	rt.guard.CheckFetch(rt.image, rt.identity(w.requestID), w.parts, out, func(i int, code event.Code) {
-		w.reply.Partitions[i] = event.NewFetchReply(1, code).Partitions[0]
-	})
+	parts := make([]event.FetchPartition, len(w.items))
+	for i := range parts {
+		parts[i] = w.items[i].part
+	}
+	rt.guard.CheckFetch(rt.image, rt.identity(w.requestID), parts, out, deny)
 }
 
 func (rt *Router) describeACLs(req *event.DescribeACLs) *event.MatchedACLs {

@@ -31,5 +31,5 @@
 // The router holds no partition state, does not order responses within a connection (net/conn does), and knows no
 // wire format.
 //
-// Start reading at router.go, then gather.go, fetch.go, fetch_budget.go and fetch_session.go.
+// Start reading at router.go, then gather.go, fetch.go, fetch_budget.go, fetch_session.go and fetch_idle.go.
 package router

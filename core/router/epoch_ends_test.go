@@ -74,6 +74,7 @@ func TestFetch_DivergenceEndsWait(t *testing.T) {
 		}
 		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{
 			{
+				Index: m.Items[0].Index,
 				HighWatermark: 77, LastStable: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true,
 				DivergingEpoch: 2,
 				DivergingEnd:   8,
@@ -82,7 +83,7 @@ func TestFetch_DivergenceEndsWait(t *testing.T) {
 		take[*event.ShardUnwatch](s)
 		return s.reply[requestID].(*event.FetchReply)
 	}
-	s.router.cfg.MaxSessions, s.router.cfg.MaxSessionPartitions, s.router.cfg.Rand = 1, 10, new(counter)
+	s.router.cfg.MaxSessionEntries, s.router.cfg.Rand = 10, new(counter)
 	first := query(event.FetchSession{Step: event.SessionNew})
 	again := query(event.FetchSession{Step: event.SessionNext, ID: first.Session, Epoch: 1})
 	for _, r := range []*event.FetchReply{first, again} {

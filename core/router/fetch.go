@@ -8,21 +8,21 @@ import (
 // fetchWait is a fetch in progress. It first watches its partitions, then reads them.
 type fetchWait struct {
 	requestID  event.RequestID
-	session    *session // nil for none
-	full       bool     // not an incremental fetch
-	parts      []event.FetchPartition
-	items      []fetchItem // parallel to parts
-	reply      *event.FetchReply
-	min        int64        // readable bytes that complete the wait
-	max        int64        // response size limit in bytes
-	shards     []watchState // by shard
-	unreported int          // shards that have not sent their first ShardState
-	reading    int          // shards that have not sent their ShardData; 0 while watching
-	deadline   event.Time   // the end of max_wait; event.Never without a long poll
-	loading    bool         // a shard has reported ShardData.Loading
-	waitDone   bool         // read as soon as every shard has reported
-	expired    bool         // max_wait has elapsed
-	order      []int        // items with a budget; used only by a mutant
+	session    *session          // nil for none
+	full       bool              // not an incremental fetch
+	items      []fetchItem       // in budget order; without the session's idle partitions
+	positions  map[int]int       // in items, by ShardFetchItem.Index; nil without a session, when the two are equal
+	reply      *event.FetchReply // gets its partitions when the watching ends
+	min        int64             // readable bytes that complete the wait
+	max        int64             // response size limit in bytes
+	shards     []watchState      // by shard
+	unreported int               // shards that have not sent their first ShardState
+	reading    int               // shards that have not sent their ShardData; 0 while watching
+	deadline   event.Time        // the end of max_wait; event.Never without a long poll
+	loading    bool              // a shard has reported ShardData.Loading
+	waitDone   bool              // read as soon as every shard has reported
+	expired    bool              // max_wait has elapsed
+	order      []int             // items with a budget; used only by a mutant
 
 	authorized *metadata.Image // of the last authorization
 }
@@ -39,9 +39,11 @@ const (
 
 // fetchItem is one partition of a fetch.
 type fetchItem struct {
-	at    location
-	want  event.ShardFetchItem
-	state event.ShardFetchState
+	part   event.FetchPartition
+	cached *sessionPart // nil without a session
+	at     location
+	want   event.ShardFetchItem
+	state  event.ShardFetchState
 }
 
 // fetch starts watching the requested partitions. An error on one partition ends the wait, but the others still
@@ -51,71 +53,139 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		rt.throttleFetch(now, t, *req, out)
 		return
 	}
-	s, wanted, ok := rt.openFetch(now, t, req, out)
+	s, ok := rt.openFetch(now, t, req, out)
 	if !ok {
 		return
 	}
-	out.Touch(len(wanted))
-	repeats := false
-	if req.Session.Step != event.SessionNext { // a session's partitions are distinct
-		wanted, repeats = mergeRepeated(wanted)
-	}
 	w := &fetchWait{
-		requestID: t, session: s, full: req.Session.Step != event.SessionNext, parts: wanted,
-		items:    make([]fetchItem, len(wanted)),
-		reply:    event.NewFetchReply(len(wanted), event.CodeNone),
+		requestID: t, session: s, full: req.Session.Step != event.SessionNext, reply: &event.FetchReply{},
 		max:      min(int64(max(req.MaxBytes, 0)), rt.cfg.Settings.Int64(metadata.FetchMaxBytes)),
 		shards:   make([]watchState, rt.cfg.Shards),
 		waitDone: req.MaxWaitMs <= 0 || req.MinBytes <= 0,
 	}
 	w.min, w.expired = min(int64(max(req.MinBytes, 0)), w.max), req.MaxWaitMs <= 0
-	if repeats {
-		w.reply.Named = wanted
-	}
-	w.authorize(rt, out)
-	for i := range wanted {
-		p := &wanted[i]
-		at := rt.locateForFetch(p, req.Rack)
-		if denied := w.reply.Partitions[i].Code; denied != event.CodeNone {
-			at = location{code: denied, leader: event.UnknownLeader()}
-		}
-		w.items[i].at = at
-		if at.code != event.CodeNone {
-			w.reply.Partitions[i].Code, w.reply.Partitions[i].Leader = at.code, at.leader
-			w.waitDone = true
-			continue
-		}
-		w.items[i].want = event.ShardFetchItem{
-			Index: i, TP: at.tp, CurrentEpoch: p.CurrentEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
-			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: at.inRack, RackReplicas: at.rackReplicas,
-			ReadCommitted: req.ReadCommitted,
-		}
-	}
+	w.listItems(rt, now, req, out)
+	out.Touch(len(w.items))
+	w.resolve(rt, req, out)
 	w.deadline = now + req.Descriptor().Timeout
 	if w.waitDone { // Without a long poll, the fetch waits only for the shards' first reports.
 		w.min, w.deadline = 0, event.Never
 	}
 	w.watch(rt, out)
 	if w.unreported == 0 {
+		w.fillReply(out)
 		out.Reply(t, w.buildReply(rt, out))
 		return
 	}
 	rt.purgatory.Park(t, w.deadline, w)
 }
 
-// watch asks the shards to report the state of the partitions.
-func (w *fetchWait) watch(rt *Router, out *event.Buf) {
-	parts := make([][]event.ShardFetchItem, rt.cfg.Shards)
+// listItems sets the partitions of w, which are not resolved yet.
+func (w *fetchWait) listItems(rt *Router, now event.Time, req *event.Fetch, out *event.Buf) {
+	wanted, repeats := req.Partitions, false
+	if w.full { // a session's partitions are distinct
+		wanted, repeats = mergeRepeated(wanted)
+	}
+	if repeats {
+		w.reply.Named = wanted
+	}
+	if w.session == nil {
+		w.items = make([]fetchItem, len(wanted))
+		for i := range wanted {
+			w.items[i].part, w.items[i].want.Index = wanted[i], i
+		}
+		return
+	}
+	listed := w.session.beginFetch(rt, now, w, req, out)
+	w.items = make([]fetchItem, len(listed))
+	for i, p := range listed {
+		w.items[i].part, w.items[i].cached, w.items[i].want.Index = p.want, p, p.index
+	}
+	w.indexItems()
+}
+
+// resolve authorizes and locates the partitions.
+func (w *fetchWait) resolve(rt *Router, req *event.Fetch, out *event.Buf) {
+	w.authorize(rt, out, func(i int, code event.Code) {
+		w.items[i].at = location{code: code, leader: event.UnknownLeader()}
+	})
 	for i := range w.items {
-		if item := &w.items[i]; item.at.code == event.CodeNone {
-			parts[item.at.shard] = append(parts[item.at.shard], item.want)
+		item := &w.items[i]
+		p := &item.part
+		if item.at.code == event.CodeNone {
+			item.at = rt.locateForFetch(p, req.Rack)
+		}
+		if item.at.code != event.CodeNone {
+			w.waitDone = true
+			continue
+		}
+		item.want = event.ShardFetchItem{
+			Index: item.want.Index, TP: item.at.tp, CurrentEpoch: p.CurrentEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
+			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: item.at.inRack,
+			RackReplicas: item.at.rackReplicas, ReadCommitted: req.ReadCommitted,
+		}
+		if w.keepsWatches() {
+			item.cached.item = *item
 		}
 	}
-	for s, items := range parts {
-		if len(items) > 0 {
+}
+
+// item returns the item with the given ShardFetchItem.Index, or nil.
+func (w *fetchWait) item(index int) *fetchItem {
+	if w.session == nil {
+		return &w.items[index]
+	}
+	if i, ok := w.positions[index]; ok {
+		return &w.items[i]
+	}
+	return nil
+}
+
+// watch asks the shards to report the state of the partitions.
+func (w *fetchWait) watch(rt *Router, out *event.Buf) {
+	messages := make([]*event.ShardWatch, rt.cfg.Shards)
+	for i := range w.items {
+		item := &w.items[i]
+		if item.at.code != event.CodeNone {
+			continue
+		}
+		if messages[item.at.shard] == nil {
+			messages[item.at.shard] = &event.ShardWatch{MinBytes: w.min}
+		}
+		messages[item.at.shard].Items = append(messages[item.at.shard].Items, item.want)
+	}
+	if w.keepsWatches() {
+		w.session.extendWatches(messages, w.min)
+	}
+	for s, m := range messages {
+		if m != nil {
 			w.shards[s] = watchSent
 			w.unreported++
-			out.SendMachine(rt.shard(s), w.requestID, &event.ShardWatch{Items: items, MinBytes: w.min})
+			out.SendMachine(rt.shard(s), w.requestID, m)
+		}
+	}
+}
+
+// fillReply gives the response an entry for each item, with the state that its shard has reported.
+func (w *fetchWait) fillReply(out *event.Buf) {
+	w.reply.Partitions = event.NewFetchReply(len(w.items), event.CodeNone).Partitions
+	for i := range w.items {
+		item, r := &w.items[i], &w.reply.Partitions[i]
+		if item.at.code != event.CodeNone {
+			r.Code, r.Leader = item.at.code, item.at.leader
+			continue
+		}
+		s := &item.state
+		r.Code, r.Leader = s.Code, s.Leader
+		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.LastStable, s.LogStart
+		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
+		r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred
+		switch {
+		case s.HasPreferred:
+			out.Hit("router/preferred-replica")
+		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
+			out.Hit("router/offset-not-available")
+			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
 		}
 	}
 }
@@ -144,9 +214,11 @@ func mergeRepeated(parts []event.FetchPartition) (merged []event.FetchPartition,
 
 // buildReply applies the session's filter to the response and adds the endpoints for leader hints.
 func (w *fetchWait) buildReply(rt *Router, out *event.Buf) *event.FetchReply {
-	w.authorize(rt, out)
+	w.authorize(rt, out, func(i int, code event.Code) {
+		w.reply.Partitions[i] = event.NewFetchReply(1, code).Partitions[0]
+	})
 	if w.session != nil {
-		w.session.filterReply(w.parts, w.full, w.reply)
+		w.session.filterReply(w)
 	}
 	for i := range w.reply.Partitions {
 		r := &w.reply.Partitions[i]
@@ -162,8 +234,13 @@ func (w *fetchWait) onState(rt *Router, ev *event.Event, m *event.ShardState, ou
 		out.Hit("router/late-state")
 		return
 	}
+	if w.session != nil {
+		w.takeUpIdle(m.Items, out)
+	}
 	for _, state := range m.Items {
-		w.items[state.Index].state = state
+		if item := w.item(state.Index); item != nil {
+			item.state = state
+		}
 	}
 	if w.shards[s] == watchSent {
 		w.shards[s] = reported

@@ -21,23 +21,13 @@ func (x *fetchItem) share(left int64) (grant, charge int64) {
 func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 	grants := make([][]event.ShardGrant, rt.cfg.Shards)
 	left, first := w.max, true
+	w.fillReply(out)
 	for i := range w.items {
-		item, r := &w.items[i], &w.reply.Partitions[i]
+		item := &w.items[i]
 		if item.at.code != event.CodeNone {
 			continue
 		}
 		s := &item.state
-		r.Code, r.Leader = s.Code, s.Leader
-		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.LastStable, s.LogStart
-		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
-		r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred
-		switch {
-		case s.HasPreferred:
-			out.Hit("router/preferred-replica")
-		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
-			out.Hit("router/offset-not-available")
-			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
-		}
 		bytes, charge := item.share(left)
 		if s.Code != event.CodeNone || s.Bytes <= 0 || bytes <= 0 && !first {
 			continue
@@ -84,6 +74,9 @@ func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out 
 	w.shards[ev.From.Index] = unwatched
 	w.reply.Held = append(w.reply.Held, m.Held...)
 	for i, at := range m.Index {
+		if w.session != nil {
+			at = w.positions[at]
+		}
 		if mutant.Enabled(mutant.ReplyByArrival) {
 			at, w.order = w.order[0], w.order[1:]
 		}

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -9,6 +10,12 @@ import (
 
 // Rand generates fetch session IDs. They are random so that an ID from before a restart does not match a new session.
 type Rand interface{ Uint64() uint64 }
+
+// SessionEntryBytes is about the memory that a fetch session takes for each partition, in the router and in the shard.
+// The session itself counts as sessionEntries partitions.
+const SessionEntryBytes = 1024
+
+const sessionEntries = 2
 
 // session is an incremental fetch session (KIP-227): a client's partitions and the state last reported for each. It
 // is tied to one connection; a client that reconnects starts a new session.
@@ -19,11 +26,15 @@ type session struct {
 	owner string // principal
 	byID  bool
 	used  event.Time
-	parts []*sessionPart // in budget order; partitions that returned data move to the end
-	byKey map[partKey]*sessionPart
+	ended bool
 	older *session // LRU list
 	newer *session
-	ended bool
+
+	parts   []*sessionPart // in no particular order
+	byKey   map[partKey]*sessionPart
+	byIndex map[int]*sessionPart
+	counter int // the source of sessionPart.index and sessionPart.order
+	watch   sessionWatch
 }
 
 // partKey identifies a partition by topic name or ID, whichever the client uses.
@@ -37,42 +48,43 @@ func keyOf(p *event.FetchPartition) partKey { return partKey{p.Name, p.ID, p.Par
 
 // sessionPart is a partition in a session, with its last reported state.
 type sessionPart struct {
-	want          event.FetchPartition
-	reported      bool
-	highWatermark int64
-	lastStable    int64
-	logStart      int64
-	gone          bool
+	want  event.FetchPartition
+	item  fetchItem // as its shard watches it
+	index int       // identifies it to the shard, and is never reused
+	order int       // in the budget; partitions that returned data move to the end
+	at    int       // in session.parts
+
+	highWatermark, lastStable, logStart int64
+
+	reported bool
+	active   bool // listed in sessionWatch.active
+	gone     bool // removed from the session
 }
 
 // sessions is a router's bounded cache of fetch sessions.
 type sessions struct {
-	byID   map[int32]*session
-	oldest *session // LRU list
-	newest *session
-	count  fair.Pool // sessions
-	parts  fair.Pool // partitions in sessions
+	byID    map[int32]*session
+	byConn  map[event.ConnID][]*session
+	oldest  *session // LRU list
+	newest  *session
+	entries fair.Pool // in units of SessionEntryBytes
 }
 
-// openFetch applies req's session operation and returns the session, if any, and the partitions to fetch. If ok is
-// false, it has sent an error response.
-func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) (
-	s *session, parts []event.FetchPartition, ok bool,
-) {
+// openFetch applies req's session operation and returns the session, if any. If ok is false, it has sent an error
+// response.
+func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch, out *event.Buf) (s *session, ok bool) {
 	s = rt.sessions.byID[req.Session.ID]
 	if s != nil && s.conn != t.Conn {
 		s = nil
 	}
 	if req.Session.Step != event.SessionNext {
 		if s != nil {
-			rt.sessions.end(s)
+			rt.endSession(s, out)
 		}
 		if req.Session.Step == event.SessionNew {
-			s = rt.newSession(now, t.Conn, req, out)
-		} else {
-			s = nil
+			return rt.newSession(now, t.Conn, req, out), true
 		}
-		return s, req.Partitions, true
+		return nil, true
 	}
 	code := event.CodeNone
 	switch {
@@ -82,69 +94,81 @@ func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch,
 		code = event.CodeInvalidFetchSessionEpoch
 	case s.byID != req.ByID:
 		code = event.CodeFetchSessionTopicID
-	case !rt.fitsSession(s.owner, req):
-		rt.sessions.end(s) // the client falls back to a full fetch
+	case !rt.fitsSession(s.owner, s.countNew(req), req):
+		rt.endSession(s, out) // the client falls back to a full fetch
 		code = event.CodeFetchSessionIDNotFound
 	}
 	if code != event.CodeNone {
 		out.Hit("router/session-refused")
 		out.Reply(t, &event.FetchReply{Code: code, Named: []event.FetchPartition{}})
-		return nil, nil, false
+		return nil, false
 	}
 	rt.sessions.touch(s, now)
 	rt.sessions.update(s, req)
 	if len(s.parts) == 0 {
-		rt.sessions.end(s)
+		rt.endSession(s, out)
 	}
-	parts = make([]event.FetchPartition, len(s.parts))
-	for i, p := range s.parts {
-		parts[i] = p.want
+	return s, true
+}
+
+// countNew returns how many of req's partitions s lacks.
+func (s *session) countNew(req *event.Fetch) (n int) {
+	for i := range req.Partitions {
+		if s.byKey[keyOf(&req.Partitions[i])] == nil {
+			n++
+		}
 	}
-	return s, parts, true
+	return n
 }
 
 // newSession creates a session for req, evicting idle ones if needed. It returns nil if the session does not fit.
 func (rt *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
-	ss := &rt.sessions
-	for len(ss.byID) > 0 &&
-		(len(ss.byID) >= rt.cfg.MaxSessions || int(ss.parts.Used())+len(req.Partitions) > rt.cfg.MaxSessionPartitions) {
+	ss, entries := &rt.sessions, sessionEntries+len(req.Partitions)
+	for len(ss.byID) > 0 && int(ss.entries.Used())+entries > rt.cfg.MaxSessionEntries {
 		if now < ss.oldest.used+rt.cfg.SessionIdle {
 			out.Hit("router/session-cache-full")
 			return nil
 		}
 		out.Hit("router/session-evicted")
-		ss.end(ss.oldest)
+		rt.endSession(ss.oldest, out)
 	}
 	owner := rt.principal(c)
-	overShare := rt.sessionRoom(&ss.count, rt.cfg.MaxSessions, owner) < 1
-	if len(req.Partitions) == 0 || overShare || !rt.fitsSession(owner, req) {
+	if len(req.Partitions) == 0 || !rt.fitsSession(owner, entries, req) {
 		return nil
 	}
 	if ss.byID == nil {
-		ss.byID = map[int32]*session{}
+		ss.byID, ss.byConn = map[int32]*session{}, map[event.ConnID][]*session{}
 	}
-	s := &session{conn: c, owner: owner, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{}}
+	if own := ss.byConn[c]; len(own) == maxConnSessions {
+		rt.endSession(slices.MinFunc(own, func(a, b *session) int { return cmp.Compare(a.used, b.used) }), out)
+	}
+	s := &session{
+		conn: c, owner: owner, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{},
+		byIndex: map[int]*sessionPart{},
+	}
 	for s.id == 0 || ss.byID[s.id] != nil {
 		s.id = int32(rt.cfg.Rand.Uint64() & (1<<31 - 1))
 	}
 	ss.byID[s.id] = s
-	ss.count.Add(owner, 1)
+	ss.byConn[c] = append(ss.byConn[c], s)
+	ss.entries.Add(owner, sessionEntries)
 	ss.link(s)
 	ss.update(s, req)
 	return s
 }
 
-// maxTopicName is the length of the longest valid topic name. Sessions do not cache longer names.
-const maxTopicName = 249
+const (
+	// maxConnSessions limits the sessions of one connection. A client needs one, and abandons it after some errors.
+	maxConnSessions = 16
+	// maxTopicName is the length of the longest valid topic name. Sessions do not cache longer names.
+	maxTopicName = 249
+)
 
-// sessionRoom returns how much more of a pool of the cache a principal may take.
-func (rt *Router) sessionRoom(pool *fair.Pool, limit int, principal string) int {
-	return int(rt.poolShare.Room(principal, int64(limit), pool.Used(), pool.Held(principal)))
-}
-
-// fitsSession reports whether a principal may add req's partitions to the cache.
-func (rt *Router) fitsSession(principal string, req *event.Fetch) bool {
-	return len(req.Partitions) <= max(rt.sessionRoom(&rt.sessions.parts, rt.cfg.MaxSessionPartitions, principal), 0) &&
+// fitsSession reports whether a principal may add that many entries to the cache, for the partitions of req.
+func (rt *Router) fitsSession(principal string, entries int, req *event.Fetch) bool {
+	pool := &rt.sessions.entries
+	room := rt.poolShare.Room(principal, int64(rt.cfg.MaxSessionEntries), pool.Used(), pool.Held(principal))
+	return int64(entries) <= max(room, 0) &&
 		!slices.ContainsFunc(req.Partitions, func(p event.FetchPartition) bool { return len(p.Name) > maxTopicName })
 }
 
@@ -152,29 +176,39 @@ func (rt *Router) fitsSession(principal string, req *event.Fetch) bool {
 func (ss *sessions) update(s *session, req *event.Fetch) {
 	for i := range req.Partitions {
 		want := &req.Partitions[i]
-		if p := s.byKey[keyOf(want)]; p != nil {
-			p.want = *want
-			continue
+		p := s.byKey[keyOf(want)]
+		if p == nil {
+			s.counter++
+			p = &sessionPart{index: s.counter, order: s.counter, at: len(s.parts)}
+			s.byKey[keyOf(want)], s.byIndex[p.index] = p, p
+			s.parts = append(s.parts, p)
+			ss.entries.Add(s.owner, 1)
 		}
-		p := &sessionPart{want: *want}
-		s.byKey[keyOf(want)] = p
-		s.parts = append(s.parts, p)
-		ss.parts.Add(s.owner, 1)
-	}
-	if len(req.Forgotten) == 0 {
-		return
+		p.want = *want
+		s.activate(p)
 	}
 	for i := range req.Forgotten {
 		for _, partition := range req.Forgotten[i].Partitions {
-			key := partKey{req.Forgotten[i].Name, req.Forgotten[i].ID, partition}
-			if p := s.byKey[key]; p != nil {
-				p.gone = true
-				delete(s.byKey, key)
-				ss.parts.Add(s.owner, -1)
+			if p := s.byKey[partKey{req.Forgotten[i].Name, req.Forgotten[i].ID, partition}]; p != nil {
+				s.remove(p)
+				ss.entries.Add(s.owner, -1)
 			}
 		}
 	}
-	s.parts = slices.DeleteFunc(s.parts, func(p *sessionPart) bool { return p.gone })
+	// Throttled requests change the session without a fetch, which would let these lists grow.
+	if sw := &s.watch; len(sw.active)+len(sw.removed) > 2*len(s.parts) {
+		sw.active, sw.removed, sw.image = nil, nil, nil
+	}
+}
+
+func (s *session) remove(p *sessionPart) {
+	last := s.parts[len(s.parts)-1]
+	s.parts[p.at], last.at = last, p.at
+	s.parts = slices.Delete(s.parts, len(s.parts)-1, len(s.parts))
+	delete(s.byKey, keyOf(&p.want))
+	delete(s.byIndex, p.index)
+	p.gone = true
+	s.watch.removed = append(s.watch.removed, p)
 }
 
 // touch advances the session's epoch and marks it most recently used.
@@ -211,81 +245,60 @@ func (ss *sessions) unlink(s *session) {
 	}
 }
 
-// end removes a session. A fetch in progress still gets its response.
-func (ss *sessions) end(s *session) {
-	if s.ended {
-		return
-	}
+// endSession removes a session. A fetch in progress still gets its response.
+func (rt *Router) endSession(s *session, out *event.Buf) {
+	ss := &rt.sessions
 	s.ended = true
+	s.endWatches(rt, out)
 	ss.unlink(s)
-	ss.count.Add(s.owner, -1)
-	ss.parts.Add(s.owner, -int64(len(s.parts)))
+	ss.entries.Add(s.owner, -int64(sessionEntries+len(s.parts)))
 	delete(ss.byID, s.id)
-}
-
-// drop ends the sessions of a connection.
-func (ss *sessions) drop(c event.ConnID) {
-	for s := ss.oldest; s != nil; {
-		next := s.newer
-		if s.conn == c {
-			ss.end(s)
-		}
-		s = next
+	ss.byConn[s.conn] = slices.DeleteFunc(ss.byConn[s.conn], func(other *session) bool { return other == s })
+	if len(ss.byConn[s.conn]) == 0 {
+		delete(ss.byConn, s.conn)
 	}
 }
 
-// filterReply records the state being reported and, unless all is set, removes unchanged partitions from reply.
-func (s *session) filterReply(parts []event.FetchPartition, all bool, reply *event.FetchReply) {
+// dropSessions ends the sessions of a connection.
+func (rt *Router) dropSessions(c event.ConnID, out *event.Buf) {
+	for _, s := range slices.Clone(rt.sessions.byConn[c]) {
+		rt.endSession(s, out)
+	}
+}
+
+// filterReply records the state that w reports and, unless it is a full fetch, removes unchanged partitions from its
+// response. It moves the partitions that returned data to the end, so that busy ones cannot starve the others.
+func (s *session) filterReply(w *fetchWait) {
+	reply := w.reply
 	if !s.ended {
 		reply.Session = s.id
 	}
-	var served []*sessionPart
-	kept := reply.Partitions[:0]
-	named := make([]event.FetchPartition, 0, len(parts))
-	for i := range parts {
-		r := &reply.Partitions[i]
-		p := s.byKey[keyOf(&parts[i])]
-		if p == nil { // removed while the fetch was waiting
-			p = &sessionPart{}
-		}
-		include := all || len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.HasPreferred ||
-			!p.reported ||
+	if s.watch.fetch == w {
+		s.watch.fetch = nil
+	} else {
+		s.watch.image = nil // The shards' watches do not know what this response reports.
+	}
+	kept, named := reply.Partitions[:0], []event.FetchPartition{}
+	for i := range w.items {
+		item, r := &w.items[i], &reply.Partitions[i]
+		p := item.cached
+		include := w.full || endsWait(*r) || !p.reported ||
 			r.HighWatermark != p.highWatermark || r.LastStable != p.lastStable || r.LogStart != p.logStart
 		p.reported = r.Code == event.CodeNone // the first success after an error must be reported too
 		p.highWatermark, p.lastStable, p.logStart = r.HighWatermark, r.LastStable, r.LogStart
 		if len(r.Records) > 0 {
-			served = append(served, p)
+			s.counter++
+			p.order = s.counter
+		}
+		if !item.isIdle(r) {
+			s.activate(p)
 		}
 		if include {
-			kept, named = append(kept, *r), append(named, parts[i])
+			kept, named = append(kept, *r), append(named, item.part)
 		}
 	}
 	reply.Partitions = kept
-	if !all {
+	if !w.full {
 		reply.Named = named
-	}
-	s.rotate(served)
-}
-
-// rotate moves the partitions that returned data to the end, so that busy partitions cannot starve the others.
-func (s *session) rotate(served []*sessionPart) {
-	if len(served) == 0 || len(served) == len(s.parts) {
-		return
-	}
-	for _, p := range served {
-		p.gone = true
-	}
-	var last []*sessionPart
-	first := s.parts[:0]
-	for _, p := range s.parts {
-		if p.gone {
-			last = append(last, p)
-		} else {
-			first = append(first, p)
-		}
-	}
-	s.parts = append(first, last...)
-	for _, p := range served {
-		p.gone = false
 	}
 }

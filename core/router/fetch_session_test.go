@@ -18,11 +18,20 @@ type sessionFixture struct {
 	*fixture
 	logs    map[int32]*struct{ hw, bytes int64 }
 	clients map[event.ConnID]*event.Identity
+	watches map[int32]map[int]*watched // by session and index
+	listed  int                        // items in the last ShardWatch
 }
 
-func newSessionFixture(t *testing.T, limit, parts int) *sessionFixture {
+// watched is a partition that the fake shard watches, with the state that it last reported.
+type watched struct {
+	partition int32
+	state     event.ShardFetchState
+}
+
+func newSessionFixture(t *testing.T, entries int) *sessionFixture {
 	s := &sessionFixture{fixture: newFixtureWithShards(t, 1), logs: map[int32]*struct{ hw, bytes int64 }{}}
-	s.router.cfg.MaxSessions, s.router.cfg.MaxSessionPartitions, s.router.cfg.Rand = limit, parts, new(counter)
+	s.router.cfg.MaxSessionEntries, s.router.cfg.Rand = entries, new(counter)
+	s.watches = map[int32]map[int]*watched{}
 	s.router.cfg.SessionIdle = 120 * event.Second
 	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
 	for p := range int32(8) {
@@ -85,14 +94,9 @@ func (s *sessionFixture) fetch(
 func (s *sessionFixture) serve(e event.Message) {
 	switch m := e.Body.(type) {
 	case *event.ShardWatch:
-		state := &event.ShardState{}
-		for _, item := range m.Items {
-			log := s.logs[item.TP.Partition]
-			state.Items = append(state.Items, event.ShardFetchState{
-				Index: item.Index, Bytes: log.bytes, HighWatermark: log.hw, Leader: event.UnknownLeader(),
-			})
-		}
-		s.from(e.To, e.RequestID, state)
+		s.from(e.To, e.RequestID, s.watch(m))
+	case *event.ShardUnwatch:
+		delete(s.watches, m.Session)
 	case *event.ShardRead:
 		data := &event.ShardData{}
 		for _, g := range m.Items {
@@ -104,6 +108,36 @@ func (s *sessionFixture) serve(e event.Message) {
 		}
 		s.from(e.To, e.RequestID, data)
 	}
+}
+
+// watch returns the state of the listed partitions, and of the session's others if it has changed.
+func (s *sessionFixture) watch(m *event.ShardWatch) *event.ShardState {
+	items := s.watches[m.Session]
+	if items == nil {
+		items = map[int]*watched{}
+	}
+	if m.Session != 0 {
+		s.watches[m.Session] = items
+	}
+	for _, index := range m.Removed {
+		delete(items, index)
+	}
+	for _, item := range m.Items {
+		items[item.Index] = &watched{partition: item.TP.Partition}
+	}
+	s.listed = len(m.Items)
+	report := &event.ShardState{}
+	for index, x := range items {
+		log := s.logs[x.partition]
+		state := event.ShardFetchState{
+			Index: index, Bytes: log.bytes, HighWatermark: log.hw, Leader: event.UnknownLeader(),
+		}
+		if state != x.state {
+			x.state = state
+			report.Items = append(report.Items, state)
+		}
+	}
+	return report
 }
 
 func next(id, epoch int32) event.FetchSession {
@@ -121,7 +155,7 @@ func expect(t *testing.T, got, want string) {
 
 // F-5: the first response is complete, and later ones contain only changes.
 func TestSession_ReportsOnlyChanges(t *testing.T) {
-	s := newSessionFixture(t, 10, 100)
+	s := newSessionFixture(t, 100)
 	expect(t, s.fetch(3, fresh, want(0, 1, 2)), "1 0:0/0 1:0/0 2:0/0")
 	expect(t, s.fetch(3, next(1, 1), nil), "1")
 	s.logs[1].hw = 5 // a new high watermark is reported even without records
@@ -142,7 +176,7 @@ func TestSession_ReportsOnlyChanges(t *testing.T) {
 
 // Partitions that returned data move to the end, so a small budget is shared round-robin.
 func TestSession_RotatesBudget(t *testing.T) {
-	s := newSessionFixture(t, 10, 100)
+	s := newSessionFixture(t, 100)
 	for p := range int32(3) {
 		s.logs[p].bytes, s.logs[p].hw = 600, 1
 	}
@@ -152,7 +186,7 @@ func TestSession_RotatesBudget(t *testing.T) {
 }
 
 func TestSession_RejectsUnknownIDOrEpoch(t *testing.T) {
-	s := newSessionFixture(t, 10, 100)
+	s := newSessionFixture(t, 100)
 	expect(t, s.fetch(3, next(1, 1), nil), "0 code 70")
 	expect(t, s.fetch(3, fresh, want(0)), "1 0:0/0")
 	expect(t, s.fetch(3, next(1, 2), nil), "0 code 71")                  // skipped epoch
@@ -169,14 +203,15 @@ func TestSession_RejectsUnknownIDOrEpoch(t *testing.T) {
 	expect(t, s.fetch(3, fresh, want(0)), "4 0:0/0")
 	expect(t, s.fetch(3, next(4, 1), nil, 0), "0") // an empty session is closed
 	expect(t, s.fetch(3, next(4, 2), want(0)), "0 code 70")
-	if s.router.sessions.parts.Used() != 0 || len(s.router.sessions.byID) != 0 || s.router.sessions.oldest != nil {
+	if ss := &s.router.sessions; ss.entries.Used() != 0 || len(ss.byID)+len(ss.byConn)+len(s.watches) != 0 ||
+		ss.oldest != nil {
 		t.Errorf("got %+v, want an empty session cache", s.router.sessions)
 	}
 }
 
-// The cache limits sessions and partitions, and evicts only idle sessions.
+// The cache limits sessions and partitions together, and evicts only idle sessions.
 func TestSession_Bounds(t *testing.T) {
-	s := newSessionFixture(t, 2, 6)
+	s := newSessionFixture(t, 2*sessionEntries+3)
 	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
 	s.now += event.Second
 	expect(t, s.fetch(2, fresh, want(1)), "2 1:0/0")
@@ -195,7 +230,7 @@ func TestSession_Bounds(t *testing.T) {
 
 // A session cannot switch between topic names and IDs, because its partitions are keyed by one of them.
 func TestSession_NamesOrIDs(t *testing.T) {
-	s := newSessionFixture(t, 2, 6)
+	s := newSessionFixture(t, 2*sessionEntries+3)
 	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
 	s.seq++
 	requestID := event.RequestID{Conn: 1, Seq: s.seq}
@@ -208,7 +243,7 @@ func TestSession_NamesOrIDs(t *testing.T) {
 }
 
 func TestSession_PrincipalLeavesRoom(t *testing.T) {
-	s := newSessionFixture(t, 4, 12)
+	s := newSessionFixture(t, 4*(sessionEntries+1))
 	s.router.poolShare = 50
 	a, b := &event.Identity{Principal: "a"}, &event.Identity{Principal: "b"}
 	s.clients = map[event.ConnID]*event.Identity{1: a, 2: a, 3: a, 4: b}
@@ -217,4 +252,41 @@ func TestSession_PrincipalLeavesRoom(t *testing.T) {
 	expect(t, s.fetch(3, fresh, want(0)), "0 0:0/0") // served without a session
 	expect(t, s.fetch(4, fresh, want(0)), "3 0:0/0")
 	expect(t, s.fetch(1, next(1, 1), want(1, 2, 3, 4, 5)), "0 code 70") // the cache has room, but not the share
+}
+
+// An incremental fetch lists only the partitions that are not idle, until the image changes.
+func TestSession_ListsOnlyActivePartitions(t *testing.T) {
+	s := newSessionFixture(t, 100)
+	expectListed := func(want int) {
+		t.Helper()
+		if s.listed != want {
+			t.Errorf("the fetch listed %d partitions, want %d", s.listed, want)
+		}
+	}
+	expect(t, s.fetch(3, fresh, want(0, 1, 2)), "1 0:0/0 1:0/0 2:0/0")
+	expect(t, s.fetch(3, next(1, 1), nil), "1")
+	expectListed(0)
+	s.logs[2].bytes, s.logs[2].hw = 40, 9
+	s.logs[0].bytes, s.logs[0].hw = 30, 7
+	expect(t, s.fetch(3, next(1, 2), nil), "1 0:7/30 2:9/40")
+	expectListed(0)
+	expect(t, s.fetch(3, next(1, 3), nil, 0), "1 2:9/40")
+	expectListed(1)
+	if n := len(s.watches[1]); n != 2 {
+		t.Errorf("the shard watches %d partitions, want 2", n)
+	}
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im.Edit().Image()})
+	expect(t, s.fetch(3, next(1, 4), nil), "1 2:9/40")
+	expectListed(2)
+}
+
+// A connection that keeps opening sessions replaces its own.
+func TestSession_ConnectionHasFew(t *testing.T) {
+	s := newSessionFixture(t, 1000)
+	for range 3 * maxConnSessions {
+		s.fetch(3, fresh, want(0))
+	}
+	if n := len(s.router.sessions.byID); n != maxConnSessions || len(s.watches) != n {
+		t.Errorf("got %d sessions and %d watches, want %d of each", n, len(s.watches), maxConnSessions)
+	}
 }

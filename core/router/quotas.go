@@ -13,7 +13,7 @@ func (rt *Router) throttleFetch(now event.Time, t event.RequestID, req event.Fet
 	if req.Session.Step == event.SessionNew {
 		req.Session.Step = event.SessionNone
 	}
-	if s, _, ok := rt.openFetch(now, t, &req, out); ok {
+	if s, ok := rt.openFetch(now, t, &req, out); ok {
 		reply := &event.FetchReply{Named: []event.FetchPartition{}}
 		if s != nil && !s.ended {
 			reply.Session = s.id

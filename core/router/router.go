@@ -27,9 +27,9 @@ type Config struct {
 	CreateWait event.Time
 	// IDWait is how long an InitProducerID request waits for a block of IDs.
 	IDWait event.Time
-	// MaxSessions and MaxSessionPartitions limit the fetch session cache. Rand generates session IDs.
-	MaxSessions, MaxSessionPartitions int
-	Rand                              Rand
+	// MaxSessionEntries limits the fetch session cache, in units of SessionEntryBytes. Rand generates session IDs.
+	MaxSessionEntries int
+	Rand              Rand
 	// SessionIdle is how long a session must be idle before it can be evicted.
 	SessionIdle event.Time
 	// Pools divides the fetch session cache, and the producer IDs of the shards, among principals.
@@ -322,7 +322,7 @@ func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.startup.drop(c)
 	rt.ahead.drop(c)
-	rt.sessions.drop(c)
+	rt.dropSessions(c, out)
 	rt.closeShareSessions(c, out)
 	delete(rt.identities, c)
 	rt.stale.forget(c)

@@ -83,8 +83,7 @@ type Shard struct {
 	tier               *tier.Manager
 	out                *event.Buf // of the current step, for requests that tier resumes
 	cleaner            *cleaner
-	watches            map[event.RequestID]*watch // lookups only
-	changedWatches     []*watch                   // watches with unreported changes, oldest first
+	watches            watches
 	reads              map[uint64]readTarget
 	cookie             uint64
 	singles            []singleProduce // preallocated requests
@@ -116,7 +115,7 @@ type partition struct {
 	flushAcks  ackQueue // acks=1 results waiting for the flushed end
 	commitAcks ackQueue // acks=all results waiting for the high watermark
 	trims      []trimAck
-	watchers   []watcher
+	watchers   []*watchItem
 	owners     producer.Owners
 	tier       tiering
 	failback   failbackState
@@ -152,7 +151,7 @@ func New(cfg Config) *Shard {
 		producerLimits: newProducerLimits(cfg.Producers),
 		verifier:       newVerifier(cfg.Store.Machine),
 		txnMonitor:     txnMonitor{at: event.Never, resolver: resolver{inFlight: map[uint64]*inquiry{}}},
-		watches:        map[event.RequestID]*watch{},
+		watches:        watches{byRequest: map[event.RequestID]*watch{}, bySession: map[sessionKey]*watch{}},
 		reads:          map[uint64]readTarget{},
 	}
 	s.converter.create, s.throttles.catchUp.rate = cfg.NewConverter, cfg.CatchUpRate
@@ -270,7 +269,7 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardWatch:
 		s.onWatch(ev, m, out)
 	case *event.ShardUnwatch:
-		s.unwatch(ev.RequestID)
+		s.onUnwatch(ev, m)
 	case *event.CancelRequest:
 		s.cancelBlocked(ev.RequestID, out)
 	case *event.CheckpointBegun:
@@ -316,7 +315,7 @@ func (s *Shard) NextDeadline() event.Time {
 
 // NeedsEndTurn reports whether the shard may have work for the end of the turn that NextDeadline does not show.
 func (s *Shard) NeedsEndTurn() bool {
-	waiting := len(s.updated) + len(s.blocked) + len(s.blockedTrims) + len(s.truncating) + len(s.changedWatches) +
+	waiting := len(s.updated) + len(s.blocked) + len(s.blockedTrims) + len(s.truncating) + len(s.watches.changed) +
 		len(s.verifier.ready)
 	return waiting > 0 || s.held != nil || s.cleaner.job != nil || s.store.NeedsEndTurn() ||
 		slices.ContainsFunc(s.followerSessions, func(f *session) bool { return f.request != nil && f.urgent })
@@ -367,7 +366,7 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 		s.queueScrubbedRange(x)
 	}
 	s.refreshDamaged(out)
-	if len(s.changedWatches) > 0 {
+	if len(s.watches.changed) > 0 {
 		s.reportChangedWatches(out)
 	}
 	return verified || appended || trimmed || truncated

@@ -43,14 +43,14 @@ func (m *measured) size(p *partition, from, to int64) (bytes, slack int64) {
 	return lower, upper - lower
 }
 
-// measure makes the sizes of the items exact, in request order, until they reach the minimum or a read is in flight.
+// measure makes the sizes of the items exact, one after another, until they reach the minimum or a read is in flight.
 func (w *watch) measure(s *Shard, out *event.Buf) {
 	if w.min <= 1 {
 		return
 	}
 	missing := w.min
-	for i := 0; i < len(w.items) && missing > 0 && !w.measuring; {
-		x := &w.items[i]
+	for i := 0; i < len(w.current) && missing > 0 && w.measuring == nil; {
+		x := w.current[i]
 		limit := int64(x.item.MaxBytes)
 		if x.state.Slack == 0 || x.state.Bytes >= min(missing, limit) || x.measured.failed {
 			missing -= min(x.state.Bytes, limit)
@@ -62,28 +62,32 @@ func (w *watch) measure(s *Shard, out *event.Buf) {
 		if x.measured.position(x.part, r.From).IsExact() {
 			r.From = readableEnd(&x.item, &x.state)
 		}
-		done, now := s.readLog(r, w, i, out)
+		read := &measurement{x}
+		done, now := s.readLog(r, read, 0, out)
 		if now {
-			w.applyMeasurement(s, i, &done, out)
+			x.applyMeasurement(s, &done, out)
 		} else {
-			w.measuring = true
+			w.measuring = read
 		}
 	}
 }
 
-// onRead continues measure, unless the watch has ended.
-func (w *watch) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
-	if s.watches[w.requestID] != w {
+// measurement is a read that measure has started.
+type measurement struct{ item *watchItem }
+
+// onRead continues measure, unless the request has ended.
+func (m *measurement) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) {
+	w := m.item.watch
+	if w.measuring != m {
 		done.Drop(out)
 		return
 	}
-	w.measuring = false
-	w.applyMeasurement(s, i, done, out)
+	w.measuring = nil
+	m.item.applyMeasurement(s, done, out)
 	w.measure(s, out)
 }
 
-func (w *watch) applyMeasurement(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
-	x := &w.items[i]
+func (x *watchItem) applyMeasurement(s *Shard, done *store.ReadDone, out *event.Buf) {
 	if x.part != nil && x.measured.generation != x.part.log.Log().Generation() {
 		x.measured = measured{generation: x.part.log.Log().Generation()}
 	}
@@ -96,5 +100,5 @@ func (w *watch) applyMeasurement(s *Shard, i int, done *store.ReadDone, out *eve
 		x.measured.to = at
 	}
 	done.Drop(out)
-	s.updateWatch(w, i)
+	s.updateWatch(x)
 }

@@ -50,6 +50,9 @@ func (lw *logWriter) stage(
 	lw.ckpt.captureBeforeChange(p)
 	e.TP = p.tp
 	seq, stored, memory = lw.journal.Stage(e, payload...)
+	if len(payload) > 0 {
+		lw.retain.notePayload(p, &e, seq)
+	}
 	p.applied.advance(seq)
 	lw.lastSeq = seq
 	lw.staged = true

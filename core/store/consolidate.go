@@ -14,8 +14,8 @@ import (
 //
 //	too much of the retained space is unused   the emptiest set
 //	the disk is full                           the emptiest set, one per checkpoint
-//	RetainConfig.MaxAge has passed             the oldest set
-//	Config.Consolidate                         all sets
+//	a record in the set has been removed       in time to finish RetainConfig.MaxAge after that
+//	Config.Consolidate, or MaxAge is 0         all sets
 //
 // A move verifies and writes one piece of a range at a time, as background I/O. It overwrites nothing: the file has a
 // hole there, and the set is kept until a checkpoint has synced the file and recorded the move.
@@ -60,7 +60,7 @@ const (
 // fullPause is for how many Config.CheckpointAge no chunks are retained after the disk was full.
 const fullPause = 6
 
-// ageSaveInterval is how often an idle store saves the ages of its sets, which a crash would otherwise reset.
+// ageSaveInterval is how often an idle store saves the ages of removals, which a crash would otherwise reset.
 const ageSaveInterval = 600 * event.Second
 
 // isBehind reports whether moves fail to keep the unused space within its limit.
@@ -114,10 +114,12 @@ func (c *consolidator) advance(out *event.Buf) {
 func (c *consolidator) plan(out *event.Buf) {
 	c.stats.Live, c.stats.Unused, c.stats.Free, c.dueAt = 0, 0, 0, event.Never
 	unsaved := false // a set without ranges waits for a checkpoint
+	aging := false   // a set with ranges has a deadline
 	for _, set := range c.retain.sets.List {
 		c.stats.Live += set.Live
 		if set.Live > 0 {
 			c.stats.Unused += c.size(set) - set.Live
+			aging = aging || set.HoldsRemoved()
 		} else {
 			c.stats.Free += c.size(set)
 			unsaved = unsaved || set.Unsaved || set.SavedBy > c.ckpt.generation
@@ -125,7 +127,7 @@ func (c *consolidator) plan(out *event.Buf) {
 		if set.Unsaved {
 			c.ckpt.markDirty()
 		}
-		for _, at := range [...]event.Time{set.Created + c.cfg.Retain.MaxAge, set.RetryAt, c.resumeAt} {
+		for _, at := range [...]event.Time{c.expiry(set), set.RetryAt, c.resumeAt} {
 			if at > c.now {
 				c.dueAt = min(c.dueAt, at)
 			}
@@ -134,7 +136,9 @@ func (c *consolidator) plan(out *event.Buf) {
 	if c.retain.deferring {
 		c.ckpt.markDirty() // the next checkpoint notices if the load has ended
 	}
-	c.planAgeSave()
+	if aging {
+		c.planAgeSave()
+	}
 	if unsaved && (c.wasFull || c.cfg.Consolidate) {
 		c.ckpt.expedite(c.ckpt.generation + 1)
 	}
@@ -146,28 +150,31 @@ func (c *consolidator) plan(out *event.Buf) {
 	}
 }
 
-// planAgeSave requests a checkpoint, or sets a timer for one, while there are sets whose age matters.
+// planAgeSave requests a checkpoint, or sets a timer for one.
 func (c *consolidator) planAgeSave() {
-	switch at := c.retain.agesSavedAt + ageSaveInterval; {
-	case c.stats.Live == 0:
-	case c.now >= at:
+	if at := c.retain.agesSavedAt + ageSaveInterval; c.now >= at {
 		c.ckpt.markDirty()
-	default:
+	} else {
 		c.dueAt = min(c.dueAt, at)
 	}
 }
 
 func (c *consolidator) size(set *retained.Set) int64 { return int64(len(set.Chunks)) * c.cfg.ChunkSize }
 
-func (c *consolidator) isExpired(set *retained.Set) bool {
-	return c.now >= set.Created+c.cfg.Retain.MaxAge
+// expiry returns when the files of a set must be gone.
+func (c *consolidator) expiry(set *retained.Set) event.Time {
+	if !set.HoldsRemoved() {
+		return event.Never
+	}
+	return set.RemovedAt + c.cfg.Retain.MaxAge
 }
 
 // removeFreeSet starts removing one set that is not worth keeping for the journal.
 func (c *consolidator) removeFreeSet(out *event.Buf) {
 	keep := c.retain.deferring && c.stats.Unused+c.stats.Free <= c.allowance()
 	i := slices.IndexFunc(c.retain.sets.List, func(set *retained.Set) bool {
-		return set.IsFree(c.ckpt.generation) && (!keep || set.Suspect || len(set.Chunks) == 0 || c.isExpired(set))
+		return set.IsFree(c.ckpt.generation) && set != c.source &&
+			(!keep || set.Suspect || len(set.Chunks) == 0 || c.now >= c.expiry(set))
 	})
 	if i < 0 || c.removing {
 		return
@@ -179,8 +186,8 @@ func (c *consolidator) removeFreeSet(out *event.Buf) {
 	for _, number := range set.Chunks {
 		files = append(files, chunkFile(c.cfg.Machine, number))
 	}
-	if set.ID >= 0 {
-		files = append(files, chunkIndexFile(c.cfg.Machine, set))
+	for _, id := range set.Indexes() {
+		files = append(files, chunkIndexFile(c.cfg.Machine, id))
 	}
 	c.removing = true
 	c.removeFiles(files, out)
@@ -196,13 +203,21 @@ func (c *consolidator) removeFiles(files []event.File, out *event.Buf) {
 
 // chooseSource returns the set to move next, or nil.
 func (c *consolidator) chooseSource(out *event.Buf) (emptiest *retained.Set) {
+	if set := c.partlyRemoved(); set != nil {
+		return set
+	}
+	due, begin := c.retain.sets.NextExpiry(c.now, c.cfg.Retain.MaxAge, c.cfg.Retain.CopyRate)
+	if c.now >= begin {
+		out.Hit("store/move-by-age")
+		return due
+	}
+	c.dueAt = min(c.dueAt, begin)
 	for _, set := range c.retain.sets.List {
 		switch {
 		case set.Live == 0 || c.now < set.RetryAt:
-		case c.cfg.Consolidate || c.isExpired(set):
-			out.Hit("store/move-by-age")
+		case c.cfg.Consolidate || c.cfg.Retain.MaxAge == 0:
 			return set
-		case emptiest == nil || set.Live*int64(len(emptiest.Chunks)) < emptiest.Live*int64(len(set.Chunks)):
+		case emptiest == nil || set.Live/int64(len(set.Chunks)) < emptiest.Live/int64(len(emptiest.Chunks)):
 			emptiest = set
 		}
 	}
@@ -223,6 +238,9 @@ func (c *consolidator) beginMove(set *retained.Set) {
 		return
 	}
 	c.source = set
+	if set.Level > 0 {
+		return
+	}
 	for _, p := range c.parts.live {
 		for _, f := range p.files {
 			if _, found := firstRangeIn(f, set); found {
@@ -243,6 +261,10 @@ func firstRangeIn(f *segmentFile, set *retained.Set) (r retained.Range, found bo
 // move starts the next step of the move, if its segment file is available.
 func (c *consolidator) move(out *event.Buf) {
 	for c.source != nil && !c.moving {
+		if c.source.Level > 0 {
+			c.split(out)
+			return
+		}
 		if len(c.targets) == 0 {
 			c.endMove()
 			return

@@ -55,6 +55,7 @@ func (lw *logWriter) markDeleted(p *Partition, out *event.Buf) {
 		p.noteDamageChange()
 	}
 	p.leaveCaches(out)
+	lw.retain.noteRemoval(p.files...)
 	for _, f := range p.files {
 		lw.parts.unwritten -= f.size - f.written
 	}

@@ -120,3 +120,15 @@ func TestMutants_UnverifiedMoveIsFound(t *testing.T) {
 		t.Error("a move that copied wrong bytes went unnoticed")
 	}
 }
+
+func TestMutants_UnerasedChunksAreFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	for _, id := range []mutant.ID{
+		mutant.TrimKeepsChunks, mutant.RemovalInRingForgotten, mutant.SplitForgetsRemoval, mutant.LeftoversRetained,
+	} {
+		mutant.Enable(id)
+		if eraseRetained(t, false) == nil {
+			t.Errorf("%s went unnoticed", id)
+		}
+	}
+}

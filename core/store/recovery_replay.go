@@ -238,6 +238,7 @@ func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, ou
 // does damage that was there already.
 func (r *recovery) replayTrim(p *Partition, start int64, seq uint64, out *event.Buf) {
 	before, keeps := p.damage, p.hasDeletedDamage() || slices.Contains(r.gapped, p)
+	r.retain.noteTrim(p, start)
 	r.writer.applyTrim(p, start, seq, out)
 	_, outlivesBatches := p.derived.current.(PagedDerived)
 	if mutant.Enabled(mutant.DeletedDamageForgotten) {

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
 // scanOldStores reads the control files of the old shards.
@@ -59,7 +60,7 @@ func (m *Reshard) redistributeShard(i int, s *Store) string {
 		return dir + " is missing, or holds no store"
 	case !clean || v.older || v.image.generation != v.hard.Generation:
 		return dir + " was not stopped cleanly"
-	case len(v.image.retained.Segments) > 0:
+	case slices.ContainsFunc(v.image.retained.Segments, func(g retained.Segment) bool { return len(g.Ranges) > 0 }):
 		return dir + " has records in journal chunks that could not be copied to their segments, because they are " +
 			"damaged or the disk is full"
 	case i >= m.cfg.To && o.foreign:

@@ -26,7 +26,9 @@ type RetainConfig struct {
 	MinRange  int64      // size in bytes below which a segment's new bytes are copied
 	Percent   int        // share of the chunks that their ranges must fill
 	Slack     int64      // bytes of unused space in retained chunks that are allowed besides maxUnusedPercent
-	MaxAge    event.Time // running time after which ranges are copied, so that deleted records leave the disk
+	FanIn     int        // sets that one merge replaces; 0 for no merges
+	MaxAge    event.Time // running time from the removal of a record to the end of the set that holds it
+	CopyRate  int64      // bytes per second that moves are expected to reach; 0 if they may begin at MaxAge
 }
 
 // retainer decides at each checkpoint which chunks to retain and to recycle.
@@ -42,7 +44,7 @@ type retainer struct {
 	deferring   bool       // the next checkpoint is expected to retain chunks
 	pausedUntil event.Time // after the disk was full
 	ranges      int        // number of retained ranges at the last checkpoint
-	indexWrites int        // chunk index files being written, which the checkpoint waits for
+	indexWrites int        // writes to new sets, which the checkpoint waits for
 	agesSavedAt event.Time // when the last checkpoint began
 	// Since the last checkpoint began:
 	largeBytes    int64 // bytes of journaled batches of at least MinBatch
@@ -58,6 +60,40 @@ func (rt *retainer) noteAppend(p *Partition, seq uint64, size int, crc uint32) {
 	b.frame, b.inFrame, b.crc = seq, int32(rt.journal.StagedBody()-size), crc
 	if size >= rt.cfg.Retain.MinBatch {
 		rt.largeBytes += int64(size)
+	}
+}
+
+// notePayload records that an entry of p with a payload was just staged in frame seq.
+func (rt *retainer) notePayload(p *Partition, e *journal.Entry, seq uint64) {
+	f := p.active()
+	if e.Kind == journal.EntryPrefix {
+		f = p.file(e.Base)
+	}
+	f.journaled = f.journaled.Union(retained.Frames{First: seq, End: seq + 1})
+	// The partial block that holds the start of the log may also hold removed batches.
+	if start := p.StagedStart(); e.Kind == journal.EntryPrefix && f.base < start && e.Pos < p.Position(start).Max {
+		rt.noteRemoval(f)
+	}
+}
+
+// noteRemoval gives a deadline to the sets that may hold copies of removed records of the given segments.
+func (rt *retainer) noteRemoval(files ...*segmentFile) {
+	for _, f := range files {
+		rt.sets.NoteRemoval(f.journaled, rt.now)
+		f.journaled = retained.Frames{} // A later removal cannot bring those deadlines forward.
+	}
+}
+
+// noteTrim is noteRemoval for the records of p that a trim to start removes.
+func (rt *retainer) noteTrim(p *Partition, start int64) {
+	if mutant.Enabled(mutant.TrimKeepsChunks) {
+		return
+	}
+	for _, f := range p.files {
+		if f.base >= start {
+			break
+		}
+		rt.noteRemoval(f)
 	}
 }
 
@@ -82,6 +118,10 @@ func (rt *retainer) beginCheckpoint(generation, seq uint64, since event.Time, ou
 		rt.retainChunks(rt.journal.Retainable(seq), out)
 		rt.recycleChunks(generation-1, out)
 	}
+	if rt.allowed && rt.state == Ready && !rt.stopRequested && !rt.cfg.Consolidate && rt.disk.hasReserve() &&
+		!rt.disk.isFull() {
+		rt.mergeSets(generation-1, out)
+	}
 	snapshot := retained.Snapshot{Ring: rt.journal.Layout()}
 	for _, set := range rt.sets.List {
 		if set.Unsaved {
@@ -102,12 +142,13 @@ func (rt *retainer) listRanges(snapshot *retained.Snapshot) {
 	if len(snapshot.Sets) == 0 {
 		return
 	}
+	inSets := rt.sets.Frames()
 	for _, p := range rt.parts.live {
 		for _, f := range p.files {
-			if len(f.retained) > 0 {
+			if frames := f.journaled.Intersect(inSets); len(f.retained) > 0 || !frames.IsEmpty() {
 				rt.ranges += len(f.retained)
 				snapshot.Segments = append(snapshot.Segments,
-					retained.Segment{TP: p.tp, Base: f.base, Revision: f.revision, Ranges: f.retained})
+					retained.Segment{TP: p.tp, Base: f.base, Revision: f.revision, Frames: frames, Ranges: f.retained})
 			}
 		}
 	}
@@ -168,15 +209,44 @@ func (rt *retainer) retainChunks(x journal.Extent, out *event.Buf) {
 		return
 	}
 	out.Hit("store/chunks-retained")
-	set := &retained.Set{ID: rt.sets.NextID, Chunks: rt.journal.Retain(x), Created: rt.now, Unsaved: true}
-	rt.sets.Add(set)
+	set := &retained.Set{ID: rt.sets.NextID, Chunks: rt.journal.Retain(x), Unsaved: true}
+	slices.Sort(set.Chunks)
+	set.Frames.First, set.Frames.End = x.Frames()
+	rt.sets.AddRetained(set, rt.now)
+	rt.eraseLeftovers(rt.journal.Leftovers(x), out)
 	for _, c := range list {
-		r := retained.Range{From: c.from, To: c.to, Set: set}
+		r := retained.Range{From: c.from, To: c.to, Bytes: c.to - c.from, Set: set}
 		set.Index, r.Table = retained.AppendTable(set.Index, c.pieces)
 		c.f.retained.Add(r)
 		c.f.addExtent(c.from, c.to).done = true // write-behind skips it, as it does a direct write
 	}
 	rt.writeIndex(set, out)
+}
+
+// eraseLeftovers writes zeros over the old frames in the chunks of a new set, which nothing else would erase. The
+// checkpoint waits for that, and syncs the files.
+func (rt *retainer) eraseLeftovers(list []journal.Hole, out *event.Buf) {
+	if mutant.Enabled(mutant.LeftoversRetained) {
+		return
+	}
+	if len(list) == 0 {
+		return
+	}
+	out.Hit("store/leftovers-erased")
+	next := &list[0]
+	file, at, size := chunkFile(rt.cfg.Machine, next.Chunk), next.From, min(next.To-next.From, maxWriteBytes)
+	next.From += size
+	if next.From == next.To {
+		list = list[1:]
+	}
+	memory := rt.cfg.Alloc(int(size))
+	clear(memory.Bytes[:size])
+	rt.indexWrites++
+	rt.disk.write(file, at, memory.Bytes[:size], false, func(out *event.Buf) {
+		out.Drop(memory)
+		rt.eraseLeftovers(list, out)
+		rt.indexWrites--
+	}, out)
 }
 
 // findCandidate returns the last run of unwritten batches of f that are in x. It leaves a block at each end to
@@ -219,7 +289,7 @@ func (rt *retainer) writeIndex(set *retained.Set, out *event.Buf) {
 	content := make([]byte, 2*set.IndexSize)
 	copy(content, set.Index)
 	copy(content[set.IndexSize:], set.Index)
-	file := chunkIndexFile(rt.cfg.Machine, set)
+	file := chunkIndexFile(rt.cfg.Machine, set.ID)
 	rt.indexWrites++
 	rt.disk.create(file, func(out *event.Buf) {
 		rt.disk.writePadded(file, 0, content, false, func(*event.Buf) {
@@ -248,7 +318,7 @@ func (rt *retainer) recycleChunks(generation uint64, out *event.Buf) {
 // restore adopts the sets and ranges of a checkpoint whose partitions are loaded.
 func (rt *retainer) restore(snapshot *retained.Snapshot) {
 	for _, set := range snapshot.Sets {
-		set.Created += rt.now
+		set.RemovedAt += rt.now
 		rt.sets.Add(set)
 	}
 	for _, g := range snapshot.Segments {
@@ -258,6 +328,7 @@ func (rt *retainer) restore(snapshot *retained.Snapshot) {
 		}
 		// The image omits the segments of a trim that was in progress.
 		if f := rt.parts.live[i].fileNamed(event.File{Base: g.Base, Revision: g.Revision}); f != nil {
+			f.journaled = g.Frames
 			for _, r := range g.Ranges {
 				f.retained.Add(r)
 			}
@@ -265,8 +336,8 @@ func (rt *retainer) restore(snapshot *retained.Snapshot) {
 	}
 }
 
-// reconcile compares the restored sets with the files in the journal directory. A file that belongs to neither the ring
-// nor a set was left by a crash, and becomes a set of its own, to be removed. Reads report the loss of any other.
+// reconcile compares the restored sets with the files in the journal directory. The files that belong to neither the
+// ring nor a set were left by a crash, and become a set, to be removed. Reads report the loss of any other.
 func (rt *retainer) reconcile(ring journal.Layout, files []event.FileInfo, out *event.Buf) {
 	sizes := make(map[event.File]int64, len(files)) // of the files that no set has claimed; never iterated
 	for _, info := range files {
@@ -278,19 +349,23 @@ func (rt *retainer) reconcile(ring journal.Layout, files []event.FileInfo, out *
 			set.Suspect = set.Suspect || sizes[file] != rt.cfg.ChunkSize
 			delete(sizes, file)
 		}
-		delete(sizes, chunkIndexFile(rt.cfg.Machine, set))
+		for _, id := range set.Indexes() {
+			delete(sizes, chunkIndexFile(rt.cfg.Machine, id))
+		}
 	}
+	orphans := &retained.Set{ID: -1, Suspect: true}
 	for _, info := range files {
-		_, unclaimed := sizes[info.File]
-		orphan := &retained.Set{ID: info.File.Base, Suspect: true}
-		if info.File.Kind == event.FileChunk {
-			orphan.ID, orphan.Chunks = -1, []int64{info.File.Base}
-			unclaimed = unclaimed && !ring.Contains(info.File.Base)
+		switch _, unclaimed := sizes[info.File]; {
+		case !unclaimed:
+		case info.File.Kind != event.FileChunk:
+			orphans.MemberIDs = append(orphans.MemberIDs, info.File.Base)
+		case !ring.Contains(info.File.Base):
+			orphans.Chunks = append(orphans.Chunks, info.File.Base)
 		}
-		if unclaimed {
-			out.Hit("store/chunk-orphaned")
-			rt.sets.Add(orphan)
-		}
+	}
+	if len(orphans.Chunks)+len(orphans.MemberIDs) > 0 {
+		out.Hit("store/chunk-orphaned")
+		rt.sets.Add(orphans)
 	}
 }
 
@@ -303,6 +378,6 @@ func chunkFile(m event.Machine, number int64) event.File {
 	return event.File{Kind: event.FileChunk, Store: m, Base: number}
 }
 
-func chunkIndexFile(m event.Machine, set *retained.Set) event.File {
-	return event.File{Kind: event.FileChunkIndex, Store: m, Base: set.ID}
+func chunkIndexFile(m event.Machine, set int64) event.File {
+	return event.File{Kind: event.FileChunkIndex, Store: m, Base: set}
 }

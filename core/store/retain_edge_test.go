@@ -42,9 +42,12 @@ func TestRetain_TruncationToEndOfRangeSurvivesCrash(t *testing.T) {
 	w.verify()
 }
 
-// An idle store has no other reason to take the checkpoints that record the age of its sets.
+// An idle store has no other reason to take the checkpoints that record the age of a removal.
 func TestConsolidate_AgeOfIdleStoreSurvivesCrashes(t *testing.T) {
 	w := newSharedWorld(t)
+	w.reopen()
+	w.do(op{kind: "delete", tp: testTP(1)})
+	w.stop()
 	for range 4 {
 		w.reopen()
 		w.runFor(w.cfg.Retain.MaxAge / 2)

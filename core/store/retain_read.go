@@ -13,7 +13,7 @@ import (
 // batches that the table lists. Tables are not cached: one is a small part of the reads that it leads to.
 type gather struct {
 	disk    *diskIO
-	sets    *retained.Sets
+	segment event.File
 	dst     []byte // receives the bytes from pos on
 	pos     int64
 	verify  bool // check each batch against its table; other callers verify what they get
@@ -44,35 +44,38 @@ func (d *diskIO) gather(
 	done func(failure string, out *event.Buf), out *event.Buf,
 ) {
 	out.Hit("store/read-chunks")
-	g := &gather{disk: d, sets: d.sets, dst: dst, pos: pos, verify: verify, ranges: slices.Clone(ranges), done: done}
-	at, end := pos, pos+int64(len(dst))
-	g.waiting++
+	g := &gather{disk: d, segment: file, dst: dst, pos: pos, verify: verify, ranges: slices.Clone(ranges), done: done}
 	for _, r := range g.ranges {
-		g.queueSegment(file, at, r.From)
 		r.Set.Readers++
-		g.readTable(r, 0, out)
-		at = r.To
 	}
-	g.queueSegment(file, at, end)
+	g.waiting++
+	g.readRanges(g.ranges, pos, pos+int64(len(dst)), out)
 	g.finishRead("", out)
 }
 
+// readRanges reads the bytes [from, to) from the ranges that overlap them, and the rest from the segment file.
+func (g *gather) readRanges(ranges retained.Ranges, from, to int64, out *event.Buf) {
+	for _, r := range ranges {
+		g.queueSegment(from, r.From)
+		g.readTable(r, 0, out)
+		from = r.To
+	}
+	g.queueSegment(from, to)
+}
+
 // queueSegment queues a read of [from, to) of the segment file, unless that is empty.
-func (g *gather) queueSegment(file event.File, from, to int64) {
+func (g *gather) queueSegment(from, to int64) {
 	if from < to {
-		g.queue = append(g.queue, gatherRead{file, []retained.Piece{{Pos: from, Offset: from, Len: to - from}}})
+		g.queue = append(g.queue, gatherRead{g.segment, []retained.Piece{{Pos: from, Offset: from, Len: to - from}}})
 	}
 }
 
-// readTable reads the table of r, from the two copies in turn, and queues its batches.
+// readTable reads the table of r, from the two copies in turn, and then what the table lists.
 func (g *gather) readTable(r retained.Range, try int, out *event.Buf) {
-	from, to := max(r.From, g.pos), min(r.To, g.pos+int64(len(g.dst)))
-	file := chunkIndexFile(g.disk.cfg.Machine, r.Set)
+	file := chunkIndexFile(g.disk.cfg.Machine, r.Set.ID)
 	use := func(data []byte, failure string, out *event.Buf) {
-		pieces, ok := r.Table.Pieces(data, from, to)
 		switch {
-		case ok:
-			g.queuePieces(pieces, from, to)
+		case g.followTable(r, data, out):
 		case try+1 < 2*maxReadAttempts:
 			out.Hit("store/chunk-index-retried")
 			g.readTable(r, try+1, out)
@@ -89,6 +92,24 @@ func (g *gather) readTable(r retained.Range, try int, out *event.Buf) {
 	}
 	at := int64(r.Table.At) + int64(try%2)*r.Set.IndexSize
 	g.read(file, at, at+int64(r.Table.Size), use, out)
+}
+
+// followTable starts the reads that the table of r calls for, and reports whether data is that table.
+func (g *gather) followTable(r retained.Range, data []byte, out *event.Buf) bool {
+	from, to := max(r.From, g.pos), min(r.To, g.pos+int64(len(g.dst)))
+	if r.Set.Level > 0 {
+		members, ok := r.MemberRanges(data, from, to)
+		if ok {
+			out.Hit("store/read-merged-set")
+			g.readRanges(members, from, to, out)
+		}
+		return ok
+	}
+	pieces, ok := r.Table.Pieces(data, from, to)
+	if ok {
+		g.queuePieces(pieces, from, to)
+	}
+	return ok
 }
 
 // queuePieces queues the reads for the bytes [from, to) of a range.
@@ -137,9 +158,7 @@ func (g *gather) finishRead(failure string, out *event.Buf) {
 		return
 	}
 	for _, r := range g.ranges {
-		r.Set.Readers--
-		r.Set.Suspect = r.Set.Suspect || g.failure != ""
-		g.sets.Changed = g.sets.Changed || r.Set.Live == 0
+		r.Set.EndRead(g.failure != "")
 	}
 	g.done(g.failure, out)
 }
@@ -195,23 +214,35 @@ type RetainedPiece struct {
 // neither copy of an index is usable.
 func (rr RetainedRanges) Pieces(from, to int64, read ReadFunc) (list []RetainedPiece, err error) {
 	for _, r := range rr.ranges.Overlapping(from, to) {
-		low, high, file := max(from, r.From), min(to, r.To), chunkIndexFile(rr.machine, r.Set)
-		var pieces []retained.Piece
-		ok := false
-		for copy := int64(0); copy < 2 && !ok; copy++ {
-			data, err := read(file, int64(r.Table.At)+copy*r.Set.IndexSize, int64(r.Table.Size))
-			pieces, ok = r.Table.Pieces(data, low, high)
-			ok = ok && err == nil
-		}
-		if !ok {
-			return list, fmt.Errorf("both copies of %s are missing or corrupt at byte %d", file.Path(), r.Table.At)
-		}
-		for _, p := range pieces {
-			p = p.Clip(low, high)
-			list = append(list, RetainedPiece{chunkFile(rr.machine, p.Chunk), p.Pos, p.Offset, p.Len})
+		pieces, err := rr.piecesOf(r, max(from, r.From), min(to, r.To), read)
+		list = append(list, pieces...)
+		if err != nil {
+			return list, err
 		}
 	}
 	return list, nil
+}
+
+func (rr RetainedRanges) piecesOf(r retained.Range, from, to int64, read ReadFunc) (list []RetainedPiece, _ error) {
+	file := chunkIndexFile(rr.machine, r.Set.ID)
+	for copy := range int64(2) {
+		data, err := read(file, int64(r.Table.At)+copy*r.Set.IndexSize, int64(r.Table.Size))
+		if err != nil {
+			continue
+		}
+		if r.Set.Level > 0 {
+			if members, ok := r.MemberRanges(data, from, to); ok {
+				return RetainedRanges{rr.machine, members}.Pieces(from, to, read)
+			}
+		} else if pieces, ok := r.Table.Pieces(data, from, to); ok {
+			for _, p := range pieces {
+				p = p.Clip(from, to)
+				list = append(list, RetainedPiece{chunkFile(rr.machine, p.Chunk), p.Pos, p.Offset, p.Len})
+			}
+			return list, nil
+		}
+	}
+	return nil, fmt.Errorf("both copies of %s are missing or corrupt at byte %d", file.Path(), r.Table.At)
 }
 
 // Fill puts the retained bytes into p, which holds the segment file's bytes from pos on. It returns how many leading
@@ -219,10 +250,8 @@ func (rr RetainedRanges) Pieces(from, to int64, read ReadFunc) (list []RetainedP
 func (rr RetainedRanges) Fill(p []byte, pos int64, read ReadFunc) (n int, err error) {
 	end := pos + int64(len(p))
 	for _, r := range rr.ranges.Overlapping(pos, end) {
-		pieces, err := rr.Pieces(max(pos, r.From), min(end, r.To), read)
-		if err != nil {
-			return int(max(r.From-pos, 0)), err
-		}
+		valid := max(pos, r.From)
+		pieces, err := rr.Pieces(valid, min(end, r.To), read)
 		for _, x := range pieces {
 			data, err := read(x.File, x.Offset, x.Len)
 			if err == nil && int64(len(data)) < x.Len {
@@ -232,6 +261,10 @@ func (rr RetainedRanges) Fill(p []byte, pos int64, read ReadFunc) (n int, err er
 				return int(x.Pos - pos), err
 			}
 			copy(p[x.Pos-pos:], data)
+			valid = x.Pos + x.Len
+		}
+		if err != nil {
+			return int(valid - pos), err
 		}
 	}
 	return len(p), nil

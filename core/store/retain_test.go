@@ -27,7 +27,7 @@ func retainingWorld(t testing.TB, seed int64) *world {
 func (w *world) readFile(f event.File, at, n int64) ([]byte, error) {
 	data := w.disk.volatile[f]
 	for _, set := range w.store.retain.sets.List {
-		if set.Index != nil && f == chunkIndexFile(f.Store, set) {
+		if set.Index != nil && f == chunkIndexFile(f.Store, set.ID) {
 			data = set.Index // not written yet
 		}
 	}
@@ -62,6 +62,7 @@ func TestRetain_EverythingFlushedSurvivesCrashes(t *testing.T) {
 		c.CacheBytes, c.DiskReserve = int64(w.rng.Intn(2))*40<<10, int64(w.rng.Intn(4)/3)*16<<10
 		c.Retain.Slack = 256 << 10 << w.rng.Intn(4)
 		c.Retain.MaxAge = 20 * event.Millisecond << w.rng.Intn(8)
+		c.Retain.FanIn = 2 + int(seed%2)
 		for name, n := range w.runCrashes(4, 500) {
 			probes[name] += n
 		}
@@ -69,7 +70,10 @@ func TestRetain_EverythingFlushedSurvivesCrashes(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(probes)) {
 		t.Logf("%8d %s", probes[name], name)
 	}
-	for _, name := range []string{"chunks-retained", "chunk-recycled", "chunks-removed", "range-moved", "read-chunks"} {
+	for _, name := range []string{
+		"chunks-retained", "chunk-recycled", "chunks-removed", "range-moved", "read-chunks", "sets-merged", "set-split",
+		"read-merged-set",
+	} {
 		if probes["store/"+name] == 0 {
 			t.Errorf("no seed reached store/%s", name)
 		}

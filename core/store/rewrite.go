@@ -188,6 +188,7 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	p.markBusy(f) // to save its index
 	rw.disk.noteObsoleteFiles()
 	rw.ckpt.eraser.noteRemoval()
+	rw.writer.retain.noteRemoval(old...)
 	rw.segments.enqueue(p)
 	rw.job = nil
 	return RewriteDone

@@ -53,6 +53,8 @@ type segmentFile struct {
 	direct []*extent
 	// retained lists the blocks that are in retained chunks and not in the file, although written may have passed them.
 	retained retained.Ranges
+	// journaled includes the frames that have had bytes of it since the last removal of any of its records.
+	journaled retained.Frames
 	// reusableBelow is the offset below which a stale index file is still correct, or 0 (index_reuse.go).
 	reusableBelow int64
 	// resets counts how often the file was reused from byte 0. It identifies completions from an earlier use.

@@ -50,6 +50,7 @@ func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	s.writer.trims = append(s.writer.trims, frameWaiter{seq, p})
 	s.writer.expediteIfFull(seq, out)
 	s.ckpt.eraser.noteRemoval()
+	s.retain.noteTrim(p, start)
 	if mutant.Enabled(mutant.TrimEarly) {
 		s.writer.applyTrim(p, start, 0, out)
 	}

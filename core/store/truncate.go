@@ -101,6 +101,7 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	if unresolved {
 		_, size = p.log.Locate(to)
 	}
+	lw.retain.noteRemoval(p.files[p.log.Find(to):]...)
 	cut := p.files[p.log.Find(to)]
 	cut.limitIndexFile(p.segment(cut), to, lw.state == Opening)
 	for _, base := range p.log.Truncate(to, size, p.checksumAt(cut, size)) {

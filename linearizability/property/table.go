@@ -45,7 +45,6 @@ const (
 
 	// Runs that last for days.
 	ProducerLifetime Name = "producer-lifetime"
-	RetainedLifetime Name = "retained-lifetime"
 	ScrubPeriod      Name = "scrub-period"
 	MemoryGrowth     Name = "memory-growth"
 	DiskGrowth       Name = "disk-growth"
@@ -306,8 +305,6 @@ var table = []Property{
 
 	{Name: ProducerLifetime,
 		Statement: "A replica forgets an idle producer within two check intervals of producer.id.expiration.ms."},
-	{Name: RetainedLifetime,
-		Statement: "A running broker retains a journal chunk for at most journal.retain.ms and the time to copy it."},
 	{Name: ScrubPeriod,
 		Statement: "A running broker reads every segment once per log.scrub.period.ms."},
 	{Name: MemoryGrowth,

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"fmt"
 	"slices"
 	"sync"
@@ -145,7 +144,7 @@ func (t *Topic) reconcile(
 	ctx context.Context, cl Client, stopped map[Selector][]stoppedReplica, opt ReconcileOptions,
 ) (results []Reconciliation) {
 	minISR, failed := readMinISR(ctx, cl, []Topic{*t}, func(Partition) bool { return true })
-	id, _ := base64.RawURLEncoding.DecodeString(t.ID) // readTopics has encoded it
+	id, _ := t.uuid() // readTopics has encoded it
 	t.readLogs(ctx, cl)
 	for i := range t.Partitions {
 		p := &t.Partitions[i]

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api"
 )
@@ -25,6 +26,15 @@ type Topic struct {
 	ReplicationFactor int               `json:"replication_factor"`
 	Partitions        []Partition       `json:"partitions"`
 	Configs           map[string]string `json:"configs,omitempty"`
+}
+
+func (t *Topic) uuid() (id event.UUID, _ error) {
+	raw, err := base64.RawURLEncoding.DecodeString(t.ID)
+	if err != nil {
+		return id, fmt.Errorf("topic %q has the malformed ID %q: %w", t.Name, t.ID, err)
+	}
+	copy(id[:], raw)
+	return id, nil
 }
 
 // Partition describes a partition. Unknown offsets are -1.

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -209,12 +208,11 @@ func Purge(ctx context.Context, cl Client, d *DeletedTopic, validateOnly bool) e
 
 // PurgeLive erases a topic without moving it to the trash. With validateOnly, it checks what DeleteTopic would too.
 func PurgeLive(ctx context.Context, cl *kgo.Client, t *Topic, validateOnly bool) error {
-	op := &event.PurgeTopic{Name: t.Name, Live: true, ValidateOnly: validateOnly}
-	id, err := base64.RawURLEncoding.DecodeString(t.ID)
+	id, err := t.uuid()
 	if err != nil {
-		return fmt.Errorf("topic %q has the malformed ID %q: %w", t.Name, t.ID, err)
+		return err
 	}
-	copy(op.ID[:], id)
+	op := &event.PurgeTopic{Name: t.Name, ID: id, Live: true, ValidateOnly: validateOnly}
 	return Do(ctx, cl, op)
 }
 

@@ -37,12 +37,13 @@ const (
 
 	MemoryDecompression MemoryShare = 100 // one decompressed batch, and as much again for decoders
 
-	MemoryRemoteCache MemoryShare = 60  // data and indexes from tiered storage, and upload buffers
-	MemoryHTTP        MemoryShare = 30  // bodies of HTTP requests and responses
-	MemorySchemas     MemoryShare = 20  // the schema registry
-	MemorySchemaWork  MemoryShare = 100 // schemas being compiled, and payloads being validated
-	MemoryShareGroups MemoryShare = 20  // delivery state of share groups
-	MemoryMirror      MemoryShare = 30  // records being mirrored
+	MemoryRemoteCache   MemoryShare = 60  // data and indexes from tiered storage, and upload buffers
+	MemoryHTTP          MemoryShare = 30  // bodies of HTTP requests and responses
+	MemorySchemas       MemoryShare = 20  // the schema registry
+	MemorySchemaWork    MemoryShare = 100 // schemas being compiled, and payloads being validated
+	MemoryShareGroups   MemoryShare = 20  // delivery state of share groups
+	MemoryFetchSessions MemoryShare = 30  // the partitions of consumers' fetch sessions
+	MemoryMirror        MemoryShare = 30  // records being mirrored
 )
 
 // Of returns the bytes that a use may take on the whole broker.

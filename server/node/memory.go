@@ -80,6 +80,7 @@ func limitMemory(c *broker.Config, from *config.Config) {
 	c.Pools = from.PoolPolicy()
 	c.GroupBytes = from.Memory.Of(config.MemoryGroups) / shards
 	c.TransactionBytes = from.Memory.Of(config.MemoryTransactions) / shards
+	c.SessionBytes = from.Memory.Of(config.MemoryFetchSessions) / shards
 	c.ProducerBytes = from.Memory.Of(config.MemoryProducers) / shards
 	for i := range c.Shards {
 		c.Shards[i].TailBytes = min(c.Shards[i].TailBytes, from.Memory.Of(config.MemoryTail)/shards)

@@ -254,8 +254,8 @@ func (c *lifetimeChecker) auditRetention(r *ledger.Replica) {
 	}
 }
 
-// auditFiles checks that retained chunks and former replicas are deleted, and that the scrubber reads the segments that
-// no client does.
+// auditFiles checks that former replicas are deleted, and that the scrubber reads the segments that no client does. It
+// also notes whether retained chunks last long enough for auditErasure to test their deadline.
 func (c *lifetimeChecker) auditFiles(im *metadata.Image, node int) {
 	set := &c.retained[node]
 	if _, exists := c.w.Disk(node).Size(set.index); set.since > 0 && !exists {
@@ -275,10 +275,6 @@ func (c *lifetimeChecker) auditFiles(im *metadata.Image, node int) {
 			}
 		case f.Kind == event.FileChunkIndex:
 			*set = cmp.Or(*set, retainedSet{f, c.w.Now()})
-			if c.timers.isOverdue(item, c.header.Store.EraseAfter, actionTime) {
-				c.w.Failf(property.RetainedLifetime, "%s has retained the chunks of %s for more than %d s",
-					item.Process, f.Path(), c.header.Store.EraseAfter/event.Second)
-			}
 		case isArchived(c.w, f) && info.Size > 0:
 			c.auditScrub(item)
 		}

@@ -71,7 +71,7 @@ func TestLifetimes_DetectOtherDefaults(t *testing.T) {
 			for i := range c.Shards {
 				c.Shards[i].Retain.MaxAge = 30 * fault.Day
 			}
-		}, 5, days{1}, property.RetainedLifetime},
+		}, 5, days{1}, property.Erasure},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.want != "" && tt.want != property.ProducerLifetime {

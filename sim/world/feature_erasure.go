@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/store/journal"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -54,14 +55,22 @@ func (f *erasureFeature) pending(w *World) string {
 	}
 	f.erased = found == ""
 	k := &w.plan.Header.Store
-	if !f.erased && w.now > max(w.healthySince, f.since)+2*k.EraseAfter+4*k.CheckpointAge+10*event.Second {
+	limit := 2*k.EraseAfter + 4*k.CheckpointAge + 10*event.Second
+	if searchesRetainedChunks(k) {
+		limit += k.Retain.MaxAge
+	}
+	if !f.erased && w.now > max(w.healthySince, f.since)+limit {
 		w.Fail(property.Erasure, found)
 	}
 	return found
 }
 
-// findDeletedBatch describes a deleted batch in the ring of a shard's journal or in a segment file, or returns "".
-// Retained chunks have a deadline of their own.
+// searchesRetainedChunks reports whether retained chunks have a deadline so near that a run can wait for it.
+func searchesRetainedChunks(k *fault.Store) bool {
+	return k.Retain != nil && k.Retain.MaxAge <= 5*event.Second
+}
+
+// findDeletedBatch describes a deleted batch in a shard's journal or in a segment file, or returns "".
 func (n *node) findDeletedBatch() string {
 	for _, info := range n.disk.Files() {
 		f, found := info.File, ""
@@ -90,7 +99,7 @@ func (n *node) deletedInChunk(f event.File) string {
 			if p := s.Get(e.TP); e.Kind != journal.EntryAppend || p != nil && e.End > p.Log().Start() {
 				continue
 			}
-			if n.isRetainedChunk(f) {
+			if !searchesRetainedChunks(&n.w.plan.Header.Store) && n.isRetainedChunk(f) {
 				return ""
 			}
 			return fmt.Sprintf("offsets [%d, %d) of %v", e.Base, e.End, e.TP)

@@ -27,7 +27,7 @@ func (*largeFeature) configure(c *brokerSetup) {
 	defaults := broker.Production(rand.New(0))
 	c.Replicas = 3
 	c.MaxParked, c.MaxPartitions, c.MaxTopics = defaults.MaxParked, defaults.MaxPartitions, defaults.MaxTopics
-	c.MaxSessions, c.MaxSessionPartitions = defaults.MaxSessions, defaults.MaxSessionPartitions
+	c.SessionBytes = defaults.SessionBytes
 	c.MaxResponseBytes, c.CatchUpBytes, c.CatchUpRate = defaults.MaxResponseBytes, defaults.CatchUpBytes, 0
 	c.SnapshotBytes = c.header.Large.SnapshotBytes
 	// As in production, every decision of the controller fits in one batch.

@@ -281,6 +281,7 @@ func (v *pass) isSuspended() bool { return v.isPaused() && v.status.Paused.Kind 
 func (v *pass) newPlanner(margin int64) *planner.Planner {
 	c := &planner.Cluster{Partitions: make([]planner.Partition, len(v.partitions))}
 	c.DiskOf = func(i int, id event.NodeID) int { return v.targetDisk(v.node(id), &v.partitions[i]) }
+	shards, topic := 1, 0
 	for _, n := range v.nodes {
 		if n.broker == nil || n.broker.ControllerOnly() || n.broker.Fenced && v.isOverdue(n) {
 			continue
@@ -291,10 +292,15 @@ func (v *pass) newPlanner(margin int64) *planner.Planner {
 			b.Room = append(b.Room, v.fullAt(d, margin)-d.used()-d.arriving)
 		}
 		c.Brokers = append(c.Brokers, b)
+		shards = max(shards, n.broker.ShardCount())
 	}
 	for i := range v.partitions {
 		p := &v.partitions[i]
+		if i > 0 && p.topic != v.partitions[i-1].topic {
+			topic++
+		}
 		c.Partitions[i] = planner.Partition{
+			Topic: topic, Shard: int(metadata.HashShard(p.tp(), shards)),
 			Replicas: controller.TargetReplicas(p.Partition), Bytes: p.load.Bytes, Traffic: p.load.Traffic,
 			Rank:  rand.Mix2(binary.LittleEndian.Uint64(p.topic.ID[:]), uint64(p.Number)),
 			Fixed: p.hold.until != 0 || p.topic.IsDeleted() || p.load.WriteRate >= v.rate,

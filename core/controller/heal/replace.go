@@ -40,6 +40,9 @@ func (v *pass) replaceLostReplicas() {
 			v.act(ActionReplace, from, 1, "%s moves from broker %d to broker %d, because %s", p, from, target,
 				v.node(from).describeLoss(p))
 		}
+		if planned := pl.Replicas(i); moved && len(except(planned, to)) == 0 {
+			to = planned // It may have another preferred leader.
+		}
 		if moved {
 			v.setTarget(p, to, event.MoveLostReplica)
 		}

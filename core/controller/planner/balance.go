@@ -21,11 +21,12 @@ type balancer struct {
 	byWeight     []*partition // sorted by compareWeights
 }
 
-// maxRounds limits how often Balance starts over because levelling the traffic has opened up other moves.
+// maxRounds limits how often Balance starts over because levelling the traffic or the shards has opened up other moves.
 const maxRounds = 8
 
 // Balance empties the excluded brokers, spreads each partition over the racks, and then levels the brokers' bytes,
-// replicas, traffic and preferred leaders. It reports whether all brokers end within the tolerance in bytes.
+// replicas, traffic, shards, preferred leaders and second replicas. It reports whether all brokers end within the
+// tolerance in bytes.
 func (pl *Planner) Balance(goal Goal) (balanced bool) {
 	if len(pl.hosts) == 0 {
 		return false
@@ -38,11 +39,14 @@ func (pl *Planner) Balance(goal Goal) (balanced bool) {
 			b.balanceBytes()
 		}
 		swapped := b.balanceTraffic()
+		exchanged := b.eachGroup(b.levelGroupReplicas)
+		b.eachGroup(b.levelGroupLeaders)
 		b.balanceLeaders()
-		if handedOver := b.balanceLeaderTraffic(); !swapped && !handedOver {
+		if handedOver := b.balanceLeaderTraffic(); !swapped && !exchanged && !handedOver {
 			break
 		}
 	}
+	b.balanceSuccessors()
 	return b.within(hostBytes, 0)
 }
 
@@ -57,7 +61,7 @@ func compareWeights(a, b *partition) int {
 	if a.weight != b.weight {
 		return cmp.Compare(a.weight, b.weight)
 	}
-	return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.index-b.index)
+	return compareRanks(a, b)
 }
 
 // tolerated returns the tolerance's share of n, rounded down.
@@ -234,7 +238,19 @@ func (b *balancer) balanceBytes() bool {
 func (b *balancer) moveBytes(from, to *host) bool {
 	gap := from.weight - to.weight
 	ideal := gap / max(2, hostReplicas(from)-hostReplicas(to))
-	p := nearest(from.replicas, 0, ideal, gap, func(p *partition) bool { return b.canShift(p, from, to) })
+	return b.shiftNearest(from, to, 0, ideal, gap)
+}
+
+// shiftNearest moves the replica that nearest selects, and reports whether there was one. It prefers a group that from
+// has more of, which levelGroupReplicas would otherwise have to correct with further moves.
+func (b *balancer) shiftNearest(from, to *host, low, ideal, high int64) bool {
+	p := nearest(from.replicas, low, ideal, high, func(p *partition) bool {
+		g := b.groupOf(p)
+		return g.replicas[from.index] > g.replicas[to.index]+1 && b.canShift(p, from, to)
+	})
+	if p == nil {
+		p = nearest(from.replicas, low, ideal, high, func(p *partition) bool { return b.canShift(p, from, to) })
+	}
 	if p != nil {
 		b.shift(p, from, to)
 	}
@@ -292,10 +308,6 @@ func (b *balancer) balanceReplicas() bool {
 			return false
 		}
 		room := max(0, from.weight-to.weight, min(from.weight-lower, upper-to.weight))
-		p := nearest(from.replicas, -1, 0, room+1, func(p *partition) bool { return b.canShift(p, from, to) })
-		if p != nil {
-			b.shift(p, from, to)
-		}
-		return p != nil
+		return b.shiftNearest(from, to, -1, 0, room+1)
 	})
 }

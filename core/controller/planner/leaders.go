@@ -9,7 +9,9 @@ import (
 type leadership struct {
 	// byPair lists the partitions for each leader and follower. Those that have since got another leader are removed
 	// when they are found.
-	byPair map[[2]*host][]*partition
+	byPair  map[[2]*host][]*partition
+	leads   func(*host) int // the count that is levelled
+	mayLead func(*partition, *host) bool
 }
 
 // balanceLeaders makes the numbers of preferred leaders as equal as the replicas allow, if they are outside the
@@ -25,19 +27,32 @@ func (b *balancer) levelLeaders(usable func(*partition) bool) {
 	if b.exhausted() {
 		return
 	}
-	l := leadership{map[[2]*host][]*partition{}}
-	byRank := func(p, q *partition) int { return cmp.Or(cmp.Compare(p.Rank, q.Rank), p.index-q.index) }
-	for _, p := range b.sorted(byRank) {
-		if !p.Fixed && usable(p) {
+	list := slices.DeleteFunc(b.sorted(compareRanks), func(p *partition) bool { return !usable(p) })
+	b.levelLeadership(b.newLeadership(list, func(h *host) int { return h.usage.Leaders }))
+}
+
+func (b *balancer) newLeadership(partitions []*partition, leads func(*host) int) *leadership {
+	l := &leadership{byPair: map[[2]*host][]*partition{}, leads: leads, mayLead: b.hasLeaderSlot}
+	for _, p := range partitions {
+		if !p.Fixed {
 			l.add(p)
 		}
 	}
+	return l
+}
+
+// levelLeadership makes l.leads as equal as it can, and reports whether it changed any leader.
+func (b *balancer) levelLeadership(l *leadership) (changed bool) {
 	for hosts := slices.Clone(b.hosts); !b.exhausted(); b.steps += len(hosts) {
-		slices.SortStableFunc(hosts, func(x, y *host) int { return x.usage.Leaders - y.usage.Leaders })
+		slices.SortStableFunc(hosts, func(x, y *host) int {
+			return cmp.Or(l.leads(x)-l.leads(y), x.usage.Leaders-y.usage.Leaders)
+		})
 		if !slices.ContainsFunc(hosts, func(h *host) bool { return l.gainOne(h, hosts) }) {
-			return
+			break
 		}
+		changed = true
 	}
+	return changed
 }
 
 // prefer makes h, which has a replica, the preferred leader of p.
@@ -55,16 +70,19 @@ func (l *leadership) add(p *partition) {
 	}
 }
 
-// find returns a partition with this leader and follower, or nil.
+// find returns a partition with this leader that this follower may lead, or nil.
 func (l *leadership) find(leader, follower *host) *partition {
 	pair := [2]*host{leader, follower}
-	for list := l.byPair[pair]; len(list) > 0; list = list[1:] {
-		if list[0].hosts[0] == leader {
-			l.byPair[pair] = list
-			return list[0]
+	list := l.byPair[pair]
+	for len(list) > 0 && list[0].hosts[0] != leader {
+		list = list[1:]
+		l.byPair[pair] = list
+	}
+	for _, p := range list {
+		if p.hosts[0] == leader && l.mayLead(p, follower) {
+			return p
 		}
 	}
-	delete(l.byPair, pair)
 	return nil
 }
 
@@ -79,7 +97,7 @@ func (l *leadership) gainOne(to *host, hosts []*host) bool {
 				continue
 			}
 			next[from], queue = queue[0], append(queue, from)
-			if from.usage.Leaders < to.usage.Leaders+2 {
+			if l.leads(from) < l.leads(to)+2 {
 				continue
 			}
 			for ; from != to; from = next[from] {

@@ -33,8 +33,10 @@ type Partition struct {
 	Bytes    int64          // of one replica
 	event.Traffic
 	// Rank breaks ties. It should be unrelated to names, so that a broker does not receive all partitions of one topic.
-	Rank  uint64
-	Fixed bool // Balance leaves it alone
+	Rank uint64
+	// Topic numbers the topics from 0. Shard is the number of the shard that holds the partition on a typical broker.
+	Topic, Shard int
+	Fixed        bool // Balance leaves it alone
 }
 
 // Usage is what a broker holds.
@@ -61,6 +63,7 @@ type Planner struct {
 	hosts      []*host // those that may receive replicas, by node ID
 	byNode     map[event.NodeID]*host
 	diskOf     func(int, event.NodeID) int
+	groups     []group // nil until makeGroups
 }
 
 type partition struct {
@@ -68,10 +71,12 @@ type partition struct {
 	index  int
 	hosts  []*host // the preferred leader first
 	weight int64   // Bytes, or 0 if moving the partition is no use for the balance of bytes
+	group  *group  // nil until Planner.makeGroups
 }
 
 type host struct {
 	Broker
+	index    int // numbers all hosts from 0
 	excluded bool
 	usage    Usage
 
@@ -86,7 +91,7 @@ func New(c *Cluster) *Planner {
 	pl := &Planner{partitions: make([]partition, len(c.Partitions)), byNode: map[event.NodeID]*host{}, diskOf: c.DiskOf}
 	for _, b := range c.Brokers {
 		b.Room = slices.Clone(b.Room)
-		pl.byNode[b.Node] = &host{Broker: b}
+		pl.byNode[b.Node] = &host{Broker: b, index: len(pl.byNode)}
 		if !b.Closed {
 			pl.hosts = append(pl.hosts, pl.byNode[b.Node])
 		}
@@ -97,7 +102,7 @@ func New(c *Cluster) *Planner {
 		*p = partition{Partition: &c.Partitions[i], index: i, hosts: make([]*host, len(c.Partitions[i].Replicas))}
 		for k, node := range p.Replicas {
 			if pl.byNode[node] == nil {
-				pl.byNode[node] = &host{Broker: Broker{Node: node}, excluded: true}
+				pl.byNode[node] = &host{Broker: Broker{Node: node}, index: len(pl.byNode), excluded: true}
 			}
 			p.hosts[k] = pl.byNode[node]
 		}
@@ -115,6 +120,7 @@ func (p *partition) count(sign int) {
 	}
 	p.hosts[0].usage.Leaders += sign
 	p.hosts[0].usage.Traffic += int64(sign) * p.ReadRate
+	p.group.count(p, sign)
 }
 
 // Replicas returns the planned replicas of partition i, with the preferred leader first.
@@ -135,9 +141,20 @@ func (pl *Planner) Usage(node event.NodeID) Usage {
 }
 
 // Replace moves partition i off broker from, which must have a replica, and returns the broker that takes its place. It
-// prefers the rack with the fewest other replicas, and then the least loaded broker.
+// prefers the rack with the fewest other replicas, then a broker whose shard does not have too much, and then the least
+// loaded broker. If that would lead too much, another replica becomes the preferred leader.
 func (pl *Planner) Replace(i int, from event.NodeID) (event.NodeID, Refusal) {
-	return pl.moveToBest(&pl.partitions[i], pl.byNode[from], len(pl.partitions[i].Replicas))
+	p := &pl.partitions[i]
+	to, refusal := pl.moveToBest(p, pl.byNode[from], len(p.Replicas))
+	if refusal != 0 || p.hosts[0].Node != to {
+		return to, refusal
+	}
+	g := pl.groupOf(p)
+	if g.leaders[p.hosts[0].index] > pl.limit(len(g.partitions), groupTolerance) {
+		open := slices.DeleteFunc(slices.Clone(p.hosts), func(h *host) bool { return h.Closed || h.excluded })
+		p.prefer(slices.MinFunc(open, func(x, y *host) int { return g.leaders[x.index] - g.leaders[y.index] }))
+	}
+	return to, 0
 }
 
 // Relieve is Replace for a replica that still works. It does not make the partition depend more on one rack.
@@ -169,7 +186,7 @@ func (pl *Planner) moveToBest(p *partition, from *host, maxInRack int) (event.No
 		case !eligible:
 		case !fits:
 			refusal = NoSpace
-		case to == nil || p.compareTargets(from, h, to) < 0:
+		case to == nil || pl.compareTargets(p, from, h, to) < 0:
 			to = h
 		}
 	}
@@ -181,7 +198,7 @@ func (pl *Planner) moveToBest(p *partition, from *host, maxInRack int) (event.No
 }
 
 // compareTargets orders two brokers by how well they would replace from.
-func (p *partition) compareTargets(from, a, b *host) int {
+func (pl *Planner) compareTargets(p *partition, from, a, b *host) int {
 	racks := p.inRack(a.Rack, from) - p.inRack(b.Rack, from)
 	if mutant.Enabled(mutant.HealIgnoresRacks) {
 		racks = 0
@@ -193,7 +210,19 @@ func (p *partition) compareTargets(from, a, b *host) int {
 	if p.hosts[0] == from {
 		leaders = a.usage.Leaders - b.usage.Leaders
 	}
-	return cmp.Or(racks, bytes, leaders, a.usage.Replicas-b.usage.Replicas)
+	shards := pl.crowding(p, from, a) - pl.crowding(p, from, b)
+	return cmp.Or(racks, shards, bytes, leaders, a.usage.Replicas-b.usage.Replicas)
+}
+
+// crowding rates the harm to the shard of h if it took from's replica of p. 0 is none.
+func (pl *Planner) crowding(p *partition, from, h *host) int {
+	switch {
+	case !pl.hasReplicaSlot(p, h):
+		return 2
+	case p.hosts[0] == from && !pl.hasLeaderSlot(p, h):
+		return 1
+	}
+	return 0
 }
 
 // canTake reports whether h could hold a new replica of p, and whether it also has the room.

@@ -28,10 +28,9 @@ func (b *balancer) balanceTraffic() bool {
 	if !needed {
 		return false
 	}
-	lower, upper := b.goal(hostWeight)
-	room := func(from, to *host) int64 { return max(0, min(from.weight-lower, upper-to.weight)) }
 	return b.level(hostTraffic, func(from, to *host) bool {
 		gap := from.traffic - to.traffic
+		fewestBytes, mostBytes := b.transferable(hostWeight, from, to)
 		busy := slices.DeleteFunc(slices.Clone(from.replicas), func(p *partition) bool {
 			return p.replicaTraffic() < step || !b.canShift(p, from, to)
 		})
@@ -39,7 +38,7 @@ func (b *balancer) balanceTraffic() bool {
 			return cmp.Compare(q.replicaTraffic(), p.replicaTraffic())
 		})
 		for _, p := range busy {
-			q := nearest(to.replicas, p.weight-room(from, to)-1, p.weight, p.weight+room(to, from)+1,
+			q := nearest(to.replicas, p.weight-mostBytes-1, p.weight, p.weight-fewestBytes+1,
 				func(q *partition) bool {
 					b.steps++
 					return narrows(p.replicaTraffic()-q.replicaTraffic(), gap, step) && b.canShift(q, to, from)
@@ -109,11 +108,11 @@ func (b *balancer) handOver(from, to *host, gap, step int64) int64 {
 	return 0
 }
 
-// ledBy returns the partitions with this preferred leader and follower, the quietest first.
+// ledBy returns the partitions with this preferred leader that this follower may lead, the quietest first.
 func (b *balancer) ledBy(leader, follower *host) (list []*partition) {
 	b.steps += len(leader.replicas)
 	for _, p := range leader.replicas {
-		if p.hosts[0] == leader && slices.Contains(p.hosts, follower) && !p.Fixed {
+		if p.hosts[0] == leader && slices.Contains(p.hosts, follower) && !p.Fixed && b.hasLeaderSlot(p, follower) {
 			list = append(list, p)
 		}
 	}

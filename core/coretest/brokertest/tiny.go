@@ -32,20 +32,19 @@ func Tiny(source *rand.Source) broker.Config {
 	}
 	shard := randomStore(source.Split("shard"))
 	c := broker.Config{
-		Rand:                 source.Split("dice"),
-		Metadata:             randomStore(source.Split("home")),
-		Shards:               []store.Config{shard},
-		Lag:                  2 * event.Second,
-		StartWait:            10 * event.Second,
-		CreateWait:           event.Second,
-		IDWait:               5 * event.Second,
-		MaxParked:            1 + source.Split("parked").IntN(64),
-		MaxPartitions:        100,
-		MaxTopics:            20,
-		MaxSessions:          1 + source.Split("sessions").IntN(8),
-		SessionIdle:          120 * event.Second,
-		MaxSessionPartitions: 50,
-		SnapshotBytes:        1 << 10 << source.Split("snapshot").IntN(8),
+		Rand:          source.Split("dice"),
+		Metadata:      randomStore(source.Split("home")),
+		Shards:        []store.Config{shard},
+		Lag:           2 * event.Second,
+		StartWait:     10 * event.Second,
+		CreateWait:    event.Second,
+		IDWait:        5 * event.Second,
+		MaxParked:     1 + source.Split("parked").IntN(64),
+		MaxPartitions: 100,
+		MaxTopics:     20,
+		SessionBytes:  int64(8+8*source.Split("sessions").IntN(8)) << 10,
+		SessionIdle:   120 * event.Second,
+		SnapshotBytes: 1 << 10 << source.Split("snapshot").IntN(8),
 	}
 	if s := source.Split("lent"); s.IntN(8) == 0 {
 		c.MaxResponseBytes = 1 << 10 << s.IntN(8)

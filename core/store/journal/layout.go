@@ -58,6 +58,21 @@ type Extent struct {
 // Len returns the number of chunks.
 func (x Extent) Len() int { return len(x.chunks) }
 
+// Frames returns the sequence numbers [first, end) of the frames in x, which must not be empty.
+func (x Extent) Frames() (first, end uint64) {
+	return x.chunks[0].last + 1 - uint64(len(x.chunks[0].bodies)), x.chunks[len(x.chunks)-1].last + 1
+}
+
+// Leftovers returns the bytes after the last frame of each chunk in x that may still hold frames of an earlier use.
+func (j *Journal) Leftovers(x Extent) (list []Hole) {
+	for _, c := range x.chunks {
+		if end := j.eraser.contentOf(c.number).end; c.end < end {
+			list = append(list, Hole{c.number, Span{c.end, end}})
+		}
+	}
+	return list
+}
+
 // Locate returns the chunk of frame seq and the byte offset of the frame's body. ok is false if x lacks the frame.
 func (x Extent) Locate(seq uint64) (chunk, offset int64, ok bool) {
 	i := sort.Search(len(x.chunks), func(i int) bool { return x.chunks[i].last >= seq })

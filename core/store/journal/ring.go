@@ -26,7 +26,8 @@ type freeChunk struct {
 // liveChunk is a chunk that holds needed frames.
 type liveChunk struct {
 	number   int64
-	used     int64   // bytes
+	used     int64   // bytes that no further frame may take
+	end      int64   // of the last frame
 	last     uint64  // highest sequence number in it
 	bodies   []int32 // byte offset of each frame's body
 	retained bool    // leaves the ring when it is released
@@ -71,7 +72,7 @@ func (r *ring) place(seq uint64, size int64) (number, offset int64, lap, ok bool
 			seq, size, c.last, c.used, c.number)
 	}
 	offset = c.used
-	c.used, c.last = c.used+size, seq
+	c.used, c.end, c.last = offset+size, offset+size, seq
 	return c.number, offset, lap, true
 }
 

@@ -1,4 +1,4 @@
-// Package rebalance evens out the bytes, traffic and leaders of a cluster's brokers.
+// Package rebalance evens out the bytes, traffic and leaders of a cluster's brokers and of their shards.
 //
 //	Read --> Cluster --> NewPlan --> Plan --> Executor.Run --> throttled reassignments, a few at a time
 //

@@ -34,6 +34,7 @@ type Partition struct {
 	admin.Assignment
 	Bytes   int64 // of one replica
 	Traffic event.Traffic
+	Shard   int // its default shard on the brokers that have the most shards
 }
 
 // Plan lists reassignments and their effect. Its JSON form is also valid input for kafka-reassign-partitions.
@@ -129,12 +130,16 @@ func (c *Cluster) input() *planner.Cluster {
 	for _, b := range c.Brokers {
 		in.Brokers = append(in.Brokers, planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Cordoned})
 	}
+	topics := map[string]int{}
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
+		if _, known := topics[p.Topic]; !known {
+			topics[p.Topic] = len(topics)
+		}
 		hash := sha256.Sum256([]byte(p.String()))
 		in.Partitions = append(in.Partitions, planner.Partition{
 			Replicas: admin.NodeIDs[event.NodeID](p.Replicas), Bytes: p.Bytes, Traffic: p.Traffic,
-			Rank: binary.BigEndian.Uint64(hash[:]),
+			Rank: binary.BigEndian.Uint64(hash[:]), Topic: topics[p.Topic], Shard: p.Shard,
 		})
 	}
 	return in

@@ -2,59 +2,28 @@ package retained
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Sets holds the sets of one store.
-type Sets struct {
-	List    []*Set // oldest first
-	NextID  int64  // above the ID of every set and index file
-	Changed bool   // something happened that may allow a set to be freed or require it to be moved
-}
-
-// Add appends a set.
-func (all *Sets) Add(s *Set) {
-	s.owner = all
-	all.List, all.NextID, all.Changed = append(all.List, s), max(all.NextID, s.ID+1), true
-}
-
-// Set is the chunks that one checkpoint retained, and the index file with the tables of their ranges.
-type Set struct {
-	ID        int64      // number of the index file; negative if there is none
-	Chunks    []int64    // numbers of the chunk files
-	IndexSize int64      // bytes in each of the index file's two copies, in whole blocks
-	Created   event.Time // earlier than the start of the process if an earlier one created the set
-	Live      int64      // bytes in its ranges
-
-	Index   []byte     // one copy of the index until the file is written, and then nil
-	Readers int        // reads in flight
-	Unsaved bool       // it has lost bytes that the newest checkpoint image still refers to
-	SavedBy uint64     // generation of the checkpoint that records the set in its present state
-	Suspect bool       // a file may be damaged, so the chunks must not be recycled
-	RetryAt event.Time // when to try again after a move has failed
-
-	owner *Sets
-}
-
-// IsFree reports whether neither a read nor a recovery needs the set, given the newest durable checkpoint.
-func (s *Set) IsFree(generation uint64) bool {
-	saved := !s.Unsaved && generation >= s.SavedBy
-	if mutant.Enabled(mutant.ChunkFreedBeforeCheckpoint) {
-		saved = generation >= s.SavedBy
-	}
-	return s.Live == 0 && s.Readers == 0 && s.Index == nil && saved
-}
-
-// Range is the bytes [From, To) of a segment, which are stored in Set.
+// Range is the bytes [From, To) of a segment, which are stored in Set. If that is merged, some of them may be in the
+// segment file, and only the table tells which.
 type Range struct {
 	From, To int64
+	Bytes    int64 // stored in Set; an estimate once the range of a merged set has been shortened
 	Set      *Set
 	Table    Table
+}
+
+// clip returns the part [from, to) of r.
+func (r Range) clip(from, to int64) Range {
+	high, low := bits.Mul64(uint64(r.Bytes), uint64(to-from))
+	bytes, _ := bits.Div64(high, low, uint64(r.To-r.From))
+	return Range{From: from, To: to, Bytes: max(1, int64(bytes)), Set: r.Set, Table: r.Table}
 }
 
 // Ranges holds the ranges of one segment (RC-1).
@@ -65,12 +34,13 @@ func (rs *Ranges) Add(r Range) {
 	if !rs.accepts(r) {
 		invariant.Violated("RC-1: range [%d, %d) cannot follow byte %d", r.From, r.To, rs.End())
 	}
-	r.Set.Live += r.To - r.From
+	r.Set.Live += r.Bytes
 	*rs = append(*rs, r)
 }
 
 func (rs Ranges) accepts(r Range) bool {
-	return rs.End() <= r.From && r.From < r.To && r.From%event.BlockSize == 0 && r.To%event.BlockSize == 0
+	return rs.End() <= r.From && r.From < r.To && r.From%event.BlockSize == 0 && r.To%event.BlockSize == 0 &&
+		0 < r.Bytes && r.Bytes <= r.To-r.From
 }
 
 // End returns the end of the last range, or 0.
@@ -102,14 +72,17 @@ func (rs *Ranges) Remove(from, to int64) {
 	first, end := rs.search(from, to)
 	var kept Ranges
 	for _, r := range (*rs)[first:end] {
-		r.Set.Live -= min(r.To, to) - max(r.From, from)
+		r.Set.Live -= r.Bytes
 		r.Set.Unsaved, r.Set.owner.Changed = true, true
 		if r.From < from {
-			kept = append(kept, Range{From: r.From, To: from, Set: r.Set, Table: r.Table})
+			kept = append(kept, r.clip(r.From, from))
 		}
 		if to < r.To {
-			kept = append(kept, Range{From: to, To: r.To, Set: r.Set, Table: r.Table})
+			kept = append(kept, r.clip(to, r.To))
 		}
+	}
+	for _, r := range kept {
+		r.Set.Live += r.Bytes
 	}
 	*rs = slices.Replace(*rs, first, end, kept...)
 }
@@ -121,7 +94,7 @@ func (rs *Ranges) Truncate(size int64) { rs.Remove(size, math.MaxInt64) }
 // without a checkpoint, for which a full disk may have no space.
 func (rs *Ranges) Drop() {
 	for _, r := range *rs {
-		r.Set.Live -= r.To - r.From
+		r.Set.Live -= r.Bytes
 		r.Set.owner.Changed = true
 	}
 	*rs = nil

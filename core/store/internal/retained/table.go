@@ -3,11 +3,11 @@ package retained
 import (
 	"encoding/binary"
 
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// Table locates the list of a range's pieces in each copy of the set's index.
+// Table locates a list in each copy of a set's index: the pieces of a range or, in a merged set, the ranges or the sets
+// that were replaced.
 type Table struct {
 	At, Size uint32 // bytes
 	CRC      uint32
@@ -38,13 +38,13 @@ func AppendTable(index []byte, pieces []Piece) ([]byte, Table) {
 			index = format.AppendUint32(index, field)
 		}
 	}
-	return index, Table{At: uint32(at), Size: uint32(len(index) - at), CRC: record.Checksum(index[at:])}
+	return index, tableOf(index, at)
 }
 
 // Pieces returns the pieces that have bytes in [from, to) of the segment, given the table's bytes. ok is false if
 // those are corrupt, or the pieces do not cover [from, to).
 func (t Table) Pieces(data []byte, from, to int64) (pieces []Piece, ok bool) {
-	if len(data) != int(t.Size) || len(data)%pieceSize != tableHeaderSize || record.Checksum(data) != t.CRC {
+	if !t.matches(data) || len(data)%pieceSize != tableHeaderSize {
 		return nil, false
 	}
 	le := binary.LittleEndian

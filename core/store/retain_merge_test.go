@@ -1,0 +1,137 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// newMergingWorld returns a running world whose store has merged sets at several levels.
+func newMergingWorld(t testing.TB) *world {
+	w := retainingWorld(t, 1)
+	w.cfg.MaxFrame, w.cfg.SegmentBytes, w.cfg.Retain.Percent, w.cfg.Retain.FanIn = 64<<10, 256<<10, 50, 2
+	w.cfg.Retain.MaxRanges, w.cfg.Retain.MaxAge = 24, 100*event.Second
+	w.recoverWithCrashes()
+	w.appendToAll(250)
+	return w
+}
+
+// Neither age nor the limit on ranges makes a store copy records that are still in their logs.
+func TestRetain_WritesOnceForTheWholeRetention(t *testing.T) {
+	w := newMergingWorld(t)
+	sets, highest := len(w.store.retain.sets.List), 0
+	for _, set := range w.store.retain.sets.List {
+		highest = max(highest, set.Level)
+	}
+	if files := w.countFiles(event.FileChunkIndex); files/2*sharedPartitions < w.cfg.Retain.MaxRanges || files < 3*sets ||
+		highest < 2 {
+		t.Errorf("%d index files belong to %d sets up to level %d", files, sets, highest)
+	}
+	live := w.store.Stats().Retained.Live
+	w.stop()
+	w.reopen()
+	w.runFor(3 * w.cfg.Retain.MaxAge)
+	if s := w.store.Stats().Retained; s.Moved > 0 || s.Live < live {
+		t.Errorf("%d bytes were retained, and later the chunks have %+v", live, s)
+	}
+	w.verify()
+}
+
+// A removal moves only the sets from the time when its records were written.
+func TestConsolidate_SparesSetsWithoutRemovedRecords(t *testing.T) {
+	w := newMergingWorld(t)
+	live := w.store.Stats().Retained.Live
+	p := w.store.Get(testTP(0))
+	w.do(op{kind: "trim", tp: p.TP(), to: p.Log().Segments()[1].Base})
+	w.turn()
+	w.runFor(2 * w.cfg.Retain.MaxAge)
+	if moved := int64(w.store.Stats().Retained.Moved); moved == 0 || moved > live/4 {
+		t.Errorf("%d of %d bytes were moved", moved, live)
+	}
+	w.crash(true)
+	w.recoverWithCrashes()
+	w.verify()
+}
+
+// eraseRetained trims, truncates and deletes partitions, and returns an error if any file
+// still holds a removed record at the deadline.
+func eraseRetained(t testing.TB, crashes bool) error {
+	w := newMergingWorld(t)
+	w.cfg.EraseAfter = 5 * event.Second
+	var removed []record.Batch
+	remove := func(o op, from, to int64) {
+		for _, b := range w.model()[o.tp].batches {
+			if from <= b.BaseOffset() && b.NextOffset() <= to {
+				removed = append(removed, b)
+			}
+		}
+		w.do(o)
+		for w.turn(); !w.store.Get(o.tp).Settled(); {
+			w.step()
+		}
+	}
+	w.stop()
+	w.reopen()
+	start := w.store.Get(testTP(0)).Log().Segments()[2].Base
+	remove(op{kind: "trim", tp: testTP(0), to: start}, 0, start)
+	if crashes {
+		w.crash(false)
+		w.reopen()
+	}
+	// Once the first sets are free, the journal reuses their chunks, which then have frames of two uses.
+	w.cfg.Retain.MaxAge, w.store.cfg.Retain.MaxAge = event.Second, event.Second
+	w.appendToAll(150)
+	batches := w.model()[testTP(1)].batches
+	last, to := batches[len(batches)-1], batches[len(batches)-2].BaseOffset()
+	remove(op{kind: "truncate", tp: testTP(1), to: to, epoch: last.LeaderEpoch()}, to, last.NextOffset())
+	// These partitions are deleted while their only batch is in the ring.
+	for i := range 40 {
+		w.appendToAll(1 + w.rng.Intn(12))
+		tp, b := testTP(sharedPartitions+i), w.batch(&modelLog{}, 32+w.rng.Intn(20_000))
+		for w.do(op{kind: "create", tp: tp}); w.store.AppendCapacity() < 21_000; {
+			w.step()
+		}
+		w.do(op{kind: "append", tp: tp, batch: b})
+		w.do(op{kind: "delete", tp: tp})
+		removed = append(removed, b)
+		w.turn()
+	}
+	w.runFor(20 * event.Second)
+	for file, content := range w.disk.volatile {
+		for _, b := range removed {
+			if bytes.Contains(content, b[len(b)-32:]) {
+				return fmt.Errorf("%s holds the removed batch at offset %d", file.Path(), b.BaseOffset())
+			}
+		}
+	}
+	w.verify()
+	return nil
+}
+
+func TestConsolidate_ErasesRemovedRecords(t *testing.T) {
+	for _, crashes := range []bool{false, true} {
+		if err := eraseRetained(t, crashes); err != nil {
+			t.Errorf("with a crash: %t: %v", crashes, err)
+		}
+	}
+}
+
+// One damaged copy of a merged set's index harms neither reads nor a split.
+func TestConsolidate_SplitsWithOneCopyOfTheIndex(t *testing.T) {
+	w := newMergingWorld(t)
+	w.stop()
+	for _, set := range w.store.retain.sets.List {
+		w.modifyFile(chunkIndexFile(event.Shard0, set.ID), corrupt(0, int(set.IndexSize)))
+	}
+	w.cfg.Retain.MaxAge = 0
+	w.reopen()
+	w.verify()
+	w.runFor(20 * w.cfg.CheckpointAge)
+	if n := w.countFiles(event.FileChunkIndex); n > 0 || w.countFiles(event.FileChunk) > w.cfg.MaxChunks {
+		t.Errorf("%d index files and %d chunks are left", n, w.countFiles(event.FileChunk))
+	}
+	w.verify()
+}
