@@ -290,3 +290,24 @@ func TestSession_ConnectionHasFew(t *testing.T) {
 		t.Errorf("got %d sessions and %d watches, want %d of each", n, len(s.watches), maxConnSessions)
 	}
 }
+
+// A fetch that arrives while another waits covers all partitions, and leaves the session's watch to the first.
+func TestSession_PipelinedFetches(t *testing.T) {
+	s := newSessionFixture(t, 100)
+	expect(t, s.fetch(3, fresh, want(0, 1)), "1 0:0/0 1:0/0")
+	first := event.RequestID{Conn: 3, Seq: 100}
+	s.step(event.Event{Kind: event.KindRequest, RequestID: first, Body: &event.Fetch{
+		MaxWaitMs: 500, MinBytes: 1, MaxBytes: 1000, Session: next(1, 1),
+	}})
+	watch, sent := take[*event.ShardWatch](s.fixture)
+	s.from(sent.To, first, s.watch(watch))
+	s.logs[1].bytes, s.logs[1].hw = 40, 9
+	expect(t, s.fetch(3, next(1, 2), nil), "1 1:9/40")
+	s.from(sent.To, first, s.watch(watch))
+	_, read := take[*event.ShardRead](s.fixture)
+	s.serve(read)
+	if r := s.reply[first].(*event.FetchReply); len(r.Named) != 1 || r.Partitions[0].Bytes() != 40 {
+		t.Errorf("the first fetch got %+v", r)
+	}
+	expect(t, s.fetch(3, next(1, 3), nil), "1 1:9/40")
+}

@@ -123,12 +123,14 @@ func TestMutants_UnverifiedMoveIsFound(t *testing.T) {
 
 func TestMutants_UnerasedChunksAreFound(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	for _, id := range []mutant.ID{
-		mutant.TrimKeepsChunks, mutant.RemovalInRingForgotten, mutant.SplitForgetsRemoval, mutant.LeftoversRetained,
-	} {
+	for _, id := range []mutant.ID{mutant.TrimKeepsChunks, mutant.RemovalInRingForgotten, mutant.SplitForgetsRemoval} {
 		mutant.Enable(id)
 		if eraseRetained(t, false) == nil {
 			t.Errorf("%s went unnoticed", id)
 		}
+	}
+	mutant.Enable(mutant.LeftoversRetained)
+	if retainOldChunks(t) == nil {
+		t.Errorf("%s went unnoticed", mutant.LeftoversRetained)
 	}
 }

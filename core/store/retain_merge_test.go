@@ -60,7 +60,7 @@ func TestConsolidate_SparesSetsWithoutRemovedRecords(t *testing.T) {
 // still holds a removed record at the deadline.
 func eraseRetained(t testing.TB, crashes bool) error {
 	w := newMergingWorld(t)
-	w.cfg.EraseAfter = 5 * event.Second
+	w.cfg.EraseAfter, w.cfg.Retain.MaxRanges = 5*event.Second, 1000
 	var removed []record.Batch
 	remove := func(o op, from, to int64) {
 		for _, b := range w.model()[o.tp].batches {
@@ -134,4 +134,37 @@ func TestConsolidate_SplitsWithOneCopyOfTheIndex(t *testing.T) {
 		t.Errorf("%d index files and %d chunks are left", n, w.countFiles(event.FileChunk))
 	}
 	w.verify()
+}
+
+// retainOldChunks returns an error if a chunk that is retained still has what an earlier use left after its frames.
+func retainOldChunks(t testing.TB) error {
+	w := retainingWorld(t, 1)
+	w.cfg.MaxFrame, w.cfg.SegmentBytes, w.cfg.ChunkSize = 64<<10, 1<<20, 256<<10+event.BlockSize
+	w.recoverWithCrashes()
+	w.store.retain.allowed = false
+	w.appendToAll(40)
+	w.stop()
+	old := []byte("a removed record")
+	for file := range w.disk.volatile {
+		if file.Kind == event.FileChunk {
+			copy(w.disk.volatile[file][w.cfg.ChunkSize-100:], old)
+		}
+	}
+	w.reopen()
+	w.appendToAll(120)
+	w.checkpoint()
+	for _, set := range w.store.retain.sets.List {
+		for _, number := range set.Chunks {
+			if bytes.Contains(w.disk.volatile[chunkFile(event.Shard0, number)], old) {
+				return fmt.Errorf("chunk %d has bytes of its earlier use", number)
+			}
+		}
+	}
+	return nil
+}
+
+func TestRetain_ErasesEarlierUseOfChunks(t *testing.T) {
+	if err := retainOldChunks(t); err != nil {
+		t.Error(err)
+	}
 }

@@ -110,6 +110,7 @@ const (
 	FailoverTime    Name = "failover-time"
 	StepCost        Name = "step-cost"
 	IdleMessages    Name = "idle-messages"
+	ShardBalance    Name = "shard-balance"
 	PeerConnections Name = "peer-connections"
 
 	// Self-healing.
@@ -478,6 +479,9 @@ var table = []Property{
 		Statement: "In a large cluster, a step costs at most 1,024 plus 8 for each replica of its shard. On " +
 			"worker 0, it may also handle each partition of the cluster 4 times, and apply one read of the metadata " +
 			"log."},
+	{Name: ShardBalance,
+		Statement: "With four partitions per shard, no shard of a large cluster leads or stores more than 1.3 times its " +
+			"share, even after the failure of one broker."},
 	{Name: IdleMessages, KillsMutants: true,
 		Statement: "An idle broker of a large cluster sends 2 requests per second for each shard of a leader that it " +
 			"follows, and 8 for the metadata quorum. Its fetches list no partitions."},

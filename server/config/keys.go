@@ -136,9 +136,9 @@ func serverKeys() []Key {
 				"startup and the memory for records not yet written to segments.",
 			set: func(c *Config, v string) error { return parseBytes(&c.JournalBytes, v, 64<<20, 64<<30) }},
 		{Name: JournalAge, Type: "milliseconds", Default: formatMillis(broker.RetainAge),
-			Doc: "How long small batches that arrive under load may stay in journal chunks instead of being copied " +
-				"to their segments, in milliseconds of running time. Deleted records can stay on disk for as long. " +
-				"0 copies every batch, including those that are in chunks now.",
+			Doc: "How long removed records may stay on disk, in milliseconds of running time. Small batches that " +
+				"arrive under load stay in journal chunks, and are copied to their segments only to meet this " +
+				"deadline or to free space. 0 copies every batch, including those that are in chunks now.",
 			set: func(c *Config, v string) error { return parseInt(&c.JournalRetainMs, v, 0, 365*86_400_000) }},
 		{Name: DiskReserve, Type: "bytes", Default: strconv.Itoa(broker.DiskReserve),
 			Doc: "Disk space that each shard reserves in a file, in bytes; the metadata store reserves an eighth as " +

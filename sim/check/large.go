@@ -19,6 +19,7 @@ func attachLarge(r *run) world.Hooks {
 		world.Hooks{OnStepped: newCostChecker(h).onStepped},
 		world.Hooks{OnStepped: (&connectionChecker{header: h}).onStepped},
 		newIdleChecker(h).hooks(),
+		world.Hooks{OnStepped: (&balanceChecker{header: h}).onStepped},
 	)
 }
 

@@ -27,8 +27,9 @@ var Exempt = map[string]string{
 	"metalog/snapshot-invalid": "the sender verifies checksums first; FuzzRecords covers invalid snapshots",
 	"metalog/records-invalid": "a response that does not continue the log is stale and is dropped before its " +
 		"records are examined; see TestLog_AppendsOnlyValidContiguousBatches",
-	"shard/replica-stopped": "must never happen: a follower stops only if its leader lacks committed records",
-	"shard/range-mismatch":  "must never happen: two replicas differ at committed offsets",
+	"router/session-pipelined": "simulated clients send one fetch at a time; see TestSession_PipelinedFetches",
+	"shard/replica-stopped":    "must never happen: a follower stops only if its leader lacks committed records",
+	"shard/range-mismatch":     "must never happen: two replicas differ at committed offsets",
 	"shard/producers-rebuilding": "needs a follower to become leader and receive a batch before it has rebuilt its " +
 		"producer state after a truncation",
 	"shard/unclean-truncation": "needs the last in-sync replica to lose its disk while a follower with records is " +
@@ -78,6 +79,7 @@ var Exempt = map[string]string{
 	"check/large-broker-failed-over":     needsLarge,
 	"check/large-broker-restarted":       needsLarge,
 	"check/large-controller-failed-over": needsLarge,
+	"check/large-failover-balanced":      needsLarge,
 	"check/large-idle-measured":          needsLarge,
 	"check/large-rack-failed-over":       needsLarge,
 

@@ -23,6 +23,7 @@ var Witnesses = map[string][]Witness{
 		{"controller-failover", "check/large-controller-failed-over", 250, false},
 		{"rack-failover", "check/large-rack-failed-over", 200, false},
 		{"rolling-restart", "check/large-broker-restarted", 200, false},
+		{"balanced-failover", "check/large-failover-balanced", 200, false},
 		{"idle-traffic", "check/large-idle-measured", 900, false},
 	},
 	"mixed": {
