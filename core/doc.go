@@ -23,7 +23,8 @@
 //	metadata                   records and the image that they build
 //	  raft  metalog  dirlayout   the quorum, the stored log, the encoding of directories and shards
 //	controller                 cluster decisions
-//	  heal  planner  trash       self-healing, the choice of brokers for replicas, the order of early purges
+//	  placement  planner         the choice of brokers for new replicas, and for those that move
+//	  heal  trash                self-healing, the order of early purges
 //	acl                        authorization of client requests
 //
 // Coordinators and copies:
