@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -199,7 +200,8 @@ func AlterBrokerConfigs(
 	req := &kmsg.IncrementalAlterConfigsRequest{
 		Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}, ValidateOnly: true,
 	}
-	if err := alterOnAnyBroker(ctx, cl, req); err != nil {
+	anyBroker := To[int32](cl, Bootstrap) // The client's routing would insist on the broker that req names.
+	if err := alterConfigsOn(ctx, anyBroker, req); err != nil {
 		return err
 	}
 
@@ -214,20 +216,25 @@ func AlterBrokerConfigs(
 		other := func(c BrokerConfig) bool { return c.Key != changes[i].Key }
 		changes[i].Before = slices.DeleteFunc(append([]BrokerConfig{}, before...), other)
 	}
+	namesFile := func(c ConfigChange) bool { return metadata.IsTLSFileConfig(c.Key) }
+	if len(before) > 0 && slices.ContainsFunc(changes, namesFile) { // Only that broker can check its files.
+		if err := alterConfigsOn(ctx, To(cl, node), req); err != nil {
+			return err
+		}
+	}
 	if validateOnly {
 		return nil
 	}
 	req.ValidateOnly = false
-	return alterOnAnyBroker(ctx, cl, req)
+	return alterConfigsOn(ctx, anyBroker, req)
 }
 
 // configReadTimeout limits the wait for the values that a change replaces.
 const configReadTimeout = 3 * time.Second
 
-// alterOnAnyBroker bypasses the client's routing, which would insist on the broker that req names. Setting and
-// removing values is idempotent, so it retries after a lost connection.
-func alterOnAnyBroker(ctx context.Context, cl Client, req *kmsg.IncrementalAlterConfigsRequest) error {
-	resp, err := To[int32](cl, Bootstrap).RetriableRequest(ctx, req)
+// alterConfigsOn retries after a lost connection, because setting and removing values is idempotent.
+func alterConfigsOn(ctx context.Context, broker BrokerClient, req *kmsg.IncrementalAlterConfigsRequest) error {
+	resp, err := broker.RetriableRequest(ctx, req)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,14 +27,11 @@ func alterConfigs() handler {
 	}
 }
 
-func decodeAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
+func decodeAlterConfigs(a *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.AlterConfigsRequest)
 	n := p.indexResources(len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
 		return req.Resources[i].ResourceType, req.Resources[i].ResourceName
 	})
-	if n == 0 {
-		return nil, alterConfigsResponse(p, nil)
-	}
 	body := &event.AlterConfigs{
 		Replace: true, ValidateOnly: req.ValidateOnly, Resources: make([]event.ConfigAlteration, 0, n),
 	}
@@ -51,6 +49,10 @@ func decodeAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			})
 		}
 		body.Resources = append(body.Resources, to)
+	}
+	p.screenResources(a.ConfigScreen, body)
+	if len(body.Resources) == 0 {
+		return nil, alterConfigsResponse(p, nil)
 	}
 	return body, nil
 }
@@ -83,8 +85,40 @@ func (p *Pending) indexResources(n int, resource func(i int) (kmsg.ConfigResourc
 	return p.indexItems(n, func(i int) bool { return marked(shared, i) })
 }
 
+// ConfigScreen checks a change of configs against what only the receiving process knows, such as its files.
+type ConfigScreen interface {
+	// ScreenConfigs returns why the change is invalid, or "". It may refuse only the process's own broker resource.
+	// replace is as in event.AlterConfigs.
+	ScreenConfigs(r *event.ConfigAlteration, replace bool) (reason string)
+}
+
+// refusedResource is the resource that a ConfigScreen has refused.
+type refusedResource struct {
+	item   int // in the wire request
+	reason string
+}
+
+// screenResources removes the resource that screen refuses from body. screen may be nil.
+func (p *Pending) screenResources(screen ConfigScreen, body *event.AlterConfigs) {
+	if screen == nil {
+		return
+	}
+	for i := range body.Resources {
+		if reason := screen.ScreenConfigs(&body.Resources[i], body.Replace); reason != "" {
+			before := p.coreIndexes
+			p.refused = &refusedResource{slices.Index(before, int32(i)), reason}
+			p.indexItems(len(before), func(item int) bool { return before[item] < 0 || item == p.refused.item })
+			body.Resources = slices.Delete(body.Resources, i, i+1)
+			return
+		}
+	}
+}
+
 // resourceResult returns the outcome for resource i of the wire request.
 func (p *Pending) resourceResult(i int, results []event.ConfigAlterationReply) (code int16, reason *string) {
+	if p.refused != nil && p.refused.item == i {
+		return int16(event.CodeInvalidRequest), text(p.refused.reason)
+	}
 	index := p.coreIndex(i)
 	if index < 0 {
 		return int16(event.CodeInvalidRequest), text("each resource must appear at most once")

@@ -22,14 +22,11 @@ func incrementalAlterConfigs() handler {
 	}
 }
 
-func decodeIncrementalAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {
+func decodeIncrementalAlterConfigs(a *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.IncrementalAlterConfigsRequest)
 	n := p.indexResources(len(req.Resources), func(i int) (kmsg.ConfigResourceType, string) {
 		return req.Resources[i].ResourceType, req.Resources[i].ResourceName
 	})
-	if n == 0 {
-		return nil, incrementalAlterConfigsResponse(p, nil)
-	}
 	body := &event.AlterConfigs{ValidateOnly: req.ValidateOnly, Resources: make([]event.ConfigAlteration, 0, n)}
 	for i := range req.Resources {
 		if p.coreIndex(i) < 0 {
@@ -45,6 +42,10 @@ func decodeIncrementalAlterConfigs(_ *API, p *Pending) (event.Body, kmsg.Respons
 			})
 		}
 		body.Resources = append(body.Resources, to)
+	}
+	p.screenResources(a.ConfigScreen, body)
+	if len(body.Resources) == 0 {
+		return nil, incrementalAlterConfigsResponse(p, nil)
 	}
 	return body, nil
 }

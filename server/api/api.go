@@ -38,8 +38,9 @@ type Host interface {
 
 // API decodes requests and encodes responses for one listener. It is not safe for concurrent use.
 type API struct {
-	// Screen may be nil, and may change between calls of Decode.
-	Screen BatchScreen
+	// Screen and ConfigScreen may be nil, and may change between calls of Decode.
+	Screen       BatchScreen
+	ConfigScreen ConfigScreen
 
 	host         Host
 	conditions   *condition.Table
@@ -221,6 +222,7 @@ type Pending struct {
 	// here. Only APIs that filter their items set it.
 	coreIndexes []int32
 	reasons     acl.ReasonBudget // see itemText
+	refused     *refusedResource // AlterConfigs and IncrementalAlterConfigs only; may be nil
 }
 
 // Key returns the request's API key.

@@ -31,6 +31,8 @@ const (
 	readTimeout = 5 * time.Second
 	// maxFileBytes limits the size of each file.
 	maxFileBytes = 16 << 20
+	// maxChecks limits the calls of Check whose reads have not returned.
+	maxChecks = 8
 )
 
 // Store holds the certificate and the trusted authorities of one listener. A handshake first checks the files for
@@ -45,6 +47,7 @@ type Store struct {
 
 	reloads blocking.Call[error]
 	loaded  [][]byte // file contents behind current; only load uses them
+	checks  atomic.Int32
 }
 
 // Open loads a listener's files. Unless node is event.NoNode, the certificate must be that broker's.
@@ -84,31 +87,83 @@ func readFile(path string) ([]byte, error) {
 	return data, err
 }
 
-func (s *Store) load() error {
-	c := s.files.Load()
-	keyFile := cmp.Or(c.PrivateKey, c.Keystore)
+// read returns the contents of the certificate's, the key's and the truststore's file.
+func (c *Files) read() ([][]byte, error) {
 	files := make([][]byte, 3)
-	for i, path := range []string{c.Keystore, keyFile, c.Truststore} {
+	for i, path := range c.paths() {
 		var err error
 		files[i], err = readFile(path)
 		if err != nil && path != "" {
-			return err
+			return nil, err
 		}
+	}
+	return files, nil
+}
+
+func (c *Files) paths() []string { return []string{c.Keystore, c.keyFile(), c.Truststore} }
+
+func (c *Files) keyFile() string { return cmp.Or(c.PrivateKey, c.Keystore) }
+
+// parse returns the certificate and the authorities in the contents of c.
+func (s *Store) parse(c *Files, files [][]byte) (pair tls.Certificate, trusted *x509.CertPool, err error) {
+	pair, err = tls.X509KeyPair(files[0], files[1])
+	if err != nil {
+		return pair, nil, fmt.Errorf("certificate %s with key %s: %w. Both must be PEM, and the key unencrypted: %s",
+			c.Keystore, c.keyFile(), err, ConversionAdvice)
+	}
+	trusted = x509.NewCertPool()
+	if c.Truststore != "" && !trusted.AppendCertsFromPEM(files[2]) {
+		return pair, nil, fmt.Errorf("%s (%s) contains no PEM certificate: %s", c.Truststore, config.Truststore,
+			ConversionAdvice)
+	}
+	if err := s.validate(pair.Leaf); err != nil {
+		return pair, nil, fmt.Errorf("%s: %w", c.Keystore, err)
+	}
+	return pair, trusted, nil
+}
+
+// Check returns why s could not use files, and changes nothing. It waits for the file system for a limited time.
+func (s *Store) Check(files Files) error {
+	if s.checks.Add(1) > maxChecks {
+		s.checks.Add(-1)
+		return fmt.Errorf("%d earlier checks are waiting for the file system: try again later", maxChecks)
+	}
+	var call blocking.Call[error] // of its own, so that a path that hangs does not prevent the check of another
+	err, finished := call.Do(context.Background(), readTimeout, func() error {
+		defer s.checks.Add(-1)
+		return s.check(&files)
+	})
+	if !finished {
+		return files.files.Load().noResponse()
+	}
+	return err
+}
+
+func (s *Store) check(c *Files) error {
+	for _, path := range c.paths() {
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // reading a pipe may never end
+			return fmt.Errorf("%s is not a regular file: name a PEM file", path)
+		}
+	}
+	files, err := c.read()
+	if err == nil {
+		_, _, err = s.parse(c, files)
+	}
+	return err
+}
+
+func (s *Store) load() error {
+	c := s.files.Load()
+	files, err := c.read()
+	if err != nil {
+		return err
 	}
 	if slices.EqualFunc(files, s.loaded, bytes.Equal) && s.loaded != nil {
 		return nil
 	}
-	pair, err := tls.X509KeyPair(files[0], files[1])
+	pair, trusted, err := s.parse(c, files)
 	if err != nil {
-		return fmt.Errorf("certificate %s with key %s: %w. Both must be PEM, and the key unencrypted: %s",
-			c.Keystore, keyFile, err, ConversionAdvice)
-	}
-	trusted := x509.NewCertPool()
-	if c.Truststore != "" && !trusted.AppendCertsFromPEM(files[2]) {
-		return fmt.Errorf("%s (%s) contains no PEM certificate: %s", c.Truststore, config.Truststore, ConversionAdvice)
-	}
-	if err := s.validate(pair.Leaf); err != nil {
-		return fmt.Errorf("%s: %w", c.Keystore, err)
+		return err
 	}
 	s.loaded = files
 	s.current.Store(&tls.Config{
@@ -159,13 +214,13 @@ func (s *Store) reload() error {
 func (s *Store) Reload() error {
 	err, finished := s.reloads.Do(context.Background(), readTimeout, s.reload)
 	if !finished {
-		return s.noResponse()
+		return s.files.Load().noResponse()
 	}
 	return err
 }
 
-func (s *Store) noResponse() error {
-	return fmt.Errorf("%s, its key or its truststore: no response from the file system", s.files.Load().Keystore)
+func (c *Files) noResponse() error {
+	return fmt.Errorf("%s, its key or its truststore: no response from the file system", c.Keystore)
 }
 
 // Problem returns why the latest read of the files has failed or hangs, or "". After a failure it starts another read,
@@ -173,7 +228,7 @@ func (s *Store) noResponse() error {
 func (s *Store) Problem() string {
 	switch state := s.reloads.State(); {
 	case state.Running && state.Age >= readTimeout:
-		return s.noResponse().Error()
+		return s.files.Load().noResponse().Error()
 	case state.Last != nil:
 		_, _ = s.reloads.Do(context.Background(), 0, s.reload) // the next call sees the result
 		return state.Last.Error()

@@ -18,6 +18,9 @@ type clients struct {
 	open    int          // open client connections
 	limit   atomic.Int64 // of open; read without mu too
 	brokers int          // open inter-broker connections
+	// staticLimit is the limit without a dynamic value. reserved counts the connections that claimReserve has admitted.
+	staticLimit int64
+	reserved    atomic.Int64
 	// silent holds the connections on client listeners that have sent no request, oldest first.
 	silent list.List
 	// stopped rejects all new connections.
@@ -45,7 +48,7 @@ type queuedReply struct {
 }
 
 func newClients(limit, workers int, returnBuffers func([]*event.Buffer)) *clients {
-	cs := &clients{}
+	cs := &clients{staticLimit: int64(limit)}
 	cs.limit.Store(int64(limit))
 	for range workers {
 		cs.groups = append(cs.groups, newConnGroup(returnBuffers))
@@ -69,7 +72,7 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 	case cs.stopped:
 		return metrics.Stopping, false
 	case c.broker && cs.brokers >= maxBrokerConns,
-		!c.broker && int64(cs.open) >= cs.limit.Load() && !cs.evictSilent():
+		!c.broker && !cs.makeRoom(c):
 		return metrics.TooMany, false
 	}
 	cs.next++
@@ -93,9 +96,32 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 	return 0, true
 }
 
+// makeRoom reports whether the client connection c may be added. The caller holds mu.
+func (cs *clients) makeRoom(c *connection) bool {
+	open := int64(cs.open)
+	return open < cs.limit.Load() || open < cs.staticLimit && cs.claimReserve(c) || cs.evictSilent()
+}
+
+// claimReserve reports whether c may exceed a dynamic max.connections that is below the static one. A few connections
+// from the broker's own address may, because otherwise the other clients would keep an operator from raising it again.
+// The caller need not hold mu.
+func (cs *clients) claimReserve(c *connection) bool {
+	if !c.isOwn || cs.limit.Load() >= cs.staticLimit {
+		return false
+	}
+	c.isReserved = cs.reserved.Add(1) <= minDynamicConnections
+	if !c.isReserved {
+		cs.reserved.Add(-1)
+	}
+	return c.isReserved
+}
+
 func (cs *clients) remove(c *connection) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
+	if c.isReserved {
+		cs.reserved.Add(-1)
+	}
 	if c.broker {
 		cs.brokers--
 	} else {

@@ -30,6 +30,9 @@ type connection struct {
 	apis     *sync.Pool // of *api.API, for this connection's listener
 	counters *metrics.Stripe
 
+	isOwn      bool // see remoteHost
+	isReserved bool // see clients.claimReserve
+
 	listener  *listener       // nil unless accepted on a client listener
 	identity  *event.Identity // set before the first request; nil for inter-broker requests
 	addressee *event.BrokerID // from a broker's Hello, or nil

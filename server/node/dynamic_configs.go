@@ -1,10 +1,15 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -111,22 +116,65 @@ func (w *configWatcher) resolveOverrides(text string) {
 // use, and watchDependencies reports it.
 func (w *configWatcher) applyTLSFiles(now *metadata.Settings) {
 	for _, l := range w.server.listeners {
-		if l.tls == nil {
+		if l.tls != nil {
+			l.tls.SetFiles(l.tlsFiles(func(name string) string { return now.TLSFile(l.name, name) }))
+		}
+	}
+}
+
+// tlsFiles returns the listener's files. dynamic returns the dynamic value of a config without its prefix, or "".
+func (l *listener) tlsFiles(dynamic func(name string) string) certs.Files {
+	paths := certs.FilesOf(l.security)
+	if path := dynamic(metadata.Keystore); path != "" && path != paths.Keystore {
+		paths.Keystore = path
+		paths.PrivateKey = "" // it belongs to the former certificate
+	}
+	paths.PrivateKey = cmp.Or(dynamic(metadata.PrivateKey), paths.PrivateKey)
+	paths.Truststore = cmp.Or(dynamic(metadata.Truststore), paths.Truststore)
+	return paths
+}
+
+// ScreenConfigs implements api.ConfigScreen. As in Kafka, the broker that a change names refuses TLS files that it
+// cannot use. The core denies a client without the permission, which must not learn what files exist.
+func (c *connection) ScreenConfigs(r *event.ConfigAlteration, replace bool) (reason string) {
+	s, im := c.server, c.worker.image.Load()
+	if r.Type != event.ResourceBroker || r.Name != fmt.Sprint(s.config.NodeID) || im == nil {
+		return ""
+	}
+	if s.policy != nil &&
+		!s.policy.Operations(im, c.identity, event.ACLCluster, event.ACLClusterName).Has(event.ACLAlterConfigs) {
+		return ""
+	}
+	before := map[string]string{}
+	for _, entry := range im.Configs(r.Type, r.Name) {
+		before[entry.Key] = entry.Value
+	}
+	after := map[string]string{}
+	if !replace {
+		maps.Copy(after, before)
+	}
+	for _, op := range r.Ops {
+		after[op.Key] = strings.TrimSpace(op.Value)
+		if op.Op != event.ConfigSet {
+			delete(after, op.Key)
+		}
+	}
+	for _, l := range s.listeners {
+		prefix := metadata.ListenerPrefix + strings.ToLower(l.name) + "."
+		filesIn := func(configs map[string]string) certs.Files {
+			return l.tlsFiles(func(name string) string { return configs[prefix+name] })
+		}
+		// Kafka's runbooks set the same path again after replacing a file.
+		sets := func(op event.ConfigOp) bool { return op.Op == event.ConfigSet && strings.HasPrefix(op.Key, prefix) }
+		if l.tls == nil || filesIn(after) == filesIn(before) && !slices.ContainsFunc(r.Ops, sets) {
 			continue
 		}
-		paths := certs.FilesOf(l.security)
-		if path := now.TLSFile(l.name, metadata.Keystore); path != "" && path != paths.Keystore {
-			paths.Keystore = path
-			paths.PrivateKey = "" // it belongs to the former certificate
+		if err := l.tls.Check(filesIn(after)); err != nil {
+			return fmt.Sprintf("Listener %s of broker %s cannot use its TLS files after this change: %.1000v.", l.name,
+				r.Name, err)
 		}
-		if path := now.TLSFile(l.name, metadata.PrivateKey); path != "" {
-			paths.PrivateKey = path
-		}
-		if path := now.TLSFile(l.name, metadata.Truststore); path != "" {
-			paths.Truststore = path
-		}
-		l.tls.SetFiles(paths)
 	}
+	return ""
 }
 
 // logUncleanElections logs the topics for which unclean elections are enabled in im, but were not in last.

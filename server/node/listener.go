@@ -149,7 +149,9 @@ func (s *Server) start(c *connection) bool {
 func (s *Server) admit(c *connection) (reason metrics.RejectReason, ok bool) {
 	if c.listener != nil {
 		now, _ := s.clock.read()
-		c.source, reason, ok = s.ipLimits.admit(s.remoteHostOf(c.socket), now)
+		from := s.remoteHostOf(c.socket)
+		c.isOwn = from.isOwn
+		c.source, reason, ok = s.ipLimits.admit(from, now)
 		if !ok {
 			return reason, false
 		}

@@ -83,7 +83,7 @@ const connectionPool = "connections"
 // the caller must call leave when the connection ends.
 func (c *connection) joinConnectionPool() (leave func(), err error) {
 	s, principal := c.server, c.Principal()
-	if principal == "" || principal == event.BrokerPrincipal {
+	if principal == "" || principal == event.BrokerPrincipal || c.isReserved {
 		return func() {}, nil
 	}
 	shares := &s.connectionShares
@@ -96,6 +96,9 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 	}
 	shares.pool.Limit = s.clients.limit.Load()
 	if !shares.pool.Admit(s.PrincipalShare(), principal, 1) {
+		if s.clients.claimReserve(c) {
+			return func() {}, nil
+		}
 		s.ReportShortage(connectionPool, shares.pool.Shortage)
 		return nil, &closeError{metrics.ConnectionQuota, fmt.Sprintf(
 			"%s has %d connections, which is its share of %s (%s)",

@@ -206,6 +206,10 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		c.screen.connection, c.screen.arrived, a.Screen = c, time.Time{}, &c.screen
 		defer func() { a.Screen = nil }()
 	}
+	if !c.broker {
+		a.ConfigScreen = c
+		defer func() { a.ConfigScreen = nil }()
+	}
 	c.events, c.localReplies = c.events[:0], c.localReplies[:0]
 	now, _ := c.server.clock.read()
 	for _, r := range taken {

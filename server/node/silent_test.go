@@ -67,12 +67,22 @@ func TestMaxConnections_IsDynamic(t *testing.T) {
 		}
 	}
 	change(kadm.AlterConfig{Name: "max.connections", Value: new("1")}, minDynamicConnections)
-	admitted := 0
-	for admitted <= minDynamicConnections && responds(t, dialRaw(t, s), apiVersions(1)) {
-		admitted++
+	admitted := func(from string) (n int) {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
+		for ; n < 100; n++ {
+			socket := must(dialer.Dial("tcp", s.Addresses()[0]))
+			t.Cleanup(func() { _ = socket.Close() })
+			if !responds(t, socket, apiVersions(1)) {
+				break
+			}
+		}
+		return n
 	}
-	if admitted == 0 || admitted >= minDynamicConnections {
-		t.Errorf("%d connections were admitted beside those of the admin client", admitted)
+	if n := admitted("127.0.0.2"); n == 0 || n >= 16 {
+		t.Errorf("%d connections were admitted beside those of the admin client", n)
+	}
+	if n := admitted("127.0.0.1"); n != 16 {
+		t.Errorf("%d connections from the broker's own address were admitted at the limit, want 16", n)
 	}
 	change(kadm.AlterConfig{Name: "max.connections", Op: kadm.DeleteConfig}, 100)
 	if !responds(t, dialRaw(t, s), apiVersions(1)) {
