@@ -132,6 +132,9 @@ type Header struct {
 	// configured voters.
 	Controllers int `json:"controllers,omitempty"`
 
+	// UserNodes describes each node of a user's cluster, in place of Voters, Racks and Shards. No plan file has it.
+	UserNodes []UserNode `json:"-"`
+
 	Nodes  int `json:"nodes,omitempty"`  // brokers and dedicated controllers; 0 means 1
 	Voters int `json:"voters,omitempty"` // how many of them are configured as voters; 0 means all
 	Racks  int `json:"racks,omitempty"`  // racks, assigned round-robin; 0 for none
@@ -140,6 +143,13 @@ type Header struct {
 	// count changes reshards its data directory at boot.
 	ShardCounts  []int      `json:"shard_counts,omitempty"`
 	MessageDelay event.Time `json:"message_delay_ns,omitempty"` // maximum delay of a message between workers
+}
+
+// UserNode is one node of a user's cluster.
+type UserNode struct {
+	Rack  string
+	Voter bool
+	Disks int // Each has one shard, and the first also has the metadata store.
 }
 
 // NodeCount returns the number of brokers and dedicated controllers.
@@ -154,12 +164,23 @@ func (h *Header) HasLargeSkew() bool {
 }
 
 // VoterCount returns the number of configured voters.
-func (h *Header) VoterCount() int {
+func (h *Header) VoterCount() (voters int) {
+	if h.UserNodes != nil {
+		for _, m := range h.UserNodes {
+			if m.Voter {
+				voters++
+			}
+		}
+		return voters
+	}
 	return min(cmp.Or(h.Controllers, h.Voters, h.NodeCount()), h.NodeCount())
 }
 
 // IsVoter reports whether node is a configured voter. Without dedicated controllers, those have the lowest IDs.
 func (h *Header) IsVoter(node int) bool {
+	if h.UserNodes != nil {
+		return h.UserNodes[node].Voter
+	}
 	if h.Controllers > 0 {
 		return node >= h.BrokerCount()
 	}
@@ -168,6 +189,9 @@ func (h *Header) IsVoter(node int) bool {
 
 // RackOf returns a broker's rack, or "" if there are no racks.
 func (h *Header) RackOf(node int) string {
+	if h.UserNodes != nil {
+		return h.UserNodes[node].Rack
+	}
 	if h.Racks == 0 {
 		return ""
 	}

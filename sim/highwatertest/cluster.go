@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/shape"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -79,9 +80,17 @@ func Start(cfg Config) (*Cluster, error) {
 }
 
 func (c *Cluster) boot() (err error) {
-	c.addrs, err = c.cfg.addrs()
+	file, err := c.cfg.load()
 	if err != nil {
 		return err
+	}
+	c.addrs, err = c.cfg.addrs(file)
+	if err != nil {
+		return err
+	}
+	var nodes *world.Shape
+	if file != nil {
+		nodes = shape.Nodes(file)
 	}
 	configs := c.cfg.entries()
 	settings, err := metadata.NewSettings(configs, broker.LargestBatch())
@@ -93,13 +102,16 @@ func (c *Cluster) boot() (err error) {
 	c.checkers = check.NewExternal(event.Time(retention) * 60 * event.Second)
 	c.network.cluster, c.history.cluster = c, c
 	c.world = world.NewExternal(world.ExternalConfig{
-		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs,
+		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs, Shape: nodes,
 		Hooks: c.checkers.Hooks().Then(world.Hooks{OnAppend: c.onAppend, OnChange: c.onChange}),
 	})
 	if checker, text := c.world.Failure(); checker == property.InvalidPlan {
 		return errors.New(text)
 	}
 	c.faults = injector{cluster: c, world: c.world, seed: c.cfg.Seed, next: event.Never}
+	if file != nil {
+		err = shape.CreateTopics(c.world, file)
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.cfg.Topics)) {
 		err = errors.Join(err, createTopic(c.world, name, c.cfg.Topics[name]))
 	}
@@ -109,7 +121,9 @@ func (c *Cluster) boot() (err error) {
 }
 
 // Addrs returns the HOST:PORT of each broker, by ID. Without Config.Listeners, only Dial can reach them.
-func (c *Cluster) Addrs() []string { return slices.Clone(c.addrs) }
+func (c *Cluster) Addrs() []string {
+	return slices.Clone(c.addrs[:c.world.Plan().Header.BrokerCount()])
+}
 
 // Find returns the IDs of the brokers that target currently refers to, or why there are none. A broker that has failed
 // keeps its partitions until the controller notices.

@@ -11,9 +11,10 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/clusterfile"
 )
 
-// MaxBrokers is the size of the largest cluster.
+// MaxBrokers is the size of the largest cluster without a Config.ClusterFile.
 const MaxBrokers = 7
 
 // Config describes a cluster. The zero value gives three brokers and no topics.
@@ -21,6 +22,10 @@ type Config struct {
 	// Brokers is the number of brokers, with IDs from 0. Zero means 3. With three or more, topics default to three
 	// replicas and min.insync.replicas=2, and otherwise to one replica.
 	Brokers int
+	// ClusterFile, if not "", names a file of `highwater cluster export`, whose racks, voters, disks, configs and topics
+	// the cluster gets. Brokers must then be 0. The brokers are numbered from 0 in the order of their IDs in the file,
+	// and the dedicated controllers follow them. Topics adds to the file, and BrokerConfigs takes precedence over it.
+	ClusterFile string
 	// Seed seeds the cluster's random choices; see the package documentation.
 	Seed uint64
 	// Topics maps the topics to create to their partition counts. Clients can create more.
@@ -36,10 +41,26 @@ type Config struct {
 	OnEvent func(Event)
 }
 
-func (cfg *Config) addrs() (addrs []string, err error) {
+// load returns the content of ClusterFile, or nil if there is none.
+func (cfg *Config) load() (*clusterfile.File, error) {
+	switch {
+	case cfg.ClusterFile == "":
+		return nil, nil
+	case cfg.Brokers != 0:
+		return nil, fmt.Errorf("broker count is %d, but %s lists the brokers: leave it 0", cfg.Brokers, cfg.ClusterFile)
+	}
+	return clusterfile.Load(cfg.ClusterFile, "")
+}
+
+// addrs returns an address for each node. file may be nil.
+func (cfg *Config) addrs(file *clusterfile.File) (addrs []string, err error) {
 	n := cmp.Or(cfg.Brokers, 3)
 	if n < 1 || n > MaxBrokers {
 		return nil, fmt.Errorf("broker count is %d, must be between 1 and %d", n, MaxBrokers)
+	}
+	nodes := n
+	if file != nil {
+		n, nodes = len(file.Brokers()), len(file.Nodes)
 	}
 	if len(cfg.Listeners) != 0 && len(cfg.Listeners) != n {
 		return nil, fmt.Errorf("got %d listeners for %d brokers, expected one for each", len(cfg.Listeners), n)
@@ -47,7 +68,7 @@ func (cfg *Config) addrs() (addrs []string, err error) {
 	for _, l := range cfg.Listeners {
 		addrs = append(addrs, l.Addr().String())
 	}
-	for id := len(addrs); id < n; id++ {
+	for id := len(addrs); id < nodes; id++ {
 		addrs = append(addrs, fmt.Sprintf("broker-%d.invalid:9092", id))
 	}
 	return addrs, nil

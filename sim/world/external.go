@@ -26,6 +26,7 @@ type ExternalConfig struct {
 	WallMs  int64               // roughly the time that SetWall will set, in Unix milliseconds
 	Addrs   []string            // advertised HOST:PORT of each node
 	Configs []event.ConfigEntry // static broker configs
+	Shape   *Shape              // nil for brokers that all vote and have one disk
 	Hooks   Hooks
 	Trace   io.Writer // as in Options
 	Probes  bool      // likewise
@@ -66,6 +67,9 @@ func NewExternal(cfg ExternalConfig) *External {
 		wallMs := plan.Header.WallMs
 		plan.Header = *cfg.Header
 		plan.Header.WallMs = max(0, wallMs)
+	}
+	if cfg.Shape != nil {
+		cfg.Shape.describe(&plan.Header)
 	}
 	x := &External{
 		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes, Lenient: cfg.Lenient}),
@@ -119,6 +123,7 @@ func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
 	c.Configs, c.NewOffsetResolver = x.cfg.Configs, api.NewOffsetResolver
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.NewConverter = n.w.newConverter
+	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
 		s.MaxFrame, s.ChunkSize, s.MaxChunks, s.Reserve = 256<<10, 256<<10, 8, 128<<10
 		s.WriteBehind, s.TailBytes = 16<<10, 4<<20
@@ -128,6 +133,9 @@ func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
 	c.SetDiskReserve(0)
 	c.SetScrub(5*event.Second, scrubRate)
 	c.Metadata.ScrubPeriod = 0 // no fault damages it
+	if x.cfg.Shape != nil {
+		x.cfg.Shape.configure(n, &c)
+	}
 	return c
 }
 
@@ -202,6 +210,9 @@ func (x *External) RunUntil(goal string, done func() bool) bool {
 
 // Converge runs the world until all nodes serve and all replicas have caught up.
 func (x *External) Converge() { x.RunUntil("the cluster to converge", x.checkConverged) }
+
+// Converged reports whether Converge would return at once. It fails the run if replication makes no progress.
+func (x *External) Converged() bool { return x.checkConverged() }
 
 // Settle closes all connections and runs the heal, stop and rejoin phases. Afterwards the nodes serve again.
 func (x *External) Settle() {

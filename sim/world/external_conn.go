@@ -207,6 +207,11 @@ func (x *External) Request(node int, req kmsg.Request) kmsg.Response {
 	e := x.Begin(node, "", req)
 	defer e.Close()
 	x.RunUntil("a response to "+kmsg.NameForKey(req.Key()), e.Done)
+	return e.Response(req)
+}
+
+// Response returns the response to req, with which e has begun, or nil if none has arrived.
+func (e *Exchange) Response(req kmsg.Request) kmsg.Response {
 	resp, header := req.ResponseKind(), 8
 	if resp.IsFlexible() {
 		header++

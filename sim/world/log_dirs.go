@@ -14,6 +14,7 @@ type dirFaults struct {
 	established  bool           // the node has served from these disks, and so may lose one
 	failed       *event.Machine // the store whose writes fail in this incarnation
 	missing      uint64         // in this incarnation
+	removed      uint64         // missing in every incarnation, until External.ReplaceDisks
 	unmounted    *waiver.Waiver // for missing
 	replaced     uint64         // since the node was last ready
 	damaged      uint64         // their journals are lost
@@ -31,7 +32,7 @@ func (n *node) remountDirs() {
 	if n.dirs.unmounted != nil {
 		n.dirs.unmounted.Close(n.w.event)
 	}
-	n.dirs.failed, n.dirs.missing, n.dirs.unmounted = nil, 0, nil
+	n.dirs.failed, n.dirs.missing, n.dirs.unmounted = nil, n.dirs.removed, nil
 	n.dirs.abandoned = 0
 	n.dirs.reopen.onBoot()
 }

@@ -17,7 +17,13 @@ func MetadataHardState(d *disk.Disk) store.HardState {
 }
 
 // shards returns the shard count of the current incarnation.
-func (n *node) shards() int { return n.w.plan.Header.WorkersOf(n.incarnation) + n.added.mounted }
+func (n *node) shards() int {
+	h := &n.w.plan.Header
+	if h.UserNodes != nil {
+		return h.UserNodes[n.id].Disks
+	}
+	return h.WorkersOf(n.incarnation) + n.added.mounted
+}
 
 // Shards returns the number of shards, and thus workers, of a node's current incarnation.
 func (w *World) Shards(node int) int { return w.nodes[node].shards() }

@@ -3,6 +3,7 @@ package faultgen
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -33,7 +34,11 @@ func Check(t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], t
 	t.Helper()
 	s := &search{t: t, cfg: cfg, test: test, outcomes: map[string]*outcome{}}
 	if text := os.Getenv(CaseEnv); text != "" {
-		c, err := parseCase(text, cmp.Or(cfg.Brokers, 3))
+		brokers := cmp.Or(cfg.Brokers, 3)
+		if cfg.ClusterFile != "" {
+			brokers = math.MaxInt // The cluster rejects a broker that the file lacks.
+		}
+		c, err := parseCase(text, brokers)
 		if err != nil {
 			t.Fatalf("faultgen: %s: %v", CaseEnv, err)
 		}

@@ -15,7 +15,7 @@ func newCluster() *cobra.Command {
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
 		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterClients(), newClusterConfig(),
 		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance(),
-		newClusterReconcile(),
+		newClusterReconcile(), newClusterExport(),
 		newClusterMaintenance())
 }
 

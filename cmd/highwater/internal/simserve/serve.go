@@ -20,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/server/clusterfile"
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
 
@@ -47,6 +48,7 @@ type options struct {
 	topics, configs, faults []string
 	interval, duration      time.Duration
 	control, memory         string
+	cluster                 string
 }
 
 // NewCommand returns the `sim serve` command.
@@ -63,12 +65,17 @@ func NewCommand() *cobra.Command {
 			if (len(o.faults) > 0 || o.control != "") && !cmd.Flags().Changed("fault-interval") {
 				o.interval = 0
 			}
+			if err := o.countNodes(cmd); err != nil {
+				return cli.Usagef("sim serve: %w", err)
+			}
 			return o.run(cmd.Context(), cmd.OutOrStdout())
 		},
 	}
 	o.out.AddOutputFlag(cmd)
 	f := cmd.Flags()
 	f.IntVar(&o.nodes, "nodes", 3, "`NUMBER` of brokers, with IDs from 0")
+	f.StringVar(&o.cluster, "cluster", "", "take the nodes, configs and topics from this `FILE` of cluster export; "+
+		"the nodes are renumbered from 0")
 	f.IntVar(&o.port, "port", 9092, "`PORT` of the first broker; the others follow it; 0 picks free ports")
 	f.Uint64Var(&o.seed, "seed", 1, "seed of the cluster and the random faults")
 	f.StringArrayVar(&o.topics, "topic", nil, "create the topic `NAME[:PARTITIONS]` (repeatable)")
@@ -82,10 +89,28 @@ func NewCommand() *cobra.Command {
 	return cmd
 }
 
+// countNodes takes the size of the cluster from --cluster, if that is set.
+func (o *options) countNodes(cmd *cobra.Command) error {
+	if o.cluster == "" {
+		return nil
+	}
+	if cmd.Flags().Changed("nodes") {
+		return errors.New("--cluster lists the brokers: remove --nodes")
+	}
+	f, err := clusterfile.Load(o.cluster, "")
+	if err == nil {
+		o.nodes = len(f.Brokers())
+	}
+	return err
+}
+
 func (o *options) parse() (cfg ht.Config, faults []ht.Fault, err error) {
 	cfg = ht.Config{Brokers: o.nodes, Seed: o.seed, Topics: map[string]int{}, BrokerConfigs: map[string]string{}}
+	if o.cluster != "" {
+		cfg.Brokers, cfg.ClusterFile = 0, o.cluster
+	}
 	switch last := math.MaxUint16 + 1 - o.nodes; {
-	case o.nodes < 1 || o.nodes > ht.MaxBrokers:
+	case o.nodes < 1 || cfg.Brokers > ht.MaxBrokers:
 		return cfg, nil, fmt.Errorf("--nodes must be between 1 and %d, not %d", ht.MaxBrokers, o.nodes)
 	case o.port < 0 || o.port > last:
 		return cfg, nil, fmt.Errorf("--port must be between 0 and %d, not %d", last, o.port)

@@ -23,16 +23,9 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 		suite.AddProperty("profile", r.Profile)
 		suite.AddProperty("seeds", r.SeedList.String())
 		for _, f := range r.Failures {
-			// The details are written as CDATA, which cannot hold the control characters of a corrupt record.
-			details := strings.Map(func(c rune) rune {
-				if c != '\n' && !unicode.IsPrint(c) {
-					return '?'
-				}
-				return c
-			}, f.details())
 			suite.AddTestcase(junit.Testcase{
 				Classname: class, Name: fmt.Sprintf("seed %d", f.Seed),
-				Failure: &junit.Result{Type: string(f.Checker), Message: f.Text, Data: details},
+				Failure: &junit.Result{Type: string(f.Checker), Message: f.Text, Data: printable(f.details())},
 			})
 		}
 		for index := range uint64(min(r.Seeds, maxPassingCases)) {
@@ -64,4 +57,14 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 		return err
 	}
 	return suites.WriteXML(w)
+}
+
+// printable prepares text for CDATA, which cannot hold the control characters of a corrupt record.
+func printable(text string) string {
+	return strings.Map(func(c rune) rune {
+		if c != '\n' && !unicode.IsPrint(c) {
+			return '?'
+		}
+		return c
+	}, text)
 }

@@ -378,7 +378,7 @@ func (o resultFiles) check() error {
 			continue
 		}
 		if slices.ContainsFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
-			return cli.Usagef("two of --results, --junit and --report name %s: use one file each", name)
+			return cli.Usagef("two of --results, --junit, --report and --html name %s: use one file each", name)
 		}
 		if name != o.results && holdsResults(name) {
 			return cli.Usagef("%s holds the results of a sweep: use another file for --junit or --report", name)

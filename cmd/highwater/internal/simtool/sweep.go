@@ -33,6 +33,7 @@ type sweepRun struct {
 	sweep.Config
 	resultFlags
 	via                       *runner
+	cluster                   clusterFlags
 	seeds                     string
 	budget, shrinkFor         time.Duration
 	maxFailures               int
@@ -55,14 +56,16 @@ A sweep whose seeds pass exits with 10 if a scenario of the profile has done too
 --seeds takes seeds and ranges, such as 3,7,100-200, or random:COUNT for a random range. To give all
 shards the same random range, add a key that they share, such as the CI run's ID: random:COUNT@KEY.
 
-` + profileHelp,
+` + clusterHelp + "\n\n" + profileHelp,
 		Example: `  highwater sim sweep --seeds 1-10000 --fail-fast
   highwater sim sweep --seeds random:1000000 --for 10m
-  highwater sim sweep --seeds random:20000@$RUN_ID --shard 2/4 --results 2.json --junit 2.xml`,
+  highwater sim sweep --seeds random:20000@$RUN_ID --shard 2/4 --results 2.json --junit 2.xml
+  highwater sim sweep --cluster cluster.yaml --config server.properties --html report.html`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
 	s.addFlags(cmd)
+	s.cluster.addFlags(cmd)
 	s.via.attach(cmd)
 	f := cmd.Flags()
 	f.StringVar(&s.seeds, "seeds", "1-1000", "seeds and inclusive ranges, or random[:COUNT][@KEY]")
@@ -90,6 +93,12 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	}
 	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
 		return cli.Usagef("--jobs and --max-failures must be positive, and --for and --shrink-for not negative")
+	}
+	if err := s.cluster.check(cmd); err != nil {
+		return err
+	}
+	if cmd.Flags().Changed("cluster") {
+		return s.runCluster(cmd)
 	}
 	if _, err := world.Generate(1, s.Profile); err != nil {
 		return cli.Usagef("--profile: %w", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mirroring"
+	"github.com/highwater-log/highwater/sim/shape/trial"
 	"github.com/highwater-log/highwater/sim/timeline"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -25,7 +26,8 @@ import (
 // checkers, so they agree on the verdict.
 type job struct {
 	Plan      *fault.Plan
-	Origin    *origin // set if Plan is exactly what a seed generates
+	Origin    *origin   // set if Plan is exactly what a seed generates
+	Trial     *trialJob // If it is set, only Mutant applies too.
 	Mutant    string
 	Lenient   bool
 	NoDigest  bool   // the caller needs Result.Digest only if the run fails
@@ -66,6 +68,7 @@ type outcome struct {
 	*world.Result
 	Timeline      *timeline.Timeline
 	TimelineError string
+	Trial         *trial.Result
 
 	stacks string // of a child that died
 }
@@ -92,6 +95,10 @@ func serveJobs(hooks world.Hooks) error {
 }
 
 func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out outcome) {
+	if j.Trial != nil {
+		enableMutant(j.Mutant)
+		return outcome{Trial: trial.Run(j.Trial.File, j.Trial.Seed)}
+	}
 	if j.Origin != nil {
 		var err error
 		j.Plan, err = world.Generate(j.Origin.Seed, j.Origin.Profile)

@@ -1,0 +1,246 @@
+package simtool
+
+import (
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jstemmer/go-junit-report/v2/junit"
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/shape/report"
+	"github.com/highwater-log/highwater/sim/shape/trial"
+)
+
+const clusterHelp = `With --cluster, the sweep instead tests your own cluster, as described by highwater cluster export or by
+hand, through the loss of a broker, disk or rack, a network split, a power cut and a rolling restart.
+It reports which topics lose records or stall, why, and the remedy. The default seeds cover each broker,
+disk and rack. Exit codes: 0 the file's expectations are met, 2 the file is invalid, 10 an expectation
+is missed, 11 or 12 a bug in Highwater, 14 the result is unknown.`
+
+// leastClusterSeeds is the default number of seeds for a cluster with fewer cases.
+const leastClusterSeeds = 50
+
+// clusterFlags are the flags of `sim sweep` that belong to --cluster.
+type clusterFlags struct{ file, properties, html string }
+
+func (c *clusterFlags) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&c.file, "cluster", "", "test the cluster that this `FILE` describes")
+	f.StringVar(&c.properties, "config", "", "with --cluster: apply this server.properties `FILE` to all nodes")
+	f.StringVar(&c.html, "html", "", "with --cluster: write the report as one page to this `FILE`")
+}
+
+// check rejects the flags that belong to the other kind of sweep.
+func (c *clusterFlags) check(cmd *cobra.Command) error {
+	foreign, condition := []string{"config", "html"}, "needs --cluster FILE"
+	if cmd.Flags().Changed("cluster") {
+		foreign, condition = []string{
+			"profile", "shard", "report", "probes", "max-failures", "keep", "shrink-for", "digests", "no-cold", "strict",
+		}, "does not apply to --cluster: remove it"
+	}
+	if i := slices.IndexFunc(foreign, cmd.Flags().Changed); i >= 0 {
+		return cli.Usagef("--%s %s", foreign[i], condition)
+	}
+	return nil
+}
+
+// trialJob asks a child process for one seed of a cluster file.
+type trialJob struct {
+	File *clusterfile.File
+	Seed uint64
+}
+
+// runCluster is run for --cluster.
+func (s *sweepRun) runCluster(cmd *cobra.Command) error {
+	f, err := clusterfile.Load(s.cluster.file, s.cluster.properties)
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if !cmd.Flags().Changed("seeds") {
+		s.Seeds[0].To = uint64(max(leastClusterSeeds, len(trial.Cases(f))))
+	}
+	if err := s.clearClusterOutputs(); err != nil {
+		return err
+	}
+	command := "highwater sim sweep --cluster " + shellQuote(s.cluster.file)
+	if s.cluster.properties != "" {
+		command += " --config " + shellQuote(s.cluster.properties)
+	}
+	r := report.New(f, buildID(), command+s.via.arguments())
+	cli.Linef(cmd.ErrOrStderr(), "sweep: %s: seeds %s", s.cluster.file, s.Seeds)
+	sweepErr := s.runTrials(cmd, f, r)
+	if _, invalid := errors.AsType[*cli.CodedError](sweepErr); invalid {
+		return sweepErr
+	}
+	r.Finish()
+	printErr := s.Print(cmd.OutOrStdout(), r, func(w io.Writer) {
+		_ = r.WriteText(w) // Print buffers the text, and reports the error of its own write.
+	})
+	return errors.Join(printErr, s.writeClusterOutputs(r), clusterVerdict(r), sweepErr, interrupted(cmd))
+}
+
+var shellSafe = regexp.MustCompile(`^[\w./-]+$`)
+
+func shellQuote(word string) string {
+	if shellSafe.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+// clearClusterOutputs empties the output files, unless one of them is an input.
+func (s *sweepRun) clearClusterOutputs() error {
+	files := resultFiles{results: s.files.results, junit: s.files.junit, report: s.cluster.html}
+	for _, name := range []string{s.cluster.file, s.cluster.properties} {
+		input, err := os.Stat(name)
+		if err == nil && files != files.without(func(info os.FileInfo) bool { return os.SameFile(info, input) }) {
+			return cli.Usagef("%s is an input: use another file for --results, --junit and --html", name)
+		}
+	}
+	return files.clear()
+}
+
+func (s *sweepRun) writeClusterOutputs(r *report.Report) (err error) {
+	if s.files.results != "" {
+		err = writeJSON(s.files.results, r)
+	}
+	if s.files.junit != "" {
+		err = errors.Join(err, writeFile(s.files.junit, func(f *os.File) error { return writeClusterJUnit(f, r) }))
+	}
+	if s.cluster.html != "" {
+		err = errors.Join(err, writeFile(s.cluster.html, func(f *os.File) error { return r.WriteHTML(f) }))
+	}
+	return err
+}
+
+// runTrials adds the results of the seeds to r. A cluster that the brokers reject is a usage error.
+func (s *sweepRun) runTrials(cmd *cobra.Command, f *clusterfile.File, r *report.Report) (err error) {
+	var (
+		mu      sync.Mutex
+		workers sync.WaitGroup
+		started uint64
+		failed  bool
+	)
+	began, progress := time.Now(), cli.NewProgress(cmd.ErrOrStderr(), s.Seeds.Len(s.Shard))
+	defer progress.Clear()
+	next := func() (seed uint64, ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		seed, ok = s.Seeds.At(s.Shard, started)
+		started++
+		late := s.budget > 0 && time.Since(began) >= s.budget
+		return seed, ok && !late && err == nil && cmd.Context().Err() == nil && (!failed || !s.failFast)
+	}
+	add := func(result *trial.Result, runErr error) {
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case runErr != nil:
+			err = cmp.Or(err, runErr)
+		case result.Invalid != "":
+			err = cli.Usagef("%s: the brokers reject this cluster: %s", s.cluster.file, result.Invalid)
+		default:
+			failed = r.Add(result) || failed
+			progress.Step()
+		}
+	}
+	for range s.Jobs {
+		workers.Go(func() {
+			for seed, ok := next(); ok; seed, ok = next() {
+				add(s.via.runTrial(f, seed))
+			}
+		})
+	}
+	workers.Wait()
+	return err
+}
+
+// runTrial runs one seed of a cluster file. A child that crashes is a bug, and one that is stopped gives no result.
+func (r *runner) runTrial(f *clusterfile.File, seed uint64) (*trial.Result, error) {
+	defaults := defaultLimits
+	if len(f.Nodes) > 10 {
+		defaults = largeLimits
+	}
+	limits := simproc.Limits{CPU: cmp.Or(r.limits.CPU, defaults.CPU), Memory: cmp.Or(r.limits.Memory, defaults.Memory)}
+	var out outcome
+	err := r.pool.Call(limits, job{Trial: &trialJob{f, seed}, Mutant: enabledMutant()}, &out, nil)
+	death, died := errors.AsType[*simproc.DeathError](err)
+	switch {
+	case !died:
+		return out.Trial, err
+	case death.Cause == simproc.Crashed:
+		return &trial.Result{Seed: seed, Bug: &trial.Bug{Property: property.Crash, Text: stopFor(death).Text}}, nil
+	}
+	return &trial.Result{Seed: seed, Unknown: stopFor(death).Text}, nil
+}
+
+func clusterVerdict(r *report.Report) error {
+	code := map[report.Verdict]int{
+		report.Missed: cli.ExitFinding, report.Unknown: cli.ExitCheckerUnknown, report.Bug: cli.ExitStuck,
+	}[r.Verdict]
+	if slices.ContainsFunc(r.Bugs, func(p report.Problem) bool { return p.Property != property.Liveness }) {
+		code = cli.ExitIncorrect
+	}
+	if code == cli.ExitOK {
+		return nil
+	}
+	return cli.WithCode(code, "sim sweep: the verdict is %q", r.Verdict)
+}
+
+// writeClusterJUnit writes one suite for each kind of failure, with a case for each topic, and one for the seeds.
+func writeClusterJUnit(w io.Writer, r *report.Report) error {
+	suites := junit.Testsuites{Name: "highwater sim sweep --cluster"}
+	for i, k := range r.Kinds {
+		suite := junit.Testsuite{ID: i, Name: k.Title(), Time: "0"}
+		for _, t := range k.Topics {
+			c := junit.Testcase{Classname: "highwater.cluster." + string(k.Failure), Name: t.Name}
+			result := &junit.Result{Type: string(t.Verdict), Message: t.Loss() + ", " + t.Pause()}
+			for _, f := range r.Findings {
+				if _, has := slices.BinarySearch(f.Topics, t.Name); has && f.Failure == k.Failure {
+					result.Data += r.Describe(f, f.Missed)
+				}
+			}
+			switch t.Verdict {
+			case report.Missed:
+				c.Failure = result
+			case report.Unknown:
+				c.Error = result
+			case report.NotRequired:
+				c.Skipped = result
+			default:
+			}
+			suite.AddTestcase(c)
+		}
+		suites.AddSuite(suite)
+	}
+	seeds := junit.Testsuite{ID: len(r.Kinds), Name: "Seeds", Time: "0"}
+	seeds.AddProperty("commit", r.Commit)
+	c := junit.Testcase{
+		Classname: "highwater.cluster", Name: "seeds", SystemOut: &junit.Output{Data: strings.Join(r.Limits, "\n")},
+	}
+	if r.Verdict == report.Unknown || len(r.Bugs)+len(r.Unknown) > 0 {
+		c.Error = &junit.Result{Type: string(r.Verdict), Message: r.Summary()}
+		for _, p := range slices.Concat(r.Bugs, r.Unknown) {
+			c.Error.Data += printable(r.DescribeProblem(&p))
+		}
+	}
+	seeds.AddTestcase(c)
+	suites.AddSuite(seeds)
+	if _, err := fmt.Fprint(w, xml.Header); err != nil {
+		return err
+	}
+	return suites.WriteXML(w)
+}

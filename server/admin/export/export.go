@@ -1,0 +1,243 @@
+// Package export reads the shape of a running cluster, of Highwater or Apache Kafka, for a cluster file.
+//
+// It sends only requests that describe the cluster, and copies a config only if Highwater defines it and the broker
+// does not mark it as sensitive. It reads no records, users or ACLs. Start reading at Read.
+package export
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// Result is what Read has found.
+type Result struct {
+	File clusterfile.File
+	// Missing says what the file lacks, because it could not be read or because Highwater would reject it.
+	Missing []string
+	// Omitted lists the broker configs that are set, but that no cluster file has: secrets, and keys that are not
+	// portable.
+	Omitted []string
+}
+
+// Read describes a cluster. It fails only if it cannot list the brokers.
+func Read(ctx context.Context, cl admin.Client) (*Result, error) {
+	brokers, err := admin.ListBrokers(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	r := &Result{}
+	for _, b := range brokers {
+		r.File.Nodes = append(r.File.Nodes, clusterfile.Node{ID: b.Node, Rack: b.Rack, Configs: map[string]string{}})
+	}
+	// The requests to single brokers come last, because one that hangs uses up the time.
+	r.readTopics(ctx, cl)
+	r.readTopicConfigs(ctx, cl)
+	r.readVoters(ctx, cl)
+	r.readBrokerConfigs(ctx, cl)
+	r.readDisks(ctx, cl)
+	slices.Sort(r.Omitted)
+	r.Omitted = slices.Compact(r.Omitted)
+	return r, nil
+}
+
+func (r *Result) missf(format string, args ...any) {
+	r.Missing = append(r.Missing, fmt.Sprintf(format, args...))
+}
+
+func (r *Result) readTopics(ctx context.Context, cl admin.Client) {
+	if err := admin.CheckSeesAllTopics(ctx, cl); err != nil {
+		r.missf("some topics: %s", admin.ErrorText(err))
+	}
+	all, err := admin.ListAssignments(ctx, cl)
+	if err != nil {
+		r.missf("the targets of reassignments in progress: %s", admin.ErrorText(err))
+		all, err = admin.ListReplicas(ctx, cl)
+	}
+	if err != nil {
+		r.missf("the topics: %s", admin.ErrorText(err))
+	}
+	f := &r.File
+	for _, a := range all {
+		if a.Partition == 0 || len(f.Topics) == 0 {
+			f.Topics = append(f.Topics, clusterfile.Topic{Name: a.Topic, Configs: map[string]string{}})
+		}
+		t := &f.Topics[len(f.Topics)-1]
+		t.Placement = append(t.Placement, a.Replicas)
+		for _, id := range a.Replicas {
+			if f.Index(id) < 0 {
+				r.missf("the rack of broker %d, which has replicas but is not running", id)
+				f.Nodes = append(f.Nodes, clusterfile.Node{ID: id, Configs: map[string]string{}})
+			}
+		}
+	}
+	slices.SortFunc(f.Nodes, func(a, b clusterfile.Node) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// topicsPerRequest limits the size of a response to DescribeConfigs.
+const topicsPerRequest = 200
+
+func (r *Result) readTopicConfigs(ctx context.Context, cl admin.Client) {
+	for topics := range slices.Chunk(r.File.Topics, topicsPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, t := range topics {
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name})
+		}
+		resp, err := req.RequestWith(ctx, cl)
+		if err != nil {
+			r.missf("the configs of the topics from %s on: %s", topics[0].Name, admin.ErrorText(err))
+			return
+		}
+		described := map[string]*kmsg.DescribeConfigsResponseResource{}
+		for i := range resp.Resources {
+			described[resp.Resources[i].ResourceName] = &resp.Resources[i]
+		}
+		for i := range topics {
+			r.addTopicConfigs(&topics[i], described[topics[i].Name])
+		}
+	}
+}
+
+func (r *Result) addTopicConfigs(t *clusterfile.Topic, from *kmsg.DescribeConfigsResponseResource) {
+	if from == nil {
+		r.missf("the configs of topic %s: the response lacks them", t.Name)
+		return
+	}
+	if err := admin.ResponseError(from.ErrorCode, from.ErrorMessage); err != nil {
+		r.missf("the configs of topic %s: %s", t.Name, admin.ErrorText(err))
+		return
+	}
+	slices.SortFunc(from.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
+	for _, c := range from.Configs {
+		switch {
+		case c.Source != kmsg.ConfigSourceDynamicTopicConfig || c.IsSensitive || c.Value == nil:
+		case c.Name == metadata.OriginConfig: // It reports a state, and cannot be set.
+		case clusterfile.CheckTopicConfig(c.Name, *c.Value) != "":
+			r.missf("%s of topic %s: Highwater lacks the config, or rejects its value", c.Name, t.Name)
+		default:
+			t.Configs[c.Name] = *c.Value
+		}
+	}
+}
+
+func (r *Result) readVoters(ctx context.Context, cl admin.Client) {
+	q, err := admin.DescribeQuorum(ctx, cl)
+	if err != nil {
+		q.Error = admin.ErrorText(err)
+	}
+	if q.Error != "" {
+		r.missf("the voters: %s", q.Error)
+	}
+	f, voters := &r.File, q.Voters()
+	slices.SortFunc(voters, func(a, b admin.QuorumMember) int { return cmp.Compare(a.Node, b.Node) })
+	for _, v := range voters {
+		if f.Index(v.Node) < 0 {
+			f.Nodes = append(f.Nodes, clusterfile.Node{ID: v.Node, Dedicated: true})
+			if len(f.Racks()) > 0 {
+				r.missf("the rack of controller %d, which clients cannot ask for: add it by hand", v.Node)
+			}
+		}
+		f.Nodes[f.Index(v.Node)].Voter = true
+	}
+}
+
+func (r *Result) readDisks(ctx context.Context, cl admin.Client) {
+	req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}} // It lists no partitions.
+	for i := range r.File.Brokers() {
+		n := &r.File.Nodes[i]
+		resp, err := admin.To(cl, n.ID).RetriableRequest(ctx, req)
+		if err == nil {
+			dirs := resp.(*kmsg.DescribeLogDirsResponse)
+			n.Disks, err = len(dirs.Dirs), kerr.ErrorForCode(dirs.ErrorCode)
+		}
+		if err != nil {
+			r.missf("the disks of broker %d: %s", n.ID, admin.ErrorText(err))
+		} else if n.Disks == 0 {
+			r.missf("the disks of broker %d: it lists none", n.ID)
+		}
+	}
+}
+
+// decisiveKeys are exported even with their default values, which differ between Kafka and Highwater.
+var decisiveKeys = []string{
+	metadata.DefaultReplicas, metadata.MinInsyncReplicas, metadata.UncleanElection, clusterfile.ReplicaLag,
+	metadata.TopicConfigPrefix(metadata.OffsetsTopic) + metadata.SuffixReplicationFactor,
+	metadata.TopicConfigPrefix(metadata.TransactionsTopic) + metadata.SuffixReplicationFactor,
+	metadata.TopicConfigPrefix(metadata.TransactionsTopic) + metadata.SuffixMinISR,
+}
+
+func (r *Result) readBrokerConfigs(ctx context.Context, cl admin.Client) {
+	configs, err := admin.BrokerConfigs(ctx, cl, admin.AllBrokers)
+	if err != nil {
+		for line := range strings.Lines(admin.ErrorText(err)) {
+			r.missf("broker configs: %s", strings.TrimSpace(line))
+		}
+	}
+	f, responded := &r.File, map[int32]bool{}
+	for _, c := range configs {
+		for _, id := range c.Brokers {
+			responded[id] = true
+		}
+		if !r.accept(&c) {
+			continue
+		}
+		for _, id := range c.Brokers {
+			if i := f.Index(id); i >= 0 && !f.Nodes[i].Dedicated {
+				f.Nodes[i].Configs[c.Key] = *c.Value
+			}
+		}
+	}
+	f.Configs = extractShared(slices.DeleteFunc(slices.Clone(f.Nodes), func(n clusterfile.Node) bool {
+		return !responded[n.ID]
+	}))
+}
+
+// accept reports whether c belongs in the file. If it is set but does not, accept records that.
+func (r *Result) accept(c *admin.BrokerConfig) bool {
+	switch {
+	case c.Source == admin.SourceDefault && !slices.Contains(decisiveKeys, c.Key):
+		return false
+	case c.Secret || !clusterfile.IsPortable(c.Key):
+		r.Omitted = append(r.Omitted, c.Key)
+		return false
+	}
+	_, err := config.Load("", nil, []config.Setting{{Key: c.Key, Value: *c.Value}})
+	if err != nil {
+		r.missf("%s of brokers %v: Highwater rejects its value", c.Key, c.Brokers)
+	}
+	return err == nil
+}
+
+// extractShared removes the configs on which all nodes agree from their maps, and returns them.
+func extractShared(nodes []clusterfile.Node) map[string]string {
+	if len(nodes) == 0 {
+		return nil
+	}
+	shared := maps.Clone(nodes[0].Configs)
+	for _, n := range nodes {
+		maps.DeleteFunc(shared, func(key, value string) bool {
+			own, set := n.Configs[key]
+			return !set || own != value
+		})
+	}
+	for _, n := range nodes {
+		for key := range shared {
+			delete(n.Configs, key)
+		}
+	}
+	return shared
+}

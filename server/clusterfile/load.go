@@ -1,0 +1,341 @@
+package clusterfile
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// Limits on a file.
+const (
+	maxNodes      = 100
+	maxPartitions = 100_000 // of one topic
+	maxStall      = 10 * time.Minute
+)
+
+// Load reads a cluster file. properties, unless it is "", names a configuration file of `highwater serve`, whose keys
+// take precedence on all nodes. For mistakes in the content of the files, the error is a config.Problems.
+func Load(name, properties string) (*File, error) {
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("cluster file: %w", err)
+	}
+	overrides, err := readProperties(properties)
+	if err != nil {
+		return nil, err
+	}
+	return Parse(name, data, overrides)
+}
+
+func readProperties(name string) ([]config.Setting, error) {
+	if name == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("configuration file: %w", err)
+	}
+	return config.ParseProperties(name, string(text))
+}
+
+// Parse is Load for the content of a file, and broker configs that take precedence over it.
+func Parse(name string, data []byte, overrides []config.Setting) (*File, error) {
+	var document, second yaml.Node
+	in := yaml.NewDecoder(bytes.NewReader(data))
+	err := in.Decode(&document)
+	if errors.Is(err, io.EOF) {
+		return nil, config.Problems{{Where: name + ":1", Key: "brokers", Message: missingBrokers}}
+	}
+	if err == nil {
+		err = in.Decode(&second)
+	}
+	if err == nil {
+		err = fmt.Errorf("line %d: a second document begins: remove the ---", second.Line)
+	}
+	if !errors.Is(err, io.EOF) {
+		return nil, config.Problems{{Where: name, Message: strings.TrimPrefix(err.Error(), "yaml: ")}}
+	}
+	p := &parser{decoder: decoder{name: name}, settings: map[int32][]config.Setting{}}
+	p.parse(value{node: document.Content[0], line: 1}, overrides)
+	if len(p.problems) > 0 {
+		return nil, p.problems
+	}
+	return &p.file, nil
+}
+
+const missingBrokers = "the file has no brokers: give their number, as in brokers: 3, or list them"
+
+// parser builds a File.
+type parser struct {
+	decoder
+	file     File
+	settings map[int32][]config.Setting // those of single nodes, by ID
+}
+
+func (p *parser) parse(root value, overrides []config.Setting) {
+	top := p.fields(root, "brokers", "controllers", "voters", "configs", "topics", "expect")
+	p.parseNodes(top["brokers"], false)
+	if len(p.file.Nodes) == 0 {
+		p.failf(value{key: "brokers", line: max(1, top["brokers"].line)}, missingBrokers)
+		return
+	}
+	p.parseNodes(top["controllers"], true)
+	p.parseVoters(top["voters"])
+	var shared []config.Setting
+	p.file.Configs, shared = p.parseBrokerConfigs(top["configs"])
+	for i := range p.file.Nodes {
+		n := &p.file.Nodes[i]
+		p.resolveConfigs(n, slices.Concat(shared, p.settings[n.ID], overrides))
+	}
+	for _, e := range p.entries(top["topics"], "topic names to their settings") {
+		p.file.Topics = append(p.file.Topics, p.parseTopic(e))
+	}
+	slices.SortFunc(p.file.Topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
+	for _, item := range p.list(top["expect"], "rules") {
+		p.file.Rules = append(p.file.Rules, p.parseRule(item))
+	}
+}
+
+// parseNodes adds a list of nodes, or a number of them with the next IDs.
+func (p *parser) parseNodes(v value, dedicated bool) {
+	f, first := &p.file, len(p.file.Nodes)
+	if v.isScalar() && v.node.Tag != "!!null" {
+		id := int32(0)
+		for range p.number(v, 1, max(1, maxNodes-first), 0) {
+			for id++; f.Index(id) >= 0; {
+				id++
+			}
+			f.Nodes = append(f.Nodes, Node{ID: id, Dedicated: dedicated, Disks: 1})
+		}
+		return
+	}
+	for _, item := range p.list(v, "nodes, or their number") {
+		if len(f.Nodes) == maxNodes {
+			p.failf(item, "the file has more than %d nodes, which is the most that can be simulated", maxNodes)
+			break
+		}
+		fields := p.fields(item, "id", "rack", "disks", "configs")
+		n := Node{
+			ID: int32(p.number(fields["id"], 0, math.MaxInt32, -1)), Rack: p.text(fields["rack"]), Dedicated: dedicated,
+			Disks: p.number(fields["disks"], 1, broker.MaxShards, 1),
+		}
+		if n.ID < 0 {
+			p.failf(item, "the node has no id: write it as {id: 1, rack: a}")
+		} else if f.Index(n.ID) >= 0 {
+			p.failf(fields["id"], "another node has the ID %d: give each its own", n.ID)
+		}
+		n.Configs, p.settings[n.ID] = p.parseBrokerConfigs(fields["configs"])
+		f.Nodes = append(f.Nodes, n)
+	}
+	slices.SortFunc(f.Nodes[first:], func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// parseVoters marks the voters. By default they are the dedicated controllers, or else the first three brokers.
+func (p *parser) parseVoters(v value) {
+	nodes, brokers := p.file.Nodes, len(p.file.Brokers())
+	if !v.isSet() {
+		for i := range nodes {
+			nodes[i].Voter = nodes[i].Dedicated || brokers == len(nodes) && i < 3
+		}
+		return
+	}
+	for _, id := range p.parseIDs(v, nodes, "node") {
+		nodes[p.file.Index(id)].Voter = true
+	}
+}
+
+// parseIDs returns a list of different IDs, each of which is that of one of nodes.
+func (p *parser) parseIDs(v value, nodes []Node, noun string) (ids []int32) {
+	items := p.list(v, noun+" IDs, such as [1, 2, 3]")
+	if len(items) == 0 && (v.node.Kind == yaml.SequenceNode || v.node.Tag == "!!null") {
+		p.failf(v, "the list is empty: name at least one of the %ss %s", noun, formatIDs(idsOf(nodes)))
+	}
+	for _, item := range items {
+		switch id := int32(p.number(item, 0, math.MaxInt32, 0)); {
+		case !slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == id }):
+			p.failf(item, "there is no %s %s: the IDs are %s", noun, p.text(item), formatIDs(idsOf(nodes)))
+		case slices.Contains(ids, id):
+			p.failf(item, "%s %d is listed twice", noun, id)
+		default:
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+func idsOf(nodes []Node) (ids []int32) {
+	for _, n := range nodes {
+		ids = append(ids, n.ID)
+	}
+	return ids
+}
+
+// ownKeys maps the broker configs that describe the topology to the keys of the file that replace them.
+var ownKeys = map[string]string{
+	config.NodeID: "the id of a node", "broker.id": "the id of a node", config.Rack: "the rack of a node",
+	config.LogDirs: "the disks of a node", "log.dir": "the disks of a node", config.Quorum: "voters",
+	config.Roles: "brokers and controllers",
+}
+
+func (p *parser) parseBrokerConfigs(v value) (configs map[string]string, settings []config.Setting) {
+	configs = map[string]string{}
+	for _, e := range p.entries(v, "broker configs to their values") {
+		if instead := ownKeys[e.name]; instead != "" {
+			p.failf(e.value, "a cluster file does not take this config: set %s instead", instead)
+			continue
+		}
+		configs[e.name] = p.text(e.value)
+		settings = append(settings, config.Setting{Key: e.name, Value: configs[e.name], Where: p.where(e.value)})
+	}
+	return configs, settings
+}
+
+// resolveConfigs derives the values in effect on n. Later settings take precedence.
+func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
+	c, err := config.Load("", nil, settings)
+	if problems, invalid := errors.AsType[config.Problems](err); invalid {
+		for _, problem := range problems {
+			p.add(problem)
+		}
+		return
+	}
+	n.Core, _ = c.Effective()
+	n.ReplicaLag = c.ReplicaLag
+	for _, s := range settings {
+		if !IsPortable(s.Key) && !slices.Contains(p.file.Ignored, s.Key) {
+			p.file.Ignored = append(p.file.Ignored, s.Key)
+		}
+	}
+}
+
+// ReplicaLag is the one key of the server that a simulated broker has.
+const ReplicaLag = "replica.lag.time.max.ms"
+
+// IsPortable reports whether a broker config is one that a simulated broker has. The others concern the host,
+// listeners and authentication, or Highwater lacks them.
+func IsPortable(key string) bool {
+	return key == ReplicaLag ||
+		slices.ContainsFunc(metadata.BrokerConfigs(), func(d metadata.ConfigDef) bool { return d.Name == key })
+}
+
+// CheckTopicConfig returns why Highwater would reject a topic config, or "".
+func CheckTopicConfig(key, text string) string {
+	settings, _ := metadata.NewSettings(nil, broker.LargestBatch()) // The defaults are valid.
+	_, _, reason := metadata.ParseTopicConfig(event.ConfigEntry{Key: key, Value: text}, settings)
+	return reason
+}
+
+func (p *parser) parseTopic(e entry) Topic {
+	if reason := metadata.BadTopicName(e.name); reason != "" {
+		p.failf(e.value, "the topic name is illegal: %s", reason)
+	}
+	fields, brokers := p.fields(e.value, "partitions", "replicas", "placement", "configs"), p.file.Brokers()
+	t := Topic{
+		Name: e.name, Partitions: p.number(fields["partitions"], 1, maxPartitions, 1),
+		Replicas: p.number(fields["replicas"], 1, len(brokers), 0), Configs: map[string]string{},
+	}
+	if placement := fields["placement"]; placement.isSet() {
+		for _, item := range p.list(placement, "replica lists, one for each partition") {
+			t.Placement = append(t.Placement, p.parseIDs(item, brokers, "broker"))
+		}
+		t.Partitions = len(t.Placement)
+		if t.Partitions == 0 {
+			p.failf(placement, "expected a replica list for each partition, such as [[1, 2, 3], [2, 3, 1]]")
+		}
+		if fields["partitions"].isSet() || fields["replicas"].isSet() {
+			p.failf(placement, "the topic also has partitions or replicas: keep either those or the placement")
+		}
+	}
+	for _, c := range p.entries(fields["configs"], "topic configs to their values") {
+		t.Configs[c.name] = p.text(c.value)
+		if reason := CheckTopicConfig(c.name, t.Configs[c.name]); reason != "" {
+			p.failf(c.value, "%s", reason)
+		}
+	}
+	return t
+}
+
+func (p *parser) parseRule(v value) (r Rule) {
+	fields := p.fields(v, "topics", "acks", "no_loss", "max_stall")
+	if topics := fields["topics"]; topics.isSet() {
+		r.Topics = p.parsePatterns(topics)
+	}
+	if acks := fields["acks"]; p.text(acks) == "-1" { // Kafka's other name for it
+		r.Acks = AcksAll
+	} else if acks.isSet() {
+		r.Acks = oneOf(&p.decoder, acks, p.text(acks), AcksAll, AcksLeader)
+	}
+	if fields["no_loss"].isSet() {
+		r.NoLoss = []Failure{}
+	}
+	for _, item := range p.list(fields["no_loss"], "failures, such as [broker, disk]") {
+		r.NoLoss = append(r.NoLoss, p.parseFailure(item, p.text(item)))
+	}
+	switch stall := fields["max_stall"]; {
+	case stall.isScalar():
+		r.MaxStall = p.file.stallLimits(p.parseStall(stall))
+	case stall.isSet():
+		r.MaxStall = map[Failure]time.Duration{}
+		for _, e := range p.entries(stall, "failures to durations, or one duration") {
+			r.MaxStall[p.parseFailure(e.value, e.name)] = p.parseStall(e.value)
+		}
+	}
+	return r
+}
+
+// parsePatterns returns a list of patterns. One that matches no topic is a mistake, because it would test nothing.
+func (p *parser) parsePatterns(v value) (patterns []string) {
+	names := []string{metadata.OffsetsTopic, metadata.TransactionsTopic}
+	for _, t := range p.file.Topics {
+		names = append(names, t.Name)
+	}
+	items := []value{v}
+	if !v.isScalar() {
+		items = p.list(v, "topic names or patterns")
+	}
+	if len(items) == 0 {
+		p.failf(v, "the list is empty: name a topic, or remove the key to select all")
+	}
+	for _, item := range items {
+		pattern := p.text(item)
+		if !slices.ContainsFunc(names, func(name string) bool { return matches(pattern, name) }) {
+			p.failf(item, "%q matches no topic of the file%s", pattern, config.DidYouMean(pattern, names))
+		}
+		patterns = append(patterns, pattern)
+	}
+	return patterns
+}
+
+func (p *parser) parseFailure(v value, text string) Failure {
+	kind := oneOf(&p.decoder, v, text, Failures()...)
+	switch {
+	case p.file.CanHave(kind):
+	case kind == Rack:
+		p.failf(v, "the cluster has fewer than two racks: give each node its rack, or expect power instead")
+	default:
+		p.failf(v, "a cluster of one node cannot be split: remove %s", kind)
+	}
+	return kind
+}
+
+func (p *parser) parseStall(v value) time.Duration {
+	limit, err := time.ParseDuration(p.text(v))
+	if err != nil || limit < 100*time.Millisecond || limit > maxStall {
+		p.failf(v, "%q is not a duration from 100ms to 10m, such as 10s", p.text(v))
+	}
+	return limit
+}

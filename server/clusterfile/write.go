@@ -1,0 +1,79 @@
+package clusterfile
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Format returns the nodes, configs and placed topics of f as the text of a cluster file, after the given comments.
+// The same cluster always gives the same text, with one line for each node, config and partition.
+func (f *File) Format(comments ...string) string {
+	var b strings.Builder
+	for _, comment := range comments {
+		b.WriteString("# " + strings.Join(strings.Fields(comment), " ") + "\n")
+	}
+	for i, n := range f.Nodes {
+		if i == 0 {
+			b.WriteString("brokers:\n")
+		} else if i == len(f.Brokers()) {
+			b.WriteString("controllers:\n")
+		}
+		b.WriteString("  - " + n.format() + "\n")
+	}
+	if voters := f.Voters(); len(voters) > 0 {
+		b.WriteString("voters: " + formatIDs(voters) + "\n")
+	}
+	b.WriteString(formatConfigs("", f.Configs))
+	b.WriteString("topics:\n")
+	for _, t := range f.Topics {
+		b.WriteString("  " + quote(t.Name) + ":\n" + formatConfigs("    ", t.Configs) + "    placement:\n")
+		for _, replicas := range t.Placement {
+			b.WriteString("      - " + formatIDs(replicas) + "\n")
+		}
+	}
+	return b.String()
+}
+
+func (n *Node) format() string {
+	fields := []string{fmt.Sprintf("id: %d", n.ID)}
+	if n.Rack != "" {
+		fields = append(fields, "rack: "+quote(n.Rack))
+	}
+	if n.Disks > 0 {
+		fields = append(fields, fmt.Sprintf("disks: %d", n.Disks))
+	}
+	if len(n.Configs) > 0 {
+		fields = append(fields, "configs: {"+strings.Join(formatEntries(n.Configs), ", ")+"}")
+	}
+	return "{" + strings.Join(fields, ", ") + "}"
+}
+
+func formatConfigs(indent string, configs map[string]string) string {
+	if len(configs) == 0 {
+		return ""
+	}
+	return indent + strings.Join(append([]string{"configs:"}, formatEntries(configs)...), "\n  "+indent) + "\n"
+}
+
+func formatEntries(configs map[string]string) (entries []string) {
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		entries = append(entries, quote(key)+": "+quote(configs[key]))
+	}
+	return entries
+}
+
+func formatIDs(ids []int32) string { return strings.ReplaceAll(fmt.Sprint(ids), " ", ", ") }
+
+var plainScalar = regexp.MustCompile(`^-?\w[\w.-]*$`)
+
+// quote returns text as a YAML scalar. YAML's double-quoted style has all the escapes of Go.
+func quote(text string) string {
+	if plainScalar.MatchString(text) && !strings.EqualFold(text, "null") {
+		return text
+	}
+	return strconv.Quote(text)
+}

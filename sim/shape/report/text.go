@@ -1,0 +1,129 @@
+package report
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/shape/trial"
+)
+
+var titles = map[clusterfile.Failure]string{
+	clusterfile.Broker: "Loss of a broker", clusterfile.Disk: "Loss of a disk", clusterfile.Rack: "Loss of a rack",
+	clusterfile.Split: "Network split", clusterfile.Power: "Power cut", clusterfile.Restart: "Rolling restart",
+}
+
+// Title names the kind of failure.
+func (k *Kind) Title() string { return titles[k.Failure] }
+
+// Worst returns the worst that the failure has done to any topic, in words.
+func (k *Kind) Worst() string {
+	var worst Topic
+	for _, t := range k.Topics {
+		worst.merge(t.Outcome)
+		worst.Probed = worst.Probed || t.Probed
+	}
+	return worst.Loss() + ", " + worst.Pause()
+}
+
+// Loss describes the loss in a few words.
+func (t *Topic) Loss() string {
+	switch {
+	case !t.Probed:
+		return "loss unknown"
+	case t.Lost > 0:
+		return "loses records"
+	}
+	return "no loss"
+}
+
+// Pause describes the stall in a few words.
+func (t *Topic) Pause() string {
+	switch {
+	case !t.Probed:
+		return "stall unknown"
+	case t.Lasting:
+		return "stalls until repair"
+	}
+	return fmt.Sprintf("stalls %.1f s", t.Stall)
+}
+
+// Title states the finding in a sentence.
+func (f *Finding) Title() string {
+	what := fmt.Sprintf("writes stall for up to %.1f s", f.Stall)
+	if f.Effect == "loss" {
+		what = "acknowledged records are lost"
+	} else if f.Lasting {
+		what = "writes stall for as long as the failure lasts"
+	}
+	return titles[f.Failure] + ": " + what
+}
+
+// Describe returns the lines of a finding, with or without its timeline.
+func (r *Report) Describe(f *Finding, timeline bool) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s\n  topics:  %s\n", f.Title(), trial.List(f.Topics))
+	for _, c := range f.Causes {
+		fmt.Fprintf(&b, "  cause:   %s\n  remedy:  %s\n", c.Setting, c.Remedy)
+	}
+	fmt.Fprintf(&b, "  example: %s\n", r.Replay(f.Seed))
+	if timeline {
+		b.WriteString(formatTimeline(f.Timeline))
+	}
+	return b.String()
+}
+
+// DescribeProblem returns the lines of a problem.
+func (r *Report) DescribeProblem(p *Problem) string {
+	return fmt.Sprintf("seed %d, %s: %s\n  repeat:  %s\n%s", p.Seed, p.Case,
+		strings.TrimPrefix(string(p.Property)+": "+p.Text, ": "), r.Replay(p.Seed), formatTimeline(p.Timeline))
+}
+
+func formatTimeline(entries []trial.Entry) string {
+	var b strings.Builder
+	for _, e := range entries {
+		mark := " "
+		if e.Fault {
+			mark = "!"
+		}
+		fmt.Fprintf(&b, "  %s %7.2f s  %s\n", mark, e.At, e.Text)
+	}
+	return b.String()
+}
+
+// shownProblems is how many problems of each list the text has.
+const shownProblems = 3
+
+// WriteText writes the report for a terminal. Of the missed expectations with the same causes, the first has a
+// timeline. In the report of a single seed, every finding has one.
+func (r *Report) WriteText(w io.Writer) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s; %s of %s\n\n", r.Cluster, count(r.Seeds, "seed"), r.Commit)
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	rows := "FAILURE\tSIMULATED\tEXPECTATION\tWORST TOPIC\n"
+	for _, k := range r.Kinds {
+		rows += fmt.Sprintf("%s\t%d of %d\t%s\t%s\n", k.Title(), k.Tried, k.Cases, k.Verdict, k.Worst())
+	}
+	_, _ = io.WriteString(table, rows) // A strings.Builder does not fail.
+	_ = table.Flush()                  // Neither does this.
+	shown := map[string]bool{}
+	for _, f := range r.Findings {
+		label, key := "NOTE", fmt.Sprint(f.Effect, f.Causes)
+		if f.Missed {
+			label = "MISSED"
+		}
+		fmt.Fprintf(&b, "\n%s %s", label, r.Describe(f, r.Seeds == 1 || f.Missed && !shown[key]))
+		shown[key] = true
+	}
+	for i := range min(len(r.Bugs), shownProblems) {
+		b.WriteString("\nBUG " + r.DescribeProblem(&r.Bugs[i]))
+	}
+	for i := range min(len(r.Unknown), shownProblems) {
+		b.WriteString("\nUNKNOWN " + r.DescribeProblem(&r.Unknown[i]))
+	}
+	fmt.Fprintf(&b, "\nScaled down or not simulated:\n- %s\n\n%s.\n", strings.Join(r.Limits, "\n- "), r.Summary())
+	_, err := io.WriteString(w, b.String())
+	return err
+}

@@ -1,0 +1,248 @@
+package trial
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/shape"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// Result is the outcome of one seed. At most one of Invalid, Unknown and Bug is set, and Effects is then incomplete.
+type Result struct {
+	Seed    uint64
+	Invalid string // why the brokers have rejected the cluster
+	Unknown string // why the run shows nothing
+	Bug     *Bug
+	Effects []Effect
+}
+
+// Bug is a violation by Highwater, whatever the configuration.
+type Bug struct {
+	Property property.Name `json:"property"`
+	Text     string        `json:"text"`
+	Timeline []Entry       `json:"timeline,omitempty"`
+}
+
+// Effect is what one probe has observed.
+type Effect struct {
+	Topics    []string // those for which the probe stands, sorted
+	Partition string   // the probed one, as TOPIC-NUMBER
+	Acked     int
+	Lost      int           // acknowledged writes that cannot be read after the repair
+	Stall     time.Duration // the longest wait for a commit
+	Lasting   bool          // The stall did not end while the failure lasted.
+	// LossCauses is empty unless Lost is positive. StallCauses is never empty.
+	LossCauses, StallCauses []Cause
+	Timeline                []Entry
+}
+
+// Entry is a line of a timeline.
+type Entry struct {
+	At    float64 `json:"at_s"` // simulated seconds since the failure began
+	Text  string  `json:"text"`
+	Fault bool    `json:"fault,omitempty"` // It is a part of the failure or its repair.
+}
+
+// trial is a run in progress.
+type trial struct {
+	file   *clusterfile.File
+	c      Case
+	round  uint64 // how many earlier seeds have the same case
+	rand   *rand.Source
+	world  *world.External
+	probes []*probe
+	silent []bool // by node: it has no power, so a client's connection times out
+
+	began      event.Time // when the failure began
+	timeline   []Entry    // what concerns all partitions
+	controller int
+	image      *metadata.Image // the newest that any node has had
+	halted     bool            // The failure has destroyed the metadata quorum, so no repair follows.
+	unknown    string
+}
+
+// Times of a run.
+const (
+	wallMs       = 1_700_000_000_000
+	pollInterval = 20 * event.Millisecond // the resolution of measurements
+	// recoveryLimit is how long a run waits for a cluster without a failure to serve all probes.
+	recoveryLimit = 120 * event.Second
+)
+
+// Run simulates the case of a seed. f must be a result of clusterfile.Load.
+func Run(f *clusterfile.File, seed uint64) *Result {
+	cases := Cases(f)
+	t := &trial{
+		file: f, c: cases[CaseOf(seed, len(cases))], round: (seed - 1) / uint64(len(cases)), rand: rand.New(seed),
+		silent: make([]bool, len(f.Nodes)), controller: -1,
+	}
+	r := &Result{Seed: seed}
+	err := t.start(seed)
+	if err == nil && t.awaitHealth("before the failure") {
+		t.runFor(t.between(0, event.Second))
+		t.fail()
+		if t.isRunning() && (t.halted || t.awaitHealth("after the repair")) {
+			r.Effects = t.collect()
+		}
+	}
+	switch name, text := t.world.Failure(); {
+	case name == property.InvalidPlan:
+		r.Invalid = text
+	case name != "":
+		r.Bug = &Bug{Property: name, Text: text + t.numbering(), Timeline: t.timeline}
+	case err != nil:
+		r.Invalid = err.Error()
+	case t.unknown != "":
+		r.Unknown = t.unknown
+	default:
+		r.Bug = findUnexplained(r.Effects)
+	}
+	return r
+}
+
+// numbering explains the node IDs in the messages of the checkers.
+func (t *trial) numbering() string {
+	var ids []int32
+	for _, n := range t.file.Nodes {
+		ids = append(ids, n.ID)
+	}
+	return fmt.Sprintf(" (the simulator numbers the nodes %v from 0)", ids)
+}
+
+// start boots the cluster, creates its topics and chooses the probes.
+func (t *trial) start(seed uint64) error {
+	topics := t.selectTopics()
+	simulated := *t.file
+	simulated.Topics = nil
+	for _, topic := range topics {
+		if topic.simulated.Partitions > 0 {
+			simulated.Topics = append(simulated.Topics, topic.simulated)
+		}
+	}
+	cfg := world.ExternalConfig{
+		Seed: seed, WallMs: wallMs, Shape: shape.Nodes(&simulated), Hooks: check.NewExternal(event.Never).Hooks(),
+	}
+	configure := cfg.Shape.Configure
+	cfg.Shape.Configure = func(node int, c *broker.Config) {
+		configure(node, c)
+		c.SetScrub(0, broker.ScrubRate) // No failure corrupts a disk.
+	}
+	for node := range t.file.Nodes {
+		cfg.Addrs = append(cfg.Addrs, fmt.Sprintf("node-%d:9092", node))
+	}
+	for _, name := range coordinatorTopics {
+		cfg.Configs = append(cfg.Configs, event.ConfigEntry{
+			Key:   metadata.TopicConfigPrefix(name) + metadata.SuffixPartitions,
+			Value: strconv.Itoa(len(t.file.Brokers())),
+		})
+	}
+	t.world = world.NewExternal(cfg)
+	if !t.isRunning() {
+		return nil
+	}
+	if err := shape.CreateTopics(t.world, &simulated); err != nil {
+		return err
+	}
+	t.createCoordinatorTopics()
+	if t.isRunning() {
+		t.chooseProbes(topics)
+	}
+	return nil
+}
+
+func (t *trial) isRunning() bool {
+	name, _ := t.world.Failure()
+	return name == "" && t.unknown == ""
+}
+
+func (t *trial) between(lo, hi event.Time) event.Time {
+	return lo + event.Time(t.rand.Uint64N(uint64(hi-lo)))
+}
+
+// runUntil runs the cluster and the probes until done returns true, and reports whether it did so within limit.
+func (t *trial) runUntil(limit event.Time, done func() bool) bool {
+	for end := t.world.Now() + limit; t.isRunning(); {
+		t.observe()
+		for _, p := range t.probes {
+			p.poll()
+		}
+		if done() {
+			return true
+		}
+		if t.world.Now() >= end {
+			break
+		}
+		t.world.AdvanceTo(min(end, t.world.Now()+pollInterval))
+	}
+	return false
+}
+
+func (t *trial) runFor(d event.Time) { t.runUntil(d, func() bool { return false }) }
+
+// awaitHealth waits until all replicas are in sync, and each probe has succeeded again or has no leader to wait for.
+func (t *trial) awaitHealth(when string) bool {
+	since := t.world.Now()
+	failing := func(p *probe) bool {
+		return p.ackedAt <= since && (t.began == 0 || p.partition().Leader != metadata.NoLeader)
+	}
+	healthy := t.runUntil(recoveryLimit, func() bool {
+		return !slices.ContainsFunc(t.probes, failing) && t.world.Converged()
+	})
+	if !healthy && t.isRunning() {
+		what := "the replicas were not in sync"
+		if i := slices.IndexFunc(t.probes, failing); i >= 0 {
+			what = fmt.Sprintf("%s acknowledged nothing (%s)", t.probes[i].name, t.probes[i].lastError)
+		}
+		t.unknown = fmt.Sprintf("%s within %s %s", what, time.Duration(recoveryLimit), when)
+	}
+	return healthy
+}
+
+func (t *trial) entry(format string, args ...any) Entry {
+	ms := (t.world.Now() - t.began) / event.Millisecond
+	return Entry{At: float64(ms) / 1000, Text: fmt.Sprintf(format, args...)}
+}
+
+// noteFault adds an action of the failure or its repair to the timeline.
+func (t *trial) noteFault(format string, args ...any) {
+	if t.began == 0 {
+		t.began = t.world.Now()
+	}
+	e := t.entry(format, args...)
+	e.Fault = true
+	t.timeline = append(t.timeline, e)
+}
+
+// observe notes changes of the controller, and of the leaders and in-sync replicas of the probed partitions.
+func (t *trial) observe() {
+	controller, newest := -1, int32(-1)
+	for node := range t.file.Nodes {
+		if epoch, leads := t.world.Leads(node); leads && epoch > newest {
+			controller, newest = node, epoch
+		}
+	}
+	switch {
+	case controller == t.controller || t.began == 0:
+	case controller < 0:
+		t.timeline = append(t.timeline, t.entry("no controller is active"))
+	default:
+		t.timeline = append(t.timeline, t.entry("%s is the active controller", nameNodes(t.file, controller)))
+	}
+	t.controller = controller
+	if im := t.world.LatestImage(); im != nil && (t.image == nil || im.Offset() > t.image.Offset()) {
+		t.image = im
+		for _, p := range t.probes {
+			p.observe()
+		}
+	}
+}
