@@ -111,7 +111,7 @@ bench: build ## run short disk, broker and Go benchmarks
 	$(BIN) bench e2e --duration 5s
 	$(BIN) bench consume --from memory --duration 5s --partitions 4
 	$(BIN) bench consume --fill 1GiB --partitions 4
-	$(GO) test -run '^$$' -bench . -benchmem ./core/... ./net/... ./io_uring/... ./server/... ./cmd/...
+	$(GO) test -run '^$$' -bench . -benchmem ./core/... ./net/... ./io_uring/... ./server/... ./cmd/... ./sim/shape
 
 GORELEASER_VERSION = 2.11.2
 

@@ -74,6 +74,9 @@ func (n *node) checkShardIncarnations(hard *store.HardState) {
 		return // a fault may have replaced or destroyed a hard state
 	}
 	for i := range n.shards() {
+		if n.dirs.removed>>i&1 != 0 {
+			continue // The server does not examine a directory that is offline.
+		}
 		shard := store.Examine(readControlFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
 		if reason := broker.CheckStaleShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
 			n.w.Fail(property.NoFalseStaleness, "a shard looks stale, but no fault replaced its files: "+reason)

@@ -131,7 +131,7 @@ func (p *probe) oneReplica() Cause {
 func (t *trial) explainQuorum(failed []int) []Cause {
 	lost, voters := t.countVoters(failed), len(t.file.Voters())
 	switch {
-	case t.hasQuorumWithout(failed):
+	case t.hasQuorumWithout(failed), len(t.file.Nodes) == 1: // One node fails for want of replicas already.
 		return nil
 	case voters < 3:
 		return []Cause{{

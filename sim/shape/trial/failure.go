@@ -49,8 +49,8 @@ func (t *trial) fail() {
 // crash ends the processes of nodes. With powerLoss, their hosts go silent and lose their unflushed writes.
 func (t *trial) crash(powerLoss bool, nodes ...int) {
 	if powerLoss {
-		t.world.Split(nodes, linkFailsEarly)
-		t.runFor(linkFailsEarly - event.Millisecond)
+		t.world.Split(nodes, forever)
+		t.runFor(linkFailsEarly)
 	}
 	for _, node := range nodes {
 		if t.isRunning() {
@@ -81,6 +81,12 @@ func (t *trial) boot(nodes ...int) {
 	for _, node := range nodes {
 		t.silent[node] = false
 		t.world.Boot(node)
+	}
+	t.world.HealNetwork()
+	for node, silent := range t.silent {
+		if silent {
+			t.world.Split([]int{node}, forever)
+		}
 	}
 }
 

@@ -21,11 +21,12 @@ const (
 	keptPerClass = 8
 )
 
+// coordinatorTopics is indexed by the key type of FindCoordinator.
 var coordinatorTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic}
 
 // appliedConfigs are the topic configs that a run keeps. The others do not bear on failures, or would delete or reject
 // the records of a probe.
-var appliedConfigs = []string{metadata.MinInsyncReplicas, metadata.UncleanElection, metadata.AutoReplication}
+var appliedConfigs = []string{metadata.MinInsyncReplicas, metadata.UncleanElection}
 
 // topic is a topic of the file, and how a run simulates it.
 type topic struct {
@@ -107,6 +108,7 @@ func (t *trial) newTopic(from *clusterfile.Topic) *topic {
 	switch {
 	case metadata.IsCoordinatorTopic(from.Name):
 		configs["cleanup.policy"] = "compact"
+		configs[metadata.AutoReplication] = "false" // The run tests the replicas that the file has.
 		return to
 	case from.Name == metadata.SchemasTopic: // Only the registry may write to it, so an ordinary topic stands in.
 		to.simulated.Name += ".simulated"
@@ -122,7 +124,9 @@ func (t *trial) newTopic(from *clusterfile.Topic) *topic {
 }
 
 // classify returns the class of a partition. onDisk reports whether a broker has its replica on the disk of the case.
-func (t *trial) classify(of *topic, replicas []event.NodeID, leader event.NodeID, onDisk func(event.NodeID) bool) class {
+func (t *trial) classify(
+	of *topic, replicas []event.NodeID, leader event.NodeID, onDisk func(event.NodeID) bool,
+) class {
 	c := class{settings: of.settings, replicas: len(replicas)}
 	for _, node := range replicas {
 		if slices.Contains(t.c.nodes, int(node)) && (t.c.Failure != clusterfile.Disk || onDisk(node)) {
@@ -134,7 +138,6 @@ func (t *trial) classify(of *topic, replicas []event.NodeID, leader event.NodeID
 }
 
 // createCoordinatorTopics makes the brokers create the internal topics that the file lacks, as a first client would.
-// It then waits until the controller has added the replicas that it wants them to have.
 func (t *trial) createCoordinatorTopics() {
 	for kind, name := range coordinatorTopics {
 		exists := func() bool { return t.image.TopicNamed(name) != nil }
@@ -144,15 +147,13 @@ func (t *trial) createCoordinatorTopics() {
 					metadata.TopicConfigPrefix(name), metadata.SuffixReplicationFactor)
 				return
 			}
-			t.world.Request(0, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: "probe", CoordinatorType: int8(kind)})
+			t.world.Request(0,
+				&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: "probe", CoordinatorType: int8(kind)})
 			t.runUntil(event.Second, exists)
 		}
 	}
-	for before := int64(-1); t.isRunning() && t.image.Offset() != before && t.world.Now() < recoveryLimit; {
-		before = t.image.Offset()
-		t.runFor(event.Second)
-		t.world.Converge()
-	}
+	t.world.Converge()
+	t.observe()
 }
 
 // chooseProbes sorts the partitions into classes, and adds probes for a random member of each.

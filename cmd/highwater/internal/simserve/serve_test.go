@@ -106,3 +106,13 @@ func TestServe_ExitCodes(t *testing.T) {
 		}
 	}
 }
+
+func TestServe_TakesClusterFile(t *testing.T) {
+	out, stop := start(t, "--cluster=../../../../sim/shape/testdata/one-rack.yaml", "--fault-interval=0")
+	if ready := <-out; strings.Count(ready.Bootstrap, ",") != 4 {
+		t.Errorf("got %+v, want five brokers", ready)
+	}
+	if last := stop(); last.Event != "passed" {
+		t.Errorf("the last line is %+v", last)
+	}
+}
