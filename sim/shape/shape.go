@@ -8,8 +8,10 @@ package shape
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -87,7 +89,8 @@ func Nodes(f *clusterfile.File) *world.Shape {
 // partitionsPerRequest is how many partitions fit in a metadata batch of a world.External, even as separate topics.
 const partitionsPerRequest = 400
 
-// CreateTopics creates the topics of f in a cluster that has its nodes.
+// CreateTopics creates the topics of f in a cluster that has its nodes. Their placement is complete once the
+// cluster has converged.
 func CreateTopics(x *world.External, f *clusterfile.File) error {
 	for rest := f.Topics; len(rest) > 0; {
 		req := &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 30_000}
@@ -101,13 +104,68 @@ func CreateTopics(x *world.External, f *clusterfile.File) error {
 			return fmt.Errorf("create topic %q: the broker closed the connection", req.Topics[0].Topic)
 		}
 		for _, t := range resp.Topics {
-			if t.ErrorCode != 0 {
-				return fmt.Errorf("create topic %q: error %s: %s", t.Topic, event.Code(t.ErrorCode),
-					*cmp.Or(t.ErrorMessage, new("")))
+			if err := responseError(t.ErrorCode, t.ErrorMessage); err != nil {
+				return fmt.Errorf("create topic %q: %w", t.Topic, err)
 			}
 		}
 	}
+	for i := range f.Topics {
+		if err := addReplicas(x, f, &f.Topics[i]); err != nil {
+			return fmt.Errorf("place topic %q: %w", f.Topics[i].Name, err)
+		}
+	}
 	return nil
+}
+
+// fewestReplicas returns the replication factor with which a topic is created, which is the same for all partitions.
+func fewestReplicas(t *clusterfile.Topic) int {
+	fewest := math.MaxInt
+	for _, ids := range t.Placement {
+		fewest = min(fewest, len(ids))
+	}
+	return fewest
+}
+
+// addReplicas starts to reassign the partitions of t that have more replicas than the others.
+func addReplicas(x *world.External, f *clusterfile.File, t *clusterfile.Topic) error {
+	moves, fewest := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.Name}, fewestReplicas(t)
+	for number, ids := range t.Placement {
+		if len(ids) > fewest {
+			moves.Partitions = append(moves.Partitions,
+				kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(number), Replicas: indexes(f, ids)})
+		}
+	}
+	if moves.Partitions == nil {
+		return nil
+	}
+	resp, ok := x.Request(0, &kmsg.AlterPartitionAssignmentsRequest{
+		TimeoutMillis: 30_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{moves},
+	}).(*kmsg.AlterPartitionAssignmentsResponse)
+	if !ok {
+		return errors.New("the broker closed the connection")
+	}
+	err := responseError(resp.ErrorCode, resp.ErrorMessage)
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			err = cmp.Or(err, responseError(p.ErrorCode, p.ErrorMessage))
+		}
+	}
+	return err
+}
+
+func responseError(code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	return fmt.Errorf("error %s: %s", event.Code(code), *cmp.Or(message, new("")))
+}
+
+// indexes returns the simulator's IDs of nodes.
+func indexes(f *clusterfile.File, ids []int32) (nodes []int32) {
+	for _, id := range ids {
+		nodes = append(nodes, int32(f.Index(id)))
+	}
+	return nodes
 }
 
 func definition(f *clusterfile.File, t *clusterfile.Topic) kmsg.CreateTopicsRequestTopic {
@@ -115,12 +173,10 @@ func definition(f *clusterfile.File, t *clusterfile.Topic) kmsg.CreateTopicsRequ
 	if t.Placement == nil {
 		def.NumPartitions, def.ReplicationFactor = int32(t.Partitions), int16(cmp.Or(t.Replicas, -1))
 	}
+	fewest := fewestReplicas(t)
 	for number, ids := range t.Placement {
-		a := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(number)}
-		for _, id := range ids {
-			a.Replicas = append(a.Replicas, int32(f.Index(id)))
-		}
-		def.ReplicaAssignment = append(def.ReplicaAssignment, a)
+		def.ReplicaAssignment = append(def.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(number), Replicas: indexes(f, ids[:fewest])})
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
 		if Simulates(key) {

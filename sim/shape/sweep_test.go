@@ -94,7 +94,8 @@ func TestCauses(t *testing.T) {
 	const disks = "brokers: [{id: 10, disks: 2}, {id: 20, disks: 2}, {id: 30, disks: 2}]\n"
 	for name, c := range map[string]struct{ file, failure, want string }{
 		"acks=1": {
-			"brokers: 3\ntopics: {a: {partitions: 3}, b: {partitions: 3}}\nexpect: [{topics: b, acks: 1}]",
+			"brokers: 3\ntopics: {a: {placement: &p [[1, 2, 3]]}, b: {placement: *p}}\n" +
+				"expect: [{topics: b, acks: 1}]",
 			"broker 1 fails", "loss [b] acks-1",
 		},
 		"a limit below the failover time": {
@@ -107,10 +108,15 @@ func TestCauses(t *testing.T) {
 			"disk 1 of broker 1 is destroyed", "stall [a] too-few-voters",
 		},
 		"one of two disks": {
-			disks + "controllers: 3\ntopics: {a: {partitions: 6}, b: {partitions: 24, replicas: 1}}",
+			disks + "controllers: 3\ntopics: {a: {partitions: 6}, b: {placement: [" +
+				strings.Repeat("[10], ", 24) + "]}}",
 			"disk 2 of broker 10 is destroyed", "loss [b] one-replica, stall [b] one-replica",
 		},
 		"the disk with the metadata": {disks + "topics: {a: {partitions: 6}}", "disk 1 of broker 10 is destroyed", ""},
+		"partitions with different numbers of replicas": {
+			"brokers: 3\ntopics: {a: {placement: [[1, 2, 3], [2]]}, b: {placement: [[2, 3, 1], [1]]}}",
+			"broker 1 fails", "stall [b] one-replica",
+		},
 		"a topic that is scaled down": {
 			"brokers: 3\ntopics: {a: {placement: [" + strings.Repeat("[2], ", 20_000) + "]}, b: {placement: [[1]]}}",
 			"broker 1 fails", "stall [b] one-replica",
@@ -136,7 +142,6 @@ func TestUnknown_IsNeverAPass(t *testing.T) {
 	for text, want := range map[string]string{
 		"brokers: 3": "some failures were not simulated: run at least the seeds 1-13",
 		"brokers: 1\nconfigs: {offsets.topic.replication.factor: 3}": "lower offsets.topic.replication.factor",
-		"brokers: 3\nconfigs: {offsets.commit.timeout.ms: 1}":        "acknowledged nothing",
 	} {
 		if r, got := sweep(parse(t, text), 1, 1, false); r.Verdict != report.Unknown || !strings.Contains(got, want) {
 			t.Errorf("%q: the verdict is %s, want unknown and %q:\n%s", text, r.Verdict, want, got)

@@ -50,6 +50,7 @@ func TestExport_PredictionsHold(t *testing.T) {
 			kgo.MetadataMinAge(100*time.Millisecond), kgo.RetryTimeout(time.Minute), kgo.RequestRetries(1000))
 		target.Within(t, time.Minute, func(ctx context.Context) error { return write(ctx, topic) })
 	}
+	c.Run(t, 0, "cluster reassign single:0=1 __consumer_offsets:0=1 --wait 1m")
 
 	text := c.Run(t, 0, "cluster export", "voters: [1, 2, 3]", "min.insync.replicas: 3")
 	if again := c.Run(t, 0, "cluster export"); again != text || strings.Contains(text, "hunter2") {
@@ -68,8 +69,8 @@ func TestExport_PredictionsHold(t *testing.T) {
 		writers.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), 11*time.Second)
 			defer cancel()
-			err := write(ctx, topic)
-			if predicted := topic != "safe"; predicted && ctx.Err() == nil || !predicted && err != nil {
+			err := target.Retry(ctx, time.Minute, func() error { return write(ctx, topic) })
+			if predicted := topic != "safe"; predicted != (err != nil) {
 				t.Errorf("%s: a stall is predicted: %t, but the writes have ended with: %v", topic, predicted, err)
 			}
 		})

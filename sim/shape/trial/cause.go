@@ -114,7 +114,7 @@ func (p *probe) oneReplica() Cause {
 	if brokers := len(p.t.file.Brokers()); brokers < 3 {
 		remedy = fmt.Sprintf("Run three brokers instead of %d. %s", brokers, remedy)
 	}
-	if !metadata.IsCoordinatorTopic(p.topic) {
+	if !metadata.IsCoordinatorTopic(p.topic) || len(p.t.file.Brokers()) == 1 {
 		return Cause{OneReplica, "the replication factor is 1", remedy}
 	}
 	key, holds := metadata.TopicConfigPrefix(p.topic)+metadata.SuffixReplicationFactor, "the offsets of all groups"

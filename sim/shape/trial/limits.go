@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/clusterfile"
 	"github.com/highwater-log/highwater/sim/shape"
 )
@@ -60,7 +60,8 @@ func ignoredBrokerKeys(f *clusterfile.File) []string {
 	keys := slices.Clone(f.Ignored)
 	for _, n := range f.Nodes {
 		for _, e := range n.Core {
-			if !shape.Simulates(e.Key) || strings.HasSuffix(e.Key, "."+metadata.SuffixPartitions) {
+			same := func(other event.ConfigEntry) bool { return other.Key == e.Key }
+			if !shape.Simulates(e.Key) || slices.ContainsFunc(overrides(f), same) {
 				keys = append(keys, e.Key)
 			}
 		}

@@ -130,7 +130,8 @@ func (t *trial) start(seed uint64) error {
 		}
 	}
 	cfg := world.ExternalConfig{
-		Seed: seed, WallMs: wallMs, Shape: shape.Nodes(&simulated), Hooks: check.NewExternal(event.Never).Hooks(),
+		Seed: seed, WallMs: wallMs, Configs: overrides(t.file), Shape: shape.Nodes(&simulated),
+		Hooks: check.NewExternal(event.Never).Hooks(),
 	}
 	configure := cfg.Shape.Configure
 	cfg.Shape.Configure = func(node int, c *broker.Config) {
@@ -139,12 +140,6 @@ func (t *trial) start(seed uint64) error {
 	}
 	for node := range t.file.Nodes {
 		cfg.Addrs = append(cfg.Addrs, fmt.Sprintf("node-%d:9092", node))
-	}
-	for _, name := range coordinatorTopics {
-		cfg.Configs = append(cfg.Configs, event.ConfigEntry{
-			Key:   metadata.TopicConfigPrefix(name) + metadata.SuffixPartitions,
-			Value: strconv.Itoa(len(t.file.Brokers())),
-		})
 	}
 	t.world = world.NewExternal(cfg)
 	if !t.isRunning() {
@@ -158,6 +153,20 @@ func (t *trial) start(seed uint64) error {
 		t.chooseProbes(topics)
 	}
 	return nil
+}
+
+// overrides returns the broker configs that take precedence over those of f. They scale the internal topics down, and
+// keep the writes of the probes from expiring.
+func overrides(f *clusterfile.File) []event.ConfigEntry {
+	configs := []event.ConfigEntry{
+		{Key: metadata.OffsetsRetention, Value: "1440"}, {Key: metadata.TransactionalIDExpiration, Value: "86400000"},
+	}
+	for _, name := range coordinatorTopics {
+		configs = append(configs, event.ConfigEntry{
+			Key: metadata.TopicConfigPrefix(name) + metadata.SuffixPartitions, Value: strconv.Itoa(len(f.Brokers())),
+		})
+	}
+	return configs
 }
 
 func (t *trial) isRunning() bool {

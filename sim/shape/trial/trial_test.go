@@ -1,10 +1,12 @@
 package trial
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/clusterfile"
 )
@@ -27,5 +29,20 @@ func TestSafeSettingsExplainNothing(t *testing.T) {
 		if bug := findUnexplained([]Effect{e}); bug == nil || bug.Property != want {
 			t.Errorf("got %+v, want a violation of %s", bug, want)
 		}
+	}
+}
+
+func TestAwaitHealth_IsUnknownWithoutAcknowledgements(t *testing.T) {
+	f, err := clusterfile.Parse("cluster.yaml", []byte("brokers: 1"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := &trial{file: f, rand: rand.New(1), silent: []bool{false}}
+	if err := run.start(1); err != nil {
+		t.Fatal(err)
+	}
+	run.world.Crash(0, false, 1)
+	if run.awaitHealth("before the failure") || !strings.Contains(run.unknown, "acknowledged nothing") {
+		t.Errorf("the run counts as healthy, or its reason is %q", run.unknown)
 	}
 }
