@@ -23,38 +23,43 @@ func mustParse(t *testing.T, text string, overrides ...config.Setting) *File {
 func TestParse_NamesLineKeyAndValidValues(t *testing.T) {
 	const three = "brokers: 3\n"
 	const topic = three + "topics:\n  t:\n    "
-	for text, want := range map[string]string{
-		"":                            "c.yaml:1: brokers: the file has no brokers",
-		"- 1":                         "c.yaml:1: expected a mapping of the keys brokers,",
-		"brokers: [":                  "c.yaml: line 1: did not find",
-		"brokers: 0":                  `c.yaml:1: brokers: "0" is not an integer from 1 to 100`,
-		"brokers: [{rack: a}]":        "c.yaml:1: brokers: the node has no id",
-		"brokers: [{id: 1}, {id: 1}]": "c.yaml:1: brokers.id: another node has the ID 1",
-		"brokers: &a [*a]":            "c.yaml:1: brokers: expected a mapping of the keys id,",
-		three + "---\n" + three:       "line 2: a second document",
-		three + three:                 "c.yaml:2: brokers: the key is already set in line 1",
-		three + "topic: {}":           `topic: unknown key, expected one of brokers, controllers, voters, configs, topics`,
-		three + "voters: [1, 4]":      "c.yaml:2: voters: there is no node 4: the IDs are [1, 2, 3]",
-		three + "voters: []":          "c.yaml:2: voters: the list is empty",
-		three + "topics: {a/b: {}}":   "c.yaml:2: topics.a/b: the topic name is illegal",
-
-		three + "configs:\n  broker.rack: a":                      "c.yaml:3: configs.broker.rack: a cluster file does not take",
-		three + "configs:\n  min.insync.replica: 2":               `c.yaml:3: unknown key "min.insync.replica": did you mean`,
-		three + "configs:\n  replica.lag.time.max.ms: 1":          "c.yaml:3: replica.lag.time.max.ms: 1 is out of range: 500 to",
-		topic + "replicas: 4":                                     `c.yaml:4: topics.t.replicas: "4" is not an integer from 1 to 3`,
-		topic + "placement: [[1, 1]]":                             "c.yaml:4: topics.t.placement: broker 1 is listed twice",
-		topic + "placement: [1, 2]":                               "c.yaml:4: topics.t.placement: expected a list of broker IDs",
-		topic + "placement: [[1]]\n    partitions: 2":             "c.yaml:4: topics.t.placement: the topic also has partitions",
-		topic + "configs: {cleanup.policy: x}":                    "c.yaml:4: topics.t.configs.cleanup.policy: ",
-		three + "expect:\n- acks: 0":                              `c.yaml:3: expect.acks: "0" is not one of all, 1`,
-		three + "expect:\n- no_loss: [brokers]":                   "is not one of broker, disk, rack, split, power, restart: did",
-		three + "expect:\n- no_loss: [rack]":                      "c.yaml:3: expect.no_loss: the cluster has fewer than two racks",
-		three + "expect:\n- max_stall: 10":                        `c.yaml:3: expect.max_stall: "10" is not a duration from 100ms`,
-		topic + "partitions: 1\nexpect:\n- topics: [u*]":          `c.yaml:6: expect.topics: "u*" matches no topic`,
-		three + "controllers: 1\ntopics: {t: {placement: [[4]]}}": "c.yaml:3: topics.t.placement: there is no broker 4",
+	for _, c := range []struct{ text, want string }{
+		{"", "c.yaml:1: brokers: the file has no brokers"},
+		{"- 1", "c.yaml:1: expected a mapping of the keys brokers,"},
+		{"brokers: [", "c.yaml: line 1: did not find"},
+		{"brokers: 0", `c.yaml:1: brokers: "0" is not an integer from 1 to 100`},
+		{"brokers: [{rack: a}]", "c.yaml:1: brokers: the node has no id"},
+		{"brokers: [{id: 1}, {id: 1}]", "c.yaml:1: brokers.id: another node has the ID 1"},
+		{"brokers: &a [*a]", "c.yaml:1: brokers: expected a mapping of the keys id,"},
+		{three + "---\n" + three, "line 2: a second document"},
+		{three + three, "c.yaml:2: brokers: the key is already set in line 1"},
+		{three + "topic: {}", `topic: unknown key, expected one of brokers, controllers, voters, configs, topics`},
+		{three + "voters: [1, 4]", "c.yaml:2: voters: there is no node 4: the IDs are [1, 2, 3]"},
+		{three + "voters: []", "c.yaml:2: voters: the list is empty"},
+		{three + "topics: {a/b: {}}", "c.yaml:2: topics.a/b: the topic name is illegal"},
+		{three + "configs:\n  broker.rack: a", "c.yaml:3: configs.broker.rack: a cluster file does not take"},
+		{three + "configs:\n  min.insync.replica: 2", `c.yaml:3: unknown key "min.insync.replica": did you mean`},
+		{
+			three + "configs:\n  replica.lag.time.max.ms: 1",
+			"c.yaml:3: replica.lag.time.max.ms: 1 is out of range: 500 to",
+		},
+		{topic + "replicas: 4", `c.yaml:4: topics.t.replicas: "4" is not an integer from 1 to 3`},
+		{topic + "placement: [[1, 1]]", "c.yaml:4: topics.t.placement: broker 1 is listed twice"},
+		{topic + "placement: [1, 2]", "c.yaml:4: topics.t.placement: expected a list of broker IDs"},
+		{topic + "placement: [[1]]\n    partitions: 2", "c.yaml:4: topics.t.placement: the topic also has partitions"},
+		{topic + "configs: {cleanup.policy: x}", "c.yaml:4: topics.t.configs.cleanup.policy: "},
+		{three + "expect:\n- acks: 0", `c.yaml:3: expect.acks: "0" is not one of all, 1`},
+		{three + "expect:\n- no_loss: [brokers]", "is not one of broker, disk, rack, split, power, restart: did"},
+		{three + "expect:\n- no_loss: [rack]", "c.yaml:3: expect.no_loss: the cluster has fewer than two racks"},
+		{three + "expect:\n- max_stall: 10", `c.yaml:3: expect.max_stall: "10" is not a duration from 100ms`},
+		{topic + "partitions: 1\nexpect:\n- topics: [u*]", `c.yaml:6: expect.topics: "u*" matches no topic`},
+		{
+			three + "controllers: 1\ntopics: {t: {placement: [[4]]}}",
+			"c.yaml:3: topics.t.placement: there is no broker 4",
+		},
 	} {
-		if _, err := Parse("c.yaml", []byte(text), nil); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v, want %q", text, err, want)
+		if _, err := Parse("c.yaml", []byte(c.text), nil); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%q: got %v, want %q", c.text, err, c.want)
 		}
 	}
 }

@@ -22,9 +22,9 @@ type Config struct {
 	// Brokers is the number of brokers, with IDs from 0. Zero means 3. With three or more, topics default to three
 	// replicas and min.insync.replicas=2, and otherwise to one replica.
 	Brokers int
-	// ClusterFile, if not "", names a file of `highwater cluster export`, whose racks, voters, disks, configs and topics
-	// the cluster gets. Brokers must then be 0. The brokers are numbered from 0 in the order of their IDs in the file,
-	// and the dedicated controllers follow them. Topics adds to the file, and BrokerConfigs takes precedence over it.
+	// ClusterFile, if not "", names a file of `highwater cluster export`, whose racks, voters, disks, configs and
+	// topics the cluster gets. Brokers must then be 0. The brokers are numbered from 0 in the order of their IDs in the
+	// file, and the dedicated controllers follow. Topics adds to the file, and BrokerConfigs takes precedence over it.
 	ClusterFile string
 	// Seed seeds the cluster's random choices; see the package documentation.
 	Seed uint64

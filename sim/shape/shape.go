@@ -131,8 +131,9 @@ func addReplicas(x *world.External, f *clusterfile.File, t *clusterfile.Topic) e
 	moves, fewest := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.Name}, fewestReplicas(t)
 	for number, ids := range t.Placement {
 		if len(ids) > fewest {
-			moves.Partitions = append(moves.Partitions,
-				kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(number), Replicas: indexes(f, ids)})
+			moves.Partitions = append(moves.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+				Partition: int32(number), Replicas: indexes(f, ids),
+			})
 		}
 	}
 	if moves.Partitions == nil {
@@ -175,12 +176,14 @@ func definition(f *clusterfile.File, t *clusterfile.Topic) kmsg.CreateTopicsRequ
 	}
 	fewest := fewestReplicas(t)
 	for number, ids := range t.Placement {
-		def.ReplicaAssignment = append(def.ReplicaAssignment,
-			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(number), Replicas: indexes(f, ids[:fewest])})
+		def.ReplicaAssignment = append(def.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{
+			Partition: int32(number), Replicas: indexes(f, ids[:fewest]),
+		})
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
 		if Simulates(key) {
-			def.Configs = append(def.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.Configs[key])})
+			def.Configs = append(def.Configs,
+				kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.Configs[key])})
 		}
 	}
 	return def

@@ -72,8 +72,8 @@ func TestUnsafeSetups(t *testing.T) {
 				t.Fatalf("the verdict is %s:\n%s", r.Verdict, text)
 			}
 			got := r.Findings[0]
-			if len(got.Causes) != 1 || got.Causes[0].ID != c.cause || !strings.Contains(got.Causes[0].Remedy, c.remedy) ||
-				!slices.Contains(got.Topics, c.topic) {
+			if len(got.Causes) != 1 || got.Causes[0].ID != c.cause ||
+				!strings.Contains(got.Causes[0].Remedy, c.remedy) || !slices.Contains(got.Topics, c.topic) {
 				t.Errorf("want the cause %s for %s, and a remedy with %q:\n%s", c.cause, c.topic, c.remedy, text)
 			}
 			t.Logf("named by seed %d", got.Seed)

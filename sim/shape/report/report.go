@@ -278,8 +278,8 @@ func (r *Report) Summary() string {
 	case r.Verdict == Unknown && len(r.Unknown) > 0:
 		return "The result is unknown, because some seeds have none"
 	case r.Verdict == Unknown:
-		return fmt.Sprintf("The result is unknown, because some failures were not simulated: run at least the seeds 1-%d",
-			len(r.cases))
+		return fmt.Sprintf(
+			"The result is unknown, because some failures were not simulated: run at least the seeds 1-%d", len(r.cases))
 	}
 	return "The cluster meets its expectations"
 }

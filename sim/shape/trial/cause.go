@@ -135,12 +135,14 @@ func (t *trial) explainQuorum(failed []int) []Cause {
 		return nil
 	case voters < 3:
 		return []Cause{{
-			TooFewVoters, fmt.Sprintf("the metadata quorum has %d voter(s), so no leader is elected without one", voters),
+			TooFewVoters,
+			fmt.Sprintf("the metadata quorum has only %d voter(s), and needs each to elect leaders", voters),
 			"Run three voters: add them with highwater cluster add-voter",
 		}}
 	}
 	return []Cause{{
-		VotersShareRack, fmt.Sprintf("%d of %d voters are in one rack, so no leader is elected without it", lost, voters),
+		VotersShareRack,
+		fmt.Sprintf("%d of %d voters are in one rack, so no leader is elected without it", lost, voters),
 		t.needThreeRacks() + "Move a vote to another rack with highwater cluster add-voter and remove-voter",
 	}}
 }

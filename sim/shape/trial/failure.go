@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// linkFailsEarly is for how long a failing host still serves clients after it has stopped reaching the other nodes. It
-	// exposes the writes that only their leader has, and is too short for any timeout.
+	// linkFailsEarly is for how long a failing host still serves clients after it has stopped reaching the other
+	// nodes. It exposes the writes that only their leader has, and is too short for any timeout.
 	linkFailsEarly = 300 * event.Millisecond
 	// forever is the duration of a fault that the trial ends itself.
 	forever = 24 * 3600 * event.Second

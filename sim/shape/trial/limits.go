@@ -39,7 +39,8 @@ func Limits(f *clusterfile.File) (limits []string) {
 	add(manyDisks != nil, "Fewer disks, at most %d, are simulated for %s.", shape.MaxDisks, List(manyDisks))
 	add(rackless != nil, "No failure of a rack includes the nodes without one: %s.", List(rackless))
 	add(unplaced != nil, "The simulated controller places the topics without a placement: %s.", List(unplaced))
-	add(len(Topics(f)) > len(f.Topics), "An internal topic that the file lacks is created with one partition per broker.")
+	add(len(Topics(f)) > len(f.Topics),
+		"An internal topic that the file lacks is created with one partition per broker.")
 	add(brokerKeys != nil, "These broker configs are not applied: %s.", strings.Join(brokerKeys, ", "))
 	add(topicKeys != nil, "These topic configs are not applied: %s.", strings.Join(topicKeys, ", "))
 	add(true, "Of the partitions with the same settings and the same failed replicas, a seed writes to one, every %s. "+

@@ -203,7 +203,8 @@ func (t *trial) collect() (effects []Effect) {
 	}
 	for _, p := range t.probes {
 		e := Effect{
-			Topics: p.topics, Partition: p.name, Acked: len(p.acked), Lost: p.countLost(), Stall: time.Duration(p.stall),
+			Topics: p.topics, Partition: p.name, Acked: len(p.acked), Lost: p.countLost(),
+			Stall: time.Duration(p.stall),
 		}
 		if p.partition().Leader == metadata.NoLeader && p.lastingWithout == nil {
 			p.lastingWithout = t.c.nodes

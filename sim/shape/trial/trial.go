@@ -28,7 +28,7 @@ type Result struct {
 
 // Bug is a violation by Highwater, whatever the configuration.
 type Bug struct {
-	Property property.Name `json:"property"`
+	Property property.Name `json:"property,omitempty"`
 	Text     string        `json:"text"`
 	Timeline []Entry       `json:"timeline,omitempty"`
 }

@@ -24,11 +24,11 @@ import (
 	"github.com/highwater-log/highwater/sim/shape/trial"
 )
 
-const clusterHelp = `With --cluster, the sweep instead tests your own cluster, as described by highwater cluster export or by
-hand, through the loss of a broker, disk or rack, a network split, a power cut and a rolling restart.
-It reports which topics lose records or stall, why, and the remedy. The default seeds cover each broker,
-disk and rack. Exit codes: 0 the file's expectations are met, 2 the file is invalid, 10 an expectation
-is missed, 11 or 12 a bug in Highwater, 14 the result is unknown.`
+const clusterHelp = `With --cluster, the sweep instead tests your own cluster, as described by
+highwater cluster export or by hand, through the loss of a broker, disk or rack, a network split, a
+power cut and a rolling restart. It reports which topics lose records or stall, why, and the remedy.
+The default seeds cover each broker, disk and rack. Exit codes: 0 the file's expectations are met,
+2 the file is invalid, 10 an expectation is missed, 11 or 12 a bug in Highwater, 14 unknown.`
 
 // leastClusterSeeds is the default number of seeds for a cluster with fewer cases.
 const leastClusterSeeds = 50
@@ -48,7 +48,8 @@ func (c *clusterFlags) check(cmd *cobra.Command) error {
 	foreign, condition := []string{"config", "html"}, "needs --cluster FILE"
 	if cmd.Flags().Changed("cluster") {
 		foreign, condition = []string{
-			"profile", "shard", "report", "probes", "max-failures", "keep", "shrink-for", "digests", "no-cold", "strict",
+			"profile", "shard", "report", "probes", "max-failures", "keep", "shrink-for", "digests", "no-cold",
+			"strict",
 		}, "does not apply to --cluster: remove it"
 	}
 	if i := slices.IndexFunc(foreign, cmd.Flags().Changed); i >= 0 {
