@@ -164,8 +164,9 @@ func (h *Header) HasLargeSkew() bool {
 }
 
 // VoterCount returns the number of configured voters.
-func (h *Header) VoterCount() (voters int) {
+func (h *Header) VoterCount() int {
 	if h.UserNodes != nil {
+		voters := 0
 		for _, m := range h.UserNodes {
 			if m.Voter {
 				voters++

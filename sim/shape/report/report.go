@@ -279,7 +279,8 @@ func (r *Report) Summary() string {
 		return "The result is unknown, because some seeds have none"
 	case r.Verdict == Unknown:
 		return fmt.Sprintf(
-			"The result is unknown, because some failures were not simulated: run at least the seeds 1-%d", len(r.cases))
+			"The result is unknown, because some failures were not simulated: run at least the seeds 1-%d",
+			len(r.cases))
 	}
 	return "The cluster meets its expectations"
 }
