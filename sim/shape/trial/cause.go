@@ -43,7 +43,7 @@ func (p *probe) explainLoss() []Cause {
 			LeaderAcks, "acks=1: the leader acknowledges a record before another replica has it",
 			"Set acks=all on the producers",
 		}}
-	case p.unclean:
+	case p.unclean && p.allowsUnclean:
 		return []Cause{{
 			UncleanElection, metadata.UncleanElection + "=true: a replica that lacks records may become the leader",
 			"Set " + metadata.UncleanElection + "=false for the topic and the brokers",

@@ -36,6 +36,8 @@ type probe struct {
 	before metadata.Partition // its state when the failure began
 	minISR int
 
+	allowsUnclean bool // by the configs of the file
+
 	request  kmsg.Request // nil between attempts
 	exchange *world.Exchange
 	to       int
@@ -63,6 +65,7 @@ func (t *trial) addProbe(of *topic, number int32, acks string, topics []string) 
 	t.probes = append(t.probes, &probe{
 		t: t, topics: topics, name: fmt.Sprintf("%s-%d", of.name, inFile), topic: of.name, tp: created.TP(number),
 		acks: acks, writer: newWriter(created, number, acks),
+		allowsUnclean: slices.Contains(t.unclean, created.Name),
 	})
 }
 

@@ -55,13 +55,14 @@ type Entry struct {
 
 // trial is a run in progress.
 type trial struct {
-	file   *clusterfile.File
-	c      Case
-	round  uint64 // how many earlier seeds have the same case
-	rand   *rand.Source
-	world  *world.External
-	probes []*probe
-	silent []bool // by node: it has no power, so a client's connection times out
+	file    *clusterfile.File
+	c       Case
+	round   uint64 // how many earlier seeds have the same case
+	rand    *rand.Source
+	world   *world.External
+	probes  []*probe
+	unclean []string // the topics that allow unclean elections
+	silent  []bool   // by node: it has no power, so a client's connection times out
 
 	began      event.Time // when the failure began
 	timeline   []Entry    // what concerns all partitions
@@ -133,6 +134,7 @@ func (t *trial) start(seed uint64) error {
 		Seed: seed, WallMs: wallMs, Configs: overrides(t.file), Shape: shape.Nodes(&simulated),
 		Hooks: check.NewExternal(event.Never).Hooks(),
 	}
+	t.unclean = cfg.Shape.Unclean
 	configure := cfg.Shape.Configure
 	cfg.Shape.Configure = func(node int, c *broker.Config) {
 		configure(node, c)

@@ -20,6 +20,7 @@ func TestSafeSettingsExplainNothing(t *testing.T) {
 	p := &probe{
 		t: &trial{file: f, c: Case{Failure: clusterfile.Disk, nodes: []int{0}}}, acks: clusterfile.AcksAll,
 		before: metadata.Partition{Replicas: []event.NodeID{0, 1, 2}}, minISR: 2,
+		unclean: true, // The controller has held an election that the configs forbid.
 	}
 	loss := Effect{Lost: 1, LossCauses: p.explainLoss(), StallCauses: p.explainStall()}
 	p.lastingWithout = []int{0}
