@@ -1,0 +1,190 @@
+// Package shape gives a simulated cluster the nodes, configs and topics of a cluster file.
+//
+//	clusterfile.File --Nodes--> world.Shape --> world.External <--CreateTopics
+//
+// The simulator numbers its nodes from 0, so a node's ID there is its index in clusterfile.File.Nodes. Package trial
+// injects failures into such a cluster, and highwatertest serves it to applications. Start reading at Nodes.
+package shape
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// MaxDisks is the most disks that a simulated node has. Each has one shard.
+const MaxDisks = 4
+
+// Disks returns the number of disks with which n is simulated.
+func Disks(n *clusterfile.Node) int {
+	if n.Dedicated {
+		return 1
+	}
+	return min(n.Disks, MaxDisks)
+}
+
+// unsimulatedPrefixes begin the broker and topic configs that need users, an object store, a schema registry, real
+// paths or the real IDs of brokers.
+var unsimulatedPrefixes = []string{
+	"authorizer.", "allow.everyone.", "super.users", "remote.", "log.remote.", "local.retention.",
+	"log.local.retention.", "schema.", "confluent.", "cordoned.", metadata.LeaderThrottledReplicas,
+	metadata.FollowerThrottledReplicas,
+}
+
+// Simulates reports whether a simulated cluster gets a config of the core or of a topic.
+func Simulates(key string) bool {
+	return !slices.ContainsFunc(unsimulatedPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
+// Nodes returns the nodes of f for world.ExternalConfig, whose Configs take precedence over those of f.
+func Nodes(f *clusterfile.File) *world.Shape {
+	s := &world.Shape{Controllers: len(f.Nodes) - len(f.Brokers())}
+	for i := range f.Nodes {
+		n := &f.Nodes[i]
+		s.Nodes = append(s.Nodes, fault.UserNode{Rack: n.Rack, Voter: n.Voter, Disks: Disks(n)})
+	}
+	byDefault := slices.ContainsFunc(f.Nodes, func(n clusterfile.Node) bool {
+		return slices.Contains(n.Core, event.ConfigEntry{Key: metadata.UncleanElection, Value: "true"})
+	})
+	widest := 0
+	for _, t := range f.Topics {
+		own, set := t.Configs[metadata.UncleanElection]
+		if strings.EqualFold(own, "true") || !set && byDefault && !metadata.InternalTopic(t.Name) {
+			s.Unclean = append(s.Unclean, t.Name)
+		}
+		widest = max(widest, t.Partitions)
+	}
+	replicas := (&config.Config{Quorum: make([]event.Voter, len(f.Voters()))}).DefaultReplicas()
+	s.Configure = func(node int, c *broker.Config) {
+		n := &f.Nodes[node]
+		c.Replicas, c.Lag = replicas, event.Time(n.ReplicaLag)
+		c.Configs = slices.Clone(c.Configs)
+		for _, e := range n.Core {
+			same := func(other event.ConfigEntry) bool { return other.Key == e.Key }
+			if Simulates(e.Key) && !slices.ContainsFunc(c.Configs, same) {
+				c.Configs = append(c.Configs, e)
+			}
+		}
+		if widest > partitionsPerRequest { // The topic must fit in one metadata batch, as it does in production.
+			c.Metadata.ChunkSize, c.Metadata.MaxFrame, c.Metadata.MaxChunks = 4<<20, 4<<20, 4
+		}
+	}
+	return s
+}
+
+// partitionsPerRequest is how many partitions fit in a metadata batch of a world.External, even as separate topics.
+const partitionsPerRequest = 400
+
+// CreateTopics creates the topics of f in a cluster that has its nodes. Their placement is complete once the
+// cluster has converged.
+func CreateTopics(x *world.External, f *clusterfile.File) error {
+	for rest := f.Topics; len(rest) > 0; {
+		req := &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 30_000}
+		for size := 0; len(rest) > 0 && (size == 0 || size+rest[0].Partitions <= partitionsPerRequest); {
+			req.Topics = append(req.Topics, definition(f, &rest[0]))
+			size += rest[0].Partitions
+			rest = rest[1:]
+		}
+		resp, ok := x.Request(0, req).(*kmsg.CreateTopicsResponse)
+		if !ok {
+			return fmt.Errorf("create topic %q: the broker closed the connection", req.Topics[0].Topic)
+		}
+		for _, t := range resp.Topics {
+			if err := responseError(t.ErrorCode, t.ErrorMessage); err != nil {
+				return fmt.Errorf("create topic %q: %w", t.Topic, err)
+			}
+		}
+	}
+	for i := range f.Topics {
+		if err := addReplicas(x, f, &f.Topics[i]); err != nil {
+			return fmt.Errorf("place topic %q: %w", f.Topics[i].Name, err)
+		}
+	}
+	return nil
+}
+
+// fewestReplicas returns the replication factor with which a topic is created, which is the same for all partitions.
+func fewestReplicas(t *clusterfile.Topic) int {
+	fewest := math.MaxInt
+	for _, ids := range t.Placement {
+		fewest = min(fewest, len(ids))
+	}
+	return fewest
+}
+
+// addReplicas starts to reassign the partitions of t that have more replicas than the others.
+func addReplicas(x *world.External, f *clusterfile.File, t *clusterfile.Topic) error {
+	moves, fewest := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.Name}, fewestReplicas(t)
+	for number, ids := range t.Placement {
+		if len(ids) > fewest {
+			moves.Partitions = append(moves.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{
+				Partition: int32(number), Replicas: indexes(f, ids),
+			})
+		}
+	}
+	if moves.Partitions == nil {
+		return nil
+	}
+	resp, ok := x.Request(0, &kmsg.AlterPartitionAssignmentsRequest{
+		TimeoutMillis: 30_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{moves},
+	}).(*kmsg.AlterPartitionAssignmentsResponse)
+	if !ok {
+		return errors.New("the broker closed the connection")
+	}
+	err := responseError(resp.ErrorCode, resp.ErrorMessage)
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			err = cmp.Or(err, responseError(p.ErrorCode, p.ErrorMessage))
+		}
+	}
+	return err
+}
+
+func responseError(code int16, message *string) error {
+	if code == 0 {
+		return nil
+	}
+	return fmt.Errorf("error %s: %s", event.Code(code), *cmp.Or(message, new("")))
+}
+
+// indexes returns the simulator's IDs of nodes.
+func indexes(f *clusterfile.File, ids []int32) (nodes []int32) {
+	for _, id := range ids {
+		nodes = append(nodes, int32(f.Index(id)))
+	}
+	return nodes
+}
+
+func definition(f *clusterfile.File, t *clusterfile.Topic) kmsg.CreateTopicsRequestTopic {
+	def := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: -1, ReplicationFactor: -1}
+	if t.Placement == nil {
+		def.NumPartitions, def.ReplicationFactor = int32(t.Partitions), int16(cmp.Or(t.Replicas, -1))
+	}
+	fewest := fewestReplicas(t)
+	for number, ids := range t.Placement {
+		def.ReplicaAssignment = append(def.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{
+			Partition: int32(number), Replicas: indexes(f, ids[:fewest]),
+		})
+	}
+	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
+		if Simulates(key) {
+			def.Configs = append(def.Configs,
+				kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.Configs[key])})
+		}
+	}
+	return def
+}
