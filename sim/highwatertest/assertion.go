@@ -91,7 +91,7 @@ func CaughtUp(group, topic string, more ...string) Assertion {
 
 // FaultsEnded states that no fault waits for its delay or its end, and that none has fired or ended for two seconds.
 // Await it with the other assertions, so that they include what a zombie writes when it returns. It ignores faults that
-// wait for a trigger or a target, or for Heal.
+// wait for a trigger, a target or another fault, or for Heal.
 func FaultsEnded() Assertion { return Assertion{kind: assertFaultsEnded} }
 
 // ByKey returns a as an assertion that identifies records by their keys.

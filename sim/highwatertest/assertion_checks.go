@@ -244,7 +244,7 @@ const quietTime = 2 * event.Second
 func checkFaultsEnded(c *Cluster, _ Assertion) (*AssertionError, error) {
 	in, now := &c.faults, c.world.Now()
 	for _, j := range in.pending {
-		if now < j.due {
+		if now < j.due && j.follows == nil {
 			return &AssertionError{Detail: fmt.Sprintf("fault %q is not due yet", j.Fault)}, nil
 		}
 	}

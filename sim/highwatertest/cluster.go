@@ -141,6 +141,9 @@ func (c *Cluster) Validate(faults ...Fault) error {
 			return fmt.Errorf("fault %q: %w", f, err)
 		}
 	}
+	if err := c.faults.validateChains(faults); err != nil {
+		return err
+	}
 	for _, f := range faults {
 		if err := c.network.checkClientsOf(f); err != nil {
 			return fmt.Errorf("fault %q: %w", f, err)

@@ -44,6 +44,7 @@ func (c *Cluster) dial(ctx context.Context, network, addr string, p *Process) (n
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
 	k := &conn{cluster: c, broker: id, process: p, changed: sync.NewCond((*worldLock)(c))}
+	k.exchanges = &exchanges{process: p}
 	if p != nil {
 		k.client, k.named = p.Name(), true
 	}
@@ -77,6 +78,9 @@ type conn struct {
 	out      []byte // written, and not yet passed to the world
 	scanned  int    // bytes of out that requests has seen
 	requests requestScanner
+
+	exchanges *exchanges
+	answering *exchange // the one whose response the history is recording; nil at other times
 
 	conditions       conditions
 	mutedUntil       event.Time // the broker reads nothing until then
@@ -183,7 +187,9 @@ func (k *conn) receive(p []byte) int {
 	if k.end == nil || k.process != nil && k.process.ended {
 		return 0
 	}
-	return k.end.Receive(p)
+	n := k.end.Receive(p)
+	k.exchanges.onRead(p[:n])
+	return n
 }
 
 func (k *conn) Write(p []byte) (n int, err error) {
@@ -211,7 +217,7 @@ func (k *conn) Write(p []byte) (n int, err error) {
 
 func (k *conn) Close() error {
 	return k.update(func() {
-		k.closed = true
+		k.closed, k.exchanges.closed = true, true
 		k.cluster.network.noteWritten(k)
 	})
 }

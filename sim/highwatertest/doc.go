@@ -17,9 +17,10 @@
 //	   |                         v                 |
 //	Instance <---------------- injector -----------+        everything --> Timeline
 //
-// A [Fault] acts on a [Target], at a time or on a [Trigger]. [Cluster.Run] supervises an application, so that faults
-// can kill it. An [Assertion] checks the records that it wrote, and the [Timeline] explains a failure. Package faultgen
-// searches for faults that cause one. Faults and assertions have text forms, for clients in other processes.
+// A [Fault] acts on a [Target]: at a time, on a [Trigger] or after another fault. [Cluster.Run] supervises an
+// application, so that faults can kill it. An [Assertion] checks the records that it wrote, and the [Timeline] explains
+// a failure. Package faultgen searches for faults that cause one. Faults and assertions have text forms, for clients in
+// other processes.
 //
 // # Time
 //

@@ -1,6 +1,7 @@
 package highwatertest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,6 +20,8 @@ type Fault struct {
 	code   string        // of ReturnError
 	amount time.Duration // of Latency and Throttle
 
+	name            string
+	when            reference
 	trigger         Trigger
 	nth             int
 	from            string
@@ -184,7 +187,8 @@ func ReturnError(api kmsg.Key, code string) Fault {
 // Heal ends all faults that are in effect, within 250 ms. It does not cancel those that have yet to fire.
 func Heal() Fault { return Fault{kind: kindHeal} }
 
-// After returns f with a delay, counted from the call of Inject. A trigger counts only what happens after the delay.
+// After returns f with a delay, counted from the call of Inject or from the fault that it follows. A trigger counts only
+// what happens after the delay.
 func (f Fault) After(d time.Duration) Fault { f.delay = d; return f }
 
 // For returns f with a duration, counted from when it fires. Zero means none.
@@ -227,6 +231,8 @@ func (f Fault) String() string {
 			words = append(words, fmt.Sprint(key, value))
 		}
 	}
+	option(f.name != "", "name=", f.name)
+	option(f.when != reference{}, "when=", f.when)
 	option(f.trigger != Trigger{}, "on=", f.trigger)
 	option(f.nth != 0, "nth=", f.nth)
 	option(f.from != "", "from=", f.from)
@@ -269,7 +275,7 @@ func (f Fault) validate(brokers int) error {
 			return err
 		}
 	}
-	return f.validateTrigger()
+	return cmp.Or(f.validateNames(), f.validateTrigger())
 }
 
 func (f Fault) validateArgument(arg argument, brokers int) error {

@@ -32,13 +32,20 @@ type history struct {
 	entries   ring[Entry]
 	states    ring[timeline.Entry]
 
-	writers      table[uint32, string]            // the client of each batch that has yet to be appended, by CRC
+	writers      table[uint32, writer]            // of each batch that has yet to be appended, by CRC
+	endings      table[int64, *exchange]          // the last EndTxn of each producer ID
 	producers    table[int64, string]             // the client of each transactional producer ID
 	transactions table[openTransaction, span]     // what each has written
 	replicas     table[*ledger.Replica, position] // as last recorded
 	groups       table[string, groupState]
 	owners       table[groupPartition, string] // the client that was last assigned a partition
 	commits      table[groupPartition, int64]
+	activity     table[clientAPI, *Activity]
+}
+
+type writer struct {
+	client   string
+	exchange *exchange // nil if the client expects no response
 }
 
 type openTransaction struct {
@@ -109,7 +116,7 @@ func (h *history) add(e Entry) {
 		if old.Kind != EntryError {
 			break
 		}
-		if old.Client == e.Client && old.Text == e.Text {
+		if old.Client == e.Client && old.Text == e.Text && !old.exchange.isUnread() {
 			old.Repeats++
 			return
 		}
@@ -120,7 +127,8 @@ func (h *history) add(e Entry) {
 
 // note adds an entry about a request of k.
 func (h *history) note(k *conn, kind EntryKind, spans []span, format string, args ...any) {
-	h.add(Entry{Kind: kind, Client: k.client, Broker: k.broker, Text: fmt.Sprintf(format, args...), spans: spans})
+	text := fmt.Sprintf(format, args...)
+	h.add(Entry{Kind: kind, Client: k.client, Broker: k.broker, Text: text, spans: spans, exchange: k.answering})
 }
 
 func (h *history) onEvent(e Event) {
@@ -170,12 +178,17 @@ func (h *history) partition(topic string, id event.UUID, number int32) partition
 }
 
 // onRequest sees a request that a broker is about to execute.
-func (h *history) onRequest(k *conn, call world.Call) {
+func (h *history) onRequest(k *conn, call world.Call, e *exchange) {
 	switch req := call.Request.(type) {
+	case *event.EndTxn:
+		h.endings.set(req.Producer.ID, e)
 	case *event.Produce:
+		if req.Acks == 0 {
+			e = nil
+		}
 		for i := range req.Partitions {
 			if p := &req.Partitions[i]; p.Rejected == event.CodeNone && len(p.Batch) >= record.HeaderSize {
-				h.writers.set(record.Batch(p.Batch).CRC(), k.client)
+				h.writers.set(record.Batch(p.Batch).CRC(), writer{k.client, e})
 			}
 		}
 	case *event.TxnOffsetCommit:
@@ -279,6 +292,13 @@ func (h *history) onSuccess(k *conn, request, reply event.Body) {
 }
 
 func (h *history) onFetched(k *conn, req *event.Fetch, resp *event.FetchReply) {
+	for _, s := range h.fetched(req, resp) {
+		h.note(k, EntryFetch, []span{s}, "fetches %s", s)
+	}
+}
+
+// fetched returns the records in a response.
+func (h *history) fetched(req *event.Fetch, resp *event.FetchReply) (spans []span) {
 	named := resp.Named
 	if named == nil {
 		named = req.Partitions
@@ -290,10 +310,10 @@ func (h *history) onFetched(k *conn, req *event.Fetch, resp *event.FetchReply) {
 			end = b.NextOffset()
 		}
 		if end > asked.Offset {
-			s := span{h.partition(asked.Name, asked.ID, asked.Partition), asked.Offset, end}
-			h.note(k, EntryFetch, []span{s}, "fetches %s", s)
+			spans = append(spans, span{h.partition(asked.Name, asked.ID, asked.Partition), asked.Offset, end})
 		}
 	}
+	return spans
 }
 
 // onAcquired records what a member of a share group receives.
@@ -379,7 +399,7 @@ func (h *history) onHeartbeat(k *conn, group string, resp *event.ConsumerHeartbe
 // onAssigned records an assignment. If each partition has one owner at a time, it names the previous ones.
 func (h *history) onAssigned(k *conn, group string, assigned []partition, when string, exclusive bool) {
 	slices.SortFunc(assigned, partition.compare)
-	e := Entry{Kind: EntryRebalance, Client: k.client, Broker: k.broker}
+	e := Entry{Kind: EntryRebalance, Client: k.client, Broker: k.broker, exchange: k.answering}
 	var remarks strings.Builder
 	for _, p := range assigned {
 		at := groupPartition{group, p}
@@ -442,7 +462,9 @@ func (h *history) onCommitted(k *conn, req *event.OffsetCommit, verb string) {
 func (h *history) onAppend(a ledger.Append) (client string) {
 	b, p := a.Data, a.Replica.Partition
 	s := span{partition{p.Name, p.TP.Partition}, b.BaseOffset(), b.NextOffset()}
-	e := Entry{Kind: EntryProduce, Client: h.writers[b.CRC()], Broker: int(a.Replica.Node), spans: []span{s}}
+	w := h.writers[b.CRC()]
+	e := Entry{Kind: EntryProduce, Client: w.client, Broker: int(a.Replica.Node), spans: []span{s}}
+	e.exchange = w.exchange
 	delete(h.writers, b.CRC())
 	txn := openTransaction{s.partition, b.ProducerID()}
 	if m, ok := b.Marker(); ok {
@@ -463,14 +485,23 @@ func (h *history) onAppend(a ledger.Append) (client string) {
 	switch {
 	case b.Transactional():
 		h.producers.set(b.ProducerID(), e.Client)
-		e.Text += fmt.Sprintf(", in a transaction of producer %d", b.ProducerID())
+		e.Text += ", in a transaction of " + describeProducer(b)
 	case b.ProducerID() < 0:
 		e.Text += ", without idempotence"
 	default:
-		e.Text += fmt.Sprintf(", as producer %d", b.ProducerID())
+		e.Text += ", as " + describeProducer(b)
 	}
 	h.add(e)
 	return e.Client
+}
+
+// describeProducer returns the numbers by which a leader recognizes a retry. They show why it accepted a duplicate.
+func describeProducer(b record.Batch) string {
+	text := fmt.Sprintf("producer %d, epoch %d, sequence %d", b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
+	if b.LastSequence() != b.BaseSequence() {
+		text += fmt.Sprint(" to ", b.LastSequence())
+	}
+	return text
 }
 
 // sample shows the first records of a batch.
@@ -503,6 +534,7 @@ func (h *history) onMarker(broker int, txn openTransaction, commit bool) {
 	e.Kind, e.Text = EntryAbort, "has its transaction aborted, which discards "+what
 	if commit {
 		e.Kind, e.Text = EntryCommit, "has its transaction committed for "+what
+		e.exchange = h.endings[txn.producer]
 	}
 	h.add(e)
 }

@@ -53,7 +53,8 @@ type injection struct {
 	seed                uint64
 	state               EventKind
 	due, firedAt, until event.Time
-	seen                int // occurrences of its trigger or API
+	follows             *injection // until that has released it; due is event.Never meanwhile
+	seen                int        // occurrences of its trigger or API
 	brokers             []int
 	instances           []*Instance // that it has killed
 	failure             *injectableError
@@ -75,11 +76,13 @@ func (j *injection) expiry() event.Time {
 }
 
 func (in *injector) add(faults []Fault) {
-	for _, f := range faults {
+	chainErrors, named, first := in.chainErrors(faults), in.named(), len(in.pending)
+	for i, f := range faults {
 		in.seed = rand.Mix2(in.seed, 1)
 		j := &injection{Fault: f, seed: in.seed, state: Pending, due: in.world.Now() + event.Time(f.delay)}
 		in.remember(j)
-		j.obstacle = in.admit(f, 0)
+		named[f.name] = j
+		j.obstacle = cmp.Or(in.admit(f, 0), chainErrors[i])
 		if j.obstacle != nil {
 			in.skip(j, true)
 			continue
@@ -88,6 +91,11 @@ func (in *injector) add(faults []Fault) {
 			j.failure, _ = findErrorCode(f.api, f.code) // f is valid
 		}
 		in.pending = append(in.pending, j)
+	}
+	for _, j := range in.pending[first:] {
+		if j.when.name != "" {
+			j.follows, j.due = named[j.when.name], event.Never
+		}
 	}
 	in.poll()
 }
@@ -103,7 +111,7 @@ func (in *injector) admit(f Fault, others int) error {
 // remember adds j to the list for Cluster.Faults, from which it drops the oldest finished fault if it is full.
 func (in *injector) remember(j *injection) {
 	if len(in.all) > 2*maxFaults {
-		i := slices.IndexFunc(in.all, func(old *injection) bool { return old.state == Ended || old.state == Skipped })
+		i := slices.IndexFunc(in.all, (*injection).isOver)
 		in.all = slices.Delete(in.all, i, i+1)
 	}
 	in.all = append(in.all, j)
@@ -111,6 +119,13 @@ func (in *injector) remember(j *injection) {
 
 // poll does all that is due at the world's time.
 func (in *injector) poll() {
+	in.pollOnce()
+	for slices.ContainsFunc(in.pending, (*injection).isReleased) {
+		in.pollOnce()
+	}
+}
+
+func (in *injector) pollOnce() {
 	now := in.world.Now()
 	in.next = event.Never
 	in.endBy(now)
@@ -145,6 +160,13 @@ func (in *injector) nextAtClient() event.Time {
 
 // try fires or skips j, or else returns when to try again.
 func (in *injector) try(j *injection, now event.Time) (retry event.Time, waits bool) {
+	if j.isReleased() {
+		if j.follows.state == Skipped {
+			in.skip(j, false)
+			return 0, false
+		}
+		j.follows, j.due = nil, now+event.Time(j.delay)
+	}
 	if now < j.due {
 		return j.due, true
 	}
@@ -311,6 +333,10 @@ func (in *injector) explain(j *injection) error {
 	switch {
 	case j.obstacle != nil:
 		return j.obstacle
+	case j.follows != nil && j.follows.state == Skipped:
+		return fmt.Errorf("it follows the fault %q, which was skipped", j.when.name)
+	case j.follows != nil && !j.isReleased():
+		return fmt.Errorf("it waits until the fault %q has %s", j.when.name, j.when.event)
 	case in.world.Now() < j.due && in.cluster.closed:
 		return errors.New("the cluster was closed before it was due")
 	case in.world.Now() < j.due:
@@ -422,6 +448,9 @@ func (in *injector) claim(k *conn, accepts func(*injection) bool) *injection {
 			}
 		}
 		in.begin(j)
+		if j.name != "" {
+			in.next = in.world.Now() // for the faults that follow it
+		}
 		return j
 	}
 	if i := slices.IndexFunc(in.active, matches); i >= 0 {

@@ -103,7 +103,8 @@ func (n *network) flush(now event.Time) {
 // transmit fires the faults that the new requests of k trigger, and then sends as much as they allow.
 func (n *network) transmit(k *conn) {
 	c := n.cluster
-	k.requests.scan(k.out[k.scanned:], func(api kmsg.Key, clientID []byte) {
+	k.requests.scan(k.out[k.scanned:], func(api kmsg.Key, correlation uint32, clientID []byte) {
+		k.exchanges.onWritten(api, correlation)
 		if !k.named {
 			k.client, k.named = string(clientID), true
 			n.addClient(k.client)
@@ -236,7 +237,7 @@ type requestScanner struct {
 const fixedHeader = 14
 
 // scan calls found for each header that p completes. The broker disconnects a client that sends anything else.
-func (s *requestScanner) scan(p []byte, found func(api kmsg.Key, clientID []byte)) {
+func (s *requestScanner) scan(p []byte, found func(api kmsg.Key, correlation uint32, clientID []byte)) {
 	for len(p) > 0 {
 		if s.skip > 0 {
 			n := min(s.skip, len(p))
@@ -246,7 +247,8 @@ func (s *requestScanner) scan(p []byte, found func(api kmsg.Key, clientID []byte
 		n := min(s.headerSize()-len(s.header), len(p))
 		s.header, p = append(s.header, p[:n]...), p[n:]
 		if len(s.header) == s.headerSize() {
-			found(kmsg.Key(binary.BigEndian.Uint16(s.header[4:])), s.header[fixedHeader:])
+			api := kmsg.Key(binary.BigEndian.Uint16(s.header[4:]))
+			found(api, binary.BigEndian.Uint32(s.header[8:]), s.header[fixedHeader:])
 			s.skip, s.header = 4+int(binary.BigEndian.Uint32(s.header))-len(s.header), s.header[:0]
 		}
 	}
@@ -266,14 +268,22 @@ type interceptor conn
 // OnRequest implements world.Interceptor.
 func (i *interceptor) OnRequest(call world.Call) event.Body {
 	k, api := (*conn)(i), kmsg.Key(call.API)
-	c := k.cluster
+	c, e := k.cluster, k.exchanges.advance(api, stageWritten)
+	if !isFetch(api) {
+		c.history.countCall(k, call, nil)
+	}
 	j := c.faults.claim(k, func(j *injection) bool {
 		return j.kind == kindError && j.api == api && !j.failure.replacesResponse(api) && j.failure.allows(call)
 	})
 	if j == nil {
-		c.history.onRequest(k, call)
+		c.history.onRequest(k, call, e)
 		return nil
 	}
+	if e != nil {
+		e.stage = stageAnswered
+	}
+	k.answering = e
+	defer func() { k.answering = nil }()
 	c.history.onInjectedError(k, call, j.failure)
 	return j.failure.response(call, nil)
 }
@@ -282,6 +292,11 @@ func (i *interceptor) OnRequest(call world.Call) event.Body {
 func (i *interceptor) OnResponse(call world.Call, reply event.Body) (_ event.Body, throttleMs int32) {
 	k, api := (*conn)(i), kmsg.Key(call.API)
 	c, empty := k.cluster, api != kmsg.ShareAcknowledge && isEmptyFetch(reply)
+	k.answering = k.exchanges.advance(api, stageExecuting)
+	defer func() { k.answering = nil }()
+	if isFetch(api) && !empty {
+		c.history.countCall(k, call, reply)
+	}
 	j := c.faults.claim(k, func(j *injection) bool {
 		return j.api == api && (j.kind == kindDrop ||
 			j.failure.replacesResponse(api) && j.failure.allows(call) && !empty && errorOf(reply) == event.CodeNone)
@@ -294,6 +309,7 @@ func (i *interceptor) OnResponse(call world.Call, reply event.Body) (_ event.Bod
 	}
 	switch {
 	case j != nil && j.kind == kindDrop:
+		k.answering = nil // the entry says that there is no response
 		c.history.onDropped(k, api)
 		return nil, 0
 	case j != nil:

@@ -23,8 +23,10 @@ const FaultSyntax = `  kill|pause TARGET [OPTION...]
   CLIENT   client:NAME, where NAME is a Kafka client ID; a final * matches any suffix
   API      a Kafka API name, such as Produce or OffsetCommit
   CODE     a Kafka error name, such as NOT_COORDINATOR
-  OPTION   on=TRIGGER, nth=NUMBER, from=NAME, after=DURATION, for=DURATION or optional
-  TRIGGER  request:API, response:API or rebalance:GROUP`
+  OPTION   on=TRIGGER, nth=NUMBER, from=NAME, after=DURATION, for=DURATION, optional,
+           name=LABEL or when=EVENT
+  TRIGGER  request:API, response:API or rebalance:GROUP
+  EVENT    fired:LABEL or ended:LABEL; after= and on= then count from that event of the named fault`
 
 // ParseFault parses a fault for a cluster with the given number of brokers. [FaultSyntax] has the forms. The error for
 // an unknown word lists the valid ones.
@@ -104,6 +106,10 @@ func (f *Fault) parseOption(word string) (err error) {
 		}
 	case key == "from" && value != "":
 		f.from = value
+	case key == "name" && value != "":
+		f.name = value
+	case key == "when":
+		f.when, err = parseReference(value)
 	case key == "after":
 		f.delay, err = time.ParseDuration(value)
 	case key == "for":
@@ -111,8 +117,8 @@ func (f *Fault) parseOption(word string) (err error) {
 	case word == "optional":
 		f.optional = true
 	default:
-		err = fmt.Errorf("unknown option %q: use on=TRIGGER, nth=NUMBER, from=NAME, after=DURATION, for=DURATION or "+
-			"optional", word)
+		err = fmt.Errorf("unknown option %q: use on=TRIGGER, nth=NUMBER, from=NAME, after=DURATION, for=DURATION, "+
+			"optional, name=LABEL or when=EVENT", word)
 	}
 	return err
 }

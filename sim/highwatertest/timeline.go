@@ -42,7 +42,7 @@ const (
 )
 
 // Entry is one thing that happened. It has the time at which the broker acted: the client may learn of it later, or
-// never.
+// never (see Unread).
 type Entry struct {
 	At      time.Duration `json:"at_ns"` // since the cluster became ready
 	Kind    EntryKind     `json:"kind"`
@@ -50,10 +50,14 @@ type Entry struct {
 	Broker  int           `json:"broker"` // -1 for none or several
 	Text    string        `json:"text"`   // for people; its wording may change
 	Repeats int           `json:"repeats,omitempty"`
+	// Unread is true if the client's connection or process ended before it had read the response that reports this. A
+	// client of Config.Listeners counts as having read what was written to its socket.
+	Unread bool `json:"unread,omitempty"`
 
-	spans    []span // the records that it concerns
-	internal bool   // it concerns an internal topic
-	handover bool   // a partition has moved to another member of its group
+	exchange *exchange // that reports it to the client, or nil; only in the history
+	spans    []span    // the records that it concerns
+	internal bool      // it concerns an internal topic
+	handover bool      // a partition has moved to another member of its group
 }
 
 const noBroker = -1
@@ -88,18 +92,27 @@ func (c *Cluster) Timeline() *Timeline {
 	c.lock()
 	defer c.unlock()
 	h := &c.history
+	entries := h.entries.list()
+	for i := range entries {
+		e := &entries[i]
+		e.Unread, e.exchange = e.exchange.isUnread(), nil
+	}
 	return &Timeline{
-		Entries: h.entries.list(), Dropped: h.entries.added - len(h.entries.items),
+		Entries: entries, Dropped: h.entries.added - len(h.entries.items),
 		brokers: len(c.addrs), faults: len(c.faults.all), states: h.states.list(),
 	}
 }
 
-// label returns the text of e with its number of repetitions.
+// label returns the text of e with its number of repetitions, and whether the client learned of it.
 func (e *Entry) label() string {
+	text := e.Text
 	if e.Repeats > 0 {
-		return fmt.Sprintf("%s (%d times)", e.Text, e.Repeats+1)
+		text += fmt.Sprintf(" (%d times)", e.Repeats+1)
 	}
-	return e.Text
+	if e.Unread {
+		text += " [response never read]"
+	}
+	return text
 }
 
 // failure returns the last failure, or a zero entry.
@@ -176,7 +189,7 @@ func (e *Entry) cost(failure *Entry, distance int) int {
 		return 1
 	case e.Kind == EntryFault, e.Kind == EntryWarning:
 		return 2
-	case e.handover:
+	case e.handover, e.Unread:
 		return 3
 	case e.internal:
 		return 20 + 4*distance

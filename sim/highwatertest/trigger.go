@@ -56,7 +56,8 @@ func parseTrigger(text string) (t Trigger, err error) {
 	case onRebalance:
 		t.group = rest
 	default:
-		err = fmt.Errorf("unknown trigger %q: use request:API, response:API or rebalance:GROUP", text)
+		err = fmt.Errorf("unknown trigger %q: use request:API, response:API or rebalance:GROUP, or follow another "+
+			"fault with when=fired:LABEL", text)
 	}
 	return t, err
 }

@@ -2,36 +2,42 @@ package faultgen
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
+	mathrand "math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/rand"
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
+	"github.com/highwater-log/highwater/sim/highwatertest/baseline"
 )
 
 // CaseEnv is the environment variable that makes Check run one case instead of searching. Its value is a seed and
 // faults, separated by semicolons, as in "seed=7; kill client:worker after=2s for=1s". A failing test logs it.
 const CaseEnv = "HIGHWATERTEST_CASE"
 
-// confirmations is how often a smaller case must fail to replace a larger one, so that shrinking does not end at a case
-// that depends on a race.
-const confirmations = 3
-
-// Check runs test for random cases, and shrinks the first that fails. A case is a [Seed], which replaces cfg.Seed, and
-// a schedule of faults. Each run has its own synctest bubble and a new cluster, into which the faults have been
-// injected. Only the output of the final case is logged. The flags of rapid apply, such as -rapid.checks (100 cases by
-// default), and so does its failure file.
+// Check runs test for random cases, and shrinks the first that fails. A case is a seed, which replaces cfg.Seed, and a
+// schedule of faults. Each run has its own synctest bubble and a new cluster, into which the faults have been injected.
+// Only the output of the final case is logged.
 //
-// Two failures count as the same if the test reports them from the same place, whatever their messages.
+// If schedule is nil, Check first runs test without faults, and draws faults and chains of two around the requests of
+// that run. It fails if that run fails or does nothing. Such a schedule kills the instances of Cluster.Run and gives
+// them any error. Other clients get only faults that they can retry.
+//
+// The flag -rapid.checks sets the number of cases (100 by default, and a fifth with -short), and -rapid.seed chooses
+// them. Different seeds give unrelated cases. The other flags of rapid have no effect. Shrinking takes at most 200
+// runs. Two failures count as the same if the test reports them from the same place, whatever their messages.
 func Check(t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], test func(testing.TB, *ht.Cluster)) {
 	t.Helper()
-	s := &search{t: t, cfg: cfg, test: test, outcomes: map[string]*outcome{}}
+	s := &search{t: t, cfg: cfg, test: test}
 	if text := os.Getenv(CaseEnv); text != "" {
 		c, err := parseCase(text, cmp.Or(cfg.Brokers, 3))
 		if err != nil {
@@ -44,15 +50,31 @@ func Check(t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], t
 		}
 		return
 	}
-	defer s.report()
-	seeds := Seed()
-	rapid.Check(t, func(t *rapid.T) {
-		c := testCase{seeds.Draw(t, "seed"), schedule.Draw(t, "faults")}
-		if o := s.evaluate(c); o.failed() {
-			s.last = c
-			t.Fatalf("%s", o.message)
+	generate, err := s.generator(schedule)
+	if err != nil {
+		t.Fatalf("faultgen: %v", err)
+	}
+	seed, cases, fired := cmp.Or(rapidFlag[uint64]("seed"), mathrand.Uint64()), rapidFlag[int]("checks"), 0
+	if testing.Short() {
+		cases = max(1, cases/5)
+	}
+	for i := range cases {
+		c := generate.draw(seed, i)
+		o := s.run(c)
+		if o.failed() {
+			t.Errorf("faultgen: case %d of -rapid.seed=%d failed: %s", i+1, seed, o.message)
+			s.report(s.shrink(c, o))
+			t.FailNow()
 		}
-	})
+		fired += o.fired
+	}
+	t.Logf("faultgen: %d cases of -rapid.seed=%d passed, in which %d faults fired", cases, seed, fired)
+}
+
+// rapidFlag returns the value of a flag of rapid. Check does not call rapid.Check, which derives the seed of a case by
+// addition, so that searches with nearby seeds share most of their cases.
+func rapidFlag[T any](name string) T {
+	return flag.Lookup("rapid." + name).Value.(flag.Getter).Get().(T)
 }
 
 // testCase is everything that Check draws for a run.
@@ -69,21 +91,6 @@ func (c testCase) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// simplifies reports whether c only lacks faults of old, or differs from it in one part. Most other cases that rapid
-// tries while it shrinks are unrelated to the failure, because it has removed bits and shifted the rest.
-func (c testCase) simplifies(old testCase) bool {
-	changes := 0
-	if c.seed != old.seed {
-		changes++
-	}
-	for _, f := range c.faults {
-		if !slices.Contains(old.faults, f) {
-			changes++
-		}
-	}
-	return changes == 0 && len(c.faults) < len(old.faults) || changes == 1 && len(c.faults) == len(old.faults)
-}
-
 func parseCase(text string, brokers int) (c testCase, err error) {
 	parts := strings.Split(text, ";")
 	seed, ok := strings.CutPrefix(strings.TrimSpace(parts[0]), "seed=")
@@ -98,7 +105,16 @@ func parseCase(text string, brokers int) (c testCase, err error) {
 		}
 		c.faults = append(c.faults, f)
 	}
-	return c, nil
+	return c, ht.ValidateChains(c.faults...)
+}
+
+// generator draws the faults of a case.
+type generator func(*rand.Source) []ht.Fault
+
+// draw returns case i of the search with the given seed.
+func (g generator) draw(seed uint64, i int) testCase {
+	rng := rand.New(rand.Mix2(seed, uint64(i)))
+	return testCase{rng.Uint64N(baseline.Seeds), g(rng)}
 }
 
 // search is one call of Check.
@@ -106,58 +122,34 @@ type search struct {
 	t    *testing.T
 	cfg  ht.Config
 	test func(testing.TB, *ht.Cluster)
-
-	// outcomes saves runs, because most of what rapid tries while it shrinks gives a case that it has tried before.
-	outcomes map[string]*outcome
-	first    *outcome // the failure that is being shrunk; nil before there is one
-	last     testCase // the last that rapid was told has failed
 }
 
-// evaluate returns the outcome of a case for rapid. A case that has failed once always fails.
-func (s *search) evaluate(c testCase) *outcome {
-	o := s.outcomes[c.String()]
-	if o != nil {
-		return o
+// generator returns one for schedule, or for the default schedule if that is nil.
+func (s *search) generator(schedule *rapid.Generator[[]ht.Fault]) (generator, error) {
+	if schedule != nil {
+		return func(rng *rand.Source) []ht.Fault { return schedule.Example(int(rng.Uint64())) }, nil
 	}
-	if s.first != nil && !c.simplifies(s.last) {
-		return &outcome{}
+	o := s.run(testCase{})
+	if o.failed() {
+		return nil, fmt.Errorf("the test fails without faults, so there is no search:\n%s", o.log)
 	}
-	o = s.run(c)
-	if s.first == nil && o.failed() {
-		s.first = o
-	} else if o.failed() && (o.place != s.first.place || !s.repeats(c)) {
-		o = &outcome{}
+	b, err := baseline.New(o.activity, time.Minute)
+	if err != nil {
+		return nil, err
 	}
-	if !o.failed() {
-		o.log = ""
-	}
-	s.outcomes[c.String()] = o
-	return o
-}
-
-func (s *search) repeats(c testCase) bool {
-	for range confirmations - 1 {
-		if s.run(c).place != s.first.place {
-			return false
-		}
-	}
-	return true
+	return func(rng *rand.Source) []ht.Fault { return slices.Concat(b.Draw(rng)...) }, nil
 }
 
 // report logs the final case. It runs that again, because other cases may have overwritten its page.
-func (s *search) report() {
-	if s.first == nil {
-		return
-	}
+func (s *search) report(c testCase, earlier *outcome) {
 	for range confirmations {
-		if o := s.run(s.last); o.failed() {
-			s.print(s.last, o.log)
+		if o := s.run(c); o.failed() {
+			s.print(c, o.log)
 			return
 		}
 	}
-	s.print(s.last, fmt.Sprintf(
-		"It has passed %d times since it failed, so it depends on a race. Its earlier output:\n%s",
-		confirmations, s.outcomes[s.last.String()].log))
+	s.print(c, fmt.Sprintf("It has passed %d times since it failed, so it depends on a race. Its earlier output:\n%s",
+		confirmations, earlier.log))
 }
 
 func (s *search) print(c testCase, log string) {
@@ -166,11 +158,14 @@ func (s *search) print(c testCase, log string) {
 
 func (s *search) run(c testCase) (o *outcome) {
 	r := &recorder{testCase: c}
+	var activity []ht.Activity
+	var fired int
 	defer func() {
 		if v := recover(); v != nil { // for example, synctest has found goroutines that never end
 			r.failAt("bubble", fmt.Sprint(v))
 		}
 		o = r.outcome()
+		o.activity, o.fired = activity, fired
 	}()
 	synctest.Test(s.t, func(t *testing.T) {
 		r.run(t, func() {
@@ -179,6 +174,12 @@ func (s *search) run(c testCase) (o *outcome) {
 			cluster := ht.New(r, cfg)
 			cluster.Inject(c.faults...)
 			s.test(r, cluster)
+			activity = cluster.Activity()
+			for _, f := range cluster.Faults() {
+				if f.State == ht.Fired || f.State == ht.Ended {
+					fired++
+				}
+			}
 		})
 	})
 	return nil

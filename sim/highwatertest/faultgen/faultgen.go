@@ -1,13 +1,17 @@
-// Package faultgen searches for faults that break an application, with the property-testing library rapid.
+// Package faultgen searches for faults that break an application, and shrinks the first case that does.
+//
+//	faultgen.Check(t, ht.Config{Topics: topics}, nil, func(t testing.TB, c *ht.Cluster) {
+//		// Run the application and check its results.
+//	})
+//
+// That derives the faults from a run without any. To aim them yourself, pass a schedule in place of nil. Its parts are
+// generators of the property-testing library rapid:
 //
 //	schedule := faultgen.Schedule(10*time.Second,
 //		faultgen.Outage(ht.Leader("orders", 0), ht.Client("worker")),
 //		faultgen.On(faultgen.Outage(ht.Client("worker")), ht.Response(kmsg.EndTxn)),
 //		faultgen.DropResponse(kmsg.Produce, kmsg.OffsetCommit),
 //	)
-//	faultgen.Check(t, ht.Config{Topics: topics}, schedule, func(t testing.TB, c *ht.Cluster) {
-//		// Run the application and check its results.
-//	})
 //
 // A test that draws values of its own calls rapid.Check and rapid.SyncTest itself, and draws from [Seed] and
 // [Schedule]. rapid then shrinks a failure only while it repeats with the same message. Log details that vary between
@@ -23,6 +27,7 @@ import (
 	"pgregory.net/rapid"
 
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
+	"github.com/highwater-log/highwater/sim/highwatertest/baseline"
 )
 
 // Seed generates the seed of a cluster, which decides the placement of replicas and coordinators. It shrinks toward 0.
@@ -31,7 +36,8 @@ func Seed() *rapid.Generator[uint64] {
 }
 
 // Schedule generates up to five optional faults that are due within the given time. Each comes from one of the
-// generators, of which there must be at least one. A schedule shrinks toward fewer faults.
+// generators, of which there must be at least one. A quarter of the faults after the first instead follow the one
+// before them, when that fires or ends. A schedule shrinks toward fewer and independent faults.
 func Schedule(within time.Duration, faults ...*rapid.Generator[ht.Fault]) *rapid.Generator[[]ht.Fault] {
 	// With finer steps, shrinking would end at a boundary where the failure depends on a race.
 	const steps = 16
@@ -39,8 +45,18 @@ func Schedule(within time.Duration, faults ...*rapid.Generator[ht.Fault]) *rapid
 		for range 5 {
 			used := rapid.Bool().Draw(t, "used")
 			step := (index(t, steps) + steps/2) % steps // shrinks away from client startup
-			if f := oneOf(faults).Draw(t, "generator").Draw(t, "fault"); used {
-				schedule = append(schedule, f.After(within/steps*time.Duration(step)).Optional())
+			f, link := oneOf(faults).Draw(t, "generator").Draw(t, "fault").Optional(), index(t, 8)
+			switch last := len(schedule) - 1; {
+			case !used:
+			case link < 6 || last < 0:
+				schedule = append(schedule, f.After(within/steps*time.Duration(step)))
+			default:
+				name, when := string(rune('a'+last)), ht.Fault.WhenFired
+				if link == 7 {
+					when = ht.Fault.WhenEnded
+				}
+				schedule[last] = schedule[last].Named(name)
+				schedule = append(schedule, when(f, name).After(baseline.Reaction))
 			}
 		}
 		return schedule

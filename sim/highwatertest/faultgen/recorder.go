@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
 
 // outcome is the result of one run. The zero value is a pass.
@@ -16,6 +18,9 @@ type outcome struct {
 	place   string // the call stack of the first failure
 	message string // of that failure
 	log     string
+
+	activity []ht.Activity
+	fired    int // the number of faults
 }
 
 func (o *outcome) failed() bool { return o.place != "" }
@@ -73,7 +78,7 @@ func (r *recorder) nextCleanup() (f func()) {
 func (r *recorder) outcome() *outcome {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &outcome{r.place, r.message, r.log.String()}
+	return &outcome{place: r.place, message: r.message, log: r.log.String()}
 }
 
 func (r *recorder) fail(message string) {

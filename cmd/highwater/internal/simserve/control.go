@@ -27,6 +27,7 @@ const controlHelp = `With --control, a test drives the cluster over HTTP. A body
   POST /heal                          end the faults that are in effect
   POST /assertions[?timeout=30s]      wait until the assertions hold; 409 if they do not
   GET  /faults/check                  409 if no fault has fired, or a required one has not
+  GET  /cases[?seed=1&count=20]       random faults for reruns, around what the clients have done here
   GET  /status                        the clients and the state of each fault
   GET  /timeline[?format=json|html]   what has happened; as text, ?limit=N keeps the N most relevant lines`
 
@@ -90,6 +91,7 @@ func (c *control) handler() http.Handler {
 		{"POST /heal", nil, c.heal},
 		{"POST /assertions", []string{"timeout"}, c.assert},
 		{"GET /faults/check", nil, c.checkFaults},
+		{"GET /cases", []string{"seed", "count", "longest"}, c.cases},
 		{"GET /status", nil, c.status},
 		{"GET /timeline", []string{"format", "limit"}, c.timeline},
 	} {

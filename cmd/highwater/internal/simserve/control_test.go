@@ -68,7 +68,9 @@ func TestControl_FindsAndExplainsADuplicate(t *testing.T) {
 	e, client, stop := startControlled(t)
 	e.expect("POST /heal", "", 200, `"fired":0`)
 	e.expect("GET /faults/check", "", 409, "no fault has fired")
+	e.expect("GET /cases", "", 409, "nothing to disturb")
 	produce(t, client, "first")
+	e.expect("GET /cases?seed=7&count=50", "", 200, `^\[{"seed":\d+,"chains":.*leader:t:0 name=. on=request:Produce`)
 	e.expect("POST /assertions", "no-duplicates t\nno-open-transactions", 200, "hold")
 
 	e.expect("POST /faults", "drop-response Produce from=shop", 200, `"clients":\["shop"\].*"state":"pending"`)
@@ -99,6 +101,8 @@ func TestControl_RefusesBadInput(t *testing.T) {
 		{"POST /faults", "drop-response Prodce", "use one of .* Produce,"},
 		{"POST /faults", "return-error Produce NOT_COORDINATOR", "use one of .*NOT_ENOUGH_REPLICAS"},
 		{"POST /faults", "kill client:shop", "use isolate or disconnect"},
+		{"POST /faults", "heal when=ended:a", `no fault has the name "a"`},
+		{"GET /cases?count=0", "", "between 1 and 10000"},
 		{"POST /faults", "kill broker:1", "no broker 1"},
 		{"POST /faults", " \n", "the body is empty.*drop-response API"},
 		{"POST /faults", strings.Repeat("heal\n", maxBodyBytes), "at most 65536 bytes"},

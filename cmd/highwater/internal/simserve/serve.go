@@ -118,6 +118,9 @@ func (o *options) parse() (cfg ht.Config, faults []ht.Fault, err error) {
 		}
 		faults = append(faults, f)
 	}
+	if err := ht.ValidateChains(faults...); err != nil {
+		return cfg, nil, err
+	}
 	if o.control != "" {
 		o.control, err = controlAddress(o.control)
 	}

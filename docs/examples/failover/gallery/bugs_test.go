@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -27,21 +26,21 @@ func TestBugs(t *testing.T) {
 		"TestStateAfterAbort":         {`asks to abort|transaction aborted`, `writes balances-0`},
 		"TestZombieWriter":            {`! .* fired`, `takes orders-`, `without a generation`, `2 times`},
 		"TestCommitAfterRevocation":   {`takes orders-`, `was last assigned to tracker-.; orders-. goes back from`},
+		"TestRestoreBeforeFencing":    {`> .* epoch \d+, sequence`, `restores the counter`, `> .* epoch \d+, sequence`},
 		"TestSideEffectAfterCrash":    {`charges for`, `! .* fired`, `gets the offsets`, `charges for`},
 	} {
 		t.Run(test, func(t *testing.T) {
 			t.Parallel()
 			for search := range *searches {
-				out := runWithBug(t, test, "", fmt.Sprint("-rapid.seed=", 1+search*10_000), "-rapid.shrinktime=10m")
-				found := regexp.MustCompile(`(?s)failed after (\d+) tests.*Case: ([^\n]*)(.*)`).FindStringSubmatch(out)
+				out := runWithBug(t, test, "", fmt.Sprint("-rapid.seed=", 1+search))
+				found := regexp.MustCompile(`(?s)faultgen: case (\d+) .*Case: ([^\n]*)(.*)`).FindStringSubmatch(out)
 				if found == nil {
 					t.Errorf("search %d did not find the bug:\n%s", search, out)
 					continue
 				}
-				passed, _ := strconv.Atoi(found[1])
 				faults := strings.Count(found[2], ";")
 				failures := strings.Count(runWithBug(t, test, found[2], "-test.count=20"), "--- FAIL")
-				t.Logf("found in case %d; faults: %d; failed %d of 20; %s", passed+1, faults, failures, found[2])
+				t.Logf("found in case %s; faults: %d; failed %d of 20; %s", found[1], faults, failures, found[2])
 				explained := regexp.MustCompile(strings.Join(wrap(cause), `(?s:.*)`)).MatchString(found[3])
 				if faults > 3 || failures != 20 || !explained {
 					t.Errorf("want at most 3 faults, 20 failures and the lines %q:\n%s", cause, out)
@@ -61,7 +60,7 @@ func wrap(patterns []string) (groups []string) {
 // runWithBug returns the output of a test in another process. savedCase may be empty.
 func runWithBug(t *testing.T, test, savedCase string, flags ...string) string {
 	cmd := exec.CommandContext(t.Context(), os.Args[0],
-		append(flags, "-test.run=^"+test+"$", "-bug", "-rapid.checks=100", "-rapid.nofailfile")...)
+		append(flags, "-test.run=^"+test+"$", "-bug", "-rapid.checks=100", fmt.Sprint("-derived=", *derived))...)
 	cmd.Env = append(os.Environ(), faultgen.CaseEnv+"="+savedCase, ht.ArtifactsEnv+"="+t.TempDir())
 	out, _ := cmd.CombinedOutput() // the output has the result
 	return string(out)

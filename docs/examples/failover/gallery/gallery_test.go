@@ -18,7 +18,10 @@ import (
 	"github.com/highwater-log/highwater/sim/highwatertest/faultgen"
 )
 
-var bug = flag.Bool("bug", false, "turn on the bug of each application")
+var (
+	bug     = flag.Bool("bug", false, "turn on the bug of each application")
+	derived = flag.Bool("derived", false, "use the default schedule in place of each test's own")
+)
 
 const (
 	orders   = 17
@@ -42,13 +45,32 @@ func run(c *ht.Cluster, name string, main func(context.Context, Env) error) *ht.
 	})
 }
 
-// publish returns when all orders are published.
+// publish returns when all orders are published. The publisher is no instance, because it would start over if the
+// default schedule killed it.
 func publish(t testing.TB, c *ht.Cluster, noIdempotence bool) {
-	select {
-	case <-run(c, "publisher", Publisher{orders, interval, noIdempotence}.Run).Done():
-	case <-time.After(timeout):
-		t.Fatal("the orders were not published")
+	ctx, cancel := context.WithTimeout(t.Context(), 2*timeout)
+	defer cancel()
+	env := Env{"publisher", []kgo.Opt{kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial)}, c.Logf}
+	if err := (Publisher{orders, interval, noIdempotence}).Run(ctx, env); err != nil {
+		t.Fatalf("the orders were not published: %v", err)
 	}
+}
+
+// check is faultgen.Check, which ignores the schedule if -derived is set.
+func check(t *testing.T, cfg ht.Config, faults *rapid.Generator[[]ht.Fault], test func(testing.TB, *ht.Cluster)) {
+	t.Helper()
+	if *derived {
+		faults = nil
+	}
+	faultgen.Check(t, cfg, faults, test)
+}
+
+func TestRestoreBeforeFencing(t *testing.T) {
+	faultgen.Check(t, config(1, "invoices"), nil, func(t testing.TB, c *ht.Cluster) {
+		run(c, "numberer", Numberer{RestoreFirst: *bug}.Run)
+		publish(t, c, false)
+		c.Require(t, timeout, ht.FaultsEnded(), ht.ExactlyOnce("orders", "invoices"), ht.NoOpenTransactions())
+	})
 }
 
 // anyFault returns faults of every kind for consumers. commit is the API with which they commit offsets.
@@ -74,7 +96,7 @@ func anyFault(commit kmsg.Key, output string, instances ...string) *rapid.Genera
 func TestCommitBeforeProcessing(t *testing.T) {
 	faults := faultgen.Schedule(window, anyFault(kmsg.OffsetCommit, "invoices", "invoicer"),
 		faultgen.On(faultgen.Outage(ht.Client("invoicer")), ht.Request(kmsg.Produce), ht.Response(kmsg.OffsetCommit)))
-	faultgen.Check(t, config(1, "invoices"), faults, func(t testing.TB, c *ht.Cluster) {
+	check(t, config(1, "invoices"), faults, func(t testing.TB, c *ht.Cluster) {
 		run(c, "invoicer", Invoicer{CommitFirst: *bug}.Run)
 		publish(t, c, false)
 		c.Require(t, timeout, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"))
@@ -89,7 +111,7 @@ func TestRetryWithoutIdempotence(t *testing.T) {
 		faultgen.Outage(leader, ht.Controller()), faultgen.On(faultgen.Outage(leader), ht.Response(kmsg.Produce)),
 		faultgen.Slowdown(leader, ht.Client("publisher")), faultgen.Restart(ht.AllBrokers()),
 	)
-	faultgen.Check(t, ht.Config{Topics: map[string]int{"orders": 1}}, faults, func(t testing.TB, c *ht.Cluster) {
+	check(t, ht.Config{Topics: map[string]int{"orders": 1}}, faults, func(t testing.TB, c *ht.Cluster) {
 		publish(t, c, *bug)
 		c.Require(t, timeout, ht.FaultsEnded(), ht.NoDuplicates("orders"))
 	})
@@ -104,7 +126,7 @@ func TestStateAfterAbort(t *testing.T) {
 	}
 	faults := faultgen.Schedule(window, anyFault(kmsg.TxnOffsetCommit, "balances", "bookkeeper"),
 		rapid.Map(faultgen.ReturnError(kmsg.Produce), func(f ht.Fault) ht.Fault { return f.From("bookkeeper") }))
-	faultgen.Check(t, config(1, "balances"), faults, func(t testing.TB, c *ht.Cluster) {
+	check(t, config(1, "balances"), faults, func(t testing.TB, c *ht.Cluster) {
 		run(c, "bookkeeper", Bookkeeper{KeepAborted: *bug}.Run)
 		publish(t, c, false)
 		c.Require(t, timeout, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"), ht.NoOpenTransactions())
@@ -115,7 +137,7 @@ func TestStateAfterAbort(t *testing.T) {
 func TestZombieWriter(t *testing.T) {
 	faults := faultgen.Schedule(window, anyFault(kmsg.TxnOffsetCommit, "invoices", "copier-1", "copier-2"),
 		faultgen.On(faultgen.Outage(ht.Client("copier-1")), ht.Request(kmsg.Produce), ht.Request(kmsg.TxnOffsetCommit)))
-	faultgen.Check(t, config(2, "invoices"), faults, func(t testing.TB, c *ht.Cluster) {
+	check(t, config(2, "invoices"), faults, func(t testing.TB, c *ht.Cluster) {
 		run(c, "copier-1", Copier{NoGeneration: *bug}.Run)
 		run(c, "copier-2", Copier{NoGeneration: *bug}.Run)
 		publish(t, c, false)
@@ -126,7 +148,7 @@ func TestZombieWriter(t *testing.T) {
 func TestCommitAfterRevocation(t *testing.T) {
 	faults := faultgen.Schedule(window, anyFault(kmsg.OffsetCommit, "invoices", "tracker-1", "tracker-2"),
 		rapid.Just(ht.ForceRebalance("shop").For(2*time.Second)))
-	faultgen.Check(t, config(2, "invoices"), faults, func(t testing.TB, c *ht.Cluster) {
+	check(t, config(2, "invoices"), faults, func(t testing.TB, c *ht.Cluster) {
 		run(c, "tracker-1", Tracker{KeepRevoked: *bug}.Run)
 		run(c, "tracker-2", Tracker{KeepRevoked: *bug}.Run)
 		publish(t, c, false)
@@ -141,7 +163,7 @@ func TestSideEffectAfterCrash(t *testing.T) {
 		faultgen.On(cashier, ht.Request(kmsg.OffsetCommit), ht.Response(kmsg.OffsetCommit), ht.Response(kmsg.Fetch)),
 		cashier, faultgen.Outage(ht.Leader("orders", 0)), faultgen.DropResponse(kmsg.OffsetCommit),
 	)
-	faultgen.Check(t, config(1, "unused"), faults, func(t testing.TB, c *ht.Cluster) {
+	check(t, config(1, "unused"), faults, func(t testing.TB, c *ht.Cluster) {
 		service := &payments{keys: map[string]bool{}, charges: map[string]int{}}
 		run(c, "cashier", Cashier{Charge: service.charge, NoKey: *bug}.Run)
 		publish(t, c, false)

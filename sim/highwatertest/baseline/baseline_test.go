@@ -1,0 +1,49 @@
+package baseline
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/rand"
+	ht "github.com/highwater-log/highwater/sim/highwatertest"
+)
+
+func TestDraw_GivesValidFaultsThatSpareOtherClients(t *testing.T) {
+	leader, coordinator := []ht.Target{ht.Leader("t", 0)}, []ht.Target{ht.GroupCoordinator("g")}
+	b, err := New([]ht.Activity{
+		{Client: "app", Instance: true, API: kmsg.Produce, Count: 5, Last: time.Second, Brokers: leader},
+		{Client: "app", Instance: true, API: kmsg.JoinGroup, Count: 1, Brokers: coordinator, Group: "g"},
+		{Client: "app", Instance: true, API: kmsg.Metadata, Count: 1},
+		{Client: "driver", API: kmsg.Produce, Count: 5, Brokers: leader},
+		{Client: "two words", API: kmsg.Produce, Count: 5, Brokers: leader},
+	}, 5*time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all []string
+	for seed := range uint64(500) {
+		faults := slices.Concat(b.Draw(rand.New(seed))...)
+		if err := ht.ValidateChains(faults...); err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range faults {
+			if parsed, err := ht.ParseFault(f.String(), 3); err != nil || parsed != f.Optional() {
+				t.Fatalf("%s was parsed as %s: %v", f, parsed, err)
+			}
+			all = append(all, f.String())
+		}
+	}
+	for pattern, want := range map[string]bool{
+		"kill client:app": true, "kill client:driver": false, "isolate client:driver": true,
+		"TOO_LARGE nth=1 from=app": true, "TOO_LARGE nth=1 from=driver": false, "force-rebalance g": true,
+		"when=fired": true, "when=ended": true, "for=5s": true, "for=15s": false,
+	} {
+		if got := strings.Contains(strings.Join(all, "\n"), pattern); got != want {
+			t.Errorf("a fault has %q: %t, want %t", pattern, got, want)
+		}
+	}
+}
