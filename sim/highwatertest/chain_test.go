@@ -48,7 +48,8 @@ func TestChains_SkipWhatFollowsASkippedFault(t *testing.T) {
 		if err := c.Validate(ht.Heal().Named("a")); err != nil {
 			t.Error(err)
 		}
-		if err := c.Close(); !errors.Is(err, ht.ErrNotFired) || !strings.Contains(err.Error(), `"a", which was skipped`) {
+		err := c.Close()
+		if !errors.Is(err, ht.ErrNotFired) || !strings.Contains(err.Error(), `"a", which was skipped`) {
 			t.Errorf("got %v", err)
 		}
 	})

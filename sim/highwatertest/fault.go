@@ -187,8 +187,8 @@ func ReturnError(api kmsg.Key, code string) Fault {
 // Heal ends all faults that are in effect, within 250 ms. It does not cancel those that have yet to fire.
 func Heal() Fault { return Fault{kind: kindHeal} }
 
-// After returns f with a delay, counted from the call of Inject or from the fault that it follows. A trigger counts only
-// what happens after the delay.
+// After returns f with a delay, counted from the call of Inject or from the fault that it follows. A trigger counts
+// only what happens after the delay.
 func (f Fault) After(d time.Duration) Fault { f.delay = d; return f }
 
 // For returns f with a duration, counted from when it fires. Zero means none.

@@ -45,8 +45,8 @@ func New(activity []ht.Activity, longest time.Duration) (*Baseline, error) {
 		}
 	}
 	if len(b.brokers) == 1 {
-		return nil, errors.New("in the run without faults, no client wrote or read a record or used a group, so there " +
-			"is nothing to disturb: connect the application to the cluster, with a client ID that has no spaces")
+		return nil, errors.New("in the run without faults, no client wrote or read a record or used a group, so " +
+			"there is nothing to disturb: connect the application to the cluster, with a client ID that has no spaces")
 	}
 	return b, nil
 }
