@@ -16,7 +16,7 @@ func TestLargeTypes_DoNotGrow(t *testing.T) {
 	}{
 		{"sim/world", "node", 49},
 		{"sim/world", "World", 54},
-		{"core/shard", "Shard", 54},
+		{"core/shard", "Shard", 53},
 		{"core/broker", "metadataManager", 52},
 		{"server/node", "Server", 50},
 	} {

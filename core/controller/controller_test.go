@@ -217,6 +217,7 @@ func TestCreateTopics_RecordsFit(t *testing.T) {
 	})
 }
 
+// C-11; package placement tests racks and shards.
 func TestCreateTopics_SpreadsLeaders(t *testing.T) {
 	im := cluster(4) // three are up
 	records, _ := controller().CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{Name: "a",
