@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/verifycmd"
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/buildinfo"
 )
@@ -83,7 +84,7 @@ simulator.`,
 		records.NewProduceCommand(), records.NewConsumeCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		canary.NewCommand(), debugtool.NewCommand(), debugtool.NewDoctorCommand(),
-		simtool.NewCommand(), simtool.NewCheckCommand(),
+		simtool.NewCommand(), simtool.NewCheckCommand(), verifycmd.NewCommand(),
 	)
 	cli.ExplainDenials(root)
 	return root

@@ -30,6 +30,10 @@ const (
 	Transaction Kind = "transaction"
 	// ReadCommitted reads the offsets [Offset, End) of Topic/Partition. Records omits markers and aborted records.
 	ReadCommitted Kind = "read-committed"
+	// CommitOffset sets the committed offset of Group in Topic/Partition to Offset, and FetchOffset reads it. The read
+	// returns -1 if there is none.
+	CommitOffset Kind = "commit-offset"
+	FetchOffset  Kind = "fetch-offset"
 )
 
 // Outcome is the result of an operation, as far as its client knows.
@@ -132,6 +136,8 @@ type Op struct {
 	Consumed []Consumed `json:"consumed,omitempty"`
 	Commit   uint64     `json:"commit,omitempty"`
 	End      int64      `json:"end,omitempty"` // the consumer's position after a ReadCommitted
+	// Group is the consumer group of a CommitOffset or FetchOffset.
+	Group string `json:"group,omitempty"`
 	// Final marks the reads that scan the whole log at the end of a run, after all faults are cleared.
 	Final bool `json:"final,omitempty"`
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -61,7 +62,10 @@ func withoutNeedlessWrites(ops []RegisterOp) []RegisterOp {
 	return kept
 }
 
-func searchRegister(ops []RegisterOp) bool {
+func searchRegister(ops []RegisterOp) bool { return searchRegisterWithin(ops, 0) == Legal }
+
+// searchRegisterWithin searches for at most timeout, or without a limit if that is 0.
+func searchRegisterWithin(ops []RegisterOp, timeout time.Duration) Verdict {
 	var calls []porcupine.Operation
 	for _, op := range ops {
 		if op.Return == 0 {
@@ -69,7 +73,7 @@ func searchRegister(ops []RegisterOp) bool {
 		}
 		calls = append(calls, porcupine.Operation{Input: op, Call: int64(op.Invoke), Return: int64(op.Return)})
 	}
-	return porcupine.CheckOperations(porcupine.Model{
+	return verdictOf(porcupine.CheckOperationsTimeout(porcupine.Model{
 		Init: func() any { return registerState{value: -1} },
 		Step: func(state, input, _ any) (bool, any) {
 			switch s, op := state.(registerState), input.(RegisterOp); {
@@ -81,7 +85,7 @@ func searchRegister(ops []RegisterOp) bool {
 				return op.Value == s.value, s
 			}
 		},
-	}, calls)
+	}, calls, timeout))
 }
 
 // ExplainRegister describes the first read of ops that is not linearizable, and the last write that had returned when

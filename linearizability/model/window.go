@@ -234,13 +234,18 @@ func (l *resolved) window(first int, opt Options) Window {
 	}
 	renumber(ops)
 	w.searched = ops
-	switch porcupine.CheckOperationsTimeout(logModel(w.start), ops, opt.Timeout) {
-	case porcupine.Illegal:
-		w.Verdict = Illegal
-	case porcupine.Unknown:
-		w.Verdict = Unknown
-	}
+	w.Verdict = verdictOf(porcupine.CheckOperationsTimeout(logModel(w.start), ops, opt.Timeout))
 	return w
+}
+
+func verdictOf(result porcupine.CheckResult) Verdict {
+	switch result {
+	case porcupine.Illegal:
+		return Illegal
+	case porcupine.Unknown:
+		return Unknown
+	}
+	return Legal
 }
 
 // end returns the end offset of the final log.

@@ -7,17 +7,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/verify"
 )
 
 const (
 	retryPause = 50 * time.Millisecond
-	fetchBytes = 256 << 10
 	// maxRecordsRead bounds the memory of a read. A correct log has far fewer records in the checker's window.
 	maxRecordsRead = 100_000
 )
@@ -101,10 +99,7 @@ func (p *probe) connect(ctx context.Context) (err error) {
 	if p.client != nil {
 		return nil
 	}
-	options := []kgo.Opt{
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProduceRequestTimeout(p.canary.timeout),
-	}
+	options := verify.ProducerOptions(p.canary.timeout)
 	if b := p.canary.view.Load().broker(p.responsibleBroker()); b != nil && !b.Fenced {
 		options = append(options, kgo.SeedBrokers(b.Address))
 	}
@@ -169,10 +164,7 @@ func (p *probe) write(ctx context.Context) error {
 	return nil
 }
 
-var (
-	errNoOffset   = errors.New("the acknowledgment has no offset")
-	errNotVisible = errors.New("the leader does not return the acknowledged record")
-)
+var errNoOffset = errors.New("the acknowledgment has no offset")
 
 // readAndCheck reads the checker's window from the leader. It fetches by topic ID, so that a topic that has been
 // replaced causes an error and no violation.
@@ -183,42 +175,13 @@ func (p *probe) readAndCheck(ctx context.Context) ([]violation, error) {
 	from, latest := p.checker.offsets()
 	cursor := &logs.Cursor{Topic: t, Partition: p.partition, Offset: from, Uncommitted: true}
 	var log []stored
-	visit := func(r logs.Record) bool {
+	from, err := verify.ReadRange(ctx, p.client, cursor, latest+1, 0, func(r logs.Record) {
 		if s, ours := p.checker.decode(r.Offset, r.Value); ours && r.Offset <= latest && len(log) < maxRecordsRead {
 			log = append(log, s)
 		}
-		return true
-	}
-	for cursor.Offset <= latest {
-		before := cursor.Offset
-		err := cursor.Read(ctx, p.client, fetchBytes, 0, visit)
-		if errors.Is(err, kerr.OffsetOutOfRange) {
-			from, err = p.logStart(ctx, leader)
-			cursor.Offset = max(before, from)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if cursor.Offset == before { // A new leader's high watermark can lag for a moment.
-			return nil, errNotVisible
-		}
+	})
+	if err != nil {
+		return nil, err
 	}
 	return p.checker.check(log, from, time.Now()), nil
-}
-
-func (p *probe) logStart(ctx context.Context, leader int32) (int64, error) {
-	want := kmsg.NewListOffsetsRequestTopicPartition()
-	want.Partition, want.Timestamp = p.partition, logs.Earliest
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{
-		{Topic: p.canary.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{want}},
-	}
-	resp, err := req.RequestWith(ctx, p.client.Broker(int(leader)))
-	if err != nil {
-		return 0, err
-	}
-	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return 0, errors.New("the response to ListOffsets omits the partition")
-	}
-	return resp.Topics[0].Partitions[0].Offset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }

@@ -3,7 +3,6 @@ package canary
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/verify"
 )
 
 // retention is how long the topic keeps records.
@@ -80,12 +80,7 @@ func (c *canary) apply(ctx context.Context, v *view, change change) error {
 		return c.addPartitions(ctx, len(v.topic.Partitions), change.partitions)
 	}
 	if v.topic != nil { // The ID keeps an old view from removing a newer topic.
-		old := &admin.Topic{Name: c.topic, ID: base64.RawURLEncoding.EncodeToString(v.topic.ID[:])}
-		err := admin.PurgeLive(ctx, c.control, old, false)
-		if errors.Is(err, admin.ErrNotHighwater) {
-			err = admin.DeleteTopic(ctx, c.control, c.topic)
-		}
-		if err != nil {
+		if err := verify.DeleteTopic(ctx, c.control, c.topic, v.topic.ID); err != nil {
 			return fmt.Errorf("delete the topic, because %s: %w", change.reason, explain(err))
 		}
 	}

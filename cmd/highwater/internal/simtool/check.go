@@ -25,6 +25,7 @@ type checkReport struct {
 	Read       int               `json:"records_read"`
 	Violations []check.Violation `json:"violations"`
 	Windows    []model.Window    `json:"windows"`
+	Offsets    []model.Offset    `json:"committed_offsets,omitempty"`
 	Verdict    string            `json:"verdict"` // ok, FAIL or unknown
 	HTML       string            `json:"html,omitempty"`
 }
@@ -41,11 +42,12 @@ func NewCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check HISTORY",
 		Short: "Check a recorded history for consistency violations",
-		Long: `Read a history (NDJSON with one operation per line, as written by 'sim run --history') and check it
-in two ways: directly, using the offsets that the broker assigned, and with a linearizability search
-over windows of each partition. --html visualizes those windows, failing ones first, with the order
-found or the point where the search got stuck. Transactions are checked for aborted reads, partial
-transactions, lost writes, duplicates, and input that was not consumed exactly once.
+		Long: `Read a history (NDJSON with one operation per line, as 'verify' and 'sim run --history' write it)
+and check it in two ways: directly, using the offsets that the broker assigned, and with a
+linearizability search over windows of each partition. --html visualizes those windows, failing ones
+first, with the order found or the point where the search got stuck. Transactions are checked for
+aborted reads, partial transactions, lost writes, duplicates, and input that was not consumed exactly
+once. Each committed offset of a group must be a linearizable register.
 
 Use --moved if leadership could change. It allows stale responses from a former leader, except in
 the final reads.
@@ -54,7 +56,7 @@ Exit codes: 0 valid, 11 invariant violated, 14 search timed out.`,
 		Example: `  highwater sim run --seed 7 --profile single-broker --history h.ndjson && highwater check h.ndjson
   highwater check run.ndjson --output json --windows 8
   highwater check run.ndjson --html run.html
-  highwater check out/torture/history.ndjson --moved`,
+  highwater check highwater-verify-5f0c2a9e41d7b386/round-00001.ndjson --moved`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := checkHistory(args[0], windows, moved)
@@ -99,18 +101,20 @@ func checkHistory(name string, windows int, moved bool) (*checkReport, error) {
 	r := &checkReport{
 		History: name, Operations: len(ops), Logs: direct.Logs, Acked: direct.Acked, Read: direct.Read,
 		Violations: direct.Violations, Windows: model.Check(ops, model.Options{Windows: windows, LeaderChanged: moved}),
-		Verdict: "ok",
+		Offsets: model.CheckOffsets(ops, 0), Verdict: "ok",
 	}
+	found := map[model.Verdict]bool{}
 	for _, w := range r.Windows {
-		switch {
-		case w.Verdict == model.Illegal:
-			r.Verdict = "FAIL"
-		case w.Verdict == model.Unknown && r.Verdict == "ok":
-			r.Verdict = "unknown"
-		}
+		found[w.Verdict] = true
 	}
-	if len(r.Violations) > 0 {
+	for _, o := range r.Offsets {
+		found[o.Verdict] = true
+	}
+	switch {
+	case len(r.Violations) > 0 || found[model.Illegal]:
 		r.Verdict = "FAIL"
+	case found[model.Unknown]:
+		r.Verdict = "unknown"
 	}
 	return r, nil
 }
@@ -140,6 +144,11 @@ func (r *checkReport) printText(w io.Writer) {
 				win.To, win.Ops)
 		case model.Unknown:
 			unknown++
+		}
+	}
+	for _, o := range r.Offsets {
+		if o.Verdict != model.Legal {
+			cli.Linef(w, "offset of group %s in %s-%d: %s", o.Group, o.Topic, o.Partition, o.Text)
 		}
 	}
 	if r.HTML != "" {

@@ -1,0 +1,133 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+const (
+	clientID   = "highwater-verify"
+	retryPause = 50 * time.Millisecond
+)
+
+var errOmitted = errors.New("the response omits what was requested")
+
+// ProducerOptions returns the options of an idempotent producer that sends each record at once, uncompressed and to
+// the partition that the record names. timeout is how long a broker may wait for its replicas.
+func ProducerOptions(timeout time.Duration) []kgo.Opt {
+	return []kgo.Opt{
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProduceRequestTimeout(timeout),
+	}
+}
+
+// clientOptions shorten franz-go's timeouts and pauses, which would otherwise dominate the length of an outage.
+func (r *Run) clientOptions() []kgo.Opt {
+	return append(slices.Clip(r.config.Options),
+		kgo.ClientID(clientID), kgo.RequestTimeoutOverhead(r.config.RequestTimeout/2), kgo.AlwaysRetryEOF(),
+		kgo.MetadataMinAge(retryPause), kgo.RetryBackoffFn(admin.Every(retryPause).Pause))
+}
+
+// client is a Kafka client that connects on first use, and again after close. Only one goroutine may use it.
+type client struct {
+	run     *Run
+	meter   *meter // receives the errors that franz-go retries
+	options []kgo.Opt
+	kafka   *kgo.Client
+	detach  func() bool
+}
+
+func (c *client) open() (*kgo.Client, error) {
+	if c.kafka != nil {
+		return c.kafka, nil
+	}
+	observe := []kgo.Opt{kgo.WithLogger(observer{c.meter}), kgo.WithHooks(observer{c.meter})}
+	kafka, err := admin.NewClient(c.run.ctx, clientID, slices.Concat(c.run.clientOptions(), observe, c.options)...)
+	if err != nil {
+		return nil, err
+	}
+	c.kafka = kafka
+	c.detach = context.AfterFunc(c.run.ctx, kafka.Close) // Only Close makes a producer give up its records.
+	return kafka, nil
+}
+
+func (c *client) close() {
+	if c.kafka != nil && c.detach() {
+		c.kafka.Close()
+	}
+	c.kafka = nil
+}
+
+// observer passes on the errors that franz-go handles on its own. Only its log has the error codes of partitions.
+type observer struct{ meter *meter }
+
+// Level implements kgo.Logger.
+func (observer) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+
+// Log implements kgo.Logger.
+func (o observer) Log(_ kgo.LogLevel, _ string, pairs ...any) {
+	for _, value := range pairs {
+		if err, ok := value.(error); ok {
+			o.meter.note(err)
+		}
+	}
+}
+
+// OnBrokerE2E implements kgo.HookBrokerE2E.
+func (o observer) OnBrokerE2E(_ kgo.BrokerMetadata, _ int16, e2e kgo.BrokerE2E) {
+	if err := e2e.Err(); err != nil {
+		o.meter.note(err)
+	}
+}
+
+// isCanceled reports whether err is due to the run itself, and says nothing about the cluster.
+func isCanceled(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || errors.Is(err, net.ErrClosed)
+}
+
+// describeError returns a short text that is the same for all errors of one kind.
+func describeError(err error) string {
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		return code.Message
+	}
+	network, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case isCanceled(err), errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return "no response"
+	case network != nil && network.Op == "dial" && network.Addr != nil:
+		return "cannot connect to " + network.Addr.String()
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET),
+		errors.Is(err, syscall.EPIPE):
+		return "connection closed"
+	}
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return fmt.Sprintf("%.120s", err)
+}
+
+func isDenial(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.TransactionalIDAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
+}
+
+const denialRemedy = "the user needs ALL on the topics, groups and transactional IDs with the prefix " + Prefix
+
+func explainDenial(err error) error {
+	if isDenial(err) {
+		return fmt.Errorf("%w; %s", err, denialRemedy)
+	}
+	return err
+}
