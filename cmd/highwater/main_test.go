@@ -59,6 +59,10 @@ func TestUsageErrors_Exit2WithHint(t *testing.T) {
 		{"group reset g --to end --topic t:-1", "partition number"},
 		{"group reset g --to end --topic t --topic t:0", "different topic"},
 		{"config explain node.idd", `did you mean "node.id"`},
+		{"verify --skip reads", "offsets or transactions"},
+		{"verify --config retention.ms=1", "--retain"},
+		{"verify --partitions 1", "between 2 and 256"},
+		{"verify --duration -1s", "negative"},
 		{"bench disk --nope", "unknown flag --nope"},
 	} {
 		code, _, stderr := runCommand(strings.Fields(c.args)...)

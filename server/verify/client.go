@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -109,7 +110,7 @@ func describeError(err error) string {
 	case network != nil && network.Op == "dial" && network.Addr != nil:
 		return "cannot connect to " + network.Addr.String()
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET),
-		errors.Is(err, syscall.EPIPE):
+		errors.Is(err, syscall.EPIPE), strings.Contains(err.Error(), "connection has died"): // franz-go hides the type.
 		return "connection closed"
 	}
 	for errors.Unwrap(err) != nil {

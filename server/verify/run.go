@@ -84,6 +84,7 @@ type Run struct {
 	workloads sync.WaitGroup
 	closed    chan *round // rounds that wait for their check
 	checking  sync.WaitGroup
+	finished  sync.Once
 }
 
 // Start creates the topics and starts the clients, which run until Finish. ctx limits only the creation. After an
@@ -174,15 +175,17 @@ func (r *Run) Status() *Report {
 }
 
 // Finish closes the last rounds, reads all retained records again, and returns the report. If ctx is done first, it
-// checks what it has, and the verdict is not Pass.
+// checks what it has, and the verdict is not Pass. It may be called again.
 func (r *Run) Finish(ctx context.Context) *Report {
 	r.stop()
 	defer r.abandon()
 	defer context.AfterFunc(ctx, r.abandon)()
 	r.workloads.Wait()
-	close(r.closed)
-	r.checking.Wait()
-	r.results.closeMeters()
+	r.finished.Do(func() {
+		close(r.closed)
+		r.checking.Wait()
+		r.results.closeMeters()
+	})
 	report := r.Status()
 	report.decide()
 	return report

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -48,26 +48,15 @@ func (s *soak) startChurn() {
 func (s *soak) checkHistory(topic string) (checked bool, err error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	seeds := strings.Join([]string{s.brokers[0].plaintext, s.brokers[1].plaintext, s.brokers[2].plaintext}, ",")
-	w, err := torture.NewWorkload(ctx, seeds, topic, 2)
+	dir := s.TempDir()
+	defer os.RemoveAll(dir) // An hour has many topics.
+	seeds := []string{s.brokers[0].plaintext, s.brokers[1].plaintext, s.brokers[2].plaintext}
+	load, err := torture.StartLoad(ctx, seeds, topic, 2, 15, dir)
 	if err != nil {
 		return false, nil
 	}
-	w.Pause = 100 * time.Millisecond
-	writing, stop := context.WithCancel(ctx)
-	err = errors.Join(w.Produce(writing), w.ProduceOnce(writing, 0), w.Consume(writing), w.AwaitAcks(ctx, 25),
-		s.move(topic, 0), w.AwaitAcks(ctx, 25))
-	stop()
-	// The checker requires the final reads to be current, but a leader that is cut off serves an old high watermark.
-	if err = errors.Join(err, s.takeHealthy()); err != nil {
-		return false, err
-	}
-	ops, err := w.Finish(ctx)
-	s.healthy <- struct{}{}
-	if err != nil {
-		return false, err
-	}
-	return true, torture.CheckHistory(ops).Err()
+	err = errors.Join(torture.AwaitAcks(ctx, load, 25), s.move(topic, 0), torture.AwaitAcks(ctx, load, 25))
+	return true, errors.Join(err, torture.Check(load.Finish(ctx)))
 }
 
 // move removes a random replica of a partition, and then adds it again, so that it is copied from scratch.

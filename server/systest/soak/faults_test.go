@@ -124,7 +124,6 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 			}
 		}
 		next := time.Now().Add(between(10*time.Second, 20*time.Second))
-		s.abortOn(s.takeHealthy())
 		s.checkProcesses()
 		ends := []func(){start(first, victim)}
 		if second := kinds[rng.IntN(len(kinds))]; second.scope >= links && second.scope != first.scope &&
@@ -137,21 +136,10 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 		}
 		ended := time.Now()
 		s.awaitHealthy()
-		s.healthy <- struct{}{}
 		slowest = max(slowest, time.Since(ended))
 		target.Sleep(s.ctx, time.Until(next))
 		s.abortOn(s.ctx.Err())
 	}
 	report("faults: %s; the slowest recovery took %s", strings.TrimPrefix(fmt.Sprint(counts), "map"),
 		slowest.Round(time.Second))
-}
-
-// takeHealthy waits for the token in s.healthy. The caller puts it back.
-func (s *soak) takeHealthy() error {
-	select {
-	case <-s.healthy:
-		return nil
-	case <-s.ctx.Done():
-		return s.ctx.Err()
-	}
 }

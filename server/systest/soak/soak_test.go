@@ -38,9 +38,6 @@ type soak struct {
 	duration time.Duration
 	begun    time.Time
 
-	// healthy holds a token while no fault is active. Taking it postpones the next fault.
-	healthy chan struct{}
-
 	writers, readers tasks
 	counters         []*counter
 	drained          []func() error // each returns nil once a reader has everything that the writers wrote
@@ -50,8 +47,7 @@ func TestSoak(t *testing.T) {
 	target.Must(t, os.RemoveAll(process.OutputDir(t, "soak"))) // left by an earlier run
 	dir, seed := process.OutputDir(t, "soak"), testsize.Seed(t)
 	report("-duration=%s TEST_SEED=%d", *duration, seed)
-	s := &soak{cluster: startCluster(t, dir), duration: *duration, begun: time.Now(), healthy: make(chan struct{}, 1)}
-	s.healthy <- struct{}{}
+	s := &soak{cluster: startCluster(t, dir), duration: *duration, begun: time.Now()}
 	s.writers.init(s.cluster)
 	s.readers.init(s.cluster)
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/highwater-log/highwater/server/verify"
 )
 
 // Fault records an injected fault.
@@ -27,6 +29,24 @@ func (d Fault) String() string {
 	return fmt.Sprintf("%s%s for %s", d.Name, target, d.To.Sub(d.From).Round(10*time.Millisecond))
 }
 
+// AckGap is an interval in which a producer of one partition waited for an acknowledgement.
+type AckGap struct {
+	Partition int32
+	From, To  time.Time
+}
+
+// gapsAfter returns the gaps that ended after the given time.
+func gapsAfter(r *verify.Report, after time.Time) (gaps []AckGap) {
+	for _, o := range r.Outages {
+		if o.Kind == verify.Write && o.To.After(after) {
+			// The first operations are the writes, in the order of their partitions.
+			partition := slices.IndexFunc(r.Operations, func(op verify.Operation) bool { return op.Target == o.Target })
+			gaps = append(gaps, AckGap{int32(partition), o.From, o.To})
+		}
+	}
+	return gaps
+}
+
 // Round covers the time from injecting faults into a healthy cluster until all replicas are in sync again.
 type Round struct {
 	Number         int
@@ -43,7 +63,7 @@ func (r *Round) Category() string {
 	return r.Faults[0].Name
 }
 
-// LongestGap returns the longest time that any partition went without an acknowledgement.
+// LongestGap returns the longest time in which the producers of any partition waited for an acknowledgement.
 func (r *Round) LongestGap() (longest time.Duration) {
 	for _, s := range r.Gaps {
 		longest = max(longest, s.To.Sub(s.From))
@@ -67,8 +87,11 @@ type Report struct {
 	Seed       uint64
 	Partitions int
 	Rounds     []*Round
-	Verdict    *Verdict
+	Result     *verify.Report
 }
+
+// Err describes the first problem, or returns nil.
+func (r *Report) Err() error { return Check(r.Result) }
 
 // Row gives percentiles of LongestGap over the rounds of one category.
 type Row struct {
@@ -96,7 +119,7 @@ func (r *Report) Rows() []Row {
 // Summary returns the closing line of a run.
 func (r *Report) Summary() string {
 	return fmt.Sprintf("torture: rounds=%d acked=%d lost=%d doubled=%d",
-		len(r.Rounds), r.Verdict.Acked, r.Verdict.Lost, r.Verdict.Duplicated)
+		len(r.Rounds), r.Result.Totals.Records, r.Result.Totals.Lost, r.Result.Totals.Duplicated)
 }
 
 // WriteText writes one line per row, followed by the summary.

@@ -12,13 +12,12 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
-	"github.com/highwater-log/highwater/linearizability/history"
-	"github.com/highwater-log/highwater/linearizability/viz"
 	"github.com/highwater-log/highwater/server/systest/damage"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
+	"github.com/highwater-log/highwater/server/verify"
 )
 
 // highwater is the path of the binary under test.
@@ -29,6 +28,7 @@ func TestMain(m *testing.M) { os.Exit(device.Main(process.Tests{M: m, Path: &hig
 const (
 	members = 3
 	topic   = "tortured"
+	rate    = 400 // records per second and partition
 	// limit is the timeout of every wait.
 	limit = 2 * time.Minute
 )
@@ -38,14 +38,13 @@ var rounds = flag.Int("rounds", testsize.Pick(2, 6, 20), "number of rounds of fa
 // harness is a cluster, its network and its clients.
 type harness struct {
 	*target.Cluster
-	t        *testing.T
-	disks    []*device.Disk // one per broker; empty if the test device is unavailable
-	network  *Network
-	latency  time.Duration // for this round's network and disk delays
-	loss     device.Loss   // for this round's power loss
-	workload *Workload
-	stop     context.CancelFunc
-	out      string // report directory
+	t       *testing.T
+	disks   []*device.Disk // one per broker; empty if the test device is unavailable
+	network *Network
+	latency time.Duration // for this round's network and disk delays
+	loss    device.Loss   // for this round's power loss
+	load    *verify.Run
+	out     string // report directory
 }
 
 // newHarness starts the brokers and their load. Reports go to the directory out.
@@ -55,20 +54,15 @@ func newHarness(t *testing.T, binary, out string, args ...string) *harness {
 	data := r.createDataDirs()
 	t.Cleanup(r.saveDataOnFailure) // runs after the brokers are killed and before their directories are removed
 	r.Cluster = target.Start(t, binary, target.Options{Data: data, Route: r.network.Route, Args: args})
-	t.Cleanup(r.logStatusOnFailure) // runs before the brokers are killed
+	t.Cleanup(r.logStatusOnFailure)                                                          // runs before the brokers are killed
+	for _, name := range target.Value(filepath.Glob(filepath.Join(out, "round-*.ndjson"))) { // of an earlier run
+		target.Must(t, os.Remove(name))
+	}
 	target.Within(t, limit, func(ctx context.Context) (err error) {
-		r.workload, err = NewWorkload(ctx, r.Bootstrap(), topic, members)
+		r.load, err = StartLoad(ctx, r.Addresses(), topic, members, rate, out)
 		return err
 	})
-	var writing context.Context
-	writing, r.stop = context.WithCancel(t.Context())
-	w := r.workload
-	for _, start := range []func(context.Context) error{w.Produce, w.Produce, w.Consume} {
-		target.Must(t, start(writing))
-	}
-	for p := range int32(members) {
-		target.Must(t, w.ProduceOnce(writing, p))
-	}
+	t.Cleanup(func() { r.load.Finish(t.Context()) }) // The context is done by then, so this only stops the clients.
 	r.awaitHealthy()
 	return r
 }
@@ -114,7 +108,7 @@ func (h *harness) awaitHealthy() {
 		target.Must(h.t, b.AwaitReady())
 	}
 	target.Must(h.t, ledger.AwaitReplicas(target.Deadline(h.t, limit), topic, h.Addresses()...))
-	target.Must(h.t, h.workload.AwaitAcks(target.Deadline(h.t, limit), 20))
+	target.Must(h.t, AwaitAcks(target.Deadline(h.t, limit), h.load, 20))
 }
 
 // round injects random faults and waits for the cluster to recover.
@@ -124,27 +118,17 @@ func (h *harness) round(n int, rng *rand.Rand) *Round {
 	h.loss = device.RandomLoss(rng)
 	round.Faults = h.injectFaults(pickFaults(rng, len(h.disks) > 0))
 	h.awaitHealthy()
-	round.Settled, round.Gaps = time.Now(), h.workload.Gaps(round.Begun)
+	round.Settled, round.Gaps = time.Now(), gapsAfter(h.load.Status(), round.Begun)
 	return round
 }
 
 // finish stops the load, checks the history, writes the report and compares the brokers' files.
 func (h *harness) finish(report *Report) {
-	h.stop()
-	var ops []*history.Op
-	target.Within(h.t, limit, func(ctx context.Context) (err error) {
-		ops, err = h.workload.Finish(ctx)
-		return err
-	})
-	h.write("history.ndjson", func(w io.Writer) error { return history.Write(w, ops) })
-	report.Verdict = CheckHistory(ops)
-	if err := report.Verdict.Err(); err != nil {
+	report.Result = h.load.Finish(target.Deadline(h.t, limit))
+	if err := report.Err(); err != nil {
 		h.t.Error(err)
 	}
 	h.write("report.html", report.WritePage)
-	h.write("windows.html", func(w io.Writer) error {
-		return viz.Write(w, fmt.Sprintf("torture, seed %d", report.Seed), report.Verdict.Windows, time.Second)
-	})
 	for _, b := range h.Brokers {
 		b.Stop(h.t)
 	}
@@ -188,21 +172,14 @@ func TestNightly_TortureDetectsDuplicates(t *testing.T) {
 		r.killAll()
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
-		if err := r.workload.AwaitAcks(ctx, 100); err != nil {
+		if err := AwaitAcks(ctx, r.load, 100); err != nil {
 			t.Logf("detected after kill %d: %v", kill+1, err)
 			return
 		}
 	}
-	r.stop()
-	target.Within(t, limit, func(ctx context.Context) error {
-		ops, err := r.workload.Finish(ctx)
-		if err == nil {
-			err = CheckHistory(ops).Err()
-		}
-		if err == nil {
-			t.Error("the mutant was not detected")
-		}
-		t.Logf("detected by the final check: %v", err)
-		return nil
-	})
+	result := r.load.Finish(target.Deadline(t, limit))
+	if result.Verdict != verify.Anomalous {
+		t.Errorf("the mutant was not detected: the verdict is %s", result.Verdict)
+	}
+	t.Logf("detected by the final check: %v", Check(result))
 }
