@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
@@ -57,5 +59,24 @@ func TestRecorder_CarriesOnlyTheLatest(t *testing.T) {
 	h.take(func(*history.Op) bool { return true })
 	if len(h.ops) != maxCarried || h.ops[0].N != 2*maxCarried {
 		t.Errorf("carried %d operations from number %d", len(h.ops), h.ops[0].N)
+	}
+}
+
+// Apache Kafka 4.4.0 has returned offset 165 to a consumer in a response whose high watermark was 165.
+func TestConsumer_AllowsAnEarlyHighWatermarkExceptOnHighwater(t *testing.T) {
+	for _, highwater := range []bool{false, true} {
+		run := &Run{highwater: highwater, results: &results{}}
+		h, v := &recorder{run: run}, history.NewValue(9, 1)
+		p := newPartition(h, &topic{name: "t"}, 0, history.Fetch)
+		write := p.newOp(history.Produce)
+		write.Values = []history.Value{v}
+		h.begin(run.newCaller(), write)
+		p.consumer.next.Store(165)
+		p.consumer.recordFetch(
+			&kgo.FetchPartition{HighWatermark: 165, Records: []*kgo.Record{{Offset: 165, Value: payload(v)}}}, h.now())
+		(&round{ops: h.ops}).check(run.results)
+		if got := run.results.anomalies; (len(got) > 0) != highwater {
+			t.Errorf("highwater=%t: %+v", highwater, got)
+		}
 	}
 }

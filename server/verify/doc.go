@@ -21,5 +21,5 @@
 //
 // It injects no faults, joins no groups and commits no offsets within transactions.
 //
-// Start reading at run.go, then records.go and partition.go.
+// Start reading at run.go, then records.go, partition.go and consumer.go.
 package verify

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,16 +24,16 @@ const maxOverdue = 100
 // partition reads what a workload writes to one partition: while it is written, at the end of its round, and once
 // more before it is deleted.
 type partition struct {
-	run     *Run
-	history *recorder
-	topic   *topic
-	index   int32
-	name    string
-	kind    history.Kind // Fetch or ReadCommitted
-	reads   *meter
+	run      *Run
+	history  *recorder
+	topic    *topic
+	index    int32
+	name     string
+	kind     history.Kind // Fetch or ReadCommitted
+	consumer *consumer
 
-	consumer, reader *caller
-	client           client // of the reader
+	reader *caller
+	client client // of the reader
 
 	from  int64  // where the current round begins
 	spans []span // the closed rounds that have been read only once, in order
@@ -53,16 +52,9 @@ func (t *topic) partitionName(index int32) string { return fmt.Sprintf("%s-%d", 
 
 func newPartition(h *recorder, t *topic, index int32, kind history.Kind) *partition {
 	r := h.run
-	p := &partition{
-		run: r, history: h, topic: t, index: index, name: t.partitionName(index), kind: kind,
-		consumer: r.newCaller(), reader: r.newCaller(),
-	}
-	if kind == history.ReadCommitted {
-		p.reads = r.newMeter(ReadCommitted, p.name)
-	} else {
-		p.reads = r.newMeter(Read, p.name)
-	}
-	p.client = client{run: r, meter: p.reads}
+	p := &partition{run: r, history: h, topic: t, index: index, name: t.partitionName(index), kind: kind}
+	p.consumer = newConsumer(p)
+	p.reader, p.client = r.newCaller(), client{run: r, meter: p.consumer.reads}
 	return p
 }
 
@@ -92,19 +84,6 @@ func (p *partition) lookup(c *client) (*kgo.Client, *logs.Topic, error) {
 	return cl, t, err
 }
 
-// startReading starts the consumer of a round, and the second read of expired spans. The caller must call stop
-// before it uses p again.
-func (p *partition) startReading() (stop func()) {
-	ctx, cancel := context.WithCancel(p.run.ctx)
-	var reading sync.WaitGroup
-	reading.Go(func() { p.consume(ctx) })
-	reading.Go(p.expireSpans)
-	return func() {
-		cancel()
-		reading.Wait()
-	}
-}
-
 // read returns the records from an offset up to at least end, and the cursor after them.
 func (p *partition) read(from, end int64) (records []history.Record, _ *logs.Cursor, err error) {
 	cl, t, err := p.lookup(&p.client)
@@ -122,16 +101,16 @@ func (p *partition) read(from, end int64) (records []history.Record, _ *logs.Cur
 // readRound returns the final read of the current round, whose last write has been acknowledged just below end.
 // To the checkers the log starts with the round, as if the earlier ones had been deleted.
 func (p *partition) readRound(end int64) (*history.Op, error) {
-	op, begun := p.newOp(p.kind), time.Now()
+	op := p.newOp(p.kind)
 	op.Final, op.Invoke = true, p.history.now()
 	op.Offset = p.history.lowestOffset(p.index, p.from)
 	records, cursor, err := p.read(op.Offset, end)
-	p.reads.record(begun, err)
 	if err != nil {
+		p.client.meter.note(err)
 		return nil, err
 	}
 	op.Records, op.End = records, cursor.Offset
-	op.LogStart, op.HighWatermark = op.Offset, min(cursor.HighWatermark, cursor.Offset)
+	op.LogStart, op.HighWatermark = op.Offset, min(p.run.highWatermark(cursor.HighWatermark, op.End), op.End)
 	return op, nil
 }
 
@@ -151,6 +130,7 @@ func (p *partition) closeRound(number int, final *history.Op) {
 		records: len(final.Records), digest: digest(final.Records),
 	})
 	p.from = final.End
+	p.consumer.beginRound(final)
 }
 
 func digest(records []history.Record) uint64 {
@@ -221,6 +201,7 @@ func (p *partition) abandonSpans(n int, cause error) {
 func (p *partition) deleteRecords(below int64) {
 	ctx, cancel := context.WithTimeout(p.run.ctx, p.run.config.RequestTimeout)
 	defer cancel()
+	p.consumer.deleted.Store(below)
 	var offsets kadm.Offsets
 	offsets.AddOffset(p.topic.name, p.index, below, -1)
 	results, err := kadm.NewClient(p.client.kafka).DeleteRecords(ctx, offsets)
@@ -229,8 +210,9 @@ func (p *partition) deleteRecords(below int64) {
 	}
 }
 
-// finish rechecks all spans, and closes the reader.
+// finish rechecks all spans, and closes the clients.
 func (p *partition) finish() {
+	defer p.consumer.stop()
 	defer p.client.close()
 	for len(p.spans) > 0 {
 		if err := p.run.closeRound(p.recheckOldest); err != nil {

@@ -9,9 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/linearizability/history"
-	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 )
 
@@ -63,65 +60,11 @@ func logStart(ctx context.Context, cl *kgo.Client, c *logs.Cursor) (int64, error
 	return resp.Topics[0].Partitions[0].Offset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// consume follows the partition from the start of the round until ctx is done, as an application's consumer does.
-func (p *partition) consume(ctx context.Context) {
-	for next := p.from; ; {
-		from := next
-		err := p.follow(ctx, &next)
-		_, truncated := errors.AsType[*kgo.ErrDataLoss](err)
-		switch {
-		case ctx.Err() != nil:
-			return
-		case next == from: // The consumer knew no leader epoch yet, so it may have asked a replaced leader.
-		case truncated || errors.Is(err, kerr.OffsetOutOfRange):
-			p.addAnomaly(property.CommittedReads, 0, "a consumer had read up to offset %d, which the log no longer has",
-				next)
-			return
-		default:
-			p.run.results.addClientError("A consumer of %s was replaced after %s.", p.name, describeError(err))
-		}
-		if admin.Sleep(ctx, 4*retryPause) != nil {
-			return
-		}
+// highWatermark returns the high watermark that a Fetch response shows, if its records end at the offset end. Kafka
+// 4.4.0 fills in the field before it reads the log, so the field is only a lower bound there. Highwater promises more.
+func (r *Run) highWatermark(field, end int64) int64 {
+	if r.highwater {
+		return field
 	}
-}
-
-// follow runs one consumer from the offset next, which it advances, until the consumer fails or ctx is done.
-func (p *partition) follow(ctx context.Context, next *int64) error {
-	c := client{run: p.run, meter: p.reads, options: []kgo.Opt{
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{p.topic.name: {p.index: kgo.NewOffset().At(*next)}}),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxWait(p.run.config.RequestTimeout / 2),
-	}}
-	if p.kind == history.ReadCommitted {
-		c.options = append(c.options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	}
-	invoked := p.history.now()
-	cl, err := c.open()
-	if err != nil {
-		return err
-	}
-	defer c.close()
-	for {
-		// The client sends a fetch during the poll that returns the previous one.
-		polled := p.history.now()
-		due := time.Now().Add(p.run.pause()) // The producers need that long for the next record.
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			p.reads.record(due, err)
-			return err
-		}
-		fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-			op := p.newOp(p.kind)
-			op.Invoke, op.Offset, op.End = invoked, *next, *next
-			op.HighWatermark, op.LogStart = f.HighWatermark, f.LogStartOffset
-			for _, r := range f.Records {
-				op.Records = append(op.Records, history.Record{Offset: r.Offset, Value: history.ParseValue(r.Value)})
-				op.End = r.Offset + 1
-			}
-			*next = op.End
-			p.history.end(p.history.begin(p.consumer, op), history.OK)
-			p.reads.record(due, nil)
-		})
-		invoked = polled
-	}
+	return max(field, end)
 }

@@ -81,14 +81,14 @@ func newRecordWorkload(r *Run, t *topic, index int32) *recordWorkload {
 }
 
 func (w *recordWorkload) runRound(round context.Context, number int) ([]*history.Op, error) {
-	stopReading := w.partition.startReading()
+	w.partition.consumer.start()
 	var writing sync.WaitGroup
+	writing.Go(w.partition.expireSpans)
 	for _, p := range w.producers {
 		writing.Go(func() { w.produce(round, p) })
 	}
 	writing.Go(func() { w.produceOnce(round) })
 	writing.Wait()
-	stopReading()
 
 	var final *history.Op
 	err := w.run.closeRound(func() error {
@@ -138,12 +138,13 @@ func (w *recordWorkload) writeLast() (end int64, err error) {
 		offset int64
 		err    error
 	}
-	done := make(chan result, 1)
+	begun, done := time.Now(), make(chan result, 1)
 	w.send(w.producers[0], func(offset int64, err error) { done <- result{offset, err} })
 	select {
 	case r := <-done:
 		return r.offset + 1, r.err
 	case <-w.run.ctx.Done():
+		w.writes.record(begun, w.run.ctx.Err())
 		return 0, w.run.ctx.Err()
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 )
@@ -105,6 +106,8 @@ func (r *Run) createTopics(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the brokers: %w", err)
 	}
+	_, err = admin.Call[*event.DescribePrincipalReply](ctx, cl, &event.DescribePrincipal{})
+	r.highwater = err == nil
 	names := []string{r.config.Name}
 	if !r.config.NoTransactions {
 		names = append(names, r.config.Name+"-txn")

@@ -69,10 +69,11 @@ type workload interface {
 
 // Run is a running verification. Status and AwaitReady are safe for concurrent use.
 type Run struct {
-	config  Config
-	began   time.Time
-	owned   resources
-	results *results
+	config    Config
+	began     time.Time
+	owned     resources
+	highwater bool // the cluster is not another product
+	results   *results
 
 	running context.Context // done when the workloads must close their last round
 	stop    context.CancelFunc

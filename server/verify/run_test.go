@@ -84,6 +84,9 @@ func TestRun_PassesAndDeletesOnlyItsOwn(t *testing.T) {
 	adm, c := kadm.NewClient(embedded.Client(t, b)), testConfig(t, b)
 	c.Retain = testRound
 	r := start(t, c)
+	if !r.highwater {
+		t.Error("the broker was taken for another product")
+	}
 	if _, err := Start(ctx, c); !errors.Is(err, kerr.TopicAlreadyExists) {
 		t.Errorf("a second run with the same name: %v", err)
 	}

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,11 +71,11 @@ func newTxnWorkload(r *Run, t *topic) *txnWorkload {
 }
 
 func (w *txnWorkload) runRound(round context.Context, number int) ([]*history.Op, error) {
-	var stops []func()
-	for _, p := range w.partitions {
-		stops = append(stops, p.startReading())
-	}
 	var writing sync.WaitGroup
+	for _, p := range w.partitions {
+		p.consumer.start()
+		writing.Go(p.expireSpans)
+	}
 	for _, t := range w.transactors {
 		writing.Go(func() {
 			for admin.Sleep(round, max(w.run.pause(), minCallPause)) == nil {
@@ -83,9 +84,6 @@ func (w *txnWorkload) runRound(round context.Context, number int) ([]*history.Op
 		})
 	}
 	writing.Wait()
-	for _, stop := range stops {
-		stop()
-	}
 
 	finals := make([]*history.Op, len(w.partitions))
 	err := w.run.closeRound(func() error { return w.readRound(finals) })
@@ -109,25 +107,28 @@ func (w *txnWorkload) readRound(finals []*history.Op) (err error) {
 			return err
 		}
 	}
+	errs := make([]error, len(w.partitions))
+	var reading sync.WaitGroup
 	for i, p := range w.partitions {
-		if last.Writes[i].Offset < 0 {
-			return errNoOffset
-		}
-		finals[i], err = p.readRound(last.Writes[i].Offset + 1)
-		if err != nil {
-			return err
+		if offset := last.Writes[i].Offset; offset >= 0 {
+			reading.Go(func() { finals[i], errs[i] = p.readRound(offset + 1) })
+		} else {
+			errs[i] = errNoOffset
 		}
 	}
-	return nil
+	reading.Wait()
+	return cmp.Or(errs...)
 }
 
 func (w *txnWorkload) finish() {
+	var finishing sync.WaitGroup
+	for _, p := range w.partitions {
+		finishing.Go(p.finish)
+	}
 	for _, t := range w.transactors {
 		t.client.close()
 	}
-	for _, p := range w.partitions {
-		p.finish()
-	}
+	finishing.Wait()
 }
 
 // transact runs one transaction. Its first records go to the partitions in order, so every consumer has something to

@@ -127,7 +127,7 @@ var withTwoReplicas = []string{"--replication-factor=2", "--config=min.insync.re
 
 // replaceLeader lets the leader of partition 0 acknowledge records alone, kills it, and waits until its follower leads
 // without them. It calls elect meanwhile.
-func (s *session) replaceLeader(elect func()) {
+func (s *session) replaceLeader(elect func(follower int32)) {
 	p := s.awaitPartitions("leaders", func(p kadm.PartitionDetail) bool { return p.Leader >= 0 })[0]
 	followerID := p.Replicas[0] + p.Replicas[1] - p.Leader
 	leader, follower := s.cluster.Nodes[p.Leader-1], s.cluster.Nodes[followerID-1]
@@ -138,7 +138,7 @@ func (s *session) replaceLeader(elect func()) {
 	follower.Start(s)
 	s.awaitPartitions("the follower to lead", func(now kadm.PartitionDetail) bool {
 		if now.Partition == 0 && now.Leader != followerID {
-			elect()
+			elect(followerID)
 			return false
 		}
 		return true
@@ -159,7 +159,8 @@ func (s *session) finish(wantCode int) *verify.Report {
 	if code := s.cmd.ProcessState.ExitCode(); code != wantCode || len(r.Omissions)+len(r.Unknown) > 0 {
 		s.Fatalf("exit code %d, want %d: %+v %s %s", code, wantCode, r.Anomalies, r.Unknown, r.Omissions)
 	}
-	if page := target.Value(os.ReadFile(filepath.Join(r.Dir, "report.html"))); !bytes.Contains(page, []byte(r.Summary())) {
+	page := target.Value(os.ReadFile(filepath.Join(r.Dir, "report.html")))
+	if !bytes.Contains(page, []byte(r.Summary())) {
 		s.Errorf("the page lacks %q", r.Summary())
 	}
 	target.Eventually(s, timeout, func() error {
@@ -213,8 +214,11 @@ func passesUnderKills(t *testing.T, c *target.Cluster) {
 
 func reportsUncleanElection(t *testing.T, c *target.Cluster) {
 	s := start(t, c, withTwoReplicas...)
-	s.replaceLeader(func() {
-		// The election fails until the controller has noticed that the leader is gone.
+	s.replaceLeader(func(follower int32) { // The election fails until the controller notices that the leader is gone.
+		if !c.IsKafka {
+			c.Command(t, "cluster", "elect", s.topic+":0", "--unclean-leader", fmt.Sprint(follower))
+			return
+		}
 		_, _ = s.admin.ElectLeaders(target.Deadline(t, 5*time.Second), kadm.ElectLiveReplica,
 			kadm.TopicsSet{s.topic: {0: {}}})
 	})
@@ -241,7 +245,7 @@ func TestNightly_Mutants(t *testing.T) {
 		args             []string
 		provoke          func(*session)
 	}{
-		{"unclean-unrequested", "lost-record", withTwoReplicas, func(s *session) { s.replaceLeader(func() {}) }},
+		{"unclean-unrequested", "lost-record", withTwoReplicas, func(s *session) { s.replaceLeader(func(int32) {}) }},
 		{"group-commit-unwritten", "committed-offsets", nil, (*session).killEach},
 		{"txn-reads-unstable", "aborted-read", nil, func(s *session) { s.awaitWrites(); s.awaitWrites() }},
 	} {

@@ -136,6 +136,8 @@ func (c *command) run(cmd *cobra.Command) error {
 			omissions = append(omissions,
 				fmt.Sprintf("The run was interrupted after %s of %s.", ran.Round(time.Second), c.duration))
 		}
+	} else {
+		omissions = append(omissions, "The run ended before every kind of operation had succeeded.")
 	}
 
 	cli.Linef(progress, "checking, for up to %s; all partitions and coordinators must be available", finishTimeout)
