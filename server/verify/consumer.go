@@ -90,6 +90,7 @@ func (c *consumer) consume(ctx context.Context) {
 		missing := truncated || errors.Is(err, kerr.OffsetOutOfRange)
 		switch {
 		case next == first: // The client knew no leader epoch yet, so it may have asked a replaced leader.
+		case truncated && p.kind == history.ReadCommitted: // See findings/franz-go-false-data-loss.sh.
 		case !missing:
 			p.run.results.addClientError("A consumer of %s was replaced after %s.", p.name, describeError(err))
 		case next >= c.deleted.Load():
