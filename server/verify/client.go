@@ -103,6 +103,9 @@ func describeError(err error) string {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return code.Message
 	}
+	if _, ok := errors.AsType[*kgo.ErrDataLoss](err); ok {
+		return "log truncated"
+	}
 	network, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case isCanceled(err), errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
