@@ -33,7 +33,7 @@ type partition struct {
 	consumer *consumer
 
 	reader *caller
-	client client // of the reader
+	client client // for the second reads and the deletions
 
 	from  int64  // where the current round begins
 	spans []span // the closed rounds that have been read only once, in order
@@ -85,11 +85,9 @@ func (p *partition) lookup(c *client) (*kgo.Client, *logs.Topic, error) {
 }
 
 // read returns the records from an offset up to at least end, and the cursor after them.
-func (p *partition) read(from, end int64) (records []history.Record, _ *logs.Cursor, err error) {
-	cl, t, err := p.lookup(&p.client)
-	if err != nil {
-		return nil, nil, err
-	}
+func (p *partition) read(cl *kgo.Client, t *logs.Topic, from, end int64) (
+	records []history.Record, _ *logs.Cursor, err error,
+) {
 	c := &logs.Cursor{Topic: t, Partition: p.index, Offset: from, Uncommitted: p.kind == history.Fetch}
 	// The wait lets the marker of the last transaction arrive.
 	_, err = ReadRange(p.run.ctx, cl, c, end, p.run.config.RequestTimeout/2, func(r logs.Record) {
@@ -98,15 +96,25 @@ func (p *partition) read(from, end int64) (records []history.Record, _ *logs.Cur
 	return records, c, err
 }
 
-// readRound returns the final read of the current round, whose last write has been acknowledged just below end.
-// To the checkers the log starts with the round, as if the earlier ones had been deleted.
-func (p *partition) readRound(end int64) (*history.Op, error) {
+// readRound returns the final read of the current round, whose last write a leader has acknowledged to writer just
+// below end. To the checkers the log starts with the round, as if the earlier ones had been deleted.
+//
+// It asks the leader that writer knows. The writes pause meanwhile, so a Metadata request to another broker that hangs
+// would look like an outage of this partition.
+func (p *partition) readRound(writer *kgo.Client, end int64) (*history.Op, error) {
+	leader, epoch, err := writer.PartitionLeader(p.topic.name, p.index)
+	if err != nil {
+		return nil, err
+	}
+	t := &logs.Topic{Name: p.topic.name, ID: p.topic.id, Partitions: make([]logs.Partition, p.index+1)}
+	t.Partitions[p.index] = logs.Partition{Leader: leader, Epoch: epoch}
 	op := p.newOp(p.kind)
 	op.Final, op.Invoke = true, p.history.now()
 	op.Offset = p.history.lowestOffset(p.index, p.from)
-	records, cursor, err := p.read(op.Offset, end)
+	records, cursor, err := p.read(writer, t, op.Offset, end)
 	if err != nil {
-		p.client.meter.note(err)
+		p.consumer.reads.note(err)
+		writer.ForceMetadataRefresh()
 		return nil, err
 	}
 	op.Records, op.End = records, cursor.Offset
@@ -147,7 +155,11 @@ func digest(records []history.Record) uint64 {
 // recheckOldest reads the oldest span again, and forgets it unless that fails.
 func (p *partition) recheckOldest() error {
 	s := p.spans[0]
-	records, _, err := p.read(s.from, s.to)
+	cl, t, err := p.lookup(&p.client)
+	if err != nil {
+		return err
+	}
+	records, _, err := p.read(cl, t, s.from, s.to)
 	if err != nil {
 		return err
 	}

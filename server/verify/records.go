@@ -59,7 +59,8 @@ type recordWorkload struct {
 	partition *partition
 	writes    *meter
 	producers [idempotentProducers]*producer
-	once      *producer // never retries, so none of its records may appear twice, and a rejected one not at all
+	once      *producer   // never retries, so none of its records may appear twice, and a rejected one not at all
+	leader    *kgo.Broker // as once knows it; nil after a failure
 }
 
 // producer is a client that writes.
@@ -94,7 +95,7 @@ func (w *recordWorkload) runRound(round context.Context, number int) ([]*history
 	err := w.run.closeRound(func() error {
 		end, err := w.writeLast()
 		if err == nil {
-			final, err = w.partition.readRound(end)
+			final, err = w.partition.readRound(w.producers[0].client.kafka, end)
 		}
 		return err
 	})
@@ -199,19 +200,18 @@ func (w *recordWorkload) reportFailure(op *history.Op, err error) {
 
 // produceOnce sends one record at a time until round is done.
 func (w *recordWorkload) produceOnce(round context.Context) {
-	var leader *kgo.Broker
 	for admin.Sleep(round, w.run.pause()) == nil {
 		begun := time.Now()
 		var err error
-		if leader == nil {
-			leader, err = w.findLeader()
+		if w.leader == nil {
+			w.leader, err = w.findLeader()
 		}
 		if err == nil {
-			err = w.sendOnce(leader)
+			err = w.sendOnce()
 		}
 		w.writes.record(begun, err)
 		if err != nil {
-			leader = nil
+			w.leader = nil
 			_ = admin.Sleep(round, retryPause) // The loop's condition checks round.
 		}
 	}
@@ -228,7 +228,7 @@ func (w *recordWorkload) findLeader() (*kgo.Broker, error) {
 	return nil, kerr.LeaderNotAvailable
 }
 
-func (w *recordWorkload) sendOnce(leader *kgo.Broker) error {
+func (w *recordWorkload) sendOnce() error {
 	op, batch := w.beginWrite(w.once), record.NewBuilder()
 	batch.Add(time.Now().UnixMilli(), nil, payload(op.Values[0]))
 	req := kmsg.NewPtrProduceRequest()
@@ -237,7 +237,7 @@ func (w *recordWorkload) sendOnce(leader *kgo.Broker) error {
 		Topic: op.Topic, TopicID: w.partition.topic.id,
 		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: op.Partition, Records: batch.Build()}},
 	}}
-	resp, err := req.RequestWith(w.run.ctx, leader)
+	resp, err := req.RequestWith(w.run.ctx, w.leader)
 	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return cmp.Or(err, errOmitted)
 	}

@@ -107,11 +107,12 @@ func (w *txnWorkload) readRound(finals []*history.Op) (err error) {
 			return err
 		}
 	}
+	writer := w.transactors[transactors-1].client.kafka
 	errs := make([]error, len(w.partitions))
 	var reading sync.WaitGroup
 	for i, p := range w.partitions {
 		if offset := last.Writes[i].Offset; offset >= 0 {
-			reading.Go(func() { finals[i], errs[i] = p.readRound(offset + 1) })
+			reading.Go(func() { finals[i], errs[i] = p.readRound(writer, offset+1) })
 		} else {
 			errs[i] = errNoOffset
 		}

@@ -233,6 +233,23 @@ func reportsUncleanElection(t *testing.T, c *target.Cluster) {
 	}
 }
 
+// A broker that hangs must not appear as an outage of the partitions that other brokers lead and replicate.
+func TestNightly_FrozenBroker(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "freezes a broker for three rounds")
+	c := startHighwater(t)
+	s := start(t, c, "--replication-factor=1", "--skip=transactions,offsets", "--request-timeout=1m")
+	p := s.awaitPartitions("leaders", func(p kadm.PartitionDetail) bool { return p.Leader >= 0 })[0]
+	c.Brokers[p.Leader-1].Freeze(t)
+	target.Sleep(t.Context(), 3*verify.DefaultRound)
+	c.Brokers[p.Leader-1].Thaw(t)
+	for _, op := range s.finish(0).Operations {
+		if stalled := op.LongestWait.Duration() > 2*verify.DefaultRound; stalled != (op.Target == s.topic+"-0") {
+			t.Errorf("only partition 0 was unavailable, but the longest %s of %s took %s", op.Kind, op.Target,
+				op.LongestWait)
+		}
+	}
+}
+
 func TestKills(t *testing.T)                        { passesUnderKills(t, startHighwater(t)) }
 func TestUncleanElection(t *testing.T)              { reportsUncleanElection(t, startHighwater(t)) }
 func TestNightly_KafkaKills(t *testing.T)           { passesUnderKills(t, startKafka(t)) }
