@@ -155,8 +155,9 @@ func (c *round) count(report func(name property.Name, target, detail string)) (n
 	}
 	for _, writes := range lost {
 		first := writes[0]
-		report(property.LostRecord, fmt.Sprintf("%s-%d", first.Topic, first.Partition), fmt.Sprintf(
-			"%d acknowledged record(s) are lost, starting with %v at offset %d", len(writes), first.Value, first.Offset))
+		detail := fmt.Sprintf("%d acknowledged record(s) are lost, starting with %v at offset %d", len(writes),
+			first.Value, first.Offset)
+		report(property.LostRecord, fmt.Sprintf("%s-%d", first.Topic, first.Partition), detail)
 	}
 	return n
 }

@@ -60,8 +60,8 @@ func logStart(ctx context.Context, cl *kgo.Client, c *logs.Cursor) (int64, error
 	return resp.Topics[0].Partitions[0].Offset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// highWatermark returns the high watermark that a Fetch response shows, if its records end at the offset end. Kafka
-// 4.4.0 fills in the field before it reads the log, so the field is only a lower bound there. Highwater promises more.
+// highWatermark returns the high watermark that a Fetch response shows, if its records end at the offset end. On Kafka
+// the field is only a lower bound; see findings/kafka-fetch-passes-its-high-watermark.sh. Highwater promises more.
 func (r *Run) highWatermark(field, end int64) int64 {
 	if r.highwater {
 		return field

@@ -133,8 +133,9 @@ func (r *Run) createTopic(ctx context.Context, cl *kgo.Client, t *topic) error {
 	for key, value := range values {
 		configs[key] = &value
 	}
+	replicas := cmp.Or(r.config.Replicas, -1)
 	err := retry(ctx, func() error {
-		created, err := kadm.NewClient(cl).CreateTopic(ctx, t.partitions, cmp.Or(r.config.Replicas, -1), configs, t.name)
+		created, err := kadm.NewClient(cl).CreateTopic(ctx, t.partitions, replicas, configs, t.name)
 		if errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
 		}

@@ -26,7 +26,8 @@ import (
 const testRound = 100 * time.Millisecond
 
 func testConfig(t *testing.T, b *server.Broker) Config {
-	return Config{Name: NewName(), Options: []kgo.Opt{kgo.SeedBrokers(b.Addresses()...)}, Dir: t.TempDir(), Round: testRound}
+	options := []kgo.Opt{kgo.SeedBrokers(b.Addresses()...)}
+	return Config{Name: NewName(), Options: options, Dir: t.TempDir(), Round: testRound}
 }
 
 func start(t *testing.T, c Config) *Run {

@@ -54,8 +54,9 @@ func newHarness(t *testing.T, binary, out string, args ...string) *harness {
 	data := r.createDataDirs()
 	t.Cleanup(r.saveDataOnFailure) // runs after the brokers are killed and before their directories are removed
 	r.Cluster = target.Start(t, binary, target.Options{Data: data, Route: r.network.Route, Args: args})
-	t.Cleanup(r.logStatusOnFailure)                                                          // runs before the brokers are killed
-	for _, name := range target.Value(filepath.Glob(filepath.Join(out, "round-*.ndjson"))) { // of an earlier run
+	t.Cleanup(r.logStatusOnFailure) // runs before the brokers are killed
+	earlier := target.Value(filepath.Glob(filepath.Join(out, "round-*.ndjson")))
+	for _, name := range earlier {
 		target.Must(t, os.Remove(name))
 	}
 	target.Within(t, limit, func(ctx context.Context) (err error) {
