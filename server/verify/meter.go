@@ -20,7 +20,6 @@ type meter struct {
 	failing time.Time            // when the first operation began that has failed since the last success
 	errors  map[string]time.Time // when each recent error was last seen
 	denied  bool
-	latest  *Outage // may still grow, so it is not yet among the outages of results
 }
 
 func (r *Run) newMeter(kind Kind, target string) *meter {
@@ -69,39 +68,30 @@ func (m *meter) recordAt(begun, now time.Time, succeeded bool) {
 	}
 	if m.first.IsZero() {
 		m.first = now
+	} else {
+		m.addWait(begun, now, false)
 	}
 	m.failing = time.Time{}
 	m.stats.Succeeded++
 	m.stats.LastSuccess = now
-	m.addWait(begun, now)
 }
 
-// addWait records a wait, and reports whether it is part of an outage. Waits that overlap form one outage.
-func (m *meter) addWait(from, to time.Time) bool {
-	if from.Before(m.first) {
-		from = m.first
+// addWait records a wait. The part of it in which no other operation has succeeded may be an outage.
+func (m *meter) addWait(from, to time.Time, unfinished bool) {
+	m.stats.LongestWait = max(m.stats.LongestWait, millis(min(to.Sub(from), to.Sub(m.first))))
+	if from.Before(m.stats.LastSuccess) {
+		from = m.stats.LastSuccess
 	}
-	m.stats.LongestWait = max(m.stats.LongestWait, millis(to.Sub(from)))
 	if to.Sub(from) < m.minOutage {
-		return false
+		return
 	}
-	if m.latest == nil || from.After(m.latest.To) {
-		if m.latest != nil {
-			m.results.addOutage(*m.latest)
-		}
-		m.latest = &Outage{Kind: m.stats.Kind, Target: m.stats.Target, From: from}
-		m.stats.Outages++
+	o := Outage{
+		Kind: m.stats.Kind, Target: m.stats.Target, From: from, To: to, Length: millis(to.Sub(from)),
+		Errors: m.errorsSince(from), Unfinished: unfinished,
 	}
-	o := m.latest
-	if from.Before(o.From) {
-		o.From = from
-	}
-	m.stats.Unavailable -= o.Length
-	o.To, o.Length = to, millis(to.Sub(o.From))
+	m.stats.Outages++
 	m.stats.Unavailable += o.Length
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Errors, m.errorsSince(from)))))
-	o.Errors = all[:min(len(all), maxErrors)]
-	return true
+	m.results.addOutage(o)
 }
 
 func (m *meter) errorsSince(from time.Time) (texts []string) {
@@ -116,7 +106,7 @@ func (m *meter) errorsSince(from time.Time) (texts []string) {
 
 // close records the wait that has not ended with the run.
 func (m *meter) close(now time.Time) {
-	if !m.first.IsZero() && !m.failing.IsZero() && m.addWait(m.failing, now) {
-		m.latest.Unfinished = true
+	if !m.first.IsZero() && !m.failing.IsZero() {
+		m.addWait(m.failing, now, true)
 	}
 }

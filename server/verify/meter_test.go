@@ -21,14 +21,14 @@ func TestMeter_FindsOutages(t *testing.T) {
 	m.recordAt(at(6000), at(6010), false) // Quick failures add up to one wait.
 	m.recordAt(at(6200), at(6210), false)
 	m.recordAt(at(6400), at(6410), true)
-	m.recordAt(at(6300), at(6450), true) // a pipelined write
+	m.recordAt(at(6020), at(6450), true) // A pipelined write waits longer, but adds no outage.
 	m.recordAt(at(7000), at(7010), false)
 	m.close(at(7200))
 	got := r.snapshot()
-	if len(got.Outages) != 2 || got.LongestWriteWait != 410 || got.Operations[0].Unavailable != 650 {
+	if len(got.Outages) != 2 || got.LongestWriteWait != 430 || got.Operations[0].Unavailable != 610 {
 		t.Fatalf("%+v", got)
 	}
-	if o := got.Outages[0]; !o.From.Equal(at(6000)) || o.Length != 450 || o.Causes() != "meanwhile" {
+	if o := got.Outages[0]; !o.From.Equal(at(6000)) || o.Length != 410 || o.Causes() != "meanwhile" {
 		t.Errorf("first outage: %+v", o)
 	}
 	if o := got.Outages[1]; o.Length != 200 || !o.Unfinished {
@@ -46,7 +46,7 @@ func TestResults_KeepTheLongestOutages(t *testing.T) {
 		r.addUnknown("reason %d", i)
 	}
 	got := r.snapshot()
-	if len(got.Outages) != maxOutages+1 || got.Outages[0].Length != 900 || got.Totals.Outages != 3*maxOutages ||
+	if len(got.Outages) != maxOutages || got.Outages[0].Length != 900 || got.Totals.Outages != 3*maxOutages ||
 		len(got.Anomalies) != maxAnomalies || len(got.Unknown) != maxTexts {
 		t.Errorf("%d outages, %d anomalies, %d reasons, %+v", len(got.Outages), len(got.Anomalies), len(got.Unknown),
 			got.Totals)

@@ -117,7 +117,8 @@ type Operation struct {
 	Unavailable Millis    `json:"unavailable_ms"` // the sum of the outages
 }
 
-// Outage is a time in which operations of one kind on one target waited for at least Config.MinOutage.
+// Outage is a time of at least Config.MinOutage in which operations of one kind on one target waited and none
+// succeeded.
 type Outage struct {
 	Kind       Kind      `json:"kind"`
 	Target     string    `json:"target"`

@@ -51,7 +51,7 @@ func (r *results) hasAnomalyIn(round int) bool {
 	return slices.ContainsFunc(r.anomalies, func(a Anomaly) bool { return a.Round == round })
 }
 
-// addOutage adds an outage that has ended. The caller holds the mutex.
+// addOutage adds an outage. The caller holds the mutex.
 func (r *results) addOutage(o Outage) {
 	at, _ := slices.BinarySearchFunc(r.outages, o, func(a, b Outage) int { return cmp.Compare(b.Length, a.Length) })
 	r.outages = slices.Insert(r.outages, at, o)
@@ -125,9 +125,6 @@ func (r *results) snapshot() *Report {
 		report.LongestWait = max(report.LongestWait, m.stats.LongestWait)
 		if m.stats.Kind == Write {
 			report.LongestWriteWait = max(report.LongestWriteWait, m.stats.LongestWait)
-		}
-		if m.latest != nil {
-			report.Outages = append(report.Outages, *m.latest)
 		}
 	}
 	slices.SortStableFunc(report.Operations, func(a, b Operation) int {

@@ -54,7 +54,7 @@ type Config struct {
 	Round          time.Duration // time between two checks
 	Retain         time.Duration // how long the cluster keeps a record, and Dir a round without an anomaly
 	RequestTimeout time.Duration // after which a client gives up a request and tries again
-	MinOutage      time.Duration // the shortest wait that is listed as an outage
+	MinOutage      time.Duration // the shortest outage that is listed
 	MaxStall       time.Duration // the longest wait that passes; by default there is no limit
 }
 

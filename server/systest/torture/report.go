@@ -29,7 +29,7 @@ func (d Fault) String() string {
 	return fmt.Sprintf("%s%s for %s", d.Name, target, d.To.Sub(d.From).Round(10*time.Millisecond))
 }
 
-// AckGap is an interval in which a producer of one partition waited for an acknowledgement.
+// AckGap is an interval without an acknowledgement in one partition.
 type AckGap struct {
 	Partition int32
 	From, To  time.Time
@@ -63,7 +63,7 @@ func (r *Round) Category() string {
 	return r.Faults[0].Name
 }
 
-// LongestGap returns the longest time in which the producers of any partition waited for an acknowledgement.
+// LongestGap returns the longest time that any partition went without an acknowledgement.
 func (r *Round) LongestGap() (longest time.Duration) {
 	for _, s := range r.Gaps {
 		longest = max(longest, s.To.Sub(s.From))
