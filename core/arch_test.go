@@ -165,7 +165,7 @@ var policy = []row{
 		"github.com/twmb/franz-go", "torture tests use clients and the harness, not broker internals"},
 	{"server/systest/verify", "server/verify server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests of verify run the binary and read its report"},
-	{"server/verify", "core/event core/record linearizability/* server/admin server/admin/logs",
+	{"server/verify", "core/acl core/event core/record linearizability/* server/admin server/admin/logs",
 		"github.com/twmb/franz-go",
 		"verification is a Kafka client, which hands its history to the checkers (ADR 0114)"},
 	{"server/admin",

@@ -79,6 +79,7 @@ var clientArguments = map[string][]string{
 	"txn describe":              {"x", "--topic t"},
 	"user delete":               {"bob"},
 	"user set":                  {"bob --generate"},
+	"verify":                    {"--duration 1ms --dir DIR --request-timeout 1s"},
 }
 
 const benchArguments = "--data DIR --topic bench --keep --duration 50ms --warmup 0 --limits-for 0 --rate 1MB"

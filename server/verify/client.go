@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/acl"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -122,16 +124,18 @@ func describeError(err error) string {
 	return fmt.Sprintf("%.120s", err)
 }
 
-func isDenial(err error) bool {
-	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
-		errors.Is(err, kerr.TransactionalIDAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed)
+// deniedResource returns the kind of resource to which err denies access, or 0.
+func deniedResource(err error) event.ACLResource {
+	for _, kind := range []event.ACLResource{event.ACLTopic, event.ACLGroup, event.ACLTransactionalID} {
+		if errors.Is(err, kerr.ErrorForCode(int16(acl.DenialCode(kind)))) {
+			return kind
+		}
+	}
+	return 0
 }
 
-const denialRemedy = "the user needs ALL on the topics, groups and transactional IDs with the prefix " + Prefix
-
-func explainDenial(err error) error {
-	if isDenial(err) {
-		return fmt.Errorf("%w; %s", err, denialRemedy)
-	}
-	return err
+// denialRemedy names the permission that every run needs on a kind of resource, and the command that grants it.
+func (r *Run) denialRemedy(kind event.ACLResource) string {
+	text := acl.Denial{Principal: r.principal, Operation: event.ACLAll, Resource: kind, Name: Prefix}.String()
+	return strings.TrimSuffix(strings.Replace(text, Prefix, Prefix+"*", 1), "`") + " --prefixed`"
 }

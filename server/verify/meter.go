@@ -1,9 +1,12 @@
 package verify
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // maxErrors limits the different errors that a meter remembers, and that an outage lists.
@@ -19,7 +22,7 @@ type meter struct {
 	first   time.Time            // the first success; earlier waits belong to the start of the run
 	failing time.Time            // when the first operation began that has failed since the last success
 	errors  map[string]time.Time // when each recent error was last seen
-	denied  bool
+	denied  event.ACLResource    // 0 unless the cluster has denied an operation
 }
 
 func (r *Run) newMeter(kind Kind, target string) *meter {
@@ -39,7 +42,7 @@ func (m *meter) note(err error) {
 	text := describeError(err)
 	m.results.mu.Lock()
 	defer m.results.mu.Unlock()
-	m.denied = m.denied || isDenial(err)
+	m.denied = cmp.Or(m.denied, deniedResource(err))
 	m.errors[text] = time.Now()
 	if len(m.errors) > maxErrors {
 		delete(m.errors, slices.MinFunc(slices.Collect(maps.Keys(m.errors)), func(a, b string) int {

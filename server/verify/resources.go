@@ -106,16 +106,21 @@ func (r *Run) createTopics(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list the brokers: %w", err)
 	}
-	_, err = admin.Call[*event.DescribePrincipalReply](ctx, cl, &event.DescribePrincipal{})
-	r.highwater = err == nil
+	if reply, err := admin.Call[*event.DescribePrincipalReply](ctx, cl, &event.DescribePrincipal{}); err == nil {
+		r.highwater, r.principal = true, reply.Principal
+	}
 	names := []string{r.config.Name}
 	if !r.config.NoTransactions {
 		names = append(names, r.config.Name+"-txn")
 	}
 	for _, name := range names {
 		t := &topic{name: name, partitions: cmp.Or(r.config.Partitions, int32(max(2, len(brokers))))}
-		if err := r.createTopic(ctx, cl, t); err != nil {
-			return fmt.Errorf("create topic %s: %w", name, explainDenial(err))
+		err := r.createTopic(ctx, cl, t)
+		if kind := deniedResource(err); kind != 0 {
+			return fmt.Errorf("create topic %s: %w\n%s", name, err, r.denialRemedy(kind))
+		}
+		if err != nil {
+			return fmt.Errorf("create topic %s: %w", name, err)
 		}
 	}
 	return nil

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Limits of a report. It keeps the first anomalies and texts, and the longest outages.
@@ -86,14 +88,14 @@ func (r *results) readiness() (ready, denied bool) {
 	for _, m := range r.meters {
 		if m.stats.Succeeded == 0 {
 			ready = false
-			denied = denied || m.denied
+			denied = denied || m.denied != 0
 		}
 	}
 	return ready, denied
 }
 
 // closeMeters ends the measurements. An operation that has never succeeded makes the verdict unknown.
-func (r *results) closeMeters() {
+func (r *results) closeMeters(remedy func(event.ACLResource) string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var reasons []string
@@ -103,10 +105,11 @@ func (r *results) closeMeters() {
 			continue
 		}
 		cause := cmp.Or(strings.Join(m.errorsSince(time.Time{}), ", "), "no response")
-		if m.denied {
-			cause += "; " + denialRemedy
+		reason := fmt.Sprintf("No %s of %s succeeded: %s.", m.stats.Kind, m.stats.Target, cause)
+		if m.denied != 0 {
+			reason += " " + remedy(m.denied)
 		}
-		reasons = append(reasons, fmt.Sprintf("No %s of %s succeeded: %s.", m.stats.Kind, m.stats.Target, cause))
+		reasons = append(reasons, reason)
 	}
 	r.unknown = append(reasons[:min(len(reasons), maxTexts)], r.unknown...)
 }

@@ -72,7 +72,8 @@ type Run struct {
 	config    Config
 	began     time.Time
 	owned     resources
-	highwater bool // the cluster is not another product
+	highwater bool   // the cluster is not another product
+	principal string // the clients' own; only Highwater tells it
 	results   *results
 
 	running context.Context // done when the workloads must close their last round
@@ -185,7 +186,7 @@ func (r *Run) Finish(ctx context.Context) *Report {
 	r.finished.Do(func() {
 		close(r.closed)
 		r.checking.Wait()
-		r.results.closeMeters()
+		r.results.closeMeters(r.denialRemedy)
 	})
 	report := r.Status()
 	report.decide()
