@@ -52,6 +52,7 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	run(cli.ExitOK, "admin", "user list --command-config "+filepath.Join(data, "security", "librdkafka.properties"))
 	t.Setenv(cli.ConfigEnv, filepath.Join(data, "security", "client.properties"))
 	run(cli.ExitOK, "", "bench produce --duration 100ms --warmup 0 --limits-for 0 --rate 1MB --data "+t.TempDir())
+	run(cli.ExitOK, "pass:", "verify --duration 100ms --dir "+t.TempDir())
 	password := run(cli.ExitOK, "", "user set alice --generate")
 	run(cli.ExitOK, `"name": "alice"`, "user list --output json")
 	login := func(user, password string) {
@@ -67,6 +68,7 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	login("alice", password)
 	run(cli.ExitOK, "", "topic create a.b")
 	run(cli.ExitError, "", "topic create b")
+	run(cli.ExitError, "--topic highwater-verify- --prefixed", "verify --dir "+t.TempDir())
 	login("", "")
 	run(cli.ExitUsage, "never match", "acl add --user alice --operation read --cluster --host localhost")
 	run(cli.ExitError, "CIDR", "acl add --user alice --operation read --cluster --host 10.0.0.0/33")

@@ -17,7 +17,13 @@ func MetadataHardState(d *disk.Disk) store.HardState {
 }
 
 // shards returns the shard count of the current incarnation.
-func (n *node) shards() int { return n.w.plan.Header.WorkersOf(n.incarnation) + n.added.mounted }
+func (n *node) shards() int {
+	h := &n.w.plan.Header
+	if h.UserNodes != nil {
+		return h.UserNodes[n.id].Disks
+	}
+	return h.WorkersOf(n.incarnation) + n.added.mounted
+}
 
 // Shards returns the number of shards, and thus workers, of a node's current incarnation.
 func (w *World) Shards(node int) int { return w.nodes[node].shards() }
@@ -68,6 +74,9 @@ func (n *node) checkShardIncarnations(hard *store.HardState) {
 		return // a fault may have replaced or destroyed a hard state
 	}
 	for i := range n.shards() {
+		if n.dirs.removed>>i&1 != 0 {
+			continue // The server does not examine a directory that is offline.
+		}
 		shard := store.Examine(readControlFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
 		if reason := broker.CheckStaleShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
 			n.w.Fail(property.NoFalseStaleness, "a shard looks stale, but no fault replaced its files: "+reason)
