@@ -56,8 +56,32 @@ func (p *Policy) Operations(
 	if p.exempt(client) {
 		return allOperations
 	}
-	var allowed, denied event.ACLOperations
-	covered := false
+	allowed, denied, covered := matchACLs(im, client, kind, name)
+	if !covered && p.openDefault {
+		return allOperations
+	}
+	if mutant.Enabled(mutant.ACLDenyIgnored) {
+		denied = 0
+	}
+	return allowed &^ denied
+}
+
+// Explicit returns what the ACLs that name a resource and client allow, and what they deny. Unlike Operations, it
+// grants nothing for the absence of ACLs.
+func (p *Policy) Explicit(
+	im *metadata.Image, client *event.Identity, kind event.ACLResource, name string,
+) (allowed, denied event.ACLOperations) {
+	if p.exempt(client) {
+		return allOperations, 0
+	}
+	allowed, denied, _ = matchACLs(im, client, kind, name)
+	return allowed, denied
+}
+
+// matchACLs also reports whether the resource has an ACL for any principal.
+func matchACLs(
+	im *metadata.Image, client *event.Identity, kind event.ACLResource, name string,
+) (allowed, denied event.ACLOperations, covered bool) {
 	add := func(pattern event.ACLPattern, name string) {
 		for range im.ACLsOf(kind, pattern, name, "") {
 			covered = true
@@ -80,13 +104,7 @@ func (p *Policy) Operations(
 	for prefix := range im.ACLPrefixes(kind, name) {
 		add(event.ACLPrefixed, prefix)
 	}
-	if !covered && p.openDefault {
-		return allOperations
-	}
-	if mutant.Enabled(mutant.ACLDenyIgnored) {
-		denied = 0
-	}
-	return allowed &^ denied
+	return allowed, denied, covered
 }
 
 // operationsOf returns a's operation and those that it implies.

@@ -27,6 +27,7 @@ func ParseTopicConfig(c event.ConfigEntry, s *Settings) (value string, code even
 		return "", event.CodeInvalidConfig, fmt.Sprintf("Null value not supported for topic configs: %s", c.Key)
 	}
 	value, reason = s.parse(d, c.Value)
+	reason = cmp.Or(reason, checkSchemaContext(c.Key, value))
 	if reason != "" {
 		return "", event.CodeInvalidConfig, reason
 	}

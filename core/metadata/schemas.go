@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -63,6 +64,16 @@ func (im *Image) SchemaValidation(topic string) SchemaValidation {
 }
 
 const schemaContextConfig = "confluent.schema.validation.context.name"
+
+// checkSchemaContext returns why a value of schemaContextConfig names no context that can have schemas, or "".
+func checkSchemaContext(key, value string) string {
+	name := strings.TrimPrefix(strings.Trim(value, ":"), ".")
+	if key == schemaContextConfig && (strings.Contains(name, ":") || name == "*" || name == "__GLOBAL") {
+		return fmt.Sprintf("Invalid value %q for configuration %s: name one context, such as .prod, without a "+
+			"subject.", value, key)
+	}
+	return ""
+}
 
 // SchemaContext returns the name of the context that has a topic's schemas, such as ".prod", or "" for the default one.
 func (im *Image) SchemaContext(topic string) string {

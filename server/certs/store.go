@@ -134,7 +134,7 @@ func (s *Store) Check(files Files) error {
 		return s.check(&files)
 	})
 	if !finished {
-		return files.files.Load().noResponse()
+		return files.noResponse()
 	}
 	return err
 }

@@ -77,6 +77,16 @@ func (s *Server) Operations(principal, host string, kind event.ACLResource, name
 	return s.policy.Operations(s.loops[0].image.Load(), &event.Identity{Principal: principal, Host: host}, kind, name)
 }
 
+// ExplicitOperations implements gateway.Broker.
+func (s *Server) ExplicitOperations(
+	principal, host string, kind event.ACLResource, name string,
+) (allowed, denied event.ACLOperations) {
+	if s.policy == nil {
+		return 0, 0
+	}
+	return s.policy.Explicit(s.loops[0].image.Load(), &event.Identity{Principal: principal, Host: host}, kind, name)
+}
+
 // QuotaVersion implements gateway.Broker.
 func (s *Server) QuotaVersion(principal, clientID string) uint64 {
 	return s.quotas.Version(s.loops[0].image.Load(), principal, clientID)

@@ -53,6 +53,10 @@ type Broker interface {
 	AuthenticateHTTP(r *http.Request) (principal string, expires time.Time, err error)
 	DialAs(principal, host string) func(ctx context.Context, network, address string) (net.Conn, error)
 	Operations(principal, host string, kind event.ACLResource, name string) event.ACLOperations
+	// ExplicitOperations returns what the ACLs that name the resource and the client allow, and what they deny.
+	ExplicitOperations(
+		principal, host string, kind event.ACLResource, name string,
+	) (allowed, denied event.ACLOperations)
 	// QuotaVersion returns a value that changes with the client's quotas.
 	QuotaVersion(principal, clientID string) uint64
 	// MaxBatchBytes returns the size of the largest batch that a topic accepts, or 0 for an unknown topic.

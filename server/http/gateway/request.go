@@ -46,6 +46,12 @@ func (r *Request) Allowed(kind event.ACLResource, name string, op event.ACLOpera
 	return r.gateway.broker.Operations(r.Caller.Principal, r.Caller.Host, kind, name).Has(op)
 }
 
+// Explicit reports whether an ACL allows the caller an operation, and whether one denies it.
+func (r *Request) Explicit(kind event.ACLResource, name string, op event.ACLOperation) (allowed, denied bool) {
+	allows, denies := r.gateway.broker.ExplicitOperations(r.Caller.Principal, r.Caller.Host, kind, name)
+	return allows.Has(op), denies.Has(op)
+}
+
 // MaxBatchBytes is Broker.MaxBatchBytes.
 func (r *Request) MaxBatchBytes(topic string) int { return r.gateway.broker.MaxBatchBytes(topic) }
 

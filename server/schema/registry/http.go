@@ -311,7 +311,19 @@ func (g *Registry) resource(subject string) (event.ACLResource, string) {
 }
 
 func (c *call) require(op event.ACLOperation, subject string) error {
-	if kind, name := c.registry.resource(subject); !c.Allowed(kind, name, op) {
+	kind, name := c.registry.resource(subject)
+	allowed := c.Allowed(kind, name, op)
+	// A topic's owner chooses its context, which must neither lift a denial there nor exclude the context's owner.
+	if context := schema.ContextOf(subject); kind == event.ACLTopic && !strings.HasPrefix(name, context) {
+		granted, denied := c.Explicit(kind, context+name, op)
+		if denied {
+			allowed, name = false, context+name
+		} else if granted {
+			_, denied = c.Explicit(kind, name, op)
+			allowed = !denied
+		}
+	}
+	if !allowed {
 		return errorf(codeDenied, "%s",
 			acl.Denial{Principal: c.Caller.Principal, Operation: op, Resource: kind, Name: name})
 	}

@@ -105,7 +105,7 @@ func (g *Registry) Configure(ctx context.Context, name string, edit func(*schema
 	return g.edit(ctx, name, func(st *state, sub subject) ([]change, error) {
 		before := len(sub.Config.String())
 		edit(&sub.Config)
-		changes, err := []change{putSubject(name, sub)}, checkSettings(sub.Config)
+		changes, err := []change{putSubject(name, sub)}, checkSettings(name, sub.Config)
 		if len(sub.Config.String()) > before {
 			err = cmp.Or(err, g.checkRoom(st, changes))
 		}

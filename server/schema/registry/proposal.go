@@ -121,6 +121,11 @@ func (c *call) proposal(subject string, textOptional bool) (*proposal, error) {
 		if !textOptional || previous.Text == "" {
 			return nil, errorf(codeInvalidSchema, `Invalid schema: the field "schema" is missing or empty.`)
 		}
+		if p.Type != "" && p.Type != previous.Type ||
+			len(p.References) > 0 && !slices.Equal(p.References, previous.References) {
+			return nil, errorf(codeInvalidSchema, `Invalid schema: a request without the field "schema" keeps the `+
+				"latest version's type and references. Send the text too.")
+		}
 		p.Type, p.Text, p.References = previous.Type, previous.Text, slices.Clone(previous.References)
 		p.inheritsText = true
 	}

@@ -73,6 +73,17 @@ func (c *call) writable() error {
 	return nil
 }
 
+// checkNotWildcard refuses a subject that looks like a pattern for all contexts, which only lists accept. One that an
+// earlier release has given versions stays usable.
+func (c *call) checkNotWildcard() error {
+	_, name := schema.SplitSubject(c.subject)
+	if strings.HasPrefix(name, schema.AllContexts) && len(c.st.subjects[c.subject].Versions) == 0 {
+		return errorf(codeInvalidSubject, "Subject '%s' stands for all contexts: name one, or use %s for the settings "+
+			"and the mode of all.", c.subject, globalContext)
+	}
+	return nil
+}
+
 func (c *call) changeSubject(name string, edit func(*subject)) {
 	sub := c.st.subjects[name]
 	edit(&sub)
@@ -129,7 +140,7 @@ func putConfig(c *call) (any, error) {
 		}
 	}
 	c.changeSubject(c.subject, func(s *subject) { s.Config = settings })
-	return req, cmp.Or(checkSettings(settings), c.writable())
+	return req, cmp.Or(checkSettings(c.subject, settings), c.writable(), c.checkNotWildcard())
 }
 
 // overlay returns old with the fields of a request.
@@ -160,8 +171,10 @@ func invalidLevel(level string) error {
 }
 
 // checkSettings refuses invalid settings, and those that turn on a feature of Confluent's that is absent here.
-func checkSettings(s schema.Settings) error {
+func checkSettings(scope string, s schema.Settings) error {
 	switch {
+	case s.Alias != "" && isContext(scope):
+		return unsupported("An alias for a whole context", "set one for each subject")
 	case s.Level != "" && !slices.Contains(levels, s.Level):
 		return invalidLevel(s.Level)
 	case s.Policy != "" && s.Policy != "STRICT":
@@ -219,7 +232,7 @@ func putMode(c *call) (any, error) {
 		}
 	}
 	c.changeSubject(c.subject, func(s *subject) { s.Mode = req.Mode })
-	return req, nil
+	return req, c.checkNotWildcard()
 }
 
 // deleteMode also removes the modes of a context's subjects, if the parameter "recursive" is set.

@@ -128,7 +128,7 @@ type state struct {
 func newState() *state {
 	return &state{
 		schemas: map[entry]*storedSchema{}, subjects: map[string]subject{}, live: map[entry]location{},
-		garbage: map[string]int64{}, lastIDs: map[string]int32{},
+		garbage: map[string]int64{}, lastIDs: map[string]int32{}, contexts: []string{defaultContext},
 	}
 }
 

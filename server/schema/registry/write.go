@@ -185,8 +185,8 @@ func (c *call) prepareNext(p *proposal, a *addition) error {
 	case p.Version > 0 && int(p.Version) != a.Number:
 		return errorf(codeInvalidSchema, "The next version of subject '%s' is %d, not %d: use that, or IMPORT mode.",
 			c.subject, a.Number, p.Version)
-	case a.Number == 1 && strings.HasPrefix(c.subject, schema.AllContexts):
-		return errorf(codeInvalidSubject, "Subject '%s' stands for all contexts: name one.", c.subject)
+	case c.checkNotWildcard() != nil:
+		return c.checkNotWildcard()
 	case c.flag("force"): // it overrides the compatibility level
 		return c.require(event.ACLAlterConfigs, c.subject)
 	}

@@ -6,7 +6,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
-	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -138,12 +138,50 @@ func TestDynamicConfigs_ReplaceKeystore(t *testing.T) {
 	c.Nodes[0].Start(t)
 	awaitSignedBy(next)
 
-	alter(next, kmsg.IncrementalAlterConfigOpSet, "/missing.pem")
-	target.Until(t, configWait, "a warning", func() bool {
-		return strings.Contains(c.Brokers[0].Output(), "cannot reload TLS files")
-	})
-	alter(next, kmsg.IncrementalAlterConfigOpDelete, "") // The previous certificate is still in use.
+	alter(next, kmsg.IncrementalAlterConfigOpDelete, "")
 	awaitSignedBy(old)
+}
+
+// Kafka's brokers also load the files before they accept the change, and answer INVALID_REQUEST (KIP-226).
+func TestDynamicConfigs_RefuseUnusableTLSFiles(t *testing.T) {
+	t.Parallel()
+	const prefix = "listener.name.ssl.ssl."
+	own, other := target.NewCertificates(t, 2), target.NewCertificates(t, 1)
+	c := target.Highwater(t, highwater, 2,
+		append(own.Properties, "listeners=PLAINTEXT://{address},SSL://127.0.0.1:0")...)
+	keystore, pipe := filepath.Join(filepath.Dir(other.CA), "1.pem"), filepath.Join(t.TempDir(), "pipe")
+	target.Must(t, syscall.Mkfifo(pipe, 0o600))
+	for change, want := range map[string]string{
+		"keystore.location=/missing.pem": "no such file",
+		"keystore.location=" + other.CA:  "Both must be PEM",
+		"keystore.location=" + pipe:      "not a regular file",
+		"key.location=" + keystore:       "does not match",
+		"truststore.location=/etc/hosts": "no PEM certificate",
+	} {
+		for _, node := range []string{"1", "2"} {
+			c.Run(t, 1, "cluster config set "+prefix+change+" --broker "+node, want, "INVALID_REQUEST")
+		}
+	}
+
+	// The other resources of the request still change, and the results keep their order.
+	c.CreateTopic(t, "orders", 1)
+	resource := func(kind kmsg.ConfigResourceType, name, key, value string) kmsg.AlterConfigsRequestResource {
+		return kmsg.AlterConfigsRequestResource{
+			ResourceType: kind, ResourceName: name,
+			Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+		}
+	}
+	resp := target.Value((&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{
+		resource(kmsg.ConfigResourceTypeTopic, "absent", "retention.ms", "1"),
+		resource(kmsg.ConfigResourceTypeBroker, "1", prefix+"keystore.location", "/missing.pem"),
+		resource(kmsg.ConfigResourceTypeTopic, "orders", "retention.ms", "1"),
+	}}).RequestWith(target.Deadline(t, configWait), c.Client(t).Broker(1)))
+	for i, want := range []error{kerr.UnknownTopicOrPartition, kerr.InvalidRequest, nil} {
+		if err := kerr.ErrorForCode(resp.Resources[i].ErrorCode); !errors.Is(err, want) {
+			t.Errorf("resource %d: got %v, want %v", i, err, want)
+		}
+	}
+	c.Run(t, 0, "cluster config set "+prefix+"keystore.location="+keystore+" --broker 1")
 }
 
 // Apache Kafka 4.4.0 rejects timestamps in nanoseconds by default. A topic that accepts them keeps few segments.

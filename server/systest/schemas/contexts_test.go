@@ -27,6 +27,11 @@ func enum(symbol string) string {
 func TestContexts_REST(t *testing.T) {
 	b := start(t)
 	b.script(`
+		GET /contexts => 200 ["."]
+		PUT /mode/:*: {"mode":"READONLY"} => 422 :.__GLOBAL:
+		PUT /config/:*:a {"compatibility":"FULL"} => 422 42208
+		PUT /config/:.prod: {"alias":"a"} => 422 42205
+		PUT /config {"alias":"a"} => 422 42205
 		POST /subjects/a/versions {"schema":"'int'"} => 200 "id":1
 		GET /schemas/ids/1?subject=:.prod:orders-value => 404 40403
 		GET /subjects/:.:a/versions => 200 [1]
@@ -127,6 +132,29 @@ func TestContexts_ValidationAndDecoding(t *testing.T) {
 	b.run("consume plain -f %v; --registry "+b.url+"/contexts/.prod -b "+b.Bootstrap(), "", 0, `"FIRST";`)
 	b.run("schema list", "", 0, ":.dev:plain-value")
 	b.script(`POST /console/api/topics/renamed/browse {"from":"beginning"} => 200 PROD`)
+}
+
+// Whoever may create a topic chooses its context.
+func TestContexts_KeepTheirACLsWhenATopicNamesThem(t *testing.T) {
+	b := start(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true")
+	admin := kadm.NewClient(b.kafka)
+	for topic, context := range map[string]string{"mine": ".secret", "theirs": ".team", "barred": ".team", "x": ".x"} {
+		target.Value(admin.CreateTopic(t.Context(), 1, 1, map[string]*string{contextConfig: &context}, topic))
+	}
+	for _, acl := range []*kadm.ACLBuilder{
+		kadm.NewACLs().Topics("mine", ":.team:").Allow("User:ANONYMOUS"),
+		kadm.NewACLs().Topics(":.secret:", "barred").Deny("User:ANONYMOUS"),
+		kadm.NewACLs().Topics("theirs", "x").Allow("User:other"),
+	} {
+		target.Value(admin.CreateACLs(t.Context(), acl.Operations(kadm.OpAll).
+			ResourcePatternType(kadm.ACLPatternPrefixed)))
+	}
+	b.script(`
+		POST /subjects/:.secret:mine-value/versions {"schema":"'int'"} => 403 :.secret:mine
+		POST /subjects/:.team:theirs-value/versions {"schema":"'int'"} => 200
+		POST /subjects/:.team:barred-value/versions {"schema":"'int'"} => 403 topic barred
+		POST /subjects/:.x:x-value/versions {"schema":"'int'"} => 403 topic x`)
 }
 
 func TestContexts_ACLs(t *testing.T) {

@@ -36,6 +36,8 @@ func TestContracts_AreInherited(t *testing.T) {
 		GET /subjects/s/metadata?key=other&value= => 404 40403
 		GET /subjects/s/metadata?key=owner => 400 pairs
 		POST /subjects/new/versions {"ruleSet":{}} => 422 42201
+		POST /subjects/s/versions {"schemaType":"JSON"} => 422 Send the text
+		POST /subjects/s/versions {"references":[{"name":"a","subject":"s","version":1}]} => 422 Send the text
 		POST /subjects/plain/versions {"schema":"'int'"} => 200 "version":1,"id":6
 		POST /subjects/plain/versions {"ruleSet":` + nine + `} => 200 "version":2,"id":7
 		POST /subjects/plain/versions {"schema":"'int'"} => 200 "version":1,"id":6
