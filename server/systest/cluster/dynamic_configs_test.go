@@ -147,8 +147,8 @@ func TestDynamicConfigs_RefuseUnusableTLSFiles(t *testing.T) {
 	t.Parallel()
 	const prefix = "listener.name.ssl.ssl."
 	own, other := target.NewCertificates(t, 2), target.NewCertificates(t, 1)
-	c := target.Highwater(t, highwater, 2,
-		append(own.Properties, "listeners=PLAINTEXT://{address},SSL://127.0.0.1:0")...)
+	c := target.Highwater(t, highwater, 2, append(own.Properties, "listeners=PLAINTEXT://{address},SSL://127.0.0.1:0",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT")...)
 	keystore, pipe := filepath.Join(filepath.Dir(other.CA), "1.pem"), filepath.Join(t.TempDir(), "pipe")
 	target.Must(t, syscall.Mkfifo(pipe, 0o600))
 	for change, want := range map[string]string{
