@@ -62,7 +62,10 @@ func TestRetain_EverythingFlushedSurvivesCrashes(t *testing.T) {
 		c.CacheBytes, c.DiskReserve = int64(w.rng.Intn(2))*40<<10, int64(w.rng.Intn(4)/3)*16<<10
 		c.Retain.Slack = 256 << 10 << w.rng.Intn(4)
 		c.Retain.MaxAge = 20 * event.Millisecond << w.rng.Intn(8)
-		c.Retain.FanIn = 2 + int(seed%2)
+		if seed%2 == 0 { // Sets must last to be merged.
+			c.Retain.FanIn, c.Retain.MaxRanges, c.Retain.MaxAge = 2, 4<<w.rng.Intn(3), 16*c.Retain.MaxAge
+			c.Retain.Slack *= 4
+		}
 		for name, n := range w.runCrashes(4, 500) {
 			probes[name] += n
 		}

@@ -33,7 +33,17 @@ func PlanDrain(ctx context.Context, cl Client, node int32) (moves, current []Ass
 	if err != nil {
 		return nil, nil, err
 	}
-	moves, stuck := chooseReplacements(node, c.Brokers, cordonedBrokers(ctx, cl), current)
+	var others []int32
+	for _, b := range c.Brokers {
+		if b.Node != node && !b.Fenced && b.Error == "" {
+			others = append(others, b.Node)
+		}
+	}
+	shards, err := ReadShardMap(ctx, cl, others)
+	if err != nil {
+		return nil, nil, err
+	}
+	moves, stuck := chooseReplacements(node, c.Brokers, cordonedBrokers(ctx, cl), current, shards)
 	if len(stuck) > 0 {
 		return nil, nil, fmt.Errorf("%d partition(s) already have a replica on every other live broker that is not "+
 			"cordoned: %s\nAdd a broker, or lower their replication factor with: highwater cluster reassign",
@@ -113,7 +123,7 @@ func cordonedBrokers(ctx context.Context, cl Client) map[int32]bool {
 // chooseReplacements picks a replacement broker for each replica on node. stuck lists the partitions for which there
 // is no candidate.
 func chooseReplacements(
-	node int32, brokers []Broker, cordoned map[int32]bool, all []Assignment,
+	node int32, brokers []Broker, cordoned map[int32]bool, all []Assignment, shards *ShardMap,
 ) (moves []Assignment, stuck []string) {
 	c := &planner.Cluster{}
 	for _, b := range brokers {
@@ -121,7 +131,7 @@ func chooseReplacements(
 			planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Fenced || cordoned[b.Node]})
 	}
 	for i := range all {
-		c.Partitions = append(c.Partitions, planner.Partition{Replicas: NodeIDs[event.NodeID](all[i].Replicas)})
+		c.Partitions = append(c.Partitions, shards.Partition(&all[i]))
 	}
 	moves, pl := []Assignment{}, planner.New(c)
 	for i := range all {

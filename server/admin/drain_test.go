@@ -25,7 +25,7 @@ func TestChooseReplacements(t *testing.T) {
 		"reuses a rack if necessary": {4, []Assignment{at(0, 4, 1, 2)}, "[{t 0 [3 1 2]}]", "[]"},
 	} {
 		before := fmt.Sprint(c.all)
-		moves, stuck := chooseReplacements(c.node, brokers, map[int32]bool{6: true}, c.all)
+		moves, stuck := chooseReplacements(c.node, brokers, map[int32]bool{6: true}, c.all, &ShardMap{})
 		if fmt.Sprint(moves) != c.want || fmt.Sprint(stuck) != c.stuck || fmt.Sprint(c.all) != before {
 			t.Errorf("%s: got %v, stuck %v; want %s, stuck %s", name, moves, stuck, c.want, c.stuck)
 		}

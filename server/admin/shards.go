@@ -18,8 +18,58 @@ import (
 // WarningUnevenShards is the Finding.ID of an assignment with which some shards do far more work than others.
 const WarningUnevenShards = "shards-uneven"
 
-// CountShards returns the number of shards of a broker, which is 1 for Apache Kafka.
-func CountShards(ctx context.Context, broker kmsg.Requestor) (int, error) {
+// ShardMap tells the default shard of each partition on the brokers that have the most shards. The zero value is that
+// of brokers with one shard.
+type ShardMap struct {
+	shards int
+	topics map[string]topicShards
+}
+
+type topicShards struct {
+	index int // in the list of topics
+	first int // the shard of partition 0
+}
+
+func newShardMap(topics []Topic, shards int) *ShardMap {
+	m := &ShardMap{shards, map[string]topicShards{}}
+	for i := range topics {
+		id, _ := topics[i].uuid() // readTopics has encoded it
+		m.topics[topics[i].Name] = topicShards{i, int(metadata.HashShard(event.TP{Topic: id}, shards))}
+	}
+	return m
+}
+
+// ReadShardMap returns the ShardMap of the given brokers, which must be running.
+func ReadShardMap(ctx context.Context, cl Client, nodes []int32) (*ShardMap, error) {
+	shards := 1
+	for _, node := range nodes {
+		n, err := countShards(ctx, To(cl, node))
+		if err != nil {
+			return nil, fmt.Errorf("count the shards of broker %d: %w", node, err)
+		}
+		shards = max(shards, n)
+	}
+	if shards == 1 {
+		return &ShardMap{}, nil
+	}
+	topics, err := readTopics(ctx, cl)
+	if err != nil {
+		return nil, fmt.Errorf("list topics: %w", err)
+	}
+	return newShardMap(topics, shards), nil
+}
+
+// Partition returns the planner's form of a, without its size and traffic.
+func (m *ShardMap) Partition(a *Assignment) planner.Partition {
+	t := m.topics[a.Topic]
+	return planner.Partition{
+		Replicas: NodeIDs[event.NodeID](a.Replicas), Topic: t.index,
+		Shard: (t.first + int(a.Partition)) % max(1, m.shards),
+	}
+}
+
+// countShards returns the number of shards of a broker, which is 1 for Apache Kafka.
+func countShards(ctx context.Context, broker kmsg.Requestor) (int, error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list every replica
 	api.DescribeShards(req)
@@ -36,12 +86,6 @@ func CountShards(ctx context.Context, broker kmsg.Requestor) (int, error) {
 	return max(1, shards), ResponseError(resp.ErrorCode, nil)
 }
 
-// ShardOf returns the default shard of one of t's partitions on a broker with the given number of shards.
-func (t *Topic) ShardOf(partition int32, shards int) int {
-	id, _ := t.uuid() // Any malformed ID serves as well as zero.
-	return int(metadata.HashShard(event.TP{Topic: id, Partition: partition}, shards))
-}
-
 // maxSkews limits the examples that checkShards looks for, since each costs a search for a better assignment.
 const maxSkews = 3
 
@@ -53,22 +97,20 @@ func (c *Cluster) checkShards(ctx context.Context, source kmsg.Requestor, topics
 	}
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	if shards, err := CountShards(ctx, source); err == nil && shards > 1 {
+	if shards, err := countShards(ctx, source); err == nil && shards > 1 {
 		c.addSkews(topics, shards)
 	}
 }
 
 func (c *Cluster) addSkews(topics []Topic, shards int) {
-	in := &planner.Cluster{}
+	in, m := &planner.Cluster{}, newShardMap(topics, shards)
 	for _, b := range c.Brokers {
-		in.Brokers = append(in.Brokers, planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Replicas == 0})
+		in.Brokers = append(in.Brokers,
+			planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Replicas == 0})
 	}
 	for i := range topics {
-		first := topics[i].ShardOf(0, shards)
 		for _, p := range topics[i].Partitions {
-			in.Partitions = append(in.Partitions, planner.Partition{
-				Replicas: NodeIDs[event.NodeID](p.Replicas), Topic: i, Shard: (first + int(p.Partition)) % shards,
-			})
+			in.Partitions = append(in.Partitions, m.Partition(&Assignment{topics[i].Name, p.Partition, p.Replicas}))
 		}
 	}
 	var examples []string

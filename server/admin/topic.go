@@ -15,7 +15,7 @@ import (
 
 // ListTopics returns the metadata of all topics, without offsets or configuration. It omits internal topics unless
 // internal is set.
-func ListTopics(ctx context.Context, cl kmsg.Requestor, internal bool) ([]Topic, error) {
+func ListTopics(ctx context.Context, cl *kgo.Client, internal bool) ([]Topic, error) {
 	topics, err := readTopics(ctx, cl)
 	return slices.DeleteFunc(topics, func(t Topic) bool { return t.Internal && !internal }), err
 }

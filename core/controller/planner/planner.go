@@ -150,7 +150,7 @@ func (pl *Planner) Replace(i int, from event.NodeID) (event.NodeID, Refusal) {
 		return to, refusal
 	}
 	g := pl.groupOf(p)
-	if g.leaders[p.hosts[0].index] > pl.limit(len(g.partitions), groupTolerance) {
+	if n := len(g.partitions); n >= len(pl.hosts) && g.leaders[p.hosts[0].index] > pl.limit(n, groupTolerance) {
 		open := slices.DeleteFunc(slices.Clone(p.hosts), func(h *host) bool { return h.Closed || h.excluded })
 		p.prefer(slices.MinFunc(open, func(x, y *host) int { return g.leaders[x.index] - g.leaders[y.index] }))
 	}

@@ -18,6 +18,7 @@ import (
 type Cluster struct {
 	Brokers    []Broker // those that may keep and receive replicas
 	Partitions []Partition
+	Shards     admin.ShardMap
 }
 
 // Broker is a running broker.
@@ -34,7 +35,6 @@ type Partition struct {
 	admin.Assignment
 	Bytes   int64 // of one replica
 	Traffic event.Traffic
-	Shard   int // its default shard on the brokers that have the most shards
 }
 
 // Plan lists reassignments and their effect. Its JSON form is also valid input for kafka-reassign-partitions.
@@ -130,17 +130,11 @@ func (c *Cluster) input() *planner.Cluster {
 	for _, b := range c.Brokers {
 		in.Brokers = append(in.Brokers, planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Cordoned})
 	}
-	topics := map[string]int{}
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
-		if _, known := topics[p.Topic]; !known {
-			topics[p.Topic] = len(topics)
-		}
-		hash := sha256.Sum256([]byte(p.String()))
-		in.Partitions = append(in.Partitions, planner.Partition{
-			Replicas: admin.NodeIDs[event.NodeID](p.Replicas), Bytes: p.Bytes, Traffic: p.Traffic,
-			Rank: binary.BigEndian.Uint64(hash[:]), Topic: topics[p.Topic], Shard: p.Shard,
-		})
+		hash, planned := sha256.Sum256([]byte(p.String())), c.Shards.Partition(&p.Assignment)
+		planned.Bytes, planned.Traffic, planned.Rank = p.Bytes, p.Traffic, binary.BigEndian.Uint64(hash[:])
+		in.Partitions = append(in.Partitions, planned)
 	}
 	return in
 }

@@ -26,7 +26,7 @@ func Read(ctx context.Context, cl admin.Client, exclude []int32) (*Cluster, erro
 	if err := admin.CheckSeesAllTopics(ctx, cl); err != nil {
 		return nil, err
 	}
-	c, loads := &Cluster{}, map[partitionID]Partition{}
+	c, loads, nodes := &Cluster{}, map[partitionID]Partition{}, []int32(nil)
 	for _, b := range state.Brokers {
 		excluded := slices.Contains(exclude, b.Node)
 		if excluded && (b.Fenced || b.Error != "") {
@@ -39,11 +39,14 @@ func Read(ctx context.Context, cl admin.Client, exclude []int32) (*Cluster, erro
 			return nil, fmt.Errorf("read the replica sizes of broker %d: %w", b.Node, err)
 		case !excluded:
 			c.Brokers = append(c.Brokers, broker)
+			nodes = append(nodes, b.Node)
 		}
 	}
-	if err := readShards(ctx, cl, c.Brokers, loads); err != nil {
+	shards, err := admin.ReadShardMap(ctx, cl, nodes)
+	if err != nil {
 		return nil, err
 	}
+	c.Shards = *shards
 	all, err := admin.ListAssignments(ctx, cl)
 	for _, a := range all {
 		p := loads[idOf(&a)]
@@ -109,34 +112,6 @@ func readBroker(ctx context.Context, cl admin.Client, b *Broker, loads map[parti
 		}
 	}
 	return err
-}
-
-// readShards adds the shard of each partition to loads.
-func readShards(ctx context.Context, cl admin.Client, brokers []Broker, loads map[partitionID]Partition) error {
-	shards := 1
-	for _, b := range brokers {
-		n, err := admin.CountShards(ctx, admin.To(cl, b.Node))
-		if err != nil {
-			return fmt.Errorf("count the shards of broker %d: %w", b.Node, err)
-		}
-		shards = max(shards, n)
-	}
-	if shards == 1 {
-		return nil
-	}
-	topics, err := admin.ListTopics(ctx, cl, true)
-	if err != nil {
-		return fmt.Errorf("list topics: %w", err)
-	}
-	for i := range topics {
-		for _, described := range topics[i].Partitions {
-			id := partitionID{topics[i].Name, described.Partition}
-			p := loads[id]
-			p.Shard = topics[i].ShardOf(id.partition, shards)
-			loads[id] = p
-		}
-	}
-	return nil
 }
 
 type partitionID struct {

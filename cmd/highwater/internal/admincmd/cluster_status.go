@@ -75,6 +75,7 @@ The warning topics-few-replicas lists topics with one replica, or fewer than the
 change the exit code. Neither do the lines on self-healing, which say what the controller has done, and
 what it is waiting for. Neither do canary-silent and canary-unprobed; see 'highwater canary'.
 Other warnings are replicas-share-rack, for partitions that could be spread better, broker-drained,
+shards-uneven, for a topic that loads some cores and disks far more than others,
 and remote-storage-overwrites, for an object store that ignores create-only writes.
 
 With --restart, report instead whether stopping that broker would interrupt service:
