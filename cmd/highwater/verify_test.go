@@ -1,9 +1,15 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -37,6 +43,36 @@ func TestVerify_ChecksAndCleansUpAfterInterrupt(t *testing.T) {
 		if _, list, _ := runCommand(kind, "list", "-b", address); strings.Contains(list, "highwater-verify") {
 			t.Errorf("a %s is left:\n%s", kind, list)
 		}
+	}
+}
+
+// A terminal that closes sends SIGHUP and stops reading the output. Ctrl-C in a pipeline also ends the reader.
+func TestVerify_ChecksAndCleansUpWithoutReader(t *testing.T) {
+	address, dir := sharedServer(t).Address, t.TempDir()
+	stop := syscall.SIGHUP
+	if signal.Ignored(stop) { // The tests run under nohup, which the command inherits.
+		stop = syscall.SIGTERM
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "verify", "-b", address, "--duration", "1m", "--dir", dir)
+	progress, err := cmd.StderrPipe()
+	if err := errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	for lines := bufio.NewScanner(progress); lines.Scan(); {
+		if strings.Contains(lines.Text(), "inject faults now") {
+			break
+		}
+	}
+	if err := errors.Join(progress.Close(), cmd.Process.Signal(stop)); err != nil {
+		t.Fatal(err)
+	}
+	err = cmd.Wait()
+	if pages, _ := filepath.Glob(filepath.Join(dir, "*", "report.html")); len(pages) != 1 ||
+		cmd.ProcessState.ExitCode() != cli.ExitPartial {
+		t.Errorf("the command has ended with %v, and has written %v", err, pages)
+	}
+	if _, list, _ := runCommand("topic", "list", "-b", address); strings.Contains(list, "highwater-verify") {
+		t.Errorf("a topic is left:\n%s", list)
 	}
 }
 

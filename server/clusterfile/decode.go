@@ -23,6 +23,7 @@ type decoder struct {
 	name     string
 	problems config.Problems
 	values   int
+	merging  []*yaml.Node // the mappings whose merge keys are being expanded
 }
 
 // value is a part of the document, and the key under which errors name it. Its node is nil if it is absent.
@@ -86,8 +87,10 @@ func (d *decoder) list(v value, of string) (items []value) {
 	return items
 }
 
+// entries returns the entries of a mapping, with those of its merge key (<<) that it does not set itself.
 func (d *decoder) entries(v value, of string) (entries []entry) {
 	content, lines := d.children(v, yaml.MappingNode, "a mapping of "+of), map[string]int{}
+	var merged []entry
 	for i := 0; i+1 < len(content); i += 2 {
 		name := resolve(content[i]).Value
 		e := entry{name, value{resolve(content[i+1]), strings.TrimPrefix(v.key+"."+name, "."), content[i].Line}}
@@ -96,8 +99,37 @@ func (d *decoder) entries(v value, of string) (entries []entry) {
 			continue
 		}
 		lines[name] = e.line
+		if content[i].Tag == "!!merge" {
+			merged = d.merge(v, e.value, of)
+			continue
+		}
 		entries = append(entries, e)
 	}
+	for _, e := range merged {
+		if _, set := lines[e.name]; !set {
+			lines[e.name] = e.line
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// merge returns the entries that a merge key gives to a mapping. from is a mapping, or a list of them.
+func (d *decoder) merge(into, from value, of string) (entries []entry) {
+	if slices.Contains(d.merging, into.node) {
+		d.failf(from, "the mapping is merged into itself: remove the alias")
+		return nil
+	}
+	d.merging = append(d.merging, into.node)
+	from.key = into.key
+	sources := []value{from}
+	if from.node.Kind == yaml.SequenceNode {
+		sources = d.list(from, "mappings")
+	}
+	for _, source := range sources {
+		entries = append(entries, d.entries(source, of)...)
+	}
+	d.merging = d.merging[:len(d.merging)-1]
 	return entries
 }
 

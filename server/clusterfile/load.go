@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,7 +29,8 @@ const (
 )
 
 // Load reads a cluster file. properties, unless it is "", names a configuration file of `highwater serve`, whose keys
-// take precedence on all nodes. For mistakes in the content of the files, the error is a config.Problems.
+// take precedence on all nodes. It may be Kafka's, because the keys that no simulated broker has are not validated. For
+// mistakes in the content of the files, the error is a config.Problems.
 func Load(name, properties string) (*File, error) {
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -77,7 +79,10 @@ func Parse(name string, data []byte, overrides []config.Setting) (*File, error) 
 	return &p.file, nil
 }
 
-const missingBrokers = "the file has no brokers: give their number, as in brokers: 3, or list them"
+const (
+	missingBrokers = "the file has no brokers: give their number, as in brokers: 3, or list them"
+	tooManyNodes   = "the file has more than %d nodes, which is the most that can be simulated"
+)
 
 // parser builds a File.
 type parser struct {
@@ -97,11 +102,18 @@ func (p *parser) parse(root value, overrides []config.Setting) {
 	p.parseVoters(top["voters"])
 	var shared []config.Setting
 	p.file.Configs, shared = p.parseBrokerConfigs(top["configs"])
+	overrides = p.omitHostConfigs(overrides)
 	for i := range p.file.Nodes {
 		n := &p.file.Nodes[i]
 		p.resolveConfigs(n, slices.Concat(shared, p.settings[n.ID], overrides))
 	}
+	metricNames := map[string]string{}
 	for _, e := range p.entries(top["topics"], "topic names to their settings") {
+		metricName := strings.ReplaceAll(e.name, ".", "_")
+		if other, taken := metricNames[metricName]; taken {
+			p.failf(e.value, "the name collides with %s, because '.' and '_' count as equal: rename one", other)
+		}
+		metricNames[metricName] = e.name
 		p.file.Topics = append(p.file.Topics, p.parseTopic(e))
 	}
 	slices.SortFunc(p.file.Topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
@@ -115,7 +127,12 @@ func (p *parser) parseNodes(v value, dedicated bool) {
 	f, first := &p.file, len(p.file.Nodes)
 	if v.isScalar() && v.node.Tag != "!!null" {
 		id := int32(0)
-		for range p.number(v, 1, max(1, maxNodes-first), 0) {
+		count := p.number(v, 1, maxNodes, 0)
+		if first+count > maxNodes {
+			p.failf(v, tooManyNodes, maxNodes)
+			return
+		}
+		for range count {
 			for id++; f.Index(id) >= 0; {
 				id++
 			}
@@ -125,7 +142,7 @@ func (p *parser) parseNodes(v value, dedicated bool) {
 	}
 	for _, item := range p.list(v, "nodes, or their number") {
 		if len(f.Nodes) == maxNodes {
-			p.failf(item, "the file has more than %d nodes, which is the most that can be simulated", maxNodes)
+			p.failf(item, tooManyNodes, maxNodes)
 			break
 		}
 		fields := p.fields(item, "id", "rack", "disks", "configs")
@@ -204,6 +221,31 @@ func (p *parser) parseBrokerConfigs(v value) (configs map[string]string, setting
 	return configs, settings
 }
 
+// omitHostConfigs returns the settings of a properties file that a simulated broker has, and those that resemble one of
+// them, so that a misspelled key is an error. It adds the others to File.Ignored. They describe one host and its
+// security, and Highwater may reject their values, such as a JKS key store or another authorizer.
+func (p *parser) omitHostConfigs(settings []config.Setting) (kept []config.Setting) {
+	names := []string{ReplicaLag}
+	for _, d := range slices.Concat(metadata.BrokerConfigs(), metadata.TopicConfigs()) {
+		names = append(names, d.Name)
+	}
+	for _, s := range settings {
+		k, err := config.Find(s.Key)
+		if IsPortable(k.Name) && k.Name != metadata.Authorizer || err != nil && config.DidYouMean(s.Key, names) != "" {
+			kept = append(kept, s)
+		} else {
+			p.ignore(s.Key)
+		}
+	}
+	return kept
+}
+
+func (p *parser) ignore(key string) {
+	if !slices.Contains(p.file.Ignored, key) {
+		p.file.Ignored = append(p.file.Ignored, key)
+	}
+}
+
 // resolveConfigs derives the values in effect on n. Later settings take precedence.
 func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
 	c, err := config.Load("", nil, settings)
@@ -216,8 +258,8 @@ func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
 	n.Core, _ = c.Effective()
 	n.ReplicaLag = c.ReplicaLag
 	for _, s := range settings {
-		if !IsPortable(s.Key) && !slices.Contains(p.file.Ignored, s.Key) {
-			p.file.Ignored = append(p.file.Ignored, s.Key)
+		if !IsPortable(s.Key) {
+			p.ignore(s.Key)
 		}
 	}
 }
@@ -259,6 +301,9 @@ func (p *parser) parseTopic(e entry) Topic {
 		if fields["partitions"].isSet() || fields["replicas"].isSet() {
 			p.failf(placement, "the topic also has partitions or replicas: keep either those or the placement")
 		}
+	} else if byDefault := p.defaultReplicas(); t.Replicas == 0 && byDefault > len(brokers) {
+		p.failf(e.value, "%s is %d, which exceeds the number of brokers: lower it, or set replicas from 1 to %d",
+			metadata.DefaultReplicas, byDefault, len(brokers))
 	}
 	for _, c := range p.entries(fields["configs"], "topic configs to their values") {
 		t.Configs[c.name] = p.text(c.value)
@@ -267,6 +312,20 @@ func (p *parser) parseTopic(e entry) Topic {
 		}
 	}
 	return t
+}
+
+// defaultReplicas returns the largest default.replication.factor that a node sets, or else the one that
+// follows from the number of voters.
+func (p *parser) defaultReplicas() (most int) {
+	for _, n := range p.file.Nodes {
+		for _, e := range n.Core {
+			if e.Key == metadata.DefaultReplicas {
+				replicas, _ := strconv.Atoi(e.Value) // config.Load has validated it.
+				most = max(most, replicas)
+			}
+		}
+	}
+	return cmp.Or(most, (&config.Config{Quorum: make([]event.Voter, len(p.file.Voters()))}).DefaultReplicas())
 }
 
 func (p *parser) parseRule(v value) (r Rule) {
@@ -279,8 +338,11 @@ func (p *parser) parseRule(v value) (r Rule) {
 	} else if acks.isSet() {
 		r.Acks = oneOf(&p.decoder, acks, p.text(acks), AcksAll, AcksLeader)
 	}
-	if fields["no_loss"].isSet() {
+	if noLoss := fields["no_loss"]; noLoss.isSet() {
 		r.NoLoss = []Failure{}
+		if noLoss.node.Tag == "!!null" { // A forgotten value must not turn the check off.
+			p.failf(noLoss, "the value is missing: list failures, such as [broker, disk], or write [] to allow any loss")
+		}
 	}
 	for _, item := range p.list(fields["no_loss"], "failures, such as [broker, disk]") {
 		r.NoLoss = append(r.NoLoss, p.parseFailure(item, p.text(item)))

@@ -35,6 +35,16 @@ func TestParse_NamesLineKeyAndValidValues(t *testing.T) {
 		{three + three, "c.yaml:2: brokers: the key is already set in line 1"},
 		{three + "topic: {}", `topic: unknown key, expected one of brokers, controllers, voters, configs, topics`},
 		{three + "voters: [1, 4]", "c.yaml:2: voters: there is no node 4: the IDs are [1, 2, 3]"},
+		{"brokers: 100\ncontrollers: 1", "c.yaml:2: controllers: the file has more than 100 nodes"},
+		{three + "topics: &a {<<: *a}", "c.yaml:2: topics.<<: the mapping is merged into itself"},
+		{three + "topics: {<<: 1}", "c.yaml:2: topics: expected a mapping of topic names"},
+		{three + "topics:\n  a.b:\n  a_b:", "c.yaml:4: topics.a_b: the name collides with a.b"},
+		{three + "expect:\n- no_loss:", "c.yaml:3: expect.no_loss: the value is missing"},
+		{
+			topic + "partitions: 1\nconfigs: {default.replication.factor: 4}",
+			"c.yaml:3: topics.t: default.replication.factor is 4, which exceeds the number of brokers",
+		},
+		{"brokers: 2\ncontrollers: 3\ntopics: {t: {}}", "c.yaml:3: topics.t: default.replication.factor is 3"},
 		{three + "voters: []", "c.yaml:2: voters: the list is empty"},
 		{three + "topics: {a/b: {}}", "c.yaml:2: topics.a/b: the topic name is illegal"},
 		{three + "configs:\n  broker.rack: a", "c.yaml:3: configs.broker.rack: a cluster file does not take"},
@@ -113,6 +123,48 @@ configs: {replica.lag.time.max.ms: 5000, message.max.bytes: 2002}`,
 	}
 	if !slices.Equal(f.Ignored, []string{"num.shards"}) {
 		t.Errorf("the ignored keys are %v", f.Ignored)
+	}
+}
+
+// The precedence is that of https://yaml.org/type/merge.html: the mapping's own keys, and then the earlier source.
+func TestParse_MergeKeys(t *testing.T) {
+	f := mustParse(t, `
+brokers: 3
+topics:
+  a: &a {partitions: 2, replicas: 3}
+  b: &b {replicas: 2, <<: *a}
+  c: {<<: [*b, *a], partitions: 5}`)
+	for i, want := range [][2]int{{2, 3}, {2, 2}, {5, 2}} {
+		if got := f.Topics[i]; got.Partitions != want[0] || got.Replicas != want[1] {
+			t.Errorf("got %+v, want partitions and replicas %v", got, want)
+		}
+	}
+}
+
+// The keys and values are valid for Kafka 4.4.0.
+func TestParse_KafkaProperties(t *testing.T) {
+	settings, err := config.ParseProperties("k.properties", `
+process.roles=controller
+node.id=4
+ssl.keystore.type=JKS
+sasl.enabled.mechanisms=GSSAPI
+authorizer.class.name=com.example.Authorizer
+create.topic.policy.class.name=com.example.Policy
+min.insync.replicas=3`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := mustParse(t, "brokers: 3", settings...)
+	want := []event.ConfigEntry{{Key: "min.insync.replicas", Value: "3"}}
+	if !slices.Equal(f.Nodes[0].Core, want) || len(f.Ignored) != len(settings)-1 {
+		t.Errorf("the node has %v, and %v are ignored", f.Nodes[0].Core, f.Ignored)
+	}
+	for _, key := range []string{"min.insync.replica", "replica.lag.time.ms", "retention.ms", "num.partitions"} {
+		wrong := []config.Setting{{Key: key, Value: "x", Where: "k.properties:9"}}
+		_, err := Parse("c.yaml", []byte("brokers: 3"), wrong)
+		if err == nil || !strings.Contains(err.Error(), "k.properties:9") {
+			t.Errorf("%s=x: got %v", key, err)
+		}
 	}
 }
 

@@ -102,6 +102,14 @@ func TestCauses(t *testing.T) {
 			"brokers: 3\ntopics: {a: {placement: [[1, 2, 3]]}}\nexpect: [{topics: a, max_stall: 500ms}]",
 			"broker 1 fails", "stall [a] failover-time",
 		},
+		"Kafka's replica.lag.time.max.ms": {
+			"brokers: 3\nconfigs: {replica.lag.time.max.ms: 30000}\ntopics: {a: {placement: [[2, 1, 3]]}}",
+			"broker 1 fails", "",
+		},
+		"a controller that is cut off, whose elections no broker learns of": {
+			"brokers: 3\ncontrollers: 1\ntopics: {a: {replicas: 3}}\nexpect: [{max_stall: {split: 10s}}]",
+			"node 4 is cut off", "",
+		},
 		"two voters": {
 			"brokers: 3\nvoters: [1, 2]\ntopics: {a: {placement: [[1, 2, 3]]}}\n" +
 				"expect: [{topics: __*, max_stall: {}}]",
@@ -138,6 +146,18 @@ func TestCauses(t *testing.T) {
 	}
 }
 
+// A remedy must name every change that the topic needs.
+func TestRemedies_OfMinISR(t *testing.T) {
+	for text, want := range map[string]string{
+		"brokers: 3\ntopics: {a: {placement: [[1, 2]], configs: {min.insync.replicas: 3}}}": "reassign. Set min.insync",
+		"brokers: 3\nconfigs: {transaction.state.log.min.isr: 3}":                           "state.log.min.isr=2",
+	} {
+		if _, got := sweep(parse(t, text), 1, 1, false); !strings.Contains(got, want) {
+			t.Errorf("%q: want %q:\n%s", text, want, got)
+		}
+	}
+}
+
 func TestUnknown_IsNeverAPass(t *testing.T) {
 	for text, want := range map[string]string{
 		"brokers: 3": "some failures were not simulated: run at least the seeds 1-13",
@@ -145,6 +165,15 @@ func TestUnknown_IsNeverAPass(t *testing.T) {
 	} {
 		if r, got := sweep(parse(t, text), 1, 1, false); r.Verdict != report.Unknown || !strings.Contains(got, want) {
 			t.Errorf("%q: the verdict is %s, want unknown and %q:\n%s", text, r.Verdict, want, got)
+		}
+	}
+}
+
+func TestLimits_NameAQuorumThatOneFailureStops(t *testing.T) {
+	for text, want := range map[string]bool{"brokers: 3\ncontrollers: 2": true, "brokers: 3\ncontrollers: 3": false} {
+		limits := strings.Join(trial.Limits(parse(t, text)), "\n")
+		if strings.Contains(limits, "no majority after these failures: node 4 fails") != want {
+			t.Errorf("%q:\n%s", text, limits)
 		}
 	}
 }

@@ -26,8 +26,8 @@ type Result struct {
 	File clusterfile.File
 	// Missing says what the file lacks, because it could not be read or because Highwater would reject it.
 	Missing []string
-	// Omitted lists the broker configs that are set, but that no cluster file has: secrets, and keys that are not
-	// portable.
+	// Omitted lists the broker configs that are set, but that no cluster file has: secrets, addresses, users, and keys
+	// that are not portable.
 	Omitted []string
 }
 
@@ -206,12 +206,15 @@ func (r *Result) readBrokerConfigs(ctx context.Context, cl admin.Client) {
 	}))
 }
 
+// siteKeys are portable, but their values are addresses, users and paths, which an export does not disclose.
+var siteKeys = []string{metadata.RemoteURL, metadata.SuperUsers, metadata.CordonedDirs}
+
 // accept reports whether c belongs in the file. If it is set but does not, accept records that.
 func (r *Result) accept(c *admin.BrokerConfig) bool {
 	switch {
 	case c.Source == admin.SourceDefault && !slices.Contains(decisiveKeys, c.Key):
 		return false
-	case c.Secret || !clusterfile.IsPortable(c.Key):
+	case c.Secret || !clusterfile.IsPortable(c.Key) || slices.Contains(siteKeys, c.Key):
 		r.Omitted = append(r.Omitted, c.Key)
 		return false
 	}

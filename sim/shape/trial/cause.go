@@ -3,7 +3,6 @@ package trial
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -28,7 +27,6 @@ const (
 	TooFewVoters       = "too-few-voters"
 	UncleanElection    = "unclean-election"
 	LeaderAcks         = "acks-1"
-	ReplicaLag         = "replica-lag-time"
 	FailoverTime       = "failover-time"
 	// Unexplained marks a bug in Highwater.
 	Unexplained = "unexplained"
@@ -52,22 +50,15 @@ func (p *probe) explainLoss() []Cause {
 	return []Cause{{ID: Unexplained}}
 }
 
+// explainStall returns the causes of the longest stall. replica.lag.time.max.ms is never one, because the controller
+// takes a failed broker out of the ISR without waiting for that time.
 func (p *probe) explainStall() (causes []Cause) {
 	if failed := p.lastingWithout; failed != nil {
 		causes = append(p.explainReplicas(failed), p.t.explainQuorum(failed)...)
 	}
-	var lag time.Duration
-	for _, node := range p.before.Replicas {
-		lag = max(lag, p.t.file.Nodes[node].ReplicaLag)
-	}
 	switch {
 	case causes != nil:
 		return causes
-	case p.lastingWithout != nil && lag >= clusterfile.DefaultStall/2:
-		return []Cause{{
-			ReplicaLag, fmt.Sprintf("%s=%d: commits wait that long for a follower", clusterfile.ReplicaLag,
-				lag.Milliseconds()), "Remove " + clusterfile.ReplicaLag + ", or lower it",
-		}}
 	case p.lastingWithout != nil:
 		return []Cause{{ID: Unexplained}}
 	case len(p.before.Replicas) == 1 && slices.Contains(p.t.c.nodes, int(p.before.Leader)):
@@ -93,13 +84,7 @@ func (p *probe) explainReplicas(failed []int) []Cause {
 		return []Cause{p.oneReplica()}
 	}
 	if p.minISR == replicas {
-		remedy := fmt.Sprintf("Set %s=%d", metadata.MinInsyncReplicas, replicas-1)
-		if replicas == 2 {
-			remedy = "Add a third replica with highwater cluster reassign"
-		}
-		causes = append(causes, Cause{MinISRIsFactor, fmt.Sprintf(
-			"%s=%d equals the replication factor, so every replica is needed", metadata.MinInsyncReplicas, replicas,
-		), remedy})
+		causes = append(causes, p.minISRIsFactor())
 	}
 	if replicas-left > 1 {
 		causes = append(causes, Cause{ReplicasShareRack, fmt.Sprintf(
@@ -109,11 +94,31 @@ func (p *probe) explainReplicas(failed []int) []Cause {
 	return causes
 }
 
-func (p *probe) oneReplica() Cause {
-	remedy := "Give the topic three replicas with highwater cluster reassign"
-	if brokers := len(p.t.file.Brokers()); brokers < 3 {
-		remedy = fmt.Sprintf("Run three brokers instead of %d. %s", brokers, remedy)
+// minISRIsFactor also applies to a min.insync.replicas above the replication factor, which the brokers lower to it.
+func (p *probe) minISRIsFactor() Cause {
+	replicas := len(p.before.Replicas)
+	remedy := fmt.Sprintf("Set %s=%d", metadata.MinInsyncReplicas, max(2, replicas-1))
+	if p.topic == metadata.TransactionsTopic { // The brokers copy this config to the topic when they create it.
+		remedy += fmt.Sprintf(" on the topic, and %s%s=%d", metadata.TopicConfigPrefix(p.topic), metadata.SuffixMinISR,
+			max(2, replicas-1))
 	}
+	if replicas == 2 {
+		remedy = p.t.needThreeBrokers() + "Add a third replica with highwater cluster reassign. " + remedy
+	}
+	return Cause{MinISRIsFactor, fmt.Sprintf(
+		"%s is at least the replication factor of %d, so every replica is needed", metadata.MinInsyncReplicas, replicas,
+	), remedy}
+}
+
+func (t *trial) needThreeBrokers() string {
+	if brokers := len(t.file.Brokers()); brokers < 3 {
+		return fmt.Sprintf("Run three brokers instead of %d. ", brokers)
+	}
+	return ""
+}
+
+func (p *probe) oneReplica() Cause {
+	remedy := p.t.needThreeBrokers() + "Give the topic three replicas with highwater cluster reassign"
 	if !metadata.IsCoordinatorTopic(p.topic) || len(p.t.file.Brokers()) == 1 {
 		return Cause{OneReplica, "the replication factor is 1", remedy}
 	}

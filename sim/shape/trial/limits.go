@@ -33,11 +33,15 @@ func Limits(f *clusterfile.File) (limits []string) {
 			manyDisks = append(manyDisks, nameNodes(f, node))
 		}
 	}
+	quorumLosses := listQuorumLosses(f)
 	total, brokerKeys, topicKeys := countPartitions(f), ignoredBrokerKeys(f), ignoredTopicKeys(f)
 	add(total > maxPartitions, "Each seed creates about %d of the %d partitions, with some of every combination of "+
 		"settings and failed replicas.", maxPartitions, total)
 	add(manyDisks != nil, "Fewer disks, at most %d, are simulated for %s.", shape.MaxDisks, List(manyDisks))
 	add(rackless != nil, "No failure of a rack includes the nodes without one: %s.", List(rackless))
+	add(quorumLosses != nil, "The metadata quorum has no majority after these failures: %s. Writes continue, but no "+
+		"leader can be elected if a broker fails meanwhile, and a destroyed quorum does not return. Run three voters, "+
+		"in different racks.", List(quorumLosses))
 	add(unplaced != nil, "The simulated controller places the topics without a placement: %s.", List(unplaced))
 	add(len(Topics(f)) > len(f.Topics),
 		"An internal topic that the file lacks is created with one partition per broker.")
@@ -55,6 +59,18 @@ func Limits(f *clusterfile.File) (limits []string) {
 	add(true, "The brokers are Highwater's, also for a file from Apache Kafka. They have no TLS, ACLs, quotas, tiered "+
 		"storage or schemas. Offset commits and producer starts stand for groups and transactions.")
 	return limits
+}
+
+// listQuorumLosses returns the failures of dedicated controllers alone that leave no majority. They stall no probe.
+func listQuorumLosses(f *clusterfile.File) (texts []string) {
+	t := &trial{file: f}
+	for _, c := range Cases(f) {
+		isLoss := c.Failure == clusterfile.Broker || c.Failure == clusterfile.Disk || c.Failure == clusterfile.Rack
+		if isLoss && slices.Min(c.nodes) >= len(f.Brokers()) && !t.hasQuorumWithout(c.nodes) {
+			texts = append(texts, c.Text)
+		}
+	}
+	return texts
 }
 
 func ignoredBrokerKeys(f *clusterfile.File) []string {

@@ -24,7 +24,7 @@ const (
 const maxEntries = 40
 
 // probe is a client that keeps writing to one partition. Before each request it learns the leader from the newest
-// metadata in the cluster.
+// metadata of any broker.
 type probe struct {
 	t      *trial
 	topics []string // for which it stands

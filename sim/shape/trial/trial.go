@@ -67,7 +67,7 @@ type trial struct {
 	began      event.Time // when the failure began
 	timeline   []Entry    // what concerns all partitions
 	controller int
-	image      *metadata.Image // the newest that any node has had
+	image      *metadata.Image // the newest that any broker has had
 	halted     bool            // The failure has destroyed the metadata quorum, so no repair follows.
 	unknown    string
 }
@@ -250,8 +250,14 @@ func (t *trial) observe() {
 		t.timeline = append(t.timeline, t.entry("%s is the active controller", nameNodes(t.file, controller)))
 	}
 	t.controller = controller
-	if im := t.world.LatestImage(); im != nil && (t.image == nil || im.Offset() > t.image.Offset()) {
-		t.image = im
+	known := t.image
+	for node := range t.file.Brokers() { // No client can ask a dedicated controller, which may be cut off.
+		im := t.world.Image(node)
+		if im != nil && (t.image == nil || im.Offset() > t.image.Offset()) {
+			t.image = im
+		}
+	}
+	if t.image != known {
 		for _, p := range t.probes {
 			p.observe()
 		}

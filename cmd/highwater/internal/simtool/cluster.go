@@ -87,10 +87,11 @@ func (s *sweepRun) runCluster(cmd *cobra.Command) error {
 		return sweepErr
 	}
 	r.Finish()
+	writeErr := s.writeClusterOutputs(r) // The files come first, because printing to a closed pipe ends the process.
 	printErr := s.Print(cmd.OutOrStdout(), r, func(w io.Writer) {
 		_ = r.WriteText(w) // Print buffers the text, and reports the error of its own write.
 	})
-	return errors.Join(printErr, s.writeClusterOutputs(r), clusterVerdict(r), sweepErr, interrupted(cmd))
+	return errors.Join(printErr, writeErr, clusterVerdict(r), sweepErr, interrupted(cmd))
 }
 
 var shellSafe = regexp.MustCompile(`^[\w./-]+$`)

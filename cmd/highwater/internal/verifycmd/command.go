@@ -2,14 +2,17 @@
 package verifycmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -121,7 +124,9 @@ func (c *command) run(cmd *cobra.Command) error {
 	if err := c.checkFlags(); err != nil {
 		return err
 	}
-	ctx, progress := cmd.Context(), cmd.ErrOrStderr()
+	ctx, stop := outliveTerminal(cmd.Context())
+	defer stop()
+	progress := cmd.ErrOrStderr()
 	run, err := c.start(ctx, progress)
 	if err != nil {
 		return err
@@ -151,11 +156,22 @@ func (c *command) run(cmd *cobra.Command) error {
 		omissions = append(omissions, fmt.Sprintf("The %v.", err))
 	}
 	report.Omissions = append(report.Omissions, omissions...)
-	if err := save(report); err != nil {
-		report.Omissions = append(report.Omissions, fmt.Sprintf("The report was not saved: %v.", err))
+	saveErr := save(report)
+	if saveErr != nil {
+		report.Omissions = append(report.Omissions, fmt.Sprintf("The report was not saved: %v.", saveErr))
 	}
-	printErr := c.out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
+	printErr := c.out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report, saveErr == nil) })
 	return errors.Join(exitError(report), printErr)
+}
+
+// outliveTerminal lets a run check and clean up after the reader of its output has gone. Ctrl-C also ends the other
+// commands of a pipeline, such as tee, and a terminal that closes sends SIGHUP, which ends the returned context.
+func outliveTerminal(ctx context.Context) (context.Context, context.CancelFunc) {
+	signal.Ignore(syscall.SIGPIPE)
+	if signal.Ignored(syscall.SIGHUP) { // Under nohup, the run continues.
+		return context.WithCancel(ctx)
+	}
+	return signal.NotifyContext(ctx, syscall.SIGHUP)
 }
 
 // start reaches the cluster, and creates the directory and the topics.
@@ -192,7 +208,7 @@ func save(r *verify.Report) error {
 	if err := r.WritePage(&page); err != nil {
 		return err
 	}
-	return errors.Join(os.WriteFile(filepath.Join(r.Dir, "report.json"), append(text, '\n'), 0o644),
+	return cmp.Or(os.WriteFile(filepath.Join(r.Dir, "report.json"), append(text, '\n'), 0o644),
 		os.WriteFile(filepath.Join(r.Dir, pageFile), []byte(page.String()), 0o644))
 }
 

@@ -70,7 +70,7 @@ func progressLine(r *verify.Report) string {
 	return line
 }
 
-func printReport(w io.Writer, r *verify.Report) {
+func printReport(w io.Writer, r *verify.Report, saved bool) {
 	if len(r.Outages) > 0 {
 		printOutages(w, r)
 	}
@@ -92,7 +92,9 @@ func printReport(w io.Writer, r *verify.Report) {
 	cli.Linef(w, "Checked %d records, %d transactions and %d offset commits in %s.", t.Records, t.Transactions,
 		t.Commits, r.Length())
 	cli.Linef(w, "Longest write wait: %s. Longest wait of any operation: %s.", r.LongestWriteWait, r.LongestWait)
-	cli.Linef(w, "Report: %s", filepath.Join(r.Dir, pageFile))
+	if saved {
+		cli.Linef(w, "Report: %s", filepath.Join(r.Dir, pageFile))
+	}
 	cli.Linef(w, "%s: %s", r.Verdict, r.Summary())
 }
 
