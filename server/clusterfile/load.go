@@ -341,7 +341,7 @@ func (p *parser) parseRule(v value) (r Rule) {
 	if noLoss := fields["no_loss"]; noLoss.isSet() {
 		r.NoLoss = []Failure{}
 		if noLoss.node.Tag == "!!null" { // A forgotten value must not turn the check off.
-			p.failf(noLoss, "the value is missing: list failures, such as [broker, disk], or write [] to allow any loss")
+			p.failf(noLoss, "the value is missing: list failures, such as [broker, disk], or write [] for none")
 		}
 	}
 	for _, item := range p.list(fields["no_loss"], "failures, such as [broker, disk]") {
