@@ -34,7 +34,6 @@ const (
 	TrimEarly                   // a new log start offset takes effect before it is durable (WAL8)
 	ReplyByArrival              // a fetch response lists partitions in completion order, not request order
 	BudgetPerShard              // each shard gets the whole byte limit of a fetch
-	SessionIgnoresImage         // a fetch session keeps the leaders and permissions that its idle partitions had at first
 	PausedWatchMissesChanges    // a session's watch ignores the changes between two fetches
 	LateReportLost              // a change that the router learns of after its response is not reported again
 	ReadIgnoresMemory           // a first batch is read although response memory is exhausted

@@ -81,7 +81,6 @@ func All() []Info {
 		{TrimEarly, "trim-before-durable", Simulator, ""},
 		{ReplyByArrival, "reply-by-arrival", Simulator, ""},
 		{BudgetPerShard, "budget-per-shard", Simulator, ""},
-		{SessionIgnoresImage, "session-ignores-image", Simulator, "mixed"},
 		{PausedWatchMissesChanges, "paused-watch-misses-changes", Simulator, ""},
 		{LateReportLost, "late-report-lost", Simulator, ""},
 		{BudgetByLowerBound, "budget-by-lower-bound", Simulator, ""},

@@ -74,7 +74,7 @@ func TestFetch_DivergenceEndsWait(t *testing.T) {
 		}
 		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{
 			{
-				Index: m.Items[0].Index,
+				Index:         m.Items[0].Index,
 				HighWatermark: 77, LastStable: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true,
 				DivergingEpoch: 2,
 				DivergingEnd:   8,

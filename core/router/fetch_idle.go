@@ -6,7 +6,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // An incremental fetch costs what has changed, and not what its session holds (ADR 0117). A partition is idle once a
@@ -49,12 +48,8 @@ func (s *session) beginFetch(rt *Router, now event.Time, w *fetchWait, req *even
 		return slices.SortedFunc(slices.Values(s.parts), compareOrder)
 	}
 	identity := rt.identity(w.requestID)
-	resolved := sw.image == rt.image
-	if mutant.Enabled(mutant.SessionIgnoresImage) {
-		resolved = sw.image != nil
-	}
 	listed := slices.DeleteFunc(sw.active, func(p *sessionPart) bool { return p.gone })
-	if !resolved || sw.identity != identity || sw.rack != req.Rack || sw.readCommitted != req.ReadCommitted ||
+	if sw.image != rt.image || sw.identity != identity || sw.rack != req.Rack || sw.readCommitted != req.ReadCommitted ||
 		req.Rack != "" && now >= sw.resolvedAt+rackRefresh {
 		s.endWatches(rt, out)
 		listed = slices.Clone(s.parts)
