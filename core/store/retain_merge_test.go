@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
 
 // newMergingWorld returns a running world whose store has merged sets at several levels.
-func newMergingWorld(t testing.TB) *world {
-	w := retainingWorld(t, 1)
+func newMergingWorld(t testing.TB, seed int64) *world {
+	w := retainingWorld(t, seed)
 	w.cfg.MaxFrame, w.cfg.SegmentBytes, w.cfg.Retain.Percent, w.cfg.Retain.FanIn = 64<<10, 256<<10, 50, 2
 	w.cfg.Retain.MaxRanges, w.cfg.Retain.MaxAge = 24, 100*event.Second
 	w.recoverWithCrashes()
@@ -21,7 +22,7 @@ func newMergingWorld(t testing.TB) *world {
 
 // Neither age nor the limit on ranges makes a store copy records that are still in their logs.
 func TestRetain_WritesOnceForTheWholeRetention(t *testing.T) {
-	w := newMergingWorld(t)
+	w := newMergingWorld(t, 1)
 	sets, highest := len(w.store.retain.sets.List), 0
 	for _, set := range w.store.retain.sets.List {
 		highest = max(highest, set.Level)
@@ -40,9 +41,28 @@ func TestRetain_WritesOnceForTheWholeRetention(t *testing.T) {
 	w.verify()
 }
 
+func TestRetain_MergedSetsSurviveCrashes(t *testing.T) {
+	probes := map[string]int{}
+	for seed := range testsize.Pick[int64](3, 6, 200) {
+		w := newMergingWorld(t, seed)
+		w.stop()
+		clear(w.disk.probes)
+		w.noTruncation, w.churn, w.disk.slow = seed%3 == 0, seed%3 == 1, w.rng.Intn(4) == 0
+		w.cfg.Retain.MaxAge = 20 * event.Millisecond << w.rng.Intn(8)
+		for name, n := range w.runCrashes(4, 100) {
+			probes[name] += n
+		}
+	}
+	for _, name := range []string{"set-split", "read-merged-set", "range-moved"} {
+		if probes["store/"+name] == 0 {
+			t.Errorf("no seed reached store/%s", name)
+		}
+	}
+}
+
 // A removal moves only the sets from the time when its records were written.
 func TestConsolidate_SparesSetsWithoutRemovedRecords(t *testing.T) {
-	w := newMergingWorld(t)
+	w := newMergingWorld(t, 1)
 	live := w.store.Stats().Retained.Live
 	p := w.store.Get(testTP(0))
 	w.do(op{kind: "trim", tp: p.TP(), to: p.Log().Segments()[1].Base})
@@ -59,7 +79,7 @@ func TestConsolidate_SparesSetsWithoutRemovedRecords(t *testing.T) {
 // eraseRetained trims, truncates and deletes partitions, and returns an error if any file
 // still holds a removed record at the deadline.
 func eraseRetained(t testing.TB, crashes bool) error {
-	w := newMergingWorld(t)
+	w := newMergingWorld(t, 1)
 	w.cfg.EraseAfter, w.cfg.Retain.MaxRanges = 5*event.Second, 1000
 	var removed []record.Batch
 	remove := func(o op, from, to int64) {
@@ -121,7 +141,7 @@ func TestConsolidate_ErasesRemovedRecords(t *testing.T) {
 
 // One damaged copy of a merged set's index harms neither reads nor a split.
 func TestConsolidate_SplitsWithOneCopyOfTheIndex(t *testing.T) {
-	w := newMergingWorld(t)
+	w := newMergingWorld(t, 1)
 	w.stop()
 	for _, set := range w.store.retain.sets.List {
 		w.modifyFile(chunkIndexFile(event.Shard0, set.ID), corrupt(0, int(set.IndexSize)))

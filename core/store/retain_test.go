@@ -62,10 +62,7 @@ func TestRetain_EverythingFlushedSurvivesCrashes(t *testing.T) {
 		c.CacheBytes, c.DiskReserve = int64(w.rng.Intn(2))*40<<10, int64(w.rng.Intn(4)/3)*16<<10
 		c.Retain.Slack = 256 << 10 << w.rng.Intn(4)
 		c.Retain.MaxAge = 20 * event.Millisecond << w.rng.Intn(8)
-		if seed%2 == 0 { // Sets must last to be merged.
-			c.Retain.FanIn, c.Retain.MaxRanges, c.Retain.MaxAge = 2, 4<<w.rng.Intn(3), 16*c.Retain.MaxAge
-			c.Retain.Slack *= 4
-		}
+		c.Retain.FanIn = 2
 		for name, n := range w.runCrashes(4, 500) {
 			probes[name] += n
 		}
@@ -73,10 +70,7 @@ func TestRetain_EverythingFlushedSurvivesCrashes(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(probes)) {
 		t.Logf("%8d %s", probes[name], name)
 	}
-	for _, name := range []string{
-		"chunks-retained", "chunk-recycled", "chunks-removed", "range-moved", "read-chunks", "sets-merged", "set-split",
-		"read-merged-set",
-	} {
+	for _, name := range []string{"chunks-retained", "chunk-recycled", "chunks-removed", "range-moved", "read-chunks"} {
 		if probes["store/"+name] == 0 {
 			t.Errorf("no seed reached store/%s", name)
 		}
