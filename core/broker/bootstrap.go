@@ -29,7 +29,7 @@ import (
 // A standalone directory that is first started with voters also waits until all the others show a new directory. It
 // then keeps its cluster ID and becomes the only bootstrap voter.
 type discovery struct {
-	next  event.Time // next polling round; 0 if discovery is not running
+	next  event.Time // next polling round
 	peers []discoveryPeer
 }
 
@@ -41,13 +41,6 @@ type discoveryPeer struct {
 }
 
 const discoveryInterval = 100 * event.Millisecond
-
-func (d *discovery) nextDeadline() event.Time {
-	if d.next == 0 {
-		return event.Never
-	}
-	return d.next
-}
 
 // newDiscovery returns the state for polling all configured voters except self.
 func newDiscovery(now event.Time, self event.NodeID, quorum []event.Voter) discovery {
@@ -64,7 +57,6 @@ func newDiscovery(now event.Time, self event.NodeID, quorum []event.Voter) disco
 func (mm *metadataManager) discoverCluster(out *event.Buf) bool {
 	self := mm.self()
 	if mm.standalone() {
-		mm.discovery.next = 0
 		mm.saveIdentity(mm.cluster, nil, out)
 		return true
 	}

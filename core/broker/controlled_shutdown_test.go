@@ -128,3 +128,22 @@ func TestControlledShutdown_DoesNotOutlastItsRegistration(t *testing.T) {
 		t.Errorf("got %+v, want a new and active registration", b)
 	}
 }
+
+// A broker may be stopped before it has found its cluster.
+func TestShutdown_EndsDiscovery(t *testing.T) {
+	w := newCluster(t, 3).at(2)
+	w.boot()
+	mm := w.broker.manager
+	for mm.phase != discovering {
+		done := w.completions[0]
+		w.completions = w.completions[1:]
+		w.step(done)
+	}
+	var out event.Buf
+	mm.stopShards(&out)
+	later := mm.now + 5*discoveryInterval
+	mm.Step(&event.Event{Kind: event.KindTick, Now: later, Wall: mm.wall}, &out)
+	if due := mm.NextDeadline(); due <= later {
+		t.Errorf("the deadline %s stays due at %s", due, later)
+	}
+}

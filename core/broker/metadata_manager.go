@@ -230,7 +230,10 @@ func (mm *metadataManager) NextDeadline() event.Time {
 	if mm.moreWork {
 		return mm.now
 	}
-	next := min(mm.store.NextDeadline(), mm.discovery.nextDeadline())
+	next := mm.store.NextDeadline()
+	if mm.phase == discovering && mm.store.State() == store.Ready { // Otherwise poll starts no round of discovery.
+		next = min(next, mm.discovery.next)
+	}
 	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
 		return next
 	}
