@@ -75,8 +75,8 @@ type ShardWatch struct {
 	// MinBytes is the total over all shards that completes the fetch, or 0 if it does not wait. The shard reads to
 	// remove the Slack of its items while they could decide that.
 	MinBytes int64
-	// Session, unless it is 0, identifies a watch that outlasts the request. Items then lists only the partitions to add
-	// or to report in any case, and Removed has the Index of those to drop. The shard reports any other when it changes.
+	// Session, unless it is 0, identifies a watch that outlasts the request. Items then lists only partitions to add
+	// or to report in any case, and Removed has the Index of those to drop. The shard reports others when they change.
 	Session int32
 	Removed []int
 }

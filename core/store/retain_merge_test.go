@@ -27,8 +27,8 @@ func TestRetain_WritesOnceForTheWholeRetention(t *testing.T) {
 	for _, set := range w.store.retain.sets.List {
 		highest = max(highest, set.Level)
 	}
-	if files := w.countFiles(event.FileChunkIndex); files/2*sharedPartitions < w.cfg.Retain.MaxRanges || files < 3*sets ||
-		highest < 2 {
+	files := w.countFiles(event.FileChunkIndex)
+	if files/2*sharedPartitions < w.cfg.Retain.MaxRanges || files < 3*sets || highest < 2 {
 		t.Errorf("%d index files belong to %d sets up to level %d", files, sets, highest)
 	}
 	live := w.store.Stats().Retained.Live

@@ -480,8 +480,8 @@ var table = []Property{
 			"worker 0, it may also handle each partition of the cluster 4 times, and apply one read of the metadata " +
 			"log."},
 	{Name: ShardBalance,
-		Statement: "With four partitions per shard, no shard of a large cluster leads or stores more than 1.3 times its " +
-			"share, even after the failure of one broker."},
+		Statement: "With four partitions per shard, no shard of a large cluster leads or stores more than 1.3 times " +
+			"its share, even after the failure of one broker."},
 	{Name: IdleMessages, KillsMutants: true,
 		Statement: "An idle broker of a large cluster sends 2 requests per second for each shard of a leader that it " +
 			"follows, and 8 for the metadata quorum. Its fetches list no partitions."},

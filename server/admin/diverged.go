@@ -151,7 +151,7 @@ func (t *Topic) reconcile(
 		r := p.planReconciliation(stopped[Selector{t.Name, p.Partition}], minISR[t.Name], opt.KeepLeader)
 		r.Topic, r.Partition = t.Name, p.Partition
 		op := &event.ForceLeader{
-			TP: event.TP{Topic: event.UUID(id), Partition: p.Partition}, Leader: event.NodeID(r.To),
+			TP: event.TP{Topic: id, Partition: p.Partition}, Leader: event.NodeID(r.To),
 			LeaderEpoch: p.Epoch, ValidateOnly: opt.DryRun,
 		}
 		for _, node := range p.ISR {

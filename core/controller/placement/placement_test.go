@@ -76,7 +76,8 @@ func (c *cluster) loads(down event.NodeID) loads {
 	for t := range c.im.Topics() {
 		for p := range t.Partitions() {
 			shard := int(metadata.HashShard(t.TP(p.Number), shards))
-			for i, node := range slices.DeleteFunc(slices.Clone(p.Replicas), func(n event.NodeID) bool { return n == down }) {
+			up := slices.DeleteFunc(slices.Clone(p.Replicas), func(n event.NodeID) bool { return n == down })
+			for i, node := range up {
 				l.stores[node]++
 				l.shardStores[int(node)*shards+shard]++
 				if i == 0 {
@@ -165,8 +166,9 @@ func TestPlace_AnyRacks(t *testing.T) {
 			for _, n := range p.Replicas {
 				in[names[n]] = true
 			}
-			if len(slices.Compact(slices.Sorted(slices.Values(p.Replicas)))) != replicas || len(in) != min(replicas, racks) {
-				t.Fatalf("got %v in racks %v, want %d brokers in %d racks", p.Replicas, in, replicas, min(replicas, racks))
+			distinct, wantRacks := slices.Compact(slices.Sorted(slices.Values(p.Replicas))), min(replicas, racks)
+			if len(distinct) != replicas || len(in) != wantRacks {
+				t.Fatalf("got %v in racks %v, want %d brokers in %d racks", p.Replicas, in, replicas, wantRacks)
 			}
 		}
 		l := c.loads(event.NoNode)

@@ -40,7 +40,8 @@ func (c *Cluster) add(r *rand.Rand, topic string, partitions, factor, on int, si
 
 // apply returns the cluster after plan.
 func (c *Cluster) apply(plan *Plan) *Cluster {
-	after, to := &Cluster{c.Brokers, slices.Clone(c.Partitions)}, map[string][]int32{}
+	after := &Cluster{Brokers: c.Brokers, Partitions: slices.Clone(c.Partitions), Shards: c.Shards}
+	to := map[string][]int32{}
 	for _, m := range plan.Moves {
 		to[m.String()] = m.Replicas
 	}
