@@ -26,8 +26,8 @@ type sessionWatch struct {
 	resolvedAt    event.Time
 }
 
-// rackRefresh is how often a fetch from a rack lists all partitions. A follower sends a consumer back to the leader when
-// it has not heard from it for some time, and no change of the partition announces that.
+// rackRefresh is how often a fetch from a rack lists all partitions. A follower sends a consumer back to the leader
+// when it has not heard from it for some time, and no change of the partition announces that.
 const rackRefresh = event.Second
 
 func (s *session) activate(p *sessionPart) {
@@ -40,7 +40,9 @@ func (s *session) activate(p *sessionPart) {
 func compareOrder(a, b *sessionPart) int { return cmp.Compare(a.order, b.order) }
 
 // beginFetch returns the partitions that w must list, in budget order.
-func (s *session) beginFetch(rt *Router, now event.Time, w *fetchWait, req *event.Fetch, out *event.Buf) []*sessionPart {
+func (s *session) beginFetch(
+	rt *Router, now event.Time, w *fetchWait, req *event.Fetch, out *event.Buf,
+) []*sessionPart {
 	sw := &s.watch
 	if sw.fetch != nil { // The earlier fetch has the watches, so w gets its own.
 		out.Hit("router/session-pipelined")
@@ -49,8 +51,8 @@ func (s *session) beginFetch(rt *Router, now event.Time, w *fetchWait, req *even
 	}
 	identity := rt.identity(w.requestID)
 	listed := slices.DeleteFunc(sw.active, func(p *sessionPart) bool { return p.gone })
-	if sw.image != rt.image || sw.identity != identity || sw.rack != req.Rack || sw.readCommitted != req.ReadCommitted ||
-		req.Rack != "" && now >= sw.resolvedAt+rackRefresh {
+	if sw.image != rt.image || sw.identity != identity || sw.rack != req.Rack ||
+		sw.readCommitted != req.ReadCommitted || req.Rack != "" && now >= sw.resolvedAt+rackRefresh {
 		s.endWatches(rt, out)
 		listed = slices.Clone(s.parts)
 		*sw = sessionWatch{
@@ -73,8 +75,8 @@ func (w *fetchWait) keepsWatches() bool {
 	return w.session != nil && w.session.watch.fetch == w && !w.session.ended
 }
 
-// extendWatches makes the messages of a fetch, by shard, continue the session's watches. It adds one for each shard that
-// has only idle partitions, because the fetch must not miss a change that happened before it arrived.
+// extendWatches makes the messages of a fetch, by shard, continue the session's watches. It adds one for each shard
+// that has only idle partitions, because the fetch must not miss a change that happened before it arrived.
 func (s *session) extendWatches(messages []*event.ShardWatch, minBytes int64) {
 	sw := &s.watch
 	for shard := range messages {

@@ -16,8 +16,8 @@ const (
 	balanceExcess      = 30
 )
 
-// balanceChecker checks the shares of the shards of a large cluster (shard-balance). It checks the assignment at the end
-// of the run, and the leaders once the first broker to fail has passed on its partitions.
+// balanceChecker checks the shares of the shards of a large cluster (shard-balance). It checks the assignment at the
+// end of the run, and the leaders once the first broker to fail has passed on its partitions.
 type balanceChecker struct {
 	header   *fault.Header
 	image    *metadata.Image
@@ -50,7 +50,8 @@ func (c *balanceChecker) onStepped(w *world.World, _ int) {
 }
 
 func (c *balanceChecker) checkAssignment(w *world.World, im *metadata.Image) {
-	c.check(w, im, "is the preferred leader of", 0, func(p *metadata.Partition) []event.NodeID { return p.Replicas[:1] })
+	preferred := func(p *metadata.Partition) []event.NodeID { return p.Replicas[:1] }
+	c.check(w, im, "is the preferred leader of", 0, preferred)
 	if c.header.NodeCount()%c.header.Racks == 0 { // Otherwise the brokers of the smaller racks store more.
 		c.check(w, im, "stores", 0, func(p *metadata.Partition) []event.NodeID { return p.Replicas })
 	}

@@ -123,7 +123,10 @@ func TestTerraform(t *testing.T) {
 		tf := newTerraform(t, c)
 		tf.define(topics)
 		for name := range topics {
-			target.Eventually(t, time.Minute, func() error { _, err := c.Try(t, 0, "topic describe "+name); return err })
+			target.Eventually(t, time.Minute, func() error {
+				_, err := c.Try(t, 0, "topic describe "+name)
+				return err
+			})
 			tf.run("import kafka_topic." + name + " " + name)
 			tf.requireRetention(name, retention)
 		}

@@ -69,8 +69,8 @@ type Set struct {
 	Members   Table
 	MemberIDs []int64
 
-	// Removed includes the frames that may hold a removed record. RemovedAt is the time of the first such removal, which
-	// is before the start of the process if an earlier one saw it.
+	// Removed includes the frames that may hold a removed record. RemovedAt is the time of the first such removal,
+	// which is before the start of the process if an earlier one saw it.
 	Removed   Frames
 	RemovedAt event.Time
 
