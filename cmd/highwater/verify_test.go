@@ -46,11 +46,15 @@ func TestVerify_ChecksAndCleansUpAfterInterrupt(t *testing.T) {
 	}
 }
 
+// underNohup is set if the commands that the tests start ignore SIGHUP. It must be read before any test runs: after a
+// call of signal.Notify, signal.Ignored reports false even once the signal is ignored again.
+var underNohup = signal.Ignored(syscall.SIGHUP)
+
 // A terminal that closes sends SIGHUP and stops reading the output. Ctrl-C in a pipeline also ends the reader.
 func TestVerify_ChecksAndCleansUpWithoutReader(t *testing.T) {
 	address, dir := sharedServer(t).Address, t.TempDir()
 	stop := syscall.SIGHUP
-	if signal.Ignored(stop) { // The tests run under nohup, which the command inherits.
+	if underNohup {
 		stop = syscall.SIGTERM
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "verify", "-b", address, "--duration", "1m", "--dir", dir)

@@ -95,6 +95,8 @@ func (b *burst) addTopicJobs() {
 	case 4: // These batches fill the chunks of a journal so quickly and densely that those are retained.
 		add(fault.Op{Do: DoCreateTopic, Key: jobBulkTopic})
 		add(fault.Op{Do: DoProduce, Key: jobBulkTopic, Records: 80, Bytes: 55 << 10})
+		// Some chunks then hold both removed and live records, and only the deadline for erasure ends them.
+		add(fault.Op{Do: DoDeleteRecords, Key: jobBulkTopic, Offset: 45})
 	case 10:
 		add(fault.Op{Do: DoDeleteTopic, Key: jobBulkTopic})
 	}
