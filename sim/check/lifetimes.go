@@ -36,8 +36,8 @@ type lifetimeChecker struct {
 	header *fault.Header
 	timers overdueTimers
 
-	tombstones map[event.TP][]int64 // offsets, in any epoch
-	trashed    []event.UUID         // at the last audit
+	tombstones map[event.TP][]tombstone // in any epoch
+	trashed    []event.UUID             // at the last audit
 	down       map[event.NodeID]event.Time
 	scrubs     []map[event.File]int // by node: how often its process has begun to read each segment
 	retained   []retainedSet        // by node
@@ -62,7 +62,7 @@ type processItem struct {
 func attachLifetimes(r *run) world.Hooks {
 	h := &r.plan.Header
 	c := &lifetimeChecker{
-		header: h, tombstones: map[event.TP][]int64{}, down: map[event.NodeID]event.Time{},
+		header: h, tombstones: map[event.TP][]tombstone{}, down: map[event.NodeID]event.Time{},
 		scrubs: make([]map[event.File]int, h.NodeCount()), erased: map[processItem]int64{},
 		retained: make([]retainedSet, h.NodeCount()),
 	}
@@ -89,15 +89,34 @@ func isArchived(w *world.World, f event.File) bool {
 	return f.Kind == event.FileSegment && p != nil && p.Name == fault.ArchiveTopic
 }
 
+// tombstone is a record without a value in a compacted partition.
+type tombstone struct {
+	key    string
+	offset int64
+	// next is the offset of the next record with the same key that no abort can undo, or 0. A pass that covers it
+	// removes the tombstone like any other older record, and does not count that as a purge.
+	next int64
+}
+
 func (c *lifetimeChecker) onAppend(_ *world.World, a ledger.Append) {
 	if r := a.Replica; r.Role == replica.Leader && r.Limits.Compacted && !a.Data.Control() {
 		// The compaction checker reports a batch that cannot be decoded.
 		_ = a.Data.WalkStored(a.Data[record.HeaderSize:], func(x *record.Record) error {
-			if x.Value == nil {
-				c.tombstones[r.Partition.TP] = append(c.tombstones[r.Partition.TP], a.Data.BaseOffset()+int64(x.Index))
-			}
+			c.noteRecord(r.Partition.TP, a.Data, x)
 			return nil
 		})
+	}
+}
+
+func (c *lifetimeChecker) noteRecord(tp event.TP, b record.Batch, x *record.Record) {
+	offset, list := b.BaseOffset()+int64(x.Index), c.tombstones[tp]
+	for i := range list {
+		if t := &list[i]; t.next == 0 && t.key == string(x.Key) && !b.Transactional() {
+			t.next = offset
+		}
+	}
+	if x.Value == nil {
+		c.tombstones[tp] = append(list, tombstone{key: string(x.Key), offset: offset})
 	}
 }
 
@@ -327,12 +346,14 @@ func (c *lifetimeChecker) auditTombstones(r *ledger.Replica) {
 			"%d", r.Node, r.Partition, got, tombstoneRetention/event.Millisecond)
 	}
 	state := r.Log.Compaction()
-	for _, offset := range c.tombstones[r.Partition.TP] {
+	for _, t := range c.tombstones[r.Partition.TP] {
+		offset := t.offset
 		item := processItem{Process: c.w.Process(int(r.Node)), property: property.CompactionProgress, at: offset}
 		item.tp = r.Partition.TP
 		switch {
 		case offset < state.Purged:
 			c.w.Hit("lifetime/tombstone")
+		case 0 < t.next && t.next < state.Clean:
 		case offset+1 < state.Clean && c.timers.isOverdue(item, tombstoneRetention, tombstoneRetention, actionTime):
 			c.w.Failf(property.CompactionProgress, "broker %d has kept the tombstone at offset %d of %s for more than "+
 				"twice delete.retention.ms since a pass covered it: %+v", r.Node, offset, r.Partition, state)
@@ -355,7 +376,7 @@ func (c *lifetimeChecker) noteWitnesses(r *ledger.Replica) {
 }
 
 // auditErasure searches a node's files for the batches of p whose deadline for erasure has passed. Batches that were
-// removed together share a timer, and a search for the first and the last of them.
+// removed together share a timer, and a search for the first, the middle and the last of them.
 func (c *lifetimeChecker) auditErasure(im *metadata.Image, node int, p *ledger.Partition) {
 	removed := p.Branches[len(p.Branches)-1].Committed
 	if im.StoredTopic(p.TP.Topic) != nil {
@@ -379,7 +400,7 @@ func (c *lifetimeChecker) auditErasure(im *metadata.Image, node int, p *ledger.P
 	c.erased[process] = due.End()
 	for _, info := range c.w.Disk(node).Files() {
 		data := c.w.Disk(node).View(info.File)
-		for _, b := range []*ledger.Batch{due[0], due[len(due)-1]} {
+		for _, b := range []*ledger.Batch{due[0], due[len(due)/2], due[len(due)-1]} {
 			if bytes.Contains(data, b.Header[positionBytes:]) {
 				c.w.Failf(property.Erasure, "%s on node %d still holds the removed offsets [%d, %d) of %s",
 					info.File.Path(), node, b.Base, b.Next, p)

@@ -349,7 +349,7 @@ type Op struct {
 	Records   int        `json:"records,omitempty"`
 	Bytes     int        `json:"bytes,omitempty"`     // size of each record's value
 	Timestamp int64      `json:"timestamp,omitempty"` // list-offsets: the timestamp to look up
-	Offset    int64      `json:"offset,omitempty"`    // the end of a restored log, or of the records that a job deletes
+	Offset    int64      `json:"offset,omitempty"`    // restore-topic: the end of the restored log
 	Key       string     `json:"key,omitempty"`       // config key, or the name of a topic not in the header
 	Value     string     `json:"value,omitempty"`     // alter-config: the new value; empty deletes it
 	Percent   int        `json:"percent,omitempty"`   // delete-records: target, in percent of the high watermark

@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -51,10 +50,9 @@ func (j *job) run() {
 	case DoDeleteTopic:
 		j.call(anyBroker, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{op.Key}, TimeoutMillis: 1500})
 	case DoDeleteRecords:
-		below := cmp.Or(op.Offset, event.HighWatermark)
 		j.call(leaderOf(op.Key), &kmsg.DeleteRecordsRequest{
 			Version: 2, TimeoutMillis: 1500, Topics: []kmsg.DeleteRecordsRequestTopic{{
-				Topic: op.Key, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: below}},
+				Topic: op.Key, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: event.HighWatermark}},
 			}},
 		})
 	case DoProduce, DoProduceKeyed:

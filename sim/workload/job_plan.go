@@ -23,6 +23,7 @@ const (
 	jobKeysTopic    = "keys"
 	jobTrimmedTopic = "trimmed"
 	jobBulkTopic    = "bulk"
+	jobErasedTopic  = "bulk-erased"
 	jobTxnTopic     = "transacted"
 )
 
@@ -94,11 +95,16 @@ func (b *burst) addTopicJobs() {
 	switch b.number {
 	case 4: // These batches fill the chunks of a journal so quickly and densely that those are retained.
 		add(fault.Op{Do: DoCreateTopic, Key: jobBulkTopic})
-		add(fault.Op{Do: DoProduce, Key: jobBulkTopic, Records: 80, Bytes: 55 << 10})
-		// Some chunks then hold both removed and live records, and only the deadline for erasure ends them.
-		add(fault.Op{Do: DoDeleteRecords, Key: jobBulkTopic, Offset: 45})
+		add(fault.Op{Do: DoCreateTopic, Key: jobErasedTopic})
+		for range 14 {
+			add(fault.Op{Do: DoProduce, Key: jobBulkTopic, Records: 4, Bytes: 55 << 10})
+			add(fault.Op{Do: DoProduce, Key: jobErasedTopic, Records: 2, Bytes: 55 << 10})
+		}
+		// The chunks then hold both removed and live records, so only the deadline for erasure ends them.
+		add(fault.Op{Do: DoDeleteRecords, Key: jobErasedTopic})
 	case 10:
 		add(fault.Op{Do: DoDeleteTopic, Key: jobBulkTopic})
+		add(fault.Op{Do: DoDeleteTopic, Key: jobErasedTopic})
 	}
 }
 

@@ -45,21 +45,26 @@ func (e *env) expectPages(output string, n int) {
 	}
 }
 
-func TestFixture_Pytest(t *testing.T) {
-	e := &env{T: t}
+// installPytest returns a function that runs the tests at a path with the plugin, like runFixture.
+func (e *env) installPytest() func(path string, code int, variables ...string) string {
 	const pytest, client = "pytest==8.4.2", "confluent-kafka==2.16.2"
 	inputs := append(contents(e, examples+"pytest/py*"), pytest+client...)
 	venv := cache.Dir(e, "pytest", inputs, func(dir string) {
 		cache.Run(e, ".", "python3", "-m", "venv", dir)
 		cache.Run(e, ".", dir+"/bin/pip", "install", "--no-compile", pytest, client, examples+"pytest")
 	})
-	run := func(path string, code int, variables ...string) string {
+	return func(path string, code int, variables ...string) string {
 		cmd := exec.Command(venv+"/bin/pytest", "-p", "no:cacheprovider", "-rA", "-vv", path)
 		return e.runFixture(cmd, code, append(variables, "PYTHONPYCACHEPREFIX="+venv+"/bytecode")...)
 	}
-	e.expect(run(examples+"pytest/example", 0), `= 1 passed in`)
+}
 
-	output := run(examples+"pytest/example", 1, "SHOP_BUG=1")
+func TestFixture_Pytest(t *testing.T) {
+	e := &env{T: t}
+	run, test := e.installPytest(), examples+"pytest/example/test_shop.py::test_orders_are_published_once"
+	e.expect(run(test, 0), `= 1 passed in`)
+
+	output := run(test, 1, "SHOP_BUG=1")
 	e.expect(output, `"no-duplicates orders" does not hold.*order-2`, `^!.*drop-response Produce nth=3`,
 		`^>.*shop .*orders-0 at 2`, `^>.*shop .*orders-0 at 3`)
 	e.expectPages(output, 1)
@@ -68,6 +73,14 @@ func TestFixture_Pytest(t *testing.T) {
 	e.expect(output, `= 2 failed, 1 passed in`, `^FAILED .*test_no_fault - .*no fault has fired`,
 		`^FAILED .*test_trigger_never_fires - .*EndTxn.* has not fired: there was no EndTxn request`)
 	e.expectPages(output, 2)
+}
+
+func TestNightly_FixturePytestSearch(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "runs the example once for each case")
+	e := &env{T: t}
+	run, test := e.installPytest(), examples+"pytest/example/test_shop.py::test_orders_survive_any_fault"
+	e.expect(run(test, 0), `= 1 passed in`)
+	e.expect(run(test, 1, "SHOP_BUG=1"), `"no-duplicates orders" does not hold`)
 }
 
 func TestNightly_FixtureJUnit(t *testing.T) {
