@@ -93,30 +93,41 @@ func isArchived(w *world.World, f event.File) bool {
 type tombstone struct {
 	key    string
 	offset int64
-	// next is the offset of the next record with the same key that no abort can undo, or 0. A pass that covers it
-	// removes the tombstone like any other older record, and does not count that as a purge.
-	next int64
+	batch  *ledger.Batch
+	later  []*ledger.Batch // with a record of the same key that no abort can undo
+}
+
+// awaitsPurge reports whether only a purge can remove t from r. A pass that covers a later record of the key removes t
+// like any older record, and r never had t if a deposed leader appended it.
+func (t *tombstone) awaitsPurge(r *ledger.Replica) bool {
+	holds := func(b *ledger.Batch) bool {
+		rest := r.Path.From(b.Base)
+		return len(rest) > 0 && rest[0] == b
+	}
+	return holds(t.batch) && !slices.ContainsFunc(t.later, func(b *ledger.Batch) bool {
+		return b.Next <= r.Log.Compaction().Clean && holds(b)
+	})
 }
 
 func (c *lifetimeChecker) onAppend(_ *world.World, a ledger.Append) {
 	if r := a.Replica; r.Role == replica.Leader && r.Limits.Compacted && !a.Data.Control() {
 		// The compaction checker reports a batch that cannot be decoded.
 		_ = a.Data.WalkStored(a.Data[record.HeaderSize:], func(x *record.Record) error {
-			c.noteRecord(r.Partition.TP, a.Data, x)
+			c.noteRecord(r.Partition.TP, a.Batch, x)
 			return nil
 		})
 	}
 }
 
-func (c *lifetimeChecker) noteRecord(tp event.TP, b record.Batch, x *record.Record) {
-	offset, list := b.BaseOffset()+int64(x.Index), c.tombstones[tp]
+func (c *lifetimeChecker) noteRecord(tp event.TP, b *ledger.Batch, x *record.Record) {
+	list := c.tombstones[tp]
 	for i := range list {
-		if t := &list[i]; t.next == 0 && t.key == string(x.Key) && !b.Transactional() {
-			t.next = offset
+		if t := &list[i]; t.key == string(x.Key) && !b.Header.Transactional() {
+			t.later = append(t.later, b)
 		}
 	}
 	if x.Value == nil {
-		c.tombstones[tp] = append(list, tombstone{key: string(x.Key), offset: offset})
+		c.tombstones[tp] = append(list, tombstone{key: string(x.Key), offset: b.Base + int64(x.Index), batch: b})
 	}
 }
 
@@ -353,7 +364,7 @@ func (c *lifetimeChecker) auditTombstones(r *ledger.Replica) {
 		switch {
 		case offset < state.Purged:
 			c.w.Hit("lifetime/tombstone")
-		case 0 < t.next && t.next < state.Clean:
+		case !t.awaitsPurge(r):
 		case offset+1 < state.Clean && c.timers.isOverdue(item, tombstoneRetention, tombstoneRetention, actionTime):
 			c.w.Failf(property.CompactionProgress, "broker %d has kept the tombstone at offset %d of %s for more than "+
 				"twice delete.retention.ms since a pass covered it: %+v", r.Node, offset, r.Partition, state)
