@@ -52,10 +52,13 @@ func attachGrowth(r *run) world.Hooks {
 }
 
 // measureMemory returns what a broker keeps alive, apart from one entry for each leader epoch that has batches in a log
-// (KIP-101). A compacted log must keep those for good, so they grow with the number of elections.
+// (KIP-101). A compacted log must keep those for good, so they grow with the number of elections. It also leaves out
+// the Bloom filter of removed topic IDs, which gains a word with each deletion, up to a fixed size, and loses none.
 func measureMemory(w *world.World, node int) footprint.Sizes {
 	sizes := footprint.Sizes{}
 	sizes.Add(w.Broker(node), "github.com/highwater-log/highwater/sim/")
+	delete(sizes, "metadata.leaf[int32,int64].keys")
+	delete(sizes, "metadata.leaf[int32,int64].vals")
 	for _, p := range w.Ledger().Partitions() {
 		r, epoch := p.On(event.NodeID(node)), int32(-1)
 		for _, b := range r.Path.From(r.Start) {
