@@ -28,7 +28,8 @@ const (
 var errOmitted = errors.New("the response omits what was requested")
 
 // ProducerOptions returns the options of an idempotent producer that sends each record at once, uncompressed and to
-// the partition that the record names. timeout is how long a broker may wait for its replicas.
+// the partition that the record names. timeout is how long a broker may wait for its replicas. Two goroutines
+// must not share the result, because NewClient of franz-go 1.22.2 writes to the list of codecs in it.
 func ProducerOptions(timeout time.Duration) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.UnknownTopicRetries(-1),

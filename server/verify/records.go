@@ -73,8 +73,8 @@ type producer struct {
 func newRecordWorkload(r *Run, t *topic, index int32) *recordWorkload {
 	w := &recordWorkload{run: r, history: &recorder{run: r}, writes: r.newMeter(Write, t.partitionName(index))}
 	w.partition = newPartition(w.history, t, index, history.Fetch)
-	options := append(ProducerOptions(r.config.RequestTimeout/2), kgo.StopProducerOnDataLossDetected())
 	for i := range w.producers {
+		options := append(ProducerOptions(r.config.RequestTimeout/2), kgo.StopProducerOnDataLossDetected())
 		w.producers[i] = &producer{caller: r.newCaller(), client: client{run: r, meter: w.writes, options: options}}
 	}
 	w.once = &producer{caller: r.newCaller(), client: client{run: r, meter: w.writes}}
