@@ -139,7 +139,7 @@ func TestConsolidate_ErasesRemovedRecords(t *testing.T) {
 	}
 }
 
-// One damaged copy of a merged set's index harms neither reads nor a split.
+// Reads and a split succeed although one copy of a merged set's index is damaged.
 func TestConsolidate_SplitsWithOneCopyOfTheIndex(t *testing.T) {
 	w := newMergingWorld(t, 1)
 	w.stop()

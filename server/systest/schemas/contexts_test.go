@@ -134,7 +134,7 @@ func TestContexts_ValidationAndDecoding(t *testing.T) {
 	b.script(`POST /console/api/topics/renamed/browse {"from":"beginning"} => 200 PROD`)
 }
 
-// Whoever may create a topic chooses its context.
+// The principal that creates a topic chooses its context.
 func TestContexts_KeepTheirACLsWhenATopicNamesThem(t *testing.T) {
 	b := start(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found=true")
