@@ -79,8 +79,9 @@ func TestNightly_FixturePytestSearch(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "runs the example once for each case")
 	e := &env{T: t}
 	run, test := e.installPytest(), examples+"pytest/example/test_shop.py::test_orders_survive_any_fault"
-	e.expect(run(test, 0), `= 1 passed in`)
-	e.expect(run(test, 1, "SHOP_BUG=1"), `"no-duplicates orders" does not hold`)
+	const seed = "PYTEST_ADDOPTS=--highwater-seed=1" // The cases of a random seed may all miss the bug.
+	e.expect(run(test, 0, seed), `= 1 passed in`)
+	e.expect(run(test, 1, seed, "SHOP_BUG=1"), `"no-duplicates orders" does not hold`)
 }
 
 func TestNightly_FixtureJUnit(t *testing.T) {
