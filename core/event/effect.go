@@ -9,10 +9,8 @@ const (
 	// OpCreateFile creates File, empty, and any missing parent directories, unless it exists. The file is durable
 	// after OpSyncFile and an OpSyncDir of File.Dir().
 	OpCreateFile
-	// OpAllocateFile extends File with zeros to Length bytes, so that later writes hit written extents. For a segment
-	// it only reserves the space, which spares each write from extending the file, and may run concurrently with
-	// reads and writes.
-	// If Unfilled is set, it reserves space from Offset on for any kind of file, and writes no zeros.
+	// OpAllocateFile extends File to Length bytes that read as zeros, and reserves their space from Offset on. For a
+	// segment it may run concurrently with reads and writes, and does nothing on a file system that cannot reserve.
 	OpAllocateFile
 	// OpWriteFile writes Data at Offset; the offset and length are multiples of BlockSize. With Durable set,
 	// completion means that the bytes, and a file size that covers them, survive power loss, provided that the file's
@@ -73,7 +71,6 @@ const (
 type Effect struct {
 	Op        Op
 	Durable   bool
-	Unfilled  bool
 	Halt      HaltCode
 	IO        IOID
 	File      File
@@ -154,11 +151,9 @@ func (b *Buf) AllocateFile(io IOID, f File, size int64) {
 	b.effects = append(b.effects, Effect{Op: OpAllocateFile, IO: io, File: f, Length: size})
 }
 
-// ReserveFile emits an Unfilled OpAllocateFile, which extends f to size bytes and reserves space from byte from on.
+// ReserveFile is AllocateFile, but reserves space only from byte from on.
 func (b *Buf) ReserveFile(io IOID, f File, from, size int64) {
-	b.effects = append(b.effects, Effect{
-		Op: OpAllocateFile, IO: io, File: f, Offset: from, Length: size, Unfilled: true,
-	})
+	b.effects = append(b.effects, Effect{Op: OpAllocateFile, IO: io, File: f, Offset: from, Length: size})
 }
 
 // WriteFile emits OpWriteFile. The caller must not modify data until the write completes.

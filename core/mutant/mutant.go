@@ -155,6 +155,9 @@ const (
 	TrimKeepsChunks            // a trim gives no deadline to the retained chunks that hold its records
 	RemovalInRingForgotten     // chunks are retained without a deadline, although records in them were removed before
 	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
+	FrameOvertakesZeros        // a frame is written while the zeros after the previous one are in flight
+	StaleBytesKept             // a reused segment keeps the removed records after its end
+	SparesKeptWhenFull         // spare segments stay on a full disk
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
 	JournalNeverErased         // removed records stay in the journal's ring until new frames overwrite them
 	NewestFramesErased         // the journal erases the frames that tell it from an older copy

@@ -10,7 +10,7 @@ import (
 )
 
 // Config configures a Store. The simulator draws small values; the server uses the defaults. ChunkSize, MaxChunks,
-// MaxFrame, InFlight, Writing, Reserve and SealAfter are passed to journal.Config.
+// MaxFrame, InFlight, Writing, Reserve, SealAfter, PackFrames and FillBytes are passed to journal.Config.
 type Config struct {
 	// Offline, if not empty, is why the directory is unusable. The store then does no I/O, and is ReadOnly and empty.
 	Offline string
@@ -26,6 +26,8 @@ type Config struct {
 	Reserve       int64
 	DiskReserve   int64 // size in bytes of a file that is deleted to free space when the disk fills; 0 for none
 	SealAfter     event.Time
+	PackFrames    bool
+	FillBytes     int
 	DirectBytes   int        // minimum size in bytes of a direct write; 0 disables direct writes
 	DirectWrites  int        // maximum direct writes in flight; a write counts once per 512 KiB
 	LargestBatch  int64      // limit in bytes on batches that exceed a frame (oversized.go); 0 allows none
@@ -48,6 +50,7 @@ type Config struct {
 	RecheckAfter  event.Time                   // first wait of a ReadOnly store before it tests its disk; 0 for never
 	Retain        RetainConfig                 // when to retain journal chunks instead of copying their batches
 	EraseAfter    event.Time                   // longest wait before removed records are erased; 0 for never
+	ReuseSegments bool                         // overwrite deleted segments instead of new blocks; needs EraseAfter
 	Consolidate   bool                         // empty all retained chunks before stopping, as Reshard requires
 	Alloc         func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
 	NewDerived    func(event.TP) Derived       // creates a partition's derived state; may be nil

@@ -266,6 +266,8 @@ func (w *world) stopOnly() {
 // randomizeConfig draws tight journal and memory limits for half of the seeds.
 func (w *world) randomizeConfig() {
 	w.cfg.ImageStep = int(w.seed/2) % 3
+	w.cfg.PackFrames = w.seed%5 < 2
+	w.cfg.FillBytes = int(w.seed%7/3) * 16 << 10
 	if w.seed%2 == 0 {
 		return
 	}

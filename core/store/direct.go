@@ -131,6 +131,7 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 		dw.writer.stagePrefix(p, r.pos, out)
 	}
 	p.needPrefix, f.wroteDirect = false, true
+	f.directBytes += d.Length
 	seq, _, _ := dw.writer.stage(p, journal.Entry{
 		Kind: journal.EntryDirect, Epoch: r.epoch, Base: r.base, End: p.log.End(), Pos: d.Pos,
 	}, dw.encodeDescriptor(d, r), stored[:d.InlineHead], stored[d.To()-d.Pos:])

@@ -188,7 +188,7 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 			return p.Op == event.OpCreateFile || p.Op == event.OpRemoveFile || p.Op == event.OpRenameFile
 		})
 	case event.OpRenameFile:
-		if len(d.inside(d.volatile, e.File)) == 0 {
+		if _, exists := d.volatile[e.File]; !exists && len(d.inside(d.volatile, e.File)) == 0 {
 			ev.Status = event.StatusNotFound
 			break
 		}
@@ -437,6 +437,11 @@ func apply(image map[event.File][]byte, e *event.Effect, sector func() bool) {
 			}
 		}
 	case event.OpRenameFile:
+		if data, ok := image[e.File]; ok && !e.File.IsDir() {
+			delete(image, e.File)
+			image[*e.RenameTo] = data
+			return
+		}
 		for f, data := range image {
 			if within(f, e.File) && f.Kind != event.DirTombstone {
 				delete(image, f)

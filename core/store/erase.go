@@ -86,6 +86,10 @@ func (e *eraser) beginRound(out *event.Buf) {
 	e.journal.Expire()
 	for _, p := range e.parts.live {
 		e.eraseAfterEnd(p, out)
+		sparesRemain := e.segments.expireSpares(p, e.now)
+		if sparesRemain {
+			e.noteRemoval()
+		}
 	}
 	e.recovered = false
 }

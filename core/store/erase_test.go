@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -16,7 +17,9 @@ func TestEraser_LeavesNoRemovedRecord(t *testing.T) {
 		w.churn = true
 		w.randomizeConfig()
 		w.randomizeDirect()
-		w.cfg.EraseAfter = 5 * event.Millisecond
+		w.cfg.EraseAfter, w.cfg.ReuseSegments = 5*event.Millisecond, true
+		// Like the server's smallest ring, this one has a chunk to spare besides the active one, the reserve and a frame.
+		w.cfg.MaxChunks = max(w.cfg.MaxChunks, 3+int((w.cfg.Reserve+int64(w.cfg.MaxFrame)-1)/w.cfg.ChunkSize))
 		w.recoverWithCrashes()
 		var appends []op
 		for round := range 3 {
@@ -62,10 +65,18 @@ func (w *world) isRemoved(o op) bool {
 }
 
 func (w *world) checkErased(o op) {
+	if found := w.findRemoved(o); found != "" {
+		w.fatal("%s", found)
+	}
+}
+
+// findRemoved describes a file that holds the batch of an append, or returns "".
+func (w *world) findRemoved(o op) string {
 	for file, content := range w.disk.volatile {
 		if at := bytes.Index(content, o.batch[record.HeaderSize:][:16]); at >= 0 {
-			w.fatal("%s holds the removed batch at offset %d of partition %d, at byte %d", file.Path(),
+			return fmt.Sprintf("%s holds the removed batch at offset %d of partition %d, at byte %d. ", file.Path(),
 				o.batch.BaseOffset(), o.tp.Partition, at)
 		}
 	}
+	return ""
 }

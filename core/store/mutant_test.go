@@ -51,7 +51,7 @@ func TestMutants_AreFoundByCrashes(t *testing.T) {
 		mutant.TornTailAccepted, mutant.TornFrameReturns, mutant.CountVolatile,
 		mutant.RewriteUnjournaled, mutant.ReplayTwice, mutant.TrimEarly, mutant.AckBeforeDirect,
 		mutant.DirectRewrites, mutant.IndexSurvivesTruncation, mutant.IndexOfUnflushed,
-		mutant.OldGeneration, mutant.CheckpointCapturedLate,
+		mutant.OldGeneration, mutant.CheckpointCapturedLate, mutant.FrameOvertakesZeros,
 	} {
 		mutant.Enable(c)
 		seed, reason := int64(0), ""
@@ -132,5 +132,17 @@ func TestMutants_UnerasedChunksAreFound(t *testing.T) {
 	mutant.Enable(mutant.LeftoversRetained)
 	if retainOldChunks(t) == nil {
 		t.Errorf("%s went unnoticed", mutant.LeftoversRetained)
+	}
+}
+
+func TestMutants_KeptSparesAreFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	mutant.Enable(mutant.StaleBytesKept)
+	if eraseReused(t) == nil {
+		t.Errorf("%s went unnoticed", mutant.StaleBytesKept)
+	}
+	mutant.Enable(mutant.SparesKeptWhenFull)
+	if fillWithSpares(t) == nil {
+		t.Errorf("%s went unnoticed", mutant.SparesKeptWhenFull)
 	}
 }

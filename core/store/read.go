@@ -50,12 +50,32 @@ func (lr *logReader) read(r Read, out *event.Buf) (done ReadDone, now bool) {
 	if r.From >= r.To {
 		return ReadDone{Read: r}, true
 	}
+	if batches := p.tail.fromOffset(r.From); len(batches) > 0 && len(p.damage) == 0 && !batches[0].file.unresolved {
+		return lr.readTail(p, r, batches, out), true
+	}
 	x := &readOp{request: r, version: p.logVersion()}
 	lr.locate(p, r.From, func(base, pos int64, reason string, out *event.Buf) {
 		x.begin(lr, p, base, pos, reason, out)
 	}, out)
 	x.async = true
 	return x.result, x.finished
+}
+
+// readTail serves r from batches, which begin with the one at r.From. Followers and consumers that keep up read this
+// way, and a cursor would cost more than the few batches that they get.
+func (lr *logReader) readTail(p *Partition, r Read, batches []tailBatch, out *event.Buf) ReadDone {
+	if r.Cached && !r.Beyond {
+		p.cacheUntil = lr.now + lr.cfg.CacheReadAge
+	}
+	x := readOp{request: r, result: ReadDone{Pos: batches[0].pos}}
+	for i := range batches {
+		more := x.visit(batches[i].batch, batches[i].memory)
+		if !more {
+			break
+		}
+	}
+	x.finish(lr, p, cursorDone, out)
+	return x.result
 }
 
 // validateRead checks r against the log, and lowers r.To to the end of the intact range.

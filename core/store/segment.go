@@ -63,6 +63,7 @@ type segmentFile struct {
 	preallocateAt event.Time
 	// neededLength is the physical size that the next oversized batch needs.
 	neededLength int64
+	reuseState
 	// revision is log.Segment.Revision.
 	revision uint32
 	// keepUntil is the checkpoint generation that an obsolete file waits for; 0 for none (rewrite.go).
@@ -174,6 +175,7 @@ func (f *segmentFile) readableEnd() int64 {
 // reset prepares the file for reuse from byte 0. Its content on disk becomes garbage.
 func (f *segmentFile) reset() {
 	f.resets++
+	f.reuseState = reuseState{}
 	f.retained.Truncate(0)
 	f.direct, f.reusableBelow = nil, 0
 	f.size, f.durable, f.written, f.submitted, f.target = 0, 0, 0, 0, 0

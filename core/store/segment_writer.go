@@ -36,9 +36,10 @@ type segmentWriter struct {
 	readCache *readCache
 	retain    *retainer
 
-	enabled  bool
-	queue    []*Partition // partitions whose files may need work
-	inFlight int          // operations on segment and index files
+	hasSpares bool // some partition may hold space for reuse (segment_reuse.go)
+	enabled   bool
+	queue     []*Partition // partitions whose files may need work
+	inFlight  int          // operations on segment and index files
 }
 
 // maxSegmentOps limits the segment file operations in flight. Together with maxWriteBytes, it bounds the memory used
@@ -116,6 +117,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 	}
 	from, to, ok := f.nextWrite(int64(sw.cfg.WriteBehind))
 	ok = ok && !sw.retain.defers(f)
+	spare := sw.spareFor(p, f)
 	switch {
 	case f.resets > 0 && !proven: // the old content may still be needed, or still be in flight
 	case f.headSuspect && !proven: // wait until the journal has the last block
@@ -125,6 +127,8 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 		}
 	case f.excessBlocks && f.exists && proven && len(f.direct) == 0 && f.readers == 0:
 		sw.removeExcessBlocks(p, f, out)
+	case spare != nil:
+		sw.reuseSpare(p, f, spare, out)
 	case ok && !f.exists:
 		sw.createSegment(p, f, out)
 	case f.wantsDirect && !f.dirSynced && f.createSeq < sw.journal.Durable():
@@ -300,7 +304,8 @@ func (sw *segmentWriter) truncateSegment(p *Partition, f *segmentFile, out *even
 
 // removeObsolete removes the index and then the segment file of f, once the entry that dropped it is proven.
 func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event.Buf) {
-	if !f.isIdle() || f.keepUntil != 0 || !sw.hard.isProven(f.guardSeq) {
+	f.spare = f.spare && !sw.stopRequested
+	if !f.isIdle() || f.keepUntil != 0 || f.spare || !sw.hard.isProven(f.guardSeq) {
 		return
 	}
 	if !f.exists {

@@ -45,7 +45,7 @@ func New(cfg Config) *Store {
 	s.journal = journal.New(journal.Config{
 		Store: cfg.Machine, ChunkSize: cfg.ChunkSize, MaxChunks: cfg.MaxChunks, MaxFrame: cfg.MaxFrame,
 		InFlight: cfg.InFlight, Writing: cfg.Writing, Reserve: cfg.Reserve, SealAfter: cfg.SealAfter, Alloc: cfg.Alloc,
-		NextIO: s.disk.nextID,
+		PackFrames: cfg.PackFrames, FillBytes: cfg.FillBytes, NextIO: s.disk.nextID,
 	})
 	s.wire()
 	return s
@@ -215,6 +215,9 @@ func (s *Store) advanceWrites(out *event.Buf) {
 		return
 	}
 	s.disk.retryAfterNoSpace(out)
+	if s.segments.hasSpares && s.disk.isFull() {
+		s.segments.releaseSpares(out)
+	}
 	if s.recovery != nil {
 		s.recovery.advance(out)
 	}

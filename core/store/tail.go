@@ -66,12 +66,26 @@ func (t *tail) startingAt(offset int64) *tailBatch {
 
 // containing returns the batch that contains offset, or nil.
 func (t *tail) containing(offset int64) *tailBatch {
+	if l := t.fromOffset(offset); len(l) > 0 {
+		return &l[0]
+	}
+	return nil
+}
+
+// fromOffset returns the batch that contains offset and all later ones, or nil if the tail lacks that batch.
+func (t *tail) fromOffset(offset int64) []tailBatch {
 	l := t.live()
+	// Most readers are near the end, and each step of a search of the whole list would miss the processor's cache.
+	span := 1
+	for span < len(l) && l[len(l)-span].base > offset {
+		span *= 4
+	}
+	l = l[max(len(l)-span, 0):]
 	n := sort.Search(len(l), func(i int) bool { return l[i].next > offset })
 	if n == len(l) || l[n].base > offset {
 		return nil
 	}
-	return &l[n]
+	return l[n:]
 }
 
 // firstPos returns the first byte of f that is in the tail, or size if there is none.

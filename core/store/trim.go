@@ -157,6 +157,7 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 		return
 	}
 	out.Hit("store/segments-removed")
+	lw.segments.chooseSpares(p, len(gone))
 	p.tail.dropBelow(p.files[0].base, out)
 	if lw.state != Opening {
 		before := p.cachedEnd

@@ -17,7 +17,7 @@
 //
 // The ring never opens files, copies data or blocks. Reads of an uncached file wait for a goroutine to open it. Other
 // operations on it, unaligned memory and empty ranges go to the portable loop, which leaves the file cached. That loop
-// also repeats every read that has failed, and writes a small journal frame while the ring is idle.
+// also repeats every read that has failed, and writes small journal frames that follow each other closely.
 //
 // Invariants, in addition to those of server/diskloop/posix:
 //

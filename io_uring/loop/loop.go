@@ -19,6 +19,8 @@ const (
 	reservedSlots = 8
 	// stallThreshold is how long the disk may complete nothing before it counts as hung.
 	stallThreshold = 50 * time.Millisecond
+	// loneFrameInterval is the longest time between small journal frames at which they bypass the ring.
+	loneFrameInterval = time.Millisecond
 )
 
 // Handle is an open file.
@@ -54,7 +56,7 @@ type Config struct {
 	Files Files
 	// Fallback must also report its completions to Done. Loop.Close closes it.
 	Fallback Portable
-	// LoneFrameBytes is the size of the largest journal write that Fallback executes while the ring is idle.
+	// LoneFrameBytes is the size of the largest journal write that Fallback may execute; see isLoneFrame.
 	LoneFrameBytes int64
 	// Alloc returns aligned memory for reads that supply no buffer.
 	Alloc func(size int) []byte
@@ -74,19 +76,20 @@ type Loop struct {
 	ring      *ring.Ring // mu guards submission
 	submitter *ring.Submitter
 
-	mu         sync.Mutex
-	idle       sync.Cond // signaled when live reaches 0
-	slots      []operation
-	free       []uint32
-	urgent     queue                         // durable writes waiting for a slot
-	waiting    queue                         // other operations waiting for a slot
-	opening    map[event.File][]event.Effect // reads waiting for their file
-	live       int                           // operations queued, in a slot, or being reported
-	progressAt time.Time                     // last completion, or first submission after being idle
-	broken     bool                          // the ring accepts no more SQEs (UL-4)
-	stopping   bool
-	finished   []completion
-	spare      []completion // scratch for Flush
+	mu           sync.Mutex
+	idle         sync.Cond // signaled when live reaches 0
+	slots        []operation
+	free         []uint32
+	urgent       queue                         // durable writes waiting for a slot
+	waiting      queue                         // other operations waiting for a slot
+	opening      map[event.File][]event.Effect // reads waiting for their file
+	live         int                           // operations queued, in a slot, or being reported
+	progressAt   time.Time                     // last completion, or first submission after being idle
+	smallFrameAt time.Time                     // last submission of a journal frame of at most LoneFrameBytes
+	broken       bool                          // the ring accepts no more SQEs (UL-4)
+	stopping     bool
+	finished     []completion
+	spare        []completion // scratch for Flush
 
 	reaper sync.WaitGroup
 }
@@ -240,15 +243,19 @@ func (l *Loop) suitsRing(e *event.Effect) bool {
 	return e.Op == event.OpSyncFile
 }
 
-// isLoneFrame reports whether e is a small durable write to a journal while the ring is idle. A client is then waiting
-// for just this write, and a blocking system call spares it two wake-ups of the submitter.
+// isLoneFrame reports whether e is a small durable write to a journal that finds the ring idle and closely follows the
+// previous such write. A client is then waiting for each write, and a blocking system call spares it two wake-ups of
+// the submitter. After a pause the call would instead wake the Go runtime's monitor thread, which costs more.
 func (l *Loop) isLoneFrame(e *event.Effect) bool {
 	if !e.Durable || e.Op != event.OpWriteFile || e.File.Kind != event.FileChunk || e.Length > l.c.LoneFrameBytes {
 		return false
 	}
+	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.free) == len(l.slots)
+	follows := now.Sub(l.smallFrameAt) < loneFrameInterval
+	l.smallFrameAt = now
+	return follows && len(l.free) == len(l.slots)
 }
 
 // admit assigns free slots to queued operations, durable writes first, and pushes their SQEs. The caller holds mu.

@@ -216,15 +216,20 @@ func TestLoop_OnlySmallFramesBypassAnIdleRing(t *testing.T) {
 	write := func(at int64, blocks int) func(*event.Buf, event.IOID) {
 		return func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, at*block, pattern(1, blocks), true) }
 	}
+	isRecent, isOld := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
+	r.loop.smallFrameAt = isRecent
 	large := r.submit(write(0, 3))
 	r.ok(write(4, 2))
 	<-large
+	r.loop.smallFrameAt = isOld
+	r.ok(write(4, 2))
 	if len(r.fallbacks) > 0 {
 		t.Fatalf("%s went to the portable loop", &r.fallbacks[0])
 	}
+	r.loop.smallFrameAt = isRecent
 	r.ok(write(6, 2))
 	if len(r.fallbacks) != 1 {
-		t.Error("a small frame went to the idle ring")
+		t.Error("a small frame that closely followed another went to the idle ring")
 	}
 }
 

@@ -78,7 +78,7 @@ func openUring(
 	dir *files.Dir, portable *posix.Loop, log *slog.Logger, done func(event.Event), recoverFatal func(),
 ) (*uringLoop, error) {
 	c := loop.Config{
-		LoneFrameBytes: 2 * event.BlockSize, // the smallest frame: one block of header and one of payloads
+		LoneFrameBytes: 2 * event.BlockSize, // one block of header and one of payloads
 
 		Mode:  loop.Mode{Direct: dir.Mode().Direct, DSync: dir.Mode().DSync},
 		Files: dirFiles{dir}, Fallback: portable, Alloc: files.Alloc, Status: posix.StatusOf, Done: done, Log: log,

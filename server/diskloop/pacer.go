@@ -55,13 +55,12 @@ type pacer struct {
 	reads       backgroundQueue
 }
 
-// backgroundOp is a read, a write that is submitted in pieces, or a caller of Write.
+// backgroundOp is a read, or a write that is submitted in pieces.
 type backgroundOp struct {
-	effect   event.Effect
-	queue    *backgroundQueue
-	written  int64         // bytes in completed pieces
-	piece    int64         // bytes in flight
-	admitted chan struct{} // nil for an effect
+	effect  event.Effect
+	queue   *backgroundQueue
+	written int64 // bytes in completed pieces
+	piece   int64 // bytes in flight
 }
 
 // backgroundQueue is a FIFO queue. The core's limits on its I/O in flight bound its length.
@@ -143,10 +142,6 @@ func (p *pacer) Flush() {
 func (p *pacer) release() bool {
 	ops := p.admit()
 	for _, op := range ops {
-		if op.admitted != nil {
-			close(op.admitted)
-			continue
-		}
 		e := op.effect
 		if op.piece < e.Length {
 			e.Offset, e.Length, e.Data = e.Offset+op.written, op.piece, e.Data[op.written:][:op.piece]
@@ -248,21 +243,6 @@ func (p *pacer) account(ev *event.Event) bool {
 		p.drained.Broadcast()
 	}
 	return true
-}
-
-// Write implements posix.Pacer.
-func (p *pacer) Write(size int64, write func(n int64) error) error {
-	op := &backgroundOp{effect: event.Effect{Op: event.OpWriteFile, Length: size}, admitted: make(chan struct{})}
-	p.mu.Lock()
-	p.writes.push(op, time.Now())
-	p.mu.Unlock()
-	p.resume()
-	<-op.admitted
-	err := write(op.piece)
-	p.mu.Lock()
-	p.writes.inFlight -= op.cost()
-	p.mu.Unlock()
-	return err
 }
 
 // Freed implements posix.Pacer. The pause ends once the foreground has written nearly as much as was freed, so that

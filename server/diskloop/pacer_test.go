@@ -186,7 +186,7 @@ func TestPacer_CloseStartsWhatWaits(t *testing.T) {
 	})
 }
 
-func TestPacer_ZeroFillAndFreeing(t *testing.T) {
+func TestPacer_Freeing(t *testing.T) {
 	runPacer(t, func(t *testing.T, r *pacerRig) {
 		pause := func(size int64) time.Duration {
 			begun := time.Now()
@@ -200,11 +200,5 @@ func TestPacer_ZeroFillAndFreeing(t *testing.T) {
 		if behind := pause(flush.Length); idle != 1 || busy != freeShare-1 || behind != 3 {
 			t.Errorf("pauses when idle, busy and behind: got %d, %d and %d steps", idle, busy, behind)
 		}
-		_ = r.pacer.Write(4*writeQuantum, func(n int64) error {
-			if n != writeQuantum {
-				t.Errorf("zero-filling got %d bytes, want %d", n, writeQuantum)
-			}
-			return nil
-		})
 	})
 }

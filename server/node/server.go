@@ -36,9 +36,6 @@ import (
 // requestBytes limits the total size of in-flight requests across all connections.
 const requestBytes = 512 << 20
 
-// poolWarmBytes is the memory that the core's buffer pool prefaults at startup.
-const poolWarmBytes = 24 << 20
-
 // Server is one broker with its sockets and its data directory.
 type Server struct {
 	config config.Config
@@ -145,7 +142,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if err := s.listen(); err != nil {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
-	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)), poolWarmBytes)
+	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)))
 	b, err := s.openBroker(o.Stop, o.Reopens)
 	if err != nil {
 		if s.disk != nil {

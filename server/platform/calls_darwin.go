@@ -39,7 +39,6 @@ func Fdatasync(fd int) error {
 func DropPages(int) error                         { return unix.ENOSYS }
 func Syncfs(int) error                            { return unix.ENOSYS }
 func Allocate(int, int64, int64) error            { return unix.EOPNOTSUPP }
-func AllocateKeepSize(int, int64) error           { return unix.EOPNOTSUPP }
 func TakeWriteLease(uintptr) error                { return unix.ENOSYS }
 func Volume(string) (uint64, bool, error)         { return 0, false, unix.ENOSYS }
 func SetUserTimeout(uintptr, time.Duration) error { return unix.ENOSYS }

@@ -53,11 +53,6 @@ func Syncfs(fd int) error { return unix.Syncfs(fd) }
 // Allocate reserves the bytes [from, size) of a file, and extends it if it is shorter.
 func Allocate(fd int, from, size int64) error { return unix.Fallocate(fd, 0, from, size-from) }
 
-// AllocateKeepSize is like Allocate from byte 0, but does not change the file's size.
-func AllocateKeepSize(fd int, size int64) error {
-	return unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, size)
-}
-
 // TakeWriteLease succeeds only if fd is the file's only open descriptor.
 func TakeWriteLease(fd uintptr) error {
 	_, err := unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_WRLCK)

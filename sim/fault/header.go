@@ -102,6 +102,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	} else if p.ServerDefaults && !s.OneIn(4) {
 		h.Store.Retain = drawRetainLimits(s)
 	}
+	h.Store.drawEconomies(NewRand(seed, StreamKnobs, 211).Seq())
 	if p.Enabled(seed, Boundary) {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}
@@ -237,6 +238,14 @@ func drawStore(s *Seq) Store {
 		IndexInterval: int64(Pick(s, 128, 1024, 4096)),
 		MaxReadBytes:  int64(Pick(s, 8, 16, 64)) << 10,
 	}
+}
+
+// drawEconomies picks the settings that save writes. Frames are packed in only half of the runs, because frames of
+// several blocks can tear in more ways, and fill the journal sooner.
+func (k *Store) drawEconomies(s *Seq) {
+	k.PackFrames = s.OneIn(2)
+	k.FillBytes = Pick(s, 0, 16, 32) << 10
+	k.ReuseSegments = k.EraseAfter > 0
 }
 
 // scaleForShards compensates for the lower load per shard. Most runs get the smallest journal and infrequent

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/store/journal"
@@ -111,6 +112,9 @@ func (n *node) deletedInChunk(f event.File) string {
 func (n *node) deletedInSegment(f event.File) string {
 	held, ok := n.broker.Shard(int(f.Store.Index)).Replica(f.TP())
 	data := n.disk.View(f)
+	if ok && held.Log != nil && holdsBatchAfterEnd(held.Log, f, data) {
+		return "batches of an earlier segment"
+	}
 	if !ok || held.Log == nil || len(data) < record.HeaderSize || int64(binary.BigEndian.Uint64(data)) != f.Base {
 		return ""
 	}
@@ -123,4 +127,24 @@ func (n *node) deletedInSegment(f event.File) string {
 		return fmt.Sprintf("offsets [%d, %d)", f.Base, next)
 	}
 	return ""
+}
+
+// holdsBatchAfterEnd reports whether f is the active segment of l, and its content has a valid batch from below the log
+// start offset after the segment's end, as the file of a reused segment does.
+func holdsBatchAfterEnd(l *log.Log, f event.File, data []byte) bool {
+	g := l.Active()
+	if g.Base != f.Base || g.Revision != f.Revision {
+		return false
+	}
+	for at := g.Size; at+record.HeaderSize <= int64(len(data)); at++ {
+		b := record.Batch(data[at:])
+		if size := b.Size(); size < record.HeaderSize || size > len(b) || b.NextOffset() > l.Start() {
+			continue
+		}
+		b = b[:b.Size()]
+		if b.ComputeCRC() == b.CRC() {
+			return true
+		}
+	}
+	return false
 }

@@ -191,13 +191,14 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		s.Writing = min(cmp.Or(k.Writing, k.InFlight), k.InFlight)
 		s.TailBytes, s.SegmentBytes, s.IndexInterval, s.MaxReadBytes = k.TailBytes, k.SegmentBytes, k.IndexInterval,
 			k.MaxReadBytes
+		s.PackFrames, s.FillBytes = k.PackFrames, k.FillBytes
 		s.Alloc = n.heap.alloc
 		s.DiskReserve = n.w.reserve
 	}
 	for i := range c.Shards {
 		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
 		c.Shards[i].CacheBytes, c.Shards[i].CacheReadAge = k.CacheBytes, k.CacheReadAge
-		c.Shards[i].Retain = retainConfig(k.Retain)
+		c.Shards[i].Retain, c.Shards[i].ReuseSegments = retainConfig(k.Retain), k.ReuseSegments
 		if n.w.plan.Header.ServerDefaults && background {
 			c.Shards[i].ProbeAfter = broker.DiskProbeInterval
 		}

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
@@ -41,7 +42,7 @@ func drawShardedCluster(t *rapid.T, spare int) *shardedCluster {
 }
 
 // checkShares fails if a shard leads, or stores if that is set, more than 1.3 times its share.
-func (c *shardedCluster) checkShares(t *rapid.T, stores bool) {
+func (c *shardedCluster) checkShares(t rapid.TB, stores bool) {
 	type shard struct {
 		node    event.NodeID
 		number  int
@@ -65,7 +66,7 @@ func (c *shardedCluster) checkShares(t *rapid.T, stores bool) {
 	}
 }
 
-func (c *shardedCluster) balance(t *rapid.T) {
+func (c *shardedCluster) balance(t rapid.TB) {
 	pl := New(&c.Cluster)
 	if !pl.Balance(Goal{Tolerance: 1000}) {
 		t.Fatal("the bytes are not balanced")
@@ -97,22 +98,49 @@ func TestBalance_KeepsShardsEvenOnNewBrokers(t *testing.T) {
 	})
 }
 
+func (c *shardedCluster) replaceFirstBroker(t rapid.TB) {
+	c.balance(t)
+	lost := c.Brokers[0]
+	c.Brokers = c.Brokers[1:]
+	pl := New(&c.Cluster)
+	for i, p := range c.Partitions {
+		if slices.Contains(p.Replicas, lost.Node) {
+			pl.Replace(i, lost.Node)
+		}
+	}
+	c.adopt(pl)
+	// With racks, the others in the lost broker's rack may have to store all its replicas.
+	c.checkShares(t, !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Rack != lost.Rack }))
+}
+
+// The other brokers of the lost one's rack exceed their share of replicas, which must not hide which of them leads less.
+func TestReplace_KeepsLeadersEvenInACrowdedRack(t *testing.T) {
+	newShardedCluster(9, 6, 3, 3).replaceFirstBroker(t)
+}
+
 func TestReplace_KeepsShardsEven(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		c := drawShardedCluster(t, 1)
-		c.balance(t)
-		lost := c.Brokers[0]
-		c.Brokers = c.Brokers[1:]
-		pl := New(&c.Cluster)
-		for i, p := range c.Partitions {
-			if slices.Contains(p.Replicas, lost.Node) {
-				pl.Replace(i, lost.Node)
+	rapid.Check(t, func(t *rapid.T) { drawShardedCluster(t, 1).replaceFirstBroker(t) })
+}
+
+// The random tests above draw from these shapes.
+func TestShards_AreEvenInEveryShape(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "plans 2,500 clusters")
+	for racks := 1; racks <= 3; racks++ {
+		for brokers := racks; brokers <= 30; brokers += racks {
+			for shards := 1; shards <= 16; shards++ {
+				for factor := 1; factor <= min(3, brokers); factor++ {
+					t.Run(fmt.Sprintf("%dx%d,%d-racks,%d-replicas", brokers, shards, racks, factor), func(t *testing.T) {
+						c := newShardedCluster(brokers, shards, racks, factor)
+						if brokers > max(racks, factor) {
+							c.replaceFirstBroker(t)
+						} else {
+							c.balance(t)
+						}
+					})
+				}
 			}
 		}
-		c.adopt(pl)
-		// With racks, the others in the lost broker's rack may have to store all its replicas.
-		c.checkShares(t, !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Rack != lost.Rack }))
-	})
+	}
 }
 
 func TestBalance_SpreadsSecondReplicas(t *testing.T) {

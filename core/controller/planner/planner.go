@@ -214,15 +214,15 @@ func (pl *Planner) compareTargets(p *partition, from, a, b *host) int {
 	return cmp.Or(racks, shards, bytes, leaders, a.usage.Replicas-b.usage.Replicas)
 }
 
-// crowding rates the harm to the shard of h if it took from's replica of p. 0 is none.
-func (pl *Planner) crowding(p *partition, from, h *host) int {
-	switch {
-	case !pl.hasReplicaSlot(p, h):
-		return 2
-	case p.hosts[0] == from && !pl.hasLeaderSlot(p, h):
-		return 1
+// crowding rates how far the shard of h would exceed its share if it took from's replica of p. 0 is not at all.
+func (pl *Planner) crowding(p *partition, from, h *host) (rating int) {
+	if !pl.hasReplicaSlot(p, h) {
+		rating += 2
 	}
-	return 0
+	if p.hosts[0] == from && !pl.hasLeaderSlot(p, h) {
+		rating++
+	}
+	return rating
 }
 
 // canTake reports whether h could hold a new replica of p, and whether it also has the room.

@@ -34,6 +34,8 @@ func (c *Config) Check() error {
 		return fmt.Errorf("journal reserve of %d bytes must be at least one block and leave space for a %d-byte "+
 			"frame in %d chunks of %d bytes",
 			c.Reserve, c.MaxFrame, c.MaxChunks-1, c.ChunkSize)
+	case c.FillBytes < 0 || c.FillBytes%event.BlockSize != 0:
+		return fmt.Errorf("journal fill size %d must be 0 or a positive multiple of %d", c.FillBytes, event.BlockSize)
 	case c.SealAfter <= 0:
 		return fmt.Errorf("journal group commit delay (SealAfter) must be positive, got %d ns", c.SealAfter)
 	}

@@ -25,8 +25,8 @@
 // Part of the ring is reserved for control entries, which have no payload. When only this reserve is left, they
 // collect in memory until ForceSubmit, which the checkpoint that frees the ring calls.
 //
-// See frame.go for the format, ring.go for placement, prepare.go for chunk files, and layout.go for chunks that the
-// store retains instead of copying them. erase.go overwrites released frames.
+// See frame.go for the format, ring.go for placement, prepare.go and fill.go for chunk files, and layout.go for chunks
+// that the store retains instead of copying them. erase.go overwrites released frames.
 //
 // # Recovery
 //
@@ -66,6 +66,7 @@
 //	J-10  Every acknowledged frame lies in a chunk that is recorded in the superblock. (by construction)
 //	J-11  Retaining chunks leaves a ring with space for the reserve and a frame, and recycling does not enlarge it.
 //	J-12  Only a chunk whose frames are all released is erased, and it gets no frame meanwhile.
+//	J-13  No frame is written to blocks that the write of an earlier frame is still filling with zeros.
 //
 // The journal does not interpret batches or segments, and repairs nothing. The store decides when to checkpoint, when
 // to acknowledge, and what damage means for a partition.

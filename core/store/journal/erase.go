@@ -20,6 +20,7 @@ const eraseWriteBytes = 256 << 10
 type chunkContent struct {
 	number  int64
 	end     int64  // the bytes from here on are zero
+	written int64  // the blocks from here on are only reserved (fill.go)
 	fresh   int64  // the end of the frames written since the last Expire
 	next    uint64 // one past the newest frame in the chunk; 0 if it has none of this incarnation
 	expired Span   // written before the last Expire
@@ -44,6 +45,13 @@ func (e *eraser) contentOf(number int64) *chunkContent {
 		e.contents = append(e.contents, &chunkContent{number: number})
 	}
 	return e.contents[i]
+}
+
+// adopt records that any block of a chunk may have been written before it joined the ring.
+func (e *eraser) adopt(number, size int64) {
+	c := e.contentOf(number)
+	c.end = size
+	c.written = size
 }
 
 // noteFrame records that frame seq is written to the bytes at of a chunk.

@@ -32,6 +32,9 @@ import (
 //	   | zero padding to the next block (not verified)                                  |
 //	   +--------------------------------------------------------------------------------+
 //
+// A packed frame has version 3. Its body takes the place of the header's padding, so it has no body blocks, and its
+// keyed CRC ends where the body begins. Losing a header block loses all payloads in either version.
+//
 // The keyed CRC is CRC-32C(Superblock.Secret || header blocks with the CRC field zeroed). It covers the chunk and
 // block numbers, so a frame is valid only at its intended position in its own data directory. This rejects payloads
 // that imitate a frame, misdirected writes, and chunks from another journal.
@@ -41,6 +44,7 @@ const (
 	crcAt          = 8
 	frameMagic     = 0x48574a46 // "HWJF"
 	frameVersion   = 2
+	packedVersion  = 3
 	maxChunkNumber = 1<<31 - 1
 )
 
@@ -61,7 +65,7 @@ type Header struct {
 	Durable     uint64 // all frames below this were durable when this frame was submitted
 	Chunk       int64  // chunk number
 	Offset      int64  // byte offset in the chunk
-	HeaderLen   int    // bytes of the header blocks
+	HeaderLen   int    // bytes before the body: whole blocks, unless the frame is packed
 	BodyLen     int    // bytes of payload
 	CRC         uint32 // keyed CRC of the header blocks
 	Previous    uint32 // CRC of the frame Seq-1; 0 for the first of an incarnation
@@ -70,17 +74,27 @@ type Header struct {
 }
 
 // Size returns the frame's size on disk in bytes.
-func (h *Header) Size() int { return h.HeaderLen + alignUp(h.BodyLen) }
+func (h *Header) Size() int { return alignUp(h.HeaderLen + h.BodyLen) }
 
 // headerSize returns the size in bytes of a header with n entries and m copied entries.
-func headerSize(n, m int) int { return alignUp(fixedSize + (n+m)*entrySize) }
+func headerSize(n, m int) int { return alignUp(unpaddedSize(n, m)) }
 
-// encodeHeader writes h to dst, which must be zeroed and exactly headerSize long, and returns the keyed CRC.
+// unpaddedSize is headerSize without the padding.
+func unpaddedSize(n, m int) int { return fixedSize + (n+m)*entrySize }
+
+// canPack reports whether a body of that many bytes fits in the padding of a header with n and m entries.
+func canPack(n, m, body int) bool { return body > 0 && unpaddedSize(n, m)+body <= headerSize(n, m) }
+
+// encodeHeader writes h to dst and returns the keyed CRC. dst must be zeroed and exactly headerSize long, or
+// unpaddedSize for a packed frame.
 func encodeHeader(dst []byte, secret *[16]byte, h *Header) uint32 {
 	be := binary.BigEndian
 	be.PutUint32(dst, frameMagic)
 	be.PutUint16(dst[4:], frameVersion)
-	be.PutUint16(dst[6:], uint16(len(dst)/event.BlockSize))
+	if len(dst)%event.BlockSize != 0 {
+		be.PutUint16(dst[4:], packedVersion)
+	}
+	be.PutUint16(dst[6:], uint16(alignUp(len(dst))/event.BlockSize))
 	be.PutUint32(dst[12:], uint32(len(h.Entries)))
 	be.PutUint64(dst[16:], h.Incarnation)
 	be.PutUint64(dst[24:], h.Seq)
@@ -109,7 +123,7 @@ func encodeHeader(dst []byte, secret *[16]byte, h *Header) uint32 {
 // in proportion to len(p).
 func decodeHeader(p []byte, secret *[16]byte, chunk, offset int64) (h Header, ok bool) {
 	be := binary.BigEndian
-	if len(p) < event.BlockSize || be.Uint32(p) != frameMagic || be.Uint16(p[4:]) != frameVersion {
+	if len(p) < event.BlockSize || be.Uint32(p) != frameMagic {
 		return h, false
 	}
 	h = Header{
@@ -123,16 +137,20 @@ func decodeHeader(p []byte, secret *[16]byte, chunk, offset int64) (h Header, ok
 		BodyLen:     int(be.Uint32(p[48:])),
 		Previous:    be.Uint32(p[52:]),
 	}
-	n, m := int(be.Uint32(p[12:])), int(be.Uint32(p[56:]))
+	version, n, m := be.Uint16(p[4:]), int(be.Uint32(p[12:])), int(be.Uint32(p[56:]))
 	switch {
 	case h.Chunk != chunk || h.Offset != offset:
 		return h, false
 	case h.HeaderLen > len(p) || n > h.HeaderLen/entrySize || m > h.HeaderLen/entrySize:
 		return h, false
-	case h.HeaderLen != headerSize(n, m) || h.BodyLen > len(p)-h.HeaderLen ||
-		h.Durable > h.Seq || h.Seq == math.MaxUint64:
+	case h.HeaderLen != headerSize(n, m) || h.Durable > h.Seq || h.Seq == math.MaxUint64:
 		return h, false
-	case keyedChecksum(secret, p[:h.HeaderLen]) != h.CRC:
+	case version == packedVersion && canPack(n, m, h.BodyLen):
+		h.HeaderLen = unpaddedSize(n, m)
+	case version != frameVersion || h.BodyLen > len(p)-h.HeaderLen:
+		return h, false
+	}
+	if keyedChecksum(secret, p[:h.HeaderLen]) != h.CRC {
 		return h, false
 	}
 	h.Entries, ok = decodeEntries(p[fixedSize:], n)

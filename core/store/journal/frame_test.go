@@ -49,7 +49,7 @@ func TestFrame_BytesAreGolden(t *testing.T) {
 func TestFrame_FutureVersionIsRejected(t *testing.T) {
 	h := sampleHeader()
 	p := encoded(&h)
-	binary.BigEndian.PutUint16(p[4:], frameVersion+1)
+	binary.BigEndian.PutUint16(p[4:], packedVersion+1)
 	binary.BigEndian.PutUint32(p[crcAt:], keyedChecksum(&testSecret, p[:h.HeaderLen]))
 	if _, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset); ok {
 		t.Fatal("accepted a frame with a future version")
@@ -61,6 +61,25 @@ func TestFrame_RoundTrip(t *testing.T) {
 	got, ok := decodeHeader(encoded(&h), &testSecret, h.Chunk, h.Offset)
 	if !ok || !reflect.DeepEqual(got, h) {
 		t.Fatalf("wrote %+v, read %+v %t", h, got, ok)
+	}
+}
+
+func TestFrame_PackedBodyFollowsTheDirectories(t *testing.T) {
+	h, p := sampleHeader(), make([]byte, event.BlockSize)
+	h.HeaderLen = fixedSize + 3*entrySize
+	h.CRC = encodeHeader(p[:h.HeaderLen], &testSecret, &h)
+	golden.File(t, "testdata/packed_frame.golden", hex.Dump(p[:h.HeaderLen]))
+	copy(p[h.HeaderLen:], "a payload")
+	got, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset)
+	if !ok || !reflect.DeepEqual(got, h) || got.Size() != event.BlockSize {
+		t.Fatalf("wrote %+v, read %+v %t", h, got, ok)
+	}
+	h.BodyLen = event.BlockSize - h.HeaderLen + 1
+	h.Entries[0].Len = int32(h.BodyLen)
+	p = make([]byte, 2*event.BlockSize)
+	encodeHeader(p[:h.HeaderLen], &testSecret, &h)
+	if _, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset); ok {
+		t.Fatal("accepted a packed frame whose body extends past its header's block")
 	}
 }
 

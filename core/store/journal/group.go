@@ -18,14 +18,26 @@ type group struct {
 	body       int           // bytes of payload so far
 	copied     int           // number of entries copied from the previous frame
 	dependents int           // outstanding dependent writes
+	mayPack    bool          // see Config.PackFrames
 	entries    []Entry
 }
 
 // header returns the size of the header blocks in bytes.
 func (g *group) header() int { return headerSize(len(g.entries), g.copied) }
 
+// isPacked reports whether the body goes into the header's last block.
+func (g *group) isPacked() bool { return g.mayPack && canPack(len(g.entries), g.copied, g.body) }
+
+// bodyOffset returns the position of the body in the frame, in bytes.
+func (g *group) bodyOffset() int {
+	if g.isPacked() {
+		return unpaddedSize(len(g.entries), g.copied)
+	}
+	return g.header()
+}
+
 // size returns the frame's size on disk in bytes.
-func (g *group) size() int { return g.header() + alignUp(g.body) }
+func (g *group) size() int { return alignUp(g.bodyOffset() + g.body) }
 
 // isSeal reports whether the group has only seal entries, and so needs no seal itself.
 func (g *group) isSeal() bool {
@@ -57,7 +69,12 @@ func (g *group) add(e Entry, payload [][]byte) []byte {
 // frame returns the bytes to write, with the padding zeroed and the header blocks zeroed for encodeHeader.
 func (g *group) frame() []byte {
 	end := g.head + g.body
-	clear(g.buf[g.head-g.header() : g.head])
+	header := g.buf[g.head-g.header() : g.head]
+	clear(header)
+	if g.isPacked() {
+		copy(header[g.bodyOffset():], g.buf[g.head:end]) // Readers keep using the original.
+		return header
+	}
 	clear(g.buf[end : g.head+alignUp(g.body)])
 	return g.buf[g.head-g.header() : g.head+alignUp(g.body)]
 }

@@ -59,7 +59,8 @@ type inFlightFrame struct {
 	io         event.IOID
 	chunk      int64
 	offset     int64
-	size       int64
+	size       int64  // of the write
+	fills      bool   // the write continues with zeros, where the next frames go
 	claim      uint64 // its Header.Durable
 	memory     *event.Buffer
 	done       bool // its own write has completed
@@ -93,7 +94,7 @@ func (j *Journal) Begin(now event.Time, super Superblock, out *event.Buf) {
 		}
 		j.prepare.adoptFiles(r.found, &j.cfg)
 		for _, number := range j.prepare.numbers {
-			j.eraser.contentOf(number).end = j.cfg.ChunkSize
+			j.eraser.adopt(number, j.cfg.ChunkSize)
 		}
 		j.reader = nil
 	}

@@ -150,7 +150,7 @@ func (j *Journal) applyLayout(left []int64) {
 		return slices.Contains(left, c.number)
 	})
 	for _, number := range j.recycled {
-		j.eraser.contentOf(number).end = j.cfg.ChunkSize
+		j.eraser.adopt(number, j.cfg.ChunkSize)
 		p.numbers = append(p.numbers, number)
 		j.ring.free = append(j.ring.free, freeChunk{number: number, lapped: true})
 	}
@@ -160,7 +160,7 @@ func (j *Journal) applyLayout(left []int64) {
 
 // ExpectRetention tells the journal whether full chunks are likely to leave the ring. It then prepares more chunks
 // ahead, and does not fill them with zeros, which would cost as much as the copy that retaining them saves.
-func (j *Journal) ExpectRetention(expected bool) { j.prepare.unfilled = expected }
+func (j *Journal) ExpectRetention(expected bool) { j.prepare.retaining = expected }
 
 // SubmittedBytes returns the total size of the frames submitted so far.
 func (j *Journal) SubmittedBytes() int64 { return j.submittedBytes }

@@ -15,7 +15,7 @@ type step uint8
 const (
 	stepCreate   step = iota + 1 // create the file
 	stepTruncate                 // shorten an existing file that is too long
-	stepAllocate                 // write zeros, so that frame writes do not allocate extents
+	stepAllocate                 // reserve its space, so that a frame never finds the disk full
 	stepSync                     // make contents and size durable
 	stepSyncDir                  // make the directory entry durable; the chunk is then prepared
 	stepRemove                   // remove a file beyond Config.MaxChunks
@@ -32,14 +32,14 @@ type job struct {
 // whose size and directory entry are durable. Files found by recovery are synced again, because what recovery read
 // may still be volatile (WAL10).
 type preparer struct {
-	jobs     []job
-	numbers  []int64 // chunks prepared or being prepared, ascending
-	first    int64   // no new chunk gets a lower number; 0 unless the ring has gaps
-	unfilled bool    // see Journal.ExpectRetention
-	io       event.IOID
-	busy     bool
-	paused   bool // see Journal.PauseGrowth
-	retryAt  event.Time
+	jobs      []job
+	numbers   []int64 // chunks prepared or being prepared, ascending
+	first     int64   // no new chunk gets a lower number; 0 unless the ring has gaps
+	retaining bool    // see Journal.ExpectRetention
+	io        event.IOID
+	busy      bool
+	paused    bool // see Journal.PauseGrowth
+	retryAt   event.Time
 }
 
 // blocked reports whether the first job needs disk space while growth is paused.
@@ -92,11 +92,7 @@ func (p *preparer) startNext(cfg *Config, now event.Time, out *event.Buf) {
 	case stepTruncate:
 		out.TruncateFile(p.io, f, cfg.ChunkSize)
 	case stepAllocate:
-		if p.unfilled {
-			out.ReserveFile(p.io, f, 0, cfg.ChunkSize)
-		} else {
-			out.AllocateFile(p.io, f, cfg.ChunkSize)
-		}
+		out.AllocateFile(p.io, f, cfg.ChunkSize)
 	case stepSync:
 		out.SyncFile(p.io, f)
 	case stepRemove:

@@ -48,6 +48,8 @@ func newWorld(t *rapid.T) *world {
 		NextIO:    func() event.IOID { w.ios++; return event.NewIOID(event.Shard0, w.ios) },
 	}
 	w.cfg.Writing = rapid.IntRange(1, w.cfg.InFlight).Draw(t, "being written")
+	w.cfg.PackFrames = rapid.Bool().Draw(t, "packed")
+	w.cfg.FillBytes = rapid.IntRange(0, 4).Draw(t, "fill") * event.BlockSize
 	w.super = Superblock{Secret: [16]byte{1, 2, 3}, Incarnation: 1, First: 1, Durable: 1, ChunkSize: w.cfg.ChunkSize}
 	w.from = 1
 	w.begin()

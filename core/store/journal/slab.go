@@ -53,7 +53,7 @@ func (j *Journal) initGroup(n int) {
 	if need := head + alignUp(max(n, min(j.avgBody, j.cfg.MaxPayload()))); len(j.slab.rest()) < need {
 		j.replaceSlab(need)
 	}
-	*g = group{seq: g.seq, head: head, copied: copied, entries: j.spare[:0]}
+	*g = group{seq: g.seq, head: head, copied: copied, mayPack: j.cfg.PackFrames, entries: j.spare[:0]}
 	j.spare = nil
 	j.attachToSlab(g)
 }

@@ -103,7 +103,7 @@ func (j *Journal) needsGrowth() bool {
 // headroom returns the free bytes that the journal tries to keep prepared.
 func (j *Journal) headroom() int64 {
 	chunks := int64(1)
-	if j.prepare.unfilled {
+	if j.prepare.retaining {
 		chunks = 3
 	}
 	return chunks*j.cfg.ChunkSize + int64(j.cfg.MaxFrame) + j.cfg.Reserve
@@ -115,7 +115,7 @@ func (j *Journal) NeedsRegistration() bool {
 		return false
 	}
 	needed := j.headroom()
-	if j.prepare.unfilled {
+	if j.prepare.retaining {
 		needed -= j.cfg.ChunkSize // so that one save registers several chunks
 	}
 	return j.ring.space() < needed

@@ -20,9 +20,14 @@ func (j *Journal) CanSubmit() bool {
 	}
 	writing := 0
 	for i := range j.inFlight {
-		if !j.inFlight[i].done {
-			writing++
+		f := &j.inFlight[i]
+		if f.done {
+			continue
 		}
+		if f.fills && !mutant.Enabled(mutant.FrameOvertakesZeros) {
+			return false
+		}
+		writing++
 	}
 	return writing < j.cfg.Writing
 }
@@ -70,11 +75,11 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 	if j.durable > g.seq {
 		invariant.Violated("J-5: frame %d would record durable bound %d", g.seq, j.durable)
 	}
-	j.ring.noteBody(offset + int64(g.header()))
+	j.ring.noteBody(offset + int64(g.bodyOffset()))
 	j.eraser.noteFrame(number, g.seq, Span{offset, offset + size})
 	j.submittedBytes += size
 	frame := g.frame()
-	j.previous = encodeHeader(frame[:g.header()], &j.super.Secret, &Header{
+	j.previous = encodeHeader(frame[:g.bodyOffset()], &j.super.Secret, &Header{
 		Incarnation: j.super.Incarnation, Seq: g.seq, Durable: j.durable, Chunk: number, Offset: offset,
 		BodyLen: g.body, Previous: j.previous, Entries: g.entries, Copy: j.lastEntries,
 	})
@@ -84,9 +89,16 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 		j.content = g.seq + 1
 	}
 	f := inFlightFrame{
-		seq: g.seq, io: j.cfg.NextIO(), chunk: number, offset: offset, size: size, claim: j.durable, memory: g.memory,
+		seq: g.seq, io: j.cfg.NextIO(), chunk: number, offset: offset, claim: j.durable, memory: g.memory,
 		dependents: g.dependents,
 	}
+	f.size = j.writeSize(number, Span{offset, offset + size})
+	f.fills = f.size > size
+	if f.fills {
+		frame, f.memory = j.withZeros(frame, f.size, out)
+		j.retired = append(j.retired, g.memory)
+	}
+	j.checkNoOverlap(number, offset)
 	j.inFlight = append(j.inFlight, f)
 	out.WriteFile(f.io, chunkFile(j.cfg.Store, number), offset, frame, true)
 	return true

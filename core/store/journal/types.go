@@ -4,16 +4,21 @@ import "github.com/highwater-log/highwater/core/event"
 
 // Config configures a Journal.
 type Config struct {
-	Store     event.Machine                // owner of the chunk files
-	ChunkSize int64                        // bytes per chunk file; a multiple of BlockSize
-	MaxChunks int                          // maximum chunks in the ring
-	MaxFrame  int                          // maximum frame size in bytes, including the header; at most ChunkSize
-	InFlight  int                          // maximum frames submitted but not yet durable (W in WAL1)
-	Writing   int                          // maximum concurrent frame writes; at most InFlight
-	Reserve   int64                        // bytes of the ring reserved for control entries (WAL6)
-	SealAfter event.Time                   // idle time before a seal frame is written (WAL2)
-	Alloc     func(size int) *event.Buffer // returns at least size bytes of aligned, uninitialized memory
-	NextIO    func() event.IOID            // returns a new I/O ID for the owning state machine
+	Store     event.Machine // owner of the chunk files
+	ChunkSize int64         // bytes per chunk file; a multiple of BlockSize
+	MaxChunks int           // maximum chunks in the ring
+	MaxFrame  int           // maximum frame size in bytes, including the header; at most ChunkSize
+	InFlight  int           // maximum frames submitted but not yet durable (W in WAL1)
+	Writing   int           // maximum concurrent frame writes; at most InFlight
+	Reserve   int64         // bytes of the ring reserved for control entries (WAL6)
+	SealAfter event.Time    // idle time before a seal frame is written (WAL2)
+	// PackFrames saves a block in each frame whose payloads fit beside its header.
+	PackFrames bool
+	// FillBytes is how much of a new chunk one write of a small frame covers, in whole blocks; 0 for only the frame.
+	FillBytes int
+
+	Alloc  func(size int) *event.Buffer // returns at least size bytes of aligned, uninitialized memory
+	NextIO func() event.IOID            // returns a new I/O ID for the owning state machine
 }
 
 // Superblock is the journal's part of the hard state (WAL1, WAL7). The store writes it durably, in two slots.

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zeros is the buffer for zero-filling. It is large because every write that extends a file updates the inode.
-var zeros = files.Alloc(1 << 20)
+// fillBytes is the size of one write of zeros. It is large because every write that extends a file updates the inode.
+const fillBytes = 1 << 20
 
 func (l *Loop) write(fd int, e *event.Effect) error {
 	data := e.Data
@@ -45,19 +45,14 @@ func (l *Loop) read(fd int, e *event.Effect, ev *event.Event) error {
 	return nil
 }
 
-// allocate zero-fills the file up to size. It first reserves the space without changing the file size, which detects
-// a full disk early and keeps extents contiguous. Only the writes extend the file, so a full-length file is fully
-// written and an interrupted allocation can resume.
-func (l *Loop) allocate(fd int, size int64) error {
+// fill extends the file to size bytes by writing zeros. An interrupted call can resume.
+func fill(fd int, size int64) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(fd, &stat); err != nil {
 		return fmt.Errorf("allocate: stat: %w", err)
 	}
 	if stat.Size >= size {
 		return nil
-	}
-	if err := platform.AllocateKeepSize(fd, size); err != nil && !cannotReserve(err) {
-		return fmt.Errorf("allocate: reserve %d bytes: %w", size, err)
 	}
 	from := stat.Size
 	if part := from % event.BlockSize; part != 0 {
@@ -66,14 +61,10 @@ func (l *Loop) allocate(fd int, size int64) error {
 			return err
 		}
 	}
-	for from < size {
-		at := from
-		err := l.Pacer.Write(min(size-at, int64(len(zeros))), func(n int64) error {
-			from += n
-			return files.WriteBlocks(fd, zeros[:n], at, false, files.Mode{})
-		})
-		if err != nil {
-			return fmt.Errorf("allocate: write zeros at %d: %w", at, err)
+	zeros := files.Alloc(fillBytes)
+	for ; from < size; from += fillBytes {
+		if err := files.WriteBlocks(fd, zeros[:min(size-from, fillBytes)], from, false, files.Mode{}); err != nil {
+			return fmt.Errorf("allocate: write zeros at %d: %w", from, err)
 		}
 	}
 	return nil
@@ -97,9 +88,9 @@ func reserve(fd int, from, size int64) error {
 }
 
 // reserveOrFill reserves size bytes, falling back to zero-filling if fallocate is unsupported.
-func (l *Loop) reserveOrFill(fd int, size int64) error {
+func reserveOrFill(fd int, size int64) error {
 	if err := platform.Allocate(fd, 0, size); err != nil && cannotReserve(err) {
-		return l.allocate(fd, size)
+		return fill(fd, size)
 	} else if err != nil {
 		return fmt.Errorf("reserve %d bytes: %w", size, err)
 	}

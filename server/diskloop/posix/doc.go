@@ -3,8 +3,8 @@
 //
 //	                   +--> flush queue: durable writes, except to segments   --+
 //	Effect --Submit--> +--> work queue: reads, other writes, SyncFile,        --+--> done(Event)
-//	                   |      directory operations, AllocateFile of segments    |
-//	                   +--> slow queue: other AllocateFile, RemoveFile        --+
+//	                   |      directory operations, AllocateFile               |
+//	                   +--> slow queue: the reserve file, RemoveFile          --+
 //	                   +--> sync queue: SyncFs, batched                       --+
 //
 // A removal completes once the name is unlinked. The blocks of large files are then freed gradually (free.go).

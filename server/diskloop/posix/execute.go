@@ -59,13 +59,10 @@ func (l *Loop) doWithHandle(e *event.Effect, ev *event.Event) error {
 	case event.OpReadFile:
 		return l.read(h.FD, e, ev)
 	case event.OpAllocateFile:
-		switch {
-		case e.File.Kind == event.FileSegment:
+		if e.File.Kind == event.FileSegment {
 			return reserve(h.FD, e.Offset, e.Length)
-		case e.File.Kind == event.FileReserve || e.Unfilled:
-			return l.reserveOrFill(h.FD, e.Length)
 		}
-		return l.allocate(h.FD, e.Length)
+		return reserveOrFill(h.FD, e.Length)
 	case event.OpTruncateFile:
 		return truncate(h.FD, e.Length)
 	}

@@ -19,18 +19,15 @@ const (
 	slowWorkers  = 2
 )
 
-// Pacer delays the I/O that the loop issues in several steps.
+// Pacer delays the steps in which the loop frees the blocks of a file.
 type Pacer interface {
-	// Write waits until up to size bytes may be written, and calls write with their number, in whole blocks.
-	Write(size int64, write func(n int64) error) error
 	// Freed pauses after size bytes were freed in the given time.
 	Freed(size int64, took time.Duration)
 }
 
 type unpaced struct{}
 
-func (unpaced) Write(size int64, write func(int64) error) error { return write(size) }
-func (unpaced) Freed(int64, time.Duration)                      {}
+func (unpaced) Freed(int64, time.Duration) {}
 
 // Loop executes disk effects in a data directory.
 type Loop struct {
@@ -97,8 +94,8 @@ func (l *Loop) route(e *event.Effect) *effectQueue {
 	case event.OpSyncFs:
 		return l.sync
 	case event.OpAllocateFile:
-		if e.File.Kind != event.FileSegment && !e.Unfilled {
-			return l.slow // zero-filling is slow
+		if e.File.Kind == event.FileReserve {
+			return l.slow // Nothing waits for it.
 		}
 	case event.OpRemoveFile:
 		return l.slow

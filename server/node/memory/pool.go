@@ -34,30 +34,13 @@ type Stats struct {
 	Cold int64 // number of allocations that found no free block
 }
 
-// New returns a pool that keeps up to limit free bytes for reuse, or what SetRoom allows. It prefaults up to warm
-// bytes, in block sizes typical of a loaded broker.
-func New(limit, warm int64) *Pool {
+// New returns a pool that keeps up to limit free bytes for reuse, or what SetRoom allows. It maps no memory until the
+// first allocation.
+func New(limit int64) *Pool {
 	p := &Pool{limit: limit, wake: make(chan struct{}, 1), done: make(chan struct{})}
-	for left, size := warm, int64(largestWarm); size >= smallestWarm; size /= 2 {
-		for share := left / 2; share >= size; share -= size {
-			b := p.arena.take(int(size))
-			for i := 0; i < len(b); i += page {
-				b[i] = 0
-			}
-			p.put(b)
-			left -= size
-		}
-	}
 	p.prefaulting.Go(p.prefault)
 	return p
 }
-
-// New prefaults blocks from largestWarm down to smallestWarm, halving the size each time. The largest holds a full
-// journal frame.
-const (
-	largestWarm  = 5 << 20
-	smallestWarm = 20 << 10
-)
 
 // Alloc returns an uninitialized buffer of at least size bytes, with one reference.
 func (p *Pool) Alloc(size int) *event.Buffer {

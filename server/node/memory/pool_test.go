@@ -36,7 +36,7 @@ func release(p *Pool, b *event.Buffer) {
 }
 
 func TestPool_ReusesOnlyReleasedBuffers(t *testing.T) {
-	p := New(64<<20, 0)
+	p := New(64 << 20)
 	defer p.Close()
 	seen := map[*byte]bool{}
 	var held []*event.Buffer
@@ -80,7 +80,7 @@ func TestPool_ReusesOnlyReleasedBuffers(t *testing.T) {
 }
 
 func TestPool_KeepsNoMoreThanItsLimit(t *testing.T) {
-	p := New(1<<20, 0)
+	p := New(1 << 20)
 	defer p.Close()
 	var held []*event.Buffer
 	for range 10 {
@@ -95,20 +95,16 @@ func TestPool_KeepsNoMoreThanItsLimit(t *testing.T) {
 	}
 }
 
-func TestPool_IsWarm(t *testing.T) {
-	p := New(64<<20, 32<<20)
+func TestPool_MapsNothingUntilUsed(t *testing.T) {
+	p := New(64 << 20)
 	defer p.Close()
-	s := p.Stats()
-	if s.Free < 24<<20 || s.Free > 32<<20 {
-		t.Errorf("%+v", s)
-	}
-	if b := p.Alloc(4<<20 + 4096); p.Stats().Cold != 0 {
-		t.Errorf("buffer of %d bytes was not prefaulted", len(b.Bytes))
+	if p.arena.prefault() || p.Stats() != (Stats{}) {
+		t.Errorf("a new pool has memory: %+v", p.Stats())
 	}
 }
 
 func TestPool_ConcurrentUse(t *testing.T) {
-	p := New(16<<20, 0)
+	p := New(16 << 20)
 	defer p.Close()
 	var all sync.WaitGroup
 	for g := range byte(4) {
@@ -131,7 +127,7 @@ func TestPool_ConcurrentUse(t *testing.T) {
 }
 
 func BenchmarkPool(b *testing.B) {
-	p := New(64<<20, 32<<20)
+	p := New(64 << 20)
 	defer p.Close()
 	b.ReportAllocs()
 	for b.Loop() {
@@ -141,7 +137,7 @@ func BenchmarkPool(b *testing.B) {
 
 // An allocation reuses a slightly larger free block, but not one twice its size.
 func TestPool_ReusesLargerBlock(t *testing.T) {
-	p := New(64<<20, 0)
+	p := New(64 << 20)
 	defer p.Close()
 	large := p.Alloc(2 << 20)
 	at := &large.Bytes[0]
@@ -164,7 +160,7 @@ func TestPool_ReusesLargerBlock(t *testing.T) {
 
 // Blocks left over from a burst are evicted in favor of the sizes now in use.
 func TestPool_ABurstOfAnotherSizeDoesNotStarveTheRest(t *testing.T) {
-	p := New(16<<20, 0)
+	p := New(16 << 20)
 	defer p.Close()
 	var burst []*event.Buffer
 	for range 8 {
@@ -196,7 +192,7 @@ func TestPool_ABurstOfAnotherSizeDoesNotStarveTheRest(t *testing.T) {
 
 // A checkpoint releases most of the limit in one size. Smaller leftovers of other sizes must make way for it.
 func TestPool_KeepsTheSizeInUseEvenIfItHasTheMost(t *testing.T) {
-	p := New(16<<20, 0)
+	p := New(16 << 20)
 	defer p.Close()
 	for _, size := range []int{4 << 20, 2 << 20} {
 		release(p, p.Alloc(size))
@@ -216,7 +212,7 @@ func TestPool_KeepsTheSizeInUseEvenIfItHasTheMost(t *testing.T) {
 }
 
 func TestPool_KeepsMoreWhileThereIsRoom(t *testing.T) {
-	p := New(1<<20, 0)
+	p := New(1 << 20)
 	defer p.Close()
 	p.SetRoom(8 << 20)
 	var list []*event.Buffer
@@ -236,7 +232,7 @@ func TestPool_KeepsMoreWhileThereIsRoom(t *testing.T) {
 }
 
 func TestPool_CloseUnmapsAllocatedAndFreeBlocks(t *testing.T) {
-	p := New(1<<20, 1<<20)
+	p := New(1 << 20)
 	p.Alloc(page)
 	p.Close()
 	p.Trim(0)

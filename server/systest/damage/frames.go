@@ -74,6 +74,8 @@ func Frames(data, store string) ([]Frame, error) {
 const (
 	frameHead = 64 // bytes before the directory
 	entrySize = 64
+
+	packedVersion = 3 // the body follows the directories without padding
 )
 
 // frameAt parses the journal frame that starts at byte at, if there is one.
@@ -83,6 +85,9 @@ func frameAt(file string, content []byte, at int) (incarnation uint64, f Frame, 
 		return 0, f, false
 	}
 	entries, header, body := int(be.Uint32(b[12:])), int(be.Uint16(b[6:]))*Block, int(be.Uint32(b[48:]))
+	if be.Uint16(b[4:]) == packedVersion {
+		header = frameHead + (entries+int(be.Uint32(b[56:])))*entrySize
+	}
 	if header < frameHead+entries*entrySize || header+body > len(b) {
 		return 0, f, false
 	}

@@ -223,7 +223,7 @@ func (b *diskBench) measureSmallWrites(ctx context.Context) ([]time.Duration, er
 }
 
 // diskBuffers supplies the same kind of memory as a broker uses, because the page size affects the disk's throughput.
-var diskBuffers = sync.OnceValue(func() *memory.Pool { return memory.New(16*largeWrite, 0) })
+var diskBuffers = sync.OnceValue(func() *memory.Pool { return memory.New(16 * largeWrite) })
 
 // randomBuffer returns an aligned, incompressible buffer. Some devices write zeros faster than real data.
 func randomBuffer(size int) []byte { return fillRandom(files.Alloc(size)) }

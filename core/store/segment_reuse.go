@@ -1,0 +1,148 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// A direct write to new blocks also commits the file system's journal, and one to blocks that were written before does
+// not. So a partition that gets large batches keeps the files of some trimmed segments as spares, and renames one to
+// become its next segment (ADR 0121):
+//
+//	trim             roll                                  seal
+//	-----> spare --------> active: [ new batches | stale ] -----> truncated to its size
+//	         |                                      |
+//	         +--- removed        truncated away ----+    at Config.EraseAfter, on a full disk, or at a stop
+//
+// Nothing records this. To recovery, a spare is a file that is not in the log, and stale bytes are beyond its end.
+
+// reuseState is the part of a segmentFile that concerns spares.
+type reuseState struct {
+	spare       bool       // the file is obsolete, and is kept for a later segment
+	staleUntil  event.Time // when the removed records in the file must be erased; 0 if it has none
+	directBytes int64      // bytes that direct writes have added
+}
+
+// spareShare is the reciprocal of the most space that a partition's spares may take, relative to its log.
+const spareShare = 4
+
+// chooseSpares decides which obsolete files of p to keep, after a trim has added the last dropped of them.
+func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
+	if !sw.cfg.ReuseSegments || sw.cfg.EraseAfter == 0 {
+		return
+	}
+	room := int64(0)
+	if sw.state == Ready && !sw.disk.isFull() && len(p.damage) == 0 && p.isWrittenDirectly() {
+		for _, f := range p.files {
+			room += f.size / spareShare
+		}
+	}
+	for i, f := range slices.Backward(p.obsolete) {
+		if i >= len(p.obsolete)-dropped && f.exists && f.revision == 0 && len(f.retained) == 0 {
+			f.spare = true
+			f.staleUntil = sw.now + sw.cfg.EraseAfter
+		}
+		f.spare = f.spare && 0 < f.length && f.length <= room
+		if f.spare {
+			room -= f.length
+			sw.hasSpares = true
+		}
+	}
+}
+
+// isWrittenDirectly reports whether direct writes have added most of the bytes in the last two segments of p. Other
+// batches are better retained in the journal's chunks, which a file's stale blocks would prevent.
+func (p *Partition) isWrittenDirectly() bool {
+	direct, all := int64(0), int64(0)
+	for _, f := range p.files[max(len(p.files)-2, 0):] {
+		direct += f.directBytes
+		all += f.size
+	}
+	return direct > all/2
+}
+
+// spareFor returns the spare to use for f, or nil if f should get a new file or needs none now.
+func (sw *segmentWriter) spareFor(p *Partition, f *segmentFile) *segmentFile {
+	if f.exists || !f.wantsDirect || f.exact || f.createSeq >= sw.journal.Durable() {
+		return nil
+	}
+	for _, spare := range p.obsolete {
+		if spare.spare && spare.isIdle() && sw.hard.isProven(spare.guardSeq) {
+			return spare
+		}
+	}
+	return nil
+}
+
+// reuseSpare renames the file of spare to that of f. If the file system refuses, f gets a new file.
+func (sw *segmentWriter) reuseSpare(p *Partition, f, spare *segmentFile, out *event.Buf) {
+	from, to := sw.pathOf(p, event.FileSegment, spare), sw.pathOf(p, event.FileSegment, f)
+	if p.fileNamed(from) != nil {
+		invariant.Violated("S-27: reuse of %s, which is in the log", from.Path())
+	}
+	spare.spare = false
+	spare.dirSynced = false
+	endSpare, end := sw.beginOp(p, spare), sw.beginOp(p, f)
+	renamed := func(ev *event.Event, out *event.Buf) {
+		switch ev.Status {
+		case event.StatusOK:
+			out.Hit("store/segment-reused")
+			f.exists, f.length, f.staleUntil = true, spare.length, spare.staleUntil
+			spare.exists, spare.length = false, 0
+			sw.noteReused(f)
+		case event.StatusNoSpace, event.StatusNotFound:
+		default:
+			sw.disk.requireSuccess("rename", from, nil, nil)(ev, out)
+			return
+		}
+		endSpare(out)
+		end(out)
+	}
+	sw.disk.remove(sw.pathOf(p, event.FileIndex, spare), func(out *event.Buf) {
+		out.RenameFile(sw.disk.register(renamed), from, to)
+	}, out)
+}
+
+// noteReused covers the case that the spares were released, or their deadline passed, while f was being renamed.
+func (sw *segmentWriter) noteReused(f *segmentFile) {
+	sw.hasSpares = true
+	f.excessBlocks = f.excessBlocks || f.staleUntil <= sw.now
+}
+
+// expireSpares frees the removed records that p has kept for reuse, if they are due at the given time. It reports
+// whether any remain.
+func (sw *segmentWriter) expireSpares(p *Partition, at event.Time) (remain bool) {
+	for _, f := range p.obsolete {
+		if f.spare && f.staleUntil <= at {
+			f.spare = false
+			sw.enqueue(p)
+		}
+		remain = remain || f.spare || f.busy && f.staleUntil > at
+	}
+	f := p.active()
+	if f.staleUntil == 0 || f.length <= f.usedLength() || mutant.Enabled(mutant.StaleBytesKept) {
+		return remain
+	}
+	if f.staleUntil > at {
+		return true
+	}
+	f.staleUntil = 0
+	f.excessBlocks = true
+	sw.enqueue(p)
+	return remain
+}
+
+// releaseSpares frees all space that is kept for reuse.
+func (sw *segmentWriter) releaseSpares(out *event.Buf) {
+	if mutant.Enabled(mutant.SparesKeptWhenFull) {
+		return
+	}
+	out.Hit("store/spares-released")
+	sw.hasSpares = false
+	for _, p := range sw.parts.live {
+		sw.expireSpares(p, event.Never)
+	}
+}

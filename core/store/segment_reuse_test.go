@@ -1,0 +1,144 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// keptSegments is the length of the log under retention in these tests.
+const keptSegments = 9
+
+// newReusingWorld returns a store with one partition, which has reused the files of several segments.
+func newReusingWorld(t testing.TB, seed int64) *world {
+	w := newWorld(t, seed)
+	w.cfg.DirectBytes, w.cfg.DirectWrites, w.cfg.SegmentBytes = event.BlockSize, 4, 64<<10
+	w.cfg.ReuseSegments, w.cfg.EraseAfter = true, 100*event.Second
+	w.start()
+	w.runUntil(Ready)
+	w.do(op{kind: "create", tp: testTP(0)})
+	for n := 0; w.disk.probes["store/segment-reused"] < 3; n++ {
+		w.appendUnderRetention()
+		if n > 1000 {
+			w.fatal("no segment was reused")
+		}
+	}
+	return w
+}
+
+// appendUnderRetention appends a large batch, and trims the segments beyond keptSegments.
+func (w *world) appendUnderRetention() {
+	w.runFor(10 * event.Millisecond) // Batches go through the journal until a new segment has its file.
+	w.appendAndFlush(9000 + w.rng.Intn(3000))
+	p := w.store.Get(testTP(0))
+	if segments := p.Log().Segments(); len(segments) > keptSegments && !p.HasPendingTrim() && w.store.CanTrim() {
+		w.do(op{kind: "trim", tp: p.TP(), to: segments[len(segments)-keptSegments].Base})
+		w.turn()
+	}
+}
+
+// spareBytes returns the size of the segment files beyond the log's blocks.
+func (w *world) spareBytes() (n int64) {
+	for file, content := range w.disk.volatile {
+		if file.Kind == event.FileSegment {
+			n += floorBlock(int64(len(content)))
+		}
+	}
+	for _, g := range w.store.Get(testTP(0)).Log().Segments() {
+		n -= floorBlock(g.Size)
+	}
+	return n
+}
+
+func TestReuse_SteadyLogCreatesNoFiles(t *testing.T) {
+	w := newReusingWorld(t, 1)
+	reused, rolled := w.disk.probes["store/segment-reused"], map[int64]bool{}
+	for range 200 {
+		w.appendUnderRetention()
+		rolled[w.store.Get(testTP(0)).Log().Active().Base] = true
+	}
+	if got := w.disk.probes["store/segment-reused"] - reused; got < len(rolled)-2 {
+		t.Errorf("%d of %d segments got an existing file", got, len(rolled))
+	}
+	w.stop()
+	w.recoverWithCrashes()
+	w.verify()
+}
+
+func TestReuse_SurvivesCrashes(t *testing.T) {
+	for seed := range int64(30) {
+		w := newReusingWorld(t, seed)
+		for range w.rng.Intn(8) {
+			w.appendUnderRetention()
+		}
+		for range w.rng.Intn(12) {
+			w.step()
+		}
+		w.crash(seed%3 > 0)
+		w.recoverWithCrashes()
+		w.verify()
+		w.runCrashes(2, 60)
+	}
+}
+
+// eraseReused returns an error if a removed record is in a file after Config.EraseAfter.
+func eraseReused(t testing.TB) error {
+	w := newReusingWorld(t, 1)
+	w.runFor(3 * w.cfg.EraseAfter)
+	reason := ""
+	for _, o := range w.ops {
+		if len(o.batch) >= record.HeaderSize+16 && w.isRemoved(o) {
+			reason += w.findRemoved(o)
+		}
+	}
+	if reason != "" {
+		return errors.New(reason)
+	}
+	return nil
+}
+
+func TestReuse_RemovedRecordsAreErased(t *testing.T) {
+	if err := eraseReused(t); err != nil {
+		t.Error(err)
+	}
+}
+
+// fillWithSpares returns an error if space stays in spares while the disk is full.
+func fillWithSpares(t testing.TB) error {
+	w := newReusingWorld(t, 1)
+	w.appendUnderRetention()
+	w.runFor(event.Second)
+	before := w.spareBytes()
+	if before < w.cfg.SegmentBytes/2 {
+		w.fatal("only %d bytes are kept for reuse", before)
+	}
+	w.disk.limit = w.disk.used()
+	w.do(op{kind: "create", tp: testTP(1)})
+	w.do(op{kind: "append", tp: testTP(1), batch: w.batch(w.model()[testTP(1)], 3000)})
+	w.turn()
+	w.runFor(5 * event.Second)
+	if w.store.Full() {
+		return fmt.Errorf("the disk is full, and %d bytes are kept for reuse", w.spareBytes())
+	}
+	return nil
+}
+
+func TestReuse_FullDiskFreesSpares(t *testing.T) {
+	if err := fillWithSpares(t); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestReuse_LargeTrimFreesItsSpace(t *testing.T) {
+	w := newReusingWorld(t, 1)
+	p := w.store.Get(testTP(0))
+	w.do(op{kind: "trim", tp: p.TP(), to: p.Log().Active().Base})
+	w.turn()
+	w.runFor(event.Second)
+	if n := w.countFiles(event.FileSegment); n != 1 {
+		t.Errorf("a log of one segment has %d segment files", n)
+	}
+}
