@@ -131,7 +131,7 @@ func Production(rng controller.Rand) Config {
 	meta := shard
 	meta.ChunkSize, meta.MaxChunks, meta.Reserve, meta.TailBytes = 4<<20, 8, 2<<20, 4<<20
 	meta.SegmentBytes = 64 << 20
-	meta.Retain, meta.ReuseSegments = store.RetainConfig{}, false
+	meta.Retain, meta.Reuse = store.RetainConfig{}, store.ReuseConfig{}
 	meta.IndexBytes = 0 // snapshots keep this log short
 	meta.DirectBytes, meta.DiskReserve = 0, metadataReserve(DiskReserve)
 	c := Config{
@@ -169,7 +169,8 @@ func productionShard() store.Config {
 	return store.Config{
 		ChunkSize: 16 << 20, MaxChunks: 16, MaxFrame: 4 << 20, InFlight: 4, Writing: 1, Reserve: 8 << 20,
 		DiskReserve: DiskReserve, SealAfter: event.Millisecond, DirectBytes: 64 << 10, DirectWrites: 16,
-		LargestBatch: LargestBatch(), PackFrames: true, FillBytes: 512 << 10, ReuseSegments: true,
+		LargestBatch: LargestBatch(), PackFrames: true, FillBytes: 512 << 10,
+		Reuse:       store.ReuseConfig{SparePercent: 25, DirectPercent: 50},
 		WriteBehind: 1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
 		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
 		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, ProbeAfter: DiskProbeInterval, Alloc: alloc,

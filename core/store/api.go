@@ -50,7 +50,7 @@ type Config struct {
 	RecheckAfter  event.Time                   // first wait of a ReadOnly store before it tests its disk; 0 for never
 	Retain        RetainConfig                 // when to retain journal chunks instead of copying their batches
 	EraseAfter    event.Time                   // longest wait before removed records are erased; 0 for never
-	ReuseSegments bool                         // overwrite deleted segments instead of new blocks; needs EraseAfter
+	Reuse         ReuseConfig                  // when to overwrite the files of deleted segments instead of new blocks
 	Consolidate   bool                         // empty all retained chunks before stopping, as Reshard requires
 	Alloc         func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
 	NewDerived    func(event.TP) Derived       // creates a partition's derived state; may be nil

@@ -17,7 +17,7 @@ func TestEraser_LeavesNoRemovedRecord(t *testing.T) {
 		w.churn = true
 		w.randomizeConfig()
 		w.randomizeDirect()
-		w.cfg.EraseAfter, w.cfg.ReuseSegments = 5*event.Millisecond, true
+		w.cfg.EraseAfter, w.cfg.Reuse = 5*event.Millisecond, ReuseConfig{SparePercent: 1000}
 		// Like the server's smallest ring, this one has a chunk to spare besides the active one, the reserve and a frame.
 		w.cfg.MaxChunks = max(w.cfg.MaxChunks, 3+int((w.cfg.Reserve+int64(w.cfg.MaxFrame)-1)/w.cfg.ChunkSize))
 		w.recoverWithCrashes()

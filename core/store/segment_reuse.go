@@ -19,6 +19,13 @@ import (
 //
 // Nothing records this. To recovery, a spare is a file that is not in the log, and stale bytes are beyond its end.
 
+// ReuseConfig controls when a store keeps spare segments. With the zero value, or without Config.EraseAfter, it never
+// does.
+type ReuseConfig struct {
+	SparePercent  int // most space that a partition's spares may take, relative to its log
+	DirectPercent int // share of a partition's last two segments that direct writes must have added
+}
+
 // reuseState is the part of a segmentFile that concerns spares.
 type reuseState struct {
 	spare       bool       // the file is obsolete, and is kept for a later segment
@@ -26,18 +33,15 @@ type reuseState struct {
 	directBytes int64      // bytes that direct writes have added
 }
 
-// spareShare is the reciprocal of the most space that a partition's spares may take, relative to its log.
-const spareShare = 4
-
 // chooseSpares decides which obsolete files of p to keep, after a trim has added the last dropped of them.
 func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
-	if !sw.cfg.ReuseSegments || sw.cfg.EraseAfter == 0 {
+	if sw.cfg.Reuse.SparePercent == 0 || sw.cfg.EraseAfter == 0 {
 		return
 	}
 	room := int64(0)
-	if sw.state == Ready && !sw.disk.isFull() && len(p.damage) == 0 && p.isWrittenDirectly() {
+	if sw.state == Ready && !sw.disk.isFull() && len(p.damage) == 0 && p.directPercent() >= sw.cfg.Reuse.DirectPercent {
 		for _, f := range p.files {
-			room += f.size / spareShare
+			room += f.size * int64(sw.cfg.Reuse.SparePercent) / 100
 		}
 	}
 	for i, f := range slices.Backward(p.obsolete) {
@@ -53,15 +57,15 @@ func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
 	}
 }
 
-// isWrittenDirectly reports whether direct writes have added most of the bytes in the last two segments of p. Other
-// batches are better retained in the journal's chunks, which a file's stale blocks would prevent.
-func (p *Partition) isWrittenDirectly() bool {
+// directPercent returns how much of the last two segments of p direct writes have added. Other batches are better
+// retained in the journal's chunks, which a file's stale blocks would prevent.
+func (p *Partition) directPercent() int {
 	direct, all := int64(0), int64(0)
 	for _, f := range p.files[max(len(p.files)-2, 0):] {
 		direct += f.directBytes
 		all += f.size
 	}
-	return direct > all/2
+	return int(100 * direct / max(all, 1))
 }
 
 // spareFor returns the spare to use for f, or nil if f should get a new file or needs none now.

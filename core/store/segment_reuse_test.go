@@ -16,7 +16,7 @@ const keptSegments = 9
 func newReusingWorld(t testing.TB, seed int64) *world {
 	w := newWorld(t, seed)
 	w.cfg.DirectBytes, w.cfg.DirectWrites, w.cfg.SegmentBytes = event.BlockSize, 4, 64<<10
-	w.cfg.ReuseSegments, w.cfg.EraseAfter = true, 100*event.Second
+	w.cfg.Reuse, w.cfg.EraseAfter = ReuseConfig{SparePercent: 25, DirectPercent: 50}, 100*event.Second
 	w.start()
 	w.runUntil(Ready)
 	w.do(op{kind: "create", tp: testTP(0)})

@@ -95,7 +95,7 @@ func newAgedHeader(seed uint64, s *Seq) Header {
 		Store: Store{
 			InFlight: 4, ChunkSize: 256 << 10, MaxChunks: 8, MaxFrame: 256 << 10, Reserve: 128 << 10,
 			WriteBehind: 16 << 10, TailBytes: 16 << 10, IndexInterval: 4096, EraseAfter: Day,
-			PackFrames: true, FillBytes: 64 << 10, ReuseSegments: true,
+			PackFrames: true, FillBytes: 64 << 10, SparePercent: 25,
 		},
 		Topics: []Topic{
 			{Name: "alpha", Partitions: 2, Segment: 8 << 10, Replicas: 3, MinInsync: 2, DefaultRetention: true},

@@ -245,7 +245,9 @@ func drawStore(s *Seq) Store {
 func (k *Store) drawEconomies(s *Seq) {
 	k.PackFrames = s.OneIn(2)
 	k.FillBytes = Pick(s, 0, 16, 32) << 10
-	k.ReuseSegments = k.EraseAfter > 0
+	if k.EraseAfter > 0 {
+		k.SparePercent = 10_000 // The logs of a run are too short to have a spare otherwise.
+	}
 }
 
 // scaleForShards compensates for the lower load per shard. Most runs get the smallest journal and infrequent

@@ -328,9 +328,9 @@ type Store struct {
 	Retain     *RetainLimits `json:"retain,omitempty"`         // nil if no journal chunks are retained
 	EraseAfter event.Time    `json:"erase_after_ns,omitempty"` // 0 if removed records are not erased
 
-	PackFrames    bool `json:"pack_frames,omitempty"`
-	FillBytes     int  `json:"fill_bytes,omitempty"`
-	ReuseSegments bool `json:"reuse_segments,omitempty"`
+	PackFrames   bool `json:"pack_frames,omitempty"`
+	FillBytes    int  `json:"fill_bytes,omitempty"`
+	SparePercent int  `json:"spare_percent,omitempty"`
 }
 
 // Op is one client operation. It starts once the client is free and Pause has elapsed since its previous one.

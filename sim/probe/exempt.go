@@ -24,6 +24,7 @@ var Exempt = map[string]string{
 
 	"journal/full": "needs control entries alone to fill the reserve while the ring cannot grow and " +
 		"no checkpoint completes; see TestJournal_FullRing",
+	"store/spares-released":    "needs a full disk soon after a trim; see TestReuse_FullDiskFreesSpares",
 	"metalog/snapshot-invalid": "the sender verifies checksums first; FuzzRecords covers invalid snapshots",
 	"metalog/records-invalid": "a response that does not continue the log is stale and is dropped before its " +
 		"records are examined; see TestLog_AppendsOnlyValidContiguousBatches",

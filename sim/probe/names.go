@@ -427,6 +427,7 @@ var Names = []string{
 	"store/set-split",
 	"store/sets-merged",
 	"store/slot-corrupt",
+	"store/spares-released",
 	"store/staged-copy-corrupt",
 	"store/state-inherited",
 	"store/tail-admitted-after-trim",

@@ -166,6 +166,7 @@ func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got 
 		value, source := configsOf(im, m.node.id, "").ofBroker(c.Key)
 		if req.Type == event.ResourceTopic {
 			value, source = configsOf(im, m.node.id, req.Name).get(c.Key)
+			source = reportedSource(im, req.Name, c.Key, source)
 		} else if req.Name == "" {
 			value, _ = override(im, event.ResourceBroker, "", c.Key)
 			source = event.SourceAllBrokers
@@ -180,4 +181,17 @@ func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got 
 				*req, c.Key, c.Value, c.Source, c.Synonyms, value, source)
 		}
 	}
+}
+
+// reportedSource returns the source that DescribeConfigs gives for a topic's key. An override that no user has set
+// counts as a default of the cluster, and the list of those as a plain default (ADR 0112).
+func reportedSource(im *metadata.Image, topic, key string, actual int8) int8 {
+	list, _ := override(im, event.ResourceTopic, topic, metadata.ImplicitConfigs)
+	switch {
+	case key == metadata.ImplicitConfigs:
+		return event.SourceDefault
+	case slices.Contains(strings.Split(list, ","), key):
+		return event.SourceAllBrokers
+	}
+	return actual
 }

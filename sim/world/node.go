@@ -198,7 +198,8 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	for i := range c.Shards {
 		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
 		c.Shards[i].CacheBytes, c.Shards[i].CacheReadAge = k.CacheBytes, k.CacheReadAge
-		c.Shards[i].Retain, c.Shards[i].ReuseSegments = retainConfig(k.Retain), k.ReuseSegments
+		c.Shards[i].Retain = retainConfig(k.Retain)
+		c.Shards[i].Reuse = store.ReuseConfig{SparePercent: k.SparePercent}
 		if n.w.plan.Header.ServerDefaults && background {
 			c.Shards[i].ProbeAfter = broker.DiskProbeInterval
 		}

@@ -149,8 +149,8 @@ func (pl *Planner) Replace(i int, from event.NodeID) (event.NodeID, Refusal) {
 	if refusal != 0 || p.hosts[0].Node != to {
 		return to, refusal
 	}
-	g := pl.groupOf(p)
-	if n := len(g.partitions); n >= len(pl.hosts) && g.leaders[p.hosts[0].index] > pl.limit(n, groupTolerance) {
+	if !pl.leadsAtMost(p, p.hosts[0], 0) {
+		g := pl.groupOf(p)
 		open := slices.DeleteFunc(slices.Clone(p.hosts), func(h *host) bool { return h.Closed || h.excluded })
 		p.prefer(slices.MinFunc(open, func(x, y *host) int { return g.leaders[x.index] - g.leaders[y.index] }))
 	}
@@ -219,10 +219,25 @@ func (pl *Planner) crowding(p *partition, from, h *host) (rating int) {
 	if !pl.hasReplicaSlot(p, h) {
 		rating += 2
 	}
-	if p.hosts[0] == from && !pl.hasLeaderSlot(p, h) {
+	if p.hosts[0] != from {
+		return rating
+	}
+	if !pl.hasLeaderSlot(p, h) {
 		rating++
 	}
+	mayLead := func(x *host) bool { return x != from && !x.Closed && !x.excluded && pl.leadsAtMost(p, x, -1) }
+	if !mayLead(h) && !slices.ContainsFunc(p.hosts, mayLead) { // Replace could not pass the leadership on.
+		rating += 4
+	}
 	return rating
+}
+
+// leadsAtMost reports whether h leads no more of the group of p than its limit plus margin. A group with fewer
+// partitions than there are brokers has no limit.
+func (pl *Planner) leadsAtMost(p *partition, h *host, margin int) bool {
+	g := pl.groupOf(p)
+	n := len(g.partitions)
+	return n < len(pl.hosts) || g.leaders[h.index] <= pl.limit(n, groupTolerance)+margin
 }
 
 // canTake reports whether h could hold a new replica of p, and whether it also has the room.
