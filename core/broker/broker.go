@@ -47,9 +47,10 @@ func New(cfg Config) (*Broker, error) {
 		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
 			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
-			Tier:        cfg.tierConfig(settings),
-			Producers:   cfg.producerConfig(settings),
-			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
+			LazyWatermarks: cfg.LazyWatermarks,
+			Tier:           cfg.tierConfig(settings),
+			Producers:      cfg.producerConfig(settings),
+			CatchUpRate:    cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
 			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1, NewConverter: cfg.NewConverter,
 			Rebuildable: cfg.RebuildsShards, AssignmentsPerStep: cfg.changesPerStep(),
 			LastAttempt: cfg.Reopens >= MaxReopens,

@@ -67,6 +67,8 @@ type Config struct {
 	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
 	// all shards, in bytes per second; 0 means no limit.
 	CatchUpBytes, CatchUpRate int64
+	// LazyWatermarks is passed to shard.Config.
+	LazyWatermarks bool
 	// StartWait, CreateWait, IDWait and MaxParked are described in router.Config.
 	StartWait, CreateWait, IDWait event.Time
 	MaxParked                     int
@@ -140,6 +142,7 @@ func Production(rng controller.Rand) Config {
 		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, SessionBytes: 128 << 20,
 		SessionIdle:      120 * event.Second,
 		MaxResponseBytes: 512 << 20, SnapshotBytes: 8 << 20, CatchUpBytes: 1 << 20, RegistersLayout: true,
+		LazyWatermarks: true,
 	}
 	c.generateIDs(rng)
 	return c

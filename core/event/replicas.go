@@ -31,6 +31,8 @@ type ReplicaFetch struct {
 	MaxBytes    int32  // limit on record bytes; the first batch is returned even if it is larger
 	Partitions  []ReplicaState
 	Ranges      []RangeChecksum // for the leader to compare with its own logs
+	// LazyWatermarks means that no consumer reads from the follower, so that new high watermarks are not urgent.
+	LazyWatermarks bool
 }
 
 // RangeChecksum is the running checksum of the batches in the offset range [From, To), where From is the base offset

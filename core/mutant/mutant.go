@@ -155,6 +155,7 @@ const (
 	TrimKeepsChunks            // a trim gives no deadline to the retained chunks that hold its records
 	RemovalInRingForgotten     // chunks are retained without a deadline, although records in them were removed before
 	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
+	WatermarkWithheld          // a leader never sends a high watermark that was allowed to wait
 	FrameOvertakesZeros        // a frame is written while the zeros after the previous one are in flight
 	StaleBytesKept             // a reused segment keeps the removed records after its end
 	SparesKeptWhenFull         // spare segments stay on a full disk

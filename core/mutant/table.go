@@ -186,6 +186,7 @@ func All() []Info {
 		{TrimKeepsChunks, "trim-keeps-chunks", StoreTests, ""},
 		{RemovalInRingForgotten, "removal-in-ring-forgotten", StoreTests, ""},
 		{SplitForgetsRemoval, "split-forgets-removal", StoreTests, ""},
+		{WatermarkWithheld, "watermark-withheld", ShardTests, ""},
 		{FrameOvertakesZeros, "frame-overtakes-zeros", StoreTests, ""},
 		{StaleBytesKept, "stale-bytes-kept", StoreTests, ""},
 		{SparesKeptWhenFull, "spares-kept-when-full", StoreTests, ""},

@@ -36,6 +36,7 @@ type fetcher struct {
 	notBefore     event.Time   // earliest time of the next request
 	unflushed     int          // number of partitions with writes that are not yet durable
 	lastResponse  event.Time   // time of the last response, or of the fetcher's creation
+	readUntil     event.Time   // consumers count as reading its partitions until this time
 	pipeline      pipeline
 	link          link
 	scrubbed      []store.Scrubbed // intact ranges for the leader to compare
@@ -222,7 +223,7 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	out.SendRequest(f.leader, f.address, seq, &event.ReplicaFetch{
 		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Store.Machine.Index, To: f.shard, CatchUp: f.bulk,
 		Session: f.session, Epoch: f.epoch, MaxWait: wait, MaxBytes: int32(size), Partitions: positions,
-		Ranges: s.takeRangeChecksums(f),
+		Ranges: s.takeRangeChecksums(f), LazyWatermarks: s.cfg.LazyWatermarks && s.now >= f.readUntil,
 	})
 	f.inFlight = append(f.inFlight, seq)
 	f.epoch++

@@ -22,6 +22,7 @@ type fataler interface {
 // harness runs a shard with a real store on an in-memory disk. Disk completions are queued until the test delivers
 // them.
 type harness struct {
+	lazyWatermarks   bool
 	principal        string // of the next produce requests
 	t                fataler
 	node             event.NodeID
@@ -85,7 +86,7 @@ func (r *harness) start() {
 	r.epoch++
 	r.s = New(Config{
 		Node: r.node, Lag: 2 * event.Second, Store: r.cfg, RetentionCheck: event.Second, Producers: r.producers,
-		Cleaner: r.cleaner, Rebuildable: r.rebuildable, Tier: r.tier,
+		Cleaner: r.cleaner, Rebuildable: r.rebuildable, Tier: r.tier, LazyWatermarks: r.lazyWatermarks,
 	})
 	r.step(event.Event{Kind: event.KindStart})
 }

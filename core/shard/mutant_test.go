@@ -17,6 +17,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
 		mutant.TxnInDoubtContinues:    checkTransactionInDoubt,
+		mutant.WatermarkWithheld:      checkLazyWatermarks,
 		mutant.RollsUnbounded:         checkTimestampRolls,
 		mutant.TxnOrphanUnasked:       checkOrphan,
 		mutant.CompactSkipsDeleted:    func(t *testing.T) error { return checkCompactionOfDeletedRecords(t, 100) },

@@ -37,6 +37,9 @@ func (s *Shard) preferredReadReplica(p *partition, item *event.ShardFetchItem) (
 func (s *Shard) followerFetchState(
 	p *partition, item *event.ShardFetchItem, known *measured, st *event.ShardFetchState,
 ) {
+	if p.fetcher != nil {
+		p.fetcher.readUntil = s.now + followerReadAge
+	}
 	log := p.log.Log()
 	st.HighWatermark = min(p.replica.HighWatermark(), log.Flushed())
 	if mutant.Enabled(mutant.FollowerUncommitted) {

@@ -25,6 +25,9 @@ func (s *Shard) serveFollowers(out *event.Buf) {
 		requeueThrottled(s.followerSessions)
 	}
 	for _, f := range s.followerSessions {
+		if f.request != nil && s.now >= f.watermarks.deadline() {
+			f.releaseWatermarks(out)
+		}
 		if f.request != nil && (f.urgent || s.now >= f.deadline) {
 			s.serveSession(f, sendThrottled, out)
 		}
@@ -36,7 +39,7 @@ func (s *Shard) replicaFetchDeadline() event.Time {
 	due := event.Never
 	for _, f := range s.followerSessions {
 		if f.request != nil {
-			due = min(due, f.deadline, max(s.throttles.releaseAt(f), s.now))
+			due = min(due, f.deadline, f.watermarks.deadline(), max(s.throttles.releaseAt(f), s.now))
 		}
 	}
 	return due

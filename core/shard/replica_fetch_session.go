@@ -33,20 +33,18 @@ type session struct {
 	readyBytes int                     // producer state in ready
 	updated    []*partition            // partitions with an update for the follower, oldest first
 	throttled  []*partition            // like updated, but waiting for the leader throttle
-	urgent     bool                    // respond at the end of this turn
+	watermarks lazyWatermarks
+	urgent     bool // respond at the end of this turn
 }
 
 // followerPosition is a follower's reported position in one partition, cached until the leader responds to it.
 type followerPosition struct {
-	session *session
-	state   event.ReplicaState
-	epoch   int32 // partition epoch when it was reported
-	listed  bool  // the partition is in session.updated
+	session  *session
+	state    event.ReplicaState
+	epoch    int32 // partition epoch when it was reported
+	listed   bool  // the partition is in session.updated
+	deferred bool  // the partition is in session.watermarks
 }
-
-// highWatermarkDelay is how long a response may be delayed if it carries only a new high watermark. Any records that
-// arrive meanwhile carry it for free, and commits do not depend on it.
-const highWatermarkDelay = 10 * event.Millisecond
 
 // onReplicaFetch applies the positions that a follower reports. The response is sent at the end of a turn, once there
 // is an update or the wait expires.
@@ -61,6 +59,7 @@ func (s *Shard) onReplicaFetch(ev *event.Event, m *event.ReplicaFetch, out *even
 		return
 	}
 	f.epoch++
+	f.watermarks.allowed = m.LazyWatermarks
 	f.request, f.from, f.requestID, f.deadline = m, ev.From, ev.RequestID, s.now+max(m.MaxWait, 0)
 	if len(f.updated) > 0 {
 		f.deadline = min(f.deadline, s.now+highWatermarkDelay)
@@ -229,14 +228,22 @@ func (s *Shard) notifySessions(p *partition) {
 			continue
 		case p.replica.Assignment().PartitionEpoch != x.epoch || log.End() > st.Offset || log.Start() > st.LogStart:
 			x.session.urgent = true
-		case p.replica.HighWatermark() > st.HighWatermark:
-			x.session.deadline = min(x.session.deadline, s.now+highWatermarkDelay)
-		default:
+		case p.replica.HighWatermark() <= st.HighWatermark:
 			continue
+		case x.session.watermarks.allowed:
+			x.session.watermarks.add(s.now, p, x)
+			continue
+		default:
+			x.session.deadline = min(x.session.deadline, s.now+highWatermarkDelay)
 		}
-		if !x.listed {
-			x.listed = true
-			x.session.updated = append(x.session.updated, p)
-		}
+		x.session.list(p, x)
+	}
+}
+
+// list adds p, in which the follower is at position x, to the partitions of the next response.
+func (f *session) list(p *partition, x *followerPosition) {
+	if !x.listed {
+		x.listed = true
+		f.updated = append(f.updated, p)
 	}
 }

@@ -36,6 +36,8 @@ type Config struct {
 	CatchUpBytes int64
 	// CatchUpRate limits all catch-up fetchers together, in bytes per second. 0 means unlimited.
 	CatchUpRate int64
+	// LazyWatermarks lets leaders delay high watermarks while no consumer reads from this follower.
+	LazyWatermarks bool
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Cleaner           CleanerConfig

@@ -71,9 +71,9 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 	e.int32(int32(b.Node))
 	e.int64(b.BrokerEpoch)
 	e.tagsEnd()
-	if b.CatchUp {
+	if flags := fetcherFlags(b); flags != 0 {
 		e.tag(tagFetcher, 3)
-		e.buf = append(e.buf, b.From, b.To, 1)
+		e.buf = append(e.buf, b.From, b.To, flags)
 	} else {
 		e.tag(tagFetcher, 2)
 		e.buf = append(e.buf, b.From, b.To)
@@ -83,6 +83,23 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 		e.ranges(b.Ranges)
 	}
 	return setFrameLength(e.buf)
+}
+
+// The flags in tagFetcher.
+const (
+	flagCatchUp = 1 << iota
+	flagLazyWatermarks
+	allFetcherFlags = flagCatchUp | flagLazyWatermarks
+)
+
+func fetcherFlags(b *event.ReplicaFetch) (flags byte) {
+	if b.CatchUp {
+		flags |= flagCatchUp
+	}
+	if b.LazyWatermarks {
+		flags |= flagLazyWatermarks
+	}
+	return flags
 }
 
 func (e *encoder) ranges(list []event.RangeChecksum) {
@@ -209,9 +226,14 @@ func (w *scanner) replicaFetchTags(b *event.ReplicaFetch) {
 			b.Node, b.BrokerEpoch = event.NodeID(r.int32()), r.int64()
 			hasNode = r.err == nil
 		case tagFetcher:
-			hasShards = len(value) == 2 || len(value) == 3 && value[2] == 1
+			flags := byte(0)
+			if len(value) == 3 {
+				flags = value[2]
+			}
+			hasShards = len(value) == 2 || 0 < flags && flags <= allFetcherFlags
 			if hasShards {
-				b.From, b.To, b.CatchUp = value[0], value[1], len(value) == 3
+				b.From, b.To = value[0], value[1]
+				b.CatchUp, b.LazyWatermarks = flags&flagCatchUp != 0, flags&flagLazyWatermarks != 0
 			}
 		case tagRanges:
 			if len(value)%rangeSize != 0 {

@@ -33,6 +33,8 @@ func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 		Epoch:    rapid.Int32Range(0, math.MaxInt32).Draw(t, "session epoch"),
 		MaxWait:  event.Time(rapid.IntRange(0, 500).Draw(t, "wait")) * event.Millisecond,
 		MaxBytes: rapid.Int32Range(0, math.MaxInt32).Draw(t, "bytes"),
+
+		LazyWatermarks: rapid.Bool().Draw(t, "lazy"),
 	}
 	seen := map[event.TP]bool{}
 	for range rapid.IntRange(0, 12).Draw(t, "partitions") {
@@ -73,8 +75,8 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 	req.ReplicaState.ID, req.ReplicaState.Epoch = int32(b.Node), b.BrokerEpoch
 	req.SessionID, req.SessionEpoch = b.Session, b.Epoch
 	req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To})
-	if b.CatchUp {
-		req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To, 1})
+	if flags := map[[2]bool]byte{{true, false}: 1, {false, true}: 2, {true, true}: 3}; b.CatchUp || b.LazyWatermarks {
+		req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To, flags[[2]bool{b.CatchUp, b.LazyWatermarks}]})
 	}
 	if len(b.Ranges) > 0 {
 		e := encoder{}

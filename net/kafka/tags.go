@@ -18,7 +18,7 @@ const (
 
 // Tagged fields in replica fetches.
 const (
-	tagFetcher       = 10_008 // one byte each: follower shard, leader shard, and an optional 1 for catch-up
+	tagFetcher       = 10_008 // one byte each: follower shard, leader shard, and flags if any are set
 	tagFlushed       = 10_009 // per partition, int64: flushed end offset; omitted if equal to the log end
 	tagBrokerEpoch   = 10_010 // int64: broker epoch of the responder
 	tagFetchPosition = 10_012 // per partition, int64 and int32: the request's fetch offset and last epoch

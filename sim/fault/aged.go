@@ -91,7 +91,7 @@ func newAgedHeader(seed uint64, s *Seq) Header {
 		Format: Format, Seed: seed, Profile: Aged, Label: LabelSurvive, Nodes: 4, Voters: 3,
 		Shards: Pick(s, 1, 1, 2), MessageDelay: 50 * event.Microsecond, Turn: Pick(s, 4, 16),
 		WallMs: before(1_800_000_000_000, 1<<31*1000, 1<<41), Disk: drawDisk(s), Net: drawNet(s), PeerNet: drawNet(s),
-		FaultsUntil: AgedDays * Day, ServerDefaults: true, GroupSessionMs: 45_000,
+		FaultsUntil: AgedDays * Day, ServerDefaults: true, GroupSessionMs: 45_000, LazyWatermarks: true,
 		Store: Store{
 			InFlight: 4, ChunkSize: 256 << 10, MaxChunks: 8, MaxFrame: 256 << 10, Reserve: 128 << 10,
 			WriteBehind: 16 << 10, TailBytes: 16 << 10, IndexInterval: 4096, EraseAfter: Day,

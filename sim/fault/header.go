@@ -102,6 +102,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	} else if p.ServerDefaults && !s.OneIn(4) {
 		h.Store.Retain = drawRetainLimits(s)
 	}
+	h.LazyWatermarks = !NewRand(seed, StreamKnobs, 212).Seq().OneIn(4)
 	h.Store.drawEconomies(NewRand(seed, StreamKnobs, 211).Seq())
 	if p.Enabled(seed, Boundary) {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())

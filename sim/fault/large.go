@@ -86,8 +86,9 @@ func newLargeHeader(seed uint64, size LargeSize) Header {
 			InFlight: 4, Writing: 1, ChunkSize: 128 << 10, MaxChunks: 16, MaxFrame: 64 << 10, Reserve: 64 << 10,
 			SealAfter: event.Millisecond, WriteBehind: 64 << 10, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
 			TailBytes: 512 << 10, SegmentBytes: 1 << 20, IndexInterval: 4096, MaxReadBytes: 64 << 10, MaxReads: 32,
+			PackFrames: true,
 		},
-		ServerDefaults: true,
+		ServerDefaults: true, LazyWatermarks: true,
 		FaultEvents:    1 << 40, // The times of the faults and operations limit the run.
 		Large:          &LargeSetup{SnapshotBytes: Pick[int64](s, 256<<10, 8<<20)},
 		NoFinalRestart: !s.OneIn(3) || size.isCostly(),

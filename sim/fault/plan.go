@@ -59,6 +59,8 @@ type Header struct {
 	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
+	// LazyWatermarks is passed to broker.Config.
+	LazyWatermarks bool `json:"lazy_watermarks,omitempty"`
 	// LogDirs puts each store on a disk of its own.
 	LogDirs bool `json:"log_dirs,omitempty"`
 	// ServerDefaults turns on what the server always does: the brokers probe their disks, register their directories,

@@ -263,6 +263,7 @@ var Names = []string{
 	"shard/held-batch-appended",
 	"shard/held-produce-dropped",
 	"shard/isr-proposed",
+	"shard/lazy-watermark-sent",
 	"shard/leader-silent",
 	"shard/leader-throttled",
 	"shard/leader-yielded",

@@ -44,6 +44,7 @@ var Witnesses = map[string][]Witness{
 		{"mirroring", "mirroring/records-compared", 40, true},
 		{"trash", "trash/undeleted", 100, true},
 		{"erasure", "journal/chunk-erased", 250, true},
+		{"lazy-watermarks", "shard/lazy-watermark-sent", 300, true},
 		{"journal-fill", "journal/filled", 400, true},
 		{"segment-reuse", "store/segment-reused", 10, true},
 		{"retained-chunks", "store/range-moved", 150, true},

@@ -179,6 +179,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	c.LogDirs, c.MaxLevel = n.logDirs(), n.w.Release(n.id)
 	n.configureDiskChanges(&c)
 	c.SnapshotPiece, c.ChangesPerStep = n.w.plan.Header.SnapshotPiece, n.w.plan.Header.ChangesPerStep
+	c.LazyWatermarks = n.w.plan.Header.LazyWatermarks
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))
 	k := n.w.plan.Header.Store
