@@ -17,7 +17,7 @@ is_nightly = $(filter nightly,$(TEST_SIZE))
 GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench dist clean
+.PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs dist clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -46,7 +46,7 @@ NIGHTLY_SWEEPS = mixed:20000 clusters:20000 compaction:5000 compaction-clusters:
 
 nightly: export TEST_SIZE = nightly
 nightly: ## run every test, sweep and comparison at full size; takes hours
-	$(MAKE) test race
+	$(MAKE) test race docs
 	for sweep in $(NIGHTLY_SWEEPS); do \
 		$(MAKE) sim PROFILE=$${sweep%:*} SEEDS=$(FIRST_SEED)-$$(($(FIRST_SEED) + $${sweep#*:} - 1)) \
 			RESULTS=out/nightly/$${sweep%:*}.json || exit; done
@@ -112,6 +112,15 @@ bench: build ## run short disk, broker and Go benchmarks
 	$(BIN) bench consume --from memory --duration 5s --partitions 4
 	$(BIN) bench consume --fill 1GiB --partitions 4
 	$(GO) test -run '^$$' -bench . -benchmem ./core/... ./net/... ./io_uring/... ./server/... ./cmd/... ./sim/shape
+
+bin/docs-venv/installed: docs/site/requirements.txt
+	python3 -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-compile --requirement $<
+	touch $@
+
+docs: build bin/docs-venv/installed ## build the documentation site in out/docs; needs Python 3.11
+	DOCS_BINARY=$(BIN) bin/docs-venv/bin/python -B -m mkdocs build --config-file .mkdocs.yml
+	@echo "To read it, run 'python3 -m http.server --bind 127.0.0.1 --directory out/docs' and open http://127.0.0.1:8000"
 
 GORELEASER_VERSION = 2.11.2
 

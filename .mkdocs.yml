@@ -1,0 +1,47 @@
+# The documentation site, which `make docs` builds. docs/site/hooks.py adds the navigation and the generated pages.
+site_name: Highwater
+site_description: A replicated, partitioned log that speaks the Kafka protocol
+docs_dir: docs
+site_dir: out/docs
+use_directory_urls: false
+hooks: [docs/site/hooks.py]
+
+# Only pages and images are copied. The hooks turn other files into pages if a page links to them.
+exclude_docs: |
+  *
+  !*.md
+  !*.png
+  !*.svg
+  !/site/style.css
+  .*/
+  target/
+
+not_in_nav: /source/
+
+strict: true
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false # The site loads nothing from other hosts.
+  icon: {logo: material/waves}
+  features: [navigation.tabs, navigation.footer, content.code.copy, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate}
+extra_css: [site/style.css]
+
+plugins: [search]
+
+# These make the pages render as they do in a repository browser.
+markdown_extensions:
+  - mdx_truly_sane_lists
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
