@@ -119,7 +119,7 @@ bin/docs-venv/installed: docs/site/requirements.txt
 	touch $@
 
 docs: build bin/docs-venv/installed ## build the documentation site in out/docs; needs Python 3.11
-	DOCS_BINARY=$(BIN) bin/docs-venv/bin/python -B -m mkdocs build --config-file .mkdocs.yml
+	DOCS_BINARY=$(BIN) NO_MKDOCS_2_WARNING=1 bin/docs-venv/bin/python -B -m mkdocs build --config-file .mkdocs.yml
 	@echo "To read it, run 'python3 -m http.server --bind 127.0.0.1 --directory out/docs' and open http://127.0.0.1:8000"
 
 GORELEASER_VERSION = 2.11.2
