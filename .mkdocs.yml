@@ -6,13 +6,14 @@ site_dir: out/docs
 use_directory_urls: false
 hooks: [docs/site/hooks.py]
 
-# Only pages and images are copied. The hooks turn other files into pages if a page links to them.
+# Only pages, images and the theme are copied. The hooks turn other files into pages if a page links to them.
 exclude_docs: |
   *
   !*.md
   !*.png
   !*.svg
   !/site/style.css
+  !/assets/**
   .*/
   target/
 
