@@ -44,7 +44,7 @@ def on_files(files, config):
     rows, commands = ["", "## Commands", "", "| Command | Purpose |", "|---|---|"], []
     for name, purpose in subcommands(help_text([])):
         uri = f"commands/{name}.md"
-        add(uri, command_section([name]))
+        add(uri, command_section([name], purpose))
         commands.append({name: uri})
         rows.append(f"| [`{name}`](../{uri}) | {escape(purpose)} |")
     index.content_string += "\n".join(rows) + "\n"
@@ -162,21 +162,21 @@ def subcommands(text):
     return [(name, purpose) for name, purpose in re.findall(r"^  (\S+) +(.*)", listing, re.M) if name != "help"]
 
 
-def command_section(words):
+def command_section(words, purpose):
     """Returns the reference of a command and of all commands below it."""
     text = help_text(words)
     description, sections = help_sections(text)
-    children = subcommands(text)
     blocks = ["#" * len(words) + " highwater " + " ".join(words)]
+    if description != purpose:
+        blocks.append(f"*{escape(purpose)}*")
     for paragraph in description.split("\n\n"):
         is_laid_out = re.search(r"^\s", paragraph, re.M)
         blocks.append(code("text", paragraph) if is_laid_out else escape(paragraph))
-    if not children:
-        blocks.append(code("text", sections["Usage"]))
+    blocks.append(code("text", sections["Usage"]))
     if "Examples" in sections:
         blocks.append(code("sh", sections["Examples"]))
     blocks.append(flag_table(sections.get("Flags", "") + "\n" + sections.get("Global Flags", "")))
-    blocks.extend(command_section([*words, name]) for name, _ in children)
+    blocks.extend(command_section([*words, name], short) for name, short in subcommands(text))
     return "\n\n".join(blocks)
 
 
