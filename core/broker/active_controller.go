@@ -1,11 +1,8 @@
 package broker
 
 import (
-	"slices"
-
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/controller"
-	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -19,6 +16,8 @@ import (
 //	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
 type activeController struct {
 	controller     *controller.Controller
+	task           taskSlot   // a decision of the open round, or one of an earlier epoch that must end first
+	wall           int64      // the controller's clock, which stands still during a task
 	guard          *acl.Guard // nil if ACLs are not enforced
 	queue          []request
 	round          round
@@ -32,8 +31,7 @@ type activeController struct {
 	rebalancer     rebalancer
 	links          linkState
 	trash          trashExpiry
-	healer         *heal.Healer // nil until the first load report
-	healingDue     bool
+	healing        healing
 	uncleanChecked *metadata.Image // the last image that was searched for unclean elections
 	growthChecked  *metadata.Image // the last image that was searched for internal topics with too few replicas
 }
@@ -41,7 +39,7 @@ type activeController struct {
 // nextDeadline returns when the next round has work that depends on the time. An open round must commit first.
 func (ac *activeController) nextDeadline() event.Time {
 	switch {
-	case ac.round.open:
+	case ac.round.open || ac.task.isBusy():
 		return event.Never
 	case ac.nextExpiry == 0:
 		return ac.trash.deadline()
@@ -64,11 +62,16 @@ type round struct {
 	open        bool
 	voterChange bool           // the round consists of a single voter change
 	waiting     []record.Batch // batches not yet appended
-	// transition is a fencing or unfencing that takes several steps to decide and ends the round, or nil.
-	transition *controller.Transition
-	end        int64 // log end offset after the last appended batch
-	responses  []response
-	progressAt event.Time // when it began or last appended a batch
+	end         int64          // log end offset after the last appended batch
+	responses   []response
+	progressAt  event.Time // when it began, made its last decision or last appended a batch
+
+	// While the round makes its decisions (controller_round.go):
+	draft        *metadata.Image // includes the records so far; nil afterwards
+	stage        roundStage
+	paused       bool // it has waited for a task
+	fencings     []fencingChange
+	diskFailures []*event.BrokerHeartbeat
 }
 
 // response is held until its round is committed.
@@ -76,9 +79,6 @@ type response struct {
 	request
 	reply event.ControllerReply
 }
-
-// roundSize limits the requests per round, to keep steps short.
-const roundSize = 64
 
 // runController starts or advances a round if this broker is the active controller. It reports whether it made
 // progress.
@@ -99,116 +99,23 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		mm.resetController(epoch, event.CodeRequestTimedOut,
 			"the active controller changed before the request was committed; it may still take effect", out)
 	}
+	d.task.collect(out)
 	if !leads {
 		return false
 	}
-	if d.round.open {
+	mm.passOnReport()
+	switch {
+	case d.task.isBusy():
+		return false
+	case d.round.draft != nil:
+		return mm.decideRound(out)
+	case d.round.open:
 		return mm.commitRound(out)
-	}
-	if mm.image.Offset()+1 != mm.log.End() || mm.image.Epoch() != epoch {
+	case mm.image.Offset()+1 != mm.log.End() || mm.image.Epoch() != epoch:
 		return false
 	}
-	draft, r := mm.image, round{open: true, end: mm.log.End(), progressAt: mm.now}
-	stage := func(records []metadata.Record) {
-		out.Touch(len(records))
-		controller.AssignShards(draft, records)
-		draft = controller.Draft(draft, records)
-		r.waiting = append(r.waiting, mm.buildBatches(records)...)
-	}
-	if records := mm.expireTrash(out); len(records) > 0 {
-		stage(records)
-	}
-	for _, change := range mm.checkSessions(out) {
-		transition := d.controller.Fence(draft, change.node, change.fence)
-		if !mm.advanceTransition(transition, out) {
-			out.Hit("broker/fencing-continued")
-			r.transition = transition
-			d.round, d.nextExpiry = r, 0 // the next round checks the other sessions again
-			return true
-		}
-		stage(transition.Records())
-	}
-	for _, q := range d.shutdowns {
-		// The previous round may have registered the broker's next process, which is not shutting down.
-		if b := draft.Broker(q.node); b != nil && b.Epoch == q.epoch {
-			out.Touch(controller.ScanCost(draft))
-			stage(d.controller.BeginControlledShutdown(draft, q.node))
-		}
-	}
-	d.shutdowns = nil
-	for _, h := range mm.takeDiskFailures() {
-		out.Touch(controller.ScanCost(draft))
-		if records := d.controller.MarkOffline(draft, h); len(records) > 0 {
-			out.Hit("broker/shard-offline")
-			stage(records)
-		}
-	}
-	if mm.recoveryEpoch != 0 {
-		mm.recoveryEpoch = 0
-		stage(d.controller.SkipProducerIDs(draft))
-	}
-	if records := mm.avoidBrokenLinks(draft, out); len(records) > 0 {
-		stage(records)
-	}
-	if records := mm.rebalanceLeaders(draft, out); len(records) > 0 {
-		stage(records)
-	}
-	if len(r.waiting) == 0 && d.uncleanChecked != mm.image {
-		d.uncleanChecked = mm.image
-		records, notices := d.controller.ElectUnclean(draft)
-		for _, text := range notices {
-			out.Hit("broker/unclean-election")
-			out.Audit(event.Audit{Request: "unclean leader election: acknowledged records may be lost", Detail: text})
-		}
-		if len(records) > 0 {
-			stage(records)
-		}
-	}
-	if len(r.waiting) == 0 && mm.startVoterChange(out) {
-		return true
-	}
-	if len(r.waiting) == 0 {
-		if records := mm.heal(out); len(records) > 0 {
-			stage(records)
-		}
-		if mm.log.End() > r.end {
-			d.round = round{open: true, voterChange: true, end: mm.log.End()}
-			return true
-		}
-	}
-	if len(r.waiting) == 0 && d.growthChecked != mm.image {
-		d.growthChecked = mm.image
-		if records := d.controller.ReplicateInternalTopics(draft); len(records) > 0 {
-			stage(records)
-		}
-	}
-	n := min(len(d.queue), roundSize)
-	if i := slices.IndexFunc(d.queue[:n], func(q request) bool { return changesVoters(q.body) }); i >= 0 {
-		n = i
-	}
-	for _, q := range d.queue[:n] {
-		records, reply := mm.decideAuthorized(draft, q, out)
-		stage(records)
-		r.responses = append(r.responses, response{q, reply})
-	}
-	if n == 0 && len(r.waiting) == 0 {
-		return false
-	}
-	if len(r.waiting) == 0 && !mm.standalone() {
-		// A deposed leader could reject requests based on a stale image. Committing a no-op proves leadership.
-		out.Hit("broker/refusals-committed")
-		stage([]metadata.Record{&metadata.NoOpRecord{}})
-	}
-	d.queue = slices.Delete(d.queue, 0, n)
-	d.round = r
-	return true
-}
-
-// advanceTransition decides the next part of a fencing or unfencing, and reports whether that was the last.
-func (mm *metadataManager) advanceTransition(x *controller.Transition, out *event.Buf) (done bool) {
-	done = x.Advance(mm.changesPerStep)
-	out.Touch(x.Cost())
-	return done
+	d.round = round{open: true, draft: mm.image, end: mm.log.End(), progressAt: mm.now}
+	return mm.decideRound(out)
 }
 
 // resetController discards the state of the previous epoch. Requests in the open round fail with code, because their
@@ -216,7 +123,7 @@ func (mm *metadataManager) advanceTransition(x *controller.Transition, out *even
 // voters.
 func (mm *metadataManager) resetController(epoch int32, code event.Code, reason string, out *event.Buf) {
 	d := &mm.active
-	done := d.round.open && len(d.round.waiting) == 0 && d.round.transition == nil &&
+	done := d.round.open && len(d.round.waiting) == 0 && d.round.draft == nil &&
 		mm.log.Committed(d.epoch, d.round.end)
 	for _, a := range d.round.responses {
 		if done {
@@ -231,75 +138,86 @@ func (mm *metadataManager) resetController(epoch int32, code event.Code, reason 
 	}
 	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
 	d.shutdowns, d.rebalancer, d.links, d.trash = nil, rebalancer{}, linkState{}, trashExpiry{}
-	d.healer, d.healingDue = nil, false
+	d.healing, d.task.then = healing{}, nil
 	if mm.phase == registering && !mm.registration.committed {
 		mm.registration.next = mm.now
 	}
 }
 
-// decideAuthorized is decideOne for the part of a request that im allows. The router has screened the request, but its
-// image may predate a revocation.
-func (mm *metadataManager) decideAuthorized(
-	im *metadata.Image, q request, out *event.Buf,
-) ([]metadata.Record, event.ControllerReply) {
+// screen returns q with the part of its body that im allows its client, which is nil if there is none.
+func (mm *metadataManager) screen(im *metadata.Image, q request, out *event.Buf) (request, acl.Decision) {
 	if q.client == nil {
-		return mm.decideOne(im, &q, out)
+		return q, acl.Decision{}
 	}
 	d := mm.active.guard.Screen(im, q.client, q.body.(event.Request), out)
-	if d.Request == nil {
-		return nil, d.Reply.(event.ControllerReply) // a router forwards only requests that have a rule
+	q.body = nil
+	if d.Request != nil {
+		q.body = d.Request
 	}
-	q.body = d.Request
-	records, reply := mm.decideOne(im, &q, out)
-	d.Finish(reply)
-	mm.active.guard.AuditChange(im, q.client, q.body, records, out)
-	return records, reply
+	return q, d
 }
 
-// decideOne decides one request against im. It returns the records to append and the response to send once they are
-// committed.
-func (mm *metadataManager) decideOne(
-	im *metadata.Image, q *request, out *event.Buf,
-) ([]metadata.Record, event.ControllerReply) {
-	c := mm.active.controller
+// prepareRequest returns the response to a request that needs the state of the quorum or of the disk. For any other, it
+// completes q for decideOnImage and returns nil.
+func (mm *metadataManager) prepareRequest(q *request, out *event.Buf) event.ControllerReply {
 	if req, ok := q.body.(event.Rejectable); ok && req.Descriptor().NeedsSpace && mm.store.Full() {
 		out.Hit("broker/creation-refused-full")
-		return nil, req.ErrorReply(event.Failure{
+		return req.ErrorReply(event.Failure{
 			Code:   event.CodeKafkaStorageError, // retriable (DISK7)
 			Reason: "the file system of the data directory is full; nothing was created",
 		}).(event.ControllerReply)
 	}
-	// These requests need the state of the quorum or of broker sessions. All others depend only on the image.
 	switch req := q.body.(type) {
-	case *event.RegisterBroker:
-		out.Touch(2 * controller.ScanCost(im)) // for lost replicas, and for partitions that it can lead
-		records, reply := c.Register(im, req)
-		switch s := mm.active.session(req.Broker, mm.now); {
-		case reply.Code == event.CodeNone:
-			s.lastSeen, s.contacted, s.gone = mm.now, true, false
-			s.unreachable, s.linksCountFrom = nil, mm.now+mm.times.linkGrace
-			s.metadata = metadataProgress{}
-		case reply.Code == event.CodeDuplicateBrokerRegistration && !mm.confirmDuplicate(s, req.Incarnation):
-			reply.Code = event.CodeBrokerIDNotRegistered
-		}
-		return records, reply
 	case *event.DeleteTopics:
 		if q.client != nil {
-			req.Principal = q.client.Principal
+			named := *req // A task of an earlier epoch may still read req.
+			named.Principal = q.client.Principal
+			q.body = &named
 		}
 	case *event.AddVoter, *event.RemoveVoter: // applied by startVoterChange
-		return nil, &event.AdminReply{}
+		return &event.AdminReply{}
 	case *event.DescribeQuorum:
-		return nil, mm.describeQuorum()
+		return mm.describeQuorum()
+	}
+	return nil
+}
+
+// decideOnImage decides one request against im. It returns the records to append and the response to send once they are
+// committed.
+func decideOnImage(
+	c *controller.Controller, im *metadata.Image, q *request, out *event.Buf,
+) ([]metadata.Record, event.ControllerReply) {
+	if req, ok := q.body.(*event.RegisterBroker); ok {
+		out.Touch(2 * controller.ScanCost(im)) // for lost replicas, and for partitions that it can lead
+		return c.Register(im, req)
 	}
 	records, reply := c.Decide(im, q.from, q.body)
 	if reply == nil {
 		invariant.Violated("K-3: no controller handler for %T", q.body)
 	}
-	if o, ok := out.Observer.(DecisionObserver); ok {
-		o.Decided(im, q.body, records, reply)
-	}
 	return records, reply
+}
+
+// noteDecision updates the session of a broker that has tried to register, and reports any other result of
+// decideOnImage to the observer.
+func (mm *metadataManager) noteDecision(
+	im *metadata.Image, q *request, records []metadata.Record, reply event.ControllerReply, out *event.Buf,
+) {
+	req, registers := q.body.(*event.RegisterBroker)
+	if !registers {
+		if o, ok := out.Observer.(DecisionObserver); ok {
+			o.Decided(im, q.body, records, reply)
+		}
+		return
+	}
+	switch s, r := mm.active.session(req.Broker, mm.now), reply.(*event.RegisterBrokerReply); {
+	case r.Code == event.CodeNone:
+		s.lastSeen, s.contacted, s.gone = mm.now, true, false
+		s.unreachable, s.linksCountFrom = nil, mm.now+mm.times.linkGrace
+		s.metadata = metadataProgress{}
+	case r.Code == event.CodeDuplicateBrokerRegistration && !mm.confirmDuplicate(s, req.Incarnation):
+		r.Code = event.CodeBrokerIDNotRegistered
+	}
 }
 
 // DecisionObserver is an event.Observer that also sees the decisions of the controller.
@@ -311,16 +229,6 @@ type DecisionObserver interface {
 // commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
 func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	r := &mm.active.round
-	if r.transition != nil {
-		if !mm.advanceTransition(r.transition, out) {
-			mm.moreWork = true
-			return false
-		}
-		records := r.transition.Records()
-		out.Touch(len(records))
-		r.waiting = append(r.waiting, mm.buildBatches(records)...)
-		r.transition, r.progressAt = nil, mm.now
-	}
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
 			out.Hit("broker/metadata-no-space")
@@ -355,7 +263,7 @@ func (mm *metadataManager) resignIfDiskHangs(out *event.Buf) bool {
 // resignationTime returns when resignIfDiskHangs resigns unless the open round makes progress, or Never.
 func (mm *metadataManager) resignationTime() event.Time {
 	r := &mm.active.round
-	if len(r.waiting) == 0 || len(mm.log.Voters()) < 3 || mm.store.Full() {
+	if len(r.waiting) == 0 || r.draft != nil || len(mm.log.Voters()) < 3 || mm.store.Full() {
 		return event.Never
 	}
 	return min(r.progressAt, mm.store.StalledSince()) + mm.times.stall
@@ -405,18 +313,22 @@ func (mm *metadataManager) rejectNotController(q *request, out *event.Buf) {
 	out.Reply(q.requestID, &event.Forwarded{Code: event.CodeNotController, Offset: -1})
 }
 
-// buildBatches packs records into as few batches as possible. The records of one request always fit in one batch and
-// so commit atomically; only a registration may need more.
 func (mm *metadataManager) buildBatches(records []metadata.Record) []record.Batch {
+	return packRecords(records, mm.wall, mm.maxBatch)
+}
+
+// packRecords packs records into as few batches of maxBatch bytes as possible. The records of one request always fit in
+// one batch and so commit atomically; only a registration may need more.
+func packRecords(records []metadata.Record, wall int64, maxBatch int) []record.Batch {
 	var out []record.Batch
 	w := record.NewBuilder()
 	value := make([]byte, 0, 256)
 	for _, r := range records {
 		value = metadata.Append(value[:0], r)
-		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > mm.maxBatch {
+		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > maxBatch {
 			out = append(out, w.Build())
 		}
-		w.Add(mm.wall, nil, value)
+		w.Add(wall, nil, value)
 	}
 	if w.Count() > 0 {
 		out = append(out, w.Build())

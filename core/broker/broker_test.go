@@ -28,6 +28,8 @@ type world struct {
 	conn         event.ConnID  // connection for subsequent requests
 	hold         bool          // withhold disk completions
 	messages     []event.Event // undelivered messages between workers, in send order
+	tasks        []*event.Task // not run yet
+	holdTasks    bool          // the test runs the tasks itself
 	order        *rand.Source  // picks the delivery order
 	manual       bool          // the test delivers the messages itself
 	change       func(*Config)
@@ -63,6 +65,7 @@ func (w *world) boot() {
 		w.t.Fatal(err)
 	}
 	w.broker, w.completions, w.messages, w.replies, w.halted = b, nil, nil, map[event.RequestID]event.Body{}, nil
+	w.tasks = nil
 	w.down, w.peerRequests = false, map[uint64]packet{}
 	w.step(event.Event{Kind: event.KindStart})
 }
@@ -88,6 +91,16 @@ func (w *world) step(ev event.Event) {
 	for !w.manual && len(w.messages) > 0 {
 		w.deliver()
 	}
+	if !w.holdTasks && len(w.tasks) > 0 {
+		w.runTask()
+	}
+}
+
+func (w *world) runTask() {
+	w.t.Helper()
+	t := w.tasks[0]
+	w.tasks = w.tasks[1:]
+	w.step(t.Run())
 }
 
 // deliver delivers a random message, preserving order within each pair of workers.
@@ -152,6 +165,8 @@ func (w *world) stepWorker(worker int, ev event.Event) {
 					w.peers.packets = append(w.peers.packets, packet{from: l.to, to: l.from, requestID: l.requestID})
 				}
 			}
+		case event.OpRunTask:
+			w.tasks = append(w.tasks, e.Body.(*event.Task))
 		case event.OpRelease:
 			for i := range e.Memory.Bytes {
 				e.Memory.Bytes[i] = 0xdb // poison, to expose use after release

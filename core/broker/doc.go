@@ -33,10 +33,10 @@
 // the metadata store (shutdown.go).
 //
 // A controller request such as CreateTopics goes from a router to the metadata manager and on to the local or remote
-// active controller (metadata_forward.go), which decides it against the committed image (active_controller.go). The
+// active controller (metadata_forward.go), which decides it against the committed image (controller_round.go). The
 // quorum commits the records, and this broker applies them (metadata_apply.go) and publishes the new image
 // (metadata_publish.go). Only then does the client get its response, so the topic is usable on any connection to this
-// broker.
+// broker. In a large cluster, the deciding, applying and publishing run as tasks on other threads (task.go).
 //
 // The active controller also fences silent brokers (fencing.go), moves leaderships off broken links
 // (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Resharding is an
@@ -66,6 +66,7 @@
 //	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
 //	K-22  A broker reopens its stores only through recovery, and at most MaxReopens times in a row.
+//	K-23  The controller, the application of records and the publisher each have at most one task in flight.
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker

@@ -85,7 +85,7 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
 	s.unreachable = b.Unreachable
 	if b.Load != nil {
-		mm.healer().Report(mm.now, known, b.Load)
+		mm.report(known, b.Load)
 		mm.active.trash.sizes.Record(mm.image, b.Load.Partitions)
 	}
 	if known.Fenced { // A ping that was postponed during the outage is obsolete now.

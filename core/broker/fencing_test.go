@@ -2,7 +2,6 @@ package broker
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -81,57 +80,4 @@ func TestCluster_AControllerWithAHungDiskResigns(t *testing.T) {
 	}
 	c.run(func() bool { return c.controller() != nil })
 	c.create(other, "after", 1)
-}
-
-// A large fencing takes several steps, in each of which the controller can also serve its followers.
-func TestCluster_FencingIsDecidedInParts(t *testing.T) {
-	const partitions, limit = 30, 4
-	c := newCluster(t, 3)
-	c.start()
-	lead := c.controller()
-	mm := lead.broker.manager
-	mm.changesPerStep = limit
-	for i := range partitions {
-		c.createOn(fmt.Sprint("t", i), 1, 2, 3)
-	}
-	victim := c.at(1 + mm.node%3)
-	id, steps := victim.broker.manager.node, 0
-	c.kill(victim, false)
-	c.run(func() bool {
-		if mm.active.round.transition != nil {
-			steps++
-		}
-		return mm.image.Broker(id).Fenced
-	})
-	if steps < 2 {
-		t.Errorf("the fencing was undecided after %d steps, want several", steps)
-	}
-	for topic := range mm.image.Topics() {
-		if p := topic.Partition(0); p.Leader == id || slices.Contains(p.ISR, id) {
-			t.Errorf("%s has leader %d and ISR %v after broker %d was fenced", topic.Name, p.Leader, p.ISR, id)
-		}
-	}
-}
-
-// The last part of a fencing may be decided after the step has served the followers' parked fetches.
-func TestCluster_FollowersGetAFencingWithoutAnotherEvent(t *testing.T) {
-	for limit := 2; limit <= 5; limit++ { // The limit determines the point of the step at which the decision ends.
-		c := newCluster(t, 3)
-		c.start()
-		lead := c.controller()
-		mm := lead.broker.manager
-		mm.changesPerStep = limit
-		for i := range 30 {
-			c.createOn(fmt.Sprint("t", i), 1, 2, 3)
-		}
-		c.kill(c.at(1+mm.node%3), false)
-		c.run(func() bool { return mm.active.round.transition != nil })
-		c.run(func() bool { return mm.active.round.transition == nil })
-		if sent := len(c.packets); lead.nextDeadline() > lead.now {
-			lead.step(event.Event{Kind: event.KindTick})
-			if len(c.packets) > sent {
-				t.Errorf("limit %d: a tick before the deadline sent %T", limit, c.packets[sent].body)
-			}
-		}
-	}
 }

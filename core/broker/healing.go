@@ -50,8 +50,8 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 	}
 	l.outages.Observe(mm.now, mm.image, mm.freshness.intervals < staleAfter)
 	if _, leads := mm.log.Leads(); leads {
-		mm.healer().Report(mm.now, mm.image.Broker(mm.node), report)
-		mm.active.healingDue = true
+		mm.report(mm.image.Broker(mm.node), report)
+		mm.active.healing.due = true
 	} else {
 		l.ready = report
 	}
@@ -74,35 +74,98 @@ func (l *loadReporter) takeReport() *event.LoadReport {
 	return report
 }
 
-// healer returns the active controller's Healer.
-func (mm *metadataManager) healer() *heal.Healer {
-	if mm.active.healer == nil {
-		mm.active.healer = heal.New(mm.active.controller, mm.now)
-	}
-	return mm.active.healer
+// healing is the active controller's part of self-healing.
+type healing struct {
+	healer  *heal.Healer // nil until the first load report
+	due     bool
+	pass    *heal.Pass      // the one in progress, or nil
+	reports []delayedReport // those that have arrived during a pass, oldest first
 }
 
-// heal runs a pass of the Healer on the committed image, if one is due. It returns records, or appends a voter change.
-func (mm *metadataManager) heal(out *event.Buf) []metadata.Record {
-	if !mm.active.healingDue {
-		return nil
+type delayedReport struct {
+	at     event.Time
+	broker *metadata.Broker
+	load   *event.LoadReport
+}
+
+// delayedReportsPerBroker bounds healing.reports. A pass that outlasts so many reports is followed by a long pause, in
+// which the brokers report again.
+const delayedReportsPerBroker = 4
+
+// report passes the load of broker b to the Healer, as soon as no pass is using that.
+func (mm *metadataManager) report(b *metadata.Broker, load *event.LoadReport) {
+	h := &mm.active.healing
+	if h.healer == nil {
+		h.healer = heal.New(mm.active.controller, mm.now)
 	}
-	mm.active.healingDue = false
-	return mm.healer().Run(heal.Input{
+	switch {
+	case h.pass == nil && len(h.reports) == 0:
+		h.healer.Report(mm.now, b, load)
+	case len(h.reports) < delayedReportsPerBroker*mm.image.BrokerCount():
+		h.reports = append(h.reports, delayedReport{mm.now, b, load})
+	}
+}
+
+// passOnReport gives the Healer one of the delayed reports, if it can take one.
+func (mm *metadataManager) passOnReport() {
+	h := &mm.active.healing
+	if h.pass != nil || len(h.reports) == 0 {
+		return
+	}
+	r := h.reports[0]
+	h.reports = slices.Delete(h.reports, 0, 1)
+	h.healer.Report(r.at, r.broker, r.load)
+	mm.moreWork = mm.moreWork || len(h.reports) > 0
+}
+
+// heal begins a pass of the Healer on the committed image, if one is due, or continues one. The pass adds records to
+// the round, or replaces that with a voter change. heal reports whether it must be called again.
+func (mm *metadataManager) heal(out *event.Buf) bool {
+	d, h := &mm.active, &mm.active.healing
+	if h.pass == nil {
+		return mm.beginHealing(out)
+	}
+	pass := h.pass
+	end := func(_ []metadata.Record, out *event.Buf) bool {
+		pass.End(out)
+		h.pass = nil
+		mm.moreWork = mm.moreWork || len(h.reports) > 0
+		return true
+	}
+	pass.ChangeVoters(out)
+	if mm.log.End() > d.round.end {
+		end(pass.Plan(out), out)
+		d.round = round{open: true, voterChange: true, end: mm.log.End()}
+		return false
+	}
+	plan := func(_ *metadata.Image, notes *event.Buf) []metadata.Record { return pass.Plan(notes) }
+	mm.decide(decision{decide: plan, accept: end}, out)
+	return false
+}
+
+func (mm *metadataManager) beginHealing(out *event.Buf) bool {
+	d, h := &mm.active, &mm.active.healing
+	if !h.due {
+		return false
+	}
+	h.due = false
+	h.pass = h.healer.Begin(heal.Input{
 		Now: mm.now, WallMs: mm.wall, Image: mm.image, Settings: mm.settings.At(mm.image, mm.node),
-		Outages: &mm.load.outages, Quorum: healedQuorum{mm, out},
-		Isolated: slices.Concat(mm.active.links.Demoted, mm.active.links.Stuck),
+		Outages: new(mm.load.outages), Quorum: healedQuorum{mm},
+		Isolated: slices.Concat(d.links.Demoted, d.links.Stuck),
 		Links: controller.Links{
-			Broken: mm.active.links.Broken, Demoted: slices.Concat(mm.recentlyDemoted(), mm.active.links.Stuck),
+			Broken: d.links.Broken, Demoted: slices.Concat(mm.recentlyDemoted(), d.links.Stuck),
 		},
-	}, out)
+	})
+	if h.pass == nil {
+		return false
+	}
+	mm.compute(&d.task, mm.image.PartitionCount(), h.pass.Survey, func(*event.Buf) {}, out)
+	return true
 }
 
-// healedQuorum implements heal.Quorum during one step.
-type healedQuorum struct {
-	mm  *metadataManager
-	out *event.Buf
-}
+// healedQuorum implements heal.Quorum.
+type healedQuorum struct{ mm *metadataManager }
 
 func (q healedQuorum) Members() (members []heal.Member) {
 	recent := max(q.mm.now-q.mm.times.fetch, 0)
@@ -116,10 +179,10 @@ func (q healedQuorum) Members() (members []heal.Member) {
 
 func (q healedQuorum) Rejoining() []event.NodeID { return q.mm.log.RejoiningVoters() }
 
-func (q healedQuorum) Change(id event.VoterID, add bool) (refusal string) {
+func (q healedQuorum) Change(id event.VoterID, add bool, out *event.Buf) (refusal string) {
 	var change event.Body = &event.RemoveVoter{Voter: id}
 	if add {
 		change = &event.AddVoter{Voter: event.Voter{VoterID: id}}
 	}
-	return q.mm.changeVoters(change, q.out).Reason
+	return q.mm.changeVoters(change, out).Reason
 }

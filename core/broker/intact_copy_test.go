@@ -33,9 +33,15 @@ func newCorruptCluster(t *testing.T) (c *cluster, tp event.TP, records []string)
 	w := c.at(1)
 	until := w.now + 20*event.Second
 	c.run(func() bool { return w.now > until })
-	store := event.Machine{Role: event.RoleShard, Index: w.broker.manager.shardIn(w.broker.Image(), tp)}
+	store := event.Machine{Role: event.RoleShard, Index: w.shardOf(tp)}
 	w.disk.Files[event.File{Kind: event.FileSegment, Store: store, Topic: tp.Topic}][100] ^= 1
 	return c, tp, records
+}
+
+func (w *world) shardOf(tp event.TP) uint8 {
+	mm := w.broker.manager
+	_, p := mm.image.StoredPartition(tp)
+	return mm.image.ShardOf(mm.node, mm.shards, tp.Topic, p)
 }
 
 func (c *cluster) expectRecords(want []string) {
@@ -50,7 +56,7 @@ func TestCluster_MoveKeepsTheOnlyIntactCopy(t *testing.T) {
 	for _, crashes := range []bool{false, true} {
 		c, tp, want := newCorruptCluster(t)
 		w := c.at(2)
-		to := 1 - w.broker.manager.shardIn(w.broker.Image(), tp)
+		to := 1 - w.shardOf(tp)
 		call[*event.AlterReplicaLogDirsReply](w, &event.AlterReplicaLogDirs{Replicas: []event.ReplicaLogDir{{
 			PartitionNamed: event.PartitionNamed{Name: "a"}, Path: fmt.Sprint("/data/shard-", to),
 		}}})

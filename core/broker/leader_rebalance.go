@@ -18,30 +18,32 @@ const maxRebalancePartitions = 256
 
 // rebalanceLeaders periodically restores preferred leaders, and completes reassignments that no other event would
 // complete.
-func (mm *metadataManager) rebalanceLeaders(im *metadata.Image, out *event.Buf) []metadata.Record {
+func (mm *metadataManager) rebalanceLeaders(draft *metadata.Image, out *event.Buf) {
 	t, c := &mm.active.rebalancer, mm.active.controller
 	if mm.now < t.next {
-		return nil
+		return
 	}
 	if mm.standalone() {
 		t.next = event.Never
-		return nil
+		return
 	}
 	before := t.lastImage
 	t.next, t.lastImage = mm.now+mm.times.rebalance, mm.image
-	out.Touch(controller.ScanCost(im))
-	records := c.CompleteReassignments(im)
-	if before == nil || !mm.settings.At(im, mm.node).Bool(metadata.AutoLeaderRebalance) {
-		return records
-	}
+	enabled := before != nil && mm.settings.At(draft, mm.node).Bool(metadata.AutoLeaderRebalance)
 	links := controller.Links{Broken: mm.active.links.Broken, Demoted: mm.recentlyDemoted()}
 	if mutant.Enabled(mutant.RebalanceIgnoresLinks) {
 		links = controller.Links{}
 	}
-	out.Touch(controller.ScanCost(im))
-	returned := c.Rebalance(controller.Draft(im, records), before, links, maxRebalancePartitions)
-	if len(returned) > 0 {
-		out.Hit("broker/leaders-returned")
-	}
-	return append(records, returned...)
+	mm.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
+		records := c.CompleteReassignments(im)
+		if !enabled {
+			return records
+		}
+		notes.Touch(controller.ScanCost(im))
+		returned := c.Rebalance(controller.Draft(im, records), before, links, maxRebalancePartitions)
+		if len(returned) > 0 {
+			notes.Hit("broker/leaders-returned")
+		}
+		return append(records, returned...)
+	}, out)
 }

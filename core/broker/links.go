@@ -128,11 +128,11 @@ func (mm *metadataManager) brokenLinks(im *metadata.Image) (links []event.Link) 
 	return links
 }
 
-// avoidBrokenLinks returns the records that move leaderships off broken links and stuck brokers. It repeats the search
-// for every new image, because topic creation and other elections consider neither.
-func (mm *metadataManager) avoidBrokenLinks(im *metadata.Image, out *event.Buf) []metadata.Record {
+// avoidBrokenLinks moves leaderships off broken links and stuck brokers. It repeats the search for every new image,
+// because topic creation and other elections consider neither.
+func (mm *metadataManager) avoidBrokenLinks(im *metadata.Image, out *event.Buf) {
 	if mm.standalone() {
-		return nil
+		return
 	}
 	l := &mm.active.links
 	broken, stuck := mm.brokenLinks(im), mm.stuckBrokers(im)
@@ -143,18 +143,20 @@ func (mm *metadataManager) avoidBrokenLinks(im *metadata.Image, out *event.Buf) 
 		mm.active.session(n, mm.now).demotedUntil = mm.now + mm.times.demotion
 	}
 	if mutant.Enabled(mutant.BrokenLinksIgnored) {
-		return nil
+		return
 	}
 	if len(l.Demoted) == 0 || l.checked == mm.image {
-		return nil
+		return
 	}
 	l.checked = mm.image
-	out.Touch(controller.ScanCost(im))
-	records := mm.active.controller.AvoidBrokenLinks(im, l.Links)
-	if len(records) > 0 {
-		out.Hit("broker/leaders-demoted")
-	}
-	return records
+	c, links := mm.active.controller, l.Links
+	mm.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
+		records := c.AvoidBrokenLinks(im, links)
+		if len(records) > 0 {
+			notes.Hit("broker/leaders-demoted")
+		}
+		return records
+	}, out)
 }
 
 // hasUnreachable reports whether any broker's last heartbeat has named an unreachable peer.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -25,36 +26,65 @@ func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
 
 // applyNext does one read of the snapshot or the log. It reports whether the image is current, or has been replaced.
 func (mm *metadataManager) applyNext(out *event.Buf) bool {
-	if mm.log.IsTrimmed(mm.image.Offset() + 1) {
+	switch {
+	case mm.applying.isBusy():
+		if !mm.applying.collect(out) {
+			return false
+		}
+	case mm.log.IsTrimmed(mm.image.Offset() + 1):
 		return mm.loadSnapshot(out)
-	}
-	if !mm.log.CanRead(mm.image.Offset() + 1) {
+	case !mm.log.CanRead(mm.image.Offset() + 1):
 		return false
+	default:
+		done, now := mm.log.Read(mm.image.Offset()+1, readBytes, out)
+		if !now {
+			return false
+		}
+		mm.applyRead(&done, out)
+		if mm.applying.isBusy() {
+			out.Hit("broker/applied-in-task")
+			return false
+		}
 	}
-	done, now := mm.log.Read(mm.image.Offset()+1, readBytes, out)
-	if !now {
-		return false
-	}
-	mm.applyRead(&done, out)
 	behind := mm.image.Offset()+1 < mm.log.HighWatermark()
 	mm.moreWork = mm.moreWork || behind // continue in the next step
 	return !behind
 }
 
+// applyRead applies the batches of a read, now or in a task. One record, such as a broker config, can affect every
+// partition.
 func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {
-	edit := mm.image.Edit()
-	apply := func(b record.Batch) error {
-		if out.Observer != nil {
-			out.Observer.Applying(b)
-		}
-		return ApplyBatch(edit, b)
+	var batches []record.Batch
+	records := 0
+	keep := func(b record.Batch) error {
+		batches = append(batches, slices.Clone(b)) // The memory of the read is released before a task returns.
+		records += int(b.Count())
+		return nil
 	}
-	if !mm.forEachBatch(done, apply, out) {
+	if !mm.forEachBatch(done, keep, out) {
 		return
 	}
-	mm.publisher.recordChanges(edit)
-	mm.image = edit.Image()
-	mm.checkRegistered(out)
+	edit := mm.image.Edit()
+	var touched, removed []event.TP
+	var err error
+	mm.compute(&mm.applying, records+mm.image.PartitionCount(), func(notes *event.Buf) {
+		notes.Touch(records)
+		for i := 0; i < len(batches) && err == nil; i++ {
+			err = ApplyBatch(edit, batches[i])
+		}
+		touched, removed = edit.Touched(), edit.Removed()
+	}, func(out *event.Buf) {
+		for i := 0; i < len(batches) && out.Observer != nil; i++ {
+			out.Observer.Applying(batches[i])
+		}
+		if err != nil {
+			mm.haltOnBadRecord(err, out)
+			return
+		}
+		mm.publisher.recordChanges(touched, removed)
+		mm.image = edit.Image()
+		mm.checkRegistered(out)
+	}, out)
 }
 
 // checkRegistered halts a serving broker whose registration is no longer in the image.
@@ -83,7 +113,6 @@ func (mm *metadataManager) forEachBatch(done *store.ReadDone, apply func(record.
 		for len(piece) > 0 {
 			b, rest, err := record.Parse(piece)
 			if err == nil {
-				out.Touch(int(b.Count()))
 				err = apply(b)
 			}
 			if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -116,7 +117,13 @@ const reasonNoResponse = "the active controller did not respond; the request may
 // to obtain a response with the right items, and discards the records.
 func (mm *metadataManager) failRequest(j localRequest, code event.Code, reason string, out *event.Buf) {
 	out.Hit("broker/decision-refused")
-	_, reply := mm.decideOne(mm.image, &request{from: mm.node, client: j.client, body: j.body}, out)
+	q := &request{from: mm.node, client: j.client, body: j.body}
+	reply := mm.prepareRequest(q, out)
+	if reply == nil {
+		var records []metadata.Record
+		records, reply = decideOnImage(mm.rejecter, mm.image, q, out)
+		mm.noteDecision(mm.image, q, records, reply, out)
+	}
 	reply.Fail(event.Failure{Code: code, Reason: reason})
 	out.SendMachine(j.from, j.requestID, reply)
 }

@@ -69,6 +69,7 @@ type metadataManager struct {
 	log         *metalog.Log
 	requestSeq  uint64 // sequence number of the last request to another broker
 	image       *metadata.Image
+	applying    taskSlot // builds the next image
 	loader      snapshotLoader
 	snapshot    snapshotWriter
 	moreWork    bool   // work remains; request an immediate tick
@@ -82,12 +83,13 @@ type metadataManager struct {
 	heartbeats       heartbeatTimer
 	suspects         suspects
 	freshness        freshness
-	shutdownDeadline event.Time         // end of controlled shutdown; 0 until it starts
-	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
-	pending          []localRequest     // local requests waiting for a controller
-	forwarded        []forwardedRequest // local requests sent to a remote controller
-	active           activeController   // used only while this broker leads the quorum
-	held             []heldResponse     // responses waiting for their records to be published
+	shutdownDeadline event.Time             // end of controlled shutdown; 0 until it starts
+	unreachable      []event.NodeID         // peers found not listening during controlled shutdown
+	pending          []localRequest         // local requests waiting for a controller
+	forwarded        []forwardedRequest     // local requests sent to a remote controller
+	active           activeController       // used only while this broker leads the quorum
+	rejecter         *controller.Controller // for failRequest, since a task may be using active.controller
+	held             []heldResponse         // responses waiting for their records to be published
 	publisher        publisher
 	eviction         trashEviction
 	load             loadReporter
@@ -98,8 +100,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewControlState
 	s.RecheckAfter = (cfg.Reopens + 1).Backoff()
 	limit := int(maxBatch(&s))
-	var mm *metadataManager
-	mm = &metadataManager{
+	mm := &metadataManager{
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
 		address: cfg.Address, times: cfg.quorumTimes(),
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
@@ -114,16 +115,20 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.endpoints(), Rack: cfg.Rack,
 			Shards: len(cfg.Shards), MaxLevel: cfg.MaxLevel,
 		}),
-		active: activeController{previous: event.NoNode, controller: controller.New(controller.Config{
-			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
-			MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser, Wall: func() int64 { return mm.wall },
-			MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(), Voters: len(cfg.Quorum),
-		}), guard: acl.NewGuard(settings)},
+		active:       activeController{previous: event.NoNode, guard: acl.NewGuard(settings)},
 		registration: registration{next: event.Never}, heartbeats: heartbeatTimer{next: event.Never},
 		store:   store.New(s),
 		ready:   make([]*event.ShardReady, len(cfg.Shards)),
 		stopped: make([]bool, len(cfg.Shards)),
 	}
+	decisions := controller.Config{
+		Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
+		MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser, Wall: func() int64 { return mm.active.wall },
+		MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(), Voters: len(cfg.Quorum),
+	}
+	mm.active.controller = controller.New(decisions)
+	decisions.Rand, decisions.Wall = mm.rng.Split("rejections"), func() int64 { return mm.wall }
+	mm.rejecter = controller.New(decisions)
 	return mm
 }
 
@@ -193,6 +198,8 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardLoad:
 		mm.load.onShardLoad(mm.directories()[1+int(ev.From.Index)], m)
 		mm.measureTrash(m)
+	case *event.Task:
+		mm.onTaskReturned(m)
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
 	case *event.AdminReply: // of an eviction, which is repeated if the disk stays full

@@ -39,6 +39,7 @@ func (mm *metadataManager) loadSnapshot(out *event.Buf) bool {
 		return false
 	}
 	mm.forEachBatch(&done, func(b record.Batch) error {
+		out.Touch(int(b.Count()))
 		r.next = b.NextOffset()
 		if b.Control() {
 			return nil

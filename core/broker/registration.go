@@ -33,7 +33,7 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 		mm.phase = serving
 		mm.lifecycle.TransitionTo(mm.now, lifecycle.Running)
 		mm.heartbeats.next = mm.now
-		mm.publishAll(out)
+		mm.beginPublication(true, out)
 		return true
 	}
 	if r.committed || mm.now < r.next {

@@ -27,11 +27,11 @@ func (x *trashExpiry) deadline() event.Time {
 // maxTrashWaitMs limits the time between two searches, because the wall clock may be set meanwhile.
 const maxTrashWaitMs = 60_000
 
-// expireTrash returns the records that purge the expired topics of the committed image.
-func (mm *metadataManager) expireTrash(out *event.Buf) []metadata.Record {
+// expireTrash purges the expired topics of the committed image.
+func (mm *metadataManager) expireTrash(out *event.Buf) {
 	x := &mm.active.trash
 	if x.checked == mm.image && mm.now < x.next {
-		return nil
+		return
 	}
 	records, notices, nextMs := mm.active.controller.ExpireTrash(mm.image, &x.sizes)
 	x.checked = mm.image
@@ -43,7 +43,7 @@ func (mm *metadataManager) expireTrash(out *event.Buf) []metadata.Record {
 		out.Hit("broker/trash-expired")
 		out.Audit(event.Audit{Request: "purging a deleted topic", Detail: text})
 	}
-	return records
+	mm.stageRecords(records, out)
 }
 
 // trashEviction purges deleted topics while a disk of this broker is full, or nearly so. The controller erases each on

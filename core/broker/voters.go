@@ -45,9 +45,9 @@ func (mm *metadataManager) enqueueRequest(q request, out *event.Buf) {
 	d.queue = append(d.queue, q)
 }
 
-// startVoterChange opens a round for the voter change at the head of the queue, or for an automatic replacement. It
-// reports whether it did.
-func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
+// startVoterChange opens a round for the voter change at the head of the queue, or for an automatic replacement, in
+// place of the round that has decided nothing so far.
+func (mm *metadataManager) startVoterChange(out *event.Buf) {
 	d := &mm.active
 	if len(d.queue) > 0 && changesVoters(d.queue[0].body) {
 		q := d.queue[0]
@@ -56,21 +56,21 @@ func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
 			// The choice is committed first, because a leader that removes itself may commit nothing afterwards.
 			if records := mm.recordVoterChoice(q.body); len(records) > 0 {
 				d.round = round{open: true, end: mm.log.End(), waiting: mm.buildBatches(records), progressAt: mm.now}
-				return true
+				return
 			}
 			reply = mm.changeVoters(q.body, out)
 		}
 		d.queue = slices.Delete(d.queue, 0, 1)
 		d.round = round{open: true, voterChange: true, end: mm.log.End(), responses: []response{{q, reply}}}
-		return true
+		return
 	}
 	if !d.checkVoters {
-		return false
+		return
 	}
 	d.checkVoters = false
 	id, add, due := nextVoterReplacement(mm.image, mm.log.Replicas(), mm.log.RejoiningVoters(), mm.now-mm.times.fetch)
 	if !due {
-		return false
+		return
 	}
 	end := mm.log.End()
 	if add {
@@ -81,10 +81,9 @@ func (mm *metadataManager) startVoterChange(out *event.Buf) bool {
 		mm.log.RemoveVoter(id, true, out)
 	}
 	if mm.log.End() == end {
-		return false // retried on the broker's next heartbeat
+		return // retried on the broker's next heartbeat
 	}
 	d.round = round{open: true, voterChange: true, end: mm.log.End()}
-	return true
 }
 
 // recordVoterChoice returns the records that keep self-healing from undoing an operator's AddVoter or RemoveVoter
@@ -189,7 +188,7 @@ func (mm *metadataManager) awaitsVote() bool {
 func (mm *metadataManager) describeQuorum() *event.DescribeQuorumReply {
 	r := &event.DescribeQuorumReply{
 		Leader: mm.log.Leader(), HighWatermark: mm.log.HighWatermark(), BrokenLinks: mm.active.links.Broken,
-		Healing: mm.active.healer.Status(),
+		Healing: mm.active.healing.healer.Status(),
 	}
 	for _, m := range mm.log.Replicas() {
 		b := mm.image.Broker(m.ID.Node)

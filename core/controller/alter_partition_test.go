@@ -180,8 +180,8 @@ func TestAlterPartition_LastISRMemberYieldsToELR(t *testing.T) {
 		t.Fatalf("shrink to the leader: got %d, %s, want success", code, formatLeadership(im))
 	}
 	saved := im
-	im = Draft(im, controller().Fence(im, 2, true).Records())
-	im = Draft(im, controller().Fence(im, 3, true).Records())
+	im = Draft(im, controller().Fence(im, 2, true))
+	im = Draft(im, controller().Fence(im, 3, true))
 	if code := request(); code != event.CodeIneligibleReplica || !strings.HasPrefix(formatLeadership(im), "1 [1] ") {
 		t.Errorf("ELR is fenced: got %d, %s, want INELIGIBLE_REPLICA", code, formatLeadership(im))
 	}

@@ -102,7 +102,7 @@ func BenchmarkFence(b *testing.B) {
 	bytes := 0
 	b.Run("fence", func(b *testing.B) {
 		for b.Loop() {
-			records = c.Fence(im, 1, true).Records()
+			records = c.Fence(im, 1, true)
 			Draft(im, records)
 		}
 		bytes = encodedSize(records)
@@ -112,7 +112,7 @@ func BenchmarkFence(b *testing.B) {
 	fenced := Draft(im, records)
 	b.Run("unfence", func(b *testing.B) {
 		for b.Loop() {
-			records = c.Fence(fenced, 1, false).Records()
+			records = c.Fence(fenced, 1, false)
 		}
 	})
 	im = Draft(fenced, records)

@@ -43,7 +43,7 @@ func cluster(n event.NodeID) *metadata.Image {
 		im = Draft(im, records)
 	}
 	if n > 1 {
-		im = Draft(im, c.Fence(im, n, true).Records())
+		im = Draft(im, c.Fence(im, n, true))
 	}
 	records, _ := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{Name: "taken.1", Partitions: 2,
 		Replicas: 1}}})
@@ -370,7 +370,7 @@ func TestRegister_ALostDirectoryLeadsNothing(t *testing.T) {
 		{Name: "u", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{1, 2})},
 	}})
 	im = Draft(im, records)
-	im = Draft(im, c.Fence(im, 1, true).Records())
+	im = Draft(im, c.Fence(im, 1, true))
 	next := &event.RegisterBroker{
 		Broker: 1, Incarnation: event.UUID{0xff}, Directories: []event.UUID{{0xee}}, Previous: lastBrokerEpoch(im, 1),
 	}
@@ -405,11 +405,11 @@ func TestFence_FencedBrokerNeverLeads(t *testing.T) {
 		}
 		return of
 	}
-	fenced := Draft(im, c.Fence(im, 1, true).Records())
+	fenced := Draft(im, c.Fence(im, 1, true))
 	if got := leaders(fenced); !slices.Equal(got, []event.NodeID{2, metadata.NoLeader, 2}) {
 		t.Errorf("after fencing 1: got leaders %v, want [2 -1 2]", got)
 	}
-	back := Draft(fenced, c.Fence(fenced, 1, false).Records())
+	back := Draft(fenced, c.Fence(fenced, 1, false))
 	if got := leaders(back); !slices.Equal(got, []event.NodeID{2, 1, 2}) || back.Broker(1).Fenced {
 		t.Errorf("after unfencing 1: got leaders %v, want [2 1 2]", got)
 	}

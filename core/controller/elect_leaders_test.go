@@ -142,7 +142,7 @@ func TestBeginControlledShutdown(t *testing.T) {
 	if records := c.BeginControlledShutdown(after, 1); len(records) != 0 {
 		t.Errorf("repeated request: got %d records, want 0", len(records))
 	}
-	gone := Draft(after, c.Fence(after, 1, true).Records())
+	gone := Draft(after, c.Fence(after, 1, true))
 	if formatLeadership(gone) != formatLeadership(after) || !gone.Broker(1).Fenced {
 		t.Errorf("after fencing: got %s, want the partition unchanged and the broker fenced", formatLeadership(gone))
 	}

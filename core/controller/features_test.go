@@ -67,7 +67,7 @@ func TestUpdateFeatures(t *testing.T) {
 func TestUnregisterBroker(t *testing.T) {
 	c := controller()
 	with := func(replicas ...event.NodeID) *metadata.Image {
-		im := Draft(cluster(3), c.Fence(cluster(3), 3, false).Records())
+		im := Draft(cluster(3), c.Fence(cluster(3), 3, false))
 		records, resp := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{
 			Name: "a", Partitions: -1, Replicas: -1, Assignment: assignment(replicas),
 		}}})
@@ -75,7 +75,7 @@ func TestUnregisterBroker(t *testing.T) {
 			t.Fatalf("%+v", resp)
 		}
 		im = Draft(im, records)
-		return Draft(im, c.Fence(im, 3, true).Records())
+		return Draft(im, c.Fence(im, 3, true))
 	}
 	for what, c := range map[string]struct {
 		on     *metadata.Image

@@ -18,7 +18,7 @@ func replicatedCluster(t testing.TB, m string) *metadata.Image {
 func replicatedClusterAfter(t testing.TB, m, before string) *metadata.Image {
 	c := controller()
 	im := cluster(4)
-	unfence := c.Fence(im, 4, false).Records()
+	unfence := c.Fence(im, 4, false)
 	im = Draft(im, append(unfence, &metadata.RemoveTopicRecord{Topic: im.TopicNamed("taken.1").ID}))
 	im = applyEvents(t, im, before)
 	records, reply := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{
@@ -46,7 +46,7 @@ func applyEvents(t testing.TB, im *metadata.Image, line string) *metadata.Image 
 		var records []metadata.Record
 		switch word[0] {
 		case '-', '+':
-			records = c.Fence(im, n, word[0] == '-').Records()
+			records = c.Fence(im, n, word[0] == '-')
 		case '*', '!':
 			r := &event.RegisterBroker{
 				Broker: n, Incarnation: event.UUID{0xee, byte(i)}, Directories: []event.UUID{{0xee, byte(i)}},
@@ -130,7 +130,7 @@ func TestCreateTopics_WithFencedBrokers(t *testing.T) {
 func TestFence_ChangesOnlyAffectedPartitions(t *testing.T) {
 	im := replicatedCluster(t, "2")
 	for n, want := range map[event.NodeID]int{3: 2, 4: 1} { // 3 follows t-0; 4 has no replicas
-		if records := controller().Fence(im, n, true).Records(); len(records) != want {
+		if records := controller().Fence(im, n, true); len(records) != want {
 			t.Errorf("fencing %d: got %d records, want %d", n, len(records), want)
 		}
 	}

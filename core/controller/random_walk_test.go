@@ -132,11 +132,11 @@ func (w *walk) step() {
 	switch rapid.IntRange(0, 14).Draw(w.T, "step") {
 	case 0, 1:
 		if n := w.drawBroker("fenced", isActive); n != 0 {
-			w.commitPrefix(w.c.Fence(w.im, n, true).Records())
+			w.commitPrefix(w.c.Fence(w.im, n, true))
 		}
 	case 2, 3:
 		if n := w.drawBroker("unfenced", fenced); n != 0 {
-			w.commitPrefix(w.c.Fence(w.im, n, false).Records())
+			w.commitPrefix(w.c.Fence(w.im, n, false))
 		}
 	case 4:
 		if n := w.drawBroker("restarted", func(*metadata.Broker) bool { return true }); n != 0 {

@@ -170,7 +170,7 @@ func TestTrash_IsReplicated(t *testing.T) {
 	name := f.create("a")
 	f.delete("a")
 	f.delete("taken.1")
-	f.im = Draft(f.im, f.c.Fence(f.im, 1, true).Records())
+	f.im = Draft(f.im, f.c.Fence(f.im, 1, true))
 	for p := range f.im.DeletedTopic(name).Partitions() {
 		if p.Leader != 2 {
 			t.Errorf("got %+v, want leader 2", p)

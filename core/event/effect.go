@@ -56,6 +56,8 @@ const (
 	OpRelease
 	// OpObject sends Body, an *ObjectRequest, to the object store. It is completed by one ObjectResult message.
 	OpObject
+	// OpRunTask runs Body, a *Task, on another thread. It is completed by the event that Task.Run returns.
+	OpRunTask
 )
 
 // HaltCode classifies why a broker terminates.

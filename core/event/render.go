@@ -134,6 +134,8 @@ func (o Op) String() string {
 		return "release"
 	case OpObject:
 		return "object"
+	case OpRunTask:
+		return "run-task"
 	}
 	return "op" + strconv.Itoa(int(o))
 }
@@ -208,6 +210,8 @@ func (e *Effect) String() string {
 		return fmt.Sprintf("halt %s %q", e.Halt, e.Text)
 	case OpRelease:
 		return "release"
+	case OpRunTask:
+		return "run-task"
 	case OpObject:
 		if r, ok := e.Body.(*ObjectRequest); ok {
 			return fmt.Sprintf("object %s %s %s at=%d len=%d keys=%d", r.Op, r.ID, r.Key, r.Offset, len(r.Data),

@@ -54,6 +54,7 @@ func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 		}
 	}
 	e.im.topics.remove(e.token, t.ID)
+	e.im.partitions -= int(t.Count())
 	e.releaseName(t)
 	if t.origin != nil {
 		e.im.copies--
@@ -102,6 +103,7 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 		return fmt.Errorf("partition %d of topic %q: %w", r.Partition, t.Name, err)
 	}
 	e.countHealing(p, 1)
+	e.im.partitions++
 	e.putPartition(t, p)
 	return nil
 }

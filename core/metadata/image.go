@@ -23,6 +23,7 @@ type Image struct {
 	level      event.Level // that of event.LevelFeature in features, which is read after every event
 	nextPID    int64
 
+	partitions   int // of all stored topics
 	healingMoves int // partitions for which IsHealing is true
 	quorumGoal   event.QuorumGoal
 	copies       int // stored topics that have an origin
@@ -195,6 +196,9 @@ func (im *Image) Topics() iter.Seq[*Topic] { return im.names.all() }
 
 // TopicCount counts the topics.
 func (im *Image) TopicCount() int { return im.names.count }
+
+// PartitionCount counts the partitions of all stored topics, including those in the trash.
+func (im *Image) PartitionCount() int { return im.partitions }
 
 // Partition returns tp's topic and partition. Each is nil if it does not exist.
 func (im *Image) Partition(tp event.TP) (*Topic, *Partition) {

@@ -119,7 +119,7 @@ func (c *cluster) nextUUID() event.UUID {
 // fence fences or unfences a node.
 func (c *cluster) fence(id event.NodeID, fence bool) {
 	if c.im.Broker(id).Fenced != fence {
-		c.commitEach(c.con.Fence(c.im, id, fence).Records())
+		c.commitEach(c.con.Fence(c.im, id, fence))
 	}
 }
 

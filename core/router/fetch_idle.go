@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // An incremental fetch costs what has changed, and not what its session holds (ADR 0117). A partition is idle once a
@@ -18,8 +17,8 @@ type sessionWatch struct {
 	removed []*sessionPart // since the last fetch
 	shards  []bool         // those that have a watch
 	fetch   *fetchWait     // the fetch in progress that uses the watches, or nil
-	// The partitions were resolved and authorized for these. A nil image makes the next fetch list all of them.
-	image         *metadata.Image
+	// The partitions were resolved and authorized for these. An imageSeq of 0 makes the next fetch list all of them.
+	imageSeq      uint64 // see Router.imageSeq; the image itself would stay in memory for an idle session
 	identity      *event.Identity
 	rack          string
 	readCommitted bool
@@ -46,17 +45,17 @@ func (s *session) beginFetch(
 	sw := &s.watch
 	if sw.fetch != nil { // The earlier fetch has the watches, so w gets its own.
 		out.Hit("router/session-pipelined")
-		sw.image = nil
+		sw.imageSeq = 0
 		return slices.SortedFunc(slices.Values(s.parts), compareOrder)
 	}
 	identity := rt.identity(w.requestID)
 	listed := slices.DeleteFunc(sw.active, func(p *sessionPart) bool { return p.gone })
-	if sw.image != rt.image || sw.identity != identity || sw.rack != req.Rack ||
+	if sw.imageSeq != rt.imageSeq || sw.identity != identity || sw.rack != req.Rack ||
 		sw.readCommitted != req.ReadCommitted || req.Rack != "" && now >= sw.resolvedAt+rackRefresh {
 		s.endWatches(rt, out)
 		listed = slices.Clone(s.parts)
 		*sw = sessionWatch{
-			shards: make([]bool, rt.cfg.Shards), image: rt.image, identity: identity, rack: req.Rack,
+			shards: make([]bool, rt.cfg.Shards), imageSeq: rt.imageSeq, identity: identity, rack: req.Rack,
 			readCommitted: req.ReadCommitted, resolvedAt: now,
 		}
 	} else if len(listed) < len(s.parts) {

@@ -197,7 +197,7 @@ func (ss *sessions) update(s *session, req *event.Fetch) {
 	}
 	// Throttled requests change the session without a fetch, which would let these lists grow.
 	if sw := &s.watch; len(sw.active)+len(sw.removed) > 2*len(s.parts) {
-		sw.active, sw.removed, sw.image = nil, nil, nil
+		sw.active, sw.removed, sw.imageSeq = nil, nil, 0
 	}
 }
 
@@ -276,7 +276,7 @@ func (s *session) filterReply(w *fetchWait) {
 	if s.watch.fetch == w {
 		s.watch.fetch = nil
 	} else {
-		s.watch.image = nil // The shards' watches do not know what this response reports.
+		s.watch.imageSeq = 0 // The shards' watches do not know what this response reports.
 	}
 	kept, named := reply.Partitions[:0], []event.FetchPartition{}
 	for i := range w.items {

@@ -55,20 +55,17 @@ func endpointIndex(endpoints []event.Endpoint, listener string) int {
 	return i
 }
 
-// hideUnreachableLeaders replaces the leaders that lack the listener of request t with an error, because clients
-// expect every leader to be in the response's broker list.
-func (rt *Router) hideUnreachableLeaders(t event.RequestID, reply *event.MetadataReply) *event.MetadataReply {
+// unreachableBrokers returns the registered brokers that lack the listener of request t, whose response lists the
+// brokers already.
+func (rt *Router) unreachableBrokers(t event.RequestID, reply *event.MetadataReply) map[event.NodeID]bool {
 	if len(reply.Brokers) == rt.image.BrokerCount() {
-		return reply
+		return nil
 	}
-	for _, topic := range reply.Topics {
-		for i := range topic.Partitions {
-			p := &topic.Partitions[i]
-			leader := rt.image.Broker(p.Leader.Node)
-			if _, ok := rt.endpoint(t, leader); !ok && leader != nil {
-				p.Code, p.Leader.Node = event.CodeListenerNotFound, metadata.NoLeader
-			}
+	unreachable := map[event.NodeID]bool{}
+	for b := range rt.image.Brokers() {
+		if _, ok := rt.endpoint(t, b); !ok {
+			unreachable[b.Node] = true
 		}
 	}
-	return reply
+	return unreachable
 }

@@ -17,7 +17,7 @@ type metadataWait struct {
 func (rt *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata, out *event.Buf) {
 	creating := rt.topicsToCreate(req)
 	if len(creating) == 0 {
-		out.Reply(t, rt.metadataReply(t, req, nil, nil, out))
+		rt.respondMetadata(t, req, nil, nil, out)
 		return
 	}
 	w := &metadataWait{requestID: t, req: req, creating: creating}
@@ -49,7 +49,8 @@ func (w *metadataWait) onCreated(rt *Router, _ *event.Event, m *event.AutoCreate
 	if len(m.Codes) != len(w.creating) {
 		invariant.Violated("F-3: auto-creation of %d topics returned %d codes", len(w.creating), len(m.Codes))
 	}
-	rt.finish(w.requestID, rt.metadataReply(w.requestID, w.req, w.creating, m.Codes, out), out)
+	rt.purgatory.Take(w.requestID)
+	rt.respondMetadata(w.requestID, w.req, w.creating, m.Codes, out)
 }
 
 // expire responds with LEADER_NOT_AVAILABLE, which clients retry.
@@ -59,29 +60,35 @@ func (w *metadataWait) expire(rt *Router, out *event.Buf) {
 	for i := range codes {
 		codes[i] = event.CodeLeaderNotAvailable
 	}
-	out.Reply(w.requestID, rt.metadataReply(w.requestID, w.req, w.creating, codes, out))
+	rt.respondMetadata(w.requestID, w.req, w.creating, codes, out)
 }
 
 // cancel does nothing: auto-creation continues without the client.
 func (w *metadataWait) cancel(*Router, *event.Buf) {}
 
-// metadataReply builds the response. tried and codes are the auto-creation attempts and their results, which are
-// reported for topics missing from the image.
-func (rt *Router) metadataReply(
+// respondMetadata responds to a request that is not in the purgatory. tried and codes are the auto-creation attempts
+// and their results, which are reported for topics missing from the image.
+func (rt *Router) respondMetadata(
 	t event.RequestID, req *event.Metadata, tried []string, codes []event.Code, out *event.Buf,
-) *event.MetadataReply {
+) {
 	reply := &event.MetadataReply{
 		ClusterID:  rt.image.ClusterID(),
 		Controller: rt.cfg.Node,
 		Brokers:    rt.brokers(t, false),
 	}
+	partitions := 0
+	add := func(t *metadata.Topic) {
+		described := event.MetadataTopicReply{Name: t.Name, ID: t.ID, Internal: metadata.InternalTopic(t.Name)}
+		reply.Topics = append(reply.Topics, described)
+		partitions += int(t.Count())
+	}
 	if req.All {
 		reply.Topics = make([]event.MetadataTopicReply, 0, rt.image.TopicCount())
 		for t := range rt.image.Topics() {
-			reply.Topics = append(reply.Topics, describeTopic(rt.image, t))
-			out.Touch(int(t.Count()))
+			add(t)
 		}
-		return rt.hideUnreachableLeaders(t, reply)
+		rt.describing.respond(rt, t, reply, partitions, out)
+		return
 	}
 	reply.Topics = make([]event.MetadataTopicReply, 0, len(req.Topics))
 	outcome := make(map[string]event.Code, len(tried))
@@ -89,19 +96,17 @@ func (rt *Router) metadataReply(
 		outcome[name] = codes[i]
 	}
 	for _, want := range req.Topics {
-		described := rt.metadataTopic(want, outcome)
-		out.Touch(len(described.Partitions))
-		reply.Topics = append(reply.Topics, described)
+		if t, code := rt.topic(want.Name, want.ID); code == event.CodeNone {
+			add(t)
+		} else {
+			reply.Topics = append(reply.Topics, missingTopic(want, code, outcome))
+		}
 	}
-	return rt.hideUnreachableLeaders(t, reply)
+	rt.describing.respond(rt, t, reply, partitions, out)
 }
 
-// metadataTopic describes one requested topic. tried holds the auto-creation results by name.
-func (rt *Router) metadataTopic(want event.MetadataTopic, tried map[string]event.Code) event.MetadataTopicReply {
-	t, code := rt.topic(want.Name, want.ID)
-	if code == event.CodeNone {
-		return describeTopic(rt.image, t)
-	}
+// missingTopic describes a requested topic whose lookup has failed. tried holds the auto-creation results by name.
+func missingTopic(want event.MetadataTopic, code event.Code, tried map[string]event.Code) event.MetadataTopicReply {
 	if reason := tried[want.Name]; want.ID.IsZero() && reason != event.CodeNone {
 		code = reason
 	}
@@ -109,17 +114,6 @@ func (rt *Router) metadataTopic(want event.MetadataTopic, tried map[string]event
 		code = event.CodeInvalidTopic
 	}
 	return event.MetadataTopicReply{Code: code, Name: want.Name, ID: want.ID}
-}
-
-func describeTopic(im *metadata.Image, t *metadata.Topic) event.MetadataTopicReply {
-	r := event.MetadataTopicReply{
-		Name: t.Name, ID: t.ID, Internal: metadata.InternalTopic(t.Name),
-		Partitions: make([]event.MetadataPartition, 0, t.Count()),
-	}
-	for p := range t.Partitions() {
-		r.Partitions = append(r.Partitions, describePartition(im, t, p))
-	}
-	return r
 }
 
 func describePartition(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) event.MetadataPartition {

@@ -104,7 +104,13 @@ func (d *Dir) Mode() Mode { return d.mode }
 func (d *Dir) Path(f event.File) string { return filepath.Join(d.root, filepath.FromSlash(f.Path())) }
 
 // MakeParents creates the parent directories of f.
-func (d *Dir) MakeParents(f event.File) error { return os.MkdirAll(filepath.Dir(d.Path(f)), dirPerm) }
+func (d *Dir) MakeParents(f event.File) error {
+	parent := d.Path(f.Dir())
+	if unix.Mkdir(parent, dirPerm) == nil { // Usually only this one is missing, and MkdirAll would first look for two.
+		return nil
+	}
+	return os.MkdirAll(parent, dirPerm)
+}
 
 // MakeDir creates the directory f and its parents.
 func (d *Dir) MakeDir(f event.File) error { return os.MkdirAll(d.Path(f), dirPerm) }

@@ -63,6 +63,7 @@ type loop struct {
 	stats        loopStats
 	writes       writeTracker
 	audit        auditLog
+	onPanic      func()                         // deferred by the goroutines of tasks
 	afterStep    func()                         // runs before the effects of a step; may be nil
 	currentImage func() *metadata.Image         // may be nil
 	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
@@ -236,6 +237,8 @@ func (l *loop) execute(e *event.Effect) {
 		l.brokers.Send(e)
 	case event.OpObject:
 		l.objects.Submit(e.Body.(*event.ObjectRequest))
+	case event.OpRunTask:
+		l.runTask(e.Body.(*event.Task))
 	case event.OpCloseConn:
 		l.clients.close(e.RequestID.Conn, e.Text)
 	case event.OpHalt:

@@ -275,7 +275,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 			worker: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
 			trace: &trace{}, clock: s.clock, state: s.state,
 			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: out,
-			responsePool: s.limits.Memory, currentImage: c.Image, objects: s.objects,
+			responsePool: s.limits.Memory, currentImage: c.Image, objects: s.objects, onPanic: s.recoverFatal,
 			audit: auditLog{log: s.log, usage: &s.counters.Principals},
 		})
 	}

@@ -3,12 +3,14 @@ package check
 import (
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/footprint"
@@ -52,13 +54,18 @@ func attachGrowth(r *run) world.Hooks {
 }
 
 // measureMemory returns what a broker keeps alive, apart from one entry for each leader epoch that has batches in a log
-// (KIP-101). A compacted log must keep those for good, so they grow with the number of elections. It also leaves out
-// the Bloom filter of removed topic IDs, which gains a word with each deletion, up to a fixed size, and loses none.
+// (KIP-101). A compacted log must keep those for good, so they grow with the number of elections. The same goes for
+// the filter of removed topic IDs in the broker's image, as long as that is within its own bound.
 func measureMemory(w *world.World, node int) footprint.Sizes {
 	sizes := footprint.Sizes{}
 	sizes.Add(w.Broker(node), "github.com/highwater-log/highwater/sim/")
-	delete(sizes, "metadata.leaf[int32,int64].keys")
-	delete(sizes, "metadata.leaf[int32,int64].vals")
+	if im := w.Image(node); im != nil {
+		filter := measureFilter(im)
+		report(w, checkFilter(node, filter.Total()-filter[footprint.Spare], countRemovedTopics(w)))
+		for part, bytes := range filter {
+			sizes[part] -= bytes
+		}
+	}
 	for _, p := range w.Ledger().Partitions() {
 		r, epoch := p.On(event.NodeID(node)), int32(-1)
 		for _, b := range r.Path.From(r.Start) {
@@ -69,6 +76,50 @@ func measureMemory(w *world.World, node int) footprint.Sizes {
 		}
 	}
 	return sizes
+}
+
+// The bound on the filter of removed topic IDs (ADR 0101).
+const (
+	maxFilterWords     = 16_384
+	filterBytesPerWord = 16  // the word, its number and its share of the tree that holds them
+	fixedFilterBytes   = 128 // the first node of that tree
+)
+
+// measureFilter returns the memory that a copy of the filter of removed topic IDs in im adds to an empty image.
+func measureFilter(im *metadata.Image) footprint.Sizes {
+	empty := metadata.New(event.UUID{})
+	edit := empty.Edit()
+	records, _ := im.Records(metadata.SnapshotCursor{}, math.MaxInt)
+	for _, r := range records {
+		if _, ok := r.(*metadata.RemovedIDsRecord); ok {
+			_ = edit.ApplySnapshotRecord(r) // A record that is left out makes the other checks stricter.
+		}
+	}
+	with, without := footprint.Sizes{}, footprint.Sizes{}
+	with.Add(edit.Image(), "")
+	without.Add(empty, "")
+	for part, bytes := range without {
+		with[part] -= bytes
+	}
+	return with
+}
+
+func countRemovedTopics(w *world.World) (n int) {
+	for _, p := range w.Ledger().Partitions() {
+		if p.TP.Partition == 0 && w.Ledger().Image().StoredTopic(p.TP.Topic) == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// checkFilter checks that the filter grows by at most one word for each removed topic, up to its fixed size.
+func checkFilter(node int, bytes int64, removed int) violation {
+	if limit := int64(fixedFilterBytes + filterBytesPerWord*min(removed, maxFilterWords)); bytes > limit {
+		return violated(property.MemoryGrowth, "the filter of removed topic IDs of broker %d takes %d bytes, "+
+			"expected at most %d after the removal of %d topics", node, bytes, limit, removed)
+	}
+	return violation{}
 }
 
 // addFiles adds the files of a node to sizes: the segments of partitions by the first word of their topic, and the

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/footprint"
@@ -32,6 +34,26 @@ func TestDailySizes_Check(t *testing.T) {
 		}
 		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestCheckFilter(t *testing.T) {
+	edit := metadata.New(event.UUID{1}).Edit()
+	for word := range int32(maxFilterWords) {
+		if err := edit.ApplySnapshotRecord(&metadata.RemovedIDsRecord{Word: word, Bits: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	filter := measureFilter(edit.Image())
+	full := filter.Total() - filter[footprint.Spare]
+	for _, tt := range []struct {
+		bytes   int64
+		removed int
+		fails   bool
+	}{{0, 0, false}, {full, 1_000_000, false}, {full, 1000, true}, {2 * full, 1_000_000, true}} {
+		if got := checkFilter(0, tt.bytes, tt.removed); (got != violation{}) != tt.fails {
+			t.Errorf("%d bytes after %d removals: got %+v", tt.bytes, tt.removed, got)
 		}
 	}
 }

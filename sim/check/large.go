@@ -25,17 +25,16 @@ func attachLarge(r *run) world.Hooks {
 
 // The terms of the bound on the cost of a step.
 const (
-	fixedStepCost    = 1024 // for a turn's disk writes and a client's request
-	costPerReplica   = 8    // of the worker's shard: creating, assigning, listing, checking and fetching it
-	costPerPartition = 4    // of the cluster, on worker 0: deciding, encoding, applying and publishing a change
-	minRecordBytes   = 16   // of a record in the metadata log
+	fixedStepCost  = 1024 // for a turn's disk writes and a client's request
+	costPerReplica = 8    // of the worker's shard: creating, assigning, listing, checking and fetching it
+	costPerChange  = 4    // on worker 0: deciding, encoding, applying and publishing the change of a partition
+	changesPerStep = 2048 // the default of broker.Config.ChangesPerStep
+	minRecordBytes = 16   // of a record in the metadata log
 )
 
 // costChecker checks the cost of each step (step-cost).
 type costChecker struct {
-	header     *fault.Header
-	image      *metadata.Image // the one that partitions was counted in
-	partitions int
+	header *fault.Header
 	// replicas is the most that each shard has had, by broker and shard. A store has none until it has recovered.
 	replicas []int
 }
@@ -55,23 +54,17 @@ func (c *costChecker) check(w *world.World, node, worker, cost int) {
 	if cost <= fixedStepCost/8 { // Most steps are far from any bound.
 		return
 	}
-	if im := w.Ledger().Image(); im != c.image {
-		c.image, c.partitions = im, 0
-		for t := range im.StoredTopics() {
-			c.partitions += int(t.Count())
-		}
-	}
 	replicas := c.replicas[at]
 	kind, limit := "step-cost", fixedStepCost+costPerReplica*replicas
 	if worker == 0 {
 		kind = "step-cost-worker-0"
-		limit += costPerPartition*c.partitions + int(c.header.Store.MaxReadBytes/minRecordBytes)
+		limit += costPerChange*changesPerStep + int(c.header.Store.MaxReadBytes/minRecordBytes)
 	}
 	w.NotePeak(kind, int64(cost), int64(limit))
 	if cost > limit {
 		w.Failf(property.StepCost,
-			"broker %d: a step of worker %d cost %d, expected at most %d for a shard with %d replicas in a cluster "+
-				"with %d partitions", node, worker, cost, limit, replicas, c.partitions)
+			"broker %d: a step of worker %d cost %d, expected at most %d for a shard with %d replicas",
+			node, worker, cost, limit, replicas)
 	}
 }
 

@@ -99,6 +99,14 @@ func TestLarge_StepThatVisitsTheClusterFails(t *testing.T) {
 	expectViolation(t, world.Run(p, world.Options{Hooks: hooks, NoDigest: true}), property.StepCost)
 }
 
+// Without tasks, the steps of worker 0 grow with the cluster.
+func TestLarge_WorkWithoutTasksFails(t *testing.T) {
+	p := shortLargePlan(fault.LargeSize{Brokers: 30, Shards: 4, Partitions: 10_000})
+	p.Header.ChangesPerStep = 1 << 20
+	hooks := world.Hooks{OnStepped: newCostChecker(&p.Header).onStepped}
+	expectViolation(t, world.Run(p, world.Options{Hooks: hooks, NoDigest: true}), property.StepCost)
+}
+
 func TestLarge_BusyIdleBrokerFails(t *testing.T) {
 	for name, distort := range map[string]func(*event.ReplicaFetch) []*event.ReplicaFetch{
 		"polls twice as often": func(f *event.ReplicaFetch) []*event.ReplicaFetch {

@@ -8,7 +8,6 @@ var Names = []string{
 	"broker/creation-refused-full",
 	"broker/damaged-shard-kept",
 	"broker/decision-refused",
-	"broker/fencing-continued",
 	"broker/forward-cancelled",
 	"broker/forward-expired",
 	"broker/forwarded",

@@ -31,6 +31,7 @@ const (
 	dueObjectEffect                 // object request a takes effect
 	dueObjectResult                 // its result reaches the node
 	dueCompanion                    // only advances the clock; see companionFeature
+	dueTask                         // a task of worker b of incarnation a returns
 )
 
 // item is a scheduled simulator event. Items with equal times are ordered by a random tie-break.

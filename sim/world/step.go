@@ -104,6 +104,9 @@ func (c *worker) execute(e *event.Effect) bool {
 	case event.OpObject:
 		n.requestObject(e.Body.(*event.ObjectRequest))
 		return true
+	case event.OpRunTask:
+		c.startTask(e.Body.(*event.Task))
+		return true
 	case event.OpCloseConn:
 		if l := n.link(e.RequestID.Conn); l != nil {
 			n.closeLink(l)

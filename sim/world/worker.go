@@ -33,6 +33,7 @@ type worker struct {
 	pipes        []pipe     // indexed by receiving worker
 	messageRand  fault.Rand
 	messagesSent uint64
+	tasks        []*event.Task // in flight
 	idle         idleSteps
 	emptyTicks   int // turns in a row that have had no effect and have left a deadline due
 }

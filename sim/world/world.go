@@ -310,7 +310,7 @@ func (w *World) dispatch(x *item) {
 		w.onArrival(x.link, netsim.Direction(x.a), x.at)
 	case dueIO:
 		x.node.completeIO(x.a, event.IOID(x.b))
-	case dueTick, dueTurn, dueMessage:
+	case dueTick, dueTurn, dueMessage, dueTask:
 		if x.node.up && x.node.halted == 0 && uint64(x.node.incarnation) == x.a {
 			w.dispatchWorker(x)
 		}
@@ -355,6 +355,8 @@ func (w *World) dispatchWorker(x *item) {
 		x.node.workers[x.b].onTick(x.at)
 	case dueTurn:
 		x.node.workers[x.b].runTurn()
+	case dueTask:
+		x.node.workers[x.b].completeTask()
 	case dueMessage:
 		x.node.deliverMessage(x.b>>8, x.b&0xff)
 	}

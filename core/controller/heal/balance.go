@@ -17,12 +17,12 @@ type balanceState struct {
 const (
 	// balanceTolerance is 20%. A round aims at half of that, so normal fluctuations start no further one.
 	balanceTolerance = 2000
-	// These limit a round, which runs on the controller's thread.
+	// These limit a round, for which the controller's other decisions wait.
 	balanceMoves, balanceSteps, balanceChanges = 16, 200_000, 256
 )
 
 // balance starts one round of moves toward an even cluster, if that is enabled and nothing else has happened lately.
-func (v *pass) balance() {
+func (v *Pass) balance() {
 	s := &v.h.balance
 	if !v.Settings.Bool(metadata.AutoBalanceEnable) || !v.isCalm() {
 		s.calmSince = v.Now
@@ -55,7 +55,7 @@ func (v *pass) balance() {
 }
 
 // isCalm reports whether every replica is in sync and measured, and nothing moves or needs healing.
-func (v *pass) isCalm() bool {
+func (v *Pass) isCalm() bool {
 	busy := func(p partition) bool {
 		return len(p.ISR) < len(p.Replicas) || p.Leader == metadata.NoLeader || p.IsReassigning() || !p.sized
 	}

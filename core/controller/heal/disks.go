@@ -29,7 +29,7 @@ type disk struct {
 	movable           []sizedIndex // set by listMovable
 }
 
-// sizedIndex is an index in pass.partitions, with the size of that partition.
+// sizedIndex is an index in Pass.partitions, with the size of that partition.
 type sizedIndex struct {
 	index int
 	bytes int64
@@ -38,7 +38,7 @@ type sizedIndex struct {
 func (d *disk) used() int64 { return d.Size - d.Free }
 
 // fullAt returns the bytes in use at which d is margin percentage points from being full.
-func (v *pass) fullAt(d *disk, margin int64) int64 {
+func (v *Pass) fullAt(d *disk, margin int64) int64 {
 	return d.Size / 100 * (v.Settings.Int64(metadata.HealingFullPercent) - margin)
 }
 
@@ -47,7 +47,7 @@ func (n *node) diskWith(store event.UUID) int {
 }
 
 // storeOf returns the store in which n has, or would put, its replica of p. It is zero if that is unknown.
-func (v *pass) storeOf(n *node, p *partition) event.UUID {
+func (v *Pass) storeOf(n *node, p *partition) event.UUID {
 	if n.broker == nil {
 		return event.UUID{}
 	}
@@ -81,7 +81,7 @@ func (n *node) newShard(p *partition) (shard uint8, chosen bool) {
 	return uint8(n.shards[metadata.HashShard(p.tp(), len(n.shards))]), true
 }
 
-func (v *pass) storesOf(p *partition, nodes []event.NodeID) (stores []event.UUID) {
+func (v *Pass) storesOf(p *partition, nodes []event.NodeID) (stores []event.UUID) {
 	for _, id := range nodes {
 		stores = append(stores, v.storeOf(v.node(id), p))
 	}
@@ -89,7 +89,7 @@ func (v *pass) storesOf(p *partition, nodes []event.NodeID) (stores []event.UUID
 }
 
 // diskOf returns the disk of broker id's replica of p, or nil if it is unknown.
-func (v *pass) diskOf(id event.NodeID, p *partition) *disk {
+func (v *Pass) diskOf(id event.NodeID, p *partition) *disk {
 	n := v.node(id)
 	if i := n.diskWith(v.storeOf(n, p)); i >= 0 {
 		return &n.disks[i]
@@ -98,7 +98,7 @@ func (v *pass) diskOf(id event.NodeID, p *partition) *disk {
 }
 
 // targetDisk implements planner.Cluster.DiskOf.
-func (v *pass) targetDisk(n *node, p *partition) int {
+func (v *Pass) targetDisk(n *node, p *partition) int {
 	if v.isDown(n, p) || slices.Contains(p.hold.stalledOn, n.id) ||
 		len(n.shards) == 0 && len(controller.ShardChoices(v.Image, n.broker)) > 0 {
 		return -1
@@ -107,7 +107,7 @@ func (v *pass) targetDisk(n *node, p *partition) int {
 }
 
 // reserve accounts for a reassignment in progress that adds p to some brokers, and removes it from some stores.
-func (v *pass) reserve(p *partition, to []event.NodeID, sources []event.UUID) {
+func (v *Pass) reserve(p *partition, to []event.NodeID, sources []event.UUID) {
 	for _, id := range to {
 		if !slices.Contains(p.ISR, id) {
 			v.node(id).copies++
@@ -121,7 +121,7 @@ func (v *pass) reserve(p *partition, to []event.NodeID, sources []event.UUID) {
 }
 
 // reserveFinished accounts for a move that the reports may not show yet.
-func (v *pass) reserveFinished(m *move) {
+func (v *Pass) reserveFinished(m *move) {
 	if t, meta := v.Image.StoredPartition(m.tp); meta != nil {
 		for _, id := range m.to {
 			if d := v.diskOf(id, &partition{Partition: meta, topic: t}); d != nil {
@@ -132,7 +132,7 @@ func (v *pass) reserveFinished(m *move) {
 	v.release(m.sources, m.bytes)
 }
 
-func (v *pass) release(stores []event.UUID, bytes int64) {
+func (v *Pass) release(stores []event.UUID, bytes int64) {
 	for _, store := range stores {
 		for _, n := range v.nodes {
 			if i := n.diskWith(store); i >= 0 {
@@ -143,7 +143,7 @@ func (v *pass) release(stores []event.UUID, bytes int64) {
 }
 
 // relieveDisks moves replicas off each disk that has become full, until it is replaceMargin below that.
-func (v *pass) relieveDisks() {
+func (v *Pass) relieveDisks() {
 	var pl *planner.Planner
 	for _, n := range v.nodes {
 		if len(n.disks) == 0 || !n.isActive() {
@@ -179,7 +179,7 @@ func (v *pass) relieveDisks() {
 }
 
 // mayHaveRoom reports whether n could relieve another broker's disk, as far as is known.
-func (v *pass) mayHaveRoom(n *node) bool {
+func (v *Pass) mayHaveRoom(n *node) bool {
 	hasRoom := func(d disk) bool { return d.used() < v.fullAt(&d, moveMargin) }
 	return n.lacksReport() || v.canReceive(n) && slices.ContainsFunc(n.disks, hasRoom)
 }
@@ -187,7 +187,7 @@ func (v *pass) mayHaveRoom(n *node) bool {
 func (d *disk) percent() int64 { return d.used() / max(1, d.Size/100) }
 
 // listMovable lists the replicas that could leave each disk that may be filling.
-func (v *pass) listMovable() {
+func (v *Pass) listMovable() {
 	var filling []event.NodeID
 	for _, n := range v.nodes {
 		if slices.ContainsFunc(n.disks, func(d disk) bool { return d.used() > v.fullAt(&d, replaceMargin) }) {
@@ -211,7 +211,7 @@ func (v *pass) listMovable() {
 }
 
 // relieve starts the moves off one disk, the largest replicas first.
-func (v *pass) relieve(pl *planner.Planner, n *node, d *disk) {
+func (v *Pass) relieve(pl *planner.Planner, n *node, d *disk) {
 	candidates := d.movable
 	slices.SortFunc(candidates, func(a, b sizedIndex) int {
 		return cmp.Or(cmp.Compare(b.bytes, a.bytes), a.index-b.index)

@@ -75,7 +75,7 @@ func on(ids ...event.NodeID) []event.NodeID { return ids }
 
 func (x *cluster) apply(records ...metadata.Record) { x.im = controller.Draft(x.im, records) }
 func (x *cluster) failOver()                        { x.healer = New(x.c, x.now) }
-func (x *cluster) fence(n event.NodeID, yes bool)   { x.apply(x.c.Fence(x.im, n, yes).Records()...) }
+func (x *cluster) fence(n event.NodeID, yes bool)   { x.apply(x.c.Fence(x.im, n, yes)...) }
 
 func (x *cluster) set(broker, key, value string) {
 	x.apply(&metadata.ConfigRecord{Type: event.ResourceBroker, Name: broker, Key: key, Value: value})
@@ -105,7 +105,7 @@ func (x *cluster) Members() (members []Member) {
 
 func (x *cluster) Rejoining() []event.NodeID { return nil }
 
-func (x *cluster) Change(id event.VoterID, add bool) string {
+func (x *cluster) Change(id event.VoterID, add bool, _ *event.Buf) string {
 	x.voters = except(x.voters, on(id.Node))
 	if add {
 		x.voters = append(x.voters, id.Node)
@@ -149,7 +149,7 @@ func (x *cluster) run(seconds int) {
 		}
 		x.outages.Observe(x.now, x.im, true)
 		var out event.Buf
-		x.apply(x.healer.Run(Input{
+		x.apply(runPass(x.healer, Input{
 			Now: x.now, WallMs: int64(x.now / event.Millisecond), Image: x.im, Settings: x.settings.At(x.im, 1),
 			Outages: &x.outages, Quorum: x,
 		}, &out)...)
@@ -157,6 +157,18 @@ func (x *cluster) run(seconds int) {
 			x.log = append(x.log, a.Request)
 		}
 	}
+}
+
+func runPass(h *Healer, in Input, out *event.Buf) []metadata.Record {
+	v := h.Begin(in)
+	if v == nil {
+		return nil
+	}
+	v.Survey(out)
+	v.ChangeVoters(out)
+	records := v.Plan(out)
+	v.End(out)
+	return records
 }
 
 // catchUp brings every running replica into its ISR.
@@ -562,7 +574,7 @@ func TestSlowDisk_IdlePeers(t *testing.T) {
 
 func TestMaintenance_IsOffForAClockBefore1970(t *testing.T) {
 	x := newCluster(t, "aaa", on(1, 2, 3))
-	x.healer.Run(Input{
+	runPass(x.healer, Input{
 		Now: x.now, WallMs: -1000, Image: x.im, Settings: x.settings, Outages: &x.outages, Quorum: x,
 	}, &event.Buf{})
 	if pause := x.healer.Status().Paused; pause.Kind != "" {
@@ -652,7 +664,7 @@ func BenchmarkRun(b *testing.B) {
 					h.loads[large.TP(p.Number)] = event.PartitionLoad{Bytes: 8e6}
 				}
 				b.StartTimer()
-				h.Run(in, &event.Buf{})
+				runPass(h, in, &event.Buf{})
 			}
 		})
 	}

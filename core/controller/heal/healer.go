@@ -14,7 +14,7 @@ import (
 type Healer struct {
 	controller *controller.Controller
 	started    event.Time
-	skip       int // calls of Run to pass over
+	skip       int // calls of Begin to pass over
 
 	reports map[event.NodeID]*report
 	loads   map[event.TP]event.PartitionLoad // as their leaders last reported them
@@ -111,13 +111,16 @@ type Input struct {
 	// Isolated lists the brokers that are demoted for a link that is still broken. Links.Demoted keeps a broker for a
 	// while longer, which is no reason to put a replica in a worse rack for good.
 	Isolated []event.NodeID
-	Quorum   Quorum
+	Quorum   Quorum // used only by Healer.Begin and Pass.ChangeVoters
 }
 
-// pass is the state of one call of Run.
-type pass struct {
+// Pass is one search for something to heal. The caller calls Survey, ChangeVoters, Plan and End, in this order. Survey
+// and Plan visit every partition, and may run on another thread. Until End, the caller must therefore leave the Input
+// alone, and use no method of the Healer but Status and Actions.
+type Pass struct {
 	Input
 	h       *Healer
+	members []Member // of the quorum, when the pass began
 	out     *event.Buf
 	timeout event.Time // replica.replacement.timeout.ms
 	rate    int64      // self.healing.throttled.rate
@@ -128,8 +131,10 @@ type pass struct {
 	byID       map[event.NodeID]*node
 	partitions []partition
 
-	records []metadata.Record
-	status  event.HealingStatus
+	records       []metadata.Record
+	status        event.HealingStatus
+	actions       uint64
+	changesVoters bool // The quorum takes no other record until that is committed.
 }
 
 // node is a broker as one pass sees it.
@@ -160,48 +165,71 @@ type partition struct {
 	changed bool // this pass has moved it or changed its leader
 }
 
-// Run looks for something to heal, and returns the records to commit. It returns none if it has changed the voters.
-func (h *Healer) Run(in Input, out *event.Buf) []metadata.Record {
+// Begin returns the next pass, or nil if a large cluster skips this one.
+func (h *Healer) Begin(in Input) *Pass {
 	if h.skip > 0 {
 		h.skip--
 		return nil
 	}
-	v := &pass{Input: in, h: h, out: out, byID: map[event.NodeID]*node{}}
+	h.skip = in.Image.PartitionCount() / partitionsPerRun
+	v := &Pass{Input: in, h: h, members: in.Quorum.Members(), byID: map[event.NodeID]*node{}}
 	v.timeout, v.rate = v.duration(metadata.ReplacementTimeout), v.Settings.Int64(metadata.HealingRate)
 	if h.status != nil {
 		v.status.Actions = slices.Clone(h.status.Actions)
 	}
+	return v
+}
+
+// Survey finds out which brokers and replicas are lost or make no progress.
+func (v *Pass) Survey(out *event.Buf) {
+	v.out = out
 	v.survey()
-	h.skip = len(v.partitions) / partitionsPerRun
 	out.Touch(len(v.partitions))
 	v.trackPresence()
 	v.trackStalls()
 	v.trackMoves()
 	v.checkPause()
 	v.describeVoterRacks()
-	if v.replaceVoter() { // the quorum takes no other record until that is committed
+}
+
+// ChangeVoters may change the voters through Input.Quorum. Plan then returns no records.
+func (v *Pass) ChangeVoters(out *event.Buf) {
+	v.out = out
+	v.changesVoters = v.replaceVoter()
+}
+
+// Plan returns the records to commit.
+func (v *Pass) Plan(out *event.Buf) []metadata.Record {
+	v.out = out
+	if v.changesVoters {
 		v.keepWaits()
-	} else {
-		v.demoteSlowBrokers()
-		v.withdrawMoves()
-		v.redirectStalledMoves()
-		v.replaceLostReplicas()
-		v.relieveDisks()
-		v.spreadReplicas()
-		v.balance()
-		v.describeOutages()
-		v.describeStalls()
+		return v.records
 	}
-	v.publish()
+	v.demoteSlowBrokers()
+	v.withdrawMoves()
+	v.redirectStalledMoves()
+	v.replaceLostReplicas()
+	v.relieveDisks()
+	v.spreadReplicas()
+	v.balance()
+	v.describeOutages()
+	v.describeStalls()
 	return v.records
 }
 
-func (v *pass) duration(config string) event.Time {
+// End makes the results of the pass those of Status and Actions.
+func (v *Pass) End(out *event.Buf) {
+	v.out = out
+	v.h.actions += v.actions
+	v.publish()
+}
+
+func (v *Pass) duration(config string) event.Time {
 	return event.Time(v.Settings.Int64(config)) * event.Millisecond
 }
 
 // survey lists the brokers and the partitions, and drops what is remembered about those that no longer exist.
-func (v *pass) survey() {
+func (v *Pass) survey() {
 	h, reports := v.h, map[event.NodeID]*report{}
 	for b := range v.Image.Brokers() {
 		n := v.node(b.Node)
@@ -217,7 +245,7 @@ func (v *pass) survey() {
 			n.shards = n.emptiestShards(controller.ShardChoices(v.Image, b))
 		}
 	}
-	h.reports, v.partitions = reports, make([]partition, 0, countPartitions(v.Image))
+	h.reports, v.partitions = reports, make([]partition, 0, v.Image.PartitionCount())
 	for t := range v.Image.StoredTopics() {
 		for meta := range t.Partitions() {
 			p := partition{Partition: meta, topic: t, hold: h.holds[t.TP(meta.Number)]}
@@ -242,18 +270,11 @@ func (v *pass) survey() {
 	}
 }
 
-func (v *pass) hasReported(n *node) bool {
+func (v *Pass) hasReported(n *node) bool {
 	return n.report != nil && v.Now-n.report.at <= reportLifetime
 }
 
-func countPartitions(im *metadata.Image) (n int) {
-	for t := range im.StoredTopics() {
-		n += int(t.Count())
-	}
-	return n
-}
-
-func (v *pass) node(id event.NodeID) *node {
+func (v *Pass) node(id event.NodeID) *node {
 	if v.byID[id] == nil {
 		v.byID[id] = &node{id: id}
 		v.nodes = append(v.nodes, v.byID[id])
@@ -269,14 +290,14 @@ func (n *node) isActive() bool {
 }
 
 // isDown reports whether n's replica of p is on a broker that does not run, or on an offline or hung disk.
-func (v *pass) isDown(n *node, p *partition) bool {
+func (v *Pass) isDown(n *node, p *partition) bool {
 	return n.broker == nil || n.broker.Fenced || len(n.broker.Offline) > 0 && v.Image.IsOffline(n.id, p.tp()) ||
 		len(n.hung) > 0 && slices.Contains(n.hung, v.storeOf(n, p))
 }
 
 // isOverdue reports whether the outage of n, if it has one, has lasted too long. An operator who unregisters a broker
 // declares that it will not return.
-func (v *pass) isOverdue(n *node) bool {
+func (v *Pass) isOverdue(n *node) bool {
 	if mutant.Enabled(mutant.HealIgnoresTimeout) {
 		return true
 	}
@@ -284,14 +305,14 @@ func (v *pass) isOverdue(n *node) bool {
 }
 
 // isLost reports whether broker id's replica of p should be given up.
-func (v *pass) isLost(id event.NodeID, p *partition) bool {
+func (v *Pass) isLost(id event.NodeID, p *partition) bool {
 	n := v.node(id)
 	return v.isDown(n, p) && v.isOverdue(n) || v.isStalled(id, p)
 }
 
 // faultLimit returns how many brokers may be down at once, and how many there are. A broker that is down counts only
 // while it has replicas.
-func (v *pass) faultLimit() (limit, brokers int) {
+func (v *Pass) faultLimit() (limit, brokers int) {
 	for _, n := range v.nodes {
 		if n.broker != nil && !n.broker.ControllerOnly() && (!n.broker.Fenced || n.down > 0) {
 			brokers++
@@ -301,7 +322,7 @@ func (v *pass) faultLimit() (limit, brokers int) {
 }
 
 // checkPause sets the first reason, if any, for which the pass takes no new action.
-func (v *pass) checkPause() {
+func (v *Pass) checkPause() {
 	newest, down := event.BaseLevel, []event.NodeID(nil)
 	for _, n := range v.nodes {
 		if n.broker == nil {
@@ -339,7 +360,7 @@ func (v *pass) checkPause() {
 
 // trackMassLoss restarts the timeout if a mass loss ends because brokers return from a long outage. The others are
 // probably starting too, as when a rack gets its power back. The restart of a healthy broker delays nothing.
-func (v *pass) trackMassLoss(down []event.NodeID, tooMany bool) {
+func (v *Pass) trackMassLoss(down []event.NodeID, tooMany bool) {
 	h := v.h
 	if tooMany {
 		for _, id := range except(down, h.stranded) {
@@ -356,10 +377,10 @@ func (v *pass) trackMassLoss(down []event.NodeID, tooMany bool) {
 	h.stranded = nil
 }
 
-func (v *pass) isPaused() bool { return v.status.Paused.Kind != "" }
+func (v *Pass) isPaused() bool { return v.status.Paused.Kind != "" }
 
 // describeOutages adds a note for each broker that is down, unless the pass has already explained why it waits.
-func (v *pass) describeOutages() {
+func (v *Pass) describeOutages() {
 	for _, n := range v.nodes {
 		what := "has been down"
 		if len(n.hung) > 0 {
@@ -385,7 +406,7 @@ func (v *pass) describeOutages() {
 }
 
 // lacksSpareBroker reports whether a replica of n is down, and every active broker has that partition already.
-func (v *pass) lacksSpareBroker(n *node) bool {
+func (v *Pass) lacksSpareBroker(n *node) bool {
 	for i := range v.partitions {
 		p := &v.partitions[i]
 		isSpare := func(other *node) bool {
@@ -400,7 +421,7 @@ func (v *pass) lacksSpareBroker(n *node) bool {
 
 // byUrgency returns the indexes of the partitions that match, those with the fewest in-sync replicas first and those in
 // the trash last.
-func (v *pass) byUrgency(match func(*partition) bool) (indexes []int) {
+func (v *Pass) byUrgency(match func(*partition) bool) (indexes []int) {
 	for i := range v.partitions {
 		if match(&v.partitions[i]) {
 			indexes = append(indexes, i)

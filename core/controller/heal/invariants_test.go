@@ -13,7 +13,7 @@ func TestInvariants_AreChecked(t *testing.T) {
 	x.fence(5, true)
 	x.run(1)
 	in := Input{Now: x.now, Image: x.im, Outages: &x.outages, Quorum: x}
-	v := &pass{Input: in, h: x.healer, timeout: timeout * event.Second, byID: map[event.NodeID]*node{}}
+	v := &Pass{Input: in, h: x.healer, timeout: timeout * event.Second, byID: map[event.NodeID]*node{}}
 	v.survey()
 	p := &v.partitions[0]
 	violation.Expect(t, "HL-2", func() { v.setTarget(p, on(1, 2, 5), event.MoveBalance) })

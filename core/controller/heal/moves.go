@@ -45,7 +45,7 @@ const (
 
 // trackMoves compares the moves that the Healer knows with the image, and accounts for the space and the bandwidth of
 // all reassignments.
-func (v *pass) trackMoves() {
+func (v *Pass) trackMoves() {
 	h, known := v.h, map[event.TP]*move{}
 	moves := h.moves
 	h.moves, h.holds = nil, map[event.TP]hold{}
@@ -82,7 +82,7 @@ func (v *pass) trackMoves() {
 	}
 }
 
-func (v *pass) trackCopies(p *partition) {
+func (v *Pass) trackCopies(p *partition) {
 	copied := except(p.Adding, except(p.Adding, p.ISR))
 	if !slices.Equal(copied, p.hold.copied) {
 		p.hold.copied, p.hold.copiedAt = copied, v.Now
@@ -91,7 +91,7 @@ func (v *pass) trackCopies(p *partition) {
 
 // unreportedCopies returns the new replicas of p that the reports of free space may not show yet. A move can outlast
 // its copy if another replica is lost, and would then reserve the space that the replacement of that one needs.
-func (v *pass) unreportedCopies(p *partition) []event.NodeID {
+func (v *Pass) unreportedCopies(p *partition) []event.NodeID {
 	if v.Now < p.hold.copiedAt+settleTime {
 		return p.Adding
 	}
@@ -99,7 +99,7 @@ func (v *pass) unreportedCopies(p *partition) []event.NodeID {
 }
 
 // continueMove keeps track of a move in progress. m is nil if an earlier controller has started it.
-func (v *pass) continueMove(p *partition, m *move) {
+func (v *Pass) continueMove(p *partition, m *move) {
 	next := &move{tp: p.tp(), to: p.Adding, sources: v.storesOf(p, p.Removing), bytes: p.load.Bytes, started: v.Now}
 	if m != nil {
 		next.started = m.started
@@ -138,7 +138,7 @@ func (v *pass) continueMove(p *partition, m *move) {
 }
 
 // endMove handles a move that is no longer the controller's, because it has finished or an operator has changed it.
-func (v *pass) endMove(p *partition, m *move) {
+func (v *Pass) endMove(p *partition, m *move) {
 	p.hold = hold{until: v.Now + v.timeout}
 	missing := slices.ContainsFunc(m.to, func(id event.NodeID) bool { return !slices.Contains(p.Replicas, id) })
 	if missing || p.IsReassigning() {
@@ -152,7 +152,7 @@ func (v *pass) endMove(p *partition, m *move) {
 }
 
 // setTarget makes the controller move p to the given replicas.
-func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause) {
+func (v *Pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause) {
 	v.checkTarget(p, to)
 	v.recordSpreadGoal(p, to)
 	if r := v.h.controller.Move(v.Image, p.topic, p.Partition, to, cause); r != nil {
@@ -184,7 +184,7 @@ func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause)
 }
 
 // checkTarget checks HL-1 to HL-3 and HL-7 for a move of p to the given replicas.
-func (v *pass) checkTarget(p *partition, to []event.NodeID) {
+func (v *Pass) checkTarget(p *partition, to []event.NodeID) {
 	if p.changed {
 		invariant.Violated("HL-1: %s moves to %v after another change in the same pass", p, to)
 	}
@@ -211,7 +211,7 @@ func (v *pass) checkTarget(p *partition, to []event.NodeID) {
 
 // reserveThrottles accounts for the new records that the copies of p to the given brokers must keep up with. A copy
 // counts for at most a quarter of the throttle, so that one which can never finish does not hold up the quiet ones.
-func (v *pass) reserveThrottles(p *partition, to []event.NodeID) {
+func (v *Pass) reserveThrottles(p *partition, to []event.NodeID) {
 	share := min(p.load.WriteRate, v.rate/4)
 	for _, id := range to {
 		if n := v.node(id); n.isActive() && p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, id) {
@@ -223,13 +223,13 @@ func (v *pass) reserveThrottles(p *partition, to []event.NodeID) {
 
 // overloadsThrottle reports whether new records would take more than half of the throttle of p's leader, or of broker
 // id, if p were copied there beside other copies. Copies that each finish alone may never finish together.
-func (v *pass) overloadsThrottle(p *partition, id event.NodeID) bool {
+func (v *Pass) overloadsThrottle(p *partition, id event.NodeID) bool {
 	used := max(v.node(id).receiving, v.node(p.Leader).sending)
 	return used > 0 && used+p.load.WriteRate > v.rate/2
 }
 
 // isBusy reports whether other copies should finish before broker id starts one of p, which has a leader.
-func (v *pass) isBusy(p *partition, id event.NodeID) bool {
+func (v *Pass) isBusy(p *partition, id event.NodeID) bool {
 	n := v.node(id)
 	return len(v.records) >= maxRecords || n.copies >= maxCopies ||
 		n.copies >= minCopies && n.copyBytes/copySeconds >= v.rate || v.overloadsThrottle(p, id)
@@ -238,7 +238,7 @@ func (v *pass) isBusy(p *partition, id event.NodeID) bool {
 // withdrawMoves takes a new replica out of a move if it is lost, or if its disk has filled up before it is in sync. A
 // later pass looks for another broker. A partition without an intact leader keeps its incomplete copy, which may be
 // all that is left of some records.
-func (v *pass) withdrawMoves() {
+func (v *Pass) withdrawMoves() {
 	for i := 0; v.status.Moves > 0 && i < len(v.partitions) && len(v.records) < maxRecords; i++ {
 		p := &v.partitions[i]
 		if !p.IsHealing() || p.changed || p.Leader == metadata.NoLeader || p.load.Damaged {
@@ -256,7 +256,7 @@ func (v *pass) withdrawMoves() {
 }
 
 // whyHopeless returns why the new replica of p on broker id should be given up, or "".
-func (v *pass) whyHopeless(p *partition, id event.NodeID) string {
+func (v *Pass) whyHopeless(p *partition, id event.NodeID) string {
 	lost := v.isDown(v.node(id), p) && v.isOverdue(v.node(id)) && !v.isSuspended()
 	if mutant.Enabled(mutant.HealKeepsLostTarget) {
 		lost = false
@@ -275,10 +275,10 @@ func (v *pass) whyHopeless(p *partition, id event.NodeID) string {
 }
 
 // isSuspended reports whether healing is paused by an operator, and not by its own caution.
-func (v *pass) isSuspended() bool { return v.isPaused() && v.status.Paused.Kind != PauseMassLoss }
+func (v *Pass) isSuspended() bool { return v.isPaused() && v.status.Paused.Kind != PauseMassLoss }
 
 // newPlanner returns a planner for v.partitions that fills no disk to within margin percentage points of being full.
-func (v *pass) newPlanner(margin int64) *planner.Planner {
+func (v *Pass) newPlanner(margin int64) *planner.Planner {
 	c := &planner.Cluster{Partitions: make([]planner.Partition, len(v.partitions))}
 	c.DiskOf = func(i int, id event.NodeID) int { return v.targetDisk(v.node(id), &v.partitions[i]) }
 	shards, topic := 1, 0
@@ -310,7 +310,7 @@ func (v *pass) newPlanner(margin int64) *planner.Planner {
 }
 
 // canReceive reports whether n is fit for new replicas.
-func (v *pass) canReceive(n *node) bool {
+func (v *Pass) canReceive(n *node) bool {
 	return n.isActive() && len(n.disks) > 0 && !n.broker.Slow && !slices.Contains(v.Isolated, n.id) &&
 		len(n.hung) == 0 && !v.Image.IsCordoned(n.id)
 }

@@ -79,8 +79,8 @@ func (n *node) noteHungStores() {
 }
 
 // trackPresence measures the progress of each active broker in the metadata log.
-func (v *pass) trackPresence() {
-	h, members, all := v.h, v.Quorum.Members(), map[event.NodeID]presence{}
+func (v *Pass) trackPresence() {
+	h, members, all := v.h, v.members, map[event.NodeID]presence{}
 	elapsed := min(v.Now-h.lastPass, event.Time(1+h.skip)*maxObservationGap)
 	for _, n := range v.nodes {
 		if !n.isActive() {
@@ -109,12 +109,12 @@ func (n *node) isMember(m Member) bool {
 }
 
 // isSteady reports whether a broker has worked for long enough to take over from another that works.
-func (v *pass) isSteady(id event.NodeID) bool {
+func (v *Pass) isSteady(id event.NodeID) bool {
 	return v.h.presence[id].steady >= min(v.timeout, maxSteadyTime)
 }
 
 // trackStalls keeps the stalls for which the follower is to blame, and sets how long one may last.
-func (v *pass) trackStalls() {
+func (v *Pass) trackStalls() {
 	lags, bytes, shards := map[event.TP]lag{}, int64(0), 1
 	for i := 0; len(v.h.lags) > 0 && i < len(v.partitions); i++ {
 		p := &v.partitions[i]
@@ -142,7 +142,7 @@ func (v *pass) trackStalls() {
 
 // shouldAdvance reports whether broker id has a replica of p that is out of sync, and has no known reason to stay so.
 // It notes the reasons that need an operator.
-func (v *pass) shouldAdvance(p *partition, id event.NodeID) bool {
+func (v *Pass) shouldAdvance(p *partition, id event.NodeID) bool {
 	if !slices.Contains(p.Replicas, id) || slices.Contains(p.ISR, id) {
 		return false
 	}
@@ -161,13 +161,13 @@ func (v *pass) shouldAdvance(p *partition, id event.NodeID) bool {
 	return false
 }
 
-func (v *pass) waitForRepair(p *partition) {
+func (v *Pass) waitForRepair(p *partition) {
 	v.waitFor(WaitLeaderDamaged, p.Leader, 1, "%s cannot be copied, because the log of its leader, broker %d, is "+
 		"corrupt. Start any other replica of it. If none has the records, give up the damaged range, which that "+
 		"broker logs, with: highwater topic delete-records", p, p.Leader)
 }
 
-func (v *pass) waitForDiverged(p *partition, id event.NodeID) {
+func (v *Pass) waitForDiverged(p *partition, id event.NodeID) {
 	v.waitFor(WaitDiverged, id, 1, "%s stays on broker %d, whose replicas that are out of sync may have the only "+
 		"copy of some records: at least one has diverged from its leader. Run: highwater cluster reconcile", p, id)
 }
@@ -181,13 +181,13 @@ func (p *partition) stallOf(id event.NodeID) event.Time {
 }
 
 // isStalled reports whether broker id's replica of p has not advanced for too long, since that broker started.
-func (v *pass) isStalled(id event.NodeID, p *partition) bool {
+func (v *Pass) isStalled(id event.NodeID, p *partition) bool {
 	lasted := p.stallOf(id)
 	return lasted > 0 && min(lasted, v.Now-v.node(id).report.since) >= v.stallTimeout
 }
 
 // redirectStalledMoves gives a move another target if its copy does not advance. Without one, the copy stays.
-func (v *pass) redirectStalledMoves() {
+func (v *Pass) redirectStalledMoves() {
 	if v.isPaused() || v.status.Moves == 0 {
 		return
 	}
@@ -220,8 +220,8 @@ func (v *pass) redirectStalledMoves() {
 }
 
 // describeStalls adds a note for the voters and replicas that do not advance, and are not being replaced yet.
-func (v *pass) describeStalls() {
-	for _, id := range nodesOf(votersOf(v.Quorum.Members())) {
+func (v *Pass) describeStalls() {
+	for _, id := range nodesOf(votersOf(v.members)) {
 		if stalled := v.h.presence[id].stalled; stalled >= reportLifetime {
 			v.waitFor(WaitVoterStalled, id, 0, "the metadata log of voter %d has not advanced for %s, and its vote is "+
 				"due for replacement after %s. Check its disk", id, formatTime(stalled), formatTime(v.timeout))

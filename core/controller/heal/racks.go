@@ -16,7 +16,7 @@ import (
 // controller records when it weakens a placement, and which an operator's change removes.
 
 // recordSpreadGoal keeps the present spread of p as its goal, if a move to the given replicas lowers it.
-func (v *pass) recordSpreadGoal(p *partition, to []event.NodeID) {
+func (v *Pass) recordSpreadGoal(p *partition, to []event.NodeID) {
 	if mutant.Enabled(mutant.HealForgetsRacks) {
 		return
 	}
@@ -26,7 +26,7 @@ func (v *pass) recordSpreadGoal(p *partition, to []event.NodeID) {
 }
 
 // spreadReplicas starts a move for each healthy partition that is below its goal, if a broker can bring it closer.
-func (v *pass) spreadReplicas() {
+func (v *Pass) spreadReplicas() {
 	var racks []string
 	for _, n := range v.nodes {
 		if v.canReceive(n) && v.isSteady(n.id) && !n.broker.ControllerOnly() && !slices.Contains(racks, n.broker.Rack) {
@@ -58,7 +58,7 @@ func (v *pass) spreadReplicas() {
 }
 
 // canSpread reports whether p is below its goal and may move, and one of the racks has too few of its replicas.
-func (v *pass) canSpread(p *partition, racks []string) bool {
+func (v *Pass) canSpread(p *partition, racks []string) bool {
 	if p.SpreadGoal == 0 || p.changed || p.hold.until != 0 || !p.sized || p.Leader == metadata.NoLeader ||
 		len(p.ISR) < len(p.Replicas) || v.Image.Spread(p.Replicas) >= p.SpreadGoal ||
 		slices.ContainsFunc(p.Replicas, func(id event.NodeID) bool { return v.isDown(v.node(id), p) }) {
@@ -68,7 +68,7 @@ func (v *pass) canSpread(p *partition, racks []string) bool {
 	return slices.ContainsFunc(racks, func(rack string) bool { return v.inRack(p.Replicas, rack) < most-1 })
 }
 
-func (v *pass) inRack(nodes []event.NodeID, rack string) (n int) {
+func (v *Pass) inRack(nodes []event.NodeID, rack string) (n int) {
 	for _, id := range nodes {
 		if v.Image.Rack(id) == rack {
 			n++
@@ -78,7 +78,7 @@ func (v *pass) inRack(nodes []event.NodeID, rack string) (n int) {
 }
 
 // fullestRack returns the rack with the most of the nodes, of which there must be one.
-func (v *pass) fullestRack(nodes []event.NodeID) string {
+func (v *Pass) fullestRack(nodes []event.NodeID) string {
 	return v.Image.Rack(slices.MaxFunc(nodes, func(a, b event.NodeID) int {
 		return v.inRack(nodes, v.Image.Rack(a)) - v.inRack(nodes, v.Image.Rack(b))
 	}))
@@ -89,7 +89,7 @@ func (v *pass) fullestRack(nodes []event.NodeID) string {
 //	a b a       rack c has returned
 //	a b a c     one of its nodes gets a vote
 //	a b c       a node in the fullest rack loses its vote
-func (v *pass) spreadVoters(members, voters []Member) bool {
+func (v *Pass) spreadVoters(members, voters []Member) bool {
 	original, ids := v.Image.QuorumGoal().Voters, nodesOf(voters)
 	if mutant.Enabled(mutant.HealForgetsVoterRacks) {
 		original = nil
@@ -117,19 +117,19 @@ func (v *pass) spreadVoters(members, voters []Member) bool {
 }
 
 // hasSurplusVoter reports whether self-healing has added a voter, and has yet to remove one.
-func (v *pass) hasSurplusVoter(voters []Member) bool {
+func (v *Pass) hasSurplusVoter(voters []Member) bool {
 	original := v.Image.QuorumGoal().Voters
 	return len(original) > 0 && len(voters) == len(original)+1
 }
 
-func (v *pass) allSteady(voters []Member) bool {
+func (v *Pass) allSteady(voters []Member) bool {
 	return !slices.ContainsFunc(voters, func(m Member) bool { return !m.CaughtUp || !v.isSteady(m.ID.Node) })
 }
 
 // describeVoterRacks adds a note if the quorum would not survive the loss of one rack, although three have nodes that
 // could vote. It does so also if an operator has chosen the voters, or healing is paused.
-func (v *pass) describeVoterRacks() {
-	voters := nodesOf(votersOf(v.Quorum.Members()))
+func (v *Pass) describeVoterRacks() {
+	voters := nodesOf(votersOf(v.members))
 	if len(voters) < 3 || slices.ContainsFunc(voters, func(id event.NodeID) bool { return v.Image.Rack(id) == "" }) {
 		return
 	}

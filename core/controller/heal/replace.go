@@ -11,7 +11,7 @@ import (
 
 // replaceLostReplicas starts a move for each partition that has a lost replica, or adds to the move that it has. A move
 // continues if the lost broker returns, because canceling it would waste the copy if the broker left again.
-func (v *pass) replaceLostReplicas() {
+func (v *Pass) replaceLostReplicas() {
 	overdue := slices.ContainsFunc(v.nodes, func(n *node) bool { return n.down > 0 && v.isOverdue(n) })
 	if v.isPaused() || !overdue && len(v.h.lags) == 0 {
 		return
@@ -51,7 +51,7 @@ func (v *pass) replaceLostReplicas() {
 
 // lostReplicas returns the lost replicas that p would still have after its reassignment. Those that the controller is
 // adding are left to withdrawMoves and redirectStalledMoves.
-func (v *pass) lostReplicas(p *partition) (lost []event.NodeID) {
+func (v *Pass) lostReplicas(p *partition) (lost []event.NodeID) {
 	for _, id := range controller.TargetReplicas(p.Partition) {
 		if v.isLost(id, p) && (!p.IsHealing() || !slices.Contains(p.Adding, id)) {
 			lost = append(lost, id)
@@ -75,7 +75,7 @@ func (n *node) describeLoss(p *partition) string {
 }
 
 // waitsForSource reports whether p cannot move off broker from now, whatever the target, and notes why.
-func (v *pass) waitsForSource(p *partition, from event.NodeID) bool {
+func (v *Pass) waitsForSource(p *partition, from event.NodeID) bool {
 	switch {
 	case p.IsReassigning() && !p.IsHealing():
 		v.waitFor(WaitOperator, from, 1, "%s should leave broker %d, but is being reassigned to %v. If that cannot "+
@@ -101,7 +101,7 @@ func (v *pass) waitsForSource(p *partition, from event.NodeID) bool {
 }
 
 // mayHaveDiverged reports whether broker id runs, and its replica of p may have committed records that no other has.
-func (v *pass) mayHaveDiverged(id event.NodeID, p *partition) bool {
+func (v *Pass) mayHaveDiverged(id event.NodeID, p *partition) bool {
 	n := v.node(id)
 	return n.isActive() && n.report != nil && n.report.diverged && !slices.Contains(p.ISR, id)
 }
@@ -112,7 +112,7 @@ func (n *node) lacksReport() bool {
 }
 
 // waitsForTarget reports whether the planner's result does not let p move off broker from now, and notes why.
-func (v *pass) waitsForTarget(p *partition, from, to event.NodeID, refusal planner.Refusal) bool {
+func (v *Pass) waitsForTarget(p *partition, from, to event.NodeID, refusal planner.Refusal) bool {
 	switch {
 	case refusal == planner.NoBroker:
 		v.out.Hit("heal/no-spare-broker")

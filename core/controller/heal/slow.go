@@ -32,7 +32,7 @@ const (
 
 // demoteSlowBrokers marks the brokers whose disks are far slower than the others', clears the mark of those that have
 // recovered, and moves leaderships off the marked ones.
-func (v *pass) demoteSlowBrokers() {
+func (v *Pass) demoteSlowBrokers() {
 	limit, _ := v.faultLimit()
 	marked := 0
 	for _, n := range v.nodes {
@@ -76,13 +76,13 @@ func (v *pass) demoteSlowBrokers() {
 
 // isCatchingUp reports whether n copies new replicas, or what it missed before it started. That can saturate a healthy
 // disk, and demoting n would take it out of the ISRs just when the cluster is short of replicas.
-func (v *pass) isCatchingUp(n *node) bool {
+func (v *Pass) isCatchingUp(n *node) bool {
 	return n.copies > 0 || !n.report.wasInSync && v.Now < n.report.since+v.timeout
 }
 
 // compareSpeed compares a new measurement of n with the median of the other brokers' latest. Brokers that have not
 // flushed lately count only if none has, because the last flush of an idle broker may date from a fault of its disk.
-func (v *pass) compareSpeed(n *node, s *diskSpeed) {
+func (v *Pass) compareSpeed(n *node, s *diskSpeed) {
 	if s.measuredAt == s.comparedAt {
 		return
 	}
@@ -118,7 +118,7 @@ func (v *pass) compareSpeed(n *node, s *diskSpeed) {
 
 // restoreIfRecovered clears the mark of a broker that has not been slow for a while. It also does during maintenance,
 // when the operator needs every replica in the ISR.
-func (v *pass) restoreIfRecovered(n *node, s *diskSpeed) {
+func (v *Pass) restoreIfRecovered(n *node, s *diskSpeed) {
 	required := recoveryFactor * min(v.duration(metadata.HealingSlowTimeout), 3600*event.Second)
 	required <<= min(max(s.demotions-1, 0), maxDoublings)
 	reason := "its disk has not been slow for " + formatTime(required)
@@ -141,7 +141,7 @@ func (v *pass) restoreIfRecovered(n *node, s *diskSpeed) {
 }
 
 // moveLeaders runs in every pass while a broker is marked, because topic creation and failovers may choose it.
-func (v *pass) moveLeaders() {
+func (v *Pass) moveLeaders() {
 	for i := 0; i < len(v.partitions) && len(v.records) < maxRecords; i++ {
 		p := &v.partitions[i]
 		if b := v.Image.Broker(p.Leader); b == nil || !b.Slow {

@@ -56,7 +56,7 @@ const (
 	maxWaits   = 100 // reasons for waiting that the status lists
 )
 
-func (v *pass) pause(kind, format string, args ...any) {
+func (v *Pass) pause(kind, format string, args ...any) {
 	v.status.Paused = event.HealingNote{Kind: kind, Broker: event.NoNode, Detail: fmt.Sprintf(format, args...)}
 }
 
@@ -66,7 +66,7 @@ func findNote(notes []event.HealingNote, kind string, broker event.NodeID) int {
 
 // waitFor notes why something about a broker is not healed. Notes of one kind and broker add up their partitions, and
 // keep the first text.
-func (v *pass) waitFor(kind string, broker event.NodeID, partitions int, format string, args ...any) {
+func (v *Pass) waitFor(kind string, broker event.NodeID, partitions int, format string, args ...any) {
 	if i := findNote(v.status.Waits, kind, broker); i >= 0 {
 		v.status.Waits[i].Count += int32(partitions)
 	} else if len(v.status.Waits) < maxWaits {
@@ -77,18 +77,18 @@ func (v *pass) waitFor(kind string, broker event.NodeID, partitions int, format 
 }
 
 // keepWaits repeats the notes of the previous pass, in place of those that this one has not looked for.
-func (v *pass) keepWaits() {
+func (v *Pass) keepWaits() {
 	if v.h.status != nil {
 		v.status.Waits = slices.Clone(v.h.status.Waits)
 	}
 }
 
 // act logs an action. In the status, the actions of one pass are merged as in waitFor.
-func (v *pass) act(kind string, broker event.NodeID, partitions int, format string, args ...any) {
+func (v *Pass) act(kind string, broker event.NodeID, partitions int, format string, args ...any) {
 	note := event.HealingNote{
 		Kind: kind, Broker: broker, Count: int32(partitions), Detail: fmt.Sprintf(format, args...), AtMs: v.WallMs,
 	}
-	v.h.actions++
+	v.actions++
 	v.out.Audit(event.Audit{Request: "self-healing: " + kind, Detail: note.Detail})
 	actions := v.status.Actions
 	for i := len(actions) - 1; i >= 0 && actions[i].AtMs == v.WallMs; i-- {
@@ -101,7 +101,7 @@ func (v *pass) act(kind string, broker event.NodeID, partitions int, format stri
 }
 
 // publish makes the status of the pass the Healer's, and logs each pause and wait when it begins.
-func (v *pass) publish() {
+func (v *Pass) publish() {
 	var old event.HealingStatus
 	if v.h.status != nil {
 		old = *v.h.status

@@ -17,7 +17,7 @@ type Quorum interface {
 	// Rejoining lists the former voters that become voters again when they return with a new directory.
 	Rejoining() []event.NodeID
 	// Change appends the record that adds or removes a voter. It returns why it cannot, or "".
-	Change(id event.VoterID, add bool) (refusal string)
+	Change(id event.VoterID, add bool, out *event.Buf) (refusal string)
 }
 
 // Member is a voter or an observer.
@@ -48,7 +48,7 @@ func nodesOf(members []Member) (nodes []event.NodeID) {
 //
 // Neither step lowers the number of further failures that the quorum survives. The number of voters says which step is
 // next, so a new controller needs no record of the first.
-func (v *pass) replaceVoter() bool {
+func (v *Pass) replaceVoter() bool {
 	probe := v.h.voterProbe
 	v.h.voterProbe = 0
 	members := v.Quorum.Members()
@@ -106,7 +106,7 @@ func (v *pass) replaceVoter() bool {
 
 // isLostVoter reports whether m has been down, or its log has not advanced, for the timeout. A voter need not have
 // registered yet, so one without a registration must have been silent that long.
-func (v *pass) isLostVoter(m Member) bool {
+func (v *Pass) isLostVoter(m Member) bool {
 	if b := v.Image.Broker(m.ID.Node); b != nil {
 		stalled := v.h.presence[b.Node].stalled >= v.timeout
 		if mutant.Enabled(mutant.HealKeepsStalledVoter) {
@@ -119,7 +119,7 @@ func (v *pass) isLostVoter(m Member) bool {
 
 // chooseVoter returns the observer in the rack with the fewest remaining voters. A cluster with dedicated controllers
 // keeps its votes away from the brokers.
-func (v *pass) chooseVoter(members []Member, lost event.NodeID) (best Member, found bool) {
+func (v *Pass) chooseVoter(members []Member, lost event.NodeID) (best Member, found bool) {
 	inRack, votes, dedicated := map[string]int{}, map[event.NodeID]bool{}, true
 	for _, m := range members {
 		if b := v.Image.Broker(m.ID.Node); m.IsVoter && b != nil && b.Node != lost {
@@ -145,7 +145,7 @@ func (v *pass) chooseVoter(members []Member, lost event.NodeID) (best Member, fo
 
 // compareVoters orders nodes by their claim to a vote. The configuration files list the original voters, and a
 // cordoned broker may be about to leave.
-func (v *pass) compareVoters(a, b event.NodeID) int {
+func (v *Pass) compareVoters(a, b event.NodeID) int {
 	rank := func(id event.NodeID) int {
 		switch {
 		case slices.Contains(v.Image.QuorumGoal().Voters, id):
@@ -159,9 +159,9 @@ func (v *pass) compareVoters(a, b event.NodeID) int {
 }
 
 // changeVoter adds or removes id in order to replace the voter old, and reports whether the quorum has accepted that.
-func (v *pass) changeVoter(id event.VoterID, add bool, old event.NodeID, why string) bool {
+func (v *Pass) changeVoter(id event.VoterID, add bool, old event.NodeID, why string) bool {
 	v.checkVoterChange(id, add)
-	switch refusal := v.Quorum.Change(id, add); {
+	switch refusal := v.Quorum.Change(id, add, v.out); {
 	case refusal != "":
 		v.waitFor(WaitVoterRefused, old, 0, "voter %d %s, but the quorum cannot change yet: %s", old, why, refusal)
 		return false
@@ -177,7 +177,7 @@ func (v *pass) changeVoter(id event.VoterID, add bool, old event.NodeID, why str
 }
 
 // checkVoterChange checks HL-4.
-func (v *pass) checkVoterChange(id event.VoterID, add bool) {
+func (v *Pass) checkVoterChange(id event.VoterID, add bool) {
 	members := v.Quorum.Members()
 	voters := votersOf(members)
 	isSpare := func(m Member) bool { return m.ID == id && !m.IsVoter && m.CaughtUp }

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -110,10 +111,5 @@ func VersionOf(p []byte) uint32 { return binary.LittleEndian.Uint32(p[4:]) }
 
 // AllZero reports whether p holds only zeros.
 func AllZero(p []byte) bool {
-	for _, b := range p {
-		if b != 0 {
-			return false
-		}
-	}
-	return true
+	return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) // much faster than a loop over the bytes
 }

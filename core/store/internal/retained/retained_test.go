@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store/internal/format"
@@ -106,6 +107,8 @@ type shard struct {
 	segments []*Ranges
 	active   []*Ranges
 	ranges   int
+	merges   []time.Duration
+	indexes  map[int64][]byte // of the merged sets
 }
 
 func (s *shard) allRanges(yield func(*Ranges) bool) {
@@ -131,7 +134,10 @@ func (s *shard) retain() {
 	}
 	s.ranges += len(s.active)
 	if members := s.ChooseMerge(16, s.ranges >= 1<<15, func(*Set) bool { return true }); members != nil {
+		began := time.Now()
 		merged := s.Merge(members, s.allRanges)
+		s.merges = append(s.merges, time.Since(began))
+		s.indexes[merged.ID] = merged.Index
 		merged.IndexSize, merged.Index = format.CeilBlock(int64(len(merged.Index))), nil
 		s.ranges = 0
 		for _, rs := range s.segments {
@@ -140,13 +146,16 @@ func (s *shard) retain() {
 	}
 }
 
-// BenchmarkRetain_10TB reports what a shard keeps in memory and in each checkpoint after it has retained 10 TB.
+func millisOf(d time.Duration) float64 { return d.Seconds() * 1000 }
+
+// BenchmarkRetain_10TB reports what a shard keeps in memory and in each checkpoint after it has retained 10 TB. It also
+// times the steps that visit all segments: the merges on the way, and the split of the largest set.
 func BenchmarkRetain_10TB(b *testing.B) {
 	for _, partitions := range []int{50, 500} {
 		b.Run(strconv.Itoa(partitions), func(b *testing.B) {
 			var s *shard
 			for b.Loop() {
-				s = &shard{active: make([]*Ranges, partitions)}
+				s = &shard{active: make([]*Ranges, partitions), indexes: map[int64][]byte{}}
 				for range 10_000_000_000_000 / (128 << 20) {
 					s.retain()
 				}
@@ -155,13 +164,27 @@ func BenchmarkRetain_10TB(b *testing.B) {
 			for _, rs := range s.segments {
 				snapshot.Segments = append(snapshot.Segments, Segment{Ranges: *rs})
 			}
+			began := time.Now()
+			size := len(snapshot.Encode(0))
+			b.ReportMetric(millisOf(time.Since(began)), "encode-ms")
+			slices.Sort(s.merges)
+			b.ReportMetric(millisOf(s.merges[len(s.merges)/2]), "merge-p50-ms")
+			b.ReportMetric(millisOf(s.merges[len(s.merges)-1]), "merge-max-ms")
+			largest := slices.MaxFunc(s.List, func(a, b *Set) int { return a.Level - b.Level })
+			index := s.indexes[largest.ID]
+			s.indexes = nil
 			var memory runtime.MemStats
 			runtime.GC()
 			runtime.ReadMemStats(&memory)
 			b.ReportMetric(float64(len(s.List)), "sets")
 			b.ReportMetric(float64(s.ranges), "ranges")
-			b.ReportMetric(float64(len(snapshot.Encode(0)))/1e6, "checkpoint-MB")
+			b.ReportMetric(float64(size)/1e6, "checkpoint-MB")
 			b.ReportMetric(float64(memory.HeapAlloc)/1e6, "heap-MB")
+			began = time.Now()
+			if err := s.Split(largest, index, s.allRanges, 0); err != nil {
+				b.Fatal(err)
+			}
+			b.ReportMetric(millisOf(time.Since(began)), "split-ms")
 		})
 	}
 }
