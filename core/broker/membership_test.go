@@ -213,7 +213,7 @@ func TestController_QueueIsBoundedWhileDiskHangs(t *testing.T) {
 
 func TestPublisher_ChangesAreBounded(t *testing.T) {
 	p := publisher{image: metadata.New(event.UUID{1}), touched: make([]event.TP, maxUnpublishedChanges+1)}
-	p.recordChanges(p.image.Edit())
+	p.recordChanges(nil, nil)
 	if len(p.touched) > 0 || !p.all {
 		t.Errorf("got %d changes and all = %v, want a full assignment instead", len(p.touched), p.all)
 	}

@@ -10,7 +10,7 @@ import (
 
 // A broker that learns of a move from a snapshot sends full assignments. As with a delta, two of its shards must not
 // have the replica at once.
-func TestPublishAll_DefersMovedReplica(t *testing.T) {
+func TestFullAssignment_DefersMovedReplica(t *testing.T) {
 	c := newCluster(t, 3)
 	for _, w := range c.all {
 		change := w.change
@@ -24,13 +24,13 @@ func TestPublishAll_DefersMovedReplica(t *testing.T) {
 	c.start()
 	tp := c.createOn("a", 1, 2, 3)
 	mm := c.at(1).broker.manager
-	before, target := mm.image, 1-mm.shardIn(mm.image, tp)
+	before, target := mm.image, 1-c.at(1).shardOf(tp)
 	call[*event.AlterReplicaLogDirsReply](c.at(1), &event.AlterReplicaLogDirs{
 		Replicas: []event.ReplicaLogDir{
 			{PartitionNamed: event.PartitionNamed{Name: "a"}, Path: fmt.Sprint("/", target)},
 		},
 	})
-	c.run(func() bool { return mm.shardIn(mm.image, tp) == target })
+	c.run(func() bool { return c.at(1).shardOf(tp) == target })
 
 	var out event.Buf
 	isAssigned := func() bool {
@@ -39,7 +39,7 @@ func TestPublishAll_DefersMovedReplica(t *testing.T) {
 		})
 	}
 	mm.publisher = publisher{image: before}
-	mm.publishAll(&out)
+	mm.beginPublication(true, &out)
 	if isAssigned() {
 		t.Fatal("the new shard gets the replica before the former one has removed it")
 	}

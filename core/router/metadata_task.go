@@ -1,6 +1,8 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -8,8 +10,8 @@ import (
 // metadataTasks builds the Metadata responses that have too many partitions for one step (ADR 0124). It runs one task
 // at a time, so that many clients cannot keep all processors from the workers.
 type metadataTasks struct {
-	queue   []*describeWait // The purgatory has them too, unless their connection has closed.
-	running bool            // queue[0] belongs to a task
+	running *describeWait   // belongs to the task in flight; nil if there is none
+	queue   []*describeWait // the others in the purgatory, oldest first
 }
 
 // describeWait is a Metadata request whose response lacks its partitions so far.
@@ -24,8 +26,9 @@ type describeWait struct {
 // expire is never called, because the wait has no deadline.
 func (*describeWait) expire(*Router, *event.Buf) {}
 
-// cancel does nothing: startNext skips the request.
-func (*describeWait) cancel(*Router, *event.Buf) {}
+func (w *describeWait) cancel(rt *Router, _ *event.Buf) {
+	rt.describing.queue = slices.DeleteFunc(rt.describing.queue, func(other *describeWait) bool { return other == w })
+}
 
 // describePartitions completes the response. A leader that lacks the client's listener is replaced with an error,
 // because clients expect every leader to be in the response's broker list.
@@ -35,7 +38,7 @@ func (w *describeWait) describePartitions(out *event.Buf) {
 		if described.Code != event.CodeNone {
 			continue
 		}
-		t := w.image.Topic(described.ID)
+		t := w.image.StoredTopic(described.ID)
 		out.Touch(int(t.Count()))
 		described.Partitions = make([]event.MetadataPartition, 0, t.Count())
 		for p := range t.Partitions() {
@@ -64,28 +67,20 @@ func (m *metadataTasks) respond(
 }
 
 func (m *metadataTasks) startNext(rt *Router, out *event.Buf) {
-	for !m.running && len(m.queue) > 0 {
-		if _, parked := rt.purgatory.Payload(m.queue[0].requestID); !parked {
-			m.pop()
-			continue
-		}
-		out.Hit("router/metadata-in-task")
-		m.running = true
-		out.RunTask(&event.Task{Owner: rt.cfg.Machine, Work: m.queue[0].describePartitions})
+	if m.running != nil || len(m.queue) == 0 {
+		return
 	}
+	out.Hit("router/metadata-in-task")
+	m.running = m.queue[0]
+	m.queue = slices.Delete(m.queue, 0, 1)
+	out.RunTask(&event.Task{Owner: rt.cfg.Machine, Work: m.running.describePartitions})
 }
 
 func (m *metadataTasks) onTaskReturned(rt *Router, out *event.Buf) {
-	m.running = false
-	w := m.pop()
+	w := m.running
+	m.running = nil
 	if _, parked := rt.purgatory.Payload(w.requestID); parked {
 		rt.finish(w.requestID, w.reply, out)
 	}
 	m.startNext(rt, out)
-}
-
-func (m *metadataTasks) pop() *describeWait {
-	w := m.queue[0]
-	m.queue[0], m.queue = nil, m.queue[1:]
-	return w
 }

@@ -23,6 +23,10 @@ import (
 // memberRangeSize is the size of an entry in the table of a merged set: a range, and the size of its set's index.
 const memberRangeSize = rangeSize + 8
 
+// maxMergedChunks limits the chunks of a merged set, because a merge and a split each sort or decode their numbers in
+// one step. As many chunks hold 1 TiB. A larger set would save few ranges, since each segment needs one.
+const maxMergedChunks = 1 << 16
+
 // ChooseMerge returns fanIn sets of one level that are worth merging, or nil. It leaves enough sets of each level that
 // none is a large part of the whole, unless urgent is set. Sets with removed records merge only with each other, so
 // that the others need not be moved with them.
@@ -33,7 +37,7 @@ func (all *Sets) ChooseMerge(fanIn int, urgent bool, usable func(*Set) bool) []*
 	}
 	var classes [][]*Set
 	for _, s := range all.List {
-		if s.Live == 0 || s.Index != nil || !usable(s) {
+		if s.Live == 0 || s.Index != nil || fanIn*len(s.Chunks) > maxMergedChunks || !usable(s) {
 			continue
 		}
 		class := 2 * s.Level
@@ -63,6 +67,7 @@ func (all *Sets) Merge(members []*Set, segments iter.Seq[*Ranges]) *Set {
 		merged.Frames = merged.Frames.Union(m.Frames)
 		merged.Suspect = merged.Suspect || m.Suspect
 		merged.succeed(m)
+		m.merging = true
 	}
 	slices.Sort(merged.Chunks)
 	slices.Sort(merged.MemberIDs)
@@ -73,7 +78,7 @@ func (all *Sets) Merge(members []*Set, segments iter.Seq[*Ranges]) *Set {
 	}
 	merged.Index, merged.Members = list, tableOf(list, 0)
 	for rs := range segments {
-		rs.merge(members, merged)
+		rs.merge(merged)
 	}
 	for _, m := range members {
 		m.checkReplaced()
@@ -97,20 +102,23 @@ func (s *Set) checkReplaced() {
 	}
 }
 
-// merge replaces each run of ranges in the members with one in merged, and appends its table to that set's index.
-func (rs *Ranges) merge(members []*Set, merged *Set) {
-	isMember := func(r Range) bool { return slices.Contains(members, r.Set) }
-	if !slices.ContainsFunc(*rs, isMember) {
+// merge replaces each run of ranges in merging sets with one in merged, and appends its table to that set's index.
+func (rs *Ranges) merge(merged *Set) {
+	first := 0
+	for first < len(*rs) && !(*rs)[first].Set.merging {
+		first++
+	}
+	if first == len(*rs) {
 		return
 	}
-	var result Ranges
-	for rest := *rs; len(rest) > 0; {
-		if !isMember(rest[0]) {
+	result := append(make(Ranges, 0, len(*rs)), (*rs)[:first]...)
+	for rest := (*rs)[first:]; len(rest) > 0; {
+		if !rest[0].Set.merging {
 			result, rest = append(result, rest[0]), rest[1:]
 			continue
 		}
 		r, at := Range{From: rest[0].From, Set: merged}, len(merged.Index)
-		for ; len(rest) > 0 && isMember(rest[0]); rest = rest[1:] {
+		for ; len(rest) > 0 && rest[0].Set.merging; rest = rest[1:] {
 			merged.Index = format.AppendInt64(appendRange(merged.Index, rest[0]), rest[0].Set.IndexSize)
 			rest[0].Set.Live -= rest[0].Bytes
 			r.To = rest[0].To
@@ -120,7 +128,7 @@ func (rs *Ranges) merge(members []*Set, merged *Set) {
 		merged.Live += r.Bytes
 		result = append(result, r)
 	}
-	*rs = result
+	*rs = slices.Clone(result) // Most segments never get another range, so spare capacity would stay unused.
 }
 
 // MemberRanges returns the ranges that r, which is in a merged set, has replaced, as far as they are in [from, to).

@@ -82,8 +82,9 @@ type Set struct {
 	RetryAt    event.Time // when to try again after a move has failed
 	MergeAfter event.Time // it has come from a split, which a merge would undo
 
-	former []*Set // those that it has replaced while they had reads in flight
-	owner  *Sets
+	former  []*Set // those that it has replaced while they had reads in flight
+	owner   *Sets
+	merging bool // Merge is replacing it, or has
 }
 
 // Indexes returns the numbers of all index files of s.
