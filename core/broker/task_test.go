@@ -24,7 +24,9 @@ func newTaskCluster(t *testing.T) *cluster {
 		}
 	}
 	c.start()
-	c.create(c.at(1), "a", 6)
+	call[*event.CreateTopicsReply](c.at(1), &event.CreateTopics{
+		TimeoutMs: 20_000, Topics: []event.CreateTopic{{Name: "a", Partitions: 6, Replicas: 3}},
+	})
 	c.wait(event.Second)
 	return c
 }
@@ -35,16 +37,17 @@ func createTopic(name string) *event.CreateTopics {
 	}
 }
 
-// holdDecisionOf lets w run its tasks until one decides the first queued request.
-func holdDecisionOf(w *world) {
+// sendAndHold sends a request to the controller w, which then runs its tasks up to the one that decides the request.
+func sendAndHold(w *world, body event.Body) event.RequestID {
 	w.holdTasks = true
-	d := &w.broker.manager.active
+	sent, d := w.send(body), &w.broker.manager.active
 	w.run(func() bool {
 		for len(w.tasks) > 0 && d.round.stage != stageRequests {
 			w.runTask()
 		}
 		return d.task.isBusy() && len(d.queue) > 0
 	})
+	return sent
 }
 
 func TestCluster_SlowFencingDelaysNoHeartbeat(t *testing.T) {
@@ -89,10 +92,9 @@ func TestCluster_SlowApplicationDelaysNoHeartbeat(t *testing.T) {
 func TestCluster_DeposedControllerDropsItsDecision(t *testing.T) {
 	c := newTaskCluster(t)
 	old := c.controller()
-	sent := old.send(createTopic("b"))
-	holdDecisionOf(old)
+	sent := sendAndHold(old, createTopic("b"))
 	c.isolated[old.broker.manager.node] = true
-	c.run(func() bool { return c.controller() != nil && c.controller() != old })
+	c.wait(10 * event.Second)
 	clear(c.isolated)
 	old.holdTasks = false
 	c.run(func() bool { return old.replies[sent] != nil })
@@ -104,8 +106,7 @@ func TestCluster_DeposedControllerDropsItsDecision(t *testing.T) {
 func TestCluster_RequestIsCanceledDuringItsDecision(t *testing.T) {
 	c := newTaskCluster(t)
 	lead := c.controller()
-	sent := lead.send(createTopic("b"))
-	holdDecisionOf(lead)
+	sent := sendAndHold(lead, createTopic("b"))
 	lead.step(event.Event{Kind: event.KindConnClosed, RequestID: sent})
 	lead.holdTasks = false
 	c.create(lead, "c", 1)

@@ -202,6 +202,8 @@ func (t *trial) execute(e *event.Effect) {
 		t.messages = append(t.messages, event.Event{
 			Kind: event.KindMessage, To: e.Machine, From: e.From, RequestID: e.RequestID, Body: e.Body,
 		})
+	case event.OpRunTask:
+		t.messages = append(t.messages, e.Body.(*event.Task).Run())
 	case event.OpCloseConn:
 		t.halted = "broker closed the connection instead of responding: " + e.Text
 	default:
