@@ -74,9 +74,9 @@ type Config struct {
 	SnapshotBytes int64
 	// SnapshotPiece is the maximum payload of a FetchSnapshot response in bytes; 0 means 1 MiB.
 	SnapshotPiece int32
-	// ChangesPerStep limits the partitions that one step of the metadata manager visits, that a router describes, and
-	// that a shard is assigned. A long step would delay heartbeats, and so cause more changes. Larger work becomes an
-	// event.Task, or takes a shard several steps. 0 means 2,048.
+	// ChangesPerStep limits the partitions that one step of the metadata manager visits, and that a shard is assigned.
+	// A long step would delay heartbeats, and so cause more changes. Larger work becomes an event.Task, or takes a
+	// shard several steps. 0 means 2,048.
 	ChangesPerStep int
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
@@ -402,7 +402,7 @@ func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {
 		Settings: s, LogDirs: c.logDirs(),
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
 		MaxSessionEntries: int(c.SessionBytes / router.SessionEntryBytes),
-		SessionIdle:       c.SessionIdle, Pools: c.Pools, PartitionsPerStep: c.changesPerStep(),
+		SessionIdle:       c.SessionIdle, Pools: c.Pools,
 		Rand: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]),
 			binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
 	}

@@ -115,27 +115,6 @@ func TestCluster_RequestIsCanceledDuringItsDecision(t *testing.T) {
 	}
 }
 
-func TestCluster_LargeMetadataResponsesTakeTurns(t *testing.T) {
-	w := newTaskCluster(t).at(1)
-	w.holdTasks = true
-	var sent []event.RequestID
-	for range 3 {
-		w.conn += 2
-		sent = append(sent, w.send(&event.Metadata{All: true}))
-	}
-	if len(w.tasks) != 1 {
-		t.Fatalf("got %d tasks, want 1", len(w.tasks))
-	}
-	w.step(event.Event{Kind: event.KindConnClosed, RequestID: sent[0]})
-	w.step(event.Event{Kind: event.KindConnClosed, RequestID: sent[1]})
-	w.runTask()
-	w.runTask()
-	r, _ := w.replies[sent[2]].(*event.MetadataReply)
-	if r == nil || len(r.Topics[0].Partitions) != 6 || w.replies[sent[0]] != nil || w.replies[sent[1]] != nil {
-		t.Errorf("got the response %+v, want one with 6 partitions, and only on the open connection", r)
-	}
-}
-
 func TestCompute_RejectsASecondTask(t *testing.T) {
 	mm, nothing := &metadataManager{}, func(*event.Buf) {}
 	mm.compute(&mm.applying, 1, nothing, nothing, &event.Buf{})
@@ -266,6 +245,6 @@ func timeLongestSteps(b *testing.B, changesPerStep int) {
 			func() bool { return broker.Image().Broker(10).InControlledShutdown })
 		report := event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: &event.DiskSpace{}}
 		measure("heal", func() { s.step(report) }, func() bool { return broker.Workers()[0].Stats().Healing != nil })
-		measure("metadata", func() { s.request(&event.Metadata{All: true}) }, always)
+		measure("metadata", func() { s.request(&event.Metadata{All: true}) }, always) // never a task
 	}
 }

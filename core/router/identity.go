@@ -55,17 +55,20 @@ func endpointIndex(endpoints []event.Endpoint, listener string) int {
 	return i
 }
 
-// unreachableBrokers returns the registered brokers that lack the listener of request t, whose response lists the
-// brokers already.
-func (rt *Router) unreachableBrokers(t event.RequestID, reply *event.MetadataReply) map[event.NodeID]bool {
+// hideUnreachableLeaders replaces the leaders that lack the listener of request t with an error, because clients
+// expect every leader to be in the response's broker list.
+func (rt *Router) hideUnreachableLeaders(t event.RequestID, reply *event.MetadataReply) *event.MetadataReply {
 	if len(reply.Brokers) == rt.image.BrokerCount() {
-		return nil
+		return reply
 	}
-	unreachable := map[event.NodeID]bool{}
-	for b := range rt.image.Brokers() {
-		if _, ok := rt.endpoint(t, b); !ok {
-			unreachable[b.Node] = true
+	for _, topic := range reply.Topics {
+		for i := range topic.Partitions {
+			p := &topic.Partitions[i]
+			leader := rt.image.Broker(p.Leader.Node)
+			if _, ok := rt.endpoint(t, leader); !ok && leader != nil {
+				p.Code, p.Leader.Node = event.CodeListenerNotFound, metadata.NoLeader
+			}
 		}
 	}
-	return unreachable
+	return reply
 }

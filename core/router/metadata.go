@@ -17,7 +17,7 @@ type metadataWait struct {
 func (rt *Router) metadata(now event.Time, t event.RequestID, req *event.Metadata, out *event.Buf) {
 	creating := rt.topicsToCreate(req)
 	if len(creating) == 0 {
-		rt.respondMetadata(t, req, nil, nil, out)
+		out.Reply(t, rt.metadataReply(t, req, nil, nil, out))
 		return
 	}
 	w := &metadataWait{requestID: t, req: req, creating: creating}
@@ -49,8 +49,7 @@ func (w *metadataWait) onCreated(rt *Router, _ *event.Event, m *event.AutoCreate
 	if len(m.Codes) != len(w.creating) {
 		invariant.Violated("F-3: auto-creation of %d topics returned %d codes", len(w.creating), len(m.Codes))
 	}
-	rt.purgatory.Take(w.requestID)
-	rt.respondMetadata(w.requestID, w.req, w.creating, m.Codes, out)
+	rt.finish(w.requestID, rt.metadataReply(w.requestID, w.req, w.creating, m.Codes, out), out)
 }
 
 // expire responds with LEADER_NOT_AVAILABLE, which clients retry.
@@ -60,35 +59,29 @@ func (w *metadataWait) expire(rt *Router, out *event.Buf) {
 	for i := range codes {
 		codes[i] = event.CodeLeaderNotAvailable
 	}
-	rt.respondMetadata(w.requestID, w.req, w.creating, codes, out)
+	out.Reply(w.requestID, rt.metadataReply(w.requestID, w.req, w.creating, codes, out))
 }
 
 // cancel does nothing: auto-creation continues without the client.
 func (w *metadataWait) cancel(*Router, *event.Buf) {}
 
-// respondMetadata responds to a request that is not in the purgatory. tried and codes are the auto-creation attempts
-// and their results, which are reported for topics missing from the image.
-func (rt *Router) respondMetadata(
+// metadataReply builds the response. tried and codes are the auto-creation attempts and their results, which are
+// reported for topics missing from the image.
+func (rt *Router) metadataReply(
 	t event.RequestID, req *event.Metadata, tried []string, codes []event.Code, out *event.Buf,
-) {
+) *event.MetadataReply {
 	reply := &event.MetadataReply{
 		ClusterID:  rt.image.ClusterID(),
 		Controller: rt.cfg.Node,
 		Brokers:    rt.brokers(t, false),
 	}
-	partitions := 0
-	add := func(t *metadata.Topic) {
-		described := event.MetadataTopicReply{Name: t.Name, ID: t.ID, Internal: metadata.InternalTopic(t.Name)}
-		reply.Topics = append(reply.Topics, described)
-		partitions += int(t.Count())
-	}
 	if req.All {
 		reply.Topics = make([]event.MetadataTopicReply, 0, rt.image.TopicCount())
 		for t := range rt.image.Topics() {
-			add(t)
+			reply.Topics = append(reply.Topics, describeTopic(rt.image, t))
+			out.Touch(int(t.Count()))
 		}
-		rt.describing.respond(rt, t, reply, partitions, out)
-		return
+		return rt.hideUnreachableLeaders(t, reply)
 	}
 	reply.Topics = make([]event.MetadataTopicReply, 0, len(req.Topics))
 	outcome := make(map[string]event.Code, len(tried))
@@ -96,17 +89,19 @@ func (rt *Router) respondMetadata(
 		outcome[name] = codes[i]
 	}
 	for _, want := range req.Topics {
-		if t, code := rt.topic(want.Name, want.ID); code == event.CodeNone {
-			add(t)
-		} else {
-			reply.Topics = append(reply.Topics, missingTopic(want, code, outcome))
-		}
+		described := rt.metadataTopic(want, outcome)
+		out.Touch(len(described.Partitions))
+		reply.Topics = append(reply.Topics, described)
 	}
-	rt.describing.respond(rt, t, reply, partitions, out)
+	return rt.hideUnreachableLeaders(t, reply)
 }
 
-// missingTopic describes a requested topic whose lookup has failed. tried holds the auto-creation results by name.
-func missingTopic(want event.MetadataTopic, code event.Code, tried map[string]event.Code) event.MetadataTopicReply {
+// metadataTopic describes one requested topic. tried holds the auto-creation results by name.
+func (rt *Router) metadataTopic(want event.MetadataTopic, tried map[string]event.Code) event.MetadataTopicReply {
+	t, code := rt.topic(want.Name, want.ID)
+	if code == event.CodeNone {
+		return describeTopic(rt.image, t)
+	}
 	if reason := tried[want.Name]; want.ID.IsZero() && reason != event.CodeNone {
 		code = reason
 	}
@@ -114,6 +109,17 @@ func missingTopic(want event.MetadataTopic, code event.Code, tried map[string]ev
 		code = event.CodeInvalidTopic
 	}
 	return event.MetadataTopicReply{Code: code, Name: want.Name, ID: want.ID}
+}
+
+func describeTopic(im *metadata.Image, t *metadata.Topic) event.MetadataTopicReply {
+	r := event.MetadataTopicReply{
+		Name: t.Name, ID: t.ID, Internal: metadata.InternalTopic(t.Name),
+		Partitions: make([]event.MetadataPartition, 0, t.Count()),
+	}
+	for p := range t.Partitions() {
+		r.Partitions = append(r.Partitions, describePartition(im, t, p))
+	}
+	return r
 }
 
 func describePartition(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) event.MetadataPartition {

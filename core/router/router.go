@@ -34,21 +34,18 @@ type Config struct {
 	SessionIdle event.Time
 	// Pools divides the fetch session cache, and the producer IDs of the shards, among principals.
 	Pools fair.Policy
-	// PartitionsPerStep is the size of a Metadata response above which a task builds it; 0 means never.
-	PartitionsPerStep int
 }
 
 // Router is the state machine that handles the client requests of one worker.
 type Router struct {
-	cfg        Config
-	image      *metadata.Image // nil until the broker is ready (F-4)
-	imageSeq   uint64          // counts the images so far
-	startup    requestQueue
-	ahead      requestQueue           // requests with a newer leader epoch than the image
-	purgatory  wait.Purgatory[waiter] // requests in progress
-	ids        producerIDs
-	describing metadataTasks
-	singles    []singleProduce // unused part of the current slab
+	cfg       Config
+	image     *metadata.Image // nil until the broker is ready (F-4)
+	imageSeq  uint64          // counts the images so far
+	startup   requestQueue
+	ahead     requestQueue           // requests with a newer leader epoch than the image
+	purgatory wait.Purgatory[waiter] // requests in progress
+	ids       producerIDs
+	singles   []singleProduce // unused part of the current slab
 
 	identities map[event.ConnID]*event.Identity // of the open connections
 	guard      *acl.Guard                       // nil if ACLs are not enforced
@@ -262,8 +259,6 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ImageUpdate:
 		rt.onImage(ev.Now, m.Image.(*metadata.Image), out)
 		out.SendMachine(ev.From, event.RequestID{}, &event.ImageAdopted{})
-	case *event.Task:
-		rt.describing.onTaskReturned(rt, out)
 	case *event.ImageStale:
 		rt.onImageStale(ev.Now, m)
 	case *event.PIDBlock:

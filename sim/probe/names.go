@@ -228,7 +228,6 @@ var Names = []string{
 	"router/idle-partitions-skipped",
 	"router/late-message",
 	"router/late-state",
-	"router/metadata-in-task",
 	"router/offset-not-available",
 	"router/preferred-replica",
 	"router/session-cache-full",
