@@ -40,7 +40,10 @@ func (l *lazyWatermarks) add(now event.Time, p *partition, x *followerPosition) 
 
 // deadline returns when releaseWatermarks must be called.
 func (l *lazyWatermarks) deadline() event.Time {
-	if len(l.waiting) == 0 || mutant.Enabled(mutant.WatermarkWithheld) {
+	if mutant.Enabled(mutant.WatermarkWithheld) {
+		return event.Never
+	}
+	if len(l.waiting) == 0 {
 		return event.Never
 	}
 	return l.dueAt

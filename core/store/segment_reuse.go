@@ -127,7 +127,10 @@ func (sw *segmentWriter) expireSpares(p *Partition, at event.Time) (remain bool)
 		remain = remain || f.spare || f.busy && f.staleUntil > at
 	}
 	f := p.active()
-	if f.staleUntil == 0 || f.length <= f.usedLength() || mutant.Enabled(mutant.StaleBytesKept) {
+	if mutant.Enabled(mutant.StaleBytesKept) {
+		return remain
+	}
+	if f.staleUntil == 0 || f.length <= f.usedLength() {
 		return remain
 	}
 	if f.staleUntil > at {

@@ -24,7 +24,11 @@ func (j *Journal) CanSubmit() bool {
 		if f.done {
 			continue
 		}
-		if f.fills && !mutant.Enabled(mutant.FrameOvertakesZeros) {
+		fills := f.fills
+		if mutant.Enabled(mutant.FrameOvertakesZeros) {
+			fills = false
+		}
+		if fills {
 			return false
 		}
 		writing++
