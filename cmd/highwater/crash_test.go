@@ -7,7 +7,6 @@ import (
 	"time"
 )
 
-// The packaged unit does not restart a broker that exits with cli.ExitUsage.
 func TestServe_CrashIsNotAUsageError(t *testing.T) {
 	s := startServer(t)
 	if err := syscall.Kill(s.PID(), syscall.SIGABRT); err != nil { // as systemd's watchdog does

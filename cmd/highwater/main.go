@@ -37,7 +37,7 @@ func main() {
 }
 
 // abortOnCrash makes a panic or a fatal error of the runtime end the process with SIGABRT. Go would otherwise exit with
-// 2, which is cli.ExitUsage and tells a supervisor that a restart is pointless.
+// 2, which a script would take for cli.ExitUsage.
 func abortOnCrash() {
 	debug.SetTraceback("crash")
 	// A core dump holds records and secrets, and delays the restart, so the operator has to ask for one.

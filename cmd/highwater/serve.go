@@ -64,7 +64,10 @@ serving. Resharding is safe to interrupt and resumes at the next start.
 
 SIGTERM or SIGINT starts a clean shutdown; a second signal exits immediately. Acknowledged records
 survive both, as well as power loss. SIGHUP reloads the TLS certificates. SIGUSR1 prints a trace of
-the broker's recent events and effects to standard error.`,
+the broker's recent events and effects to standard error.
+
+The exit code is 78 if the configuration is invalid. A supervisor should restart the broker after
+any other failure.`,
 		Example: `  highwater serve
   highwater serve --data /var/lib/highwater --listen 0.0.0.0:9092
   highwater serve --config server.properties
@@ -110,7 +113,7 @@ func serve(cmd *cobra.Command, file string) error {
 	switch {
 	case errors.Is(err, server.ErrInvalidConfig):
 		nameFlags(cmd, err)
-		return cli.Usagef("%w", err)
+		return cli.WithCode(cli.ExitConfig, "%w", err)
 	case errors.Is(err, context.Canceled):
 		return nil
 	case err != nil:

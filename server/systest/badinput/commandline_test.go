@@ -16,6 +16,7 @@ const (
 	exitError   = 1
 	exitUsage   = 2
 	exitTimeout = 3
+	exitConfig  = 78
 )
 
 // A usage error is reported immediately, with a suggestion where possible.
@@ -50,8 +51,12 @@ func TestMistypedCommands(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := process.Run(t, timeout, highwater, strings.Fields(c.args)...)
-			if r.Code != exitUsage || !strings.Contains(r.Stderr, c.wantText) {
-				t.Errorf("exit code %d, %q; want %d and %q", r.Code, r.Stderr, exitUsage, c.wantText)
+			want := exitUsage
+			if strings.HasPrefix(c.args, "serve --data ") { // The command line is valid, but a setting is not.
+				want = exitConfig
+			}
+			if r.Code != want || !strings.Contains(r.Stderr, c.wantText) {
+				t.Errorf("exit code %d, %q; want %d and %q", r.Code, r.Stderr, want, c.wantText)
 			}
 			if _, err := os.Stat(data); err == nil {
 				t.Errorf("%s was created", data)

@@ -21,6 +21,9 @@ const (
 	ExitNondeterminism = 13
 	ExitCheckerUnknown = 14
 	ExitPartial        = 15 // the command has finished, but its result lacks what the output lists
+	// ExitConfig is EX_CONFIG of sysexits.h: a broker's configuration is invalid, so a restart is pointless. It differs
+	// from ExitUsage because the Go runtime also exits with 2 when it crashes and cannot raise SIGABRT.
+	ExitConfig = 78
 )
 
 // CodedError is an error that determines the process exit code.
