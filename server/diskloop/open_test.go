@@ -122,7 +122,7 @@ func TestServe_FallsBackWithReason(t *testing.T) {
 		reason string
 	}{
 		{"container seccomp profile", unix.SYS_IO_URING_SETUP, unix.EPERM, "blocked by a sandbox"},
-		{"old kernel", unix.SYS_IO_URING_SETUP, unix.ENOSYS, "Linux 5.6"},
+		{"Podman's seccomp profile", unix.SYS_IO_URING_SETUP, unix.ENOSYS, "blocked by a sandbox"},
 		{"low memlock limit on an old kernel", unix.SYS_IO_URING_SETUP, unix.ENOMEM, "cannot allocate ring memory"},
 		{"no probe", unix.SYS_IO_URING_REGISTER, unix.EINVAL, "IORING_REGISTER_PROBE"},
 		{"io_uring_enter blocked", unix.SYS_IO_URING_ENTER, unix.EPERM, errSubmitRejected.Error()},
@@ -149,6 +149,12 @@ func TestServe_FallsBackWithReason(t *testing.T) {
 				t.Errorf("--disk-loop posix: got %s", got)
 			}
 		})
+	}
+}
+
+func TestMissingCallReason_BlamesTheKernelWithoutAFilter(t *testing.T) {
+	if got := missingCallReason("Name:\thighwater\nSeccomp:\t0\n"); !strings.Contains(got, "Linux 5.6") {
+		t.Errorf("got %q, want the required kernel", got)
 	}
 }
 

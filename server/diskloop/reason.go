@@ -16,7 +16,8 @@ const disabledSysctl = "/proc/sys/kernel/io_uring_disabled"
 func unavailableReason(err error) string {
 	switch {
 	case errors.Is(err, unix.ENOSYS):
-		return "not supported by this kernel or sandbox; Linux 5.6 or later is required"
+		status, _ := os.ReadFile("/proc/self/status") // Without it, no sandbox is known.
+		return missingCallReason(string(status))
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
 		if text, err := os.ReadFile(disabledSysctl); err == nil {
 			if value := strings.TrimSpace(string(text)); value != "0" {
@@ -34,4 +35,13 @@ func unavailableReason(err error) string {
 		return "cannot allocate ring memory"
 	}
 	return err.Error()
+}
+
+// missingCallReason explains ENOSYS, which Podman's default seccomp profile returns on any kernel. status is in the
+// format of proc_pid_status(5).
+func missingCallReason(status string) string {
+	if strings.Contains(status, "\nSeccomp:\t2\n") {
+		return "blocked by a sandbox, such as a container's default seccomp profile, unless this kernel lacks it"
+	}
+	return "this kernel or emulator lacks it; Linux 5.6 or later with CONFIG_IO_URING is required"
 }

@@ -47,8 +47,8 @@ const accessRemedy = "Run this command as the broker's user. Give that user the 
 
 func (d *directory) checkAccess() Result {
 	if err := files.CheckNotForeign(d.path); err != nil {
-		return problem(Failure, "Set log.dirs to an empty directory or a data directory that this user can read.",
-			"%v", err)
+		const remedy = "Set log.dirs to an empty directory or a data directory that this user can read."
+		return problem(Failure, remedyFor(err, remedy), "%v", err)
 	}
 	absolute, err := filepath.Abs(d.path)
 	state := "exists"
@@ -68,7 +68,7 @@ func (d *directory) checkAccess() Result {
 		err = unix.Access(d.existing, unix.R_OK|unix.W_OK|unix.X_OK)
 	}
 	if err != nil {
-		return problem(Failure, accessRemedy, "cannot write to %s: %v", absolute, err)
+		return problem(Failure, remedyFor(err, accessRemedy), "cannot write to %s: %v", absolute, err)
 	}
 	if pid := lockHolder(d.path); pid != 0 {
 		return passed("in use by process %d", pid)
@@ -87,7 +87,7 @@ func (d *directory) checkFileSystem() Result {
 func (d *directory) checkSpace() Result {
 	var s unix.Statfs_t
 	if err := unix.Statfs(d.existing, &s); err != nil {
-		return problem(Failure, deviceRemedy, "statfs: %v", err)
+		return problem(Failure, remedyFor(err, deviceRemedy), "statfs: %v", err)
 	}
 	free, size := platform.Space(&s)
 	return rateSpace(free, size, d.config.ReserveBytes)
@@ -112,12 +112,30 @@ func rateSpace(free, size, reserve int64) Result {
 
 const deviceRemedy = "Check the device, the free space and the kernel log."
 
+// remedyFor returns the remedy for an error that points to the disk, and otherwise fallback.
+func remedyFor(err error, fallback string) string {
+	const replace = " If it has failed, replace it: see docs/operating/disks.md."
+	errno, _ := errors.AsType[unix.Errno](err)
+	switch errno {
+	case unix.ENODATA: // Linux reports a media error in this way for direct I/O.
+		return "The disk reports a media error. Check its SMART data and the kernel log." + replace
+	case unix.EIO, unix.ENODEV, unix.ENXIO:
+		return "The disk is disconnected or failing, or its file system has shut down. Check the kernel log." + replace
+	case unix.EROFS:
+		return "Mount the file system for writing. The kernel makes it read-only after a disk error, so check the " +
+			"kernel log first." + replace
+	case unix.ENOSPC, unix.EDQUOT:
+		return "Free some space or inodes, or raise the quota."
+	}
+	return fallback
+}
+
 // withScratchFile returns a probe that passes the path of a temporary file in the directory to use.
 func (d *directory) withScratchFile(use func(path string) Result) func() Result {
 	return func() Result {
 		file, err := openUnnamed(d.existing)
 		if err != nil {
-			return problem(Failure, accessRemedy, "cannot create a file: %v", err)
+			return problem(Failure, remedyFor(err, accessRemedy), "cannot create a file: %v", err)
 		}
 		defer func() { _ = file.Close() }() // its content is not needed
 		return use(fmt.Sprintf("/proc/self/fd/%d", file.Fd()))
@@ -144,7 +162,7 @@ func (d *directory) checkMode(scratch string) Result {
 	d.mode, err = files.ProbeFile(scratch)
 	switch {
 	case err != nil:
-		return problem(Failure, deviceRemedy, "cannot write a block and read it back: %v", err)
+		return problem(Failure, remedyFor(err, deviceRemedy), "cannot write a block and read it back: %v", err)
 	case !d.mode.Direct:
 		return problem(Warning, "Use ext4 or XFS on a local disk.",
 			"O_DIRECT does not work, so writes pass through the page cache (%s)", d.mode)
@@ -158,7 +176,7 @@ func (d *directory) checkUring(scratch string) Result {
 
 // rateUring rates why io_uring is unavailable, or nil. choice is disk.loop.
 func rateUring(unavailable error, choice string) Result {
-	const allow = "Allow io_uring_setup, io_uring_enter and io_uring_register on Linux 5.6 or later"
+	const allow = "Allow the system calls io_uring_setup, io_uring_enter and io_uring_register"
 	switch {
 	case unavailable == nil:
 		return passed("a durable write and a read succeeded")
@@ -178,7 +196,7 @@ func (d *directory) checkFlushes(scratch string, limit time.Duration) Result {
 	const blocks, writes = 16, 200
 	fd, err := files.OpenMode(scratch, d.mode)
 	if err != nil {
-		return problem(Failure, deviceRemedy, "open a file: %v", err)
+		return problem(Failure, remedyFor(err, deviceRemedy), "open a file: %v", err)
 	}
 	defer func() { _ = unix.Close(fd) }() // its content is not needed
 	data := files.Alloc(blocks * event.BlockSize)
@@ -191,7 +209,7 @@ func (d *directory) checkFlushes(scratch string, limit time.Duration) Result {
 		took = append(took, time.Since(start))
 	}
 	if err != nil {
-		return problem(Failure, deviceRemedy, "a durable write failed: %v", err)
+		return problem(Failure, remedyFor(err, deviceRemedy), "a durable write failed: %v", err)
 	}
 	return rateFlushes(took)
 }

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -78,6 +81,17 @@ func TestCheckAccess_DanglingLink(t *testing.T) {
 	for _, path := range []string{link, filepath.Join(link, "data")} {
 		if got := (&directory{path: path}).checkAccess(); got.Verdict != Failure {
 			t.Errorf("%s: got %+v, want a failure", path, got)
+		}
+	}
+}
+
+func TestRemedyFor(t *testing.T) {
+	for errno, want := range map[unix.Errno]string{
+		unix.ENODATA: "media error", unix.EIO: "disconnected", unix.EROFS: "read-only", unix.ENOSPC: "space",
+		unix.EACCES: "broker's user",
+	} {
+		if got := remedyFor(&os.PathError{Op: "open", Err: errno}, accessRemedy); !strings.Contains(got, want) {
+			t.Errorf("%v: got %q, want %q in it", errno, got, want)
 		}
 	}
 }
