@@ -163,6 +163,17 @@ func TestBench_ReportsUnreachableServer(t *testing.T) {
 	}
 }
 
+// /proc has no free space, and no directory can be created in it. The run is long enough for a check of the free space.
+func TestBench_NeedsNoLocalDiskForARunningCluster(t *testing.T) {
+	s := startServer(t)
+	t.Chdir("/proc")
+	code, _, stderr := runCommand("bench", "produce", "-b", s.Address, "--rate", "1MB", "--batch-size", "16KiB",
+		"--warmup", "0", "--duration", "1200ms")
+	if code != cli.ExitOK {
+		t.Errorf("exit %d, %q", code, stderr)
+	}
+}
+
 // The record size exceeds the largest max.message.bytes that the broker accepts.
 func TestBench_ReportsBrokerErrorMessage(t *testing.T) {
 	t.Parallel()

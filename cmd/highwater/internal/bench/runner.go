@@ -59,7 +59,8 @@ type runner struct {
 
 	progress io.Writer
 	plan     load.Plan
-	dir      string // temporary, on the file system to measure
+	remote   bool   // the broker's data is not known to be on the file system of data
+	dir      string // temporary, on the file system to measure; empty if nothing is written there
 	server   *load.Server
 	idleRSS  int64 // resident bytes of the broker just after startup
 	limits   *limitMeter
@@ -75,7 +76,8 @@ func (r *runner) addFlags(cmd *cobra.Command) {
 	f.StringVar(&r.serverPath, "server-binary", "",
 		"executable `FILE` of the temporary broker, to measure another build (default: this one)")
 	f.StringVar(&r.data, "data", ".",
-		"directory `DIR` on the file system to measure; a temporary subdirectory is created in it")
+		"directory `DIR` on the broker's file system, in which a temporary subdirectory is created; with -b, no "+
+			"directory is used and no limits are measured unless this flag or --limits-for is given")
 	f.StringVar(&r.topic, "topic", "", "name of the topic to create (default: a random name)")
 	f.BoolVar(&r.keep, "keep", false, "keep the topic (with -b) or the temporary broker's data directory")
 	f.StringVar(&r.clientKind, "client", "raw", "client to use: raw (pre-encoded batches) or kgo (franz-go)")
@@ -145,6 +147,10 @@ func (r *runner) parseFlags(flags *pflag.FlagSet) error {
 	if r.serverPath != "" && len(r.bootstrap) > 0 {
 		return cli.Usagef("--server-binary cannot be used with -b: no broker is started")
 	}
+	r.remote = len(r.bootstrap) > 0 && !flags.Changed("data")
+	if r.remote && !flags.Changed("limits-for") {
+		r.limitsFor = 0 // This host's disk does not limit the cluster.
+	}
 	if r.topic == "" {
 		r.topic = fmt.Sprintf("bench-%08x", rand.Uint32())
 	}
@@ -206,9 +212,11 @@ func (r *runner) open(ctx context.Context, reads bool) (err error) {
 	if err := r.ping(ctx); err != nil {
 		return err
 	}
-	r.dir, err = os.MkdirTemp(r.data, "highwater-bench-")
-	if err != nil {
-		return fmt.Errorf("bench directory: %w", err)
+	if !r.remote || r.limitsFor > 0 {
+		r.dir, err = os.MkdirTemp(r.data, "highwater-bench-")
+		if err != nil {
+			return fmt.Errorf("bench directory: %w", err)
+		}
 	}
 	oneInFlight := r.plan.InFlight == 1 && r.connections == 1 && !reads
 	r.limits, err = newLimitMeter(ctx, r.dir, r.limitsFor, reads, oneInFlight, r.plan.BatchSize, r.progress)
@@ -421,6 +429,9 @@ func (r *runner) usage() (client time.Duration, server load.Usage, err error) {
 const minFreeBytes = 1 << 30
 
 func (r *runner) checkFreeSpace() error {
+	if r.remote {
+		return nil
+	}
 	var s unix.Statfs_t
 	if err := unix.Statfs(r.dir, &s); err != nil {
 		return fmt.Errorf("check free space in %s: %w", r.dir, err)
