@@ -79,3 +79,20 @@ func TestHungDisk_AFollowerBacksOff(t *testing.T) {
 		t.Errorf("got %d downloads in %s, want 1 to %d", downloads, period, most)
 	}
 }
+
+// Without other replicas, as in a standalone broker, no ISR check runs that would probe the disk.
+func TestProbe_AnUnreplicatedShardWritesWhileIdle(t *testing.T) {
+	r := newHarness(t)
+	r.cfg.ProbeAfter = 2 * event.Second
+	r.boot()
+	r.assign(true, 1)
+	r.drainAndSeal()
+	for round := range 3 {
+		clear(r.probes)
+		r.wait(2 * r.cfg.ProbeAfter)
+		if !r.probes["store/disk-probed"] || r.s.store.StalledSince() == event.Never {
+			t.Fatalf("round %d: no probe waits for the disk", round)
+		}
+		r.drainIO()
+	}
+}

@@ -247,6 +247,18 @@ func (s *Shard) runTimers(out *event.Buf) {
 	if s.now >= s.isrCheckDeadline() {
 		s.shrinkOrExpandISRs(out)
 	}
+	if s.now >= s.probeDeadline() {
+		s.store.ProbeDisk(s.now, out)
+	}
+}
+
+// probeDeadline returns when a shard whose partitions have no other replicas next probes its disk. A shard with
+// replicated partitions does that in its ISR check, or when it measures its load.
+func (s *Shard) probeDeadline() event.Time {
+	if c := &s.replication; c.Led == 0 || c.withFollowers > 0 || c.Followed > 0 {
+		return event.Never
+	}
+	return s.store.ProbeDeadline()
 }
 
 func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
@@ -310,7 +322,7 @@ func (s *Shard) NextDeadline() event.Time {
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),
 		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now),
-		s.space.deadline(), s.assignmentDeadline())
+		s.space.deadline(), s.assignmentDeadline(), s.probeDeadline())
 }
 
 // NeedsEndTurn reports whether the shard may have work for the end of the turn that NextDeadline does not show.

@@ -30,11 +30,19 @@ type diskProbe struct {
 	writing bool       // the probe is not durable yet
 }
 
-// ProbeDisk lets StalledSince report a disk that hangs while nothing is appended. It saves the unchanged hard state
-// whenever neither it nor the journal has written for Config.ProbeAfter. The caller must call it more often than that.
+// ProbeDeadline returns when ProbeDisk may next write, or event.Never.
+func (s *Store) ProbeDeadline() event.Time {
+	if s.cfg.ProbeAfter == 0 || s.state != Ready || s.Full() || s.probe.writing {
+		return event.Never
+	}
+	return s.probe.at + s.cfg.ProbeAfter
+}
+
+// ProbeDisk detects a disk that fails or hangs while nothing is appended. It saves the unchanged hard state whenever
+// neither it nor the journal has written for Config.ProbeAfter. The caller must call it at ProbeDeadline, or often.
 func (s *Store) ProbeDisk(now event.Time, out *event.Buf) {
 	switch {
-	case s.cfg.ProbeAfter == 0 || s.state != Ready || s.Full() || s.probe.writing:
+	case s.ProbeDeadline() == event.Never:
 	case s.journal.Durable() != s.probe.durable:
 		s.probe = diskProbe{at: now, durable: s.journal.Durable()}
 	case now >= s.probe.at+s.cfg.ProbeAfter:
