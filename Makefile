@@ -18,6 +18,7 @@ GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench dist clean
+.PHONY: licenses reproducible
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -56,6 +57,7 @@ nightly: ## run every test, sweep and comparison at full size; takes hours
 	$(MAKE) determinism SEEDS=1-200
 	$(MAKE) mutants fuzz PLANS=
 	$(MAKE) system
+	$(MAKE) reproducible
 
 # The core, the simulator and the system tests are left out: the first two are single-threaded, and the race detector
 # would not see a broker in another process. Below the nightly size, so are the command line and the codecs.
@@ -122,14 +124,30 @@ bin/goreleaser:
 		ln -sf conda/bin/goreleaser $@; \
 	else GOBIN=$(CURDIR)/bin $(GO) install github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION); fi
 
-dist: bin/goreleaser ## build archives and deb and rpm packages in out/dist; on a tag vX.Y.Z, a release
-	@mkdir -p out; modules=$$($(GO) list -deps -f '{{with .Module}}{{if not .Main}}{{.Dir}}{{end}}{{end}}' ./cmd/highwater) && \
-	for dir in $$($(GO) env GOROOT) $$(echo "$$modules" | sort -u); do \
-		printf '\n=== %s\n\n' "$${dir#$$($(GO) env GOMODCACHE)/}"; \
-		find "$$dir/" -maxdepth 1 \( -iname 'licen[cs]e*' -o -iname 'notice*' \) -type f -exec cat {} +; \
+bin/cyclonedx-gomod:
+	GOBIN=$(CURDIR)/bin $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+
+# The file must not depend on the host, so it has no absolute path, and is sorted by bytes.
+licenses: export LC_ALL = C
+licenses:
+	@mkdir -p out; \
+	modules=$$($(GO) list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}} {{.Dir}}{{end}}{{end}}' ./cmd/highwater) && \
+	printf '%s %s\n%s\n' "$$($(GO) env GOVERSION)" "$$($(GO) env GOROOT)" "$$modules" | sort -u | while read -r name dir; do \
+		printf '\n=== %s\n\n' "$$name"; \
+		find "$$dir/" -maxdepth 1 \( -iname 'licen[cs]e*' -o -iname 'notice*' \) -type f -print0 | sort -z | xargs -0 -r cat; \
 	done >out/THIRD_PARTY_LICENSES
-	COMMIT=$$(git log -1 --format=%ct.%h) \
+
+dist: bin/goreleaser bin/cyclonedx-gomod licenses ## build archives, packages, bills of materials and checksums in out/dist
+	PATH="$(CURDIR)/bin:$$PATH" COMMIT=$$(git log -1 --abbrev=8 --format=%ct.%h) \
 	bin/goreleaser release --clean --timeout 2h --skip=publish $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
+
+reproducible: bin/goreleaser bin/cyclonedx-gomod ## check that two clones of HEAD build equal files with make dist
+	@set -e; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	for setting in 022:UTC 077:Asia/Tokyo; do ( \
+		umask $${setting%:*}; export TZ=$${setting#*:}; clone=$$work/$${setting%:*}; \
+		git clone -q . "$$clone"; mkdir "$$clone/bin"; ln -s $(abspath $^) "$$clone/bin"; $(MAKE) -C "$$clone" dist ); done; \
+	diff "$$work"/022/out/dist/checksums.txt "$$work"/077/out/dist/checksums.txt; \
+	echo "reproducible: $$(wc -l <"$$work"/022/out/dist/checksums.txt) files are equal in two clones"
 
 clean: ## remove bin/ and out/; data directories are kept
 	rm -rf bin out
