@@ -155,7 +155,7 @@ var policy = []row{
 		"the test of the Iceberg recipe uses its files, clients and the binary"},
 	{"server/systest/healing", "server/admin server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests of self-healing read the status that the binary prints"},
-	{"server/systest/container", "server/systest/harness/*", "",
+	{"server/systest/container", "server/verify server/systest/harness/*", "",
 		"the tests in containers use the shipped files and the binary"},
 	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
 		"the deployment tests read the shipped files and run the binary"},

@@ -145,16 +145,24 @@ func nameFlags(cmd *cobra.Command, err error) {
 	}
 }
 
-// printBanner prints a summary of the broker, and how to reach its first listener and its console.
+// printBanner prints a summary of the broker, and how to reach its first listener and its console. With JSON logging it
+// only logs the summary, because a container's log mixes standard output and standard error.
 func printBanner(w io.Writer, b *server.Broker) {
 	at, info := b.Addresses(), b.Info()
 	version, data := buildinfo.Read().Version, strings.Join(info.DataDirs, ",")
-	if len(at) == 0 {
-		cli.Linef(w, "highwater %s: running as a controller, data in %s", version, data)
+	summary := fmt.Sprintf("highwater %s: running as a controller, data in %s", version, data)
+	if len(at) > 0 {
+		summary = fmt.Sprintf("highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
+			version, strings.Join(at, ","), data, formatShards(info.Shards), info.DiskIO)
+	}
+	if _, isJSON := b.Logger().Handler().(*slog.JSONHandler); isJSON {
+		b.Logger().Info(summary)
 		return
 	}
-	cli.Linef(w, "highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
-		version, strings.Join(at, ","), data, formatShards(info.Shards), info.DiskIO)
+	cli.Linef(w, "%s", summary)
+	if len(at) == 0 {
+		return
+	}
 	if protocol := info.Protocols[0]; protocol != config.Plaintext.String() {
 		cli.Linef(w, "Clients need security.protocol=%s in --command-config: see docs/operating/security.md", protocol)
 	} else {

@@ -1,112 +1,215 @@
-# Three brokers on Kubernetes 1.29 or later. Set the image, the storage class and the sizes before applying it.
-# Clients in the cluster bootstrap from highwater:9092. See docs/operating/installing.md.
-apiVersion: v1
-kind: Service
-metadata:
-  name: highwater
-spec:
-  selector: {app.kubernetes.io/name: highwater}
-  ports:
-    - {name: kafka, port: 9092}
 ---
-apiVersion: v1
-kind: Service
-metadata:
-  name: highwater-brokers
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true # brokers must find each other to become ready
-  selector: {app.kubernetes.io/name: highwater}
-  ports:
-    - {name: kafka, port: 9092}
-    - {name: controller, port: 9093}
-    - {name: http, port: 9644}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: highwater
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app.kubernetes.io/name: highwater}
----
+# Source: highwater/templates/policies.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: highwater
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
 spec:
   podSelector:
-    matchLabels: {app.kubernetes.io/name: highwater}
+    matchLabels:
+      app.kubernetes.io/name: highwater
+      app.kubernetes.io/instance: "highwater"
+      app.kubernetes.io/component: broker
   ingress:
     - ports: [{port: 9092}, {port: 9644}]
-    - ports: [{port: 9093}] # without TLS, any process that connects can vote
+    - ports: [{port: 9093}] # Without TLS, any process that connects can vote.
       from:
         - podSelector:
-            matchLabels: {app.kubernetes.io/name: highwater}
+            matchLabels:
+              app.kubernetes.io/name: highwater
+              app.kubernetes.io/instance: "highwater"
+              app.kubernetes.io/component: broker
+
 ---
+# Source: highwater/templates/policies.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: highwater
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: highwater
+      app.kubernetes.io/instance: "highwater"
+      app.kubernetes.io/component: broker
+---
+# Source: highwater/templates/services.yaml
+# Clients bootstrap from this Service.
+apiVersion: v1
+kind: Service
+metadata:
+  name: highwater
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+spec:
+  selector:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+    app.kubernetes.io/component: broker
+  ports:
+    - {name: kafka, port: 9092}
+---
+# Source: highwater/templates/services.yaml
+# This Service lists all pods in DNS, for example for Prometheus.
+apiVersion: v1
+kind: Service
+metadata:
+  name: highwater-brokers
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+    app.kubernetes.io/component: broker
+  ports:
+    - {name: http, port: 9644}
+---
+# Source: highwater/templates/services.yaml
+# Broker 0 keeps this address when its pod is replaced, so a cached DNS response stays right.
+apiVersion: v1
+kind: Service
+metadata:
+  name: highwater-0
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+spec:
+  publishNotReadyAddresses: true # Brokers must find each other to become ready.
+  selector: {statefulset.kubernetes.io/pod-name: highwater-0}
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: controller, port: 9093}
+---
+# Source: highwater/templates/services.yaml
+# Broker 1 keeps this address when its pod is replaced, so a cached DNS response stays right.
+apiVersion: v1
+kind: Service
+metadata:
+  name: highwater-1
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+spec:
+  publishNotReadyAddresses: true # Brokers must find each other to become ready.
+  selector: {statefulset.kubernetes.io/pod-name: highwater-1}
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: controller, port: 9093}
+---
+# Source: highwater/templates/services.yaml
+# Broker 2 keeps this address when its pod is replaced, so a cached DNS response stays right.
+apiVersion: v1
+kind: Service
+metadata:
+  name: highwater-2
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
+spec:
+  publishNotReadyAddresses: true # Brokers must find each other to become ready.
+  selector: {statefulset.kubernetes.io/pod-name: highwater-2}
+  ports:
+    - {name: kafka, port: 9092}
+    - {name: controller, port: 9093}
+
+---
+# Source: highwater/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: highwater
+  labels:
+    app.kubernetes.io/name: highwater
+    app.kubernetes.io/instance: "highwater"
 spec:
   serviceName: highwater-brokers
   replicas: 3
-  podManagementPolicy: Parallel # no broker is ready alone
-  minReadySeconds: 10
+  podManagementPolicy: Parallel # No broker is ready alone.
+  minReadySeconds: 10 # Leaderships return to a restarted broker meanwhile.
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
-    matchLabels: {app.kubernetes.io/name: highwater}
+    matchLabels:
+      app.kubernetes.io/name: highwater
+      app.kubernetes.io/instance: "highwater"
+      app.kubernetes.io/component: broker
   template:
     metadata:
-      labels: {app.kubernetes.io/name: highwater}
+      labels:
+        app.kubernetes.io/name: highwater
+        app.kubernetes.io/instance: "highwater"
+        app.kubernetes.io/component: broker
+      annotations:
+        highwater/server.properties: |
+          logging.format=json
+          memory.max.bytes=75%
+          num.shards=2
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       terminationGracePeriodSeconds: 120
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: {app.kubernetes.io/name: highwater}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault} # usually blocks io_uring; the broker then uses plain system calls
+                matchLabels:
+                  app.kubernetes.io/name: highwater
+                  app.kubernetes.io/instance: "highwater"
+                  app.kubernetes.io/component: broker
       containers:
         - name: highwater
-          image: registry.example.com/highwater:VERSION
-          args: [serve, --log-format=json]
+          image: "registry.example.com/highwater:VERSION"
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          args: [serve, --config, /etc/highwater/server.properties]
           env:
-            - name: POD
+            - name: ID
               valueFrom:
-                fieldRef: {fieldPath: metadata.name}
+                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
             - name: HIGHWATER_NODE_ID
-              valueFrom:
-                fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
-            - name: DOMAIN
-              value: highwater-brokers.$(NAMESPACE).svc
-            - name: HIGHWATER_CONTROLLER_QUORUM_VOTERS # further replicas join without a vote
-              value: 0@highwater-0.$(DOMAIN):9093,1@highwater-1.$(DOMAIN):9093,2@highwater-2.$(DOMAIN):9093
+              value: $(ID)
+            - name: HIGHWATER_CONTROLLER_QUORUM_VOTERS
+              value: 0@highwater-0.$(NAMESPACE).svc:9093,1@highwater-1.$(NAMESPACE).svc:9093,2@highwater-2.$(NAMESPACE).svc:9093
             - name: HIGHWATER_LISTENERS
-              value: PLAINTEXT://:9092,CONTROLLER://:9093
+              value: INTERNAL://:9092,CONTROLLER://:9093,FORWARDED://127.0.0.1:4$(ID)92
             - name: HIGHWATER_ADVERTISED_LISTENERS
-              value: PLAINTEXT://$(POD).$(DOMAIN):9092,CONTROLLER://$(POD).$(DOMAIN):9093
-            - name: HIGHWATER_NUM_SHARDS # fixed at the first start; match the CPU request
-              value: "2"
-            - name: HIGHWATER_MEMORY_MAX_BYTES # of the memory limit
-              value: 75%
+              value: "INTERNAL://highwater-$(ID).$(NAMESPACE).svc:9092,CONTROLLER://highwater-$(ID).$(NAMESPACE).svc:9093"
+            - name: HIGHWATER_LISTENER_SECURITY_PROTOCOL_MAP
+              value: INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,FORWARDED:PLAINTEXT
+            - name: HIGHWATER_LOG_DIRS
+              value: /var/lib/highwater
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: controller, containerPort: 9093}
             - {name: http, containerPort: 9644}
-          # A restarted pod counts as ready only once its replicas are in sync, so that rollouts and evictions wait.
+          # A restarted pod is ready only once it is in sync and reachable, so that rollouts and evictions wait.
           startupProbe:
             httpGet: {path: /syncz, port: http}
             periodSeconds: 5
@@ -118,17 +221,27 @@ spec:
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 3
-          resources: # no CPU limit, because throttling delays heartbeats and flushes
-            requests: {cpu: "2", memory: 4Gi}
-            limits: {memory: 4Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "2"
+              memory: 4Gi
           volumeMounts:
+            - {name: config, mountPath: /etc/highwater, readOnly: true}
             - {name: data, mountPath: /var/lib/highwater}
+      volumes:
+        - name: config
+          projected:
+            sources:
+              - downwardAPI:
+                  items:
+                    - path: server.properties
+                      fieldRef: {fieldPath: "metadata.annotations['highwater/server.properties']"}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]

@@ -190,7 +190,7 @@ func (s *Store) validate(leaf *x509.Certificate) error {
 			return fmt.Errorf("an inter-broker certificate needs the extended key usage %s", usage)
 		}
 	}
-	return requireNode(leaf, s.node)
+	return s.requireNode(leaf, s.node)
 }
 
 // config returns the current configuration, which the caller must not modify.
@@ -266,7 +266,7 @@ func (s *Store) Server(socket net.Conn) *Conn {
 func (s *Store) Client(ctx context.Context, socket net.Conn, node event.NodeID, address string) (net.Conn, error) {
 	c := s.config().Clone()
 	c.ServerName, _ = event.HostPort(address)
-	c.VerifyConnection = func(state tls.ConnectionState) error { return requireNode(state.PeerCertificates[0], node) }
+	c.VerifyConnection = func(state tls.ConnectionState) error { return s.requireNode(state.PeerCertificates[0], node) }
 	t := &transport{Conn: socket}
 	conn := &Conn{tls.Client(t, c), t}
 	if err := conn.HandshakeContext(ctx); err != nil {
@@ -278,21 +278,30 @@ func (s *Store) Client(ctx context.Context, socket net.Conn, node event.NodeID, 
 
 const nodeURI = "highwater://node/"
 
-// NodeOf returns the node ID in a broker's certificate.
-func NodeOf(cert *x509.Certificate) (event.NodeID, error) {
+// NodeOf returns the node ID in a broker's certificate, or event.NoNode for a certificate that all brokers share. It
+// returns an error for any other certificate.
+func (s *Store) NodeOf(cert *x509.Certificate) (event.NodeID, error) {
 	for _, uri := range cert.URIs {
 		text, ok := strings.CutPrefix(uri.String(), nodeURI)
 		if id, err := strconv.ParseUint(text, 10, 31); ok && err == nil {
 			return event.NodeID(id), nil
 		}
 	}
-	return event.NoNode, fmt.Errorf("certificate %q is not a broker's: it lacks the subject alternative name URI:%sID",
-		Subject(cert), nodeURI)
+	wanted := "URI:" + nodeURI + "ID"
+	if shared := s.settings.BrokerName; shared != "" {
+		// A wildcard does not count, because other applications in the same domain may have one.
+		if slices.ContainsFunc(cert.DNSNames, func(name string) bool { return strings.EqualFold(name, shared) }) {
+			return event.NoNode, nil
+		}
+		wanted = "DNS:" + shared + " or " + wanted
+	}
+	return event.NoNode, fmt.Errorf("certificate %q is not a broker's: it lacks the subject alternative name %s",
+		Subject(cert), wanted)
 }
 
-func requireNode(cert *x509.Certificate, want event.NodeID) error {
-	got, err := NodeOf(cert)
-	if err == nil && got != want {
+func (s *Store) requireNode(cert *x509.Certificate, want event.NodeID) error {
+	got, err := s.NodeOf(cert)
+	if err == nil && got != want && got != event.NoNode {
 		return fmt.Errorf("certificate %q belongs to broker %d, not %d", Subject(cert), got, want)
 	}
 	return err

@@ -6,6 +6,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"log/slog"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -84,6 +85,31 @@ func TestSubject_FormatsValuesLikeKafka(t *testing.T) {
 	} {
 		if got := Subject(&x509.Certificate{RawSubject: must(asn1.Marshal(pkix.RDNSequence{{a}}))}); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestNodeOf_SharedCertificate(t *testing.T) {
+	two := []*url.URL{must(url.Parse("highwater://node/2"))}
+	for _, c := range []struct {
+		configured string
+		cert       x509.Certificate
+		want       event.NodeID
+		refused    bool
+	}{
+		{"a.b.svc", x509.Certificate{DNSNames: []string{"*.b.svc", "a.b.svc"}}, event.NoNode, false},
+		{"a.b.svc", x509.Certificate{DNSNames: []string{"a.b.svc"}, URIs: two}, 2, false},
+		{"a.b.svc", x509.Certificate{DNSNames: []string{"*.b.svc", "c.b.svc"}}, event.NoNode, true},
+		{"a.b.svc", x509.Certificate{Subject: pkix.Name{CommonName: "a.b.svc"}}, event.NoNode, true},
+		{"", x509.Certificate{DNSNames: []string{"a.b.svc", ""}}, event.NoNode, true},
+	} {
+		s := &Store{settings: &config.Security{BrokerName: c.configured}}
+		if got, err := s.NodeOf(&c.cert); got != c.want || (err != nil) != c.refused {
+			t.Errorf("name %q, certificate for %q: got %d, %v", c.configured, c.cert.DNSNames, got, err)
+		}
+		isThree := !c.refused && c.want == event.NoNode
+		if err := s.requireNode(&c.cert, 3); (err == nil) != isThree {
+			t.Errorf("name %q, certificate for %q, as broker 3: got %v", c.configured, c.cert.DNSNames, err)
 		}
 	}
 }

@@ -175,6 +175,7 @@ func fromEnv(env []string) (settings []Setting, ignored []string) {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !strings.HasPrefix(name, envPrefix):
+		case strings.HasPrefix(name, envPrefix+"CLIENT_"): // Commands that run beside the broker read these.
 		case aliases[keyOfEnv(name)] != "":
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})
 		case isPerListener(name), slices.ContainsFunc(keys, func(k Key) bool { return resembles(name, k.Env) }):

@@ -23,6 +23,7 @@ const (
 	PrivateKey        = metadata.PrivateKey
 	Truststore        = metadata.Truststore
 	ClientAuth        = "ssl.client.auth"
+	BrokerName        = "ssl.broker.certificate.name"
 	Mechanisms        = "sasl.enabled.mechanisms"
 	MaxSASLReceive    = "sasl.server.max.receive.size"
 	JWKSURL           = "sasl.oauthbearer.jwks.endpoint.url"
@@ -53,6 +54,7 @@ type Security struct {
 	ClientAuth                       tls.ClientAuthType
 	MinTLS, MaxTLS                   uint16
 	PrincipalRules                   PrincipalRules
+	BrokerName                       string // DNS name that marks a certificate as that of any broker; may be empty
 
 	Mechanisms   []string
 	MaxSession   time.Duration // 0 means no limit
@@ -80,6 +82,11 @@ func securityKeys() []Key {
 			Doc: "Security protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener named " +
 				"after its protocol needs no entry. CONTROLLER:SSL enables mutual TLS between brokers.",
 			set: func(c *Config, v string) (err error) { c.protocols, err = parseProtocolMap(v); return err }},
+		{Name: BrokerName, Type: "string",
+			Doc: "DNS name that marks a certificate which all brokers share. The inter-broker listener accepts a " +
+				"certificate with exactly this subject alternative name as that of any broker, without the URI " +
+				"highwater://node/ID. Its holder has full access to the cluster.",
+			set: func(c *Config, v string) error { c.security.BrokerName = v; return nil }},
 		{Name: BootstrapUser, Type: "string", Default: "admin",
 			Doc: "Name of the user that " + BootstrapPassword + " creates.",
 			set: func(c *Config, v string) error { return parseName(&c.BootstrapUser, v) }},

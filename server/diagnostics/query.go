@@ -26,6 +26,7 @@ const (
 	SubjectGoroutines Subject = "goroutines" // text: stacks without arguments
 	SubjectHeap       Subject = "heap"       // a profile
 	SubjectCPU        Subject = "cpu"        // a profile over Query.WindowMs
+	SubjectConnect    Subject = "connect"    // empty, once the receiver has connected to Query.Node
 )
 
 // Query is a request for diagnostics. Its window is at most MaxWindow.

@@ -34,6 +34,8 @@ type Sources struct {
 	Traffic func() []byte
 	// Forward sends q to q.Node on behalf of client, and returns the content of the result.
 	Forward func(ctx context.Context, client *event.Identity, q *Query) ([]byte, error)
+	// Connect opens a connection to the inter-broker listener of node, and closes it again.
+	Connect func(ctx context.Context, node int32) error
 }
 
 // Limits of a Service.
@@ -203,6 +205,9 @@ func (c *class) charge(size int, now time.Time) bool {
 }
 
 func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity, q *Query) error {
+	if q.Subject == SubjectConnect && q.Node != nil {
+		return s.sources.Connect(ctx, *q.Node)
+	}
 	if q.Node != nil && *q.Node != s.sources.Node {
 		content, err := s.sources.Forward(ctx, client, q)
 		if err == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
@@ -153,27 +154,26 @@ func CheckHost(ctx context.Context, c *config.Config) (errs []error) {
 func (s *Server) checkAdvertisedAddresses() {
 	defer s.recoverFatal()
 	check := func(l *listener, listen, advertised config.Address) {
-		if advertised == listen || advertised.IsWildcard() {
+		defer s.recoverFatal()
+		if advertised == listen || advertised.IsWildcard() || isPublishedPort(listen, advertised) {
 			return
 		}
-		address := s.advertisedAddress(advertised, l).String()
-		socket, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(s.ctx, "tcp", address)
-		if err == nil {
-			_ = socket.Close() // nothing was written
-		} else if s.ctx.Err() == nil {
+		advertised = s.advertisedAddress(advertised, l)
+		address := advertised.String()
+		if err := awaitAddress(s.ctx, advertised, dialAndClose); err != nil && s.ctx.Err() == nil {
 			s.log.Warn("the advertised address is unreachable from this broker. Unless it works from the network of "+
 				"those that use it, correct "+config.Advertised+" and restart",
 				"listener", l.name, "advertised", address, "bound", l.Addr().String(), "error", errors.Unwrap(err))
 		}
 	}
 	for i, l := range s.listeners {
-		check(l, s.config.Listen[i].Address, s.config.AdvertisedFor(s.config.Listen[i]))
+		go check(l, s.config.Listen[i].Address, s.config.AdvertisedFor(s.config.Listen[i]))
 	}
 	if s.peerListener == nil {
 		return
 	}
 	listen, advertised := s.config.PeerAddresses()
-	check(s.peerListener, listen, advertised)
+	go check(s.peerListener, listen, advertised)
 	if bound := s.peerListener.Addr().(*net.TCPAddr); bound.IP.IsLoopback() && len(s.config.Quorum) > 1 &&
 		listen.Host != "localhost" && net.ParseIP(listen.Host) == nil {
 		s.log.Warn(
@@ -181,4 +181,38 @@ func (s *Server) checkAdvertisedAddresses() {
 				"/etc/hosts, or add CONTROLLER://0.0.0.0:PORT to "+config.Listeners, "name", listen.Host, "bound",
 			bound.String())
 	}
+}
+
+// isPublishedPort reports whether advertised looks like a port that a container's host forwards to listen. The host's
+// loopback interface cannot be reached from the container.
+func isPublishedPort(listen, advertised config.Address) bool {
+	return isLoopback(advertised.Host) && !isLoopback(listen.Host) && advertised.Port != listen.Port
+}
+
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
+// A host name may lead to a broker's previous address for nameGrace after its start. Name servers in Kubernetes cache a
+// response for 30 s.
+const (
+	nameGrace         = 90 * time.Second
+	nameRetryInterval = 3 * time.Second
+)
+
+// awaitAddress returns the error of dial for an address. It retries a host name for nameGrace.
+func awaitAddress(ctx context.Context, at config.Address, dial func(context.Context, string) error) error {
+	isName := at.Host != "localhost" && net.ParseIP(at.Host) == nil
+	for deadline := time.Now().Add(nameGrace); ; {
+		err := dial(ctx, at.String())
+		if err == nil || !isName || time.Now().After(deadline) || admin.Sleep(ctx, nameRetryInterval) != nil {
+			return err
+		}
+	}
+}
+
+func dialAndClose(ctx context.Context, address string) error {
+	socket, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = socket.Close() // nothing was written
+	}
+	return err
 }

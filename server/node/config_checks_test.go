@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -70,5 +73,47 @@ func TestPeerAddress_FollowsTheInterBrokerListener(t *testing.T) {
 	defer s.peerListener.Close()
 	if got := s.advertisedPeerAddress(c.Advertised); got != "broker-2:9093" || len(c.Warnings) > 0 {
 		t.Errorf("got %s with the warnings %v, want broker-2:9093", got, c.Warnings)
+	}
+}
+
+func TestIsPublishedPort(t *testing.T) {
+	for _, c := range []struct {
+		listen, advertised string
+		want               bool
+	}{
+		{":9094", "localhost:19092", true},
+		{"0.0.0.0:9094", "127.0.0.1:19092", true},
+		{"127.0.0.1:9094", "localhost:19092", false},
+		{"10.0.0.1:9094", "localhost:9094", false},
+		{":9094", "b1:19092", false},
+	} {
+		listen, advertised := must(config.ParseAddress(c.listen)), must(config.ParseAddress(c.advertised))
+		if got := isPublishedPort(listen, advertised); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
+// A name that leads to the previous pod for a while is no mistake. An IP address gets no second try.
+func TestAwaitAddress_OutlastsCachedName(t *testing.T) {
+	for _, c := range []struct {
+		address    string
+		worksAfter time.Duration
+		works      bool
+	}{
+		{"b1:9092", time.Minute, true}, {"b1:9092", time.Hour, false}, {"10.0.0.1:9092", time.Second, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			err := awaitAddress(t.Context(), must(config.ParseAddress(c.address)), func(context.Context, string) error {
+				if time.Since(begun) < c.worksAfter {
+					return os.ErrDeadlineExceeded
+				}
+				return nil
+			})
+			if (err == nil) != c.works {
+				t.Errorf("%+v: got %v", c, err)
+			}
+		})
 	}
 }

@@ -34,8 +34,8 @@ func (s *Server) newDiagnostics(writeMetrics func(io.Writer) error) *diagnostics
 			image := s.loops[0].image.Load()
 			return image != nil && image.TopicNamed(name) != nil
 		},
-		Cordoned: s.cordonedBrokers,
-		Process:  func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
+		Cordoned: s.cordonedBrokers, Connect: s.tryConnect,
+		Process: func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
 		Metrics: writeMetrics, Traffic: s.counters.EncodeTraffic,
 		Events: func(w io.Writer) error {
 			now, wall := s.clock.read()

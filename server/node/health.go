@@ -65,13 +65,14 @@ func (s *Server) Serving() []health.Check {
 	return append(checks, s.checkDisk())
 }
 
-// InSync returns the checks of Serving, and those for the broker's replicas and its vote.
+// InSync returns the checks of Serving, and those for the broker's replicas, its vote and the connections from other
+// brokers. It may wait for reachabilityWait.
 func (s *Server) InSync() []health.Check {
 	ready, im := s.isReady(), s.loops[0].image.Load()
 	if !ready || im == nil {
 		return append(s.Serving(), health.Failed("replicas", "not started"))
 	}
-	checks := append(s.Serving(), checkReplicas(im, event.NodeID(s.config.NodeID)))
+	checks := append(s.Serving(), checkReplicas(im, event.NodeID(s.config.NodeID)), s.checkReachable(im))
 	if s.counters.Workers[0].Read().AwaitsVote {
 		return append(checks, health.Failed("vote", "the new data directory has not replaced the old one as a voter"))
 	}

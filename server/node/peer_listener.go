@@ -84,7 +84,7 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 		if err != nil {
 			return nil, fmt.Errorf("TLS handshake: %w", err)
 		}
-		node, err = certs.NodeOf(secure.ConnectionState().PeerCertificates[0])
+		node, err = s.peerListener.tls.NodeOf(secure.ConnectionState().PeerCertificates[0])
 		if err != nil {
 			return nil, err
 		}

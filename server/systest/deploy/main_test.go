@@ -21,7 +21,6 @@ var highwater string
 const timeout = 90 * time.Second
 
 func TestMain(m *testing.M) {
-	os.Setenv("CGO_ENABLED", "0") // the image has no C library
 	os.Exit(device.Main(process.Tests{M: m, Path: &highwater, Size: testsize.CI}))
 }
 

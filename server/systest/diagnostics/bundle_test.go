@@ -220,4 +220,11 @@ func TestBundle_BrokerWithoutCluster(t *testing.T) {
 		})
 		return target.Expect(!lacking, "the bundle lacks parts:\n%s", files["manifest.json"])
 	})
+
+	r := c.Command(t, "debug", "bundle", "-", "--profile", "0", "--timeout", "2s")
+	target.Must(t, os.WriteFile(path, []byte(r.Stdout), 0o600))
+	if readBundle(t, path)["manifest.json"] == "" || !strings.Contains(r.Stderr, "files to standard output") ||
+		strings.Contains(r.Stdout, "files to standard output") {
+		t.Errorf("standard output is not just the archive; standard error: %s", r.Stderr)
+	}
 }

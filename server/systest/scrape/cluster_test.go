@@ -2,6 +2,7 @@ package scrape
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -76,6 +77,69 @@ func TestCluster_ExplainsItself(t *testing.T) {
 	one.Kill(t)
 	one.Launch(t)
 	one.awaitResponse(t, "/readyz", "needs a majority of the voters "+voters[0]+","+voters[1]+"\n")
+}
+
+// A broker returns at a new address, as a replaced pod does, while the others still dial its old one. It catches up
+// over its own connections, but a rollout must wait until the others can reach it.
+func TestSyncz_WaitsUntilOthersCanConnect(t *testing.T) {
+	old, moved := process.FreeAddress(t), process.FreeAddress(t)
+	voters := fmt.Sprintf("1@%s,2@%s,3@%s", process.FreeAddress(t), process.FreeAddress(t), old)
+	var brokers []*harness
+	for id := range 3 {
+		brokers = append(brokers, newHarness(t, "--node-id", strconv.Itoa(id+1), "--quorum", voters, "--shards", "1"))
+		brokers[id].Launch(t)
+	}
+	for _, h := range brokers {
+		h.awaitResponse(t, "/syncz?verbose", `"status":"in sync"`)
+	}
+	three := brokers[2]
+	if r := process.Run(t, time.Minute, highwater, "topic", "create", "t", "-p", "3", "-b", three.Address); r.Code != 0 {
+		t.Fatal(r.Stderr)
+	}
+
+	three.Stop(t)
+	three.AddArgs("--listen", "PLAINTEXT://{address},CONTROLLER://"+moved,
+		"--advertise", "PLAINTEXT://{address},CONTROLLER://"+old)
+	three.Launch(t)
+	target.Eventually(t, 6*timeout, func() error {
+		code, got := three.get(t, "/syncz")
+		if code == 200 {
+			t.Fatal("/syncz passes on a broker that no other can reach")
+		}
+		const want = "not in sync\nreachable: broker 1 has not connected to this broker: "
+		return target.Expect(strings.HasPrefix(got, want) && strings.Contains(got, old) &&
+			strings.Count(got, "\n") == 2, "got %q, want no other reason than %q", got, want)
+	})
+	forward(t, old, moved)
+	three.awaitResponse(t, "/syncz?verbose", `"status":"in sync"`)
+
+	// A broker that is down cannot connect, and does not hold up the others.
+	brokers[0].Kill(t)
+	three.Stop(t)
+	three.Launch(t)
+	three.awaitResponse(t, "/syncz?verbose", `{"name":"reachable","ok":true}`)
+}
+
+// forward passes the connections to one address on to another.
+func forward(t *testing.T, from, to string) {
+	t.Helper()
+	l, err := net.Listen("tcp", from)
+	target.Must(t, err)
+	t.Cleanup(func() { l.Close() })
+	pipe := func(a, b net.Conn) {
+		defer a.Close()
+		io.Copy(a, b)
+	}
+	go func() {
+		for outer, err := l.Accept(); err == nil; outer, err = l.Accept() {
+			if inner, err := net.Dial("tcp", to); err != nil {
+				outer.Close()
+			} else {
+				go pipe(inner, outer)
+				go pipe(outer, inner)
+			}
+		}
+	}()
 }
 
 // The broker reports to systemd over a datagram socket, and claims readiness only when it serves.

@@ -60,9 +60,6 @@ func TestReadyz_FollowsLifecycle(t *testing.T) {
 	want := map[string]int{"starting": 2, "ready": 2, "stopping": 1, "stopped": 1}
 	for line := range strings.Lines(string(r.OutputTail())) {
 		var l struct{ Time, Level, Msg string }
-		if !strings.HasPrefix(line, "{") {
-			continue // startup banner
-		}
 		if err := json.Unmarshal([]byte(line), &l); err != nil || l.Time == "" || l.Level == "" {
 			t.Errorf("%q: %v", line, err)
 		}

@@ -39,7 +39,8 @@ func newBundle() *cobra.Command {
 		Use:   "bundle [FILE]",
 		Short: "Save the configuration, status, metrics, profiles and recent events of all brokers",
 		Long: `Write a .tar.gz archive with the state of the cluster and of each broker and controller. FILE must not
-exist, and defaults to highwater-bundle-TIME.tar.gz.
+exist, and defaults to highwater-bundle-TIME.tar.gz. With -, the archive goes to standard output and
+the report to standard error, so that nothing is written in a container.
 
 The archive holds no keys, values or headers of records, and no passwords, tokens or private keys. It
 does hold the names of topics, groups, users, clients, hosts and files.
@@ -48,7 +49,8 @@ The caller needs ALTER and DESCRIBE_CONFIGS on the cluster, and sees the topics 
 describe. A broker that does not respond within --timeout is left out. The exit code is 0 if the
 archive is complete, 10 if parts are missing, and 1 or 3 if nothing could be collected.`,
 		Example: `  highwater debug bundle
-  highwater debug bundle incident.tar.gz --profile 30s --timeout 10s`,
+  highwater debug bundle incident.tar.gz --profile 30s --timeout 10s
+  kubectl exec highwater-0 -- highwater debug bundle - >bundle.tar.gz`,
 		Args: cli.MaxArgs(1),
 		RunE: b.run,
 	}
@@ -78,13 +80,17 @@ func (b *bundleCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	report := cmd.OutOrStdout()
+	if r.File == standardOutput {
+		report = cmd.ErrOrStderr()
+	}
 	r.Missing = slices.DeleteFunc(slices.Clone(m.Parts), func(p bundle.Part) bool { return p.Error == "" })
 	r.Files = len(m.Parts) - len(r.Missing)
 	if r.Files == 0 {
 		cause := cmp.Or(b.openErr, errors.New(r.Missing[0].Error))
-		return errors.Join(fmt.Errorf("nothing could be collected: %w", cause), os.Remove(r.File))
+		return errors.Join(fmt.Errorf("nothing could be collected: %w", cause), remove(r.File))
 	}
-	if err := b.out.Print(cmd.OutOrStdout(), r, r.print); err != nil || len(r.Missing) == 0 {
+	if err := b.out.Print(report, r, r.print); err != nil || len(r.Missing) == 0 {
 		return err
 	}
 	return cli.WithCode(cli.ExitFinding, "%d part(s) are missing from the bundle", len(r.Missing))
@@ -98,9 +104,9 @@ func (b *bundleCommand) write(cmd *cobra.Command, path, directory string) (*bund
 	if err != nil {
 		return nil, err
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	file, err := create(path)
 	if err != nil {
-		return nil, fmt.Errorf("create the bundle: %w", err)
+		return nil, err
 	}
 	m, err := bundle.Write(ctx, file, bundle.Options{
 		Directory: directory, Version: buildinfo.Read().String(), Direct: direct, Bootstrap: b.Bootstrap,
@@ -115,14 +121,45 @@ func (b *bundleCommand) write(cmd *cobra.Command, path, directory string) (*bund
 		},
 	})
 	if err := errors.Join(err, file.Close()); err != nil {
-		return nil, errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(path))
+		return nil, errors.Join(fmt.Errorf("write %s: %w", path, err), remove(path))
 	}
 	return m, nil
+}
+
+// standardOutput is the FILE that selects standard output.
+const standardOutput = "-"
+
+// create opens the destination of the archive.
+func create(path string) (*os.File, error) {
+	if path == standardOutput {
+		if cli.IsTerminal(os.Stdout) {
+			return nil, cli.Usagef("standard output is a terminal: redirect it to a file, and leave out the -t of " +
+				"kubectl exec or docker exec")
+		}
+		return os.Stdout, nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("create the bundle: %w. Name another FILE, or - for standard output", err)
+	}
+	return file, nil
+}
+
+// remove deletes an unusable archive, if it is a file.
+func remove(path string) error {
+	if path == standardOutput {
+		return nil
+	}
+	return os.Remove(path)
 }
 
 func (r *bundleReport) print(w io.Writer) {
 	for _, p := range r.Missing {
 		cli.Linef(w, "missing %s: %s", p.Name, p.Error)
 	}
-	cli.Linef(w, "wrote %d files to %s", r.Files, r.File)
+	destination := r.File
+	if destination == standardOutput {
+		destination = "standard output"
+	}
+	cli.Linef(w, "wrote %d files to %s", r.Files, destination)
 }

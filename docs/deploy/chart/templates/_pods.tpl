@@ -1,0 +1,81 @@
+{{/* The labels of the release's objects. */}}
+{{- define "highwater.labels" -}}
+app.kubernetes.io/name: highwater
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* The labels that select the brokers, and not the jobs. */}}
+{{- define "highwater.brokerLabels" -}}
+{{ include "highwater.labels" . }}
+app.kubernetes.io/component: broker
+{{- end }}
+
+{{/* The fields that the pods of brokers and jobs have in common. */}}
+{{- define "highwater.podSpec" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- with .Values.podSecurityContext }}
+securityContext: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- with get $.Values $field }}
+{{ $field }}: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers have in common. */}}
+{{- define "highwater.container" -}}
+image: {{ .Values.image | quote }}
+imagePullPolicy: {{ .Values.imagePullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The security protocol of the listeners for clients. */}}
+{{- define "highwater.protocol" -}}
+{{ if .Values.sasl.secret }}SASL_{{ end }}{{ if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- end }}
+
+{{/* The bootstrap address. */}}
+{{- define "highwater.bootstrap" -}}
+{{ .Release.Name }}.{{ .Release.Namespace }}.svc:9092
+{{- end }}
+
+{{/* The environment with which commands connect as the administrator. It needs highwater.caSource. */}}
+{{- define "highwater.clientEnv" -}}
+- name: HIGHWATER_CLIENT_SECURITY_PROTOCOL
+  value: {{ include "highwater.protocol" . }}
+{{- if .Values.tls.secret }}
+- name: HIGHWATER_CLIENT_SSL_TRUSTSTORE_LOCATION
+  value: /etc/highwater/ca.crt
+{{- end }}
+{{- with .Values.sasl.secret }}
+- name: HIGHWATER_CLIENT_SASL_USERNAME
+  value: {{ $.Values.sasl.user | quote }}
+- name: HIGHWATER_CLIENT_SASL_PASSWORD
+  valueFrom:
+    secretKeyRef: {name: {{ quote . }}, key: password}
+{{- end }}
+{{- end }}
+
+{{/* The source of ca.crt in a projected volume. */}}
+{{- define "highwater.caSource" -}}
+- secret:
+    name: {{ .Values.tls.caSecret | default .Values.tls.secret | quote }}
+    items: [{key: ca.crt, path: ca.crt}]
+{{- end }}
+
+{{/* The volume "config" of a job that is a client. It gets no private key. */}}
+{{- define "highwater.clientVolume" -}}
+- name: config
+{{- if .Values.tls.secret }}
+  projected:
+    sources: {{- include "highwater.caSource" . | nindent 6 }}
+{{- else }}
+  emptyDir: {}
+{{- end }}
+{{- end }}

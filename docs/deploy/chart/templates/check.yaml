@@ -1,0 +1,37 @@
+# The broker's own parser checks the settings and the Secrets before Helm creates or changes anything else.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ .Release.Name }}-check
+  labels: {{- include "highwater.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 240 # The pod waits for a missing Secret or image.
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      labels:
+        {{- include "highwater.labels" . | nindent 8 }}
+        app.kubernetes.io/component: check
+      annotations:
+        highwater/server.properties: | {{- include "highwater.properties" . | trim | nindent 10 }}
+    spec:
+      {{- include "highwater.podSpec" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: check
+          {{- include "highwater.container" . | nindent 10 }}
+          args: [config, check, /etc/highwater/server.properties, --strict]
+          env:
+            - {name: ID, value: "0"}
+            {{- include "highwater.brokerEnv" . | nindent 12 }}
+          resources: # The limit is the brokers', because memory.max.bytes depends on it.
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: {{ .Values.resources.limits.memory | toJson }}}
+          volumeMounts:
+            - {name: config, mountPath: /etc/highwater, readOnly: true}
+      volumes: {{- include "highwater.brokerVolume" . | nindent 8 }}

@@ -1,0 +1,61 @@
+{{- /* The rules that involve several values. values.schema.json has the others. This file renders nothing. */}}
+{{- $v := .Values }}
+{{- if not $v.image }}
+{{- fail "image is required: build docs/deploy/Dockerfile, push the image, and pass --set image=NAME:TAG" }}
+{{- end }}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" .Release.Name) }}
+{{- fail (printf "the release name %q is also a Service's name: use at most 40 letters, digits and hyphens, and start with a letter" .Release.Name) }}
+{{- end }}
+
+{{- if lt (int $v.replicas) (int $v.voters) }}
+{{- fail (printf "replicas is %v, but the first %v brokers are voters: raise replicas, or set voters=1 for a new cluster of one broker" $v.replicas $v.voters) }}
+{{- end }}
+{{- if and (eq (int $v.voters) 1) (gt (int $v.replicas) 1) }}
+{{- fail (printf "voters is 1, so the loss of one volume would lose the metadata of all %v brokers: set voters=3" $v.replicas) }}
+{{- end }}
+{{- if lt (int $v.shards) (int $v.storage.volumes) }}
+{{- fail (printf "shards is %v, but each of the %v volumes needs a shard: raise shards" $v.shards $v.storage.volumes) }}
+{{- end }}
+
+{{- $fromEnv := list "node.id" "broker.id" "process.roles" "controller.quorum.voters" "controller.listener.names" "listeners" "advertised.listeners" "listener.security.protocol.map" "log.dirs" "log.dir" "metadata.log.dir" "http.listener" ($v.racks.enabled | ternary "broker.rack" "") }}
+{{- range $key, $_ := $v.config }}
+{{- if has $key $fromEnv }}
+{{- fail (printf "config: the chart sets %s from its other values, so remove it" $key) }}
+{{- end }}
+{{- end }}
+
+{{- if and (or $v.tls.caSecret $v.external.tlsSecret) (not $v.tls.secret) }}
+{{- fail "tls.caSecret and external.tlsSecret have no effect without TLS: set tls.secret" }}
+{{- end }}
+
+{{- with $address := $v.external.address }}
+{{- if not (or $v.sasl.secret $v.external.allowAnonymous) }}
+{{- fail "external.address would open the cluster without authentication: set sasl.secret, or external.allowAnonymous=true" }}
+{{- end }}
+{{- $isNodePort := eq $v.external.type "NodePort" }}
+{{- $distinct := $isNodePort | ternary (splitList ":" $address | last) $address }}
+{{- if and (gt (int $v.replicas) 1) (not (contains "{id}" $distinct)) }}
+{{- fail (printf "external.address %q is the same for all brokers: put {id} in its %s" $address ($isNodePort | ternary "port" "host or port")) }}
+{{- end }}
+{{- $low := $isNodePort | ternary 30000 1 }}
+{{- $high := $isNodePort | ternary 32767 65535 }}
+{{- range $id := until (int $v.replicas) }}
+{{- $port := include "highwater.externalPort" (list $address $id) | atoi }}
+{{- if or (lt $port $low) (gt $port $high) }}
+{{- fail (printf "external.address %q gives broker %d the port %d, but a %s Service needs one from %d to %d" $address $id $port $v.external.type $low $high) }}
+{{- end }}
+{{- end }}
+{{- else }}
+{{- if $v.external.tlsSecret }}
+{{- fail "external.tlsSecret has no effect without the listener: set external.address" }}
+{{- end }}
+{{- end }}
+
+{{- $needed := $v.racks.featureGateEnabled | ternary ">=1.33.0-0" ">=1.35.0-0" }}
+{{- if and $v.racks.enabled (not (semverCompare $needed .Capabilities.KubeVersion.Version)) }}
+{{- fail (printf "racks.enabled needs Kubernetes 1.35, but this is %s: upgrade it, or turn on PodTopologyLabelsAdmission in 1.33 or later and set racks.featureGateEnabled=true" .Capabilities.KubeVersion.Version) }}
+{{- end }}
+
+{{- if ne (hasPrefix "file:" ($v.backup.url | default "")) (not (empty $v.backup.claim)) }}
+{{- fail "backup.claim and a backup.url that starts with file:///backups/ need each other: set both, or use s3://" }}
+{{- end }}

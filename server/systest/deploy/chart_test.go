@@ -1,0 +1,162 @@
+package deploy
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/highwater-log/highwater/core/coretest/golden"
+	"github.com/highwater-log/highwater/server/systest/harness/cache"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+const (
+	chart       = "../../../docs/deploy/chart"
+	helmPackage = "kubernetes-helm=4.2"
+)
+
+func helm(t *testing.T, args ...string) process.Result {
+	t.Helper()
+	dir := cache.Dir(t, "helm", []byte(helmPackage), func(dir string) {
+		cache.Run(t, dir, "micromamba", "create", "-qy", "-p", dir+"/env", "-c", "conda-forge", helmPackage)
+	})
+	return process.Run(t, timeout, dir+"/env/bin/helm", args...)
+}
+
+// render runs helm template with values in YAML.
+func render(t *testing.T, values string, args ...string) process.Result {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "values.yaml")
+	target.Must(t, os.WriteFile(file, []byte(values), 0o600))
+	return helm(t, append([]string{"template", "highwater", chart, "--kube-version", "1.35.0", "-f", file}, args...)...)
+}
+
+// objects returns the objects that the chart renders, by kind and name.
+func objects(t *testing.T, values string) map[string]map[string]any {
+	t.Helper()
+	r := render(t, values, "--set", "image=test", "--namespace", "logs")
+	if r.Code != 0 {
+		t.Fatal(r.Stderr)
+	}
+	found := map[string]map[string]any{}
+	for documents := yaml.NewDecoder(strings.NewReader(r.Stdout)); ; {
+		var object map[string]any
+		err := documents.Decode(&object)
+		if errors.Is(err, io.EOF) {
+			return found
+		}
+		target.Must(t, err)
+		found[object["kind"].(string)+"/"+object["metadata"].(map[string]any)["name"].(string)] = object
+	}
+}
+
+const manifestHeader = `# Three brokers on Kubernetes 1.29 or later. Set the image and the sizes before applying it.
+# Clients in the cluster bootstrap from highwater:9092. See docs/operating/kubernetes.md.
+# Generated from the chart's defaults by: make system SUITE=deploy RUN=Chart ARGS=-update
+`
+
+func TestChart_PlainManifestIsCurrent(t *testing.T) {
+	t.Parallel()
+	r := render(t, "image: registry.example.com/highwater:VERSION", "--no-hooks")
+	if r.Code != 0 {
+		t.Fatal(r.Stderr)
+	}
+	manifest := regexp.MustCompile(`(?m)^(# Source: .*)?\n`).ReplaceAllString(r.Stdout, "")
+	golden.File(t, "../../../docs/deploy/kubernetes.yaml", manifestHeader+manifest)
+}
+
+func TestChart_Lint(t *testing.T) {
+	t.Parallel()
+	r := helm(t, "lint", "--strict", "--kube-version", "1.35.0", chart, "-f", "../container/testdata/values.yaml")
+	if r.Code != 0 {
+		t.Error(r.Stdout, r.Stderr)
+	}
+}
+
+func TestChart_RejectsInvalidValues(t *testing.T) {
+	t.Parallel()
+	const sasl = "sasl: {secret: s}\n"
+	for values, want := range map[string]string{
+		"replica: 3":                  "'replica'",
+		"tls: {enabled: true}":        "'enabled'",
+		"replicas: three":             "/replicas",
+		"replicas: 2":                 "the first 3 brokers are voters",
+		"voters: 2":                   "/voters",
+		"voters: 1":                   "set voters=3",
+		"storage: {size: 100GB}":      "/storage/size",
+		"storage: {volumes: 3}":       "raise shards",
+		"resources: {limits: null}":   "/resources",
+		"tls: {caSecret: ca}":         "set tls.secret",
+		"config: {node.id: 1}":        "the chart sets node.id",
+		"config: {num.shards: 1}":     "the chart sets num.shards",
+		`config: {a: "b\nnode.id=1"}`: "/config/a",
+		"backup: {url: /tmp}":         "/backup/url",
+		"backup: {schedule: daily}":   "/backup/schedule",
+
+		"backup: {url: 'file:///backups/a'}":                      "backup.claim",
+		"external: {address: 'b{id}:9094'}":                       "without authentication",
+		sasl + "external: {address: 'b{id}'}":                     "/external/address",
+		sasl + "external: {address: 'b:9094'}":                    "the same for all brokers",
+		sasl + "external: {address: 'b{id}:1', type: NodePort}":   "{id} in its port",
+		sasl + "external: {address: 'b:909{id}', type: NodePort}": "from 30000 to 32767",
+		sasl + "replicas: 11\nexternal: {address: 'b:1909{id}'}":  "broker 10 the port 190910",
+	} {
+		if r := render(t, values, "--set", "image=test"); r.Code == 0 || !strings.Contains(r.Stderr, want) {
+			t.Errorf("%s: exit code %d, want an error with %q:\n%s", values, r.Code, want, r.Stderr)
+		}
+	}
+	for want, r := range map[string]process.Result{
+		"image is required":     render(t, ""),
+		"needs Kubernetes 1.35": render(t, "image: test\nracks: {enabled: true}", "--kube-version", "1.34.0"),
+		"also a Service's name": helm(t, "template", "a.b", chart, "--set", "image=test"),
+	} {
+		if r.Code == 0 || !strings.Contains(r.Stderr, want) {
+			t.Errorf("exit code %d, want an error with %q:\n%s", r.Code, want, r.Stderr)
+		}
+	}
+}
+
+// These are the features that the suite container cannot run, because they need other software or a cloud.
+func TestChart_RendersIntegrations(t *testing.T) {
+	t.Parallel()
+	found := objects(t, `
+sasl: {secret: admin}
+config: {log.retention.bytes: 100000000000, super.users: "User:ops"}
+external: {address: "b{id}.example.com:9094", annotations: {hostname: "b{id}.example.com"}}
+monitoring: {podMonitor: true, rules: true, dashboard: true, labels: {release: metrics}}
+backup: {url: "s3://bucket/a", endpoint: "https://s3.example.com", credentialsSecret: s3}`)
+	for name, texts := range map[string][]string{
+		"StatefulSet/highwater": {
+			"log.retention.bytes=100000000000\n", "super.users=User:admin;User:ops", "EXTERNAL://b$(ID).example.com:9094",
+		},
+		"Service/highwater-external-2": {"type: LoadBalancer", "hostname: b2.example.com", "pod-name: highwater-2"},
+		"NetworkPolicy/highwater":      {"port: 9094"},
+		"PodMonitor/highwater":         {"release: metrics", "replacement: highwater/logs/highwater", "port: http"},
+		"CronJob/highwater-backup":     {"s3://bucket/a", "https://s3.example.com", "name: s3"},
+	} {
+		got := string(target.Value(yaml.Marshal(found[name])))
+		for _, text := range texts {
+			if !strings.Contains(got, text) {
+				t.Errorf("%s lacks %q:\n%s", name, text, got)
+			}
+		}
+	}
+
+	var rules map[string]any
+	target.Must(t, yaml.Unmarshal([]byte(shipped(t, "monitoring/alerts.yml")), &rules))
+	if got := found["PrometheusRule/highwater"]["spec"]; !reflect.DeepEqual(got, rules) {
+		t.Errorf("the PrometheusRule differs from alerts.yml: %v", got)
+	}
+	dashboard := map[string]any{"highwater.json": shipped(t, "monitoring/dashboard.json")}
+	if got := found["ConfigMap/highwater-dashboard"]["data"]; !reflect.DeepEqual(got, dashboard) {
+		t.Errorf("the ConfigMap differs from dashboard.json: %v", got)
+	}
+}
