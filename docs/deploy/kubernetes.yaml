@@ -1,5 +1,7 @@
+# Three brokers on Kubernetes 1.29 or later. Set the image and the sizes before applying it.
+# Clients in the cluster bootstrap from highwater:9092. See docs/operating/kubernetes.md.
+# Generated from the chart's defaults by: make system SUITE=deploy RUN=Chart ARGS=-update
 ---
-# Source: highwater/templates/policies.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -22,9 +24,7 @@ spec:
               app.kubernetes.io/name: highwater
               app.kubernetes.io/instance: "highwater"
               app.kubernetes.io/component: broker
-
 ---
-# Source: highwater/templates/policies.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -40,7 +40,6 @@ spec:
       app.kubernetes.io/instance: "highwater"
       app.kubernetes.io/component: broker
 ---
-# Source: highwater/templates/services.yaml
 # Clients bootstrap from this Service.
 apiVersion: v1
 kind: Service
@@ -57,7 +56,6 @@ spec:
   ports:
     - {name: kafka, port: 9092}
 ---
-# Source: highwater/templates/services.yaml
 # This Service lists all pods in DNS, for example for Prometheus.
 apiVersion: v1
 kind: Service
@@ -76,7 +74,6 @@ spec:
   ports:
     - {name: http, port: 9644}
 ---
-# Source: highwater/templates/services.yaml
 # Broker 0 keeps this address when its pod is replaced, so a cached DNS response stays right.
 apiVersion: v1
 kind: Service
@@ -92,7 +89,6 @@ spec:
     - {name: kafka, port: 9092}
     - {name: controller, port: 9093}
 ---
-# Source: highwater/templates/services.yaml
 # Broker 1 keeps this address when its pod is replaced, so a cached DNS response stays right.
 apiVersion: v1
 kind: Service
@@ -108,7 +104,6 @@ spec:
     - {name: kafka, port: 9092}
     - {name: controller, port: 9093}
 ---
-# Source: highwater/templates/services.yaml
 # Broker 2 keeps this address when its pod is replaced, so a cached DNS response stays right.
 apiVersion: v1
 kind: Service
@@ -123,9 +118,7 @@ spec:
   ports:
     - {name: kafka, port: 9092}
     - {name: controller, port: 9093}
-
 ---
-# Source: highwater/templates/statefulset.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
