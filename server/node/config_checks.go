@@ -191,19 +191,22 @@ func isPublishedPort(listen, advertised config.Address) bool {
 
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
-// A host name may lead to a broker's previous address for nameGrace after its start. Name servers in Kubernetes cache a
-// response for 30 s.
+// An advertised address may lead to a broker's previous host, or nowhere, for addressGrace after its start. Name servers
+// in Kubernetes cache a response for 30 s, and proxies and load balancers follow a new pod with a delay.
 const (
-	nameGrace         = 90 * time.Second
-	nameRetryInterval = 3 * time.Second
+	addressGrace         = 90 * time.Second
+	addressRetryInterval = 3 * time.Second
 )
 
-// awaitAddress returns the error of dial for an address. It retries a host name for nameGrace.
+// awaitAddress returns the error of dial for an address. Unless that is a loopback address, it retries for
+// addressGrace.
 func awaitAddress(ctx context.Context, at config.Address, dial func(context.Context, string) error) error {
-	isName := at.Host != "localhost" && net.ParseIP(at.Host) == nil
-	for deadline := time.Now().Add(nameGrace); ; {
+	for deadline := time.Now().Add(addressGrace); ; {
 		err := dial(ctx, at.String())
-		if err == nil || !isName || time.Now().After(deadline) || admin.Sleep(ctx, nameRetryInterval) != nil {
+		if err == nil || isLoopback(at.Host) || time.Now().After(deadline) {
+			return err
+		}
+		if err := admin.Sleep(ctx, addressRetryInterval); err != nil {
 			return err
 		}
 	}

@@ -94,14 +94,15 @@ func TestIsPublishedPort(t *testing.T) {
 	}
 }
 
-// A name that leads to the previous pod for a while is no mistake. An IP address gets no second try.
-func TestAwaitAddress_OutlastsCachedName(t *testing.T) {
+// An address that leads to the previous pod for a while is no mistake. A loopback address gets no second try.
+func TestAwaitAddress_OutlastsStaleRoutes(t *testing.T) {
 	for _, c := range []struct {
 		address    string
 		worksAfter time.Duration
 		works      bool
 	}{
-		{"b1:9092", time.Minute, true}, {"b1:9092", time.Hour, false}, {"10.0.0.1:9092", time.Second, false},
+		{"b1:9092", time.Minute, true}, {"b1:9092", time.Hour, false},
+		{"10.0.0.1:9092", time.Minute, true}, {"127.0.0.1:9092", time.Second, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			begun := time.Now()

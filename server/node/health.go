@@ -66,7 +66,7 @@ func (s *Server) Serving() []health.Check {
 }
 
 // InSync returns the checks of Serving, and those for the broker's replicas, its vote and the connections from other
-// brokers. It may wait for reachabilityWait.
+// brokers. It may wait half a second for those.
 func (s *Server) InSync() []health.Check {
 	ready, im := s.isReady(), s.loops[0].image.Load()
 	if !ready || im == nil {

@@ -4,61 +4,36 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/http/health"
 )
 
-// reachabilityWait is how long a health check waits for the other brokers. Kubernetes gives a probe one second by
-// default.
-const reachabilityWait = 500 * time.Millisecond
-
-// reachability records which nodes have shown that they can connect to this broker. A broker catches up over the
+// checkReachable fails until each other running node has once connected to this broker. A broker catches up over the
 // connections that it opens itself, so being in sync does not show that (ADR 0126).
-type reachability struct {
-	round     blocking.Call[error]
-	confirmed map[event.NodeID]bool // Only the running round uses it.
-}
-
-// checkReachable fails until each other running node has once connected to this broker.
 func (s *Server) checkReachable(im *metadata.Image) health.Check {
-	err, finished := s.reachability.round.Do(s.ctx, reachabilityWait, func() error { return s.confirmReachable(im) })
-	switch {
-	case err != nil:
-		return health.Failed("reachable", err.Error())
-	case !finished:
-		return health.Failed("reachable", "waiting for the other brokers to connect to this one")
+	var others []event.NodeID
+	for b := range im.Brokers() {
+		if !b.Fenced && b.Node != event.NodeID(s.config.NodeID) {
+			others = append(others, b.Node)
+		}
+	}
+	if problem := s.peers.ReachabilityProblem(others, s.askToConnect); problem != "" {
+		return health.Failed("reachable", problem)
 	}
 	return health.Passed("reachable")
 }
 
-// confirmReachable asks each running node that has not connected to this broker yet to do so. It stops at the first
-// failure.
-func (s *Server) confirmReachable(im *metadata.Image) error {
-	defer s.recoverFatal()
-	r, self := &s.reachability, s.config.NodeID
-	if r.confirmed == nil {
-		r.confirmed = map[event.NodeID]bool{event.NodeID(self): true}
-	}
-	for b := range im.Brokers() {
-		if b.Fenced || r.confirmed[b.Node] {
-			continue
-		}
-		query := &diagnostics.Query{Subject: diagnostics.SubjectConnect, Node: &self}
-		_, err := admin.DiagnoseThrough(s.ctx, query, func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return s.dialPeer(ctx, b.Node)
-		})
-		if err != nil {
-			return fmt.Errorf("broker %d has not connected to this broker: %w", b.Node, err)
-		}
-		r.confirmed[b.Node] = true
-	}
-	return nil
+// askToConnect makes node connect to this broker, and returns the error of either connection.
+func (s *Server) askToConnect(ctx context.Context, node event.NodeID) error {
+	query := &diagnostics.Query{Subject: diagnostics.SubjectConnect, Node: new(s.config.NodeID)}
+	_, err := admin.DiagnoseThrough(ctx, query, func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return s.dialPeer(ctx, node)
+	})
+	return err
 }
 
 // tryConnect implements diagnostics.Sources.Connect.

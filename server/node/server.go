@@ -72,7 +72,6 @@ type Server struct {
 	warnings         *rateLimitedLog
 	conditions       *condition.Table // local problems, for `cluster status`
 	diagnostics      *diagnostics.Service
-	reachability     reachability
 	stopping         atomic.Bool
 	closing          sync.RWMutex          // keeps DirSpace from racing with dirs.Close
 	dirsClosed       bool                  // guarded by closing

@@ -85,7 +85,7 @@ backup:
   region: ""
   credentialsSecret: "" # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
   serviceAccountName: "" # for a workload identity instead
-  claim: "" # a PersistentVolumeClaim to mount at /backups
+  claim: "" # a PersistentVolumeClaim that holds DIRECTORY
 
 test:
   duration: 1m # of highwater verify in helm test

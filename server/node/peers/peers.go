@@ -39,6 +39,8 @@ type Peers struct {
 	cluster  atomic.Pointer[event.UUID] // nil until SetCluster
 	mismatch atomic.Pointer[mismatch]   // the latest; may be nil
 
+	reachability reachability
+
 	mu     sync.Mutex
 	conns  map[connKey]*connection
 	closed bool
@@ -56,6 +58,7 @@ func New(c Config) *Peers {
 	return &Peers{
 		config: c, ctx: ctx, cancel: cancel, conns: make(map[connKey]*connection),
 		warned: make(map[event.NodeID]string), resolver: resolver{lookup: net.DefaultResolver.LookupNetIP},
+		reachability: reachability{confirmed: make(map[event.NodeID]bool)},
 	}
 }
 

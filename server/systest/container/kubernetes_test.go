@@ -149,6 +149,7 @@ func (k cluster) testInvalidValues(t *testing.T) {
 }
 
 func (k cluster) testFeatures(t *testing.T) {
+	begun := time.Now()
 	expect(t, k.Run(t, "helm test highwater --logs --timeout 10m"), "pass: ")
 	inPod := "kubectl exec highwater-0 -- highwater "
 	if got := k.Run(t, inPod+"cluster describe"+bootstrap); strings.Count(got, "zone-a") != 3 {
@@ -166,6 +167,15 @@ func (k cluster) testFeatures(t *testing.T) {
 			user+" highwater consume kept"+outside+" 2>&1")), want)
 	}
 
+	k.Run(t, `kubectl create secret tls highwater-tls --cert /opt/keys/renewed.crt --key /opt/keys/renewed.key \
+		--dry-run=client -o yaml | kubectl replace -f -`)
+	for i := range 3 { // A broker reads the files when a client connects.
+		k.await(t, fmt.Sprintf(`%scluster status%s && [[ $(kubectl logs highwater-%d) == *CN=renewed* ]]`,
+			inPod, bootstrap, i))
+	}
+
+	// A broker warns about an advertised address only after it has tried that for 90 s.
+	time.Sleep(time.Until(begun.Add(100 * time.Second)))
 	for line := range strings.Lines(k.Run(t, "kubectl logs -l app.kubernetes.io/component=broker --tail -1")) {
 		if !json.Valid([]byte(line)) || strings.Contains(line, "correct advertised.listeners") ||
 			strings.Contains(line, "configuration: ") || strings.Contains(line, "ignoring environment") {
@@ -184,7 +194,9 @@ func (k cluster) testFeatures(t *testing.T) {
 func (k cluster) testBackups(t *testing.T) {
 	for _, job := range []string{"first", "second"} {
 		k.Run(t, "kubectl create job --from cronjob/highwater-backup "+job)
-		k.Run(t, "kubectl wait --for condition=Complete --timeout 10m job/"+job)
+		conditions := "kubectl get job " + job + " -o jsonpath='{.status.conditions[*].type}'"
+		k.await(t, conditions+" | grep -E 'Complete|Failed'")
+		expect(t, k.Run(t, conditions), "Complete")
 	}
 	volume := k.Run(t, "kubectl get pvc backups -o jsonpath={.spec.volumeName}")
 	from := " --from file:///srv/" + strings.TrimPrefix(volume, "volume-") + "/test"

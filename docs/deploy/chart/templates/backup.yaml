@@ -18,7 +18,9 @@
     - {name: config, mountPath: /etc/highwater, readOnly: true}
     - {name: tmp, mountPath: /tmp}
     {{- if $backup.claim }}
-    - {name: backups, mountPath: /backups}
+    - name: backups # The kubelet creates the directory.
+      mountPath: {{ trimPrefix "file://" $backup.url }}
+      subPath: {{ base $backup.url | quote }}
     {{- end }}
 {{- end }}
 

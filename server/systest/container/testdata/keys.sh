@@ -10,5 +10,5 @@ issue() {
 	$new -subj "/CN=$1" -keyout "$1.key" -out "$1.crt" -CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE \
 		-addext extendedKeyUsage=serverAuth,clientAuth -addext "subjectAltName=$2"
 }
-issue highwater 'DNS:highwater.logs.svc,DNS:*.logs.svc'
+for name in highwater renewed; do issue $name 'DNS:highwater.logs.svc,DNS:*.logs.svc'; done
 issue external IP:10.87.0.1
