@@ -96,6 +96,8 @@ func (k cluster) testRollouts(t *testing.T) {
 	if wait := k.verify(t, steps).LongestWriteWait; wait.Duration() > *maxWriteWait {
 		t.Errorf("a write has waited %s during a rollout, and the limit is %s", wait, *maxWriteWait)
 	}
+	k.Run(t, install) // With some numbers of rollouts, the setting is still changed.
+	k.awaitPods(t, 3)
 }
 
 func (k cluster) testFaults(t *testing.T) {
