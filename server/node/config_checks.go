@@ -191,8 +191,8 @@ func isPublishedPort(listen, advertised config.Address) bool {
 
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
-// An advertised address may lead to a broker's previous host, or nowhere, for addressGrace after its start. Name servers
-// in Kubernetes cache a response for 30 s, and proxies and load balancers follow a new pod with a delay.
+// An advertised address may lead to a broker's previous host, or nowhere, for addressGrace after its start. Name
+// servers in Kubernetes cache a response for 30 s, and proxies and load balancers follow a new pod with a delay.
 const (
 	addressGrace         = 90 * time.Second
 	addressRetryInterval = 3 * time.Second

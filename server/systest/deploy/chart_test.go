@@ -135,7 +135,8 @@ monitoring: {podMonitor: true, rules: true, dashboard: true, labels: {release: m
 backup: {url: "s3://bucket/a", endpoint: "https://s3.example.com", credentialsSecret: s3}`)
 	for name, texts := range map[string][]string{
 		"StatefulSet/highwater": {
-			"log.retention.bytes=100000000000\n", "super.users=User:admin;User:ops", "EXTERNAL://b$(ID).example.com:9094",
+			"log.retention.bytes=100000000000\n", "super.users=User:admin;User:ops",
+			"EXTERNAL://b$(ID).example.com:9094",
 		},
 		"Service/highwater-external-2": {"type: LoadBalancer", "hostname: b2.example.com", "pod-name: highwater-2"},
 		"NetworkPolicy/highwater":      {"port: 9094"},

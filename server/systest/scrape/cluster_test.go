@@ -93,7 +93,8 @@ func TestSyncz_WaitsUntilOthersCanConnect(t *testing.T) {
 		h.awaitResponse(t, "/syncz?verbose", `"status":"in sync"`)
 	}
 	three := brokers[2]
-	if r := process.Run(t, time.Minute, highwater, "topic", "create", "t", "-p", "3", "-b", three.Address); r.Code != 0 {
+	r := process.Run(t, time.Minute, highwater, "topic", "create", "t", "-p", "3", "-b", three.Address)
+	if r.Code != 0 {
 		t.Fatal(r.Stderr)
 	}
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Starts a one-node Kubernetes cluster inside the test container: the control plane, a kubelet, containerd, kube-proxy,
 # and CoreDNS with a TTL and a cache of 30 s. It imports the images in /opt/images, and offers /srv/N as volumes.
-# It needs the output of keys.sh in /opt/keys. Programs in the container resolve the cluster's names. Resource limits and
-# network policies are not enforced.
+# It needs the output of keys.sh in /opt/keys. Programs in the container resolve the cluster's names. Resource limits
+# and network policies are not enforced.
 set -euo pipefail
 await() {
 	for _ in {1..200}; do
