@@ -130,7 +130,7 @@ func TestKubernetes(t *testing.T) {
 	t.Run("PlainManifest", k.testPlainManifest)
 }
 
-// Values that only the broker can judge also fail before anything is installed.
+// Values that only the broker can check also fail before anything is installed.
 func (k cluster) testInvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
 		`--set 'config.log\.retention\.hour=1'`: "log.retention.hours",
