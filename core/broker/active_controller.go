@@ -16,9 +16,10 @@ import (
 //	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
 type activeController struct {
 	controller     *controller.Controller
-	task           taskSlot   // a decision of the open round, or one of an earlier epoch that must end first
-	wall           int64      // the controller's clock, which stands still during a task
-	guard          *acl.Guard // nil if ACLs are not enforced
+	rejecter       *controller.Controller // for failRequest on any broker, since a task may be using controller
+	task           taskSlot               // a decision of the open round, or one of an earlier epoch that must end first
+	wall           int64                  // the controller's clock, which stands still during a task
+	guard          *acl.Guard             // nil if ACLs are not enforced
 	queue          []request
 	round          round
 	epoch          int32             // quorum epoch that this state belongs to; -1 if not the leader

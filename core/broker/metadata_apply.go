@@ -10,6 +10,12 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
+// imageApplier builds the next image, from a snapshot or from the log.
+type imageApplier struct {
+	loader snapshotLoader
+	task   taskSlot
+}
+
 // readBytes limits the metadata log bytes read and applied in one step.
 const readBytes = 64 << 10
 
@@ -27,8 +33,8 @@ func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
 // applyNext does one read of the snapshot or the log. It reports whether the image is current, or has been replaced.
 func (mm *metadataManager) applyNext(out *event.Buf) bool {
 	switch {
-	case mm.applying.isBusy():
-		if !mm.applying.collect(out) {
+	case mm.applier.task.isBusy():
+		if !mm.applier.task.collect(out) {
 			return false
 		}
 	case mm.log.IsTrimmed(mm.image.Offset() + 1):
@@ -41,7 +47,7 @@ func (mm *metadataManager) applyNext(out *event.Buf) bool {
 			return false
 		}
 		mm.applyRead(&done, out)
-		if mm.applying.isBusy() {
+		if mm.applier.task.isBusy() {
 			out.Hit("broker/applied-in-task")
 			return false
 		}
@@ -67,7 +73,7 @@ func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {
 	edit := mm.image.Edit()
 	var touched, removed []event.TP
 	var err error
-	mm.compute(&mm.applying, records+mm.image.PartitionCount(), func(notes *event.Buf) {
+	mm.compute(&mm.applier.task, records+mm.image.PartitionCount(), func(notes *event.Buf) {
 		notes.Touch(records)
 		for i := 0; i < len(batches) && err == nil; i++ {
 			err = ApplyBatch(edit, batches[i])

@@ -121,7 +121,7 @@ func (mm *metadataManager) failRequest(j localRequest, code event.Code, reason s
 	reply := mm.prepareRequest(q, out)
 	if reply == nil {
 		var records []metadata.Record
-		records, reply = decideOnImage(mm.rejecter, mm.image, q, out)
+		records, reply = decideOnImage(mm.active.rejecter, mm.image, q, out)
 		mm.noteDecision(mm.image, q, records, reply, out)
 	}
 	reply.Fail(event.Failure{Code: code, Reason: reason})

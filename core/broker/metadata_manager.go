@@ -69,8 +69,7 @@ type metadataManager struct {
 	log         *metalog.Log
 	requestSeq  uint64 // sequence number of the last request to another broker
 	image       *metadata.Image
-	applying    taskSlot // builds the next image
-	loader      snapshotLoader
+	applier     imageApplier
 	snapshot    snapshotWriter
 	moreWork    bool   // work remains; request an immediate tick
 	readOnly    bool   // the metadata log accepts no more appends
@@ -83,13 +82,12 @@ type metadataManager struct {
 	heartbeats       heartbeatTimer
 	suspects         suspects
 	freshness        freshness
-	shutdownDeadline event.Time             // end of controlled shutdown; 0 until it starts
-	unreachable      []event.NodeID         // peers found not listening during controlled shutdown
-	pending          []localRequest         // local requests waiting for a controller
-	forwarded        []forwardedRequest     // local requests sent to a remote controller
-	active           activeController       // used only while this broker leads the quorum
-	rejecter         *controller.Controller // for failRequest, since a task may be using active.controller
-	held             []heldResponse         // responses waiting for their records to be published
+	shutdownDeadline event.Time         // end of controlled shutdown; 0 until it starts
+	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
+	pending          []localRequest     // local requests waiting for a controller
+	forwarded        []forwardedRequest // local requests sent to a remote controller
+	active           activeController   // used only while this broker leads the quorum
+	held             []heldResponse     // responses waiting for their records to be published
 	publisher        publisher
 	eviction         trashEviction
 	load             loadReporter
@@ -128,7 +126,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 	}
 	mm.active.controller = controller.New(decisions)
 	decisions.Rand, decisions.Wall = mm.rng.Split("rejections"), func() int64 { return mm.wall }
-	mm.rejecter = controller.New(decisions)
+	mm.active.rejecter = controller.New(decisions)
 	return mm
 }
 

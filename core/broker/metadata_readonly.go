@@ -28,7 +28,7 @@ func (mm *metadataManager) runReadOnly(refusal store.Refusal, reason string, out
 	}
 	for mm.phase == serving && (mm.applyCommitted(out) || mm.publish(out)) {
 	}
-	if mm.phase != serving || mm.publisher.stage != published || mm.applying.isBusy() {
+	if mm.phase != serving || mm.publisher.stage != published || mm.applier.task.isBusy() {
 		return
 	}
 	mm.resetController(mm.active.epoch, event.CodeKafkaStorageError, reason, out)

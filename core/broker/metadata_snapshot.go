@@ -18,7 +18,7 @@ type snapshotLoader struct {
 
 // loadSnapshot reads the next part of the snapshot that precedes the log.
 func (mm *metadataManager) loadSnapshot(out *event.Buf) bool {
-	r := &mm.loader
+	r := &mm.applier.loader
 	if base := mm.log.Base(); r.edit == nil || r.id != base {
 		out.Hit("broker/image-restored")
 		*r = snapshotLoader{edit: metadata.New(mm.cluster).Edit(), id: base, next: base.End}

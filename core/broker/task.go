@@ -30,7 +30,7 @@ func (mm *metadataManager) compute(s *taskSlot, items int, work, then func(*even
 
 // onTaskReturned marks the slot of t as ready for collection.
 func (mm *metadataManager) onTaskReturned(t *event.Task) {
-	for _, s := range [...]*taskSlot{&mm.active.task, &mm.applying, &mm.publisher.task} {
+	for _, s := range [...]*taskSlot{&mm.active.task, &mm.applier.task, &mm.publisher.task} {
 		s.returned = s.returned || s.task == t
 	}
 }

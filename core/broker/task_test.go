@@ -117,8 +117,8 @@ func TestCluster_RequestIsCanceledDuringItsDecision(t *testing.T) {
 
 func TestCompute_RejectsASecondTask(t *testing.T) {
 	mm, nothing := &metadataManager{}, func(*event.Buf) {}
-	mm.compute(&mm.applying, 1, nothing, nothing, &event.Buf{})
-	violation.Expect(t, "K-23", func() { mm.compute(&mm.applying, 1, nothing, nothing, &event.Buf{}) })
+	mm.compute(&mm.applier.task, 1, nothing, nothing, &event.Buf{})
+	violation.Expect(t, "K-23", func() { mm.compute(&mm.applier.task, 1, nothing, nothing, &event.Buf{}) })
 }
 
 // stepTimer drives an active controller whose other brokers exist only as requests, and times its steps.
