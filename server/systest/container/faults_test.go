@@ -71,6 +71,14 @@ func (k cluster) podIDs(t *testing.T) []string {
 		"kubectl get pods -l app.kubernetes.io/component=broker -o jsonpath='{.items[*].metadata.uid}'"))
 }
 
+// replacePods deletes pods, and waits until new ones have their names. The wait of kubectl delete can hang when the
+// StatefulSet creates a pod again at once.
+func (k cluster) replacePods(t *testing.T, names string) {
+	ids := "kubectl get pods " + names + " --no-headers -o custom-columns=:metadata.uid"
+	k.Run(t, ids+" >/tmp/old-pods; kubectl delete pods --wait=false "+names)
+	k.await(t, ids+" >/tmp/new-pods && ! grep -Ff /tmp/old-pods /tmp/new-pods")
+}
+
 // Rollouts alternate between a restart and an upgrade that changes a setting.
 func (k cluster) testRollouts(t *testing.T) {
 	var steps []step
@@ -119,7 +127,7 @@ func (k cluster) testFaults(t *testing.T) {
 		}},
 		{"4 to 3 brokers", func() { k.removeBroker(t) }},
 		{"all pods deleted", func() {
-			k.Run(t, "kubectl delete pods -l app.kubernetes.io/component=broker")
+			k.replacePods(t, "highwater-0 highwater-1 highwater-2")
 			k.awaitPods(t, 3)
 		}},
 	})
@@ -134,7 +142,8 @@ func (k cluster) loseVolume(t *testing.T) {
 
 	const volume = "kubectl get pvc data-highwater-1 -o jsonpath={.spec.volumeName}"
 	before := k.Run(t, volume)
-	k.Run(t, "kubectl delete pvc data-highwater-1 data-1-highwater-1 --wait=false; kubectl delete pod highwater-1")
+	k.Run(t, "kubectl delete pvc data-highwater-1 data-1-highwater-1 --wait=false")
+	k.replacePods(t, "highwater-1")
 	k.await(t, "kubectl wait --for condition=Ready pod/highwater-1")
 	status := k.admin(t, "highwater cluster status --output json"+bootstrap+" || true")
 	if !strings.Contains(status, `"findings"`) || strings.Contains(status, `"partitions-under`) ||
