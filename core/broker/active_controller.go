@@ -16,7 +16,7 @@ import (
 //	requests --> queue --> round: decided on a draft image --> appended --> committed, applied --> responses
 type activeController struct {
 	controller     *controller.Controller
-	rejecter       *controller.Controller // for failRequest on any broker, since a task may be using controller
+	rejecter       *controller.Controller // for failRequest, since a task may be using controller
 	task           taskSlot               // a decision of the open round, or one of an earlier epoch that must end first
 	wall           int64                  // the controller's clock, which stands still during a task
 	guard          *acl.Guard             // nil if ACLs are not enforced

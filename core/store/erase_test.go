@@ -18,7 +18,7 @@ func TestEraser_LeavesNoRemovedRecord(t *testing.T) {
 		w.randomizeConfig()
 		w.randomizeDirect()
 		w.cfg.EraseAfter, w.cfg.Reuse = 5*event.Millisecond, ReuseConfig{SparePercent: 1000}
-		// Like the server's smallest ring, this one has a chunk to spare besides the active one, the reserve and a frame.
+		// The eraser needs a chunk to spare besides the active one, the reserve and a frame, as the server has.
 		w.cfg.MaxChunks = max(w.cfg.MaxChunks, 3+int((w.cfg.Reserve+int64(w.cfg.MaxFrame)-1)/w.cfg.ChunkSize))
 		w.recoverWithCrashes()
 		var appends []op

@@ -46,7 +46,7 @@ var Witnesses = map[string][]Witness{
 		{"erasure", "journal/chunk-erased", 250, true},
 		{"lazy-watermarks", "shard/lazy-watermark-sent", 300, true},
 		{"journal-fill", "journal/filled", 400, true},
-		{"segment-reuse", "store/segment-reused", 10, true},
+		{"segment-reuse", "store/segment-reused", 50, true},
 		{"retained-chunks", "store/range-moved", 150, true},
 		{"backups", "world/backup-incremental", 30, true},
 		{"pools", "world/pool-share-filled", 10, true},

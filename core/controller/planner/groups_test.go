@@ -113,7 +113,7 @@ func (c *shardedCluster) replaceFirstBroker(t rapid.TB) {
 	c.checkShares(t, !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Rack != lost.Rack }))
 }
 
-// The other brokers of the lost one's rack exceed their share of replicas, which must not hide which of them leads less.
+// The rest of the lost broker's rack exceeds its share of replicas, which must not hide which broker leads less.
 func TestReplace_KeepsLeadersEvenInACrowdedRack(t *testing.T) {
 	newShardedCluster(9, 6, 3, 3).replaceFirstBroker(t)
 }
@@ -129,7 +129,8 @@ func TestShards_AreEvenInEveryShape(t *testing.T) {
 		for brokers := racks; brokers <= 30; brokers += racks {
 			for shards := 1; shards <= 16; shards++ {
 				for factor := 1; factor <= min(3, brokers); factor++ {
-					t.Run(fmt.Sprintf("%dx%d,%d-racks,%d-replicas", brokers, shards, racks, factor), func(t *testing.T) {
+					name := fmt.Sprintf("%dx%d,%d-racks,%d-replicas", brokers, shards, racks, factor)
+					t.Run(name, func(t *testing.T) {
 						c := newShardedCluster(brokers, shards, racks, factor)
 						if brokers > max(racks, factor) {
 							c.replaceFirstBroker(t)

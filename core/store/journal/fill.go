@@ -42,7 +42,7 @@ func (j *Journal) withZeros(frame []byte, size int64, out *event.Buf) ([]byte, *
 func (j *Journal) checkNoOverlap(number, offset int64) {
 	for i := range j.inFlight {
 		if f := &j.inFlight[i]; !f.done && f.chunk == number && offset < f.offset+f.size {
-			invariant.Violated("J-13: a frame at offset %d of chunk %d overlaps the write of frame %d, which ends at %d",
+			invariant.Violated("J-13: a frame at offset %d of chunk %d overlaps the write of frame %d up to %d",
 				offset, number, f.seq, f.offset+f.size)
 		}
 	}
