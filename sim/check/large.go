@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -58,7 +59,8 @@ func (c *costChecker) check(w *world.World, node, worker, cost int) {
 	kind, limit := "step-cost", fixedStepCost+costPerReplica*replicas
 	if worker == 0 {
 		kind = "step-cost-worker-0"
-		limit += costPerChange*changesPerStep + int(c.header.Store.MaxReadBytes/minRecordBytes)
+		limit += costPerChange*cmp.Or(c.header.ChangesPerStep, changesPerStep) +
+			int(c.header.Store.MaxReadBytes/minRecordBytes)
 	}
 	w.NotePeak(kind, int64(cost), int64(limit))
 	if cost > limit {

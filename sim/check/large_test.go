@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -101,10 +102,19 @@ func TestLarge_StepThatVisitsTheClusterFails(t *testing.T) {
 
 // Without tasks, the steps of worker 0 grow with the cluster.
 func TestLarge_WorkWithoutTasksFails(t *testing.T) {
-	p := shortLargePlan(fault.LargeSize{Brokers: 30, Shards: 4, Partitions: 10_000})
+	testsize.Require(t, testsize.CI, "simulates 4,000 partitions twice")
+	p := shortLargePlan(fault.LargeSize{Brokers: 12, Shards: 12, Partitions: 4000})
+	p.Header.ChangesPerStep, p.Header.Store.MaxReadBytes = 64, 4096
+	bounded := p.Header
+	run := func() *world.Result {
+		hooks := world.Hooks{OnStepped: newCostChecker(&bounded).onStepped}
+		return world.Run(p, world.Options{Hooks: hooks, NoDigest: true})
+	}
+	if r := run(); r.Verdict != world.VerdictOK {
+		t.Errorf("with tasks: %s: %s", r.Line(), r.Text)
+	}
 	p.Header.ChangesPerStep = 1 << 20
-	hooks := world.Hooks{OnStepped: newCostChecker(&p.Header).onStepped}
-	expectViolation(t, world.Run(p, world.Options{Hooks: hooks, NoDigest: true}), property.StepCost)
+	expectViolation(t, run(), property.StepCost)
 }
 
 func TestLarge_BusyIdleBrokerFails(t *testing.T) {

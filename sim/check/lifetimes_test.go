@@ -70,6 +70,7 @@ func TestLifetimes_DetectOtherDefaults(t *testing.T) {
 		{"late chunks", func(c *broker.Config) {
 			for i := range c.Shards {
 				c.Shards[i].Retain.MaxAge = 30 * fault.Day
+				c.Shards[i].PackFrames = false // The few records of this run must fill chunks.
 			}
 		}, 5, days{1}, property.Erasure},
 	} {
