@@ -17,7 +17,7 @@ import (
 type activeController struct {
 	controller     *controller.Controller
 	rejecter       *controller.Controller // for failRequest, since a task may be using controller
-	task           taskSlot               // a decision of the open round, or one of an earlier epoch that must end first
+	task           taskSlot               // a decision of the open round, or an unfinished one of an earlier epoch
 	wall           int64                  // the controller's clock, which stands still during a task
 	guard          *acl.Guard             // nil if ACLs are not enforced
 	queue          []request

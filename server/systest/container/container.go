@@ -38,8 +38,7 @@ func Start(t testing.TB) *Container {
 		Install(t, "mmdebstrap", "mmdebstrap", "debian-archive-keyring")
 		cache.Run(t, dir, "bash", "-c", script, "container.sh", "build", dir)
 	})
-	// The container's root user could not enter t.TempDir.
-	dir, err := os.MkdirTemp("", "highwater-container-")
+	dir, err := os.MkdirTemp("", "highwater-container-") //nolint:usetesting // The container cannot enter t.TempDir.
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,6 +43,31 @@ func (c *cluster) awaitReplicasByDir(want ...int) {
 	})
 }
 
+// awaitEvenReplicas waits until broker 1 has total replicas, and returns their numbers by directory. It fails if one of
+// the given directories has more than a quarter and one above the least, within which the topic's ID decides.
+func (c *cluster) awaitEvenReplicas(total int, dirs ...int) (counts []int) {
+	c.Helper()
+	target.Eventually(c, timeout, func() error {
+		counts = c.replicasByDir()
+		sum := 0
+		for _, n := range counts {
+			sum += n
+		}
+		if sum != total {
+			return fmt.Errorf("the directories of broker 1 have %v replicas, want %d in all", counts, total)
+		}
+		return nil
+	})
+	least, most := total, 0
+	for _, dir := range dirs {
+		least, most = min(least, counts[dir]), max(most, counts[dir])
+	}
+	if most > least+least/4+1 {
+		c.Errorf("the directories of broker 1 have %v replicas, want about as many in each of %v", counts, dirs)
+	}
+	return counts
+}
+
 // cordon sets cordoned.log.dirs of broker 1.
 func (c *cluster) cordon(value string) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...))
@@ -87,7 +112,7 @@ func TestAddedDisk_SingleBroker(t *testing.T) {
 	b.Data = strings.Join(dirs, ",")
 	b.Start(t)
 	c.await("topic create new --partitions 12", 0, "")
-	c.awaitReplicasByDir(6, 5, 5)
+	before := c.awaitEvenReplicas(16, 0, 1, 2)
 	checkNew := c.fill("new", 12)
 
 	b.Kill(t)
@@ -101,7 +126,9 @@ func TestAddedDisk_SingleBroker(t *testing.T) {
 	checkOld()
 	checkNew()
 	c.await("topic create later --partitions 3", 0, "")
-	c.awaitReplicasByDir(7, 5, 7)
+	if after := c.awaitEvenReplicas(19, 0, 2); after[1] != before[1] {
+		t.Errorf("the cordoned directory has %d replicas, and had %d", after[1], before[1])
+	}
 }
 
 // A member under load gains a disk and then cores, fills them, and empties a cordoned disk.
@@ -128,7 +155,9 @@ func TestAddedDisk_Member(t *testing.T) {
 	target.Must(c, c.cordon(dirs[0]))
 	c.await("cluster log-dirs", 0, "cordoned")
 	c.await("topic create later --partitions 6", 0, "")
-	c.awaitReplicasByDir(2, 5, 5)
+	if counts := c.awaitEvenReplicas(12, 1, 2); counts[0] != 2 {
+		t.Errorf("the cordoned directory has %d replicas, and had 2", counts[0])
+	}
 	checkLater := c.fill("later", 6)
 	c.await("cluster log-dirs balance --broker 1 --execute", 0, "")
 	if counts := c.replicasByDir(); counts[0] != 0 {
