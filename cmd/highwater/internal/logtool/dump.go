@@ -111,7 +111,9 @@ func (d *dumper) dumpSegment(s segment) error {
 			err = d.printBatch(report)
 		}
 	}
-	if errors.Is(err, io.EOF) || s.open && errors.Is(err, errPartialBatch) {
+	bad, isDamage := errors.AsType[*damageError](err)
+	if errors.Is(err, io.EOF) || s.open && errors.Is(err, errPartialBatch) ||
+		s.open && isDamage && r.isUnwrittenAfter(bad.position, baseOffset(s.path)) {
 		err = nil
 	}
 	return errors.Join(err, r.close())

@@ -144,6 +144,7 @@ func (v *verifier) verifySegment(s segment) error {
 	if s.dir != v.dir {
 		v.dir, v.next, v.epoch = s.dir, -1, 0
 	}
+	base := baseOffset(s.path)
 	for {
 		b, position, err := r.next()
 		var bad *damageError
@@ -152,6 +153,10 @@ func (v *verifier) verifySegment(s segment) error {
 			return r.close()
 		case s.open && errors.Is(err, errPartialBatch):
 			v.report.Notes = append(v.report.Notes, Finding{File: s.path, Message: err.Error()})
+			return r.close()
+		case s.open && err == nil && b.BaseOffset() < min(base, v.next),
+			s.open && errors.As(err, &bad) && r.isUnwrittenAfter(position, base):
+			v.report.Notes = append(v.report.Notes, findingAt(s.path, position, errUnwrittenEnd))
 			return r.close()
 		case errors.As(err, &bad):
 			v.addFinding(s, position, bad.reason)
