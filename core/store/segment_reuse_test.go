@@ -19,6 +19,7 @@ func newReusingWorld(t testing.TB, seed int64) *world {
 	w.cfg.Reuse, w.cfg.EraseAfter = ReuseConfig{SparePercent: 25, DirectPercent: 50}, 100*event.Second
 	w.start()
 	w.runUntil(Ready)
+	w.runFor(2 * w.cfg.EraseAfter) // The first round of the eraser would shorten every file.
 	w.do(op{kind: "create", tp: testTP(0)})
 	for n := 0; w.disk.probes["store/segment-reused"] < 3; n++ {
 		w.appendUnderRetention()
