@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -91,13 +90,10 @@ func diskUse(data string) (used, live float64) {
 		if err != nil {
 			return nil //nolint:nilerr // the broker has just removed the file
 		}
-		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-			used += float64(stat.Blocks) * 512
-		}
 		if strings.HasSuffix(path, ".log") {
 			live += float64(info.Size())
 		}
 		return nil
 	})
-	return used, live
+	return float64(process.DiskUse(data)), live
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -59,11 +60,29 @@ func (s *soak) checkHistory(topic string) (checked bool, err error) {
 	return true, errors.Join(err, torture.Check(load.Finish(ctx)))
 }
 
-// move removes a random replica of a partition, and then adds it again, so that it is copied from scratch.
+// move removes a random replica of a partition, and then adds one on a random broker, which copies it from scratch.
 func (s *soak) move(topic string, partition int32) error {
-	adm, replicas := kadm.NewClient(s.admin), []int32{1, 2, 3}
-	rand.Shuffle(members, func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
-	for _, wanted := range [][]int32{replicas[:2], replicas} {
+	adm := kadm.NewClient(s.admin)
+	var kept []int32
+	err := target.Retry(s.ctx, timeout, func() error {
+		topics, err := adm.ListTopics(s.ctx, topic)
+		kept = topics[topic].Partitions[partition].ISR
+		if len(kept) < replicas {
+			return errors.Join(err, fmt.Errorf("%s-%d has the in-sync replicas %v", topic, partition, kept))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	kept = slices.Clone(kept)
+	rand.Shuffle(len(kept), func(i, j int) { kept[i], kept[j] = kept[j], kept[i] })
+	kept = kept[:replicas-1]
+	added := kept[0]
+	for slices.Contains(kept, added) {
+		added = 1 + rand.Int32N(members)
+	}
+	for _, wanted := range [][]int32{kept, append(slices.Clone(kept), added)} {
 		var req kadm.AlterPartitionAssignmentsReq
 		req.Assign(topic, partition, wanted)
 		if err := target.Retry(s.ctx, timeout, func() error {

@@ -25,8 +25,10 @@ import (
 )
 
 const (
-	members      = 3
-	memoryBudget = 256 << 20 // the least that two shards accept
+	members      = 5
+	replicas     = 3
+	shards       = "4"
+	memoryBudget = 512 << 20 // the least that four shards accept
 	password     = "soak-secret"
 	clock        = "15:04:05.000"
 )
@@ -117,7 +119,7 @@ func startCluster(t *testing.T, dir string) *cluster {
 	}
 	url, plaintext := "https://"+ownAddress(), ownAddress()
 	var addresses []string
-	for i, b := range process.Cluster(t, highwater, data, c.network.Route, "--shards", "2", "--http", url,
+	for i, b := range process.Cluster(t, highwater, data, c.network.Route, "--shards", shards, "--http", url,
 		"--listen", "SASL_SSL://{address},PLAINTEXT://"+plaintext, "--config", dir+"/server.properties.{id}") {
 		own := strings.NewReplacer("{id}", fmt.Sprint(i+1)).Replace
 		c.brokers = append(c.brokers,
@@ -231,7 +233,7 @@ func (c *cluster) createTopic(name, format string, args ...any) {
 		key, value, _ := strings.Cut(entry, "=")
 		configs[key] = &value
 	}
-	_, err := kadm.NewClient(c.admin).CreateTopic(c.ctx, partitions, members, configs, name)
+	_, err := kadm.NewClient(c.admin).CreateTopic(c.ctx, partitions, replicas, configs, name)
 	c.abortOn(err)
 	c.awaitHealthy()
 }

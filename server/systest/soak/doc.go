@@ -1,7 +1,7 @@
-// Package soak runs every feature at once on real brokers, under random faults, and checks that memory stays flat.
-// Run it with `make system SUITE=soak`.
+// Package soak runs every feature at once on real brokers, under random faults, and checks that memory,
+// descriptors and disk use level off. Run it with `make system SUITE=soak`.
 //
-//	producer --> bulk (tiered) -----> live reader, cold reader               3 brokers --> MinIO
+//	producer --> bulk (tiered) -----> live reader, cold reader               5 brokers --> MinIO, backups
 //	producer --> events (schema) -+-> classic group, KIP-848 group               |
 //	                              +-> share group --> dlq.events               mirror
 //	                              +-> transactions --> staged --> transactions   |

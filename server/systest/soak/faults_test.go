@@ -35,8 +35,9 @@ func (s *soak) faults(rng *rand.Rand) []fault {
 	}
 	network := func(apply func(victim, peer int)) func(int) func() {
 		return func(v int) func() {
-			apply(v+1, (v+1)%members+1)
-			apply(v+1, (v+2)%members+1)
+			for distance := 1; distance < members; distance++ {
+				apply(v+1, (v+distance)%members+1)
+			}
 			return s.network.Restore
 		}
 	}

@@ -18,7 +18,7 @@ func (s *soak) promoteAndCompare(bulk, events *stream, tb *table) {
 	defer copied.Close()
 
 	for _, cl := range []*kgo.Client{source, copied} {
-		records, err := tb.verify(s.ctx, cl)
+		records, err := tb.verify(s.ctx, cl, tb.topic)
 		s.abortOn(err)
 		report("table: %d keys in %d records", len(tb.latest), records)
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // mustBeZero lists the metrics that show damage or divergence.
@@ -23,6 +25,9 @@ var mustBePositive = strings.Fields(`compaction_removed_records_total tier_uploa
 
 // metrics is one scrape. Series are summed by name, without the prefix highwater_.
 type metrics map[string]float64
+
+// allocatedBytes is the key in metrics of the space that a broker's files take. The test measures that itself.
+const allocatedBytes = "allocated bytes"
 
 // resource is something that a broker could leak.
 type resource struct {
@@ -42,6 +47,8 @@ var resources = []resource{
 	{"heap MiB", func(m metrics) float64 { return m["go_memstats_heap_alloc_bytes"] / (1 << 20) }, 0.1, 2},
 	{"goroutines", func(m metrics) float64 { return m["go_goroutines"] }, 0.5, 10},
 	{"files", func(m metrics) float64 { return m["process_open_fds"] }, 0.5, 10},
+	// The slack covers the replicas that reassignments add to a broker and remove from it.
+	{"disk MiB", func(m metrics) float64 { return m[allocatedBytes] / (1 << 20) }, 0.5, 128},
 }
 
 // minDuration is the shortest run in which brokers reach a steady state by its third tenth.
@@ -85,7 +92,7 @@ func (m *monitor) scrape(ctx context.Context, b *broker) error {
 	if err != nil || status != http.StatusOK {
 		return nil // the broker is down
 	}
-	scraped := metrics{}
+	scraped := metrics{allocatedBytes: float64(process.DiskUse(strings.Split(b.Data, ",")...))}
 	for line := range strings.Lines(string(page)) {
 		text := strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:])
 		if value, err := strconv.ParseFloat(text, 64); err == nil {
@@ -161,8 +168,8 @@ func (m *monitor) checkActivity() (err error) {
 	return err
 }
 
-// checkMemory returns an error if broker 1 uses more of a resource at the end of the run than early in it.
-func (m *monitor) checkMemory() (err error) {
+// checkGrowth returns an error if broker 1 uses more of a resource at the end of the run than early in it.
+func (m *monitor) checkGrowth() (err error) {
 	if m.duration < minDuration {
 		report("growth was not checked: that needs a run of %s", minDuration)
 		return nil

@@ -19,7 +19,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-var duration = flag.Duration("duration", time.Hour, "time under faults")
+var duration = flag.Duration("duration", 2*time.Hour, "time under faults")
 
 // highwater is the path of the binary under test.
 var highwater string
@@ -58,6 +58,7 @@ func TestSoak(t *testing.T) {
 	table := s.startTable()
 	s.startHTTP()
 	s.startChurn()
+	s.startBackups()
 	s.run(s.mirror, "mirror create copy --topics bulk|output|table --source %s --source-config %s",
 		s.brokers[0].Address, s.clientConfig("app"))
 	m := s.startMonitor()
@@ -72,10 +73,11 @@ func TestSoak(t *testing.T) {
 	report("totals: %s", s.progress())
 	s.abortOn(m.checkActivity())
 	s.promoteAndCompare(bulk, events, table)
+	s.restoreAndCompare(events, table)
 	report("tier verify:\n%s", s.run(s.brokers[0], "tier verify"))
 	s.stopAndVerify()
 	report("CPU: %.2f cores on average", cpuTime().Seconds()/time.Since(s.begun).Seconds())
-	s.abortOn(m.checkMemory())
+	s.abortOn(m.checkGrowth())
 	s.abortOn(s.ctx.Err())
 }
 

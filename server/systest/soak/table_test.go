@@ -42,16 +42,16 @@ func (s *soak) startTable() *table {
 			return err
 		}
 		checked = time.Now()
-		_, err := tb.verify(ctx, cl)
+		_, err := tb.verify(ctx, cl, tb.topic)
 		return err
 	})
 	return tb
 }
 
-// verify reads the topic, compares it with tb.latest, and returns the number of records.
-func (tb *table) verify(ctx context.Context, cl *kgo.Client) (records int, err error) {
+// verify reads the table or a copy of it, compares it with tb.latest, and returns the number of records.
+func (tb *table) verify(ctx context.Context, cl *kgo.Client, topic string) (records int, err error) {
 	got := map[string]int64{}
-	err = scan(ctx, cl, tb.topic, offsets{}, tb.sent, func(r *kgo.Record) error {
+	err = scan(ctx, cl, topic, offsets{}, tb.sent, func(r *kgo.Record) error {
 		records++
 		delete(got, string(r.Key))
 		if r.Value == nil {

@@ -2,7 +2,9 @@ package process
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -36,4 +38,19 @@ func CPU(t testing.TB, pid int) time.Duration {
 		t.Fatalf("CPU time of process %d: %v", pid, err)
 	}
 	return time.Duration(used.Nano())
+}
+
+// DiskUse returns the bytes that are allocated to the files below the directories. A broker may be running in them,
+// so it skips files that vanish.
+func DiskUse(dirs ...string) (used int64) {
+	for _, dir := range dirs {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // The function returns no error.
+			var stat unix.Stat_t
+			if unix.Lstat(path, &stat) == nil {
+				used += stat.Blocks * 512
+			}
+			return nil
+		})
+	}
+	return used
 }
