@@ -15,7 +15,7 @@ import (
 )
 
 // TestPublicAPI pins what the table in docs/using/go-packages.md declares, and every type of this module that is
-// reachable from it. A line may be added to the golden file, but changing or removing one can break users (ADR 0096).
+// reachable from it. Changing or removing a line of the golden file can break users (ADR 0096).
 func TestPublicAPI(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(repository, "docs/using/go-packages.md"))
 	if err != nil {
@@ -54,7 +54,7 @@ func TestPublicAPI(t *testing.T) {
 		}
 	}
 	slices.Sort(a.lines)
-	golden.File(t, "testdata/api.txt", strings.Join(a.lines, "\n")+"\n")
+	golden.Frozen(t, "testdata/api.txt", strings.Join(a.lines, "\n")+"\n")
 }
 
 // loadDeclarations type-checks packages without function bodies. To save time, it skips the indirect dependencies of

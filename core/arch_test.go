@@ -319,7 +319,7 @@ const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps mat
 // moreStd lists additional standard library imports allowed for specific packages.
 var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":      {"runtime runtime/metrics", "test helper that measures allocations"},
-	"core/coretest/golden":    {"flag os path/filepath testing", "test helper that reads testdata"},
+	"core/coretest/golden":    {"flag os path/filepath reflect testing", "test helper that reads testdata"},
 	"core/coretest/testsize":  {"math/rand/v2 os", "test helper that reads the environment"},
 	"core/coretest/violation": {"testing", "test helper that recovers from a panic"},
 	"core/wire":               {"unsafe", "the sizes of values, to limit a decoder's memory"},

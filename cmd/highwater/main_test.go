@@ -4,10 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/server/buildinfo"
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -90,6 +94,33 @@ func TestEveryCommandHasHelp(t *testing.T) {
 			t.Errorf("%s --help: exit %d, %q", cmd.Name(), code, stdout)
 		}
 	}
+}
+
+// Scripts and deployment files depend on the commands, their flags and the configuration keys.
+func TestCommandsAndKeys_AreFrozen(t *testing.T) {
+	var lines []string
+	for commands := newRoot().Commands(); len(commands) > 0; commands = commands[1:] {
+		cmd := commands[0]
+		if cmd.Hidden {
+			continue
+		}
+		commands = append(commands, cmd.Commands()...)
+		lines = append(lines, cmd.CommandPath()+"\n")
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden {
+				return
+			}
+			lines = append(lines, cmd.CommandPath()+" --"+f.Name+"\n")
+			if f.Shorthand != "" {
+				lines = append(lines, cmd.CommandPath()+" -"+f.Shorthand+"\n")
+			}
+		})
+	}
+	for _, key := range config.Keys() {
+		lines = append(lines, key.Name+"=\n")
+	}
+	slices.Sort(lines)
+	golden.Frozen(t, "testdata/frozen.txt", strings.Join(lines, ""))
 }
 
 func TestVersionAndConfig_PrintJSON(t *testing.T) {

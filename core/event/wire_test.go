@@ -66,6 +66,15 @@ func TestWire_Golden(t *testing.T) {
 	golden.File(t, "testdata/wire.txt", text.String())
 }
 
+// A later release may add fields, but brokers of earlier ones must still read the others.
+func TestWire_IsFrozen(t *testing.T) {
+	var values []any
+	for _, s := range wireStructs {
+		values = append(values, s)
+	}
+	golden.Frozen(t, "testdata/frozen.txt", golden.Fields("wire", values...))
+}
+
 func TestWire_RoundTripSkipsUnknownFields(t *testing.T) {
 	for _, s := range wireStructs {
 		for _, want := range []wire.Struct{emptyLike(s), sample(s)} {

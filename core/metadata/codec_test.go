@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
 	"pgregory.net/rapid"
 )
@@ -97,6 +98,16 @@ func TestAppend_GoldenVectors(t *testing.T) {
 			t.Errorf("%s: decoded %+v (%v), want %+v", name, back, err, c.r)
 		}
 	}
+}
+
+func TestAppend_IsFrozen(t *testing.T) {
+	var got strings.Builder
+	for key := range uint32(1 << 15) {
+		if r, _ := newRecord(key); r != nil && key != keyTest {
+			fmt.Fprintf(&got, "%d %x\n", key, Append(nil, golden.Fill(r)))
+		}
+	}
+	golden.Frozen(t, "testdata/frozen.txt", got.String())
 }
 
 // Older schema versions and unknown tags from newer ones must be accepted.

@@ -3,11 +3,14 @@ package store
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
@@ -146,6 +149,23 @@ func TestImage_RoundTrips(t *testing.T) {
 		!reflect.DeepEqual(m.parts[0].damage, sampleImage().parts[0].damage) {
 		t.Errorf("got %+v", m)
 	}
+}
+
+func TestFormats_AreFrozen(t *testing.T) {
+	var got strings.Builder
+	add := func(name string, p []byte) { fmt.Fprintf(&got, "%s %x\n", name, p) }
+	add("hard-state", format.Wrap(format.MagicHardState, encodeHard(golden.Fill(&HardState{}), 3)))
+	add("identity", format.Wrap(format.MagicSidecar, encodeSidecar(sidecar{event.UUID{1}, 2})))
+	m := sampleImage()
+	add("checkpoint", format.Wrap(format.MagicCheckpoint, m.encode()))
+	l := m.parts[0].log
+	add("index", format.Wrap(format.MagicIndex, encodeIndex(testTP(1), &l.Segments()[0])))
+	l.Inherit(event.Compaction{Purged: 6, Rewritten: 8})
+	add("compacted-log", l.AppendTo(nil))
+	descriptor := golden.Fill(&format.Descriptor{})
+	descriptor.Headers = make([]byte, 3*record.HeaderSize)
+	add("direct-entry", descriptor.AppendTo(nil))
+	golden.Frozen(t, "testdata/frozen.txt", got.String())
 }
 
 func TestTail_EqualsAList(t *testing.T) {

@@ -50,7 +50,7 @@ func TestGoldenFrames_BetweenBrokers(t *testing.T) {
 		bufs, _ := a.Encode(o.Pending, result)
 		fmt.Fprintf(&out, "--- response %s\n%s", formatBody(result), hex.Dump(bytes.Join(bufs, nil)))
 	})
-	golden.File(t, filepath.Join("testdata", "between_brokers.txt"), out.String())
+	golden.Frozen(t, filepath.Join("testdata", "between_brokers.txt"), out.String())
 }
 
 // dumpExchange writes a request, its decoded body and the response.

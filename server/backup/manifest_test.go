@@ -1,12 +1,16 @@
 package backup
 
 import (
+	"encoding/hex"
 	"errors"
+	"os"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
 func exampleManifest() *manifest {
@@ -37,6 +41,22 @@ func TestManifest_DetectsEveryChangedByteAndTruncation(t *testing.T) {
 		if _, err := decodeManifest("key", data[:i]); !errors.Is(err, ErrDamaged) {
 			t.Errorf("a truncation to %d bytes returns %v", i, err)
 		}
+	}
+}
+
+// The compressed bytes depend on the release of Go, so the manifest of the first release is decoded instead of compared.
+func TestManifest_IsFrozen(t *testing.T) {
+	golden.Frozen(t, "testdata/frozen.txt", golden.Fields("json", Summary{}, manifest{}))
+	text, err := os.ReadFile("testdata/manifest-0.1.0.hex")
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := hex.DecodeString(strings.ReplaceAll(string(text), "\n", ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := decodeManifest("key", data); err != nil || !reflect.DeepEqual(got, exampleManifest()) {
+		t.Errorf("decoded %+v, %v", got, err)
 	}
 }
 

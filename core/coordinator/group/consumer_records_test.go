@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/golden"
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Kafka 4.4.0's GroupCoordinatorRecordSerde decodes each pinned record and encodes it to the same bytes.
@@ -15,9 +16,35 @@ func TestConsumerRecords_AreInKafkaFormat(t *testing.T) {
 	b := h.consumer("b", "")
 	b.Rack, b.Assignor, b.HasRegex, b.Regex = "r", assignorRange, true, "u"
 	b.heartbeat()
-	var got strings.Builder
+	golden.Frozen(t, "testdata/records.txt", h.hexRecords())
+}
+
+func TestRecords_AreFrozen(t *testing.T) {
+	offsets := newHarness(t)
+	commit := adminCommit("t", 5)
+	offsets.Call(commit)
+	commit.RetentionMs = 1000
+	offsets.Call(commit)
+
+	streams := newStreamsHarness(t)
+	streams.CreateTopic("c", 2)
+	thread := streams.thread("a", "p")
+	thread.beat()
+	thread.beat()
+
+	share := newHarness(t)
+	share.Call(&event.ShareHeartbeat{GroupID: "g", MemberID: "a", Rack: "r", Topics: []string{"u"}})
+	share.c.groups["g"].membership.(*shareGroup).putState(event.TP{Partition: 1}, *golden.Fill(&event.ShareState{}))
+	share.Advance(event.Millisecond)
+
+	golden.Frozen(t, "testdata/frozen.txt", offsets.hexRecords()+streams.hexRecords()+share.hexRecords())
+}
+
+// hexRecords returns the key and value of each record in the log, one record on a line.
+func (h *harness) hexRecords() string {
+	var text strings.Builder
 	for _, r := range h.Records() {
-		fmt.Fprintf(&got, "%x:%x\n", r.Key, r.Value)
+		fmt.Fprintf(&text, "%x:%x\n", r.Key, r.Value)
 	}
-	golden.File(t, "testdata/records.txt", got.String())
+	return text.String()
 }

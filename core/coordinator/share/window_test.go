@@ -1,8 +1,10 @@
 package share
 
 import (
+	"fmt"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
@@ -48,6 +50,14 @@ func TestWindow_MatchesArray(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSnapshot_IsFrozen(t *testing.T) {
+	w := newWindow(0)
+	for i, s := range []status{{deliveries: 1}, {state: finished}, {rejected, 2, nil, 0}, {delayed, 3, nil, 7e9}} {
+		w.set(int64(10*i), int64(10*i+5), s)
+	}
+	golden.Frozen(t, "testdata/frozen.txt", fmt.Sprintf("%x\n", w.snapshot(clocks{now: 5e9, wall: 1e12}).Spans))
 }
 
 func statusAt(w *window, offset int64) status {

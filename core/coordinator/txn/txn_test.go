@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/coretest/coordinatortest"
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -319,6 +320,7 @@ func TestRecords_HaveKafkasFormat(t *testing.T) {
 		k.TransactionalID, v.ProducerID, v.ProducerEpoch, v.TimeoutMillis, v.State, v.Topics[0].Partitions,
 		v.StartTimestamp, v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion,
 	}, "[x 100 1 10000 PrepareCommit [0 1] 1700000000000 100 -1 2]")
+	golden.Frozen(t, "testdata/frozen.txt", fmt.Sprintf("%x:%x\n", r.Key, r.Value))
 	for n := range len(r.Value) {
 		h.is("truncated value is rejected", h.c.Replay(r.Key, r.Value[:n]) != nil, true)
 	}

@@ -61,3 +61,28 @@ func TestFile_ComparesAndUpdates(t *testing.T) {
 		t.Errorf("%q, %v", p, err)
 	}
 }
+
+func TestFrozen_OnlyGrows(t *testing.T) {
+	defer func(before bool) { *update = before }(*update)
+	path := filepath.Join(t.TempDir(), "frozen.txt")
+	for _, c := range []struct {
+		update bool
+		got    string
+		fails  string
+	}{
+		{false, "b\n", "no such file"},
+		{true, "b\n", ""},
+		{false, "a\nb\n", "run with -update"},
+		{true, "a\nb\n", ""},
+		{true, "a\nc\n", "is frozen"},
+		{false, "a\nb\n", ""},
+	} {
+		v := &recorder{}
+		*update = c.update
+		Frozen(v, path, c.got)
+		if output := strings.Join(v.output, "\n"); (output == "") != (c.fails == "") ||
+			!strings.Contains(output, c.fails) {
+			t.Errorf("%+v: %q", c, output)
+		}
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"pgregory.net/rapid"
 )
@@ -19,6 +21,15 @@ func encoded() []byte {
 		table.Apply(newBatch(2, 3, 2*i, 2, int64(10+2*i)))
 	}
 	return table.AppendTo(nil)
+}
+
+func TestAppendTo_IsFrozen(t *testing.T) {
+	table := New(10)
+	table.Apply(txnBatch(1, 2, 3)) // This transaction stays open.
+	table.Apply(txnBatch(4, 5, 6))
+	table.Apply(markerAt(event.Marker{Producer: event.Producer{ID: 4, Epoch: 5}, CoordinatorEpoch: 7}, 8))
+	golden.Frozen(t, "testdata/frozen.txt",
+		fmt.Sprintf("idempotent %x\ntransactional %x\n", encoded(), table.AppendTo(nil)))
 }
 
 func TestLoad_RejectsMalformedState(t *testing.T) {

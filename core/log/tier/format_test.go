@@ -30,8 +30,8 @@ func example() (*Manifest, []Block) {
 func TestFormat_IsStable(t *testing.T) {
 	m, blocks := example()
 	tp, id := event.TP{Topic: event.UUID{1}, Partition: 2}, m.Segments[0].Index.ID
-	golden.File(t, "testdata/objects.txt", ManifestKey(tp, id)+"\n"+hex.Dump(m.Encode())+IndexKey(tp, id)+"\n"+
-		hex.Dump(encodeIndex(blocks))+DataKey(tp, id, 1)+"\n")
+	golden.Frozen(t, "testdata/objects.txt", ManifestKey(tp, id)+"\n"+hex.Dump(m.Encode())+IndexKey(tp, id)+"\n"+
+		hex.Dump(encodeIndex(blocks))+DataKey(tp, id, 1)+"\n"+hex.Dump(encodeProducers("cluster", []byte("state"))))
 	if got, err := DecodeManifest(m.Encode()); err != nil || !reflect.DeepEqual(got, m) {
 		t.Errorf("manifest: %+v, %v", got, err)
 	}

@@ -40,7 +40,7 @@ func encoded(h *Header) []byte {
 func TestFrame_BytesAreGolden(t *testing.T) {
 	h := sampleHeader()
 	p := encoded(&h)
-	golden.File(t, "testdata/frame.golden", hex.Dump(p[:fixedSize+3*entrySize])) // a change breaks existing journals
+	golden.Frozen(t, "testdata/frame.golden", hex.Dump(p[:fixedSize+3*entrySize]))
 	if rest := p[fixedSize+3*entrySize : h.HeaderLen]; !bytes.Equal(rest, make([]byte, len(rest))) {
 		t.Fatal("header padding is not zero")
 	}
@@ -68,7 +68,7 @@ func TestFrame_PackedBodyFollowsTheDirectories(t *testing.T) {
 	h, p := sampleHeader(), make([]byte, event.BlockSize)
 	h.HeaderLen = fixedSize + 3*entrySize
 	h.CRC = encodeHeader(p[:h.HeaderLen], &testSecret, &h)
-	golden.File(t, "testdata/packed_frame.golden", hex.Dump(p[:h.HeaderLen]))
+	golden.Frozen(t, "testdata/packed_frame.golden", hex.Dump(p[:h.HeaderLen]))
 	copy(p[h.HeaderLen:], "a payload")
 	got, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset)
 	if !ok || !reflect.DeepEqual(got, h) || got.Size() != event.BlockSize {
