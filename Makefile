@@ -18,7 +18,7 @@ GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs dist clean
-.PHONY: licenses reproducible
+.PHONY: invariants licenses reproducible
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -47,7 +47,7 @@ NIGHTLY_SWEEPS = mixed:20000 clusters:20000 compaction:5000 compaction-clusters:
 
 nightly: export TEST_SIZE = nightly
 nightly: ## run every test, sweep and comparison at full size; takes hours
-	$(MAKE) test race docs
+	$(MAKE) test race invariants docs
 	for sweep in $(NIGHTLY_SWEEPS); do \
 		$(MAKE) sim PROFILE=$${sweep%:*} SEEDS=$(FIRST_SEED)-$$(($(FIRST_SEED) + $${sweep#*:} - 1)) \
 			RESULTS=out/nightly/$${sweep%:*}.json || exit; done
@@ -78,11 +78,13 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 	$(BIN) sim sweep --strict --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE)) $(if $(RESULTS),--results $(RESULTS))
 
 # The mutants tag also enables the expensive invariant checks, so the ordinary tests run once more here.
-mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
-	$(GO) build -tags mutants -o $(BIN)-mutants ./cmd/highwater
+invariants: ## run the tests of the core and the simulator with expensive invariants, and their tests of mutants
 	TEST_SIZE=short $(GOTEST) -tags mutants $$($(GO) list ./core/... | grep '/core/')
 	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/highwatertest) \
 		./cmd/highwater/internal/simtool
+
+mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
+	$(GO) build -tags mutants -o $(BIN)-mutants ./cmd/highwater
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 
 # Each commit gets its own sample, so that the checkers cannot become fitted to one.
@@ -93,12 +95,13 @@ regress-refresh: ## rewrite the regression plans that no longer reach their bug 
 	TEST_SIZE=ci $(GO) test -count=1 -timeout 1h -tags mutants -run '/$(ONLY)' ./sim/regress -refresh
 	@git status --short sim/regress/testdata
 
-determinism: build ## check that SEEDS give equal digests under different CPU, GC and race detector settings
-	CGO_ENABLED=1 $(GO) build -race -o $(BIN)-race ./cmd/highwater
+# The third process has the expensive invariant checks, and at the nightly size also the race detector.
+determinism: build ## check that SEEDS give equal digests in different builds, and with different CPU and GC settings
+	$(if $(is_nightly),CGO_ENABLED=1 $(GO) build -race,$(GO) build -tags mutants) -o $(BIN)-checked ./cmd/highwater
 	@mkdir -p out; \
 	GOMAXPROCS=1 GOGC=20 $(BIN) sim sweep --strict --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-1; \
 	GOMAXPROCS=2 GOGC=off GOMEMLIMIT=4GiB $(BIN) sim sweep --strict --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-2; \
-	GOMAXPROCS=2 $(BIN)-race sim sweep --strict --seeds $(SEEDS) --cpu-limit 30m --digests 2>/dev/null | grep ^seed= >out/digests-3; \
+	GOMAXPROCS=2 $(BIN)-checked sim sweep --strict --seeds $(SEEDS) --cpu-limit 30m --digests 2>/dev/null | grep ^seed= >out/digests-3; \
 	for i in 2 3; do diff out/digests-1 out/digests-$$i || { echo "two runs of one seed differ"; exit 13; }; done; \
 	echo "determinism: $$(grep -c digest= out/digests-1) seeds, equal digests in 3 differently configured processes"
 
