@@ -45,19 +45,33 @@ NIGHTLY_SWEEPS = mixed:20000 clusters:20000 compaction:5000 compaction-clusters:
 	tier-clusters:2000 growth:1000 mirror:700 backup:1500 retained:2000 damage:5000 unclean:3000 combined:3000 \
 	dense:3000 large:50 aged:10
 
-nightly: export TEST_SIZE = nightly
-nightly: ## run every test, sweep and comparison at full size; takes hours
-	$(MAKE) test race invariants docs
+nightly_parts = nightly-tests nightly-sweeps nightly-mutants nightly-system nightly-release
+.PHONY: $(nightly_parts)
+$(nightly_parts): export TEST_SIZE = nightly
+
+nightly: ## run the five parts below, which takes more than a day on two cores
+	for part in $(nightly_parts); do $(MAKE) $$part || exit; done
+
+nightly-tests: ## run the package tests at full size, also with the race detector and expensive invariants, and fuzz
+	$(MAKE) test race invariants fuzz
+
+nightly-sweeps: ## sweep every profile (FOR=5m limits the time for each), and check determinism
 	for sweep in $(NIGHTLY_SWEEPS); do \
 		$(MAKE) sim PROFILE=$${sweep%:*} SEEDS=$(FIRST_SEED)-$$(($(FIRST_SEED) + $${sweep#*:} - 1)) \
 			RESULTS=out/nightly/$${sweep%:*}.json || exit; done
-	$(MAKE) mutation-score
+	$(MAKE) determinism SEEDS=1-200
+
+nightly-mutants: ## kill the mutants without their saved plans, and report a mutation score (after nightly-sweeps)
+	$(MAKE) mutants PLANS=
+	$(MAKE) mutation-score build
 	$(BIN) sim merge out/nightly/mixed.json --mutation out/mutation.json --report out/nightly/report.md \
 		--results out/nightly/report.json
-	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) mutants fuzz PLANS=
+
+nightly-system: ## run every system test at full size
 	$(MAKE) system
-	$(MAKE) reproducible
+
+nightly-release: ## build the documentation site, and check that the release is reproducible
+	$(MAKE) docs reproducible
 
 # The core, the simulator and the system tests are left out: the first two are single-threaded, and the race detector
 # would not see a broker in another process. Below the nightly size, so are the command line and the codecs.
@@ -75,7 +89,8 @@ lint: ## check formatting and run golangci-lint (includes go vet)
 	golangci-lint run --build-tags mutants $$(grep -rl --include='*.go' '^//go:build mutants' . | xargs -n 1 dirname | sort -u)
 
 sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profile)
-	$(BIN) sim sweep --strict --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE)) $(if $(RESULTS),--results $(RESULTS))
+	$(BIN) sim sweep --strict --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE)) $(if $(RESULTS),--results $(RESULTS)) \
+		$(if $(FOR),--for $(FOR))
 
 # The mutants tag also enables the expensive invariant checks, so the ordinary tests run once more here.
 invariants: ## run the tests of the core and the simulator with expensive invariants, and their tests of mutants
@@ -89,7 +104,7 @@ mutants: ## check that every mutant is killed and every correct variant passes (
 
 # Each commit gets its own sample, so that the checkers cannot become fitted to one.
 mutation-score: ## sweep a sample of generated mutants, into out/mutation.json (ARGS='-files ^core/coordinator/txn/ -sample 20')
-	$(GO) run ./cmd/mutate -key "$$(git rev-parse --short HEAD)" -for 3h $(ARGS)
+	$(GO) run ./cmd/mutate -key "$$(git rev-parse --short HEAD)" -for $(or $(FOR),3h) $(ARGS)
 
 regress-refresh: ## rewrite the regression plans that no longer reach their bug or kill their mutant (ONLY=name)
 	TEST_SIZE=ci $(GO) test -count=1 -timeout 1h -tags mutants -run '/$(ONLY)' ./sim/regress -refresh

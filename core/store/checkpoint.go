@@ -387,7 +387,7 @@ func (c *checkpointer) beginForRecovery(hooks recoveryHooks, out *event.Buf) {
 // endRecovery switches to a new, empty journal incarnation that starts at frame first.
 func (c *checkpointer) endRecovery(first uint64) {
 	c.recovery = nil
-	c.eraser.noteRecovery()
+	c.eraser.noteRemoval() // An earlier process may have left removed records.
 	c.releasedSeq, c.dirtySince = first, event.Never
 }
 

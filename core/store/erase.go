@@ -25,7 +25,6 @@ type eraser struct {
 	dueAt     event.Time // of the next round; 0 if nothing was removed since the last one began
 	pollAt    event.Time // of the next step of a round; 0 between rounds
 	removedIn uint64     // the last frame that may hold a removed record
-	recovered bool       // no round has looked at the files that recovery found
 }
 
 // EraseAfter returns Config.EraseAfter.
@@ -40,12 +39,6 @@ func (e *eraser) noteRemoval() {
 	if e.dueAt == 0 && e.cfg.EraseAfter > 0 {
 		e.dueAt = e.now + min(e.cfg.EraseAfter, maxEraseDelay)
 	}
-}
-
-// noteRecovery schedules a round for what earlier processes have removed.
-func (e *eraser) noteRecovery() {
-	e.recovered = true
-	e.noteRemoval()
 }
 
 func (e *eraser) nextDeadline() event.Time {
@@ -91,23 +84,27 @@ func (e *eraser) beginRound(out *event.Buf) {
 			e.noteRemoval()
 		}
 	}
-	e.recovered = false
 }
 
 // eraseAfterEnd schedules the erasure of what the files of p may hold after their last batches.
 func (e *eraser) eraseAfterEnd(p *Partition, out *event.Buf) {
 	f := p.active()
+	hasExcess := f.length > f.usedLength()
 	if len(p.damage) > 0 { // Those bytes may help to repair it.
+		if f.unexamined && hasExcess {
+			e.noteRemoval()
+		}
 		return
 	}
 	if slices.ContainsFunc(p.busy, e.segments.needsExactTruncate) { // The journal had no space for that before.
 		e.segments.enqueue(p)
 		e.noteRemoval()
 	}
-	if (e.recovered || f.resets > 0) && f.length > f.usedLength() {
+	if (f.unexamined || f.resets > 0) && hasExcess {
 		f.excessBlocks = true
 		e.segments.enqueue(p)
 	}
+	f.unexamined = false
 	switch {
 	case !f.trailingGarbage || int64(len(f.head)) != f.size%event.BlockSize:
 	case !f.isFullyWritten() || e.segments.writer.capacity() <= 0:

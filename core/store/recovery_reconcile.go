@@ -318,6 +318,8 @@ func (r *recovery) maybeCheckpoint(out *event.Buf) {
 			f.durable = f.size
 		}
 		p.applied = journalPosition{}
+		p.notePartialTrim(max(r.now, 1)) // The time of that trim is unknown.
+		p.active().unexamined = true
 		r.segments.enqueue(p)
 	}
 	r.parts.deleted = nil

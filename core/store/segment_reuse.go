@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -30,6 +31,8 @@ type ReuseConfig struct {
 type reuseState struct {
 	spare       bool       // the file is obsolete, and is kept for a later segment
 	staleUntil  event.Time // when the removed records in the file must be erased; 0 if it has none
+	eraseBy     event.Time // the same for a trim that has removed only its first records; 0 if there was none
+	unexamined  bool       // recovery has found the file, and the eraser has yet to free its stale bytes
 	directBytes int64      // bytes that direct writes have added
 }
 
@@ -46,14 +49,22 @@ func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
 	}
 	for i, f := range slices.Backward(p.obsolete) {
 		if i >= len(p.obsolete)-dropped && f.exists && f.revision == 0 && len(f.retained) == 0 {
-			f.spare = true
-			f.staleUntil = sw.now + sw.cfg.EraseAfter
+			f.staleUntil = cmp.Or(f.eraseBy, sw.now+sw.cfg.EraseAfter)
+			f.spare = f.staleUntil > sw.now
 		}
 		f.spare = f.spare && 0 < f.length && f.length <= room
 		if f.spare {
 			room -= f.length
 			sw.hasSpares = true
 		}
+	}
+}
+
+// notePartialTrim gives the first segment of p a deadline if the log starts inside it, unless it has one. The segment
+// may become a spare, but its first records must not stay longer for that.
+func (p *Partition) notePartialTrim(eraseBy event.Time) {
+	if f := p.files[0]; f.base < p.log.Start() && f.eraseBy == 0 {
+		f.eraseBy = eraseBy
 	}
 }
 
@@ -70,7 +81,7 @@ func (p *Partition) directPercent() int {
 
 // spareFor returns the spare to use for f, or nil if f should get a new file or needs none now.
 func (sw *segmentWriter) spareFor(p *Partition, f *segmentFile) *segmentFile {
-	if f.exists || !f.wantsDirect || f.exact || f.createSeq >= sw.journal.Durable() {
+	if f.exists || !f.wantsDirect || f.exact || len(f.retained) > 0 || f.createSeq >= sw.journal.Durable() {
 		return nil
 	}
 	for _, spare := range p.obsolete {

@@ -14,12 +14,15 @@ const keptSegments = 9
 
 // newReusingWorld returns a store with one partition, which has reused the files of several segments.
 func newReusingWorld(t testing.TB, seed int64) *world {
+	return newReusingWorldWith(t, seed, 100*event.Second)
+}
+
+func newReusingWorldWith(t testing.TB, seed int64, eraseAfter event.Time) *world {
 	w := newWorld(t, seed)
 	w.cfg.DirectBytes, w.cfg.DirectWrites, w.cfg.SegmentBytes = event.BlockSize, 4, 64<<10
-	w.cfg.Reuse, w.cfg.EraseAfter = ReuseConfig{SparePercent: 25, DirectPercent: 50}, 100*event.Second
+	w.cfg.Reuse, w.cfg.EraseAfter = ReuseConfig{SparePercent: 25, DirectPercent: 50}, eraseAfter
 	w.start()
 	w.runUntil(Ready)
-	w.runFor(2 * w.cfg.EraseAfter) // The first round of the eraser would shorten every file.
 	w.do(op{kind: "create", tp: testTP(0)})
 	for n := 0; w.disk.probes["store/segment-reused"] < 3; n++ {
 		w.appendUnderRetention()
@@ -89,6 +92,11 @@ func TestReuse_SurvivesCrashes(t *testing.T) {
 func eraseReused(t testing.TB) error {
 	w := newReusingWorld(t, 1)
 	w.runFor(3 * w.cfg.EraseAfter)
+	return w.checkAllErased()
+}
+
+// checkAllErased returns an error if a file holds a record that is in no segment of its log.
+func (w *world) checkAllErased() error {
 	reason := ""
 	for _, o := range w.ops {
 		if len(o.batch) >= record.HeaderSize+16 && w.isRemoved(o) {
@@ -99,6 +107,52 @@ func eraseReused(t testing.TB) error {
 		return errors.New(reason)
 	}
 	return nil
+}
+
+func TestReuse_DeadlineRunsFromTheFirstTrim(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		w := newReusingWorldWith(t, 1, 4*maxEraseDelay)
+		first := w.store.Get(testTP(0)).Log().Segments()[0]
+		w.do(op{kind: "trim", tp: testTP(0), to: first.End - 1})
+		w.turn()
+		w.runFor(w.cfg.EraseAfter - 10*event.Second)
+		if restart {
+			w.stop()
+			w.recoverWithCrashes()
+			for w.store.Get(testTP(0)).directPercent() < 60 {
+				w.runFor(10 * event.Millisecond)
+				w.appendAndFlush(10_000)
+			}
+		}
+		w.do(op{kind: "trim", tp: testTP(0), to: first.End})
+		w.turn()
+		w.runFor(2*maxEraseDelay + 60*event.Second)
+		if err := w.checkAllErased(); err != nil {
+			t.Errorf("restart %t: %v", restart, err)
+		}
+	}
+}
+
+func TestReuse_StaleBytesAreErasedAfterACrashAndARepair(t *testing.T) {
+	w := newReusingWorld(t, 1)
+	for f := w.store.Get(testTP(0)).active(); f.staleUntil == 0 || f.size == 0 || f.size > w.cfg.SegmentBytes/2; {
+		w.appendUnderRetention()
+		f = w.store.Get(testTP(0)).active()
+	}
+	w.runFor(event.Second)
+	w.crash(false)
+	w.recoverWithCrashes()
+	p := w.store.Get(testTP(0))
+	p.markDamaged(Damage{From: p.log.End() - 1, To: p.log.End(), Kept: true})
+	w.runFor(3 * w.cfg.EraseAfter)
+	if w.checkAllErased() == nil {
+		t.Fatal("the damaged partition has no stale bytes")
+	}
+	p.damage = nil
+	w.runFor(3 * w.cfg.EraseAfter)
+	if err := w.checkAllErased(); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestReuse_RemovedRecordsAreErased(t *testing.T) {

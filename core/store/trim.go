@@ -115,6 +115,7 @@ func (lw *logWriter) applyTrims(p *Partition, seq uint64, out *event.Buf) {
 		x := p.trims[0]
 		p.trims = p.trims[1:]
 		lw.applyTrim(p, x.start, x.seq, out)
+		p.notePartialTrim(lw.now + lw.cfg.EraseAfter)
 	}
 }
 

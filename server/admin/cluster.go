@@ -98,7 +98,7 @@ func describeCluster(ctx context.Context, cl Client) (*Cluster, []Topic, error) 
 	c.checkRacks(topics)
 	c.checkDrained(ctx, cl)
 	c.checkTrash(ctx, view.source)
-	c.checkShards(ctx, view.source, topics)
+	c.checkShards(ctx, cl, topics)
 	return c, topics, nil
 }
 

@@ -3,7 +3,10 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,11 +21,12 @@ import (
 // WarningUnevenShards is the Finding.ID of an assignment with which some shards do far more work than others.
 const WarningUnevenShards = "shards-uneven"
 
-// ShardMap tells the default shard of each partition on the brokers that have the most shards. The zero value is that
-// of brokers with one shard.
+// ShardMap tells the default shard of each partition, on the brokers that have the most common number of shards. The
+// zero value is that of brokers with one shard.
 type ShardMap struct {
 	shards int
 	topics map[string]topicShards
+	nodes  map[int32]bool // the brokers that it describes
 }
 
 type topicShards struct {
@@ -30,33 +34,103 @@ type topicShards struct {
 	first int // the shard of partition 0
 }
 
-func newShardMap(topics []Topic, shards int) *ShardMap {
-	m := &ShardMap{shards, map[string]topicShards{}}
-	for i := range topics {
-		id, _ := topics[i].uuid() // readTopics has encoded it
-		m.topics[topics[i].Name] = topicShards{i, int(metadata.HashShard(event.TP{Topic: id}, shards))}
-	}
-	return m
-}
+// shardsByBroker has the shards of each broker, with their replicas. Apache Kafka has none.
+type shardsByBroker map[int32][]kmsg.DescribeLogDirsResponseDir
 
 // ReadShardMap returns the ShardMap of the given brokers, which must be running.
 func ReadShardMap(ctx context.Context, cl Client, nodes []int32) (*ShardMap, error) {
-	shards := 1
-	for _, node := range nodes {
-		n, err := countShards(ctx, To(cl, node))
-		if err != nil {
-			return nil, fmt.Errorf("count the shards of broker %d: %w", node, err)
-		}
-		shards = max(shards, n)
+	all, err := readShards(ctx, cl, nodes)
+	if err != nil {
+		return nil, err
 	}
-	if shards == 1 {
+	if !slices.ContainsFunc(nodes, func(node int32) bool { return len(all[node]) > 1 }) {
 		return &ShardMap{}, nil
 	}
 	topics, err := readTopics(ctx, cl)
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
-	return newShardMap(topics, shards), nil
+	return newShardMap(topics, all), nil
+}
+
+func readShards(ctx context.Context, cl Client, nodes []int32) (shardsByBroker, error) {
+	all := shardsByBroker{}
+	for _, node := range nodes {
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		api.DescribeShards(req)
+		resp, err := req.RequestWith(ctx, To(cl, node))
+		if err == nil {
+			err = ResponseError(resp.ErrorCode, nil)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("describe the shards of broker %d: %w", node, err)
+		}
+		all[node] = slices.DeleteFunc(resp.Dirs, func(d kmsg.DescribeLogDirsResponseDir) bool {
+			return shardNumber(d.Dir) < 0
+		})
+	}
+	return all, nil
+}
+
+// shardNumber returns N for the path DIR/shard-N, and otherwise -1.
+func shardNumber(dir string) int {
+	text, isShard := strings.CutPrefix(path.Base(dir), "shard-")
+	number, err := strconv.Atoi(text)
+	if !isShard || err != nil {
+		return -1
+	}
+	return number
+}
+
+func newShardMap(topics []Topic, all shardsByBroker) *ShardMap {
+	ids := map[string]event.UUID{}
+	for i := range topics {
+		ids[topics[i].Name], _ = topics[i].uuid() // readTopics has encoded it
+	}
+	byCount := map[int]map[int32]bool{}
+	for node, shards := range all {
+		count := 1
+		if usesDefaultShards(shards, ids) {
+			count = max(1, len(shards))
+		}
+		if byCount[count] == nil {
+			byCount[count] = map[int32]bool{}
+		}
+		byCount[count][node] = true
+	}
+	m := &ShardMap{topics: map[string]topicShards{}}
+	for _, count := range slices.Sorted(maps.Keys(byCount)) {
+		if len(byCount[count]) >= len(m.nodes) {
+			m.shards, m.nodes = count, byCount[count]
+		}
+	}
+	for i := range topics {
+		first := metadata.HashShard(event.TP{Topic: ids[topics[i].Name]}, max(1, m.shards))
+		m.topics[topics[i].Name] = topicShards{i, int(first)}
+	}
+	return m
+}
+
+// usesDefaultShards reports whether three quarters of a broker's replicas are on their default shards. They are not if
+// the broker has gained shards, or if many have been moved between its disks.
+func usesDefaultShards(shards []kmsg.DescribeLogDirsResponseDir, ids map[string]event.UUID) bool {
+	replicas, onDefault := 0, 0
+	for _, shard := range shards {
+		for _, t := range shard.Topics {
+			id, known := ids[t.Topic]
+			if !known {
+				continue
+			}
+			for _, p := range t.Partitions {
+				replicas++
+				number := metadata.HashShard(event.TP{Topic: id, Partition: p.Partition}, len(shards))
+				if int(number) == shardNumber(shard.Dir) {
+					onDefault++
+				}
+			}
+		}
+	}
+	return 4*onDefault >= 3*replicas
 }
 
 // Partition returns the planner's form of a, without its size and traffic.
@@ -68,42 +142,73 @@ func (m *ShardMap) Partition(a *Assignment) planner.Partition {
 	}
 }
 
-// countShards returns the number of shards of a broker, which is 1 for Apache Kafka.
-func countShards(ctx context.Context, broker kmsg.Requestor) (int, error) {
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list every replica
-	api.DescribeShards(req)
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return 0, err
-	}
-	shards := 0
-	for _, d := range resp.Dirs {
-		if strings.HasPrefix(path.Base(d.Dir), "shard-") {
-			shards++
-		}
-	}
-	return max(1, shards), ResponseError(resp.ErrorCode, nil)
-}
-
 // maxSkews limits the examples that checkShards looks for, since each costs a search for a better assignment.
 const maxSkews = 3
 
-// checkShards warns about shards that have far more than their share of a topic, if a rebalance can change that. It
+// checkShards warns about shards that have far more or less than their share, if a command can change that. It
 // examines the assignment and not the present leaders, so a failover or a move in progress raises no warning.
-func (c *Cluster) checkShards(ctx context.Context, source kmsg.Requestor, topics []Topic) {
+func (c *Cluster) checkShards(ctx context.Context, cl Client, topics []Topic) {
 	if len(c.Brokers) < 2 || len(c.Findings) > 0 {
 		return
 	}
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	if shards, err := countShards(ctx, source); err == nil && shards > 1 {
-		c.addSkews(topics, shards)
+	var nodes []int32
+	for _, b := range c.Brokers {
+		if !b.Fenced {
+			nodes = append(nodes, b.Node)
+		}
+	}
+	all, err := readShards(ctx, cl, nodes)
+	if err != nil {
+		return // The caller may lack the permission, and other checks report a broker that does not respond.
+	}
+	c.addShardWarnings(topics, all)
+}
+
+func (c *Cluster) addShardWarnings(topics []Topic, all shardsByBroker) {
+	before := len(c.Warnings)
+	c.addSkews(topics, newShardMap(topics, all))
+	if len(c.Warnings) == before { // A rebalance comes first, because it may fill the empty shards.
+		c.addEmptyShards(topics, all)
 	}
 }
 
-func (c *Cluster) addSkews(topics []Topic, shards int) {
-	in, m := &planner.Cluster{}, newShardMap(topics, shards)
+// addEmptyShards warns about brokers that leave a shard empty, although they have four movable replicas for each.
+func (c *Cluster) addEmptyShards(topics []Topic, all shardsByBroker) {
+	movable := map[int32]int{}
+	for i := range topics {
+		for _, p := range topics[i].Partitions {
+			if len(p.Replicas) < 2 {
+				continue
+			}
+			for _, node := range p.Replicas {
+				movable[node]++
+			}
+		}
+	}
+	isEmpty := func(d kmsg.DescribeLogDirsResponseDir) bool {
+		return len(d.Topics) == 0 && !d.IsCordoned && d.ErrorCode == 0
+	}
+	var nodes []int32
+	for _, b := range c.Brokers {
+		if shards := all[b.Node]; movable[b.Node] >= 4*len(shards) && slices.ContainsFunc(shards, isEmpty) {
+			nodes = append(nodes, b.Node)
+		}
+	}
+	if len(nodes) > 0 {
+		c.Warnings = append(c.Warnings, Finding{WarningUnevenShards, len(nodes), fmt.Sprintf(
+			"some cores or disks of the brokers %v are idle, because their shards have no replica. To use them, run "+
+				"'cluster log-dirs balance --execute'", nodes)})
+	}
+}
+
+// addSkews warns about shards that have far more than their share of a topic, if a rebalance can change that.
+func (c *Cluster) addSkews(topics []Topic, m *ShardMap) {
+	if m.shards < 2 {
+		return
+	}
+	in := &planner.Cluster{}
 	for _, b := range c.Brokers {
 		in.Brokers = append(in.Brokers,
 			planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Replicas == 0})
@@ -115,6 +220,9 @@ func (c *Cluster) addSkews(topics []Topic, shards int) {
 	}
 	var examples []string
 	for _, s := range planner.New(in).FindSkews(maxSkews) {
+		if !m.nodes[int32(s.Node)] {
+			continue
+		}
 		p, verb := &in.Partitions[s.Partition], "stores"
 		if s.Leaders {
 			verb = "leads"
