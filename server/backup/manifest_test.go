@@ -44,7 +44,7 @@ func TestManifest_DetectsEveryChangedByteAndTruncation(t *testing.T) {
 	}
 }
 
-// The compressed bytes depend on the release of Go, so the manifest of the first release is decoded instead of compared.
+// The compressed bytes depend on the release of Go, so this decodes a manifest of the first release.
 func TestManifest_IsFrozen(t *testing.T) {
 	golden.Frozen(t, "testdata/frozen.txt", golden.Fields("json", Summary{}, manifest{}))
 	text, err := os.ReadFile("testdata/manifest-0.1.0.hex")

@@ -36,7 +36,8 @@ func Frozen(t T, path, got string) {
 }
 
 // Fill sets the exported fields of the struct that p points to, at every depth, and returns p. Each value depends only
-// on the name of its field, so that a new field changes no other. A slice gets one element. Maps and interfaces stay nil.
+// on the name of its field, so that a new field changes no other. A slice gets one element. Maps and interfaces
+// stay nil.
 func Fill[P any](p P) P {
 	fill(reflect.ValueOf(p).Elem(), "")
 	return p
