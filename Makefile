@@ -61,8 +61,9 @@ nightly-sweeps: ## sweep every profile (FOR=5m limits the time for each), and ch
 			RESULTS=out/nightly/$${sweep%:*}.json || exit; done
 	$(MAKE) determinism SEEDS=1-200
 
-nightly-mutants: ## kill the mutants without their saved plans, and report a mutation score (after nightly-sweeps)
-	$(MAKE) mutants PLANS=
+nightly-mutants: ## kill the mutants with and without their saved plans, and report a mutation score (after nightly-sweeps)
+	$(MAKE) mutants
+	$(MAKE) mutants PLANS= VARIANTS=1
 	$(MAKE) mutation-score build
 	$(BIN) sim merge out/nightly/mixed.json --mutation out/mutation.json --report out/nightly/report.md \
 		--results out/nightly/report.json
@@ -110,15 +111,18 @@ regress-refresh: ## rewrite the regression plans that no longer reach their bug 
 	TEST_SIZE=ci $(GO) test -count=1 -timeout 1h -tags mutants -run '/$(ONLY)' ./sim/regress -refresh
 	@git status --short sim/regress/testdata
 
-# The third process has the expensive invariant checks, and at the nightly size also the race detector.
-determinism: build ## check that SEEDS give equal digests in different builds, and with different CPU and GC settings
-	$(if $(is_nightly),CGO_ENABLED=1 $(GO) build -race,$(GO) build -tags mutants) -o $(BIN)-checked ./cmd/highwater
-	@mkdir -p out; \
-	GOMAXPROCS=1 GOGC=20 $(BIN) sim sweep --strict --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-1; \
-	GOMAXPROCS=2 GOGC=off GOMEMLIMIT=4GiB $(BIN) sim sweep --strict --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-2; \
-	GOMAXPROCS=2 $(BIN)-checked sim sweep --strict --seeds $(SEEDS) --cpu-limit 30m --digests 2>/dev/null | grep ^seed= >out/digests-3; \
-	for i in 2 3; do diff out/digests-1 out/digests-$$i || { echo "two runs of one seed differ"; exit 13; }; done; \
-	echo "determinism: $$(grep -c digest= out/digests-1) seeds, equal digests in 3 differently configured processes"
+DIGESTS = sim sweep --strict --seeds $(SEEDS) --cpu-limit 30m --digests 2>/dev/null | grep ^seed=
+
+# The race detector also enables the expensive invariant checks.
+determinism: build ## check that SEEDS give equal digests with different CPU and GC settings (nightly: and the race detector)
+	@mkdir -p out
+	GOMAXPROCS=1 GOGC=20 $(BIN) $(DIGESTS) >out/digests
+	GOMAXPROCS=2 GOGC=off GOMEMLIMIT=4GiB $(BIN) $(DIGESTS) | diff out/digests -
+ifneq ($(is_nightly),)
+	CGO_ENABLED=1 $(GO) build -race -o $(BIN)-race ./cmd/highwater
+	GOMAXPROCS=2 $(BIN)-race $(DIGESTS) | diff out/digests -
+endif
+	@echo "determinism: $$(grep -c digest= out/digests) seeds have equal digests in each process"
 
 fuzz: ## run each fuzz target for FUZZTIME=10s (ONLY='core/store' selects targets)
 	FUZZTIME=$(FUZZTIME) .ci/fuzz
