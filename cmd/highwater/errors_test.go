@@ -218,8 +218,12 @@ func TestEveryClientCommand_ExplainsItsFailure(t *testing.T) {
 			}
 		}
 		for _, c := range testsize.Pick(cases[:2], cases, cases) {
-			if code, output := b.run(line, c.address, c.file); code == cli.ExitOK || !strings.Contains(output, c.want) {
+			code, output := b.run(line, c.address, c.file)
+			if code == cli.ExitOK || !strings.Contains(output, c.want) {
 				t.Errorf("%s as %s: exit %d, want %q in:\n%s", line.text, c.file, code, c.want, output)
+			}
+			if strings.Count(output, "Name a running broker") > 1 {
+				t.Errorf("%s as %s repeats its advice:\n%s", line.text, c.file, output)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,7 +20,9 @@ func (s *soak) startBackups() {
 	made := s.newCounter("backups")
 	s.writers.repeat("backup", time.Minute, func(context.Context) error {
 		_, err := s.try(s.brokers[0], "backup create --to %s --retry-for %s", s.backupURL(), timeout)
-		if err != nil {
+		if err != nil && strings.Contains(err.Error(), "highwater: cannot connect to a broker") {
+			return nil // All brokers were down when it began. The monitor fails the run if that lasts.
+		} else if err != nil {
 			return err
 		}
 		made.add()

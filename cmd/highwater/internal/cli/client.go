@@ -151,7 +151,7 @@ func (c *Client) explain(err error) error {
 	case errors.Is(err, admin.ErrInvalidArgument):
 		return Usagef("%w", err)
 	case errors.As(err, &dial) && dial.Op == "dial" && c.dialer == nil:
-		return fmt.Errorf("cannot connect to a broker at %s: %w\n"+
+		return WithCode(ExitError, "cannot connect to a broker at %s: %w\n"+
 			"Name a running broker with --bootstrap-server, or start one with: highwater serve",
 			strings.Join(c.Bootstrap, ","), err)
 	}
