@@ -7,7 +7,7 @@ dist: out/dist
 builds:
   - main: ./cmd/highwater
     env: [CGO_ENABLED=0]
-    flags: [-trimpath]
+    flags: [-trimpath, -buildvcs=true] # The version comes from the tag, whatever GOFLAGS says.
     ldflags: [-s -w]
     targets: [linux_amd64, linux_arm64, darwin_arm64]
     mod_timestamp: "{{ .CommitTimestamp }}"
