@@ -58,7 +58,7 @@ func (f *poolFeature) afterEvent(w *World) {
 	}
 	f.hoarded = hoarded
 	for _, n := range w.nodes {
-		for i := 0; n.up && i < len(n.workers); i++ {
+		for i := 0; n.up && n.broker != nil && i < len(n.workers); i++ {
 			groups, txns, _ := n.broker.Coordinators(i)
 			checkHoard(n, groups, "groups")
 			checkHoard(n, txns, "transactional IDs")
