@@ -49,7 +49,7 @@ nightly_parts = nightly-tests nightly-sweeps nightly-mutants nightly-system nigh
 .PHONY: $(nightly_parts)
 $(nightly_parts): export TEST_SIZE = nightly
 
-nightly: ## run the five parts below, which takes more than a day on two cores
+nightly: ## run the five parts below, which takes many hours
 	for part in $(nightly_parts); do $(MAKE) $$part || exit; done
 
 nightly-tests: ## run the package tests at full size, also with the race detector and expensive invariants, and fuzz
