@@ -61,6 +61,8 @@ func (s *soak) checkHistory(topic string) (checked bool, err error) {
 }
 
 // move removes a random replica of a partition, and then adds one on a random broker, which copies it from scratch.
+// Broker 1 gets back exactly the replicas that it loses. Its open files and disk use follow the number of its replicas,
+// so a drift in that number would hide a leak or look like one.
 func (s *soak) move(topic string, partition int32) error {
 	adm := kadm.NewClient(s.admin)
 	var kept []int32
@@ -77,10 +79,13 @@ func (s *soak) move(topic string, partition int32) error {
 	}
 	kept = slices.Clone(kept)
 	rand.Shuffle(len(kept), func(i, j int) { kept[i], kept[j] = kept[j], kept[i] })
+	added := kept[replicas-1]
 	kept = kept[:replicas-1]
-	added := kept[0]
-	for slices.Contains(kept, added) {
-		added = 1 + rand.Int32N(members)
+	if added != 1 {
+		added = kept[0]
+		for slices.Contains(kept, added) {
+			added = 2 + rand.Int32N(members-1)
+		}
 	}
 	for _, wanted := range [][]int32{kept, append(slices.Clone(kept), added)} {
 		var req kadm.AlterPartitionAssignmentsReq
