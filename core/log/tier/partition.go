@@ -73,6 +73,7 @@ type Partition struct {
 
 	due, waiting, polled bool   // listed in the Manager's field of that name
 	taskProblem          string // why the last upload, or load of the manifest, failed
+	missedObject         bool   // an upload has not found an object that it had written
 	reported             contribution
 }
 

@@ -35,7 +35,7 @@ type upload struct {
 	written   map[string]int64 // sizes of the objects that no listing has confirmed yet, by key; lookups only
 	pending   int              // puts in flight, plus one until the reading ends
 	stopped   bool
-	problem   string // why it stopped; "" if it is merely no longer wanted
+	problem   string // why it stopped; "" if there is nothing to report
 
 	// Set by putManifest, except that putProducers chooses the ID.
 	manifest *Manifest
@@ -195,6 +195,16 @@ func (u *upload) fail(problem string) {
 		u.stopped = true
 		u.problem = problem
 	}
+}
+
+// failMissing stops an upload because the store lacks one of its objects. The first time, the leader only starts over:
+// it may be deposed without knowing it, and each successor begins by deleting the unfinished uploads of earlier epochs.
+func (u *upload) failMissing(problem string) {
+	if !u.partition.missedObject {
+		u.partition.missedObject = true
+		problem = ""
+	}
+	u.fail(problem)
 }
 
 // readBlock reads the next block from the local log, adds it, and proceeds.
@@ -402,8 +412,8 @@ func (u *upload) verify(after string) {
 			u.fail(result.Error)
 		} else if lastPage && len(u.written) > 0 {
 			m.out.Hit("tier/upload-incomplete")
-			u.fail(fmt.Sprintf("the store acknowledged %d objects under %s that it then did not list with their "+
-				"sizes: check the store", len(u.written), list.Key))
+			u.failMissing(fmt.Sprintf("the store acknowledged %d objects under %s that it then did not list with "+
+				"their sizes: check the store", len(u.written), list.Key))
 		}
 		u.verify(after)
 	})
@@ -438,9 +448,12 @@ func (u *upload) verifyManifest(key string, written []byte) {
 	p := u.partition
 	get := &event.ObjectRequest{Op: event.ObjectGet, Key: key, Data: make([]byte, len(written))}
 	p.manager.send(get, func(result *event.ObjectResult) {
-		if result.Error != "" {
+		switch {
+		case result.NotFound:
+			u.failMissing(result.Error)
+		case result.Error != "":
 			u.fail(result.Error)
-		} else if !slices.Equal(get.Data[:result.N], written) {
+		case !slices.Equal(get.Data[:result.N], written):
 			u.fail("object " + key + " differs from what was just written: check the store")
 		}
 		u.stopIfUnwanted()
