@@ -57,7 +57,7 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) bool {
 	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {
 		mm.active.previous = leader
 		heartbeat := mm.newHeartbeat()
-		heartbeat.Load = mm.load.takeReport()
+		heartbeat.Load = mm.load.takeReport(mm.now)
 		mm.log.SendRequest(leader, heartbeat, out)
 	}
 	return true

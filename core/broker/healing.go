@@ -15,6 +15,7 @@ type loadReporter struct {
 	measured event.LoadReport  // from the shards, since the last DiskSpace
 	awaited  int               // responses from the shards
 	ready    *event.LoadReport // for the next heartbeat
+	readyAt  event.Time        // when the free space in ready was measured
 	outages  heal.Outages
 }
 
@@ -52,8 +53,10 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 	if _, leads := mm.log.Leads(); leads {
 		mm.report(mm.image.Broker(mm.node), report)
 		mm.active.healing.due = true
+		l.ready = nil
 	} else {
 		l.ready = report
+		l.readyAt = mm.now
 	}
 }
 
@@ -67,10 +70,14 @@ func (l *loadReporter) onShardLoad(store event.UUID, m *event.ShardLoad) {
 	}
 }
 
-// takeReport returns the report that has not been sent yet, or nil.
-func (l *loadReporter) takeReport() *event.LoadReport {
+// takeReport returns the report that has not been sent yet, or nil. It drops one whose successor is overdue, because
+// the controller dates a report by its arrival.
+func (l *loadReporter) takeReport(now event.Time) *event.LoadReport {
 	report := l.ready
 	l.ready = nil
+	if now-l.readyAt > 2*event.LoadInterval {
+		return nil
+	}
 	return report
 }
 
