@@ -253,7 +253,7 @@ func (c *cluster) awaitHealthy() {
 	})
 }
 
-// checkProcesses ends the test if a broker has exited, has exceeded its budget or has logged an unexpected error.
+// checkProcesses ends the test if a broker has exited or has exceeded its budget, and checks its output.
 func (c *cluster) checkProcesses() {
 	c.Helper()
 	for _, b := range c.all() {
@@ -272,7 +272,8 @@ var (
 	expectedLine = regexp.MustCompile(`partitions have no leader|tiered storage is failing.*no response from`)
 )
 
-// checkOutput appends a broker's new output to its log file, and returns the first error in it that no fault explains.
+// checkOutput appends a broker's new output to its log file. A logged error that no fault explains fails the test, but
+// the run continues, because it may show what the error leads to.
 func (c *cluster) checkOutput(b *broker) error {
 	text := b.Output()[b.checked:]
 	text = text[:strings.LastIndexByte(text, '\n')+1]
@@ -285,7 +286,7 @@ func (c *cluster) checkOutput(b *broker) error {
 	log.WriteString(text)
 	for _, line := range errorLine.FindAllString(text, -1) {
 		if !expectedLine.MatchString(line) {
-			return fmt.Errorf("%s has logged: %s", b.name, line)
+			c.Errorf("%s has logged: %s", b.name, line)
 		}
 	}
 	return nil
