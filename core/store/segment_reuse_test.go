@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -70,6 +71,23 @@ func TestReuse_SteadyLogCreatesNoFiles(t *testing.T) {
 	w.stop()
 	w.recoverWithCrashes()
 	w.verify()
+}
+
+// The file of a segment must have holes where the journal retains its batches, and a spare has old records there.
+func TestReuse_SegmentWithRetainedRangesGetsNoSpare(t *testing.T) {
+	w := newReusingWorld(t, 1)
+	p, f := w.store.Get(testTP(0)), &segmentFile{}
+	f.wantsDirect = true
+	for n := 0; w.store.segments.spareFor(p, f) == nil; n++ {
+		w.appendUnderRetention()
+		if n > 100 {
+			w.fatal("a segment without retained ranges gets no spare")
+		}
+	}
+	f.retained = slices.Grow(f.retained, 1)[:1]
+	if w.store.segments.spareFor(p, f) != nil {
+		t.Error("a segment with a retained range gets a spare")
+	}
 }
 
 func TestReuse_SurvivesCrashes(t *testing.T) {

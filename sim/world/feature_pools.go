@@ -58,6 +58,7 @@ func (f *poolFeature) afterEvent(w *World) {
 	}
 	f.hoarded = hoarded
 	for _, n := range w.nodes {
+		// A node that changes its number of shards has a worker, but no broker yet.
 		for i := 0; n.up && n.broker != nil && i < len(n.workers); i++ {
 			groups, txns, _ := n.broker.Coordinators(i)
 			checkHoard(n, groups, "groups")

@@ -208,6 +208,42 @@ func TestProblem_LastsWhileOneOperationFails(t *testing.T) {
 	}
 }
 
+// A leader that is cut off keeps uploading while its successor sweeps.
+func TestProblem_OneSweptUploadIsOnlyRepeated(t *testing.T) {
+	for _, op := range []event.ObjectOp{event.ObjectList, event.ObjectGet} {
+		r := newRig(t)
+		sweeps, written := 1, ""
+		r.fails = func(q *event.ObjectRequest) bool {
+			isManifest := strings.HasSuffix(q.Key, ".manifest")
+			if q.Op == event.ObjectPut && isManifest == (op == event.ObjectGet) {
+				written = q.Key
+			}
+			return false
+		}
+		problems := func() (all string) {
+			r.produce()
+			for range 300 {
+				r.run(rigStep)
+				if written != "" && sweeps > 0 {
+					delete(r.objects, written)
+					sweeps--
+				}
+				written = ""
+				all += r.p.Status().Problem
+			}
+			return all
+		}
+		if got := problems(); got != "" || sweeps > 0 {
+			t.Errorf("op %d: the first missing object is reported as %.100q, with %d sweeps left", op, got, sweeps)
+		}
+		r.wantEnd(1)
+		sweeps = 1
+		if problems() == "" {
+			t.Errorf("op %d: the second missing object is not reported", op)
+		}
+	}
+}
+
 func TestProblem_OfAReadEnds(t *testing.T) {
 	r := newRig(t)
 	r.produce()
