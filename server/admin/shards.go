@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -20,6 +21,10 @@ import (
 
 // WarningUnevenShards is the Finding.ID of an assignment with which some shards do far more work than others.
 const WarningUnevenShards = "shards-uneven"
+
+// WarningShardsUnchecked is the Finding.ID of a report that may lack WarningUnevenShards, because a broker did not list
+// its replicas.
+const WarningShardsUnchecked = "shards-unchecked"
 
 // ShardMap tells the default shard of each partition, on the brokers that have the most common number of shards. The
 // zero value is that of brokers with one shard.
@@ -53,23 +58,37 @@ func ReadShardMap(ctx context.Context, cl Client, nodes []int32) (*ShardMap, err
 	return newShardMap(topics, all), nil
 }
 
+// readShards asks all nodes at once, so that its duration does not grow with the cluster.
 func readShards(ctx context.Context, cl Client, nodes []int32) (shardsByBroker, error) {
-	all := shardsByBroker{}
-	for _, node := range nodes {
-		req := kmsg.NewPtrDescribeLogDirsRequest()
-		api.DescribeShards(req)
-		resp, err := req.RequestWith(ctx, To(cl, node))
-		if err == nil {
-			err = ResponseError(resp.ErrorCode, nil)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("describe the shards of broker %d: %w", node, err)
-		}
-		all[node] = slices.DeleteFunc(resp.Dirs, func(d kmsg.DescribeLogDirsResponseDir) bool {
-			return shardNumber(d.Dir) < 0
-		})
+	dirs := make([][]kmsg.DescribeLogDirsResponseDir, len(nodes))
+	failures := make([]error, len(nodes))
+	requests := process.NewGroup(ctx)
+	for i, node := range nodes {
+		requests.Go(func() { dirs[i], failures[i] = DescribeShards(ctx, cl, node) })
 	}
-	return all, nil
+	requests.Wait()
+
+	isNoShard := func(d kmsg.DescribeLogDirsResponseDir) bool { return shardNumber(d.Dir) < 0 }
+	all := shardsByBroker{}
+	for i, node := range nodes {
+		all[node] = slices.DeleteFunc(dirs[i], isNoShard)
+	}
+	return all, cmp.Or(failures...)
+}
+
+// DescribeShards returns the directory of each shard of a broker, with its replicas. Apache Kafka responds with its log
+// directories instead.
+func DescribeShards(ctx context.Context, cl Client, node int32) ([]kmsg.DescribeLogDirsResponseDir, error) {
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	api.DescribeShards(req)
+	resp, err := req.RequestWith(ctx, To(cl, node))
+	if err == nil {
+		err = ResponseError(resp.ErrorCode, nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("describe the directories of broker %d: %w", node, err)
+	}
+	return resp.Dirs, nil
 }
 
 // shardNumber returns N for the path DIR/shard-N, and otherwise -1.
@@ -161,7 +180,9 @@ func (c *Cluster) checkShards(ctx context.Context, cl Client, topics []Topic) {
 	}
 	all, err := readShards(ctx, cl, nodes)
 	if err != nil {
-		return // The caller may lack the permission, and other checks report a broker that does not respond.
+		c.Warnings = append(c.Warnings, Finding{WarningShardsUnchecked, 1, fmt.Sprintf(
+			"the balance of the shards was not checked: %s. To check it, run 'cluster rebalance'", ErrorText(err))})
+		return
 	}
 	c.addShardWarnings(topics, all)
 }

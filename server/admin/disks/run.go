@@ -20,16 +20,11 @@ func Read(ctx context.Context, cl admin.Client, broker int32) (shards []Shard, e
 	if err != nil {
 		return nil, err
 	}
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	api.DescribeShards(req)
-	resp, err := req.RequestWith(ctx, admin.To(cl, broker))
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	dirs, err := admin.DescribeShards(ctx, cl, broker)
 	if err != nil {
-		return nil, fmt.Errorf("describe the directories of broker %d: %w", broker, err)
+		return nil, err
 	}
-	for _, d := range resp.Dirs {
+	for _, d := range dirs {
 		s := Shard{Path: d.Dir, Cordoned: d.IsCordoned}
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {

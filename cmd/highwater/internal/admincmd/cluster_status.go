@@ -76,6 +76,7 @@ change the exit code. Neither do the lines on self-healing, which say what the c
 what it is waiting for. Neither do canary-silent and canary-unprobed; see 'highwater canary'.
 Other warnings are replicas-share-rack, for partitions that could be spread better, broker-drained,
 shards-uneven, for a topic that loads some cores and disks far more than others,
+shards-unchecked, if a broker did not list its replicas for that check,
 and remote-storage-overwrites, for an object store that ignores create-only writes.
 
 With --restart, report instead whether stopping that broker would interrupt service:
