@@ -40,6 +40,9 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 		return nil, err
 	}
 	settings, err := c.load()
+	if err == nil {
+		err = errors.Join(node.CheckSettings(&settings)...)
+	}
 	if err != nil {
 		return nil, classifiedError{err, ErrInvalidConfig}
 	}

@@ -149,6 +149,9 @@ func TestStart_FailsWithoutLeaks(t *testing.T) {
 		want       error
 	}{
 		{"num.partitons", "1", server.ErrInvalidConfig},
+		{"memory.max.bytes", "1000000", server.ErrInvalidConfig},
+		{"remote.storage.url", "s3://b/p", server.ErrInvalidConfig},
+		{"cordoned.log.dirs", "/elsewhere", server.ErrInvalidConfig},
 		{"listeners", taken.Addr().String(), syscall.EADDRINUSE},
 		{"http.listener", taken.Addr().String(), syscall.EADDRINUSE},
 		{"node.id", "2", server.ErrStorage},

@@ -255,6 +255,20 @@ func (s *Store) TrustsClient(chain []*x509.Certificate) bool {
 	return err == nil
 }
 
+// VerifyOwn verifies the certificate of s against its truststore, as Client does for another broker at host. An empty
+// host matches any certificate.
+func (s *Store) VerifyOwn(host string) error {
+	c := s.current.Load()
+	chain, err := x509.ParseCertificates(slices.Concat(c.Certificates[0].Certificate...))
+	if err != nil {
+		return err
+	}
+	if _, err := verifyChain(c.RootCAs, chain); err != nil || host == "" {
+		return err
+	}
+	return chain[0].VerifyHostname(host)
+}
+
 // Server wraps an accepted socket. It does no I/O.
 func (s *Store) Server(socket net.Conn) *Conn {
 	t := &transport{Conn: socket}

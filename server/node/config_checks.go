@@ -25,9 +25,8 @@ import (
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
-// CheckConfig returns the errors that Start would find in a loaded configuration and in the files and directories
-// that it names. It opens no socket, and neither locks nor changes a directory.
-func CheckConfig(c *config.Config) (errs []error) {
+// CheckSettings returns those errors of CheckConfig that depend on no file, and so last until a setting changes.
+func CheckSettings(c *config.Config) (errs []error) {
 	set, _ := c.Effective()
 	settings, err := metadata.NewSettings(set, broker.LargestBatch())
 	if err == nil {
@@ -39,14 +38,21 @@ func CheckConfig(c *config.Config) (errs []error) {
 	if err := new(*c).FitMemory(max(1, c.Shards)); err != nil {
 		errs = append(errs, err)
 	}
-	if _, err := bootstrapCredentials(c); err != nil {
-		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
-	}
 	if err := resolveCordoned(new(*c)); err != nil {
 		errs = append(errs, err)
 	}
 	if _, err := openRemoteStorage(c); err != nil {
 		errs = append(errs, err)
+	}
+	return errs
+}
+
+// CheckConfig returns the errors that Start would find in a loaded configuration and in the files and directories
+// that it names. It opens no socket, and neither locks nor changes a directory.
+func CheckConfig(c *config.Config) []error {
+	errs := CheckSettings(c)
+	if _, err := bootstrapCredentials(c); err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
 	}
 	errs = slices.Concat(errs, c.CheckPorts(), checkDataDirs(c))
 	check := func(name string, node event.NodeID) {
@@ -67,6 +73,28 @@ func CheckConfig(c *config.Config) (errs []error) {
 	check(event.PeerListener, event.NodeID(c.NodeID))
 	check(config.HTTPName, event.NoNode)
 	return errs
+}
+
+// CheckPeerCertificate returns why a broker with the same truststore would reject this one at its advertised address,
+// or nil. It leaves unusable files to CheckConfig.
+func CheckPeerCertificate(c *config.Config) error {
+	security := c.SecurityOf(event.PeerListener)
+	if len(c.Quorum) == 0 || !security.Protocol.TLS() {
+		return nil
+	}
+	store, err := certs.Open(security, event.NodeID(c.NodeID), slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil
+	}
+	_, advertised := c.PeerAddresses()
+	if advertised.IsWildcard() {
+		advertised.Host = "" // The name depends on the host that runs the broker.
+	}
+	if err := store.VerifyOwn(advertised.Host); err != nil {
+		return fmt.Errorf("other brokers would reject the certificate %s (%w): issue one for the advertised host, "+
+			"from an authority in %s", security.Keystore, err, security.Truststore)
+	}
+	return nil
 }
 
 // checkDataDirs returns an error for each data directory that holds other data, such as Kafka's or another broker's.

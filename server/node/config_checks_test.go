@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -55,6 +56,38 @@ func TestCheckConfig_FindsWhatStopsStart(t *testing.T) {
 		c := must(config.Load("", nil, settings))
 		if got := fmt.Sprint(append(CheckConfig(&c), CheckHost(t.Context(), &c)...)); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestCheckPeerCertificate(t *testing.T) {
+	write := func(data []byte) string {
+		path := filepath.Join(t.TempDir(), "pem")
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	later := time.Now().Add(time.Hour)
+	issuer, other := must(certs.NewAuthority(later)), must(certs.NewAuthority(later))
+	keystore := write(must(issuer.Issue("broker", 1, later)))
+	for _, tc := range []struct {
+		host    string
+		trusted *certs.Authority
+		want    string
+	}{
+		{"localhost", issuer, "<nil>"},
+		{"127.0.0.1", issuer, "<nil>"},
+		{"broker-1", issuer, "not broker-1"},
+		{"localhost", other, "unknown authority"},
+	} {
+		c := must(config.Load("", nil, []config.Setting{
+			{Key: config.NodeID, Value: "1"}, {Key: config.Quorum, Value: "1@" + tc.host + ":9093"},
+			{Key: config.ProtocolMap, Value: "CONTROLLER:SSL"},
+			{Key: config.Keystore, Value: keystore}, {Key: config.Truststore, Value: write(tc.trusted.PEM())},
+		}))
+		if got := fmt.Sprint(CheckPeerCertificate(&c)); !strings.Contains(got, tc.want) {
+			t.Errorf("%s: got %s, want %s", tc.host, got, tc.want)
 		}
 	}
 }

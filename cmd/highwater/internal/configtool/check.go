@@ -28,7 +28,8 @@ func newCheck() *cobra.Command {
 		Long: `Read FILE and the HIGHWATER_ environment variables as 'highwater serve' would, and the certificate,
 key and password files that they name. The configured ports are not bound and the data directories
 are only read, so a broker may be running. A port that another process uses, or a directory that the
-broker cannot write to, is therefore not detected. An address that this host lacks is a warning.
+broker cannot write to, is therefore not detected. An address that this host lacks is a warning, and
+so is an inter-broker certificate that does not match the advertised host or the truststore.
 
 The exit code is 0 if the configuration is valid, 10 if it is not, and 2 if FILE cannot be read.`,
 		Example: `  highwater config check server.properties
@@ -65,6 +66,9 @@ func check(ctx context.Context, file string) (*report, error) {
 			r.Errors = append(r.Errors, config.Problem{Message: err.Error()})
 		}
 		for _, err := range node.CheckHost(ctx, &c) { // the file may be meant for another host
+			r.Warnings = append(r.Warnings, config.Problem{Message: err.Error()})
+		}
+		if err := node.CheckPeerCertificate(&c); err != nil { // The other brokers may have other truststores.
 			r.Warnings = append(r.Warnings, config.Problem{Message: err.Error()})
 		}
 	}
