@@ -13,6 +13,7 @@ exclude_docs: |
   !*.png
   !*.svg
   !/site/style.css
+  !/site/search.js
   !/assets/**
   .*/
   target/
@@ -35,8 +36,11 @@ theme:
     - {media: "(prefers-color-scheme: light)", scheme: default}
     - {media: "(prefers-color-scheme: dark)", scheme: slate}
 extra_css: [site/style.css]
+extra_javascript: [site/search.js]
 
-plugins: [search]
+plugins:
+  - search: # Paths and assignments are split into words, and config keys are not.
+      separator: '[\s\-,:=/()\[\]"]+|\.(?=\s|$)'
 
 # These make the pages render as they do in a repository browser.
 markdown_extensions:

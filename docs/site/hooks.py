@@ -18,6 +18,7 @@ DOCS = ROOT / "docs"
 BINARY = os.environ.get("DOCS_BINARY", ROOT / "bin/highwater")
 
 HOME, CONTENTS, COMMANDS = "index.md", "README.md", "operating/commands.md"
+SETTINGS = "operating/configuration-reference.md"
 
 # Matches a fenced code block, which is left alone, or else the path and the anchor of a relative link.
 LINK = re.compile(r"^```.*?^```$|\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)", re.M | re.S)
@@ -58,8 +59,20 @@ def on_page_markdown(markdown, page, config, files):
     if page.file.src_uri.startswith("source/"):
         page.meta["search"] = {"exclude": True}
     elif page.file.src_uri.startswith("internals/") or page.file.src_uri == CONTENTS:
-        page.meta["search"] = {"boost": 0.2}
+        page.meta["search"] = {"boost": 0.05}
+    if page.file.src_uri == SETTINGS:
+        return re.sub(r"^\| Key .*\| Description \|\n(\|.*\n?)+", key_sections, markdown, flags=re.M)
     return markdown
+
+
+def key_sections(table):
+    """Returns a section for each row of a matched table of config keys. Unlike a row, it fits and has an anchor."""
+    titles, _, *rows = ([cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]] for line in table[0].splitlines())
+    sections = []
+    for key, *values, description in rows:
+        facts = " · ".join(f"*{title}:* {value}" for title, value in zip(titles[1:], values) if value)
+        sections.append(f"### {key}\n\n{description}\n\n{facts}\n\n")
+    return "".join(sections)
 
 
 def resolve_links(page, sources):
