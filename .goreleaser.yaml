@@ -21,7 +21,8 @@ archives:
       - {src: LICENSE, info: &file {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}}
       - {src: README.md, info: *file}
       - {src: out/THIRD_PARTY_LICENSES, dst: THIRD_PARTY_LICENSES, info: *file}
-      - {src: docs/operating/*.md, info: *file}
+      - {src: docs/*.md, info: *file}
+      - {src: "docs/{benchmarks,internals,operating,testing,using}/**", info: *file}
       - {src: docs/deploy/**, info: *file}
 
 nfpms:

@@ -158,15 +158,9 @@ bin/goreleaser:
 bin/cyclonedx-gomod:
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
 
-# The file must not depend on the host, so it has no absolute path, and is sorted by bytes.
-licenses: export LC_ALL = C
 licenses:
-	@mkdir -p out; \
-	modules=$$($(GO) list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}} {{.Dir}}{{end}}{{end}}' ./cmd/highwater) && \
-	printf '%s %s\n%s\n' "$$($(GO) env GOVERSION)" "$$($(GO) env GOROOT)" "$$modules" | sort -u | while read -r name dir; do \
-		printf '\n=== %s\n\n' "$$name"; \
-		find "$$dir/" -maxdepth 1 \( -iname 'licen[cs]e*' -o -iname 'notice*' \) -type f -print0 | sort -z | xargs -0 -r cat; \
-	done >out/THIRD_PARTY_LICENSES
+	@mkdir -p out
+	GO=$(GO) docs/deploy/licenses.sh >out/THIRD_PARTY_LICENSES
 
 dist: bin/goreleaser bin/cyclonedx-gomod licenses ## build archives, packages, bills of materials and checksums in out/dist
 	PATH="$(CURDIR)/bin:$$PATH" COMMIT=$$(git log -1 --abbrev=8 --format=%ct.%h) \

@@ -8,11 +8,12 @@ RUN go mod download
 COPY . .
 ARG TARGETARCH
 RUN CGO_ENABLED=0 GOARCH=$TARGETARCH go build -trimpath -ldflags='-s -w' -o /out/highwater ./cmd/highwater && \
-    mkdir /out/empty
+    sh docs/deploy/licenses.sh >/out/THIRD_PARTY_LICENSES && mkdir /out/empty
 
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/highwater /usr/bin/highwater
+COPY --from=build /src/LICENSE /out/THIRD_PARTY_LICENSES /usr/share/doc/highwater/
 COPY --from=build --chown=65532:65532 /out/empty /var/lib/highwater
 COPY --from=build --chown=65532:65532 /out/empty /tmp
 ENV PATH=/usr/bin

@@ -9,8 +9,7 @@ buildah() { unshare -mn buildah --root "$work/images" --runroot "$work/run" --st
 
 base=$work/base
 install -D "$(command -v busybox)" "$base/bin/sh"
-ln -s sh "$base/bin/mkdir"
-ln -s sh "$base/bin/sleep"
+for program in cat find mkdir sleep sort xargs; do ln -s sh "$base/bin/$program"; done
 install -D -m 644 /dev/null "$base/etc/ssl/certs/ca-certificates.crt"
 mkdir "$base/tmp"
 (cd "$repository" && go mod download)
@@ -28,4 +27,6 @@ buildah build --isolation chroot --pull-never -v "$(go env GOROOT):/goroot:ro" -
 rm -f "$dir"/{highwater,pause}.tar
 buildah push -q highwater "docker-archive:$dir/highwater.tar:localhost/highwater:test"
 buildah push -q "$golang" "docker-archive:$dir/pause.tar:localhost/pause:test"
-cp "$(buildah mount "$(buildah from --pull-never highwater)")/usr/bin/highwater" "$dir"
+root=$(buildah mount "$(buildah from --pull-never highwater)")
+grep -q 'The Go Authors' "$root/usr/share/doc/highwater/THIRD_PARTY_LICENSES"
+cp "$root/usr/bin/highwater" "$dir"
