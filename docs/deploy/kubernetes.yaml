@@ -1,11 +1,12 @@
 # Three brokers on Kubernetes 1.29 or later. Set the image and the sizes before applying it.
-# Clients in the cluster bootstrap from highwater:9092. See docs/operating/kubernetes.md.
+# Clients in the cluster bootstrap from highwater-0:9092,highwater-1:9092,highwater-2:9092.
+# See docs/operating/kubernetes.md.
 # Generated from the chart's defaults by: make system SUITE=deploy RUN=Chart ARGS=-update
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: highwater
+  name: "highwater"
   labels:
     app.kubernetes.io/name: highwater
     app.kubernetes.io/instance: "highwater"
@@ -28,7 +29,7 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: highwater
+  name: "highwater"
   labels:
     app.kubernetes.io/name: highwater
     app.kubernetes.io/instance: "highwater"
@@ -40,11 +41,11 @@ spec:
       app.kubernetes.io/instance: "highwater"
       app.kubernetes.io/component: broker
 ---
-# Clients bootstrap from this Service.
+# This Service leads to any broker that is ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: highwater
+  name: "highwater"
   labels:
     app.kubernetes.io/name: highwater
     app.kubernetes.io/instance: "highwater"
@@ -122,10 +123,13 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: highwater
+  name: "highwater"
   labels:
     app.kubernetes.io/name: highwater
     app.kubernetes.io/instance: "highwater"
+  annotations: # Helm compares the values of an upgrade with these.
+    highwater/shards: "2"
+    highwater/voters: "3"
 spec:
   serviceName: highwater-brokers
   replicas: 3
@@ -219,7 +223,6 @@ spec:
               memory: 4Gi
             requests:
               cpu: "2"
-              memory: 4Gi
           volumeMounts:
             - {name: config, mountPath: /etc/highwater, readOnly: true}
             - {name: data, mountPath: /var/lib/highwater}

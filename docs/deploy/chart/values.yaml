@@ -12,13 +12,13 @@ voters: 3
 # Threads that serve partitions, on each broker. Match the CPU request. It can be raised later, but not lowered.
 shards: 2
 
-# Broker settings, as in server.properties.
+# Broker settings, as in server.properties, but a backslash stands for itself.
 config:
   memory.max.bytes: 75% # of the memory limit
 
 # There is no CPU limit, because throttling delays heartbeats and flushes.
 resources:
-  requests: {cpu: "2", memory: 4Gi}
+  requests: {cpu: "2"} # The request for memory defaults to its limit.
   limits: {memory: 4Gi}
 
 # Kubernetes does not let an upgrade change these. No change of the release deletes a volume.

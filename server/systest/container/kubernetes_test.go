@@ -120,7 +120,7 @@ func TestKubernetes(t *testing.T) {
 	}{
 		{"Features", k.testFeatures}, {"Backups", k.testBackups}, {"Rollouts", k.testRollouts},
 		{"Faults", k.testFaults}, {"ScaleDownWithoutDrain", k.testScaleDownWithoutDrain},
-		{"Uninstall", k.testUninstall},
+		{"InvalidUpgrades", k.testInvalidUpgrades}, {"Uninstall", k.testUninstall},
 	} {
 		t.Run(test.name, test.run)
 		k.awaitHealthy(t)
@@ -135,6 +135,7 @@ func (k cluster) testInvalidValues(t *testing.T) {
 	for values, want := range map[string]string{
 		`--set 'config.log\.retention\.hour=1'`: "log.retention.hours",
 		"--set tls.secret=external-tls":         "DNS:highwater.logs.svc",
+		"--set tls.secret=narrow-tls":           "not highwater-2.logs.svc",
 	} {
 		if _, err := k.Try(t.Context(), install+values); err == nil {
 			t.Fatalf("%s was accepted", values)
@@ -146,6 +147,13 @@ func (k cluster) testInvalidValues(t *testing.T) {
 		}
 		k.Run(t, "helm uninstall highwater")
 	}
+}
+
+// These values are valid for a new cluster, but would stop the running one.
+func (k cluster) testInvalidUpgrades(t *testing.T) {
+	expect(t, k.Run(t, "! "+install+"--set shards=1,storage.volumes=1 2>&1"), "set shards=2")
+	expect(t, k.Run(t, "! "+install+"--set replicas=1,voters=1 2>&1"), "some of the 3 voters")
+	expect(t, k.Run(t, install+"--set replicas=5,voters=5 --dry-run=server"), `add-voter N" for each of [3 4]`)
 }
 
 func (k cluster) testFeatures(t *testing.T) {

@@ -59,7 +59,8 @@ func objects(t *testing.T, values string) map[string]map[string]any {
 }
 
 const manifestHeader = `# Three brokers on Kubernetes 1.29 or later. Set the image and the sizes before applying it.
-# Clients in the cluster bootstrap from highwater:9092. See docs/operating/kubernetes.md.
+# Clients in the cluster bootstrap from highwater-0:9092,highwater-1:9092,highwater-2:9092.
+# See docs/operating/kubernetes.md.
 # Generated from the chart's defaults by: make system SUITE=deploy RUN=Chart ARGS=-update
 `
 
@@ -108,6 +109,15 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 		sasl + "external: {address: 'b{id}:1', type: NodePort}":   "{id} in its port",
 		sasl + "external: {address: 'b:909{id}', type: NodePort}": "from 30000 to 32767",
 		sasl + "replicas: 11\nexternal: {address: 'b:1909{id}'}":  "broker 10 the port 190910",
+
+		"resources: {limits: {cpu: 1500m}}":                     "lower the request",
+		"resources: {requests: {memory: 5000000000}}":           "lower the request",
+		"backup: {schedule: '0 25 * * *'}":                      `invalid field "25"`,
+		"backup: {schedule: '0 3 * * 1,7'}":                     `invalid field "1,7"`,
+		"backup: {credentialsSecret: s3}":                       "set backup.url",
+		"config: {default.replication.factor: 4}":               "add brokers",
+		"config: {log.retention.ms: 9223372036854775807}":       "put it in quotes",
+		sasl + "config: {sasl.enabled.mechanisms: OAUTHBEARER}": "add SCRAM-SHA-512",
 	} {
 		if r := render(t, values, "--set", "image=test"); r.Code == 0 || !strings.Contains(r.Stderr, want) {
 			t.Errorf("%s: exit code %d, want an error with %q:\n%s", values, r.Code, want, r.Stderr)
@@ -129,13 +139,15 @@ func TestChart_RendersIntegrations(t *testing.T) {
 	t.Parallel()
 	found := objects(t, `
 sasl: {secret: admin}
-config: {log.retention.bytes: 100000000000, super.users: "User:ops"}
+config: {log.retention.bytes: 100000000000, super.users: 'User:a\ops', sasl.enabled.mechanisms: "SCRAM-SHA-256,PLAIN"}
+resources: {requests: {memory: 2100M}, limits: {cpu: 2000m, memory: 2Gi}}
 external: {address: "b{id}.example.com:9094", annotations: {hostname: "b{id}.example.com"}}
 monitoring: {podMonitor: true, rules: true, dashboard: true, labels: {release: metrics}}
-backup: {url: "s3://bucket/a", endpoint: "https://s3.example.com", credentialsSecret: s3}`)
+backup: {url: "s3://bucket/a", endpoint: "https://s3.example.com", credentialsSecret: s3,
+  schedule: "*/15 1-5,23 ? * MON-fri"}`)
 	for name, texts := range map[string][]string{
 		"StatefulSet/highwater": {
-			"log.retention.bytes=100000000000\n", "super.users=User:admin;User:ops",
+			"log.retention.bytes=100000000000\n", `super.users=User:admin;User:a\\ops`, "value: SCRAM-SHA-256",
 			"EXTERNAL://b$(ID).example.com:9094",
 		},
 		"Service/highwater-external-2": {"type: LoadBalancer", "hostname: b2.example.com", "pod-name: highwater-2"},

@@ -34,7 +34,7 @@ and a container that restarts before its turn keeps its settings.
 {{- end }}
 {{- range $key, $value := $own }}
 {{- /* toJson writes a large number without an exponent. */}}
-{{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value) }}
+{{ $key }}={{ kindIs "string" $value | ternary $value (toJson $value) | replace `\` `\\` }}
 {{- end }}
 {{- end }}
 

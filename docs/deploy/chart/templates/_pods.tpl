@@ -40,9 +40,23 @@ securityContext:
 {{ if .Values.sasl.secret }}SASL_{{ end }}{{ if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
-{{/* The bootstrap address. */}}
+{{/*
+The bootstrap addresses. The Service of the release would not do: it has no endpoint once all disks are full, although
+the brokers still serve reads and deletions.
+*/}}
 {{- define "highwater.bootstrap" -}}
-{{ .Release.Name }}.{{ .Release.Namespace }}.svc:9092
+{{- range until (int .Values.voters) }}{{ if . }},{{ end }}{{ $.Release.Name }}-{{ . }}.{{ $.Release.Namespace }}.svc:9092{{ end }}
+{{- end }}
+
+{{/* The strongest mechanism with which the administrator can log in. */}}
+{{- define "highwater.mechanism" -}}
+{{- $config := .Values.config | default dict }}
+{{- $enabled := coalesce (get $config "listener.name.internal.sasl.enabled.mechanisms") (get $config "sasl.enabled.mechanisms") "SCRAM-SHA-512" | toString }}
+{{- $usable := regexFindAll "SCRAM-SHA-512|SCRAM-SHA-256|PLAIN" (upper $enabled) -1 }}
+{{- if not $usable }}
+{{- fail (printf "config: sasl.enabled.mechanisms is %s, but the jobs log in with a password: add SCRAM-SHA-512" $enabled) }}
+{{- end }}
+{{- sortAlpha $usable | last }}
 {{- end }}
 
 {{/* The environment with which commands connect as the administrator. It needs highwater.caSource. */}}
@@ -54,6 +68,8 @@ securityContext:
   value: /etc/highwater/ca.crt
 {{- end }}
 {{- with .Values.sasl.secret }}
+- name: HIGHWATER_CLIENT_SASL_MECHANISM
+  value: {{ include "highwater.mechanism" $ }}
 - name: HIGHWATER_CLIENT_SASL_USERNAME
   value: {{ $.Values.sasl.user | quote }}
 - name: HIGHWATER_CLIENT_SASL_PASSWORD

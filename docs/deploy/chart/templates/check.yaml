@@ -27,7 +27,7 @@ spec:
           {{- include "highwater.container" . | nindent 10 }}
           args: [config, check, /etc/highwater/server.properties, --strict]
           env:
-            - {name: ID, value: "0"}
+            - {name: ID, value: {{ sub .Values.replicas 1 | quote }}} # A certificate that lists the brokers may lack a new one.
             {{- include "highwater.brokerEnv" . | nindent 12 }}
           resources: # The limit is the brokers', because memory.max.bytes depends on it.
             requests: {cpu: 10m, memory: 32Mi}

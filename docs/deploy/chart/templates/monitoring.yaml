@@ -3,7 +3,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec:
   selector:
@@ -21,7 +21,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- toYaml $labels | nindent 4 }}
 spec: {{- .Files.Get "monitoring/alerts.yml" | required "the chart lacks monitoring/alerts.yml: copy it with its symbolic links resolved" | nindent 2 }}
 {{- end }}

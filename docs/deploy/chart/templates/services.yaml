@@ -1,8 +1,8 @@
-# Clients bootstrap from this Service.
+# This Service leads to any broker that is ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "highwater.labels" . | nindent 4 }}
 spec:
   selector: {{- include "highwater.brokerLabels" . | nindent 4 }}

@@ -1,8 +1,11 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ quote .Release.Name }}
   labels: {{- include "highwater.labels" . | nindent 4 }}
+  annotations: # Helm compares the values of an upgrade with these.
+    highwater/shards: {{ quote .Values.shards }}
+    highwater/voters: {{ quote .Values.voters }}
 spec:
   serviceName: {{ .Release.Name }}-brokers
   replicas: {{ .Values.replicas }}

@@ -11,14 +11,39 @@
 {{- fail (printf "replicas is %v, but the first %v brokers are voters: raise replicas, or set voters=1 for a new cluster of one broker" $v.replicas $v.voters) }}
 {{- end }}
 {{- if and (eq (int $v.voters) 1) (gt (int $v.replicas) 1) }}
-{{- fail (printf "voters is 1, so the loss of one volume would lose the metadata of all %v brokers: set voters=3" $v.replicas) }}
+{{- fail (printf "voters is 1, so the loss of one volume would lose the metadata of all %v brokers: set voters=3, and in an existing cluster run 'highwater cluster add-voter' for 1 and 2 afterwards" $v.replicas) }}
 {{- end }}
 {{- if lt (int $v.shards) (int $v.storage.volumes) }}
 {{- fail (printf "shards is %v, but each of the %v volumes needs a shard: raise shards" $v.shards $v.storage.volumes) }}
 {{- end }}
 
+{{- /* lookup finds nothing at the first installation, or in helm template. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" dict }}
+{{- $shards := get $running "highwater/shards" | int }}
+{{- if lt (int $v.shards) $shards }}
+{{- fail (printf "shards is %v, but the brokers have %d and would not start with fewer: set shards=%d" $v.shards $shards $shards) }}
+{{- end }}
+{{- $voters := get $running "highwater/voters" | int }}
+{{- if lt (int $v.replicas) $voters }}
+{{- fail (printf "replicas is %v, which would stop some of the %d voters: keep at least 3 brokers, and first run 'highwater cluster remove-voter' for the others and lower only voters" $v.replicas $voters) }}
+{{- end }}
+
+{{- range $name, $request := $v.resources.requests }}
+{{- with $limit := get $v.resources.limits $name }}
+{{- if gt (include "highwater.quantity" $request | float64) (include "highwater.quantity" $limit | float64) }}
+{{- fail (printf "resources.requests.%s is %v, which is above the limit of %v: lower the request" $name $request $limit) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- $fromEnv := list "node.id" "broker.id" "process.roles" "controller.quorum.voters" "controller.listener.names" "listeners" "advertised.listeners" "listener.security.protocol.map" "log.dirs" "log.dir" "metadata.log.dir" "http.listener" ($v.racks.enabled | ternary "broker.rack" "") }}
-{{- range $key, $_ := $v.config }}
+{{- range $key, $value := $v.config }}
+{{- if and (kindIs "float64" $value) (ge (float64 $value) 0x1p53) }}
+{{- fail (printf "config: Helm rounds a number as large as that of %s, so put it in quotes" $key) }}
+{{- end }}
+{{- if and (eq $key "default.replication.factor") (gt (int $value) (int $v.replicas)) }}
+{{- fail (printf "config: %s is %v, but replicas is %v: lower it, or add brokers" $key $value $v.replicas) }}
+{{- end }}
 {{- if has $key $fromEnv }}
 {{- fail (printf "config: the chart sets %s from its other values, so remove it" $key) }}
 {{- end }}
@@ -58,4 +83,17 @@
 
 {{- if ne (hasPrefix "file:" ($v.backup.url | default "")) (not (empty $v.backup.claim)) }}
 {{- fail "backup.claim and a backup.url that starts with file:///backups/ need each other: set both, or use s3://" }}
+{{- end }}
+{{- if and (not $v.backup.url) (or $v.backup.endpoint $v.backup.region $v.backup.credentialsSecret $v.backup.serviceAccountName) }}
+{{- fail "backup has settings for S3, but no backup is made without a location: set backup.url" }}
+{{- end }}
+{{- if not (hasPrefix "@" $v.backup.schedule) }}
+{{- $fields := list "[0-5]?[0-9]" "[01]?[0-9]|2[0-3]" "0?[1-9]|[12][0-9]|3[01]" "0?[1-9]|1[0-2]|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec" "0?[0-6]|sun|mon|tue|wed|thu|fri|sat" }}
+{{- range $i, $field := regexSplit " +" (lower $v.backup.schedule) -1 }}
+{{- range splitList "," $field }}
+{{- if not (regexMatch (printf "^([*?]|(%[1]s)(-(%[1]s))?)(/0?[1-9][0-9]*)?$" (index $fields $i)) .) }}
+{{- fail (printf "backup.schedule has the invalid field %q: give the minute (0-59), hour (0-23), day (1-31), month (1-12) and weekday (0-6)" $field) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
