@@ -50,7 +50,7 @@ describe. A broker that does not respond within --timeout is left out. The exit 
 archive is complete, 10 if parts are missing, and 1 or 3 if nothing could be collected.`,
 		Example: `  highwater debug bundle
   highwater debug bundle incident.tar.gz --profile 30s --timeout 10s
-  kubectl exec highwater-0 -- highwater debug bundle - >bundle.tar.gz`,
+  kubectl exec highwater-0 -- highwater debug bundle - -b highwater-0.logs.svc:9092 >bundle.tar.gz`,
 		Args: cli.MaxArgs(1),
 		RunE: b.run,
 	}
