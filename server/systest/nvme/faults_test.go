@@ -4,9 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -33,6 +36,7 @@ func failDisks(t *testing.T, series string) {
 		return target.Expect(r.Code == 0, "before the faults: %+v", r)
 	})
 
+	working := partitionIn(t, g, dirs[0])
 	g.unplug(t, 1)
 	g.unplug(t, 2)
 	g.failMedia(t, 3)
@@ -50,7 +54,6 @@ func failDisks(t *testing.T, series string) {
 		checkDoctorBlamesDisk(t, g, dir)
 	}
 
-	working := target.Value(strconv.Atoi(g.run(t, "ls -d %s/shard-*/topics/*-* | sed 's/.*-//'", dirs[0])))
 	target.Must(t, l.Send(target.Deadline(t, timeout), 3, working))
 
 	g.run(t, "wget -qO- http://127.0.0.1:9644/readyz")
@@ -68,6 +71,21 @@ func failDisks(t *testing.T, series string) {
 	acked := target.Value(l.Fork(b.Address, 1))
 	defer acked.Close()
 	target.Must(t, checkRecovery(t, b, acked))
+}
+
+// partitionIn returns a partition in a data directory. It asks the broker, because a partition has no files of its own
+// while its records are only in the journal.
+func partitionIn(t *testing.T, g *guest, dir string) int {
+	t.Helper()
+	cl := target.Value(kgo.NewClient(kgo.SeedBrokers(g.address), kgo.RequestTimeoutOverhead(10*time.Minute)))
+	defer cl.Close()
+	dirs, err := kadm.NewClient(cl).DescribeBrokerLogDirs(target.Deadline(t, timeout), 1, nil)
+	target.Must(t, err)
+	partitions := dirs[dir].Topics.Sorted()
+	if len(partitions) == 0 {
+		t.Fatalf("%s has no partition: %+v", dir, dirs)
+	}
+	return int(partitions[0].Partition)
 }
 
 func checkDoctorBlamesDisk(t *testing.T, g *guest, dir string) {
