@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // Contract is the metadata and the rules of a schema, which only clients interpret. A nil part is absent, and a new
@@ -157,7 +158,8 @@ func (s *RuleSet) Rules() []Rule {
 	return slices.Concat(s.MigrationRules, s.DomainRules, s.EncodingRules)
 }
 
-var ruleName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_-]{0,255}$`)
+// ruleName does not limit the length, because a counted repetition of this class compiles to several megabytes.
+var ruleName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_-]*$`)
 
 // Check returns the first reason for which Confluent's registry refuses s, which may be nil. It parses no expressions.
 func (s *RuleSet) Check() error {
@@ -175,7 +177,7 @@ func (s *RuleSet) Check() error {
 		}
 		var fault string
 		switch {
-		case !ruleName.MatchString(r.Name):
+		case !ruleName.MatchString(r.Name) || utf8.RuneCountInString(r.Name) > 256:
 			fault = "has an invalid name: use up to 256 letters, digits, _ and -, with a letter or _ first"
 		case taken[r.Name]:
 			fault = "has the name of another: rename one"

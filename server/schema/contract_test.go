@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 )
 
@@ -16,5 +17,19 @@ func TestDerivedGUID(t *testing.T) {
 	err := json.Unmarshal([]byte(text), &d)
 	if got, want := d.DerivedGUID().String(), "496580be-9992-4422-ae46-1c297ab84fd1"; err != nil || got != want {
 		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
+
+func TestRuleSet_LimitsANameInCharacters(t *testing.T) {
+	for length, valid := range map[int]bool{256: true, 257: false} {
+		var s RuleSet
+		text := `{"domainRules":[{"name":"` + strings.Repeat("é", length) +
+			`","kind":"CONDITION","mode":"WRITE","type":"CEL"}]}`
+		if err := json.Unmarshal([]byte(text), &s); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Check(); (err == nil) != valid {
+			t.Errorf("%d characters: %v", length, err)
+		}
 	}
 }
