@@ -23,8 +23,15 @@ var mustBeZero = strings.Fields(`replica_mismatches_total replicas_stopped_total
 var mustBePositive = strings.Fields(`compaction_removed_records_total tier_uploaded_bytes_total
 	tier_downloaded_bytes_total scrubbed_bytes_total user_throttled_seconds_total group_lag_offsets`)
 
-// metrics is one scrape. Series are summed by name, without the prefix highwater_.
+// metrics is one scrape. Series are summed by name, without the prefix highwater_. A series with labels is also there
+// under its full name.
 type metrics map[string]float64
+
+// neededMiB returns the resident memory without the read cache and the free buffers. Those take what the budget leaves,
+// so they would grow without a leak, and shrink to hide one.
+func (m metrics) neededMiB() float64 {
+	return (m["process_resident_memory_bytes"] - m["read_cache_bytes"] - m[`buffer_bytes{state="free"}`]) / (1 << 20)
+}
 
 // allocatedBytes is the key in metrics of the space that a broker's files take. The test measures that itself.
 const allocatedBytes = "allocated bytes"
@@ -43,7 +50,7 @@ type resource struct {
 const maxGrowth = 1.1
 
 var resources = []resource{
-	{"RSS MiB", func(m metrics) float64 { return m["process_resident_memory_bytes"] / (1 << 20) }, 0.5, 8},
+	{"memory MiB", metrics.neededMiB, 0.5, 8},
 	{"heap MiB", func(m metrics) float64 { return m["go_memstats_heap_alloc_bytes"] / (1 << 20) }, 0.1, 2},
 	{"goroutines", func(m metrics) float64 { return m["go_goroutines"] }, 0.5, 10},
 	{"files", func(m metrics) float64 { return m["process_open_fds"] }, 0.5, 10},
@@ -94,9 +101,15 @@ func (m *monitor) scrape(ctx context.Context, b *broker) error {
 	}
 	scraped := metrics{allocatedBytes: float64(process.DiskUse(strings.Split(b.Data, ",")...))}
 	for line := range strings.Lines(string(page)) {
-		text := strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:])
-		if value, err := strconv.ParseFloat(text, 64); err == nil {
-			scraped[strings.TrimPrefix(line[:strings.IndexAny(line, "{ ")], "highwater_")] += value
+		space := strings.LastIndexByte(line, ' ')
+		value, err := strconv.ParseFloat(strings.TrimSpace(line[space+1:]), 64)
+		if err != nil {
+			continue
+		}
+		series := strings.TrimPrefix(line[:space], "highwater_")
+		scraped[series] = value
+		if name, _, hasLabels := strings.Cut(series, "{"); hasLabels {
+			scraped[name] += value
 		}
 	}
 	for _, name := range mustBeZero {
