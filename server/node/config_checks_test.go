@@ -83,7 +83,7 @@ func TestCheckPeerCertificate(t *testing.T) {
 	} {
 		c := must(config.Load("", nil, []config.Setting{
 			{Key: config.NodeID, Value: "1"}, {Key: config.Quorum, Value: "1@" + tc.host + ":9093"},
-			{Key: config.ProtocolMap, Value: "CONTROLLER:SSL"},
+			{Key: config.ProtocolMap, Value: "CONTROLLER:SSL"}, {Key: config.Listeners, Value: tc.host + ":9092"},
 			{Key: config.Keystore, Value: keystore}, {Key: config.Truststore, Value: write(tc.trusted.PEM())},
 		}))
 		if got := fmt.Sprint(CheckPeerCertificate(&c)); !strings.Contains(got, tc.want) {
