@@ -35,7 +35,8 @@ type upload struct {
 	written   map[string]int64 // sizes of the objects that no listing has confirmed yet, by key; lookups only
 	pending   int              // puts in flight, plus one until the reading ends
 	stopped   bool
-	problem   string // why it stopped; "" if there is nothing to report
+	problem   string // why it stopped; "" if it is merely no longer wanted
+	excused   bool   // problem delays the next task, but is not reported
 
 	// Set by putManifest, except that putProducers chooses the ID.
 	manifest *Manifest
@@ -197,12 +198,12 @@ func (u *upload) fail(problem string) {
 	}
 }
 
-// failMissing stops an upload because the store lacks one of its objects. The first time, the leader only starts over:
+// failMissing stops an upload because the store lacks one of its objects. The first time, the leader only tries again:
 // it may be deposed without knowing it, and each successor begins by deleting the unfinished uploads of earlier epochs.
 func (u *upload) failMissing(problem string) {
 	if !u.partition.missedObject {
 		u.partition.missedObject = true
-		problem = ""
+		u.excused = !u.stopped
 	}
 	u.fail(problem)
 }
@@ -474,6 +475,9 @@ func (u *upload) abandon() {
 	p.manager.out.Hit("tier/upload-abandoned")
 	p.sweep.restart()
 	p.endTask(u.problem)
+	if u.excused {
+		p.taskProblem = ""
+	}
 }
 
 // nextManifest returns the committed manifest without its deleted segments, and with added.
