@@ -194,7 +194,9 @@ func slowUploadLoad(ctx context.Context, _ testing.TB, c *target.Cluster, user s
 
 // idleConnectionsLoad logs in on many connections, and sends nothing more. user needs no ACL.
 func idleConnectionsLoad(ctx context.Context, _ testing.TB, c *target.Cluster, user string, connections int) {
-	turn := make(chan struct{}, 1) // each login costs the broker a key derivation
+	// Each login costs the broker a key derivation, so only some run at once. With one at a time, the round trips on a
+	// busy host would keep the pool from filling for minutes.
+	turn := make(chan struct{}, 16)
 	holdConnections(ctx, c.Nodes[0].Address, connections, 10*time.Second, func(conn net.Conn) error {
 		turn <- struct{}{}
 		defer func() { <-turn }()
