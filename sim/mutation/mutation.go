@@ -90,7 +90,7 @@ func Run(bug mutant.ID, c Config) (Outcome, error) {
 	if c.Profile == "" {
 		c.Profile = bug.Describe().Profile
 		if c.Profile != "" && bug.IsVariant() {
-			c.Seeds /= clusterCostFactor
+			c.Seeds = (c.Seeds + clusterCostFactor - 1) / clusterCostFactor // Without a seed, it would always pass.
 		}
 	}
 	if c.Saved != nil && out.trySaved(&c) {
