@@ -20,9 +20,24 @@ import (
 // rejectionLinger is how long a connection stays open to deliver the response to a failed reauthentication.
 const rejectionLinger = time.Second
 
+// loginContext returns a context that also ends when the broker closes c. Otherwise an evicted connection would keep
+// waiting to have its password hashed, and would count against max.connections. Each new connection would then evict
+// another login, and none would finish.
+func (c *connection) loginContext(deadline time.Time) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithDeadline(c.server.ctx, deadline)
+	go func() {
+		select {
+		case <-c.done:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
 // login runs the first SASL exchange, one frame at a time, and returns the principal.
 func (c *connection) login() (string, error) {
-	ctx, cancel := context.WithDeadline(c.server.ctx, c.firstDeadline)
+	ctx, cancel := c.loginContext(c.firstDeadline)
 	defer cancel()
 	for c.session = c.listener.sasl.NewSession(); c.session.User() == ""; {
 		response, err := c.loginStep(ctx)
@@ -74,7 +89,7 @@ func (c *connection) loginStep(ctx context.Context) (response []byte, err error)
 
 // reauthenticate passes a request that the session does not admit to the session, and queues the response.
 func (c *connection) reauthenticate(r request) error {
-	ctx, cancel := context.WithTimeout(c.server.ctx, c.server.config.FirstRequest)
+	ctx, cancel := c.loginContext(time.Now().Add(c.server.config.FirstRequest))
 	defer cancel()
 	response, err := c.session.Step(ctx, c.worker.image.Load(), r.frame)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -113,4 +114,27 @@ func TestSilentConnection_EvictionFreesItsShareAtOnce(t *testing.T) {
 	if held := s.connectionShares.pool.Held(c.Principal()); held != 0 {
 		t.Errorf("the principal still has %d connections", held)
 	}
+}
+
+// The delay after a wrong password stands for every wait in a login, such as that for a turn to hash the password.
+func TestSilentConnection_EvictionEndsAWaitingLogin(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), saslSettings(t, "max.connections=1",
+		"connection.failed.authentication.delay.ms=600000", "connections.first.request.ms=600000")...)
+	waiting := dialRaw(t, s)
+	// The broker reads the password at once after its response to the handshake, because both are in one write.
+	requests := append(frameOf(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}),
+		frameOf(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00admin\x00wrong")})...)
+	if !responds(t, waiting, requests) {
+		t.Fatal("the handshake was refused")
+	}
+	time.Sleep(100 * time.Millisecond)
+
+	dialRaw(t, s)
+	waitClosed(t, waiting, "the connection that was logging in")
+	await(testContext(t), t, "the evicted connection no longer counts as open", func() bool {
+		s.clients.mu.Lock()
+		defer s.clients.mu.Unlock()
+		return s.clients.open == 1
+	})
 }
