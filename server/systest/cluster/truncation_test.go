@@ -21,30 +21,32 @@ import (
 
 var partitionMiB = flag.Int("partition-mib", 10<<10, "size of the large partition in the test of truncation")
 
-// A former leader that must drop one batch reads about as much to rejoin a large partition as a small one.
-// The flag -partition-mib sets the large size; the test needs twice that on disk.
+// journalMiB is the size of the brokers' journals. Every start reads the journal, which a small partition leaves almost
+// unwritten.
+const journalMiB = 64
+
+// However large its partition is, a restart reads no more than the size of the journal, and dropping one batch adds
+// little to that. The flag -partition-mib sets the large size; the test needs twice that on disk.
 func TestNightly_TruncationCostIsIndependentOfLogSize(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "writes a partition of 10 GiB")
-	var read []int64
+	const truncationMiB = 16
 	for _, mib := range []int{100, *partitionMiB} {
 		t.Run(fmt.Sprintf("%dMiB", mib), func(t *testing.T) {
-			n := readsToRejoin(t, mib)
-			t.Logf("restarting, truncating and leading again read %.1f MiB", float64(n)/(1<<20))
-			read = append(read, n)
+			truncating, plain := readsToRejoin(t, mib)
+			t.Logf("restarting and leading again read %.1f MiB with a truncation, and %.1f without", truncating, plain)
+			if plain > journalMiB || truncating > plain+truncationMiB {
+				t.Errorf("want at most %d MiB without a truncation, and %d more with it", journalMiB, truncationMiB)
+			}
 		})
-	}
-	const slack = 32 << 20
-	if len(read) == 2 && read[1] > read[0]+slack {
-		t.Errorf("read %d bytes for the large partition and %d for the small one", read[1], read[0])
 	}
 }
 
 const truncatedTopic = "truncated"
 
-// readsToRejoin returns the bytes that a broker reads from its start until it has truncated its log and appended an
-// idempotent batch as leader.
-func readsToRejoin(t *testing.T, mib int) int64 {
-	brokers := start(t)
+// readsToRejoin returns the MiB that a broker reads from its start until it has appended an idempotent batch as leader.
+// It must truncate its log after the first start, but not after the second.
+func readsToRejoin(t *testing.T, mib int) (truncating, plain float64) {
+	brokers := target.Highwater(t, highwater, members, fmt.Sprint("journal.bytes=", journalMiB<<20)).Brokers
 	first, second, third := brokers[0], brokers[1], brokers[2]
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = []kmsg.CreateTopicsRequestTopic{{
@@ -76,13 +78,24 @@ func readsToRejoin(t *testing.T, mib int) int64 {
 	if offset := produceZeros(t, bulkClient(t, first), 1, 100); offset != dropped {
 		t.Fatalf("appended at offset %d, so offset %d was not truncated", offset, dropped)
 	}
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", first.PID()))
+	truncating = readMiB(t, first)
+
+	first.Stop(t)
+	first.Start(t)
+	awaitPreferredLeader(t, third, 1, 2)
+	produceZeros(t, bulkClient(t, first), 1, 100)
+	return truncating, readMiB(t, first)
+}
+
+// readMiB returns how much b has read from disks since its start.
+func readMiB(t *testing.T, b *process.Broker) float64 {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", b.PID()))
 	_, field, _ := strings.Cut(string(text), "read_bytes:")
 	var read int64
 	if _, scanErr := fmt.Sscan(field, &read); scanErr != nil || read == 0 {
 		t.Skipf("this system does not count disk reads: %v", err)
 	}
-	return read
+	return float64(read) / (1 << 20)
 }
 
 func bulkClient(t *testing.T, b *process.Broker, opts ...kgo.Opt) *kgo.Client {
