@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,6 +78,10 @@ func (s *soak) startMonitor() *monitor {
 	for _, b := range s.all() {
 		s.writers.repeat(b.name, 3*time.Second, func(ctx context.Context) error { return m.scrape(ctx, b) })
 	}
+	s.writers.repeat("bundles", s.duration/20, func(context.Context) error {
+		m.saveBundle()
+		return nil
+	})
 	s.writers.repeat("progress", time.Minute, func(context.Context) error {
 		report("%s %s; broker 1: %s", time.Since(s.begun).Round(time.Minute), s.progress(),
 			strings.Join(strings.Fields(m.row(s.brokers[0], m.tenth())), " "))
@@ -90,6 +95,15 @@ func (s *soak) startMonitor() *monitor {
 		return nil
 	})
 	return m
+}
+
+// saveBundle saves the brokers' profiles and metrics, which show what has grown if checkGrowth fails. During a fault,
+// the bundle lacks some brokers.
+func (m *monitor) saveBundle() {
+	name := fmt.Sprintf("bundle-%05.0fs.tar.gz", time.Since(m.begun).Seconds())
+	if _, err := m.try(m.brokers[0], "debug bundle %s --profile 0", filepath.Join(m.dir, name)); err != nil {
+		report("%s is incomplete", name)
+	}
 }
 
 func (m *monitor) tenth() int { return min(int(10*time.Since(m.begun)/m.duration), 9) }
