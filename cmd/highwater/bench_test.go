@@ -190,7 +190,7 @@ func TestBench_ConsumeDetectsTampering(t *testing.T) {
 	at := fmt.Sprintf(" -b %s --server-pid %d --limits-for 0", s.Address, s.PID())
 	code, f, stderr := runBench(t,
 		"produce --keep --topic kept --partitions 2 --batch-size 8KiB --duration 200ms --warmup 0s"+at)
-	if code != cli.ExitOK || f.ServerCPU == nil || f.Limit != nil {
+	if code != cli.ExitOK || f.RSS == nil || f.BytesPerS > 0 && f.ServerCPU == nil || f.Limit != nil {
 		t.Fatalf("produce: exit %d: %s", code, stderr)
 	}
 	consume := "consume --existing --topic kept" + at

@@ -38,7 +38,7 @@ func TestUndelete(t *testing.T) {
 	f.run(cli.ExitOK, "", "topic alter t --delete-config deletion.protection")
 
 	// The topic is deleted during a transaction and a long poll.
-	txn := f.client(kgo.TransactionalID("x"))
+	txn := f.client(kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
 	if err := txn.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestDryRuns(t *testing.T) {
 	f := groupFixture{t, startServer(t).Address}
 	f.run(cli.ExitOK, "", "topic create t")
 	f.produce(f.client(), "t", "a", "b")
-	txn := f.client(kgo.TransactionalID("x"))
+	txn := f.client(kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
 	if err := txn.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
