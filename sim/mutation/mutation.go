@@ -90,7 +90,8 @@ func Run(bug mutant.ID, c Config) (Outcome, error) {
 	if c.Profile == "" {
 		c.Profile = bug.Describe().Profile
 		if c.Profile != "" && bug.IsVariant() {
-			c.Seeds = (c.Seeds + clusterCostFactor - 1) / clusterCostFactor // Without a seed, it would always pass.
+			// The count is rounded up, because a variant that runs no seed cannot fail.
+			c.Seeds = (c.Seeds + clusterCostFactor - 1) / clusterCostFactor
 		}
 	}
 	if c.Saved != nil && out.trySaved(&c) {

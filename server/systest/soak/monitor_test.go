@@ -102,7 +102,7 @@ func (s *soak) startMonitor() *monitor {
 func (m *monitor) saveBundle() {
 	name := fmt.Sprintf("bundle-%05.0fs.tar.gz", time.Since(m.begun).Seconds())
 	if _, err := m.try(m.brokers[0], "debug bundle %s --profile 0", filepath.Join(m.dir, name)); err != nil {
-		report("%s is incomplete", name)
+		report("%s is incomplete or missing: %v", name, err)
 	}
 }
 
