@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"runtime/pprof"
 	"strings"
 	"sync"
@@ -238,6 +239,10 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 	case SubjectGoroutines:
 		return pprof.Lookup("goroutine").WriteTo(w, 1) // level 2 would print arguments, which can hold data
 	case SubjectHeap:
+		// The profile shows the heap as of the last collection, which may be minutes ago. The second collection frees
+		// the idle objects of each sync.Pool, which would hide a small leak.
+		runtime.GC()
+		runtime.GC()
 		return pprof.Lookup("heap").WriteTo(w, 0)
 	case SubjectCPU:
 		return profileCPU(ctx, w, Window(q))

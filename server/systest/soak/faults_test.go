@@ -95,7 +95,8 @@ func (s *soak) faults(rng *rand.Rand) []fault {
 
 // injectFaults starts a fault every 10 to 20 seconds, or once the cluster has recovered from the previous one. One
 // time in three, a second fault overlaps it. The kinds take turns in random order, so that a run has all of them.
-func (s *soak) injectFaults(rng *rand.Rand) {
+// It calls recovered between faults.
+func (s *soak) injectFaults(rng *rand.Rand, recovered func()) {
 	kinds, counts := s.faults(rng), map[string]int{}
 	between := func(least, most time.Duration) time.Duration {
 		return least + time.Duration(rng.Int64N(int64(most-least)))
@@ -138,6 +139,7 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 		ended := time.Now()
 		s.awaitHealthy()
 		slowest = max(slowest, time.Since(ended))
+		recovered()
 		target.Sleep(s.ctx, time.Until(next))
 		s.abortOn(s.ctx.Err())
 	}

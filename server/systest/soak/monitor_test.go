@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // mustBeZero lists the metrics that show damage or divergence.
@@ -37,12 +38,19 @@ func (m metrics) neededMiB() float64 {
 // allocatedBytes is the key in metrics of the space that a broker's files take. The test measures that itself.
 const allocatedBytes = "allocated bytes"
 
+// activity says whether the writers run during a sample.
+type activity uint8
+
+const (
+	busy activity = iota
+	idle
+)
+
 // resource is something that a broker could leak.
 type resource struct {
 	name  string
 	value func(metrics) float64
-	// quantile selects the sample that stands for a period. A low one approximates the heap after a collection.
-	quantile float64
+	when  activity
 	// slack is the growth that is allowed in addition to maxGrowth.
 	slack float64
 }
@@ -51,12 +59,13 @@ type resource struct {
 const maxGrowth = 1.1
 
 var resources = []resource{
-	{"memory MiB", metrics.neededMiB, 0.5, 8},
-	{"heap MiB", func(m metrics) float64 { return m["go_memstats_heap_alloc_bytes"] / (1 << 20) }, 0.1, 2},
-	{"goroutines", func(m metrics) float64 { return m["go_goroutines"] }, 0.5, 10},
-	{"files", func(m metrics) float64 { return m["process_open_fds"] }, 0.5, 10},
+	{"memory MiB", metrics.neededMiB, busy, 8},
+	// Under load, most of the heap is pooled buffers, whose number follows the roles that the broker has at the moment.
+	{"heap MiB", func(m metrics) float64 { return m["go_gc_heap_live_bytes"] / (1 << 20) }, idle, 2},
+	{"goroutines", func(m metrics) float64 { return m["go_goroutines"] }, busy, 10},
+	{"files", func(m metrics) float64 { return m["process_open_fds"] }, busy, 10},
 	// The slack covers the replicas that reassignments add to a broker and remove from it.
-	{"disk MiB", func(m metrics) float64 { return m[allocatedBytes] / (1 << 20) }, 0.5, 128},
+	{"disk MiB", func(m metrics) float64 { return m[allocatedBytes] / (1 << 20) }, busy, 128},
 }
 
 // minDuration is the shortest run in which brokers reach a steady state by its third tenth.
@@ -65,30 +74,28 @@ const minDuration = 30 * time.Minute
 // monitor scrapes the brokers, and watches the workloads' progress.
 type monitor struct {
 	*soak
+	nextIdle time.Duration // since begun: the start of the first period that has no idle sample
+
 	mu       sync.Mutex
-	samples  map[*broker]*[10][][]float64 // by tenth of the run: the values of resources
+	samples  map[*broker][][10][]float64 // by index in resources, then by tenth of the run
 	positive map[string]bool
 }
 
 func (s *soak) startMonitor() *monitor {
-	m := &monitor{soak: s, samples: map[*broker]*[10][][]float64{}, positive: map[string]bool{}}
+	m := &monitor{soak: s, samples: map[*broker][][10][]float64{}, positive: map[string]bool{}}
 	for _, b := range s.all() {
-		m.samples[b] = new([10][][]float64)
+		m.samples[b] = make([][10][]float64, len(resources))
 	}
 	for _, b := range s.all() {
-		s.writers.repeat(b.name, 3*time.Second, func(ctx context.Context) error { return m.scrape(ctx, b) })
+		s.writers.repeat(b.name, 3*time.Second, func(ctx context.Context) error { return m.scrape(ctx, b, busy) })
 	}
-	s.writers.repeat("bundles", s.duration/20, func(context.Context) error {
-		m.saveBundle()
-		return nil
-	})
 	s.writers.repeat("progress", time.Minute, func(context.Context) error {
 		report("%s %s; broker 1: %s", time.Since(s.begun).Round(time.Minute), s.progress(),
 			strings.Join(strings.Fields(m.row(s.brokers[0], m.tenth())), " "))
 		for _, c := range s.counters {
 			for p := range c.changed {
-				if idle := time.Since(time.Unix(c.changed[p].Load(), 0)); idle > timeout {
-					return fmt.Errorf("%s has not advanced in partition %d for %s", c.name, p, idle.Round(time.Second))
+				if age := time.Since(time.Unix(c.changed[p].Load(), 0)); age > timeout {
+					return fmt.Errorf("%s has not advanced in partition %d for %s", c.name, p, age.Round(time.Second))
 				}
 			}
 		}
@@ -97,18 +104,38 @@ func (s *soak) startMonitor() *monitor {
 	return m
 }
 
-// saveBundle saves the brokers' profiles and metrics, which show what has grown if checkGrowth fails. During a fault,
-// the bundle lacks some brokers.
-func (m *monitor) saveBundle() {
-	name := fmt.Sprintf("bundle-%05.0fs.tar.gz", time.Since(m.begun).Seconds())
-	if _, err := m.try(m.brokers[0], "debug bundle %s --profile 0", filepath.Join(m.dir, name)); err != nil {
-		report("%s is incomplete or missing: %v", name, err)
+// idleSamples is how often a run pauses its writers, and settleTime is how long the readers then get to catch up.
+const (
+	idleSamples = 20
+	settleTime  = 3 * time.Second
+)
+
+// sampleIdleIfDue pauses the writers and samples the resources that need an idle broker. It first saves a debug bundle,
+// for which the brokers collect their garbage. The profiles in the bundles show what has grown if checkGrowth fails.
+func (m *monitor) sampleIdleIfDue() {
+	period := m.duration / idleSamples
+	if time.Since(m.begun) < m.nextIdle+period/2 {
+		return
+	}
+	m.nextIdle += period
+	resume := m.writers.pause()
+	defer resume()
+	target.Sleep(m.ctx, settleTime)
+	for _, b := range []*broker{m.brokers[0], m.mirror} {
+		m.await(func() error {
+			name := fmt.Sprintf("bundle-%s-%05.0fs.tar.gz", b.name, time.Since(m.begun).Seconds())
+			_, err := m.try(b, "debug bundle %s --profile 0", filepath.Join(m.dir, name))
+			return err
+		})
+	}
+	for _, b := range m.all() {
+		m.abortOn(m.scrape(m.ctx, b, idle))
 	}
 }
 
 func (m *monitor) tenth() int { return min(int(10*time.Since(m.begun)/m.duration), 9) }
 
-func (m *monitor) scrape(ctx context.Context, b *broker) error {
+func (m *monitor) scrape(ctx context.Context, b *broker, now activity) error {
 	status, page, err := m.send(ctx, "admin", b.url+"/metrics", nil)
 	if err != nil || status != http.StatusOK {
 		return nil // the broker is down
@@ -136,28 +163,25 @@ func (m *monitor) scrape(ctx context.Context, b *broker) error {
 	for _, name := range mustBePositive {
 		m.positive[name] = m.positive[name] || scraped[name] > 0
 	}
-	var sample []float64
-	for _, r := range resources {
-		sample = append(sample, r.value(scraped))
+	for i, r := range resources {
+		if r.when == now {
+			tenth := &m.samples[b][i][m.tenth()]
+			*tenth = append(*tenth, r.value(scraped))
+		}
 	}
-	tenth := &m.samples[b][m.tenth()]
-	*tenth = append(*tenth, sample)
 	return nil
 }
 
-// usage returns a broker's use of resources[i] from one tenth up to another, or 0 without samples.
+// usage returns a broker's median use of resources[i] from one tenth up to another, or 0 without samples.
 func (m *monitor) usage(b *broker, i, from, to int) float64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var values []float64
-	for _, sample := range slices.Concat(m.samples[b][from:to]...) {
-		values = append(values, sample[i])
-	}
+	values := slices.Concat(m.samples[b][i][from:to]...)
 	slices.Sort(values)
 	if len(values) == 0 {
 		return 0
 	}
-	return values[int(resources[i].quantile*float64(len(values)))]
+	return values[(len(values)-1)/2]
 }
 
 func (m *monitor) row(b *broker, tenth int) (text string) {

@@ -26,6 +26,8 @@ var highwater string
 
 func TestMain(m *testing.M) {
 	s3.UseCredentials()
+	// At the default rate, a heap profile cannot attribute the growth of a megabyte.
+	process.Environment = append(process.Environment, "GODEBUG=memprofilerate=32768")
 	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.Nightly}.Run())
 }
 
@@ -64,7 +66,7 @@ func TestSoak(t *testing.T) {
 	m := s.startMonitor()
 	defer m.printTable()
 
-	s.injectFaults(rand.New(rand.NewPCG(seed, 0)))
+	s.injectFaults(rand.New(rand.NewPCG(seed, 0)), m.sampleIdleIfDue)
 	s.writers.stop()
 	for _, check := range s.drained {
 		s.await(check)
@@ -102,6 +104,7 @@ type tasks struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	steps   sync.RWMutex // Each step holds it for reading.
 }
 
 func (g *tasks) init(c *cluster) {
@@ -115,19 +118,33 @@ func (g *tasks) repeat(name string, period time.Duration, step func(context.Cont
 	g.running.Go(func() {
 		for next := time.Now(); target.Sleep(g.ctx, time.Until(next)); {
 			next = time.Now().Add(period)
-			if err := step(g.ctx); err != nil && !errors.Is(err, context.Canceled) {
+			g.steps.RLock()
+			err := step(g.ctx)
+			g.steps.RUnlock()
+			if err != nil && !errors.Is(err, context.Canceled) {
 				g.cluster.fail(fmt.Errorf("%s: %w", name, err))
 			}
 		}
 	})
 }
 
+// pause waits for the steps in progress, and starts no others until the caller calls resume.
+func (g *tasks) pause() (resume func()) {
+	g.limitWait(g.steps.Lock)
+	return g.steps.Unlock
+}
+
 func (g *tasks) stop() {
 	g.cancel()
-	late := time.AfterFunc(timeout, func() { g.cluster.fail(errors.New("a workload does not finish")) })
-	g.running.Wait()
-	late.Stop()
+	g.limitWait(g.running.Wait)
 	g.cluster.abortOn(g.cluster.ctx.Err())
+}
+
+// limitWait calls wait, and fails the run if that takes too long, which cancels the steps.
+func (g *tasks) limitWait(wait func()) {
+	late := time.AfterFunc(timeout, func() { g.cluster.fail(errors.New("a workload does not finish")) })
+	wait()
+	late.Stop()
 }
 
 // counter counts what a workload has completed. It must keep growing.
