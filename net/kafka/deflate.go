@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/s2"
@@ -15,12 +16,14 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Recompressor decompresses stored batches and compresses what log compaction leaves of them. It creates its encoders
-// lazily, and is not safe for concurrent use.
+// Recompressor decompresses stored batches and compresses what log compaction leaves of them. It is not safe for
+// concurrent use.
 type Recompressor struct {
 	*Codec
-	writers [record.CodecZstd + 1]streamWriter
 }
+
+// streamWriters holds idle encoders, by codec. One takes megabytes, which a shard should not keep between compactions.
+var streamWriters [record.CodecZstd + 1]sync.Pool
 
 type streamWriter interface {
 	io.WriteCloser
@@ -44,7 +47,7 @@ const largeBatch = 1 << 20
 // Kafka's blocks are short. If the producer used longer ones, a batch can grow many times over, until no follower could
 // append it and compaction fails. A large result is therefore compressed again with the longest window.
 func (c *Recompressor) Deflate(codec int8, records, dst []byte) ([]byte, error) {
-	dst, err := c.deflateShortWindow(codec, records, dst)
+	dst, err := deflateShortWindow(codec, records, dst)
 	if err != nil || len(dst) <= largeBatch || codec == record.CodecGzip { // gzip has only one window size
 		return dst, err
 	}
@@ -69,19 +72,22 @@ func (c *Recompressor) deflateLongWindow(codec int8, records []byte) ([]byte, er
 	return writeAll(w, records, nil)
 }
 
-func (c *Recompressor) deflateShortWindow(codec int8, records, dst []byte) (_ []byte, err error) {
+func deflateShortWindow(codec int8, records, dst []byte) (_ []byte, err error) {
 	switch {
 	case codec <= record.CodecNone || codec > record.CodecZstd:
 		return nil, fmt.Errorf("unknown compression codec %d", codec)
 	case codec == record.CodecSnappy:
 		return xerial.Encode(dst[:0], records), nil
-	case c.writers[codec] == nil:
-		c.writers[codec], err = newStreamWriter(codec)
+	}
+	w, ok := streamWriters[codec].Get().(streamWriter)
+	if !ok {
+		w, err = newStreamWriter(codec)
 		if err != nil {
 			return nil, err
 		}
 	}
-	return writeAll(c.writers[codec], records, dst)
+	defer streamWriters[codec].Put(w)
+	return writeAll(w, records, dst)
 }
 
 func writeAll(w streamWriter, records, dst []byte) ([]byte, error) {
