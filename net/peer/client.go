@@ -38,6 +38,7 @@ type Client struct {
 
 	pending []pendingRequest // unanswered requests, oldest first
 	next    int32            // last correlation ID used
+	usedAt  event.Time       // time of the last Send
 	actions Actions
 	done    []event.Event
 	reason  string
@@ -84,6 +85,13 @@ func (c *Client) TakeCompleted() []event.Event {
 // Active reports whether the client is connected or dialing.
 func (c *Client) Active() bool { return c.state != down }
 
+// MaxIdle is how long a client must have had no new request to be idle.
+const MaxIdle = 120 * event.Second
+
+// Idle reports whether no request is pending, and none has been queued for MaxIdle. The driver may then discard the
+// client and its connection.
+func (c *Client) Idle(now event.Time) bool { return len(c.pending) == 0 && now-c.usedAt >= MaxIdle }
+
 // Served reports whether a valid response has arrived on the current connection.
 func (c *Client) Served() bool { return c.served }
 
@@ -97,6 +105,7 @@ func (c *Client) Send(now event.Time, t event.RequestID, q Request) {
 		return
 	}
 	c.next++
+	c.usedAt = now
 	c.pending = append(c.pending, pendingRequest{
 		Request: q, requestID: t, correlation: c.next, deadline: now + c.limits.Timeout,
 	})

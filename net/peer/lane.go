@@ -83,6 +83,10 @@ func (l Lane) DetectsFailure() bool { return l < CommitLane || l > DeadLetterLan
 // be reused. This holds for replica fetches, which carry all produced data.
 func (l Lane) PoolsResponses() bool { return l&replicaBit != 0 }
 
+// ClosesWhenIdle reports whether the lane's connection is closed once its client is idle. As leaders move, a broker
+// uses every pair of shards at some time, and would otherwise keep two connections for each pair and peer.
+func (l Lane) ClosesWhenIdle() bool { return l&replicaBit != 0 }
+
 // Timeout returns the lane's response timeout.
 func (l Lane) Timeout() event.Time {
 	switch l {

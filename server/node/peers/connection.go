@@ -50,15 +50,32 @@ func newConnection(p *Peers, key connKey) *connection {
 	return &connection{peers: p, key: key, wake: make(chan struct{}, 1), client: peer.New(key.peer, limits)}
 }
 
-// push sends or queues a request without blocking.
-func (c *connection) push(a outgoing) {
+// push sends or queues a request without blocking. It returns false, and does neither, if the connection is closing.
+func (c *connection) push(a outgoing) bool {
 	if c.trySendInline(a) {
-		return
+		return true
 	}
 	c.mu.Lock()
-	c.queue = append(c.queue, a)
+	open := !c.closing
+	if open {
+		c.queue = append(c.queue, a)
+	}
 	c.mu.Unlock()
 	c.wakeWriter()
+	return open
+}
+
+// closeIfIdle starts to close the connection if it is no longer used, and makes room for another one on its lane. Only
+// run calls it.
+func (c *connection) closeIfIdle() {
+	c.peers.mu.Lock()
+	defer c.peers.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.key.lane.ClosesWhenIdle() && len(c.queue) == 0 && c.client.Idle(c.peers.config.Now()) {
+		c.closing = true
+		delete(c.peers.conns, c.key)
+	}
 }
 
 func (c *connection) close() {
@@ -98,6 +115,7 @@ func (c *connection) run() {
 			select {
 			case <-c.wake:
 			case <-timer.C:
+				c.closeIfIdle()
 			}
 		}
 	}

@@ -41,7 +41,7 @@ type Peers struct {
 
 	reachability reachability
 
-	mu     sync.Mutex
+	mu     sync.Mutex // acquired before the mu of a connection
 	conns  map[connKey]*connection
 	closed bool
 	warned map[event.NodeID]string // the last warning about each peer that has not responded since
@@ -64,8 +64,13 @@ func New(c Config) *Peers {
 
 // Send executes the OpSendRequest effect e without blocking.
 func (p *Peers) Send(e *event.Effect) {
-	if w := p.connectionTo(connKey{e.Peer, peer.LaneOf(e.Body)}); w != nil {
-		w.push(outgoing{e.Text, api.NewPeerRequest(e.RequestID, e.Body)})
+	request := outgoing{e.Text, api.NewPeerRequest(e.RequestID, e.Body)}
+	for taken := false; !taken; { // An idle connection can close between the two calls.
+		w := p.connectionTo(connKey{e.Peer, peer.LaneOf(e.Body)})
+		if w == nil {
+			return
+		}
+		taken = w.push(request)
 	}
 }
 
