@@ -235,6 +235,9 @@ func (r *recovery) advance(out *event.Buf) {
 			r.writeInitialFrames(out)
 		}
 	case recoveryFinishing:
+		for _, p := range r.parts.live {
+			p.tail.copyReplayed()
+		}
 		r.owner.becomeReady(out)
 	}
 }

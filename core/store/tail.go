@@ -42,6 +42,17 @@ func (t *tail) push(b tailBatch) {
 	t.list = append(t.list, b)
 }
 
+// copyReplayed gives each replayed batch memory of its own. Until then, a batch of any size keeps the whole chunk that
+// recovery has read alive, and the cache does not count that.
+func (t *tail) copyReplayed() {
+	l := t.live()
+	for i := range l {
+		if l[i].memory == nil {
+			l[i].batch = slices.Clone(l[i].batch)
+		}
+	}
+}
+
 // at returns the batch that contains byte pos of segment base, or else the next batch, or nil.
 func (t *tail) at(base, pos int64) *tailBatch {
 	l := t.live()
