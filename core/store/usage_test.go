@@ -2,7 +2,9 @@ package store
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -44,6 +46,25 @@ func TestTailCache_ChargesWholeBuffers(t *testing.T) {
 	w.do(op{kind: "delete", tp: testTP(0)})
 	if got := w.store.Stats().Cached; got > 200*cachedRangeBytes {
 		t.Errorf("%d bytes are charged after the partition was deleted", got)
+	}
+}
+
+func TestRecovery_ReleasesChunks(t *testing.T) {
+	w := newIndexedWorld(t, 1, 40)
+	w.crash(false)
+	w.start()
+	for w.store.recovery.step < recoveryReconciling {
+		w.step()
+	}
+	p := w.store.parts.live[0]
+	chunk := weak.Make(&p.tail.live()[0].batch[0])
+	w.runUntil(Ready)
+	runtime.GC()
+	if chunk.Value() != nil {
+		t.Error("the chunk that recovery has read is still in memory")
+	}
+	if b := p.tail.startingAt(0); b == nil || !bytes.Equal(b.batch, w.model()[p.tp].batches[0]) {
+		t.Error("the replayed batch is not in the cache")
 	}
 }
 

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -25,6 +26,26 @@ func TestDeflate_FindsDistantRepetitions(t *testing.T) {
 		b[22] = byte(codec)
 		if got, err := c.Inflate(b, nil); err != nil || !bytes.Equal(got, records) {
 			t.Errorf("codec %d: the records changed, with error %v", codec, err)
+		}
+	}
+}
+
+// Simulations in one process share the encoders, so their digests rely on this.
+func TestStreamWriter_OutputIgnoresEarlierUse(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	var text []byte
+	for len(text) < 1<<19 {
+		text = fmt.Appendf(text, "key-%d=value-%d;", rng.IntN(100), rng.IntN(1000))
+	}
+	for _, codec := range []int8{record.CodecGzip, record.CodecLZ4, record.CodecZstd} {
+		used, _ := newStreamWriter(codec)
+		for range 60 {
+			records := text[rng.IntN(100):][:rng.IntN(1<<rng.IntN(19))]
+			fresh, _ := newStreamWriter(codec)
+			want, _ := writeAll(fresh, records, nil)
+			if got, err := writeAll(used, records, nil); err != nil || !bytes.Equal(got, want) {
+				t.Fatalf("codec %d, %d bytes: got other output than from a new encoder, error %v", codec, len(records), err)
+			}
 		}
 	}
 }

@@ -10,7 +10,7 @@
 // worker's turn inline (see server/node).
 //
 // net/peer, which the simulator also runs, decides when to dial, fail requests and back off. This package adds
-// sockets and timers.
+// sockets and timers. A replication lane that stays idle loses its connection and goroutines until its next request.
 //
 // Invariants:
 //

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -141,6 +142,44 @@ func TestPeers_OneEventPerRequest(t *testing.T) {
 		if ev := nextEvent(t, events); ev.Body != nil {
 			return
 		}
+	}
+}
+
+func TestPeers_ClosesIdleReplicaLanes(t *testing.T) {
+	t.Parallel()
+	p, events := newPeers(t)
+	var now atomic.Int64
+	p.config.Now = func() event.Time { return event.Time(now.Load()) }
+	at := startFakeBroker(t, "127.0.0.1:0").Addr().String()
+	use := func(body event.Body) *connection {
+		sendRequest(p, at, 0, body)
+		if ev := nextEvent(t, events); ev.Body == nil {
+			t.Fatalf("got %v, want a response", &ev)
+		}
+		return p.connectionTo(connKey{2, peer.LaneOf(body)})
+	}
+	fetch := func(shard uint8) event.Body {
+		return &event.ReplicaFetch{Session: 1, To: shard, Partitions: []event.ReplicaState{{}}}
+	}
+	control, old := use(&event.BrokerHeartbeat{}), use(fetch(0))
+	old.mu.Lock()
+	socket := old.socket
+	old.mu.Unlock()
+	now.Store(1)
+	recent := use(fetch(1))
+
+	now.Store(int64(peer.MaxIdle))
+	for deadline := time.Now().Add(20 * time.Second); socket.SetWriteDeadline(deadline) == nil; {
+		if time.Now().After(deadline) {
+			t.Fatal("the idle connection is still open")
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	if old.push(outgoing{}) {
+		t.Error("the closed connection took a request, which would never complete")
+	}
+	if use(fetch(0)) == old || use(fetch(1)) != recent || use(&event.BrokerHeartbeat{}) != control {
+		t.Error("want a new connection on the idle replication lane, and on no other")
 	}
 }
 
