@@ -268,8 +268,10 @@ func (c *cluster) checkProcesses() {
 }
 
 var (
-	errorLine    = regexp.MustCompile(`(?m)^(panic: |fatal error: |.* level=ERROR ).*$`)
-	expectedLine = regexp.MustCompile(`partitions have no leader|tiered storage is failing.*no response from`)
+	errorLine = regexp.MustCompile(`(?m)^(panic: |fatal error: |.* level=ERROR ).*$`)
+	// An object store that was killed first does not respond, and then refuses requests while it starts.
+	expectedLine = regexp.MustCompile(
+		`partitions have no leader|tiered storage is failing.*(no response from|XMinioServerNotInitialized)`)
 )
 
 // checkOutput appends a broker's new output to its log file. A logged error that no fault explains fails the test, but
