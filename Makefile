@@ -76,7 +76,7 @@ nightly-release: ## build the documentation site, and check that the release is 
 
 # The core, the simulator and the system tests are left out: the first two are single-threaded, and the race detector
 # would not see a broker in another process. Below the nightly size, so are the command line and the codecs.
-NOT_RACED = /(core|sim|linearizability|docs)(/|$$)|/systest/[a-z]+$$$(if $(is_nightly),,|/(cmd/highwater|simtool|net/kafka|server/api)$$)
+NOT_RACED = /(core|sim|linearizability|docs)(/|$$)|/systest/[a-z0-9]+$$$(if $(is_nightly),,|/(cmd/highwater|simtool|net/kafka|server/api)$$)
 
 race: build ## run the concurrent packages with the race detector
 	CGO_ENABLED=1 TEST_SIZE=ci $(GOTEST) -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '$(NOT_RACED)')
