@@ -44,7 +44,7 @@ func TestStreamWriter_OutputIgnoresEarlierUse(t *testing.T) {
 			fresh, _ := newStreamWriter(codec)
 			want, _ := writeAll(fresh, records, nil)
 			if got, err := writeAll(used, records, nil); err != nil || !bytes.Equal(got, want) {
-				t.Fatalf("codec %d, %d bytes: got other output than from a new encoder, error %v", codec, len(records), err)
+				t.Fatalf("codec %d, %d bytes: a new encoder's output differs, error %v", codec, len(records), err)
 			}
 		}
 	}
