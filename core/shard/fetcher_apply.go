@@ -92,6 +92,9 @@ func (s *Shard) applyRequestedReset(p *partition, resp *event.ReplicaResponse, o
 // parseBatches splits response data into batches, which the protocol layer has already validated. The result is valid
 // until the next call.
 func (s *Shard) parseBatches(pieces [][]byte) []record.Batch {
+	if cap(s.parsed) > max(2048, 16*len(s.parsed)) {
+		s.parsed = nil // Only a follower that catches up gets this many batches in one response.
+	}
 	clear(s.parsed) // Otherwise each response would stay in memory until one has as many batches.
 	s.parsed = s.parsed[:0]
 	for b := range record.Batches(pieces) {

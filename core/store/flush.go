@@ -48,6 +48,10 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 	if n == 0 {
 		return
 	}
+	if n == len(lw.inFlight) && cap(lw.inFlight) > max(1024, 64*n) {
+		lw.inFlight = nil // The burst of small batches that needed this capacity has ended.
+		return
+	}
 	left := copy(lw.inFlight, lw.inFlight[n:])
 	clear(lw.inFlight[left:])
 	lw.inFlight = lw.inFlight[:left]

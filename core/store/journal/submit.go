@@ -88,6 +88,9 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 		BodyLen: g.body, Previous: j.previous, Entries: g.entries, Copy: j.lastEntries,
 	})
 	j.spare, j.lastEntries = j.lastEntries, g.entries
+	if cap(j.spare) > max(512, 16*j.avgEntries) {
+		j.spare = nil // The burst of small batches that needed this capacity has ended.
+	}
 	j.submitted, j.claimed = g.seq+1, max(j.claimed, j.durable)
 	if !g.isSeal() {
 		j.content = g.seq + 1
