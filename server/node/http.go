@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -49,11 +51,13 @@ func (s *Server) verifyAuthorization(r *http.Request) (string, time.Time, error)
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.FirstRequest)
 	defer cancel()
 	begun, failure := time.Now(), sasl.ErrScheme
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // Callers without an IP address count as one host.
+	source := sourceOf(canonicalIP(net.TCPAddrFromAddrPort(from)))
 	for _, l := range s.listeners {
 		if l.sasl == nil || l.security.ClientAuth == tls.RequireAndVerifyClientCert && !l.trustsCertificate(r) {
 			continue
 		}
-		user, expires, err := l.sasl.VerifyHTTP(ctx, s.loops[0].image.Load(), r)
+		user, expires, err := l.sasl.VerifyHTTP(ctx, source, s.loops[0].image.Load(), r)
 		if err == nil {
 			return event.UserPrefix + user, expires, nil
 		}

@@ -39,7 +39,8 @@ func (c *connection) loginContext(deadline time.Time) (context.Context, context.
 func (c *connection) login() (string, error) {
 	ctx, cancel := c.loginContext(c.firstDeadline)
 	defer cancel()
-	for c.session = c.listener.sasl.NewSession(); c.session.User() == ""; {
+	c.session = c.listener.sasl.NewSession(sourceOf(canonicalIP(c.socket.RemoteAddr())))
+	for c.session.User() == "" {
 		response, err := c.loginStep(ctx)
 		if response != nil {
 			_, writeErr := c.socket.Write(response)

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -23,15 +24,15 @@ var ErrScheme = errors.New("no SASL listener has a mechanism for the scheme of t
 func IsUnavailable(err error) bool { return errors.Is(err, errUnavailable) }
 
 // VerifyHTTP checks a password (RFC 7617) or a token (RFC 6750), if the listener accepts that kind of credential. It
-// returns the user, and when the proof expires, or the zero time.
+// returns the user, and when the proof expires, or the zero time. source is as for NewSession.
 func (a *Authenticator) VerifyHTTP(
-	ctx context.Context, image *metadata.Image, r *http.Request,
+	ctx context.Context, source netip.Addr, image *metadata.Image, r *http.Request,
 ) (user string, expires time.Time, err error) {
 	var o outcome
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch user, password, basic := r.BasicAuth(); {
 	case basic && slices.ContainsFunc(a.settings.Mechanisms, func(m string) bool { return m != config.OAuthBearer }):
-		o, err = a.cachedPlain(ctx, image, user, password)
+		o, err = a.cachedPlain(ctx, source, image, user, password)
 	case strings.EqualFold(scheme, "Bearer") && a.keys != nil:
 		o, err = a.verifyToken(ctx, strings.TrimSpace(token))
 	default:
@@ -49,11 +50,13 @@ type verifiedPasswords struct {
 	hashes map[[sha256.Size]byte]bool
 }
 
-func (a *Authenticator) cachedPlain(ctx context.Context, im *metadata.Image, user, password string) (outcome, error) {
+func (a *Authenticator) cachedPlain(
+	ctx context.Context, source netip.Addr, im *metadata.Image, user, password string,
+) (outcome, error) {
 	message := "\x00" + user + "\x00" + password
 	c := cmp.Or(im.Credential(user, event.ScramSHA512), im.Credential(user, event.ScramSHA256))
 	if c == nil {
-		return a.plain(ctx, im, message)
+		return a.plain(ctx, source, im, message)
 	}
 	v, hash := &a.verified, sha256.Sum256([]byte(string(c.StoredKey)+message))
 	v.mu.Lock()
@@ -62,7 +65,7 @@ func (a *Authenticator) cachedPlain(ctx context.Context, im *metadata.Image, use
 	if known {
 		return outcome{user: c.User}, nil
 	}
-	o, err := a.plain(ctx, im, message)
+	o, err := a.plain(ctx, source, im, message)
 	if err != nil {
 		return o, err
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"strings"
 
@@ -143,7 +144,9 @@ func newScram(m event.ScramMechanism) exchange {
 }
 
 // plain checks a password against the user's strongest SCRAM credential.
-func (a *Authenticator) plain(ctx context.Context, image *metadata.Image, message string) (outcome, error) {
+func (a *Authenticator) plain(
+	ctx context.Context, source netip.Addr, image *metadata.Image, message string,
+) (outcome, error) {
 	fields := strings.SplitN(message, "\x00", 4)
 	if len(fields) != 3 || fields[1] == "" || fields[2] == "" {
 		return outcome{}, errMalformed
@@ -152,16 +155,11 @@ func (a *Authenticator) plain(ctx context.Context, image *metadata.Image, messag
 	if cmp.Or(fields[0], user) != user {
 		return outcome{}, errAuthzID
 	}
-	select {
-	case a.hashing <- struct{}{}:
-		defer func() { <-a.hashing }()
-	case <-ctx.Done():
-		return outcome{}, fmt.Errorf("%w: too many logins are waiting", errUnavailable)
-	}
 	c := cmp.Or(image.Credential(user, event.ScramSHA512), image.Credential(user, event.ScramSHA256),
 		decoy(image, user, event.ScramSHA512))
 	offered := &event.CredentialChange{Mechanism: c.Mechanism, Iterations: c.Iterations, Salt: c.Salt}
-	if err := saltPassword(offered, password); err != nil {
+	err := a.hashing.run(ctx, source, func() error { return saltPassword(offered, password) })
+	if err != nil {
 		return outcome{}, err
 	}
 	if !hmac.Equal([]byte(metadata.NewCredential(offered).StoredKey), []byte(c.StoredKey)) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"runtime"
 	"slices"
 	"time"
@@ -22,15 +23,15 @@ import (
 // Authenticator creates the sessions of one listener. It is safe for concurrent use.
 type Authenticator struct {
 	settings *config.Security
-	keys     *keyCache     // nil without OAUTHBEARER
-	hashing  chan struct{} // limits the cores that hash PLAIN passwords
+	keys     *keyCache // nil without OAUTHBEARER
+	hashing  *hashQueue
 	verified verifiedPasswords
 }
 
 // New returns an Authenticator. It fails if the signing keys are in a file that cannot be loaded; a remote key set is
 // fetched on first use, so that an outage of the identity provider cannot keep the broker from starting.
 func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
-	a := &Authenticator{settings: settings, hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/4))}
+	a := &Authenticator{settings: settings, hashing: newHashQueue(max(1, runtime.GOMAXPROCS(0)/4))}
 	if slices.Contains(settings.Mechanisms, config.OAuthBearer) {
 		a.keys = (&keyCache{settings: settings, log: log})
 		if settings.JWKS.Scheme == "file" {
@@ -55,14 +56,16 @@ type outcome struct {
 // exchange is the server side of one run of a mechanism.
 type exchange func(ctx context.Context, image *metadata.Image, message string) (outcome, error)
 
-func (a *Authenticator) newExchange(mechanism string) exchange {
+func (a *Authenticator) newExchange(mechanism string, source netip.Addr) exchange {
 	switch mechanism {
 	case config.ScramSHA256:
 		return newScram(event.ScramSHA256)
 	case config.ScramSHA512:
 		return newScram(event.ScramSHA512)
 	case config.Plain:
-		return a.plain
+		return func(ctx context.Context, image *metadata.Image, message string) (outcome, error) {
+			return a.plain(ctx, source, image, message)
+		}
 	}
 	return a.oauthBearer
 }
@@ -77,6 +80,7 @@ var (
 // Session is the SASL state of one connection. It is not safe for concurrent use.
 type Session struct {
 	listener  *Authenticator
+	source    netip.Addr
 	mechanism string
 	exchange  exchange // nil unless one is in progress
 	raw       bool     // after SaslHandshake version 0, messages have no request header
@@ -86,8 +90,11 @@ type Session struct {
 	err       error
 }
 
-// NewSession returns the session of a new connection.
-func (a *Authenticator) NewSession() *Session { return &Session{listener: a} }
+// NewSession returns the session of a new connection. source stands for the client's host: hosts take turns to have
+// their passwords hashed.
+func (a *Authenticator) NewSession(source netip.Addr) *Session {
+	return &Session{listener: a, source: source}
+}
 
 // User returns the authenticated user's name, or "" before the first exchange succeeds. It never changes after that.
 func (s *Session) User() string { return s.user }
@@ -199,7 +206,8 @@ func (s *Session) handshake(req *kmsg.SASLHandshakeRequest) (kmsg.Response, erro
 	case !slices.Contains(resp.SupportedMechanisms, req.Mechanism):
 		resp.ErrorCode, s.refused = int16(event.CodeUnsupportedSASLMechanism), true // the client may try another
 	default:
-		s.mechanism, s.raw, s.exchange = req.Mechanism, req.Version == 0, s.listener.newExchange(req.Mechanism)
+		s.mechanism, s.raw = req.Mechanism, req.Version == 0
+		s.exchange = s.listener.newExchange(req.Mechanism, s.source)
 	}
 	return resp, nil
 }

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -48,6 +49,7 @@ const password = "pässwörd"
 var (
 	mechanisms = []string{config.ScramSHA256, config.ScramSHA512, config.Plain, config.OAuthBearer}
 	users      = imageWith("alice", "b=o,b")
+	clientHost = netip.MustParseAddr("192.0.2.1")
 	signingKey = newKey("first")
 )
 
@@ -139,20 +141,21 @@ func TestLogin_AcceptsValidCredentials(t *testing.T) {
 	a := newAuthenticator(t)
 	extended := oauth.Auth{Token: token(signingKey, claims{"sub": "b=o,b"}), Extensions: map[string]string{"k": "v"}}
 	for _, m := range append(withPassword("b=o,b", password, ""), extended.AsMechanism()) {
-		s := a.NewSession()
+		s := a.NewSession(clientHost)
 		if _, err := login(t, s, m); err != nil || s.User() != "b=o,b" || !s.Admits(metadataFrame) {
 			t.Errorf("%s: user %q, error %v", m.Name(), s.User(), err)
 		}
 	}
 	for authzID, want := range map[string]error{"alice": nil, "bob": errAuthzID} { // franz-go misencodes these
-		s, c := a.NewSession(), must(xdg.SHA256.NewClient("alice", password, authzID)).NewConversation()
+		s := a.NewSession(clientHost)
+		c := must(xdg.SHA256.NewClient("alice", password, authzID)).NewConversation()
 		begin(t, s, config.ScramSHA256)
 		challenge := must(send(t, s, users, []byte(must(c.Step(""))))).SASLAuthBytes
 		if _, err := send(t, s, users, []byte(must(c.Step(string(challenge))))); !errors.Is(err, want) {
 			t.Errorf("authorization identity %s: got %v, want %v", authzID, err, want)
 		}
 	}
-	s := a.NewSession()
+	s := a.NewSession(clientHost)
 	s.Step(t.Context(), users, frameOf(&kmsg.SASLHandshakeRequest{Mechanism: config.Plain}))
 	if got, err := s.Step(t.Context(), users, []byte("\x00alice\x00"+password)); len(got) != 4 || s.User() != "alice" {
 		t.Errorf("handshake version 0: response %x, error %v", got, err)
@@ -181,7 +184,7 @@ func TestLogin_RejectsAllFailuresAlike(t *testing.T) {
 		bad = append(bad, withPassword(password, password, "")...)
 		bad = append(bad, withPassword("alice", password, "bob")...)
 		for i, m := range bad {
-			s, begun := a.NewSession(), time.Now()
+			s, begun := a.NewSession(clientHost), time.Now()
 			resp, err := login(t, s, m)
 			if err == nil || s.User() != "" || s.Admits(metadataFrame) || begin(t, s, m.Name()) == nil {
 				t.Fatalf("case %d (%s) was accepted, or may try again", i, m.Name())
@@ -195,7 +198,7 @@ func TestLogin_RejectsAllFailuresAlike(t *testing.T) {
 			}
 		}
 		a.settings.Audiences = nil
-		if _, err := login(t, a.NewSession(), bearer(token(signingKey, nil))); err == nil {
+		if _, err := login(t, a.NewSession(clientHost), bearer(token(signingKey, nil))); err == nil {
 			t.Error("a listener without an audience accepted a token that has one")
 		}
 	})
@@ -203,7 +206,7 @@ func TestLogin_RejectsAllFailuresAlike(t *testing.T) {
 
 func TestScram_UnknownUserGetsAPlausibleChallenge(t *testing.T) {
 	saltOf := func(user string) string {
-		s := newAuthenticator(t).NewSession()
+		s := newAuthenticator(t).NewSession(clientHost)
 		begin(t, s, config.ScramSHA256)
 		fields := strings.Split(string(must(send(t, s, users, []byte("n,,n="+user+",r=x"))).SASLAuthBytes), ",")
 		salt := must(base64.StdEncoding.DecodeString(fields[1][2:]))
@@ -230,7 +233,7 @@ func TestScram_ClientsCannotComputeTheSaltOfAnUnknownUser(t *testing.T) {
 }
 
 func TestSession_ReportsAnAbandonedLoginButNotAProbe(t *testing.T) {
-	s := newAuthenticator(t).NewSession()
+	s := newAuthenticator(t).NewSession(clientHost)
 	if s.Refusal() != nil || s.InProgress() != "" {
 		t.Errorf("a new session has the refusal %v and the exchange %q", s.Refusal(), s.InProgress())
 	}
@@ -257,7 +260,7 @@ func TestNew_WarnsAboutKeysFromAnUnverifiedServer(t *testing.T) {
 
 func TestScram_RejectsReplayedAndRevokedProofs(t *testing.T) {
 	a := newAuthenticator(t)
-	first, second := a.NewSession(), a.NewSession()
+	first, second := a.NewSession(clientHost), a.NewSession(clientHost)
 	exchange, hello, _ := withPassword("alice", password, "")[0].Authenticate(t.Context(), "")
 	begin(t, first, config.ScramSHA256)
 	_, proof, _ := exchange.Challenge(must(send(t, first, users, hello)).SASLAuthBytes)
@@ -277,7 +280,8 @@ func TestSession_AdmitsNoOtherAPIBeforeAuthentication(t *testing.T) {
 	for _, row := range kafka.APIs() {
 		req := kmsg.RequestForKey(int16(row.Key))
 		req.SetVersion(row.Max)
-		fresh, disabled, exchanging, again := a.NewSession(), a.NewSession(), a.NewSession(), a.NewSession()
+		fresh, disabled := a.NewSession(clientHost), a.NewSession(clientHost)
+		exchanging, again := a.NewSession(clientHost), a.NewSession(clientHost)
 		begin(t, disabled, config.Plain)
 		begin(t, exchanging, config.OAuthBearer)
 		must(login(t, again, bearer(token(signingKey, nil))))
@@ -300,7 +304,7 @@ func TestSession_ExpiresUnlessTheSameUserReauthenticates(t *testing.T) {
 			time.Hour:   func(user string) client.Mechanism { return withPassword(user, password, "")[0] },
 			time.Minute: func(user string) client.Mechanism { return bearer(token(signingKey, claims{"sub": user})) },
 		} {
-			s := a.NewSession()
+			s := a.NewSession(clientHost)
 			for range 2 {
 				got := must(login(t, s, as("alice"))).SessionLifetimeMillis
 				time.Sleep(lifetime - 1)
@@ -329,7 +333,7 @@ func TestKeyCache_FollowsRotationAndSurvivesOutages(t *testing.T) {
 	a.settings.JWKS, a.settings.JWKSRefresh = must(url.Parse(provider.URL)), 0
 	try := func(key jose.JSONWebKey, lastFetch time.Duration) error {
 		a.keys.attempted.Store(new(time.Now().Add(lastFetch)))
-		_, err := login(t, a.NewSession(), bearer(token(key, nil)))
+		_, err := login(t, a.NewSession(clientHost), bearer(token(key, nil)))
 		return err
 	}
 	if try(signingKey, -time.Hour) != nil || !errors.Is(try(next, -time.Hour), errUnavailable) {
@@ -355,7 +359,7 @@ func FuzzSession(f *testing.F) {
 	a := newAuthenticator(f)
 	f.Fuzz(func(t *testing.T, mode byte, first, second []byte) {
 		fuzz.Memory{}.Check(t, len(first)+len(second), func() {
-			s := a.NewSession()
+			s := a.NewSession(clientHost)
 			if int(mode) < len(mechanisms) {
 				begin(t, s, mechanisms[mode])
 				send(t, s, users, first)
