@@ -60,7 +60,8 @@ func newLoadedHarness(
 	t *testing.T, kind, binary string, brokers int, seed uint64, load ledger.Config, args ...string,
 ) *harness {
 	t.Helper()
-	r := &harness{disk: device.New(t, kind), binary: binary, rand: rand.New(rand.NewPCG(seed, 1))}
+	disk := device.NewSized(t, kind, int64(brokers)*device.DefaultSize) // Each broker stores every record.
+	r := &harness{disk: disk, binary: binary, rand: rand.New(rand.NewPCG(seed, 1))}
 	file := process.ConfigFile(t, settings)
 	r.args = append([]string{"--config", file}, args...)
 	var addresses []string

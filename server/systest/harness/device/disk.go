@@ -26,12 +26,19 @@ type Disk struct {
 	on        bool
 }
 
-// size is the device size in bytes. Only written data uses memory: once in the cache and once on the medium.
-const size = 1 << 30
+// DefaultSize is the size in bytes of a disk from New. Only written data uses memory: once in the cache and once on
+// the medium.
+const DefaultSize = 1 << 30
 
 // New returns a powered-on disk with a fresh file system of the given kind (ext4 or xfs). It skips the test if a
 // prerequisite is missing. The disk is destroyed when the test ends.
 func New(t testing.TB, kind string) *Disk {
+	t.Helper()
+	return NewSized(t, kind, DefaultSize)
+}
+
+// NewSized is New for a disk of size bytes.
+func NewSized(t testing.TB, kind string, size int64) *Disk {
 	t.Helper()
 	if reason := SkipReason(kind); reason != "" {
 		t.Skipf("test device unavailable: %s", reason)
