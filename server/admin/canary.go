@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,6 +28,7 @@ func (c *Cluster) readCanaries(ctx context.Context, cl Client) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	received := make([][]diagnostics.ReceivedReport, len(c.Brokers))
+	responded, failures := make([]bool, len(c.Brokers)), make([]error, len(c.Brokers))
 	queries := process.NewGroup(ctx)
 	for i, b := range c.Brokers {
 		if !b.mayDescribe || b.Error != "" {
@@ -35,12 +37,20 @@ func (c *Cluster) readCanaries(ctx context.Context, cl Client) {
 		queries.Go(func() {
 			q := &diagnostics.Query{Subject: diagnostics.SubjectCanaries}
 			content, err := Diagnose(ctx, To(cl, b.Node), q)
-			if err != nil || json.Unmarshal(content, &received[i]) != nil {
-				received[i] = nil // canaries are optional, and the other brokers have the same reports
+			if err == nil {
+				err = json.Unmarshal(content, &received[i])
+			}
+			responded[i] = err == nil
+			if err != nil {
+				received[i] = nil
+				failures[i] = fmt.Errorf("ask broker %d for the reports of canaries: %w", b.Node, err)
 			}
 		})
 	}
 	queries.Wait()
+	if !slices.Contains(responded, true) { // One response is enough, because all brokers have the same reports.
+		c.noteFailure(FindingCanaryViolation, cmp.Or(failures...))
+	}
 	newest := map[string]diagnostics.ReceivedReport{}
 	for _, r := range slices.Concat(received...) {
 		if old, known := newest[r.Topic]; !known || r.AgeMs < old.AgeMs {

@@ -31,6 +31,8 @@ type Cluster struct {
 	Canaries []diagnostics.ReceivedReport `json:"canaries,omitempty"`
 	// Healing is nil for a standalone broker, without an active controller, and for a second after an election.
 	Healing *Healing `json:"healing"`
+
+	unchecked []string // the checks that a failed request has cut short, each with the error
 }
 
 // Broker describes a registered broker. It is fenced if the active controller has no recent heartbeat from it.
@@ -53,7 +55,23 @@ type Broker struct {
 // unhealthy cluster is reported in Findings, not as an error.
 func DescribeCluster(ctx context.Context, cl Client) (*Cluster, error) {
 	c, _, err := describeCluster(ctx, cl)
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+	c.addUnchecked()
+	return c, nil
+}
+
+// CheckHealth is DescribeCluster for a caller that takes the absence of findings as proof of health. The report is
+// also incomplete if the user may not describe all topics.
+func CheckHealth(ctx context.Context, cl Client) (*Cluster, error) {
+	c, _, err := describeCluster(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	c.noteFailure(FindingOffline, CheckSeesAllTopics(ctx, cl))
+	c.addUnchecked()
+	return c, nil
 }
 
 func describeCluster(ctx context.Context, cl Client) (*Cluster, []Topic, error) {

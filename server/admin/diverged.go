@@ -64,7 +64,8 @@ func (c *Cluster) checkDiverged(ctx context.Context, cl Client, topics []Topic) 
 			nodes = append(nodes, b.Node)
 		}
 	}
-	stopped, _ := findStopped(ctx, cl, nodes, topics) // A broker that does not respond has a finding of its own.
+	stopped, err := findStopped(ctx, cl, nodes, topics)
+	c.noteFailure(FindingDiverged, err)
 	var reasons []string
 	for _, t := range topics {
 		for _, p := range t.Partitions {

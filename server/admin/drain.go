@@ -83,6 +83,7 @@ func (c *Cluster) checkDrained(ctx context.Context, cl Client) {
 			continue
 		}
 		resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, To(cl, b.Node))
+		c.noteFailure(WarningDrained, err)
 		isOpen := func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned }
 		if err == nil && len(resp.Dirs) > 0 && !slices.ContainsFunc(resp.Dirs, isOpen) {
 			drained = append(drained, b.Node)

@@ -17,7 +17,8 @@ func (c *Cluster) checkFailbacks(ctx context.Context, source kmsg.Requestor) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	reply, err := Call[*event.ListFencesReply](ctx, source, &event.ListFences{})
-	if err != nil || len(reply.Topics) == 0 { // Another finding reports a broker that does not respond.
+	c.noteFailure(FindingFailback, err)
+	if err != nil || len(reply.Topics) == 0 {
 		return
 	}
 	var names []string

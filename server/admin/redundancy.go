@@ -37,11 +37,13 @@ func (c *Cluster) checkRedundancy(ctx context.Context, cl Client, topics []Topic
 	}
 	// It is the controller that decides whether internal topics grow.
 	asked := max(slices.IndexFunc(reachable, func(b Broker) bool { return b.Node == c.Quorum.Leader }), 0)
-	c.addRedundancy(topics, readRedundancy(ctx, cl, reachable[asked].Node, topics))
+	configured, err := readRedundancy(ctx, cl, reachable[asked].Node, topics)
+	c.noteFailure(WarningFewReplicas, err)
+	c.addRedundancy(topics, configured)
 }
 
 // readRedundancy asks one broker. Configs that the caller cannot read are taken to have their defaults.
-func readRedundancy(ctx context.Context, cl Client, node int32, topics []Topic) redundancy {
+func readRedundancy(ctx context.Context, cl Client, node int32, topics []Topic) (redundancy, error) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -61,9 +63,9 @@ func readRedundancy(ctx context.Context, cl Client, node int32, topics []Topic) 
 	}
 	resp, err := req.RequestWith(ctx, To(cl, node))
 	if err != nil {
-		return redundancy{}
+		return redundancy{}, fmt.Errorf("read the replication factors of broker %d: %w", node, err)
 	}
-	return parseRedundancy(resp.Resources)
+	return parseRedundancy(resp.Resources), nil
 }
 
 func parseRedundancy(resources []kmsg.DescribeConfigsResponseResource) redundancy {

@@ -22,10 +22,6 @@ import (
 // WarningUnevenShards is the Finding.ID of an assignment with which some shards do far more work than others.
 const WarningUnevenShards = "shards-uneven"
 
-// WarningShardsUnchecked is the Finding.ID of a report that may lack WarningUnevenShards, because a broker did not list
-// its replicas.
-const WarningShardsUnchecked = "shards-unchecked"
-
 // ShardMap tells the default shard of each partition, on the brokers that have the most common number of shards. The
 // zero value is that of brokers with one shard.
 type ShardMap struct {
@@ -180,8 +176,7 @@ func (c *Cluster) checkShards(ctx context.Context, cl Client, topics []Topic) {
 	}
 	all, err := readShards(ctx, cl, nodes)
 	if err != nil {
-		c.Warnings = append(c.Warnings, Finding{WarningShardsUnchecked, 1, fmt.Sprintf(
-			"the balance of the shards was not checked: %s. To check it, run 'cluster rebalance'", ErrorText(err))})
+		c.noteFailure(WarningUnevenShards, err)
 		return
 	}
 	c.addShardWarnings(topics, all)

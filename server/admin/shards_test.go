@@ -73,11 +73,13 @@ func TestCluster_SaysIfShardsAreUnchecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &Cluster{Brokers: make([]Broker, 30)}
 		c.checkShards(t.Context(), slowBrokers{delay: replicaLogTimeout / 2}, nil)
+		c.addUnchecked()
 		if len(c.Warnings) > 0 {
 			t.Errorf("30 brokers that each respond in time cause %+v", c.Warnings)
 		}
 		c.checkShards(t.Context(), slowBrokers{delay: time.Hour}, nil)
-		if len(c.Warnings) != 1 || c.Warnings[0].ID != WarningShardsUnchecked {
+		c.addUnchecked()
+		if !c.IsIncomplete() {
 			t.Errorf("brokers that do not respond cause %+v", c.Warnings)
 		}
 	})

@@ -36,7 +36,7 @@ func ShareOffsets(
 	return found
 }
 
-// checkDeadLetters adds a finding for blocked dead-letter topics. Unavailable coordinators have other findings.
+// checkDeadLetters adds a finding for blocked dead-letter topics.
 func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 	ctx, cancel := process.WithTimeout(ctx, 2*replicaLogTimeout)
 	defer cancel()
@@ -46,15 +46,24 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 			continue
 		}
 		req := &kmsg.ListGroupsRequest{TypesFilter: []string{"share"}}
-		if resp, err := req.RequestWith(ctx, To(cl, b.Node)); err == nil {
-			for _, g := range resp.Groups {
-				if strings.EqualFold(g.GroupType, "share") {
-					names = append(names, g.Group)
-				}
+		resp, err := req.RequestWith(ctx, To(cl, b.Node))
+		if err != nil {
+			c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("list the share groups of broker %d: %w", b.Node, err))
+			continue
+		}
+		for _, g := range resp.Groups {
+			if strings.EqualFold(g.GroupType, "share") {
+				names = append(names, g.Group)
 			}
 		}
 	}
-	for name, g := range ShareOffsets(ctx, cl, names) {
+	offsets := ShareOffsets(ctx, cl, names)
+	for _, name := range names {
+		if _, found := offsets[name]; !found {
+			c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("the coordinator of group %q did not respond", name))
+		}
+	}
+	for name, g := range offsets {
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.ErrorMessage != nil && *p.ErrorMessage != "" {

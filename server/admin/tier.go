@@ -52,6 +52,8 @@ type Tiering struct {
 	Findings []Finding `json:"findings"`
 	// Incomplete has the topics with a partition in Unknown.
 	Incomplete map[string]bool `json:"-"`
+
+	failure error // of a request to a leader
 }
 
 // DescribeTiering asks the leaders of topics for the state of tiered storage.
@@ -70,9 +72,10 @@ func DescribeTiering(ctx context.Context, cl Client, topics []Topic) *Tiering {
 	probes := process.NewGroup(ctx)
 	for _, leader := range slices.Sorted(maps.Keys(leaders)) {
 		probes.Go(func() {
-			found, unknown := describeLed(ctx, cl, leader, topics)
+			found, unknown, err := describeLed(ctx, cl, leader, topics)
 			mu.Lock()
 			defer mu.Unlock()
+			t.failure = cmp.Or(t.failure, err)
 			t.Partitions = append(t.Partitions, found...)
 			for _, p := range unknown {
 				t.Unknown = append(t.Unknown, fmt.Sprintf("%s-%d (%s)", p.Topic, p.Partition, p.Error))
@@ -92,9 +95,10 @@ func DescribeTiering(ctx context.Context, cl Client, topics []Topic) *Tiering {
 	return t
 }
 
+// describeLed asks one leader. If the request fails, all of its partitions are unknown.
 func describeLed(
 	ctx context.Context, cl Client, leader int32, topics []Topic,
-) (found []TieredPartition, unknown []PartitionResult) {
+) (found []TieredPartition, unknown []PartitionResult, err error) {
 	req := probeRequest(leader, topics, event.TimestampTierStatus)
 	resp, err := req.RequestWith(ctx, To(cl, leader))
 	if leader < 0 {
@@ -106,7 +110,7 @@ func describeLed(
 				unknown = append(unknown, PartitionResult{t.Topic, p.Partition, err.Error()})
 			}
 		}
-		return nil, unknown
+		return nil, unknown, fmt.Errorf("ask broker %d for the state of tiering: %w", leader, err)
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -123,7 +127,7 @@ func describeLed(
 			}
 		}
 	}
-	return found, unknown
+	return found, unknown, nil
 }
 
 // onlyStoreProblem reports whether p says nothing about the partition. A leader that cannot use the object store
@@ -169,5 +173,7 @@ func (c *Cluster) checkTiering(ctx context.Context, cl Client, topics []Topic) {
 			})
 		})
 	}
-	c.Findings = append(c.Findings, DescribeTiering(ctx, cl, topics).Findings...)
+	tiering := DescribeTiering(ctx, cl, topics)
+	c.noteFailure(FindingRemoteStorage, tiering.failure)
+	c.Findings = append(c.Findings, tiering.Findings...)
 }

@@ -170,7 +170,8 @@ const WarningTrashReplicas = "deleted-partitions-degraded"
 func (c *Cluster) checkTrash(ctx context.Context, source kmsg.Requestor) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	trash, _ := readTrash(ctx, source) // another finding reports a broker that does not respond
+	trash, err := readTrash(ctx, source)
+	c.noteFailure(WarningTrashReplicas, err)
 	var degraded []string
 	for _, t := range trash {
 		for _, p := range t.Partitions {

@@ -76,8 +76,10 @@ change the exit code. Neither do the lines on self-healing, which say what the c
 what it is waiting for. Neither do canary-silent and canary-unprobed; see 'highwater canary'.
 Other warnings are replicas-share-rack, for partitions that could be spread better, broker-drained,
 shards-uneven, for a topic that loads some cores and disks far more than others,
-shards-unchecked, if a broker did not list its replicas for that check,
 and remote-storage-overwrites, for an object store that ignores create-only writes.
+
+If there is no finding, but a request for one of these checks has failed or the user may not describe all
+topics, the warning checks-incomplete says so and the exit code is 15.
 
 With --restart, report instead whether stopping that broker would interrupt service:
 
@@ -128,14 +130,25 @@ func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.C
 }
 
 func (s *statusCheck) checkHealth(ctx context.Context, cl *kgo.Client, w io.Writer) error {
-	f, err := admin.DescribeCluster(ctx, cl)
+	f, err := admin.CheckHealth(ctx, cl)
 	if err != nil {
 		return err
 	}
-	if err := s.out.Print(w, f, func(w io.Writer) { printClusterStatus(w, f) }); err != nil || len(f.Findings) == 0 {
+	if err := s.out.Print(w, f, func(w io.Writer) { printClusterStatus(w, f) }); err != nil {
 		return err
 	}
-	return cli.WithCode(cli.ExitFinding, "cluster %s: %d finding(s)", f.ID, len(f.Findings))
+	return healthError(f)
+}
+
+// healthError returns the error that gives `cluster status` its exit code, or nil for a healthy cluster.
+func healthError(f *admin.Cluster) error {
+	switch {
+	case len(f.Findings) > 0:
+		return cli.WithCode(cli.ExitFinding, "cluster %s: %d finding(s)", f.ID, len(f.Findings))
+	case f.IsIncomplete():
+		return cli.WithCode(cli.ExitPartial, "cluster %s: no finding, but some checks are incomplete", f.ID)
+	}
+	return nil
 }
 
 func (s *statusCheck) checkRestart(ctx context.Context, cl *kgo.Client, w io.Writer) error {
@@ -169,10 +182,13 @@ func printClusterStatus(w io.Writer, f *admin.Cluster) {
 	}
 	cli.Linef(w, "cluster %s: %s, %d voter(s), %d topic(s) with %d partition(s)",
 		f.ID, brokers, len(f.Quorum.Voters()), f.Topics, f.Partitions)
-	if len(f.Findings) == 0 {
-		cli.Linef(w, "healthy: broker %d is the active controller", f.Quorum.Leader)
-	} else {
+	switch {
+	case len(f.Findings) > 0:
 		printFindings(w, f.Findings)
+	case f.IsIncomplete():
+		cli.Linef(w, "not fully checked: broker %d is the active controller", f.Quorum.Leader)
+	default:
+		cli.Linef(w, "healthy: broker %d is the active controller", f.Quorum.Leader)
 	}
 	printCanaries(w, f.Canaries)
 	for _, warning := range f.Warnings {

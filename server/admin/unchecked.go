@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// WarningUnchecked is the Finding.ID of a report without findings for which a request has failed or was denied, so that
+// it may lack a finding or a warning.
+const WarningUnchecked = "checks-incomplete"
+
+// noteFailure records that the check for the finding or warning id is incomplete, unless err is nil. Another product
+// has none of the conditions that Highwater's own operations report, so its refusal leaves nothing out.
+func (c *Cluster) noteFailure(id string, err error) {
+	if err != nil && !errors.Is(err, ErrNotHighwater) {
+		c.unchecked = append(c.unchecked, fmt.Sprintf("%s (%s)", id, ErrorText(err)))
+	}
+}
+
+// addUnchecked warns about the incomplete checks. With a finding they are expected, and would only distract from it.
+func (c *Cluster) addUnchecked() {
+	if len(c.unchecked) > 0 && len(c.Findings) == 0 {
+		c.Warnings = append(c.Warnings, Finding{WarningUnchecked, len(c.unchecked), fmt.Sprintf(
+			"not checked for %s. Repeat the check, as a user who may describe the cluster and all topics",
+			summarize(c.unchecked))})
+	}
+}
+
+// IsIncomplete reports whether c has the warning WarningUnchecked.
+func (c *Cluster) IsIncomplete() bool {
+	return slices.ContainsFunc(c.Warnings, func(f Finding) bool { return f.ID == WarningUnchecked })
+}
