@@ -74,7 +74,7 @@ type Trigger struct {
 	Topic     int    `json:"topic,omitempty"`
 	Partition int32  `json:"partition,omitempty"`
 	Point     Point  `json:"point"`
-	Op        string `json:"op,omitempty"` // effect name, durable-write, direct-write or small-write; "" for any
+	Op        string `json:"op,omitempty"` // effect name, durable-write, direct-write or control-write; "" for any
 	Client    int    `json:"client,omitempty"`
 	// Probe, if set, replaces Node: it matches any node whose step has just hit one of these probes, which are
 	// separated by spaces. Point must be AtDelivered.
