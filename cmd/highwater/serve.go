@@ -59,8 +59,9 @@ Configuration is read from a Kafka-style properties file (--config), the environ
 (HIGHWATER_NUM_PARTITIONS=6) and flags, in increasing order of precedence. 'highwater config
 explain' lists the keys, and 'highwater config check' validates a file.
 
-If --shards differs from the data directory's shard count, the broker reshards the directory before
-serving. Resharding is safe to interrupt and resumes at the next start.
+If --shards differs from the data directory's shard count, a standalone broker with one directory
+reshards it before serving. That is safe to interrupt, and resumes at the next start. Any other broker
+can only gain shards, which start empty.
 
 SIGTERM or SIGINT starts a clean shutdown; a second signal exits immediately. Acknowledged records
 survive both, as well as power loss. SIGHUP reloads the TLS certificates. SIGUSR1 prints a trace of
