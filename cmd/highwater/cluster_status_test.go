@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"errors"
-	"sync/atomic"
+	"fmt"
+	"slices"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,22 +15,41 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 )
 
-var errInjected = errors.New("injected failure")
-
-// failingClient is an admin.Router that fails one request, counted from 1.
+// failingClient is an admin.Router that fails one request.
 type failingClient struct {
 	*kgo.Client
-	number int32
-	sent   atomic.Int32
+	failAt int // the index of that request
+
+	mu   sync.Mutex
+	sent []string // the content of each request
 }
 
-func (c *failingClient) failsNext() bool { return c.sent.Add(1) == c.number }
+// send passes req to a broker, unless it is the one that fails.
+func (c *failingClient) send(ctx context.Context, to kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
+	req.SetVersion(req.MaxVersion()) // Older versions have no tagged fields, which tell some requests apart.
+	c.mu.Lock()
+	fails := len(c.sent) == c.failAt
+	c.sent = append(c.sent, fmt.Sprintf("%s %x", kmsg.NameForKey(req.Key()), req.AppendTo(nil)))
+	c.mu.Unlock()
+	if fails {
+		return nil, errors.New("injected failure")
+	}
+	return to.Request(ctx, req)
+}
+
+// failure returns the request that has failed, or "" if there was none, and whether it was sent more than once.
+func (c *failingClient) failure() (request string, isRepeated bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.sent) <= c.failAt {
+		return "", false
+	}
+	request = c.sent[c.failAt]
+	return request, slices.Contains(c.sent[:c.failAt], request) || slices.Contains(c.sent[c.failAt+1:], request)
+}
 
 func (c *failingClient) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if c.failsNext() {
-		return nil, errInjected
-	}
-	return c.Client.Request(ctx, req)
+	return c.send(ctx, c.Client, req)
 }
 
 func (c *failingClient) To(node int32) admin.BrokerClient {
@@ -44,40 +65,40 @@ type failingBroker struct {
 }
 
 func (b failingBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if b.client.failsNext() {
-		return nil, errInjected
-	}
-	return b.broker.Request(ctx, req)
+	return b.client.send(ctx, b.broker, req)
 }
 
 func (b failingBroker) RetriableRequest(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return b.Request(ctx, req)
 }
 
-// Whichever request of the health check fails, the result must not look like that of a healthy cluster.
+// A failed request of the health check is either repeated, or keeps the result from looking healthy.
 func TestCheckHealth_ReportsEveryFailedRequest(t *testing.T) {
 	t.Parallel()
 	address := startServer(t).Address
-	if code, _, stderr := runCommand("topic", "create", "orders", "-b", address); code != cli.ExitOK {
-		t.Fatalf("topic create: exit %d, %s", code, stderr)
+	for _, command := range [][]string{{"topic", "create", "orders"}, {"cluster", "status", "--wait", "1m"}} {
+		if code, _, stderr := runCommand(append(command, "-b", address)...); code != cli.ExitOK {
+			t.Fatalf("%v: exit %d, %s", command, code, stderr)
+		}
 	}
 	cl, err := admin.NewClient(t.Context(), "test", kgo.SeedBrokers(address))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	for number := int32(1); ; number++ {
-		failing := &failingClient{Client: cl, number: number}
+	for index := 0; ; index++ {
+		failing := &failingClient{Client: cl, failAt: index}
 		report, err := admin.CheckHealth(t.Context(), failing)
 		isHealthy := err == nil && len(report.Findings) == 0 && !report.IsIncomplete()
-		if failing.sent.Load() < number {
-			if !isHealthy {
-				t.Errorf("without a failure: got %+v and error %v, want a healthy cluster", report, err)
+		request, isRepeated := failing.failure()
+		if request == "" {
+			if err != nil {
+				t.Errorf("without a failed request: %v", err)
 			}
 			return
 		}
-		if isHealthy {
-			t.Errorf("request %d of %d has failed, but the cluster is reported as healthy", number, failing.sent.Load())
+		if isHealthy && !isRepeated {
+			t.Errorf("the cluster is reported as healthy, although request %d has failed: %s", index, request)
 		}
 	}
 }

@@ -70,8 +70,10 @@ func serveFakeBroker(socket net.Conn) {
 	}
 	socket.Write(api.EncodeHelloResponse(fakeBroker))
 	frames, a := conn.New(1, conn.Limits{}), api.NewForBrokers()
+	received := readAhead(socket)
+	defer received.Close()
 	for {
-		n, err := socket.Read(frames.Space())
+		n, err := received.Read(frames.Space())
 		if err != nil || frames.Filled(n) != nil {
 			return
 		}
@@ -97,6 +99,31 @@ func serveFakeBroker(socket net.Conn) {
 			return
 		}
 	}
+}
+
+// readAhead returns the bytes of socket, and keeps reading it while the caller is busy, so that the sender's write
+// deadline does not depend on how fast the caller decodes.
+func readAhead(socket net.Conn) io.ReadCloser {
+	chunks := make(chan []byte, 1<<16)
+	go func() {
+		defer close(chunks)
+		buffer := make([]byte, 64<<10)
+		for {
+			n, err := socket.Read(buffer)
+			if err != nil {
+				return
+			}
+			chunks <- bytes.Clone(buffer[:n])
+		}
+	}()
+	r, w := io.Pipe()
+	go func() {
+		defer w.Close()
+		for chunk := range chunks {
+			w.Write(chunk)
+		}
+	}()
+	return r
 }
 
 // batchOfSize returns a batch with one record whose value has size bytes.
@@ -206,6 +233,7 @@ func TestPeers_Replicas(t *testing.T) {
 // Requests larger than the socket buffer arrive complete and in order.
 func TestPeers_LargeRequests(t *testing.T) {
 	p, events := newPeers(t)
+	p.config.Now = func() event.Time { return 0 } // On a busy host, decoding takes longer than the lane's timeout.
 	at := startFakeBroker(t, "127.0.0.1:0").Addr().String()
 	states := make([]event.ReplicaState, 60_000) // 4 MB
 	for seq, n := range []int{1, len(states), len(states), len(states), 1} {
