@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,7 +20,8 @@ import (
 // failingClient is an admin.Router that fails one request.
 type failingClient struct {
 	*kgo.Client
-	failAt int // the index of that request
+	failAt   int  // the index of that request
+	withCode bool // the failure is an error code in the response, if that has one at its top level
 
 	mu   sync.Mutex
 	sent []string // the content of each request
@@ -31,10 +34,16 @@ func (c *failingClient) send(ctx context.Context, to kmsg.Requestor, req kmsg.Re
 	fails := len(c.sent) == c.failAt
 	c.sent = append(c.sent, fmt.Sprintf("%s %x", kmsg.NameForKey(req.Key()), req.AppendTo(nil)))
 	c.mu.Unlock()
-	if fails {
+	if !fails {
+		return to.Request(ctx, req)
+	}
+	resp := req.ResponseKind()
+	code := reflect.ValueOf(resp).Elem().FieldByName("ErrorCode")
+	if !c.withCode || !code.IsValid() || req.Key() == kmsg.Metadata.Int16() { // The client handles Metadata's code.
 		return nil, errors.New("injected failure")
 	}
-	return to.Request(ctx, req)
+	code.SetInt(int64(kerr.UnknownServerError.Code))
+	return resp, nil
 }
 
 // failure returns the request that has failed, or "" if there was none, and whether it was sent more than once.
@@ -86,8 +95,13 @@ func TestCheckHealth_ReportsEveryFailedRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
+	t.Run("no response", func(t *testing.T) { failEachRequest(t, cl, false) })
+	t.Run("error code", func(t *testing.T) { failEachRequest(t, cl, true) })
+}
+
+func failEachRequest(t *testing.T, cl *kgo.Client, withCode bool) {
 	for index := 0; ; index++ {
-		failing := &failingClient{Client: cl, failAt: index}
+		failing := &failingClient{Client: cl, failAt: index, withCode: withCode}
 		report, err := admin.CheckHealth(t.Context(), failing)
 		isHealthy := err == nil && len(report.Findings) == 0 && !report.IsIncomplete()
 		request, isRepeated := failing.failure()

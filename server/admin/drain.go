@@ -83,6 +83,9 @@ func (c *Cluster) checkDrained(ctx context.Context, cl Client) {
 			continue
 		}
 		resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, To(cl, b.Node))
+		if err == nil {
+			err = ResponseError(resp.ErrorCode, nil)
+		}
 		c.noteFailure(WarningDrained, err)
 		isOpen := func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned }
 		if err == nil && len(resp.Dirs) > 0 && !slices.ContainsFunc(resp.Dirs, isOpen) {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,17 +16,19 @@ import (
 // FindingDeadLettersBlocked is the Finding.ID for share groups that cannot write their dead letters.
 const FindingDeadLettersBlocked = "dead-letters-blocked"
 
-// ShareOffsets returns the start offsets of share groups by name. It omits a group whose coordinator does not respond.
+// ShareOffsets returns the start offsets of share groups by name. It omits a group whose coordinator cannot be asked,
+// and then also returns the first such error.
 func ShareOffsets(
 	ctx context.Context, cl Client, names []string,
-) map[string]kmsg.DescribeShareGroupOffsetsResponseGroup {
-	found := map[string]kmsg.DescribeShareGroupOffsetsResponseGroup{}
+) (found map[string]kmsg.DescribeShareGroupOffsetsResponseGroup, failed error) {
+	found = map[string]kmsg.DescribeShareGroupOffsetsResponseGroup{}
 	for names := range slices.Chunk(names, 100) {
 		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 		for _, name := range names {
 			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 		}
 		for _, shard := range cl.RequestSharded(ctx, req) {
+			failed = cmp.Or(failed, shard.Err)
 			if resp, ok := shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse); ok && resp != nil {
 				for _, g := range resp.Groups {
 					found[g.GroupID] = g
@@ -33,7 +36,7 @@ func ShareOffsets(
 			}
 		}
 	}
-	return found
+	return found, failed
 }
 
 // checkDeadLetters adds a finding for blocked dead-letter topics.
@@ -47,6 +50,9 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 		}
 		req := &kmsg.ListGroupsRequest{TypesFilter: []string{"share"}}
 		resp, err := req.RequestWith(ctx, To(cl, b.Node))
+		if err == nil {
+			err = ResponseError(resp.ErrorCode, nil)
+		}
 		if err != nil {
 			c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("list the share groups of broker %d: %w", b.Node, err))
 			continue
@@ -57,13 +63,9 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 			}
 		}
 	}
-	offsets := ShareOffsets(ctx, cl, names)
-	for _, name := range names {
-		if _, found := offsets[name]; !found {
-			c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("the coordinator of group %q did not respond", name))
-		}
-	}
+	offsets, failed := ShareOffsets(ctx, cl, names)
 	for name, g := range offsets {
+		failed = cmp.Or(failed, ResponseError(g.ErrorCode, g.ErrorMessage))
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.ErrorMessage != nil && *p.ErrorMessage != "" {
@@ -71,6 +73,9 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 				}
 			}
 		}
+	}
+	if failed != nil {
+		c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("read the offsets of share groups: %w", failed))
 	}
 	if n := len(blocked); n > 0 {
 		slices.Sort(blocked)

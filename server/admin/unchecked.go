@@ -22,7 +22,7 @@ func (c *Cluster) noteFailure(id string, err error) {
 func (c *Cluster) addUnchecked() {
 	if len(c.unchecked) > 0 && len(c.Findings) == 0 {
 		c.Warnings = append(c.Warnings, Finding{WarningUnchecked, len(c.unchecked), fmt.Sprintf(
-			"not checked for %s. Repeat the check, as a user who may describe the cluster and all topics",
+			"not checked for %s. Grant any permission that is missing, and repeat the check",
 			summarize(c.unchecked))})
 	}
 }

@@ -57,13 +57,13 @@ func fetchShareOffsets(ctx context.Context, cl *kgo.Client, described []Descript
 			names = append(names, described[i].Group)
 		}
 	}
-	found := admin.ShareOffsets(ctx, cl, names)
+	found, failed := admin.ShareOffsets(ctx, cl, names)
 	for i := range described {
 		d := &described[i]
 		if g, ok := found[d.Group]; ok {
 			d.setSharePartitions(&g)
 		} else if d.Type == TypeShare {
-			d.fail(cmp.Or(ctx.Err(), errNoResponse))
+			d.fail(cmp.Or(ctx.Err(), failed, errNoResponse))
 		}
 	}
 }

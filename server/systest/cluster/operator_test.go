@@ -60,6 +60,9 @@ func (o operator) awaitStatus(want ...string) {
 		if !slices.Equal(found, want) {
 			return fmt.Errorf("cluster status: got findings %v, want %v", found, want)
 		}
+		if len(found) == 0 && r.Code == 15 {
+			return fmt.Errorf("cluster status is incomplete: %s", r.Stdout)
+		}
 		if bad := len(found) > 0; bad != (r.Code == 10) || !bad && r.Code != 0 {
 			o.t.Errorf("exit %d with %v", r.Code, found)
 		}

@@ -17,7 +17,7 @@ function findings(cluster) {
   const notices = [...cluster.findings, ...cluster.warnings].map(f => notice(
     outages.includes(f.id) ? 'bad' : 'warn', f.reason,
     cluster.remedies[f.id]?.split('`').map((text, i) => i % 2 ? h('code', text) : text)));
-  if (!cluster.findings.length) {
+  if (!cluster.findings.length && !cluster.warnings.some(w => w.id === 'checks-incomplete')) {
     notices.unshift(
       notice('good', 'The cluster is healthy', 'Every partition has a leader, and all replicas are in sync.'));
   }
