@@ -92,3 +92,43 @@ func TestScreen_NodeOperations(t *testing.T) {
 		t.Errorf("got audit entries %+v, want a denial of DescribeNode", out.Audits())
 	}
 }
+
+func TestMetadata_WildcardIsDeniedWhileATopicIsHidden(t *testing.T) {
+	all := allowOnTopic(event.ACLDescribe, event.ACLWildcard)
+	cluster := allowOnTopic(event.ACLDescribe, event.ACLClusterName)
+	cluster.Resource = event.ACLCluster
+	deny := func(name string) event.ACL {
+		a := allowOnTopic(event.ACLDescribe, name)
+		a.Permission = event.ACLDeny
+		return a
+	}
+	others := readPrefix("sec", event.ACLWildcard)
+	others.Principal = "User:other"
+	for name, c := range map[string]struct {
+		openDefault bool
+		acls        []event.ACL
+		isDenied    bool
+	}{
+		"all are allowed":                {false, []event.ACL{cluster, all}, false},
+		"one is denied":                  {false, []event.ACL{cluster, all, deny("secret")}, true},
+		"a missing one is denied":        {false, []event.ACL{cluster, all, deny("missing")}, false},
+		"no permission for the cluster":  {false, []event.ACL{all, deny("secret")}, false},
+		"open default":                   {true, nil, false},
+		"open default, with other users": {true, []event.ACL{others}, true},
+	} {
+		e := imageOf(t, c.acls...).Edit()
+		if err := e.ApplySnapshotRecord(&metadata.TopicRecord{Name: "secret", ID: event.UUID{1}}); err != nil {
+			t.Fatal(err)
+		}
+		g := &Guard{policy: &Policy{openDefault: c.openDefault}, cache: map[cacheKey]event.ACLOperations{}}
+		req := &event.Metadata{Topics: []event.MetadataTopic{{Name: event.ACLWildcard}}}
+		var out event.Buf
+		d := g.Screen(e.Image(), &event.Identity{Principal: "User:u"}, req, &out)
+		if isDenied := len(d.Request.(*event.Metadata).Topics) == 0; isDenied != c.isDenied {
+			t.Errorf("%s: denied is %t, want %t", name, isDenied, c.isDenied)
+		}
+		if c.isDenied && !strings.Contains(out.Audits()[0].Detail, "secret") {
+			t.Errorf("%s: the audit entries %+v do not name the topic", name, out.Audits())
+		}
+	}
+}

@@ -97,6 +97,9 @@ func (a access) metadata(req *event.Metadata) Decision {
 		func(p *event.MetadataReply) *[]event.MetadataTopicReply { return &p.Topics },
 		func(item *event.MetadataTopic) event.Failure {
 			f := a.topicOrID(event.ACLDescribe, item.Name, item.ID)
+			if f.Code == event.CodeNone && item.Name == event.ACLWildcard {
+				f = a.describeEveryTopic()
+			}
 			if f.Code == event.CodeNone && creates && item.ID.IsZero() && a.image.TopicNamed(item.Name) == nil {
 				return a.create(item.Name)
 			}
@@ -114,6 +117,22 @@ func (a access) metadata(req *event.Metadata) Decision {
 			})
 		}
 	})
+}
+
+// describeEveryTopic fails if a topic is hidden from the client. It decides Metadata for the invalid name *, by which a
+// command learns that its list of topics is incomplete. Only a client that may describe the cluster is told, since
+// DescribeLogDirs already shows it the names of all topics. Unlike describesAll, it ignores rules for topics that do
+// not exist, which would keep a health check incomplete without cause.
+func (a access) describeEveryTopic() event.Failure {
+	if !a.mayOnCluster(event.ACLDescribe) {
+		return event.Failure{}
+	}
+	for t := range a.image.Topics() {
+		if !a.seesTopic(t.Name) {
+			return a.requireAs(event.ACLDescribe, event.ACLTopic, t.Name, event.ACLWildcard)
+		}
+	}
+	return event.Failure{}
 }
 
 func (a access) setDenied(topics []event.MetadataTopicReply) {

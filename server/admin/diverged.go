@@ -58,12 +58,7 @@ func findStopped(
 
 // checkDiverged adds the finding for stopped followers.
 func (c *Cluster) checkDiverged(ctx context.Context, cl Client, topics []Topic) {
-	var nodes []int32
-	for _, b := range c.Brokers {
-		if !b.Fenced && b.Error == "" && b.mayDescribe {
-			nodes = append(nodes, b.Node)
-		}
-	}
+	nodes := c.nodesWhere(func(b *Broker) bool { return !b.Fenced && b.Error == "" && b.mayDescribe })
 	stopped, err := findStopped(ctx, cl, nodes, topics)
 	c.noteFailure(FindingDiverged, err)
 	var reasons []string

@@ -77,21 +77,10 @@ const WarningDrained = "broker-drained"
 func (c *Cluster) checkDrained(ctx context.Context, cl Client) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	var drained []int32
-	for _, b := range c.Brokers {
-		if b.Replicas > 0 || b.Fenced || !b.mayDescribe {
-			continue
-		}
-		resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, To(cl, b.Node))
-		if err == nil {
-			err = ResponseError(resp.ErrorCode, nil)
-		}
-		c.noteFailure(WarningDrained, err)
-		isOpen := func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned }
-		if err == nil && len(resp.Dirs) > 0 && !slices.ContainsFunc(resp.Dirs, isOpen) {
-			drained = append(drained, b.Node)
-		}
-	}
+	empty := c.nodesWhere(func(b *Broker) bool { return b.Replicas == 0 && !b.Fenced && b.mayDescribe })
+	cordoned, err := askBrokers(ctx, empty, func(node int32) (bool, error) { return isCordoned(ctx, cl, node) })
+	c.noteFailure(WarningDrained, err)
+	drained := slices.DeleteFunc(empty, func(node int32) bool { return !cordoned[node] })
 	if len(drained) > 0 {
 		c.Warnings = append(c.Warnings, Finding{WarningDrained, len(drained), fmt.Sprintf(
 			"brokers %v are cordoned, and stay empty. To use one again, run: %s", drained,
@@ -99,9 +88,23 @@ func (c *Cluster) checkDrained(ctx context.Context, cl Client) {
 	}
 }
 
+// isCordoned reports whether all directories of a broker are cordoned.
+func isCordoned(ctx context.Context, cl Client, node int32) (bool, error) {
+	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, To(cl, node))
+	if err == nil {
+		err = ResponseError(resp.ErrorCode, nil)
+	}
+	if err != nil {
+		return false, fmt.Errorf("describe the directories of broker %d: %w", node, err)
+	}
+	isOpen := func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned }
+	return len(resp.Dirs) > 0 && !slices.ContainsFunc(resp.Dirs, isOpen), nil
+}
+
 // CheckSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other
 // topics without an error, so a broker would look empty while it still holds their replicas. It asks for the invalid
-// name *, which only an ACL for all topics covers.
+// name *, which only an ACL for all topics covers. If the user may describe the cluster, Highwater also denies that
+// name while another rule hides a topic.
 func CheckSeesAllTopics(ctx context.Context, cl Client) error {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(event.ACLWildcard)}}}
 	resp, err := req.RequestWith(ctx, cl)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,6 +15,34 @@ import (
 
 // debuggingReplicaID makes ListOffsets query the local replica, whether or not it is the leader.
 const debuggingReplicaID = -2
+
+// askBrokers calls ask for all nodes at once, so that its duration does not grow with the cluster. It returns every
+// result by node, including those of failed calls, and the error of the first node that has one.
+func askBrokers[T any](ctx context.Context, nodes []int32, ask func(node int32) (T, error)) (map[int32]T, error) {
+	results := make([]T, len(nodes))
+	failures := make([]error, len(nodes))
+	requests := process.NewGroup(ctx)
+	for i, node := range nodes {
+		requests.Go(func() { results[i], failures[i] = ask(node) })
+	}
+	requests.Wait()
+
+	byNode := make(map[int32]T, len(nodes))
+	for i, node := range nodes {
+		byNode[node] = results[i]
+	}
+	return byNode, cmp.Or(failures...)
+}
+
+// nodesWhere returns the IDs of the brokers that match.
+func (c *Cluster) nodesWhere(match func(*Broker) bool) (nodes []int32) {
+	for i := range c.Brokers {
+		if match(&c.Brokers[i]) {
+			nodes = append(nodes, c.Brokers[i].Node)
+		}
+	}
+	return nodes
+}
 
 // probeBrokers asks every unfenced broker, at its advertised address, whether the partitions that it leads accept
 // writes. The metadata shows neither a wrong address nor a full or failed disk.

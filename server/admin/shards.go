@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -54,22 +53,12 @@ func ReadShardMap(ctx context.Context, cl Client, nodes []int32) (*ShardMap, err
 	return newShardMap(topics, all), nil
 }
 
-// readShards asks all nodes at once, so that its duration does not grow with the cluster.
 func readShards(ctx context.Context, cl Client, nodes []int32) (shardsByBroker, error) {
-	dirs := make([][]kmsg.DescribeLogDirsResponseDir, len(nodes))
-	failures := make([]error, len(nodes))
-	requests := process.NewGroup(ctx)
-	for i, node := range nodes {
-		requests.Go(func() { dirs[i], failures[i] = DescribeShards(ctx, cl, node) })
-	}
-	requests.Wait()
-
 	isNoShard := func(d kmsg.DescribeLogDirsResponseDir) bool { return shardNumber(d.Dir) < 0 }
-	all := shardsByBroker{}
-	for i, node := range nodes {
-		all[node] = slices.DeleteFunc(dirs[i], isNoShard)
-	}
-	return all, cmp.Or(failures...)
+	return askBrokers(ctx, nodes, func(node int32) ([]kmsg.DescribeLogDirsResponseDir, error) {
+		dirs, err := DescribeShards(ctx, cl, node)
+		return slices.DeleteFunc(dirs, isNoShard), err
+	})
 }
 
 // DescribeShards returns the directory of each shard of a broker, with its replicas. Apache Kafka responds with its log
@@ -168,13 +157,7 @@ func (c *Cluster) checkShards(ctx context.Context, cl Client, topics []Topic) {
 	}
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	var nodes []int32
-	for _, b := range c.Brokers {
-		if !b.Fenced {
-			nodes = append(nodes, b.Node)
-		}
-	}
-	all, err := readShards(ctx, cl, nodes)
+	all, err := readShards(ctx, cl, c.nodesWhere(func(b *Broker) bool { return !b.Fenced }))
 	if err != nil {
 		c.noteFailure(WarningUnevenShards, err)
 		return

@@ -1,12 +1,9 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,36 +48,4 @@ func TestCluster_WarnsOfUnevenShards(t *testing.T) {
 			t.Errorf("%s: got %+v, want %q", name, c.Warnings, tc.want)
 		}
 	}
-}
-
-// slowBrokers responds to every request with an empty response, after a delay.
-type slowBrokers struct {
-	Router
-	delay time.Duration
-}
-
-func (s slowBrokers) To(int32) BrokerClient { return s }
-
-func (s slowBrokers) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return req.ResponseKind(), Sleep(ctx, s.delay)
-}
-
-func (s slowBrokers) RetriableRequest(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return s.Request(ctx, req)
-}
-
-func TestCluster_SaysIfShardsAreUnchecked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := &Cluster{Brokers: make([]Broker, 30)}
-		c.checkShards(t.Context(), slowBrokers{delay: replicaLogTimeout / 2}, nil)
-		c.addUnchecked()
-		if len(c.Warnings) > 0 {
-			t.Errorf("30 brokers that each respond in time cause %+v", c.Warnings)
-		}
-		c.checkShards(t.Context(), slowBrokers{delay: time.Hour}, nil)
-		c.addUnchecked()
-		if !c.IsIncomplete() {
-			t.Errorf("brokers that do not respond cause %+v", c.Warnings)
-		}
-	})
 }

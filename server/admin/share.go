@@ -16,56 +16,75 @@ import (
 // FindingDeadLettersBlocked is the Finding.ID for share groups that cannot write their dead letters.
 const FindingDeadLettersBlocked = "dead-letters-blocked"
 
-// ShareOffsets returns the start offsets of share groups by name. It omits a group whose coordinator cannot be asked,
-// and then also returns the first such error.
+// ShareOffsets returns the start offsets of share groups by name. A group whose coordinator cannot be asked is in failed
+// instead, with the error of its own request.
 func ShareOffsets(
 	ctx context.Context, cl Client, names []string,
-) (found map[string]kmsg.DescribeShareGroupOffsetsResponseGroup, failed error) {
-	found = map[string]kmsg.DescribeShareGroupOffsetsResponseGroup{}
+) (found map[string]kmsg.DescribeShareGroupOffsetsResponseGroup, failed map[string]error) {
+	found, failed = map[string]kmsg.DescribeShareGroupOffsetsResponseGroup{}, map[string]error{}
 	for names := range slices.Chunk(names, 100) {
 		req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 		for _, name := range names {
 			req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name})
 		}
 		for _, shard := range cl.RequestSharded(ctx, req) {
-			failed = cmp.Or(failed, shard.Err)
-			if resp, ok := shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse); ok && resp != nil {
-				for _, g := range resp.Groups {
-					found[g.GroupID] = g
+			if shard.Err != nil {
+				for _, g := range shard.Req.(*kmsg.DescribeShareGroupOffsetsRequest).Groups {
+					failed[g.GroupID] = shard.Err
 				}
+				continue
+			}
+			for _, g := range shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups {
+				found[g.GroupID] = g
 			}
 		}
 	}
 	return found, failed
 }
 
-// checkDeadLetters adds a finding for blocked dead-letter topics.
-func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
-	ctx, cancel := process.WithTimeout(ctx, 2*replicaLogTimeout)
-	defer cancel()
-	var names, blocked []string
-	for _, b := range c.Brokers {
-		if b.Fenced || b.Error != "" {
-			continue
-		}
-		req := &kmsg.ListGroupsRequest{TypesFilter: []string{"share"}}
-		resp, err := req.RequestWith(ctx, To(cl, b.Node))
-		if err == nil {
-			err = ResponseError(resp.ErrorCode, nil)
-		}
-		if err != nil {
-			c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("list the share groups of broker %d: %w", b.Node, err))
-			continue
-		}
-		for _, g := range resp.Groups {
-			if strings.EqualFold(g.GroupType, "share") {
-				names = append(names, g.Group)
-			}
+// listShareGroups returns the names of the share groups that a broker coordinates.
+func listShareGroups(ctx context.Context, cl Client, node int32) (names []string, err error) {
+	req := &kmsg.ListGroupsRequest{TypesFilter: []string{"share"}}
+	resp, err := req.RequestWith(ctx, To(cl, node))
+	if err == nil {
+		err = ResponseError(resp.ErrorCode, nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list the share groups of broker %d: %w", node, err)
+	}
+	for _, g := range resp.Groups {
+		if strings.EqualFold(g.GroupType, "share") {
+			names = append(names, g.Group)
 		}
 	}
+	return names, nil
+}
+
+// checkDeadLetters adds a finding for blocked dead-letter topics.
+func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
+	// A broker that does not list its groups must leave time to ask the other brokers for their offsets.
+	listing, cancelListing := process.WithTimeout(ctx, replicaLogTimeout)
+	defer cancelListing()
+	nodes := c.nodesWhere(func(b *Broker) bool { return !b.Fenced && b.Error == "" })
+	listed, err := askBrokers(ctx, nodes, func(node int32) ([]string, error) {
+		return listShareGroups(listing, cl, node)
+	})
+	c.noteFailure(FindingDeadLettersBlocked, err)
+	var names, blocked []string
+	for _, node := range nodes {
+		names = append(names, listed[node]...)
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+
+	ctx, cancel := process.WithTimeout(ctx, 2*replicaLogTimeout)
+	defer cancel()
 	offsets, failed := ShareOffsets(ctx, cl, names)
-	for name, g := range offsets {
-		failed = cmp.Or(failed, ResponseError(g.ErrorCode, g.ErrorMessage))
+	for _, name := range names {
+		g := offsets[name]
+		if err := cmp.Or(failed[name], ResponseError(g.ErrorCode, g.ErrorMessage)); err != nil {
+			c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("read the offsets of share group %q: %w", name, err))
+		}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				if p.ErrorCode == 0 && p.ErrorMessage != nil && *p.ErrorMessage != "" {
@@ -73,9 +92,6 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 				}
 			}
 		}
-	}
-	if failed != nil {
-		c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("read the offsets of share groups: %w", failed))
 	}
 	if n := len(blocked); n > 0 {
 		slices.Sort(blocked)

@@ -63,7 +63,7 @@ func fetchShareOffsets(ctx context.Context, cl *kgo.Client, described []Descript
 		if g, ok := found[d.Group]; ok {
 			d.setSharePartitions(&g)
 		} else if d.Type == TypeShare {
-			d.fail(cmp.Or(ctx.Err(), failed, errNoResponse))
+			d.fail(cmp.Or(ctx.Err(), failed[d.Group], errNoResponse))
 		}
 	}
 }

@@ -146,7 +146,7 @@ func (c *console) cluster(r *gateway.Request) (any, error) {
 	if err := requireOnCluster(r, event.ACLDescribe, "see its brokers and health"); err != nil {
 		return nil, err
 	}
-	cluster, err := admin.DescribeCluster(r.Context(), r.Kafka())
+	cluster, err := admin.CheckHealth(r.Context(), r.Kafka())
 	if err != nil {
 		return nil, err
 	}
