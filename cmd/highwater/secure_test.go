@@ -82,8 +82,19 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	login("", "")
 	run(cli.ExitOK, "", "acl add --user alice --operation describe --topic a.b --deny")
 	login("alice", password)
-	run(cli.ExitPartial, "may not describe all topics", "cluster status")
-	run(cli.ExitError, "may not describe all topics", "cluster drain 1")
+	const hidden = "may not describe all topics"
+	plan := filepath.Join(t.TempDir(), "plan.json")
+	if err := os.WriteFile(plan, []byte(`{"version": 1}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(cli.ExitPartial, hidden, "cluster status")
+	run(cli.ExitPartial, hidden, "cluster describe")
+	run(cli.ExitError, hidden, "cluster drain 1")
+	run(cli.ExitError, hidden, "cluster rebalance --execute --plan "+plan)
+	login("", "")
+	run(cli.ExitOK, "", "topic delete a.b")
+	login("alice", password)
+	run(cli.ExitPartial, hidden, "cluster status")
 	login("", "")
 	run(cli.ExitOK, "DENY", "acl delete --topic a.b --deny")
 	run(cli.ExitUsage, "never match", "acl add --user alice --operation read --cluster --host localhost")

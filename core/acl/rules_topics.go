@@ -119,17 +119,17 @@ func (a access) metadata(req *event.Metadata) Decision {
 	})
 }
 
-// describeEveryTopic fails if a topic is hidden from the client. It decides Metadata for the invalid name *, by which a
-// command learns that its list of topics is incomplete. Only a client that may describe the cluster is told, since
-// DescribeLogDirs already shows it the names of all topics. Unlike describesAll, it ignores rules for topics that do
-// not exist, which would keep a health check incomplete without cause.
+// describeEveryTopic fails if a topic is hidden from the client, even one in the trash. It decides Metadata for the
+// invalid name *, by which a command learns that its list of topics is incomplete. Only a client that may describe the
+// cluster is told, since DescribeLogDirs already shows it the names of all topics. Unlike describesAll, it ignores
+// rules for topics that do not exist, which would keep a health check incomplete without cause.
 func (a access) describeEveryTopic() event.Failure {
 	if !a.mayOnCluster(event.ACLDescribe) {
 		return event.Failure{}
 	}
-	for t := range a.image.Topics() {
-		if !a.seesTopic(t.Name) {
-			return a.requireAs(event.ACLDescribe, event.ACLTopic, t.Name, event.ACLWildcard)
+	for t := range a.image.StoredTopics() {
+		if name := t.ClientName(); !a.seesTopic(name) {
+			return a.requireAs(event.ACLDescribe, event.ACLTopic, name, event.ACLWildcard)
 		}
 	}
 	return event.Failure{}

@@ -63,13 +63,13 @@ func DescribeCluster(ctx context.Context, cl Client) (*Cluster, error) {
 }
 
 // CheckHealth is DescribeCluster for a caller that takes the absence of findings as proof of health. The report is
-// also incomplete if the user may not describe all topics.
+// also incomplete, with or without findings, if the user may not describe all topics.
 func CheckHealth(ctx context.Context, cl Client) (*Cluster, error) {
 	c, _, err := describeCluster(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
-	c.noteFailure(FindingOffline, CheckSeesAllTopics(ctx, cl))
+	c.noteFailure("the findings of hidden topics", CheckSeesAllTopics(ctx, cl))
 	c.addUnchecked()
 	return c, nil
 }
@@ -117,6 +117,9 @@ func describeCluster(ctx context.Context, cl Client) (*Cluster, []Topic, error) 
 	c.checkDrained(ctx, cl)
 	c.checkTrash(ctx, view.source)
 	c.checkShards(ctx, cl, topics)
+	if len(c.Findings) > 0 {
+		c.unchecked = nil // With a finding, failed requests are expected, and would only distract from it.
+	}
 	return c, topics, nil
 }
 

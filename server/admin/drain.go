@@ -101,15 +101,16 @@ func isCordoned(ctx context.Context, cl Client, node int32) (bool, error) {
 	return len(resp.Dirs) > 0 && !slices.ContainsFunc(resp.Dirs, isOpen), nil
 }
 
-// CheckSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other
-// topics without an error, so a broker would look empty while it still holds their replicas. It asks for the invalid
-// name *, which only an ACL for all topics covers. If the user may describe the cluster, Highwater also denies that
-// name while another rule hides a topic.
+// CheckSeesAllTopics returns an error if ACLs may hide a topic from the user. Metadata omits such topics without an
+// error, so a broker would look empty while it still holds their replicas. It asks for the invalid name *, which only
+// an ACL for all topics covers. If the user may describe the cluster, Highwater also denies that name while another
+// rule hides a topic.
 func CheckSeesAllTopics(ctx context.Context, cl Client) error {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(event.ACLWildcard)}}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
-		return errors.New("this user may not describe all topics, so some replicas could be missed")
+		return errors.New("this user may not describe all topics, so some replicas could be missed. If a rule hides " +
+			"one, even a deleted one, the audit log names it: change that rule, or run as a super user")
 	}
 	return err
 }

@@ -6,21 +6,21 @@ import (
 	"slices"
 )
 
-// WarningUnchecked is the Finding.ID of a report without findings for which a request has failed or was denied, so that
-// it may lack a finding or a warning.
+// WarningUnchecked is the Finding.ID of a report for which a request has failed or was denied, so that it may lack a
+// finding or a warning.
 const WarningUnchecked = "checks-incomplete"
 
-// noteFailure records that the check for the finding or warning id is incomplete, unless err is nil. Another product
-// has none of the conditions that Highwater's own operations report, so its refusal leaves nothing out.
-func (c *Cluster) noteFailure(id string, err error) {
+// noteFailure records that the check for subject, usually a Finding.ID, is incomplete, unless err is nil. Another
+// product has none of the conditions that Highwater's own operations report, so its refusal leaves nothing out.
+func (c *Cluster) noteFailure(subject string, err error) {
 	if err != nil && !errors.Is(err, ErrNotHighwater) {
-		c.unchecked = append(c.unchecked, fmt.Sprintf("%s (%s)", id, ErrorText(err)))
+		c.unchecked = append(c.unchecked, fmt.Sprintf("%s (%s)", subject, ErrorText(err)))
 	}
 }
 
-// addUnchecked warns about the incomplete checks. With a finding they are expected, and would only distract from it.
+// addUnchecked warns about the incomplete checks.
 func (c *Cluster) addUnchecked() {
-	if len(c.unchecked) > 0 && len(c.Findings) == 0 {
+	if len(c.unchecked) > 0 {
 		c.Warnings = append(c.Warnings, Finding{WarningUnchecked, len(c.unchecked), fmt.Sprintf(
 			"not checked for %s. Grant any permission that is missing, and repeat the check",
 			summarize(c.unchecked))})

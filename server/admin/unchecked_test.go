@@ -74,6 +74,41 @@ func (f failingCoordinators) RequestSharded(_ context.Context, req kmsg.Request)
 	return shards
 }
 
+// oneSilentBroker is a cluster in which broker 0 never responds, and the others list a share group whose dead letters
+// are blocked.
+type oneSilentBroker struct{ slowBrokers }
+
+func (s oneSilentBroker) To(node int32) BrokerClient {
+	if node == 0 {
+		return slowBrokers{delay: time.Hour}
+	}
+	return s
+}
+
+func (oneSilentBroker) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	return &kmsg.ListGroupsResponse{Groups: []kmsg.ListGroupsResponseGroup{{Group: "g", GroupType: "share"}}}, nil
+}
+
+func (oneSilentBroker) RequestSharded(ctx context.Context, req kmsg.Request) []kgo.ResponseShard {
+	blocked := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{
+		Partitions: []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{ErrorMessage: new("blocked")}},
+	}
+	resp := &kmsg.DescribeShareGroupOffsetsResponse{Groups: []kmsg.DescribeShareGroupOffsetsResponseGroup{
+		{GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{blocked}},
+	}}
+	return []kgo.ResponseShard{{Req: req, Resp: resp, Err: Sleep(ctx, time.Second)}}
+}
+
+func TestCluster_FindsDeadLettersDespiteASilentBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Cluster{Brokers: []Broker{{Node: 0}, {Node: 1}, {Node: 2}}}
+		c.checkDeadLetters(t.Context(), oneSilentBroker{})
+		if len(c.Findings) != 1 || c.Findings[0].Count != 1 {
+			t.Errorf("got %+v, want one blocked partition", c.Findings)
+		}
+	})
+}
+
 func TestShareOffsets_GivesEachGroupItsOwnError(t *testing.T) {
 	cl := failingCoordinators{errs: map[string]error{"a": errors.New("refused"), "c": errors.New("timed out")}}
 	found, failed := ShareOffsets(t.Context(), cl, []string{"a", "b", "c"})

@@ -23,7 +23,7 @@ const clusterDirectory = "cluster"
 func (c *collector) collectCluster(ctx context.Context, cl *kgo.Client) {
 	var reading sync.WaitGroup
 	for name, read := range map[string]func(context.Context) (any, error){
-		"status":        func(ctx context.Context) (any, error) { return admin.DescribeCluster(ctx, cl) },
+		"status":        func(ctx context.Context) (any, error) { return admin.CheckHealth(ctx, cl) },
 		"features":      func(ctx context.Context) (any, error) { return admin.DescribeLevels(ctx, cl) },
 		"topics":        func(ctx context.Context) (any, error) { return readTopics(ctx, cl) },
 		"log-dirs":      func(ctx context.Context) (any, error) { return admin.DescribeLogDirs(ctx, cl) },

@@ -155,7 +155,12 @@ func (c *rebalancer) plan(ctx context.Context) (plan *rebalance.Plan, err error)
 		if err != nil {
 			return nil, cli.Usagef("--plan %s: %w", c.file, err)
 		}
-		return plan, nil
+		if !c.execute {
+			return plan, nil
+		}
+		return plan, c.Do(ctx, func(ctx context.Context, cl *kgo.Client) error {
+			return admin.CheckSeesAllTopics(ctx, cl)
+		})
 	}
 	var cluster *rebalance.Cluster
 	if err := c.Do(ctx, func(ctx context.Context, cl *kgo.Client) (err error) {

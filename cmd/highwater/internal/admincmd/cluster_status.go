@@ -79,7 +79,8 @@ shards-uneven, for a topic that loads some cores and disks far more than others,
 and remote-storage-overwrites, for an object store that ignores create-only writes.
 
 If there is no finding, but a request for one of these checks has failed or the user may not describe all
-topics, the warning checks-incomplete says so and the exit code is 15.
+topics, the warning checks-incomplete says so and the exit code is 15. With a finding, the exit code is
+10, and only hidden topics cause that warning.
 
 With --restart, report instead whether stopping that broker would interrupt service:
 
@@ -219,7 +220,13 @@ func newClusterDescribe() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return out.Print(cmd.OutOrStdout(), f, func(w io.Writer) { printCluster(w, f) })
+				if err := out.Print(cmd.OutOrStdout(), f, func(w io.Writer) { printCluster(w, f) }); err != nil {
+					return err
+				}
+				if err := admin.CheckSeesAllTopics(ctx, cl); err != nil {
+					return cli.WithCode(cli.ExitPartial, "the counts may be too low: %w", err)
+				}
+				return nil
 			})
 		},
 	}
