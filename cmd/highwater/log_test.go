@@ -1,19 +1,25 @@
 package main
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
@@ -92,11 +98,17 @@ func TestLogVerify_Segments(t *testing.T) {
 // runBroker runs a real broker on data, appends n records to one topic, runs the commands, and stops it cleanly.
 func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 	t.Helper()
-	runBrokerWith(t, data, n, 0, slices.Values(commands))
+	runBrokerWith(t, data, n, 0, func(address string) {
+		for _, command := range commands {
+			if code, _, stderr := runCommand(append(command, "-b", address)...); code != cli.ExitOK {
+				t.Errorf("%v: exit %d, %s", command, code, stderr)
+			}
+		}
+	})
 }
 
-// runBrokerWith is runBroker with a config.Config.CheckpointAge, and with commands that may depend on the earlier ones.
-func runBrokerWith(t *testing.T, data string, n int, checkpointAge time.Duration, commands iter.Seq[[]string]) {
+// runBrokerWith is runBroker with a config.Config.CheckpointAge, and with a function in place of the commands.
+func runBrokerWith(t *testing.T, data string, n int, checkpointAge time.Duration, use func(address string)) {
 	t.Helper()
 	c, err := config.Load("", nil, []config.Setting{
 		{Key: config.LogDirs, Value: data}, {Key: config.Listeners, Value: "127.0.0.1:0"}, {
@@ -125,11 +137,7 @@ func runBrokerWith(t *testing.T, data string, n int, checkpointAge time.Duration
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		t.Error(err)
 	}
-	for command := range commands {
-		if code, _, stderr := runCommand(append(command, "-b", s.Addresses()[0])...); code != cli.ExitOK {
-			t.Errorf("%v: exit %d, %s", command, code, stderr)
-		}
-	}
+	use(s.Addresses()[0])
 	if code, _, stderr := runCommand("log", "verify", data); code != cli.ExitError ||
 		!strings.Contains(stderr, "in use by pid") {
 		t.Errorf("verify while the broker is running: exit %d, %s", code, stderr)
@@ -308,24 +316,54 @@ func TestLogDump_MarksDeletedBatches(t *testing.T) {
 	}
 }
 
+// fillJournal produces until isDone returns true, but at most 500 MB. It sends one request at a time, with one batch for
+// each partition. That keeps the journal's frames dense, and no partition has enough in one for a direct write.
+func fillJournal(ctx context.Context, address string, isDone func() bool) error {
+	const topic, partitions, batchBytes, maxBytes = "wide", 20, 16 << 10, 500e6
+	code, _, stderr := runCommand("topic", "create", topic, "--partitions", strconv.Itoa(partitions), "-b", address)
+	if code != cli.ExitOK {
+		return fmt.Errorf("topic create: exit %d, %s", code, stderr)
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.MaxVersions(kversion.V3_0_0())) // topics by name
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	batch := record.NewBuilder()
+	batch.Add(time.Now().UnixMilli(), nil, make([]byte, batchBytes))
+	records := batch.Build()
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: topic}}}
+	for p := range int32(partitions) {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions,
+			kmsg.ProduceRequestTopicPartition{Partition: p, Records: records})
+	}
+	for sent := 0; sent < maxBytes && !isDone(); sent += partitions * batchBytes {
+		resp, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
+		if err != nil {
+			return err
+		}
+		for _, p := range resp.Topics[0].Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return fmt.Errorf("produce to partition %d: %w", p.Partition, err)
+			}
+		}
+	}
+	return nil
+}
+
 // A sparse segment is intact, also if only it or its partition is named.
 func TestLog_ReadsRetainedChunksOfOnePartition(t *testing.T) {
-	testsize.Require(t, testsize.CI, "writes 160 MB")
+	testsize.Require(t, testsize.CI, "writes about 100 MB")
 	t.Parallel()
 	data := t.TempDir()
 	retains := func() bool {
 		sets, _ := filepath.Glob(filepath.Join(data, "shard-*", "journal", "*.index")) // a valid pattern
 		return len(sets) > 0
 	}
-	// Checkpoints begin only by occupancy, so a slow machine can fill the journal over several rounds. The offered
-	// rate must stay high, because batches have to make up most of the journal's bytes.
-	runBrokerWith(t, data, 1, 24*time.Hour, func(yield func([]string) bool) {
-		load := strings.Fields("bench produce --batch-size 16KiB --partitions 20 --rate 80MB --duration 2s " +
-			"--warmup 0s --limits-for 0 --keep --data " + t.TempDir())
-		for range 100 {
-			if retains() || !yield(load) {
-				return
-			}
+	// Checkpoints begin only by occupancy, so the result does not depend on the speed of the machine.
+	runBrokerWith(t, data, 1, 24*time.Hour, func(address string) {
+		if err := fillJournal(t.Context(), address, retains); err != nil {
+			t.Error(err)
 		}
 	})
 	if !retains() {
