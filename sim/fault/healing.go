@@ -103,6 +103,10 @@ func DrawHealing(h *Header) {
 	if x.Fault == HealLostRack && hasSpare {
 		h.Racks, h.Voters, x.Victim = 3, 3, 2
 	}
+	if x.Fault == HealLost && h.Racks > 0 && h.BrokerCount() > 4 && s.OneIn(2) {
+		// The controller has a choice of racks here, which can be judged only if nothing else limits it.
+		x.Then, x.Balance, x.Cramped, x.TightPercent = "", false, nil, 0
+	}
 	h.Healing = x
 }
 

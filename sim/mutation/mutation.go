@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/sweep"
+	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -46,8 +47,20 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
 			return f.Do == fault.DoDeleteFile && f.Where == fault.InJournal && !f.Metadata
 		})
+	case mutant.RemovalUnverified:
+		return !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
+			return f.Family == fault.ReplicaDamage && f.Do == fault.DoBitFlip && lowersReplicas(p, &f.On)
+		})
 	}
 	return false
+}
+
+// lowersReplicas reports whether p lowers the replication factor of the partition that a trigger names.
+func lowersReplicas(p *fault.Plan, on *fault.Trigger) bool {
+	return slices.ContainsFunc(p.Ops, func(op fault.Op) bool {
+		return op.Do == workload.DoReassign && op.Topic == on.Topic && op.Partition == on.Partition &&
+			op.Replicas > 0 && op.Replicas < p.Header.Topics[op.Topic].Replicas
+	})
 }
 
 // clusterCostFactor is the approximate cost of a cluster seed relative to a single-broker seed. Variants always use
