@@ -49,8 +49,9 @@ type healingFeature struct {
 	moves      int               // in progress at the last event of healingEnding
 	healedAt   event.Time        // since when nothing has been left to heal; 0 if something is
 
-	noted    *metadata.Image                  // the last that noteReplacements has seen
-	replaced map[event.TP]*metadata.Partition // its result; never iterated
+	noted    *metadata.Image   // the last that noteReplacements has seen
+	replaced map[event.TP]bool // its result; never iterated
+	racks    *rackCheck        // nil until checkRacks applies
 }
 
 type healingStage uint8
@@ -88,6 +89,7 @@ func (f *healingFeature) configure(c *brokerSetup) {
 func (f *healingFeature) afterEvent(w *World) {
 	if f.stage == healingActive {
 		f.noteReplacements(w.ledger.Image())
+		f.checkRacks(w, w.ledger.Image())
 	}
 	if f.stage == healingActive && !f.followedUp && w.plan.Header.Healing.Then != "" {
 		f.followUp(w)
@@ -287,7 +289,6 @@ func (f *healingFeature) checkProgress(w *World) {
 	case f.healedAt == 0:
 		f.healedAt = w.now
 	case w.now >= max(f.healedAt, f.struckAt+timeout)+stable:
-		f.checkRacks(w, w.ledger.Image())
 		f.checkRoom(w)
 		f.witness(w)
 		f.stage, f.otherFiles = healingEnding, nil
@@ -305,7 +306,7 @@ func (f *healingFeature) checkProgress(w *World) {
 func (f *healingFeature) witness(w *World) {
 	if len(f.replaced) > 0 && slices.ContainsFunc(w.ledger.Partitions(), func(p *ledger.Partition) bool {
 		_, old := f.before.StoredPartition(p.TP)
-		return old != nil && f.replaced[p.TP] != nil && slices.Contains(old.Replicas, event.NodeID(f.victims[0]))
+		return old != nil && f.replaced[p.TP] && slices.Contains(old.Replicas, event.NodeID(f.victims[0]))
 	}) {
 		w.hit("world/lasting-fault-healed")
 	}

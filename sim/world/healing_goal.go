@@ -1,13 +1,11 @@
 package world
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
@@ -253,45 +251,19 @@ func (w *World) countRacks(nodes []event.NodeID) (racks int) {
 	return racks
 }
 
-// noteReplacements remembers how each partition was placed when it had just left the first victim.
+// noteReplacements remembers which partitions have left the first victim.
 func (f *healingFeature) noteReplacements(im *metadata.Image) {
 	if im == f.noted || len(f.victims) == 0 {
 		return
 	}
 	if f.noted == nil {
-		f.replaced = map[event.TP]*metadata.Partition{}
+		f.replaced = map[event.TP]bool{}
 	}
 	f.noted = im
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
-			hasLeft := !p.IsReassigning() && !slices.Contains(p.Replicas, event.NodeID(f.victims[0]))
-			if tp := t.TP(p.Number); hasLeft && f.replaced[tp] == nil {
-				f.replaced[tp] = p
-			}
-		}
-	}
-}
-
-// checkRacks checks the replacements of a single lost broker, which the controller chose in an undisturbed cluster.
-func (f *healingFeature) checkRacks(w *World, im *metadata.Image) {
-	x, victim := w.plan.Header.Healing, event.NodeID(f.victims[0])
-	if x.Fault != fault.HealLost || x.Then != "" || x.Balance || x.Cramped != nil || f.tight != nil {
-		return
-	}
-	for t := range im.StoredTopics() {
-		for p := range t.Partitions() {
-			_, old := f.before.StoredPartition(t.TP(p.Number))
-			if old == nil || len(old.Replicas) != len(p.Replicas) || slices.Contains(p.Replicas, victim) ||
-				!slices.Contains(old.Replicas, victim) {
-				continue
-			}
-			p = cmp.Or(f.replaced[t.TP(p.Number)], p) // A later move may have corrected the choice.
-			chosen := p.Replicas[slices.Index(old.Replicas, victim)]
-			for _, id := range f.spares(w, im, t, p, roomyPercent) {
-				if w.sharingRack(p.Replicas, id, chosen) < w.sharingRack(p.Replicas, int(chosen), chosen) {
-					w.Failf(property.HealingCautious, "%s-%d moved from %v to %v, although broker %d is in a rack "+
-						"with fewer of its replicas", t.Name, p.Number, old.Replicas, p.Replicas, id)
-				}
+			if !p.IsReassigning() && !slices.Contains(p.Replicas, event.NodeID(f.victims[0])) {
+				f.replaced[t.TP(p.Number)] = true
 			}
 		}
 	}
