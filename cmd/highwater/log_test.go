@@ -316,8 +316,8 @@ func TestLogDump_MarksDeletedBatches(t *testing.T) {
 	}
 }
 
-// fillJournal produces until isDone returns true, but at most 500 MB. It sends one request at a time, with one batch for
-// each partition. That keeps the journal's frames dense, and no partition has enough in one for a direct write.
+// fillJournal produces until isDone returns true, but at most 500 MB. It sends one request at a time, with one batch
+// per partition. That keeps the journal's frames dense, and no partition has enough in one for a direct write.
 func fillJournal(ctx context.Context, address string, isDone func() bool) error {
 	const topic, partitions, batchBytes, maxBytes = "wide", 20, 16 << 10, 500e6
 	code, _, stderr := runCommand("topic", "create", topic, "--partitions", strconv.Itoa(partitions), "-b", address)

@@ -16,8 +16,8 @@ import (
 // FindingDeadLettersBlocked is the Finding.ID for share groups that cannot write their dead letters.
 const FindingDeadLettersBlocked = "dead-letters-blocked"
 
-// ShareOffsets returns the start offsets of share groups by name. A group whose coordinator cannot be asked is in failed
-// instead, with the error of its own request.
+// ShareOffsets returns the start offsets of share groups by name. A group whose coordinator cannot be asked is in
+// failed instead, with the error of its own request.
 func ShareOffsets(
 	ctx context.Context, cl Client, names []string,
 ) (found map[string]kmsg.DescribeShareGroupOffsetsResponseGroup, failed map[string]error) {

@@ -27,8 +27,9 @@ func canKill(checker property.Name, c mutant.ID) bool {
 }
 
 // cannotTrigger reports whether plan p lacks the faults that mutant c needs. Some mutants need disk damage (one
-// default seed in 10), and one needs a missing journal file (one in 130). Skipped seeds could not have killed the
-// mutant, so they do not count against the budget.
+// default seed in 10), one needs a missing journal file (one in 130), and one needs a corrupt partition that loses
+// replicas (one seed of its profile in 20). Skipped seeds could not have killed the mutant, so they do not count
+// against the budget.
 func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 	switch c {
 	case mutant.CopyIgnored:
