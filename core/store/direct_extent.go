@@ -67,3 +67,14 @@ func (f *segmentFile) advanceOverExtents(t *tail, upTo int64) (moved bool) {
 func (f *segmentFile) dropExtentsFrom(size int64) {
 	f.direct = slices.DeleteFunc(f.direct, func(x *extent) bool { return x.from >= size })
 }
+
+// endExtentAt shortens the extent that contains the block at pos, if there is one, so that write-behind writes that
+// block. The journal must hold the block's valid bytes (WAL4).
+func (f *segmentFile) endExtentAt(pos int64) {
+	for _, x := range f.direct {
+		if x.from <= pos && pos < x.to {
+			x.to = pos
+		}
+	}
+	f.direct = slices.DeleteFunc(f.direct, func(x *extent) bool { return x.from == x.to })
+}

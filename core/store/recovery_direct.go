@@ -145,6 +145,7 @@ func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEnt
 			rec.DiscardTorn(a.frame, a.entry)
 			continue
 		}
+		a.restorePrefixes(rec)
 		if batches, ok := a.salvage(&f.Entries[a.entry], removedFrom(rec, a)); ok {
 			out.Hit("store/direct-excused")
 			f.Payload[a.entry] = append(slices.Clip(f.Payload[a.entry][:a.d.Size()]), batches...)
@@ -152,6 +153,25 @@ func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEnt
 		}
 		out.Hit("store/direct-damaged")
 		rec.MarkDamaged(a.frame, a.entry, a.reason)
+	}
+}
+
+// restorePrefixes copies the partial blocks that later entries hold over the blocks that were read. Cutting the file
+// inside a block may have torn it, and with it the batches that precede the truncation point (WAL4).
+func (a *directEntry) restorePrefixes(rec *journal.Recovery) {
+	tp := rec.Frames[a.frame].Entries[a.entry].TP
+	for i := a.frame; i < len(rec.Frames); i++ {
+		f := &rec.Frames[i]
+		for k := range f.Entries {
+			x := &f.Entries[k]
+			if x.Kind != journal.EntryPrefix || x.TP != tp || x.Base != a.d.Segment || i == a.frame && k <= a.entry {
+				continue
+			}
+			if at := x.Pos - a.d.From(); 0 <= at && at < int64(len(a.middle)) {
+				a.middle = slices.Clone(a.middle) // The data of a read is immutable.
+				copy(a.middle[at:], f.Payload[k])
+			}
+		}
 	}
 }
 
