@@ -72,7 +72,13 @@ const (
 	StatusNoSpace
 	// StatusShort: a read reached the end of the file; N and Data describe the bytes read.
 	StatusShort
+	// StatusInaccessible: EACCES, EROFS, EMFILE, ENOMEM, or another error that says nothing about the file's content.
+	StatusInaccessible
 )
+
+// PreventedRead reports whether a read with this result did not reach the bytes, which may well be intact (DISK13).
+// Opening a file can need space, as on an overlay file system.
+func (s Status) PreventedRead() bool { return s == StatusInaccessible || s == StatusNoSpace }
 
 // String returns the name used in traces and messages.
 func (s Status) String() string {
@@ -87,6 +93,8 @@ func (s Status) String() string {
 		return "no-space"
 	case StatusShort:
 		return "short"
+	case StatusInaccessible:
+		return "inaccessible"
 	}
 	return "status?"
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // diskIO emits file operations and runs a callback when each completes. It retries failed reads, and writes that
-// found the file system full. Any other write error is reported to the owner.
+// found the file system full. Any other write error, and a file that is inaccessible, is reported to the owner.
 type diskIO struct {
 	*env
 	journal *journal.Journal
@@ -34,6 +34,8 @@ type diskIO struct {
 	retries retryQueue
 	reserve reserveState
 	check   writeCheck
+	// lastStatus is the result of the latest operation, including the journal's. It selects the remedy for a failure.
+	lastStatus event.Status
 }
 
 // completion is the callback of a disk operation.
@@ -79,8 +81,16 @@ func (d *diskIO) handleResult(what string, ev *event.Event, x retryableOp, out *
 	case ev.Status == event.StatusNoSpace && x.retry != nil:
 		d.queueRetry(x, out)
 	default:
-		d.owner.fail(fmt.Sprintf("%s %s: %s", what, x.file.Path(), ev.Status), out)
+		d.failOperation(what, x.file, ev.Status, out)
 	}
+}
+
+// failOperation fails the store because an operation on file has ended with status.
+func (d *diskIO) failOperation(what string, file event.File, status event.Status, out *event.Buf) {
+	if status == event.StatusInaccessible && !file.IsDir() {
+		d.check.inaccessible = file
+	}
+	d.owner.fail(fmt.Sprintf("%s %s: %s", what, file.Path(), status), out)
 }
 
 func (d *diskIO) write(file event.File, at int64, data []byte, durable bool, then func(*event.Buf), out *event.Buf) {
@@ -161,6 +171,10 @@ func (s *Store) SyncFileSystem(then func(*event.Buf), out *event.Buf) { s.disk.s
 // list lists dir. A missing directory is treated as empty.
 func (d *diskIO) list(dir event.File, then func([]event.FileInfo, *event.Buf), out *event.Buf) {
 	id := d.register(func(ev *event.Event, out *event.Buf) {
+		if ev.Status.PreventedRead() {
+			d.failOperation("list", dir, ev.Status, out)
+			return
+		}
 		if ev.Status != event.StatusOK && ev.Status != event.StatusNotFound {
 			d.owner.refuse(event.HaltDisk, fmt.Sprintf("list %s: %s", dir.Path(), ev.Status), out)
 			return
@@ -172,6 +186,10 @@ func (d *diskIO) list(dir event.File, then func([]event.FileInfo, *event.Buf), o
 
 // maxReadAttempts is how many times a read is tried before an error or a mismatch is treated as permanent.
 const maxReadAttempts = 3
+
+// readPrevented is the error of a read that could not reach its file. The caller must not record it as damage (DISK13).
+// The store is ReadOnly by then, so it saves nothing that the caller derives from the missing bytes.
+const readPrevented = "the file is inaccessible"
 
 // read passes the existing bytes in [from, to) of file to then, in garbage-collected memory. err is set if every
 // attempt failed.
@@ -218,6 +236,11 @@ func (d *diskIO) readAttempt(
 		case try < maxReadAttempts && d.state != Failed:
 			out.Hit("store/read-retry")
 			d.readAttempt(dst, file, from, to, try+1, then, out)
+		case ev.Status.PreventedRead():
+			d.failOperation("read", file, ev.Status, out)
+			if d.state == ReadOnly {
+				then(nil, readPrevented, out)
+			}
 		default:
 			then(nil, fmt.Sprintf("read %s at %d: %s", file.Path(), from, ev.Status), out)
 		}
@@ -253,8 +276,10 @@ func (d *diskIO) readVerified(
 func floorBlock(n int64) int64 { return format.FloorBlock(n) }
 func ceilBlock(n int64) int64  { return format.CeilBlock(n) }
 
-// takeCompletion removes and returns the callback of an operation. Journal operations have none.
-func (d *diskIO) takeCompletion(id event.IOID) (completion, bool) {
+// takeCompletion removes and returns the callback of the operation that ev completes. Journal operations have none.
+func (d *diskIO) takeCompletion(ev *event.Event) (completion, bool) {
+	d.lastStatus = ev.Status
+	id := ev.IO
 	i := sort.Search(len(d.pending), func(i int) bool { return d.pending[i].id >= id })
 	if i == len(d.pending) || d.pending[i].id != id {
 		return nil, false

@@ -25,6 +25,7 @@ type fakeDisk struct {
 	failReads     map[event.File]int // number of upcoming reads that fail
 	corruptReads  map[event.File]int // number of upcoming reads that return corrupt data
 	unreadable    map[blockAddr]bool // blocks that cannot be read until they are written
+	inaccessible  *event.File        // every operation on it fails
 	probes        map[string]int
 	watch         func(*event.Effect) // called for each submitted operation
 	limit         int64               // capacity in bytes; 0 for unlimited
@@ -140,6 +141,10 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 	d.inFlight = slices.Delete(d.inFlight, i, i+1)
 	e := &x.effect
 	ev := &event.Event{Kind: event.KindIODone, Now: now, IO: e.IO}
+	if d.inaccessible != nil && *d.inaccessible == e.File {
+		ev.Status = event.StatusInaccessible
+		return ev
+	}
 	if d.failReads[e.File] > 0 && e.Op == event.OpReadFile {
 		d.failReads[e.File]--
 		ev.Status = event.StatusIOError

@@ -70,6 +70,7 @@
 //
 // Durable records that are missing or fail three reads are reported as Damage: an offset range and a reason. The
 // partition serves reads below it and rejects appends, until it is repaired or the range leaves the log.
+// A file that is only inaccessible is not damaged. It fails the store as a write error does (DISK13).
 //
 // # Invariants
 //

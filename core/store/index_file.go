@@ -196,6 +196,8 @@ func (ix *indexer) scan(p *Partition, f *segmentFile, x log.Index, try int, out 
 			f.unindexed = false
 		case reason == cursorInvalidated:
 			f.indexDue, f.unindexed = false, false
+		case reason == readPrevented:
+			f.indexDue, f.unindexed = false, true
 		case w.headersOnly && try < maxReadAttempts:
 			ix.reader.noteBadRead()
 			ix.scan(p, f, x, try+1, out)

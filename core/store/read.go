@@ -370,7 +370,7 @@ func (lr *logReader) locate(
 			then(0, 0, cursorInvalidated, out)
 			return
 		}
-		if reason != cursorDone && p.intactEnd() <= offset {
+		if reason == readPrevented || reason != cursorDone && p.intactEnd() <= offset {
 			then(0, 0, reason, out)
 			return
 		}

@@ -186,6 +186,10 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 			c.done(c, cursorInvalidated, out)
 			return
 		}
+		if reason == readPrevented {
+			c.done(c, reason, out)
+			return
+		}
 		if reason == "" && int64(len(data)) < disk-c.pos {
 			reason = fmt.Sprintf("short read, %d of %d bytes", len(data), disk-c.pos)
 		}

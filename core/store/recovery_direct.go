@@ -103,6 +103,9 @@ func (r *recovery) readDirectBlocks(a *directEntry, tp event.TP, try int, out *e
 			out.Hit("store/read-retry")
 			r.readDirectBlocks(a, tp, try+1, out)
 			return
+		case ev.Status.PreventedRead():
+			r.disk.failOperation("read", file, ev.Status, out)
+			return
 		default:
 			a.reason, a.unreadable = fmt.Sprintf("read %s at %d: %s", file.Path(), a.d.From(), ev.Status), true
 		}

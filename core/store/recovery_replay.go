@@ -323,7 +323,7 @@ func (p *Partition) replayPrefix(seq uint64, e *journal.Entry, payload []byte) {
 	}
 	f.prefixSeq = seq
 	f.endExtentAt(e.Pos) // A truncation may have torn the block after the direct write had completed.
-	if f.unresolved { // the prefix ends exactly at the truncation point
+	if f.unresolved {    // the prefix ends exactly at the truncation point
 		f.written = e.Pos + int64(len(payload))
 		f.size, f.durable, f.target = f.written, f.written, f.written
 	}

@@ -119,7 +119,7 @@ func (m *Reshard) OnIO(ev *event.Event, out *event.Buf) {
 	if at.Role == event.RoleMetadata {
 		m.metadata.OnIO(ev, out)
 	} else if s := m.shards[at.Index]; m.step != reshardRefused {
-		then, _ := s.disk.takeCompletion(ev.IO)
+		then, _ := s.disk.takeCompletion(ev)
 		if s.state == Opening {
 			then(ev, out)
 		}

@@ -193,7 +193,7 @@ func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precis
 		sc.stats.Bytes += uint64(w.pos - pos)
 		pos = w.pos
 		switch {
-		case reason == cursorInvalidated:
+		case reason == cursorInvalidated, reason == readPrevented:
 			sc.cursor = nil
 		case reason == cursorDone && valid && pos < end:
 		case reason == cursorDone && valid && (precise || w.checksum == sum):

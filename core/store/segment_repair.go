@@ -149,6 +149,10 @@ func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 		id := pt.disk.register(func(ev *event.Event, out *event.Buf) {
 			x.busy = false
 			end(out)
+			if ev.Status.PreventedRead() {
+				pt.disk.failOperation("stat", pt.pathOf(p, event.FileSegment, f), ev.Status, out)
+				return
+			}
 			if outdated() {
 				return
 			}
@@ -234,7 +238,7 @@ func (pt *patcher) verifySegment(p *Partition, x *patchJob, out *event.Buf) {
 		switch {
 		case p.deleted || p.patch != x:
 			return
-		case reason == cursorInvalidated:
+		case reason == cursorInvalidated, reason == readPrevented:
 			p.patch = nil
 			return
 		}

@@ -10,8 +10,8 @@ const (
 	Opening  State = iota // recovering; partitions are not visible yet
 	Ready                 // serving appends and reads
 	Refused               // the directory is unusable and was not changed; see Refusal
-	Failed                // a write or flush failed while opening or stopping; see Refusal
-	ReadOnly              // a write or flush failed while Ready; only reads are served (DISK6)
+	Failed                // a write, flush or access failed while opening or stopping; see Refusal
+	ReadOnly              // a write, flush or access failed while Ready; only reads are served (DISK6)
 	Stopping              // writing the remaining data and the final checkpoint
 	Stopped               // everything is durable and the hard state is marked clean
 )
@@ -54,8 +54,12 @@ func (s *Store) fail(text string, out *event.Buf) {
 	} else {
 		s.state = Failed
 	}
-	s.refusal = Refusal{Code: event.HaltDisk, Text: text + "; no later write was acknowledged. " +
-		"Recovery restores all acknowledged records. If the error persists, repair or replace the disk"}
+	remedy := "Recovery restores all acknowledged records. If the error persists, repair or replace the disk"
+	if s.disk.lastStatus == event.StatusInaccessible {
+		remedy = "This is no sign of damage, and the broker's log has the system's error. Check the file's owner and " +
+			"permissions, its mount, the open file limit and the free memory"
+	}
+	s.refusal = Refusal{Code: event.HaltDisk, Text: text + "; no later write was acknowledged. " + remedy}
 	out.Hit("store/failed")
 }
 

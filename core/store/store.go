@@ -60,7 +60,7 @@ func (s *Store) Refusal() Refusal { return s.refusal }
 // OnIO handles the completion of one of the store's file operations.
 func (s *Store) OnIO(ev *event.Event, out *event.Buf) {
 	s.now = ev.Now
-	if then, ok := s.disk.takeCompletion(ev.IO); ok {
+	if then, ok := s.disk.takeCompletion(ev); ok {
 		if s.state != Failed && s.state != Refused {
 			then(ev, out)
 		}

@@ -85,7 +85,7 @@ func (r *truncationResolver) readNext(want int64, out *event.Buf) {
 	file := r.reader.path(r.p, event.FileSegment, r.f.base)
 	r.reader.disk.read(file, r.pos, end, func(data []byte, reason string, out *event.Buf) {
 		r.reader.unpin(r.p, r.f)
-		if r.isOutdated() {
+		if r.isOutdated() || reason == readPrevented {
 			r.release(out)
 			return
 		}
@@ -172,7 +172,7 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 	file := r.reader.path(r.p, event.FileSegment, r.f.base)
 	r.reader.disk.read(file, from, r.pos, func(data []byte, reason string, out *event.Buf) {
 		r.reader.unpin(r.p, r.f)
-		if r.isOutdated() {
+		if r.isOutdated() || reason == readPrevented {
 			r.release(out)
 			return
 		}

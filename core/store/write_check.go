@@ -8,6 +8,8 @@ type writeCheck struct {
 	at     event.Time // of the next attempt; 0 for none
 	delay  event.Time
 	passed bool
+	// inaccessible, unless it is zero, is a file that must be accessible first. The broker could not start without it.
+	inaccessible event.File
 }
 
 // maxWriteCheckDelay limits the backoff of a writeCheck.
@@ -26,6 +28,21 @@ func (c *writeCheck) run(d *diskIO, out *event.Buf) {
 	}
 	c.at = 0
 	retry := func() { c.schedule(d.now, min(2*c.delay, maxWriteCheckDelay)) }
+	if c.inaccessible.Kind == event.FileNone {
+		c.write(d, retry, out)
+		return
+	}
+	out.ReadFile(d.register(func(ev *event.Event, out *event.Buf) {
+		if ev.Status.PreventedRead() {
+			retry()
+			return
+		}
+		c.write(d, retry, out)
+	}), c.inaccessible, 0, event.BlockSize)
+}
+
+// write makes the test write, and calls retry if it fails.
+func (c *writeCheck) write(d *diskIO, retry func(), out *event.Buf) {
 	out.CreateFile(d.register(func(ev *event.Event, out *event.Buf) {
 		if ev.Status != event.StatusOK {
 			retry()

@@ -111,7 +111,8 @@ func (l *Loop) resubmit(slot uint32) {
 // report releases the file handle and delivers the completion event.
 func (l *Loop) report(o *completion) {
 	l.c.Files.Release(o.handle)
-	if o.ev.Status == event.StatusIOError { // as in server/diskloop/posix, ENOSPC is not logged
+	// As in server/diskloop/posix, ENOSPC is not logged.
+	if o.ev.Status == event.StatusIOError || o.ev.Status == event.StatusInaccessible {
 		l.c.Log.Error("disk operation failed", "operation", o.effect.String(), "status", o.ev.Status.String(), "error",
 			o.err)
 	}

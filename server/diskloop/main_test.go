@@ -64,6 +64,7 @@ func (m tests) Run() int {
 //
 //	deny SYSCALL ERRNO    a seccomp filter fails the system call with ERRNO
 //	memlock BYTES         locked memory is limited to BYTES
+//	permissions           file permissions apply, even to root
 func confined(t *testing.T, how string) string {
 	t.Helper()
 	self, err := os.Executable()
@@ -97,6 +98,12 @@ func execConfined(how string, args []string) error {
 		}
 		if err := limitLocked(value); err != nil {
 			return fmt.Errorf("set RLIMIT_MEMLOCK: %w", err)
+		}
+	case how == "permissions":
+		for _, capability := range []uintptr{unix.CAP_DAC_OVERRIDE, unix.CAP_DAC_READ_SEARCH} {
+			if err := unix.Prctl(unix.PR_CAPBSET_DROP, capability, 0, 0, 0); err != nil && unix.Geteuid() == 0 {
+				return fmt.Errorf("drop capability %d: %w", capability, err)
+			}
 		}
 	default:
 		return fmt.Errorf("unknown confinement %q", how)

@@ -18,7 +18,8 @@ const MaxReopens = broker.MaxReopens
 // The conditions of a store after a write error.
 var (
 	storeReadOnly = condition.Kind{ID: "store-read-only", Remedy: "The broker reopens it once the disk accepts " +
-		"writes. If this lasts, check the disk and its mount with `highwater doctor`."}
+		"writes. If this lasts, check the file that its log names, and the disk and its mount with " +
+		"`highwater doctor`."}
 	storeFailed = condition.Kind{ID: "store-failed", Remedy: "Repair the disk and restart the broker. Or stop the " +
 		"broker, mount a new disk, and run `highwater storage replace DIR`."}
 )
@@ -30,7 +31,8 @@ func (s *Server) reportFailedStores() {
 		r := first.Reopen
 		if r.Refusal == "" && r.Count < broker.MaxReopens {
 			s.conditions.Report(storeReadOnly, path,
-				fmt.Sprintf("a write has failed; reopening is attempt %d of %d", r.Count+1, broker.MaxReopens))
+				fmt.Sprintf("a write has failed or a file is inaccessible; reopening is attempt %d of %d",
+					r.Count+1, broker.MaxReopens))
 			return
 		}
 		s.conditions.Clear(storeReadOnly, path)

@@ -25,6 +25,7 @@ type recoveryReader struct {
 	tries   int              // failed attempts of the current operation
 	rereads int              // full rereads after finding damage, in case the read was at fault
 	io      event.IOID
+	file    event.File // of operation io
 	result  *Recovery
 }
 
@@ -51,7 +52,8 @@ func (j *Journal) Recovery() (*Recovery, bool) {
 
 func (r *recoveryReader) list(cfg *Config, out *event.Buf) {
 	r.io = cfg.NextIO()
-	out.ListDir(r.io, event.File{Kind: event.DirJournal, Store: cfg.Store})
+	r.file = event.File{Kind: event.DirJournal, Store: cfg.Store}
+	out.ListDir(r.io, r.file)
 }
 
 // next emits the next read, or validates the chunks when all are read.
@@ -71,7 +73,8 @@ func (r *recoveryReader) next(cfg *Config, out *event.Buf) {
 	}
 	s := r.todo[len(r.todo)-1]
 	r.io = cfg.NextIO()
-	out.ReadFile(r.io, chunkFile(cfg.Store, r.found[s.chunk].File.Base), s.from, s.to-s.from)
+	r.file = chunkFile(cfg.Store, r.found[s.chunk].File.Base)
+	out.ReadFile(r.io, r.file, s.from, s.to-s.from)
 }
 
 // onIO handles the completion of the listing or of a read. It returns false for any other operation.

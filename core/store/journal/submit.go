@@ -142,6 +142,10 @@ func (j *Journal) OnIO(ev *event.Event, out *event.Buf) bool {
 			return true
 		}
 	}
+	if r := j.reader; r != nil && r.result == nil && ev.IO == r.io && ev.Status.PreventedRead() {
+		j.fail(fmt.Sprintf("read %s: %s", r.file.Path(), ev.Status)) // Recovery gets no result (DISK13).
+		return true
+	}
 	return j.reader != nil && j.reader.onIO(ev, &j.cfg, out)
 }
 

@@ -17,7 +17,8 @@ func (l *Loop) execute(e *event.Effect) event.Event {
 		return ev
 	}
 	ev.Status = StatusOf(err)
-	if ev.Status == event.StatusIOError { // ENOSPC is retried repeatedly, so server/node logs it once
+	// ENOSPC is retried repeatedly, so server/node logs it once.
+	if ev.Status == event.StatusIOError || ev.Status == event.StatusInaccessible {
 		l.log.Error("disk operation failed", "operation", e.String(), "status", ev.Status.String(), "error", err)
 	}
 	return ev
@@ -78,6 +79,8 @@ func StatusOf(err error) event.Status {
 		return event.StatusNotFound
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		return event.StatusNoSpace
+	case files.IsInaccessible(err):
+		return event.StatusInaccessible
 	}
 	return event.StatusIOError
 }

@@ -364,7 +364,12 @@ func TestStatusOf(t *testing.T) {
 		{fmt.Errorf("write: %w", syscall.ENOSPC), event.StatusNoSpace},
 		{fmt.Errorf("allocate: %w", syscall.EDQUOT), event.StatusNoSpace},
 		{syscall.EIO, event.StatusIOError},
-		{syscall.EROFS, event.StatusIOError},
+		{syscall.EBADMSG, event.StatusIOError},
+		{fmt.Errorf("open: %w", syscall.EACCES), event.StatusInaccessible},
+		{syscall.EPERM, event.StatusInaccessible},
+		{syscall.EROFS, event.StatusInaccessible},
+		{syscall.EMFILE, event.StatusInaccessible},
+		{syscall.ENOMEM, event.StatusInaccessible},
 		{errors.New("anything else"), event.StatusIOError},
 	} {
 		if got := StatusOf(c.err); got != c.want {

@@ -71,6 +71,11 @@ func (s *Set) findMetadata() error {
 
 // placeMetadata chooses the directory for a new metadata store.
 func (s *Set) placeMetadata() error {
+	for _, d := range s.dirs {
+		if err := d.checkMetadataAbsent(); err != nil {
+			return err
+		}
+	}
 	s.home = cmp.Or(s.at(s.cfg.Metadata), s.dirs[0])
 	switch {
 	case !s.used() && s.home.Offline != "":

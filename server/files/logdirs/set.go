@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,6 +27,7 @@ type Config struct {
 type dir struct {
 	event.LogDir
 	files        *files.Dir // nil if it could not be opened
+	openErr      error      // why it could not be opened
 	metadataOnly bool
 	stores       []event.Machine // those found at startup
 }
@@ -93,11 +95,16 @@ func (s *Set) open(d *dir) (err error) {
 	switch {
 	case err == nil:
 		d.Replacement = exists(d.Path, files.ReplacementName)
+		if err := d.checkAccess(); err != nil {
+			return err
+		}
 		return s.checkOwner(d)
+	case len(s.dirs) == 1 && d.files != nil: // Only the errors of files.Open have a remedy already.
+		return cmp.Or(files.AccessError(d.Path, err), err)
 	case inUse || foreign || len(s.dirs) == 1:
 		return err
 	}
-	d.Offline = err.Error()
+	d.Offline, d.openErr = err.Error(), err
 	return nil
 }
 

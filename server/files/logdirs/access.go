@@ -1,0 +1,41 @@
+package logdirs
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/files"
+)
+
+// checkAccess returns an error if a marker or a file of a store is inaccessible. Recovery opens only some of the files,
+// and other stores have written by then.
+func (d *dir) checkAccess() error {
+	for _, name := range []string{files.OwnerName, recoveryName} {
+		if _, err := os.ReadFile(filepath.Join(d.Path, name)); files.IsInaccessible(err) {
+			return files.AccessError(d.Path, err)
+		}
+	}
+	for _, m := range d.stores {
+		if err := d.files.CheckAccess(event.File{Kind: event.DirStore, Store: m}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkMetadataAbsent returns an error if d may have an intact metadata store that is only inaccessible. The same
+// mistake on every voter would otherwise replace all copies of the metadata log with empty ones.
+func (d *dir) checkMetadataAbsent() error {
+	if errors.Is(d.openErr, syscall.EROFS) { // The kernel remounts a failed disk read-only.
+		return nil
+	}
+	home := event.File{Kind: event.DirStore, Store: event.MetadataManager}
+	if _, err := os.Stat(filepath.Join(d.Path, home.Path())); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return files.AccessError(d.Path, d.openErr)
+}

@@ -1,0 +1,56 @@
+package logdirs
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// dropCapabilities makes file permissions apply to the calling goroutine, even if it runs as root.
+func dropCapabilities(t *testing.T) {
+	runtime.LockOSThread() // The thread ends with the goroutine.
+	var none [2]unix.CapUserData
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOpen_InaccessibleFileIsNeitherMissingNorDamaged(t *testing.T) {
+	const partition = "b/shard-1/topics/01000000000000000000000000000000-0"
+	const segment = partition + "/00000000000000000000"
+	stored := []string{
+		"a/home/hard-state", "a/home/checkpoint-0", "a/owner", "a/recover-quorum", "a/lock", "b/owner",
+		"b/shard-1/reserve", segment + ".log", segment + ".index",
+	}
+	for _, denied := range append(stored, "a", "a/home", "b/shard-1/topics", partition) {
+		t.Run(denied, func(t *testing.T) {
+			root := t.TempDir()
+			for _, file := range stored {
+				path := filepath.Join(root, file)
+				if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(path, []byte("node.id=1\nnum.shards=3\n"), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			path := filepath.Join(root, denied)
+			if err := os.Chmod(path, 0); err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = os.Chmod(path, 0o700) }() // The removal of root reports a failure.
+			dropCapabilities(t)
+			got := place(Config{
+				Paths: []string{root + "/a", root + "/b"}, Node: 1, Member: true, Log: slog.New(slog.DiscardHandler),
+			})
+			if !strings.Contains(got, path+": permission denied") || !strings.Contains(got, "chown -R") {
+				t.Errorf("got %q, want an error with %s and the remedy", got, path)
+			}
+		})
+	}
+}
