@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/highwater-log/highwater/server/files/logdirs"
 	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/node"
 	"github.com/highwater-log/highwater/server/platform"
@@ -48,6 +49,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	}
 	b := &Broker{options: logOptions(&c, &settings), ready: make(chan struct{}), done: make(chan struct{})}
 	b.options.Fatal = c.OnPanic
+	b.options.KnownStores = logdirs.KnownStores{}
 	if c.TuneRuntime {
 		tuneGC()
 		b.options.OwnsRuntime = os.Getenv("GOMEMLIMIT") == ""

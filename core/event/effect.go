@@ -7,7 +7,7 @@ type Op uint8
 const (
 	OpNone Op = iota
 	// OpCreateFile creates File, empty, and any missing parent directories, unless it exists. The file is durable
-	// after OpSyncFile and an OpSyncDir of File.Dir().
+	// after OpSyncFile and an OpSyncDir of File.Dir(). For a FileReserve, the directory must exist.
 	OpCreateFile
 	// OpAllocateFile extends File to Length bytes that read as zeros, and reserves their space from Offset on. For a
 	// segment it may run concurrently with reads and writes, and does nothing on a file system that cannot reserve.

@@ -105,6 +105,9 @@ func (d *Dir) Path(f event.File) string { return filepath.Join(d.root, filepath.
 
 // MakeParents creates the parent directories of f.
 func (d *Dir) MakeParents(f event.File) error {
+	if err := d.checkRoot(); err != nil {
+		return err
+	}
 	parent := d.Path(f.Dir())
 	if unix.Mkdir(parent, dirPerm) == nil { // Usually only this one is missing, and MkdirAll would first look for two.
 		return nil
@@ -113,7 +116,23 @@ func (d *Dir) MakeParents(f event.File) error {
 }
 
 // MakeDir creates the directory f and its parents.
-func (d *Dir) MakeDir(f event.File) error { return os.MkdirAll(d.Path(f), dirPerm) }
+func (d *Dir) MakeDir(f event.File) error {
+	if err := d.checkRoot(); err != nil {
+		return err
+	}
+	return os.MkdirAll(d.Path(f), dirPerm)
+}
+
+// checkRoot returns an error if the path of the data directory no longer leads to the directory that is locked. New
+// directories would then appear on the file system below the mount point.
+func (d *Dir) checkRoot() error {
+	var locked, found unix.Stat_t
+	err := errors.Join(unix.Fstat(d.fd, &locked), unix.Stat(d.root, &found))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && (locked.Dev != found.Dev || locked.Ino != found.Ino) {
+		return fmt.Errorf("data directory %s was unmounted, moved or removed: %w", d.root, unix.ESTALE)
+	}
+	return err
+}
 
 // SyncPath makes the entries of the directory at path durable.
 func SyncPath(path string) error {

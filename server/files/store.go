@@ -27,6 +27,14 @@ func ReadStoreWithoutJournal(root string, m event.Machine) (*store.Files, error)
 	return r.read(m), r.err
 }
 
+// ReadStoreIDs returns store.Examination.Directories of m's store, and reads only the two files that hold them.
+func ReadStoreIDs(root string, m event.Machine) ([]event.UUID, error) {
+	r, f := storeReader{root: root}, &store.Files{Machine: m}
+	f.Hard, _ = r.file(event.File{Kind: event.FileHardState, Store: m})
+	f.Sidecar, _ = r.file(event.File{Kind: event.FileSidecar, Store: m})
+	return store.Examine(f).Directories, r.err
+}
+
 // A FillFunc puts the bytes that are stored in retained journal chunks into p, which holds the bytes of a segment file
 // from pos on. Its results are those of store.RetainedRanges.Fill.
 type FillFunc func(p []byte, pos int64) (n int, err error)

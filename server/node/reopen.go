@@ -57,6 +57,34 @@ func (s *Server) planReopen(h *Halted) {
 	}
 }
 
+// storedID returns the ID in the files of a store, or zero.
+func storedID(root string, m event.Machine) event.UUID {
+	ids, _ := files.ReadStoreIDs(root, m) // Recovery reads the same files, and reports an error.
+	if len(ids) == 0 {
+		return event.UUID{}
+	}
+	return ids[0]
+}
+
+// registeredID returns the ID with which the halted broker has registered a store, or zero. Unlike storedID, it knows
+// the stores that this run has created, and does not need the disk.
+func (s *Server) registeredID(_ string, m event.Machine) event.UUID {
+	select {
+	case <-s.state.ready:
+	default: // The registration may be that of an earlier run.
+		return event.UUID{}
+	}
+	i := 0
+	if m.Role == event.RoleShard {
+		i = 1 + int(m.Index)
+	}
+	me := s.broker.Image().Broker(event.NodeID(s.config.NodeID))
+	if me == nil || i >= len(me.Directories) {
+		return event.UUID{}
+	}
+	return me.Directories[i]
+}
+
 // dropPageCache makes the recovery after a write error read from the disks.
 func (s *Server) dropPageCache(h *Halted) {
 	if _, _, reopens := s.broker.Reopen(h.Code); !reopens && h.Code != event.HaltDisk {

@@ -116,6 +116,8 @@ type Options struct {
 	WriteMetrics func(io.Writer) error
 	// Reopens is Halted.Reopens of the previous server.
 	Reopens broker.Reopens
+	// KnownStores, if not nil, is shared with the previous servers of this broker, whose stores this one requires.
+	KnownStores logdirs.KnownStores
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -135,7 +137,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.dirs, err = s.openDirs()
+	s.dirs, err = s.openDirs(o.KnownStores)
 	if err != nil {
 		return nil, err
 	}
@@ -257,6 +259,7 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 		return nil, err
 	}
 	c.Reopens = reopens
+	s.dirs.RememberStores(storedID)
 	return broker.New(c)
 }
 
@@ -329,6 +332,7 @@ func (s *Server) run() {
 		s.closing.Lock()
 		defer s.closing.Unlock()
 		s.dirsClosed = true
+		s.dirs.RememberStores(s.registeredID)
 		s.dropPageCache(halted)
 		restart, err = s.prepareRestart(halted)
 		return errors.Join(err, s.dirs.Close())

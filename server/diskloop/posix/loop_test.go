@@ -353,6 +353,24 @@ func TestLoop_ReportsDiskErrors(t *testing.T) {
 	}
 }
 
+func TestCreate_LeavesTheMountPointOfAMissingDiskEmpty(t *testing.T) {
+	r := newFixture(t)
+	create := func(kind event.FileKind, want event.Status) {
+		t.Helper()
+		f := event.File{Kind: kind, Store: event.Shard0}
+		ev := r.do(func(b *event.Buf, io event.IOID) { b.CreateFile(io, f) })
+		if _, err := os.Stat(r.dir.Path(f.Dir())); ev.Status != want || err == nil {
+			t.Errorf("create %s: got %s and directory=%t, want %s and no directory", f, ev.Status, err == nil, want)
+		}
+	}
+	create(event.FileReserve, event.StatusNotFound)
+	if err := errors.Join(os.Rename(r.dir.Root(), t.TempDir()+"/disk"), os.Mkdir(r.dir.Root(), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	create(event.FileSegment, event.StatusInaccessible)
+	create(event.DirJournal, event.StatusInaccessible)
+}
+
 func TestStatusOf(t *testing.T) {
 	for _, c := range []struct {
 		err  error

@@ -10,13 +10,14 @@ import (
 	"github.com/highwater-log/highwater/server/platform"
 )
 
-// create creates f and its parent directories if they do not exist.
+// create creates f and its parent directories if they do not exist. The reserve file gets no directories, because a
+// failed store writes it to find out whether its disk is back.
 func (l *Loop) create(f event.File) error {
 	if f.IsDir() {
 		return l.dir.MakeDir(f)
 	}
 	h, err := l.dir.Acquire(f, true)
-	if errors.Is(err, os.ErrNotExist) {
+	if errors.Is(err, os.ErrNotExist) && f.Kind != event.FileReserve {
 		if err := l.dir.MakeParents(f); err != nil {
 			return err
 		}

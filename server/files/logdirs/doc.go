@@ -11,6 +11,8 @@
 // A directory that is added while every shard is present gets new, empty shards. A shard's damaged store is renamed,
 // and a marker allows that shard alone to be created again.
 //
+// A broker that restarts itself treats a directory as unusable unless it has the stores that it had (KnownStores).
+//
 // The core compares the IDs of the stores with the broker's registration, so a mistake here cannot make an empty shard
 // pass for a full one.
 package logdirs

@@ -105,6 +105,7 @@ func (s *Set) discardMetadata(d *dir, reason string) error {
 	if err := errors.Join(os.RemoveAll(to), os.Rename(from, to), files.SyncPath(d.Path)); err != nil {
 		return fmt.Errorf("set the metadata store aside: %w. Empty %s, then start the broker", err, from)
 	}
+	s.cfg.Known.forget(d.Path, event.MetadataManager)
 	// The remedy of a refusal and its last sentence apply only until the rename.
 	reason, _, _ = strings.Cut(reason, ". Restore ")
 	reason = strings.TrimSuffix(reason, ". The directory was not modified")

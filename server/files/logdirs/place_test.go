@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -131,5 +132,25 @@ func TestPlace_ExplainsWhyAGrownBrokerCannotShrink(t *testing.T) {
 	s := &Set{dirs: []*dir{{}}, owned: 4}
 	if err := s.Place(2); err == nil || !strings.Contains(err.Error(), "has used several data directories") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestOpen_DoesNotUseADirectoryThatHasLostItsStores(t *testing.T) {
+	for _, paths := range [][]string{{"a"}, {"a", "b"}} {
+		for _, member := range []bool{false, true} {
+			t.Chdir(t.TempDir())
+			cfg := Config{Paths: paths, Member: member, Known: KnownStores{}, Log: slog.New(slog.DiscardHandler)}
+			s, err := Open(cfg)
+			if err == nil {
+				err = errors.Join(s.Place(3), s.Close(), os.RemoveAll("a"), os.RemoveAll("b"))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.RememberStores(func(string, event.Machine) event.UUID { return event.UUID{1} })
+			if got := place(cfg); !strings.Contains(got, "no longer holds") || exists("a", "") || exists("b", "") {
+				t.Errorf("%v, member=%t: got %q, want a refusal that creates no directory", paths, member, got)
+			}
+		}
 	}
 }

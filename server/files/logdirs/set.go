@@ -21,6 +21,7 @@ type Config struct {
 	Node     event.NodeID
 	Member   bool // other voters have the metadata log
 	Log      *slog.Logger
+	Known    KnownStores // updated by the Set; may be nil
 }
 
 // dir is one directory of a Set.
@@ -46,6 +47,9 @@ type Set struct {
 
 // Open locks the directories and finds the metadata store. One of several directories may be unusable.
 func Open(cfg Config) (*Set, error) {
+	if cfg.Known == nil {
+		cfg.Known = KnownStores{}
+	}
 	s := &Set{cfg: cfg}
 	for i, path := range append(slices.Clone(cfg.Paths), cfg.Metadata) {
 		abs, err := filepath.Abs(path)
@@ -85,7 +89,10 @@ func (s *Set) open(d *dir) (err error) {
 	if err := CheckDistinct(d.Path, earlier); err != nil {
 		return err
 	}
-	d.files, err = files.Open(d.Path)
+	err = s.cfg.Known.check(d.Path, s.cfg.Member)
+	if err == nil {
+		d.files, err = files.Open(d.Path)
+	}
 	if err == nil {
 		d.files.ShareOpenFiles(len(s.dirs))
 		d.stores, err = listStores(d.Path)

@@ -15,6 +15,7 @@ func (s *Set) DiscardShard(shard int) error {
 	if err := s.RemoveDiscarded(shard); err != nil {
 		return err
 	}
+	s.cfg.Known.forget(s.shards[shard].Path, shardMachine(shard))
 	return setAside(s.shards[shard].Path, shard, files.DiscardedSuffix)
 }
 
