@@ -205,7 +205,8 @@ func (w *world) corruptHalf() {
 	}
 }
 
-// corruptSlot corrupts a random hard state or sidecar slot, unless a crash has already torn one.
+// corruptSlot corrupts a random hard state or sidecar slot, unless a crash has already torn one or a power loss can
+// still tear the other. Two slots cannot survive a fault in each.
 func (w *world) corruptSlot() {
 	f, decodes := hardFile, func(slot []byte) bool { _, _, err := decodeHard(slot); return err == nil }
 	if w.rng.Intn(2) == 0 {
@@ -219,6 +220,11 @@ func (w *world) corruptSlot() {
 		w.disk.probes["test/slots-apart"]++
 	}
 	slot := w.rng.Intn(2) * slotSize
+	for _, x := range w.disk.pending {
+		if x.effect.File == f && floorBlock(x.effect.Offset) != int64(slot) {
+			return
+		}
+	}
 	w.modifyFile(f, corrupt(slot, slot+64))
 }
 
