@@ -45,6 +45,6 @@
 //
 // Leader election, replica placement and reassignment belong to core/controller.
 //
-// Start with replica.go and transition.go. The leader is in leader.go, high_watermark.go and isr_shrink_expand.go;
-// the follower is in follower.go and follower_truncation.go.
+// Start with replica.go and transition.go. The leader is in leader.go, high_watermark.go, isr_shrink_expand.go and
+// join_wait.go; the follower is in follower.go and follower_truncation.go.
 package replica

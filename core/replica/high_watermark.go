@@ -22,7 +22,8 @@ func (r *Replica) EnoughReplicas() bool { return len(r.assignment.ISR) >= r.MinI
 
 // advanceHW moves the leader's high watermark to the minimum flushed offset in the maximal ISR (committed plus
 // proposed members). The committed ISR must include the leader and have MinISR members, and every member of the
-// maximal ISR must have fetched with a matching log in this epoch.
+// maximal ISR must have fetched with a matching log in this epoch. A follower that is about to join counts
+// like a proposed member; see join_wait.go.
 func (r *Replica) advanceHW() {
 	if r.role != Leader || !slices.Contains(r.assignment.ISR, r.cfg.Self) {
 		return
@@ -34,8 +35,8 @@ func (r *Replica) advanceHW() {
 	for i := range r.peers {
 		p := &r.peers[i]
 		m := quorum.Member{
-			Node: p.node, Committed: slices.Contains(r.assignment.ISR, p.node), Proposed: r.inProposedISR(p.node),
-			Flushed: quorum.Unknown,
+			Node: p.node, Committed: slices.Contains(r.assignment.ISR, p.node),
+			Proposed: r.inProposedISR(p.node) || p.join.isWaiting(), Flushed: quorum.Unknown,
 		}
 		if p.matched {
 			m.Flushed = p.flushed

@@ -41,6 +41,9 @@ func (c *isrChange) has(n event.NodeID) bool {
 //     because it would otherwise block all commits. Only an unfit one gives up its place in the ELR.
 //   - A leader that may lose inherited records adds followers only to hand over to them, and leaves the ELR too.
 //   - Otherwise, a future replica that has caught up replaces the replica of its broker.
+//
+// Call it several times per Config.Lag. It may make the high watermark wait for a follower that trails it, and the
+// caller must then call ExpireJoinWaits at JoinDeadline.
 func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	if r.role != Leader || r.pendingISR.inFlight {
 		return event.ISRProposal{}, false
@@ -55,6 +58,11 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	expand, intact := !stepDown, stepDown && !r.unfit
 	if r.mayLoseInheritedRecords() {
 		expand, intact = stepDown, false
+	}
+	if expand && !stepDown {
+		for i := range r.peers {
+			r.observeJoiningFollower(now, &r.peers[i])
+		}
 	}
 	for _, n := range r.sortedReplicas() {
 		inISR := slices.Contains(r.assignment.ISR, n)
@@ -248,8 +256,10 @@ func (r *Replica) updateAssignment(now event.Time, a event.Assignment) {
 	for i := range r.peers {
 		if p := &r.peers[i]; slices.Contains(a.ISR, p.node) {
 			p.notAddedAt = 0
+			p.join = joinAttempt{}
 		} else if r.pendingISR.inFlight && r.pendingISR.has(p.node) {
 			p.notAddedAt, p.silent = a.PartitionEpoch, true
+			p.join = joinAttempt{}
 		}
 	}
 	r.pendingISR.reset()
@@ -304,13 +314,17 @@ func (r *Replica) lagDeadline(flushed int64) event.Time {
 	return behind + r.cfg.Lag
 }
 
-// canExpandISR reports whether p may join the ISR. It must have flushed up to both the high watermark and the start
-// of the leader's epoch, have reached the leader's log start offset, and lag by less than half of Config.Lag. After a
-// rejection it waits for Config.Lag.
+// canExpandISR reports whether p may join the ISR. It must be a candidate that has flushed all committed records.
 func (r *Replica) canExpandISR(now event.Time, p *peer) bool {
-	minOffset := max(r.hw, r.epochStart)
+	return p.flushed >= r.hw && r.isJoinCandidate(now, p)
+}
+
+// isJoinCandidate reports whether p has flushed up to the start of the leader's epoch, has reached the leader's log
+// start offset, and lags by less than half of Config.Lag. After a rejection it is no candidate for Config.Lag.
+func (r *Replica) isJoinCandidate(now event.Time, p *peer) bool {
+	minOffset := r.epochStart
 	if mutant.Enabled(mutant.ReplicaJoinsEarly) {
-		minOffset = r.hw
+		minOffset = 0
 	}
 	if !p.matched || p.flushed < minOffset || p.logStart < r.log.Start() {
 		return false // as leader, it could lack committed records or expose deleted ones

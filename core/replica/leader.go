@@ -34,6 +34,9 @@ type peer struct {
 	// fetches again after that: a dead follower of an idle partition looks caught up forever.
 	notAddedAt int32
 	silent     bool
+
+	join        joinAttempt
+	joinBackoff joinBackoff
 }
 
 // OnFollowerFetch validates a fetch, checks for log divergence and records the follower's progress. If Code is
@@ -104,7 +107,7 @@ func (r *Replica) recordProgress(p *peer, f FetchState) {
 		p.brokerEpoch = max(p.brokerEpoch, f.BrokerEpoch)
 	}
 	if f.BrokerEpoch > p.brokerEpoch { // the follower restarted, so its earlier progress no longer counts
-		*p = peer{node: p.node, brokerEpoch: f.BrokerEpoch}
+		*p = peer{node: p.node, brokerEpoch: f.BrokerEpoch, joinBackoff: p.joinBackoff}
 	}
 	if mutant.Enabled(mutant.ReplicaUnflushed) {
 		f.Flushed = f.Offset

@@ -22,6 +22,8 @@ type isrState struct {
 	giveUpAt event.Time
 	cutOff   bool // giveUpAt has passed at least once
 	removals removalChecks
+	// joinDeadline is no later than the JoinDeadline of any led partition; 0 if none has one.
+	joinDeadline event.Time
 }
 
 // isrChecksPerLag is the number of ISR checks per Config.Lag.
@@ -57,7 +59,7 @@ func (s *Shard) isrCheckDeadline() event.Time {
 	if s.replication.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.isr.removals) == 0 {
 		return event.Never
 	}
-	giveUp := cmp.Or(s.isr.giveUpAt, event.Never)
+	giveUp := min(cmp.Or(s.isr.giveUpAt, event.Never), cmp.Or(s.isr.joinDeadline, event.Never))
 	if s.isr.inFlight != nil {
 		return giveUp
 	}
@@ -69,6 +71,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
 	s.listLedPartitions(out)
 	out.Touch(len(s.isr.led))
+	s.expireJoinWaits(out)
 	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
 		s.isr.giveUpAt, s.isr.cutOff = next, true
 		s.failStalledWrites(out)
@@ -95,6 +98,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		x, due := p.replica.PendingProposal() // resend an unresolved proposal, which may have been lost
 		if !due {
 			x, due = p.replica.ProposeISRChange(s.now)
+			s.isr.addJoinDeadline(p.replica.JoinDeadline())
 		}
 		if due {
 			proposals = append(proposals, x)
@@ -113,6 +117,27 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	out.SendMachine(event.MetadataManager, event.RequestID{}, &event.AlterPartition{
 		Partitions: slices.Clone(proposals),
 	})
+}
+
+func (i *isrState) addJoinDeadline(at event.Time) {
+	if at < cmp.Or(i.joinDeadline, event.Never) {
+		i.joinDeadline = at
+	}
+}
+
+// expireJoinWaits commits the records that have waited too long for a follower outside the ISR. Unlike the ISR check,
+// it also runs while the controller does not respond.
+func (s *Shard) expireJoinWaits(out *event.Buf) {
+	if s.isr.joinDeadline == 0 || s.now < s.isr.joinDeadline {
+		return
+	}
+	s.isr.joinDeadline = 0
+	for _, p := range s.isr.led {
+		if p.replica.ExpireJoinWaits(s.now) {
+			s.notifyProgress(p, out)
+		}
+		s.isr.addJoinDeadline(p.replica.JoinDeadline())
+	}
 }
 
 // failStalledWrites fails the acks=all writes that wait for a follower which this leader cannot remove from the ISR,
