@@ -112,7 +112,7 @@ type FetchPartitionReply struct {
 	DivergingEnd   int64 // end offset of that epoch
 	// Records holds whole batches in offset order, in one or more immutable slices.
 	Records [][]byte
-	Aborted []AbortedTxn // for ReadCommitted: the aborted transactions with a batch in Records
+	Aborted []AbortedTxn // for ReadCommitted: the aborted transactions with records in Records, by First
 	Leader  Leader
 	// HasPreferred redirects the consumer to Preferred, which is a replica in its rack or the leader (KIP-392).
 	HasPreferred bool
@@ -123,6 +123,7 @@ type FetchPartitionReply struct {
 }
 
 // AbortedTxn tells a consumer to discard a producer's transactional batches from offset First to its next abort marker.
+// First is the base offset of the transaction's first batch with records in the response.
 type AbortedTxn struct{ ProducerID, First int64 }
 
 // Bytes returns the total size of Records.

@@ -190,7 +190,7 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 		return
 	}
 	findAborted(s, w.contexts[i].p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
-		r.Aborted, r.Code = aborted.ForFetch(), code
+		r.Aborted, r.Code = aborted.ForFetch(r.Records), code
 		if code != event.CodeNone {
 			r.Records = nil
 		}

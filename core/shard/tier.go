@@ -252,7 +252,7 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 	}
 
 	if grant.Item.ReadCommitted {
-		result.Aborted = found.Aborted.ForFetch()
+		result.Aborted = found.Aborted.ForFetch(result.Records)
 	}
 	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
 	w.finish(s, out)

@@ -39,7 +39,7 @@ func (c *txnOutcomes) onRead(tp event.TP, got *event.FetchPartitionReply) {
 		covers := func(a event.AbortedTxn) bool { return a.ProducerID == b.ProducerID() && a.First < b.NextOffset() }
 		if m, ok := b.Marker(); ok && !m.Commit {
 			aborted = slices.DeleteFunc(aborted, covers)
-		} else if b.Transactional() && !b.Control() && len(c.served) < maxSeen {
+		} else if b.Transactional() && !b.Control() && b.Count() > 0 && len(c.served) < maxSeen {
 			c.served[servedBatch{tp, b.BaseOffset(), !slices.ContainsFunc(aborted, covers)}] = true
 		}
 	}

@@ -65,12 +65,23 @@ func (a Aborted) Contains(b record.Batch) bool {
 	return found
 }
 
-// ForFetch returns the list of a Fetch response, which is in offset order.
-func (a Aborted) ForFetch() (list []event.AbortedTxn) {
-	for _, x := range a {
-		list = append(list, event.AbortedTxn{ProducerID: x.Producer, First: x.First})
+// ForFetch returns the list for a Fetch response that holds pieces. It has one entry for each transaction with records
+// in pieces, at the first batch that has any, in offset order. a may be in any order, and is sorted.
+//
+// KafkaJS takes at most one entry per record. If several were due at once, one could take effect after its marker, and
+// hide the producer's next transaction. The list stays valid if the response later loses batches at its end.
+func (a Aborted) ForFetch(pieces [][]byte) (list []event.AbortedTxn) {
+	if len(a) == 0 {
+		return nil
 	}
-	slices.SortFunc(list, func(a, b event.AbortedTxn) int { return cmp.Compare(a.First, b.First) })
+	slices.SortFunc(a, compareTxns)
+	listed := make([]bool, len(a))
+	for b := range record.Batches(pieces) {
+		if i, found := a.find(b); found && !listed[i] && !b.Control() && b.Count() > 0 {
+			listed[i] = true
+			list = append(list, event.AbortedTxn{ProducerID: b.ProducerID(), First: b.BaseOffset()})
+		}
+	}
 	return list
 }
 

@@ -56,15 +56,19 @@ func (s *session) normalize(field string, value any) any {
 	return strings.ReplaceAll(fmt.Sprint(value), s.name, "$")
 }
 
-// relevantAborts leaves out aborted transactions without a batch in the response. Only Kafka lists those, and they do
-// not change what a consumer reads.
+// relevantAborts leaves out aborted transactions without records in the response, which only Kafka lists, and starts
+// the others at their first such batch. By the rules of KIP-98, neither changes what a consumer reads.
 func (s *session) relevantAborts(
 	p kmsg.FetchResponseTopicPartition,
 ) (relevant []kmsg.FetchResponseTopicPartitionAbortedTransaction) {
 	batches := s.decodeBatches(p.RecordBatches)
 	for _, a := range p.AbortedTransactions {
-		covers := func(b decodedBatch) bool { return b.ProducerID == a.ProducerID && b.FirstOffset >= a.FirstOffset }
-		if slices.ContainsFunc(batches, covers) {
+		i := slices.IndexFunc(batches, func(b decodedBatch) bool {
+			return b.ProducerID == a.ProducerID && b.FirstOffset >= a.FirstOffset && len(b.Records) > 0
+		})
+		const controlBatch = 1 << 5
+		if i >= 0 && batches[i].Attributes&controlBatch == 0 {
+			a.FirstOffset = batches[i].FirstOffset
 			relevant = append(relevant, a)
 		}
 	}
