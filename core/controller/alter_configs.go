@@ -153,14 +153,21 @@ func mentions(ops []event.ConfigOp, key string) bool {
 }
 
 // removeOthers deletes the overrides that ops do not mention. Implicit ones stay, because the client has seen them as
-// defaults and does not mean to change them.
+// defaults and does not mean to change them. So does the cluster's minimum ISR.
 func (a *configChange) removeOthers(ops []event.ConfigOp) {
 	kept := append(metadata.ImplicitKeys(a.set), metadata.ImplicitConfigs)
 	for _, entry := range a.set {
-		if !mentions(ops, entry.Key) && !slices.Contains(kept, entry.Key) {
+		if !mentions(ops, entry.Key) && !slices.Contains(kept, entry.Key) && !a.isClusterMinISR(entry.Key) {
 			a.addRecord(entry.Key, "", true)
 		}
 	}
+}
+
+// isClusterMinISR reports whether key is the default min.insync.replicas of all brokers. Once stored, it can only be
+// set, as in Kafka (KIP-966). The cluster writes it at bootstrap, and without it one disk could lose a committed
+// record.
+func (a *configChange) isClusterMinISR(key string) bool {
+	return a.kind == event.ResourceBroker && a.name == "" && key == metadata.MinInsyncReplicas
 }
 
 // makeExplicit removes the keys of ops from metadata.ImplicitConfigs, unless ops set that list themselves.
@@ -311,13 +318,18 @@ func (a *configChange) checkKey(key string) *rejection {
 	return &rejection{code, reason}
 }
 
-// remove deletes an override. A key that is set can always be deleted, even if this version no longer defines it.
+// remove deletes an override. A key that is set can be deleted even if this version no longer defines it.
 func (a *configChange) remove(key string) *rejection {
-	if _, found := a.find(key); found {
-		a.addRecord(key, "", true)
-		return nil
+	value, found := a.find(key)
+	if !found {
+		return a.checkKey(key)
 	}
-	return a.checkKey(key)
+	if a.isClusterMinISR(key) {
+		return reject(event.CodeInvalidConfig,
+			"The cluster-wide %s, now %s, cannot be removed: set it to the value that you want.", key, value)
+	}
+	a.addRecord(key, "", true)
+	return nil
 }
 
 func (a *configChange) find(key string) (value string, found bool) {

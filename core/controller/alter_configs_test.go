@@ -191,6 +191,40 @@ func TestAlterConfigs_ReplacesEverything(t *testing.T) {
 	}
 }
 
+func TestAlterConfigs_KeepsTheClusterMinISR(t *testing.T) {
+	const key = metadata.MinInsyncReplicas
+	im := cluster(3)
+	records, _ := controller().AlterConfigs(im, &event.AlterConfigs{Resources: []event.ConfigAlteration{
+		broker("", set(key, "2"), set("message.max.bytes", "5000")), broker("1", set(key, "3")), topic(set(key, "3")),
+	}})
+	im = Draft(im, records)
+	retention := set("log.retention.ms", "9")
+	for name, c := range map[string]struct {
+		change  event.ConfigAlteration
+		replace bool
+		code    event.Code
+		want    string
+	}{
+		"replace with another key": {broker("", retention), true, event.CodeNone, "log.retention.ms=9 " + key + "=2"},
+		"replace with nothing":     {broker(""), true, event.CodeNone, key + "=2"},
+		"replace with a new value": {broker("", set(key, "1")), true, event.CodeNone, key + "=1"},
+		"replace for a topic":      {topic(), true, event.CodeNone, ""},
+		"delete for a topic":       {topic(unset(key)), false, event.CodeNone, ""},
+		"delete for one broker":    {broker("1", unset(key)), false, event.CodeNone, ""},
+		"delete": {
+			broker("", retention, unset(key)), false, event.CodeInvalidConfig, "message.max.bytes=5000 " + key + "=2",
+		},
+	} {
+		records, reply := controller().AlterConfigs(im, &event.AlterConfigs{
+			Resources: []event.ConfigAlteration{c.change}, Replace: c.replace,
+		})
+		got := formatConfigs(Draft(im, records).Configs(c.change.Type, c.change.Name))
+		if code := reply.Resources[0].Code; code != c.code || got != c.want {
+			t.Errorf("%s: got %s and %q, want %s and %q", name, code, got, c.code, c.want)
+		}
+	}
+}
+
 // An error in one resource does not affect the others.
 func TestAlterConfigs_ManyInOneRequest(t *testing.T) {
 	im := configured(t)

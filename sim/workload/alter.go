@@ -38,7 +38,7 @@ func (c *Client) configResource(n int) (kmsg.ConfigResourceType, *topic) {
 	return kmsg.ConfigResourceTypeTopic, &c.topics[n]
 }
 
-// alterConfig changes one config and reports whether that succeeded.
+// alterConfig changes one config and reports whether the result is final.
 func (a *admin) alterConfig(plan *fault.Op) bool {
 	kind, t := a.c.configResource(plan.Topic)
 	change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
@@ -64,6 +64,10 @@ func (a *admin) alterConfig(plan *fault.Op) bool {
 	}
 	code := event.Code(resp.Resources[0].ErrorCode)
 	finishAdminOp(a.now, op, code)
+	removesClusterMinISR := plan.Topic < 0 && plan.Key == "min.insync.replicas" && plan.Value == ""
+	if removesClusterMinISR && code == event.CodeInvalidConfig { // A stored value can only be set.
+		return true
+	}
 	if code == event.CodeInvalidConfig || code == event.CodeInvalidRequest {
 		a.c.fail("valid config " + plan.Key + "=" + plan.Value + " was rejected as invalid")
 	}

@@ -31,9 +31,10 @@ after a restart. A value for one broker takes precedence over that for all.`,
   highwater cluster config set logging.level=debug --broker 2`,
 		}),
 		newClusterConfigChange(parseRemoval, &cobra.Command{
-			Use:     "unset KEY...",
-			Short:   "Remove overrides that set has made",
-			Long:    "Remove the values that were set for all brokers or, with --broker, for that one.",
+			Use:   "unset KEY...",
+			Short: "Remove overrides that set has made",
+			Long: "Remove the values that were set for all brokers or, with --broker, for that one.\n" +
+				"The min.insync.replicas of all brokers cannot be removed: set it to another value instead.",
 			Example: "  highwater cluster config unset logging.level --broker 2",
 		}))
 }
