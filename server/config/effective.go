@@ -113,6 +113,8 @@ func (k *Key) configType() int8 {
 	switch {
 	case k.reportAs != 0:
 		return k.reportAs
+	case k.Type == "boolean":
+		return event.ConfigTypeBoolean
 	case k.Type == "int", k.Type == "seconds":
 		return event.ConfigTypeInt
 	case k.Type == "milliseconds", strings.HasPrefix(k.Type, "bytes"):
@@ -123,10 +125,12 @@ func (k *Key) configType() int8 {
 	return event.ConfigTypeString
 }
 
-// canonical returns a valid value of a key of the server as Kafka's clients expect it: a number without a unit, and a
-// list without spaces.
+// canonical returns a valid value of a key of the server as Kafka's clients expect it: a number without a unit, a
+// list without spaces, and a boolean in lower case.
 func (k *Key) canonical(text string) string {
 	switch k.configType() {
+	case event.ConfigTypeBoolean:
+		return strings.ToLower(text)
 	case event.ConfigTypeList:
 		return strings.Join(splitList(text), ",")
 	case event.ConfigTypeInt, event.ConfigTypeLong:

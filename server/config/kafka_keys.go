@@ -96,7 +96,7 @@ var kafkaKeys = []kafkaKey{
 			group.share.assignors group.share.*.class.name
 			group.share.initialize.retry.interval.ms share.coordinator.* remote.log.metadata.*
 			remote.log.storage.manager.* delegation.token.expiry.* delegation.token.max.lifetime.ms sasl.kerberos.*
-			sasl.oauthbearer.allow.unverified.* unstable.*`),
+			unstable.*`),
 	},
 	{
 		reason: "Highwater cannot load Java plug-ins, and behaves like the built-in one",

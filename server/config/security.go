@@ -18,18 +18,21 @@ import (
 
 // Names of the security keys.
 const (
-	ProtocolMap       = "listener.security.protocol.map"
-	Keystore          = metadata.Keystore
-	PrivateKey        = metadata.PrivateKey
-	Truststore        = metadata.Truststore
-	ClientAuth        = "ssl.client.auth"
-	BrokerName        = "ssl.broker.certificate.name"
-	Mechanisms        = "sasl.enabled.mechanisms"
-	MaxSASLReceive    = "sasl.server.max.receive.size"
-	JWKSURL           = "sasl.oauthbearer.jwks.endpoint.url"
-	Audience          = "sasl.oauthbearer.expected.audience"
-	BootstrapUser     = "sasl.bootstrap.user"
-	BootstrapPassword = "sasl.bootstrap.password.file"
+	ProtocolMap        = "listener.security.protocol.map"
+	Keystore           = metadata.Keystore
+	PrivateKey         = metadata.PrivateKey
+	Truststore         = metadata.Truststore
+	ClientAuth         = "ssl.client.auth"
+	BrokerName         = "ssl.broker.certificate.name"
+	Mechanisms         = "sasl.enabled.mechanisms"
+	MaxSASLReceive     = "sasl.server.max.receive.size"
+	JWKSURL            = "sasl.oauthbearer.jwks.endpoint.url"
+	Audience           = "sasl.oauthbearer.expected.audience"
+	Issuer             = "sasl.oauthbearer.expected.issuer"
+	UnverifiedAudience = "sasl.oauthbearer.allow.unverified.audience"
+	UnverifiedIssuer   = "sasl.oauthbearer.allow.unverified.issuer"
+	BootstrapUser      = "sasl.bootstrap.user"
+	BootstrapPassword  = "sasl.bootstrap.password.file"
 )
 
 // SASL mechanisms.
@@ -66,6 +69,8 @@ type Security struct {
 	Audiences            []string
 	Issuer, SubjectClaim string
 	ClockSkew            time.Duration
+	// These allow Audiences and Issuer to be empty, in which case that claim is not checked.
+	AllowUnverifiedAudience, AllowUnverifiedIssuer bool
 }
 
 // Authenticates reports whether every client must prove its identity.
@@ -198,10 +203,18 @@ func saslKeys() []Key {
 			Doc: "Milliseconds for which signing keys are cached. An unknown key ID refreshes them sooner.",
 			set: func(c *Config, v string) error { return parseMillis(&c.security.JWKSRefresh, v) }},
 		{Name: Audience, Type: "list",
-			Doc: "Audiences of which a token must have one. If empty, tokens that have an audience are rejected.",
+			Doc: "Audiences of which a token must have one. Required for OAUTHBEARER, unless " +
+				UnverifiedAudience + " is true.",
 			set: func(c *Config, v string) error { c.security.Audiences = splitList(v); return nil }},
-		{Name: "sasl.oauthbearer.expected.issuer", Type: "string", Doc: "Issuer that a token must have, if any.",
+		{Name: Issuer, Type: "string",
+			Doc: "Issuer that a token must have. Required for OAUTHBEARER, unless " + UnverifiedIssuer + " is true.",
 			set: func(c *Config, v string) error { c.security.Issuer = v; return nil }},
+		{Name: UnverifiedAudience, Type: "boolean", Default: "false",
+			Doc: "Whether " + Audience + " may be empty. A token for any other service can then log in.",
+			set: func(c *Config, v string) error { return parseBool(&c.security.AllowUnverifiedAudience, v) }},
+		{Name: UnverifiedIssuer, Type: "boolean", Default: "false",
+			Doc: "Whether " + Issuer + " may be empty. A token of any issuer with the same keys can then log in.",
+			set: func(c *Config, v string) error { return parseBool(&c.security.AllowUnverifiedIssuer, v) }},
 		{Name: "sasl.oauthbearer.sub.claim.name", Type: "string", Default: "sub",
 			Doc: "Claim that holds the user name.",
 			set: func(c *Config, v string) error { return parseName(&c.security.SubjectClaim, v) }},
@@ -209,6 +222,12 @@ func saslKeys() []Key {
 			Doc: "Seconds by which the clocks of the broker and the token's issuer may differ.",
 			set: func(c *Config, v string) error { return parseUnits(&c.security.ClockSkew, v, time.Second) }},
 	}
+}
+
+func parseBool(to *bool, value string) error {
+	value = strings.ToLower(value)
+	*to = value == "true"
+	return parseEnum(new(string), value, "true", "false")
 }
 
 func parseName(to *string, value string) error {
@@ -315,8 +334,23 @@ func (s *Security) check() error {
 		return fmt.Errorf("TLS needs a certificate: set %s", Keystore)
 	case s.Protocol.TLS() && s.ClientAuth != tls.NoClientCert && s.Truststore == "":
 		return fmt.Errorf("verifying certificates needs their authority: set %s", Truststore)
-	case s.Protocol.SASL() && slices.Contains(s.Mechanisms, OAuthBearer) && s.JWKS == nil:
+	case s.Protocol.SASL() && slices.Contains(s.Mechanisms, OAuthBearer):
+		return s.checkOAuth()
+	}
+	return nil
+}
+
+// checkOAuth requires a decision on each claim, because a provider may sign with the same keys for other tenants and
+// services.
+func (s *Security) checkOAuth() error {
+	const missing = "%s needs the %s of its tokens: set %s, or accept any with %s=true"
+	switch {
+	case s.JWKS == nil:
 		return fmt.Errorf("%s needs the keys that sign tokens: set %s", OAuthBearer, JWKSURL)
+	case s.Issuer == "" && !s.AllowUnverifiedIssuer:
+		return fmt.Errorf(missing, OAuthBearer, "issuer", Issuer, UnverifiedIssuer)
+	case len(s.Audiences) == 0 && !s.AllowUnverifiedAudience:
+		return fmt.Errorf(missing, OAuthBearer, "audience", Audience, UnverifiedAudience)
 	}
 	return nil
 }

@@ -44,6 +44,34 @@ func TestSecurity_RejectsIncompleteSettings(t *testing.T) {
 	}
 }
 
+func TestSecurity_OAuthNeedsADecisionOnIssuerAndAudience(t *testing.T) {
+	const (
+		oauth       = "listeners=SASL_PLAINTEXT://h:1 sasl.enabled.mechanisms=OAUTHBEARER " + JWKSURL + "=https://h/k "
+		own         = "listener.name.sasl_plaintext.oauthbearer."
+		issuer      = "sasl.oauthbearer.expected.issuer"
+		audience    = "sasl.oauthbearer.expected.audience"
+		anyIssuer   = "sasl.oauthbearer.allow.unverified.issuer"
+		anyAudience = "sasl.oauthbearer.allow.unverified.audience"
+	)
+	for _, c := range []struct{ settings, wantError string }{
+		{audience + "=a", issuer},
+		{audience + "=a " + anyIssuer + "=false", issuer},
+		{audience + "=a " + anyIssuer + "=yes", "yes"},
+		{audience + "=a " + issuer + "=i " + own + issuer + "=", issuer},
+		{anyAudience + "=true", issuer},
+		{issuer + "=i", audience},
+		{anyIssuer + "=true", audience},
+		{issuer + "=i " + audience + "=a", ""},
+		{issuer + "=i " + anyAudience + "=TRUE", ""},
+		{audience + "=a " + own + anyIssuer + "=true", ""},
+	} {
+		_, err := loadWords(oauth + c.settings)
+		if (err == nil) != (c.wantError == "") || err != nil && !strings.Contains(err.Error(), c.wantError) {
+			t.Errorf("%s: got error %v, want %q", c.settings, err, c.wantError)
+		}
+	}
+}
+
 func TestSecurity_ListenersOverrideTheGeneralKeys(t *testing.T) {
 	c, err := loadWords("listeners=SSL://h:1,SASL_SSL://h:2 ssl.key.location=key ssl.keystore.location=cert "+
 		"ssl.truststore.location=ca ssl.client.auth=required "+

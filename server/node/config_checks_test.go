@@ -46,6 +46,7 @@ func TestCheckConfig_FindsWhatStopsStart(t *testing.T) {
 		"listeners=:9000;http.listener=:9000":                   "need the same port",
 		"controller.quorum.voters=1@127.0.0.1:9092":             "need the same port",
 		"listeners=SASL_PLAINTEXT://:1;sasl.enabled.mechanisms=OAUTHBEARER;" +
+			"sasl.oauthbearer.expected.issuer=issuer;sasl.oauthbearer.expected.audience=kafka;" +
 			"sasl.oauthbearer.jwks.endpoint.url=file:///absent": "/absent",
 	} {
 		settings := []config.Setting{{Key: config.LogDirs, Value: t.TempDir()}}

@@ -66,8 +66,8 @@ func (a *Authenticator) verifyToken(ctx context.Context, text string) (outcome, 
 		return outcome{}, fmt.Errorf("token of user %.100q: %w", user, err)
 	case user == "" || claims.Expiry == nil:
 		return outcome{}, fmt.Errorf("the token lacks the claim %q or \"exp\"", c.SubjectClaim)
-	case len(c.Audiences) == 0 && len(claims.Audience) > 0: // RFC 7519, section 4.1.3
-		return outcome{}, fmt.Errorf("the token is for %.100q, but %s is empty", claims.Audience[0], config.Audience)
+	case c.Issuer == "" && !c.AllowUnverifiedIssuer, len(c.Audiences) == 0 && !c.AllowUnverifiedAudience:
+		return outcome{}, fmt.Errorf("cannot verify the token without %s and %s", config.Issuer, config.Audience)
 	}
 	return outcome{user: user, expires: claims.Expiry.Time().Add(c.ClockSkew)}, nil
 }

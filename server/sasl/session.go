@@ -34,6 +34,12 @@ func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 	a := &Authenticator{settings: settings, hashing: newHashQueue(max(1, runtime.GOMAXPROCS(0)/4))}
 	if slices.Contains(settings.Mechanisms, config.OAuthBearer) {
 		a.keys = (&keyCache{settings: settings, log: log})
+		if settings.Issuer == "" {
+			log.Warn("tokens of any issuer with the same keys are accepted: set " + config.Issuer)
+		}
+		if len(settings.Audiences) == 0 {
+			log.Warn("tokens for any other service are accepted: set " + config.Audience)
+		}
 		if settings.JWKS.Scheme == "file" {
 			return a, a.keys.load(context.Background())
 		}

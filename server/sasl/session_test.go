@@ -74,10 +74,11 @@ func keySetOf(key jose.JSONWebKey) []byte {
 
 type claims = map[string]any
 
-// token returns a token that is valid for a minute, except for the overrides.
+// token returns a token that is valid for a minute, except for the overrides. A nil value omits the claim.
 func token(key jose.JSONWebKey, overrides claims) string {
 	all := claims{"sub": "alice", "iss": "issuer", "aud": "kafka", "exp": time.Now().Unix() + 60}
 	maps.Copy(all, overrides)
+	maps.DeleteFunc(all, func(_ string, value any) bool { return value == nil })
 	algorithm := cmp.Or(jose.SignatureAlgorithm(key.Algorithm), jose.EdDSA)
 	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, nil))
 	return must(jwt.Signed(signer).Claims(all).Serialize())
@@ -204,6 +205,30 @@ func TestLogin_RejectsAllFailuresAlike(t *testing.T) {
 	})
 }
 
+func TestLogin_SkipsAClaimOnlyIfAllowedAndNoValueIsExpected(t *testing.T) {
+	for _, c := range []struct{ expected, allowed, accepted bool }{
+		{}, {expected: true}, {expected: true, allowed: true}, {allowed: true, accepted: true},
+	} {
+		for _, other := range []claims{{"iss": "other"}, {"iss": nil}, {"aud": "other"}, {"aud": nil}} {
+			a := newAuthenticator(t)
+			_, isIssuer := other["iss"]
+			a.settings.AllowUnverifiedIssuer = c.allowed && isIssuer
+			a.settings.AllowUnverifiedAudience = c.allowed && !isIssuer
+			switch {
+			case c.expected:
+			case isIssuer:
+				a.settings.Issuer = ""
+			default:
+				a.settings.Audiences = nil
+			}
+			_, err := login(t, a.NewSession(clientHost), bearer(token(signingKey, other)))
+			if (err == nil) != c.accepted {
+				t.Errorf("token with %v: got error %v, want %+v", other, err, c)
+			}
+		}
+	}
+}
+
 func TestScram_UnknownUserGetsAPlausibleChallenge(t *testing.T) {
 	saltOf := func(user string) string {
 		s := newAuthenticator(t).NewSession(clientHost)
@@ -250,7 +275,9 @@ func TestSession_ReportsAnAbandonedLoginButNotAProbe(t *testing.T) {
 func TestNew_WarnsAboutKeysFromAnUnverifiedServer(t *testing.T) {
 	for source, want := range map[string]bool{"http://idp": true, "https://idp": false, "http://[::1]:80": false} {
 		var log strings.Builder
-		settings := &config.Security{Mechanisms: mechanisms, JWKS: must(url.Parse(source))}
+		settings := &config.Security{
+			Mechanisms: mechanisms, JWKS: must(url.Parse(source)), Issuer: "issuer", Audiences: []string{"kafka"},
+		}
 		must(New(settings, slog.New(slog.NewTextHandler(&log, nil))))
 		if (log.Len() > 0) != want {
 			t.Errorf("%s: logged %q", source, &log)

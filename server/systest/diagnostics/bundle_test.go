@@ -76,6 +76,7 @@ func TestSecuredCluster(t *testing.T) {
 	closed := process.FreeAddress(t)
 	s := startSecured(t, []string{"broker,controller", "broker,controller", "controller"},
 		"sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER", "group.initial.rebalance.delay.ms=0",
+		"sasl.oauthbearer.expected.issuer=issuer", "sasl.oauthbearer.expected.audience=kafka",
 		"sasl.oauthbearer.jwks.endpoint.url=https://user:"+marker+"@"+closed+"/keys?token="+marker,
 		"remote.storage.url=s3://bucket/prefix", "remote.storage.s3.endpoint=http://"+closed,
 		"remote.storage.s3.region=local", "ssl.keystore.password="+marker, "min.insync.replicas=1",

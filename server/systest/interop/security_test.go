@@ -61,6 +61,7 @@ func newSecure(shared *env, properties ...string) *secure {
 		"listeners=SASL_SSL://{address}", "listener.security.protocol.map=CONTROLLER:SSL",
 		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,OAUTHBEARER",
 		"sasl.bootstrap.password.file="+shared.write(adminPassword),
+		"sasl.oauthbearer.expected.issuer=issuer", "sasl.oauthbearer.expected.audience=kafka",
 		"sasl.oauthbearer.jwks.endpoint.url=file://"+shared.write(keys))...)
 	s.env = newEnv(shared.T, cluster, shared.topic, s.login("admin", adminPassword)...)
 	return s
@@ -72,7 +73,8 @@ func issueToken(e *env) (keys, token string) {
 	target.Must(e, err)
 	encode := base64.RawURLEncoding.EncodeToString
 	token = encode([]byte(`{"alg":"RS256","kid":"k"}`)) + "." +
-		encode(fmt.Appendf(nil, `{"sub":"admin","iat":%d,"exp":%d}`, time.Now().Unix(), time.Now().Unix()+3600))
+		encode(fmt.Appendf(nil, `{"sub":"admin","iat":%d,"iss":"issuer","aud":"kafka","exp":%d}`,
+			time.Now().Unix(), time.Now().Unix()+3600))
 	digest := sha256.Sum256([]byte(token))
 	signature, err := key.Sign(rand.Reader, digest[:], crypto.SHA256)
 	target.Must(e, err)

@@ -77,7 +77,8 @@ func TestOAuth(t *testing.T) {
 	key, encode := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), base64.RawURLEncoding.EncodeToString
 	header := encode([]byte(`{"alg":"EdDSA","kid":"k"}`))
 	issue := func(lifetime time.Duration) string {
-		signed := header + "." + encode(fmt.Appendf(nil, `{"sub":"mirror","exp":%d}`, time.Now().Add(lifetime).Unix()))
+		signed := header + "." + encode(fmt.Appendf(nil, `{"sub":"mirror","iss":"issuer","aud":"kafka","exp":%d}`,
+			time.Now().Add(lifetime).Unix()))
 		return signed + "." + encode(ed25519.Sign(key, []byte(signed)))
 	}
 	var issued atomic.Int64
@@ -95,6 +96,7 @@ func TestOAuth(t *testing.T) {
 	keys := fmt.Sprintf(`{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k","x":%q}]}`,
 		encode(key.Public().(ed25519.PublicKey)))
 	source := startWithSASL(t, "sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER",
+		"sasl.oauthbearer.expected.issuer=issuer", "sasl.oauthbearer.expected.audience=kafka",
 		"sasl.oauthbearer.jwks.endpoint.url=file://"+writeFile(t, keys), "sasl.oauthbearer.clock.skew.seconds=0")
 	address := process.FreeAddress(t)
 	copied := start(t, 1, "http.listener="+address, "logging.level=debug", authorizer, "super.users=User:ANONYMOUS")

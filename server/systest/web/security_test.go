@@ -33,6 +33,8 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin
 connection.failed.authentication.delay.ms=0
 sasl.bootstrap.password.file=`+writeFile(t, "secret")+`
+sasl.oauthbearer.expected.issuer=issuer
+sasl.oauthbearer.expected.audience=kafka
 sasl.oauthbearer.jwks.endpoint.url=file://`+writeFile(t, keys),
 		"--listen", "SASL_PLAINTEXT://{address},PLAINTEXT://127.0.0.1:0")
 	return cluster, callers[0]
@@ -45,7 +47,8 @@ func (c caller) basic(credentials string) caller {
 func (c caller) bearer(user string, lifetime time.Duration) caller {
 	encode := base64.RawURLEncoding.EncodeToString
 	signed := encode([]byte(`{"alg":"EdDSA","kid":"k"}`)) + "." +
-		encode(fmt.Appendf(nil, `{"sub":%q,"exp":%d}`, user, time.Now().Add(lifetime).Unix()))
+		encode(fmt.Appendf(nil, `{"sub":%q,"iss":"issuer","aud":"kafka","exp":%d}`,
+			user, time.Now().Add(lifetime).Unix()))
 	return c.with("Authorization", "Bearer "+signed+"."+encode(ed25519.Sign(signingKey, []byte(signed))))
 }
 
