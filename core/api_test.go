@@ -14,6 +14,8 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/golden"
 )
 
+var identifiers = regexp.MustCompile(`\b[A-Z][\w*]*`)
+
 // TestPublicAPI pins what the table in docs/using/go-packages.md declares, and every type of this module that is
 // reachable from it. Changing or removing a line of the golden file can break users (ADR 0096).
 func TestPublicAPI(t *testing.T) {
@@ -22,13 +24,12 @@ func TestPublicAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows := regexp.MustCompile("(?m)^\\| `(.*?)` \\|(.*?)\\|(.*?)\\|").FindAllStringSubmatch(string(page), -1)
-	identifiers := regexp.MustCompile(`\b[A-Z][\w.*]*`)
-	a := &publicAPI{seen: map[types.Object]bool{}}
+	a := &publicAPI{stable: map[string][]string{}, seen: map[types.Object]bool{}}
 	var paths []string
 	for _, row := range rows {
 		paths = append(paths, module+row[1])
-		for _, field := range identifiers.FindAllString(row[3], -1) {
-			a.unstable = append(a.unstable, row[1]+"."+field)
+		for _, name := range identifiers.FindAllString(row[3], -1) {
+			a.stable[row[1]+"."+name] = readStableMembers(t, row[1], name)
 		}
 	}
 	packages := loadDeclarations(t, paths)
@@ -53,8 +54,36 @@ func TestPublicAPI(t *testing.T) {
 			t.Errorf("cannot resolve %s", line)
 		}
 	}
+	for name, members := range a.stable {
+		for _, member := range members {
+			declares := func(line string) bool { return strings.HasPrefix(line, name+"."+member+" ") }
+			if !slices.ContainsFunc(a.lines, declares) {
+				t.Errorf("%s.%s is listed as stable, but does not exist or is not reachable", name, member)
+			}
+		}
+	}
 	slices.Sort(a.lines)
 	golden.Frozen(t, "testdata/api.txt", strings.Join(a.lines, "\n")+"\n")
+}
+
+// readStableMembers returns the fields and methods that the comment of a partly public type lists.
+func readStableMembers(t *testing.T, dir, name string) []string {
+	paragraph := regexp.MustCompile(`// Stable API: only ([^.]+)\..*\n(?://.*\n)*type ` + name + ` `)
+	files, err := filepath.Glob(filepath.Join(repository, dir, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if match := paragraph.FindSubmatch(source); match != nil {
+			return identifiers.FindAllString(string(match[1]), -1)
+		}
+	}
+	t.Fatalf(`%s.%s is partly public, but its comment has no paragraph "Stable API: only ..."`, dir, name)
+	return nil
 }
 
 // loadDeclarations type-checks packages without function bodies. To save time, it skips the indirect dependencies of
@@ -81,9 +110,14 @@ func loadDeclarations(t *testing.T, paths []string) map[string]*types.Package {
 
 // publicAPI collects one line for each declaration, field and method.
 type publicAPI struct {
-	unstable []string // These fields are left out.
-	seen     map[types.Object]bool
-	lines    []string
+	stable map[string][]string // the public members of each partly public type
+	seen   map[types.Object]bool
+	lines  []string
+}
+
+func (a *publicAPI) isStable(typeName, member string) bool {
+	members, partly := a.stable[typeName]
+	return !partly || slices.Contains(members, member)
 }
 
 func shortPath(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) }
@@ -122,7 +156,7 @@ func (a *publicAPI) addType(name string, t *types.Named) {
 		a.lines = append(a.lines, name+" type struct")
 		for i := range s.NumFields() {
 			switch f := s.Field(i); {
-			case slices.Contains(a.unstable, name+"."+f.Name()):
+			case !a.isStable(name, f.Name()):
 			case f.Embedded():
 				a.addLine(name+"."+f.Name(), "embedded", f.Type(), s.Tag(i))
 			case f.Exported():
@@ -137,7 +171,7 @@ func (a *publicAPI) addType(name string, t *types.Named) {
 		if _, ok := m.Signature().Recv().Type().(*types.Pointer); ok {
 			kind = "pointer method"
 		}
-		if m.Exported() && m.Name() != "WireFields" {
+		if m.Exported() && m.Name() != "WireFields" && a.isStable(name, m.Name()) {
 			a.addLine(name+"."+m.Name(), kind, m.Type(), "")
 		}
 	}

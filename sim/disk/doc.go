@@ -49,4 +49,6 @@
 // The disks of consecutive runs can keep their contents in the same memory (arena.go).
 //
 // Start reading at disk.go, then crash.go.
+//
+// Only [Keep], with its constants and methods, is stable API; see docs/using/go-packages.md.
 package disk

@@ -23,4 +23,12 @@
 // Faults are grouped into families. Each family is enabled independently and has its own random stream.
 //
 // Start with plan.go, then trigger.go and generate.go.
+//
+// # Stable API
+//
+// A test outside this module starts from [Cluster], which tunes the simulator, and adds operations and faults. It may
+// rely on Cluster, [Read], [Write], [Producer], [Consumer], [Admin], the Role constants, the actions that are declared
+// with [DoKill], [Point] and its constants, and [Verdict]. The comments of [Plan], [Header], [Topic], [Client], [Op],
+// [Fault] and [Trigger] list their stable fields and methods. Everything else may change in any release; see
+// docs/using/go-packages.md.
 package fault

@@ -22,6 +22,8 @@ const (
 )
 
 // Plan describes one simulated run. Verdict is nil unless a result has been recorded.
+//
+// Stable API: only Header, Ops, Faults, Verdict, AddFaults and Validate. The rest may change in any release.
 type Plan struct {
 	Header  Header
 	Ops     []Op
@@ -30,6 +32,9 @@ type Plan struct {
 }
 
 // Header is the configuration of a run.
+//
+// Stable API: only Seed, Label, Topics, Clients, Nodes, Controllers, Voters, Racks, Shards, WallMs, Skews, FaultsUntil,
+// RetentionCheckMs, NodeCount and BrokerCount. The rest may change in any release.
 type Header struct {
 	Format       int      `json:"format"`
 	Seed         uint64   `json:"seed"`
@@ -213,6 +218,9 @@ func (h *Header) WorkersOf(incarnation int) int {
 func (h *Header) WorkerCount() int { return max(1, h.Shards) }
 
 // Topic is one topic that the clients use.
+//
+// Stable API: only Name, Partitions, Replicas, MinInsync, Segment, SegmentMs, RetentionBytes, RetentionMs, Codec,
+// Unclean, ToDelete and GrowsTo. The rest may change in any release.
 type Topic struct {
 	Name       string `json:"name"`
 	Partitions int32  `json:"partitions"`
@@ -251,6 +259,9 @@ func (t *Topic) RetainsAll() bool {
 }
 
 // Client configures one simulated client.
+//
+// Stable API: only Role, Idempotent, InFlight, Timeout, Backoff, MaxWait, Sessions, Rack, Bootstrap and Start. The rest
+// may change in any release.
 type Client struct {
 	Group       string `json:"group,omitempty"`       // of a Member or Processor
 	Static      bool   `json:"static,omitempty"`      // the member has an instance ID
@@ -336,6 +347,9 @@ type Store struct {
 }
 
 // Op is one client operation. It starts once the client is free and Pause has elapsed since its previous one.
+//
+// Stable API: only Acks, Bytes, Client, Do, Extra, GoString, Key, MaxBytes, NotBefore, Partition, Pause, Percent,
+// Records, Replicas, Timestamp, Topic and Value. The rest may change in any release.
 type Op struct {
 	Client int  `json:"client"`
 	Target bool `json:"target,omitempty"` // the mirror's operator runs it, instead of Client; see MirrorSetup
@@ -366,6 +380,10 @@ type Op struct {
 }
 
 // Fault is a fault that is injected at most once.
+//
+// Stable API: only All, BytesLeft, Client, Data, Do, Factor, For, GoString, ID, InFlight, Isolate, KeepController,
+// Meta, Metadata, On, OneWay, Other, PPM, Rack, Refuse, Relative, Seed, Shorn, Side, StepMs, Times, Where and Worker.
+// The rest may change in any release.
 type Fault struct {
 	ID     int     `json:"id"`
 	Family Family  `json:"family,omitempty"`
@@ -412,7 +430,7 @@ func (f *Fault) Between(from, to int) bool {
 	return slices.Contains(f.Side, from) && slices.Contains(f.Other, to)
 }
 
-// Fault actions, the values of Fault.Do.
+// Fault actions, the values of Fault.Do. Unlike the other Do constants, these are stable API.
 const (
 	DoKill        = "kill"         // the process dies; the page cache survives
 	DoPowerLoss   = "power-loss"   // the host loses power; unflushed data is lost, kept or torn

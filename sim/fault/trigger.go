@@ -63,6 +63,9 @@ func (p Point) index() int {
 
 // Trigger specifies when a fault fires: the Nth time that Op passes Point, or at event number Event, whichever comes
 // first. If After is set, the trigger is inactive until that fault has fired.
+//
+// Stable API: only After, AfterAcks, ByClient, Client, Leads, Node, NotBefore, Nth, Op, Partition, Point, Role,
+// SameNode and Topic. The rest may change in any release.
 type Trigger struct {
 	Node  int  `json:"node"`
 	Leads bool `json:"leads,omitempty"` // match the current quorum leader instead of Node

@@ -18,6 +18,10 @@ const (
 )
 
 // Result is the outcome of a run.
+//
+// Stable API: only Acked, AddFault, Checker, Crashes, Digest, Event, Events, Excused, Faults, HaltReason, History,
+// Injected, Label, Line, LoadedFaults, Peaks, Pinned, PlanWithVerdict, Probes, Reads, SearchedReads, Seed, Simulated,
+// Stale, Text, Verdict, Waived and Warnings. The rest may change in any release.
 type Result struct {
 	Seed      uint64
 	Label     string

@@ -31,6 +31,8 @@ const (
 )
 
 // Options controls how a run is observed. It does not affect what happens in the run.
+//
+// Stable API: only Lenient, NoDigest, Pin, Probes and Trace. The rest may change in any release.
 type Options struct {
 	Hooks  Hooks
 	Trace  io.Writer // receives one line per step; may be nil
