@@ -28,7 +28,7 @@ type row struct {
 // policy is the allowed import graph. Changing it is an architectural decision and needs an ADR.
 var policy = []row{
 	{"core", "", "", "package core holds only documentation"},
-	{"core/invariant core/mutant core/rand core/wire", "", "", "base packages have no dependencies"},
+	{"core/invariant core/mutant core/rand core/recent core/wire", "", "", "base packages have no dependencies"},
 	{"core/event", "core/wire", "", "messages depend only on their codec"},
 	{"core/coretest/fuzz core/coretest/golden core/coretest/testsize", "", "",
 		"generic test helpers have no dependencies"},
@@ -112,7 +112,7 @@ var policy = []row{
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/log/producer " +
 			"core/quorum " +
-			"core/wait core/log/compact core/log/tier core/fair", "",
+			"core/wait core/log/compact core/log/tier core/fair core/recent", "",
 		"a shard sees metadata only through its assignments"},
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 

@@ -7,7 +7,7 @@
 //	record  wire               record batches, the encodings of other data
 //	rand  timer  wait          deterministic random numbers, deadlines and backoff, requests in progress
 //	fair  quorum               the share of a pool that one principal may hold, majority arithmetic
-//	fetchsize                  the size of responses on a slow link
+//	fetchsize  recent          the size of responses on a slow link, the latest events of one kind
 //
 // The log and its replication:
 //

@@ -59,3 +59,17 @@ func (l *Log) EndOffsetFor(epoch int32) (found int32, end int64) {
 	}
 	return l.epochs[n-1].Epoch, l.epochs[n].Start
 }
+
+// EpochAt returns the leader epoch of the record at offset, or -1.
+func EpochAt(epochs []EpochEntry, offset int64) int32 {
+	if n := sort.Search(len(epochs), func(i int) bool { return epochs[i].Start > offset }); n > 0 {
+		return epochs[n-1].Epoch
+	}
+	return -1
+}
+
+// RecordEpoch returns the leader epoch of the record at offset. ok is false if the log has no such record.
+func (l *Log) RecordEpoch(offset int64) (epoch int32, ok bool) {
+	epoch = EpochAt(l.epochs, offset)
+	return epoch, epoch >= 0 && l.Start() <= offset && offset < l.End()
+}

@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
-	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
@@ -73,7 +72,7 @@ func hasDiscardedRecords(l *log.Log, t event.Truncation) bool {
 func (s *Shard) discardRecords(p *partition, t event.Truncation, out *event.Buf) {
 	l := p.log.Log()
 	keepsPrefix := l.Start() < t.Offset && l.Compaction().Rewritten <= t.Offset &&
-		tier.EpochAt(l.Epochs(), t.Offset-1) == t.LastEpoch
+		log.EpochAt(l.Epochs(), t.Offset-1) == t.LastEpoch
 	if keepsPrefix {
 		out.Hit("shard/failback-truncated")
 		s.store.Truncate(p.log, t.Offset, t.Epoch, out)
@@ -111,7 +110,7 @@ func (s *Shard) resumeTruncations(out *event.Buf) (resumed bool) {
 // precedesTruncation reports whether the record at offset was written before the last failback of p.
 func (p *partition) precedesTruncation(offset int64) bool {
 	l, t := p.log.Log(), p.replica.Assignment().Truncation
-	return offset < t.Offset && (offset < l.Start() || tier.EpochAt(l.Epochs(), offset) < t.Epoch)
+	return offset < t.Offset && (offset < l.Start() || log.EpochAt(l.Epochs(), offset) < t.Epoch)
 }
 
 // checkFailback returns the error for a batch that no mirror has copied, if a failback keeps it out of the log of p.

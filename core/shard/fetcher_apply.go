@@ -38,13 +38,13 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	case replica.Reset:
 		if s.resetLog(p, decision.To, inheritedProducers(resp), out) && decision.Reason != "" {
 			out.Hit("shard/unclean-truncation")
-			s.uncleanTruncations.add(Diverged{
+			s.uncleanTruncations.Add(Diverged{
 				Name: p.name, TP: p.tp, Reason: decision.Reason,
 			})
 		}
 	case replica.Stop:
 		out.Hit("shard/replica-stopped")
-		s.stopped.add(Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason})
+		s.stopped.Add(Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason})
 		s.onRoleChanged(p)
 		s.removeFromFetcher(p)
 	case replica.Drop:

@@ -32,7 +32,7 @@ func TestHungDisk_AFullJournalMovesLeaderships(t *testing.T) {
 	c := newIdleCluster(t, 2)
 	c.fillJournal(c.node(1))
 	idle := c.topics[1]
-	c.run(stalledFlush - event.Second)
+	c.run(store.StalledFlush - event.Second)
 	if idle.leader != 1 {
 		t.Fatalf("broker %d leads the idle partition before the disk counts as hung, want 1", idle.leader)
 	}
@@ -48,12 +48,12 @@ func TestHungDisk_AFullJournalMovesLeaderships(t *testing.T) {
 func TestHungDisk_AnIdleShardMovesLeaderships(t *testing.T) {
 	const probeAfter = 2 * event.Second
 	c := newIdleCluster(t, 1, func(cfg *store.Config) { cfg.ProbeAfter = probeAfter })
-	c.run(probeAfter + stalledFlush + event.Second)
+	c.run(probeAfter + store.StalledFlush + event.Second)
 	if x := c.topics[0]; x.leader != 1 {
 		t.Fatalf("broker %d leads while all disks work, want 1", x.leader)
 	}
 	c.node(1).stalled = true
-	c.run(probeAfter + stalledFlush + event.Second)
+	c.run(probeAfter + store.StalledFlush + event.Second)
 	if x := c.topics[0]; x.leader != 2 {
 		t.Errorf("broker %d leads, want 2", x.leader)
 	}

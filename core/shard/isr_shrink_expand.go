@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // isrState drives ISR shrink and ISR expansion. The shard periodically checks every partition it leads and sends all
@@ -84,7 +85,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	proposals := s.startRepairs(out)
 	// A hung disk affects every partition of the shard. Each would otherwise move only after a write has waited for it.
 	s.store.ProbeDisk(s.now, out)
-	hung := s.store.StalledSince() <= s.now-stalledFlush
+	hung := s.store.StalledSince() <= s.now-store.StalledFlush
 	if mutant.Enabled(mutant.HungDiskKeepsIdle) {
 		hung = false
 	}

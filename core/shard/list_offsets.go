@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -68,7 +69,7 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 			r.Code = rejection.Code
 		} else if s.store.Full() {
 			r.Code = event.CodeKafkaStorageError
-		} else if s.store.StalledSince() <= s.now-stalledFlush {
+		} else if s.store.StalledSince() <= s.now-store.StalledFlush {
 			r.Code = event.CodeRequestTimedOut
 		}
 	} else if w.ofReplica && w.items[i].Timestamp == event.TimestampTierStatus {
@@ -117,15 +118,15 @@ func (w *pendingLookup) check(p *partition, i int) event.Code {
 
 // epochOf returns the leader epoch of the record at offset, or -1 if it is not known.
 func epochOf(p *partition, offset int64) int32 {
-	switch log := p.log.Log(); {
-	case offset == log.End():
+	switch l := p.log.Log(); {
+	case offset == l.End():
 		return p.replica.Epoch() // the log records an epoch only with its first batch
-	case offset < log.Start():
+	case offset < l.Start():
 		return p.tier.leader.EpochAt(offset)
-	case offset == log.Start() && len(log.Epochs()) > 0:
-		return log.Epochs()[0].Epoch
+	case offset == l.Start() && len(l.Epochs()) > 0:
+		return l.Epochs()[0].Epoch
 	default:
-		return tier.EpochAt(log.Epochs(), offset)
+		return log.EpochAt(l.Epochs(), offset)
 	}
 }
 

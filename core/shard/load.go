@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // trafficWindow is the time over which the traffic of a replica is averaged.
@@ -46,7 +47,7 @@ type loadMeter struct {
 // measureHang returns for how long the same write has been overdue. A pause of the process does not count.
 func (l *loadMeter) measureHang(s *Shard) event.Time {
 	since := s.store.StalledSince()
-	if since == l.stalledSince && since <= s.now-stalledFlush && !s.store.Full() {
+	if since == l.stalledSince && since <= s.now-store.StalledFlush && !s.store.Full() {
 		l.hung += min(s.now-l.at, 2*event.LoadInterval)
 	} else {
 		l.hung = 0

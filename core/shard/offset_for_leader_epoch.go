@@ -31,7 +31,7 @@ func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.Epoc
 		r.Code = event.CodeOffsetNotAvailable
 		return r
 	}
-	if damagedAt(p, end) { // the real end is later, and the client would discard valid records
+	if p.log.DamagedAt(end) { // the real end is later, and the client would discard valid records
 		r.Code = event.CodeKafkaStorageError
 		return r
 	}

@@ -51,7 +51,7 @@ func (s *Shard) followerFetchState(
 		st.LogStart = min(st.LogStart, p.tier.state.Start)
 	}
 	lacksTxnState := item.ReadCommitted && p.checkTxnState() != event.CodeNone
-	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset) && !lacksTxnState
+	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !p.log.DamagedAt(item.Offset) && !lacksTxnState
 	if inRange {
 		st.Bytes, st.Slack = known.size(p, item.Offset, readableEnd(item, st))
 	}

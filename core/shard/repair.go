@@ -2,7 +2,6 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
@@ -148,7 +147,7 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		return
 	}
 	out.Hit("shard/repair-full-copy")
-	s.repaired.add(Repaired{
+	s.repaired.Add(Repaired{
 		DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, FullCopy: true,
 	})
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
@@ -161,20 +160,13 @@ func (p *partition) describeLogStart(resp *event.ReplicaResponse) {
 		return
 	}
 	resp.LogStart = p.log.Log().Start()
-	resp.StartEpoch, resp.HasStartEpoch = p.localEpochAt(resp.LogStart)
-}
-
-// localEpochAt returns the leader epoch of the record at offset. ok is false if the local log has no such record.
-func (p *partition) localEpochAt(offset int64) (epoch int32, ok bool) {
-	log := p.log.Log()
-	epoch = tier.EpochAt(log.Epochs(), offset)
-	return epoch, epoch >= 0 && log.Start() <= offset && offset < log.End()
+	resp.StartEpoch, resp.HasStartEpoch = p.log.Log().RecordEpoch(resp.LogStart)
 }
 
 // matchesAtLogStart reports whether follower p has the first record of its leader's log. Logs that have the same epoch
 // at one offset also have the same records before it (KIP-101).
 func (p *partition) matchesAtLogStart(resp *event.ReplicaResponse) bool {
-	epoch, ok := p.localEpochAt(resp.LogStart)
+	epoch, ok := p.log.Log().RecordEpoch(resp.LogStart)
 	if mutant.Enabled(mutant.RepairIgnoresEpoch) {
 		epoch = resp.StartEpoch
 	}
@@ -191,14 +183,14 @@ func (p *partition) mayDeleteDamage(resp *event.ReplicaResponse) bool {
 // repairProducerState begins the repair of follower p if it has lost batches that are deleted.
 func (s *Shard) repairProducerState(p *partition, out *event.Buf) {
 	if damage, found := s.store.RepairDeletedDamage(p.log, out); found {
-		s.repaired.add(Repaired{DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: damage}, StateOnly: true})
+		s.repaired.Add(Repaired{DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: damage}, StateOnly: true})
 	}
 }
 
 // recordPatch adds a patch that the store has completed to Stats.Repaired.
 func (s *Shard) recordPatch(x store.Patched) {
 	if p := s.partitions[x.TP]; p != nil {
-		s.repaired.add(Repaired{
+		s.repaired.Add(Repaired{
 			DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage},
 		})
 	}

@@ -57,7 +57,7 @@ func (s *Shard) takeRangeChecksums(f *fetcher) (list []event.RangeChecksum) {
 // rangeChecksum returns the running checksum of the batches in [from, to), or 0 if it is unknown. It is unknown for a
 // damaged segment, whose recorded checksum covers only the readable part. Compacted ranges are not comparable.
 func (p *partition) rangeChecksum(from, to int64) uint64 {
-	if damagedAt(p, to-1) || from < p.log.Log().Compaction().Rewritten {
+	if p.log.DamagedAt(to-1) || from < p.log.Log().Compaction().Rewritten {
 		return 0
 	}
 	return p.log.RangeChecksum(from, to)
@@ -79,7 +79,7 @@ func (s *Shard) compareRanges(f *session, ranges []event.RangeChecksum, out *eve
 			out.Hit("shard/range-compared")
 		default:
 			out.Hit("shard/range-mismatch")
-			s.mismatches.add(Mismatch{Name: p.name, TP: p.tp, Node: f.node, From: x.From, To: x.To})
+			s.mismatches.Add(Mismatch{Name: p.name, TP: p.tp, Node: f.node, From: x.From, To: x.To})
 		}
 	}
 }

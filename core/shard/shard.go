@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/log/tier"
+	"github.com/highwater-log/highwater/core/recent"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
@@ -91,10 +92,10 @@ type Shard struct {
 	singles            []singleProduce // preallocated requests
 	count              counters
 	replication        replicationCounts
-	stopped            Recent[Diverged]
-	uncleanTruncations Recent[Diverged]
-	repaired           Recent[Repaired]
-	mismatches         Recent[Mismatch]
+	stopped            recent.List[Diverged]
+	uncleanTruncations recent.List[Diverged]
+	repaired           recent.List[Repaired]
+	mismatches         recent.List[Mismatch]
 
 	fetchers         []*fetcher // follower side
 	throttles        throttles

@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/tier"
+	"github.com/highwater-log/highwater/core/recent"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -12,11 +13,11 @@ type Stats struct {
 	Unrecoverable string
 
 	Replication        ReplicationStats
-	Stopped            Recent[Diverged] // followers that stopped fetching because committed records diverged
-	UncleanTruncations Recent[Diverged] // followers that discarded records after an unclean leader election (REPL8)
-	Repaired           Recent[Repaired] // damage repaired from other replicas
-	Mismatches         Recent[Mismatch] // ranges in which a follower differs from this leader
-	Orphans            Recent[Orphan]   // transactions that this leader has ended after a loss of records
+	Stopped            recent.List[Diverged] // followers that stopped fetching because committed records diverged
+	UncleanTruncations recent.List[Diverged] // followers that discarded records after an unclean leader election (REPL8)
+	Repaired           recent.List[Repaired] // damage repaired from other replicas
+	Mismatches         recent.List[Mismatch] // ranges in which a follower differs from this leader
+	Orphans            recent.List[Orphan]   // transactions that this leader has ended after a loss of records
 
 	Producers      ProducerStats
 	Transactions   TransactionStats

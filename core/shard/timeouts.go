@@ -5,10 +5,6 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// stalledFlush is how long an append may wait for the disk before health checks report the shard as unwritable, and
-// it hands over its leaderships.
-const stalledFlush = 5 * event.Second
-
 // expireRequests times out overdue DeleteRecords and produce requests.
 func (s *Shard) expireRequests(out *event.Buf) {
 	for key, due := s.deadlines.Pop(s.now); due; key, due = s.deadlines.Pop(s.now) {

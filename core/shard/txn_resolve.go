@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/recent"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 )
@@ -25,7 +26,7 @@ import (
 // coordinator knows that it has committed, and has the next producer epoch, which fences late writes.
 type resolver struct {
 	inFlight map[uint64]*inquiry // by request sequence; lookups only
-	ended    Recent[Orphan]
+	ended    recent.List[Orphan]
 }
 
 // inquiry is the resolver's progress with one transaction in one leader epoch.
@@ -62,7 +63,7 @@ func (p *partition) wasOpenAtElection(x producer.Open) bool {
 	if unclean == 0 {
 		return false
 	}
-	epoch, ok := p.localEpochAt(max(x.First, p.log.Log().Start()))
+	epoch, ok := p.log.Log().RecordEpoch(max(x.First, p.log.Log().Start()))
 	return ok && epoch < unclean
 }
 
@@ -155,7 +156,7 @@ func (r *resolver) onStatus(s *Shard, id event.RequestID, status *event.TxnStatu
 		q.due = s.now
 	case p.inquiry != q:
 		if q.mode == event.QueryFence && status.Pending && q.leaderEpoch == p.replica.Epoch() {
-			r.ended.add(q.orphan) // The coordinator's own marker has arrived first.
+			r.ended.Add(q.orphan) // The coordinator's own marker has arrived first.
 		}
 	case q.mode == event.QueryFence:
 		r.writeMarker(s, p, status, out)
@@ -204,7 +205,7 @@ func (r *resolver) onMarkerResult(s *Shard, id event.RequestID, result *event.Tx
 		return
 	}
 	out.Hit("shard/orphan-ended")
-	r.ended.add(q.orphan)
+	r.ended.Add(q.orphan)
 
 	p.updateInquiry(s.now)
 	if result.Code == event.CodeNone && p.inquiry != nil && p.inquiry.due <= s.now {

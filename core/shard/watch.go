@@ -166,7 +166,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 	case p.replica.Role() == replica.Follower:
 		s.followerFetchState(p, item, known, &st)
 		return st
-	case damagedAt(p, item.Offset):
+	case p.log.DamagedAt(item.Offset):
 		st.Code = event.CodeKafkaStorageError
 	case item.ReadCommitted && p.checkTxnState() != event.CodeNone:
 		st.Code = p.checkTxnState()
@@ -188,13 +188,6 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 		}
 	}
 	return st
-}
-
-// damagedAt reports whether offset is in or after the first damaged range of p. Such offsets must get a storage
-// error: any other response could move a consumer past acknowledged records.
-func damagedAt(p *partition, offset int64) bool {
-	d := p.log.Damaged()
-	return len(d) > 0 && offset >= d[0].From
 }
 
 // checkLeader returns CodeNone if p is the leader for a client whose leader epoch is current. A former leader returns

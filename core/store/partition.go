@@ -116,6 +116,12 @@ func (p *Partition) Offline() (event.Code, string) {
 // Derived lacks batches which were already deleted. See Store.ForgetDeletedDamage.
 func (p *Partition) Damaged() []Damage { return p.damage }
 
+// DamagedAt reports whether offset is in or after the first damaged range. Such offsets must get a storage error: any
+// other response could move a consumer past acknowledged records.
+func (p *Partition) DamagedAt(offset int64) bool {
+	return len(p.damage) > 0 && offset >= p.damage[0].From
+}
+
 // RangeChecksum is log.Log.RangeChecksum, but returns 0 until the byte position of a truncation is known. Until then
 // the segment's checksum ends at an earlier index entry.
 func (p *Partition) RangeChecksum(from, to int64) uint64 {

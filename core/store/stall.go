@@ -52,6 +52,10 @@ func (s *Store) ProbeDisk(now event.Time, out *event.Buf) {
 	}
 }
 
+// StalledFlush is how long an append may wait for the disk before health checks report the shard as unwritable, and
+// it hands over its leaderships.
+const StalledFlush = 5 * event.Second
+
 // StalledSince returns since when a probe or an append has waited for the disk, to be flushed or to get journal space.
 // It returns event.Never if none waits.
 func (s *Store) StalledSince() event.Time {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/recent"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -27,8 +28,8 @@ func TestStopReporter_ReportsStopsWhileTheyLast(t *testing.T) {
 	}
 	expect("")
 	stats.Damaged, stats.LoadFailure, stats.MetadataReadOnly = []shard.DamagedRange{{Name: "t"}}, "Cannot load.", true
-	stats.Shard.Mismatches = shard.Recent[shard.Mismatch]{Total: 1, Latest: []shard.Mismatch{{Name: "t"}}}
-	stats.Shard.Orphans = shard.Recent[shard.Orphan]{Total: 1, Latest: []shard.Orphan{{ID: "billing"}}}
+	stats.Shard.Mismatches = recent.List[shard.Mismatch]{Total: 1, Latest: []shard.Mismatch{{Name: "t"}}}
+	stats.Shard.Orphans = recent.List[shard.Orphan]{Total: 1, Latest: []shard.Orphan{{ID: "billing"}}}
 	expect("replica-damaged replica-mismatch coordinator-stopped metadata-log-read-only transactions-ended")
 	stats.Damaged, stats.LoadFailure, stats.MetadataReadOnly = nil, "", false
 	expect("replica-mismatch transactions-ended")

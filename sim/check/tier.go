@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
@@ -297,7 +298,7 @@ func (c *tierChecker) checkBlock(tp event.TP, m *tier.Manifest, s *tier.Segment,
 	for b := range record.Batches([][]byte{batches}) {
 		newest = max(newest, b.MaxTimestamp())
 		last := b.NextOffset() - 1
-		if last >= m.Start && tier.EpochAt(m.Epochs, last) != b.LeaderEpoch() {
+		if last >= m.Start && log.EpochAt(m.Epochs, last) != b.LeaderEpoch() {
 			c.failUnlessDamaged(property.UploadedRecords, p,
 				"offset %d has leader epoch %d, but the manifest lists the epochs %v", last, b.LeaderEpoch(), m.Epochs)
 		}

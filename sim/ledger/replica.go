@@ -8,7 +8,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
-	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 )
@@ -152,7 +151,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 func (r *Replica) findPath(prev *Progress) (_ Path, known bool) {
 	p := r.Partition
 	if r.Start < r.End {
-		if b := p.Batch(tier.EpochAt(r.Log.Epochs(), r.End-1), r.End); b != nil {
+		if b := p.Batch(log.EpochAt(r.Log.Epochs(), r.End-1), r.End); b != nil {
 			return b.Path, true
 		}
 		return nil, false

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
-	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metadata/metalog"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -45,7 +45,7 @@ func (m *Model) checkVoters(l *metalog.Log) {
 	if local.Start() == local.End() {
 		return
 	}
-	at := position{tier.EpochAt(local.Epochs(), l.End()-1), l.End()}
+	at := position{log.EpochAt(local.Epochs(), l.End()-1), l.End()}
 	if want, known := m.quorum.voters[at]; !known {
 		m.quorum.voters[at] = got
 	} else if !slices.Equal(got.voters, want.voters) || !slices.Equal(got.rejoining, want.rejoining) {

@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
-	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
@@ -114,8 +113,8 @@ func (m *Model) checkRoll(r *replicaModel, l *log.Log, b record.Batch) {
 // checkDerived compares everything that a replica derives from its batches with the model.
 func (m *Model) checkDerived(r *replicaModel, s *state) {
 	for _, b := range s.Path.From(s.Start) {
-		if epochs := s.Log.Epochs(); tier.EpochAt(epochs, max(b.Base, s.Start)) != b.Epoch ||
-			tier.EpochAt(epochs, b.Next-1) != b.Epoch {
+		if epochs := s.Log.Epochs(); log.EpochAt(epochs, max(b.Base, s.Start)) != b.Epoch ||
+			log.EpochAt(epochs, b.Next-1) != b.Epoch {
 			m.failf(property.LogStructure, "%s: epoch cache is %v, but batch [%d, %d) has epoch %d", r, epochs, b.Base,
 				b.Next, b.Epoch)
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
-	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metadata/metalog"
 	"github.com/highwater-log/highwater/core/store"
@@ -68,7 +67,7 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 	}
 	if p, ok := ev.Body.(*event.Packet); ok {
 		if vote, ok := p.Message.(event.Vote); ok && !vote.PreVote && local.End() > local.Start() {
-			order := cmp.Or(cmp.Compare(vote.LastOffsetEpoch, tier.EpochAt(local.Epochs(), local.End()-1)),
+			order := cmp.Or(cmp.Compare(vote.LastOffsetEpoch, log.EpochAt(local.Epochs(), local.End()-1)),
 				cmp.Compare(vote.LastOffset, local.End()))
 			v.behind[ballot{event.VoterID{Node: p.From.Node}, vote.ReplicaEpoch}] = order < 0
 		}
@@ -157,7 +156,7 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 		v.led = epoch
 	}
 	if hw := l.HighWatermark(); hw > q.committed && hw > v.hw {
-		last := tier.EpochAt(local.Epochs(), hw-1)
+		last := log.EpochAt(local.Epochs(), hw-1)
 		if leader, known := q.leaders[last]; !known || leader != m.node.id || leads && last != epoch ||
 			!majority(func(id event.VoterID) bool {
 				return q.fetched[ballot{id, last}] >= hw || id.Node == m.node.id && local.Flushed() >= hw

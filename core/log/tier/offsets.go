@@ -32,15 +32,7 @@ func Diverged(s *event.TierState, l *log.Log, unclean bool) bool {
 		return true
 	}
 	bothHaveLastRecord := s.Start < s.End && l.Start() < s.End
-	return unclean && bothHaveLastRecord && EpochAt(l.Epochs(), s.End-1) != s.LastEpoch
-}
-
-// EpochAt returns the leader epoch of the record at offset, or -1.
-func EpochAt(epochs []log.EpochEntry, offset int64) int32 {
-	if n := sort.Search(len(epochs), func(i int) bool { return epochs[i].Start > offset }); n > 0 {
-		return epochs[n-1].Epoch
-	}
-	return -1
+	return unclean && bothHaveLastRecord && log.EpochAt(l.Epochs(), s.End-1) != s.LastEpoch
 }
 
 // EpochAt returns the leader epoch of a remote record, or -1 if that is not known yet.
@@ -48,7 +40,7 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	if p.summary == nil {
 		return -1
 	}
-	return EpochAt(p.summary.head.Epochs, offset)
+	return log.EpochAt(p.summary.head.Epochs, offset)
 }
 
 // HasManifest reports whether the leader has loaded the committed manifest, and so knows the epochs of remote records.
