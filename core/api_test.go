@@ -152,6 +152,7 @@ func (a *publicAPI) addObject(o types.Object) {
 
 // addType adds a type with its fields, methods and constants.
 func (a *publicAPI) addType(name string, t *types.Named) {
+	methods := t.Methods()
 	if s, ok := t.Underlying().(*types.Struct); ok {
 		a.lines = append(a.lines, name+" type struct")
 		for i := range s.NumFields() {
@@ -163,10 +164,13 @@ func (a *publicAPI) addType(name string, t *types.Named) {
 				a.addLine(name+"."+f.Name(), "field", f.Type(), s.Tag(i))
 			}
 		}
+	} else if i, ok := t.Underlying().(*types.Interface); ok && a.stable[name] != nil {
+		a.lines = append(a.lines, name+" type interface")
+		methods = i.Methods()
 	} else {
 		a.addLine(name, "type", t.Underlying(), "")
 	}
-	for m := range t.Methods() {
+	for m := range methods {
 		kind := "method"
 		if _, ok := m.Signature().Recv().Type().(*types.Pointer); ok {
 			kind = "pointer method"

@@ -3,6 +3,7 @@ package core_test
 import (
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -109,10 +110,13 @@ var policy = []row{
 		"self-healing works on the metadata image and on load reports; core/broker drives it"},
 	{"core/router", "core/event core/fair core/record core/invariant core/timer core/wait core/metadata core/acl", "",
 		"the router communicates with shards only by messages"},
+	{"core/replication",
+		"core/event core/invariant core/recent core/record core/log core/log/producer core/store core/replica", "",
+		"replication knows no client request, tier, mirror or metadata image"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/log/producer " +
 			"core/quorum " +
-			"core/wait core/log/compact core/log/tier core/fair core/recent", "",
+			"core/wait core/log/compact core/log/tier core/fair core/recent core/replication", "",
 		"a shard sees metadata only through its assignments"},
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
@@ -252,7 +256,8 @@ var policy = []row{
 		"github.com/twmb/franz-go github.com/go-json-experiment/json",
 		"HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics",
-		"core/event core/metadata core/store core/shard core/log/tier core/broker core/mirror core/wire net/kafka",
+		"core/event core/metadata core/store core/shard core/log/tier core/broker core/mirror core/wire net/kafka " +
+			"core/replication",
 		"github.com/prometheus github.com/twmb/franz-go/pkg/kerr",
 		"metrics reads core statistics, and is the only server package that defines metrics"},
 	{"server", "core/event core/metadata server/*", "github.com/prometheus",
@@ -309,6 +314,21 @@ var never = []ban{
 	{"core/coordinator/txn", "core/coordinator/group", "only core/broker combines them"},
 }
 
+// reservation limits the use of some functions, methods or fields of a package to other packages of the core. Tests
+// are exempt.
+type reservation struct{ pkg, names, users, reason string }
+
+// reserved has the boundaries that imports cannot express.
+var reserved = []reservation{
+	{"core/replica", "New Replica", "core/replication", "other packages get a replica.View"},
+	{"core/store",
+		"Store.Create Store.Inherit Store.InheritPage Store.Append Store.EpochStart Store.HighWater Store.Trim " +
+			"Store.Truncate Store.Delete Store.Patch Store.PatchWith Store.TakeFlushed Rewriter.Inherit",
+		"core/replication core/metadata/metalog", "a log changes only together with its replica"},
+	{"core/event", "Assignment.Mirror Assignment.Copy Assignment.Tier Assignment.Deleted Assignment.DeletedMs",
+		"core/broker core/metadata core/shard core/log/tier", "replication knows no mirror, tier or trash"},
+}
+
 // testsOnly lists the packages that any test and the harness of the system tests may import, and no other code may.
 const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest " +
 	"core/coretest/testsize core/coretest/violation server/internal/embedded"
@@ -359,6 +379,39 @@ func TestArchitecture(t *testing.T) {
 	if count < 100 {
 		t.Errorf("found only %d imports; is the working directory wrong?", count)
 	}
+}
+
+func TestArchitecture_ReservedNames(t *testing.T) {
+	s := load(t)
+	rules := map[types.Object]reservation{}
+	for _, r := range reserved {
+		for name := range strings.FieldsSeq(r.names) {
+			object := lookUp(s.check(module+r.pkg).types, name)
+			if object == nil {
+				t.Fatalf("%s has no %s", r.pkg, name)
+			}
+			rules[object] = r
+		}
+	}
+	for pkgPath := range s.packages {
+		user := strings.TrimPrefix(pkgPath, module)
+		for ident, object := range s.check(pkgPath).info.Uses {
+			if r, ok := rules[object]; ok && user != r.pkg && !matches(r.users, user) {
+				t.Errorf("%s: %s of %s is reserved for %s: %s",
+					s.fset.Position(ident.Pos()), ident.Name, r.pkg, r.users, r.reason)
+			}
+		}
+	}
+}
+
+// lookUp returns the object of pkg that is called Name or Type.Member, or nil.
+func lookUp(pkg *types.Package, name string) types.Object {
+	top, member, isMember := strings.Cut(name, ".")
+	object := pkg.Scope().Lookup(top)
+	if object != nil && isMember {
+		object, _, _ = types.LookupFieldOrMethod(object.Type(), true, pkg, member)
+	}
+	return object
 }
 
 // importViolation returns why the package in directory pkg may not import target, or "" if it may.

@@ -15,8 +15,9 @@
 //	  producer  compact  tier    idempotent producers, compaction, tiered storage
 //	store                      segments, checkpoints and hard state on disk
 //	  journal                    the write-ahead log
-//	replica                    partition replication
-//	shard                      the partitions of one worker
+//	replica                    the rules for one replica of a partition
+//	replication                the replicas of one worker, on their store and the network
+//	shard                      the client requests to those replicas
 //
 // The metadata:
 //

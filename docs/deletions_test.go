@@ -12,6 +12,7 @@ import (
 var deletingCall = regexp.MustCompile(strings.Join([]string{
 	`os\.(Remove|RemoveAll|Truncate)\(`, `\.(Remove|Truncate)File\(`, `disk\.(remove|truncate)\(`,
 	`([sS]tore|Target)\.(Delete|Trim|Truncate)\(`, `\.(resetLog|removePartition|advanceLogStart|setUncleanLeader)\(`,
+	`replicas\.(Trim|Restart|Remove)\(`,
 	`event\.ObjectDelete`, `RemoveTopicRecord\{T`, `PurgeTopic\{`, `PurgeLive\(`, `NewPtrDelete(Topics|Records)`,
 	`(\)|admin)\.Delete(Topics?|Records|Groups?|ACLs)\(`,
 }, "|"))

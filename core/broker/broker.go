@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
@@ -45,12 +46,13 @@ func New(cfg Config) (*Broker, error) {
 			resolve = cfg.NewOffsetResolver()
 		}
 		b.workers = append(b.workers, newWorker(i, router.New(cfg.routerConfig(i, settings)), shard.New(shard.Config{
-			Node: cfg.Node, Lag: cfg.Lag, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
-			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
-			LazyWatermarks: cfg.LazyWatermarks,
-			Tier:           cfg.tierConfig(settings),
-			Producers:      cfg.producerConfig(settings),
-			CatchUpRate:    cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
+			Node: cfg.Node, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
+			Replication: replication.Config{
+				Lag: cfg.Lag, CatchUpBytes: cfg.CatchUpBytes, CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
+				LazyWatermarks: cfg.LazyWatermarks,
+			},
+			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), ResolveOffset: resolve,
+			Tier: cfg.tierConfig(settings), Producers: cfg.producerConfig(settings),
 			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1, NewConverter: cfg.NewConverter,
 			Rebuildable: cfg.RebuildsShards, AssignmentsPerStep: cfg.changesPerStep(),
 			LastAttempt: cfg.Reopens >= MaxReopens,

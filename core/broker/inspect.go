@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metadata/metalog"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -38,7 +39,7 @@ func (b *Broker) Replicas() iter.Seq[shard.ReplicaView] {
 
 // Mismatches lists the ranges in which a follower's records differ from this leader's. Call it only if all workers
 // run on one thread.
-func (b *Broker) Mismatches() (list []shard.Mismatch) {
+func (b *Broker) Mismatches() (list []replication.Mismatch) {
 	for _, c := range b.workers {
 		list = append(list, c.shard.Mismatches()...)
 	}

@@ -158,7 +158,8 @@ func TestCluster_UncleanLeaderElection(t *testing.T) {
 	c.write("a", "5")
 	for n := event.NodeID(3); n <= 5; n++ {
 		c.run(func() bool { held, _ := c.at(n).broker.Replica(tp); return held.Replica.HighWatermark() == 4 })
-		if gaveUp := len(c.at(n).broker.Workers()[0].Stats().Shard.UncleanTruncations.Latest); (gaveUp > 0) != (n > 3) {
+		gaveUp := len(c.at(n).broker.Workers()[0].Stats().Shard.Replication.UncleanTruncations.Latest)
+		if (gaveUp > 0) != (n > 3) {
 			t.Errorf("broker %d dropped records %d times", n, gaveUp)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -69,11 +70,11 @@ func (w *Worker) Stats() Stats {
 func (s *Stats) DamageVersion() uint64 { return s.Shard.Store.DamageChanges + s.Metadata.DamageChanges }
 
 // Damaged lists the damaged ranges in the worker's shard and, for worker 0, in the metadata log.
-func (w *Worker) Damaged() []shard.DamagedRange {
+func (w *Worker) Damaged() []replication.DamagedRange {
 	list := w.shard.DamagedRanges()
 	if w.manager != nil && w.manager.log != nil {
 		for _, d := range w.manager.log.Partition().Damaged() {
-			list = append(list, shard.DamagedRange{Name: metadata.LogName, TP: metadata.LogTP(), Damage: d})
+			list = append(list, replication.DamagedRange{Name: metadata.LogName, TP: metadata.LogTP(), Damage: d})
 		}
 	}
 	return list

@@ -5,14 +5,15 @@ type Detector uint8
 
 // Detectors.
 const (
-	Simulator     Detector = iota // `highwater sim mutants` and sim/regress
-	StoreTests                    // core/store
-	ShardTests                    // core/shard
-	RaftTests                     // core/metadata/raft
-	ReplicaTests                  // core/replica
-	ProgressTests                 // sim/world
-	BackupTests                   // core/backup
-	NoDetector                    // a variant, which every test must accept
+	Simulator        Detector = iota // `highwater sim mutants` and sim/regress
+	StoreTests                       // core/store
+	ShardTests                       // core/shard
+	ReplicationTests                 // core/replication
+	RaftTests                        // core/metadata/raft
+	ReplicaTests                     // core/replica
+	ProgressTests                    // sim/world
+	BackupTests                      // core/backup
+	NoDetector                       // a variant, which every test must accept
 )
 
 // Info describes a mutant or a variant.
@@ -203,7 +204,7 @@ func All() []Info {
 		{LastBatchUninherited, "last-batch-uninherited", Simulator, "clusters"},
 		{FullFollowerSkipsPages, "full-follower-skips-pages", ShardTests, ""},
 		{DeletedDamageForgotten, "deleted-damage-forgotten", Simulator, "mixed"},
-		{TruncationExposesTrim, "truncation-exposes-trim", ShardTests, ""},
+		{TruncationExposesTrim, "truncation-exposes-trim", ReplicationTests, ""},
 		{TxnStaysStable, "txn-stays-stable", ShardTests, ""},
 		{TxnInDoubtContinues, "txn-in-doubt-continues", ShardTests, ""},
 		{TxnOrphanUnasked, "txn-orphan-unasked", ShardTests, ""},

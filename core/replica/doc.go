@@ -15,7 +15,7 @@
 //	     | ---------------> |  batches | diverging (epoch, end) | error
 //
 // It is pure and owns no data or timers. It reads the log's offsets and leader epochs, and returns what to append,
-// where to truncate and how to respond. The caller, core/shard, performs those actions.
+// where to truncate and how to respond. The caller, core/replication, performs those actions.
 //
 // The leader writes an epoch cache entry before the first record of its epoch. Followers fetch records, flush them,
 // and report their flushed offset in the next fetch. The leader counts that progress only if the follower's log

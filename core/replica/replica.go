@@ -105,7 +105,8 @@ func (r *Replica) Reason() string { return r.reason }
 // Divergence reports whether R-7 has stopped the replica and, if so, where its leader asked it to truncate.
 func (r *Replica) Divergence() (offset int64, stopped bool) { return r.divergedAt, r.fatal }
 
-// Assignment returns the current assignment. The caller must not modify it.
+// Assignment returns the assignment that began the current partition epoch, with the latest Name, Limits and Slow. The
+// caller must not modify it.
 func (r *Replica) Assignment() *event.Assignment { return &r.assignment }
 
 // Epoch returns the leader epoch, or -1 before the first assignment.

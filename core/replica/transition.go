@@ -23,9 +23,9 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 			return false
 		}
 		// Configuration changes do not bump any epoch.
-		r.assignment.Limits, r.assignment.Level, r.assignment.Mirror = a.Limits, a.Level, a.Mirror
-		r.assignment.Name, r.assignment.Slow = a.Name, slices.Clone(a.Slow)
-		r.assignment.Deleted, r.assignment.DeletedMs = a.Deleted, a.DeletedMs
+		r.assignment.Limits = a.Limits
+		r.assignment.Name = a.Name
+		r.assignment.Slow = slices.Clone(a.Slow)
 		r.advanceHW()
 		return false
 	}

@@ -246,7 +246,7 @@ func (w *world) propose(id event.NodeID) (event.ISRProposal, bool) {
 	return p, ok
 }
 
-// deliver processes one packet and describes the result. As in core/shard, which has a fetcher per leader, only
+// deliver processes one packet and describes the result. As in core/replication, which has a fetcher per leader, only
 // responses from the current leader reach the replica.
 func (w *world) deliver(p packet) string {
 	if p.proposal != nil {

@@ -68,26 +68,9 @@ func (s *Shard) queueAck(
 	}
 }
 
-// notifyProgress runs after the offsets or the assignment of p change. It completes the produce and DeleteRecords
-// requests that are now satisfied, and notifies waiting followers and consumers.
-func (s *Shard) notifyProgress(p *partition, out *event.Buf) {
-	s.releaseFlushed(p, out)
-	s.releaseCommitted(p, out)
-	s.releaseTrims(p, out)
-	if t := p.producers(); t.Transactional() {
-		t.Release(p.log.Log().Start(), min(p.replica.HighWatermark(), p.log.Log().Flushed()))
-		s.txnMonitor.wake(s.now)
-	}
-	if len(p.replica.Assignment().Replicas) > 1 {
-		s.store.HighWater(p.log, p.replica.HighWatermark(), out)
-		s.markUpdated(p)
-	}
-	s.refreshWatches(p)
-}
-
 func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 	for {
-		x, ok := p.flushAcks.pop(p.log.Log().Flushed())
+		x, ok := p.flushAcks.pop(p.Log().Flushed())
 		if !ok {
 			return
 		}
@@ -97,7 +80,7 @@ func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 
 func (s *Shard) releaseCommitted(p *partition, out *event.Buf) {
 	for {
-		x, ok := p.commitAcks.pop(p.replica.HighWatermark())
+		x, ok := p.commitAcks.pop(p.Replica().HighWatermark())
 		if !ok {
 			return
 		}
@@ -107,11 +90,11 @@ func (s *Shard) releaseCommitted(p *partition, out *event.Buf) {
 
 // acknowledge completes x successfully, after checking H-1.
 func (s *Shard) acknowledge(p *partition, x ack, out *event.Buf) {
-	if flushed := p.log.Log().Flushed(); x.end > flushed {
+	if flushed := p.Log().Flushed(); x.end > flushed {
 		invariant.Violated("H-1: acknowledging a batch ending at %d, but the flushed end is %d", x.end, flushed)
 	}
-	if p.replica.Role() != replica.Leader {
-		invariant.Violated("H-1: replica with role %s is acknowledging a batch ending at %d", p.replica.Role(), x.end)
+	if p.Replica().Role() != replica.Leader {
+		invariant.Violated("H-1: replica with role %s is acknowledging a batch ending at %d", p.Replica().Role(), x.end)
 	}
 	if x.r.LogStart >= 0 {
 		x.r.LogStart = p.logStart() // it may have advanced while the ack was queued

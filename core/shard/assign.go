@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -44,7 +43,7 @@ func (s *Shard) applyAssignments(out *event.Buf) {
 		if a.applied == 0 {
 			s.applyShardSettings(a.message)
 		}
-		requeueThrottled(s.followerSessions) // their followers may have joined the ISR
+		s.replicas.Configure(a.message.BrokerEpoch, a.message.Throttle)
 		part := a.message.Assign[a.applied:]
 		part = part[:min(len(part), cmp.Or(s.cfg.AssignmentsPerStep, len(part)))]
 		out.Touch(len(part))
@@ -57,7 +56,7 @@ func (s *Shard) applyAssignments(out *event.Buf) {
 			return
 		}
 		s.removeUnassigned(a.message, out)
-		s.replication.measureTrash()
+		s.trash.measure(s.partitions)
 		out.SendMachine(a.from, event.RequestID{}, &event.ShardAssigned{})
 		s.assignments = slices.Delete(s.assignments, 0, 1)
 	}
@@ -65,12 +64,10 @@ func (s *Shard) applyAssignments(out *event.Buf) {
 
 // applyShardSettings applies the parts of m that concern no single partition.
 func (s *Shard) applyShardSettings(m *event.ShardAssign) {
-	s.brokerEpoch = m.BrokerEpoch
 	s.tier.SetCluster(m.Cluster, m.Purges)
 	if m.RemoteRecords {
 		s.tier.ExpectOwner()
 	}
-	s.throttles.setRates(s.now, m.Throttle)
 	if m.Limits != nil {
 		s.cleaner.setLimits(s.now, m.Limits)
 		s.tier.SetCopyRate(m.Limits.CopyRate)
@@ -120,51 +117,15 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		p = nil
 	}
 	if p == nil {
-		sp := s.store.Get(a.TP)
-		if sp == nil && s.readOnly {
-			return // it is created after the next restart
+		p = &partition{}
+		p.Partition = s.replicas.Add(a.TP, replicaOwner{s, p}, out)
+		if p.Partition == nil {
+			return // The store is read-only, so the log is created after the next restart.
 		}
-		if sp == nil {
-			sp = s.store.Create(a.TP, 0, out)
-		}
-		p = &partition{tp: a.TP, log: sp}
-		p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, sp.Log(), sp.HighWater())
 		s.partitions[a.TP] = p
 		s.ordered = nil
 	}
-	wasDeleted := p.deleted
-	p.name, p.throttled, p.deleted = a.Name, a.Throttled, a.Deleted
-	s.store.SetLevel(a.Level)
-	s.store.AllowRetainedChunks()
-	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
-	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
-	a = s.applyTruncation(p, a, out)
-	p.replica.Assign(s.now, *a, s.brokerEpoch)
-	if p.replica.Role() == replica.Leader && p.replica.Epoch() != epoch && p.producers().Missing() > 0 {
-		s.count.producers.Incomplete++
-	}
-	s.countISRChange(p, oldISR)
-	s.assignTier(p, a)
-	s.assignmentSeq++
-	p.assignmentSeq = s.assignmentSeq
-	s.cleaner.enabled = s.cleaner.enabled || a.Limits.Compacted || s.cleaner.eraseAfter > 0
-	if p.replica.Role() == replica.Leader && !s.readOnly {
-		s.store.Rewriter().Inherit(p.log, event.Compaction{}, out) // an unclean election can end a copy midway
-	}
-	if p.replica.Epoch() != epoch || p.replica.Role() != replica.Leader {
-		s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
-	}
-	if p.deleted && !wasDeleted { // clients get the same responses as from removePartition
-		s.failPending(p, notLeaderReply(unknownLeader()), out)
-		s.refreshWatches(p)
-	}
-	s.addToFetcher(p)
-	s.onRoleChanged(p)
-	s.isr.removals.update(p, s.cfg.Node)
-	if s.isImpaired(p) || len(s.damage.parts) > 0 {
-		s.damage.valid = false
-	}
-	s.notifyProgress(p, out)
+	s.replicas.Assign(p.Partition, a, out)
 }
 
 // removePartition deletes a partition. Waiting requests get NOT_LEADER_OR_FOLLOWER, even if the topic was deleted,
@@ -175,16 +136,10 @@ func (s *Shard) removePartition(tp event.TP, leader event.Leader, out *event.Buf
 		s.ordered = nil
 		p.closeTier()
 		p.owners.Prune(nil, &s.producerLimits.owned)
-		s.removeFromFetcher(p)
-		s.isr.led = nil
-		s.isr.removals.forget(p)
-		s.replication.count(p, countedRole{})
 		s.failPending(p, notLeaderReply(leader), out)
 		s.detachWatches(p)
 	}
-	if !s.readOnly { // otherwise it is deleted as a stray after the next restart
-		s.store.Delete(tp, out)
-	}
+	s.replicas.Remove(tp, out)
 }
 
 // orderedPartitions returns the hosted partitions, sorted by TP. The caller must not modify the slice.

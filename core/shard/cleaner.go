@@ -27,7 +27,6 @@ type CleanerStats struct {
 	RecordsRemoved          uint64 // by completed passes
 	Failures                uint64 // passes ended by a full disk or an unusable batch
 	LastFailure             string
-	Resets                  uint64 // follower logs discarded because the leader had removed tombstones they lacked
 }
 
 // Limits on one step of the cleaner, which shares the event loop with requests.
@@ -143,7 +142,7 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 
 // isCleanable reports whether the log of p, which may be nil, can be rewritten now.
 func isCleanable(p *partition) bool {
-	return p != nil && len(p.log.Damaged()) == 0 && !p.log.Rebuilding()
+	return p != nil && len(p.Stored().Damaged()) == 0 && !p.Stored().Rebuilding()
 }
 
 // findWork starts a pass over the next log that needs one.
@@ -170,7 +169,7 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 			continue
 		}
 		// A future replica copies what its leader has compacted, and starts its own passes after the switch.
-		began := p.replica.Assignment().Limits.Compacted && !p.isFuture() && c.beginPass(p, now, wall, out)
+		began := p.Replica().Assignment().Limits.Compacted && !p.isFuture() && c.beginPass(p, now, wall, out)
 		if !began {
 			began = c.beginErasure(p, now, wall, out)
 		}
@@ -190,32 +189,32 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 
 // beginPass starts a pass over the log of p, and reports whether one was due.
 func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event.Buf) bool {
-	l := p.log.Log()
-	policy := p.replica.Assignment().Limits.Compaction
+	l := p.Log()
+	policy := p.Replica().Assignment().Limits.Compaction
 	overdue := now >= p.rollAt && compact.NeedsRoll(l, policy, wall)
 	if overdue && c.store.AppendCapacity() > 0 && l.ClaimTimedRoll(policy.MaxLagMs, now) {
 		out.Hit("shard/compaction-rolled")
-		c.store.Rewriter().Roll(p.log, out)
+		c.store.Rewriter().Roll(p.Stored(), out)
 		p.rollAt = now + c.cfg.Backoff
 	}
 
-	committed := min(p.replica.HighWatermark(), l.Flushed())
+	committed := min(p.Replica().HighWatermark(), l.Flushed())
 	stable := p.lastStable(committed)
 	if mutant.Enabled(mutant.TxnCompactsUnstable) {
 		stable = committed
 	}
 
-	r, due := compact.Plan(l, policy, stable, wall, now >= p.purgeAt)
+	r, due := compact.Plan(l, policy, stable, wall, p.MayPurgeTombstones(now))
 	if !due {
 		return false
 	}
 
 	pass := compact.NewPass(compact.Config{
 		Codec: c.cfg.Codec, MapBytes: c.cfg.MapBytes, MaxBatch: c.store.LargestBatch(),
-		Window:      func(id int64) (int64, bool) { return p.producers().WindowStart(id, committed) },
-		NeedsMarker: func(id, offset int64) bool { return p.producers().NeedsMarker(id, offset) },
+		Window:      func(id int64) (int64, bool) { return p.Producers().WindowStart(id, committed) },
+		NeedsMarker: func(id, offset int64) bool { return p.Producers().NeedsMarker(id, offset) },
 	}, r)
-	c.job = &cleaning{p: p, log: p.log, generation: l.Generation(), pass: pass, next: max(r.Dirty, l.Start())}
+	c.job = &cleaning{p: p, log: p.Stored(), generation: l.Generation(), pass: pass, next: max(r.Dirty, l.Start())}
 	return true
 }
 
@@ -223,9 +222,9 @@ func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event
 func (c *cleaner) validate(out *event.Buf) {
 	job := c.job
 	l := job.log.Log()
-	sameLog := c.partitions[job.p.tp] == job.p && job.p.log == job.log && l.Generation() == job.generation
+	sameLog := c.partitions[job.p.TP()] == job.p && job.p.Stored() == job.log && l.Generation() == job.generation
 	trimmed := sameLog && (l.Start() > job.next || job.end > 0 && l.Segments()[0].Base > job.base)
-	wanted := job.erases() || job.p.replica.Assignment().Limits.Compacted
+	wanted := job.erases() || job.p.Replica().Assignment().Limits.Compacted
 	switch {
 	case c.store.State() != store.Ready || !sameLog || !isCleanable(job.p) || !wanted || trimmed:
 		out.Hit("shard/compaction-interrupted")
@@ -242,7 +241,7 @@ func (c *cleaner) fail(reason string, out *event.Buf) {
 	out.Hit("shard/compaction-failed")
 	c.stats.Failures++
 	c.stats.LastFailure = fmt.Sprintf("cannot compact %s-%d at offset %d: %s",
-		c.job.p.name, c.job.p.tp.Partition, c.job.next, reason)
+		c.job.p.Name(), c.job.p.TP().Partition, c.job.next, reason)
 	c.endPass(out)
 }
 
@@ -280,7 +279,7 @@ func (c *cleaner) startRead(out *event.Buf) {
 
 	ahead.discard(out)
 	c.read(store.Read{
-		TP: job.p.tp, From: job.next, To: l.Segments()[l.Find(job.next)].End, Bytes: c.readBytes,
+		TP: job.p.TP(), From: job.next, To: l.Segments()[l.Find(job.next)].End, Bytes: c.readBytes,
 		Whole: true, Beyond: true,
 	}, out)
 }
@@ -357,7 +356,7 @@ func (c *cleaner) processBatch(b record.Batch) error {
 	}
 	if job.end == 0 {
 		job.base = b.BaseOffset()
-		job.end = compact.GroupEnd(job.log.Log(), &job.p.replica.Assignment().Limits, job.base, job.limit())
+		job.end = compact.GroupEnd(job.log.Log(), &job.p.Replica().Assignment().Limits, job.base, job.limit())
 		c.store.Rewriter().Begin(job.log, job.base)
 	}
 	return job.pass.Filter(b, c.emit)

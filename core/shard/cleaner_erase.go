@@ -17,23 +17,24 @@ func (c *cleaner) beginErasure(p *partition, now event.Time, wall int64, out *ev
 	if mutant.Enabled(mutant.DeletedBatchesStay) {
 		return false
 	}
-	l := p.log.Log()
+	l := p.Log()
 	first := l.Segments()[0]
 	if c.eraseAfter == 0 || first.Base >= l.Start() || first.End <= l.Start() {
 		p.eraseAt = 0
 		return false
 	}
 	if p.eraseAt == 0 {
-		phase := record.Checksum(binary.BigEndian.AppendUint32(p.tp.Topic[:], uint32(p.tp.Partition)))
+		tp := p.TP()
+		phase := record.Checksum(binary.BigEndian.AppendUint32(tp.Topic[:], uint32(tp.Partition)))
 		p.eraseAt = now + timer.UntilAligned(wall, c.eraseAfter, phase)
 	}
-	stable := p.lastStable(min(p.replica.HighWatermark(), l.Flushed()))
+	stable := p.lastStable(min(p.Replica().HighWatermark(), l.Flushed()))
 	if now < p.eraseAt || l.Rewritten() > stable {
 		return false
 	}
 	if len(l.Segments()) == 1 {
 		if c.store.AppendCapacity() > 0 {
-			c.store.Rewriter().Roll(p.log, out)
+			c.store.Rewriter().Roll(p.Stored(), out)
 		}
 		return false
 	}
@@ -41,7 +42,7 @@ func (c *cleaner) beginErasure(p *partition, now event.Time, wall int64, out *ev
 		return false
 	}
 	c.job = &cleaning{
-		p: p, log: p.log, generation: l.Generation(), next: l.Start(), scanned: true, copyTo: first.End,
+		p: p, log: p.Stored(), generation: l.Generation(), next: l.Start(), scanned: true, copyTo: first.End,
 		pass: compact.NewPass(compact.Config{}, compact.Range{}), // It keeps every batch, since its range is empty.
 	}
 	return true

@@ -85,9 +85,9 @@ func TestCleaner_CorruptionIsRepaired(t *testing.T) {
 		c.topics[0].isr = []event.NodeID{1} // the controller also starts a new epoch when a follower resigns
 		c.lead(1, 1)
 		c.run(8 * event.Second)
-		if s := r.s.Stats(); s.Repaired.Total != 1 || r.probes["shard/repair-full-copy"] != differs ||
+		if s := r.s.Stats(); s.Replication.Repaired.Total != 1 || r.probes["shard/repair-full-copy"] != differs ||
 			!bytes.Equal(bytes.Join(r.segmentFiles(), nil), want) {
-			t.Errorf("leader differs: %t: the segment was not restored; repairs: %+v", differs, s.Repaired)
+			t.Errorf("leader differs: %t: the segment was not restored; repairs: %+v", differs, s.Replication.Repaired)
 		}
 	}
 }
@@ -181,10 +181,10 @@ func checkCompactionOfDeletedRecords(t *testing.T, keys int64) error {
 	c.collect(r)
 	c.run(10 * event.Millisecond)
 	p := r.s.partitions[partitionOf(1)]
-	r.s.advanceLogStart(p, 3, new(event.Buf))
+	r.s.replicas.Trim(p.Partition, 3, new(event.Buf))
 	c.run(10 * event.Second)
 
-	l := p.log.Log()
+	l := p.Log()
 	if state := l.Compaction(); l.Start() != 3 || state.Clean != 4 || state.Purged != 3 {
 		t.Fatalf("the log starts at %d in the state %+v, want 3, clean below 4 and purged below 3", l.Start(), state)
 	}
@@ -220,7 +220,7 @@ func TestCleaner_TrimOfTheWholeRangeEndsThePass(t *testing.T) {
 			}
 
 			job := cl.job
-			s.advanceLogStart(job.p, job.pass.End, new(event.Buf))
+			s.replicas.Trim(job.p.Partition, job.pass.End, new(event.Buf))
 			for steps := 0; cl.job == job; steps++ {
 				if steps == 1000 {
 					t.Fatal("the pass did not end")

@@ -15,7 +15,7 @@ func TestProduce_IsRejectedWhileTheStoreConsolidates(t *testing.T) {
 	r.take()
 	r.produce(1, 0, -1, batch(3, 10, -1, 0), 0)
 	r.drainAndSeal()
-	if end := r.s.partitions[partitionOf(0)].log.Log().End(); end != 0 {
+	if end := r.s.partitions[partitionOf(0)].Log().End(); end != 0 {
 		t.Errorf("the log ends at offset %d, want 0", end)
 	}
 	if got, _ := r.s.produceRejection(r.s.partitions[partitionOf(0)], -1); got.Code != event.CodeNotLeaderOrFollower {

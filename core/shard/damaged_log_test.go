@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -44,22 +43,16 @@ func TestDamagedLog_DoesNotEndAtTheDamage(t *testing.T) {
 
 // With other replicas, damaged records may never have been committed.
 func TestDamagedLog_DoesNotRaiseHighWatermark(t *testing.T) {
-	r, p := newDamagedLog(t)
-	a := *p.replica.Assignment()
+	r, _ := newDamagedLog(t)
+	r.boot()
+	r.s.store.HighWater(r.s.store.Get(partitionOf(1)), 4, &r.out)
+	a := r.assignment(1)
 	a.Replicas = []event.NodeID{a.Leader, a.Leader + 1}
 	a.ISR = a.Replicas
-	p.replica = replica.New(replica.Config{Self: a.Leader, Lag: event.Second}, p.log.Log(), 4)
-	p.replica.Assign(r.now, a, r.s.brokerEpoch)
+	r.assignOnly(a)
+	p := r.s.partitions[a.TP]
 	if st := r.s.fetchState(p, &parsePositions([]string{"1@0"})[0], nil); st.HighWatermark != 4 {
 		t.Errorf("got %+v, want high watermark 4", st)
-	}
-}
-
-func TestDamagedLog_HasNoChecksumToCompare(t *testing.T) {
-	_, p := newDamagedLog(t)
-	p.log.Damaged()[0].From = 4 // inside the segment that has a running checksum
-	if raw, got := p.log.Log().RangeChecksum(0, 8), p.rangeChecksum(0, 8); raw == 0 || got != 0 {
-		t.Errorf("got checksum %x for a damaged segment with running checksum %x, want 0", got, raw)
 	}
 }
 
@@ -101,7 +94,7 @@ func TestDamagedLog_FollowerDeletesDamageThatLeaderHasDeleted(t *testing.T) {
 			c.run(event.Second)
 			c.node(1).stalled = false
 			c.run(event.Second)
-			if hw := c.node(2).s.partitions[partitionOf(1)].replica.HighWatermark(); (hw >= 20) != test.knowsCommit {
+			if hw := c.node(2).s.partitions[partitionOf(1)].Replica().HighWatermark(); (hw >= 20) != test.knowsCommit {
 				t.Fatalf("the follower has high watermark %d", hw)
 			}
 			c.deleteRecords(20)
@@ -122,7 +115,7 @@ func TestDamagedLog_FollowerDeletesDamageThatLeaderHasDeleted(t *testing.T) {
 				t.Errorf("got ISR %d, want both nodes", isr)
 			}
 			for _, r := range c.nodes {
-				if p := r.s.partitions[partitionOf(1)].log; p.Log().End() != 40 || len(p.Damaged()) > 0 {
+				if p := r.s.partitions[partitionOf(1)].Stored(); p.Log().End() != 40 || len(p.Damaged()) > 0 {
 					t.Errorf("node %d ends at %d with damage %v, want 40 and none", r.node, p.Log().End(), p.Damaged())
 				}
 			}
@@ -157,31 +150,9 @@ func checkDivergedRepair(t *testing.T) error {
 	c.run(5 * event.Second)
 
 	p := c.node(2).s.partitions[partitionOf(1)]
-	if len(c.topics[0].isr) != 2 || p.producers().Len() > 0 {
+	if len(c.topics[0].isr) != 2 || p.Producers().Len() > 0 {
 		return fmt.Errorf("got ISR %d and %d producers on node 2, want both nodes and none", c.topics[0].isr,
-			p.producers().Len())
+			p.Producers().Len())
 	}
 	return nil
-}
-
-// The leader may add a follower to the ISR because of a position that another fetcher has reported.
-func TestDamagedLog_RepairNeedsANewEpochAfterAChangeOfFetcher(t *testing.T) {
-	c := newScrubbedCluster(t)
-	c.produceTens(1, 4)
-	c.topics[0].isr = []event.NodeID{1}
-	c.lead(1, 1)
-	s := c.node(2).s
-	p := s.partitions[partitionOf(1)]
-	for steps := 0; !p.replica.IsNonElectableFollower() || !p.hasReportedData(); steps++ {
-		if steps == 10_000 {
-			t.Fatal("the follower never reported records while it was outside the ISR")
-		}
-		c.run(10 * event.Microsecond)
-	}
-
-	p.bulk = !p.bulk
-	s.addToFetcher(p)
-	if s.safeToRepair(p) {
-		t.Error("the follower may discard records that it has reported in this epoch")
-	}
 }

@@ -2,8 +2,8 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -97,24 +97,17 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 		p.trims = append(p.trims, trimAck{w, i, start})
 		p.tier.leader.Wake()
 		return true
-	case !p.mayTrim(out): // The leader is about to resign.
+	}
+	result := s.replicas.Trim(p.Partition, start, out)
+	switch result {
+	case replication.TrimStaged:
+		p.trims = append(p.trims, trimAck{w, i, start})
+	case replication.TrimAwaitsRepair: // The leader is about to resign.
 		s.completeTrimItem(w, i, event.CodeNotLeaderOrFollower, -1, out)
-		return true
-	case !s.store.CanTrim():
+	case replication.TrimAwaitsJournal:
 		return false
 	}
-	s.advanceLogStart(p, start, out)
-	p.trims = append(p.trims, trimAck{w, i, start})
 	return true
-}
-
-// advanceLogStart asks the store to move the log start offset of p to start.
-func (s *Shard) advanceLogStart(p *partition, start int64, out *event.Buf) {
-	if end := p.replica.HighWatermark(); start > end {
-		invariant.Violated("H-7: advancing log start offset of %s-%d to %d, beyond high watermark %d",
-			p.name, p.tp.Partition, start, end)
-	}
-	s.store.Trim(p.log, start, out)
 }
 
 // resolveTrimOffset returns the log start offset that a DeleteRecords offset stands for, or an error code. The offset
@@ -125,14 +118,14 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64, mirrored bool) (in
 		return -1, codeNotHosted
 	case s.readOnly:
 		return -1, event.CodeKafkaStorageError
-	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader || p.divergesFromTier():
+	case s.store.State() != store.Ready || p.Replica().Role() != replica.Leader || p.divergesFromTier():
 		return -1, event.CodeNotLeaderOrFollower
-	case mirrored != (p.replica.Assignment().Mirror == event.Mirrored),
-		p.replica.Assignment().Mirror == event.FailingBack,
-		!mirrored && p.replica.Assignment().Limits.Compacted && !p.replica.Assignment().Limits.Deleted:
+	case mirrored != (p.mirror == event.Mirrored),
+		p.mirror == event.FailingBack,
+		!mirrored && p.Replica().Assignment().Limits.Compacted && !p.Replica().Assignment().Limits.Deleted:
 		return -1, event.CodePolicyViolation
 	}
-	end := min(p.replica.HighWatermark(), p.log.Log().Flushed())
+	end := min(p.Replica().HighWatermark(), p.Log().Flushed())
 	if offset == event.HighWatermark {
 		offset = end
 	}

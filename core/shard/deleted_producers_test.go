@@ -48,7 +48,7 @@ func (c *cluster) checkRetries(n event.NodeID) error {
 	}
 	p := c.node(n).s.partitions[partitionOf(1)]
 	for id := range int64(deletedProducers) {
-		if v := p.producers().Check(batch(1, 100, id, 0)); v.Kind != producer.Duplicate {
+		if v := p.Producers().Check(batch(1, 100, id, 0)); v.Kind != producer.Duplicate {
 			return fmt.Errorf("node %d is in the ISR, but would append a retry of producer %d again", n, id)
 		}
 	}
@@ -96,7 +96,7 @@ func TestDeletedProducers_OnlyReplicaContinuesAfterJournalDamage(t *testing.T) {
 	r.now = c.now
 	r.produce(3, 0, -1, batch(1, 100, -1, 0), 1)
 	r.drainIO()
-	if end := r.s.partitions[partitionOf(1)].replica.HighWatermark(); end != deletedProducers+1 {
+	if end := r.s.partitions[partitionOf(1)].Replica().HighWatermark(); end != deletedProducers+1 {
 		t.Errorf("got high watermark %d after one more record, want %d", end, deletedProducers+1)
 	}
 }
@@ -121,7 +121,7 @@ func checkFullFollower(t *testing.T) error {
 	c.publish(1)
 	c.produceAndDelete()
 	c.run(5 * event.Second)
-	if p := follower.s.partitions[partitionOf(1)]; !follower.s.store.Full() || p.producers().Missing() == 0 {
+	if p := follower.s.partitions[partitionOf(1)]; !follower.s.store.Full() || p.Producers().Missing() == 0 {
 		t.Fatal("the follower is not waiting for space for a page")
 	}
 	if err := c.checkRetries(2); err != nil {
@@ -173,7 +173,7 @@ func (c *cluster) checkRepaired(t *testing.T, end int64) {
 		t.Errorf("got ISR %d, want both nodes", isr)
 	}
 	for _, r := range c.nodes {
-		if log := r.s.partitions[partitionOf(1)].log; log.Log().End() != end || len(log.Damaged()) > 0 {
+		if log := r.s.partitions[partitionOf(1)].Stored(); log.Log().End() != end || len(log.Damaged()) > 0 {
 			t.Errorf("node %d ends at %d with damage %v, want %d and none", r.node, log.Log().End(), log.Damaged(), end)
 		}
 		if err := c.checkRetries(r.node); err != nil {
@@ -238,7 +238,7 @@ func TestDeletedProducers_LostPageIsFetchedAgain(t *testing.T) {
 	c.produceOn(1, batch(1, 50, -1, 0), 1)
 	c.run(event.Second)
 
-	page := leader.s.producerSnapshot(leader.s.partitions[partitionOf(1)], deletedProducers, 30000)
+	page := leader.s.partitions[partitionOf(1)].Producers().Page(deletedProducers, 0, 30000)
 	corruptJournal(t, follower, page)
 	c.boot(follower)
 	c.lead(2, 1)
@@ -302,10 +302,10 @@ func TestRetention_WaitsForRepairOfOnePartitionOnly(t *testing.T) {
 					}
 				}
 			}
-			if start := r.s.partitions[partitionOf(1)].log.Log().Start(); (start > 0) != c.refused {
+			if start := r.s.partitions[partitionOf(1)].Log().Start(); (start > 0) != c.refused {
 				t.Errorf("the damaged topic starts at %d, want it trimmed only if no other replica can lead", start)
 			}
-			if r.s.partitions[partitionOf(2)].log.Log().Start() == 0 {
+			if r.s.partitions[partitionOf(2)].Log().Start() == 0 {
 				t.Error("the intact topic was not trimmed")
 			}
 		})

@@ -134,9 +134,9 @@ func TestFollower_DiscardsProducersOfReplacedRecords(t *testing.T) {
 	})
 
 	p := r.s.partitions[a.TP]
-	if table := p.producers(); p.log.Log().End() != 8 || table.Has(replaced) || !table.Has(current) {
+	if table := p.Producers(); p.Log().End() != 8 || table.Has(replaced) || !table.Has(current) {
 		t.Errorf("the log ends at %d and has producer %d: %t, and %d: %t; want offset 8 and only the latter",
-			p.log.Log().End(), replaced, table.Has(replaced), current, table.Has(current))
+			p.Log().End(), replaced, table.Has(replaced), current, table.Has(current))
 	}
 }
 
@@ -158,7 +158,7 @@ func TestFollower_AddedReplicaAsksForProducersAfterReset(t *testing.T) {
 	})
 
 	p := r.s.partitions[a.TP]
-	if end, cursor := p.log.Log().End(), p.producers().Missing(); end != 8 || cursor == 0 {
+	if end, cursor := p.Log().End(), p.Producers().Missing(); end != 8 || cursor == 0 {
 		t.Errorf("the log ends at %d with the page cursor %d, want offset 8 and pages to fetch", end, cursor)
 	}
 }

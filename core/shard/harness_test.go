@@ -10,8 +10,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 )
+
+// fetchMaxWait is the longest pause between the requests of a follower.
+const fetchMaxWait = 500 * event.Millisecond
 
 // fataler is the subset of testing.TB and rapid.T that the harness needs.
 type fataler interface {
@@ -22,7 +26,7 @@ type fataler interface {
 // harness runs a shard with a real store on an in-memory disk. Disk completions are queued until the test delivers
 // them.
 type harness struct {
-	lazyWatermarks   bool
+	replication      replication.Config
 	principal        string // of the next produce requests
 	t                fataler
 	node             event.NodeID
@@ -55,7 +59,7 @@ type harness struct {
 func newHarness(t fataler) *harness {
 	r := &harness{
 		t: t, node: 1, disk: newFakeDisk(), now: event.Second, epoch: -1, partitionEpoch: -1, lastFetchedEpoch: -1,
-		probes: map[string]bool{},
+		probes: map[string]bool{}, replication: replication.Config{Lag: 2 * event.Second},
 	}
 	r.out.Probing = true
 	r.limits = event.TopicLimits{
@@ -85,8 +89,8 @@ func (r *harness) start() {
 	r.broker++
 	r.epoch++
 	r.s = New(Config{
-		Node: r.node, Lag: 2 * event.Second, Store: r.cfg, RetentionCheck: event.Second, Producers: r.producers,
-		Cleaner: r.cleaner, Rebuildable: r.rebuildable, Tier: r.tier, LazyWatermarks: r.lazyWatermarks,
+		Node: r.node, Store: r.cfg, RetentionCheck: event.Second, Producers: r.producers,
+		Cleaner: r.cleaner, Rebuildable: r.rebuildable, Tier: r.tier, Replication: r.replication,
 	})
 	r.step(event.Event{Kind: event.KindStart})
 }

@@ -11,7 +11,7 @@ import (
 // cannot append. Everything that r has appended by then is flushed.
 func (c *cluster) fillJournal(r *harness) {
 	r.segmentsHang = true
-	leader, log := c.node(1), r.s.partitions[partitionOf(1)].log.Log()
+	leader, log := c.node(1), r.s.partitions[partitionOf(1)].Log()
 	for seq := uint64(1); log.End() == int64(seq-1); seq++ {
 		if seq > 1000 {
 			c.t.Fatal("the journal never filled up")

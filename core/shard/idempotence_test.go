@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/log/producer"
 )
 
 // produceAs sends one record from a producer to topic 1, and checks the result.
@@ -89,7 +88,7 @@ func TestProduce_IsNotBlockedByARebuild(t *testing.T) {
 	r.boot()
 	r.boot() // the batches are now only on disk
 	r.assign(true, 1)
-	r.s.store.Truncate(r.s.partitions[partitionOf(1)].log, 2, r.epoch, &r.out) // its read is never completed
+	r.s.store.Truncate(r.s.partitions[partitionOf(1)].Stored(), 2, r.epoch, &r.out) // its read is never completed
 	r.take()
 	r.more = true
 	r.produce(1, 1, -1, batch(1, 10, 1, 2), 1)
@@ -97,40 +96,6 @@ func TestProduce_IsNotBlockedByARebuild(t *testing.T) {
 	if len(sent) != 1 || sent[0].Body.(*event.ShardProduced).Results[0].Code != event.CodeNotLeaderOrFollower ||
 		!r.probes["shard/producers-rebuilding"] {
 		t.Errorf("sent %+v with %d requests blocked, want a retriable error", sent, r.s.Stats().Blocked)
-	}
-}
-
-// A reset log inherits more producers than fit in a journal frame, with a restart after every page.
-func TestResetLog_InheritsAllProducers(t *testing.T) {
-	const producers = 2000
-	leader := producer.New(producers)
-	for id := range int64(producers) {
-		b := batch(1, 1, id, 0)
-		b.Stamp(id, 0)
-		leader.Apply(b)
-	}
-	for _, firstPage := range []int{0, 40 << 10} {
-		r := newHarness(t)
-		restart := func() *partition {
-			r.boot()
-			r.assign(true, 1)
-			r.drainAndSeal()
-			return r.s.partitions[partitionOf(1)]
-		}
-		p := restart()
-		ok := r.s.resetLog(p, producers, leader.Page(producers, 0, firstPage), &r.out)
-		for ok {
-			r.drainAndSeal()
-			p = restart()
-			if p.producers().Missing() > 0 && r.s.Stats().Producers.Incomplete != 1 {
-				t.Error("the election of an incomplete replica was not counted")
-			}
-			page := leader.Page(producers, p.producers().Missing(), int(r.s.store.MaxBatch()))
-			ok = inheritPage(r.s.store, p, page, &r.out)
-		}
-		if table := p.producers(); table.Len() != producers || table.Missing() != 0 {
-			t.Errorf("inherited %d of %d producers, cursor %d", table.Len(), producers, table.Missing())
-		}
 	}
 }
 

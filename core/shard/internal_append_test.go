@@ -13,14 +13,14 @@ func TestProduce_InternalBatchIsFencedByEpoch(t *testing.T) {
 	r.drainIO()
 	r.assign(true, 1)
 	p := r.s.partitions[partitionOf(1)]
-	p.replica.Assignment().Limits.MaxMessageBytes = 1
-	for want, epoch := range []int32{p.replica.Epoch() - 1, p.replica.Epoch()} {
+	p.Replica().Assignment().Limits.MaxMessageBytes = 1
+	for want, epoch := range []int32{p.Replica().Epoch() - 1, p.Replica().Epoch()} {
 		r.message(1, uint64(want), &event.ShardProduce{Acks: -1, Deadline: r.now + event.Second,
 			Items: []event.ShardProduceItem{{
-				TP: p.tp, Batch: batch(1, 10, -1, -1), Internal: true, LeaderEpoch: epoch,
+				TP: p.TP(), Batch: batch(1, 10, -1, -1), Internal: true, LeaderEpoch: epoch,
 			}}})
 		r.drainIO()
-		if got := p.log.Log().End(); got != int64(want) {
+		if got := p.Log().End(); got != int64(want) {
 			t.Errorf("epoch %d: log ends at %d, want %d", epoch, got, want)
 		}
 	}

@@ -87,13 +87,13 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 	} else {
 		r.Code = w.check(p, i)
 		if r.Code == event.CodeNone {
-			end := p.replica.HighWatermark()
+			end := p.Replica().HighWatermark()
 			if w.stable {
 				end = p.lastStable(end)
 			}
 			if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
-				w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
-				_, w.ifAbsent[i] = p.replica.LatestOffset()
+				w.contexts[i] = readContext{p: p, log: p.Stored(), epoch: p.Replica().Epoch()}
+				_, w.ifAbsent[i] = p.Replica().LatestOffset()
 				w.ends[i] = end
 				s.findTimestamp(w.tps[i], ts, end, w, i, out)
 				return
@@ -118,9 +118,9 @@ func (w *pendingLookup) check(p *partition, i int) event.Code {
 
 // epochOf returns the leader epoch of the record at offset, or -1 if it is not known.
 func epochOf(p *partition, offset int64) int32 {
-	switch l := p.log.Log(); {
+	switch l := p.Log(); {
 	case offset == l.End():
-		return p.replica.Epoch() // the log records an epoch only with its first batch
+		return p.Replica().Epoch() // the log records an epoch only with its first batch
 	case offset < l.Start():
 		return p.tier.leader.EpochAt(offset)
 	case offset == l.Start() && len(l.Epochs()) > 0:
@@ -136,11 +136,11 @@ func lookupSpecialOffset(p *partition, special int64, r *event.ListOffsetsPartit
 	case event.TimestampEarliest:
 		r.Offset, r.Epoch = p.logStart(), epochOf(p, p.logStart())
 	case event.TimestampEarliestLocal:
-		r.Offset, r.Epoch = p.log.Log().Start(), epochOf(p, p.log.Log().Start())
+		r.Offset, r.Epoch = p.Log().Start(), epochOf(p, p.Log().Start())
 	case event.TimestampLatest:
 		r.Offset, r.Code = latestOffset(p)
 		if r.Code == event.CodeNone {
-			r.Epoch = p.replica.Epoch()
+			r.Epoch = p.Replica().Epoch()
 		}
 	case event.TimestampLatestTiered, event.TimestampPendingUpload:
 		lookupTieredOffset(p, special, r)
@@ -152,16 +152,16 @@ func lookupSpecialOffset(p *partition, special int64, r *event.ListOffsetsPartit
 // lookupReplicaOffset returns the start or end of the local log, on a leader or a follower. It is for operators
 // comparing replicas, not for consumers.
 func lookupReplicaOffset(p *partition, special int64, r *event.ListOffsetsPartitionReply) {
-	switch log := p.log.Log(); {
+	switch log := p.Log(); {
 	case special == event.TimestampEarliest:
 		r.Offset = log.Start()
 	case special == event.TimestampDivergence:
-		if offset, stopped := p.replica.Divergence(); stopped {
+		if offset, stopped := p.Replica().Divergence(); stopped {
 			r.Offset = offset
 		}
 	case special != event.TimestampLatest:
 		r.Code = event.CodeUnsupportedVersion
-	case len(p.log.Damaged()) > 0:
+	case len(p.Stored().Damaged()) > 0:
 		r.Code = event.CodeKafkaStorageError
 	default:
 		r.Offset, r.Epoch = log.End(), log.LastEpoch()
@@ -170,10 +170,10 @@ func lookupReplicaOffset(p *partition, special int64, r *event.ListOffsetsPartit
 
 // latestOffset returns the end offset visible to consumers. It fails for a damaged log, whose real end may be lost.
 func latestOffset(p *partition) (int64, event.Code) {
-	if len(p.log.Damaged()) > 0 {
+	if len(p.Stored().Damaged()) > 0 {
 		return -1, event.CodeKafkaStorageError
 	}
-	return p.replica.LatestOffset()
+	return p.Replica().LatestOffset()
 }
 
 // onRead receives the result of searching the local log for item i.

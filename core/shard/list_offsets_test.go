@@ -26,7 +26,7 @@ func TestListOffsets_ASearchBelowAnEarlyHighWatermarkProvesNothing(t *testing.T)
 	leader.s.beginLookup(w, 0, &leader.out)
 	follower.stalled = false
 	c.run(event.Second)
-	if hw := leader.s.partitions[partitionOf(1)].replica.HighWatermark(); hw != 1 {
+	if hw := leader.s.partitions[partitionOf(1)].Replica().HighWatermark(); hw != 1 {
 		t.Fatalf("the high watermark is %d, want 1", hw)
 	}
 	w.complete(leader.s, 0, &store.ReadDone{}, &leader.out) // as a slow disk would deliver the result

@@ -11,14 +11,15 @@ const trafficWindow = 60 * event.Second
 
 // trafficMeter keeps moving averages of a replica's traffic.
 type trafficMeter struct {
-	written, read int64      // bytes since at
-	at            event.Time // of the last update; 0 before the first
-	window        event.Time // the time that rates covers, at most trafficWindow
-	rates         event.Traffic
+	appended int64      // replication.Partition.AppendedBytes at the last update
+	read     int64      // bytes since the last update
+	at       event.Time // of the last update; 0 before the first
+	window   event.Time // the time that rates covers, at most trafficWindow
+	rates    event.Traffic
 }
 
-// update includes the bytes since the previous update in the rates.
-func (m *trafficMeter) update(now event.Time) {
+// update includes the bytes since the previous update in the rates. appended is a running total.
+func (m *trafficMeter) update(now event.Time, appended int64) {
 	elapsed := now - m.at
 	switch {
 	case m.at == 0: // the bytes so far belong to an unknown time
@@ -29,11 +30,13 @@ func (m *trafficMeter) update(now event.Time) {
 		average := func(rate, bytes int64) int64 {
 			return (rate*int64(kept/event.Millisecond) + bytes*1000) / int64((kept+elapsed)/event.Millisecond)
 		}
-		m.rates.WriteRate = average(m.rates.WriteRate, m.written)
+		m.rates.WriteRate = average(m.rates.WriteRate, appended-m.appended)
 		m.rates.ReadRate = average(m.rates.ReadRate, m.read)
 		m.window = min(kept+elapsed, trafficWindow)
 	}
-	m.written, m.read, m.at = 0, 0, now
+	m.appended = appended
+	m.read = 0
+	m.at = now
 }
 
 // loadMeter answers MeasureLoad. Each response continues with the partition after the last one of the previous.
@@ -63,7 +66,7 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 	}
 	load.Flush = s.store.TakeFlushTime()
 	load.Hung = l.measureHang(s)
-	load.Diverged = s.replication.stopped > 0
+	load.Diverged = s.replicas.Stats().Diverged > 0
 	all := s.store.Partitions()
 	n := min(m.Limit, len(all))
 	out.Touch(n)
@@ -73,18 +76,19 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 		if p == nil {
 			continue
 		}
-		p.traffic.update(s.now)
-		deletedMs := p.replica.Assignment().DeletedMs
+		p.traffic.update(s.now, p.AppendedBytes())
 		if p.deleted && !p.isFuture() {
-			load.Trash = append(load.Trash, event.PartitionLoad{TP: p.tp, Bytes: p.localBytes(), DeletedMs: deletedMs})
+			load.Trash = append(load.Trash, event.PartitionLoad{
+				TP: p.TP(), Bytes: p.localBytes(), DeletedMs: p.deletedMs,
+			})
 		}
-		if p.replica.Role() == replica.Follower { // The ISR check probes the disk only in a shard that leads.
+		if p.Replica().Role() == replica.Follower { // The ISR check probes the disk only in a shard that leads.
 			s.store.ProbeDisk(s.now, out)
 		}
-		if p.replica.Role() == replica.Leader {
+		if p.Replica().Role() == replica.Leader {
 			load.Partitions = append(load.Partitions, event.PartitionLoad{
-				TP: p.tp, Bytes: p.localBytes(), Traffic: p.traffic.rates,
-				Lagging: p.replica.LaggingFollowers(), Damaged: len(p.log.Damaged()) > 0, DeletedMs: deletedMs,
+				TP: p.TP(), Bytes: p.localBytes(), Traffic: p.traffic.rates,
+				Lagging: p.Replica().LaggingFollowers(), Damaged: len(p.Stored().Damaged()) > 0, DeletedMs: p.deletedMs,
 			})
 		}
 	}

@@ -16,13 +16,13 @@ import (
 // The router has already rejected clients. This check covers the broker's own writers, and a batch that was routed
 // before the role of the topic changed.
 func checkMirroring(p *partition, item *event.ShardProduceItem) (event.Code, string) {
-	mirrored := p.replica.Assignment().Mirror == event.Mirrored
+	mirrored := p.mirror == event.Mirrored
 	if mutant.Enabled(mutant.MirrorWritable) {
 		mirrored = mirrored && item.Mirrored
 	}
-	switch base, end := record.Batch(item.Batch).BaseOffset(), p.log.Log().End(); {
+	switch base, end := record.Batch(item.Batch).BaseOffset(), p.Log().End(); {
 	case mirrored && !item.Mirrored:
-		return event.CodePolicyViolation, fmt.Sprintf("topic %s is a read-only mirror", p.name)
+		return event.CodePolicyViolation, fmt.Sprintf("topic %s is a read-only mirror", p.Name())
 	case !item.Mirrored:
 		return checkFailback(p, item)
 	case !mirrored:
@@ -46,19 +46,19 @@ func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf
 	switch {
 	case rejected:
 		w.reply.Code, w.reply.Reason = r.Code, r.Reason
-	case p.replica.Epoch() != m.LeaderEpoch:
+	case p.Replica().Epoch() != m.LeaderEpoch:
 		w.reply.Code = event.CodeNotLeaderOrFollower
-	case p.replica.HighWatermark() < p.log.Log().End():
+	case p.Replica().HighWatermark() < p.Log().End():
 		w.reply.Code, w.reply.Reason = event.CodeOffsetNotAvailable, "the end of the log is not committed yet"
-	case p.log.Rebuilding():
+	case p.Stored().Rebuilding():
 		w.reply.Code, w.reply.Reason = event.CodeOffsetNotAvailable, "the leader is still restoring its producer state"
 	default:
-		w.reply.Start, w.reply.End, w.reply.Open = p.logStart(), p.log.Log().End(), openMirrored(p)
+		w.reply.Start, w.reply.End, w.reply.Open = p.logStart(), p.Log().End(), openMirrored(p)
 	}
 	if w.reply.Code == event.CodeNone && p.isRemote(w.reply.End-1) {
 		w.readRemote(p, out)
 	}
-	if w.reply.Code != event.CodeNone || p.log.Log().Start() == w.reply.End {
+	if w.reply.Code != event.CodeNone || p.Log().Start() == w.reply.End {
 		out.SendMachine(w.from, w.requestID, &w.reply)
 		return
 	}
@@ -101,7 +101,7 @@ func (w *mirrorProbe) onRead(_ *Shard, _ int, done *store.ReadDone, out *event.B
 // openMirrored returns the producers that have an open transaction in the log of p which no coordinator of this
 // cluster will end: those of the source, and those whose markers a failback has discarded.
 func openMirrored(p *partition) (open []event.ProducerState) {
-	for x := range p.producers().Describe() {
+	for x := range p.Producers().Describe() {
 		if x.TxnStart >= 0 && (x.ID&event.MirroredProducers != 0 || p.precedesTruncation(x.TxnStart)) {
 			open = append(open, x)
 		}
@@ -118,8 +118,8 @@ func abortMirrored(s *Shard, p *partition, out *event.Buf) {
 	m := &event.ShardProduce{Acks: 1, Wait: event.Second, Deadline: s.now + event.Second}
 	for _, x := range openMirrored(p) {
 		m.Items = append(m.Items, event.ShardProduceItem{
-			TP: p.tp, Batch: record.NewMarker(event.Marker{Producer: x.Producer}, s.wall), Internal: true,
-			LeaderEpoch: p.replica.Epoch(),
+			TP: p.TP(), Batch: record.NewMarker(event.Marker{Producer: x.Producer}, s.wall), Internal: true,
+			LeaderEpoch: p.Replica().Epoch(),
 		})
 	}
 	if len(m.Items) > 0 {

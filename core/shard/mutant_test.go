@@ -14,7 +14,6 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.ResetReportedEarly:     checkFollowerReset,
 		mutant.RepairIgnoresEpoch:     checkDivergedRepair,
 		mutant.FullFollowerSkipsPages: checkFullFollower,
-		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
 		mutant.TxnInDoubtContinues:    checkTransactionInDoubt,
 		mutant.WatermarkWithheld:      checkLazyWatermarks,

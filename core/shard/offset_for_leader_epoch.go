@@ -31,7 +31,7 @@ func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.Epoc
 		r.Code = event.CodeOffsetNotAvailable
 		return r
 	}
-	if p.log.DamagedAt(end) { // the real end is later, and the client would discard valid records
+	if p.Stored().DamagedAt(end) { // the real end is later, and the client would discard valid records
 		r.Code = event.CodeKafkaStorageError
 		return r
 	}
@@ -44,10 +44,10 @@ func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.Epoc
 // log start offset, so a consumer that read all of it continues there. exact is false if the epoch may end
 // earlier, among remote records whose manifest is not loaded.
 func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) {
-	if epoch < 0 || epoch > p.replica.Epoch() {
+	if epoch < 0 || epoch > p.Replica().Epoch() {
 		return -1, -1, true
 	}
-	a := p.replica.Assignment()
+	a := p.Replica().Assignment()
 	foreign := epoch < a.Copy.FirstEpoch
 	if mutant.Enabled(mutant.CopyDeniesEpochs) {
 		foreign = false
@@ -75,14 +75,14 @@ func lastSharedEpoch(a *event.Assignment) int32 {
 
 // endOfOwnEpoch is endOfEpoch for a valid epoch of this cluster.
 func endOfOwnEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) {
-	known, end = p.replica.EndOffsetFor(epoch)
+	known, end = p.Replica().EndOffsetFor(epoch)
 	if known >= 0 {
 		return known, end, true
 	}
 	if p.tier.leader != nil {
-		return p.tier.leader.EndOffsetFor(epoch, p.log.Log().Start())
+		return p.tier.leader.EndOffsetFor(epoch, p.Log().Start())
 	}
-	return epoch, p.log.Log().Start(), true
+	return epoch, p.Log().Start(), true
 }
 
 // checkDivergence records in st where a consumer's position diverges from the log of p, if it does. last is the

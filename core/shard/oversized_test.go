@@ -18,7 +18,7 @@ func TestOversized_RollsByAppendTimeAfterItsWait(t *testing.T) {
 	r.assign(true, 1)
 	r.produce(1, 1, 1, batch(1, 10, -1, 0), 1)
 	r.produce(1, 2, 1, batch(1, size, -1, 0), 1)
-	log := r.s.partitions[partitionOf(1)].log.Log()
+	log := r.s.partitions[partitionOf(1)].Log()
 
 	r.wait(200 * event.Millisecond)
 	if n := len(log.Segments()); n != 1 || log.End() != 1 {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
@@ -128,81 +127,17 @@ func (s *Shard) resumeProduces(out *event.Buf) bool {
 // produceItem validates and appends one batch. It returns false if the batch must wait for the store.
 func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	item := &w.response.Items[i]
-	batch := record.Batch(item.Batch)
 	p := s.partitions[item.TP]
-	if p != nil && p.deleted && (!batch.Control() || item.Mirrored) { // only open transactions may still end
-		p = nil
-	}
-	if rejection, ok := s.produceRejection(p, w.acks); ok {
+	if rejection, rejected := s.checkPartition(p, w, item, out); rejected {
 		s.completeProduceItem(w, i, rejection, out)
 		return true
 	}
-	if item.Internal && item.LeaderEpoch != p.replica.Epoch() {
-		s.completeProduceItem(w, i, notLeaderReply(p.replica.LeaderHint()), out)
+	batch := s.acceptBatch(p, w, i, out)
+	if batch == nil {
 		return true
 	}
-	if code, reason := checkMirroring(p, item); code != event.CodeNone {
-		s.completeProduceItem(w, i, errorReply(code, reason), out)
-		return true
-	}
-	if batch.ProducerID() >= 0 && p.log.Rebuilding() {
-		out.Hit("shard/producers-rebuilding") // waiting would block the shard's other partitions
-		s.completeProduceItem(w, i, errorReply(event.CodeNotLeaderOrFollower,
-			"the new leader is still restoring its producer state; nothing was appended"), out)
-		return true
-	}
-	v := checkProducer(p, item)
-	if batch.Transactional() {
-		if code, reason := s.admitTransactional(p, queuedBatch{w, i}, v, out); code != event.CodeNone {
-			if code != codePending {
-				s.completeProduceItem(w, i, errorReply(code, reason), out)
-			}
-			return true
-		}
-	}
-	if v.Kind == producer.Duplicate {
-		out.Hit("shard/duplicate")
-		if mutant.Enabled(mutant.DuplicateEarly) {
-			s.completeProduceItem(w, i, duplicateReply(p, v), out)
-			return true
-		}
-		s.queueAck(p, w, i, duplicateReply(p, v), v.End, out)
-		return true
-	}
-	limits := &p.replica.Assignment().Limits
-	if code, reason := s.checkTopicLimits(limits, item, w.wall); code != event.CodeNone {
-		r := invalidBatchReply(p, code, reason)
-		r.Rules = recordRules(limits, code, w.wall)
-		s.completeProduceItem(w, i, r, out)
-		return true
-	}
-	if v.Kind == producer.Reject {
-		s.completeProduceItem(w, i, invalidBatchReply(p, v.Code, ""), out)
-		return true
-	}
-	if !item.Internal {
-		if reason := s.producerLimits.refusal(p, w, batch.ProducerID()); reason != "" {
-			s.count.producers.Rejected++
-			s.completeProduceItem(w, i, errorReply(event.CodeThrottlingQuotaExceeded, reason), out)
-			return true
-		}
-	}
-	batch, code, reason := s.converter.convert(w, item, limits, out)
-	if code != event.CodeNone {
-		s.completeProduceItem(w, i, invalidBatchReply(p, code, reason), out)
-		return true
-	}
-	maxTimestamp := batch.MaxTimestamp()
-	// A marker's timestamp is already a broker's, and that of a commit must be the same in every partition (TX-10).
-	keepsTimestamp := item.Mirrored || batch.Control()
-	appendTime := limits.LogAppendTime && !keepsTimestamp
-	if appendTime {
-		maxTimestamp = w.wall // While the batch waits, the clock must not cause a roll that no deadline reports.
-	}
-	admission := s.store.PrepareAppend(s.now, p.log, len(batch), maxTimestamp, out)
-	if admission == store.Admitted && appendTime && s.wall != w.wall {
-		admission = s.store.PrepareAppend(s.now, p.log, len(batch), s.wall, out)
-	}
+
+	admission := s.reserveSpace(p, w, item, batch, out)
 	if admission == store.NoSpace {
 		out.Hit("shard/produce-refused-full")
 		s.completeProduceItem(w, i, errorReply(event.CodeKafkaStorageError,
@@ -212,40 +147,135 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	w.preparing = admission == store.AwaitSegment
 	if admission != store.Admitted {
 		if mutant.Enabled(mutant.StateBeforeAppend) {
-			p.producers().Apply(batch)
+			p.Producers().Apply(batch)
 		}
 		return false
 	}
+
+	result := s.appendBatch(p, w, item, batch, out)
+	s.queueAck(p, w, i, result, p.Log().End(), out)
+	return true
+}
+
+// checkPartition returns the error result and true if p, which may be nil, takes no batch from the sender of item.
+func (s *Shard) checkPartition(
+	p *partition, w *pendingProduce, item *event.ShardProduceItem, out *event.Buf,
+) (r event.ProducePartitionReply, rejected bool) {
+	batch := record.Batch(item.Batch)
+	if p != nil && p.deleted && (!batch.Control() || item.Mirrored) { // Only open transactions may still end.
+		return errorReply(codeNotHosted, ""), true
+	}
+	if rejection, ok := s.produceRejection(p, w.acks); ok {
+		return rejection, true
+	}
+	if item.Internal && item.LeaderEpoch != p.Replica().Epoch() {
+		return notLeaderReply(p.Replica().LeaderHint()), true
+	}
+	if code, reason := checkMirroring(p, item); code != event.CodeNone {
+		return errorReply(code, reason), true
+	}
+	if batch.ProducerID() >= 0 && p.Stored().Rebuilding() {
+		out.Hit("shard/producers-rebuilding") // Waiting would block the shard's other partitions.
+		return errorReply(event.CodeNotLeaderOrFollower,
+			"the new leader is still restoring its producer state; nothing was appended"), true
+	}
+	return r, false
+}
+
+// acceptBatch applies the rules of the producer, its transaction and the topic to item i of w, and returns the batch to
+// append. It returns nil if it has rejected the item, or queued it as a duplicate or for its transaction coordinator.
+func (s *Shard) acceptBatch(p *partition, w *pendingProduce, i int, out *event.Buf) record.Batch {
+	item := &w.response.Items[i]
+	batch := record.Batch(item.Batch)
+	v := checkProducer(p, item)
+	if batch.Transactional() {
+		code, reason := s.admitTransactional(p, queuedBatch{w, i}, v, out)
+		if code == codePending {
+			return nil
+		}
+		if code != event.CodeNone {
+			s.completeProduceItem(w, i, errorReply(code, reason), out)
+			return nil
+		}
+	}
+	if v.Kind == producer.Duplicate {
+		out.Hit("shard/duplicate")
+		if mutant.Enabled(mutant.DuplicateEarly) {
+			s.completeProduceItem(w, i, duplicateReply(p, v), out)
+			return nil
+		}
+		s.queueAck(p, w, i, duplicateReply(p, v), v.End, out)
+		return nil
+	}
+
+	limits := &p.Replica().Assignment().Limits
+	if code, reason := s.checkTopicLimits(limits, item, w.wall); code != event.CodeNone {
+		r := invalidBatchReply(p, code, reason)
+		r.Rules = recordRules(limits, code, w.wall)
+		s.completeProduceItem(w, i, r, out)
+		return nil
+	}
+	if v.Kind == producer.Reject {
+		s.completeProduceItem(w, i, invalidBatchReply(p, v.Code, ""), out)
+		return nil
+	}
+	if !item.Internal {
+		if reason := s.producerLimits.refusal(p, w, batch.ProducerID()); reason != "" {
+			s.count.producers.Rejected++
+			s.completeProduceItem(w, i, errorReply(event.CodeThrottlingQuotaExceeded, reason), out)
+			return nil
+		}
+	}
+	batch, code, reason := s.converter.convert(w, item, limits, out)
+	if code != event.CodeNone {
+		s.completeProduceItem(w, i, invalidBatchReply(p, code, reason), out)
+		return nil
+	}
+	return batch
+}
+
+// getsAppendTime reports whether the leader replaces the timestamps of item with its own clock. A marker's timestamp
+// is already a broker's, and that of a commit must be the same in every partition (TX-10).
+func getsAppendTime(p *partition, item *event.ShardProduceItem) bool {
+	return p.Replica().Assignment().Limits.LogAppendTime && !item.Mirrored && !record.Batch(item.Batch).Control()
+}
+
+// reserveSpace asks the store to admit batch, which is the accepted form of item.
+func (s *Shard) reserveSpace(
+	p *partition, w *pendingProduce, item *event.ShardProduceItem, batch record.Batch, out *event.Buf,
+) store.Admission {
+	if !getsAppendTime(p, item) {
+		return s.store.PrepareAppend(s.now, p.Stored(), len(batch), batch.MaxTimestamp(), out)
+	}
+	// While the batch waits, the clock must not cause a roll that no deadline reports.
+	admission := s.store.PrepareAppend(s.now, p.Stored(), len(batch), w.wall, out)
+	if admission == store.Admitted && s.wall != w.wall {
+		admission = s.store.PrepareAppend(s.now, p.Stored(), len(batch), s.wall, out)
+	}
+	return admission
+}
+
+// appendBatch appends a batch that the store has admitted, and returns the result for its acknowledgement.
+func (s *Shard) appendBatch(
+	p *partition, w *pendingProduce, item *event.ShardProduceItem, batch record.Batch, out *event.Buf,
+) event.ProducePartitionReply {
 	w.converted = nil
-	base := p.log.Log().End()
-	epoch, start, due := p.replica.EpochStart()
-	if due {
-		s.store.EpochStart(p.log, epoch, start, out)
-	}
-	if last := p.log.Log().LastEpoch(); last != epoch {
-		invariant.Violated("H-6: appending a batch of epoch %d, but the last recorded epoch is %d", epoch, last)
-	}
-	batch.Stamp(base, epoch)
-	r := successReply(p, base)
-	if appendTime {
+	r := successReply(p, p.Log().End())
+	if getsAppendTime(p, item) {
 		batch.SetLogAppendTime(s.wall)
 		r.LogAppendTime = s.wall
 	}
 	if !item.Internal && batch.ProducerID() >= 0 {
 		p.owners.Claim(batch.ProducerID(), w.principal, &s.producerLimits.owned)
 	}
-	s.store.Append(p.log, batch, out)
+	s.replicas.Append(p.Partition, batch, out)
 	if item.Marker != nil {
-		s.verifier.onMarker(p.tp, item.Marker)
+		s.verifier.onMarker(p.TP(), item.Marker)
 	}
 	s.count.batches++
 	s.count.records += uint64(batch.Count())
 	s.count.bytes += uint64(len(batch))
-	p.traffic.written += int64(len(batch))
-	p.replica.OnAppended(s.now)
-	s.markUpdated(p)
-	s.queueAck(p, w, i, r, p.log.Log().End(), out)
-	return true
+	return r
 }
 
 // produceRejection returns the error result and true if p cannot currently accept any batch.
@@ -253,24 +283,24 @@ func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProduceParti
 	if p == nil {
 		return errorReply(codeNotHosted, ""), true
 	}
-	switch code, reason := p.log.Offline(); {
+	switch code, reason := p.Stored().Offline(); {
 	case s.readOnly:
 		return s.storageErrorReply(), true
 	case s.store.State() != store.Ready || p.divergesFromTier():
-		return notLeaderReply(p.replica.LeaderHint()), true
+		return notLeaderReply(p.Replica().LeaderHint()), true
 	case s.cfg.Store.Consolidate:
 		// The store is only open to be resharded. It may stay ready for long, and no client can reach the coordinators,
 		// so they must not record that sessions or transactions have timed out.
 		return notLeaderReply(unknownLeader()), true
-	case p.replica.Role() != replica.Leader:
-		r := notLeaderReply(p.replica.LeaderHint())
-		r.Reason = p.replica.Reason()
+	case p.Replica().Role() != replica.Leader:
+		r := notLeaderReply(p.Replica().LeaderHint())
+		r.Reason = p.Replica().Reason()
 		return r, true
 	case code != event.CodeNone:
 		return errorReply(code, reason), true
-	case acks == -1 && !p.replica.EnoughReplicas():
+	case acks == -1 && !p.Replica().EnoughReplicas():
 		return errorReply(event.CodeNotEnoughReplicas, fmt.Sprintf("ISR size %d is below min.insync.replicas (%d)",
-			len(p.replica.Assignment().ISR), p.replica.MinISR())), true
+			len(p.Replica().Assignment().ISR), p.Replica().MinISR())), true
 	}
 	return r, false
 }
@@ -281,8 +311,8 @@ const codeNotHosted = event.CodeNotLeaderOrFollower
 
 // completeProduceItem sets the result of item i, and sends the response once every item has one.
 func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePartitionReply, out *event.Buf) {
-	if r.Code == event.CodeNotEnoughReplicas && s.isr.cutOff { // for example, no coordinator verifies the batch
-		r.CutOff = true
+	if r.Code == event.CodeNotEnoughReplicas && s.replicas.IsCutOff() {
+		r.CutOff = true // For example, no coordinator can verify the batch.
 	}
 	if w.closed || w.response.Results[i].Code != codePending {
 		return // the client disconnected, or the item timed out

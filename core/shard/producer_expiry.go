@@ -21,11 +21,10 @@ type ProducerConfig struct {
 
 // ProducerStats describes a shard's producer state. All but Largest are totals since startup.
 type ProducerStats struct {
-	Largest    int    // producers in the fullest partition, at the last expiry pass
-	Expired    uint64 // producers forgotten because they were idle
-	Evicted    uint64 // producers evicted from a full table, as of the last expiry pass
-	Rejected   uint64 // batches rejected by ProducerConfig.Limit or MaxBytes
-	Incomplete uint64 // elections of a replica that was still inheriting producer state
+	Largest  int    // producers in the fullest partition, at the last expiry pass
+	Expired  uint64 // producers forgotten because they were idle
+	Evicted  uint64 // producers evicted from a full table, as of the last expiry pass
+	Rejected uint64 // batches rejected by ProducerConfig.Limit or MaxBytes
 }
 
 // producerExpiry is the periodic job that expires idle producers, on leaders and followers alike. A pass is spread

@@ -22,7 +22,7 @@ func newProducerLimits(c ProducerConfig) producerLimits {
 
 // refusal returns why p cannot take a batch of w with the given producer ID, or "" if it can.
 func (l *producerLimits) refusal(p *partition, w *pendingProduce, id int64) string {
-	table := p.producers()
+	table := p.Producers()
 	if id < 0 || table.Has(id) {
 		return ""
 	}
@@ -51,6 +51,6 @@ func (s *Shard) ProducerShortages() (shard, partition fair.Shortage) {
 // pruneOwners releases the producers that a partition's table no longer holds.
 func (s *Shard) pruneOwners(tp event.TP) {
 	if p := s.partitions[tp]; p != nil {
-		p.owners.Prune(p.producers(), &s.producerLimits.owned)
+		p.owners.Prune(p.Producers(), &s.producerLimits.owned)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // addProducers writes to a topic with new producer IDs until one is refused, and checks how many were accepted.
 func (r *harness) addProducers(principal string, topic, want int) {
 	r.principal = principal
-	table := r.s.partitions[partitionOf(topic)].producers()
+	table := r.s.partitions[partitionOf(topic)].Producers()
 	before := table.Len()
 	for id := int64(0); id < 1000; id++ {
 		if table.Has(id) {

@@ -95,7 +95,7 @@ func TestProducerRepair_SurvivesCrashes(t *testing.T) {
 			c.boot(c.node(2))
 			c.run(5 * event.Second)
 			c.checkRepaired(t, repairsEnd)
-			table := c.node(2).s.partitions[partitionOf(1)].producers()
+			table := c.node(2).s.partitions[partitionOf(1)].Producers()
 			if stable := table.LastStable(repairsEnd); stable != openAt || !table.HasAbortedFrom(abortedAt) {
 				t.Errorf("got last stable offset %d, want %d and the aborted transaction", stable, openAt)
 			}
@@ -118,7 +118,7 @@ func TestProducerRepair_SurvivesTrimAndCrash(t *testing.T) {
 	if err := c.checkRetries(2); err != nil {
 		t.Error(err)
 	}
-	if !c.node(2).s.partitions[partitionOf(1)].producers().Has(20) {
+	if !c.node(2).s.partitions[partitionOf(1)].Producers().Has(20) {
 		t.Error("the replica has forgotten the producer whose batches were deleted after the repair")
 	}
 }
@@ -129,7 +129,7 @@ func TestProducerRepair_ServesNoUncommittedRecords(t *testing.T) {
 	c.stepUntil(t, func() bool {
 		p := r.s.partitions[partitionOf(1)]
 		item := event.ShardFetchItem{
-			TP: p.tp, Offset: abortedAt, CurrentEpoch: -1, LastFetchedEpoch: -1, AllowFollower: true,
+			TP: p.TP(), Offset: abortedAt, CurrentEpoch: -1, LastFetchedEpoch: -1, AllowFollower: true,
 			ReadCommitted: true,
 		}
 		if got := r.s.fetchState(p, &item, &measured{}); got.LastStable > openAt {
@@ -137,19 +137,6 @@ func TestProducerRepair_ServesNoUncommittedRecords(t *testing.T) {
 		}
 		return len(c.topics[0].isr) == 2
 	})
-}
-
-// A follower that copied the state of a damaged leader would keep its gaps.
-func TestProducerPages_AreNotServedByDamagedLeader(t *testing.T) {
-	r := restartDamagedLeader(t, []event.NodeID{1, 2}, nil)
-	p, f := r.s.partitions[partitionOf(1)], &session{}
-	f.serveProducerPage(p, &event.ReplicaState{TP: p.tp, LeaderEpoch: 5, LogStart: 1, ProducersCursor: 1}, 1000)
-	if page := f.ready[0].Producers; len(page) > 0 {
-		t.Errorf("got page % x, want none", page)
-	}
-	if first := r.s.producerSnapshot(p, 1, 1000); first == nil || len(first) > 0 {
-		t.Errorf("got first page %#v, want an empty one, so that the follower asks again", first)
-	}
 }
 
 // The follower rebuilds its state from a log in which compaction has removed or emptied all batches of a producer.
@@ -178,18 +165,18 @@ func TestProducerRepair_CompactedPartition(t *testing.T) {
 	c.lead(1, 1)
 	c.run(5 * event.Second)
 	source := leader.s.partitions[partitionOf(1)]
-	corruptJournal(t, follower, leader.s.producerSnapshot(source, deletedProducers, 30000))
+	corruptJournal(t, follower, source.Producers().Page(deletedProducers, 0, 30000))
 	follower.cleaner = leader.cleaner
 	c.boot(follower)
 	c.run(10 * event.Second)
 
 	p := follower.s.partitions[partitionOf(1)]
-	if !follower.probes["store/deleted-damage-repaired"] || p.log.Log().Rewritten() <= deletedProducers {
+	if !follower.probes["store/deleted-damage-repaired"] || p.Log().Rewritten() <= deletedProducers {
 		t.Fatal("the follower did not repair the state of a compacted log")
 	}
 	c.checkRepaired(t, deletedProducers+batches)
-	got := slices.Collect(p.producers().Batches())
-	for want := range source.producers().Batches() {
+	got := slices.Collect(p.Producers().Batches())
+	for want := range source.Producers().Batches() {
 		if !slices.Contains(got, want) {
 			t.Errorf("the follower has forgotten batch %+v", want)
 		}
@@ -209,9 +196,9 @@ func TestProducerRepair_TieredPartition(t *testing.T) {
 		checkUploaded := func(end int64) {
 			t.Helper()
 			c.run(10 * event.Second)
-			if p := r.s.partitions[partitionOf(1)]; p.logStart() != 0 || p.log.Log().Start() != end {
+			if p := r.s.partitions[partitionOf(1)]; p.logStart() != 0 || p.Log().Start() != end {
 				t.Fatalf("node %d starts at %d, and locally at %d, want 0 and %d",
-					damaged, p.logStart(), p.log.Log().Start(), end)
+					damaged, p.logStart(), p.Log().Start(), end)
 			}
 		}
 		c.lead(1, 1)
@@ -252,7 +239,7 @@ func TestProducerRepair_FullDisk(t *testing.T) {
 			c.run(3 * event.Second)
 			c.deleteRecords(repairsEnd)
 			c.run(3 * event.Second)
-			waited = waited || r.s.store.Full() && r.s.partitions[partitionOf(1)].log.Repairing()
+			waited = waited || r.s.store.Full() && r.s.partitions[partitionOf(1)].Stored().Repairing()
 			if err := c.checkRetries(2); err != nil {
 				t.Error(err)
 			}

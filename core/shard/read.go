@@ -49,6 +49,10 @@ func (s *Shard) findTimestamp(tp event.TP, timestamp, end int64, receiver readRe
 
 // onReadDone routes a completed store read to its request.
 func (s *Shard) onReadDone(done store.ReadDone, out *event.Buf) {
+	taken := s.replicas.OnRead(&done, out)
+	if taken {
+		return
+	}
 	x, ok := s.reads[done.Cookie]
 	if !ok {
 		invariant.Violated("H-2: store completed read %d, but no request is waiting for it", done.Cookie)
@@ -104,10 +108,10 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		DivergingEnd: st.DivergingEnd, HasPreferred: st.HasPreferred, Preferred: st.Preferred,
 	}
 	if st.Code == event.CodeNone {
-		c := p.log.Log().Compaction()
+		c := p.Log().Compaction()
 		w.data.Results[i].Clean, w.data.Results[i].Purged = c.Clean, c.Purged
 	}
-	remote := st.Code == event.CodeNone && !st.Diverging && p.replica.Role() == replica.Leader &&
+	remote := st.Code == event.CodeNone && !st.Diverging && p.Replica().Role() == replica.Leader &&
 		p.isRemote(g.Item.Offset)
 	readable := remote || st.Code == event.CodeNone && st.Bytes > 0
 	memory := &s.responseMemory
@@ -139,10 +143,12 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	}
 	reserved := bytes
 	if g.Whole {
-		reserved = s.responseMemory.reservation(bytes, int64(p.replica.Assignment().Limits.MaxMessageBytes))
+		reserved = s.responseMemory.reservation(bytes, int64(p.Replica().Assignment().Limits.MaxMessageBytes))
 	}
-	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch(), bytes: min(reserved, st.Bytes+st.Slack)}
-	if p.replica.Role() == replica.Follower {
+	w.contexts[i] = readContext{
+		p: p, log: p.Stored(), epoch: p.Replica().Epoch(), bytes: min(reserved, st.Bytes+st.Slack),
+	}
+	if p.Replica().Role() == replica.Follower {
 		out.Hit("shard/follower-read")
 	}
 	s.responseMemory.reserved += w.contexts[i].bytes
@@ -151,7 +157,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		to = st.HighWatermark
 	}
 	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true}
-	read.Empty = to == p.log.Log().End() && p.mayEndWithoutRecord()
+	read.Empty = to == p.Log().End() && p.mayEndWithoutRecord()
 	done, now := s.readLog(read, w, i, out)
 	if now {
 		w.onRead(s, i, &done, out)
@@ -209,10 +215,10 @@ func (s *Shard) revalidateRead(rc readContext, tp event.TP, current int32, near 
 		return codeNotHosted, unknownLeader()
 	}
 	code := checkReadable(p, current, near)
-	if code == event.CodeNone && (p.replica.Epoch() != rc.epoch || p.log != rc.log) {
+	if code == event.CodeNone && (p.Replica().Epoch() != rc.epoch || p.Stored() != rc.log) {
 		code = event.CodeNotLeaderOrFollower
 	}
-	return code, p.replica.LeaderHint()
+	return code, p.Replica().LeaderHint()
 }
 
 // finish marks one item as done and sends the response after the last. Partitions whose leadership changed during the
@@ -240,4 +246,13 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 func firstBatch(pieces [][]byte) record.Batch {
 	b := record.Batch(pieces[0])
 	return b[:b.Size()]
+}
+
+// mayEndWithoutRecord reports whether the committed log of p may end in an empty batch. Compaction keeps the last
+// record, but an unclean election can choose a replica that has copied only part of a compacted log, and a mirror can
+// end its copy in a filler. Consumers and coordinators need that batch to reach the log end offset.
+func (p *partition) mayEndWithoutRecord() bool {
+	l := p.Log()
+	return len(p.Stored().Damaged()) == 0 &&
+		(p.Replica().Role() == replica.Leader || l.Compaction().Rewritten == l.End() && p.Replica().InSync())
 }

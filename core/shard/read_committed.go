@@ -10,10 +10,10 @@ import (
 // checkTxnState returns CodeNone if the transaction state of p matches its log.
 func (p *partition) checkTxnState() event.Code {
 	switch {
-	case !p.producers().Transactional():
-	case p.log.DerivedHasGaps(): // a lost batch may be the abort marker of readable records
+	case !p.Producers().Transactional():
+	case p.Stored().DerivedHasGaps(): // a lost batch may be the abort marker of readable records
 		return event.CodeKafkaStorageError
-	case p.log.Rebuilding():
+	case p.Stored().Rebuilding():
 		return event.CodeNotLeaderOrFollower
 	}
 	return event.CodeNone
@@ -22,25 +22,11 @@ func (p *partition) checkTxnState() event.Code {
 // lastStable returns the last stable offset of p for a high watermark. It is the log start offset while the
 // transaction state is unusable.
 func (p *partition) lastStable(highWatermark int64) int64 {
-	start := min(p.log.Log().Start(), highWatermark)
+	start := min(p.Log().Start(), highWatermark)
 	if p.checkTxnState() != event.CodeNone {
 		return start
 	}
-	return max(p.producers().LastStable(highWatermark), start)
-}
-
-// followHighWatermark makes follower p adopt the leader's high watermark. After an unclean election, that can be at or
-// below markers that were committed. Their transactions hold back the last stable offset again, but the producer state
-// has released them, so the store replays the markers.
-func (s *Shard) followHighWatermark(p *partition, leaderHW int64, out *event.Buf) {
-	previous := p.replica.HighWatermark()
-	p.replica.UpdateHighWatermark(leaderHW)
-	if mutant.Enabled(mutant.TxnStaysStable) {
-		return
-	}
-	if hw := p.replica.HighWatermark(); hw < previous && p.producers().Transactional() {
-		s.store.ReplayDerived(p.log, hw, out)
-	}
+	return max(p.Producers().LastStable(highWatermark), start)
 }
 
 // readableEnd returns the offset at which a consumer's fetch ends.
@@ -69,14 +55,14 @@ func findAborted(
 	s *Shard, p *partition, read *store.ReadDone, then func(producer.Aborted, event.Code, *event.Buf), out *event.Buf,
 ) {
 	switch code := p.checkTxnState(); {
-	case code != event.CodeNone || !p.producers().Transactional():
+	case code != event.CodeNone || !p.Producers().Transactional():
 		then(nil, code, out)
-	case read.From < p.log.Log().Start(): // a trim during the read has released index entries
+	case read.From < p.Log().Start(): // a trim during the read has released index entries
 		then(nil, event.CodeNotLeaderOrFollower, out)
-	case !p.producers().HasAbortedFrom(read.From):
+	case !p.Producers().HasAbortedFrom(read.From):
 		then(nil, event.CodeNone, out)
 	default:
-		x := &abortedLookup{p, p.log, p.log.Log().Compaction().Purged, p.producers().SearchAborted(read.Batches), then}
+		x := &abortedLookup{p, p.Stored(), p.Log().Compaction().Purged, p.Producers().SearchAborted(read.Batches), then}
 		x.advance(s, out)
 	}
 }
@@ -94,7 +80,7 @@ func (x *abortedLookup) advance(s *Shard, out *event.Buf) {
 		}
 		out.Hit("shard/marker-lookahead")
 		r := store.Read{
-			TP: x.p.tp, From: from, To: end, Bytes: min(lookaheadBytes, s.cfg.Store.MaxReadBytes), Whole: true,
+			TP: x.p.TP(), From: from, To: end, Bytes: min(lookaheadBytes, s.cfg.Store.MaxReadBytes), Whole: true,
 			Beyond: true,
 		}
 		done, now := s.readLog(r, x, 0, out)
@@ -120,7 +106,7 @@ func (x *abortedLookup) consume(done *store.ReadDone, out *event.Buf) bool {
 	switch {
 	case done.Code == event.CodeKafkaStorageError:
 		x.then(nil, done.Code, out)
-	case len(done.Batches) == 0 || x.p.log != x.log || x.log.Log().Compaction().Purged != x.purged:
+	case len(done.Batches) == 0 || x.p.Stored() != x.log || x.log.Log().Compaction().Purged != x.purged:
 		x.then(nil, event.CodeNotLeaderOrFollower, out)
 	default:
 		x.search.Continue(done.Batches)

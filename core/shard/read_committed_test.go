@@ -34,7 +34,7 @@ func checkLoweredHighWatermark(t *testing.T) error {
 	for _, want := range []struct{ hw, stable int64 }{{3, 3}, {2, 1}, {3, 3}} {
 		r.respondToFetch(event.ReplicaResponse{HighWatermark: want.hw})
 		r.drainIO()
-		if hw := p.replica.HighWatermark(); hw != want.hw || p.lastStable(hw) != want.stable {
+		if hw := p.Replica().HighWatermark(); hw != want.hw || p.lastStable(hw) != want.stable {
 			return fmt.Errorf("got high watermark %d and last stable offset %d, want %+v", hw, p.lastStable(hw), want)
 		}
 	}

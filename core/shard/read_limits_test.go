@@ -24,6 +24,19 @@ func newRestartedHarness(t *testing.T, topics ...int) (r *harness, size int64) {
 	return r, int64(len(b))
 }
 
+// fetchAsFollower adds broker 2 to the replicas of the topics, and sends its request for the records from offset 1.
+func (r *harness) fetchAsFollower(maxBytes int32, topics ...int) {
+	r.partitionEpoch++
+	m := &event.ReplicaFetch{Node: 2, MaxBytes: maxBytes}
+	for _, n := range topics {
+		a := r.assignment(n)
+		a.Replicas = []event.NodeID{1, 2}
+		r.s.assignPartition(&a, &r.out)
+		m.Partitions = append(m.Partitions, event.ReplicaState{TP: a.TP, LeaderEpoch: r.epoch, Offset: 1, Flushed: 1})
+	}
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: m})
+}
+
 // lastMessage completes all I/O and returns the last message sent.
 func lastMessage[M event.Body](r *harness) M {
 	r.drainIO()
@@ -53,13 +66,7 @@ func TestWatch_MeasuresWhenBoundsDoNotDecide(t *testing.T) {
 func TestReplicaFetch_StaysWithinBudgetAfterRestart(t *testing.T) {
 	topics := []int{1, 2, 3, 4}
 	r, size := newRestartedHarness(t, topics...)
-	f := &session{request: &event.ReplicaFetch{MaxBytes: 5000}}
-	for _, n := range topics {
-		p := r.s.partitions[partitionOf(n)]
-		r.s.cachePosition(f, p, &event.ReplicaState{TP: p.tp, LeaderEpoch: r.epoch, Offset: 1, Flushed: 1})
-	}
-	r.s.followerSessions = append(r.s.followerSessions, f)
-	r.step(event.Event{Kind: event.KindTick})
+	r.fetchAsFollower(5000, topics...)
 	total := int64(0)
 	for _, p := range lastMessage[*event.ReplicaFetched](r).Partitions {
 		for _, piece := range p.Records {

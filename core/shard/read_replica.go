@@ -15,7 +15,7 @@ import (
 // checkReadable returns CodeNone if p may serve a consumer whose leader epoch is current: either as the leader, or as
 // a follower in the consumer's rack (near).
 func checkReadable(p *partition, current int32, near bool) event.Code {
-	if near && p.replica.Role() == replica.Follower && (current < 0 || current == p.replica.Epoch()) {
+	if near && p.Replica().Role() == replica.Follower && (current < 0 || current == p.Replica().Epoch()) {
 		return event.CodeNone
 	}
 	return checkLeader(p, current)
@@ -24,7 +24,7 @@ func checkReadable(p *partition, current int32, near bool) event.Code {
 // preferredReadReplica finds a replica in the consumer's rack that has the requested offset.
 func (s *Shard) preferredReadReplica(p *partition, item *event.ShardFetchItem) (event.NodeID, bool) {
 	for _, n := range item.RackReplicas {
-		if p.replica.IsReadReplica(s.now, n, item.Offset) {
+		if p.Replica().IsReadReplica(s.now, n, item.Offset) {
 			return n, true
 		}
 	}
@@ -37,11 +37,9 @@ func (s *Shard) preferredReadReplica(p *partition, item *event.ShardFetchItem) (
 func (s *Shard) followerFetchState(
 	p *partition, item *event.ShardFetchItem, known *measured, st *event.ShardFetchState,
 ) {
-	if p.fetcher != nil {
-		p.fetcher.readUntil = s.now + followerReadAge
-	}
-	log := p.log.Log()
-	st.HighWatermark = min(p.replica.HighWatermark(), log.Flushed())
+	s.replicas.OnConsumerRead(p.Partition)
+	log := p.Log()
+	st.HighWatermark = min(p.Replica().HighWatermark(), log.Flushed())
 	if mutant.Enabled(mutant.FollowerUncommitted) {
 		st.HighWatermark = log.End()
 	}
@@ -51,19 +49,15 @@ func (s *Shard) followerFetchState(
 		st.LogStart = min(st.LogStart, p.tier.state.Start)
 	}
 	lacksTxnState := item.ReadCommitted && p.checkTxnState() != event.CodeNone
-	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !p.log.DamagedAt(item.Offset) && !lacksTxnState
+	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !p.Stored().DamagedAt(item.Offset) &&
+		!lacksTxnState
 	if inRange {
 		st.Bytes, st.Slack = known.size(p, item.Offset, readableEnd(item, st))
 	}
-	switch leader := p.replica.LeaderHint().Node; {
-	case leader >= 0 && st.Bytes == 0 && (!inRange || !s.isCaughtUp(p)):
+	switch leader := p.Replica().LeaderHint().Node; {
+	case leader >= 0 && st.Bytes == 0 && (!inRange || !s.replicas.IsCaughtUp(p.Partition)):
 		st.HasPreferred, st.Preferred = true, leader
 	case lacksTxnState: // An empty response would state a last stable offset that the follower does not know.
 		st.Code = event.CodeNotLeaderOrFollower
 	}
-}
-
-// isCaughtUp reports whether follower p is in the ISR and has had a response from its leader within Config.Lag.
-func (s *Shard) isCaughtUp(p *partition) bool {
-	return p.replica.InSync() && p.fetcher != nil && s.now < p.fetcher.lastResponse+s.cfg.Lag
 }

@@ -16,7 +16,7 @@ func TestFollowerFetch_DoesNotReportUploadedRecordsAsDeleted(t *testing.T) {
 	r.drainAndSeal()
 	p := r.s.partitions[partitionOf(0)]
 	r.message(1, 1, &event.ShardDeleteRecords{
-		Deadline: r.now + event.Second, Index: []int{0}, TP: []event.TP{p.tp},
+		Deadline: r.now + event.Second, Index: []int{0}, TP: []event.TP{p.TP()},
 		Items: []event.DeleteRecordsPartition{{Offset: 3}},
 	})
 	r.drainAndSeal()
@@ -38,7 +38,7 @@ func TestFollowerFetch_DoesNotReportUploadedRecordsAsDeleted(t *testing.T) {
 		a.Leader, a.Replicas, a.ISR = 2, []event.NodeID{1, 2}, []event.NodeID{2}
 		a.Limits.Tier.Enabled, a.Tier.State = tc.enabled, tc.state
 		r.s.assignPartition(&a, &r.out)
-		item := event.ShardFetchItem{TP: p.tp, CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: 3, AllowFollower: true}
+		item := event.ShardFetchItem{TP: p.TP(), CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: 3, AllowFollower: true}
 		if got := r.s.fetchState(p, &item, nil); got.Code != event.CodeNone || got.LogStart != tc.want {
 			t.Errorf("%s: got %s and log start offset %d, want %d", tc.name, got.Code, got.LogStart, tc.want)
 		}
@@ -56,13 +56,13 @@ func TestFollowerFetch_FailsWithoutTransactionStateAndLeader(t *testing.T) {
 	p := r.s.partitions[partitionOf(1)]
 	txn := record.Builder{ProducerID: 1, Transactional: true}
 	txn.Add(0, nil, nil)
-	p.producers().Apply(txn.Build())
+	p.Producers().Apply(txn.Build())
 	a := c.assignment(c.topics[0])
 	a.Leader, a.LeaderEpoch, a.PartitionEpoch = event.NoNode, a.LeaderEpoch+1, a.PartitionEpoch+1
 	r.s.assignPartition(&a, &r.out)
 
 	item := event.ShardFetchItem{
-		TP: p.tp, CurrentEpoch: -1, LastFetchedEpoch: -1, AllowFollower: true, ReadCommitted: true,
+		TP: p.TP(), CurrentEpoch: -1, LastFetchedEpoch: -1, AllowFollower: true, ReadCommitted: true,
 	}
 	if got := r.s.fetchState(p, &item, nil); got.Code != event.CodeNotLeaderOrFollower {
 		t.Errorf("got %s and last stable offset %d, want NOT_LEADER_OR_FOLLOWER", got.Code, got.LastStable)

@@ -17,15 +17,17 @@ import (
 // valid until its next Step.
 type ReplicaView struct {
 	TP         event.TP
-	Replica    *replica.Replica
+	Replica    replica.View
 	Log        *log.Log
 	Rebuilding bool           // the log was truncated and its derived state is still being rebuilt
 	Damage     []store.Damage // damaged ranges, lowest offset first
 	Tier       *event.TierState
+	Mirror     event.MirrorRole
+	Deleted    bool // the topic is in the trash
 	// HasManifest is set if the replica leads a tiered log and knows the epochs of its remote records.
 	HasManifest bool
 	// AssignmentSeq numbers the replica's latest assignment among all those of the shard. While it stays the same, so
-	// do Tier and the epochs, limits and topic state in the assignment.
+	// do Tier, Mirror, Deleted, and the epochs and limits in the assignment.
 	AssignmentSeq uint64
 	part          *store.Partition
 }
@@ -67,19 +69,21 @@ func (s *Shard) Future(tp event.TP) (v ReplicaView, ok bool) {
 	return p.View(), true
 }
 
-func (p *partition) isFuture() bool { return p.replica.Assignment().IsFuture }
+func (p *partition) isFuture() bool { return p.Replica().Assignment().IsFuture }
 
 // set makes v a view of p. It assigns each field, which is several times faster than copying a literal.
 func (v *ReplicaView) set(p *partition) {
-	v.TP = p.tp
-	v.Replica = p.replica
-	v.Log = p.log.Log()
-	v.Rebuilding = p.log.Rebuilding()
-	v.Damage = p.log.Damaged()
+	v.TP = p.TP()
+	v.Replica = p.Replica()
+	v.Log = p.Log()
+	v.Rebuilding = p.Stored().Rebuilding()
+	v.Damage = p.Stored().Damaged()
 	v.Tier = &p.tier.state
+	v.Mirror = p.mirror
+	v.Deleted = p.deleted
 	v.HasManifest = p.HasManifest()
 	v.AssignmentSeq = p.assignmentSeq
-	v.part = p.log
+	v.part = p.Stored()
 }
 
 // Usage returns the resource usage of the shard's store.
@@ -106,12 +110,6 @@ func (p *partition) View() (v ReplicaView) {
 	v.set(p)
 	return v
 }
-
-// Stored returns the store's partition, which has the log, the damage and the producer state.
-func (p *partition) Stored() *store.Partition { return p.log }
-
-// Replica returns ReplicaView.Replica.
-func (p *partition) Replica() *replica.Replica { return p.replica }
 
 // AssignmentSeq returns ReplicaView.AssignmentSeq.
 func (p *partition) AssignmentSeq() uint64 { return p.assignmentSeq }

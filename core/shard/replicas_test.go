@@ -22,7 +22,7 @@ import (
 //	stall NODE                  stall the node's disk until "resume NODE"
 //	block-metadata NODE         withhold metadata updates until "block-metadata 0"
 //	boot NODE                   restart the node
-//	bulk BYTES RATE             set Config.CatchUpBytes and Config.CatchUpRate
+//	bulk BYTES RATE             start again with these values of CatchUpBytes and CatchUpRate
 //	lose                        drop all messages in flight
 //	late                        deliver the dropped requests
 //	forge-to NODE               alter the records in flight to the node, keeping their CRCs valid
@@ -78,7 +78,10 @@ func (c *cluster) command(words []string) {
 		c.corrupt(n[0], n[1], n[2])
 	case "bulk":
 		for _, r := range c.nodes {
-			r.s.cfg.CatchUpBytes, r.s.throttles.catchUp.rate = int64(n[0]), int64(n[1])
+			r.replication.CatchUpBytes = int64(n[0])
+			r.replication.CatchUpRate = int64(n[1])
+			r.disk = newFakeDisk()
+			c.boot(r)
 		}
 	case "forge-to":
 		c.forge(event.NodeID(n[0]))

@@ -116,13 +116,6 @@ func (m *responseMemory) pin(held []*event.Buffer) {
 	}
 }
 
-// pinForFollower records that a response to a follower references the buffers.
-func pinForFollower(held []*event.Buffer) {
-	for _, b := range held {
-		b.FollowerResponses++
-	}
-}
-
 // unpin records that a response no longer references the buffers. A returned buffer does not say which kind of response
 // used it. If both kinds do, the client's is taken to have ended, so that a stalled follower is never charged to them.
 func (m *responseMemory) unpin(held []*event.Buffer) {

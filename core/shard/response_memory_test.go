@@ -94,10 +94,7 @@ func TestResponseMemory_FollowersNeitherWaitNorDelayConsumers(t *testing.T) {
 	r.readFirstBatch(2, 0, false)
 	held := takeOnlyRead(t, r, 2).Held
 
-	f, p := &session{request: &event.ReplicaFetch{MaxBytes: 5000}}, r.s.partitions[partitionOf(1)]
-	r.s.cachePosition(f, p, &event.ReplicaState{TP: p.tp, LeaderEpoch: r.epoch, Offset: 1, Flushed: 1})
-	r.s.followerSessions = append(r.s.followerSessions, f)
-	r.step(event.Event{Kind: event.KindTick})
+	r.fetchAsFollower(5000, 1)
 	if len(lastMessage[*event.ReplicaFetched](r).Partitions[0].Records) == 0 {
 		t.Fatal("the follower got no records")
 	}

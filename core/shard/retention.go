@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -51,10 +52,10 @@ func (s *Shard) runRetention(out *event.Buf) {
 			return
 		}
 		p := s.partitions[r.from]
-		if p == nil || p.replica.Role() != replica.Leader || p.isTiered() {
+		if p == nil || p.Replica().Role() != replica.Leader || p.isTiered() {
 			continue
 		}
-		segments += len(p.log.Log().Segments())
+		segments += len(p.Log().Segments())
 		if !s.applyRetention(p, out) {
 			r.at = s.now + retentionBackoff
 			return
@@ -66,7 +67,7 @@ func (s *Shard) runRetention(out *event.Buf) {
 // applyRetention advances the log start offset of p as its retention limits require, never beyond the high watermark.
 // It reports whether p is finished for this pass.
 func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
-	limits := &p.replica.Assignment().Limits
+	limits := &p.Replica().Assignment().Limits
 	if !limits.Deleted || limits.RetentionBytes < 0 && limits.RetentionMs < 0 {
 		return true
 	}
@@ -77,15 +78,18 @@ func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
 	if mutant.Enabled(mutant.RetentionLate) {
 		policy.Ms = -1
 	}
-	start, more := p.log.Log().RetentionStart(policy, p.replica.HighWatermark(), s.wall)
-	if start <= p.log.Log().Start() || !p.mayTrim(out) {
+	start, more := p.Log().RetentionStart(policy, p.Replica().HighWatermark(), s.wall)
+	if start <= p.Log().Start() {
 		return true
 	}
-	if !s.store.CanTrim() {
+	result := s.replicas.Trim(p.Partition, start, out)
+	switch result {
+	case replication.TrimAwaitsRepair:
+		return true
+	case replication.TrimAwaitsJournal:
 		out.Hit("shard/retention-held")
 		return false
 	}
 	out.Hit("shard/retention-deleted")
-	s.advanceLogStart(p, start, out)
 	return !more
 }

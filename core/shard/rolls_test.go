@@ -36,7 +36,7 @@ func segmentsAfter(t *testing.T, compacted bool, timestamps func(i, wall int64) 
 			r.drainIO()
 		}
 	}
-	l := r.s.partitions[partitionOf(1)].log.Log()
+	l := r.s.partitions[partitionOf(1)].Log()
 	if l.End() < 100 {
 		t.Fatalf("only %d records were appended", l.End())
 	}

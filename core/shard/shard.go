@@ -8,9 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/log/tier"
-	"github.com/highwater-log/highwater/core/recent"
-	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/timer"
 )
@@ -18,7 +16,6 @@ import (
 // Config configures a Shard.
 type Config struct {
 	Node   event.NodeID // this broker
-	Lag    event.Time   // how long a follower may lag before it is removed from the ISR
 	Shards int          // number of shards on this broker
 	// FailsAlone is set if the broker has other data directories, and so outlives a failure of this shard.
 	FailsAlone bool
@@ -32,13 +29,7 @@ type Config struct {
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
 	RetentionCheck event.Time
 	Producers      ProducerConfig
-	// CatchUpBytes is the size of a catch-up fetch, and the response size at which a partition outside the ISR moves to
-	// the catch-up fetcher. With 0, only throttled partitions move there.
-	CatchUpBytes int64
-	// CatchUpRate limits all catch-up fetchers together, in bytes per second. 0 means unlimited.
-	CatchUpRate int64
-	// LazyWatermarks lets leaders delay high watermarks while no consumer reads from this follower.
-	LazyWatermarks bool
+	Replication    replication.Config // New sets Node, Machine, MaxFrame and PageBytes
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Cleaner           CleanerConfig
@@ -53,6 +44,7 @@ type Config struct {
 type Shard struct {
 	cfg           Config
 	store         *store.Store
+	replicas      *replication.Set
 	now           event.Time
 	wall          int64
 	readySent     bool         // ShardReady was sent
@@ -61,90 +53,69 @@ type Shard struct {
 	stopRequested bool         // ShardStop has arrived
 	terminated    bool         // the store refused to open, failed or stopped
 	assignments   []assignment // wait for the store to open, or are partly applied
-	brokerEpoch   int64
-	assignmentSeq uint64 // counts the assignments of single partitions
+	assignmentSeq uint64       // counts the assignments of single partitions
 
 	partitions map[event.TP]*partition // lookups only; see orderedPartitions
 	ordered    []*partition            // the same, in the store's order; nil after an addition or removal
 
-	responseMemory     responseMemory
-	produces           timer.Lanes[*pendingProduce] // requests in progress, by deadline
-	deadlines          timer.Heap
-	nextKey            uint64
-	blocked            []*pendingProduce       // waiting to append, in arrival order
-	trims              map[uint64]*pendingTrim // DeleteRecords requests in progress
-	blockedTrims       []*pendingTrim
-	truncating         []*partition // their assignments wait for a failback's truncation
-	retention          retention
-	space              spaceMonitor
-	load               loadMeter
-	expiry             producerExpiry
-	producerLimits     producerLimits
-	verifier           verifier
-	converter          converter
-	txnMonitor         txnMonitor
-	tier               *tier.Manager
-	out                *event.Buf // of the current step, for requests that tier resumes
-	cleaner            *cleaner
-	watches            watches
-	reads              map[uint64]readTarget
-	cookie             uint64
-	singles            []singleProduce // preallocated requests
-	count              counters
-	replication        replicationCounts
-	stopped            recent.List[Diverged]
-	uncleanTruncations recent.List[Diverged]
-	repaired           recent.List[Repaired]
-	mismatches         recent.List[Mismatch]
-
-	fetchers         []*fetcher // follower side
-	throttles        throttles
-	held             *heldBatch
-	fetchSeq         uint64 // fetch requests sent so far
-	parsed           []record.Batch
-	lastSessionID    int32        // last session ID used by a fetcher
-	followerSessions []*session   // leader side
-	updated          []*partition // may have updates for followers
-	isr              isrState
-	damage           damageState
+	responseMemory responseMemory
+	produces       timer.Lanes[*pendingProduce] // requests in progress, by deadline
+	deadlines      timer.Heap
+	nextKey        uint64
+	blocked        []*pendingProduce       // waiting to append, in arrival order
+	trims          map[uint64]*pendingTrim // DeleteRecords requests in progress
+	blockedTrims   []*pendingTrim
+	retention      retention
+	space          spaceMonitor
+	load           loadMeter
+	expiry         producerExpiry
+	producerLimits producerLimits
+	verifier       verifier
+	converter      converter
+	txnMonitor     txnMonitor
+	tier           *tier.Manager
+	out            *event.Buf // of the current step, for requests that tier resumes
+	cleaner        *cleaner
+	watches        watches
+	reads          map[uint64]readTarget
+	cookie         uint64
+	singles        []singleProduce // preallocated requests
+	count          counters
+	trash          trashMeter
 }
 
-// partition is the shard's state for one hosted partition.
+// partition is a replica together with the state of its clients.
 type partition struct {
-	tp         event.TP
-	name       string
-	log        *store.Partition
-	replica    *replica.Replica
+	*replication.Partition
 	flushAcks  ackQueue // acks=1 results waiting for the flushed end
 	commitAcks ackQueue // acks=all results waiting for the high watermark
 	trims      []trimAck
 	watchers   []*watchItem
 	owners     producer.Owners
 	tier       tiering
-	failback   failbackState
 	inquiry    *inquiry // leader: about the oldest open transaction; may be nil or outdated
 	traffic    trafficMeter
-	counted    countedRole
-	compactionState
-	followerState
-	bulk      bool               // follower: uses the catch-up fetcher
-	deleted   bool               // see event.Assignment.Deleted
-	throttled bool               // see event.Assignment.Throttled
-	positions []followerPosition // leader: followers waiting for an update
-	updated   bool               // leader: listed in Shard.updated
+	rollAt     event.Time // earliest time of the next roll for max.compaction.lag.ms
+	eraseAt    event.Time // when to erase the batches below the log start offset; 0 if none are known
 
-	assignmentSeq uint64              // Shard.assignmentSeq after its latest assignment
-	verification  *store.Verification // nil unless listed in removalChecks
+	// These follow every assignment, because they change without an epoch.
+	mirror        event.MirrorRole
+	deleted       bool
+	deletedMs     int64
+	assignmentSeq uint64 // Shard.assignmentSeq after the latest one
 }
 
 // New returns a shard. It opens its store when it receives a KindStart event.
 func New(cfg Config) *Shard {
 	cfg.Producers.Limit = cmp.Or(cfg.Producers.Limit, producer.DefaultLimit)
 	cfg.Store.NewDerived = cfg.Producers.newTable
+	cfg.Replication.Node = cfg.Node
+	cfg.Replication.Machine = cfg.Store.Machine
+	cfg.Replication.MaxFrame = cfg.Store.MaxFrame
+	cfg.Replication.PageBytes = cfg.Producers.PageBytes
 	s := &Shard{
 		cfg:            cfg,
 		store:          store.New(cfg.Store),
-		brokerEpoch:    -1,
 		partitions:     map[event.TP]*partition{},
 		produces:       timer.Lanes[*pendingProduce]{Pending: func(w *pendingProduce) bool { return !w.closed }},
 		trims:          map[uint64]*pendingTrim{},
@@ -157,9 +128,11 @@ func New(cfg Config) *Shard {
 		watches:        watches{byRequest: map[event.RequestID]*watch{}, bySession: map[sessionKey]*watch{}},
 		reads:          map[uint64]readTarget{},
 	}
-	s.converter.create, s.throttles.catchUp.rate = cfg.NewConverter, cfg.CatchUpRate
+	s.converter.create = cfg.NewConverter
 	cfg.Tier.Machine, cfg.Tier.Alloc = cfg.Store.Machine, cfg.Store.Alloc
-	s.cleaner, s.tier = newCleaner(s), tier.New(cfg.Tier)
+	s.tier = tier.New(cfg.Tier)
+	s.replicas = replication.New(cfg.Replication, s.store)
+	s.cleaner = newCleaner(s)
 	return s
 }
 
@@ -179,6 +152,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.stepTerminated(ev, out)
 		return
 	}
+	s.replicas.Begin(ev.Now)
 	s.tier.Begin(ev.Now, ev.Wall, out)
 	switch ev.Kind {
 	case event.KindStart:
@@ -191,7 +165,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.store.OnTick(ev.Now, out)
 		s.runTimers(out)
 	case event.KindResponse:
-		s.onFetchResponse(ev, out)
+		s.replicas.OnFetchResponse(ev, out)
 	case event.KindMessage:
 		s.onMessage(ev, out)
 	default:
@@ -215,8 +189,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		}
 	}
 	if !ev.More && !s.terminated {
-		s.serveFollowers(out)
-		s.runFetchers(out)
+		s.replicas.EndTurn(out)
 	}
 }
 
@@ -247,21 +220,7 @@ func (s *Shard) runTimers(out *event.Buf) {
 	if s.now >= s.txnMonitor.at {
 		s.txnMonitor.run(s, out)
 	}
-	if s.now >= s.isrCheckDeadline() {
-		s.shrinkOrExpandISRs(out)
-	}
-	if s.now >= s.probeDeadline() {
-		s.store.ProbeDisk(s.now, out)
-	}
-}
-
-// probeDeadline returns when a shard whose partitions have no other replicas next probes its disk. A shard with
-// replicated partitions does that in its ISR check, or when it measures its load.
-func (s *Shard) probeDeadline() event.Time {
-	if c := &s.replication; c.Led == 0 || c.withFollowers > 0 || c.Followed > 0 {
-		return event.Never
-	}
-	return s.store.ProbeDeadline()
+	s.replicas.OnTick(out)
 }
 
 func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
@@ -305,13 +264,13 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardStop:
 		s.stop(out)
 	case *event.ReplicaFetch:
-		s.onReplicaFetch(ev, m, out)
+		s.replicas.OnFetch(ev, m, out)
 	case *event.ObjectResult:
 		s.tier.OnResult(m)
 	case *event.CommitTierReply:
 		s.tier.OnCommitReply()
 	case *event.AlterPartitionReply:
-		s.onAlterPartitionReply(m, out)
+		s.replicas.OnAlterPartitionReply(m, out)
 	default:
 		invariant.Violated("H-2: shard received unexpected message %T", ev.Body)
 	}
@@ -323,22 +282,21 @@ func (s *Shard) NextDeadline() event.Time {
 		return min(s.deadlines.Next(), s.produces.Next())
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
-		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),
+		s.replicas.NextDeadline(), s.expiry.deadline(s.store),
 		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now),
-		s.space.deadline(), s.assignmentDeadline(), s.probeDeadline())
+		s.space.deadline(), s.assignmentDeadline())
 }
 
 // NeedsEndTurn reports whether the shard may have work for the end of the turn that NextDeadline does not show.
 func (s *Shard) NeedsEndTurn() bool {
-	waiting := len(s.updated) + len(s.blocked) + len(s.blockedTrims) + len(s.truncating) + len(s.watches.changed) +
-		len(s.verifier.ready)
-	return waiting > 0 || s.held != nil || s.cleaner.job != nil || s.store.NeedsEndTurn() ||
-		slices.ContainsFunc(s.followerSessions, func(f *session) bool { return f.request != nil && f.urgent })
+	waiting := len(s.blocked) + len(s.blockedTrims) + len(s.watches.changed) + len(s.verifier.ready)
+	return waiting > 0 || s.cleaner.job != nil || s.store.NeedsEndTurn() || s.replicas.NeedsEndTurn()
 }
 
 // SkipEndTurn ends a turn that has left no work.
 func (s *Shard) SkipEndTurn(now event.Time) {
 	s.now = now
+	s.replicas.Begin(now)
 	s.store.SkipEndTurn(now)
 }
 
@@ -354,37 +312,20 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 	if s.store.TakeCheckpointBegun() {
 		s.announceCheckpoint(out)
 	}
-	for _, sp := range s.store.TakeFlushed() {
-		if p := s.partitions[sp.TP()]; p != nil {
-			p.replica.OnTrimmed()
-			p.replica.OnFlushed()
-			s.notifyProgress(p, out)
-			if p.unflushed {
-				p.fetcher.pipeline.onFlushed()
-			}
-			s.trackUnflushed(p)
-			s.markPositionChanged(p)
-		}
-	}
+	s.replicas.PollFlushes(out)
 	for _, done := range s.store.TakeReads() {
 		s.onReadDone(done, out)
 	}
 	verified := len(s.verifier.ready) > 0 && s.verifier.resume(s, out)
 	appended := len(s.blocked) > 0 && s.resumeProduces(out)
-	appended = s.held != nil && s.held.resume(s, out) || appended
+	appended = s.replicas.ResumeAppend(out) || appended
 	trimmed := len(s.blockedTrims) > 0 && s.resumeTrims(out)
-	truncated := len(s.truncating) > 0 && s.resumeTruncations(out)
-	for _, x := range s.store.TakePatched() {
-		s.recordPatch(x)
-	}
-	for _, x := range s.store.TakeScrubbed() {
-		s.queueScrubbedRange(x)
-	}
-	s.refreshDamaged(out)
+	assigned := s.replicas.ResumeAssignments(out)
+	s.replicas.PollRepairs(out)
 	if len(s.watches.changed) > 0 {
 		s.reportChangedWatches(out)
 	}
-	return verified || appended || trimmed || truncated
+	return verified || appended || trimmed || assigned
 }
 
 // handleStoreState reacts to changes in the store's lifecycle state.
@@ -429,6 +370,7 @@ func (s *Shard) abandonStore(reason string, out *event.Buf) {
 	s.cfg.Store.Offline, s.cfg.FailsAlone = reason, true
 	s.store = store.New(s.cfg.Store)
 	s.store.Open(s.now, out)
+	s.replicas.ReplaceStore(s.store)
 	s.cleaner = newCleaner(s)
 	s.enterReadOnly(out)
 	if s.stopRequested { // only the abandoned store knew of it

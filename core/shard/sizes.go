@@ -1,6 +1,10 @@
 package shard
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // describeSizes serves a shard's part of DescribeLogDirs.
 func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.Body {
@@ -14,11 +18,11 @@ func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.
 	out.Touch(len(s.partitions))
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
-		if p == nil || (!m.All || p.deleted) && !wanted[p.tp] {
+		if p == nil || (!m.All || p.deleted) && !wanted[p.TP()] {
 			continue
 		}
 		reply.Replicas = append(reply.Replicas, event.ReplicaSize{
-			PartitionNamed: event.PartitionNamed{Name: p.name, Partition: p.tp.Partition}, Bytes: p.localBytes(),
+			PartitionNamed: event.PartitionNamed{Name: p.Name(), Partition: p.TP().Partition}, Bytes: p.localBytes(),
 			Traffic: p.traffic.rates, Future: p.isFuture(),
 		})
 	}
@@ -27,9 +31,26 @@ func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.
 
 // localBytes returns the size of the segments of p.
 func (p *partition) localBytes() (bytes int64) {
-	segments := p.log.Log().Segments()
+	segments := p.Log().Segments()
 	for i := range segments {
 		bytes += segments[i].Size
 	}
 	return bytes
+}
+
+// trashMeter measures the replicas of deleted topics without visiting the others.
+type trashMeter struct {
+	partitions []*partition // includes all whose topics are deleted
+	bytes      int64        // as of the last measurement
+}
+
+func (m *trashMeter) add(p *partition) { m.partitions = append(m.partitions, p) }
+
+// measure forgets the partitions that were restored or are no longer hosted, and adds up the sizes of the rest.
+func (m *trashMeter) measure(hosted map[event.TP]*partition) {
+	m.partitions = slices.DeleteFunc(m.partitions, func(p *partition) bool { return !p.deleted || hosted[p.TP()] != p })
+	m.bytes = 0
+	for _, p := range m.partitions {
+		m.bytes += p.localBytes()
+	}
 }

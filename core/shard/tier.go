@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -26,42 +27,42 @@ const (
 )
 
 // logStart returns the log start offset of p as clients see it.
-func (p *partition) logStart() int64 { return tier.LogStart(&p.tier.state, p.log.Log().Start()) }
+func (p *partition) logStart() int64 { return tier.LogStart(&p.tier.state, p.Log().Start()) }
 
 // lowWatermark returns the offset below which no possible leader of p serves records.
-func (p *partition) lowWatermark() int64 { return min(p.logStart(), p.replica.LowWatermark()) }
+func (p *partition) lowWatermark() int64 { return min(p.logStart(), p.Replica().LowWatermark()) }
 
 // isTiered reports whether p may have remote records. A follower can learn of the first ones before their commit.
 func (p *partition) isTiered() bool {
-	return p.tier.state.Active || p.replica.Assignment().Limits.Tier.Enabled
+	return p.tier.state.Active || p.Replica().Assignment().Limits.Tier.Enabled
 }
 
 // isRemote reports whether the leader p has the record at offset only in remote storage.
 func (p *partition) isRemote(offset int64) bool {
-	return offset < p.log.Log().Start() && p.logStart() <= offset
+	return offset < p.Log().Start() && p.logStart() <= offset
 }
 
 // divergesFromTier reports whether the leader p must not use its log until that has been restarted.
 func (p *partition) divergesFromTier() bool {
-	if !p.tier.state.Active || p.replica.Role() != replica.Leader {
+	if !p.tier.state.Active || p.Replica().Role() != replica.Leader {
 		return false
 	}
 	if p.tier.restarting {
 		return true
 	}
-	intact := len(p.log.Damaged()) == 0
+	intact := len(p.Stored().Damaged()) == 0
 	return intact && (p.needsRestart() || p.lacksRemoteProducers())
 }
 
 func (p *partition) needsRestart() bool {
-	return tier.Diverged(&p.tier.state, p.log.Log(), p.replica.Assignment().Recovering)
+	return tier.Diverged(&p.tier.state, p.Log(), p.Replica().Assignment().Recovering)
 }
 
 // lacksRemoteProducers reports whether the log of p is empty at the end of the remote one, and has only some pages of
 // the producer state.
 func (p *partition) lacksRemoteProducers() bool {
-	l, end := p.log.Log(), p.tier.state.End
-	return l.Start() == end && l.End() == end && p.producers().Missing() > 0
+	l, end := p.Log(), p.tier.state.End
+	return l.Start() == end && l.End() == end && p.Producers().Missing() > 0
 }
 
 // assignTier starts, updates or ends the tiered storage of p after its replica has applied a.
@@ -76,7 +77,7 @@ func (s *Shard) assignTier(p *partition, a *event.Assignment) {
 
 	p.closeTier()
 	everTiered := a.Limits.Tier.Enabled || a.Tier.State.Version > 0
-	if p.replica.Role() == replica.Leader && everTiered {
+	if p.Replica().Role() == replica.Leader && everTiered {
 		p.tier.leader = s.tier.Lead(a, tieredReplica{s, p}, previous)
 	}
 }
@@ -96,12 +97,12 @@ type tieredReplica struct {
 
 func (r tieredReplica) Prepare(out *event.Buf) bool {
 	s, p := r.shard, r.partition
-	if s.store.State() != store.Ready || p.replica.Role() != replica.Leader {
+	if s.store.State() != store.Ready || p.Replica().Role() != replica.Leader {
 		return false
 	}
 
 	if p.tier.restarting {
-		p.tier.restarting = !s.store.IsCreateDurable(p.log)
+		p.tier.restarting = !s.store.IsCreateDurable(p.Stored())
 		s.refreshWatches(p)
 	} else if p.divergesFromTier() {
 		r.restart(out)
@@ -112,46 +113,42 @@ func (r tieredReplica) Prepare(out *event.Buf) bool {
 // restart takes the next step towards an empty log at the end of the remote one, with its producer state.
 func (r tieredReplica) restart(out *event.Buf) {
 	s, p := r.shard, r.partition
-	producers := p.tier.leader.Producers(p.replica.Assignment().UncleanEpoch)
+	producers := p.tier.leader.Producers(p.Replica().Assignment().UncleanEpoch)
 	if producers == nil {
 		return
 	}
-	end, pageBytes := p.tier.state.End, s.cfg.Producers.pageBytes(s.store.MaxBatch())
 	if !p.needsRestart() {
-		inheritPage(s.store, p, producers.Page(end, p.producers().Missing(), pageBytes), out)
+		s.replicas.InheritProducers(p.Partition, producers, out)
 		s.refreshWatches(p)
 		return
 	}
 
-	restarted := s.resetLog(p, end, producers.Page(end, 0, pageBytes), out)
+	restarted := s.replicas.Restart(p.Partition, p.tier.state.End, producers, out)
 	if restarted {
 		out.Hit("shard/log-restarted-at-tier")
 		p.tier.restarting = true
-		s.onRoleChanged(p)
-		s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
 	}
 }
 
 func (r tieredReplica) Local() tier.Local {
 	p := r.partition
-	local := tier.Local{Log: p.log.Log(), Start: p.log.StagedStart(), Producers: p.producers()}
-	local.Committed = min(p.replica.HighWatermark(), local.Log.Flushed())
+	local := tier.Local{Log: p.Log(), Start: p.Stored().StagedStart(), Producers: p.Producers()}
+	local.Committed = min(p.Replica().HighWatermark(), local.Log.Flushed())
 	local.Stable = p.lastStable(local.Committed)
 	for _, trim := range p.trims {
 		local.DeleteBefore = max(local.DeleteBefore, trim.start)
 	}
-	if damage := p.log.Damaged(); len(damage) > 0 {
+	if damage := p.Stored().Damaged(); len(damage) > 0 {
 		local.DamageEnd = damage[0].To
 	}
 	return local
 }
 
 func (r tieredReplica) Trim(start int64, out *event.Buf) bool {
-	if !r.shard.store.CanTrim() || !r.partition.mayTrim(out) {
+	if !r.shard.store.CanTrim() {
 		return false
 	}
-	r.shard.advanceLogStart(r.partition, start, out)
-	return true
+	return r.shard.replicas.Trim(r.partition.Partition, start, out) == replication.TrimStaged
 }
 
 func (r tieredReplica) OnRemoteData() { r.shard.refreshWatches(r.partition) }
@@ -164,7 +161,7 @@ func (r tieredReplica) Read(from, to, bytes int64, then func([][]byte, producer.
 	}
 
 	receiver := &uploadRead{r.partition, then}
-	read := store.Read{TP: r.partition.tp, From: from, To: to, Bytes: bytes, Whole: true, Beyond: true}
+	read := store.Read{TP: r.partition.TP(), From: from, To: to, Bytes: bytes, Whole: true, Beyond: true}
 	done, now := s.readLog(read, receiver, 0, out)
 	if now {
 		receiver.onRead(s, 0, &done, out)
@@ -223,7 +220,7 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 	bytes := s.responseMemory.available(grant.Bytes)
 	found, availability := p.tier.leader.Read(grant.Item.Offset, to, bytes, grant.Whole)
 
-	emptiedByCompaction := availability == tier.Ready && len(found.Batches) == 0 && found.Next >= p.log.Log().Start()
+	emptiedByCompaction := availability == tier.Ready && len(found.Batches) == 0 && found.Next >= p.Log().Start()
 	switch {
 	case availability == tier.Loading && s.now < deadline:
 		out.Hit("shard/remote-read-waits")
@@ -254,7 +251,7 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 	if grant.Item.ReadCommitted {
 		result.Aborted = found.Aborted.ForFetch(result.Records)
 	}
-	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
+	w.contexts[i] = readContext{p: p, log: p.Stored(), epoch: p.Replica().Epoch()}
 	w.finish(s, out)
 }
 
@@ -315,7 +312,7 @@ func lookupTieredOffset(p *partition, special int64, reply *event.ListOffsetsPar
 	case special == event.TimestampLatestTiered && hasRemoteRecords:
 		reply.Offset = state.End - 1
 		reply.Epoch = state.LastEpoch
-	case special == event.TimestampPendingUpload && p.replica.Assignment().Limits.Tier.Enabled:
+	case special == event.TimestampPendingUpload && p.Replica().Assignment().Limits.Tier.Enabled:
 		reply.Offset = max(state.End, start)
 		reply.Epoch = epochOf(p, reply.Offset)
 	}

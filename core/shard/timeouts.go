@@ -34,7 +34,7 @@ func (s *Shard) expireProduce(w *pendingProduce, out *event.Buf) {
 		r := errorReply(event.CodeRequestTimedOut, "timed out waiting for flush or replication")
 		if i >= w.next {
 			r.Reason = "timed out waiting for journal space; nothing was appended"
-		} else if w.acks == -1 && p != nil && !p.replica.EnoughReplicas() {
+		} else if w.acks == -1 && p != nil && !p.Replica().EnoughReplicas() {
 			r = errorReply(event.CodeNotEnoughReplicasAfter, "ISR fell below min.insync.replicas after the append")
 		}
 		s.completeProduceItem(w, i, r, out)

@@ -22,7 +22,7 @@ func TestTimeouts_CoverProposedISRMember(t *testing.T) {
 		} {
 			c.command(strings.Fields(line))
 		}
-		leader := c.node(1).s.partitions[partitionOf(1)].replica
+		leader := c.node(1).s.partitions[partitionOf(1)].Replica()
 		if proposal, _ := leader.PendingProposal(); len(leader.Assignment().ISR) != 1 || len(proposal.ISR) != 2 {
 			t.Fatalf("the ISR is %v with proposal %v, want a pending expansion", leader.Assignment().ISR, proposal.ISR)
 		}

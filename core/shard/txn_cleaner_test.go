@@ -45,24 +45,3 @@ func TestCleaner_RemovesAbortedRecordsAndThenMarkers(t *testing.T) {
 		write("a") // stays open, so it displaces nothing
 	}
 }
-
-// A follower has copied a transaction's first batch from a log that is clean beyond its marker.
-func TestFollowCompaction_RestartsIfTheMarkerMayBeGone(t *testing.T) {
-	for _, next := range []struct {
-		purged int64
-		epoch  int32
-		resets uint64
-	}{{20, 0, 0}, {50, 0, 1}, {20, 1, 1}} {
-		r := newTxnHarness(t, event.ProduceTxn{ID: "a"})
-		p := r.s.partitions[partitionOf(1)]
-		resp := event.ReplicaResponse{Compaction: event.Compaction{Purged: 20, Clean: 100, Rewritten: 100}}
-		r.s.followCompaction(p, &resp, &r.out)
-		r.write(0, 0).expect("verify")
-		r.result(event.CodeNone).expect("0")
-		resp.Compaction.Purged, resp.LeaderEpoch = next.purged, next.epoch
-		r.s.followCompaction(p, &resp, &r.out)
-		if r.s.Stats().Cleaner.Resets != next.resets {
-			t.Errorf("%+v: got %d resets", next, r.s.Stats().Cleaner.Resets)
-		}
-	}
-}

@@ -56,14 +56,14 @@ const (
 // wasOpenAtElection reports whether x has a batch that precedes the last unclean election of p. That election may have
 // lost its other batches or its marker.
 func (p *partition) wasOpenAtElection(x producer.Open) bool {
-	unclean := p.replica.Assignment().UncleanEpoch
+	unclean := p.Replica().Assignment().UncleanEpoch
 	if mutant.Enabled(mutant.TxnInDoubtContinues) {
 		unclean = 0
 	}
 	if unclean == 0 {
 		return false
 	}
-	epoch, ok := p.log.Log().RecordEpoch(max(x.First, p.log.Log().Start()))
+	epoch, ok := p.Log().RecordEpoch(max(x.First, p.Log().Start()))
 	return ok && epoch < unclean
 }
 
@@ -74,13 +74,13 @@ func (p *partition) isInDoubt(x producer.Open) bool {
 }
 
 func (p *partition) concerns(q *inquiry, x producer.Open) bool {
-	return q.orphan.Txn == x && q.leaderEpoch == p.replica.Epoch()
+	return q.orphan.Txn == x && q.leaderEpoch == p.Replica().Epoch()
 }
 
 // awaitsResolver reports whether item would add to a transaction that is in doubt, or might commit it in place of a
 // later one. A group coordinator applies the same rule to its own log.
 func (p *partition) awaitsResolver(item *event.ShardProduceItem) bool {
-	x, open := p.producers().OpenOf(record.Batch(item.Batch).ProducerID())
+	x, open := p.Producers().OpenOf(record.Batch(item.Batch).ProducerID())
 	if !open || item.Mirrored || !p.isInDoubt(x) {
 		return false
 	}
@@ -93,13 +93,15 @@ func (p *partition) awaitsResolver(item *event.ShardProduceItem) bool {
 // updateInquiry makes p.inquiry the one about the oldest open transaction, or nil if the resolver must not end that. A
 // new inquiry starts at the given time, or at once after an unclean election.
 func (p *partition) updateInquiry(due event.Time) {
-	x, open := p.producers().OldestOpen()
-	usable := p.replica.Role() == replica.Leader && p.checkTxnState() == event.CodeNone && !p.divergesFromTier()
+	x, open := p.Producers().OldestOpen()
+	usable := p.Replica().Role() == replica.Leader && p.checkTxnState() == event.CodeNone && !p.divergesFromTier()
 	switch {
-	case !open || !usable || p.replica.Assignment().Mirror == event.Mirrored || p.isLeftByMirror(x):
+	case !open || !usable || p.mirror == event.Mirrored || p.isLeftByMirror(x):
 		p.inquiry = nil
 	case p.inquiry == nil || !p.concerns(p.inquiry, x):
-		p.inquiry = &inquiry{orphan: Orphan{Name: p.name, TP: p.tp, Txn: x}, leaderEpoch: p.replica.Epoch(), due: due}
+		p.inquiry = &inquiry{
+			orphan: Orphan{Name: p.Name(), TP: p.TP(), Txn: x}, leaderEpoch: p.Replica().Epoch(), due: due,
+		}
 		if p.wasOpenAtElection(x) {
 			p.inquiry.mode = event.QueryFence
 			p.inquiry.due = 0
@@ -110,7 +112,7 @@ func (p *partition) updateInquiry(due event.Time) {
 // isLeftByMirror reports whether abortMirrored ends x.
 func (p *partition) isLeftByMirror(x producer.Open) bool {
 	isSame := func(other event.ProducerState) bool { return other.ID == x.Producer.ID }
-	role := p.replica.Assignment().Mirror
+	role := p.mirror
 	return (role == event.Promoted || role == event.FailingBack) && slices.ContainsFunc(openMirrored(p), isSame)
 }
 
@@ -155,7 +157,7 @@ func (r *resolver) onStatus(s *Shard, id event.RequestID, status *event.TxnStatu
 	case status.Code != event.CodeNone:
 		q.due = s.now
 	case p.inquiry != q:
-		if q.mode == event.QueryFence && status.Pending && q.leaderEpoch == p.replica.Epoch() {
+		if q.mode == event.QueryFence && status.Pending && q.leaderEpoch == p.Replica().Epoch() {
 			r.ended.Add(q.orphan) // The coordinator's own marker has arrived first.
 		}
 	case q.mode == event.QueryFence:
@@ -174,8 +176,8 @@ func (r *resolver) onStatus(s *Shard, id event.RequestID, status *event.TxnStatu
 func (r *resolver) writeMarker(s *Shard, p *partition, status *event.TxnStatus, out *event.Buf) {
 	q := p.inquiry
 	x := q.orphan.Txn
-	if current, open := p.producers().OpenOf(x.Producer.ID); !open || current != x || !p.isInDoubt(x) {
-		invariant.Violated("H-17: the leader of %s ends the transaction %+v, which is not in doubt", p.tp, x)
+	if current, open := p.Producers().OpenOf(x.Producer.ID); !open || current != x || !p.isInDoubt(x) {
+		invariant.Violated("H-17: the leader of %s ends the transaction %+v, which is not in doubt", p.TP(), x)
 	}
 	marker := event.Marker{
 		Producer: x.Producer, Commit: q.orphan.Committed, CommittedMs: status.CommittedMs, CoordinatorEpoch: -1,
@@ -184,7 +186,7 @@ func (r *resolver) writeMarker(s *Shard, p *partition, status *event.TxnStatus, 
 		marker.Producer.Epoch++
 		marker.Bumped = true
 	}
-	r.send(s, q, &event.WriteMarker{Marker: marker, TP: p.tp, LeaderEpoch: q.leaderEpoch}, out)
+	r.send(s, q, &event.WriteMarker{Marker: marker, TP: p.TP(), LeaderEpoch: q.leaderEpoch}, out)
 }
 
 // onMarkerResult reports an orphan that has ended, and continues with the next transaction of its partition. It ignores
@@ -201,7 +203,7 @@ func (r *resolver) onMarkerResult(s *Shard, id event.RequestID, result *event.Tx
 		return
 	}
 	// A marker that has timed out is in the log all the same, and is not written again.
-	if x, open := p.producers().OpenOf(q.orphan.Txn.Producer.ID); open && x == q.orphan.Txn {
+	if x, open := p.Producers().OpenOf(q.orphan.Txn.Producer.ID); open && x == q.orphan.Txn {
 		return
 	}
 	out.Hit("shard/orphan-ended")

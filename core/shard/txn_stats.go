@@ -30,25 +30,25 @@ func (m *txnMonitor) run(s *Shard, out *event.Buf) {
 	var due []*partition
 	for _, stored := range s.store.Partitions() {
 		p := s.partitions[stored.TP()]
-		if p == nil || !p.producers().Transactional() {
+		if p == nil || !p.Producers().Transactional() {
 			continue
 		}
-		hw := p.replica.HighWatermark()
-		open := p.producers().OpenCount()
-		age := p.producers().OldestOpenAge(s.now) // a follower calls this too, so that it has the ages if it is elected
+		hw := p.Replica().HighWatermark()
+		open := p.Producers().OpenCount()
+		age := p.Producers().OldestOpenAge(s.now) // a follower calls this too, so that it has the ages if it is elected
 		lag := hw - p.lastStable(hw)
 		if open > 0 || lag > 0 {
 			m.wake(s.now)
 		}
-		if p.replica.Role() != replica.Leader {
+		if p.Replica().Role() != replica.Leader {
 			continue
 		}
 
 		m.stats.Open += open
 		m.stats.Oldest = max(m.stats.Oldest, age)
 		m.stats.StableLag = max(m.stats.StableLag, lag)
-		role := p.replica.Assignment().Mirror
-		if open > 0 && (role == event.Promoted || role == event.FailingBack) && !p.log.Rebuilding() {
+		role := p.mirror
+		if open > 0 && (role == event.Promoted || role == event.FailingBack) && !p.Stored().Rebuilding() {
 			abortMirrored(s, p, out)
 		}
 		p.updateInquiry(s.now + orphanAge - age)

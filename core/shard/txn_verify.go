@@ -90,8 +90,8 @@ func (s *Shard) admitTransactional(
 // be appended in any case.
 func (vr *verifier) admit(p *partition, item queuedBatch, obsolete bool, out *event.Buf) (event.Code, string) {
 	batch := record.Batch(item.w.response.Items[item.i].Batch)
-	key := producerKey{p.tp, batch.ProducerID()}
-	scope := verifyScope{*item.w.txn, batch.ProducerEpoch(), p.replica.Epoch()}
+	key := producerKey{p.TP(), batch.ProducerID()}
+	scope := verifyScope{*item.w.txn, batch.ProducerEpoch(), p.Replica().Epoch()}
 	if mutant.Enabled(mutant.TxnUnverified) {
 		obsolete = obsolete || !scope.txn.Add
 	}
@@ -99,7 +99,7 @@ func (vr *verifier) admit(p *partition, item queuedBatch, obsolete bool, out *ev
 	v := vr.byProducer[key]
 	first := v != nil && v.queue[0] == item
 	behindOthers := v != nil && !first
-	openEpoch, open := p.producers().OpenEpoch(key.id)
+	openEpoch, open := p.Producers().OpenEpoch(key.id)
 	continuesTransaction := open && openEpoch == scope.epoch
 
 	switch {
@@ -121,7 +121,7 @@ func (vr *verifier) admit(p *partition, item queuedBatch, obsolete bool, out *ev
 		vr.send(v, scope, out)
 		return codePending, ""
 	}
-	return vr.applyResult(v, p.producers(), batchID{scope.epoch, batch.BaseSequence(), scope.leaderEpoch})
+	return vr.applyResult(v, p.Producers(), batchID{scope.epoch, batch.BaseSequence(), scope.leaderEpoch})
 }
 
 // applyResult decides on the first batch of v, whose result is valid for it.

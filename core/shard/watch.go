@@ -153,8 +153,8 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 		st.Code = codeNotHosted
 		return st
 	}
-	log := p.log.Log()
-	st.HighWatermark, st.LogStart = p.replica.HighWatermark(), p.logStart()
+	log := p.Log()
+	st.HighWatermark, st.LogStart = p.Replica().HighWatermark(), p.logStart()
 	if mutant.Enabled(mutant.ReadUncommitted) {
 		st.HighWatermark = log.End()
 	}
@@ -162,11 +162,11 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 	st.Code = checkReadable(p, item.CurrentEpoch, item.AllowFollower)
 	switch {
 	case st.Code != event.CodeNone:
-		st.Leader = p.replica.LeaderHint()
-	case p.replica.Role() == replica.Follower:
+		st.Leader = p.Replica().LeaderHint()
+	case p.Replica().Role() == replica.Follower:
 		s.followerFetchState(p, item, known, &st)
 		return st
-	case p.log.DamagedAt(item.Offset):
+	case p.Stored().DamagedAt(item.Offset):
 		st.Code = event.CodeKafkaStorageError
 	case item.ReadCommitted && p.checkTxnState() != event.CodeNone:
 		st.Code = p.checkTxnState()
@@ -194,8 +194,8 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 // NOT_LEADER_OR_FOLLOWER rather than FENCED_LEADER_EPOCH, because not every client follows the leader hint on the
 // latter (KIP-951).
 func checkLeader(p *partition, current int32) event.Code {
-	code := p.replica.CheckEpoch(current)
-	if p.replica.Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch || p.divergesFromTier() {
+	code := p.Replica().CheckEpoch(current)
+	if p.Replica().Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch || p.divergesFromTier() {
 		return event.CodeNotLeaderOrFollower
 	}
 	return code

@@ -20,9 +20,9 @@ type measured struct {
 
 // position returns the tightest known bounds for offset in p.
 func (m *measured) position(p *partition, offset int64) log.Position {
-	at := p.log.Position(offset)
+	at := p.Stored().Position(offset)
 	switch {
-	case m == nil || at.IsExact() || m.generation != p.log.Log().Generation():
+	case m == nil || at.IsExact() || m.generation != p.Log().Generation():
 	case m.from.Offset == at.Offset:
 		return m.from
 	case m.to.Offset == at.Offset:
@@ -36,7 +36,7 @@ func (m *measured) size(p *partition, from, to int64) (bytes, slack int64) {
 	if from >= to {
 		return 0, 0
 	}
-	lower, upper := p.log.Log().SizeBounds(m.position(p, from), m.position(p, to))
+	lower, upper := p.Log().SizeBounds(m.position(p, from), m.position(p, to))
 	if mutant.Enabled(mutant.BudgetByLowerBound) {
 		upper = lower
 	}
@@ -58,7 +58,7 @@ func (w *watch) measure(s *Shard, out *event.Buf) {
 			continue
 		}
 		out.Hit("shard/watch-measured")
-		r := store.Read{TP: x.item.TP, From: x.item.Offset, To: x.part.log.Log().End(), Whole: true}
+		r := store.Read{TP: x.item.TP, From: x.item.Offset, To: x.part.Log().End(), Whole: true}
 		if x.measured.position(x.part, r.From).IsExact() {
 			r.From = readableEnd(&x.item, &x.state)
 		}
@@ -88,8 +88,8 @@ func (m *measurement) onRead(s *Shard, _ int, done *store.ReadDone, out *event.B
 }
 
 func (x *watchItem) applyMeasurement(s *Shard, done *store.ReadDone, out *event.Buf) {
-	if x.part != nil && x.measured.generation != x.part.log.Log().Generation() {
-		x.measured = measured{generation: x.part.log.Log().Generation()}
+	if x.part != nil && x.measured.generation != x.part.Log().Generation() {
+		x.measured = measured{generation: x.part.Log().Generation()}
 	}
 	switch at := (log.Position{Offset: done.From, Min: done.Pos, Max: done.Pos}); {
 	case len(done.Batches) == 0:

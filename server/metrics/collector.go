@@ -3,12 +3,14 @@ package metrics
 import (
 	"strconv"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // collector reads its source at each scrape.
@@ -145,7 +147,7 @@ func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
 	counter(to, producersExpired, s.Shard.Producers.Expired, worker)
 	counter(to, producersEvicted, s.Shard.Producers.Evicted, worker)
 	counter(to, producersRejected, s.Shard.Producers.Rejected, worker)
-	counter(to, producersIncomplete, s.Shard.Producers.Incomplete, worker)
+	counter(to, producersIncomplete, s.Shard.Replication.IncompleteLeaders, worker)
 	gauge(to, txnOpen, s.Shard.Transactions.Open, worker)
 	gauge(to, txnOldest, s.Shard.Transactions.Oldest/event.Second, worker)
 	gauge(to, txnStableLag, s.Shard.Transactions.StableLag, worker)
@@ -183,17 +185,18 @@ func collectQuorum(to chan<- prometheus.Metric, s *broker.Stats) {
 func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, worker string) {
 	gauge(to, partitionsLed, s.Replication.Led, worker)
 	gauge(to, partitionsFollowed, s.Replication.Followed, worker)
-	gauge(to, trashBytes, s.Replication.TrashBytes, worker)
+	gauge(to, trashBytes, s.TrashBytes, worker)
 	gauge(to, underReplicated, s.Replication.UnderReplicated, worker)
 	gauge(to, underMinISR, s.Replication.UnderMinISR, worker)
 	gauge(to, followerLag, s.Replication.Lag, worker)
 	counter(to, isrChanges, s.Replication.Shrinks, worker, "shrink")
 	counter(to, isrChanges, s.Replication.Expansions, worker, "expand")
-	counter(to, replicasStopped, s.Stopped.Total, worker)
-	counter(to, uncleanTruncations, s.UncleanTruncations.Total, worker)
-	counter(to, replicaMismatches, s.Mismatches.Total, worker)
-	counter(to, replicatedBytes, s.ReplicatedBytes, worker)
-	counter(to, partitionsRepaired, s.Repaired.Total, worker)
+	counter(to, replicasStopped, s.Replication.Stopped.Total, worker)
+	counter(to, uncleanTruncations, s.Replication.UncleanTruncations.Total, worker)
+	counter(to, replicaMismatches, s.Replication.Mismatches.Total, worker)
+	counter(to, replicatedBytes, s.Replication.CopiedBytes, worker)
+	counter(to, partitionsRepaired, s.Replication.Repaired.Total, worker)
+	counter(to, compactionResets, s.Replication.CompactionResets, worker)
 }
 
 func collectCleaner(to chan<- prometheus.Metric, s *shard.CleanerStats, worker string) {
@@ -202,7 +205,6 @@ func collectCleaner(to chan<- prometheus.Metric, s *shard.CleanerStats, worker s
 	counter(to, compactionBytesWritten, s.BytesWritten, worker)
 	counter(to, compactionRecordsRemoved, s.RecordsRemoved, worker)
 	counter(to, compactionFailures, s.Failures, worker)
-	counter(to, compactionResets, s.Resets, worker)
 }
 
 // collectScrub emits the combined scrub metrics of a worker's shard and metadata store, if any. The age is based on
@@ -251,7 +253,7 @@ func (b *Broker) collectTotals(to chan<- prometheus.Metric) {
 }
 
 // countOffline counts damaged partitions by whether their first damage was found by recovery or by a read.
-func countOffline(damaged []shard.DamagedRange) (recovery, read int) {
+func countOffline(damaged []replication.DamagedRange) (recovery, read int) {
 	for i := range damaged {
 		switch w := &damaged[i]; {
 		case i > 0 && damaged[i-1].TP == w.TP:

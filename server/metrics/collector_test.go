@@ -10,14 +10,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
-	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 )
 
 // source is a fixed Source.
@@ -54,13 +55,15 @@ func populatedSource() source {
 	b.Stripe(3).ServedImmediately(kafka.KeyAPIVersions)
 	b.Workers[0].RecordFlush(Journal, 200*event.Microsecond)
 	tp := event.TP{Partition: 1}
-	n := Snapshot{Turns: 1, Damaged: []shard.DamagedRange{{TP: tp, Damage: store.Damage{Kept: true}}, {TP: tp}, {}}}
+	n := Snapshot{Turns: 1, Damaged: []replication.DamagedRange{
+		{TP: tp, Damage: store.Damage{Kept: true}}, {TP: tp}, {},
+	}}
 	n.Metadata.Capacity, n.Shard.Records = 1, 7
-	n.Shard.Replication = shard.ReplicationStats{
+	n.Shard.Replication = replication.Stats{
 		Led: 5, Followed: 4, UnderReplicated: 3, UnderMinISR: 2, Lag: 60, Shrinks: 9, Expansions: 8,
 	}
-	n.Shard.ReplicatedBytes, n.Shard.Stopped.Total, n.Shard.Repaired.Total = 80, 1, 2
-	n.Shard.Mismatches.Total, n.Shard.UncleanTruncations.Total = 3, 4
+	n.Shard.Replication.CopiedBytes, n.Shard.Replication.Stopped.Total, n.Shard.Replication.Repaired.Total = 80, 1, 2
+	n.Shard.Replication.Mismatches.Total, n.Shard.Replication.UncleanTruncations.Total = 3, 4
 	n.Healing = &event.HealingStatus{
 		Paused: event.HealingNote{Kind: "maintenance"}, Waits: []event.HealingNote{{Kind: "paused", Count: 2}},
 	}

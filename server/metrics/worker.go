@@ -6,7 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/replication"
 )
 
 // Target classifies a durable write.
@@ -50,7 +50,7 @@ type Snapshot struct {
 	Ready         bool
 	Startup       broker.Startup
 	// Damaged lists the damaged ranges. The slice is replaced on change, never modified in place.
-	Damaged []shard.DamagedRange
+	Damaged []replication.DamagedRange
 }
 
 // RecordTurn records the end of an event-loop iteration.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
@@ -73,7 +73,7 @@ func (p *loopStats) sendView() {
 }
 
 // lacksTopicName reports whether damage was found before the shard learned the topic's name.
-func lacksTopicName(w shard.DamagedRange) bool { return w.Name == "" }
+func lacksTopicName(w replication.DamagedRange) bool { return w.Name == "" }
 
 // nextDeadline returns when an idle loop must turn to publish stats or show that it is alive.
 func (p *loopStats) nextDeadline() event.Time {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -28,8 +28,8 @@ var (
 
 // stopReporter turns the safe stops in one worker's stats into conditions.
 type stopReporter struct {
-	lasting    []conditionKey   // reported at the last poll
-	mismatches []shard.Mismatch // the first one of each follower, until either replica is removed
+	lasting    []conditionKey         // reported at the last poll
+	mismatches []replication.Mismatch // the first one of each follower, until either replica is removed
 	// The events that have been seen.
 	seenMismatches, seenOrphans int
 }
@@ -78,13 +78,14 @@ func (r *stopReporter) report(server *Server, s *metrics.Snapshot) {
 }
 
 func (r *stopReporter) updateMismatches(server *Server, s *metrics.Snapshot) {
-	for _, m := range s.Shard.Mismatches.Since(r.seenMismatches) {
-		if !slices.ContainsFunc(r.mismatches, func(x shard.Mismatch) bool { return x.TP == m.TP && x.Node == m.Node }) {
+	for _, m := range s.Shard.Replication.Mismatches.Since(r.seenMismatches) {
+		sameReplica := func(x replication.Mismatch) bool { return x.TP == m.TP && x.Node == m.Node }
+		if !slices.ContainsFunc(r.mismatches, sameReplica) {
 			r.mismatches = append(r.mismatches, m)
 		}
 	}
-	r.seenMismatches = s.Shard.Mismatches.Total
-	r.mismatches = slices.DeleteFunc(r.mismatches, func(m shard.Mismatch) bool {
+	r.seenMismatches = s.Shard.Replication.Mismatches.Total
+	r.mismatches = slices.DeleteFunc(r.mismatches, func(m replication.Mismatch) bool {
 		image := server.counters.Workers[0].Read().Image
 		if image == nil {
 			return false

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/recent"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -27,8 +28,10 @@ func TestStopReporter_ReportsStopsWhileTheyLast(t *testing.T) {
 		}
 	}
 	expect("")
-	stats.Damaged, stats.LoadFailure, stats.MetadataReadOnly = []shard.DamagedRange{{Name: "t"}}, "Cannot load.", true
-	stats.Shard.Mismatches = recent.List[shard.Mismatch]{Total: 1, Latest: []shard.Mismatch{{Name: "t"}}}
+	stats.Damaged = []replication.DamagedRange{{Name: "t"}}
+	stats.LoadFailure = "Cannot load."
+	stats.MetadataReadOnly = true
+	stats.Shard.Replication.Mismatches.Add(replication.Mismatch{Name: "t"})
 	stats.Shard.Orphans = recent.List[shard.Orphan]{Total: 1, Latest: []shard.Orphan{{ID: "billing"}}}
 	expect("replica-damaged replica-mismatch coordinator-stopped metadata-log-read-only transactions-ended")
 	stats.Damaged, stats.LoadFailure, stats.MetadataReadOnly = nil, "", false

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -80,24 +81,25 @@ type statusLogger struct {
 
 // workerStatus records what has already been logged about one worker.
 type workerStatus struct {
-	stops           stopReporter
-	logged          []damagedRange // damaged ranges already logged
-	stopped         int            // stopped replicas already logged
-	truncated       int            // unclean truncations already logged
-	mismatches      int            // replica mismatches already logged
-	throttleCount   uint64         // total throttled requests at the last poll
-	throttledSince  time.Time
-	lastThrottled   time.Time           // when throttling was last observed
-	throttleBase    uint64              // total throttled requests when throttling began
-	diskFailed      bool                // the disk failure was logged
-	fullSince       time.Time           // zero unless the file system is full
-	metadataRepairs uint64              // metadata log repairs already logged
-	tierProblem     string              // the problem of tiered storage logged last
-	tierPolls       int                 // polls since then that saw another
-	cleanerFailure  string              // the compaction failure logged last
-	repaired        int                 // partition repairs already logged
-	producers       shard.ProducerStats // at the last poll
-	namePolls       int                 // consecutive polls that saw damage without a topic name
+	stops             stopReporter
+	logged            []damagedRange // damaged ranges already logged
+	stopped           int            // stopped replicas already logged
+	truncated         int            // unclean truncations already logged
+	mismatches        int            // replica mismatches already logged
+	throttleCount     uint64         // total throttled requests at the last poll
+	throttledSince    time.Time
+	lastThrottled     time.Time           // when throttling was last observed
+	throttleBase      uint64              // total throttled requests when throttling began
+	diskFailed        bool                // the disk failure was logged
+	fullSince         time.Time           // zero unless the file system is full
+	metadataRepairs   uint64              // metadata log repairs already logged
+	tierProblem       string              // the problem of tiered storage logged last
+	tierPolls         int                 // polls since then that saw another
+	cleanerFailure    string              // the compaction failure logged last
+	repaired          int                 // partition repairs already logged
+	producers         shard.ProducerStats // at the last poll
+	incompleteLeaders uint64
+	namePolls         int // consecutive polls that saw damage without a topic name
 }
 
 // damagedRange identifies a range of damaged offsets in a partition.
@@ -127,7 +129,7 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 		server.log.Warn("damage found in the metadata log and repaired from in-memory metadata: no data was lost. " +
 			"Check the disk, which returned corrupt data")
 	}
-	for _, r := range s.Shard.Repaired.Since(c.repaired) {
+	for _, r := range s.Shard.Replication.Repaired.Since(c.repaired) {
 		copied := "damaged range"
 		if r.FullCopy {
 			copied = "whole partition"
@@ -138,7 +140,7 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 			&r.DamagedRange,
 			"copied", copied)
 	}
-	c.repaired = s.Shard.Repaired.Total
+	c.repaired = s.Shard.Replication.Repaired.Total
 	if len(c.logged)+len(s.Damaged) == 0 {
 		return
 	}
@@ -173,7 +175,7 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 	}
 }
 
-func (s *Server) logDamage(level slog.Level, msg string, w *shard.DamagedRange, more ...any) {
+func (s *Server) logDamage(level slog.Level, msg string, w *replication.DamagedRange, more ...any) {
 	found := "read"
 	if w.Damage.Kept {
 		found = "recovery"
@@ -185,25 +187,25 @@ func (s *Server) logDamage(level slog.Level, msg string, w *shard.DamagedRange, 
 
 // logReplicaProblems logs replicas that stopped fetching, discarded committed records, or differ from their leader.
 func (c *workerStatus) logReplicaProblems(server *Server, s *metrics.Snapshot) {
-	for _, r := range s.Shard.Stopped.Since(c.stopped) {
+	for _, r := range s.Shard.Replication.Stopped.Since(c.stopped) {
 		server.log.Error("replica stopped: its committed records diverge from the leader's log. Keep this data "+
 			"directory: it may hold the only copy",
 			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
 	}
-	c.stopped = s.Shard.Stopped.Total
-	for _, r := range s.Shard.UncleanTruncations.Since(c.truncated) {
+	c.stopped = s.Shard.Replication.Stopped.Total
+	for _, r := range s.Shard.Replication.UncleanTruncations.Since(c.truncated) {
 		server.log.Warn(
 			"unclean leader election: this replica discarded committed records and is copying the new leader's log",
 			"topic", r.Name, "topic_id", r.TP.Topic.String(), "partition", r.TP.Partition, "reason", r.Reason)
 	}
-	c.truncated = s.Shard.UncleanTruncations.Total
-	for _, u := range s.Shard.Mismatches.Since(c.mismatches) {
+	c.truncated = s.Shard.Replication.UncleanTruncations.Total
+	for _, u := range s.Shard.Replication.Mismatches.Since(c.mismatches) {
 		server.log.Error("replica mismatch: two replicas hold different committed records, and neither is corrupt. "+
 			"Keep both data directories",
 			"topic", u.Name, "topic_id", u.TP.Topic.String(), "partition", u.TP.Partition, "from", u.From, "to", u.To,
 			"follower", u.Node)
 	}
-	c.mismatches = s.Shard.Mismatches.Total
+	c.mismatches = s.Shard.Replication.Mismatches.Total
 	if text := s.Shard.Cleaner.LastFailure; text != c.cleanerFailure {
 		c.cleanerFailure = text
 		server.log.Warn("log compaction failed and will be retried", "reason", text)
@@ -218,11 +220,12 @@ func (c *workerStatus) logProducerLimits(server *Server, s *metrics.Snapshot) {
 			"that or of memory. Reuse producers, raise the limit or lower producer.id.expiration.ms",
 			"batches", now.Rejected-c.producers.Rejected)
 	}
-	if now.Incomplete > c.producers.Incomplete {
+	if s.Shard.Replication.IncompleteLeaders > c.incompleteLeaders {
 		server.log.Warn("a replica became leader while it was still inheriting producer state: " +
 			"a retry of an already deleted batch may be appended again")
 	}
 	c.producers = now
+	c.incompleteLeaders = s.Shard.Replication.IncompleteLeaders
 }
 
 // logThrottling logs when journal back-pressure starts and stops delaying produce requests.

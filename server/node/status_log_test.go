@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -57,7 +57,7 @@ func TestStatusLogger_LogsEachChangeOnce(t *testing.T) {
 		t.Errorf("throttling ended: got log: %s", got)
 	}
 	damaged := held(0, 13)
-	damaged.Damaged = []shard.DamagedRange{{
+	damaged.Damaged = []replication.DamagedRange{{
 		Name: "t", TP: event.TP{Partition: 2}, Damage: store.Damage{From: 5, To: 9, Reason: "corrupt", Kept: true},
 	}}
 	if got := poll(damaged); strings.Count(got, "damage found") != 1 || !strings.Contains(got, "topic=t") ||
@@ -67,12 +67,12 @@ func TestStatusLogger_LogsEachChangeOnce(t *testing.T) {
 	if got := poll(damaged); got != "" {
 		t.Errorf("damage logged twice: %s", got)
 	}
-	damaged.Damaged = append(damaged.Damaged, shard.DamagedRange{Name: "u"})
+	damaged.Damaged = append(damaged.Damaged, replication.DamagedRange{Name: "u"})
 	if got := poll(damaged); strings.Count(got, "damage found") != 1 || !strings.Contains(got, "topic=u") {
 		t.Errorf("additional damage: got log: %s", got)
 	}
 	early := held(0, 13)
-	early.Damaged = append(damaged.Damaged[:2:2], shard.DamagedRange{TP: event.TP{Partition: 7}})
+	early.Damaged = append(damaged.Damaged[:2:2], replication.DamagedRange{TP: event.TP{Partition: 7}})
 	for range maxNamePolls {
 		if got := poll(early); got != "" {
 			t.Errorf("damage logged without waiting for the topic name: %s", got)
@@ -84,8 +84,10 @@ func TestStatusLogger_LogsEachChangeOnce(t *testing.T) {
 	if got := poll(early); got != "" {
 		t.Errorf("damage without a topic name logged twice: %s", got)
 	}
-	damaged.Shard.Stopped.Total = 1
-	damaged.Shard.Stopped.Latest = []shard.Diverged{{Name: "v", TP: event.TP{Partition: 3}, Reason: "diverged"}}
+	damaged.Shard.Replication.Stopped.Total = 1
+	damaged.Shard.Replication.Stopped.Latest = []replication.Diverged{
+		{Name: "v", TP: event.TP{Partition: 3}, Reason: "diverged"},
+	}
 	if got := poll(damaged); !strings.Contains(got, "replica stopped") || !strings.Contains(got, "topic=v") ||
 		!strings.Contains(got, "partition=3 reason=diverged") {
 		t.Errorf("stopped replica: got log: %s", got)
@@ -93,8 +95,8 @@ func TestStatusLogger_LogsEachChangeOnce(t *testing.T) {
 	if got := poll(damaged); got != "" {
 		t.Errorf("stopped replica logged twice: %s", got)
 	}
-	damaged.Shard.Mismatches.Total = 1
-	damaged.Shard.Mismatches.Latest = []shard.Mismatch{{Name: "w", Node: 3, From: 5, To: 9}}
+	damaged.Shard.Replication.Mismatches.Total = 1
+	damaged.Shard.Replication.Mismatches.Latest = []replication.Mismatch{{Name: "w", Node: 3, From: 5, To: 9}}
 	if got := poll(damaged); !strings.Contains(got, "replica mismatch") || !strings.Contains(got, "topic=w") ||
 		!strings.Contains(got, "from=5 to=9 follower=3") {
 		t.Errorf("replica mismatch: got log: %s", got)

@@ -57,7 +57,7 @@ type view struct {
 	epoch   int32
 	leads   bool
 	hw      int64
-	replica *replica.Replica
+	replica replica.View
 	branch  *ledger.Branch // on which its records are committed
 	damaged bool
 }

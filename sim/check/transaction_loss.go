@@ -71,7 +71,7 @@ func checkOpenAtElection(w *world.World, a ledger.Append) {
 		return
 	}
 	held, ok := w.Replica(r.Node, r.Partition.TP)
-	if !ok || held.Replica.Assignment().Mirror == event.Mirrored {
+	if !ok || held.Mirror == event.Mirrored {
 		return
 	}
 	var last *ledger.Batch

@@ -114,7 +114,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 		Rewritten: local.Compaction().Rewritten, PageCursor: producers.Missing(), Producers: producers.Len(),
 		Epoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Role: view.Replica.Role(),
 		Damaged: len(view.Damage) > 0, Rebuilding: view.Rebuilding, Stopping: stopping, HasManifest: view.HasManifest,
-		Deleted: a.Deleted, Recovering: a.Recovering,
+		Deleted: view.Deleted, Recovering: a.Recovering,
 	}
 	if now == r.Progress && *view.Tier == r.Tier && a.Limits == r.Limits {
 		return false

@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/sim/netsim"
 )
@@ -82,7 +83,7 @@ func (w *World) Replicas(node int) iter.Seq[shard.ReplicaView] {
 }
 
 // Mismatches returns the ranges in which a node, as leader, found different records on its followers.
-func (w *World) Mismatches(node int) []shard.Mismatch {
+func (w *World) Mismatches(node int) []replication.Mismatch {
 	if n := w.nodes[node]; n.up && n.broker != nil {
 		return n.broker.Mismatches()
 	}

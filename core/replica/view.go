@@ -1,0 +1,32 @@
+package replica
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// View is a read-only Replica, for code that serves clients or observes. Replica documents the methods.
+//
+// Stable API: only Role, Epoch and HighWatermark. Other methods may come and go, so do not implement it.
+type View interface {
+	Assignment() *event.Assignment
+	Role() Role
+	Reason() string
+	Divergence() (offset int64, stopped bool)
+
+	Epoch() int32
+	CheckEpoch(current int32) event.Code
+	LeaderHint() event.Leader
+	EndOffsetFor(epoch int32) (int32, int64)
+
+	HighWatermark() int64
+	LowWatermark() int64
+	LatestOffset() (int64, event.Code)
+
+	InSync() bool
+	MinISR() int
+	EnoughReplicas() bool
+	IsReadReplica(now event.Time, n event.NodeID, offset int64) bool
+	LaggingFollowers() []event.FollowerOffset
+	FollowerMatches(n event.NodeID, brokerEpoch, to int64) bool
+	PendingProposal() (event.ISRProposal, bool)
+}

@@ -1,0 +1,20 @@
+//go:build mutants
+
+package replication
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+func TestMutants_AreFoundByTests(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	checks := map[mutant.ID]func(*testing.T) error{mutant.TruncationExposesTrim: checkDivergenceDuringTrim}
+	for _, m := range mutant.DetectedBy(mutant.ReplicationTests) {
+		mutant.Enable(m)
+		if checks[m] == nil || checks[m](t) == nil {
+			t.Errorf("mutant %v survived", m)
+		}
+	}
+}

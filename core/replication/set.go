@@ -1,0 +1,168 @@
+package replication
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// Config configures a Set.
+type Config struct {
+	Node    event.NodeID  // this broker
+	Machine event.Machine // the shard, to which the responses to fetch requests go
+	Lag     event.Time    // how long a follower may lag before it is removed from the ISR
+	// CatchUpBytes is the size of a catch-up fetch, and the response size at which a partition outside the ISR moves to
+	// the catch-up fetcher. With 0, only throttled partitions move there.
+	CatchUpBytes int64
+	// CatchUpRate limits all catch-up fetchers together, in bytes per second. 0 means unlimited.
+	CatchUpRate int64
+	// LazyWatermarks lets leaders delay high watermarks while no consumer reads from this follower.
+	LazyWatermarks bool
+	MaxFrame       int   // store.Config.MaxFrame
+	PageBytes      int64 // limit on a page of producer state; 0 means one journal frame
+}
+
+// Set holds the replicas of one shard. It is not safe for concurrent use.
+type Set struct {
+	cfg         Config
+	store       *store.Store
+	now         event.Time
+	brokerEpoch int64
+	partitions  map[event.TP]*Partition // lookups only; see inOrder
+	ordered     []*Partition            // the same, in the store's order; nil after an addition or removal
+	truncating  []*Partition            // their assignments wait for a truncation
+	throttles   throttles
+	damage      damageState
+	stats       counts
+
+	// The leader's side.
+	sessions []*session
+	updated  []*Partition          // may have updates for followers
+	reads    map[uint64]readTarget // store reads in flight, by cookie
+	readSeq  uint64                // store reads started so far
+	isr      isrState
+	removals removalChecks
+
+	// The follower's side.
+	fetchers      []*fetcher
+	fetchSeq      uint64 // fetch requests sent so far
+	lastSessionID int32  // last session ID used by a fetcher
+	held          *heldBatch
+	parsed        []record.Batch // see parseBatches
+}
+
+// New returns a Set without partitions. The caller opens st, and passes it its disk completions and ticks. The derived
+// state of every log in st must be a *producer.Table.
+func New(cfg Config, st *store.Store) *Set {
+	return &Set{
+		cfg:         cfg,
+		store:       st,
+		brokerEpoch: -1,
+		partitions:  map[event.TP]*Partition{},
+		reads:       map[uint64]readTarget{},
+		throttles:   throttles{catchUp: pacer{rate: cfg.CatchUpRate}},
+	}
+}
+
+// ReplaceStore makes the Set use st instead of a store that has failed to open. It keeps the sessions of followers,
+// whose requests still wait for a response. The Set must have no partition.
+func (s *Set) ReplaceStore(st *store.Store) {
+	if len(s.partitions) > 0 {
+		invariant.Violated("H-19: replacing the store of %d partitions", len(s.partitions))
+	}
+	s.store = st
+}
+
+// Begin sets the time for the other calls of one step.
+func (s *Set) Begin(now event.Time) { s.now = now }
+
+// OnTick checks the ISRs and probes the disk, if that is due.
+func (s *Set) OnTick(out *event.Buf) {
+	if s.now >= s.isrCheckDeadline() {
+		s.shrinkOrExpandISRs(out)
+	}
+	if s.now >= s.probeDeadline() {
+		s.store.ProbeDisk(s.now, out)
+	}
+}
+
+// PollFlushes acts on the appends and trims that the store has made durable. A leader may commit them, and a follower
+// reports them in its next fetch request.
+func (s *Set) PollFlushes(out *event.Buf) {
+	for _, stored := range s.store.TakeFlushed() {
+		p := s.partitions[stored.TP()]
+		if p == nil {
+			continue
+		}
+		p.replica.OnTrimmed()
+		p.replica.OnFlushed()
+		s.notifyProgress(p, out)
+		if p.unflushed {
+			p.fetcher.pipeline.onFlushed()
+		}
+		s.trackUnflushed(p)
+		s.markPositionChanged(p)
+	}
+}
+
+// PollRepairs acts on the damage that the store has found or patched, and on the ranges that it has found intact.
+func (s *Set) PollRepairs(out *event.Buf) {
+	for _, x := range s.store.TakePatched() {
+		s.recordPatch(x)
+	}
+	for _, x := range s.store.TakeScrubbed() {
+		s.queueScrubbedRange(x)
+	}
+	s.refreshDamaged(out)
+}
+
+// EndTurn sends the responses to followers and the requests to leaders that are due. It follows store.EndTurn, so that
+// the leader's write has started when its followers get the records.
+func (s *Set) EndTurn(out *event.Buf) {
+	s.serveFollowers(out)
+	s.runFetchers(out)
+}
+
+// NeedsEndTurn reports whether the Set may have work for the end of the turn that NextDeadline does not show.
+func (s *Set) NeedsEndTurn() bool {
+	return len(s.updated) > 0 || len(s.truncating) > 0 || s.held != nil ||
+		slices.ContainsFunc(s.sessions, func(f *session) bool { return f.request != nil && f.urgent })
+}
+
+// NextDeadline returns the time at which the Set next needs OnTick and EndTurn.
+func (s *Set) NextDeadline() event.Time {
+	return min(s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.probeDeadline())
+}
+
+// notifyProgress runs after the offsets or the assignment of p change. It passes the change on to the producer state,
+// the store, the followers and the owner.
+func (s *Set) notifyProgress(p *Partition, out *event.Buf) {
+	hw := p.replica.HighWatermark()
+	if t := p.Producers(); t.Transactional() {
+		t.Release(p.Log().Start(), min(hw, p.Log().Flushed()))
+	}
+	if len(p.replica.Assignment().Replicas) > 1 {
+		s.store.HighWater(p.stored, hw, out)
+		s.markUpdated(p)
+	}
+	p.owner.OnProgress(out)
+}
+
+// inOrder returns the partitions, sorted by TP. The caller must not modify the slice.
+func (s *Set) inOrder() []*Partition {
+	if s.ordered == nil {
+		s.ordered = make([]*Partition, 0, len(s.partitions))
+		for _, stored := range s.store.Partitions() {
+			if p := s.partitions[stored.TP()]; p != nil {
+				s.ordered = append(s.ordered, p)
+			}
+		}
+	}
+	return s.ordered
+}
+
+// isReadOnly reports whether the store has stopped writing after a disk failure.
+func (s *Set) isReadOnly() bool { return s.store.State() == store.ReadOnly }
