@@ -24,6 +24,7 @@
 //	metadata                   records and the image that they build
 //	  raft  metalog  dirlayout   the quorum, the stored log, the encoding of directories and shards
 //	controller                 cluster decisions
+//	  active                     the quorum leader: request queue, rounds, broker sessions, fencing, voter changes
 //	  placement  planner         the choice of brokers for new replicas, and for those that move
 //	  heal  trash                self-healing, the order of early purges
 //	acl                        authorization of client requests

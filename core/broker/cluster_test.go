@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/memdisk"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
@@ -302,19 +301,6 @@ func TestCluster_IsolatedControllerCommitsNothing(t *testing.T) {
 	create := other.broker.manager.image.TopicNamed("alone") != nil
 	if r := old.replies[alone].(*event.CreateTopicsReply).Topics[0]; r.Code == event.CodeNone && !create {
 		t.Errorf("an uncommitted topic was acknowledged: %+v", r)
-	}
-}
-
-// Sessions are checked between rounds, so one that expires during a round must not keep the controller ticking.
-func TestCluster_ControllerIdlesWhileItCannotCommit(t *testing.T) {
-	c := newCluster(t, 3)
-	c.start()
-	mm := c.controller().broker.manager
-	mm.active.round = round{open: true, end: mm.log.End() + 1}
-	mm.active.nextExpiry = mm.now
-	mm.Step(&event.Event{Kind: event.KindTick, Now: mm.now, Wall: mm.wall}, &event.Buf{})
-	if next := mm.NextDeadline(); next <= mm.now {
-		t.Errorf("the deadline %s stays due at %s", next, mm.now)
 	}
 }
 

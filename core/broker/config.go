@@ -280,9 +280,6 @@ type quorumTimes struct {
 	heartbeat              event.Time // interval between broker heartbeats
 	session                event.Time // time without a heartbeat after which a broker is fenced
 	shutdown               event.Time // limit on controlled shutdown
-	rebalance              event.Time // interval between leader rebalance checks
-	linkGrace              event.Time // time after a registration or unfencing in which link reports are ignored
-	demotion               event.Time // time for which a broker gets no leaderships back after a demotion
 	stall                  event.Time // time for which the metadata disk may keep the controller from appending
 }
 
@@ -290,7 +287,7 @@ func (c *Config) quorumTimes() quorumTimes {
 	const ms = event.Millisecond
 	return quorumTimes{
 		election: 1000 * ms, fetch: 1000 * ms, retry: 400 * ms, heartbeat: 500 * ms, session: 1500 * ms,
-		shutdown: 3000 * ms, rebalance: 5000 * ms, linkGrace: 3000 * ms, demotion: 10_000 * ms, stall: 2000 * ms,
+		shutdown: 3000 * ms, stall: 2000 * ms,
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
@@ -37,12 +36,12 @@ func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
 	mm.heartbeats.next = mm.now + mm.times.heartbeat/5
 	_, leads := mm.log.Leads()
 	switch leader := mm.log.Leader().Node; {
-	case leads && !isInactive(mm.image.Broker(mm.node)):
-		mm.active.queueShutdown(mm.image.Broker(mm.node))
+	case leads && mm.image.Broker(mm.node).IsActive():
+		mm.active.BeginShutdown(mm.controllerInput())
 		return true
 	case !leads && leader != event.NoNode:
 		b := mm.newHeartbeat()
-		b.WantShutdown = !isInactive(mm.image.Broker(mm.node)) // announceShutdown sends the second request
+		b.WantShutdown = mm.image.Broker(mm.node).IsActive() // announceShutdown sends the second request
 		mm.log.SendRequest(leader, b, out)
 	}
 	return false
@@ -85,25 +84,15 @@ func (mm *metadataManager) quorumUnreachable() bool {
 	return reachable < quorum.Majority(len(voters))
 }
 
-// isInactive reports whether b is fenced or in controlled shutdown.
-func isInactive(b *metadata.Broker) bool { return b.InControlledShutdown || b.Fenced }
-
 // handoverComplete reports whether all local state machines know the new leaders. The active controller also waits
 // for other brokers' controlled shutdowns.
 func (mm *metadataManager) handoverComplete() bool {
 	p := &mm.publisher
-	if p.stage != published || p.image != mm.image || !isInactive(p.image.Broker(mm.node)) {
+	if p.stage != published || p.image != mm.image || p.image.Broker(mm.node).IsActive() {
 		return false
 	}
-	if _, leads := mm.log.Leads(); !leads {
-		return true
-	}
-	for b := range p.image.Brokers() {
-		if b.Node != mm.node && b.InControlledShutdown && !b.Fenced && !mm.active.session(b.Node, mm.now).gone {
-			return false
-		}
-	}
-	return !mm.active.round.open && len(mm.active.shutdowns) == 0
+	_, leads := mm.log.Leads()
+	return !leads || mm.active.CanStop(mm.controllerInput())
 }
 
 // nextShutdownDeadline returns when controlled shutdown times out, or Never if it is not in progress.
@@ -112,34 +101,4 @@ func (mm *metadataManager) nextShutdownDeadline() event.Time {
 		return event.Never
 	}
 	return mm.shutdownDeadline
-}
-
-// onHeartbeat handles a heartbeat on the controller. WantShutdown from an active broker starts its controlled
-// shutdown; from an inactive one it means that the broker is exiting.
-func (mm *metadataManager) onHeartbeat(from event.ConnID, b *event.BrokerHeartbeat) *event.BrokerHeartbeatReply {
-	known := mm.image.Broker(b.Broker)
-	if _, leads := mm.log.Leads(); !leads || !b.WantShutdown || known == nil || known.Epoch != b.Epoch {
-		return mm.renewSession(from, b)
-	}
-	heartbeat := *b
-	heartbeat.WantShutdown = isInactive(known)
-	if !heartbeat.WantShutdown {
-		mm.active.queueShutdown(known)
-	}
-	reply := mm.renewSession(from, &heartbeat)
-	reply.ShouldShutdown = isInactive(known)
-	return reply
-}
-
-// shutdownRequest names the registration that has asked for a controlled shutdown.
-type shutdownRequest struct {
-	node  event.NodeID
-	epoch int64
-}
-
-// queueShutdown schedules the controlled shutdown of b for the next round.
-func (ac *activeController) queueShutdown(b *metadata.Broker) {
-	if q := (shutdownRequest{b.Node, b.Epoch}); !slices.Contains(ac.shutdowns, q) {
-		ac.shutdowns = append(ac.shutdowns, q)
-	}
 }

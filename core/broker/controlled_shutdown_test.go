@@ -117,14 +117,14 @@ func TestControlledShutdown_DoesNotOutlastItsRegistration(t *testing.T) {
 
 	c.kill(w, false)
 	w.boot()
-	c.run(func() bool { return len(controller.active.round.responses) > 0 })
-	if b := controller.image.Broker(n); b.Epoch != delayed.Epoch || isInactive(b) {
+	c.run(func() bool { return w.broker.manager.phase == registering && !controller.active.IsIdle() })
+	if b := controller.image.Broker(n); b.Epoch != delayed.Epoch || !b.IsActive() {
 		t.Fatalf("got %+v while the new registration is uncommitted, want the old one to be active", b)
 	}
-	controller.onHeartbeat(peerConn(n), delayed)
+	controller.active.OnHeartbeat(controller.controllerInput(), peerConn(n), delayed)
 	c.wait(5 * event.Second)
 
-	if b := controller.image.Broker(n); b.Epoch == delayed.Epoch || isInactive(b) {
+	if b := controller.image.Broker(n); b.Epoch == delayed.Epoch || !b.IsActive() {
 		t.Errorf("got %+v, want a new and active registration", b)
 	}
 }

@@ -33,15 +33,17 @@
 // the metadata store (shutdown.go).
 //
 // A controller request such as CreateTopics goes from a router to the metadata manager and on to the local or remote
-// active controller (metadata_forward.go), which decides it against the committed image (controller_round.go). The
+// active controller (metadata_forward.go), which decides it against the committed image (core/controller/active). The
 // quorum commits the records, and this broker applies them (metadata_apply.go) and publishes the new image
 // (metadata_publish.go). Only then does the client get its response, so the topic is usable on any connection to this
-// broker. In a large cluster, the deciding, applying and publishing run as tasks on other threads (task.go).
+// broker. In a large cluster, the deciding, applying and publishing run as tasks on other threads (wait.TaskSlot).
 //
-// The active controller also fences silent brokers (fencing.go), moves leaderships off broken links
-// (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Resharding is an
-// offline step before startup (reshard.go). A broker can also gain empty shards (layout.go) and replace a damaged one
-// (rebuild.go), and it reopens its stores after a write error (reopen.go).
+// Every broker sends the active controller heartbeats (heartbeat.go), which name the brokers that it cannot reach
+// (links.go) and carry its load (load_report.go). It also runs a controller of its own, which acts while the broker
+// leads the quorum (active_controller.go).
+//
+// Resharding is an offline step before startup (reshard.go). A broker can also gain empty shards (layout.go) and
+// replace a damaged one (rebuild.go), and it reopens its stores after a write error (reopen.go).
 //
 // Invariants:
 //
@@ -66,7 +68,6 @@
 //	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
 //	K-22  A broker reopens its stores only through recovery, and at most MaxReopens times in a row.
-//	K-23  The controller, the application of records and the publisher each have at most one task in flight.
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker

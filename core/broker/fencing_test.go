@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -18,6 +19,14 @@ func (c *cluster) hangUp(w *world) {
 	}
 }
 
+// awaitHeartbeat runs the cluster until the controller has received another heartbeat from node.
+func (c *cluster) awaitHeartbeat(node event.NodeID) {
+	heartbeat := c.nextHeartbeat(node)
+	c.run(func() bool {
+		return !slices.ContainsFunc(c.packets, func(p packet) bool { return p.body == heartbeat })
+	})
+}
+
 // A crashed broker is fenced immediately, even if the first liveness check hits a broken connection. A broker that
 // only lost its connections is not.
 func TestCluster_ADeadBrokerIsFencedAtOnce(t *testing.T) {
@@ -27,7 +36,7 @@ func TestCluster_ADeadBrokerIsFencedAtOnce(t *testing.T) {
 		lead := c.controller()
 		victim := c.at(1 + lead.broker.manager.node%3)
 		id := victim.broker.manager.node
-		c.run(func() bool { return lead.broker.manager.active.session(id, lead.now).contacted })
+		c.awaitHeartbeat(id)
 		begun := lead.now
 		if dies {
 			c.kill(victim, false)
@@ -49,10 +58,10 @@ func TestCluster_AHeartbeatCancelsAPostponedPing(t *testing.T) {
 	lead := c.controller()
 	mm := lead.broker.manager
 	id, _ := c.others()
-	c.run(func() bool { return mm.active.session(id, lead.now).contacted })
+	c.awaitHeartbeat(id)
 	heartbeat := c.at(id).broker.manager.newHeartbeat()
 	c.kill(c.at(id), false)
-	c.run(func() bool { return mm.image.Broker(id).Fenced && !mm.active.round.open })
+	c.run(func() bool { return mm.image.Broker(id).Fenced && mm.active.IsIdle() })
 	c.hangUp(c.at(id)) // schedules a ping, which would fail
 
 	c.deliver(packet{from: id, to: mm.node, isRequest: true, address: mm.address, body: heartbeat})

@@ -74,7 +74,7 @@ func (b *Broker) Quorum() (*metalog.Log, *store.Store) { return b.manager.log, b
 // ControllerIdle reports whether the controller is running and has no decision waiting to be committed. Call it on
 // worker 0's thread.
 func (b *Broker) ControllerIdle() bool {
-	return b.manager.phase != stopping && !b.manager.active.round.open && !b.manager.active.task.isBusy()
+	return b.manager.phase != stopping && b.manager.active.IsIdle()
 }
 
 // Image returns the immutable image that the worker serves requests from, or nil if it is not ready.

@@ -3,10 +3,7 @@ package broker
 import (
 	"slices"
 
-	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Heartbeats show only that a broker can reach the active controller. Other broken links are found as follows
@@ -75,96 +72,4 @@ func (mm *metadataManager) onProbeResponse(ev *event.Event) bool {
 		mm.suspects = slices.Delete(mm.suspects, i, i+1)
 	}
 	return true
-}
-
-// linkState is the active controller's view of the links between brokers.
-type linkState struct {
-	controller.Links
-	checked *metadata.Image // the last image that was searched for leaders to move; nil after a change of Links
-}
-
-// recentlyDemoted returns the brokers that must not get their leaderships back yet.
-func (mm *metadataManager) recentlyDemoted() (nodes []event.NodeID) {
-	for i := range mm.active.sessions {
-		if s := &mm.active.sessions[i]; mm.now < s.demotedUntil {
-			nodes = append(nodes, s.node)
-		}
-	}
-	return nodes
-}
-
-// brokenLinks returns the reported links whose ends are both active. It omits those of a broker that was fenced a
-// moment ago, because the reports may date from its absence. It also omits the links to a broker that has not contacted
-// this controller: a new controller fences a dead broker only after the others have begun to report it.
-func (mm *metadataManager) brokenLinks(im *metadata.Image) (links []event.Link) {
-	active := func(n event.NodeID) bool {
-		b := im.Broker(n)
-		return b != nil && !isInactive(b)
-	}
-	countsFrom := func(n event.NodeID) event.Time { return mm.active.session(n, mm.now).linksCountFrom }
-	mm.active.graceEnds = event.Never
-	if len(mm.suspects) == 0 && !mm.active.hasUnreachable() {
-		return nil
-	}
-	for b := range im.Brokers() {
-		unreachable := mm.active.session(b.Node, mm.now).unreachable
-		if b.Node == mm.node {
-			unreachable = mm.suspects.unreachable()
-		}
-		for _, to := range unreachable {
-			if to == b.Node || !active(b.Node) || !active(to) {
-				continue
-			}
-			if to != mm.node && !mm.active.session(to, mm.now).contacted {
-				continue
-			}
-			if from := max(countsFrom(b.Node), countsFrom(to)); mm.now < from {
-				mm.active.graceEnds = min(mm.active.graceEnds, from)
-			} else {
-				links = append(links, event.Link{From: b.Node, To: to})
-			}
-		}
-	}
-	return links
-}
-
-// avoidBrokenLinks moves leaderships off broken links and stuck brokers. It repeats the search for every new image,
-// because topic creation and other elections consider neither.
-func (mm *metadataManager) avoidBrokenLinks(im *metadata.Image, out *event.Buf) {
-	if mm.standalone() {
-		return
-	}
-	l := &mm.active.links
-	broken, stuck := mm.brokenLinks(im), mm.stuckBrokers(im)
-	if !slices.Equal(broken, l.Broken) || !slices.Equal(stuck, l.Stuck) {
-		*l = linkState{Links: controller.NewLinks(im, broken, stuck, mm.recentlyDemoted())}
-	}
-	for _, n := range l.Demoted {
-		mm.active.session(n, mm.now).demotedUntil = mm.now + mm.times.demotion
-	}
-	if mutant.Enabled(mutant.BrokenLinksIgnored) {
-		return
-	}
-	if len(l.Demoted) == 0 || l.checked == mm.image {
-		return
-	}
-	l.checked = mm.image
-	c, links := mm.active.controller, l.Links
-	mm.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
-		records := c.AvoidBrokenLinks(im, links)
-		if len(records) > 0 {
-			notes.Hit("broker/leaders-demoted")
-		}
-		return records
-	}, out)
-}
-
-// hasUnreachable reports whether any broker's last heartbeat has named an unreachable peer.
-func (ac *activeController) hasUnreachable() bool {
-	for i := range ac.sessions {
-		if len(ac.sessions[i].unreachable) > 0 {
-			return true
-		}
-	}
-	return false
 }

@@ -53,19 +53,6 @@ func (mm *metadataManager) offlineStores() (ids []event.UUID) {
 	return ids
 }
 
-// takeDiskFailures returns the heartbeats that report offline shards, including the active controller's own.
-func (mm *metadataManager) takeDiskFailures() (list []*event.BrokerHeartbeat) {
-	if mm.phase == serving && slices.Contains(mm.offline, true) {
-		list = append(list, mm.newHeartbeat())
-	}
-	for i := range mm.active.sessions {
-		if s := &mm.active.sessions[i]; s.diskFailure != nil {
-			list, s.diskFailure = append(list, s.diskFailure), nil
-		}
-	}
-	return list
-}
-
 // MetadataFault is a failure of the metadata store. A cluster member can restart with an empty one and keep its shards.
 type MetadataFault uint8
 

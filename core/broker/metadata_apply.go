@@ -8,12 +8,13 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
 // imageApplier builds the next image, from a snapshot or from the log.
 type imageApplier struct {
 	loader snapshotLoader
-	task   taskSlot
+	task   wait.TaskSlot
 }
 
 // readBytes limits the metadata log bytes read and applied in one step.
@@ -33,8 +34,8 @@ func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
 // applyNext does one read of the snapshot or the log. It reports whether the image is current, or has been replaced.
 func (mm *metadataManager) applyNext(out *event.Buf) bool {
 	switch {
-	case mm.applier.task.isBusy():
-		if !mm.applier.task.collect(out) {
+	case mm.applier.task.IsBusy():
+		if !mm.applier.task.Collect(out) {
 			return false
 		}
 	case mm.log.IsTrimmed(mm.image.Offset() + 1):
@@ -47,7 +48,7 @@ func (mm *metadataManager) applyNext(out *event.Buf) bool {
 			return false
 		}
 		mm.applyRead(&done, out)
-		if mm.applier.task.isBusy() {
+		if mm.applier.task.IsBusy() {
 			out.Hit("broker/applied-in-task")
 			return false
 		}
@@ -73,7 +74,7 @@ func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {
 	edit := mm.image.Edit()
 	var touched, removed []event.TP
 	var err error
-	mm.compute(&mm.applier.task, records+mm.image.PartitionCount(), func(notes *event.Buf) {
+	mm.applier.task.Compute(records+mm.image.PartitionCount(), func(notes *event.Buf) {
 		notes.Touch(records)
 		for i := 0; i < len(batches) && err == nil; i++ {
 			err = ApplyBatch(edit, batches[i])

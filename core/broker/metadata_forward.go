@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -34,9 +34,9 @@ type heldResponse struct {
 	offset int64
 }
 
-// maxWaitingRequests limits the controller's queue and the held responses, which do not drain while the metadata disk
-// is full or hangs. Further requests are retried until they time out.
-const maxWaitingRequests = 4096
+// maxHeldResponses limits the held responses, which do not drain while the metadata disk is full or hangs. Further
+// requests are retried until they time out.
+const maxHeldResponses = 4096
 
 // submit queues a local request for the active controller.
 func (mm *metadataManager) submit(from event.Machine, t event.RequestID, client *event.Identity, req event.Request) {
@@ -64,12 +64,12 @@ func (mm *metadataManager) forwardPending(out *event.Buf) bool {
 				"no active controller: a majority of the metadata quorum is unreachable", out)
 		case mm.now < j.retryAt || !leads && leader == event.NoNode:
 			return false
-		case leads && len(mm.active.queue) >= maxWaitingRequests,
-			len(mm.held) >= maxWaitingRequests && j.from.Role != event.RoleShard:
+		case leads && mm.active.Queued() >= active.MaxQueued,
+			len(mm.held) >= maxHeldResponses && j.from.Role != event.RoleShard:
 			return false
 		case leads:
-			mm.onControllerRequest(request{
-				from: mm.node, origin: j.from, requestID: j.requestID, client: j.client, body: j.body,
+			mm.active.Submit(mm.controllerInput(), active.Request{
+				From: mm.node, Origin: j.from, ID: j.requestID, Client: j.client, Body: j.body,
 			}, out)
 		default:
 			out.Hit("broker/forwarded")
@@ -100,31 +100,22 @@ func (mm *metadataManager) expireForwarded(out *event.Buf) {
 // client has since made through another connection.
 func (mm *metadataManager) cancelRequest(origin event.Machine, t event.RequestID, out *event.Buf) {
 	matches := func(j *localRequest) bool { return j.from == origin && j.requestID == t }
-	n := len(mm.pending) + len(mm.forwarded) + len(mm.active.queue)
+	n := len(mm.pending) + len(mm.forwarded) + mm.active.Queued()
 	mm.pending = slices.DeleteFunc(mm.pending, func(j localRequest) bool { return matches(&j) })
 	mm.forwarded = slices.DeleteFunc(mm.forwarded, func(e forwardedRequest) bool { return matches(&e.localRequest) })
-	mm.active.queue = slices.DeleteFunc(mm.active.queue, func(q request) bool {
-		return q.from == mm.node && q.origin == origin && q.requestID == t
-	})
-	if len(mm.pending)+len(mm.forwarded)+len(mm.active.queue) < n {
+	mm.active.Cancel(origin, t)
+	if len(mm.pending)+len(mm.forwarded)+mm.active.Queued() < n {
 		out.Hit("broker/forward-cancelled")
 	}
 }
 
 const reasonNoResponse = "the active controller did not respond; the request may still take effect"
 
-// failRequest sends an error response for a request whose outcome may be unknown. It decides the request locally only
-// to obtain a response with the right items, and discards the records.
+// failRequest sends an error response for a request whose outcome may be unknown.
 func (mm *metadataManager) failRequest(j localRequest, code event.Code, reason string, out *event.Buf) {
 	out.Hit("broker/decision-refused")
-	q := &request{from: mm.node, client: j.client, body: j.body}
-	reply := mm.prepareRequest(q, out)
-	if reply == nil {
-		var records []metadata.Record
-		records, reply = decideOnImage(mm.active.rejecter, mm.image, q, out)
-		mm.noteDecision(mm.image, q, records, reply, out)
-	}
-	reply.Fail(event.Failure{Code: code, Reason: reason})
+	q := active.Request{From: mm.node, Client: j.client, Body: j.body}
+	reply := mm.active.ErrorReply(mm.controllerInput(), q, event.Failure{Code: code, Reason: reason}, out)
 	out.SendMachine(j.from, j.requestID, reply)
 }
 
@@ -146,32 +137,20 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 		p.RequestID = ev.RequestID
 		mm.log.HandleRequest(mm.now, p, out)
 	case *event.RegisterBroker:
-		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, body: q}, out)
+		mm.active.Submit(mm.controllerInput(), active.Request{From: q.Broker, ID: ev.RequestID, Body: q}, out)
 	case *event.Forward:
 		if q.Broker == mm.node { // The response would go to a local state machine that does not expect it.
 			out.CloseConn(ev.RequestID.Conn, "the sender has this broker's node.id: give each broker its own")
 			return
 		}
-		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, client: q.Client, body: q.Request}, out)
+		mm.active.Submit(mm.controllerInput(), active.Request{
+			From: q.Broker, ID: ev.RequestID, Client: q.Client, Body: q.Request,
+		}, out)
 	case *event.BrokerHeartbeat:
-		out.Reply(ev.RequestID, mm.onHeartbeat(ev.RequestID.Conn, q))
+		out.Reply(ev.RequestID, mm.active.OnHeartbeat(mm.controllerInput(), ev.RequestID.Conn, q))
 	default:
 		invariant.Violated("K-4: unexpected inter-broker request %T", ev.Body)
 	}
-}
-
-// onControllerRequest handles a local or remote request addressed to the active controller.
-func (mm *metadataManager) onControllerRequest(q request, out *event.Buf) {
-	if _, leads := mm.log.Leads(); !leads || len(mm.active.queue) >= maxWaitingRequests {
-		mm.rejectNotController(&q, out)
-		return
-	}
-	// DescribeQuorum needs no round, but waits for a voter change to commit: operators act on the reported voters.
-	if _, ok := q.body.(*event.DescribeQuorum); ok && !mm.active.round.voterChange {
-		mm.respond(&response{q, mm.describeQuorum()}, -1, out)
-		return
-	}
-	mm.enqueueRequest(q, out)
 }
 
 // onPeerResponse handles the response to an inter-broker request. ev.Body is nil if the request failed.
@@ -180,7 +159,7 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 		mm.trackReachability(ev)
 	}
 	_, introduced := ev.Body.(*event.Introduced)
-	if (introduced || ev.Body == nil) && (mm.onPingResponse(ev, out) || mm.onProbeResponse(ev)) {
+	if (introduced || ev.Body == nil) && (mm.active.OnPingResponse(ev, out) || mm.onProbeResponse(ev)) {
 		return
 	}
 	if ev.Body == nil {
@@ -232,5 +211,5 @@ func (mm *metadataManager) onConnClosed(c event.ConnID) {
 	if mm.log != nil {
 		mm.log.DropConnection(c)
 	}
-	mm.active.onConnClosed(c)
+	mm.active.OnConnClosed(c)
 }

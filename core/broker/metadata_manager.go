@@ -3,16 +3,15 @@ package broker
 import (
 	"cmp"
 
-	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/broker/lifecycle"
-	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metadata/metalog"
 	"github.com/highwater-log/highwater/core/rand"
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
 // phase is the metadata manager's stage in startup or shutdown.
@@ -30,19 +29,18 @@ const (
 )
 
 // metadataManager is the state machine that owns this broker's replica of the metadata log, its metadata image and
-// its registration. While it leads the quorum it also acts as the active controller.
+// its registration. While it leads the quorum it also runs the active controller.
 type metadataManager struct {
-	node           event.NodeID
-	incarnation    event.UUID
-	cluster        event.UUID // the proposed ID until the directory has one
-	quorum         []event.Voter
-	address        string // the advertised inter-broker address
-	times          quorumTimes
-	rng            *rand.Source
-	settings       *metadata.Settings
-	maxBatch       int // maximum size of a metadata batch in bytes
-	changesPerStep int // see Config.ChangesPerStep
-	shards         int
+	node        event.NodeID
+	incarnation event.UUID
+	cluster     event.UUID // the proposed ID until the directory has one
+	quorum      []event.Voter
+	address     string // the advertised inter-broker address
+	times       quorumTimes
+	rng         *rand.Source
+	settings    *metadata.Settings
+	maxBatch    int // maximum size of a metadata batch in bytes
+	shards      int
 	// snapshotBytes is Config.SnapshotBytes.
 	snapshotBytes int64
 	snapshotPiece int32
@@ -55,7 +53,7 @@ type metadataManager struct {
 	level           levelGate
 	// unreadable is nil unless the broker is about to halt because it cannot read its metadata log.
 	unreadable *suspectedDamage
-	// recoveryEpoch is Config.RecoveryEpoch until the controller has acted on it.
+	// recoveryEpoch is Config.RecoveryEpoch.
 	recoveryEpoch int32
 
 	lifecycle *lifecycle.Lifecycle
@@ -86,7 +84,7 @@ type metadataManager struct {
 	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
 	pending          []localRequest     // local requests waiting for a controller
 	forwarded        []forwardedRequest // local requests sent to a remote controller
-	active           activeController   // used only while this broker leads the quorum
+	active           *active.Controller // idle unless this broker leads the quorum
 	held             []heldResponse     // responses waiting for their records to be published
 	publisher        publisher
 	eviction         trashEviction
@@ -102,8 +100,12 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
 		address: cfg.Address, times: cfg.quorumTimes(),
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
-		publisher:     publisher{shardLimits: cfg.initialLimits(settings), cleanerBytes: cfg.MaxCleanerBytes},
-		snapshotBytes: cfg.SnapshotBytes, changesPerStep: cfg.changesPerStep(),
+		publisher: publisher{
+			shardLimits: cfg.initialLimits(settings), cleanerBytes: cfg.MaxCleanerBytes,
+			task: wait.NewTaskSlot(event.MetadataManager, cfg.changesPerStep()),
+		},
+		applier:       imageApplier{task: wait.NewTaskSlot(event.MetadataManager, cfg.changesPerStep())},
+		snapshotBytes: cfg.SnapshotBytes,
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
 		failures:        storeFailures{status: ReopenStatus{Count: cfg.Reopens}},
@@ -113,20 +115,12 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.endpoints(), Rack: cfg.Rack,
 			Shards: len(cfg.Shards), MaxLevel: cfg.MaxLevel,
 		}),
-		active:       activeController{previous: event.NoNode, guard: acl.NewGuard(settings)},
 		registration: registration{next: event.Never}, heartbeats: heartbeatTimer{next: event.Never},
 		store:   store.New(s),
 		ready:   make([]*event.ShardReady, len(cfg.Shards)),
 		stopped: make([]bool, len(cfg.Shards)),
 	}
-	decisions := controller.Config{
-		Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
-		MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser, Wall: func() int64 { return mm.active.wall },
-		MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(), Voters: len(cfg.Quorum),
-	}
-	mm.active.controller = controller.New(decisions)
-	decisions.Rand, decisions.Wall = mm.rng.Split("rejections"), func() int64 { return mm.wall }
-	mm.active.rejecter = controller.New(decisions)
+	mm.active = newActiveController(cfg, mm)
 	return mm
 }
 
@@ -197,7 +191,9 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.load.onShardLoad(mm.directories()[1+int(ev.From.Index)], m)
 		mm.measureTrash(m)
 	case *event.Task:
-		mm.onTaskReturned(m)
+		mm.active.OnTaskReturned(m)
+		mm.applier.task.OnReturned(m)
+		mm.publisher.task.OnReturned(m)
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
 	case *event.AdminReply: // of an eviction, which is repeated if the disk stays full
@@ -262,7 +258,7 @@ func (mm *metadataManager) NextDeadline() event.Time {
 	for i := range mm.forwarded {
 		next = min(next, mm.forwarded[i].deadline)
 	}
-	return min(next, mm.log.NextDeadline(), mm.registration.next, mm.heartbeats.next, mm.active.nextDeadline(),
+	return min(next, mm.log.NextDeadline(), mm.registration.next, mm.heartbeats.next, mm.active.NextDeadline(),
 		mm.nextShutdownDeadline())
 }
 

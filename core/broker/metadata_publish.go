@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
 // publisher distributes a new image to the shards and then to the routers. Messages to different workers are
@@ -19,7 +20,7 @@ import (
 // At most one image is in flight. Records applied meanwhile are published with the next one.
 type publisher struct {
 	stage    publishStage
-	task     taskSlot        // owns limits while it is busy
+	task     wait.TaskSlot   // owns limits while it is busy
 	waiting  []event.Machine // recipients that have not acknowledged yet
 	image    *metadata.Image // the image in flight, or the last one published
 	touched  []event.TP      // partitions changed since image
@@ -87,7 +88,7 @@ func (mm *metadataManager) publish(out *event.Buf) bool {
 		mm.beginPublication(p.all, out)
 	case p.stage == building:
 		out.Hit("broker/assigned-in-task")
-		return p.task.collect(out)
+		return p.task.Collect(out)
 	case awaitingAcks:
 		return false
 	case p.moved != nil:
@@ -139,7 +140,7 @@ func (mm *metadataManager) beginPublication(full bool, out *event.Buf) {
 	}
 	p.stage, p.image = building, im
 	p.touched, p.removed, p.all = nil, nil, false
-	mm.compute(&p.task, items, b.build, func(out *event.Buf) { mm.sendAssignments(b, out) }, out)
+	p.task.Compute(items, b.build, func(out *event.Buf) { mm.sendAssignments(b, out) }, out)
 }
 
 // sendAssignments sends each shard its changed and removed partitions. A full assignment goes to every shard, even if

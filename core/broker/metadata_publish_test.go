@@ -38,7 +38,7 @@ func TestFullAssignment_DefersMovedReplica(t *testing.T) {
 			return e.Machine.Index == target && len(e.Body.(*event.ShardAssign).Assign) > 0
 		})
 	}
-	mm.publisher = publisher{image: before}
+	mm.publisher = publisher{image: before, task: mm.publisher.task}
 	mm.beginPublication(true, &out)
 	if isAssigned() {
 		t.Fatal("the new shard gets the replica before the former one has removed it")

@@ -28,10 +28,10 @@ func (mm *metadataManager) runReadOnly(refusal store.Refusal, reason string, out
 	}
 	for mm.phase == serving && (mm.applyCommitted(out) || mm.publish(out)) {
 	}
-	if mm.phase != serving || mm.publisher.stage != published || mm.applier.task.isBusy() {
+	if mm.phase != serving || mm.publisher.stage != published || mm.applier.task.IsBusy() {
 		return
 	}
-	mm.resetController(mm.active.epoch, event.CodeKafkaStorageError, reason, out)
+	mm.active.Abort(mm.controllerInput(), event.Failure{Code: event.CodeKafkaStorageError, Reason: reason}, out)
 	for _, e := range mm.forwarded {
 		mm.pending = append(mm.pending, e.localRequest)
 	}

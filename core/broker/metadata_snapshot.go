@@ -104,7 +104,7 @@ func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 			}
 			return
 		}
-		s.batches = mm.buildBatches(records)
+		s.batches = metadata.PackRecords(records, mm.wall, mm.maxBatch)
 	}
 	if mm.log.PutSnapshot(s.batches[0], out) {
 		s.batches = s.batches[1:]

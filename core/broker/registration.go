@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
@@ -61,9 +62,7 @@ func (mm *metadataManager) sendRegistration(out *event.Buf) (queued bool) {
 	switch {
 	case leads:
 		mm.requestSeq++
-		mm.active.queue = append(mm.active.queue, request{
-			from: mm.node, origin: event.MetadataManager, requestID: event.RequestID{Seq: mm.requestSeq}, body: q,
-		})
+		mm.active.SubmitRegistration(mm.controllerInput(), event.RequestID{Seq: mm.requestSeq}, q)
 	case leader != event.NoNode:
 		mm.log.SendRequest(leader, q, out)
 	}
@@ -96,4 +95,14 @@ func (mm *metadataManager) registeredAddress(n event.NodeID) string {
 		return b.PeerAddress()
 	}
 	return ""
+}
+
+// awaitsVote reports whether this broker's directory has yet to replace an earlier one as a voter.
+func (mm *metadataManager) awaitsVote() bool {
+	for _, v := range mm.log.Voters() {
+		if v.Node == mm.node {
+			return v.VoterID != mm.self().VoterID
+		}
+	}
+	return slices.Contains(mm.log.RejoiningVoters(), mm.node)
 }

@@ -1,9 +1,6 @@
 package broker
 
-import (
-	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
-)
+import "github.com/highwater-log/highwater/core/event"
 
 // staleAfter is the number of heartbeat intervals after which metadata that the quorum has not confirmed is stale. By
 // then the controller has fenced a broker that it does not hear from.
@@ -42,34 +39,4 @@ func (mm *metadataManager) checkFreshness(out *event.Buf) {
 			}
 		}
 	}
-}
-
-// metadataProgress is the active controller's view of whether a broker applies metadata. One whose metadata disk hangs
-// still sends heartbeats, but would never learn that it has been elected.
-type metadataProgress struct {
-	offset    int64 // from the last heartbeat
-	intervals int   // heartbeat intervals for which the broker has been behind at that offset
-}
-
-// observe notes the offset in a heartbeat, given the controller's own. Heartbeats that arrive together, as after a
-// pause of the controller, do not begin a new interval.
-func (p *metadataProgress) observe(offset, committed int64, newInterval bool) {
-	switch {
-	case offset != p.offset || offset >= committed:
-		*p = metadataProgress{offset: offset}
-	case newInterval:
-		p.intervals++
-	}
-}
-
-// stuckBrokers returns the active brokers that have stopped applying metadata.
-func (mm *metadataManager) stuckBrokers(im *metadata.Image) (nodes []event.NodeID) {
-	for i := range mm.active.sessions {
-		if s := &mm.active.sessions[i]; s.metadata.intervals >= staleAfter {
-			if b := im.Broker(s.node); b != nil && !isInactive(b) {
-				nodes = append(nodes, s.node)
-			}
-		}
-	}
-	return nodes
 }

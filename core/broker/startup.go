@@ -92,6 +92,7 @@ func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
 		mm.haltOnMetadata(damagedLog(err.Error()), out)
 		return false
 	}
+	mm.active.Start(mm.log)
 	if code, reason := mm.log.Partition().Offline(); code != event.CodeNone {
 		mm.haltOnMetadata(damagedLog(reason), out)
 		return false

@@ -52,8 +52,7 @@ func (w *Worker) Stats() Stats {
 		s.Metadata, s.MetadataRepairs, s.MetadataReadOnly, s.Image = w.manager.store.Stats(), w.manager.repairs,
 			w.manager.readOnly,
 			w.manager.image
-		healer := w.manager.active.healing.healer
-		s.Healing, s.HealingActions = healer.Status(), healer.Actions()
+		s.Healing, s.HealingActions = w.manager.active.Healing()
 		s.Reopen = w.manager.failures.status
 		s.Controller = event.UnknownLeader()
 		if l := w.manager.log; l != nil {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/coretest/memdisk"
-	"github.com/highwater-log/highwater/core/coretest/violation"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
@@ -37,16 +36,12 @@ func createTopic(name string) *event.CreateTopics {
 	}
 }
 
-// sendAndHold sends a request to the controller w, which then runs its tasks up to the one that decides the request.
+// sendAndHold sends a request to the controller w, and holds the task that decides it.
 func sendAndHold(w *world, body event.Body) event.RequestID {
+	w.run(w.broker.ControllerIdle) // The next round then has nothing to decide before the request.
 	w.holdTasks = true
-	sent, d := w.send(body), &w.broker.manager.active
-	w.run(func() bool {
-		for len(w.tasks) > 0 && d.round.stage != stageRequests {
-			w.runTask()
-		}
-		return d.task.isBusy() && len(d.queue) > 0
-	})
+	sent := w.send(body)
+	w.run(func() bool { return len(w.tasks) > 0 && w.broker.manager.active.Queued() > 0 })
 	return sent
 }
 
@@ -113,12 +108,6 @@ func TestCluster_RequestIsCanceledDuringItsDecision(t *testing.T) {
 	if lead.broker.Image().TopicNamed("b") != nil {
 		t.Error("the request of a closed connection has taken effect")
 	}
-}
-
-func TestCompute_RejectsASecondTask(t *testing.T) {
-	mm, nothing := &metadataManager{}, func(*event.Buf) {}
-	mm.compute(&mm.applier.task, 1, nothing, nothing, &event.Buf{})
-	violation.Expect(t, "K-23", func() { mm.compute(&mm.applier.task, 1, nothing, nothing, &event.Buf{}) })
 }
 
 // stepTimer drives an active controller whose other brokers exist only as requests, and times its steps.

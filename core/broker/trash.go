@@ -1,50 +1,12 @@
 package broker
 
 import (
-	"math"
 	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/controller/trash"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 )
-
-// trashExpiry schedules the active controller's search for deleted topics that must be purged.
-type trashExpiry struct {
-	checked *metadata.Image // the last image that was searched
-	next    event.Time      // when to search it again; valid if checked is set
-	sizes   trash.Sizes     // at the leaders
-}
-
-func (x *trashExpiry) deadline() event.Time {
-	if x.checked == nil {
-		return event.Never
-	}
-	return x.next
-}
-
-// maxTrashWaitMs limits the time between two searches, because the wall clock may be set meanwhile.
-const maxTrashWaitMs = 60_000
-
-// expireTrash purges the expired topics of the committed image.
-func (mm *metadataManager) expireTrash(out *event.Buf) {
-	x := &mm.active.trash
-	if x.checked == mm.image && mm.now < x.next {
-		return
-	}
-	records, notices, nextMs := mm.active.controller.ExpireTrash(mm.image, &x.sizes)
-	x.checked = mm.image
-	x.next = event.Never
-	if nextMs != math.MaxInt64 {
-		x.next = mm.now + event.Time(min(nextMs-mm.wall, maxTrashWaitMs))*event.Millisecond
-	}
-	for _, text := range notices {
-		out.Hit("broker/trash-expired")
-		out.Audit(event.Audit{Request: "purging a deleted topic", Detail: text})
-	}
-	mm.stageRecords(records, out)
-}
 
 // trashEviction purges deleted topics while a disk of this broker is full, or nearly so. The controller erases each on
 // all brokers, so no topic is ever undeleted from replicas that have dropped it.
@@ -88,7 +50,7 @@ func (mm *metadataManager) checkMetadataSpace(out *event.Buf) {
 func (mm *metadataManager) measureTrash(m *event.ShardLoad) {
 	mm.eviction.sizes.Record(mm.image, m.Trash)
 	if _, leads := mm.log.Leads(); leads && len(m.Trash) > 0 {
-		mm.active.trash.sizes.Record(mm.image, m.Partitions)
+		mm.active.ReportSizes(mm.controllerInput(), m.Partitions)
 	}
 }
 

@@ -86,7 +86,7 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 	case event.ProposeSwitch:
 		return validateSwitch(im, p, q.Future)
 	case event.ProposeNewEpoch, event.ProposeRemoval:
-		if mayFollowerPropose(p, req.Broker, q) && isActive(im.Broker(req.Broker)) {
+		if mayFollowerPropose(p, req.Broker, q) && im.Broker(req.Broker).IsActive() {
 			return event.CodeNone
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // the broker is already inactive.
 func (c *Controller) BeginControlledShutdown(im *metadata.Image, node event.NodeID) []metadata.Record {
 	b := im.Broker(node)
-	if b == nil || !isActive(b) {
+	if !b.IsActive() {
 		return nil
 	}
 	change := &metadata.BrokerRegistrationChangeRecord{Broker: node, Epoch: b.Epoch, InControlledShutdown: 1}

@@ -13,9 +13,9 @@ import (
 func canHost(im *metadata.Image, n event.NodeID, tp event.TP) bool {
 	b := im.Broker(n)
 	if mutant.Enabled(mutant.OfflineShardLeads) {
-		return isActive(b)
+		return b.IsActive()
 	}
-	return isActive(b) && !im.IsOffline(n, tp)
+	return b.IsActive() && !im.IsOffline(n, tp)
 }
 
 // MarkOffline records the failed shards that a heartbeat reports, and treats their replicas like those of a fenced

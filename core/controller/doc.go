@@ -5,9 +5,9 @@
 //	                  |
 //	                Image: committed metadata, plus earlier decisions of the same batch
 //
-// It keeps no state, so a decision depends only on the image, the request and the random source. The caller, the
-// metadata manager in core/broker, keeps one batch in flight, applies each decision to a draft image before
-// requesting the next, and responds only after the batch is committed.
+// It keeps no state, so a decision depends only on the image, the request and the random source. The caller,
+// core/controller/active, keeps one batch in flight, applies each decision to a draft image before requesting the
+// next, and responds only after the batch is committed.
 //
 // A broker is active if it is registered, not fenced and not in controlled shutdown. The ELR is the set of eligible
 // leader replicas (KIP-966).

@@ -58,7 +58,7 @@ func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.
 		return checkUncleanElection(im, t, p, event.NoNode)
 	case p.Leader == n:
 		return reject(event.CodeElectionNotNeeded, "Preferred replica %d is already the leader.", n)
-	case !isActive(im.Broker(n)):
+	case !im.Broker(n).IsActive():
 		return reject(event.CodePreferredLeaderNotAvailable, "Preferred replica %d is fenced or shutting down.", n)
 	case avoidsSlow(im, n):
 		return reject(event.CodePreferredLeaderNotAvailable,
@@ -95,7 +95,7 @@ func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Par
 	case n != event.NoNode && !slices.Contains(p.Replicas, n):
 		return reject(event.CodeInvalidRequest, "Broker %d is not a replica of the partition: its replicas are %v.",
 			n, p.Replicas)
-	case n != event.NoNode && !isActive(im.Broker(n)):
+	case n != event.NoNode && !im.Broker(n).IsActive():
 		return reject(event.CodeEligibleLeadersNotAvailable, "Broker %d is fenced or shutting down.", n)
 	case n != event.NoNode && !canHost(im, n, t.TP(p.Number)):
 		return reject(event.CodeEligibleLeadersNotAvailable, "The replica on broker %d is on an offline disk.", n)

@@ -146,7 +146,7 @@ func TestBeginControlledShutdown(t *testing.T) {
 	if formatLeadership(gone) != formatLeadership(after) || !gone.Broker(1).Fenced {
 		t.Errorf("after fencing: got %s, want the partition unchanged and the broker fenced", formatLeadership(gone))
 	}
-	if again := applyEvents(t, gone, "*1"); !isActive(again.Broker(1)) {
+	if again := applyEvents(t, gone, "*1"); !again.Broker(1).IsActive() {
 		t.Errorf("after a restart: got %+v, want an active broker", again.Broker(1))
 	}
 }

@@ -33,7 +33,7 @@ func NewLinks(im *metadata.Image, broken []event.Link, stuck, previous []event.N
 	}
 	active := 0
 	for b := range im.Brokers() {
-		if isActive(b) {
+		if b.IsActive() {
 			active++
 		}
 	}

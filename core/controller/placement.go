@@ -86,7 +86,7 @@ func placeReplicas(
 	}
 	var inactive []event.NodeID
 	for b := range im.Brokers() {
-		if !isActive(b) && !b.ControllerOnly() && !im.IsCordoned(b.Node) {
+		if !b.IsActive() && !b.ControllerOnly() && !im.IsCordoned(b.Node) {
 			inactive = append(inactive, b.Node)
 		}
 	}
@@ -98,13 +98,10 @@ func placeReplicas(
 	return plan
 }
 
-// isActive reports whether b may become leader or join an ISR.
-func isActive(b *metadata.Broker) bool { return b != nil && !b.Fenced && !b.InControlledShutdown }
-
 // activeBrokers returns the active brokers that accept new replicas.
 func activeBrokers(im *metadata.Image) (brokers []*metadata.Broker) {
 	for b := range im.Brokers() {
-		if isActive(b) && !b.ControllerOnly() && !im.IsCordoned(b.Node) {
+		if b.IsActive() && !b.ControllerOnly() && !im.IsCordoned(b.Node) {
 			brokers = append(brokers, b)
 		}
 	}
@@ -178,7 +175,7 @@ func checkReplicas(im *metadata.Image, a event.PartitionAssignment, existing []e
 		}
 	}
 	// Without an active replica, the ISR would be empty.
-	if !slices.ContainsFunc(a.Replicas, func(n event.NodeID) bool { return isActive(im.Broker(n)) }) {
+	if !slices.ContainsFunc(a.Replicas, func(n event.NodeID) bool { return im.Broker(n).IsActive() }) {
 		return reject(event.CodeInvalidReplicaAssignment,
 			"All brokers assigned to partition %d are fenced or shutting down.",
 			a.Partition)

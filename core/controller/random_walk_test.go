@@ -131,7 +131,7 @@ func fenced(b *metadata.Broker) bool { return b.Fenced }
 func (w *walk) step() {
 	switch rapid.IntRange(0, 14).Draw(w.T, "step") {
 	case 0, 1:
-		if n := w.drawBroker("fenced", isActive); n != 0 {
+		if n := w.drawBroker("fenced", (*metadata.Broker).IsActive); n != 0 {
 			w.commitPrefix(w.c.Fence(w.im, n, true))
 		}
 	case 2, 3:
@@ -149,7 +149,7 @@ func (w *walk) step() {
 	case 7, 8, 9:
 		w.reassign()
 	case 10:
-		if n := w.drawBroker("shutting down", isActive); n != 0 {
+		if n := w.drawBroker("shutting down", (*metadata.Broker).IsActive); n != 0 {
 			w.commitPrefix(w.c.BeginControlledShutdown(w.im, n))
 		}
 	case 11:
@@ -172,7 +172,7 @@ func (w *walk) leaveISR() {
 		q.ISR = append(q.ISR, event.ISRMember{Node: m, BrokerEpoch: -1})
 	}
 	b := w.im.Broker(n)
-	if !isActive(b) || p.Leader == metadata.NoLeader {
+	if !b.IsActive() || p.Leader == metadata.NoLeader {
 		return
 	}
 	records, reply := w.c.AlterPartition(w.im, &event.AlterPartition{
@@ -223,7 +223,7 @@ func (w *walk) recoverAll() {
 	}
 	for topic := range w.im.Topics() {
 		for p := range topic.Partitions() {
-			if isActive(w.im.Broker(p.Leader)) {
+			if w.im.Broker(p.Leader).IsActive() {
 				w.propose(event.TP{Topic: topic.ID, Partition: p.Number}, p, true)
 			}
 		}
@@ -268,7 +268,7 @@ func (w *walk) runLeaders() {
 	for topic := range w.im.Topics() {
 		for p := range topic.Partitions() {
 			tp := event.TP{Topic: topic.ID, Partition: p.Number}
-			if !isActive(w.im.Broker(p.Leader)) || !rapid.Bool().Draw(w.T, "leads") {
+			if !w.im.Broker(p.Leader).IsActive() || !rapid.Bool().Draw(w.T, "leads") {
 				continue
 			}
 			d := w.data[tp]
@@ -287,7 +287,7 @@ func (w *walk) runLeaders() {
 func (w *walk) propose(tp event.TP, p *metadata.Partition, all bool) {
 	q := event.ISRProposal{TP: tp, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
 	for _, n := range p.Replicas {
-		if b := w.im.Broker(n); isActive(b) && (n == p.Leader || all || rapid.Bool().Draw(w.T, "in sync")) {
+		if b := w.im.Broker(n); b.IsActive() && (n == p.Leader || all || rapid.Bool().Draw(w.T, "in sync")) {
 			q.ISR = append(q.ISR, event.ISRMember{Node: n, BrokerEpoch: b.Epoch})
 			w.data[tp].has[n] = w.data[tp].has[p.Leader]
 		}
@@ -337,8 +337,8 @@ func (w *walk) check(old *metadata.Image) {
 					fail("has an ELR but can commit without it")
 				}
 			}
-			anyActive := slices.ContainsFunc(holders, func(n event.NodeID) bool { return isActive(w.im.Broker(n)) })
-			if leads := isActive(w.im.Broker(p.Leader)); leads != anyActive {
+			anyActive := slices.ContainsFunc(holders, func(n event.NodeID) bool { return w.im.Broker(n).IsActive() })
+			if leads := w.im.Broker(p.Leader).IsActive(); leads != anyActive {
 				fail("must have an active leader exactly when an electable replica is active")
 			}
 			if p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, p.Leader) {
@@ -351,7 +351,7 @@ func (w *walk) check(old *metadata.Image) {
 				p.Leader != old.Leader && p.LeaderEpoch == old.LeaderEpoch {
 				fail("has a stale epoch")
 			}
-			if b := w.im.Broker(p.Leader); isActive(b) && p.LeaderBrokerEpoch != b.Epoch {
+			if b := w.im.Broker(p.Leader); b.IsActive() && p.LeaderBrokerEpoch != b.Epoch {
 				fail("has a leader epoch granted to an earlier incarnation")
 			}
 		}

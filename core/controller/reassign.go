@@ -128,7 +128,7 @@ func checkTargetReplicas(im *metadata.Image, p *metadata.Partition, r *event.Rea
 			return reject(event.CodeInvalidReplicaAssignment,
 				"Partition %d of topic %q cannot be moved to broker %d, whose disk for it is offline: replace that "+
 					"first.", r.Partition, r.Name, n)
-		case !isActive(b):
+		case !b.IsActive():
 			return reject(event.CodeInvalidReplicaAssignment,
 				"Partition %d of topic %q cannot be moved to broker %d, which is fenced or shutting down: start "+
 					"it first.",

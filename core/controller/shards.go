@@ -223,7 +223,7 @@ func validateSwitch(im *metadata.Image, p *metadata.Partition, future event.ISRM
 	switch b := im.Broker(future.Node); {
 	case !moving:
 		return event.CodeInvalidRequest
-	case !isActive(b) || b.Epoch != future.BrokerEpoch || b.IsShardOffline(int(shard)):
+	case !b.IsActive() || b.Epoch != future.BrokerEpoch || b.IsShardOffline(int(shard)):
 		return event.CodeIneligibleReplica
 	}
 	return event.CodeNone

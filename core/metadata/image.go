@@ -67,6 +67,10 @@ type Broker struct {
 	Layout               *event.Layout // nil if it registered none
 }
 
+// IsActive reports whether b is registered, not fenced and not in controlled shutdown. Only such a broker may become
+// leader or join an ISR. b is nil for a broker that is not registered.
+func (b *Broker) IsActive() bool { return b != nil && !b.Fenced && !b.InControlledShutdown }
+
 // PeerAddress returns the inter-broker address that b registered, or "" if it has none.
 func (b *Broker) PeerAddress() string {
 	for _, e := range b.Endpoints {

@@ -1,5 +1,5 @@
 // Package wait holds requests in progress: a Purgatory those that a state machine has received, and Calls those that
-// it has sent.
+// it has sent. A TaskSlot holds a computation that it has passed to another thread.
 //
 // # Purgatory
 //
@@ -34,6 +34,7 @@
 //	W-2  Each call returns its results in parking order; Expire orders by deadline first. (by construction)
 //	W-3  Each condition is reported exactly once: as met, as failed, or as unmet when its request is removed.
 //	W-4  A response passed to Complete belongs to a pending call, and has the type that the call expects.
+//	W-5  A TaskSlot has at most one task in flight.
 //
-// The package reads no clock and does not inspect payloads. Only Send emits a message.
+// The package reads no clock and does not inspect payloads. Only Send and Compute emit effects.
 package wait

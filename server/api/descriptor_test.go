@@ -115,7 +115,7 @@ func checkForwarding(t *testing.T, req, reply event.Body) {
 	}
 }
 
-// A real broker serves every request. A missing case in the router or the controller violates F-0 or K-3.
+// A real broker serves every request. A missing case in the router or the controller violates F-0 or AC-4.
 func TestDescriptors_HaveCoreHandlers(t *testing.T) {
 	eachClientRequest(t, func(t *testing.T, a *API, p *Pending, req event.Request) {
 		reply := serveOnNewBroker(t, req)

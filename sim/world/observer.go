@@ -1,7 +1,7 @@
 package world
 
 import (
-	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
@@ -83,10 +83,10 @@ func (l *observerList) Applying(batch []byte) {
 	}
 }
 
-// Decided implements broker.DecisionObserver.
+// Decided implements active.DecisionObserver.
 func (l *observerList) Decided(im *metadata.Image, request event.Body, records []metadata.Record, reply event.Body) {
 	for _, o := range *l {
-		if decisions, ok := o.(broker.DecisionObserver); ok {
+		if decisions, ok := o.(active.DecisionObserver); ok {
 			decisions.Decided(im, request, records, reply)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata/raft"
+	"github.com/highwater-log/highwater/core/quorum"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -280,7 +281,7 @@ func (l *Log) RejoiningVoters() []event.NodeID {
 }
 
 // Replicas lists the voters and observers. Only the leader knows the progress of other nodes.
-func (l *Log) Replicas() []raft.Replica { return l.raft.Replicas() }
+func (l *Log) Replicas() []quorum.Replica { return l.raft.Replicas() }
 
 // Committed reports whether the records that were appended in epoch, up to offset end, are committed.
 func (l *Log) Committed(epoch int32, end int64) bool {

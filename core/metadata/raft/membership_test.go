@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/quorum"
 )
 
 // firstOutput returns the first output of the given kind, or nil.
@@ -239,7 +240,7 @@ func TestKIP853_LeaderTracksReplicaProgress(t *testing.T) {
 	r.LogChanged(r.now)
 	r.now += event.Second
 	fetchFrom(r, 4, 4, 1) // the leader's log end one second ago
-	want := []Replica{
+	want := []quorum.Replica{
 		{id(1), true, 1, r.now, r.now},
 		{id(2), true, 1, begun, begun},
 		{id(4), false, 1, r.now, begun + event.Second},

@@ -101,20 +101,11 @@ func (r *Raft) trackObserver(id event.VoterID) *peer {
 	return o
 }
 
-// Replica is the replication progress of a voter or observer, as reported by DescribeQuorum.
-type Replica struct {
-	ID           event.VoterID // the directory is zero if the node lost its hard state
-	IsVoter      bool
-	End          int64      // flushed log end offset; -1 if unknown
-	LastFetch    event.Time // -1 if it never fetched
-	LastCaughtUp event.Time // latest time whose leader log end it has reached; -1 for never
-}
-
 // Replicas lists the voters, then the observers. Only the leader knows the progress of other nodes.
-func (r *Raft) Replicas() []Replica {
-	all := make([]Replica, 0, len(r.voters)+len(r.observers))
+func (r *Raft) Replicas() []quorum.Replica {
+	all := make([]quorum.Replica, 0, len(r.voters)+len(r.observers))
 	for _, p := range slices.Concat(r.voters, r.observers) {
-		all = append(all, Replica{
+		all = append(all, quorum.Replica{
 			ID: p.id, IsVoter: len(all) < len(r.voters), End: p.end, LastFetch: p.lastFetch,
 			LastCaughtUp: p.lastCaughtUp,
 		})

@@ -35,7 +35,7 @@ func (d *decision) refuseIf(broken bool, code event.Code) {
 	}
 }
 
-// Decided implements broker.DecisionObserver.
+// Decided implements active.DecisionObserver.
 func (c *checker) Decided(im *metadata.Image, request event.Body, records []metadata.Record, reply event.Body) {
 	d := &decision{checker: c, before: im}
 	name, _ := mirrorOf(request)

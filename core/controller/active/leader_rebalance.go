@@ -1,4 +1,4 @@
-package broker
+package active
 
 import (
 	"github.com/highwater-log/highwater/core/controller"
@@ -13,34 +13,38 @@ type rebalancer struct {
 	lastImage *metadata.Image // image at the previous check; nil before the first
 }
 
+// rebalanceInterval is the time between two checks.
+const rebalanceInterval = 5 * event.Second
+
 // maxRebalancePartitions limits the leader changes per check, because each briefly interrupts its partition.
 const maxRebalancePartitions = 256
 
 // rebalanceLeaders periodically restores preferred leaders, and completes reassignments that no other event would
 // complete.
-func (mm *metadataManager) rebalanceLeaders(draft *metadata.Image, out *event.Buf) {
-	t, c := &mm.active.rebalancer, mm.active.controller
-	if mm.now < t.next {
+func (c *Controller) rebalanceLeaders(out *event.Buf) {
+	r := &c.epoch.rebalancer
+	if c.in.Now < r.next {
 		return
 	}
-	if mm.standalone() {
-		t.next = event.Never
+	if c.isStandalone() {
+		r.next = event.Never
 		return
 	}
-	before := t.lastImage
-	t.next, t.lastImage = mm.now+mm.times.rebalance, mm.image
-	enabled := before != nil && mm.settings.At(draft, mm.node).Bool(metadata.AutoLeaderRebalance)
-	links := controller.Links{Broken: mm.active.links.Broken, Demoted: mm.recentlyDemoted()}
+	before := r.lastImage
+	r.next = c.in.Now + rebalanceInterval
+	r.lastImage = c.in.Image
+	enabled := before != nil && c.settingsAt(c.epoch.round.draft).Bool(metadata.AutoLeaderRebalance)
+	links := controller.Links{Broken: c.epoch.links.Broken, Demoted: c.recentlyDemoted()}
 	if mutant.Enabled(mutant.RebalanceIgnoresLinks) {
 		links = controller.Links{}
 	}
-	mm.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
-		records := c.CompleteReassignments(im)
+	c.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
+		records := c.decider.CompleteReassignments(im)
 		if !enabled {
 			return records
 		}
 		notes.Touch(controller.ScanCost(im))
-		returned := c.Rebalance(controller.Draft(im, records), before, links, maxRebalancePartitions)
+		returned := c.decider.Rebalance(controller.Draft(im, records), before, links, maxRebalancePartitions)
 		if len(returned) > 0 {
 			notes.Hit("broker/leaders-returned")
 		}

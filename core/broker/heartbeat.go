@@ -1,0 +1,40 @@
+package broker
+
+import "github.com/highwater-log/highwater/core/event"
+
+// heartbeatTimer schedules this broker's heartbeats to the active controller.
+type heartbeatTimer struct {
+	next event.Time // Never before the broker is registered
+}
+
+// maybeHeartbeat sends a heartbeat if one is due. The active controller sends none. It reports whether a heartbeat
+// interval has begun, in which case the controller may have found a broker to be stuck.
+func (mm *metadataManager) maybeHeartbeat(out *event.Buf) bool {
+	p := &mm.heartbeats
+	if mm.standalone() {
+		p.next = event.Never
+		return false
+	}
+	if mm.now < p.next {
+		return false
+	}
+	p.next = mm.now + mm.times.heartbeat
+	mm.probeSuspects(out)
+	mm.checkFreshness(out)
+	_, leads := mm.log.Leads()
+	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {
+		mm.active.NoteLeader(leader)
+		heartbeat := mm.newHeartbeat()
+		heartbeat.Load = mm.load.takeReport(mm.now)
+		mm.log.SendRequest(leader, heartbeat, out)
+	}
+	return true
+}
+
+// newHeartbeat builds a heartbeat. The broker must be registered.
+func (mm *metadataManager) newHeartbeat() *event.BrokerHeartbeat {
+	return &event.BrokerHeartbeat{
+		Broker: mm.node, Epoch: mm.image.Broker(mm.node).Epoch, Offset: mm.image.Offset(), Offline: mm.offlineStores(),
+		Unreachable: mm.suspects.unreachable(),
+	}
+}

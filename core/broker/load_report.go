@@ -1,0 +1,77 @@
+package broker
+
+import (
+	"github.com/highwater-log/highwater/core/controller/heal"
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// loadReporter is every broker's part of self-healing. It collects the load of the shards for the next heartbeat, and
+// measures the outages of the other brokers in case this one becomes the active controller.
+type loadReporter struct {
+	measured event.LoadReport  // from the shards, since the last DiskSpace
+	awaited  int               // responses from the shards
+	ready    *event.LoadReport // for the next heartbeat
+	readyAt  event.Time        // when the free space in ready was measured
+	outages  heal.Outages
+}
+
+// reportedPartitions is about the number of partitions that a broker measures for one report.
+const reportedPartitions = 4096
+
+// onDiskSpace completes a load report, and begins the next.
+func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
+	if mm.phase != serving || mm.readOnly || mm.shutdownDeadline != 0 || mm.image.Broker(mm.node) == nil {
+		return
+	}
+	l := &mm.load
+	report, stores := new(l.measured), mm.directories()[1:]
+	l.measured = event.LoadReport{}
+	if l.awaited == 0 {
+		l.awaited = mm.shards
+		for i := range mm.shards {
+			out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{},
+				&event.MeasureLoad{Limit: reportedPartitions / mm.shards})
+		}
+	}
+	if mm.standalone() { // its shards measure their traffic only for DescribeLogDirs
+		return
+	}
+	for _, d := range m.Dirs {
+		disk := event.DiskLoad{Free: max(0, min(d.Free, d.Size)), Size: d.Size}
+		for _, shard := range d.Shards {
+			disk.Stores = append(disk.Stores, stores[shard])
+		}
+		if d.Size > 0 {
+			report.Disks = append(report.Disks, disk)
+		}
+	}
+	l.outages.Observe(mm.now, mm.image, mm.freshness.intervals < staleAfter)
+	if _, leads := mm.log.Leads(); leads {
+		mm.active.ReportLoad(mm.controllerInput(), report)
+		l.ready = nil
+	} else {
+		l.ready = report
+		l.readyAt = mm.now
+	}
+}
+
+func (l *loadReporter) onShardLoad(store event.UUID, m *event.ShardLoad) {
+	l.awaited--
+	l.measured.Flush = max(l.measured.Flush, m.Flush)
+	l.measured.Partitions = append(l.measured.Partitions, m.Partitions...)
+	l.measured.Diverged = l.measured.Diverged || m.Diverged
+	if m.Hung > 0 {
+		l.measured.Hung = append(l.measured.Hung, event.HungStore{Store: store, For: m.Hung})
+	}
+}
+
+// takeReport returns the report that has not been sent yet, or nil. It drops one whose successor is overdue, because
+// the controller dates a report by its arrival.
+func (l *loadReporter) takeReport(now event.Time) *event.LoadReport {
+	report := l.ready
+	l.ready = nil
+	if now-l.readyAt > 2*event.LoadInterval {
+		return nil
+	}
+	return report
+}
