@@ -30,7 +30,8 @@ type Controller struct {
 	task wait.TaskSlot
 	// deciderWallMs is the clock of decider, which stands still during a task.
 	deciderWallMs int64
-	// previous is the last other active controller that the local broker has known, or NoNode.
+	// previous is the last active controller that the local broker has followed. It is NoNode if there is none, or if
+	// that broker has contacted this controller since.
 	previous event.NodeID
 	// mustSkipProducerIDs is set from a quorum recovery until the first round after it.
 	mustSkipProducerIDs bool

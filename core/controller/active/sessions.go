@@ -84,6 +84,9 @@ func (c *Controller) OnHeartbeat(in Input, conn event.ConnID, h *event.BrokerHea
 func (c *Controller) renewSession(s *session) {
 	s.lastSeen = c.in.Now
 	s.contacted = true
+	if s.node == c.previous { // Its silence has ended, so a later epoch must give it a full session.
+		c.previous = event.NoNode
+	}
 }
 
 // noteRegistration restarts the session of a broker whose registration was accepted. If the ID is in use, it changes
