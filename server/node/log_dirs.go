@@ -43,10 +43,10 @@ func (s *Server) reportDirs() {
 	}
 }
 
-func (s *Server) openDirs(known logdirs.KnownStores) (*logdirs.Set, error) {
+func (s *Server) openDirs(o *Options) (*logdirs.Set, error) {
 	return logdirs.Open(logdirs.Config{
 		Paths: s.config.DataDirs(), Metadata: s.config.MetadataDir, Node: event.NodeID(s.config.NodeID),
-		Member: s.hasOtherVoters(), Log: s.log, Known: known,
+		Member: s.hasOtherVoters(), Log: s.log, Known: o.KnownStores, LastAttempt: o.Reopens >= MaxReopens,
 	})
 }
 

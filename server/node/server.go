@@ -137,7 +137,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.dirs, err = s.openDirs(o.KnownStores)
+	s.dirs, err = s.openDirs(&o)
 	if err != nil {
 		return nil, err
 	}

@@ -13,13 +13,19 @@ import (
 
 // checkAccess returns an error if a marker or a file of a store is inaccessible. Recovery opens only some of the files,
 // and other stores have written by then.
-func (d *dir) checkAccess() error {
+//
+// The last attempt of a broker with several directories omits the shards. Recovery then takes an inaccessible shard
+// offline, whereas an error here would end the process, and with it the service of the other disks.
+func (s *Set) checkAccess(d *dir) error {
 	for _, name := range []string{files.OwnerName, recoveryName} {
 		if _, err := os.ReadFile(filepath.Join(d.Path, name)); files.IsInaccessible(err) {
 			return files.AccessError(d.Path, err)
 		}
 	}
 	for _, m := range d.stores {
+		if m.Role == event.RoleShard && s.cfg.LastAttempt && len(s.dirs) > 1 {
+			continue
+		}
 		if err := d.files.CheckAccess(event.File{Kind: event.DirStore, Store: m}); err != nil {
 			return err
 		}

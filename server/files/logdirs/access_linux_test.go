@@ -1,6 +1,9 @@
 package logdirs
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -50,6 +53,38 @@ func TestOpen_InaccessibleFileIsNeitherMissingNorDamaged(t *testing.T) {
 			})
 			if !strings.Contains(got, path+": permission denied") || !strings.Contains(got, "chown -R") {
 				t.Errorf("got %q, want an error with %s and the remedy", got, path)
+			}
+		})
+	}
+}
+
+func TestOpen_LastAttemptLeavesAnInaccessibleShardToRecovery(t *testing.T) {
+	for _, c := range []struct {
+		denied string
+		dirs   []string
+		want   error
+	}{
+		{"a/shard-0/reserve", []string{"a", "b"}, nil},
+		{"a/shard-0/reserve", []string{"a"}, fs.ErrPermission},
+		{"a/home/reserve", []string{"a", "b"}, fs.ErrPermission},
+	} {
+		t.Run(fmt.Sprint(c.denied, c.dirs), func(t *testing.T) {
+			root := t.TempDir()
+			path := filepath.Join(root, c.denied)
+			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o400)); err != nil {
+				t.Fatal(err)
+			}
+			cfg := Config{Node: 1, Member: true, Log: slog.New(slog.DiscardHandler), LastAttempt: true}
+			for _, name := range c.dirs {
+				cfg.Paths = append(cfg.Paths, filepath.Join(root, name))
+			}
+			dropCapabilities(t)
+			s, err := Open(cfg)
+			if err == nil {
+				err = s.Close()
+			}
+			if !errors.Is(err, c.want) {
+				t.Errorf("got error %v, want %v", err, c.want)
 			}
 		})
 	}

@@ -22,6 +22,8 @@ type Config struct {
 	Member   bool // other voters have the metadata log
 	Log      *slog.Logger
 	Known    KnownStores // updated by the Set; may be nil
+	// LastAttempt is set if the broker is reopening its stores, and will not try again.
+	LastAttempt bool
 }
 
 // dir is one directory of a Set.
@@ -102,7 +104,7 @@ func (s *Set) open(d *dir) (err error) {
 	switch {
 	case err == nil:
 		d.Replacement = exists(d.Path, files.ReplacementName)
-		if err := d.checkAccess(); err != nil {
+		if err := s.checkAccess(d); err != nil {
 			return err
 		}
 		return s.checkOwner(d)
