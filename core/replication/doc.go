@@ -17,7 +17,7 @@
 // Restart. Each operation does its own follow-up, and reports to the Owner what clients may be waiting for.
 //
 // In each step, the caller of a [Set]:
-//  1. calls Begin, and passes the event to the store or to the method of its name;
+//  1. calls Begin, and passes the event to the store, OnTick, OnFetch, OnFetchResponse or OnAlterPartitionReply;
 //  2. passes on the store's progress with PollFlushes, OnRead, ResumeAppend, ResumeAssignments and PollRepairs. These
 //     are separate so that the caller decides who gets freed journal space first;
 //  3. ends a turn with store.EndTurn, the calls of step 2 again, and EndTurn.

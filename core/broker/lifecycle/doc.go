@@ -10,5 +10,5 @@
 //
 //	Y-1  States are entered in the order above. Only a failure or a shutdown skips states.
 //
-// Heartbeats, fencing and controlled shutdown are implemented in core/broker and core/controller.
+// Heartbeats, fencing and controlled shutdown are implemented in core/broker and core/controller/active.
 package lifecycle
