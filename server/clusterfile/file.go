@@ -1,6 +1,7 @@
 package clusterfile
 
 import (
+	"maps"
 	"path"
 	"slices"
 	"time"
@@ -11,12 +12,22 @@ import (
 // File describes a cluster. The result of Load is complete: every default has been filled in.
 type File struct {
 	Nodes   []Node            // the brokers, and then the dedicated controllers, each in the order of their IDs
-	Configs map[string]string // broker configs of all nodes
+	Configs map[string]string // static broker configs of all nodes
+	Dynamic map[string]string // those that the cluster stores, which take precedence over all static ones
 	Topics  []Topic           // in the order of their names
 	Rules   []Rule            // in the order of the file
-	// Ignored lists the broker configs that are set, but that neither Node.Core nor Node.ReplicaLag reflects.
-	Ignored []string
+
+	Origin     string   // Highwater or Kafka; "" counts as Highwater
+	Incomplete []string // what an export could not read
+	Properties []string // the keys of the properties file, of which Configs has the decisive ones
+	Replaced   []string // those of them for which the file had another value
 }
+
+// The values of File.Origin.
+const (
+	Highwater = "highwater"
+	Kafka     = "kafka" // It has other defaults, and acknowledges records before it flushes them.
+)
 
 // Node is a broker or a dedicated controller.
 type Node struct {
@@ -26,8 +37,9 @@ type Node struct {
 	Voter     bool
 	Disks     int
 	Configs   map[string]string // These take precedence over File.Configs.
+	Dynamic   map[string]string // These take precedence over File.Dynamic.
 
-	// Load derives the values in effect from the configs of the file, of the node and of the properties file.
+	// Load derives the static values from the configs of the file, of the node and of the properties file.
 	Core       []event.ConfigEntry // the keys of the core that are set
 	ReplicaLag time.Duration
 }
@@ -48,7 +60,7 @@ type Failure string
 const (
 	Broker  Failure = "broker"  // one node crashes or loses power
 	Disk    Failure = "disk"    // one disk is destroyed
-	Rack    Failure = "rack"    // one rack loses power
+	Rack    Failure = "rack"    // one rack is lost with its disks
 	Split   Failure = "split"   // one node or rack cannot reach the others
 	Power   Failure = "power"   // all nodes lose power
 	Restart Failure = "restart" // the nodes shut down and start again, one at a time
@@ -61,10 +73,14 @@ func Failures() []Failure { return []Failure{Broker, Disk, Rack, Split, Power, R
 const (
 	AcksAll    = "all"
 	AcksLeader = "1"
+	AcksNone   = "0"
 )
 
 // DefaultStall is the longest stall that a topic without a rule may have.
 const DefaultStall = 10 * time.Second
+
+// KafkaStall replaces DefaultStall for Kafka, whose controller by default waits 9 s before it fences a broker.
+const KafkaStall = 20 * time.Second
 
 // Expectation is what the user expects for a topic.
 type Expectation struct {
@@ -73,7 +89,8 @@ type Expectation struct {
 	MaxStall map[Failure]time.Duration // A stall is unlimited in the other kinds.
 }
 
-// Rule sets a part of the expectation for some topics. A field that is nil or "" keeps its value.
+// Rule sets a part of the expectation for some topics. A field that is nil or "" keeps its value. NoLoss
+// and MaxStall change only the failures that they name. If they are empty but not nil, they remove all failures.
 type Rule struct {
 	Topics []string // patterns of path.Match; nil for all topics
 	Expectation
@@ -81,7 +98,11 @@ type Rule struct {
 
 // Expectation returns the defaults, changed by each rule that matches the topic.
 func (f *File) Expectation(topic string) Expectation {
-	e := Expectation{Acks: AcksAll, NoLoss: f.defaultFailures(), MaxStall: f.stallLimits(DefaultStall)}
+	stall := DefaultStall
+	if f.Origin == Kafka {
+		stall = KafkaStall
+	}
+	e := Expectation{Acks: AcksAll, NoLoss: f.defaultFailures(), MaxStall: f.stallLimits(stall)}
 	for _, r := range f.Rules {
 		if r.Topics != nil && !slices.ContainsFunc(r.Topics, func(p string) bool { return matches(p, topic) }) {
 			continue
@@ -89,12 +110,18 @@ func (f *File) Expectation(topic string) Expectation {
 		if r.Acks != "" {
 			e.Acks = r.Acks
 		}
-		if r.NoLoss != nil {
-			e.NoLoss = r.NoLoss
+		if r.NoLoss != nil && len(r.NoLoss) == 0 {
+			e.NoLoss = []Failure{}
 		}
-		if r.MaxStall != nil {
-			e.MaxStall = r.MaxStall
+		for _, kind := range r.NoLoss {
+			if !slices.Contains(e.NoLoss, kind) {
+				e.NoLoss = append(e.NoLoss, kind)
+			}
 		}
+		if r.MaxStall != nil && len(r.MaxStall) == 0 {
+			clear(e.MaxStall)
+		}
+		maps.Copy(e.MaxStall, r.MaxStall)
 	}
 	return e
 }

@@ -16,7 +16,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/highwater-log/highwater/core/broker"
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -28,9 +27,9 @@ const (
 	maxStall      = 10 * time.Minute
 )
 
-// Load reads a cluster file. properties, unless it is "", names a configuration file of `highwater serve`, whose keys
-// take precedence on all nodes. It may be Kafka's, because the keys that no simulated broker has are not validated. For
-// mistakes in the content of the files, the error is a config.Problems.
+// Load reads a cluster file. properties, unless it is "", names a configuration file of Highwater or Kafka, whose
+// decisive keys replace the static configs of all nodes. For mistakes in the content of the files, the error is a
+// config.Problems.
 func Load(name, properties string) (*File, error) {
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -54,7 +53,7 @@ func readProperties(name string) ([]config.Setting, error) {
 	return config.ParseProperties(name, string(text))
 }
 
-// Parse is Load for the content of a file, and broker configs that take precedence over it.
+// Parse is Load for the content of a file, and the settings of a properties file.
 func Parse(name string, data []byte, overrides []config.Setting) (*File, error) {
 	var document, second yaml.Node
 	in := yaml.NewDecoder(bytes.NewReader(data))
@@ -92,7 +91,14 @@ type parser struct {
 }
 
 func (p *parser) parse(root value, overrides []config.Setting) {
-	top := p.fields(root, "brokers", "controllers", "voters", "configs", "topics", "expect")
+	top := p.fields(root,
+		"brokers", "controllers", "voters", "configs", "topics", "expect", "dynamic_configs", "origin", "incomplete")
+	if origin := top["origin"]; origin.isSet() {
+		p.file.Origin = oneOf(&p.decoder, origin, p.text(origin), Highwater, Kafka)
+	}
+	for _, item := range p.list(top["incomplete"], "what the file lacks") {
+		p.file.Incomplete = append(p.file.Incomplete, p.text(item))
+	}
 	p.parseNodes(top["brokers"], false)
 	if len(p.file.Nodes) == 0 {
 		p.failf(value{key: "brokers", line: max(1, top["brokers"].line)}, missingBrokers)
@@ -102,7 +108,8 @@ func (p *parser) parse(root value, overrides []config.Setting) {
 	p.parseVoters(top["voters"])
 	var shared []config.Setting
 	p.file.Configs, shared = p.parseBrokerConfigs(top["configs"])
-	overrides = p.omitHostConfigs(overrides)
+	p.file.Dynamic = p.parseStoredConfigs(top["dynamic_configs"], ParseDynamicConfig)
+	overrides = p.applyProperties(overrides)
 	for i := range p.file.Nodes {
 		n := &p.file.Nodes[i]
 		p.resolveConfigs(n, slices.Concat(shared, p.settings[n.ID], overrides))
@@ -145,7 +152,7 @@ func (p *parser) parseNodes(v value, dedicated bool) {
 			p.failf(item, tooManyNodes, maxNodes)
 			break
 		}
-		fields := p.fields(item, "id", "rack", "disks", "configs")
+		fields := p.fields(item, "id", "rack", "disks", "configs", "dynamic_configs")
 		n := Node{
 			ID: int32(p.number(fields["id"], 0, math.MaxInt32, -1)), Rack: p.text(fields["rack"]), Dedicated: dedicated,
 			Disks: p.number(fields["disks"], 1, broker.MaxShards, 1),
@@ -156,6 +163,7 @@ func (p *parser) parseNodes(v value, dedicated bool) {
 			p.failf(fields["id"], "another node has the ID %d: give each its own", n.ID)
 		}
 		n.Configs, p.settings[n.ID] = p.parseBrokerConfigs(fields["configs"])
+		n.Dynamic = p.parseStoredConfigs(fields["dynamic_configs"], ParseDynamicConfig)
 		f.Nodes = append(f.Nodes, n)
 	}
 	slices.SortFunc(f.Nodes[first:], func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
@@ -201,94 +209,17 @@ func idsOf(nodes []Node) (ids []int32) {
 	return ids
 }
 
-// ownKeys maps the broker configs that describe the topology to the keys of the file that replace them.
-var ownKeys = map[string]string{
-	config.NodeID: "the id of a node", "broker.id": "the id of a node", config.Rack: "the rack of a node",
-	config.LogDirs: "the disks of a node", "log.dir": "the disks of a node", config.Quorum: "voters",
-	config.Roles: "brokers and controllers",
-}
-
-func (p *parser) parseBrokerConfigs(v value) (configs map[string]string, settings []config.Setting) {
-	configs = map[string]string{}
-	for _, e := range p.entries(v, "broker configs to their values") {
-		if instead := ownKeys[e.name]; instead != "" {
-			p.failf(e.value, "a cluster file does not take this config: set %s instead", instead)
-			continue
-		}
-		configs[e.name] = p.text(e.value)
-		settings = append(settings, config.Setting{Key: e.name, Value: configs[e.name], Where: p.where(e.value)})
-	}
-	return configs, settings
-}
-
-// omitHostConfigs returns the settings of a properties file that a simulated broker has, and those that resemble one of
-// them, so that a misspelled key is an error. It adds the others to File.Ignored. They describe one host and its
-// security, and Highwater may reject their values, such as a JKS key store or another authorizer.
-func (p *parser) omitHostConfigs(settings []config.Setting) (kept []config.Setting) {
-	names := []string{ReplicaLag}
-	for _, d := range slices.Concat(metadata.BrokerConfigs(), metadata.TopicConfigs()) {
-		names = append(names, d.Name)
-	}
-	for _, s := range settings {
-		k, err := config.Find(s.Key)
-		if IsPortable(k.Name) && k.Name != metadata.Authorizer || err != nil && config.DidYouMean(s.Key, names) != "" {
-			kept = append(kept, s)
-		} else {
-			p.ignore(s.Key)
-		}
-	}
-	return kept
-}
-
-func (p *parser) ignore(key string) {
-	if !slices.Contains(p.file.Ignored, key) {
-		p.file.Ignored = append(p.file.Ignored, key)
-	}
-}
-
-// resolveConfigs derives the values in effect on n. Later settings take precedence.
-func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
-	c, err := config.Load("", nil, settings)
-	if problems, invalid := errors.AsType[config.Problems](err); invalid {
-		for _, problem := range problems {
-			p.add(problem)
-		}
-		return
-	}
-	n.Core, _ = c.Effective()
-	n.ReplicaLag = c.ReplicaLag
-	for _, s := range settings {
-		if !IsPortable(s.Key) {
-			p.ignore(s.Key)
-		}
-	}
-}
-
-// ReplicaLag is the one key of the server that a simulated broker has.
-const ReplicaLag = "replica.lag.time.max.ms"
-
-// IsPortable reports whether a broker config is one that a simulated broker has. The others concern the host,
-// listeners and authentication, or Highwater lacks them.
-func IsPortable(key string) bool {
-	return key == ReplicaLag ||
-		slices.ContainsFunc(metadata.BrokerConfigs(), func(d metadata.ConfigDef) bool { return d.Name == key })
-}
-
-// CheckTopicConfig returns why Highwater would reject a topic config, or "".
-func CheckTopicConfig(key, text string) string {
-	settings, _ := metadata.NewSettings(nil, broker.LargestBatch()) // The defaults are valid.
-	_, _, reason := metadata.ParseTopicConfig(event.ConfigEntry{Key: key, Value: text}, settings)
-	return reason
-}
-
 func (p *parser) parseTopic(e entry) Topic {
 	if reason := metadata.BadTopicName(e.name); reason != "" {
 		p.failf(e.value, "the topic name is illegal: %s", reason)
+	} else if e.name == metadata.LogName {
+		p.failf(e.value, "the metadata log is not a topic: set voters instead")
 	}
 	fields, brokers := p.fields(e.value, "partitions", "replicas", "placement", "configs"), p.file.Brokers()
 	t := Topic{
 		Name: e.name, Partitions: p.number(fields["partitions"], 1, maxPartitions, 1),
-		Replicas: p.number(fields["replicas"], 1, len(brokers), 0), Configs: map[string]string{},
+		Replicas: p.number(fields["replicas"], 1, len(brokers), 0),
+		Configs:  p.parseStoredConfigs(fields["configs"], ParseTopicConfig),
 	}
 	if placement := fields["placement"]; placement.isSet() {
 		for _, item := range p.list(placement, "replica lists, one for each partition") {
@@ -305,12 +236,6 @@ func (p *parser) parseTopic(e entry) Topic {
 		p.failf(e.value, "%s is %d, which exceeds the number of brokers: lower it, or set replicas from 1 to %d",
 			metadata.DefaultReplicas, byDefault, len(brokers))
 	}
-	for _, c := range p.entries(fields["configs"], "topic configs to their values") {
-		t.Configs[c.name] = p.text(c.value)
-		if reason := CheckTopicConfig(c.name, t.Configs[c.name]); reason != "" {
-			p.failf(c.value, "%s", reason)
-		}
-	}
 	return t
 }
 
@@ -325,7 +250,7 @@ func (p *parser) defaultReplicas() (most int) {
 			}
 		}
 	}
-	return cmp.Or(most, (&config.Config{Quorum: make([]event.Voter, len(p.file.Voters()))}).DefaultReplicas())
+	return cmp.Or(most, p.file.DefaultReplicas())
 }
 
 func (p *parser) parseRule(v value) (r Rule) {
@@ -336,7 +261,7 @@ func (p *parser) parseRule(v value) (r Rule) {
 	if acks := fields["acks"]; p.text(acks) == "-1" { // Kafka's other name for it
 		r.Acks = AcksAll
 	} else if acks.isSet() {
-		r.Acks = oneOf(&p.decoder, acks, p.text(acks), AcksAll, AcksLeader)
+		r.Acks = oneOf(&p.decoder, acks, p.text(acks), AcksAll, AcksLeader, AcksNone)
 	}
 	if noLoss := fields["no_loss"]; noLoss.isSet() {
 		r.NoLoss = []Failure{}
@@ -361,7 +286,7 @@ func (p *parser) parseRule(v value) (r Rule) {
 
 // parsePatterns returns a list of patterns. One that matches no topic is a mistake, because it would test nothing.
 func (p *parser) parsePatterns(v value) (patterns []string) {
-	names := []string{metadata.OffsetsTopic, metadata.TransactionsTopic}
+	names := []string{metadata.OffsetsTopic, metadata.TransactionsTopic, metadata.LogName}
 	for _, t := range p.file.Topics {
 		names = append(names, t.Name)
 	}

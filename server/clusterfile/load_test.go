@@ -58,7 +58,10 @@ func TestParse_NamesLineKeyAndValidValues(t *testing.T) {
 		{topic + "placement: [1, 2]", "c.yaml:4: topics.t.placement: expected a list of broker IDs"},
 		{topic + "placement: [[1]]\n    partitions: 2", "c.yaml:4: topics.t.placement: the topic also has partitions"},
 		{topic + "configs: {cleanup.policy: x}", "c.yaml:4: topics.t.configs.cleanup.policy: "},
-		{three + "expect:\n- acks: 0", `c.yaml:3: expect.acks: "0" is not one of all, 1`},
+		{three + "expect:\n- acks: 2", `c.yaml:3: expect.acks: "2" is not one of all, 1, 0`},
+		{three + "origin: kafak", `c.yaml:2: origin: "kafak" is not one of highwater, kafka`},
+		{three + "dynamic_configs: {num.partitions: 2}", "c.yaml:2: dynamic_configs.num.partitions: "},
+		{three + "topics: {__cluster_metadata: {}}", "the metadata log is not a topic"},
 		{three + "expect:\n- no_loss: [brokers]", "is not one of broker, disk, rack, split, power, restart: did"},
 		{three + "expect:\n- no_loss: [rack]", "c.yaml:3: expect.no_loss: the cluster has fewer than two racks"},
 		{three + "expect:\n- max_stall: 10", `c.yaml:3: expect.max_stall: "10" is not a duration from 100ms`},
@@ -89,17 +92,23 @@ func TestExpectation(t *testing.T) {
 	const s = time.Second
 	f := mustParse(t, `
 brokers: [{id: 1, rack: a}, {id: 2, rack: b}]
-topics: {orders: {}, log-a: {}, log-b: {}}
+topics: {orders: {}, log-a: {}, log-b: {}, log-c: {}, z: {}}
 expect:
   - {topics: log-*, acks: 1, no_loss: [], max_stall: 30s}
-  - {topics: [log-b], max_stall: {power: 1m}}`)
+  - {topics: [log-b], max_stall: {power: 1m}}
+  - {topics: log-c, no_loss: [disk], max_stall: {}}
+  - {topics: z, no_loss: [power, disk]}`)
 	limits := func(d time.Duration) map[Failure]time.Duration {
 		return map[Failure]time.Duration{Broker: d, Disk: d, Rack: d}
 	}
 	for topic, want := range map[string]Expectation{
 		"orders": {AcksAll, []Failure{Broker, Disk, Rack}, limits(10 * s)},
 		"log-a":  {AcksLeader, []Failure{}, limits(30 * s)},
-		"log-b":  {AcksLeader, []Failure{}, map[Failure]time.Duration{Power: 60 * s}},
+		"log-b": {AcksLeader, []Failure{}, map[Failure]time.Duration{
+			Broker: 30 * s, Disk: 30 * s, Rack: 30 * s, Power: 60 * s,
+		}},
+		"log-c": {AcksLeader, []Failure{Disk}, map[Failure]time.Duration{}},
+		"z":     {AcksAll, []Failure{Broker, Disk, Rack, Power}, limits(10 * s)},
 	} {
 		if got := f.Expectation(topic); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %v, want %v", topic, got, want)
@@ -112,17 +121,14 @@ expect:
 
 func TestParse_PrecedenceOfConfigs(t *testing.T) {
 	f := mustParse(t, `
-brokers: [{id: 1, configs: {replica.lag.time.max.ms: 7000, message.max.bytes: 2001}}, {id: 2}]
-configs: {replica.lag.time.max.ms: 5000, message.max.bytes: 2002}`,
-		config.Setting{Key: "message.max.bytes", Value: "2MiB"}, config.Setting{Key: "num.shards", Value: "8"})
-	core := []event.ConfigEntry{{Key: "message.max.bytes", Value: "2097152"}}
+brokers: [{id: 1, configs: {replica.lag.time.max.ms: 7000, min.insync.replicas: 1}}, {id: 2}]
+configs: {replica.lag.time.max.ms: 5000, min.insync.replicas: 2}`,
+		config.Setting{Key: "min.insync.replicas", Value: "3"}, config.Setting{Key: "num.shards", Value: "8"})
+	core := []event.ConfigEntry{{Key: "min.insync.replicas", Value: "3"}}
 	for i, lag := range []time.Duration{7 * time.Second, 5 * time.Second} {
 		if n := f.Nodes[i]; n.ReplicaLag != lag || !slices.Equal(n.Core, core) {
 			t.Errorf("node %d has %v and %v, want %v and %v", n.ID, n.ReplicaLag, n.Core, lag, core)
 		}
-	}
-	if !slices.Equal(f.Ignored, []string{"num.shards"}) {
-		t.Errorf("the ignored keys are %v", f.Ignored)
 	}
 }
 
@@ -141,7 +147,7 @@ topics:
 	}
 }
 
-// The keys and values are valid for Kafka 4.4.0.
+// The keys and values are valid for Kafka 4.4.0 or for Confluent Platform.
 func TestParse_KafkaProperties(t *testing.T) {
 	settings, err := config.ParseProperties("k.properties", `
 process.roles=controller
@@ -150,16 +156,22 @@ ssl.keystore.type=JKS
 sasl.enabled.mechanisms=GSSAPI
 authorizer.class.name=com.example.Authorizer
 create.topic.policy.class.name=com.example.Policy
+confluent.license.topic.replication.factor=1
+confluent.metadata.topic.replication.factor=1
+share.coordinator.state.topic.min.isr=1
+message.max.bytes=2147483647
+log.retention.ms=${env:RETENTION}
+retention.ms=1000
 min.insync.replicas=3`)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := mustParse(t, "brokers: 3", settings...)
 	want := []event.ConfigEntry{{Key: "min.insync.replicas", Value: "3"}}
-	if !slices.Equal(f.Nodes[0].Core, want) || len(f.Ignored) != len(settings)-1 {
-		t.Errorf("the node has %v, and %v are ignored", f.Nodes[0].Core, f.Ignored)
+	if !slices.Equal(f.Nodes[0].Core, want) || len(f.Properties) != len(settings) {
+		t.Errorf("the node has %v, and the keys are %v", f.Nodes[0].Core, f.Properties)
 	}
-	for _, key := range []string{"min.insync.replica", "replica.lag.time.ms", "retention.ms", "num.partitions"} {
+	for _, key := range []string{"min.insync.replica", "replica.lag.time.ms", "default.replication.factor"} {
 		wrong := []config.Setting{{Key: key, Value: "x", Where: "k.properties:9"}}
 		_, err := Parse("c.yaml", []byte("brokers: 3"), wrong)
 		if err == nil || !strings.Contains(err.Error(), "k.properties:9") {
@@ -170,14 +182,19 @@ min.insync.replicas=3`)
 
 func TestFormat_IsReadBack(t *testing.T) {
 	const text = `# two lines
+incomplete: # No sweep passes until you add what is listed here, and remove the list.
+  - "the voters: timeout"
+origin: kafka
 brokers:
   - {id: 1, rack: "eu: 1, \"a\"", disks: 2, configs: {log.cleanup.policy: "compact,delete"}}
-  - {id: 2, rack: "null", disks: 1}
+  - {id: 2, rack: "null", disks: 1, dynamic_configs: {min.insync.replicas: 1}}
 controllers:
   - {id: 0, disks: 1}
 voters: [0, 2]
 configs:
   log.retention.ms: -1
+dynamic_configs:
+  min.insync.replicas: 2
 topics:
   "-":
     placement:
@@ -188,6 +205,9 @@ topics:
     placement:
       - [2, 1]
       - [1, 2]
+  t:
+    partitions: 3
+    replicas: 2
 `
 	if got := mustParse(t, text).Format("two\nlines"); got != text {
 		t.Errorf("got:\n%s\nwant:\n%s", got, text)

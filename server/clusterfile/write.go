@@ -9,12 +9,21 @@ import (
 	"strings"
 )
 
-// Format returns the nodes, configs and placed topics of f as the text of a cluster file, after the given comments.
+// Format returns f, apart from its rules, as the text of a cluster file, after the given comments.
 // The same cluster always gives the same text, with one line for each node, config and partition.
 func (f *File) Format(comments ...string) string {
 	var b strings.Builder
 	for _, comment := range comments {
 		b.WriteString("# " + strings.Join(strings.Fields(comment), " ") + "\n")
+	}
+	if len(f.Incomplete) > 0 {
+		b.WriteString("incomplete: # No sweep passes until you add what is listed here, and remove the list.\n")
+	}
+	for _, missing := range f.Incomplete {
+		b.WriteString("  - " + quote(missing) + "\n")
+	}
+	if f.Origin != "" {
+		b.WriteString("origin: " + f.Origin + "\n")
 	}
 	for i, n := range f.Nodes {
 		if i == 0 {
@@ -27,10 +36,18 @@ func (f *File) Format(comments ...string) string {
 	if voters := f.Voters(); len(voters) > 0 {
 		b.WriteString("voters: " + formatIDs(voters) + "\n")
 	}
-	b.WriteString(formatConfigs("", f.Configs))
+	b.WriteString(formatConfigs("", "configs", f.Configs) + formatConfigs("", "dynamic_configs", f.Dynamic))
 	b.WriteString("topics:\n")
 	for _, t := range f.Topics {
-		b.WriteString("  " + quote(t.Name) + ":\n" + formatConfigs("    ", t.Configs) + "    placement:\n")
+		b.WriteString("  " + quote(t.Name) + ":\n" + formatConfigs("    ", "configs", t.Configs))
+		if t.Placement != nil {
+			b.WriteString("    placement:\n")
+		} else {
+			fmt.Fprintf(&b, "    partitions: %d\n", t.Partitions)
+		}
+		if t.Replicas > 0 {
+			fmt.Fprintf(&b, "    replicas: %d\n", t.Replicas)
+		}
 		for _, replicas := range t.Placement {
 			b.WriteString("      - " + formatIDs(replicas) + "\n")
 		}
@@ -49,14 +66,17 @@ func (n *Node) format() string {
 	if len(n.Configs) > 0 {
 		fields = append(fields, "configs: {"+strings.Join(formatEntries(n.Configs), ", ")+"}")
 	}
+	if len(n.Dynamic) > 0 {
+		fields = append(fields, "dynamic_configs: {"+strings.Join(formatEntries(n.Dynamic), ", ")+"}")
+	}
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-func formatConfigs(indent string, configs map[string]string) string {
+func formatConfigs(indent, key string, configs map[string]string) string {
 	if len(configs) == 0 {
 		return ""
 	}
-	return indent + strings.Join(append([]string{"configs:"}, formatEntries(configs)...), "\n  "+indent) + "\n"
+	return indent + strings.Join(append([]string{key + ":"}, formatEntries(configs)...), "\n  "+indent) + "\n"
 }
 
 func formatEntries(configs map[string]string) (entries []string) {

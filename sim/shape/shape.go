@@ -13,6 +13,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +22,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/clusterfile"
-	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -50,15 +50,16 @@ func Simulates(key string) bool {
 	return !slices.ContainsFunc(unsimulatedPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// Nodes returns the nodes of f for world.ExternalConfig, whose Configs take precedence over those of f.
+// Nodes returns the nodes of f for world.ExternalConfig, whose Configs take precedence over those of f. For that,
+// the nodes get the dynamic configs of f as static ones.
 func Nodes(f *clusterfile.File) *world.Shape {
 	s := &world.Shape{Controllers: len(f.Nodes) - len(f.Brokers())}
 	for i := range f.Nodes {
 		n := &f.Nodes[i]
 		s.Nodes = append(s.Nodes, fault.UserNode{Rack: n.Rack, Voter: n.Voter, Disks: Disks(n)})
 	}
-	byDefault := slices.ContainsFunc(f.Nodes, func(n clusterfile.Node) bool {
-		return slices.Contains(n.Core, event.ConfigEntry{Key: metadata.UncleanElection, Value: "true"})
+	byDefault := slices.ContainsFunc(f.Settings(), func(s *metadata.Settings) bool {
+		return s.Bool(metadata.UncleanElection)
 	})
 	widest := 0
 	for _, t := range f.Topics {
@@ -68,12 +69,12 @@ func Nodes(f *clusterfile.File) *world.Shape {
 		}
 		widest = max(widest, t.Partitions)
 	}
-	replicas := (&config.Config{Quorum: make([]event.Voter, len(f.Voters()))}).DefaultReplicas()
+	replicas := f.DefaultReplicas()
 	s.Configure = func(node int, c *broker.Config) {
 		n := &f.Nodes[node]
 		c.Replicas, c.Lag = replicas, event.Time(n.ReplicaLag)
 		c.Configs = slices.Clone(c.Configs)
-		for _, e := range n.Core {
+		for _, e := range slices.Concat(entries(n.Dynamic), entries(f.Dynamic), n.Core) {
 			same := func(other event.ConfigEntry) bool { return other.Key == e.Key }
 			if Simulates(e.Key) && !slices.ContainsFunc(c.Configs, same) {
 				c.Configs = append(c.Configs, e)
@@ -86,8 +87,51 @@ func Nodes(f *clusterfile.File) *world.Shape {
 	return s
 }
 
+// entries returns the dynamic configs that a simulated broker has, sorted by key.
+func entries(configs map[string]string) (list []event.ConfigEntry) {
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		if Simulates(key) && clusterfile.IsPortable(key) {
+			list = append(list, event.ConfigEntry{Key: key, Value: configs[key]})
+		}
+	}
+	return list
+}
+
 // partitionsPerRequest is how many partitions fit in a metadata batch of a world.External, even as separate topics.
 const partitionsPerRequest = 400
+
+// StoreConfigs stores the dynamic configs of f in a cluster that has its nodes.
+func StoreConfigs(x *world.External, f *clusterfile.File) error {
+	req := &kmsg.IncrementalAlterConfigsRequest{}
+	add := func(name string, configs map[string]string) {
+		r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker}
+		r.ResourceName = name
+		for _, e := range entries(configs) {
+			r.Configs = append(r.Configs,
+				kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: e.Key, Value: &e.Value})
+		}
+		if r.Configs != nil {
+			req.Resources = append(req.Resources, r)
+		}
+	}
+	add("", f.Dynamic)
+	for node, n := range f.Nodes {
+		add(strconv.Itoa(node), n.Dynamic)
+	}
+	if req.Resources == nil {
+		return nil
+	}
+	resp, ok := x.Request(0, req).(*kmsg.IncrementalAlterConfigsResponse)
+	if !ok {
+		return errors.New("the broker closed the connection")
+	}
+	for _, r := range resp.Resources {
+		if err := responseError(r.ErrorCode, r.ErrorMessage); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // CreateTopics creates the topics of f in a cluster that has its nodes. Their placement is complete once the
 // cluster has converged.

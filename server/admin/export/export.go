@@ -23,12 +23,20 @@ import (
 
 // Result is what Read has found.
 type Result struct {
+	// File lists in Incomplete what could not be read, and what Highwater would reject.
 	File clusterfile.File
-	// Missing says what the file lacks, because it could not be read or because Highwater would reject it.
-	Missing []string
 	// Omitted lists the broker configs that are set, but that no cluster file has: secrets, addresses, users, and keys
 	// that are not portable.
 	Omitted []string
+
+	defaults []topicDefault
+}
+
+// topicDefault is a decisive config that a topic reports as a default. It may still be the topic's own, as in a
+// restored or mirrored topic (metadata.ImplicitConfigs).
+type topicDefault struct {
+	topic      *clusterfile.Topic
+	key, value string
 }
 
 // Read describes a cluster. It fails only if it cannot list the brokers.
@@ -39,7 +47,7 @@ func Read(ctx context.Context, cl admin.Client) (*Result, error) {
 	}
 	r := &Result{}
 	for _, b := range brokers {
-		r.File.Nodes = append(r.File.Nodes, clusterfile.Node{ID: b.Node, Rack: b.Rack, Configs: map[string]string{}})
+		r.File.Nodes = append(r.File.Nodes, clusterfile.Node{ID: b.Node, Rack: b.Rack})
 	}
 	// The requests to single brokers come last, because one that hangs uses up the time.
 	r.readTopics(ctx, cl)
@@ -53,7 +61,7 @@ func Read(ctx context.Context, cl admin.Client) (*Result, error) {
 }
 
 func (r *Result) missf(format string, args ...any) {
-	r.Missing = append(r.Missing, fmt.Sprintf(format, args...))
+	r.File.Incomplete = append(r.File.Incomplete, fmt.Sprintf(format, args...))
 }
 
 func (r *Result) readTopics(ctx context.Context, cl admin.Client) {
@@ -78,7 +86,7 @@ func (r *Result) readTopics(ctx context.Context, cl admin.Client) {
 		for _, id := range a.Replicas {
 			if f.Index(id) < 0 {
 				r.missf("the rack of broker %d, which has replicas but is not running", id)
-				f.Nodes = append(f.Nodes, clusterfile.Node{ID: id, Configs: map[string]string{}})
+				f.Nodes = append(f.Nodes, clusterfile.Node{ID: id})
 			}
 		}
 	}
@@ -124,14 +132,22 @@ func (r *Result) addTopicConfigs(t *clusterfile.Topic, from *kmsg.DescribeConfig
 	})
 	for _, c := range from.Configs {
 		switch {
-		case c.Source != kmsg.ConfigSourceDynamicTopicConfig || c.IsSensitive || c.Value == nil:
+		case c.IsSensitive || c.Value == nil:
 		case c.Name == metadata.OriginConfig: // It reports a state, and cannot be set.
-		case clusterfile.CheckTopicConfig(c.Name, *c.Value) != "":
-			r.missf("%s of topic %s: Highwater lacks the config, or rejects its value", c.Name, t.Name)
-		default:
-			t.Configs[c.Name] = *c.Value
+		case c.Source == kmsg.ConfigSourceDynamicTopicConfig:
+			r.addTopicConfig(t, c.Name, *c.Value)
+		case c.Name == metadata.MinInsyncReplicas || c.Name == metadata.UncleanElection:
+			r.defaults = append(r.defaults, topicDefault{t, c.Name, *c.Value})
 		}
 	}
+}
+
+func (r *Result) addTopicConfig(t *clusterfile.Topic, key, value string) {
+	if _, reason := clusterfile.ParseTopicConfig(key, value); reason != "" {
+		r.missf("%s of topic %s: Highwater lacks the config, or rejects its value", key, t.Name)
+		return
+	}
+	t.Configs[key] = value
 }
 
 func (r *Result) readVoters(ctx context.Context, cl admin.Client) {
@@ -172,14 +188,6 @@ func (r *Result) readDisks(ctx context.Context, cl admin.Client) {
 	}
 }
 
-// decisiveKeys are exported even with their default values, which differ between Kafka and Highwater.
-var decisiveKeys = []string{
-	metadata.DefaultReplicas, metadata.MinInsyncReplicas, metadata.UncleanElection, clusterfile.ReplicaLag,
-	metadata.TopicConfigPrefix(metadata.OffsetsTopic) + metadata.SuffixReplicationFactor,
-	metadata.TopicConfigPrefix(metadata.TransactionsTopic) + metadata.SuffixReplicationFactor,
-	metadata.TopicConfigPrefix(metadata.TransactionsTopic) + metadata.SuffixMinISR,
-}
-
 func (r *Result) readBrokerConfigs(ctx context.Context, cl admin.Client) {
 	configs, err := admin.BrokerConfigs(ctx, cl, admin.AllBrokers)
 	if err != nil {
@@ -187,23 +195,58 @@ func (r *Result) readBrokerConfigs(ctx context.Context, cl admin.Client) {
 			r.missf("broker configs: %s", strings.TrimSpace(line))
 		}
 	}
-	f, responded := &r.File, map[int32]bool{}
+	if len(configs) > 0 {
+		r.addBrokerConfigs(configs)
+	}
+}
+
+func (r *Result) addBrokerConfigs(configs []admin.BrokerConfig) {
+	f, responded, inEffect := &r.File, map[int32]bool{}, map[string][]string{}
+	f.Origin, f.Dynamic = clusterfile.Kafka, map[string]string{}
+	for i := range f.Nodes {
+		f.Nodes[i].Configs, f.Nodes[i].Dynamic = map[string]string{}, map[string]string{}
+	}
 	for _, c := range configs {
 		for _, id := range c.Brokers {
 			responded[id] = true
 		}
-		if !r.accept(&c) {
-			continue
+		if c.Key == config.Shards { // Kafka has no such config.
+			f.Origin = clusterfile.Highwater
 		}
-		for _, id := range c.Brokers {
-			if i := f.Index(id); i >= 0 && !f.Nodes[i].Dedicated {
-				f.Nodes[i].Configs[c.Key] = *c.Value
-			}
+		if c.Value != nil {
+			inEffect[c.Key] = append(inEffect[c.Key], *c.Value)
+		}
+		if r.accept(&c) {
+			r.addBrokerConfig(&c)
 		}
 	}
 	f.Configs = extractShared(slices.DeleteFunc(slices.Clone(f.Nodes), func(n clusterfile.Node) bool {
 		return !responded[n.ID]
 	}))
+	for _, d := range r.defaults {
+		if !slices.Contains(inEffect[d.key], d.value) {
+			r.addTopicConfig(d.topic, d.key, d.value)
+		}
+	}
+}
+
+// addBrokerConfig adds a value under its source, which decides whether a properties file can change it.
+func (r *Result) addBrokerConfig(c *admin.BrokerConfig) {
+	f, source := &r.File, c.Source
+	if _, reason := clusterfile.ParseDynamicConfig(c.Key, *c.Value); reason != "" {
+		source = admin.SourceStartup // Kafka stores some configs that are static in Highwater.
+	}
+	for _, id := range c.Brokers {
+		switch i := f.Index(id); {
+		case i < 0 || f.Nodes[i].Dedicated:
+		case source == admin.SourceCluster:
+			f.Dynamic[c.Key] = *c.Value
+		case source == admin.SourceBroker:
+			f.Nodes[i].Dynamic[c.Key] = *c.Value
+		default:
+			f.Nodes[i].Configs[c.Key] = *c.Value
+		}
+	}
 }
 
 // siteKeys are portable, but their values are addresses, users and paths, which an export does not disclose.
@@ -212,7 +255,7 @@ var siteKeys = []string{metadata.RemoteURL, metadata.SuperUsers, metadata.Cordon
 // accept reports whether c belongs in the file. If it is set but does not, accept records that.
 func (r *Result) accept(c *admin.BrokerConfig) bool {
 	switch {
-	case c.Source == admin.SourceDefault && !slices.Contains(decisiveKeys, c.Key):
+	case c.Source == admin.SourceDefault && !clusterfile.HasOtherDefault(c.Key):
 		return false
 	case c.Secret || !clusterfile.IsPortable(c.Key) || slices.Contains(siteKeys, c.Key):
 		r.Omitted = append(r.Omitted, c.Key)

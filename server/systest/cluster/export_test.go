@@ -52,7 +52,8 @@ func TestExport_PredictionsHold(t *testing.T) {
 	}
 	c.Run(t, 0, "cluster reassign single:0=1 __consumer_offsets:0=1 --wait 1m")
 
-	text := c.Run(t, 0, "cluster export", "voters: [1, 2, 3]", "min.insync.replicas: 3")
+	text := c.Run(t, 0, "cluster export", "voters: [1, 2, 3]", "min.insync.replicas: 3", "origin: highwater",
+		"dynamic_configs:\n  min.insync.replicas: 2")
 	if again := c.Run(t, 0, "cluster export"); again != text || strings.Contains(text, "hunter2") {
 		t.Errorf("the file has a secret, or differs from the next one:\n%s\n%s", text, again)
 	}
@@ -76,7 +77,7 @@ func TestExport_PredictionsHold(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	c.Run(t, 15, "cluster export --timeout 3s", "INCOMPLETE", "broker 1")
+	c.Run(t, 15, "cluster export --timeout 3s", "incomplete:", "broker 1")
 	c.Brokers[0].Start(t)
 	for topic := range clients {
 		target.Eventually(t, time.Minute, func() error { return write(target.Deadline(t, 10*time.Second), topic) })

@@ -5,8 +5,6 @@ import (
 	"html/template"
 	"io"
 	"slices"
-
-	"github.com/highwater-log/highwater/sim/shape/trial"
 )
 
 //go:embed page.html
@@ -45,7 +43,7 @@ func (r *Report) Rows() []*Row {
 
 // WriteHTML writes the report as one page, which loads nothing else.
 func (r *Report) WriteHTML(w io.Writer) error {
-	page, err := template.New("page").Funcs(template.FuncMap{"list": trial.List}).Parse(pageText)
+	page, err := template.New("page").Funcs(template.FuncMap{"list": list}).Parse(pageText)
 	if err != nil {
 		return err
 	}

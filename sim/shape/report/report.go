@@ -1,7 +1,7 @@
-// Package report compares the results of trials with the expectations of a cluster file, and presents them to an
-// operator.
+// Package report compares the analysis of a cluster file and the results of trials with its expectations, and
+// presents them to an operator.
 //
-//	New --> Add for each trial.Result --> Finish --> WriteText, WriteHTML, or encoding/json
+//	New --> Add for each trial.Result --> Finish --> AddRemedy --> WriteText, WriteHTML, or encoding/json
 //
 // The report does not depend on the order of the results. Start reading at Report.
 package report
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/shape/analysis"
 	"github.com/highwater-log/highwater/sim/shape/trial"
 )
 
@@ -25,7 +26,7 @@ type Verdict string
 const (
 	NotRequired Verdict = "not-required" // The file expects nothing.
 	Met         Verdict = "met"
-	Unknown     Verdict = "unknown" // A failure was not simulated, or its run shows nothing.
+	Unknown     Verdict = "unknown" // The file has a gap, a failure was not simulated, or its run shows nothing.
 	Missed      Verdict = "missed"
 	Bug         Verdict = "bug" // Highwater has broken a promise, whatever the configuration.
 )
@@ -48,8 +49,11 @@ type Report struct {
 	Unknown  []Problem  `json:"unknown"`
 	Limits   []string   `json:"not_simulated"`
 
-	file     *clusterfile.File
-	cases    []trial.Case
+	Remedy *Remedy                 `json:"remedy,omitempty"`
+	Gaps   []analysis.Gap          `json:"gaps"`
+	Unused []analysis.UnusedConfig `json:"configs_without_effect"`
+
+	analysis *analysis.Analysis
 	tried    map[int]bool
 	findings map[string]*Finding
 }
@@ -64,7 +68,7 @@ type Kind struct {
 	Topics  []*Topic            `json:"topics"` // sorted by name
 }
 
-// Topic is the worst that a kind of failure has done to a topic.
+// Topic is the worst that a kind of failure can do to a topic.
 type Topic struct {
 	Name    string  `json:"topic"`
 	Verdict Verdict `json:"verdict"`
@@ -76,31 +80,45 @@ type Topic struct {
 
 // Outcome is a loss and a stall.
 type Outcome struct {
-	Lost  int     `json:"lost_writes"`
+	Loses bool    `json:"loses_records"`
+	Lost  int     `json:"lost_writes"` // in one seed
 	Stall float64 `json:"stall_s"`
 	// Lasting means that the stall lasts as long as the failure. Stall is then only for how long the run has waited.
 	Lasting bool `json:"stalls_until_repair"`
 }
 
 func (o *Outcome) merge(other Outcome) {
+	o.Loses = o.Loses || other.Loses
 	o.Lost, o.Stall, o.Lasting = max(o.Lost, other.Lost), max(o.Stall, other.Stall), o.Lasting || other.Lasting
 }
 
-// Finding is a loss or a stall that has the same causes in some topics, with the lowest seed that shows it.
+// Finding is a loss or a stall that has the same cause in some topics, with the lowest seed that shows it.
 type Finding struct {
 	Failure clusterfile.Failure `json:"failure"`
 	Effect  string              `json:"effect"` // loss or stall
 	Missed  bool                `json:"missed"` // An expectation forbids it.
 	Topics  []string            `json:"topics"`
 	Outcome                     // the worst of any seed
-	Causes  []trial.Cause       `json:"causes"`
+	Causes  []Cause             `json:"causes"` // one
 
+	Shown     bool          `json:"shown"` // A seed shows it. Otherwise it follows from the analysis alone.
 	Seed      uint64        `json:"seed"`
 	Case      string        `json:"case"`
 	Partition string        `json:"partition"`
 	Timeline  []trial.Entry `json:"timeline"`
 
 	topics map[string]bool
+}
+
+// Cause is a cause with those steps of Report.Remedy that concern the topics of a missed expectation.
+type Cause struct {
+	analysis.Cause
+	Remedy string `json:"remedy"`
+}
+
+var failover = analysis.Cause{
+	ID:      analysis.FailoverTime,
+	Setting: "none: the brokers and the client need this long to notice the failure and elect new leaders",
 }
 
 // Problem is a seed without a result.
@@ -113,11 +131,13 @@ type Problem struct {
 // maxProblems limits each list of problems.
 const maxProblems = 25
 
-// New returns a report without results.
-func New(f *clusterfile.File, commit, command string) *Report {
+// New returns a report with the risks that the analysis has found, and without the results of seeds.
+func New(a *analysis.Analysis, commit, command string) *Report {
+	f := a.File
 	r := &Report{
-		Commit: commit, Command: command, Limits: trial.Limits(f), Findings: []*Finding{}, Bugs: []Problem{},
-		Unknown: []Problem{}, file: f, cases: trial.Cases(f), tried: map[int]bool{}, findings: map[string]*Finding{},
+		Commit: commit, Command: command, Limits: listLimits(a), Findings: []*Finding{}, Bugs: []Problem{},
+		Unknown: []Problem{}, Gaps: append([]analysis.Gap{}, a.Gaps...), Unused: a.Unused(), analysis: a,
+		tried: map[int]bool{}, findings: map[string]*Finding{},
 	}
 	partitions := 0
 	for _, t := range f.Topics {
@@ -129,15 +149,45 @@ func New(f *clusterfile.File, commit, command string) *Report {
 		return !f.CanHave(k)
 	}) {
 		k := &Kind{Failure: failure}
-		for _, name := range trial.Topics(f) {
-			e := f.Expectation(name)
+		for _, t := range a.Topics {
 			k.Topics = append(k.Topics, &Topic{
-				Name: name, NoLoss: slices.Contains(e.NoLoss, failure), MaxStall: e.MaxStall[failure].Seconds(),
+				Name: t.Name, NoLoss: slices.Contains(t.Expect.NoLoss, failure),
+				MaxStall: t.Expect.MaxStall[failure].Seconds(),
 			})
+		}
+		if slices.ContainsFunc(k.Topics, r.needsKafkaTiming) {
+			r.Gaps = append(r.Gaps, analysis.Gap{Failure: failure, Text: fmt.Sprintf(
+				"the sweep cannot time a failover of Kafka: raise max_stall for %s to %s, and measure it with "+
+					"highwater verify", failure, clusterfile.KafkaStall,
+			)})
 		}
 		r.Kinds = append(r.Kinds, k)
 	}
+	for _, risk := range a.Risks(a.Topics...) {
+		k := r.kind(risk.Case.Failure)
+		harm := Outcome{Loses: risk.Effect == analysis.Loss, Lasting: risk.Effect == analysis.Stall}
+		if finding := r.addFinding(k, k.topic(risk.Topic.Name), harm, risk.Cause); finding.Case == "" {
+			finding.Case, finding.Partition = risk.Case.Text, fmt.Sprintf("%s-%d", risk.Topic.Name, risk.Number)
+		}
+	}
 	return r
+}
+
+// needsKafkaTiming reports whether only a measurement of Kafka could show that t meets its limit.
+func (r *Report) needsKafkaTiming(t *Topic) bool {
+	return r.analysis.File.Origin == clusterfile.Kafka && t.MaxStall > 0 &&
+		t.MaxStall < clusterfile.KafkaStall.Seconds()
+}
+
+func (r *Report) kind(failure clusterfile.Failure) *Kind {
+	return r.Kinds[slices.IndexFunc(r.Kinds, func(k *Kind) bool { return k.Failure == failure })]
+}
+
+func (k *Kind) topic(name string) *Topic {
+	i, _ := slices.BinarySearchFunc(k.Topics, name, func(t *Topic, name string) int {
+		return cmp.Compare(t.Name, name)
+	})
+	return k.Topics[i]
 }
 
 func count(n int, noun string) string {
@@ -149,9 +199,9 @@ func count(n int, noun string) string {
 
 // Add adds the result of a seed, and reports whether it has missed an expectation or found a bug.
 func (r *Report) Add(result *trial.Result) (failed bool) {
-	index := trial.CaseOf(result.Seed, len(r.cases))
-	c := r.cases[index]
-	k := r.Kinds[slices.IndexFunc(r.Kinds, func(k *Kind) bool { return k.Failure == c.Failure })]
+	index := r.analysis.CaseOf(result.Seed)
+	c := &r.analysis.Cases[index]
+	k := r.kind(c.Failure)
 	r.Seeds++
 	k.Seeds++
 	if result.Bug != nil {
@@ -164,29 +214,55 @@ func (r *Report) Add(result *trial.Result) (failed bool) {
 		return false
 	}
 	r.tried[index] = true
+	_, members := r.analysis.Classes(c)
 	for i := range result.Effects {
-		e := &result.Effects[i]
-		got := Outcome{e.Lost, e.Stall.Round(time.Millisecond).Seconds(), e.Lasting}
-		for _, name := range e.Topics {
-			at, _ := slices.BinarySearchFunc(k.Topics, name, func(t *Topic, name string) int {
-				return cmp.Compare(t.Name, name)
-			})
-			t := k.Topics[at]
-			t.Probed = true
-			t.merge(got)
-			if e.Lost > 0 {
-				f := Finding{Effect: "loss", Missed: t.NoLoss, Outcome: Outcome{Lost: e.Lost}, Causes: e.LossCauses}
-				r.addFinding(&f, result.Seed, &c, e, name)
-			}
-			if e.Lasting || t.forbidsStall(got) {
-				f := Finding{Effect: "stall", Missed: t.forbidsStall(got), Outcome: got, Causes: e.StallCauses}
-				f.Lost = 0
-				r.addFinding(&f, result.Seed, &c, e, name)
-			}
-			failed = failed || t.forbids(got)
-		}
+		failed = r.addEffect(result.Seed, c, &result.Effects[i], members[result.Effects[i].Class]) || failed
 	}
 	return failed
+}
+
+// addEffect adds what a probe has observed to the topics of its class, and reports whether one misses an expectation.
+func (r *Report) addEffect(seed uint64, c *analysis.Case, e *trial.Effect, members []analysis.Partition) (missed bool) {
+	k, worst, observed := r.kind(c.Failure), analysis.Predict(c, e.Class), analysis.Predict(c, e.Observed)
+	loss := Outcome{Loses: e.Lost > 0, Lost: e.Lost}
+	stall := Outcome{Stall: e.Stall.Round(time.Millisecond).Seconds(), Lasting: e.Lasting}
+	show := func(t *Topic, harm Outcome, cause analysis.Cause) {
+		if f := r.addFinding(k, t, harm, cause); !f.Shown || seed < f.Seed {
+			f.Shown, f.Seed, f.Case, f.Partition, f.Timeline = true, seed, c.Text, e.Partition, e.Timeline
+		}
+	}
+	seen := map[*analysis.Topic]bool{}
+	for _, m := range members {
+		if seen[m.Topic] {
+			continue
+		}
+		seen[m.Topic] = true
+		t := k.topic(m.Topic.Name)
+		t.Probed = true
+		t.merge(loss)
+		t.merge(stall)
+		for _, cause := range worst.Loss {
+			if loss.Loses && slices.Contains(observed.Loss, cause) && showsLoss(e, cause) {
+				show(t, loss, cause)
+			}
+		}
+		for _, cause := range worst.Stall {
+			if stall.Lasting && slices.Contains(observed.Stall, cause) {
+				show(t, stall, cause)
+			}
+		}
+		if worst.Stall == nil && t.forbidsStall(stall) {
+			show(t, stall, failover)
+		}
+		missed = missed || t.forbids(loss) || t.forbids(stall)
+	}
+	return missed
+}
+
+// showsLoss reports whether the loss of a probe is an example of a cause. No probe reads the metadata back.
+func showsLoss(e *trial.Effect, cause analysis.Cause) bool {
+	concernsAcks := cause.ID == analysis.LeaderAcks || cause.ID == analysis.NoAcks
+	return !cause.ConcernsQuorum() && concernsAcks == (e.Observed.Acks != clusterfile.AcksAll)
 }
 
 func addProblem(list []Problem, p Problem) []Problem {
@@ -199,29 +275,33 @@ func (t *Topic) forbidsStall(o Outcome) bool {
 	return t.MaxStall > 0 && (o.Lasting || o.Stall > t.MaxStall)
 }
 
-func (t *Topic) forbids(o Outcome) bool { return t.NoLoss && o.Lost > 0 || t.forbidsStall(o) }
+func (t *Topic) forbids(o Outcome) bool { return t.NoLoss && o.Loses || t.forbidsStall(o) }
 
-// addFinding merges f, which is the effect e on one topic, with the findings that have the same causes.
-func (r *Report) addFinding(f *Finding, seed uint64, c *trial.Case, e *trial.Effect, topic string) {
-	key := fmt.Sprint(slices.Index(clusterfile.Failures(), c.Failure), f.Effect, f.Missed, f.Causes)
-	known, found := r.findings[key]
-	if !found {
-		known = f
-		known.Failure, known.topics = c.Failure, map[string]bool{}
-		r.findings[key] = known
+// addFinding adds either a loss or a stall to a topic and to the finding of its cause, which it returns.
+func (r *Report) addFinding(k *Kind, t *Topic, harm Outcome, cause analysis.Cause) *Finding {
+	effect := analysis.Stall
+	if harm.Loses {
+		effect = analysis.Loss
 	}
-	if !found || seed < known.Seed {
-		known.Seed, known.Case, known.Partition, known.Timeline = seed, c.Text, e.Partition, e.Timeline
+	key := fmt.Sprint(slices.Index(r.Kinds, k), effect, t.forbids(harm), cause)
+	f := r.findings[key]
+	if f == nil {
+		f = &Finding{
+			Failure: k.Failure, Effect: effect, Missed: t.forbids(harm), Causes: []Cause{{Cause: cause}},
+			Timeline: []trial.Entry{}, topics: map[string]bool{},
+		}
+		r.findings[key] = f
 	}
-	known.topics[topic] = true
-	known.merge(f.Outcome)
+	f.topics[t.Name] = true
+	f.merge(harm)
+	t.merge(harm)
+	return f
 }
 
 // Finish computes the verdicts. It must be called once, after the last Add.
 func (r *Report) Finish() {
-	r.Verdict = Met
 	for _, k := range r.Kinds {
-		for i, c := range r.cases {
+		for i, c := range r.analysis.Cases {
 			if c.Failure == k.Failure {
 				k.Cases++
 			}
@@ -229,14 +309,14 @@ func (r *Report) Finish() {
 				k.Tried++
 			}
 		}
-		hasGaps := k.Verdict != "" || k.Tried < k.Cases
+		hasGaps := k.Verdict != "" || k.Tried < k.Cases || r.hasGap(k.Failure)
 		for _, t := range k.Topics {
 			switch {
 			case t.forbids(t.Outcome):
 				t.Verdict = Missed
 			case !t.NoLoss && t.MaxStall == 0:
 				t.Verdict = NotRequired
-			case hasGaps || !t.Probed:
+			case hasGaps || !t.Probed || r.needsKafkaTiming(t):
 				t.Verdict = Unknown
 			default:
 				t.Verdict = Met
@@ -245,8 +325,9 @@ func (r *Report) Finish() {
 		}
 		r.Verdict = worse(r.Verdict, k.Verdict)
 	}
-	if len(r.tried) == 0 {
-		r.Verdict = worse(r.Verdict, Unknown)
+	if r.Verdict == NotRequired {
+		r.Verdict = Unknown
+		r.Gaps = []analysis.Gap{{Text: "the file expects nothing: name a failure in no_loss or max_stall"}}
 	}
 	for _, missed := range []bool{true, false} {
 		for _, key := range slices.Sorted(maps.Keys(r.findings)) {
@@ -269,18 +350,20 @@ func (r *Report) Summary() string {
 			kinds = append(kinds, string(k.Failure))
 		}
 	}
-	list := strings.Join(kinds, ", ")
+	failures := strings.Join(kinds, ", ")
 	switch {
 	case r.Verdict == Bug:
 		return "Highwater broke a promise. That is a bug in Highwater, not in your configuration"
 	case r.Verdict == Missed:
-		return "The cluster misses its expectations for these failures: " + list
+		return "The cluster misses its expectations for these failures: " + failures
 	case r.Verdict == Unknown && len(r.Unknown) > 0:
 		return "The result is unknown, because some seeds have none"
+	case r.Verdict == Unknown && len(r.Gaps) > 0:
+		return "The result is unknown, because " + r.Gaps[0].Text
 	case r.Verdict == Unknown:
 		return fmt.Sprintf(
 			"The result is unknown, because some failures were not simulated: run at least the seeds 1-%d",
-			len(r.cases))
+			len(r.analysis.Cases))
 	}
-	return "The cluster meets its expectations"
+	return "The cluster meets its expectations for these failures: " + failures
 }

@@ -31,10 +31,10 @@ func (k *Kind) Worst() string {
 // Loss describes the loss in a few words.
 func (t *Topic) Loss() string {
 	switch {
+	case t.Loses:
+		return "loses records"
 	case !t.Probed:
 		return "loss unknown"
-	case t.Lost > 0:
-		return "loses records"
 	}
 	return "no loss"
 }
@@ -42,10 +42,10 @@ func (t *Topic) Loss() string {
 // Pause describes the stall in a few words.
 func (t *Topic) Pause() string {
 	switch {
-	case !t.Probed:
-		return "stall unknown"
 	case t.Lasting:
 		return "stalls until repair"
+	case !t.Probed:
+		return "stall unknown"
 	}
 	return fmt.Sprintf("stalls %.1f s", t.Stall)
 }
@@ -53,7 +53,7 @@ func (t *Topic) Pause() string {
 // Title states the finding in a sentence.
 func (f *Finding) Title() string {
 	what := fmt.Sprintf("writes stall for up to %.1f s", f.Stall)
-	if f.Effect == "loss" {
+	if f.Loses {
 		what = "acknowledged records are lost"
 	} else if f.Lasting {
 		what = "writes stall for as long as the failure lasts"
@@ -64,9 +64,16 @@ func (f *Finding) Title() string {
 // Describe returns the lines of a finding, with or without its timeline.
 func (r *Report) Describe(f *Finding, timeline bool) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n  topics:  %s\n", f.Title(), trial.List(f.Topics))
+	fmt.Fprintf(&b, "%s\n  topics:  %s\n", f.Title(), list(f.Topics))
 	for _, c := range f.Causes {
-		fmt.Fprintf(&b, "  cause:   %s\n  remedy:  %s\n", c.Setting, c.Remedy)
+		fmt.Fprintf(&b, "  cause:   %s\n", c.Setting)
+		if c.Remedy != "" {
+			fmt.Fprintf(&b, "  remedy:  %s\n", c.Remedy)
+		}
+	}
+	if !f.Shown {
+		fmt.Fprintf(&b, "  example: %s: %s (from the analysis; no seed shows it)\n", f.Partition, f.Case)
+		return b.String()
 	}
 	fmt.Fprintf(&b, "  example: %s\n", r.Replay(f.Seed))
 	if timeline {
@@ -110,12 +117,12 @@ func (r *Report) WriteText(w io.Writer) error {
 	_ = table.Flush()                  // Neither does this.
 	shown := map[string]bool{}
 	for _, f := range r.Findings {
-		label, key := "NOTE", fmt.Sprint(f.Effect, f.Causes)
+		label, key := "NOTE", fmt.Sprint(f.Effect, f.Causes[0].Cause)
 		if f.Missed {
 			label = "MISSED"
 		}
 		fmt.Fprintf(&b, "\n%s %s", label, r.Describe(f, r.Seeds == 1 || f.Missed && !shown[key]))
-		shown[key] = true
+		shown[key] = shown[key] || f.Shown
 	}
 	for i := range min(len(r.Bugs), shownProblems) {
 		b.WriteString("\nBUG " + r.DescribeProblem(&r.Bugs[i]))
@@ -123,7 +130,24 @@ func (r *Report) WriteText(w io.Writer) error {
 	for i := range min(len(r.Unknown), shownProblems) {
 		b.WriteString("\nUNKNOWN " + r.DescribeProblem(&r.Unknown[i]))
 	}
-	fmt.Fprintf(&b, "\nScaled down or not simulated:\n- %s\n\n%s.\n", strings.Join(r.Limits, "\n- "), r.Summary())
+	for _, gap := range r.Gaps {
+		b.WriteString("\nUNKNOWN " + gap.Text + "\n")
+	}
+	if len(r.Unused) > 0 {
+		fmt.Fprintf(&b, "\nConfigs that had no effect:\n- %s\n", strings.Join(r.UnusedLines(), "\n- "))
+	}
+	fmt.Fprintf(&b, "\nAssumed, scaled down or not simulated:\n- %s\n", strings.Join(r.Limits, "\n- "))
+	if r.Remedy != nil {
+		b.WriteString("\nRemedy:\n")
+		for i, s := range r.Remedy.Steps {
+			fmt.Fprintf(&b, "%d. %s\n", i+1, s.Text)
+			if s.Topics != nil {
+				fmt.Fprintf(&b, "   topics: %s\n", list(s.Topics))
+			}
+		}
+		b.WriteString(r.Remedy.Checked + ".\n")
+	}
+	fmt.Fprintf(&b, "\n%s.\n", r.Summary())
 	_, err := io.WriteString(w, b.String())
 	return err
 }

@@ -8,4 +8,5 @@ topics:
     replicas: 2
     configs: {min.insync.replicas: 1}
 expect:
-  - no_loss: [broker, disk, power]
+  - {topics: orders, no_loss: []} # With min.insync.replicas=1, a lost disk loses records.
+  - no_loss: [broker, power]

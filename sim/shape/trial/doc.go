@@ -1,14 +1,14 @@
-// Package trial runs the cluster of a cluster file through one failure, and measures what its topics lose and for how
-// long they stall.
+// Package trial runs the cluster of a cluster file through one failure, measures what its topics lose and for how long
+// they stall, and compares that with the predictions of package analysis.
 //
-//	seed --> Case --> create topics --> choose probes --> fail --> repair --> read back --> Result
-//	                  (topics.go)       (probe.go)        (failure.go)        (probe.go)    (cause.go)
+//	seed --> Plan --> create topics --> choose probes --> fail --> repair --> read back --> compare --> Result
+//	         (plan.go)   (topics.go)    (probe.go)        (failure.go)        (probe.go)    (compare.go)
 //
-// Partitions with the same settings that the failure strikes in the same way form a class. A probe keeps writing to one
-// partition of a class, and its result counts for all topics of that class. The brokers are those of a world.External
-// with production timeouts, watched by check.External.
+// A run creates only a few partitions of each analysis.Class, so its cost does not grow with the number of topics. The
+// first seed of a case is aimed: it places them where the failure does the most harm. Later seeds choose other members,
+// and leave placements and defaults to the simulated controller. A probe keeps writing to one partition. The brokers
+// are those of a world.External with production timeouts, watched by check.External.
 //
-// What the probes observe decides whether a topic has lost records or stalled. Only then does cause.go look for a
-// setting that explains it. If there is none, the result is a bug in Highwater. The package does not compare results
-// with expectations; package report does. A file and a seed always give the same result. Start reading at Run.
+// A disagreement between a probe and the analysis is a bug in Highwater. The package does not compare results with
+// expectations; package report does. A plan always gives the same result. Start reading at NewPlan and Run.
 package trial

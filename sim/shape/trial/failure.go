@@ -2,10 +2,12 @@ package trial
 
 import (
 	"slices"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/clusterfile"
 	"github.com/highwater-log/highwater/sim/shape"
+	"github.com/highwater-log/highwater/sim/shape/analysis"
 )
 
 const (
@@ -22,26 +24,62 @@ func (t *trial) fail() {
 	for _, p := range t.probes {
 		p.begin()
 	}
+	if t.c.Lagging != nil {
+		t.stopOtherReplicas()
+		if t.c.Destroys() { // The partition would get no leader again.
+			t.crash(true, t.c.Nodes...)
+			t.halted = true
+			return
+		}
+	}
 	switch t.c.Failure {
 	case clusterfile.Broker, clusterfile.Rack:
-		t.crash(t.c.Failure == clusterfile.Rack || t.round%2 == 0, t.c.nodes...)
-		t.hold(t.between(4*event.Second, 6*event.Second), t.c.nodes)
-		t.boot(t.c.nodes...)
+		// The return of a rack tests the failover. What was only on its disks still counts as lost.
+		t.crash(t.c.Failure == clusterfile.Rack || t.plan.Round%2 == 0, t.c.Nodes...)
+		t.hold(t.between(4*event.Second, 6*event.Second))
+		t.boot(t.c.Nodes...)
 	case clusterfile.Disk:
-		t.destroyDisk(t.c.nodes[0])
+		t.destroyDisk(t.c.Nodes[0])
 	case clusterfile.Split:
-		t.world.Split(t.c.nodes, forever)
-		t.hold(t.between(4*event.Second, 6*event.Second), t.c.nodes)
+		t.cutOff = t.c.Nodes
+		t.world.Split(t.cutOff, forever)
+		t.hold(t.between(4*event.Second, 6*event.Second))
 		t.noteFault("the network is repaired")
+		t.cutOff = nil
 		t.world.HealNetwork()
 	case clusterfile.Power:
-		t.cutPower(t.c.nodes[0])
+		t.cutPower(t.c.Nodes[0])
 	case clusterfile.Restart:
-		for _, node := range t.c.nodes {
+		order := t.c.Nodes
+		if i := slices.Index(order, t.controller); i >= 0 && t.plan.Round == 0 {
+			// A controller is the first to learn of its own handover, which therefore loses the least.
+			order = slices.Concat(order[i+1:], order[:i+1])
+		}
+		for _, node := range order {
 			t.shutDown(node)
-			t.hold(event.Second, []int{node})
+			t.hold(event.Second)
 			t.boot(node)
 			t.awaitHealth("after a restart")
+		}
+	}
+}
+
+// stopOtherReplicas shuts down the replicas that the failure will spare, and lets the probes write without them. It
+// ends early if the controller could not take another out of the ISR.
+func (t *trial) stopOtherReplicas() {
+	running := t.c.Voters
+	for _, votes := range []bool{false, true} {
+		for _, id := range t.probes[0].partition().Replicas {
+			node := int(id)
+			if t.file.Nodes[node].Voter != votes || slices.Contains(t.c.Nodes, node) || 2*running <= t.c.Voters {
+				continue
+			}
+			t.shutDown(node)
+			t.runFor(3 * WriteInterval)
+			t.lagging = append(t.lagging, node)
+			if votes {
+				running--
+			}
 		}
 	}
 }
@@ -52,6 +90,11 @@ func (t *trial) crash(powerLoss bool, nodes ...int) {
 		t.world.Split(nodes, forever)
 		t.runFor(linkFailsEarly)
 	}
+	if t.c.Destroys() {
+		for _, p := range t.probes {
+			p.noteDestroyed()
+		}
+	}
 	for _, node := range nodes {
 		if t.isRunning() {
 			t.world.Crash(node, powerLoss, t.rand.Uint64())
@@ -59,17 +102,62 @@ func (t *trial) crash(powerLoss bool, nodes ...int) {
 		}
 	}
 	if powerLoss {
-		t.noteFault("no response from %s", nameNodes(t.file, nodes...))
+		t.noteFault("no response from %s", analysis.NameNodes(t.file, nodes...))
 	} else {
-		t.noteFault("the process of %s exits", nameNodes(t.file, nodes...))
+		t.noteFault("the process of %s exits", analysis.NameNodes(t.file, nodes...))
 	}
 }
 
 func (t *trial) shutDown(node int) {
-	t.noteFault("%s begins to shut down", nameNodes(t.file, node))
+	t.noteFault("%s begins to shut down", analysis.NameNodes(t.file, node))
 	t.world.Restart(node, forever)
-	if !t.runUntil(recoveryLimit, func() bool { return !t.world.Up(node) }) && t.isRunning() {
-		t.unknown = nameNodes(t.file, node) + " did not shut down"
+	if t.c.Failure == clusterfile.Restart {
+		t.writeDuringHandover(node)
+	}
+	isDown := func() bool {
+		for _, p := range t.probes {
+			p.noteEnds()
+		}
+		return !t.world.Up(node)
+	}
+	if !t.runUntil(recoveryLimit, isDown) && t.isRunning() {
+		t.unknown = analysis.NameNodes(t.file, node) + " did not shut down"
+	}
+}
+
+const (
+	// handoverStep is shorter than any message takes.
+	handoverStep = 50 * event.Microsecond
+	// handoverDelay is how much later than the controller a leader on a busy host learns that it has been replaced.
+	handoverDelay = 5 * event.Millisecond
+)
+
+// writeDuringHandover sends acks=1 writes to a leader that is shutting down, just when the controller has replaced it.
+// A busy producer always meets that moment, which the regular writes would miss.
+func (t *trial) writeDuringHandover(node int) {
+	x := t.world
+	probes := slices.DeleteFunc(slices.Clone(t.probes), func(p *probe) bool {
+		return p.acks != clusterfile.AcksLeader || int(p.partition().Leader) != node || p.request != nil
+	})
+	isReplaced := func(p *probe) bool {
+		image := x.LatestImage()
+		if image == nil {
+			return false
+		}
+		_, partition := image.StoredPartition(p.tp)
+		return int(partition.Leader) != node
+	}
+	for end := x.Now() + WriteInterval; len(probes) > 0 && x.Now() < end && x.Up(node); {
+		if slices.ContainsFunc(probes, isReplaced) {
+			t.noteFault("messages between %s and the other nodes are delayed by %s", analysis.NameNodes(t.file, node),
+				time.Duration(handoverDelay))
+			x.Split([]int{node}, handoverDelay)
+			for _, p := range probes {
+				p.send()
+			}
+			return
+		}
+		x.AdvanceTo(x.Now() + handoverStep)
 	}
 }
 
@@ -77,7 +165,7 @@ func (t *trial) boot(nodes ...int) {
 	if !t.isRunning() {
 		return
 	}
-	t.noteFault("starting %s", nameNodes(t.file, nodes...))
+	t.noteFault("starting %s", analysis.NameNodes(t.file, nodes...))
 	for _, node := range nodes {
 		t.silent[node] = false
 		t.world.Boot(node)
@@ -90,27 +178,30 @@ func (t *trial) boot(nodes ...int) {
 	}
 }
 
-// hold keeps the failure of the given nodes for the time least, and then until each probe has either succeeded again
-// or has waited for longer than any expectation allows.
-func (t *trial) hold(least event.Time, failed []int) {
-	t.runFor(least)
-	since, limit := t.world.Now(), t.longestStall()+event.Second
-	undecided := func(p *probe) bool { return p.ackedAt <= since && p.waited() < limit }
-	t.runUntil(recoveryLimit+limit, func() bool { return !slices.ContainsFunc(t.probes, undecided) })
-	for _, p := range t.probes {
-		if p.waited() >= limit && p.lastingWithout == nil {
-			p.lastingWithout = failed
-		}
-	}
-}
+// stepDownLimit is longer than a controller stays active without a majority.
+const stepDownLimit = 6 * event.Second
 
-// longestStall returns the longest stall that an expectation allows for this failure, and at least the default.
-func (t *trial) longestStall() event.Time {
-	longest := clusterfile.DefaultStall
-	for _, r := range t.file.Rules {
-		longest = max(longest, r.MaxStall[t.c.Failure])
+// hold keeps the failure for the time least, and then until each probe has either succeeded again or has waited for
+// longer than any expectation allows.
+func (t *trial) hold(least event.Time) {
+	for _, node := range t.lagging {
+		t.noteFault("starting %s", analysis.NameNodes(t.file, node))
+		t.world.Boot(node)
 	}
-	return event.Time(longest)
+	if !t.c.HasQuorum() {
+		least = stepDownLimit
+	}
+	t.runFor(least)
+	since, limit := t.world.Now(), event.Time(t.plan.LongestStall)+event.Second
+	undecided := func(p *probe) bool { return p.ackedAt <= since && p.waited() < limit }
+	quorumStalls := func() bool { return t.world.Now()-t.quorum.activeAt >= limit }
+	t.runUntil(recoveryLimit+limit, func() bool {
+		return !slices.ContainsFunc(t.probes, undecided) && (t.quorum.activeAt >= since || quorumStalls())
+	})
+	t.quorum.lasting = t.quorum.lasting || quorumStalls()
+	for _, p := range t.probes {
+		p.lasting = p.lasting || p.waited() >= limit
+	}
 }
 
 // destroyDisk takes a disk from a node, which runs without it if it has others. The repair is an empty disk.
@@ -120,12 +211,12 @@ func (t *trial) destroyDisk(node int) {
 	if !t.isRunning() {
 		return
 	}
-	t.world.RemoveDisk(node, t.c.disk)
-	t.halted = t.c.disk == 0 && !t.hasQuorumWithout(t.c.nodes)
+	t.world.RemoveDisk(node, t.c.Disk)
+	t.halted = !t.c.HasQuorum()
 	if hasOthers && !t.halted {
 		t.boot(node)
 	}
-	t.hold(t.between(4*event.Second, 6*event.Second), t.c.nodes)
+	t.hold(t.between(4*event.Second, 6*event.Second))
 	if t.halted {
 		t.noteFault("no repair follows: the disk had a vote without which the quorum has no majority")
 		return
@@ -154,7 +245,7 @@ func (t *trial) cutPower(first int) {
 	}
 	t.runFor(event.Second)
 	place := 0 // The node with the oldest logs is the worst one to return first.
-	if t.round%4 == 3 {
+	if t.plan.Round%4 == 3 {
 		place = t.rand.IntN(len(others) + 1)
 	}
 	for i, node := range slices.Insert(others, place, first) {
@@ -166,18 +257,5 @@ func (t *trial) cutPower(first int) {
 	for _, p := range t.probes {
 		p.resetStall()
 	}
-}
-
-// hasQuorumWithout reports whether the voters that are not among nodes are a majority.
-func (t *trial) hasQuorumWithout(nodes []int) bool {
-	return 2*t.countVoters(nodes) < len(t.file.Voters())
-}
-
-func (t *trial) countVoters(nodes []int) (voters int) {
-	for _, node := range nodes {
-		if t.file.Nodes[node].Voter {
-			voters++
-		}
-	}
-	return voters
+	t.quorum = quorumProbe{activeAt: t.world.Now()}
 }

@@ -10,14 +10,16 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/shape/analysis"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // The timing of a probe.
 const (
-	writeInterval  = 700 * event.Millisecond
+	WriteInterval  = 700 * event.Millisecond
 	retryBackoff   = 200 * event.Millisecond
-	requestTimeout = 2 * event.Second
+	RequestTimeout = 2 * event.Second
 )
 
 // maxEntries limits the lines that one probe adds to a timeline before its result.
@@ -27,16 +29,16 @@ const maxEntries = 40
 // metadata of any broker.
 type probe struct {
 	t      *trial
-	topics []string // for which it stands
-	name   string   // of the partition in the file
+	class  analysis.Class // for which it stands
+	name   string         // of the partition in the file
 	topic  string
 	tp     event.TP
 	acks   string
 	writer writer
-	before metadata.Partition // its state when the failure began
-	minISR int
 
-	allowsUnclean bool // by the configs of the file
+	observed  analysis.Class // as in Effect
+	ends      map[int]int64  // by node: the end of its log when it was last running
+	destroyed int            // how many acknowledged writes were only on the disks that the failure has destroyed
 
 	request  kmsg.Request // nil between attempts
 	exchange *world.Exchange
@@ -45,27 +47,22 @@ type probe struct {
 	nextAt   event.Time
 	writes   int64
 
-	acked          []write
-	ackedAt        event.Time // when the last acknowledged write was sent
-	waitingSince   event.Time // when the first attempt since then was sent; 0 if none was
-	stall          event.Time
-	lastingWithout []int // the nodes whose failure it did not get over; nil if there were none
-	lastError      string
+	acked        []write
+	ackedAt      event.Time // when the last acknowledged write was sent
+	waitingSince event.Time // when the first attempt since then was sent; 0 if none was
+	stall        event.Time
+	lasting      bool // The stall did not end while the failure lasted.
+	lastError    string
 
 	state    string // its leader and in-sync replicas, as last noted
 	unclean  bool   // It has had an unclean election.
 	timeline []Entry
 }
 
-func (t *trial) addProbe(of *topic, number int32, acks string, topics []string) {
-	created, inFile := t.image.TopicNamed(of.simulated.Name), int(number)
-	if of.numbers != nil {
-		inFile = of.numbers[number]
-	}
+func (t *trial) addProbe(target *Target, topic *metadata.Topic, number int32, acks string) {
 	t.probes = append(t.probes, &probe{
-		t: t, topics: topics, name: fmt.Sprintf("%s-%d", of.name, inFile), topic: of.name, tp: created.TP(number),
-		acks: acks, writer: newWriter(created, number, acks),
-		allowsUnclean: slices.Contains(t.unclean, created.Name),
+		t: t, class: target.Class, name: target.Name, topic: topic.Name, tp: topic.TP(number), acks: acks,
+		writer: newWriter(topic, number, acks), ends: map[int]int64{},
 	})
 }
 
@@ -76,11 +73,28 @@ func (p *probe) partition() *metadata.Partition {
 
 // begin is called when the failure begins, which the next write then meets.
 func (p *probe) begin() {
-	topic, partition := p.t.image.StoredPartition(p.tp)
-	p.before, p.minISR = *partition, p.t.image.MinISR().Of(topic, partition)
+	partition := p.partition()
+	var nodes, minISRs []int
+	for _, node := range partition.Replicas {
+		held, ok := p.t.world.Replica(node, p.tp)
+		if !ok {
+			p.t.unknown = fmt.Sprintf("%s has no replica of %s", analysis.NameNodes(p.t.file, int(node)), p.name)
+			return
+		}
+		nodes = append(nodes, int(node))
+		minISRs = append(minISRs, min(int(held.Replica.Assignment().Limits.MinInsyncReplicas), len(partition.Replicas)))
+	}
+	p.observed = p.class
+	p.observed.Replicas, p.observed.Struck = len(nodes), p.t.c.Struck(nodes)
+	p.observed.MinISRLow, p.observed.MinISRHigh = slices.Min(minISRs), slices.Max(minISRs)
+	p.observed.Unflushed = false // The simulated brokers flush, whatever the origin of the file.
+	if p.acks == clusterfile.AcksAll {
+		p.observed.Acks = p.acks
+	}
 	p.nextAt, p.state = p.t.world.Now(), p.describe()
 	p.resetStall()
-	p.notef("%s has replicas %v, needs %d in sync, and has %s", p.name, p.ids(partition.Replicas), p.minISR, p.state)
+	p.notef("%s has replicas %v, needs %d in sync, and has %s", p.name, p.ids(partition.Replicas), minISRs[0],
+		p.state)
 }
 
 func (p *probe) resetStall() {
@@ -107,14 +121,14 @@ func (p *probe) poll() {
 		}
 		return
 	}
-	done, expired := p.exchange.Done(), x.Now() >= p.sentAt+requestTimeout
+	done, expired := p.exchange.Done(), x.Now() >= p.sentAt+RequestTimeout
 	switch resp := p.exchange.Response(p.request); {
 	case resp != nil:
 		p.onResponse(resp)
 	case expired:
-		p.retry("no response from " + nameNodes(p.t.file, p.to))
+		p.retry("no response from " + analysis.NameNodes(p.t.file, p.to))
 	case done && !p.t.silent[p.to]:
-		p.retry("no connection to " + nameNodes(p.t.file, p.to))
+		p.retry("no connection to " + analysis.NameNodes(p.t.file, p.to))
 	default:
 		return
 	}
@@ -138,18 +152,18 @@ func (p *probe) send() {
 func (p *probe) onResponse(resp kmsg.Response) {
 	w, code := p.writer.parse(p.writes, resp)
 	if code != event.CodeNone {
-		p.retry(fmt.Sprintf("%s from %s", code, nameNodes(p.t.file, p.to)))
+		p.retry(fmt.Sprintf("%s from %s", code, analysis.NameNodes(p.t.file, p.to)))
 		return
 	}
 	if held, ok := p.t.world.Replica(event.NodeID(p.to), p.tp); ok && metadata.IsCoordinatorTopic(p.topic) {
 		w.offset = held.Replica.HighWatermark() - 1 // A coordinator does not tell the offset.
 	}
-	if p.lastError != "" || p.waited() > writeInterval {
+	if p.lastError != "" || p.waited() > WriteInterval {
 		p.notef("a write succeeds after %s", Seconds(time.Duration(p.waited())))
 	}
 	p.acked, p.ackedAt = append(p.acked, w), p.sentAt
 	p.stall = max(p.stall, p.waited())
-	p.waitingSince, p.lastError, p.nextAt = 0, "", p.t.world.Now()+writeInterval
+	p.waitingSince, p.lastError, p.nextAt = 0, "", p.t.world.Now()+WriteInterval
 }
 
 func (p *probe) retry(reason string) {
@@ -206,15 +220,13 @@ func (t *trial) collect() (effects []Effect) {
 	}
 	for _, p := range t.probes {
 		e := Effect{
-			Topics: p.topics, Partition: p.name, Acked: len(p.acked), Lost: p.countLost(),
-			Stall: time.Duration(p.stall),
+			Class: p.class, Observed: p.observed, Partition: p.name, Acked: len(p.acked),
+			Lost: max(p.destroyed, p.countLost()),
 		}
-		if p.partition().Leader == metadata.NoLeader && p.lastingWithout == nil {
-			p.lastingWithout = t.c.nodes
+		if t.c.Lagging == nil { // Otherwise the stall includes the time for which the other replicas were down.
+			e.Stall, e.Lasting = time.Duration(p.stall), p.lasting || p.partition().Leader == metadata.NoLeader
 		}
-		e.Lasting, e.StallCauses = p.lastingWithout != nil, p.explainStall()
 		if e.Lost > 0 {
-			e.LossCauses = p.explainLoss()
 			p.timeline = append(p.timeline,
 				t.entry("%d of %d writes acknowledged with acks=%s are gone", e.Lost, e.Acked, p.acks))
 		}
@@ -222,7 +234,34 @@ func (t *trial) collect() (effects []Effect) {
 		slices.SortStableFunc(e.Timeline, func(a, b Entry) int { return cmp.Compare(a.At, b.At) })
 		effects = append(effects, e)
 	}
+	if t.c.Lagging == nil {
+		effects = append(effects, t.collectQuorum())
+	}
 	return effects
+}
+
+// noteEnds records where the logs of the running replicas end.
+func (p *probe) noteEnds() {
+	for _, node := range p.partition().Replicas {
+		if held, ok := p.t.world.Replica(node, p.tp); ok {
+			p.ends[int(node)] = held.Log.End()
+		}
+	}
+}
+
+// noteDestroyed counts the acknowledged writes that no replica has besides those that the failure strikes.
+func (p *probe) noteDestroyed() {
+	p.noteEnds()
+	end := int64(0)
+	for _, node := range p.partition().Replicas {
+		if !p.t.strikes(node, p.tp.Topic, p.partition()) {
+			end = max(end, p.ends[int(node)])
+		}
+	}
+	p.destroyed = countWrites(p.acked, func(w write) bool { return w.offset >= end })
+	if p.destroyed > 0 {
+		p.notef("no remaining disk has %d of the acknowledged writes", p.destroyed)
+	}
 }
 
 // readAttempts limits the final reads of a probe. A new leader or coordinator rejects them for a moment.
@@ -232,7 +271,10 @@ const readAttempts = 100
 // counts those that no running replica has.
 func (p *probe) countLost() (lost int) {
 	x := p.t.world
-	if p.t.halted || p.partition().Leader == metadata.NoLeader {
+	if p.t.halted { // Only noteDestroyed can tell.
+		return 0
+	}
+	if p.partition().Leader == metadata.NoLeader {
 		end := int64(0)
 		for _, node := range p.partition().Replicas {
 			if held, ok := x.Replica(node, p.tp); ok {

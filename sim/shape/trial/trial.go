@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/server/clusterfile"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/shape"
+	"github.com/highwater-log/highwater/sim/shape/analysis"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -35,15 +36,14 @@ type Bug struct {
 
 // Effect is what one probe has observed.
 type Effect struct {
-	Topics    []string // those for which the probe stands, sorted
-	Partition string   // the probed one, as TOPIC-NUMBER
+	Class     analysis.Class // for which the probe stands
+	Observed  analysis.Class // with the replicas and min.insync.replicas of the simulated brokers, and its own acks
+	Partition string         // the probed one, as TOPIC-NUMBER
 	Acked     int
 	Lost      int           // acknowledged writes that cannot be read after the repair
 	Stall     time.Duration // the longest wait for a commit
 	Lasting   bool          // The stall did not end while the failure lasted.
-	// LossCauses is empty unless Lost is positive. StallCauses is never empty.
-	LossCauses, StallCauses []Cause
-	Timeline                []Entry
+	Timeline  []Entry
 }
 
 // Entry is a line of a timeline.
@@ -55,20 +55,22 @@ type Entry struct {
 
 // trial is a run in progress.
 type trial struct {
-	file    *clusterfile.File
-	c       Case
-	round   uint64 // how many earlier seeds have the same case
+	plan    *Plan
+	file    *clusterfile.File // of the plan
+	c       *analysis.Case    // likewise
 	rand    *rand.Source
 	world   *world.External
 	probes  []*probe
-	unclean []string // the topics that allow unclean elections
-	silent  []bool   // by node: it has no power, so a client's connection times out
+	quorum  quorumProbe
+	cutOff  []int  // the nodes that a split separates from the others
+	lagging []int  // the nodes that are down until the failure, so that their replicas lag
+	silent  []bool // by node: it has no power, so a client's connection times out
 
 	began      event.Time // when the failure began
 	timeline   []Entry    // what concerns all partitions
 	controller int
 	image      *metadata.Image // the newest that any broker has had
-	halted     bool            // The failure has destroyed the metadata quorum, so no repair follows.
+	halted     bool            // No repair follows the failure.
 	unknown    string
 }
 
@@ -80,15 +82,17 @@ const (
 	recoveryLimit = 120 * event.Second
 )
 
-// Run simulates the case of a seed. f must be a result of clusterfile.Load.
-func Run(f *clusterfile.File, seed uint64) *Result {
-	cases := Cases(f)
-	t := &trial{
-		file: f, c: cases[CaseOf(seed, len(cases))], round: (seed - 1) / uint64(len(cases)), rand: rand.New(seed),
-		silent: make([]bool, len(f.Nodes)), controller: -1,
+func newTrial(p *Plan) *trial {
+	return &trial{
+		plan: p, file: &p.File, c: &p.Case, rand: rand.New(p.Seed), silent: make([]bool, len(p.File.Nodes)),
+		controller: -1,
 	}
-	r := &Result{Seed: seed}
-	err := t.start(seed)
+}
+
+// Run simulates a plan.
+func Run(p *Plan) *Result {
+	t, r := newTrial(p), &Result{Seed: p.Seed}
+	err := t.start()
 	if err == nil && t.awaitHealth("before the failure") {
 		t.runFor(t.between(0, event.Second))
 		t.fail()
@@ -106,7 +110,7 @@ func Run(f *clusterfile.File, seed uint64) *Result {
 	case t.unknown != "":
 		r.Unknown = t.unknown
 	default:
-		r.Bug = findUnexplained(r.Effects)
+		r.Bug = p.compare(r.Effects)
 	}
 	return r
 }
@@ -121,22 +125,18 @@ func (t *trial) numbering() string {
 }
 
 // start boots the cluster, creates its topics and chooses the probes.
-func (t *trial) start(seed uint64) error {
-	topics := t.selectTopics()
-	simulated := *t.file
-	simulated.Topics = nil
-	for _, topic := range topics {
-		if topic.simulated.Partitions > 0 {
-			simulated.Topics = append(simulated.Topics, topic.simulated)
-		}
-	}
+func (t *trial) start() error {
 	cfg := world.ExternalConfig{
-		Seed: seed, WallMs: wallMs, Configs: overrides(t.file), Shape: shape.Nodes(&simulated),
-		Hooks: check.NewExternal(event.Never).Hooks(),
+		Seed: t.plan.Seed, WallMs: wallMs, Shape: shape.Nodes(t.file), Hooks: check.NewExternal(event.Never).Hooks(),
 	}
-	t.unclean = cfg.Shape.Unclean
+	for _, name := range analysis.CoordinatorTopics {
+		key := metadata.TopicConfigPrefix(name) + metadata.SuffixPartitions
+		cfg.Configs = append(cfg.Configs, event.ConfigEntry{Key: key, Value: strconv.Itoa(t.plan.spreadPartitions())})
+	}
 	configure := cfg.Shape.Configure
 	cfg.Shape.Configure = func(node int, c *broker.Config) {
+		// The static values stay, so that the brokers decide whether the stored ones replace them.
+		c.Configs = slices.Concat(c.Configs, t.file.Nodes[node].Core)
 		configure(node, c)
 		c.SetScrub(0, broker.ScrubRate) // No failure corrupts a disk.
 	}
@@ -147,28 +147,17 @@ func (t *trial) start(seed uint64) error {
 	if !t.isRunning() {
 		return nil
 	}
-	if err := shape.CreateTopics(t.world, &simulated); err != nil {
+	if err := shape.StoreConfigs(t.world, t.file); err != nil {
+		return fmt.Errorf("set dynamic_configs: %w", err)
+	}
+	if err := shape.CreateTopics(t.world, t.file); err != nil {
 		return err
 	}
 	t.createCoordinatorTopics()
-	if t.isRunning() {
-		t.chooseProbes(topics)
+	for i := 0; i < len(t.plan.Targets) && t.isRunning(); i++ {
+		t.chooseProbes(&t.plan.Targets[i])
 	}
 	return nil
-}
-
-// overrides returns the broker configs that take precedence over those of f. They scale the internal topics down, and
-// keep the writes of the probes from expiring.
-func overrides(f *clusterfile.File) []event.ConfigEntry {
-	configs := []event.ConfigEntry{
-		{Key: metadata.OffsetsRetention, Value: "1440"}, {Key: metadata.TransactionalIDExpiration, Value: "86400000"},
-	}
-	for _, name := range coordinatorTopics {
-		configs = append(configs, event.ConfigEntry{
-			Key: metadata.TopicConfigPrefix(name) + metadata.SuffixPartitions, Value: strconv.Itoa(len(f.Brokers())),
-		})
-	}
-	return configs
 }
 
 func (t *trial) isRunning() bool {
@@ -247,9 +236,10 @@ func (t *trial) observe() {
 	case controller < 0:
 		t.timeline = append(t.timeline, t.entry("no controller is active"))
 	default:
-		t.timeline = append(t.timeline, t.entry("%s is the active controller", nameNodes(t.file, controller)))
+		t.timeline = append(t.timeline, t.entry("%s is the active controller", analysis.NameNodes(t.file, controller)))
 	}
 	t.controller = controller
+	t.observeQuorum()
 	known := t.image
 	for node := range t.file.Brokers() { // No client can ask a dedicated controller, which may be cut off.
 		im := t.world.Image(node)

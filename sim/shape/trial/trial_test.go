@@ -1,45 +1,54 @@
 package trial
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/shape/analysis"
 )
 
-// A safe partition that loses records, or stalls until the repair, must not be blamed on its settings.
-func TestSafeSettingsExplainNothing(t *testing.T) {
-	f, err := clusterfile.Parse("cluster.yaml", []byte("brokers: 3"), nil)
+func firstPlan(t *testing.T, text string, kind clusterfile.Failure) *Plan {
+	t.Helper()
+	f, err := clusterfile.Parse("cluster.yaml", []byte(text), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &probe{
-		t: &trial{file: f, c: Case{Failure: clusterfile.Disk, nodes: []int{0}}}, acks: clusterfile.AcksAll,
-		before: metadata.Partition{Replicas: []event.NodeID{0, 1, 2}}, minISR: 2,
-		unclean: true, // The controller has held an election that the configs forbid.
-	}
-	loss := Effect{Lost: 1, LossCauses: p.explainLoss(), StallCauses: p.explainStall()}
-	p.lastingWithout = []int{0}
-	for want, e := range map[property.Name]Effect{
-		property.LostRecord: loss, property.Liveness: {StallCauses: p.explainStall()},
+	a := analysis.New(f)
+	return NewPlan(a, uint64(1+slices.IndexFunc(a.Cases, func(c analysis.Case) bool { return c.Failure == kind })))
+}
+
+func TestCompare_FindsDisagreementsInBothDirections(t *testing.T) {
+	p := firstPlan(t, "brokers: 3", clusterfile.Disk)
+	safe := p.Targets[0].Class
+	single, lax, crowded := safe, safe, safe
+	single.Replicas, single.MinISRLow, single.MinISRHigh = 1, 1, 1
+	lax.MinISRLow = 1
+	crowded.Struck = 2
+	for _, c := range []struct {
+		effect Effect
+		name   property.Name
+		text   string
+	}{
+		{Effect{Class: safe, Observed: safe, Lost: 1}, property.LostRecord, "lost 1"},
+		{Effect{Class: safe, Observed: safe, Lasting: true}, property.Liveness, "stalled"},
+		{Effect{Class: safe, Observed: lax}, property.ConfigValue, "needs 1 to 2"},
+		{Effect{Class: safe, Observed: crowded}, "", "2 replicas on the failed nodes"},
+		{Effect{Class: single, Observed: single}, "", "lost nothing"},
+		{Effect{Class: single, Observed: single, Lost: 1}, "", "did not stall"},
 	} {
-		if bug := findUnexplained([]Effect{e}); bug == nil || bug.Property != want {
-			t.Errorf("got %+v, want a violation of %s", bug, want)
+		bug := p.compare([]Effect{c.effect})
+		if bug == nil || bug.Property != c.name || !strings.Contains(bug.Text, c.text) {
+			t.Errorf("got %+v, want the property %q and %q", bug, c.name, c.text)
 		}
 	}
 }
 
 func TestAwaitHealth_IsUnknownWithoutAcknowledgements(t *testing.T) {
-	f, err := clusterfile.Parse("cluster.yaml", []byte("brokers: 1"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run := &trial{file: f, rand: rand.New(1), silent: []bool{false}}
-	if err := run.start(1); err != nil {
+	run := newTrial(firstPlan(t, "brokers: 1", clusterfile.Broker))
+	if err := run.start(); err != nil {
 		t.Fatal(err)
 	}
 	run.world.Crash(0, false, 1)

@@ -38,14 +38,15 @@ If something cannot be read, the file and the error say what, and the exit code 
 			}
 			text := r.File.Format(exportComments(r)...)
 			report := map[string]any{
-				"file": text, "missing": append([]string{}, r.Missing...), "omitted": append([]string{}, r.Omitted...),
+				"file": text, "missing": append([]string{}, r.File.Incomplete...),
+				"omitted": append([]string{}, r.Omitted...),
 			}
 			err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
 				cli.Linef(w, "%s", strings.TrimSuffix(text, "\n"))
 			})
-			if err == nil && len(r.Missing) > 0 {
+			if err == nil && len(r.File.Incomplete) > 0 {
 				return cli.WithCode(cli.ExitPartial, "the file is incomplete. It lacks:\n  %s",
-					strings.Join(r.Missing, "\n  "))
+					strings.Join(r.File.Incomplete, "\n  "))
 			}
 			return err
 		},
@@ -57,9 +58,6 @@ If something cannot be read, the file and the error say what, and the exit code 
 
 func exportComments(r *export.Result) []string {
 	comments := []string{"Test this cluster with: highwater sim sweep --cluster FILE"}
-	for _, missing := range r.Missing {
-		comments = append(comments, "INCOMPLETE: the file lacks "+missing)
-	}
 	if len(r.Omitted) > 0 {
 		comments = append(comments, "Broker configs that are secret, belong to a host or are not simulated:")
 	}

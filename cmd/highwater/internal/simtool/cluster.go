@@ -20,18 +20,24 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/shape/analysis"
 	"github.com/highwater-log/highwater/sim/shape/report"
 	"github.com/highwater-log/highwater/sim/shape/trial"
+	"github.com/highwater-log/highwater/sim/sweep"
 )
 
 const clusterHelp = `With --cluster, the sweep instead tests your own cluster, as described by
 highwater cluster export or by hand, through the loss of a broker, disk or rack, a network split, a
-power cut and a rolling restart. It reports which topics lose records or stall, why, and the remedy.
-The default seeds cover each broker, disk and rack. Exit codes: 0 the file's expectations are met,
-2 the file is invalid, 10 an expectation is missed, 11 or 12 a bug in Highwater, 14 unknown.`
+power cut and a rolling restart. It computes which topics can lose records or stall, aims a seed at
+each failure, and reports the causes with a remedy that it has checked. Exit codes: 0 the file's
+expectations are met, 2 the file is invalid, 10 an expectation is missed, 11 or 12 a bug in
+Highwater, 14 unknown.`
 
-// leastClusterSeeds is the default number of seeds for a cluster with fewer cases.
-const leastClusterSeeds = 50
+// By default, a sweep of a cluster runs the aimed seeds, and then random ones until it has reached both numbers.
+const (
+	leastClusterSeeds = 50
+	leastRandomSeeds  = 12
+)
 
 // clusterFlags are the flags of `sim sweep` that belong to --cluster.
 type clusterFlags struct{ file, properties, html string }
@@ -58,20 +64,15 @@ func (c *clusterFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// trialJob asks a child process for one seed of a cluster file.
-type trialJob struct {
-	File *clusterfile.File
-	Seed uint64
-}
-
 // runCluster is run for --cluster.
 func (s *sweepRun) runCluster(cmd *cobra.Command) error {
 	f, err := clusterfile.Load(s.cluster.file, s.cluster.properties)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
+	began, a := time.Now(), analysis.New(f)
 	if !cmd.Flags().Changed("seeds") {
-		s.Seeds[0].To = uint64(max(leastClusterSeeds, len(trial.Cases(f))))
+		s.Seeds[0].To = uint64(max(leastClusterSeeds, len(a.Cases)+leastRandomSeeds))
 	}
 	if err := s.clearClusterOutputs(); err != nil {
 		return err
@@ -80,13 +81,20 @@ func (s *sweepRun) runCluster(cmd *cobra.Command) error {
 	if s.cluster.properties != "" {
 		command += " --config " + shellQuote(s.cluster.properties)
 	}
-	r := report.New(f, buildID(), command+s.via.arguments())
+	r := report.New(a, buildID(), command+s.via.arguments())
 	cli.Linef(cmd.ErrOrStderr(), "sweep: %s: seeds %s", s.cluster.file, s.Seeds)
-	sweepErr := s.runTrials(cmd, f, r)
+	sweepErr := s.runTrials(cmd, a, r, s.Seeds, began)
 	if _, invalid := errors.AsType[*cli.CodedError](sweepErr); invalid {
 		return sweepErr
 	}
 	r.Finish()
+	r.AddRemedy(func(changed *analysis.Analysis, check *report.Report) {
+		if sweepErr == nil && s.Seeds.Len(s.Shard) >= uint64(len(a.Cases)) { // The replay of a seed stays quick.
+			seeds := sweep.List{{From: 1, To: uint64(len(changed.Cases))}}
+			cli.Linef(cmd.ErrOrStderr(), "sweep: checking the remedy with seeds %s", seeds)
+			sweepErr = s.runTrials(cmd, changed, check, seeds, began)
+		}
+	})
 	writeErr := s.writeClusterOutputs(r) // The files come first, because printing to a closed pipe ends the process.
 	printErr := s.Print(cmd.OutOrStdout(), r, func(w io.Writer) {
 		_ = r.WriteText(w) // Print buffers the text, and reports the error of its own write.
@@ -129,19 +137,21 @@ func (s *sweepRun) writeClusterOutputs(r *report.Report) (err error) {
 }
 
 // runTrials adds the results of the seeds to r. A cluster that the brokers reject is a usage error.
-func (s *sweepRun) runTrials(cmd *cobra.Command, f *clusterfile.File, r *report.Report) (err error) {
+func (s *sweepRun) runTrials(
+	cmd *cobra.Command, a *analysis.Analysis, r *report.Report, seeds sweep.List, began time.Time,
+) (err error) {
 	var (
 		mu      sync.Mutex
 		workers sync.WaitGroup
 		started uint64
 		failed  bool
 	)
-	began, progress := time.Now(), cli.NewProgress(cmd.ErrOrStderr(), s.Seeds.Len(s.Shard))
+	progress := cli.NewProgress(cmd.ErrOrStderr(), seeds.Len(s.Shard))
 	defer progress.Clear()
 	next := func() (seed uint64, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		seed, ok = s.Seeds.At(s.Shard, started)
+		seed, ok = seeds.At(s.Shard, started)
 		started++
 		late := s.budget > 0 && time.Since(began) >= s.budget
 		return seed, ok && !late && err == nil && cmd.Context().Err() == nil && (!failed || !s.failFast)
@@ -153,6 +163,7 @@ func (s *sweepRun) runTrials(cmd *cobra.Command, f *clusterfile.File, r *report.
 		case runErr != nil:
 			err = cmp.Or(err, runErr)
 		case result.Invalid != "":
+			r.Add(result)
 			err = cli.Usagef("%s: the brokers reject this cluster: %s", s.cluster.file, result.Invalid)
 		default:
 			failed = r.Add(result) || failed
@@ -162,7 +173,7 @@ func (s *sweepRun) runTrials(cmd *cobra.Command, f *clusterfile.File, r *report.
 	for range s.Jobs {
 		workers.Go(func() {
 			for seed, ok := next(); ok; seed, ok = next() {
-				add(s.via.runTrial(f, seed))
+				add(s.via.runTrial(trial.NewPlan(a, seed)))
 			}
 		})
 	}
@@ -171,22 +182,22 @@ func (s *sweepRun) runTrials(cmd *cobra.Command, f *clusterfile.File, r *report.
 }
 
 // runTrial runs one seed of a cluster file. A child that crashes is a bug, and one that is stopped gives no result.
-func (r *runner) runTrial(f *clusterfile.File, seed uint64) (*trial.Result, error) {
+func (r *runner) runTrial(p *trial.Plan) (*trial.Result, error) {
 	defaults := defaultLimits
-	if len(f.Nodes) > 10 {
+	if len(p.File.Nodes) > 10 {
 		defaults = largeLimits
 	}
 	limits := simproc.Limits{CPU: cmp.Or(r.limits.CPU, defaults.CPU), Memory: cmp.Or(r.limits.Memory, defaults.Memory)}
 	var out outcome
-	err := r.pool.Call(limits, job{Trial: &trialJob{f, seed}, Mutant: enabledMutant()}, &out, nil)
+	err := r.pool.Call(limits, job{Trial: p, Mutant: enabledMutant()}, &out, nil)
 	death, died := errors.AsType[*simproc.DeathError](err)
 	switch {
 	case !died:
 		return out.Trial, err
 	case death.Cause == simproc.Crashed:
-		return &trial.Result{Seed: seed, Bug: &trial.Bug{Property: property.Crash, Text: stopFor(death).Text}}, nil
+		return &trial.Result{Seed: p.Seed, Bug: &trial.Bug{Property: property.Crash, Text: stopFor(death).Text}}, nil
 	}
-	return &trial.Result{Seed: seed, Unknown: stopFor(death).Text}, nil
+	return &trial.Result{Seed: p.Seed, Unknown: stopFor(death).Text}, nil
 }
 
 func clusterVerdict(r *report.Report) error {
@@ -231,7 +242,8 @@ func writeClusterJUnit(w io.Writer, r *report.Report) error {
 	seeds := junit.Testsuite{ID: len(r.Kinds), Name: "Seeds", Time: "0"}
 	seeds.AddProperty("commit", r.Commit)
 	c := junit.Testcase{
-		Classname: "highwater.cluster", Name: "seeds", SystemOut: &junit.Output{Data: strings.Join(r.Limits, "\n")},
+		Classname: "highwater.cluster", Name: "seeds",
+		SystemOut: &junit.Output{Data: strings.Join(append(r.UnusedLines(), r.Limits...), "\n")},
 	}
 	if r.Verdict == report.Unknown || len(r.Bugs)+len(r.Unknown) > 0 {
 		c.Error = &junit.Result{Type: string(r.Verdict), Message: r.Summary()}

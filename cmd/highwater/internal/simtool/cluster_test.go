@@ -16,7 +16,8 @@ func TestSweep_Cluster(t *testing.T) {
 	for name, text := range map[string]string{
 		"c.yaml": "brokers: 3\ntopics: {orders: {partitions: 3}}", "bad.yaml": "brokers: 3\nvoter: [1]",
 		"isr.properties": "node.id=5\nmin.insync.replicas=3", "bad.properties": "\nmin.insync.replicas=x",
-		"lax.yaml": "brokers: 1\nexpect: [{no_loss: [broker], max_stall: {}}]",
+		"lax.yaml": "brokers: 1\nexpect: [{no_loss: [], max_stall: {}}, {no_loss: [broker]}]",
+		"one.yaml": "brokers: 1",
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -26,9 +27,10 @@ func TestSweep_Cluster(t *testing.T) {
 	runSim(t, sweep+"c.yaml --config isr.properties --junit j.xml --html p.html --results r.json", cli.ExitFinding,
 		"example: highwater sim sweep --cluster c.yaml --config isr.properties --seeds 1")
 	checkFiles(t, map[string]string{
-		"j.xml": `<failure message="no loss, stalls until repair"`, "p.html": "<b>Set min.insync.replicas=2</b>",
+		"j.xml": `<failure message="no loss, stalls until repair"`, "p.html": "<b>Set min.insync.replicas=2 with",
 		"r.json": `"id": "min-insync-equals-replicas"`,
 	})
+	runSim(t, "sweep --fail-fast --cluster one.yaml", cli.ExitFinding, "nothing in the analysis and in 13 seeds")
 	runSim(t, sweep+"lax.yaml", cli.ExitOK, "meets its expectations")
 	runSim(t, sweep+"c.yaml --junit j.xml", cli.ExitCheckerUnknown, "some failures were not simulated")
 	checkFiles(t, map[string]string{"j.xml": `<error message="The result is unknown`})

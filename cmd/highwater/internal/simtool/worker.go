@@ -26,8 +26,8 @@ import (
 // checkers, so they agree on the verdict.
 type job struct {
 	Plan      *fault.Plan
-	Origin    *origin   // set if Plan is exactly what a seed generates
-	Trial     *trialJob // If it is set, only Mutant applies too.
+	Origin    *origin     // set if Plan is exactly what a seed generates
+	Trial     *trial.Plan // If it is set, only Mutant applies too.
 	Mutant    string
 	Lenient   bool
 	NoDigest  bool   // the caller needs Result.Digest only if the run fails
@@ -97,7 +97,7 @@ func serveJobs(hooks world.Hooks) error {
 func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out outcome) {
 	if j.Trial != nil {
 		enableMutant(j.Mutant)
-		return outcome{Trial: trial.Run(j.Trial.File, j.Trial.Seed)}
+		return outcome{Trial: trial.Run(j.Trial)}
 	}
 	if j.Origin != nil {
 		var err error
