@@ -3,6 +3,7 @@ package verify
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -72,8 +73,9 @@ func TestConsumer_AllowsAnEarlyHighWatermarkExceptOnHighwater(t *testing.T) {
 		write.Values = []history.Value{v}
 		h.begin(run.newCaller(), write)
 		p.consumer.next.Store(165)
-		p.consumer.recordFetch(
-			&kgo.FetchPartition{HighWatermark: 165, Records: []*kgo.Record{{Offset: 165, Value: payload(v)}}}, h.now())
+		r := newRecord(v, time.Now())
+		r.Offset = 165
+		p.consumer.recordFetch(&kgo.FetchPartition{HighWatermark: 165, Records: []*kgo.Record{r}}, h.now())
 		(&round{ops: h.ops}).check(run.results)
 		if got := run.results.anomalies; (len(got) > 0) != highwater {
 			t.Errorf("highwater=%t: %+v", highwater, got)

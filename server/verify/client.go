@@ -21,8 +21,10 @@ import (
 )
 
 const (
-	clientID   = "highwater-verify"
-	retryPause = 50 * time.Millisecond
+	clientID         = "highwater-verify"
+	retryPause       = 50 * time.Millisecond
+	noResponse       = "no response"
+	connectionClosed = "connection closed"
 )
 
 var errOmitted = errors.New("the response omits what was requested")
@@ -47,7 +49,7 @@ func (r *Run) clientOptions() []kgo.Opt {
 // client is a Kafka client that connects on first use, and again after close. Only one goroutine may use it.
 type client struct {
 	run     *Run
-	meter   *meter // receives the errors that franz-go retries
+	meter   *meter // receives the errors that franz-go retries; may be nil
 	options []kgo.Opt
 	kafka   *kgo.Client
 	detach  func() bool
@@ -57,7 +59,10 @@ func (c *client) open() (*kgo.Client, error) {
 	if c.kafka != nil {
 		return c.kafka, nil
 	}
-	observe := []kgo.Opt{kgo.WithLogger(observer{c.meter}), kgo.WithHooks(observer{c.meter})}
+	var observe []kgo.Opt
+	if c.meter != nil {
+		observe = []kgo.Opt{kgo.WithLogger(observer{c.meter}), kgo.WithHooks(observer{c.meter})}
+	}
 	kafka, err := admin.NewClient(c.run.ctx, clientID, slices.Concat(c.run.clientOptions(), observe, c.options)...)
 	if err != nil {
 		return nil, err
@@ -101,6 +106,14 @@ func isCanceled(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || errors.Is(err, net.ErrClosed)
 }
 
+// isSlow reports whether a correct broker may cause err again and again, merely by being slow.
+func isSlow(err error) bool {
+	return slices.Contains([]string{
+		noResponse, connectionClosed, errNotVisible.Error(), kerr.RequestTimedOut.Message,
+		kerr.ThrottlingQuotaExceeded.Message, kerr.CoordinatorLoadInProgress.Message,
+	}, describeError(err))
+}
+
 // describeError returns a short text that is the same for all errors of one kind.
 func describeError(err error) string {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
@@ -112,12 +125,12 @@ func describeError(err error) string {
 	network, _ := errors.AsType[*net.OpError](err)
 	switch {
 	case isCanceled(err), errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "no response"
+		return noResponse
 	case network != nil && network.Op == "dial" && network.Addr != nil:
 		return "cannot connect to " + network.Addr.String()
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET),
 		errors.Is(err, syscall.EPIPE), strings.Contains(err.Error(), "connection has died"): // franz-go hides the type.
-		return "connection closed"
+		return connectionClosed
 	}
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)

@@ -16,18 +16,23 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 )
 
-// consumer follows a partition through all rounds, as an application's consumer does.
+// maxBehind limits the closed rounds that wait for a consumer.
+const maxBehind = 10_000
+
+// consumer follows a partition through all rounds, as an application's consumer does. What it reads of the current
+// round enters the history. All that it reads, however late, is compared with the digest of its round.
 type consumer struct {
 	partition *partition
 	caller    *caller
 	reads     *meter
 
-	next    atomic.Int64 // the consumer's position
-	goal    atomic.Int64 // the position after the last record of the closed rounds
-	deleted atomic.Int64 // the run has asked to delete the records below this offset
+	next atomic.Int64 // the consumer's position
 
-	mu   sync.Mutex // held while a read enters the history
-	from int64      // where the current round begins
+	mu      sync.Mutex // held while a read enters the history
+	from    int64      // where the current round begins
+	unread  []span     // the closed rounds that the consumer has not read to their end
+	pending []entry    // what it has read since the last round that was compared
+	skipped int64      // the records below this offset are not compared
 
 	cancel  context.CancelFunc // nil before start
 	running sync.WaitGroup
@@ -56,9 +61,9 @@ func (c *consumer) stop() {
 		return
 	}
 	run := c.partition.run
-	for c.next.Load() < c.goal.Load() {
+	for c.isBehind() && !run.results.hasAnomalyOn(c.partition.name) {
 		if admin.Sleep(run.ctx, 5*time.Millisecond) != nil {
-			run.results.addUnknown("The consumer of %s has not reached offset %d.", c.partition.name, c.goal.Load())
+			run.results.addUnknown("The consumer of %s has not reached offset %d.", c.partition.name, c.from)
 			break
 		}
 	}
@@ -66,13 +71,78 @@ func (c *consumer) stop() {
 	c.running.Wait()
 }
 
-// beginRound tells the consumer that a round has been closed with the given final read.
-func (c *consumer) beginRound(final *history.Op) {
+func (c *consumer) isBehind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.from = final.End
-	if n := len(final.Records); n > 0 {
-		c.goal.Store(final.Records[n-1].Offset + 1)
+	return len(c.unread) > 0
+}
+
+// needs returns the lowest offset that the consumer may still ask for.
+func (c *consumer) needs() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return max(c.next.Load(), c.skipped)
+}
+
+// beginRound tells the consumer that a round has been closed.
+func (c *consumer) beginRound(closed span) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	rolledBack := closed.from < c.from
+	c.from = closed.to
+	c.unread = append(c.unread, closed)
+	switch {
+	case rolledBack: // The partition has reported that.
+		c.skipClosedRounds()
+	case len(c.unread) > maxBehind:
+		c.partition.run.results.addUnknown("The consumer of %s fell %d rounds behind.", c.partition.name, maxBehind)
+		c.skipClosedRounds()
+	}
+	c.compareRounds()
+}
+
+// skipClosedRounds gives up their comparison. The caller holds the mutex, and has made sure that the run cannot pass.
+func (c *consumer) skipClosedRounds() {
+	c.unread = nil
+	c.pending = nil
+	c.skipped = c.from
+}
+
+// compareRounds compares the closed rounds that the consumer has passed. The caller holds the mutex.
+func (c *consumer) compareRounds() {
+	p := c.partition
+	missing, extra := property.NoGaps, property.CommittedReads
+	if p.kind == history.ReadCommitted {
+		missing, extra = property.PartialTransaction, property.AbortedRead
+	}
+	for len(c.unread) > 0 && c.unread[0].last < c.next.Load() {
+		s := c.unread[0]
+		n := countBelow(c.pending, s.to)
+		const counts = "a consumer got %d records from offsets [%d, %d), which had %d in round %d"
+		switch {
+		case n < s.records:
+			p.addAnomaly(missing, s.round, counts, n, s.from, s.to, s.records, s.round)
+		case n > s.records:
+			p.addAnomaly(extra, s.round, counts, n, s.from, s.to, s.records, s.round)
+		case digest(c.pending[:n]) != s.digest:
+			p.addAnomaly(property.StableOffsets, s.round, "a consumer got other records from offsets [%d, %d) than "+
+				"they had in round %d", s.from, s.to, s.round)
+		}
+		p.run.results.compared(consumerReads, n)
+		c.pending = slices.Delete(c.pending, 0, n)
+		c.unread = slices.Delete(c.unread, 0, 1)
+	}
+}
+
+// checkRest checks what a stopped consumer has read beyond the last round, which must have been closed. Only a write
+// with an unknown outcome can be there.
+func (c *consumer) checkRest() {
+	writes := c.partition.history.writes()
+	for _, e := range c.pending {
+		if len(c.unread) == 0 && writes[e.Value] == nil {
+			c.partition.addAnomaly(property.CommittedReads, 0, "a consumer got %v at offset %d, after the last write",
+				e.Value, e.Offset)
+		}
 	}
 }
 
@@ -89,16 +159,20 @@ func (c *consumer) consume(ctx context.Context) {
 		_, truncated := errors.AsType[*kgo.ErrDataLoss](err)
 		missing := truncated || errors.Is(err, kerr.OffsetOutOfRange)
 		switch {
+		case isMalformed(err):
+			p.reportMalformed(next, err)
 		case next == first: // The client knew no leader epoch yet, so it may have asked a replaced leader.
 		case truncated && p.kind == history.ReadCommitted: // See findings/franz-go-false-data-loss.sh.
 		case !missing:
 			p.run.results.addClientError("A consumer of %s was replaced after %s.", p.name, describeError(err))
-		case next >= c.deleted.Load():
+		case next >= p.deleted.Load():
 			p.addAnomaly(property.CommittedReads, 0, "a consumer had read up to offset %d, which the log no longer has",
 				next)
 		}
-		if missing {
+		// Unless the records are known to be gone, the next client asks for the same offset.
+		if missing && (next < p.deleted.Load() || p.run.results.hasAnomalyOn(p.name)) {
 			c.mu.Lock()
+			c.skipClosedRounds()
 			c.next.Store(c.from)
 			c.mu.Unlock()
 		}
@@ -130,33 +204,35 @@ func (c *consumer) follow(ctx context.Context) error {
 		if ctx.Err() != nil && p.run.ctx.Err() == nil { // Nothing is left to wait for.
 			return ctx.Err()
 		}
+		fetches.EachPartition(func(f kgo.FetchTopicPartition) {
+			if len(f.Records) > 0 { // An application also gets the records that precede an error.
+				c.recordFetch(&f.FetchPartition, invoked)
+				c.reads.record(due, nil)
+			}
+		})
 		if err := fetches.Err(); err != nil {
 			c.reads.record(due, err)
 			return err
 		}
-		fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-			c.recordFetch(&f.FetchPartition, invoked)
-			c.reads.record(due, nil)
-		})
 		invoked = polled
 	}
 }
 
-// recordFetch adds a response to the history of the current round, which does not know the records of earlier ones.
+// recordFetch checks a response that has records.
 func (c *consumer) recordFetch(f *kgo.FetchPartition, invoked uint64) {
 	p := c.partition
 	op := p.newOp(p.kind)
 	op.Invoke, op.LogStart = invoked, f.LogStartOffset
-	op.Offset, op.End = c.next.Load(), c.next.Load()
-	for _, r := range f.Records {
-		op.Records = append(op.Records, history.Record{Offset: r.Offset, Value: history.ParseValue(r.Value)})
-		op.End = r.Offset + 1
-	}
-	op.HighWatermark = p.run.highWatermark(f.HighWatermark, op.End)
-	c.next.Store(op.End)
+	entries := p.checkFetch(f)
+	op.Records = historyRecords(entries)
+	op.Offset, op.End = c.next.Load(), entries[len(entries)-1].Offset+1
+	op.HighWatermark = p.run.readLimit(f.HighWatermark, op.End)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if op.Offset < c.from {
+	c.next.Store(op.End)
+	c.pending = append(c.pending, entries[countBelow(entries, c.skipped):]...)
+	c.compareRounds()
+	if op.Offset < c.from { // The history of this round does not know the writes of earlier ones.
 		op.Offset = c.from
 		op.Records = slices.DeleteFunc(op.Records, func(r history.Record) bool { return r.Offset < c.from })
 	}

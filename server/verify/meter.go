@@ -2,8 +2,10 @@ package verify
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -105,6 +107,17 @@ func (m *meter) errorsSince(from time.Time) (texts []string) {
 	}
 	slices.Sort(texts)
 	return texts
+}
+
+// explain returns the errors since the last success, if err says only that the run has given up waiting. franz-go
+// retries most errors, so a client that was refused many times seems to have had no response.
+func (m *meter) explain(err error) error {
+	m.results.mu.Lock()
+	defer m.results.mu.Unlock()
+	if seen := m.errorsSince(m.stats.LastSuccess); len(seen) > 0 && describeError(err) == noResponse {
+		return errors.New(strings.Join(seen, ", "))
+	}
+	return err
 }
 
 // close records the wait that has not ended with the run.

@@ -28,7 +28,7 @@ func TestMeter_FindsOutages(t *testing.T) {
 	if len(got.Outages) != 2 || got.LongestWriteWait != 430 || got.Operations[0].Unavailable != 610 {
 		t.Fatalf("%+v", got)
 	}
-	if o := got.Outages[0]; !o.From.Equal(at(6000)) || o.Length != 410 || o.Causes() != "meanwhile" {
+	if o := got.Outages[0]; !o.From.Equal(at(6000)) || o.Length != 410 || o.ErrorText() != "meanwhile" {
 		t.Errorf("first outage: %+v", o)
 	}
 	if o := got.Outages[1]; o.Length != 200 || !o.Unfinished {

@@ -3,6 +3,7 @@ package verify
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -29,6 +31,7 @@ type offsetWorkload struct {
 	partition   int32          // of the next commit
 	offset      int64          // of the last commit
 	committed   [2]*history.Op // the last acknowledged commit of each partition
+	noEpochs    bool           // a commit had a version without the leader epoch
 }
 
 func newOffsetWorkload(r *Run, t *topic, group string) *offsetWorkload {
@@ -43,6 +46,9 @@ func (w *offsetWorkload) runRound(round context.Context, _ int) ([]*history.Op, 
 		_ = w.step() // The meter has the error.
 	}
 	err := w.run.closeRound(w.step)
+	if err == nil && isLast(round) { // The first step of a run has no commit to read.
+		err = w.run.closeRound(w.step)
+	}
 	if err != nil {
 		err = fmt.Errorf("group %s: %w", w.group, err)
 	}
@@ -58,7 +64,7 @@ func (w *offsetWorkload) runRound(round context.Context, _ int) ([]*history.Op, 
 	return ops, err
 }
 
-func (w *offsetWorkload) finish() { w.client.close() }
+func (w *offsetWorkload) finish(bool) { w.client.close() }
 
 // step commits one offset and reads the other.
 func (w *offsetWorkload) step() (err error) {
@@ -105,11 +111,20 @@ func (w *offsetWorkload) begin(kind history.Kind, offset int64) *history.Op {
 		&history.Op{Kind: kind, Group: w.group, Topic: w.topic.name, Partition: w.partition, Offset: offset})
 }
 
+// commitEpoch returns the leader epoch that is committed with an offset. Both values are valid in every partition.
+func commitEpoch(offset int64) int32 { return int32(offset/2%2) - 1 }
+
+// metadata returns the text that is committed with an offset.
+func (w *offsetWorkload) metadata(offset int64) string {
+	return fmt.Sprintf("%d of %s", offset, w.group)
+}
+
 func (w *offsetWorkload) commit(ctx context.Context) error {
 	w.offset++
 	op := w.begin(history.CommitOffset, w.offset)
 	partition := kmsg.NewOffsetCommitRequestTopicPartition()
 	partition.Partition, partition.Offset = w.partition, w.offset
+	partition.LeaderEpoch, partition.Metadata = commitEpoch(w.offset), new(w.metadata(w.offset))
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = w.group
 	req.Topics = []kmsg.OffsetCommitRequestTopic{
@@ -124,6 +139,7 @@ func (w *offsetWorkload) commit(ctx context.Context) error {
 	}
 	w.history.end(op, history.OK)
 	w.committed[w.partition] = op
+	w.noEpochs = w.noEpochs || resp.Version < 6
 	w.run.results.count(func(t *Totals) { t.Commits++ })
 	return nil
 }
@@ -143,30 +159,48 @@ func (w *offsetWorkload) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	offset, err := fetchedOffset(resp)
-	if err != nil {
-		return err
+	got, err := fetchedOffset(resp)
+	switch {
+	case errors.Is(err, kerr.GroupIDNotFound): // The coordinator says that it has no offsets.
+		got.Offset = -1
+	case err != nil || got.Partition != w.partition:
+		return cmp.Or(err, errOmitted)
 	}
-	w.history.update(func() { op.Offset = offset })
+	w.history.update(func() { op.Offset = got.Offset })
 	w.history.end(op, history.OK)
+	if got.Offset < 0 {
+		return nil
+	}
+	results := w.run.results
+	if text, want := *cmp.Or(got.Metadata, new("")), w.metadata(got.Offset); text != want {
+		results.addFinding(property.CommittedOffsets, w.group, 0, "offset %d has the metadata %.80q instead of %q",
+			got.Offset, text, want)
+	}
+	if want := commitEpoch(got.Offset); resp.Version >= 5 && !w.noEpochs && got.LeaderEpoch != want {
+		results.addFinding(property.CommittedOffsets, w.group, 0, "offset %d has the leader epoch %d instead of %d",
+			got.Offset, got.LeaderEpoch, want)
+	}
+	results.compared(fetchedOffsets, 1)
 	return nil
 }
 
-// fetchedOffset returns the only offset of a response in any version.
-func fetchedOffset(resp *kmsg.OffsetFetchResponse) (int64, error) {
+// fetchedOffset returns the only partition of a response in any version.
+func fetchedOffset(resp *kmsg.OffsetFetchResponse) (p kmsg.OffsetFetchResponseTopicPartition, _ error) {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return 0, err
+		return p, err
 	}
 	for _, g := range resp.Groups {
 		if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
-			return 0, err
+			return p, err
 		}
 		if len(g.Topics) > 0 && len(g.Topics[0].Partitions) > 0 {
-			return g.Topics[0].Partitions[0].Offset, kerr.ErrorForCode(g.Topics[0].Partitions[0].ErrorCode)
+			p = kmsg.OffsetFetchResponseTopicPartition(g.Topics[0].Partitions[0])
+			return p, kerr.ErrorForCode(p.ErrorCode)
 		}
 	}
 	if len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0 {
-		return resp.Topics[0].Partitions[0].Offset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		p = resp.Topics[0].Partitions[0]
+		return p, kerr.ErrorForCode(p.ErrorCode)
 	}
-	return 0, errOmitted
+	return p, errOmitted
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"strings"
 	"time"
 )
 
@@ -21,7 +22,17 @@ type timelineRow struct {
 type bar struct {
 	Left, Width float64
 	Title       string
+	Class, Text string // only in the rows of the cluster
 }
+
+// clusterRow is a broker with its faults, or a partition with its leaders.
+type clusterRow struct {
+	Kind, Name, Note string
+	Bars             []bar
+}
+
+// brokerColors is the number of colors that page.html has for leaders.
+const brokerColors = 6
 
 // WritePage writes the report as an HTML page that loads nothing else.
 func (r *Report) WritePage(w io.Writer) error {
@@ -31,18 +42,65 @@ func (r *Report) WritePage(w io.Writer) error {
 	}
 	return page.Execute(w, struct {
 		*Report
-		Rows  []timelineRow
-		Ticks []bar
-	}{r, r.timeline(), r.ticks()})
+		Cluster []clusterRow
+		Rows    []timelineRow
+		Ticks   []bar
+	}{r, r.clusterRows(), r.timeline(), r.ticks()})
 }
 
 func (r *Report) newBar(from, to time.Time, title string) bar {
 	percent := func(d time.Duration) float64 { return float64(10000*d.Milliseconds()/r.span()) / 100 }
-	return bar{percent(from.Sub(r.Began)), percent(to.Sub(from)), title}
+	return bar{Left: percent(from.Sub(r.Began)), Width: percent(to.Sub(from)), Title: title}
 }
 
 // span returns the width of the timeline in milliseconds.
 func (r *Report) span() int64 { return max(1, r.Ended.Sub(r.Began).Milliseconds()) }
+
+func (r *Report) clusterRows() (rows []clusterRow) {
+	for _, b := range r.Brokers {
+		row := clusterRow{Kind: fmt.Sprint("broker ", b.ID), Name: b.Address, Note: b.Rack}
+		for _, e := range r.Events {
+			if e.Kind != LeaderChange && e.Broker == b.ID {
+				fault := r.newBar(e.From, e.To, fmt.Sprintf("%s: %s", r.Clock(e.From), e))
+				fault.Class = strings.ReplaceAll(string(e.Kind), " ", "-")
+				row.Bars = append(row.Bars, fault)
+			}
+		}
+		rows = append(rows, row)
+	}
+	for _, op := range r.Operations {
+		if first, seen := r.FirstLeaders[op.Target]; seen && op.Kind != Write {
+			rows = append(rows, r.leaderRow(op.Target, first))
+		}
+	}
+	return rows
+}
+
+func (r *Report) leaderRow(target string, first int32) clusterRow {
+	row := clusterRow{Kind: "leader", Name: r.Label(target)}
+	current := Event{Kind: LeaderChange, Broker: first, From: r.Began}
+	draw := func(until time.Time) {
+		term := r.newBar(current.From, until, fmt.Sprintf("%s: %s", r.Clock(current.From), current))
+		term.Class = "leaderless"
+		if current.Broker >= 0 {
+			term.Class, term.Text = fmt.Sprint("leader color-", current.Broker%brokerColors), fmt.Sprint(current.Broker)
+		}
+		row.Bars = append(row.Bars, term)
+	}
+	for _, e := range r.Events {
+		if e.Target == target {
+			draw(e.From)
+			current = e
+		}
+	}
+	row.Note = fmt.Sprintf("%d change(s)", len(row.Bars))
+	if len(r.Events) == maxEvents { // The later leaders are not known.
+		draw(r.Events[maxEvents-1].From)
+	} else {
+		draw(r.Ended)
+	}
+	return row
+}
 
 func (r *Report) timeline() (rows []timelineRow) {
 	marked := map[string]bool{} // A partition has two rows, and its anomalies belong in the first.
@@ -50,7 +108,7 @@ func (r *Report) timeline() (rows []timelineRow) {
 		row := timelineRow{Operation: op}
 		for _, o := range r.Outages {
 			if o.Kind == op.Kind && o.Target == op.Target {
-				title := fmt.Sprintf("%s for %s: %s", r.Clock(o.From), o.Length, o.Causes())
+				title := fmt.Sprintf("%s for %s: %s", r.Clock(o.From), o.Length, r.Causes[o.Cause].Description)
 				row.Outages = append(row.Outages, r.newBar(o.From, o.To, title))
 			}
 		}

@@ -2,12 +2,12 @@ package verify
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash/fnv"
+	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,7 +15,6 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/admin/logs"
 )
 
 // maxOverdue limits the spans that wait for their second read although Config.Retain has passed.
@@ -37,6 +36,11 @@ type partition struct {
 
 	from  int64  // where the current round begins
 	spans []span // the closed rounds that have been read only once, in order
+
+	epoch     atomic.Int64 // the highest leader epoch that a client has seen
+	announced atomic.Int64 // the highest end of the committed log that a broker has given to a reader
+	deleted   atomic.Int64 // the run has asked to delete the records below this offset
+	keep      atomic.Int64 // a broker may forget the prober if the records from this offset on are deleted
 }
 
 // span is what remains of a closed round: the digest of the records in [from, to).
@@ -44,6 +48,7 @@ type span struct {
 	round    int
 	closed   time.Time
 	from, to int64
+	last     int64 // the offset of the last record, or -1
 	records  int
 	digest   uint64
 }
@@ -53,6 +58,7 @@ func (t *topic) partitionName(index int32) string { return fmt.Sprintf("%s-%d", 
 func newPartition(h *recorder, t *topic, index int32, kind history.Kind) *partition {
 	r := h.run
 	p := &partition{run: r, history: h, topic: t, index: index, name: t.partitionName(index), kind: kind}
+	p.keep.Store(math.MaxInt64)
 	p.consumer = newConsumer(p)
 	p.reader, p.client = r.newCaller(), client{run: r, meter: p.consumer.reads}
 	return p
@@ -66,65 +72,90 @@ func (p *partition) newOp(kind history.Kind) *history.Op {
 
 // addAnomaly reports what the history of one round cannot show. round has the affected records, or is 0.
 func (p *partition) addAnomaly(name property.Name, round int, format string, args ...any) {
-	now := time.Now()
-	p.run.results.addAnomaly(Anomaly{
-		Property: name, Target: p.name, From: now, To: now, Round: round, Detail: fmt.Sprintf(format, args...),
-	})
+	p.run.results.addFinding(name, p.name, round, format, args...)
 }
 
-// lookup opens c, and finds the leaders of the topic.
-func (p *partition) lookup(c *client) (*kgo.Client, *logs.Topic, error) {
+// findLeader opens c, and asks any broker for the leader.
+func (p *partition) findLeader(c *client) (*leader, error) {
 	cl, err := c.open()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(p.run.ctx, p.run.config.RequestTimeout)
 	defer cancel()
 	t, err := p.topic.lookup(ctx, cl)
-	return cl, t, err
+	if err != nil {
+		return nil, err
+	}
+	return p.newLeader(cl, t.Partitions[p.index].Leader, t.Partitions[p.index].Epoch)
 }
 
-// read returns the records from an offset up to at least end, and the cursor after them.
-func (p *partition) read(cl *kgo.Client, t *logs.Topic, from, end int64) (
-	records []history.Record, _ *logs.Cursor, err error,
-) {
-	c := &logs.Cursor{Topic: t, Partition: p.index, Offset: from, Uncommitted: p.kind == history.Fetch}
-	// The wait lets the marker of the last transaction arrive.
-	_, err = ReadRange(p.run.ctx, cl, c, end, p.run.config.RequestTimeout/2, func(r logs.Record) {
-		records = append(records, history.Record{Offset: r.Offset, Value: history.ParseValue(r.Value)})
-	})
-	return records, c, err
+// askLeaderOf calls ask with the leader that writer knows. The writes pause meanwhile, so a Metadata request to another
+// broker that hangs would look like an outage of this partition.
+func (p *partition) askLeaderOf(writer *kgo.Client, ask func(*leader) error) error {
+	id, epoch, err := writer.PartitionLeader(p.topic.name, p.index)
+	if err != nil {
+		return err
+	}
+	l, err := p.newLeader(writer, id, epoch)
+	if err == nil {
+		err = ask(l)
+	}
+	if err != nil {
+		p.consumer.reads.note(err)
+		writer.ForceMetadataRefresh()
+	}
+	return err
+}
+
+// finalRead is the read that closes a round.
+type finalRead struct {
+	op      *history.Op
+	entries []entry
 }
 
 // readRound returns the final read of the current round, whose last write a leader has acknowledged to writer just
 // below end. To the checkers the log starts with the round, as if the earlier ones had been deleted.
-//
-// It asks the leader that writer knows. The writes pause meanwhile, so a Metadata request to another broker that hangs
-// would look like an outage of this partition.
-func (p *partition) readRound(writer *kgo.Client, end int64) (*history.Op, error) {
-	leader, epoch, err := writer.PartitionLeader(p.topic.name, p.index)
-	if err != nil {
-		return nil, err
-	}
-	t := &logs.Topic{Name: p.topic.name, ID: p.topic.id, Partitions: make([]logs.Partition, p.index+1)}
-	t.Partitions[p.index] = logs.Partition{Leader: leader, Epoch: epoch}
+func (p *partition) readRound(writer *kgo.Client, end int64) (finalRead, error) {
 	op := p.newOp(p.kind)
 	op.Final, op.Invoke = true, p.history.now()
 	op.Offset = p.history.lowestOffset(p.index, p.from)
-	records, cursor, err := p.read(writer, t, op.Offset, end)
-	if err != nil {
-		p.consumer.reads.note(err)
-		writer.ForceMetadataRefresh()
-		return nil, err
+	var f fetched
+	err := p.askLeaderOf(writer, func(l *leader) (err error) {
+		f, err = l.read(op.Offset, end)
+		if err == nil && p.kind == history.ReadCommitted { // The other topic has probes for this.
+			err = l.checkEnd(p.kind, f.next)
+		}
+		return err
+	})
+	op.Records, op.End = historyRecords(f.entries), f.next
+	op.LogStart, op.HighWatermark = op.Offset, min(p.run.readLimit(f.highWatermark, op.End), op.End)
+	return finalRead{op, f.entries}, err
+}
+
+// checkBatchFields checks the fields of a round's records that the history does not hold.
+func (p *partition) checkBatchFields(entries []entry) {
+	writes := p.history.writes()
+	for i, e := range entries {
+		w := writes[e.Value]
+		if w != nil && w.Outcome == history.OK &&
+			(e.producer.id != w.PID || w.PID >= 0 && e.producer.epoch != w.Epoch) {
+			p.addAnomaly(property.StableOffsets, 0, "offset %d has producer ID %d and epoch %d, but %v was written "+
+				"with %d and %d", e.Offset, e.producer.id, e.producer.epoch, e.Value, w.PID, w.Epoch)
+		}
+		if i > 0 && e.leaderEpoch < entries[i-1].leaderEpoch {
+			p.addAnomaly(property.FetchResponse, 0, "the leader epoch falls from %d to %d at offset %d",
+				entries[i-1].leaderEpoch, e.leaderEpoch, e.Offset)
+		}
 	}
-	op.Records, op.End = records, cursor.Offset
-	op.LogStart, op.HighWatermark = op.Offset, min(p.run.highWatermark(cursor.HighWatermark, op.End), op.End)
-	return op, nil
 }
 
 // closeRound adds the final read of a round to the history, and keeps its digest.
-func (p *partition) closeRound(number int, final *history.Op) {
+func (p *partition) closeRound(number int, read finalRead) {
+	final := read.op
 	p.history.end(p.history.begin(p.reader, final), history.OK)
+	p.checkBatchFields(read.entries)
+	p.run.results.compared(finalReads, len(read.entries))
 	if final.Offset < p.from {
 		p.addAnomaly(property.LostRecord, 0, "a write was acknowledged at offset %d, although the log had reached %d "+
 			"in an earlier round: the records in between are lost", final.Offset, p.from)
@@ -133,37 +164,31 @@ func (p *partition) closeRound(number int, final *history.Op) {
 		}
 		p.spans = slices.DeleteFunc(p.spans, func(s span) bool { return s.to > final.Offset })
 	}
-	p.spans = append(p.spans, span{
-		round: number, closed: time.Now(), from: final.Offset, to: final.End,
-		records: len(final.Records), digest: digest(final.Records),
-	})
-	p.from = final.End
-	p.consumer.beginRound(final)
-}
-
-func digest(records []history.Record) uint64 {
-	hash := fnv.New64a()
-	var buffer [16]byte
-	for _, r := range records {
-		binary.BigEndian.PutUint64(buffer[:], uint64(r.Offset))
-		binary.BigEndian.PutUint64(buffer[8:], uint64(r.Value))
-		_, _ = hash.Write(buffer[:]) // never fails
+	s := span{
+		round: number, closed: time.Now(), from: final.Offset, to: final.End, last: -1,
+		records: len(read.entries), digest: digest(read.entries),
 	}
-	return hash.Sum64()
+	if s.records > 0 {
+		s.last = read.entries[s.records-1].Offset
+	}
+	p.spans = append(p.spans, s)
+	p.from = final.End
+	p.consumer.beginRound(s)
 }
 
 // recheckOldest reads the oldest span again, and forgets it unless that fails.
 func (p *partition) recheckOldest() error {
 	s := p.spans[0]
-	cl, t, err := p.lookup(&p.client)
+	l, err := p.findLeader(&p.client)
 	if err != nil {
 		return err
 	}
-	records, _, err := p.read(cl, t, s.from, s.to)
+	f, err := l.read(s.from, s.to)
 	if err != nil {
 		return err
 	}
-	records = slices.DeleteFunc(records, func(r history.Record) bool { return r.Offset >= s.to })
+	records := f.entries[:countBelow(f.entries, s.to)]
+	p.run.results.compared(secondReads, s.records)
 	missing := max(0, s.records-len(records))
 	switch {
 	case missing > 0:
@@ -187,10 +212,11 @@ func (p *partition) expireSpans() {
 	expired := func(i int) bool { return i < len(p.spans) && time.Since(p.spans[i].closed) > p.run.config.Retain }
 	var checked int64
 	for expired(0) {
-		to := p.spans[0].to
+		s := p.spans[0]
 		err := p.recheckOldest()
 		if err == nil {
-			checked = to
+			checked = s.to
+			p.topic.retained.Add(-int64(s.records))
 			continue
 		}
 		if expired(maxOverdue) {
@@ -198,8 +224,8 @@ func (p *partition) expireSpans() {
 		}
 		break
 	}
-	if checked > 0 {
-		p.deleteRecords(checked)
+	if below := min(checked, p.consumer.needs(), p.keep.Load()); below > 0 {
+		p.deleteRecords(below)
 	}
 }
 
@@ -213,7 +239,7 @@ func (p *partition) abandonSpans(n int, cause error) {
 func (p *partition) deleteRecords(below int64) {
 	ctx, cancel := context.WithTimeout(p.run.ctx, p.run.config.RequestTimeout)
 	defer cancel()
-	p.consumer.deleted.Store(below)
+	raise(&p.deleted, below)
 	var offsets kadm.Offsets
 	offsets.AddOffset(p.topic.name, p.index, below, -1)
 	results, err := kadm.NewClient(p.client.kafka).DeleteRecords(ctx, offsets)
@@ -222,13 +248,16 @@ func (p *partition) deleteRecords(below int64) {
 	}
 }
 
-// finish rechecks all spans, and closes the clients.
-func (p *partition) finish() {
-	defer p.consumer.stop()
-	defer p.client.close()
+// finish rechecks all spans, and closes the clients. closed tells whether the last round was closed.
+func (p *partition) finish(closed bool) {
 	for len(p.spans) > 0 {
 		if err := p.run.closeRound(p.recheckOldest); err != nil {
 			p.abandonSpans(len(p.spans), err)
 		}
+	}
+	p.client.close()
+	p.consumer.stop()
+	if closed {
+		p.consumer.checkRest()
 	}
 }

@@ -16,6 +16,8 @@ type recorder struct {
 	run *Run
 	mu  sync.Mutex
 	ops []*history.Op
+	// pinned is a write that its client may still send again, so take carries it however old it is. It may be nil.
+	pinned *history.Op
 }
 
 // caller numbers the operations and values of one client.
@@ -30,9 +32,6 @@ func (c *caller) nextValue() history.Value {
 	c.values++
 	return history.NewValue(c.id, c.values)
 }
-
-// payload returns the bytes of a record. Their length varies up to 300.
-func payload(v history.Value) []byte { return v.Append(nil, int(v.Number()*7919%300)) }
 
 // now returns a new logical time.
 func (h *recorder) now() uint64 { return h.run.clock.Add(1) }
@@ -71,8 +70,29 @@ func (h *recorder) take(carry func(*history.Op) bool) (taken []*history.Op) {
 			carried = append(carried, op)
 		}
 	}
-	h.ops = slices.Clone(carried[max(0, len(carried)-maxCarried):])
+	excess := max(0, len(carried)-maxCarried)
+	h.ops = slices.Clone(carried[excess:])
+	if slices.Contains(carried[:excess], h.pinned) {
+		h.ops = append(h.ops, h.pinned)
+	}
 	return taken
+}
+
+// writes returns a copy of the operation of each value that this round has sent.
+func (h *recorder) writes() map[history.Value]*history.Op {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	writes := map[history.Value]*history.Op{}
+	for _, op := range h.ops {
+		copied := new(*op)
+		for _, v := range op.Values {
+			writes[v] = copied
+		}
+		for _, w := range op.Writes {
+			writes[w.Value] = copied
+		}
+	}
+	return writes
 }
 
 // lowestOffset returns the lowest offset at which a partition has acknowledged a write of this round, or limit if

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/admin"
@@ -26,6 +23,8 @@ const (
 	maxUnacknowledged = 1000
 	// maxCloseAttempts limits the history of a round whose writes succeed and whose final reads do not.
 	maxCloseAttempts = 10_000
+	// maxAnomalousAttempts ends the wait for a leader that keeps giving wrong answers.
+	maxAnomalousAttempts = 5
 )
 
 var errNoOffset = errors.New("the acknowledgement has no offset")
@@ -37,13 +36,16 @@ func (r *Run) pause() time.Duration {
 
 // closeRound repeats attempt until it succeeds or the run gives up. It returns the last error from the cluster.
 func (r *Run) closeRound(attempt func() error) (last error) {
-	n := 0
+	n, anomalous := 0, 0
 	_ = admin.Retry(r.ctx, admin.Backoff{First: retryPause, Max: 500 * time.Millisecond}, func() (bool, error) {
 		if err := attempt(); last == nil || !isCanceled(err) {
 			last = err
 		}
 		n++
-		return last != nil && n < maxCloseAttempts, nil // The error is in last.
+		if errors.Is(last, errAnomalous) {
+			anomalous++
+		}
+		return last != nil && n < maxCloseAttempts && anomalous < maxAnomalousAttempts, nil // The error is in last.
 	})
 	if last != nil {
 		return errors.New(describeError(last))
@@ -59,8 +61,9 @@ type recordWorkload struct {
 	partition *partition
 	writes    *meter
 	producers [idempotentProducers]*producer
-	once      *producer   // never retries, so none of its records may appear twice, and a rejected one not at all
-	leader    *kgo.Broker // as once knows it; nil after a failure
+	once      *producer // never retries, so none of its records may appear twice, and a rejected one not at all
+	leader    *leader   // as once knows it; nil after a failure
+	prober    *prober   // shares the client of once
 }
 
 // producer is a client that writes.
@@ -78,6 +81,7 @@ func newRecordWorkload(r *Run, t *topic, index int32) *recordWorkload {
 		w.producers[i] = &producer{caller: r.newCaller(), client: client{run: r, meter: w.writes, options: options}}
 	}
 	w.once = &producer{caller: r.newCaller(), client: client{run: r, meter: w.writes}}
+	w.prober = newProber(w)
 	return w
 }
 
@@ -90,8 +94,11 @@ func (w *recordWorkload) runRound(round context.Context, number int) ([]*history
 	}
 	writing.Go(func() { w.produceOnce(round) })
 	writing.Wait()
+	if isLast(round) {
+		w.prober.finish()
+	}
 
-	var final *history.Op
+	var final finalRead
 	err := w.run.closeRound(func() error {
 		end, err := w.writeLast()
 		if err == nil {
@@ -102,23 +109,29 @@ func (w *recordWorkload) runRound(round context.Context, number int) ([]*history
 	found := map[history.Value]bool{}
 	if err == nil {
 		w.partition.closeRound(number, final)
-		for _, r := range final.Records {
+		for _, r := range final.entries {
 			found[r.Value] = true
 		}
 	} else {
-		err = fmt.Errorf("partition %s: %w", w.partition.name, err)
+		err = fmt.Errorf("partition %s: %w", w.partition.name, w.writes.explain(err))
 	}
 	return w.history.take(func(op *history.Op) bool {
 		return op.Kind == history.Produce && op.Outcome == history.Unknown && !found[op.Values[0]]
 	}), err
 }
 
-func (w *recordWorkload) finish() {
+func (w *recordWorkload) finish(closed bool) {
+	w.partition.finish(closed)
+	if closed {
+		w.run.checkAnnounced(w.partition.name, func() error {
+			_, err := w.writeLast()
+			return err
+		})
+	}
 	for _, p := range w.producers {
 		p.client.close()
 	}
 	w.once.client.close()
-	w.partition.finish()
 }
 
 // produce sends records until round is done, and then waits for their results.
@@ -139,10 +152,14 @@ func (w *recordWorkload) writeLast() (end int64, err error) {
 		offset int64
 		err    error
 	}
+	announced := w.partition.announced.Load()
 	begun, done := time.Now(), make(chan result, 1)
 	w.send(w.producers[0], func(offset int64, err error) { done <- result{offset, err} })
 	select {
 	case r := <-done:
+		if r.err == nil {
+			w.partition.checkAppend(announced, r.offset)
+		}
 		return r.offset + 1, r.err
 	case <-w.run.ctx.Done():
 		w.writes.record(begun, w.run.ctx.Err())
@@ -150,12 +167,16 @@ func (w *recordWorkload) writeLast() (end int64, err error) {
 	}
 }
 
-// beginWrite records the invocation of p's next write.
-func (w *recordWorkload) beginWrite(p *producer) *history.Op {
+func (w *recordWorkload) newWrite(values ...history.Value) *history.Op {
 	op := w.partition.newOp(history.Produce)
 	op.Acks, op.Attempts, op.Offset = -1, 1, -1
-	op.Values = []history.Value{p.caller.nextValue()}
-	return w.history.begin(p.caller, op)
+	op.Values = values
+	return op
+}
+
+// beginWrite records the invocation of p's next write.
+func (w *recordWorkload) beginWrite(p *producer) *history.Op {
+	return w.history.begin(p.caller, w.newWrite(p.caller.nextValue()))
 }
 
 // send produces a record, which the client retries until it is acknowledged. It calls done with the result.
@@ -172,7 +193,8 @@ func (w *recordWorkload) send(p *producer, done func(offset int64, err error)) {
 		return
 	}
 	op := w.beginWrite(p)
-	rec := &kgo.Record{Topic: op.Topic, Partition: op.Partition, Value: payload(op.Values[0])}
+	rec := newRecord(op.Values[0], begun)
+	rec.Topic, rec.Partition = op.Topic, op.Partition
 	cl.Produce(w.run.ctx, rec, func(rec *kgo.Record, err error) {
 		switch {
 		case err == nil && rec.Offset < 0: // A duplicate of an old batch is acknowledged without its offset.
@@ -198,57 +220,47 @@ func (w *recordWorkload) reportFailure(op *history.Op, err error) {
 	w.run.results.addClientError("A producer of %s was replaced after %s.", w.partition.name, describeError(err))
 }
 
-// produceOnce sends one record at a time until round is done.
+// produceOnce sends one record at a time, with probes in between, until round is done.
 func (w *recordWorkload) produceOnce(round context.Context) {
 	for admin.Sleep(round, w.run.pause()) == nil {
-		begun := time.Now()
-		var err error
-		if w.leader == nil {
-			w.leader, err = w.findLeader()
-		}
-		if err == nil {
-			err = w.sendOnce()
-		}
-		w.writes.record(begun, err)
-		if err != nil {
-			w.leader = nil
+		if w.writeOnce(w.prober.step) != nil {
 			_ = admin.Sleep(round, retryPause) // The loop's condition checks round.
 		}
 	}
 }
 
-func (w *recordWorkload) findLeader() (*kgo.Broker, error) {
-	cl, t, err := w.partition.lookup(&w.once.client)
+// writeOnce sends one record, and calls then if it is acknowledged.
+func (w *recordWorkload) writeOnce(then func(acknowledgement) error) (err error) {
+	begun := time.Now()
+	if w.leader == nil {
+		w.leader, err = w.partition.findLeader(&w.once.client)
+	}
+	var a acknowledgement
+	if err == nil {
+		a, err = w.sendOnce()
+	}
+	w.writes.record(begun, err)
+	if err == nil {
+		err = then(a)
+	}
 	if err != nil {
-		return nil, err
+		w.leader = nil
 	}
-	if leader := t.Partitions[w.partition.index].Leader; leader >= 0 {
-		return cl.Broker(int(leader)), nil
-	}
-	return nil, kerr.LeaderNotAvailable
+	return err
 }
 
-func (w *recordWorkload) sendOnce() error {
-	op, batch := w.beginWrite(w.once), record.NewBuilder()
-	batch.Add(time.Now().UnixMilli(), nil, payload(op.Values[0]))
-	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, int32(w.run.config.RequestTimeout.Milliseconds()/2)
-	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: op.Topic, TopicID: w.partition.topic.id,
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: op.Partition, Records: batch.Build()}},
-	}}
-	resp, err := req.RequestWith(w.run.ctx, w.leader)
-	if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return cmp.Or(err, errOmitted)
-	}
-	result := resp.Topics[0].Partitions[0]
+func (w *recordWorkload) sendOnce() (acknowledgement, error) {
+	announced := w.partition.announced.Load()
+	op := w.beginWrite(w.once)
+	result, err := w.leader.produce(newBatch(op))
 	w.history.update(func() { op.Code = result.ErrorCode })
-	switch result.ErrorCode {
-	case 0:
+	switch {
+	case err == nil:
 		w.history.update(func() { op.Offset = result.BaseOffset })
 		w.history.end(op, history.OK)
-	case kerr.NotEnoughReplicas.Code: // The leader checks this before the append.
+		w.partition.checkAppend(announced, result.BaseOffset)
+	case errors.Is(err, kerr.NotEnoughReplicas): // The leader checks this before the append.
 		w.history.end(op, history.Fail)
 	}
-	return kerr.ErrorForCode(result.ErrorCode)
+	return acknowledgement{w.leader, result.BaseOffset, result.LogAppendTime}, err
 }

@@ -71,6 +71,12 @@ type Report struct {
 	Omissions    []string    `json:"omissions"`     // what was left out without an effect on the verdict
 	Operations   []Operation `json:"operations"`
 	Outages      []Outage    `json:"outages"` // the longest ones, by their start
+
+	Comparisons  []Comparison     `json:"comparisons"`
+	Brokers      []Broker         `json:"brokers"`
+	FirstLeaders map[string]int32 `json:"first_leaders"` // by partition
+	Events       []Event          `json:"events"`        // the first ones, by their start
+	Causes       []Cause          `json:"causes"`        // the faults by their start, and then the rest
 }
 
 // Topic is a topic of a run.
@@ -93,6 +99,10 @@ type Totals struct {
 	Duplicated   int64 `json:"duplicated"`
 	Anomalies    int   `json:"anomalies"`
 	Outages      int   `json:"outages"`
+
+	BrokerFaults  int `json:"broker_faults"` // events of the kinds Unreachable and Unresponsive
+	OutOfSync     int `json:"out_of_sync"`
+	LeaderChanges int `json:"leader_changes"`
 }
 
 // Anomaly is a violation of a property. From and To enclose the round that shows it, or are the time of its discovery.
@@ -127,6 +137,7 @@ type Outage struct {
 	Length     Millis    `json:"length_ms"`
 	Errors     []string  `json:"errors,omitempty"`     // that the clients saw meanwhile
 	Unfinished bool      `json:"unfinished,omitempty"` // the run ended first
+	Cause      int       `json:"cause"`                // an index of Report.Causes
 }
 
 func (r *Report) decide() {
@@ -142,7 +153,7 @@ func (r *Report) decide() {
 	}
 }
 
-// Summary explains the verdict in one sentence.
+// Summary explains the verdict in one or two sentences.
 func (r *Report) Summary() string {
 	switch r.Verdict {
 	case Anomalous:
@@ -153,7 +164,7 @@ func (r *Report) Summary() string {
 	case Unknown:
 		return "No anomaly was found, but not everything could be checked."
 	}
-	return "Nothing was lost, duplicated, reordered or read too early."
+	return "Nothing was lost, duplicated, reordered or read too early. " + r.Faults()
 }
 
 // Label returns a short name for a target, without the name of the run.
@@ -182,8 +193,8 @@ func (t Topic) String() string {
 	return text
 }
 
-// Causes returns the errors of the outage as one text.
-func (o Outage) Causes() string {
+// ErrorText returns the errors of the outage as one text.
+func (o Outage) ErrorText() string {
 	text := strings.Join(o.Errors, ", ")
 	if o.Unfinished {
 		return strings.TrimSpace("(until the end) " + text)

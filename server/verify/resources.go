@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -47,10 +48,17 @@ type topic struct {
 	id         [16]byte // zero if the cluster has no topic IDs, or has not confirmed the creation
 	partitions int32
 	replicas   int
-	minISR     string // empty if the cluster does not tell
+
+	minISR, timestampType string // empty if the cluster does not tell
+
+	retained atomic.Int64 // a lower bound of the acknowledged records that the run has not deleted
+	lost     atomic.Bool  // the cluster no longer has the topic
 }
 
-var errReplaced = errors.New("another topic has taken its name")
+var (
+	errReplaced = errors.New("another topic has taken its name")
+	errShrunk   = errors.New("the topic has fewer partitions than it was created with")
+)
 
 // lookup asks any broker for the leaders of t.
 func (t *topic) lookup(ctx context.Context, cl *kgo.Client) (*logs.Topic, error) {
@@ -59,18 +67,26 @@ func (t *topic) lookup(ctx context.Context, cl *kgo.Client) (*logs.Topic, error)
 	if err != nil {
 		return nil, err
 	}
-	if len(resp.Topics) != 1 {
+	return t.find(resp)
+}
+
+// find returns what a response says about t.
+func (t *topic) find(resp *kmsg.MetadataResponse) (*logs.Topic, error) {
+	i := slices.IndexFunc(resp.Topics, func(listed kmsg.MetadataResponseTopic) bool {
+		return listed.Topic != nil && *listed.Topic == t.name
+	})
+	if i < 0 {
 		return nil, errOmitted
 	}
-	from := resp.Topics[0]
+	from := resp.Topics[i]
 	if err := kerr.ErrorForCode(from.ErrorCode); err != nil {
 		return nil, err
 	}
 	switch {
-	case t.id != [16]byte{} && from.TopicID != t.id:
+	case t.id != [16]byte{} && from.TopicID != [16]byte{} && from.TopicID != t.id:
 		return nil, errReplaced
 	case len(from.Partitions) < int(t.partitions):
-		return nil, errOmitted
+		return nil, errShrunk
 	}
 	found := &logs.Topic{Name: t.name, ID: from.TopicID}
 	for _, p := range from.Partitions {
@@ -149,6 +165,9 @@ func (r *Run) createTopic(ctx context.Context, cl *kgo.Client, t *topic) error {
 		}
 		if minISR := created.Configs["min.insync.replicas"].Value; minISR != nil {
 			t.minISR = *minISR
+		}
+		if timestampType := created.Configs["message.timestamp.type"].Value; timestampType != nil {
+			t.timestampType = *timestampType
 		}
 		t.id = created.ID
 		return err

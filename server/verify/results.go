@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // Limits of a report. It keeps the first anomalies and texts, and the longest outages.
@@ -27,6 +28,10 @@ type results struct {
 	anomalies                        []Anomaly
 	outages                          []Outage
 	unknown, clientErrors, omissions []string
+
+	comparisons map[comparison]int64
+	anomalous   map[string]bool         // by target
+	reported    map[[2]string]time.Time // when addFinding last accepted each target and format
 }
 
 func (r *results) count(change func(*Totals)) {
@@ -41,10 +46,44 @@ func (r *results) addAnomaly(a Anomaly) {
 	if a.Round > 0 {
 		a.History = historyFile(a.Round)
 	}
+	if r.anomalous == nil {
+		r.anomalous = map[string]bool{}
+	}
+	r.anomalous[a.Target] = true
 	r.totals.Anomalies++
 	if len(r.anomalies) < maxAnomalies {
 		r.anomalies = append(r.anomalies, a)
 	}
+}
+
+// addFinding adds an anomaly that the history of one round cannot show. round has the affected records. If it is 0,
+// the finding is about one response, and those like it are left out for a while, so that they do not fill the report.
+func (r *results) addFinding(name property.Name, target string, round int, format string, args ...any) {
+	now := time.Now()
+	if round > 0 || r.isNew([2]string{target, format}, now) {
+		r.addAnomaly(Anomaly{
+			Property: name, Target: target, From: now, To: now, Round: round, Detail: fmt.Sprintf(format, args...),
+		})
+	}
+}
+
+func (r *results) isNew(finding [2]string, now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.reported[finding]) < DefaultRound {
+		return false
+	}
+	if r.reported == nil {
+		r.reported = map[[2]string]time.Time{}
+	}
+	r.reported[finding] = now
+	return true
+}
+
+func (r *results) hasAnomalyOn(target string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.anomalous[target]
 }
 
 func (r *results) hasAnomalyIn(round int) bool {
@@ -104,7 +143,7 @@ func (r *results) closeMeters(remedy func(event.ACLResource) string) {
 		if m.stats.Succeeded > 0 {
 			continue
 		}
-		cause := cmp.Or(strings.Join(m.errorsSince(time.Time{}), ", "), "no response")
+		cause := cmp.Or(strings.Join(m.errorsSince(time.Time{}), ", "), noResponse)
 		reason := fmt.Sprintf("No %s of %s succeeded: %s.", m.stats.Kind, m.stats.Target, cause)
 		if m.denied != 0 {
 			reason += " " + remedy(m.denied)

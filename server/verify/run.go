@@ -63,9 +63,12 @@ type workload interface {
 	// runRound runs the clients until round is done, closes the round, and returns its history. After an error the
 	// history lacks its final reads, and the workload cannot continue.
 	runRound(round context.Context, number int) ([]*history.Op, error)
-	// finish reads the retained records again, and closes the clients.
-	finish()
+	// finish reads the retained records again, and closes the clients. closed tells whether the last round was closed.
+	finish(closed bool)
 }
+
+// isLast reports whether Finish has ended a round, rather than its deadline.
+func isLast(round context.Context) bool { return errors.Is(round.Err(), context.Canceled) }
 
 // Run is a running verification. Status and AwaitReady are safe for concurrent use.
 type Run struct {
@@ -75,6 +78,7 @@ type Run struct {
 	highwater bool   // the cluster is not another product
 	principal string // the clients' own; only Highwater tells it
 	results   *results
+	watcher   *watcher
 
 	running context.Context // done when the workloads must close their last round
 	stop    context.CancelFunc
@@ -108,6 +112,7 @@ func Start(ctx context.Context, c Config) (*Run, error) {
 	r.began = time.Now()
 	workloads := r.newWorkloads()
 	r.closed = make(chan *round, len(workloads))
+	r.watcher = startWatcher(r)
 	r.checking.Go(r.checkRounds)
 	for _, w := range workloads {
 		r.workloads.Go(func() { r.drive(w) })
@@ -136,35 +141,52 @@ func (r *Run) newWorkloads() (workloads []workload) {
 // drive runs the rounds of w. They are numbered by the time at which they begin, so a workload that has waited for
 // the cluster skips some numbers.
 func (r *Run) drive(w workload) {
-	defer w.finish()
 	for {
 		begun := time.Now()
 		number := int(begun.Sub(r.began)/r.config.Round) + 1
 		ctx, cancel := context.WithDeadline(r.running, r.began.Add(time.Duration(number)*r.config.Round))
 		ops, err := w.runRound(ctx, number)
+		last := isLast(ctx)
 		cancel()
+		r.countRetained(ops)
 		r.closed <- &round{number: number, begun: begun, ended: time.Now(), ops: ops}
 		if err != nil {
 			r.results.addUnknown("Round %d was not closed, so a loss may have gone unnoticed: %v.", number, err)
 		}
-		if err != nil || r.running.Err() != nil {
+		if err != nil || last {
+			w.finish(err == nil)
 			return
 		}
 	}
 }
+
+func (r *Run) countRetained(ops []*history.Op) {
+	for _, op := range ops {
+		writes := acknowledgedWrites(op)
+		for _, t := range r.owned.topics {
+			if len(writes) > 0 && writes[0].Topic == t.name {
+				t.retained.Add(int64(len(writes)))
+			}
+		}
+	}
+}
+
+// Done returns a channel that is closed when the clients have given up. Before Finish, that means that the cluster has
+// lost a topic of the run.
+func (r *Run) Done() <-chan struct{} { return r.ctx.Done() }
 
 // AwaitReady waits until each kind of operation has succeeded once on each of its targets. It reports false if ctx
 // is done first, or if the cluster denies an operation. The report then says which operation has failed, and why.
 func (r *Run) AwaitReady(ctx context.Context) bool {
 	for {
 		ready, denied := r.results.readiness()
-		if ready || denied || admin.Sleep(ctx, 10*time.Millisecond) != nil {
+		if ready || denied || r.ctx.Err() != nil || admin.Sleep(ctx, 10*time.Millisecond) != nil {
 			return ready
 		}
 	}
 }
 
-// Status returns the report so far, without a verdict.
+// Status returns the report so far, without a verdict, the comparisons, the brokers, the events and the causes.
 func (r *Run) Status() *Report {
 	report := r.results.snapshot()
 	report.Name, report.Dir = r.config.Name, r.config.Dir
@@ -184,11 +206,24 @@ func (r *Run) Finish(ctx context.Context) *Report {
 	defer context.AfterFunc(ctx, r.abandon)()
 	r.workloads.Wait()
 	r.finished.Do(func() {
+		r.watcher.stop()
 		close(r.closed)
 		r.checking.Wait()
 		r.results.closeMeters(r.denialRemedy)
 	})
 	report := r.Status()
+	r.results.addComparisons(report, r.config)
+	var lost int64
+	for _, t := range r.owned.topics {
+		if t.lost.Load() {
+			lost += t.retained.Load()
+			// The other reasons follow from this one.
+			report.Unknown = []string{"The run ended when it found a topic lost, so its last rounds were not closed."}
+		}
+	}
+	report.Totals.Lost = max(report.Totals.Lost, lost)
+	r.watcher.addCluster(report)
+	report.groupOutages()
 	report.decide()
 	return report
 }

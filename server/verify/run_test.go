@@ -132,13 +132,22 @@ func TestRun_FindsLossOfReleasedRounds(t *testing.T) {
 	if report.Totals.Lost != 1 {
 		t.Errorf("%d records are lost, want 1", report.Totals.Lost)
 	}
+}
 
-	// A record with another value at the same offset changes only the digest.
-	p := newPartition(&recorder{run: r}, r.owned.topics[0], 0, history.Fetch)
-	r.ctx = ctx
-	p.spans = []span{{from: 0, to: 1, records: 1, digest: digest([]history.Record{{Value: history.NewValue(99, 1)}})}}
-	p.finish()
-	expectAnomaly(t, r.Finish(ctx), property.StableOffsets, "no longer have the records")
+func TestRun_FindsTotalLoss(t *testing.T) {
+	testsize.Require(t, testsize.CI, "starts a broker twice")
+	t.Parallel()
+	b := embedded.Start(t, embedded.Config(t, nil))
+	address := b.Addresses()[0]
+	r := start(t, testConfig(t, b))
+	embedded.Must(t, b.Stop(embedded.Context(t)))
+	await(t, r, func(n Totals) bool { return n.BrokerFaults > 0 })
+	embedded.Start(t, embedded.Config(t, map[string]string{"listeners": address}))
+	report := r.Finish(embedded.Context(t))
+	expectAnomaly(t, report, property.LostRecord, "does not exist")
+	if n := report.Totals; n.Lost == 0 || n.Lost != n.Records {
+		t.Errorf("%d records are lost, want all %d", n.Lost, n.Records)
+	}
 }
 
 // A broker that returns with an old copy of its directory has lost rounds that were checked and released.

@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/logs"
 )
 
 const (
@@ -30,7 +33,12 @@ const (
 	commit ending = iota
 	abort
 	abandon // The client is replaced, and its successor fences it.
+	inspect // The client tries to read the open transaction, and then commits it.
 )
+
+var endingComparisons = [...]comparison{
+	commit: committedTxns, inspect: committedTxns, abort: abortedTxns, abandon: abandonedTxns,
+}
 
 func randomEnding() ending {
 	switch n := rand.IntN(50); {
@@ -38,6 +46,8 @@ func randomEnding() ending {
 		return abandon
 	case n < 8:
 		return abort
+	case n < 12:
+		return inspect
 	}
 	return commit
 }
@@ -48,6 +58,7 @@ type txnWorkload struct {
 	history     *recorder
 	partitions  []*partition
 	transactors [transactors]*transactor
+	ended       [len(endingComparisons)]atomic.Int32 // the transactions of the current round, by their ending
 }
 
 // transactor is the client of one transactional ID.
@@ -84,22 +95,44 @@ func (w *txnWorkload) runRound(round context.Context, number int) ([]*history.Op
 		})
 	}
 	writing.Wait()
+	if isLast(round) {
+		w.provokeEndings()
+	}
 
-	finals := make([]*history.Op, len(w.partitions))
+	finals := make([]finalRead, len(w.partitions))
 	err := w.run.closeRound(func() error { return w.readRound(finals) })
 	if err == nil {
 		for i, p := range w.partitions {
 			p.closeRound(number, finals[i])
 		}
+		for end, name := range endingComparisons {
+			w.run.results.compared(name, int(w.ended[end].Swap(0)))
+		}
 	} else {
-		err = fmt.Errorf("topic %s: %w", w.partitions[0].topic.name, err)
+		err = fmt.Errorf("topic %s: %w", w.partitions[0].topic.name, w.transactors[0].client.meter.explain(err))
 	}
 	return w.history.take(func(*history.Op) bool { return false }), err
 }
 
+// provokeEndings ends a transaction in each of the rare ways, which a short run may not have drawn.
+func (w *txnWorkload) provokeEndings() {
+	t := w.transactors[0]
+	for _, end := range []ending{inspect, abort, abandon} {
+		err := w.run.closeRound(func() error {
+			_, err := w.transact(t, end)
+			return err
+		})
+		if err != nil {
+			w.run.results.addUnknown("The last check of open, aborted and abandoned transactions got no answer: %v.",
+				t.client.meter.explain(err))
+			return
+		}
+	}
+}
+
 // readRound commits one more transaction with each ID, which decides all earlier ones, and reads every partition up
 // to the last of them.
-func (w *txnWorkload) readRound(finals []*history.Op) (err error) {
+func (w *txnWorkload) readRound(finals []finalRead) (err error) {
 	var last *history.Op
 	for _, t := range w.transactors {
 		last, err = w.transact(t, commit)
@@ -121,20 +154,35 @@ func (w *txnWorkload) readRound(finals []*history.Op) (err error) {
 	return cmp.Or(errs...)
 }
 
-func (w *txnWorkload) finish() {
+func (w *txnWorkload) finish(closed bool) {
 	var finishing sync.WaitGroup
 	for _, p := range w.partitions {
-		finishing.Go(p.finish)
+		finishing.Go(func() { p.finish(closed) })
+	}
+	finishing.Wait()
+	if closed {
+		w.run.checkAnnounced(w.partitions[0].topic.name, func() error {
+			_, err := w.attempt(w.transactors[0], abort)
+			return err
+		})
 	}
 	for _, t := range w.transactors {
 		t.client.close()
 	}
-	finishing.Wait()
 }
 
-// transact runs one transaction. Its first records go to the partitions in order, so every consumer has something to
-// read. After an error it replaces the client, which fences the old one.
+// transact runs a transaction that its round will check.
 func (w *txnWorkload) transact(t *transactor, end ending) (*history.Op, error) {
+	op, err := w.attempt(t, end)
+	if err == nil || op.Outcome == history.OK {
+		w.ended[end].Add(1)
+	}
+	return op, err
+}
+
+// attempt runs one transaction. Its first records go to the partitions in order, so every consumer has something to
+// read. After an error it replaces the client, which fences the old one.
+func (w *txnWorkload) attempt(t *transactor, end ending) (*history.Op, error) {
 	begun := time.Now()
 	op := &history.Op{Kind: history.Transaction}
 	for i := range len(w.partitions) + rand.IntN(maxExtraRecords) {
@@ -150,6 +198,11 @@ func (w *txnWorkload) transact(t *transactor, end ending) (*history.Op, error) {
 	if err == nil {
 		err = w.write(cl, op)
 	}
+	var stable []int64
+	var readErr error
+	if err == nil && end == inspect {
+		stable, readErr = w.readOpen(cl, op)
+	}
 	switch {
 	case err != nil || end == abandon:
 		w.history.end(op, history.Fail)
@@ -161,13 +214,49 @@ func (w *txnWorkload) transact(t *transactor, end ending) (*history.Op, error) {
 		err = cl.EndTransaction(w.run.ctx, kgo.TryCommit)
 		if err == nil {
 			w.history.end(op, history.OK)
+			w.checkOpen(op, stable)
 		}
 	}
 	if err != nil || end == abandon {
 		t.client.close()
 	}
 	t.client.meter.record(begun, err)
-	return op, err
+	return op, cmp.Or(err, readErr)
+}
+
+// readOpen returns, for each partition, how far a read_committed consumer gets while the transaction op is open.
+func (w *txnWorkload) readOpen(cl *kgo.Client, op *history.Op) ([]int64, error) {
+	stable, errs := make([]int64, len(w.partitions)), make([]error, len(w.partitions))
+	var reading sync.WaitGroup
+	for i, p := range w.partitions {
+		reading.Go(func() {
+			errs[i] = p.askLeaderOf(cl, func(l *leader) error {
+				end, _, err := l.listOffset(p.kind, logs.Latest)
+				if err != nil {
+					return err
+				}
+				f, err := l.fetch(p.kind, op.Writes[i].Offset, 0)
+				stable[i] = max(end, f.lastStable, f.next)
+				return err
+			})
+		})
+	}
+	reading.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
+	}
+	return stable, nil
+}
+
+// checkOpen checks the result of readOpen. Only the commit proves that the transaction had not timed out by then.
+func (w *txnWorkload) checkOpen(op *history.Op, stable []int64) {
+	for i, offset := range stable {
+		if first := op.Writes[i].Offset; first >= 0 && offset > first {
+			w.partitions[i].addAnomaly(property.StableOffsetResponse, 0, "the log was stable up to offset %d while "+
+				"the transaction at offset %d was open", offset, first)
+		}
+	}
+	w.run.results.compared(openTxns, len(stable))
 }
 
 // write begins a transaction, and waits until the records of op are acknowledged.
@@ -176,13 +265,22 @@ func (w *txnWorkload) write(cl *kgo.Client, op *history.Op) error {
 		return err
 	}
 	records := make([]*kgo.Record, len(op.Writes))
+	announced := make([]int64, len(op.Writes))
 	for i, write := range op.Writes {
-		records[i] = &kgo.Record{Topic: write.Topic, Partition: write.Partition, Value: payload(write.Value)}
+		records[i] = newRecord(write.Value, time.Now())
+		records[i].Topic, records[i].Partition = write.Topic, write.Partition
+		announced[i] = w.partitions[write.Partition].announced.Load()
 	}
 	if err := errors.Join(cl.ProduceSync(w.run.ctx, records...).FirstErr(), w.run.ctx.Err()); err != nil {
 		return err
 	}
+	for i, r := range records {
+		if r.Offset >= 0 {
+			w.partitions[r.Partition].checkAppend(announced[i], r.Offset)
+		}
+	}
 	w.history.update(func() {
+		op.PID, op.Epoch = records[0].ProducerID, records[0].ProducerEpoch
 		for i, r := range records {
 			op.Writes[i].Offset = r.Offset
 		}

@@ -207,6 +207,16 @@ func passesUnderKills(t *testing.T, c *target.Cluster) {
 	if n := r.Totals; n.Records == 0 || n.Transactions == 0 || n.Commits == 0 || n.Rechecked < n.Records {
 		t.Errorf("too little was checked: %+v", n)
 	}
+	for _, b := range r.Brokers {
+		if !slices.ContainsFunc(r.Events, func(e verify.Event) bool {
+			return e.Broker == b.ID && (e.Kind == verify.Unreachable || e.Kind == verify.Unresponsive)
+		}) {
+			t.Errorf("broker %d was killed, but the events are %v", b.ID, r.Events)
+		}
+	}
+	if len(r.Brokers) != len(c.Nodes) || r.Totals.LeaderChanges == 0 {
+		t.Errorf("want all brokers and some leader changes, got %v and %d", r.Brokers, r.Totals.LeaderChanges)
+	}
 	if code := s.checkFiles(r); code != 0 {
 		t.Errorf("highwater check: exit code %d", code)
 	}

@@ -175,7 +175,7 @@ func (p *probe) readAndCheck(ctx context.Context) ([]violation, error) {
 	from, latest := p.checker.offsets()
 	cursor := &logs.Cursor{Topic: t, Partition: p.partition, Offset: from, Uncommitted: true}
 	var log []stored
-	from, err := verify.ReadRange(ctx, p.client, cursor, latest+1, 0, func(r logs.Record) {
+	from, err := readRange(ctx, p.client, cursor, latest+1, 0, func(r logs.Record) {
 		if s, ours := p.checker.decode(r.Offset, r.Value); ours && r.Offset <= latest && len(log) < maxRecordsRead {
 			log = append(log, s)
 		}

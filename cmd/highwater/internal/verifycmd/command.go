@@ -40,7 +40,8 @@ func NewCommand() *cobra.Command {
 		Short: "Check that a running cluster keeps its guarantees while you inject faults",
 		Long: `Run idempotent producers, consumers, offset commits and transactions against any cluster that speaks
 the Kafka protocol, and check everything that they observe. Meanwhile, kill brokers, cut links or
-upgrade the cluster. The report lists anomalies, such as lost or duplicated records, and outages.
+upgrade the cluster. The report lists anomalies, such as lost or duplicated records, the faults that
+it saw with their outages, and what it has provoked and compared.
 
 The command creates two topics and some groups whose names begin with highwater-verify- and a random
 ID, and deletes them at the end. It needs ALL on the topics, groups and transactional IDs with that
@@ -64,6 +65,8 @@ checked), 15 pass, but the run was cut short or left something behind.`,
 	timeout.Usage = "how long to wait for the cluster at the start, for the last checks, and for the cleanup"
 	f.DurationVar(&c.duration, "duration", time.Minute, "how long to run; 0 means until SIGINT or SIGTERM")
 	f.DurationVar(&c.config.MaxStall, "max-stall", 0, "fail if any operation waits longer than this; 0 means no limit")
+	f.DurationVar(&c.config.MinOutage, "min-outage", verify.DefaultMinOutage,
+		"the shortest time without a success that the report lists as an outage")
 	f.StringVar(&c.parent, "dir", ".", "create the directory of the run in `DIR`")
 	f.Int32Var(&c.config.Partitions, "partitions", 0, "partitions of each topic; 0 means one for each broker")
 	f.Int16Var(&c.config.Replicas, "replication-factor", 0, "replicas of each partition; 0 means the cluster's default")
@@ -85,6 +88,8 @@ func (c *command) checkFlags() error {
 		return cli.Usagef("--duration must not be negative, and is %s", c.duration)
 	case v.MaxStall != 0 && v.MaxStall < time.Millisecond:
 		return cli.Usagef("--max-stall must be 0 or at least 1ms, not %s", v.MaxStall)
+	case v.MinOutage < time.Millisecond:
+		return cli.Usagef("--min-outage must be at least 1ms, not %s", v.MinOutage)
 	case v.Partitions != 0 && (v.Partitions < 2 || v.Partitions > 256):
 		return cli.Usagef("--partitions must be 0 or between 2 and 256, not %d", v.Partitions)
 	case v.Replicas < 0:

@@ -16,11 +16,11 @@ import (
 const (
 	pageFile         = "report.html"
 	progressInterval = 5 * time.Second
-	// maxRows limits the anomalies and the outages in the text. The page and the JSON have more.
+	// maxRows limits the anomalies and the causes in the text. The page and the JSON have more.
 	maxRows = 15
 )
 
-// watch prints the progress until the duration has passed or ctx is done, and returns how long that took.
+// watch prints the progress until the duration has passed or ctx or the run is done, and returns how long that took.
 func (c *command) watch(ctx context.Context, run *verify.Run, w io.Writer) time.Duration {
 	begun, until := time.Now(), "until Ctrl-C"
 	var over <-chan time.Time
@@ -34,6 +34,8 @@ func (c *command) watch(ctx context.Context, run *verify.Run, w io.Writer) time.
 	for printed := 0; ; {
 		select {
 		case <-ctx.Done():
+			return time.Since(begun)
+		case <-run.Done():
 			return time.Since(begun)
 		case <-over:
 			return c.duration
@@ -71,8 +73,17 @@ func progressLine(r *verify.Report) string {
 }
 
 func printReport(w io.Writer, r *verify.Report, saved bool) {
-	if len(r.Outages) > 0 {
-		printOutages(w, r)
+	cli.Linef(w, "Provoked and compared:")
+	for _, c := range r.Comparisons {
+		count := fmt.Sprint(c.Count)
+		if c.Skipped {
+			count = "skipped"
+		}
+		cli.Linef(w, "%9s  %s", count, c.Description)
+	}
+	cli.Linef(w, "")
+	if len(r.Causes) > 0 {
+		printCauses(w, r)
 	}
 	if len(r.Anomalies) > 0 {
 		shown := r.Anomalies[:min(len(r.Anomalies), maxRows)]
@@ -98,17 +109,22 @@ func printReport(w io.Writer, r *verify.Report, saved bool) {
 	cli.Linef(w, "%s: %s", r.Verdict, r.Summary())
 }
 
-func printOutages(w io.Writer, r *verify.Report) {
-	shown := slices.Clone(r.Outages)
-	slices.SortStableFunc(shown, func(a, b verify.Outage) int { return cmp.Compare(b.Length, a.Length) })
+// printCauses prints the causes with the longest outages.
+func printCauses(w io.Writer, r *verify.Report) {
+	shown := slices.Clone(r.Causes)
+	slices.SortStableFunc(shown, func(a, b verify.Cause) int { return cmp.Compare(b.Longest, a.Longest) })
 	shown = shown[:min(len(shown), maxRows)]
-	slices.SortStableFunc(shown, func(a, b verify.Outage) int { return a.From.Compare(b.From) })
-	cli.Linef(w, "Longest outages (%d of %d):", len(shown), r.Totals.Outages)
+	slices.SortStableFunc(shown, func(a, b verify.Cause) int { return a.From.Compare(b.From) })
+	cli.Linef(w, "Faults and outages (%d of %d causes):", len(shown), len(r.Causes))
 	cli.Table(w, func(row func(columns ...any)) {
-		row("BEGAN", "LENGTH", "OPERATION", "TARGET", "ERRORS")
-		for _, o := range shown {
-			row(r.Clock(o.From), o.Length, o.Kind, r.Label(o.Target), cli.Text(o.Causes()))
+		row("BEGAN", "CAUSE", "LEADER-CHANGES", "OUTAGES", "LONGEST", "ERRORS")
+		for _, c := range shown {
+			row(r.Clock(c.From), c.Description, c.LeaderChanges, c.Outages, c.Longest, cli.Text(c.ErrorText()))
 		}
 	})
+	if r.Totals.Outages > len(r.Outages) {
+		cli.Linef(w, "Only the %d longest of %d outages are counted; raise --min-outage.", len(r.Outages),
+			r.Totals.Outages)
+	}
 	cli.Linef(w, "")
 }

@@ -1,4 +1,4 @@
-package verify
+package canary
 
 import (
 	"context"
@@ -16,10 +16,10 @@ const fetchBytes = 256 << 10
 
 var errNotVisible = errors.New("the leader does not return the acknowledged record")
 
-// ReadRange visits the records from c's offset up to at least end, which a leader has acknowledged. It skips those
+// readRange visits the records from c's offset up to at least end, which a leader has acknowledged. It skips those
 // below the log start offset, and returns the offset from which the visits are complete. It fails if the leader has
 // nothing more to return after wait, because the high watermark of a new or a replaced leader can lag.
-func ReadRange(
+func readRange(
 	ctx context.Context, cl *kgo.Client, c *logs.Cursor, end int64, wait time.Duration, visit func(logs.Record),
 ) (start int64, err error) {
 	start = c.Offset
@@ -55,16 +55,7 @@ func logStart(ctx context.Context, cl *kgo.Client, c *logs.Cursor) (int64, error
 		return 0, err
 	}
 	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
-		return 0, errOmitted
+		return 0, errors.New("the response omits the partition")
 	}
 	return resp.Topics[0].Partitions[0].Offset, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-}
-
-// highWatermark returns the high watermark that a Fetch response shows, if its records end at the offset end. On Kafka
-// the field is only a lower bound; see findings/kafka-fetch-passes-its-high-watermark.sh. Highwater promises more.
-func (r *Run) highWatermark(field, end int64) int64 {
-	if r.highwater {
-		return field
-	}
-	return max(field, end)
 }
