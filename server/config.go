@@ -42,6 +42,18 @@ type Config struct {
 	OnPanic func(value any, writeTrace func(io.Writer))
 }
 
+// TestProperties returns a new map of properties for a single broker in a test, with its data in dir. The broker takes
+// free loopback ports and little disk space, and a new group does not delay its first rebalance. It still flushes
+// before it acknowledges.
+func TestProperties(dir string) map[string]string {
+	return map[string]string{
+		"log.dirs": dir, "listeners": "127.0.0.1:0", "http.listener": "127.0.0.1:0", "num.shards": "1",
+		"journal.bytes": "64MiB", "log.reserve.bytes": "0",
+		"group.initial.rebalance.delay.ms": "0", "group.streams.initial.rebalance.delay.ms": "0",
+		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+	}
+}
+
 // load validates c and merges its sources.
 func (c *Config) load() (config.Config, error) {
 	if c.Logger != nil && c.LogOutput != nil {

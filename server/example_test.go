@@ -22,16 +22,9 @@ func Example() {
 	}
 	defer os.RemoveAll(dir)
 
-	broker, err := server.Start(ctx, server.Config{
-		Properties: map[string]string{
-			"log.dirs":      dir,
-			"listeners":     "127.0.0.1:0",
-			"http.listener": "off",
-			"num.shards":    "1",
-			"logging.level": "error",
-		},
-		LogOutput: os.Stderr,
-	})
+	properties := server.TestProperties(dir)
+	properties["logging.level"] = "error"
+	broker, err := server.Start(ctx, server.Config{Properties: properties, LogOutput: os.Stderr})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -39,7 +32,7 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	client, err := kgo.NewClient(kgo.SeedBrokers(broker.Addresses()...),
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker.Addresses()...), kgo.ConsumerGroup("readers"),
 		kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("greetings"), kgo.ConsumeTopics("greetings"))
 	if err != nil {
 		log.Fatal(err)

@@ -28,11 +28,7 @@ func Context(t *testing.T) context.Context {
 
 // Config returns a small broker with free ports and a new directory, unless the properties say otherwise.
 func Config(t *testing.T, properties map[string]string) server.Config {
-	all := map[string]string{
-		"log.dirs": t.TempDir(), "listeners": "127.0.0.1:0", "http.listener": "127.0.0.1:0", "num.shards": "1",
-		"journal.bytes": "64MiB", "log.reserve.bytes": "0", "group.initial.rebalance.delay.ms": "0",
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
-	}
+	all := server.TestProperties(t.TempDir())
 	maps.Copy(all, properties)
 	return server.Config{Properties: all, Logger: slog.New(slog.DiscardHandler)}
 }
