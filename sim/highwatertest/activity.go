@@ -24,6 +24,7 @@ type Activity struct {
 	First, Last time.Duration // since the cluster became ready
 	Brokers     []Target      // up to 32 leaders or coordinators that the requests were for; empty for other APIs
 	Group       string        // the last group that the requests were for, if any
+	WeakAcks    bool          // some Produce request had acks=0 or acks=1
 }
 
 // Activity returns what the clients have done so far, sorted by client and API. It has at most 4,096 elements, and also
@@ -70,6 +71,7 @@ func (h *history) countCall(k *conn, call world.Call, reply event.Body) {
 func (h *history) addBrokers(a *Activity, request, reply event.Body) {
 	switch req := request.(type) {
 	case *event.Produce:
+		a.WeakAcks = a.WeakAcks || req.Acks != -1
 		for i := range req.Partitions {
 			p := &req.Partitions[i]
 			h.addLeader(a, h.partition(p.Name, p.ID, p.Partition))

@@ -12,9 +12,10 @@ import (
 // Assertion is a statement about the records in a cluster, for [Cluster.Check], [Cluster.Await] and [Cluster.Require].
 // It sees what [Cluster.Records] returns. It is an immutable value.
 //
-// Assertions that compare records identify each by its value, unless ByKey, ByHeader or By says otherwise. They fail if
-// their first topic has no records, or none with that key or header, so that a test that compares nothing does not
-// pass.
+// Assertions that compare records identify each by its value, unless ByKey, ByHeader or By says otherwise. An assertion
+// does not hold if it has nothing to compare: if its first topic is empty, or has a record whose key, header or result
+// of By is empty. One that compares two topics also fails if inputs with different keys or values share an identity,
+// because a repeated output of one would hide the loss of another. Equal inputs are counted.
 type Assertion struct {
 	kind     string
 	names    []string // topics, after the group for CaughtUp
@@ -71,7 +72,8 @@ func AtLeastOnce(input, output string) Assertion {
 }
 
 // OrderPerKey states that the input records of one key and partition have their first outputs in one partition, in the
-// same order. It ignores missing and repeated outputs, and inputs without a key, but some input must have one.
+// same order. It ignores missing and repeated outputs, and inputs without a key, but two inputs of some key must have
+// outputs. Await it with AtLeastOnce or CaughtUp, so that it sees all outputs.
 func OrderPerKey(input, output string) Assertion {
 	return Assertion{kind: assertOrder, names: []string{input, output}}
 }
@@ -82,9 +84,11 @@ func NoDuplicates(topic string) Assertion {
 }
 
 // NoOpenTransactions states that every transaction that has written records or offsets has ended in all partitions.
+// There must have been such a transaction.
 func NoOpenTransactions() Assertion { return Assertion{kind: assertNoOpen} }
 
-// CaughtUp states that a consumer group has committed offsets beyond all records of the topics.
+// CaughtUp states that a consumer group has committed offsets beyond all records of the topics, which must not all be
+// empty.
 func CaughtUp(group, topic string, more ...string) Assertion {
 	return Assertion{kind: assertCaughtUp, names: append([]string{group, topic}, more...)}
 }
@@ -162,6 +166,10 @@ func (a Assertion) describe() (assertionKind, error) {
 			return kind, fmt.Errorf("expected the form %q", strings.Join(append([]string{a.kind}, kind.args...), " "))
 		case a.by != "" && !kind.compares:
 			return kind, fmt.Errorf("%s compares no records, so it takes no identity", a.kind)
+		case kind.compares && len(a.names) == 2 && a.names[0] == a.names[1]:
+			return kind, errors.New("it compares a topic with itself: name the input and the output")
+		case a.by != "" && a.identify == nil:
+			return kind, errors.New("the function of By is nil")
 		case a.by == "key" && a.kind == assertOrder:
 			return kind, errors.New("the key cannot tell the records of one key apart: use the value or a header")
 		default:
@@ -186,7 +194,7 @@ func (e *AssertionError) Error() string {
 }
 
 // Check returns nil if the assertions hold now. Otherwise it returns an *AssertionError, which the timeline also shows,
-// or another error if an assertion is invalid or names an unknown topic.
+// or another error if there is no assertion, or one is invalid or names an unknown topic.
 func (c *Cluster) Check(assertions ...Assertion) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -199,6 +207,9 @@ const awaitInterval = 100 * time.Millisecond
 // Await waits until all assertions hold at the same time. It returns the result of Check if ctx ends or the cluster is
 // closed first, or as soon as waiting cannot help, as with a duplicate.
 func (c *Cluster) Await(ctx context.Context, assertions ...Assertion) error {
+	if len(assertions) == 0 {
+		return errors.New("there is nothing to check: pass at least one assertion")
+	}
 	results := make([]evaluation, len(assertions))
 	for {
 		failure, err := c.evaluate(assertions, results, ctx.Err() != nil)

@@ -1,6 +1,7 @@
 package highwatertest
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,13 +31,43 @@ func onRecords(check func(in, out *identified) *AssertionError) func(*Cluster, A
 		if len(topics[0].ids) == 0 {
 			return &AssertionError{Detail: topics[0].topic + " has no records"}, nil
 		}
-		if a.by != "" && slices.Equal(topics[0].ids, []string{""}) {
-			detail := fmt.Sprintf("no record of %s has an identity by=%s", topics[0].topic, a.by)
-			return &AssertionError{Detail: detail}, nil
+		if unnamed := topics[0].records[""]; a.by != "" && unnamed != nil {
+			detail := fmt.Sprintf("%s has records without an identity by=%s (%s)", topics[0].topic, a.by,
+				places(unnamed))
+			return &AssertionError{Detail: detail, final: true, records: unnamed}, nil
 		}
-		return check(topics[0], topics[len(topics)-1]), nil
+		if len(topics) == 1 {
+			return check(topics[0], topics[0]), nil
+		}
+		if failure := checkUnambiguous(topics[0]); failure != nil {
+			return failure, nil
+		}
+		return check(topics[0], topics[1]), nil
 	}
 }
+
+// checkUnambiguous fails if different inputs share an identity. Counting their outputs would not do, because a failover
+// can repeat one and lose another.
+func checkUnambiguous(in *identified) *AssertionError {
+	for _, id := range in.ids {
+		first := in.records[id][0]
+		for _, r := range in.records[id][1:] {
+			if bytes.Equal(r.Key, first.Key) && bytes.Equal(r.Value, first.Value) {
+				continue
+			}
+			pair := []Record{first, r}
+			return &AssertionError{
+				Detail: fmt.Sprintf("different records (%s) have the identity %s, so their outputs cannot be told "+
+					"apart: identify them by a value, key or header that is unique", places(pair), quote(id)),
+				final: true, records: pair,
+			}
+		}
+	}
+	return nil
+}
+
+// nullValue is the identity of a tombstone, which differs from that of an empty value.
+const nullValue = "\x00highwatertest: null\x00"
 
 func identify(topic string, records []Record, identity func(Record) string) *identified {
 	t := &identified{topic: topic, records: map[string][]Record{}}
@@ -44,6 +75,8 @@ func identify(topic string, records []Record, identity func(Record) string) *ide
 		id := string(r.Value)
 		if identity != nil {
 			id = identity(r)
+		} else if r.Value == nil {
+			id = nullValue
 		}
 		if t.records[id] == nil {
 			t.ids = append(t.ids, id)
@@ -59,6 +92,9 @@ const listed = 3
 // quote returns the start of a key or value, for a message.
 func quote(text string) string {
 	const limit = 32
+	if text == nullValue {
+		return "null"
+	}
 	if len(text) > limit {
 		return fmt.Sprintf("%q...", text[:limit])
 	}
@@ -101,10 +137,13 @@ func findFault(ids []string, in, out *identified, explain func(id string) string
 
 func checkAtLeastOnce(in, out *identified) *AssertionError {
 	return findFault(in.ids, in, out, func(id string) string {
-		if out.records[id] != nil {
-			return ""
+		switch inputs, outputs := in.records[id], out.records[id]; {
+		case len(outputs) == 0:
+			return fmt.Sprintf("%s (%s) is missing from %s", quote(id), places(inputs), out.topic)
+		case len(outputs) < len(inputs):
+			return fmt.Sprintf("%s has %s, and %s has %s", in.topic, count(id, inputs), out.topic, count(id, outputs))
 		}
-		return fmt.Sprintf("%s (%s) is missing from %s", quote(id), places(in.records[id]), out.topic)
+		return ""
 	})
 }
 
@@ -162,6 +201,7 @@ func checkOrder(in, out *identified) *AssertionError {
 	if !slices.ContainsFunc(in.ids, func(id string) bool { return in.records[id][0].Key != nil }) {
 		return &AssertionError{Detail: fmt.Sprintf("no record of %s has a key", in.topic)}
 	}
+	compared := false
 	previous := map[stream]string{} // the identity of the last input that has an output
 	for _, id := range in.ids {
 		input := in.records[id][0]
@@ -174,6 +214,7 @@ func checkOrder(in, out *identified) *AssertionError {
 		if !ok {
 			continue
 		}
+		compared = true
 		first, second := out.records[before][:1], out.records[id][:1]
 		if first[0].Partition != second[0].Partition || first[0].Offset > second[0].Offset {
 			return &AssertionError{
@@ -183,14 +224,19 @@ func checkOrder(in, out *identified) *AssertionError {
 			}
 		}
 	}
+	if !compared {
+		detail := fmt.Sprintf("no two records of %s with the same key have outputs in %s", in.topic, out.topic)
+		return &AssertionError{Detail: detail}
+	}
 	return nil
 }
 
 func checkNoOpenTransactions(c *Cluster, _ Assertion) (*AssertionError, error) {
-	l := c.world.Ledger()
+	l, found := c.world.Ledger(), false
 	for _, p := range l.Partitions() {
 		var first *ledger.Batch
 		walk(p, func(b, marker *ledger.Batch) {
+			found = found || b.Header.Transactional()
 			if b.Header.Transactional() && marker == nil {
 				first = b
 			}
@@ -206,6 +252,9 @@ func checkNoOpenTransactions(c *Cluster, _ Assertion) (*AssertionError, error) {
 			records: at,
 		}, nil
 	}
+	if !found {
+		return &AssertionError{Detail: "no transaction has written records or offsets"}, nil
+	}
 	return nil, nil
 }
 
@@ -216,11 +265,13 @@ func checkCaughtUp(c *Cluster, a Assertion) (*AssertionError, error) {
 		return nil, err
 	}
 	var behind []Record
+	total := 0
 	for _, topic := range a.names[1:] {
 		records, err := c.records.ofTopic(c.world.Ledger(), topic)
 		if err != nil {
 			return nil, err
 		}
+		total += len(records)
 		behind = append(behind, slices.DeleteFunc(records, func(r Record) bool {
 			return r.Offset < offsets[partition{r.Topic, r.Partition}]
 		})...)
@@ -228,6 +279,8 @@ func checkCaughtUp(c *Cluster, a Assertion) (*AssertionError, error) {
 	switch {
 	case len(offsets) == 0:
 		return &AssertionError{Detail: fmt.Sprintf("group %q has no committed offsets", group)}, nil
+	case total == 0:
+		return &AssertionError{Detail: "there are no records in " + strings.Join(a.names[1:], " or ")}, nil
 	case len(behind) == 0:
 		return nil, nil
 	}

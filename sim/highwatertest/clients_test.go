@@ -250,7 +250,11 @@ func TestAssertions(t *testing.T) {
 		{"exactly-once in out", "a=1 b=2", `in has "3" once (in-0 at 2 by kgo), and out has no "3"`},
 		{"exactly-once in out", "a=1 b=2 a=3 a=1", `out has "1" 2 times (out-0 at 0 by kgo, out-0 at 3 by kgo)`},
 		{"exactly-once in out", "a=1 b=2 a=3 a=4", `in has no "4"`},
-		{"exactly-once in out by=key", "a=x b=y a=z", ""},
+		{"exactly-once in out by=key", "a=x b=y a=x", `have the identity "a"`},
+		{"at-least-once in out by=key", "a=x b=y", `have the identity "a"`},
+		{"order-per-key in out", "", "no two records"},
+		{"order-per-key in out", "a=1 b=2", "no two records"},
+		{"no-open-transactions", "", "no transaction has written"},
 		{"exactly-once in out by=header:id", "x=1 x=2 x=3", ""},
 		{"exactly-once in out by=header:id", "x=1 x=2", `no "3"`},
 		{"exactly-once out in", "", "out has no records"},
@@ -285,7 +289,7 @@ func TestAssertions(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "use one of exactly-once", "exactly-once in": "INPUT OUTPUT", "caught-up g": "TOPIC...",
 		"no-duplicates t by=x": "header:NAME", "faults-ended by=key": "no identity",
-		"order-per-key a b by=key": "header",
+		"order-per-key a b by=key": "header", "at-least-once a a": "with itself",
 	} {
 		if _, err := ht.ParseAssertion(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)

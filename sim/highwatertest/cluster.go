@@ -62,7 +62,10 @@ type Cluster struct {
 }
 
 // Start returns a cluster whose brokers and topics are ready. It takes no virtual time. The caller must call Close.
-func Start(cfg Config) (*Cluster, error) {
+func Start(cfg Config) (*Cluster, error) { return start(cfg, nil) }
+
+// start is Start for a run of a search, or for nil.
+func start(cfg Config, run searchRun) (*Cluster, error) {
 	c := &Cluster{cfg: cfg, done: make(chan struct{}), finished: make(chan struct{})}
 	if err := c.boot(); err != nil {
 		c.closeListeners()
@@ -71,7 +74,8 @@ func Start(cfg Config) (*Cluster, error) {
 	c.began, c.origin, c.timer = time.Now(), c.world.Now(), time.NewTimer(0)
 	c.world.SetWall(c.began.UnixMilli())
 	c.history.recording = true
-	c.watchdog.start()
+	c.history.down = make([]bool, len(c.addrs))
+	c.watchdog.start(run)
 	c.goroutines.Go(c.run)
 	for _, l := range cfg.Listeners {
 		c.goroutines.Go(func() { c.serve(l) })
@@ -92,7 +96,7 @@ func (c *Cluster) boot() (err error) {
 	if file != nil {
 		nodes = shape.Nodes(file)
 	}
-	configs := c.cfg.entries()
+	configs := c.cfg.entries(file)
 	settings, err := metadata.NewSettings(configs, broker.LargestBatch())
 	if err != nil {
 		return err
@@ -262,6 +266,7 @@ func (c *Cluster) lock() {
 	c.network.flush(now)
 	for next := c.next(); next <= now; next = c.next() {
 		c.world.AdvanceTo(next)
+		c.history.noteBrokers()
 		if c.faults.next <= next {
 			c.faults.poll()
 		}

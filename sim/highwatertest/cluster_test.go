@@ -282,14 +282,73 @@ func TestParseFault(t *testing.T) {
 
 func TestAssertions_FailIfTheyCompareNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := ht.New(t, ht.Config{Brokers: 1, Topics: orders.Topics})
-		produce(newClient(t, c), 1)
-		same := ht.AtLeastOnce("orders", "orders")
-		c.Require(t, time.Second, same)
-		for _, a := range []ht.Assertion{same.ByHeader("typo"), same.ByKey(), ht.OrderPerKey("orders", "orders")} {
-			if err := c.Check(a); !strings.Contains(fmt.Sprint(err), "no record of orders has") {
-				t.Errorf("%s: got %v", a, err)
+		c := ht.New(t, ht.Config{Brokers: 1, Topics: map[string]int{"orders": 1, "out": 1, "empty": 1}})
+		client, copied := newClient(t, c), ht.AtLeastOnce("orders", "out")
+		write := func(topic string, key, value []byte) {
+			must(client.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: key, Value: value}).First())
+		}
+		expect := func(want string, assertions ...ht.Assertion) {
+			t.Helper()
+			if err := c.Check(assertions...); !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: got %v, want %q", assertions, err, want)
 			}
 		}
+		write("orders", nil, []byte("x"))
+		write("out", nil, []byte("x"))
+		expect("<nil>", copied)
+		expect("nothing to check")
+		expect("is nil", copied.By(nil))
+		expect("without an identity", copied.ByHeader("typo"))
+		expect("has a key", ht.OrderPerKey("orders", "out"))
+
+		must(0, kadm.NewClient(client).CommitAllOffsets(t.Context(), "g",
+			kadm.OffsetsList{{Topic: "orders", At: 1}}.Offsets()))
+		expect("no records in empty", ht.CaughtUp("g", "empty"))
+		expect("<nil>", ht.CaughtUp("g", "empty", "orders"))
+
+		write("orders", nil, []byte("x"))
+		expect(`orders has "x" 2 times`, copied)
+		write("out", nil, []byte("x"))
+		expect("<nil>", copied)
+
+		write("orders", []byte("k"), nil)
+		write("out", []byte("k"), []byte{})
+		expect("null (orders-0 at 2 by kgo) is missing", copied)
+		expect("without an identity", copied.ByKey())
 	})
+}
+
+func TestDial_PlainClientRetriesItsFirstRequest(t *testing.T) {
+	for _, f := range []ht.Fault{
+		ht.DropResponse(kmsg.Metadata), ht.DropResponse(kmsg.InitProducerID), ht.DropResponse(kmsg.Produce),
+		ht.Disconnect(ht.Client("kgo")).On(ht.Request(kmsg.Produce)).For(time.Minute),
+		ht.Kill(ht.AllBrokers()).On(ht.Request(kmsg.InitProducerID)).For(time.Second),
+	} {
+		bubble(t, f.String(), func(t *testing.T) {
+			c := ht.New(t, orders)
+			c.Inject(f)
+			if err := newClient(t, c).ProduceSync(t.Context(), kgo.StringRecord("x")).FirstErr(); err != nil {
+				t.Errorf("got %v, want a successful retry", err)
+			}
+		})
+	}
+}
+
+func TestConfig_FirstRebalanceIsNotDelayed(t *testing.T) {
+	for want, configs := range map[time.Duration]map[string]string{
+		0: nil, 2 * time.Second: {"group.initial.rebalance.delay.ms": "2000"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			client := newClient(t, ht.New(t, ht.Config{BrokerConfigs: configs}))
+			join := &kmsg.JoinGroupRequest{
+				Group: "g", InstanceID: new("a"), SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
+				ProtocolType: "test", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "test"}},
+			}
+			began := time.Now()
+			code := must(join.RequestWith(t.Context(), client)).ErrorCode
+			if got := time.Since(began); code != 0 || got.Round(time.Second) != want {
+				t.Errorf("got the code %d after %s, want 0 after %s", code, got, want)
+			}
+		})
+	}
 }

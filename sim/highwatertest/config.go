@@ -31,8 +31,8 @@ type Config struct {
 	// Topics maps the topics to create to their partition counts. Clients can create more.
 	Topics map[string]int
 	// BrokerConfigs holds broker configs by their Kafka names. The defaults are those of a real broker, except that
-	// internal topics have three partitions. A topic's max.message.bytes can be raised only if message.max.bytes is
-	// set.
+	// internal topics have three partitions, and a new group does not delay its first rebalance. A topic's
+	// max.message.bytes can be raised only if message.max.bytes is set.
 	BrokerConfigs map[string]string
 	// Listeners, if not empty, has a listener for each broker, for clients that cannot use Cluster.Dial. The cluster
 	// closes them, even if it fails to start. They do not work in a synctest bubble.
@@ -74,11 +74,20 @@ func (cfg *Config) addrs(file *clusterfile.File) (addrs []string, err error) {
 	return addrs, nil
 }
 
-func (cfg *Config) entries() (entries []event.ConfigEntry) {
+// entries returns the configs that take precedence over those of file, which may be nil.
+func (cfg *Config) entries(file *clusterfile.File) (entries []event.ConfigEntry) {
 	values := map[string]string{}
 	for _, def := range metadata.CoordinatorConfigs() {
 		if strings.HasSuffix(def.Name, ".num.partitions") {
 			values[def.Name] = "3"
+		}
+	}
+	for _, key := range []string{metadata.GroupInitialDelay, "group." + metadata.StreamsInitialDelay} {
+		sets := func(n clusterfile.Node) bool {
+			return slices.ContainsFunc(n.Core, func(e event.ConfigEntry) bool { return e.Key == key })
+		}
+		if file == nil || !slices.ContainsFunc(file.Nodes, sets) {
+			values[key] = "0"
 		}
 	}
 	maps.Copy(values, cfg.BrokerConfigs)

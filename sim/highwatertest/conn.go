@@ -31,6 +31,7 @@ func (c *Cluster) dial(ctx context.Context, network, addr string, p *Process) (n
 	if err := ctx.Err(); err != nil {
 		return fail(err)
 	}
+	c.watchdog.stopIfSarama()
 	id := slices.Index(c.addrs, addr)
 	if id < 0 {
 		return fail(fmt.Errorf("no broker has this address: use one of %v", c.addrs))
@@ -176,11 +177,23 @@ func (k *conn) Read(p []byte) (int, error) {
 				return n, nil
 			}
 			if k.isEnded() {
-				return 0, io.EOF
+				return 0, k.endError()
 			}
 		}
 		k.wait(k.readBy)
 	}
+}
+
+// endError returns the error of a read after the connection has ended. A socket can report that as an end of file or as
+// a reset. franz-go takes an end of file before the first response for missing TLS or SASL, and gives up, so only an
+// instance, which is restarted, gets one then.
+func (k *conn) endError() error {
+	interrupted := k.cut || len(k.out) > 0 || len(k.exchanges.open) > 0
+	if k.process != nil || k.exchanges.established || !interrupted || k.cluster.closed {
+		return io.EOF
+	}
+	reset := os.NewSyscallError("read", syscall.ECONNRESET)
+	return &net.OpError{Op: "read", Net: "tcp", Addr: k.RemoteAddr(), Err: reset}
 }
 
 func (k *conn) receive(p []byte) int {

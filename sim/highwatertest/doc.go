@@ -29,7 +29,8 @@
 //
 // Virtual time stops while a goroutine waits for a sync.Mutex. franz-go holds some across requests, so run tests that
 // use its groups or transactions with "-tags synctests", which makes it use channels instead. If virtual time stays
-// stopped for 15 real seconds, the test binary panics with the stacks of the goroutines that stop it.
+// stopped for 15 real seconds, the test binary panics with the stacks of the goroutines that stop it. A search of
+// package faultgen continues in real time instead.
 //
 // # What a seed repeats
 //

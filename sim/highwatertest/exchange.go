@@ -16,6 +16,8 @@ type exchanges struct {
 	process *Process // nil unless an instance dialed
 	closed  bool     // by the client
 	open    []*exchange
+	// established is true once the client has read a response other than that of ApiVersions.
+	established bool
 
 	header []byte // the length and correlation ID of the response that is being read
 	left   int    // its bytes after those
@@ -89,6 +91,7 @@ func (x *exchanges) complete(correlation uint32) {
 	end := 1 + slices.IndexFunc(x.open, func(e *exchange) bool { return e.correlation == correlation })
 	for _, e := range x.open[:end] {
 		e.stage = stageComplete
+		x.established = x.established || e.api != kmsg.ApiVersions
 	}
 	x.open = slices.Delete(x.open, 0, end)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/timeline"
 	"github.com/highwater-log/highwater/sim/world"
@@ -31,6 +30,7 @@ type history struct {
 	recording bool // false during startup and shutdown
 	entries   ring[Entry]
 	states    ring[timeline.Entry]
+	down      []bool // by broker, as last recorded
 
 	writers      table[uint32, writer]            // of each batch that has yet to be appended, by CRC
 	endings      table[int64, *exchange]          // the last EndTxn of each producer ID
@@ -61,12 +61,6 @@ type groupPartition struct {
 type groupState struct {
 	joining bool // a classic group is in its join phase
 	epoch   int32
-}
-
-type position struct {
-	role          replica.Role
-	epoch         int32
-	highWatermark int64
 }
 
 // table is a map with a bounded size. Its zero value is ready to use.
@@ -132,9 +126,13 @@ func (h *history) note(k *conn, kind EntryKind, spans []span, format string, arg
 }
 
 func (h *history) onEvent(e Event) {
+	h.noteBrokers()
 	entry := Entry{Kind: EntryFault, Broker: noBroker}
 	if len(e.Brokers) == 1 {
 		entry.Broker = e.Brokers[0]
+	}
+	if e.Fault.target.isClient() {
+		entry.victim = e.Fault.target.name
 	}
 	e.Fault.optional = false
 	_, entry.Text, _ = strings.Cut(e.String(), " ") // without the time
@@ -149,6 +147,9 @@ func (h *history) onEvent(e Event) {
 
 func (h *history) onFailure(failure *AssertionError) {
 	e := Entry{Kind: EntryFailure, Broker: noBroker, Text: failure.Error()}
+	if names := failure.Assertion.names; len(names) > 0 {
+		e.output = names[len(names)-1]
+	}
 	for _, r := range failure.records[:min(len(failure.records), 2*listed)] {
 		e.spans = append(e.spans, span{partition{r.Topic, r.Partition}, r.Offset, r.Offset + 1})
 	}
@@ -205,7 +206,8 @@ func (h *history) onRequest(k *conn, call world.Call, e *exchange) {
 	switch api := kmsg.Key(call.API); api {
 	case kmsg.Produce, kmsg.OffsetCommit, kmsg.TxnOffsetCommit, kmsg.EndTxn:
 		if req, ok := call.Request.(*event.Produce); k.isEnded() && (!ok || req.Acks != 0) {
-			h.note(k, EntryError, nil, "has closed its connection, but its %s request arrives now", api.Name())
+			h.note(k, EntryError, nil, "has closed its connection, but its %s request%s arrives now", api.Name(),
+				h.subject(call.Request))
 		}
 	}
 }
@@ -537,45 +539,4 @@ func (h *history) onMarker(broker int, txn openTransaction, commit bool) {
 		e.exchange = h.endings[txn.producer]
 	}
 	h.add(e)
-}
-
-// onChange records elections, and the states of replicas for the page.
-func (h *history) onChange(c ledger.Change) {
-	r := c.Replica
-	if c.View == nil {
-		return
-	}
-	now := position{r.Role, r.Epoch, r.HW}
-	old, known := h.replicas[r]
-	if known && now == old {
-		return
-	}
-	h.replicas.set(r, now)
-	name := partition{r.Partition.Name, r.Partition.TP.Partition}
-	changed := old.role != now.role || old.epoch != now.epoch
-	if changed && r.Role == replica.Leader && len(r.Partition.Elections) > 1 {
-		h.add(Entry{
-			Kind: EntryElection, Broker: int(r.Node), internal: isInternal(name.topic),
-			Text: fmt.Sprintf("broker %d leads %s in epoch %d", r.Node, name, r.Epoch),
-		})
-	}
-	if isInternal(name.topic) || !changed && r.Role != replica.Leader || h.cluster.closed {
-		return
-	}
-	a := c.View.Replica.Assignment()
-	e := timeline.Entry{
-		Broker: int(r.Node), Partition: name.String(), Kind: timeline.KindProgress, Text: "commits",
-		State: &timeline.State{
-			Role: r.Role.String(), Leader: a.Leader, Epoch: r.Epoch, ISR: slices.Clone(a.ISR),
-			MinISR: int(a.Limits.MinInsyncReplicas), Start: r.Start, End: r.End, Flushed: r.Flushed,
-			HighWatermark: r.HW,
-		},
-	}
-	if changed {
-		e.Kind, e.Text = timeline.KindChange, fmt.Sprintf("is %s in epoch %d", r.Role, r.Epoch)
-	}
-	if h.recording {
-		e.Time = event.Time(h.cluster.elapsed())
-	}
-	h.states.add(e)
 }

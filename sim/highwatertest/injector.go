@@ -53,6 +53,7 @@ type injection struct {
 	seed                uint64
 	state               EventKind
 	due, firedAt, until event.Time
+	endedAt             event.Time // 0 unless it was in effect for some time
 	follows             *injection // until that has released it; due is event.Never meanwhile
 	seen                int        // occurrences of its trigger or API
 	brokers             []int
@@ -300,6 +301,7 @@ func (in *injector) endBy(t event.Time) {
 		j := in.active[i]
 		in.active = slices.Delete(in.active, i, i+1)
 		j.state, in.lastEnd = Ended, in.world.Now()
+		j.endedAt = in.lastEnd
 		in.emit(j, "")
 		in.undo(j)
 		in.cluster.network.applyFaults()

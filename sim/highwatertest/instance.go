@@ -7,6 +7,9 @@ import (
 	"net"
 	"runtime/debug"
 	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/timeline"
 )
 
 const (
@@ -31,6 +34,7 @@ type Instance struct {
 	running int // calls of main that have not returned, including killed ones
 	stopped bool
 	panic   error
+	periods ring[timeline.Period] // for the page
 }
 
 // Process is one run of an Instance, from its start until it is killed or returns.
@@ -104,6 +108,18 @@ func (i *Instance) log(format string, args ...any) {
 	i.cluster.history.add(Entry{Kind: EntryProcess, Client: i.name, Broker: noBroker, Text: text})
 }
 
+// beginPeriod records that the instance is up or down from now on.
+func (i *Instance) beginPeriod(kind timeline.Kind, label string) {
+	if i.cluster.closed {
+		return
+	}
+	now := event.Time(i.cluster.elapsed())
+	if i.periods.added > 0 {
+		i.periods.recent(0).To = now
+	}
+	i.periods.add(timeline.Period{From: now, To: event.Never, Kind: kind, Label: label})
+}
+
 func (i *Instance) start() {
 	if i.stopped {
 		return
@@ -114,6 +130,7 @@ func (i *Instance) start() {
 	i.starts++
 	i.running++
 	i.log("starts (process %d)", i.starts)
+	i.beginPeriod(timeline.KindUp, fmt.Sprint("process ", i.starts))
 	go p.run(ctx)
 }
 
@@ -169,6 +186,7 @@ func (p *Process) end() {
 	p.cancel()
 	if p.instance.current == p {
 		p.instance.current = nil
+		p.instance.beginPeriod(timeline.KindDown, "down")
 	}
 }
 

@@ -32,6 +32,15 @@ type Repeater interface {
 	RepeatEnv() (key, value string)
 }
 
+// searchRun is the TB that package faultgen passes to New.
+type searchRun interface {
+	// WatchClock receives a function that returns why virtual time has stopped, or nil. The search calls it once per
+	// real second, from outside the bubble.
+	WatchClock(check func() error)
+	// DeferPage receives a function that writes the page. The search calls it only for the run that it reports.
+	DeferPage(write func() error)
+}
+
 // ArtifactsEnv is the environment variable that names the directory for the pages of failed tests. The default is a
 // directory under os.TempDir.
 const ArtifactsEnv = "HIGHWATERTEST_ARTIFACTS"
@@ -53,7 +62,8 @@ var heapFloor = sync.OnceValue(func() []byte { return make([]byte, 48<<20) })
 func New(t TB, cfg Config) *Cluster {
 	t.Helper()
 	heapFloor()
-	c, err := Start(cfg)
+	run, _ := t.(searchRun)
+	c, err := start(cfg, run)
 	if err != nil {
 		t.Fatalf("highwatertest: %v", err)
 	}
@@ -105,7 +115,14 @@ func (c *Cluster) explainFailure(t TB) string {
 		}
 	}
 	pkg, tags := testBuild()
-	if file, err := writePage(timeline, path.Base(pkg)+"-"+t.Name()); err != nil {
+	file := pagePath(path.Base(pkg) + "-" + t.Name())
+	var err error
+	if run, ok := t.(searchRun); ok {
+		run.DeferPage(func() error { return writePage(timeline, file) })
+	} else {
+		err = writePage(timeline, file)
+	}
+	if err != nil {
 		fmt.Fprintf(&b, "The whole timeline was not saved: %v; set %s to a writable directory\n", err, ArtifactsEnv)
 	} else {
 		fmt.Fprintf(&b, "Whole timeline: %s\n", file)
@@ -116,15 +133,18 @@ func (c *Cluster) explainFailure(t TB) string {
 
 var unsafeCharacters = regexp.MustCompile(`[^\w.,/=:@-]+`)
 
-func writePage(timeline *Timeline, name string) (file string, err error) {
+func pagePath(name string) string {
 	dir := cmp.Or(os.Getenv(ArtifactsEnv), filepath.Join(os.TempDir(), fmt.Sprint("highwatertest-", os.Getuid())))
 	name = strings.NewReplacer("/", "-", ":", "_").Replace(unsafeCharacters.ReplaceAllString(name, "_"))
-	file = filepath.Join(dir, name[:min(len(name), 200)]+".html")
+	return filepath.Join(dir, name[:min(len(name), 200)]+".html")
+}
+
+func writePage(timeline *Timeline, file string) error {
 	var page bytes.Buffer
-	if err := errors.Join(timeline.WriteHTML(&page), os.MkdirAll(dir, 0o755)); err != nil {
-		return "", err
+	if err := errors.Join(timeline.WriteHTML(&page), os.MkdirAll(filepath.Dir(file), 0o755)); err != nil {
+		return err
 	}
-	return file, os.WriteFile(file, page.Bytes(), 0o644)
+	return os.WriteFile(file, page.Bytes(), 0o644)
 }
 
 // testBuild returns the import path of the package under test, and the build tags.

@@ -3,12 +3,10 @@ package highwatertest
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/timeline"
 )
 
@@ -17,8 +15,9 @@ type Timeline struct {
 	Entries []Entry `json:"entries"` // the last 10,000
 	Dropped int     `json:"dropped"` // the number of earlier entries
 
-	brokers, faults int
-	states          []timeline.Entry
+	brokers, faults           int
+	states                    []timeline.Entry
+	clientTracks, faultTracks []timeline.Track
 }
 
 // EntryKind is the kind of an Entry.
@@ -37,7 +36,7 @@ const (
 	EntryFetch     EntryKind = "fetch"     // a broker sent records to a consumer
 	EntryCommit    EntryKind = "commit"    // of offsets or of a transaction, or a share consumer's acknowledgement
 	EntryAbort     EntryKind = "abort"     // of a transaction
-	EntryWarning   EntryKind = "warning"   // a commit went backwards, or was for another member's partition
+	EntryWarning   EntryKind = "warning"   // a commit went back or was for another's partition, or a log was truncated
 	EntryError     EntryKind = "error"     // a broker sent an error, or a response was lost
 )
 
@@ -54,10 +53,13 @@ type Entry struct {
 	// client of Config.Listeners counts as having read what was written to its socket.
 	Unread bool `json:"unread,omitempty"`
 
-	exchange *exchange // that reports it to the client, or nil; only in the history
-	spans    []span    // the records that it concerns
-	internal bool      // it concerns an internal topic
-	handover bool      // a partition has moved to another member of its group
+	exchange   *exchange // that reports it to the client, or nil; only in the history
+	spans      []span    // the records that it concerns
+	internal   bool      // it concerns an internal topic
+	handover   bool      // a partition has moved to another member of its group
+	truncation bool      // a replica has discarded the first span
+	victim     string    // the name or pattern of the clients that a fault acts on
+	output     string    // the last topic of a failed assertion
 }
 
 const noBroker = -1
@@ -99,7 +101,8 @@ func (c *Cluster) Timeline() *Timeline {
 	}
 	return &Timeline{
 		Entries: entries, Dropped: h.entries.added - len(h.entries.items),
-		brokers: len(c.addrs), faults: len(c.faults.all), states: h.states.list(),
+		brokers: len(c.addrs), faults: len(c.faults.all), states: h.listStates(),
+		clientTracks: c.clientTracks(), faultTracks: c.faultTracks(),
 	}
 }
 
@@ -230,43 +233,4 @@ func (t *Timeline) Text(limit int) string {
 		fmt.Fprintf(&b, "%*s(%d more)\n", width+14, "", omitted)
 	}
 	return b.String()
-}
-
-var pageKinds = map[EntryKind]timeline.Kind{
-	EntryFault: timeline.KindFault, EntryProcess: timeline.KindCluster, EntryElection: timeline.KindChange,
-	EntryRebalance: timeline.KindChange, EntryProduce: timeline.KindRecord, EntryCommit: timeline.KindRecord,
-	EntryAbort: timeline.KindRecord,
-}
-
-// WriteHTML writes the timeline as one page that uses no scripts and loads nothing else. It has a column for each
-// broker, and a chart of the partition that the last failure names, or else of the first.
-func (t *Timeline) WriteHTML(w io.Writer) error {
-	failure, priorities := t.failure(), t.priorities()
-	page := timeline.Timeline{Profile: "application", Brokers: t.brokers, Operations: len(t.Entries), Faults: t.faults}
-	if len(failure.spans) > 0 {
-		page.Partition = failure.spans[0].partition.String()
-	}
-	for _, e := range t.states {
-		page.Partition = cmp.Or(page.Partition, e.Partition)
-		if e.Partition == page.Partition {
-			e.Priority = len(page.Entries)
-			page.Entries = append(page.Entries, e)
-		}
-	}
-	if failure.Kind != "" {
-		page.Checker = &timeline.Checker{Name: "test", Property: "The test's assertions hold."}
-		page.Verdict = failure.Text
-	}
-	for i, e := range t.Entries {
-		page.Entries = append(page.Entries, timeline.Entry{
-			Time: event.Time(e.At), Broker: e.Broker, Kind: cmp.Or(pageKinds[e.Kind], timeline.KindClient),
-			Text: strings.TrimSpace(e.Client + " " + e.label()), Involved: e.concerns(&failure),
-			Priority: priorities[i],
-		})
-	}
-	slices.SortStableFunc(page.Entries, func(a, b timeline.Entry) int { return cmp.Compare(a.Time, b.Time) })
-	for i := range page.Entries {
-		page.Entries[i].Event = uint64(i)
-	}
-	return page.WriteHTML(w)
 }

@@ -61,10 +61,11 @@ func (t *Timeline) WriteHTML(w io.Writer) error {
 		*Timeline
 		Rows, Ticks []mark
 		Lanes       []lane
+		Drawn       []drawnTrack
 		Axis        float64
 		Height      float64
 		Omitted     int
-	}{Timeline: t, Axis: laneHeight*float64(t.Brokers) + 8}
+	}{Timeline: t, Axis: laneHeight*float64(t.Brokers) + t.tracksHeight() + 8}
 	entries, highest := t.brief(maxPageEntries), int64(1)
 	page.Height, page.Omitted = page.Axis+8, len(t.Entries)-len(entries)
 	for i := range entries {
@@ -77,15 +78,20 @@ func (t *Timeline) WriteHTML(w io.Writer) error {
 			highest = max(highest, m.State.End, m.State.HighWatermark)
 		}
 	}
+	for i := range t.Tracks {
+		page.Drawn = append(page.Drawn, t.Tracks[i].draw(trackHeight*float64(i), page.Rows))
+	}
 	for broker := range t.Brokers {
 		page.Lanes = append(page.Lanes, t.drawLane(broker, page.Rows, highest))
 	}
 	return template.Must(template.New("page").Parse(pageSource)).Execute(w, page)
 }
 
+func (t *Timeline) tracksHeight() float64 { return trackHeight * float64(len(t.Tracks)) }
+
 // drawLane draws the main partition. The table has the others too.
 func (t *Timeline) drawLane(broker int, rows []mark, highest int64) lane {
-	l := lane{Top: laneHeight * float64(broker)}
+	l := lane{Top: t.tracksHeight() + laneHeight*float64(broker)}
 	step := func(path *string, x float64, offset int64) {
 		y := plotBottom - plotHeight*float64(max(0, offset))/float64(highest)
 		if *path == "" {

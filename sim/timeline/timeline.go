@@ -31,6 +31,8 @@ type Timeline struct {
 	// Essential is the number of entries about the object that the verdict names, which have the lowest Priority. It
 	// is 0 unless that is a group, a transaction, a share group's record, a compacted key or an ACL.
 	Essential int `json:"essential,omitempty"`
+	// Tracks are drawn above the brokers in the chart of the page.
+	Tracks []Track `json:"-"`
 }
 
 // Checker describes the property that a run violated.

@@ -96,6 +96,11 @@ type draw struct {
 }
 
 func (d draw) chain(name string) []ht.Fault {
+	// A leader that is cut off from its followers acknowledges such writes until it is replaced, and then discards
+	// them. Few other faults lose them.
+	if d.request.WeakAcks && d.rng.Chance(1, 3) {
+		return []ht.Fault{d.atRequest(ht.Partition(d.server()).For(min(15*time.Second, d.baseline.longest)))}
+	}
 	var first, second ht.Fault
 	switch d.rng.IntN(8) {
 	case 0, 1, 2:

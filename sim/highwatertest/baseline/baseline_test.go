@@ -47,3 +47,22 @@ func TestDraw_GivesValidFaultsThatSpareOtherClients(t *testing.T) {
 		}
 	}
 }
+
+func TestDraw_CutsOffTheLeaderOfWritesWithWeakAcks(t *testing.T) {
+	b, err := New([]ht.Activity{
+		{Client: "app", API: kmsg.Produce, Count: 1, Brokers: []ht.Target{ht.Leader("t", 0)}, WeakAcks: true},
+	}, time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	aimed := 0
+	for seed := range uint64(500) {
+		f := b.Draw(rand.New(seed))[0][0].String()
+		if strings.HasPrefix(f, "partition leader:t:0") && strings.Contains(f, "for=15s") {
+			aimed++
+		}
+	}
+	if aimed < 100 {
+		t.Errorf("got %d of 500 chains that cut off the leader until it is replaced, want at least 100", aimed)
+	}
+}

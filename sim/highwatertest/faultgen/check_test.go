@@ -32,7 +32,8 @@ func TestShrink_KeepsTheSameRepeatableFailure(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, o := s.shrink(c, s.run(c))
+	o := s.shrink(s.run(c))
+	c = o.testCase
 	want := "seed=1; heal after=2s optional; heal after=3s optional; disconnect client:* on=request:Produce optional"
 	if c.String() != want || !strings.Contains(o.log, "Repeat: "+CaseEnv+"='"+want+"' go test") {
 		t.Errorf("got %s, want %s, also in the log:\n%s", c, want, o.log)
@@ -76,7 +77,7 @@ func TestSchedule_GeneratesFaultsThatParse(t *testing.T) {
 		Restart(leader), MoveLeader(leader), ForceRebalance("g"), Disk(leader), DropResponse(0), ReturnError(0))
 	kinds, chains := map[string]bool{}, 0
 	for i := range 500 {
-		c := testCase{Seed().Example(i), schedule.Example(i)}
+		c := testCase{Seed().Example(i), schedule.Example(i), i%2 == 0}
 		if parsed, err := parseCase(c.String(), 3); err != nil || parsed.String() != c.String() {
 			t.Fatalf("%s was parsed as %s: %v", c, parsed, err)
 		}

@@ -15,28 +15,45 @@ import (
 
 // outcome is the result of one run. The zero value is a pass.
 type outcome struct {
-	place   string // the call stack of the first failure
-	message string // of that failure
-	log     string
+	testCase testCase
+	place    string // the call stack of the first failure
+	message  string // of that failure
+	log      string
 
-	activity []ht.Activity
-	fired    int // the number of faults
+	activity  []ht.Activity
+	fired     int // the number of faults
+	skipped   bool
+	leaked    bool         // goroutines were left in the bubble
+	writePage func() error // nil unless the run failed
+	// unfinished is why the run was abandoned, or nil. It is errOutOfTime, or else says what stopped virtual time.
+	unfinished error
 }
 
 func (o *outcome) failed() bool { return o.place != "" }
+
+// publish writes the page that the log names, and returns the log.
+func (o *outcome) publish() string {
+	if o.writePage == nil {
+		return o.log
+	}
+	if err := o.writePage(); err != nil {
+		return fmt.Sprintf("%sThe whole timeline was not saved: %v; set %s to a writable directory\n", o.log, err,
+			ht.ArtifactsEnv)
+	}
+	return o.log
+}
 
 // recorder is the testing.TB of one run. It keeps failures and output from the real test, which would otherwise end
 // with the first case that fails.
 type recorder struct {
 	testing.TB
-	testCase testCase
-	ctx      context.Context
+	ctx context.Context
 
-	mu             sync.Mutex
-	log            strings.Builder
-	place, message string
-	skipped        bool
-	cleanups       []func()
+	mu         sync.Mutex
+	log        strings.Builder
+	result     outcome // without the log
+	cleanups   []func()
+	checkClock func() error // nil in real time
 }
 
 // run calls f and then the cleanup functions.
@@ -78,8 +95,39 @@ func (r *recorder) nextCleanup() (f func()) {
 func (r *recorder) outcome() *outcome {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &outcome{place: r.place, message: r.message, log: r.log.String()}
+	o := r.result
+	o.log = r.log.String()
+	return &o
 }
+
+func (r *recorder) update(change func(*outcome)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&r.result)
+}
+
+// clockError returns why virtual time has stopped, or nil. It must be called once per real second.
+func (r *recorder) clockError() error {
+	r.mu.Lock()
+	check := r.checkClock
+	r.mu.Unlock()
+	if check == nil {
+		return nil
+	}
+	return check()
+}
+
+// WatchClock is called by highwatertest.New.
+func (r *recorder) WatchClock(check func() error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.checkClock == nil { // The test may start more clusters in the same bubble.
+		r.checkClock = check
+	}
+}
+
+// DeferPage is called by the cleanup function of highwatertest.New.
+func (r *recorder) DeferPage(write func() error) { r.update(func(o *outcome) { o.writePage = write }) }
 
 func (r *recorder) fail(message string) {
 	stack := make([]uintptr, 32)
@@ -91,13 +139,13 @@ func (r *recorder) failAt(place, message string) {
 	r.Logf("FAIL: %s", message)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.place == "" {
-		r.place, r.message = place, message
+	if r.result.place == "" {
+		r.result.place, r.result.message = place, message
 	}
 }
 
 // RepeatEnv implements highwatertest.Repeater.
-func (r *recorder) RepeatEnv() (key, value string) { return CaseEnv, r.testCase.String() }
+func (r *recorder) RepeatEnv() (key, value string) { return CaseEnv, r.outcome().testCase.String() }
 
 // The remaining methods replace those of testing.TB.
 
@@ -118,16 +166,10 @@ func (r *recorder) Logf(format string, args ...any) {
 
 func (r *recorder) Failed() bool { return r.outcome().failed() }
 
-func (r *recorder) Skipped() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.skipped
-}
+func (r *recorder) Skipped() bool { return r.outcome().skipped }
 
 func (r *recorder) SkipNow() {
-	r.mu.Lock()
-	r.skipped = true
-	r.mu.Unlock()
+	r.update(func(o *outcome) { o.skipped = true })
 	runtime.Goexit()
 }
 

@@ -16,43 +16,53 @@ const (
 	maxShrinkRuns = 200
 )
 
-// shrink returns the simplest case that it finds to fail in the same place as c, and its outcome.
-func (s *search) shrink(c testCase, failure *outcome) (testCase, *outcome) {
+// shrink returns the outcome of the simplest case that it finds to fail in the same place.
+func (s *search) shrink(failure *outcome) *outcome {
 	runs, tried := 0, map[string]bool{}
-	fails := func(candidate testCase) bool {
-		if tried[candidate.String()] || runs+confirmations > maxShrinkRuns {
-			return false
-		}
-		tried[candidate.String()] = true
-		var o *outcome
-		for range confirmations {
-			runs++
-			o = s.run(candidate)
-			if o.place != failure.place {
-				return false
+	candidates := failure.testCase.simplifications()
+	for len(candidates) > 0 && runs+confirmations <= maxShrinkRuns {
+		// The candidates of a round run at once.
+		var round []testCase
+		size := min(max(1, s.concurrency/confirmations), (maxShrinkRuns-runs)/confirmations)
+		for ; len(candidates) > 0 && len(round) < size; candidates = candidates[1:] {
+			if c := candidates[0]; !tried[c.String()] {
+				tried[c.String()] = true
+				round = append(round, c)
 			}
 		}
-		failure = o
-		return true
-	}
-	for {
-		candidates := c.simplifications()
-		i := slices.IndexFunc(candidates, fails)
-		if i < 0 {
-			return c, failure
+		outcomes := s.runUntil(len(round)*confirmations,
+			func(i int) testCase { return round[i/confirmations] },
+			func(o *outcome) bool { return len(round) == 1 && o.place != failure.place })
+		runs += len(outcomes)
+		for repeats := range slices.Chunk(outcomes, confirmations) {
+			if !slices.ContainsFunc(repeats, func(o *outcome) bool { return o.place != failure.place }) {
+				failure = repeats[0]
+				candidates = failure.testCase.simplifications()
+				break
+			}
 		}
-		c = candidates[i]
 	}
+	if s.isOutOfTime() {
+		failure.log += "The case may have needless faults, because shrinking reached the -timeout of go test.\n"
+	}
+	return failure
 }
 
 // simplifications returns the valid cases that are one step simpler than c, the largest steps first.
 func (c testCase) simplifications() (cases []testCase) {
 	add := func(faults []ht.Fault) {
 		if ht.ValidateChains(faults...) == nil {
-			cases = append(cases, testCase{c.seed, withoutUnusedNames(faults)})
+			cases = append(cases, testCase{c.seed, withoutUnusedNames(faults), c.realTime})
 		}
 	}
 	n := len(c.faults)
+	if c.realTime { // Each step can take minutes, so try to reach a single fault or chain in the first.
+		for size := range min(3, n) {
+			for start := range n - size + 1 {
+				add(slices.Clone(c.faults[start : start+size]))
+			}
+		}
+	}
 	for size := n; size > 0; size /= 2 {
 		for end := n; end >= size; end -= min(size, 2) {
 			add(slices.Concat(c.faults[:end-size], c.faults[end:]))

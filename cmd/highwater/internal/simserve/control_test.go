@@ -71,7 +71,8 @@ func TestControl_FindsAndExplainsADuplicate(t *testing.T) {
 	e.expect("GET /cases", "", 409, "nothing to disturb")
 	produce(t, client, "first")
 	e.expect("GET /cases?seed=7&count=50", "", 200, `^\[{"seed":\d+,"chains":.*leader:t:0 name=. on=request:Produce`)
-	e.expect("POST /assertions", "no-duplicates t\nno-open-transactions", 200, "hold")
+	e.expect("POST /assertions", "no-duplicates t\nno-duplicates t by=value", 200, "hold")
+	e.expect("POST /assertions", "no-duplicates t\nno-open-transactions", 409, "no transaction has written")
 
 	e.expect("POST /faults", "drop-response Produce from=shop", 200, `"clients":\["shop"\].*"state":"pending"`)
 	produce(t, client, "second")
