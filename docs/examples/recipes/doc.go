@@ -1,2 +1,2 @@
-// Package recipes shows in its tests how to connect kafka-go and sarama to a simulated cluster.
+// Package recipes shows in its tests how to test applications of franz-go, kafka-go and sarama on a simulated cluster.
 package recipes

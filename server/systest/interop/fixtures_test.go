@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
@@ -105,8 +106,14 @@ func TestNightly_FixtureJUnit(t *testing.T) {
 }
 
 func TestNightly_FixtureRecipes(t *testing.T) {
-	testsize.Require(t, testsize.Nightly, "compiles the simulator in another module")
+	testsize.Require(t, testsize.Nightly, "compiles the simulator in another module, and searches in real time")
 	e := &env{T: t}
-	output := e.runFixture(exec.Command("go", "test", "-C", examples+"recipes", "-count=1", "-v"), 0)
-	e.expect(output, `^--- PASS: TestKafkaGo`, `^--- PASS: TestSarama`)
+	r := process.RunCommand(e, time.Hour, exec.Command("go", "test", "-C", examples+"recipes", "-count=1", "-v",
+		"-tags=synctests", "-timeout=50m", "-parallel=3", "-rapid.checks=100", "-find-bugs"))
+	if r.Code != 0 {
+		t.Fatalf("got the exit code %d, want 0\n%s\n%s", r.Code, r.Stdout, r.Stderr)
+	}
+	e.expect(r.Stdout, `^--- PASS: TestKafkaGo`, `^--- PASS: TestSarama`, `^--- PASS: TestFirstGroupRead`)
+	e.match(r.Stdout, 3, `faultgen: 100 cases of .* passed`)
+	e.match(r.Stdout, 6, `--- PASS: TestBugs/`)
 }
