@@ -71,3 +71,25 @@ func TestReplica_FollowerJoinsOnlyAfterTrimmingTheFirstBatch(t *testing.T) {
 		})
 	}
 }
+
+// Kafka's default lag is 30 s. A follower that was fenced for a moment must not stay out of the ISR for as long.
+func TestReplica_RejectedFollowerReturnsSoonWithALongLag(t *testing.T) {
+	r := New(Config{Self: 1, Lag: 30 * event.Second}, log.New(log.Settings{}, 0), 0)
+	a := assignment(1, 1, 1)
+	a.ISR = []event.NodeID{1}
+	r.Assign(0, a, 7)
+	r.OnFollowerFetch(fetchAt(2, 1, -1, 0))
+	x, _ := r.ProposeISRChange(0)
+	r.OnProposalResponse(0, ProposalResponse{
+		LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch, Code: event.CodeIneligibleReplica,
+	})
+	a.PartitionEpoch++
+	r.Assign(0, a, 7)
+	r.OnFollowerFetch(fetchAt(2, 1, -1, 0))
+
+	_, early := r.ProposeISRChange(event.Second)
+	_, later := r.ProposeISRChange(2 * event.Second)
+	if early || !later {
+		t.Errorf("got a proposal after 1 s: %t, and after 2 s: %t; want false and true", early, later)
+	}
+}

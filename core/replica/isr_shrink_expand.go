@@ -207,8 +207,8 @@ func (r *Replica) PendingProposal() (event.ISRProposal, bool) {
 // rejection are committed as a new partition epoch, and the maximal ISR applies until that arrives. Acting on a
 // rejection earlier would be unsafe, because a duplicate of the proposal could still be accepted.
 //
-// A rejected follower is not proposed again for Config.Lag. A leader whose own removal was accepted steps down
-// immediately, because its failing disk may keep it from receiving the metadata update.
+// A rejected follower is not proposed again for Config.Lag, or 2 s if that is less. A leader whose own removal was
+// accepted steps down immediately, because its failing disk may keep it from receiving the metadata update.
 func (r *Replica) OnProposalResponse(now event.Time, resp ProposalResponse) {
 	if mutant.Enabled(mutant.ReplicaResponseSettles) {
 		if r.pendingISR.inFlight && resp.Code == event.CodeNone &&
@@ -319,8 +319,12 @@ func (r *Replica) canExpandISR(now event.Time, p *peer) bool {
 	return p.flushed >= r.hw && r.isJoinCandidate(now, p)
 }
 
+// maxRejectionBackoff limits the wait of a follower that the controller has rejected. It may have been fenced only
+// briefly, and the partition may take no writes without it.
+const maxRejectionBackoff = 2 * event.Second
+
 // isJoinCandidate reports whether p has flushed up to the start of the leader's epoch, has reached the leader's log
-// start offset, and lags by less than half of Config.Lag. After a rejection it is no candidate for Config.Lag.
+// start offset, and lags by less than half of Config.Lag. After a rejection it backs off.
 func (r *Replica) isJoinCandidate(now event.Time, p *peer) bool {
 	minOffset := r.epochStart
 	if mutant.Enabled(mutant.ReplicaJoinsEarly) {
@@ -329,7 +333,7 @@ func (r *Replica) isJoinCandidate(now event.Time, p *peer) bool {
 	if !p.matched || p.flushed < minOffset || p.logStart < r.log.Start() {
 		return false // as leader, it could lack committed records or expose deleted ones
 	}
-	if p.silent || p.rejected && now-p.rejectedAt < r.cfg.Lag {
+	if p.silent || p.rejected && now-p.rejectedAt < min(r.cfg.Lag, maxRejectionBackoff) {
 		return false
 	}
 	behind := r.lag.behindSince(p.flushed)
