@@ -36,7 +36,9 @@ func (s *Set) checkAccess(d *dir) error {
 // checkMetadataAbsent returns an error if d may have an intact metadata store that is only inaccessible. The same
 // mistake on every voter would otherwise replace all copies of the metadata log with empty ones.
 func (d *dir) checkMetadataAbsent() error {
-	if errors.Is(d.openErr, syscall.EROFS) { // The kernel remounts a failed disk read-only.
+	// The kernel remounts a failed disk read-only, or removes its device.
+	isGone := errors.Is(d.openErr, syscall.ENODEV) || errors.Is(d.openErr, syscall.ENXIO)
+	if isGone || errors.Is(d.openErr, syscall.EROFS) {
 		return nil
 	}
 	home := event.File{Kind: event.DirStore, Store: event.MetadataManager}

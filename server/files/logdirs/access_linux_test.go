@@ -89,3 +89,19 @@ func TestOpen_LastAttemptLeavesAnInaccessibleShardToRecovery(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckMetadataAbsent_AllowsAFailedDevice(t *testing.T) {
+	d := &dir{}
+	d.Path = t.TempDir()
+	if err := os.Mkdir(filepath.Join(d.Path, "home"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for errno, wantRefusal := range map[unix.Errno]bool{
+		unix.EIO: false, unix.EROFS: false, unix.ENODEV: false, unix.ENXIO: false, unix.EACCES: true, unix.EMFILE: true,
+	} {
+		d.openErr = errno
+		if err := d.checkMetadataAbsent(); (err != nil) != wantRefusal {
+			t.Errorf("%v: got error %v, want a refusal: %t", errno, err, wantRefusal)
+		}
+	}
+}
