@@ -20,6 +20,7 @@ const (
 	sequenceGaps      comparison = "sequence-gaps"
 	endOffsets        comparison = "end-offsets"
 	lookups           comparison = "lookups"
+	epochLookups      comparison = "epoch-lookups"
 	committedTxns     comparison = "committed-transactions"
 	abortedTxns       comparison = "aborted-transactions"
 	abandonedTxns     comparison = "abandoned-transactions"
@@ -57,6 +58,7 @@ func (r *results) addComparisons(report *Report, c Config) {
 	add(sequenceGaps, false, "batches sent out of sequence")
 	add(endOffsets, false, "end offsets requested after a write")
 	add(lookups, false, "records looked up by timestamp")
+	add(epochLookups, false, "records looked up by leader epoch")
 	add(committedTxns, c.NoTransactions, "committed transactions")
 	add(abortedTxns, c.NoTransactions, "aborted transactions")
 	add(abandonedTxns, c.NoTransactions, "abandoned transactions")

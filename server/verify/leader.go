@@ -113,7 +113,7 @@ func (l *leader) checkEnd(kind history.Kind, least int64) error {
 	return nil
 }
 
-// epochEnd returns the offset at which a leader epoch ends.
+// epochEnd returns the offset at which a leader epoch ends. The broker must have returned a record of that epoch.
 func (l *leader) epochEnd(epoch int32) (int64, error) {
 	p := l.partition
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
@@ -129,6 +129,10 @@ func (l *leader) epochEnd(epoch int32) (int64, error) {
 		return 0, cmp.Or(err, errOmitted)
 	}
 	result := resp.Topics[0].Partitions[0]
+	if result.ErrorCode == 0 && resp.Version >= 1 && result.LeaderEpoch != epoch {
+		p.addAnomaly(property.OffsetResponse, 0, "broker %d was asked for the end of leader epoch %d, of which it has "+
+			"records, and gave that of epoch %d", l.id, epoch, result.LeaderEpoch)
+	}
 	return result.EndOffset, kerr.ErrorForCode(result.ErrorCode)
 }
 
@@ -181,7 +185,7 @@ func (l *leader) decode(kind history.Kind, offset int64, raw *kmsg.FetchResponse
 	}
 	entries := p.checkFetch(&f)
 	for _, e := range entries {
-		if l.epoch >= 0 && e.leaderEpoch > l.epoch {
+		if l.epoch >= 0 && (e.leaderEpoch < 0 || e.leaderEpoch > l.epoch) {
 			p.addAnomaly(property.FetchResponse, 0, "the leader of epoch %d returned offset %d with the epoch %d",
 				l.epoch, e.Offset, e.leaderEpoch)
 		}

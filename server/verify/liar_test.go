@@ -292,3 +292,32 @@ func TestRun_IsUnknownIfAProbeIsRefused(t *testing.T) {
 		t.Errorf("want unknown for lack of end offsets, got %s: %s", report.Verdict, reasons)
 	}
 }
+
+// A cluster that is wrong in the same way from its first response on never contradicts itself.
+func TestRun_DoesNotPassConsistentLies(t *testing.T) {
+	testsize.Require(t, testsize.CI, "needs five runs")
+	t.Parallel()
+	b, lies := embedded.Start(t, embedded.Config(t, nil)), map[string]func(teller) handler{}
+	for _, l := range otherLies() {
+		lies[l.name] = l.handler
+	}
+	lies["no epochs in metadata"] = onTopic(func(t *kmsg.MetadataResponseTopic) {
+		for i := range t.Partitions {
+			t.Partitions[i].LeaderEpoch = -1
+		}
+	})
+	lies["topic configs ignored"] = onRequest(func(req *kmsg.CreateTopicsRequest) { req.Topics[0].Configs = nil })
+	for name, want := range map[string]Verdict{
+		"leader epochs removed": Anomalous, "epoch ends late": Anomalous, "end of another epoch": Anomalous,
+		"no epochs in metadata": Unknown, "topic configs ignored": Unknown,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := testConfig(t, b)
+			c.NoOffsets, c.NoTransactions = true, true
+			c.TopicConfigs = map[string]string{"message.timestamp.type": "LogAppendTime"}
+			if got := startThrough(t, b, c, lies[name](always)).Finish(embedded.Context(t)); got.Verdict != want {
+				t.Errorf("want %s, got %s: %+v %s", want, got.Verdict, got.Anomalies, got.Unknown)
+			}
+		})
+	}
+}

@@ -42,6 +42,7 @@ type (
 	fetchResult   = kmsg.FetchResponseTopicPartition
 	produceResult = kmsg.ProduceResponseTopicPartition
 	listResult    = kmsg.ListOffsetsResponseTopicPartition
+	epochResult   = kmsg.OffsetForLeaderEpochResponseTopicPartition
 	offsetResult  = kmsg.OffsetFetchResponseGroupTopicPartition
 )
 
@@ -265,6 +266,18 @@ func onListOffsets(timestamp int64, isolation int8, change func(*listResult)) fu
 	})
 }
 
+func onEpochEnd(change func(*epochResult)) func(teller) handler {
+	return on(func(
+		_ *kmsg.OffsetForLeaderEpochRequest, forward func() *kmsg.OffsetForLeaderEpochResponse, tell func() bool,
+	) *kmsg.OffsetForLeaderEpochResponse {
+		resp := forward()
+		if tell() {
+			change(&resp.Topics[0].Partitions[0])
+		}
+		return resp
+	})
+}
+
 func onOffsetFetch(change func(*offsetResult)) func(teller) handler {
 	return on(func(
 		_ *kmsg.OffsetFetchRequest, forward func() *kmsg.OffsetFetchResponse, tell func() bool,
@@ -337,6 +350,14 @@ func otherLies() []lie {
 		{"offset out of range", anyOf(property.FetchResponse), onFields(0, func(p *fetchResult) {
 			p.ErrorCode = kerr.OffsetOutOfRange.Code
 		})},
+		{"leader epochs removed", anyOf(property.FetchResponse), onFetch(func(_ *fetchResult, batches []*batch) bool {
+			for _, b := range batches {
+				b.PartitionLeaderEpoch = -1
+			}
+			return true
+		})},
+		{"epoch ends late", offsets, onEpochEnd(func(r *epochResult) { r.EndOffset += 1e6 })},
+		{"end of another epoch", offsets, onEpochEnd(func(r *epochResult) { r.LeaderEpoch++ })},
 		{"stable offset 0", anyOf(property.CommittedReads), onFields(0, func(p *fetchResult) {
 			p.LastStableOffset = 0
 		})},

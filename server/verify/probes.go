@@ -59,7 +59,7 @@ func newProber(w *recordWorkload) *prober {
 	p.probes = []probe{
 		{"resent batches", p.resend},
 		{"the start and end offsets", probeBounds},
-		{"the lookup of a record", probeLookup},
+		{"the lookup of a record", p.probeLookup},
 	}
 	return p
 }
@@ -259,34 +259,62 @@ func probeBounds(a acknowledgement) error {
 }
 
 // probeLookup finds the acknowledged record by its offset, its leader epoch and its timestamp.
-func probeLookup(a acknowledgement) error {
-	l, p := a.leader, a.leader.partition
+func (p *prober) probeLookup(a acknowledgement) error {
+	l, part := a.leader, a.leader.partition
 	f, err := l.read(a.offset, a.offset+1)
 	if err != nil {
 		return err
 	}
-	p.recordProbe(a.offset, f)
+	part.recordProbe(a.offset, f)
 	if len(f.entries) == 0 || f.entries[0].Offset != a.offset {
-		p.addAnomaly(property.LostRecord, 0, "broker %d has no record at offset %d, which it has just acknowledged",
+		part.addAnomaly(property.LostRecord, 0, "broker %d has no record at offset %d, which it has just acknowledged",
 			l.id, a.offset)
 		return nil
 	}
 	written := f.entries[0]
-	if (a.appendTime >= 0 || p.topic.timestampType == logAppendTime) && a.appendTime != written.timestamp {
-		p.addAnomaly(property.ProduceResponse, 0, "offset %d was acknowledged with the append time %d, but has the "+
-			"timestamp %d", a.offset, a.appendTime, written.timestamp)
+	if (a.appendTime >= 0 || part.topic.timestampType == logAppendTime) && a.appendTime != written.timestamp {
+		part.addAnomaly(property.ProduceResponse, 0, "offset %d was acknowledged with the append time %d, but has "+
+			"the timestamp %d", a.offset, a.appendTime, written.timestamp)
 	}
 	if l.epoch >= 0 && written.leaderEpoch >= 0 {
+		if err := p.probeEpoch(l, written); err != nil {
+			return err
+		}
+	}
+	return probeTimestamp(l, written)
+}
+
+// probeEpoch checks that the leader epoch of written ends after it, and no later than the next write. The end may
+// include uncommitted records, which an election or a restart can remove. So it counts as too high only if that
+// repeats, and if a further answer shows that the broker still leads in the same epoch.
+func (p *prober) probeEpoch(l *leader, written entry) error {
+	const maxTooHigh = 2
+	part := l.partition
+	for tooHigh := 0; ; tooHigh++ {
 		end, err := l.epochEnd(written.leaderEpoch)
 		if err != nil {
 			return err
 		}
-		if end <= a.offset {
-			p.addAnomaly(property.OffsetResponse, 0, "broker %d says that leader epoch %d ends at offset %d, but "+
-				"offset %d has that epoch", l.id, written.leaderEpoch, end, a.offset)
+		if end <= written.Offset {
+			part.addAnomaly(property.OffsetResponse, 0, "broker %d says that leader epoch %d ends at offset %d, but "+
+				"offset %d has that epoch", l.id, written.leaderEpoch, end, written.Offset)
+			break
+		}
+		if tooHigh == maxTooHigh {
+			part.addAnomaly(property.OffsetResponse, 0, "broker %d says that leader epoch %d ends at offset %d, but "+
+				"has appended records below the ends that it gave before", l.id, written.leaderEpoch, end)
+			break
+		}
+		next, err := p.workload.sendOnce()
+		if err != nil {
+			return err
+		}
+		if end <= next.offset {
+			break
 		}
 	}
-	return probeTimestamp(l, written)
+	part.run.results.compared(epochLookups, 1)
+	return nil
 }
 
 // probeTimestamp asks for the first record that is not older than written.

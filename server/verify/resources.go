@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -138,8 +139,23 @@ func (r *Run) createTopics(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("create topic %s: %w", name, err)
 		}
+		r.checkSettings(t)
 	}
 	return nil
+}
+
+// checkSettings prevents a pass if the cluster says that t has other settings than the run is meant to test.
+func (r *Run) checkSettings(t *topic) {
+	compare := func(name, got, want string) {
+		if got != "" && want != "" && !strings.EqualFold(strings.TrimSpace(got), strings.TrimSpace(want)) {
+			r.results.addUnknown("The %s of topic %s is %s, so %s was not tested.", name, t.name, got, want)
+		}
+	}
+	compare("min.insync.replicas", t.minISR, r.config.TopicConfigs["min.insync.replicas"])
+	compare("message.timestamp.type", t.timestampType, r.config.TopicConfigs["message.timestamp.type"])
+	if r.config.Replicas > 0 {
+		compare("replication factor", strconv.Itoa(t.replicas), strconv.Itoa(int(r.config.Replicas)))
+	}
 }
 
 func (r *Run) createTopic(ctx context.Context, cl *kgo.Client, t *topic) error {
