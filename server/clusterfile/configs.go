@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
@@ -34,8 +35,26 @@ var kafkaDefaults = map[string]string{
 var decisiveKeys = append(slices.Sorted(maps.Keys(kafkaDefaults)), metadata.UncleanElection, BrokerFlushMessages,
 	"auto.leader.rebalance.enable", "offsets.commit.timeout.ms")
 
-// IsDecisive reports whether a broker config bears on what a failure does. A sweep applies no others.
+// IsDecisive reports whether a broker config bears on what a failure does. A seed applies no others.
 func IsDecisive(key string) bool { return slices.Contains(decisiveKeys, key) }
+
+// kafkaTimeouts are the configs that decide how long a failover of Apache Kafka takes, with their defaults (KIP-595,
+// KIP-631). Highwater has fixed values instead.
+var kafkaTimeouts = map[string]time.Duration{
+	"broker.session.timeout.ms":                 9 * time.Second,
+	"broker.heartbeat.interval.ms":              2 * time.Second,
+	"controller.quorum.fetch.timeout.ms":        2 * time.Second,
+	"controller.quorum.election.timeout.ms":     time.Second,
+	"controller.quorum.election.backoff.max.ms": time.Second,
+}
+
+// IsKafkaTimeout reports whether a broker config bears on File.KafkaFailover.
+func IsKafkaTimeout(key string) bool { return kafkaTimeouts[key] > 0 }
+
+// Uses reports whether a broker config bears on the verdict for f.
+func (f *File) Uses(key string) bool {
+	return IsDecisive(key) || f.Origin == Kafka && IsKafkaTimeout(key)
+}
 
 // HasOtherDefault reports whether Kafka and Highwater have different defaults for a decisive broker config.
 func HasOtherDefault(key string) bool { return kafkaDefaults[key] != "" }
@@ -118,7 +137,7 @@ func (p *parser) applyProperties(settings []config.Setting) (applied []config.Se
 	for _, s := range settings {
 		s.Key = canonicalKey(s.Key)
 		f.Properties = append(f.Properties, s.Key)
-		if !IsDecisive(s.Key) {
+		if !f.Uses(s.Key) {
 			p.checkSpelling(s)
 			continue
 		}
@@ -140,8 +159,8 @@ func (p *parser) applyProperties(settings []config.Setting) (applied []config.Se
 }
 
 func (p *parser) checkSpelling(s config.Setting) {
-	for _, key := range decisiveKeys {
-		if metadata.EditDistance(s.Key, key) <= maxMisspelling {
+	for _, key := range slices.Concat(decisiveKeys, slices.Sorted(maps.Keys(kafkaTimeouts))) {
+		if p.file.Uses(key) && metadata.EditDistance(s.Key, key) <= maxMisspelling {
 			p.add(config.Problem{Where: s.Where, Message: fmt.Sprintf("unknown key %q: did you mean %q?", s.Key, key)})
 		}
 	}
@@ -151,6 +170,7 @@ func (p *parser) checkSpelling(s config.Setting) {
 func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
 	var defaults []config.Setting
 	if p.file.Origin == Kafka {
+		p.file.KafkaFailover = max(p.file.KafkaFailover, p.estimateKafkaFailover(settings))
 		for key, value := range kafkaDefaults {
 			defaults = append(defaults, config.Setting{Key: key, Value: value})
 		}
@@ -164,6 +184,28 @@ func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
 	}
 	n.Core, _ = c.Effective()
 	n.ReplicaLag = c.ReplicaLag
+}
+
+// estimateKafkaFailover returns File.KafkaFailover for the settings of one node. What a timeout exceeds its default by
+// counts twice, because a new controller or another election starts it again.
+func (p *parser) estimateKafkaFailover(settings []config.Setting) time.Duration {
+	excess := map[string]time.Duration{}
+	for _, s := range settings {
+		if !IsKafkaTimeout(s.Key) {
+			continue
+		}
+		millis, err := strconv.ParseUint(strings.TrimSpace(s.Value), 10, 31)
+		if err != nil {
+			message := fmt.Sprintf("%q is not a number of milliseconds, such as 9000", s.Value)
+			p.add(config.Problem{Where: s.Where, Key: s.Key, Message: message})
+		}
+		excess[s.Key] = max(0, time.Duration(millis)*time.Millisecond-kafkaTimeouts[s.Key])
+	}
+	failover := KafkaStall
+	for _, longer := range excess {
+		failover += 2 * longer
+	}
+	return failover
 }
 
 // DefaultReplicas returns the value of broker.Config.Replicas that the server derives from the size of the quorum.

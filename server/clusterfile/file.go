@@ -19,8 +19,12 @@ type File struct {
 
 	Origin     string   // Highwater or Kafka; "" counts as Highwater
 	Incomplete []string // what an export could not read
-	Properties []string // the keys of the properties file, of which Configs has the decisive ones
+	Properties []string // the keys of the properties file, of which Configs has those that the file Uses
 	Replaced   []string // those of them for which the file had another value
+
+	// KafkaFailover is how long Kafka is assumed to need for new leaders: KafkaStall, or more if a node has longer
+	// timeouts than the defaults. It is 0 for other origins.
+	KafkaFailover time.Duration
 }
 
 // The values of File.Origin.

@@ -197,8 +197,9 @@ func (m *model) placements(t *modelTopic) []set {
 	})
 }
 
-// judge returns whether a kind of failure can lose records of a topic, or stall it. t is nil for the quorum.
-func (m *model) judge(t *modelTopic, kind string) (loses, stalls bool) {
+// judge returns whether a kind of failure can lose records of a topic, or stall it. t is nil for the quorum. Unless
+// anyLag is set, several replicas lag only if a write needs no follower.
+func (m *model) judge(t *modelTopic, kind string, anyLag bool) (loses, stalls bool) {
 	destroys := kind == "disk" || kind == "rack"
 	for _, failed := range m.failures(kind) {
 		down, up := (m.voters & failed).size(), (m.voters &^ failed).size()
@@ -213,7 +214,7 @@ func (m *model) judge(t *modelTopic, kind string) (loses, stalls bool) {
 			forgets := destroys || m.kafka && !t.flushes && (kind == "power" || kind == "broker")
 			for _, copies := range (replicas & failed).subsets() { // all that have some record
 				behind := (replicas &^ copies).size()
-				committed := copies.size() >= needed && (behind <= 1 || needed == 1)
+				committed := copies.size() >= needed && (anyLag || behind <= 1 || needed == 1)
 				loses = loses || t.acks == "0" || t.acks == "1" && behind > 0 ||
 					committed && (forgets || t.unclean && behind > 0)
 			}
@@ -223,7 +224,7 @@ func (m *model) judge(t *modelTopic, kind string) (loses, stalls bool) {
 }
 
 func (m *model) misses(t *modelTopic, kind string) bool {
-	loses, stalls := m.judge(t, kind)
+	loses, stalls := m.judge(t, kind, false)
 	expected := slices.Contains(append([]string{"broker", "disk", "rack"}, m.expected...), kind)
 	return expected && (stalls || loses && (t == nil || !t.mayLose))
 }
@@ -281,7 +282,7 @@ func (m *model) check(t *rapid.T) *report.Report {
 		}
 		for _, name := range append(slices.Sorted(maps.Keys(m.topics)), "__cluster_metadata") {
 			got := cell(t, r, kind, name)
-			loses, stalls := m.judge(m.topics[name], kind)
+			loses, stalls := m.judge(m.topics[name], kind, false)
 			missed := m.misses(m.topics[name], kind)
 			// In a split without a quorum, the analysis also expects unclean elections on the other side.
 			if kind == "split" && stalls && m.topics[name] != nil && m.topics[name].unclean {
@@ -290,6 +291,9 @@ func (m *model) check(t *rapid.T) *report.Report {
 			if got.Loses != loses || got.Lasting != stalls || (got.Verdict == report.Missed) != missed {
 				t.Fatalf("%s: got %+v, want loss %t, stall %t, missed %t:\n%s\n%s", kind, got, loses, stalls, missed, m,
 					text)
+			}
+			if possible, _ := m.judge(m.topics[name], kind, true); !loses && got.LosesIfLagging != possible {
+				t.Fatalf("%s: got %+v, want loss with lagging replicas %t:\n%s", kind, got, possible, m)
 			}
 		}
 	}
@@ -315,18 +319,30 @@ func (m *model) followRemedy(t *rapid.T, r *report.Report) {
 	}
 }
 
-// checkFiles checks a property for a number of generated files.
-func checkFiles(t *testing.T, files int, property func(*rapid.T, *model)) {
-	checks := flag.Lookup("rapid.checks").Value
-	defer checks.Set(checks.String())
-	if err := checks.Set(strconv.Itoa(files)); err != nil {
+// setFlag changes a flag until the end of the test.
+func setFlag(t *testing.T, name string, value int) {
+	before := flag.Lookup(name).Value.String()
+	t.Cleanup(func() { _ = flag.Set(name, before) }) // The flag has had this value.
+	if err := flag.Set(name, strconv.Itoa(value)); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// checkFiles checks a property for a number of generated files. They are new in each run only at the nightly size, so
+// that a rare bug in the broker does not fail an unrelated change. -rapid.seed chooses others.
+func checkFiles(t *testing.T, files int, property func(*rapid.T, *model)) {
+	if testing.Short() { // rapid then runs a fifth of its checks.
+		files *= 5
+	}
+	setFlag(t, "rapid.checks", files)
+	if !testsize.AtLeast(testsize.Nightly) && flag.Lookup("rapid.seed").Value.String() == "0" {
+		setFlag(t, "rapid.seed", 1)
 	}
 	rapid.Check(t, func(t *rapid.T) { property(t, drawModel(t)) })
 }
 
 func TestVerdictsAndRemedies_MatchTheModel(t *testing.T) {
-	checkFiles(t, testsize.Pick(200, 200, 5000), func(t *rapid.T, m *model) { m.followRemedy(t, m.check(t)) })
+	checkFiles(t, testsize.Pick(40, 200, 5000), func(t *rapid.T, m *model) { m.followRemedy(t, m.check(t)) })
 }
 
 // An aimed or a random seed agrees with the analysis, and one of the remedied file misses nothing.

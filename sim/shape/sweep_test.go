@@ -56,6 +56,19 @@ func sweep(f *clusterfile.File, first, last uint64, failFast bool) (r *report.Re
 	return r, b.String()
 }
 
+// sweepRacks runs the aimed seeds in which a rack is lost.
+func sweepRacks(f *clusterfile.File) *report.Report {
+	a := analysis.New(f)
+	r := report.New(a, "test", "sweep")
+	for i, c := range a.Cases {
+		if c.Failure == clusterfile.Rack {
+			r.Add(trial.Run(trial.NewPlan(a, uint64(i+1))))
+		}
+	}
+	r.Finish()
+	return r
+}
+
 // seedOf returns the first seed whose case has the given text.
 func seedOf(f *clusterfile.File, text string) uint64 {
 	return uint64(1 + slices.IndexFunc(analysis.New(f).Cases, func(c analysis.Case) bool { return c.Text == text }))
@@ -203,6 +216,7 @@ func TestUnknown_IsNeverAPass(t *testing.T) {
 		"brokers: 3": "some failures were not simulated: run at least the seeds 1-13",
 		"brokers: 3\nconfigs: {offsets.topic.replication.factor: 4}": "lower offsets.topic.replication.factor",
 		"brokers: 3\nexpect: [{no_loss: [], max_stall: {}}]":         "because the file expects nothing",
+		"brokers: [{id: 1, rack: a}, {id: 2, rack: a}, {id: 3}]":     "because the file gives no rack for broker 3",
 	} {
 		if r, got := sweep(parse(t, text), 1, 1, false); r.Verdict != report.Unknown || !strings.Contains(got, want) {
 			t.Errorf("%q: the verdict is %s, want unknown and %q:\n%s", text, r.Verdict, want, got)
@@ -233,16 +247,65 @@ func TestGaps_ReachTheVerdict(t *testing.T) {
 		"controllers: 3":           report.Unknown,
 		"incomplete: [the voters]": report.Unknown,
 	} {
-		a := analysis.New(parse(t, racks+text))
-		r := report.New(a, "test", "sweep")
-		for i, c := range a.Cases {
-			if c.Failure == clusterfile.Rack {
-				r.Add(trial.Run(trial.NewPlan(a, uint64(i+1))))
-			}
-		}
-		r.Finish()
+		r := sweepRacks(parse(t, racks+text))
 		if got := cell(t, r, "rack", "__consumer_offsets"); got.Verdict != want {
 			t.Errorf("%q: got %+v, want the verdict %s", text, got, want)
+		}
+	}
+}
+
+// Every sentence that reports a success names the danger that remains.
+func TestTwoSites_PassWithTheirCondition(t *testing.T) {
+	const (
+		sites = "brokers: [{id: 1, rack: a}, {id: 2, rack: a}, {id: 3, rack: b}, {id: 4, rack: b}]\n" +
+			"controllers: [{id: 9, rack: c}]\nvoters: [1, 3, 9]\n" +
+			"expect: [{no_loss: [], max_stall: {}}, {topics: orders, no_loss: [rack], max_stall: {rack: 10s}}]\n"
+		want = "lost if a rack is destroyed while all replicas outside it lag, because one rack alone meets " +
+			"min.insync.replicas for orders"
+	)
+	r := sweepRacks(parse(t, sites+"topics: {orders: {replicas: 4}}"))
+	if r.Verdict != report.Met || !strings.HasSuffix(r.Summary(), want) {
+		t.Errorf("got %s: %q, want met and %q", r.Verdict, r.Summary(), want)
+	}
+	if got := cell(t, r, "rack", "orders").Loss(); got != "no loss unless replicas lag" {
+		t.Errorf("the table says %q, want the condition", got)
+	}
+	r, _ = sweep(parse(t, sites+"topics: {orders: {replicas: 3}}"), 1, 0, false)
+	if !strings.HasSuffix(r.Remedy.Checked, want) {
+		t.Errorf("got the remedy %+v, want %q", r.Remedy, want)
+	}
+}
+
+func TestUnreadControllers_AreACondition(t *testing.T) {
+	for text, want := range map[string]int{
+		"controllers: 3": 0, "origin: highwater": 0, "origin: highwater\ncontrollers: 3": 1,
+	} {
+		if r, _ := sweep(parse(t, "brokers: 3\n"+text), 1, 0, false); len(r.Conditions) != want {
+			t.Errorf("%q: got the conditions %q, want %d", text, r.Conditions, want)
+		}
+	}
+}
+
+func TestKafkaTimeouts_ReachTheVerdict(t *testing.T) {
+	const file = "brokers: [{id: 1, rack: a}, {id: 2, rack: b}, {id: 3, rack: c}]\norigin: kafka\n" +
+		"dynamic_configs: {min.insync.replicas: 2}\nexpect:\n- {no_loss: [], max_stall: {}}\n" +
+		"- max_stall: {rack: 40s}\n"
+	const key = "broker.session.timeout.ms"
+	for value, want := range map[string]string{
+		"18000": "rack. The limits on stalls hold if Kafka elects new leaders within 38s",
+		"60000": "unknown, because the sweep cannot time a failover of Kafka: raise max_stall for rack to 2m2s",
+	} {
+		for _, f := range []*clusterfile.File{
+			parse(t, file, config.Setting{Key: key, Value: value}), parse(t, file+"configs: {"+key+": "+value+"}"),
+		} {
+			if r := sweepRacks(f); !strings.Contains(r.Summary(), want) || len(r.Unused) > 0 {
+				t.Errorf("%s: got %q and the unused configs %v, want %q and none", value, r.Summary(), r.Unused, want)
+			}
+		}
+	}
+	for _, bad := range []config.Setting{{Key: key, Value: "60s"}, {Key: "broker.session.timeout", Value: "60000"}} {
+		if _, err := clusterfile.Parse("cluster.yaml", []byte(file), []config.Setting{bad}); err == nil {
+			t.Errorf("%s=%s is accepted, want an error", bad.Key, bad.Value)
 		}
 	}
 }

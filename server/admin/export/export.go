@@ -1,6 +1,6 @@
 // Package export reads the shape of a running cluster, of Highwater or Apache Kafka, for a cluster file.
 //
-// It sends only requests that describe the cluster, and copies a config only if Highwater defines it and the broker
+// It sends only requests that describe the cluster, and copies a config only if Highwater knows it and the broker
 // does not mark it as sensitive. It reads no records, users or ACLs. Start reading at Read.
 package export
 
@@ -257,6 +257,8 @@ func (r *Result) accept(c *admin.BrokerConfig) bool {
 	switch {
 	case c.Source == admin.SourceDefault && !clusterfile.HasOtherDefault(c.Key):
 		return false
+	case !c.Secret && clusterfile.IsKafkaTimeout(c.Key):
+		return true
 	case c.Secret || !clusterfile.IsPortable(c.Key) || slices.Contains(siteKeys, c.Key):
 		r.Omitted = append(r.Omitted, c.Key)
 		return false

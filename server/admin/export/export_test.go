@@ -32,6 +32,7 @@ brokers:
   - {id: 1}
   - {id: 2, dynamic_configs: {min.insync.replicas: 2}}
 configs:
+  broker.session.timeout.ms: 60000
   num.partitions: 4
 dynamic_configs:
   min.insync.replicas: 3
@@ -49,6 +50,7 @@ topics:
 		r.defaults = []topicDefault{{&r.File.Topics[0], "min.insync.replicas", "1"}}
 		r.addBrokerConfigs([]admin.BrokerConfig{
 			config(key, "8", admin.SourceDefault, 1, 2), config("num.partitions", "4", admin.SourceStartup, 1, 2),
+			config("broker.session.timeout.ms", "60000", admin.SourceStartup, 1, 2),
 			config("min.insync.replicas", "3", admin.SourceCluster, 1),
 			config("min.insync.replicas", "2", admin.SourceBroker, 2),
 		})

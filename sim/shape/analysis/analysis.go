@@ -64,8 +64,12 @@ func New(f *clusterfile.File) *Analysis {
 		a.addGap("", "the properties change %s, which a cluster stores when it is created: move the file's value to "+
 			"dynamic_configs if the cluster exists, or else remove it", key)
 	}
-	if rackless := nodesIn(f, ""); rackless != nil && f.CanHave(clusterfile.Rack) {
-		a.addGap(clusterfile.Rack, "the file gives no rack for %s: add it", NameNodes(f, rackless...))
+	if rackless := nodesIn(f, ""); rackless != nil && len(f.Racks()) > 0 {
+		kind := clusterfile.Rack
+		if !f.CanHave(kind) { // The report has no such failure, but the cluster may have a second rack.
+			kind = ""
+		}
+		a.addGap(kind, "the file gives no rack for %s: add it", NameNodes(f, rackless...))
 	}
 	return a
 }
@@ -233,4 +237,25 @@ func (a *Analysis) Risks(topics ...*Topic) (risks []Risk) {
 // Misses returns those of Risks that an expectation forbids.
 func (a *Analysis) Misses(topics ...*Topic) []Risk {
 	return slices.DeleteFunc(a.Risks(topics...), func(r Risk) bool { return !r.Missed() })
+}
+
+// DependentOnLag returns the topics that lose records in a kind of failure if several replicas lag: all those outside
+// the failed rack. Risks leaves that out, because no cluster with brokers in two sites could avoid it (ADR 0133).
+func (a *Analysis) DependentOnLag(kind clusterfile.Failure) map[*Topic]bool {
+	topics := map[*Topic]bool{}
+	for _, l := range a.layouts {
+		for i := range a.Cases {
+			c, class := &a.Cases[i], l.class
+			if c.Failure != kind || len(c.Nodes) == 1 {
+				continue
+			}
+			class.Struck = l.struckBy(c)
+			if losesIfSeveralLag(c, class) {
+				for _, p := range l.members {
+					topics[p.Topic] = true
+				}
+			}
+		}
+	}
+	return topics
 }

@@ -74,6 +74,12 @@ func (c Class) isExposed() bool {
 	return c.Struck > 0 && c.Struck >= minISR && (minISR == 1 || c.Replicas-c.Struck <= 1)
 }
 
+// losesIfSeveralLag reports whether a case loses committed records only if several replicas lag, which Predict does
+// not count. The failed replicas are then enough to commit a record on their own.
+func losesIfSeveralLag(c *Case, class Class) bool {
+	return class.Struck > 0 && class.Struck >= class.MinISRLow && !class.isExposed() && (c.Destroys() || class.Unclean)
+}
+
 // needsLag reports whether a simulation shows a loss of committed records only if the other replicas lag.
 func needsLag(c *Case, class Class) bool {
 	return class.isExposed() && class.Struck < class.Replicas && c.HasQuorum() &&

@@ -201,7 +201,7 @@ func (a *Analysis) whyUnused(key string) string {
 			return alwaysFlushes
 		}
 	}
-	if !clusterfile.IsDecisive(key) {
+	if !a.File.Uses(key) {
 		return "the sweep does not apply these broker configs"
 	}
 	return ""

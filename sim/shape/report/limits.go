@@ -34,7 +34,8 @@ func listLimits(a *analysis.Analysis) (limits []string) {
 	add(f.Origin == "", "The file has no origin, so it describes a new Highwater cluster. For Kafka, add origin: "+
 		"kafka. For the values that a running cluster stores, such as min.insync.replicas, add dynamic_configs.")
 	add(f.Origin == clusterfile.Kafka, "The analysis is for Kafka, but the simulated brokers and the measured stalls "+
-		"are Highwater's. Kafka is assumed to elect new leaders within %s.", clusterfile.KafkaStall)
+		"are Highwater's. Kafka is assumed to elect new leaders within %s.", f.KafkaFailover)
+	add(true, "Producers use acks=all, unless a rule under expect gives another value for their topic.")
 	add(unplaced != nil, "These topics have no placement, and get the worst one that is even over the racks: %s.",
 		list(unplaced))
 	add(manyDisks != nil, "Fewer disks, at most %d, are simulated for %s.", shape.MaxDisks, list(manyDisks))
@@ -51,6 +52,45 @@ func listLimits(a *analysis.Analysis) (limits []string) {
 	add(true, "The brokers have no TLS, ACLs, quotas, tiered storage or schemas. Offset commits and producer starts "+
 		"stand for groups and transactions.")
 	return limits
+}
+
+// listConditions returns the known dangers to the expectations that are not missed.
+func (r *Report) listConditions() []string {
+	conditions, limitsStalls := []string{}, false
+	for _, k := range r.Kinds {
+		var topics []string
+		for _, t := range k.Topics {
+			limitsStalls = limitsStalls || t.MaxStall > 0
+			if t.NoLoss && t.LosesIfLagging && !t.Loses {
+				topics = append(topics, t.Name)
+			}
+		}
+		event := "destroyed"
+		if k.Failure == clusterfile.Split {
+			event = "cut off"
+		}
+		if topics != nil {
+			conditions = append(conditions, fmt.Sprintf("Acknowledged records are still lost if a rack is %s while "+
+				"all replicas outside it lag, because one rack alone meets min.insync.replicas for %s", event,
+				list(topics)))
+		}
+	}
+	if failover := r.analysis.File.KafkaFailover; failover > 0 && limitsStalls {
+		conditions = append(conditions, fmt.Sprintf("The limits on stalls hold if Kafka elects new leaders within %s, "+
+			"which only highwater verify can measure", failover))
+	}
+	// An export cannot read their configs, although they decide about elections and about the internal topics.
+	unread := func(n clusterfile.Node) bool { return n.Dedicated && n.Voter && len(n.Configs) == 0 }
+	if f := r.analysis.File; f.Origin != "" && slices.ContainsFunc(f.Nodes, unread) {
+		conditions = append(conditions, "This assumes that the dedicated controllers have the configs of the brokers, "+
+			"which an export does not check")
+	}
+	return conditions
+}
+
+// withConditions appends the conditions to a sentence that reports a success.
+func (r *Report) withConditions(success string) string {
+	return strings.Join(append([]string{success}, r.Conditions...), ". ")
 }
 
 // UnusedLines returns a line for each reason why configs had no effect.

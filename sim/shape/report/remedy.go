@@ -14,7 +14,7 @@ import (
 // Remedy is the changes with which the cluster misses no expectation.
 type Remedy struct {
 	Steps   []remedy.Step `json:"steps"`   // none if no change has passed its check
-	Checked string        `json:"checked"` // how, in a sentence
+	Checked string        `json:"checked"` // how, and under which conditions
 	Seeds   int           `json:"seeds"`   // of the changed file
 }
 
@@ -48,6 +48,7 @@ func (r *Report) AddRemedy(sweep func(*analysis.Analysis, *Report)) {
 		if check.Seeds == 0 {
 			r.Remedy.Checked = "With all of these changes, the file misses nothing in the analysis; no seed has run it"
 		}
+		r.Remedy.Checked = check.withConditions(r.Remedy.Checked)
 		findings = slices.Concat(findings, check.Findings)
 	}
 	changes := r.Remedy.Steps

@@ -49,6 +49,9 @@ type Report struct {
 	Unknown  []Problem  `json:"unknown"`
 	Limits   []string   `json:"not_simulated"`
 
+	// Conditions are sentences that say on what the met expectations depend.
+	Conditions []string `json:"conditions"`
+
 	Remedy *Remedy                 `json:"remedy,omitempty"`
 	Gaps   []analysis.Gap          `json:"gaps"`
 	Unused []analysis.UnusedConfig `json:"configs_without_effect"`
@@ -76,6 +79,8 @@ type Topic struct {
 	NoLoss   bool    `json:"expects_no_loss"`
 	MaxStall float64 `json:"max_stall_s,omitempty"` // 0 if the file sets no limit
 	Probed   bool    `json:"probed"`
+	// LosesIfLagging means that records are lost if all replicas outside the failed rack lag.
+	LosesIfLagging bool `json:"loses_if_replicas_lag"`
 }
 
 // Outcome is a loss and a stall.
@@ -148,17 +153,17 @@ func New(a *analysis.Analysis, commit, command string) *Report {
 	for _, failure := range slices.DeleteFunc(clusterfile.Failures(), func(k clusterfile.Failure) bool {
 		return !f.CanHave(k)
 	}) {
-		k := &Kind{Failure: failure}
+		k, dependent := &Kind{Failure: failure}, a.DependentOnLag(failure)
 		for _, t := range a.Topics {
 			k.Topics = append(k.Topics, &Topic{
 				Name: t.Name, NoLoss: slices.Contains(t.Expect.NoLoss, failure),
-				MaxStall: t.Expect.MaxStall[failure].Seconds(),
+				MaxStall: t.Expect.MaxStall[failure].Seconds(), LosesIfLagging: dependent[t],
 			})
 		}
 		if slices.ContainsFunc(k.Topics, r.needsKafkaTiming) {
 			r.Gaps = append(r.Gaps, analysis.Gap{Failure: failure, Text: fmt.Sprintf(
 				"the sweep cannot time a failover of Kafka: raise max_stall for %s to %s, and measure it with "+
-					"highwater verify", failure, clusterfile.KafkaStall,
+					"highwater verify", failure, f.KafkaFailover,
 			)})
 		}
 		r.Kinds = append(r.Kinds, k)
@@ -175,8 +180,7 @@ func New(a *analysis.Analysis, commit, command string) *Report {
 
 // needsKafkaTiming reports whether only a measurement of Kafka could show that t meets its limit.
 func (r *Report) needsKafkaTiming(t *Topic) bool {
-	return r.analysis.File.Origin == clusterfile.Kafka && t.MaxStall > 0 &&
-		t.MaxStall < clusterfile.KafkaStall.Seconds()
+	return t.MaxStall > 0 && t.MaxStall < r.analysis.File.KafkaFailover.Seconds()
 }
 
 func (r *Report) kind(failure clusterfile.Failure) *Kind {
@@ -325,6 +329,7 @@ func (r *Report) Finish() {
 		}
 		r.Verdict = worse(r.Verdict, k.Verdict)
 	}
+	r.Conditions = r.listConditions()
 	if r.Verdict == NotRequired {
 		r.Verdict = Unknown
 		r.Gaps = []analysis.Gap{{Text: "the file expects nothing: name a failure in no_loss or max_stall"}}
@@ -342,7 +347,7 @@ func (r *Report) Finish() {
 // Replay returns the command that repeats one seed.
 func (r *Report) Replay(seed uint64) string { return fmt.Sprintf("%s --seeds %d", r.Command, seed) }
 
-// Summary returns the verdict as a sentence.
+// Summary returns the verdict in words, without the last period. A pass includes its conditions.
 func (r *Report) Summary() string {
 	var kinds []string
 	for _, k := range r.Kinds {
@@ -365,5 +370,5 @@ func (r *Report) Summary() string {
 			"The result is unknown, because some failures were not simulated: run at least the seeds 1-%d",
 			len(r.analysis.Cases))
 	}
-	return "The cluster meets its expectations for these failures: " + failures
+	return r.withConditions("The cluster meets its expectations for these failures: " + failures)
 }

@@ -24,6 +24,7 @@ func (k *Kind) Worst() string {
 	for _, t := range k.Topics {
 		worst.merge(t.Outcome)
 		worst.Probed = worst.Probed || t.Probed
+		worst.LosesIfLagging = worst.LosesIfLagging || t.LosesIfLagging
 	}
 	return worst.Loss() + ", " + worst.Pause()
 }
@@ -35,6 +36,8 @@ func (t *Topic) Loss() string {
 		return "loses records"
 	case !t.Probed:
 		return "loss unknown"
+	case t.LosesIfLagging:
+		return "no loss unless replicas lag"
 	}
 	return "no loss"
 }

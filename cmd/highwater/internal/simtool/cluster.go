@@ -49,7 +49,7 @@ func (c *clusterFlags) addFlags(cmd *cobra.Command) {
 	f.StringVar(&c.html, "html", "", "with --cluster: write the report as one page to this `FILE`")
 }
 
-// check rejects the flags that belong to the other kind of sweep.
+// check rejects the flags that belong to the other kind of sweep, and empty names of input files.
 func (c *clusterFlags) check(cmd *cobra.Command) error {
 	foreign, condition := []string{"config", "html"}, "needs --cluster FILE"
 	if cmd.Flags().Changed("cluster") {
@@ -60,6 +60,11 @@ func (c *clusterFlags) check(cmd *cobra.Command) error {
 	}
 	if i := slices.IndexFunc(foreign, cmd.Flags().Changed); i >= 0 {
 		return cli.Usagef("--%s %s", foreign[i], condition)
+	}
+	for _, name := range []string{"cluster", "config"} { // An unset variable in a script must not skip the file.
+		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+			return cli.Usagef("--%s is empty: name a file", name)
+		}
 	}
 	return nil
 }
@@ -234,6 +239,7 @@ func writeClusterJUnit(w io.Writer, r *report.Report) error {
 			case report.NotRequired:
 				c.Skipped = result
 			default:
+				c.SystemOut = &junit.Output{Data: result.Message}
 			}
 			suite.AddTestcase(c)
 		}
@@ -243,7 +249,7 @@ func writeClusterJUnit(w io.Writer, r *report.Report) error {
 	seeds.AddProperty("commit", r.Commit)
 	c := junit.Testcase{
 		Classname: "highwater.cluster", Name: "seeds",
-		SystemOut: &junit.Output{Data: strings.Join(append(r.UnusedLines(), r.Limits...), "\n")},
+		SystemOut: &junit.Output{Data: strings.Join(slices.Concat(r.Conditions, r.UnusedLines(), r.Limits), "\n")},
 	}
 	if r.Verdict == report.Unknown || len(r.Bugs)+len(r.Unknown) > 0 {
 		c.Error = &junit.Result{Type: string(r.Verdict), Message: r.Summary()}

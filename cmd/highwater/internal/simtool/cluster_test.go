@@ -38,6 +38,7 @@ func TestSweep_Cluster(t *testing.T) {
 	runSim(t, sweep+"c.yaml --config bad.properties", cli.ExitUsage, "bad.properties:2: min.insync.replicas")
 	runSim(t, sweep+"c.yaml --html c.yaml", cli.ExitUsage, "c.yaml is an input")
 	runSim(t, sweep+"c.yaml --profile large", cli.ExitUsage, "--profile does not apply")
+	runSim(t, sweep+"lax.yaml --config=", cli.ExitUsage, "--config is empty")
 	runSim(t, "sweep --html p.html", cli.ExitUsage, "--html needs --cluster")
 }
 
