@@ -266,7 +266,8 @@ def pytest_runtest_call(item):
     if cluster and run:
         run.fired = cluster.status()["fired"]
         run.cases = run.derive(cluster) if run.derive else []
-    if cluster and (not run or run.fired):  # a search needs faults to fire only in some of its cases
+    repeats_faults = run and os.environ.get(CASE_ENV) and run.case.faults()
+    if cluster and (not run or run.fired or repeats_faults):  # a search needs faults to fire only in some of its cases
         cluster._request("GET", "/faults/check")
     return result
 

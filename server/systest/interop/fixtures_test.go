@@ -70,6 +70,10 @@ func TestFixture_Pytest(t *testing.T) {
 		`^>.*shop .*orders-0 at 2`, `^>.*shop .*orders-0 at 3`)
 	e.expectPages(output, 1)
 
+	output = run(examples+"pytest/example/test_shop.py::test_orders_survive_any_fault", 1,
+		"HIGHWATERTEST_CASE=seed=1; drop-response EndTxn optional")
+	e.expect(output, `no fault has fired`)
+
 	output = run("testdata/fixtures/test_misuse.py", 1, "GOGC=")
 	e.expect(output, `= 2 failed, 1 passed in`, `^FAILED .*test_no_fault - .*no fault has fired`,
 		`^FAILED .*test_trigger_never_fires - .*EndTxn.* has not fired: there was no EndTxn request`)

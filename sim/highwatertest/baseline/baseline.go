@@ -29,14 +29,14 @@ type Baseline struct {
 	longest  time.Duration
 }
 
-// New returns a Baseline whose faults last no longer than the given time. It fails if no client that a fault can name
-// has done more than look up metadata.
+// New returns a Baseline whose faults last no longer than the given time. It fails if no client has done more than
+// look up metadata.
 func New(activity []ht.Activity, longest time.Duration) (*Baseline, error) {
 	b := &Baseline{brokers: []ht.Target{ht.Controller()}, longest: longest}
 	for _, a := range activity {
 		a.Brokers = slices.DeleteFunc(slices.Clone(a.Brokers), func(t ht.Target) bool { return !isWord(t.String()) })
 		if !isWord(a.Client) {
-			continue
+			a.Client, a.Instance = patternFor(a.Client, activity)
 		}
 		b.activity = append(b.activity, slices.Repeat([]ht.Activity{a}, weight(a))...)
 		b.brokers = append(b.brokers, a.Brokers...)
@@ -46,7 +46,7 @@ func New(activity []ht.Activity, longest time.Duration) (*Baseline, error) {
 	}
 	if len(b.brokers) == 1 {
 		return nil, errors.New("in the run without faults, no client wrote or read a record or used a group, so " +
-			"there is nothing to disturb: connect the application to the cluster, with a client ID that has no spaces")
+			"there is nothing to disturb: connect the application to the cluster")
 	}
 	return b, nil
 }
@@ -56,7 +56,18 @@ var joinAPIs = []kmsg.Key{
 }
 
 // isWord reports whether the text form of a case can hold a name.
-func isWord(name string) bool { return name != "" && !strings.ContainsAny(name, "; \t\r\n") }
+func isWord(name string) bool { return name != "" && !strings.ContainsAny(name, separators) }
+
+const separators = "; \t\r\n"
+
+// patternFor returns a pattern for a client whose name is no word, such as the default client IDs of kafka-go, and
+// whether it matches only instances.
+func patternFor(client string, activity []ht.Activity) (pattern string, onlyInstances bool) {
+	prefix := client[:max(0, strings.IndexAny(client, separators))]
+	return prefix + "*", !slices.ContainsFunc(activity, func(a ht.Activity) bool {
+		return !a.Instance && strings.HasPrefix(a.Client, prefix)
+	})
+}
 
 // weight prefers the requests whose outcome an application must get right, and instances over the test's own clients.
 // It ignores how many requests there were, or heartbeats would get most of the faults.

@@ -20,12 +20,15 @@ func TestDraw_GivesValidFaultsThatSpareOtherClients(t *testing.T) {
 		{Client: "app", Instance: true, API: kmsg.Metadata, Count: 1},
 		{Client: "driver", API: kmsg.Produce, Count: 5, Brokers: leader},
 		{Client: "two words", API: kmsg.Produce, Count: 5, Brokers: leader},
+		{Client: "two more", Instance: true, API: kmsg.Produce, Count: 5, Brokers: leader},
+		{Client: "my app", Instance: true, API: kmsg.Fetch, Count: 5, Brokers: leader},
+		{Client: "", API: kmsg.Produce, Count: 5, Brokers: leader},
 	}, 5*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var all []string
-	for seed := range uint64(500) {
+	for seed := range uint64(2000) {
 		faults := slices.Concat(b.Draw(rand.New(seed))...)
 		if err := ht.ValidateChains(faults...); err != nil {
 			t.Fatal(err)
@@ -34,13 +37,14 @@ func TestDraw_GivesValidFaultsThatSpareOtherClients(t *testing.T) {
 			if parsed, err := ht.ParseFault(f.String(), 3); err != nil || parsed != f.Optional() {
 				t.Fatalf("%s was parsed as %s: %v", f, parsed, err)
 			}
-			all = append(all, f.String())
+			all = append(all, f.Nth(0).String())
 		}
 	}
 	for pattern, want := range map[string]bool{
 		"kill client:app": true, "kill client:driver": false, "isolate client:driver": true,
-		"TOO_LARGE nth=1 from=app": true, "TOO_LARGE nth=1 from=driver": false, "force-rebalance g": true,
+		"TOO_LARGE from=app": true, "TOO_LARGE from=driver": false, "force-rebalance g": true,
 		"when=fired": true, "when=ended": true, "for=5s": true, "for=15s": false,
+		"isolate client:two*": true, "TOO_LARGE from=two*": false, "kill client:my*": true, "from=*": true,
 	} {
 		if got := strings.Contains(strings.Join(all, "\n"), pattern); got != want {
 			t.Errorf("a fault has %q: %t, want %t", pattern, got, want)

@@ -32,7 +32,7 @@ const CaseEnv = "HIGHWATERTEST_CASE"
 //
 // The cases run one after another in virtual time, each in its own synctest bubble. If a goroutine stops that clock, as
 // those of sarama and of kafka-go's groups do, Check abandons the goroutines of that run, and continues from the same
-// case as with RealTime(50). test is then called concurrently, so it must keep its state in its own variables.
+// case as with RealTime(50). test and cfg.OnEvent are then called concurrently, so runs must share no state.
 //
 // If schedule is nil, Check first runs test without faults, and draws faults and chains of two around the requests of
 // that run. It fails if that run fails or does nothing. Such a schedule kills the instances of Cluster.Run and gives

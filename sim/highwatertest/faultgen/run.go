@@ -3,6 +3,7 @@ package faultgen
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -130,7 +131,8 @@ func (s *search) execute(t *testing.T, r *recorder, c testCase) {
 		s.test(r, cluster)
 		activity, fired := cluster.Activity(), 0
 		for _, f := range cluster.Faults() {
-			if f.State == ht.Fired || f.State == ht.Ended {
+			heals := strings.HasPrefix(f.Fault.String(), ht.Heal().String())
+			if !heals && (f.State == ht.Fired || f.State == ht.Ended) {
 				fired++
 			}
 		}

@@ -1,6 +1,7 @@
 package faultgen
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -18,7 +19,7 @@ import (
 
 var (
 	oneBroker = ht.Config{Brokers: 1}
-	firing    = rapid.Just([]ht.Fault{ht.Heal()})
+	firing    = rapid.Just([]ht.Fault{ht.Pause(ht.Broker(0))})
 )
 
 func TestRunCases_ContinuesInRealTimeFromTheCaseThatStopsTheClock(t *testing.T) {
@@ -53,16 +54,30 @@ func TestExplore_PassesOnlyWhatItRan(t *testing.T) {
 		"fired":    {search{test: idle}, firing, nil},
 		"leak":     {search{test: func(testing.TB, *ht.Cluster) { go func() { select {} }() }}, firing, nil},
 		"no fault": {search{test: idle}, rapid.Just([]ht.Fault{ht.DropResponse(kmsg.EndTxn).Optional()}), errNoFault},
+		"heal":     {search{test: idle}, rapid.Just([]ht.Fault{ht.Heal()}), errNoFault},
 		"skipped":  {search{test: func(t testing.TB, _ *ht.Cluster) { t.SkipNow() }}, firing, errNoFault},
 		"hang": {search{
 			test:        func(t testing.TB, _ *ht.Cluster) { <-t.Context().Done() },
-			concurrency: 2, deadline: time.Now().Add(time.Second),
+			concurrency: 2,
 		}, firing, errOutOfTime},
 	} {
 		tc.search.t, tc.search.cfg = t, oneBroker
+		if name == "hang" {
+			tc.search.deadline = time.Now().Add(time.Second / 2)
+		}
 		if err := tc.search.explore(tc.schedule, 1, 2); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", name, err, tc.want)
 		}
+	}
+}
+
+// Leftover goroutines fail no case, but an application that hangs must not count as one of them.
+func TestRun_FailsIfAnInstanceNeverReturns(t *testing.T) {
+	s := &search{t: t, cfg: oneBroker, test: func(_ testing.TB, c *ht.Cluster) {
+		c.Run("app", func(context.Context, *ht.Process) error { select {} })
+	}}
+	if got, want := s.run(testCase{}).message, "app has not returned"; !strings.Contains(got, want) {
+		t.Errorf("got the failure %q, want %q", got, want)
 	}
 }
 
