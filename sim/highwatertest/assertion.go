@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Assertion is a statement about the records in a cluster, for [Cluster.Check], [Cluster.Await] and [Cluster.Require].
@@ -15,7 +17,8 @@ import (
 // Assertions that compare records identify each by its value, unless ByKey, ByHeader or By says otherwise. An assertion
 // does not hold if it has nothing to compare: if its first topic is empty, or has a record whose key, header or result
 // of By is empty. One that compares two topics also fails if inputs with different keys or values share an identity,
-// because a repeated output of one would hide the loss of another. Equal inputs are counted.
+// because a repeated output of one would hide the loss of another. Except with ByHeader and By, different
+// headers count too. Equal inputs are counted.
 type Assertion struct {
 	kind     string
 	names    []string // topics, after the group for CaughtUp
@@ -42,7 +45,7 @@ type assertionKind struct {
 }
 
 var assertionKinds = []assertionKind{
-	{assertExactlyOnce, []string{"INPUT", "OUTPUT"}, true, onRecords(checkExactlyOnce)},
+	{assertExactlyOnce, []string{"INPUT", "OUTPUT"}, true, checkExactlyOnceAndCommits},
 	{assertAtLeastOnce, []string{"INPUT", "OUTPUT"}, true, onRecords(checkAtLeastOnce)},
 	{assertOrder, []string{"INPUT", "OUTPUT"}, true, onRecords(checkOrder)},
 	{assertNoDuplicates, []string{"TOPIC"}, true, onRecords(checkNoDuplicates)},
@@ -61,7 +64,8 @@ const AssertionSyntax = `  exactly-once|at-least-once|order-per-key INPUT OUTPUT
   INPUT, OUTPUT  topics
   IDENTITY       what identifies a record: value (the default), key or header:NAME`
 
-// ExactlyOnce states that the output topic has one record for each record of the input topic, and no others.
+// ExactlyOnce states that the output topic has one record for each record of the input topic, and no others. For two
+// minutes after a fault, the consumer groups of the input must also have committed it, or they might yet repeat it.
 func ExactlyOnce(input, output string) Assertion {
 	return Assertion{kind: assertExactlyOnce, names: []string{input, output}}
 }
@@ -73,7 +77,8 @@ func AtLeastOnce(input, output string) Assertion {
 
 // OrderPerKey states that the input records of one key and partition have their first outputs in one partition, in the
 // same order. It ignores missing and repeated outputs, and inputs without a key, but two inputs of some key must have
-// outputs. Await it with AtLeastOnce or CaughtUp, so that it sees all outputs.
+// outputs. Each of several equal inputs must have its output in its own place. Await it with AtLeastOnce or CaughtUp,
+// so that it sees all outputs.
 func OrderPerKey(input, output string) Assertion {
 	return Assertion{kind: assertOrder, names: []string{input, output}}
 }
@@ -184,9 +189,10 @@ type AssertionError struct {
 	Assertion Assertion
 	Detail    string // names the first records at fault
 
-	final   bool     // more records cannot make it hold
-	id      string   // the identity that Detail names first, if any
-	records []Record // that Detail names
+	final   bool       // more records cannot make it hold
+	id      string     // the identity that Detail names first, if any
+	records []Record   // that Detail names
+	expires event.Time // when it may hold without a change of the records, or 0
 }
 
 func (e *AssertionError) Error() string {
@@ -226,9 +232,16 @@ func (c *Cluster) Await(ctx context.Context, assertions ...Assertion) error {
 
 // evaluation is the last result of an assertion.
 type evaluation struct {
-	failure *AssertionError
-	valid   bool
-	version int // of the records
+	failure   *AssertionError
+	valid     bool
+	version   int        // of the records
+	lastFault event.Time // when a fault had last fired or ended
+}
+
+// isCurrent reports whether nothing has happened that could change the result.
+func (r *evaluation) isCurrent(c *Cluster) bool {
+	expired := r.failure != nil && r.failure.expires != 0 && c.world.Now() >= r.failure.expires
+	return r.valid && r.version == c.records.version && r.lastFault == c.faults.lastEnd && !expired
 }
 
 // evaluate updates results. It returns a failure as err if that is the outcome, and as pending if it may still pass.
@@ -237,7 +250,7 @@ func (c *Cluster) evaluate(assertions []Assertion, results []evaluation, last bo
 	defer c.unlock()
 	for i, a := range assertions {
 		r := &results[i]
-		if !r.valid || r.version != c.records.version || a.kind == assertFaultsEnded {
+		if !r.isCurrent(c) || a.kind == assertFaultsEnded {
 			kind, err := a.describe()
 			if err == nil {
 				r.failure, err = kind.check(c, a)
@@ -245,7 +258,7 @@ func (c *Cluster) evaluate(assertions []Assertion, results []evaluation, last bo
 			if err != nil {
 				return nil, fmt.Errorf("assertion %q: %w", a, err)
 			}
-			r.valid, r.version = true, c.records.version
+			r.valid, r.version, r.lastFault = true, c.records.version, c.faults.lastEnd
 		}
 		if r.failure != nil && (pending == nil || r.failure.final && !pending.final) {
 			pending = r.failure

@@ -3,6 +3,7 @@ package highwatertest
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ type identified struct {
 	topic   string
 	ids     []string // in the order of their first records
 	records map[string][]Record
+	order   []string // the identity of each record, by partition and offset
 }
 
 // onRecords adapts a check of the records of an assertion's first and last topics, which may be the same.
@@ -39,7 +41,7 @@ func onRecords(check func(in, out *identified) *AssertionError) func(*Cluster, A
 		if len(topics) == 1 {
 			return check(topics[0], topics[0]), nil
 		}
-		if failure := checkUnambiguous(topics[0]); failure != nil {
+		if failure := checkUnambiguous(topics[0], a.by == "" || a.by == "key"); failure != nil {
 			return failure, nil
 		}
 		return check(topics[0], topics[1]), nil
@@ -47,12 +49,14 @@ func onRecords(check func(in, out *identified) *AssertionError) func(*Cluster, A
 }
 
 // checkUnambiguous fails if different inputs share an identity. Counting their outputs would not do, because a failover
-// can repeat one and lose another.
-func checkUnambiguous(in *identified) *AssertionError {
+// can repeat one and lose another. Headers need not be compared if the identity may come from one, because the others
+// can differ between the retries of one input.
+func checkUnambiguous(in *identified, compareHeaders bool) *AssertionError {
 	for _, id := range in.ids {
 		first := in.records[id][0]
 		for _, r := range in.records[id][1:] {
-			if bytes.Equal(r.Key, first.Key) && bytes.Equal(r.Value, first.Value) {
+			if sameBytes(r.Key, first.Key) && sameBytes(r.Value, first.Value) &&
+				(!compareHeaders || maps.EqualFunc(r.Headers, first.Headers, sameBytes)) {
 				continue
 			}
 			pair := []Record{first, r}
@@ -65,6 +69,9 @@ func checkUnambiguous(in *identified) *AssertionError {
 	}
 	return nil
 }
+
+// sameBytes is bytes.Equal, except that null differs from empty.
+func sameBytes(a, b []byte) bool { return bytes.Equal(a, b) && (a == nil) == (b == nil) }
 
 // nullValue is the identity of a tombstone, which differs from that of an empty value.
 const nullValue = "\x00highwatertest: null\x00"
@@ -82,6 +89,7 @@ func identify(topic string, records []Record, identity func(Record) string) *ide
 			t.ids = append(t.ids, id)
 		}
 		t.records[id] = append(t.records[id], r)
+		t.order = append(t.order, id)
 	}
 	return t
 }
@@ -193,11 +201,13 @@ func checkNoDuplicates(t, _ *identified) *AssertionError {
 	return failure
 }
 
+// stream names the records of one key in one partition.
+type stream struct {
+	partition int32
+	key       string
+}
+
 func checkOrder(in, out *identified) *AssertionError {
-	type stream struct {
-		partition int32
-		key       string
-	}
 	if !slices.ContainsFunc(in.ids, func(id string) bool { return in.records[id][0].Key != nil }) {
 		return &AssertionError{Detail: fmt.Sprintf("no record of %s has a key", in.topic)}
 	}
@@ -228,7 +238,67 @@ func checkOrder(in, out *identified) *AssertionError {
 		detail := fmt.Sprintf("no two records of %s with the same key have outputs in %s", in.topic, out.topic)
 		return &AssertionError{Detail: detail}
 	}
+	return checkOrderOfEqualInputs(in, out)
+}
+
+// checkOrderOfEqualInputs covers inputs such as "on, off, on", of whose last the first outputs say nothing. The inputs
+// of a stream that have outputs must be a subsequence of those. A failure is not final, because what looks like an
+// early output may be a repeated one.
+func checkOrderOfEqualInputs(in, out *identified) *AssertionError {
+	type match struct {
+		id     string
+		output Record
+	}
+	previous, seen := map[stream]match{}, map[string]int{}
+	for _, id := range in.order {
+		input, outputs := in.records[id][seen[id]], out.records[id]
+		seen[id]++
+		if input.Key == nil || len(outputs) < seen[id] {
+			continue
+		}
+		s := stream{input.Partition, string(input.Key)}
+		before, ok := previous[s]
+		i := slices.IndexFunc(outputs, func(r Record) bool {
+			return !ok || r.Partition == before.output.Partition && r.Offset > before.output.Offset
+		})
+		if i < 0 {
+			records := []Record{input, before.output}
+			return &AssertionError{
+				Detail: fmt.Sprintf("for the key %s, %s has %s after %s (%s), but no output of it follows %s",
+					quote(s.key), in.topic, quote(id), quote(before.id), places(records[:1]), places(records[1:])),
+				records: records,
+			}
+		}
+		previous[s] = match{id, outputs[i]}
+	}
 	return nil
+}
+
+// redeliveryTime is how long after a fault a group may take to read its uncommitted records again. It covers the usual
+// session timeout and a rebalance.
+const redeliveryTime = 120 * event.Second
+
+// checkExactlyOnceAndCommits also waits for the groups that read the input. After a fault, the outputs can match for a
+// whole session timeout before another member repeats one. The wait is bounded, because a group need not commit.
+func checkExactlyOnceAndCommits(c *Cluster, a Assertion) (*AssertionError, error) {
+	failure, err := onRecords(checkExactlyOnce)(c, a)
+	expires := c.faults.lastEnd + redeliveryTime
+	if failure != nil || err != nil || c.faults.lastEnd == 0 || c.world.Now() >= expires {
+		return failure, err
+	}
+	for _, group := range c.history.groupsOf(a.names[0]) {
+		failure, err := checkCaughtUp(c, CaughtUp(group, a.names[0]))
+		if err != nil {
+			return nil, err
+		}
+		if failure != nil {
+			failure.Detail = fmt.Sprintf("the outputs match so far, but may still be repeated, because %s: wait "+
+				"until it commits, or for two minutes after the last fault", failure.Detail)
+			failure.expires = expires
+			return failure, nil
+		}
+	}
+	return nil, nil
 }
 
 func checkNoOpenTransactions(c *Cluster, _ Assertion) (*AssertionError, error) {

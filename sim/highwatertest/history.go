@@ -409,10 +409,23 @@ func (h *history) onAssigned(k *conn, group string, assigned []partition, when s
 			e.handover = true
 			fmt.Fprintf(&remarks, "; takes %s from %s", p, owner)
 		}
-		h.owners.set(at, k.client)
+		if exclusive {
+			h.owners.set(at, k.client)
+		}
 	}
 	e.Text = fmt.Sprintf("is assigned %v in %s of group %s%s", assigned, when, group, &remarks)
 	h.add(e)
+}
+
+// groupsOf returns the sorted groups that have owned a partition of a topic, or have committed an offset for one.
+func (h *history) groupsOf(topic string) (groups []string) {
+	for _, at := range slices.AppendSeq(slices.Collect(maps.Keys(h.owners)), maps.Keys(h.commits)) {
+		if at.topic == topic {
+			groups = append(groups, at.group)
+		}
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
 }
 
 func (h *history) offsets(topics []event.TopicOffsets) map[partition]int64 {
