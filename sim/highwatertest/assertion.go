@@ -48,7 +48,7 @@ var assertionKinds = []assertionKind{
 	{assertExactlyOnce, []string{"INPUT", "OUTPUT"}, true, checkExactlyOnceAndCommits},
 	{assertAtLeastOnce, []string{"INPUT", "OUTPUT"}, true, onRecords(checkAtLeastOnce)},
 	{assertOrder, []string{"INPUT", "OUTPUT"}, true, onRecords(checkOrder)},
-	{assertNoDuplicates, []string{"TOPIC"}, true, onRecords(checkNoDuplicates)},
+	{assertNoDuplicates, []string{"TOPIC"}, true, checkNoDuplicatesAndCommits},
 	{assertNoOpen, nil, false, checkNoOpenTransactions},
 	{assertCaughtUp, []string{"GROUP", "TOPIC..."}, false, checkCaughtUp},
 	{assertFaultsEnded, nil, false, checkFaultsEnded},
@@ -66,6 +66,7 @@ const AssertionSyntax = `  exactly-once|at-least-once|order-per-key INPUT OUTPUT
 
 // ExactlyOnce states that the output topic has one record for each record of the input topic, and no others. For two
 // minutes after a fault, the consumer groups of the input must also have committed it, or they might yet repeat it.
+// With a share group or no group, it does not hold during that time.
 func ExactlyOnce(input, output string) Assertion {
 	return Assertion{kind: assertExactlyOnce, names: []string{input, output}}
 }
@@ -83,7 +84,8 @@ func OrderPerKey(input, output string) Assertion {
 	return Assertion{kind: assertOrder, names: []string{input, output}}
 }
 
-// NoDuplicates states that no record is in a topic twice.
+// NoDuplicates states that no record is in a topic twice. For two minutes after a fault, the groups that read other
+// topics must also have committed those, or they might yet repeat a record.
 func NoDuplicates(topic string) Assertion {
 	return Assertion{kind: assertNoDuplicates, names: []string{topic}}
 }

@@ -282,23 +282,56 @@ const redeliveryTime = 120 * event.Second
 // whole session timeout before another member repeats one. The wait is bounded, because a group need not commit.
 func checkExactlyOnceAndCommits(c *Cluster, a Assertion) (*AssertionError, error) {
 	failure, err := onRecords(checkExactlyOnce)(c, a)
-	expires := c.faults.lastEnd + redeliveryTime
-	if failure != nil || err != nil || c.faults.lastEnd == 0 || c.world.Now() >= expires {
+	if failure != nil || err != nil || !c.mayRedeliver() {
 		return failure, err
 	}
-	for _, group := range c.history.groupsOf(a.names[0]) {
-		failure, err := checkCaughtUp(c, CaughtUp(group, a.names[0]))
+	readers := c.history.subscriptions(func(topic string) bool { return topic == a.names[0] })
+	if len(readers) == 0 {
+		return c.awaitRedelivery("no group shows how far " + a.names[0] + " has been processed"), nil
+	}
+	return checkCommitted(c, readers)
+}
+
+// checkNoDuplicatesAndCommits does the same for the groups of all other topics, any of which may be the input.
+func checkNoDuplicatesAndCommits(c *Cluster, a Assertion) (*AssertionError, error) {
+	failure, err := onRecords(checkNoDuplicates)(c, a)
+	if failure != nil || err != nil || !c.mayRedeliver() {
+		return failure, err
+	}
+	return checkCommitted(c, c.history.subscriptions(func(topic string) bool { return topic != a.names[0] }))
+}
+
+// checkCommitted fails while one of the groups may read records again.
+func checkCommitted(c *Cluster, readers []subscription) (*AssertionError, error) {
+	for _, r := range readers {
+		if c.world.Ledger().Image().TopicNamed(r.topic) == nil {
+			continue
+		}
+		if records, err := c.records.ofTopic(c.world.Ledger(), r.topic); err == nil && len(records) == 0 {
+			continue
+		}
+		failure, err := checkCaughtUp(c, CaughtUp(r.group, r.topic))
 		if err != nil {
 			return nil, err
 		}
 		if failure != nil {
-			failure.Detail = fmt.Sprintf("the outputs match so far, but may still be repeated, because %s: wait "+
-				"until it commits, or for two minutes after the last fault", failure.Detail)
-			failure.expires = expires
-			return failure, nil
+			return c.awaitRedelivery(failure.Detail), nil
 		}
 	}
 	return nil, nil
+}
+
+func (c *Cluster) mayRedeliver() bool {
+	return c.faults.lastEnd != 0 && c.world.Now() < c.faults.lastEnd+redeliveryTime
+}
+
+// awaitRedelivery returns a failure that ends when mayRedeliver does.
+func (c *Cluster) awaitRedelivery(reason string) *AssertionError {
+	return &AssertionError{
+		Detail: fmt.Sprintf("the records are right so far, but may still be repeated, because %s: wait until a "+
+			"consumer group has committed the input, or for two minutes after the last fault", reason),
+		expires: c.faults.lastEnd + redeliveryTime,
+	}
 }
 
 func checkNoOpenTransactions(c *Cluster, _ Assertion) (*AssertionError, error) {

@@ -49,15 +49,19 @@ func TestAssertions_WithRepeatedValues(t *testing.T) {
 
 // The relay dies between its last output and its commit. Its successor gets that input only after a session timeout.
 func TestExactlyOnce_WaitsForUncommittedInput(t *testing.T) {
+	once, unique := ht.ExactlyOnce("orders", "out"), ht.NoDuplicates("out")
 	for name, tc := range map[string]struct {
+		assertion             ht.Assertion
 		deduplicates, commits bool
 		timeout, within       time.Duration
 		want                  string
 	}{
-		"duplicate":     {false, true, time.Hour, time.Minute, "2 times"},
-		"correct":       {true, true, time.Hour, time.Minute, "<nil>"},
-		"never commits": {true, false, time.Hour, 3 * time.Minute, "<nil>"},
-		"short timeout": {false, true, 10 * time.Second, time.Minute, "may still be repeated"},
+		"duplicate":              {once, false, true, time.Hour, time.Minute, "2 times"},
+		"duplicate in one topic": {unique, false, true, time.Hour, time.Minute, "2 times"},
+		"correct in one topic":   {unique, true, true, time.Hour, time.Minute, "<nil>"},
+		"correct":                {once, true, true, time.Hour, time.Minute, "<nil>"},
+		"never commits":          {once, true, false, time.Hour, 3 * time.Minute, "<nil>"},
+		"short timeout":          {once, false, true, 10 * time.Second, time.Minute, "may still be repeated"},
 	} {
 		bubble(t, name, func(t *testing.T) {
 			c := ht.New(t, inAndOut)
@@ -80,10 +84,33 @@ func TestExactlyOnce_WaitsForUncommittedInput(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), tc.timeout)
 			defer cancel()
 			began := time.Now()
-			err := c.Await(ctx, ht.FaultsEnded(), ht.ExactlyOnce("orders", "out"))
+			err := c.Await(ctx, ht.FaultsEnded(), tc.assertion)
 			if took := time.Since(began); !strings.Contains(fmt.Sprint(err), tc.want) || took > tc.within {
 				t.Errorf("got %v after %s, want %q within %s", err, took, tc.want, tc.within)
 			}
 		})
 	}
+}
+
+// A relay without a group is slow to start, and then reads its input from the beginning.
+func TestExactlyOnce_WaitsForAnApplicationWithoutAGroup(t *testing.T) {
+	bubble(t, "duplicate", func(t *testing.T) {
+		c := ht.New(t, inAndOut)
+		produce(newClient(t, c), 1)
+		c.Inject(ht.Kill(ht.Client("relay")).On(ht.Response(kmsg.Produce)).For(time.Second))
+		c.Run("relay", func(ctx context.Context, p *ht.Process) error {
+			time.Sleep(10 * time.Second)
+			client := must(kgo.NewClient(kgo.SeedBrokers(p.Addrs()...), kgo.Dialer(p.Dial),
+				kgo.ConsumeTopics("orders")))
+			defer client.Close()
+			for _, r := range client.PollFetches(ctx).Records() {
+				client.Produce(ctx, &kgo.Record{Topic: "out", Value: r.Value}, nil)
+			}
+			return client.Flush(ctx)
+		})
+		err := c.Await(t.Context(), ht.FaultsEnded(), ht.ExactlyOnce("orders", "out"))
+		if !strings.Contains(fmt.Sprint(err), "2 times") {
+			t.Errorf("got %v, want a duplicate", err)
+		}
+	})
 }

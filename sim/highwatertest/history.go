@@ -409,23 +409,26 @@ func (h *history) onAssigned(k *conn, group string, assigned []partition, when s
 			e.handover = true
 			fmt.Fprintf(&remarks, "; takes %s from %s", p, owner)
 		}
-		if exclusive {
-			h.owners.set(at, k.client)
-		}
+		h.owners.set(at, k.client)
 	}
 	e.Text = fmt.Sprintf("is assigned %v in %s of group %s%s", assigned, when, group, &remarks)
 	h.add(e)
 }
 
-// groupsOf returns the sorted groups that have owned a partition of a topic, or have committed an offset for one.
-func (h *history) groupsOf(topic string) (groups []string) {
+// subscription says that a group has owned a partition of a topic, or has committed an offset for one.
+type subscription struct{ group, topic string }
+
+// subscriptions returns those to the matching topics, in order.
+func (h *history) subscriptions(matches func(topic string) bool) (list []subscription) {
 	for _, at := range slices.AppendSeq(slices.Collect(maps.Keys(h.owners)), maps.Keys(h.commits)) {
-		if at.topic == topic {
-			groups = append(groups, at.group)
+		if matches(at.topic) {
+			list = append(list, subscription{at.group, at.topic})
 		}
 	}
-	slices.Sort(groups)
-	return slices.Compact(groups)
+	slices.SortFunc(list, func(a, b subscription) int {
+		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
+	})
+	return slices.Compact(list)
 }
 
 func (h *history) offsets(topics []event.TopicOffsets) map[partition]int64 {
