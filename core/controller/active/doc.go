@@ -24,13 +24,13 @@
 //
 // Invariants:
 //
-//	AC-1  A Controller is started once, before its first Input. Every Input has an image, and the leader's image has no
-//	      record beyond the end of its log.
+//	AC-1  A Controller is started once, before its first Input. Every Input has an image, and the leader's image has
+//	      no record beyond the end of its log.
 //	AC-2  The local broker passes on its own registration, load and shutdown only while it leads the quorum.
 //	AC-3  The local broker passes on its own load and shutdown only while it is registered.
 //	AC-4  Every request that reaches a decision has a handler.
-//	AC-5  At most one round is open, and it begins only when the image includes the whole log and the current epoch. So
-//	      no decision depends on an earlier round that might fail to commit.
+//	AC-5  At most one round is open, and it begins only when the image includes the whole log and the current epoch.
+//	      So no decision depends on an earlier round that might fail to commit.
 //	AC-6  A round's responses report success only after all its records are committed. In a cluster, a round with
 //	      responses but no records commits a no-op, unless it is a voter change.
 //	AC-7  No session, queued request or decision of one quorum epoch is used in another.

@@ -241,9 +241,9 @@ func TestKIP853_LeaderTracksReplicaProgress(t *testing.T) {
 	r.now += event.Second
 	fetchFrom(r, 4, 4, 1) // the leader's log end one second ago
 	want := []quorum.Replica{
-		{id(1), true, 1, r.now, r.now},
-		{id(2), true, 1, begun, begun},
-		{id(4), false, 1, r.now, begun + event.Second},
+		{ID: id(1), IsVoter: true, End: 1, LastFetch: r.now, LastCaughtUp: r.now},
+		{ID: id(2), IsVoter: true, End: 1, LastFetch: begun, LastCaughtUp: begun},
+		{ID: id(4), IsVoter: false, End: 1, LastFetch: r.now, LastCaughtUp: begun + event.Second},
 	}
 	if got := r.Replicas(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
