@@ -41,7 +41,7 @@ func AccessError(root string, err error) error {
 }
 
 // CheckAccess returns an AccessError unless the process can read and write f and, if f is a directory, all files of the
-// store in it. It modifies nothing. Missing files and I/O errors are left for recovery to judge.
+// store in it. It modifies nothing. Missing files and I/O errors are left for recovery to handle.
 func (d *Dir) CheckAccess(f event.File) error {
 	path := d.Path(f)
 	if !f.IsDir() {

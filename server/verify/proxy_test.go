@@ -134,7 +134,7 @@ func decodeBatches(data []byte) (batches []*batch) {
 	return batches
 }
 
-// encodeBatches computes the lengths, counts and checksums anew.
+// encodeBatches recomputes the lengths, counts and checksums.
 func encodeBatches(batches []*batch) []byte {
 	data := []byte{}
 	for _, b := range batches {

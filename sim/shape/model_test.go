@@ -197,9 +197,9 @@ func (m *model) placements(t *modelTopic) []set {
 	})
 }
 
-// judge returns whether a kind of failure can lose records of a topic, or stall it. t is nil for the quorum. Unless
+// predict returns whether a kind of failure can lose records of a topic, or stall it. t is nil for the quorum. Unless
 // anyLag is set, several replicas lag only if a write needs no follower.
-func (m *model) judge(t *modelTopic, kind string, anyLag bool) (loses, stalls bool) {
+func (m *model) predict(t *modelTopic, kind string, anyLag bool) (loses, stalls bool) {
 	destroys := kind == "disk" || kind == "rack"
 	for _, failed := range m.failures(kind) {
 		down, up := (m.voters & failed).size(), (m.voters &^ failed).size()
@@ -224,7 +224,7 @@ func (m *model) judge(t *modelTopic, kind string, anyLag bool) (loses, stalls bo
 }
 
 func (m *model) misses(t *modelTopic, kind string) bool {
-	loses, stalls := m.judge(t, kind, false)
+	loses, stalls := m.predict(t, kind, false)
 	expected := slices.Contains(append([]string{"broker", "disk", "rack"}, m.expected...), kind)
 	return expected && (stalls || loses && (t == nil || !t.mayLose))
 }
@@ -282,7 +282,7 @@ func (m *model) check(t *rapid.T) *report.Report {
 		}
 		for _, name := range append(slices.Sorted(maps.Keys(m.topics)), "__cluster_metadata") {
 			got := cell(t, r, kind, name)
-			loses, stalls := m.judge(m.topics[name], kind, false)
+			loses, stalls := m.predict(m.topics[name], kind, false)
 			missed := m.misses(m.topics[name], kind)
 			// In a split without a quorum, the analysis also expects unclean elections on the other side.
 			if kind == "split" && stalls && m.topics[name] != nil && m.topics[name].unclean {
@@ -292,7 +292,7 @@ func (m *model) check(t *rapid.T) *report.Report {
 				t.Fatalf("%s: got %+v, want loss %t, stall %t, missed %t:\n%s\n%s", kind, got, loses, stalls, missed, m,
 					text)
 			}
-			if possible, _ := m.judge(m.topics[name], kind, true); !loses && got.LosesIfLagging != possible {
+			if possible, _ := m.predict(m.topics[name], kind, true); !loses && got.LosesIfLagging != possible {
 				t.Fatalf("%s: got %+v, want loss with lagging replicas %t:\n%s", kind, got, possible, m)
 			}
 		}
