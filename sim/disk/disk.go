@@ -27,6 +27,7 @@ type Disk struct {
 	newest int      // index into recent
 
 	hasCrossDirRename bool // since the last power loss
+	sparse            bool
 	keepHistory       bool
 	history           [][]byte // all durable writes and removed segments, for EverHeld; aliased by pages
 	// formerSegments join history when it is next searched. That is rare, and until then no page is copied.
@@ -92,7 +93,10 @@ func (d *Disk) Submit(e *event.Effect) {
 	}
 	*o = op{Effect: *e, at: d.seq, ino: d.lookUp(&e.File)}
 	if e.Op == event.OpWriteFile {
-		o.snapshot = d.copies.clone(e.Data)
+		o.snapshot = e.Data
+		if !d.sparse {
+			o.snapshot = d.copies.clone(e.Data)
+		}
 	}
 	d.pending = append(d.pending, o)
 }
@@ -244,12 +248,18 @@ func (d *Disk) write(o *op) (int64, event.Status) {
 	}
 	d.clearBadBlocks(ino, o.Offset, n)
 	d.seq++
-	ino.write(o.Offset, o.snapshot, d.seq, o.Durable)
+	if d.sparse {
+		ino.writeSparse(o.Offset, o.Data, d.seq, o.Durable)
+	} else {
+		ino.write(o.Offset, o.snapshot, d.seq, o.Durable)
+	}
 	if o.Offset+n > ino.size() {
 		d.resize(ino, o.Offset+n)
 	}
 	if o.Durable {
 		ino.raiseMinSize(o.Offset + n)
+	}
+	if o.Durable && !d.sparse {
 		d.addRecent(span{o.File, o.Offset, n, o.snapshot})
 		if d.keepHistory {
 			d.history = append(d.history, o.snapshot)

@@ -124,6 +124,8 @@ type Header struct {
 	ValidationTimeouts int `json:"validation_timeouts,omitempty"`
 	// Budgets is set if the brokers limit the memory and the rate of their clients.
 	Budgets *Budgets `json:"budgets,omitempty"`
+	// Capacity is set if links, disks and processors have finite rates.
+	Capacity *Capacity `json:"capacity,omitempty"`
 	// Outage is set if the run has a liveness phase.
 	Outage *Outage `json:"outage,omitempty"`
 	// Healing is set if the controller heals the cluster.

@@ -3,6 +3,7 @@ package netsim
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/resource"
 )
 
 // Direction is one of the two streams of a connection.
@@ -64,6 +65,9 @@ type pipe struct {
 	ended        bool // nothing more goes on the wire
 	blackholed   bool
 	clogged      event.Time // delivery is paused until this time
+
+	flow   *resource.Flow // nil on a network without limits
+	sendAt event.Time     // the flow admits nothing before this time
 }
 
 // segment is n bytes that arrive together, or an end-of-stream marker.
@@ -99,7 +103,13 @@ func (c *Conn) Send(d Direction, now event.Time, p []byte) {
 }
 
 // Waiting returns the number of bytes buffered in direction d because the window is full.
-func (c *Conn) Waiting(d Direction) int { return c.pipes[d].waiting() }
+func (c *Conn) Waiting(d Direction) int {
+	q := &c.pipes[d]
+	if q.flow != nil {
+		return max(0, q.waiting()-q.flow.Buffer())
+	}
+	return q.waiting()
+}
 
 // Close ends direction d after the bytes already sent, and discards all data in the other direction.
 func (c *Conn) Close(d Direction, now event.Time) {
@@ -203,7 +213,7 @@ func (q *pipe) wire() int { return q.loaded - q.start }
 
 // load moves buffered bytes onto the wire as the window allows, followed by a pending close.
 func (c *Conn) load(q *pipe, now event.Time) {
-	if n := min(q.waiting(), c.cfg.Window-q.wire()); n > 0 {
+	if n := min(q.waiting(), c.cfg.Window-q.wire()); n > 0 && q.flow == nil {
 		q.loaded += n
 		c.push(q, now, n, Open)
 	}
@@ -214,6 +224,9 @@ func (c *Conn) load(q *pipe, now event.Time) {
 
 // push queues a segment with a random delay, preserving order.
 func (c *Conn) push(q *pipe, now event.Time, n int, end End) {
+	if q.flow != nil && end != Open {
+		now += q.flow.Delay()
+	}
 	q.segments++
 	q.last = max(q.last, now+c.latency+c.cfg.Delay.draw(q.delay, q.segments))
 	q.queue = append(q.queue, segment{n: n, at: q.last, end: end})

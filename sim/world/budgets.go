@@ -54,13 +54,13 @@ func (n *node) newBudgets() *nodeBudgets {
 // abusers a third, and all later clients a fourth.
 func (b *nodeBudgets) newGate(l *link) *gate {
 	c, isClient := l.caller.(*client)
-	if b == nil || !isClient {
+	if b == nil || !isClient && !l.carriesLoad() {
 		return nil
 	}
 	user := "later"
-	if c.IsAbuser() {
+	if isClient && c.IsAbuser() {
 		user = workload.AbuserName
-	} else if c.id < len(c.w.plan.Header.Clients) {
+	} else if isClient && c.id < len(c.w.plan.Header.Clients) {
 		user = fmt.Sprint("tenant-", c.id%2)
 	}
 	g := &gate{link: l, budgets: b, principal: event.UserPrefix + user}
@@ -177,7 +177,7 @@ func (b *nodeBudgets) check() {
 // checkAdmitted checks that abusers produce no faster than their quota. Each connection may be one request in debt.
 func (b *nodeBudgets) checkAdmitted(g *gate, r *gatedRequest) {
 	b.largestRequest = max(b.largestRequest, r.Cost)
-	if r.Key != kafka.KeyProduce || !g.link.caller.(*client).IsAbuser() {
+	if c, ok := g.link.caller.(*client); r.Key != kafka.KeyProduce || !ok || !c.IsAbuser() {
 		return
 	}
 	if b.floodBytes == 0 {

@@ -27,7 +27,7 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 	}
 	req, ok := request.(*event.Produce)
 	resp, isProduce := reply.(*event.ProduceReply)
-	if !ok || !isProduce || req.Acks == 0 {
+	if !ok || !isProduce || req.Acks == 0 || w.isBenchmark() {
 		return
 	}
 	for i := range resp.Partitions {

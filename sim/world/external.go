@@ -32,6 +32,9 @@ type ExternalConfig struct {
 	Trace   io.Writer // as in Options
 	Probes  bool      // likewise
 	Lenient bool      // likewise
+	// Benchmark, which needs Header, returns the sizes and timeouts of a broker that starts. The world then measures
+	// brokers under a load of empty records: its disks are sparse, and it has no digest and no check of durability.
+	Benchmark func(seed uint64) broker.Config
 	// CallMirror executes a request of a mirror. It must call respond once, at any later time.
 	CallMirror func(call *event.MirrorCall, respond func(*event.MirrorResult))
 }
@@ -83,6 +86,12 @@ func NewExternal(cfg ExternalConfig) *External {
 		OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }, OnStepped: x.noteTopics,
 	})
 	x.electionsDue = false
+	if x.isBenchmark() {
+		x.trace.Disabled = cfg.Trace == nil
+		for _, n := range x.nodes {
+			n.disk.SetSparse()
+		}
+	}
 	for node := range x.nodes {
 		x.Boot(node)
 	}

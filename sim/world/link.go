@@ -38,6 +38,8 @@ type link struct {
 	waiting  []request       // in arrival order
 	open     bool            // the node has not closed its end
 	due      [2]event.Time
+
+	transmitAt event.Time // of the earliest dueTransmit item, or event.Never
 }
 
 // request is a request that awaits its response.
@@ -51,11 +53,12 @@ type request struct {
 func (n *node) accept(c caller, number uint64) *link {
 	n.accepted++
 	l := &link{
-		id: event.ConnID(n.accepted), caller: c, node: n, api: n.api, open: true,
+		id: event.ConnID(n.accepted), caller: c, node: n, api: n.api, open: true, transmitAt: event.Never,
 		due:      [2]event.Time{event.Never, event.Never},
 		wire:     netsim.NewConn(&n.w.net, number),
 		identity: &event.Identity{Listener: "PLAINTEXT", Principal: event.Anonymous, Host: "127.0.0.1"},
 	}
+	l.attachFlows()
 	l.server = conn.New(l.id, conn.Limits{})
 	l.gate = n.budgets.newGate(l)
 	l.screen = newValidator(l, number)
@@ -72,6 +75,7 @@ func (n *node) acceptBroker(pc *peerConn) *link {
 	l.identity = nil
 	l.api, l.wire = n.peerAPI, netsim.NewConn(&n.w.peerNet,
 		1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
+	l.attachFlows()
 	return l
 }
 
@@ -86,6 +90,9 @@ func (l *link) wantsRead() bool { return l.open && l.server.WantRead() && l.gate
 
 // scheduleArrivals schedules the next delivery on l in each direction whose receiver is reading.
 func (w *World) scheduleArrivals(l *link) {
+	if l.node.host != nil {
+		w.transmit(l)
+	}
 	if at := l.wire.NextArrival(netsim.ToNode); at < l.due[netsim.ToNode] && l.wantsRead() {
 		w.scheduleArrival(l, netsim.ToNode, max(at, l.node.connPausedUntil(l.id)))
 	}

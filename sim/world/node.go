@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
+	"github.com/highwater-log/highwater/sim/resource"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -23,6 +24,7 @@ type node struct {
 	w     *World
 	id    int
 	disk  *disk.Disk
+	host  *resource.Host // nil without fault.Header.Capacity
 	clock clock
 	dirs  dirFaults
 	added addedDisks
@@ -75,7 +77,7 @@ type node struct {
 
 func newNode(w *World, id int) *node {
 	n := &node{
-		w: w, id: id, disk: disk.NewIn(w.arena), backups: map[int]backup{},
+		w: w, id: id, disk: disk.NewIn(w.arena), backups: map[int]backup{}, host: newHost(&w.plan.Header, id),
 		partitionedUntil: make([]event.Time, w.plan.Header.NodeCount()),
 		blocks:           make([]linkBlock, w.plan.Header.NodeCount()),
 	}
@@ -153,6 +155,9 @@ func (n *node) start() {
 func (n *node) config(seed uint64, background bool) broker.Config {
 	if n.w.servesApplications() {
 		return n.w.external.brokerConfig(n, seed)
+	}
+	if n.w.isBenchmark() {
+		return n.benchmarkConfig(seed)
 	}
 	if n.w.plan.Header.Aged != nil {
 		return n.agedConfig(seed)

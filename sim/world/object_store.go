@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/resource"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -67,6 +68,7 @@ type objectCall struct {
 	read                []byte
 	draw                *fault.Seq
 	steps               int
+	transfer            *resource.Transfer // nil until data crosses a finite link
 }
 
 // Object returns the content of an object, or nil. The caller must not modify it.
@@ -145,6 +147,9 @@ func (c *objectCall) has(w *World, n int) bool {
 func (n *node) dispatchObject(x *item) {
 	w := n.w
 	c := w.store.requests[x.a]
+	if n.awaitTransfer(c, x) {
+		return
+	}
 	c.steps--
 	if c.steps == 0 {
 		delete(w.store.requests, x.a)

@@ -160,7 +160,7 @@ func (n *node) dispatchPeer(x *item) {
 
 func (pc *peerConn) dialTime() event.Time {
 	net := &pc.n.w.peerNet
-	return net.Delay.Min + event.Time(pc.dialRand.At(pc.attempt)%uint64(net.Delay.Tail+1))
+	return pc.pathDelay() + net.Delay.Min + event.Time(pc.dialRand.At(pc.attempt)%uint64(net.Delay.Tail+1))
 }
 
 // onDialArrived handles a connection attempt at the peer. A partition in either direction drops it.
@@ -248,7 +248,8 @@ func (pc *peerConn) terminate(draw uint64, powerLoss bool) {
 func (pc *peerConn) unresponsive() bool {
 	l := pc.link
 	w := pc.n.w
-	return !l.open || w.partitioned(pc.n, l.node) || w.partitioned(l.node, pc.n) || w.blocked(pc.n, l.node)
+	return !l.open || w.partitioned(pc.n, l.node) || w.partitioned(l.node, pc.n) || w.blocked(pc.n, l.node) ||
+		l.wire.Stuck(netsim.ToNode)
 }
 
 // scheduleTCPTimeout arranges to drop the connection later if it is still unresponsive.

@@ -32,6 +32,7 @@ const (
 	dueObjectResult                 // its result reaches the node
 	dueCompanion                    // only advances the clock; see companionFeature
 	dueTask                         // a task of worker b of incarnation a returns
+	dueTransmit                     // the flows of a link admit more bytes
 )
 
 // item is a scheduled simulator event. Items with equal times are ordered by a random tie-break.

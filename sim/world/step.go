@@ -45,6 +45,7 @@ func (c *worker) apply(ev *event.Event) bool {
 	}
 	effects := w.buf.Effects()
 	w.recordCost(ev)
+	c.chargeStep()
 	for i := range effects {
 		w.trace.Effect(&effects[i])
 		if w.hooks.OnEffect != nil {
@@ -134,7 +135,8 @@ func (c *worker) execute(e *event.Effect) bool {
 	if n.faultPointIO(&here, e.IO) {
 		return false
 	}
-	n.w.schedule(item{at: n.w.now + n.ioLatency(e), kind: dueIO, a: uint64(n.incarnation), b: uint64(e.IO), node: n})
+	done := n.queueIO(e) + n.ioLatency(e)
+	n.w.schedule(item{at: done, kind: dueIO, a: uint64(n.incarnation), b: uint64(e.IO), node: n})
 	return true
 }
 

@@ -26,6 +26,7 @@ type worker struct {
 	deadline     event.Time // NextDeadline after the last turn
 	tickDueAt    event.Time // event.Never if no tick is scheduled
 	busyAt       event.Time // of the last disk completion or request of a client
+	freeAt       event.Time // when the steps so far have had their CPU time
 	pausedUntil  event.Time
 	turnTime     fault.Rand
 	turns        uint64
@@ -59,7 +60,7 @@ func newWorker(n *node, index, workers int, machine stateMachine, randKey uint64
 	if workers > 1 {
 		c.pipes = make([]pipe, workers)
 		c.messageRand = fault.NewRand(seed, fault.StreamMessage, rand.Mix2(randKey, uint64(index)))
-		if draw := c.messageRand.At(0); draw%4 == 0 { // simulate a thread starved of CPU
+		if draw := c.messageRand.At(0); draw%4 == 0 && !n.w.isBenchmark() { // simulate a thread starved of CPU
 			c.turnDelay *= event.Time(1 + draw>>8%50)
 		}
 	}
@@ -83,7 +84,7 @@ func (c *worker) push(ev event.Event) {
 		c.turnDue = true
 		c.turns++
 		wait := event.Time(c.turnTime.At(c.turns) % uint64(c.turnDelay))
-		c.schedule(dueTurn, c.n.w.now+wait, uint64(c.index))
+		c.schedule(dueTurn, max(c.n.w.now, c.freeAt)+wait, uint64(c.index))
 	}
 }
 
@@ -94,6 +95,10 @@ func (c *worker) schedule(k kind, at event.Time, b uint64) {
 // runTurn applies up to Header.Turn events from the inbox, all with the same clock reading.
 func (c *worker) runTurn() {
 	n := c.n
+	if n.w.now < c.freeAt { // The previous turn has scheduled this one before its last step.
+		c.schedule(dueTurn, c.freeAt, uint64(c.index))
+		return
+	}
 	c.turnDue = false
 	count := min(len(c.inbox)-c.head, max(1, n.w.plan.Header.Turn))
 	for i := range count {
@@ -110,7 +115,7 @@ func (c *worker) runTurn() {
 		c.inbox, c.head = c.inbox[:0], 0
 	} else if !c.turnDue {
 		c.turnDue = true
-		c.schedule(dueTurn, n.w.now+event.Microsecond, uint64(c.index))
+		c.schedule(dueTurn, max(n.w.now, c.freeAt)+event.Microsecond, uint64(c.index))
 	}
 	c.scheduleTick()
 }

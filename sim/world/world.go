@@ -310,6 +310,8 @@ func (w *World) dispatch(x *item) {
 		w.onDialDone(int(x.a), x.b, x.node, x.link)
 	case dueArrival:
 		w.onArrival(x.link, netsim.Direction(x.a), x.at)
+	case dueTransmit:
+		w.onTransmit(x.link, x.at)
 	case dueIO:
 		x.node.completeIO(x.a, event.IOID(x.b))
 	case dueTick, dueTurn, dueMessage, dueTask:

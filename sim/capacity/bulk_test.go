@@ -1,0 +1,111 @@
+package capacity
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/load"
+)
+
+// Writes at half of a leader's limit must keep their rate, and other traffic on its link must get what is left.
+func TestBulk(t *testing.T) {
+	runScenarios(t, []scenario{
+		{"backfill-starves-replication", testsize.Short, setup{}, beside(history(16), 80*mB, 15*second)},
+		{"one-consumer-of-history", testsize.Nightly, setup{}, beside(history(1), 180*mB, 10*second)},
+		{"catch-up", testsize.Nightly, setup{brokers: 5}, beside(catchUp, 180*mB, 10*second)},
+		{"reassignment", testsize.Nightly, setup{brokers: 5}, beside(reassignment, 100*mB, 10*second)},
+		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 10*second)},
+		{"consumers-at-the-end", testsize.Short, setup{}, beside(fanOut, 0, 10*second)},
+		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 300*mB, 2*second)},
+		{"30-brokers", testsize.Nightly, thirtyBrokers, beside(history(16), 80*mB, 15*second)},
+	})
+}
+
+// bulk prepares the given amount of data on broker a. start makes the broker send it.
+type bulk func(c *cluster, bytes int64) (start func())
+
+// beside measures writes for d, once the bulk traffic has run for half as long.
+func beside(prepare bulk, bytes int64, d event.Time) func(*cluster) {
+	return func(c *cluster) {
+		start, leader := prepare(c, bytes), &c.Host(c.a).Link
+		c.topic("orders", on(2, c.a, c.b, c.c))
+		w := load.Writes{Rate: leader.Rate / 4, Clients: 6}
+		if leader.Rate > link {
+			w.Record, w.Batch = 250*kB, mB
+		}
+		writes := c.write(w)
+		c.measure("before", d/5)
+		start()
+		c.measure("start", d/2)
+		c.wantStable(writes)
+		// The followers of "orders" receive none of the bulk traffic.
+		sentToOthers := func() int64 { return leader.Sent() - c.Host(c.b).Link.Received() - c.Host(c.c).Link.Received() }
+		before := sentToOthers()
+		c.measure("beside", d)
+		c.wantRate("goodput", writes.Figures().Rate, 95, w.Rate)
+		c.wantUnder("the p99", writes.Figures().P99, 500*ms)
+		c.wantRate("the other traffic", (sentToOthers()-before)/int64(d/second), 30, leader.Rate)
+		c.wantStable(writes)
+	}
+}
+
+func history(consumers int) bulk {
+	return func(c *cluster, bytes int64) func() {
+		c.topic("old", on(2, c.a, c.b, c.c))
+		c.fill("old", bytes)
+		return func() { c.read(load.Reads{Topic: "old", Clients: consumers, History: true}) }
+	}
+}
+
+// fanOut has consumers at the end of the log that ask for four times the link.
+func fanOut(c *cluster, _ int64) func() {
+	return func() { c.read(load.Reads{Topic: "orders", Clients: 16}) }
+}
+
+func catchUp(c *cluster, bytes int64) func() {
+	c.topic("old", on(4, c.a, 3, 4), "min.insync.replicas=1")
+	c.Crash(3, false, 0)
+	c.Crash(4, false, 0)
+	c.advance(3 * second)
+	c.fill("old", bytes)
+	return func() {
+		c.Boot(3)
+		c.Boot(4)
+	}
+}
+
+func reassignment(c *cluster, bytes int64) func() {
+	c.topic("old", on(4, c.a, c.b, c.c))
+	c.fill("old", bytes)
+	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: "old"}
+	for i, replicas := range on(4, c.a, 3, 4) {
+		topic.Partitions = append(topic.Partitions,
+			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(i), Replicas: replicas})
+	}
+	return func() {
+		response := c.request(&kmsg.AlterPartitionAssignmentsRequest{
+			TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{topic},
+		})
+		c.requireSuccess("the reassignment", response.(*kmsg.AlterPartitionAssignmentsResponse).ErrorCode)
+	}
+}
+
+func uploads(c *cluster, bytes int64) func() {
+	c.topic("old", on(4, c.a, c.b, c.c), "segment.bytes=8388608")
+	c.fill("old", bytes)
+	return func() {
+		response := c.request(&kmsg.IncrementalAlterConfigsRequest{
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "old",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+					{Name: metadata.RemoteEnable, Value: new("true")},
+				},
+			}},
+		})
+		c.requireSuccess("enabling uploads", response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
+	}
+}

@@ -1,0 +1,329 @@
+package capacity
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/net/admission"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/load"
+	"github.com/highwater-log/highwater/sim/resource"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+var (
+	seed     = flag.Uint64("seed", 1, "the seed of the scenarios")
+	timeline = flag.Bool("timeline", false, "print the traffic so far and the ISRs for each simulated second")
+	steps    = flag.Bool("steps", false, "print every step of the brokers")
+)
+
+const (
+	us     = event.Microsecond
+	ms     = event.Millisecond
+	second = event.Second
+
+	kB   = 1000
+	mB   = 1000 * kB
+	mbit = 118 * kB   // the bytes per second that TCP carries on 1 Mbit/s
+	link = 100 * mbit // the default rate; one leader of three replicas commits half of it, and three leaders all of it
+
+	memory = 1 << 30 // memory.max.bytes
+)
+
+// scenario is one test, which runs from the given size on.
+type scenario struct {
+	name  string
+	size  testsize.Size
+	setup setup
+	run   func(c *cluster)
+}
+
+// setup describes a cluster. Each broker has two shards, and the first three vote.
+type setup struct {
+	brokers  int        // default 3
+	link     int64      // bytes per second
+	rtt      event.Time // between brokers; default 2 ms
+	zones    int        // If set, rtt applies only between zones.
+	disk     int64      // bytes per second; default 2 GB
+	twoDisks bool
+	tiered   bool
+}
+
+// cluster is a running scenario.
+type cluster struct {
+	*world.External
+	t      *testing.T
+	load   *load.Load
+	meters []namedMeter
+	// c is the first active controller, and a and b are the other voters.
+	a, b, c int
+}
+
+type namedMeter struct {
+	name  string
+	meter *load.Meter
+}
+
+func runScenarios(t *testing.T, scenarios []scenario) {
+	for _, s := range scenarios {
+		t.Run(s.name, func(t *testing.T) {
+			testsize.Require(t, s.size, "simulates seconds of a full link")
+			s.run(newCluster(t, s.setup))
+		})
+	}
+}
+
+func newCluster(t *testing.T, s setup) *cluster {
+	config := world.ExternalConfig{Header: s.header(), WallMs: 1_700_000_000_000, Benchmark: s.brokerConfig}
+	if *steps {
+		config.Trace = os.Stdout
+	}
+	c := &cluster{External: world.NewExternal(config), t: t}
+	c.load = c.NewLoad()
+	for node := range config.Header.Nodes {
+		if _, leads := c.Leads(node); leads {
+			c.a, c.b, c.c = (node+1)%3, (node+2)%3, node
+		}
+		for other := range config.Header.Nodes {
+			if s.zones > 0 && node%s.zones == other%s.zones {
+				c.Host(node).Paths[other].Delay = 0
+			}
+		}
+	}
+	c.advance(second)
+	t.Logf("a=%d b=%d c=%d", c.a, c.b, c.c)
+	return c
+}
+
+func (s setup) header() *fault.Header {
+	nodes, network := cmp.Or(s.brokers, 3), fault.NetTime{Min: 20 * us, Tail: 20 * us}
+	return &fault.Header{
+		Seed: *seed, Label: fault.LabelSurvive, Nodes: nodes, Voters: 3, Racks: s.zones, Shards: 2, LogDirs: s.twoDisks,
+		Turn: 64, MessageDelay: 20 * us, Net: network, PeerNet: network, Topics: []fault.Topic{{Replicas: 3}},
+		Disk: fault.DiskTime{Read: 50 * us, Write: 50 * us, Flush: 200 * us},
+		Tier: &fault.TierLimits{Latency: 10 * ms},
+		Budgets: &fault.Budgets{
+			Free: admission.UnreservedBytes, Receive: memory / 20, Requests: memory / 20, Responses: memory / 10,
+		},
+		Capacity: &fault.Capacity{
+			LinkRate: cmp.Or(s.link, link), Queue: max(20*ms, s.rtt), StepTime: us,
+			DiskRate: cmp.Or(s.disk, 2000*mB), DiskOperations: 200_000,
+			Delays: slices.Repeat([]event.Time{cmp.Or(s.rtt, 2*ms) / 2}, nodes),
+		},
+	}
+}
+
+// brokerConfig returns what the server derives from its memory budget, with a smaller read cache.
+func (s setup) brokerConfig(seed uint64) broker.Config {
+	source := rand.New(seed)
+	c := broker.Production(source)
+	c.Replicas, c.MaxResponseBytes, c.TierBytes = 3, memory/10, memory/100*6
+	c.Shards[0].TailBytes, c.Shards[0].CacheBytes = memory/50, 8<<20
+	c.SetShards(2, source)
+	c.SetJournalBytes(memory / 8)
+	c.SetRetainAge(broker.RetainAge)
+	if s.tiered {
+		c.Configs = []event.ConfigEntry{
+			{Key: metadata.RemoteURL, Value: "s3://simulated"}, {Key: metadata.RemoteInterval, Value: "1000"},
+		}
+	}
+	return c
+}
+
+// advance runs the cluster and its load for d.
+func (c *cluster) advance(d event.Time) {
+	c.t.Helper()
+	for end := c.Now() + d; c.Now() < end; {
+		before := c.Now()
+		c.AdvanceTo(min(c.Next(), c.load.Next(), end))
+		c.load.Step()
+		if checker, text := c.Failure(); checker != "" {
+			c.t.Fatalf("%s: %s", checker, text)
+		}
+		if *timeline && before/second != c.Now()/second {
+			c.t.Log(c.describe())
+		}
+	}
+}
+
+// describe returns the traffic of each link so far, and each partition's leader and ISR.
+func (c *cluster) describe() string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "%d s: MB out/in", c.Now()/second)
+	for node := range c.Plan().Header.Nodes {
+		l := &c.Host(node).Link
+		fmt.Fprintf(&text, " %.1f/%.1f", float64(l.Sent())/mB, float64(l.Received())/mB)
+	}
+	for t := range c.Ledger().Image().Topics() {
+		fmt.Fprintf(&text, "; %s", t.Name)
+		for p := range t.Partitions() {
+			fmt.Fprintf(&text, " %d%v", p.Leader, p.ISR)
+		}
+	}
+	return text.String()
+}
+
+// measure runs for d, and prints the figures of that period. The meters keep them until the cluster runs again.
+func (c *cluster) measure(period string, d event.Time) {
+	c.t.Helper()
+	c.measureUntil(period, d, func() bool { return false })
+}
+
+// measureUntil is like measure, but ends early once done returns true. It returns the time taken.
+func (c *cluster) measureUntil(period string, limit event.Time, done func() bool) (took event.Time) {
+	c.t.Helper()
+	c.load.ResetMeters()
+	for ; took < limit && !done(); took += 100 * ms {
+		c.advance(100 * ms)
+	}
+	for _, m := range c.meters {
+		c.t.Logf("%s (%.1f s), %s: %v", period, float64(took)/float64(second), m.name, m.meter.Figures())
+	}
+	return took
+}
+
+// request sends req to the first controller while the load continues.
+func (c *cluster) request(req kmsg.Request) kmsg.Response {
+	c.t.Helper()
+	exchange := c.Begin(c.c, "", req)
+	for end := c.Now() + 30*second; !exchange.Done() && c.Now() < end; {
+		c.advance(ms)
+	}
+	response := exchange.Response(req)
+	if response == nil {
+		c.t.Fatalf("%T got no response", req)
+	}
+	return response
+}
+
+// on returns count partitions with the given replicas.
+func on(count int, replicas ...int) [][]int32 {
+	var ids []int32
+	for _, node := range replicas {
+		ids = append(ids, int32(node))
+	}
+	return slices.Repeat([][]int32{ids}, count)
+}
+
+// spread returns count partitions for each order of three brokers.
+func spread(count int) [][]int32 {
+	return slices.Repeat([][]int32{{0, 1, 2}, {1, 2, 0}, {2, 0, 1}, {0, 2, 1}, {1, 0, 2}, {2, 1, 0}}, count)
+}
+
+// topic creates a topic. Each config is KEY=VALUE.
+func (c *cluster) topic(name string, partitions [][]int32, configs ...string) {
+	c.t.Helper()
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for i, replicas := range partitions {
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
+	}
+	for _, config := range configs {
+		key, value, _ := strings.Cut(config, "=")
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	response := c.request(&kmsg.CreateTopicsRequest{
+		Version: 4, TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{topic},
+	})
+	c.requireSuccess("creating "+name, response.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+	c.advance(second)
+}
+
+func (c *cluster) requireSuccess(what string, code int16) {
+	c.t.Helper()
+	if code != 0 {
+		c.t.Fatalf("%s failed with %v", what, event.Code(code))
+	}
+}
+
+// write starts producers, by default of the topic "orders".
+func (c *cluster) write(w load.Writes) *load.Producers {
+	w.Topic = cmp.Or(w.Topic, "orders")
+	p := c.load.Produce(w)
+	c.meters = append(c.meters, namedMeter{"writes to " + w.Topic, p.Meter})
+	return p
+}
+
+func (c *cluster) read(r load.Reads) *load.Consumers {
+	consumers := c.load.Consume(r)
+	c.meters = append(c.meters, namedMeter{"reads of " + r.Topic, consumers.Meter})
+	return consumers
+}
+
+// fill writes to a topic at a rate that one leader can replicate. Faster links for this purpose would mislead brokers
+// that estimate their bandwidth.
+func (c *cluster) fill(topic string, bytes int64) {
+	c.t.Helper()
+	rate := c.Host(c.a).Link.Rate * 4 / 10
+	p := c.load.Produce(load.Writes{Topic: topic, Rate: rate, Record: 100 * kB, Buffer: int(bytes)})
+	c.advance(event.Time(bytes*1000/rate) * ms)
+	p.SetRate(0)
+	c.advance(3 * second)
+	if left := p.Backlog(); left > 0 {
+		c.t.Fatalf("%d of %d bytes for %s are unacknowledged, want none", left, bytes, topic)
+	}
+	p.Stop()
+}
+
+// changePaths changes both directions between a broker and all others.
+func (c *cluster) changePaths(node int, change func(*resource.Path)) {
+	for other := range c.Plan().Header.Nodes {
+		if other != node {
+			change(&c.Host(node).Paths[other])
+			change(&c.Host(other).Paths[node])
+		}
+	}
+}
+
+// inSync returns a function that reports whether all replicas of a topic are in the ISR.
+func (c *cluster) inSync(topic string) func() bool {
+	return func() bool {
+		for p := range c.Ledger().Image().TopicNamed(topic).Partitions() {
+			if len(p.ISR) < len(p.Replicas) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+// wantRate requires at least the given percentage of a rate.
+func (c *cluster) wantRate(what string, got, percent, of int64) {
+	c.t.Helper()
+	report := c.t.Logf
+	if got*100 < percent*of {
+		report, what = c.t.Errorf, "MISSED: "+what
+	}
+	report("%s is %.2f of %.2f MB/s, want at least %.2f", what, float64(got)/float64(of), float64(of)/mB,
+		float64(percent)/100)
+}
+
+func (c *cluster) wantUnder(what string, got, limit event.Time) {
+	c.t.Helper()
+	if got >= limit {
+		c.t.Errorf("MISSED: %s is %d ms, want under %d ms", what, got/ms, limit/ms)
+	}
+}
+
+// wantStable requires that the last period has shown no sign of a failure.
+func (c *cluster) wantStable(writes ...*load.Producers) {
+	c.t.Helper()
+	for _, w := range writes {
+		if f := w.Figures(); f.Shrinks+f.LeaderMoves+f.Fencings+f.Rejected > 0 || f.BelowMinISR > 0 {
+			c.t.Errorf("MISSED: got %d ISR shrinks, %d ms below the minimum, %d leader moves, %d fencings and %d "+
+				"rejected batches, want none", f.Shrinks, f.BelowMinISR/ms, f.LeaderMoves, f.Fencings, f.Rejected)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package capacity
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/sim/load"
+	"github.com/highwater-log/highwater/sim/resource"
+)
+
+// The other brokers must take over the work of one that is slow, lossy or keeps pausing.
+func TestDegraded(t *testing.T) {
+	runScenarios(t, []scenario{
+		{"mtu-black-hole", testsize.Short, setup{}, blackHole},
+		{"slow-follower-sets-the-pace", testsize.Short, setup{}, slowFollower},
+		{"slow-leader-keeps-leading", testsize.Short, setup{}, degraded(func(c *cluster) { c.slowDown(c.a) })},
+		{"stalled-disk-stops-heartbeats", testsize.Short, setup{brokers: 4, twoDisks: true}, stalledDisk},
+		{"pausing-broker-regains-leadership", testsize.Short, setup{}, recurringPause},
+		{"slow-controller", testsize.Nightly, setup{}, degraded(func(c *cluster) { c.slowDown(c.c) })},
+		{"slow-disk", testsize.Nightly, setup{}, degraded(func(c *cluster) { c.Host(c.a).Disks[0].Rate = 1500 * kB })},
+		{"slow-processor", testsize.Nightly, setup{}, degraded(func(c *cluster) { c.Host(c.a).StepTime = 3 * ms })},
+		{"loss-of-2-percent", testsize.Nightly, setup{}, degraded(lossy(2))},
+		{"loss-of-15-percent", testsize.Nightly, setup{}, degraded(lossy(15))},
+		{"all-slow", testsize.Short, setup{}, allSlow},
+		{"30-brokers", testsize.Nightly, thirtyBrokers, degraded(func(c *cluster) { c.slowDown(7) })},
+	})
+}
+
+func (c *cluster) slowDown(node int) { c.Host(node).Link.Rate /= 10 }
+
+func lossy(percent int) func(*cluster) {
+	return func(c *cluster) { c.changePaths(c.a, func(p *resource.Path) { p.Loss = percent * 10_000 }) }
+}
+
+// degraded injects a lasting fault under a quarter of the load that the cluster can carry.
+func degraded(inject func(*cluster)) func(*cluster) {
+	return func(c *cluster) {
+		partitions, limit := c.everywhere(4)
+		c.topic("orders", partitions)
+		writes := c.write(load.Writes{Rate: limit / 4, Clients: 2})
+		c.measure("before", 4*second)
+		inject(c)
+		c.measure("fault", 35*second)
+		c.measure("later", 5*second)
+		c.wantRate("goodput", writes.Figures().Rate, 90, limit/4)
+		c.measure("last", 15*second)
+		c.wantRate("goodput", writes.Figures().Rate, 90, limit/4)
+		c.wantUnder("the p99", writes.Figures().P99, 2*second)
+	}
+}
+
+func slowFollower(c *cluster) {
+	c.topic("orders", append(on(1, c.b, c.c, c.a), on(1, c.c, c.b, c.a)...))
+	writes := c.write(load.Writes{Rate: 3 * mB, Buffer: 8 * mB})
+	c.measure("before", 4*second)
+	c.slowDown(c.a)
+	c.measure("fault", 35*second)
+	c.measure("later", 15*second)
+	c.wantRate("goodput", writes.Figures().Rate, 90, 3*mB)
+}
+
+// allSlow leaves no broker to blame.
+func allSlow(c *cluster) {
+	c.topic("orders", spread(2))
+	writes := c.write(load.Writes{Rate: 3 * mB, Clients: 2})
+	c.measure("before", 4*second)
+	for node := range 3 {
+		c.slowDown(node)
+	}
+	c.measure("slow", 40*second)
+	c.wantRate("goodput", writes.Figures().Rate, 80, link/10)
+	c.wantStable(writes)
+}
+
+func blackHole(c *cluster) {
+	c.topic("orders", spread(1))
+	writes := c.write(load.Writes{Rate: 500 * kB})
+	c.measure("before", 4*second)
+	c.changePaths(c.a, func(p *resource.Path) { p.MTU = 1400 })
+	c.measure("fault", 30*second)
+	c.wantUnder("the longest stall", writes.Figures().Stall, 10*second)
+}
+
+// stalledDisk stalls the metadata disk of a broker without a vote, and writes to a partition on its other disk.
+func stalledDisk(c *cluster) {
+	const victim = 3
+	var healthy string
+	for i := 0; i < 16 && healthy == ""; i++ {
+		name := fmt.Sprint("single-", i)
+		c.topic(name, on(1, victim))
+		im := c.Ledger().Image()
+		if t := im.TopicNamed(name); im.ShardOf(victim, 2, t.ID, t.Partition(0)) == 1 {
+			healthy = name
+		}
+	}
+	if healthy == "" {
+		c.t.Fatal("all partitions are on the first disk, want one on the second")
+	}
+	writes := c.write(load.Writes{Topic: healthy, Rate: 2 * kB, Record: 200})
+	c.measure("before", second)
+	c.Host(victim).Disks[0].StalledUntil = c.Now() + 3600*second
+	c.topic("other", on(1, 0, 1))
+	c.measure("fault", 15*second)
+	c.wantUnder("the longest stall", writes.Figures().Stall, 2*second)
+	c.wantStable(writes)
+}
+
+func recurringPause(c *cluster) {
+	c.topic("orders", spread(1))
+	writes := c.write(load.Writes{Rate: 4 * kB, Record: 200})
+	c.measure("before", 4*second)
+	for pause := 1; pause <= 5; pause++ {
+		c.Pause(c.a, 3*second)
+		c.measure(fmt.Sprint("pause ", pause), 15*second)
+		if pause > 3 {
+			c.wantUnder("the longest write", writes.Figures().Max, 2500*ms)
+		}
+	}
+}
