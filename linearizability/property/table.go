@@ -202,6 +202,7 @@ const (
 	Liveness        Name = "liveness"
 	BoundedStall    Name = "bounded-stall"
 	ClientIsolation Name = "client-isolation"
+	Overload        Name = "overload"
 	RetryOrder      Name = "retry-order"
 	ClientBudgets   Name = "client-budgets"
 	UnexpectedHalt  Name = "unexpected-halt"
@@ -665,6 +666,9 @@ var table = []Property{
 	{Name: ClientIsolation, KillsMutants: true,
 		Statement: "A principal that uploads slowly, never reads, holds long polls or exceeds its quota does not " +
 			"keep another from producing and fetching."},
+	{Name: Overload,
+		Statement: "Without a fault, producers that offer twice what a leader's link can replicate get at least 0.8 " +
+			"of that limit. No ISR falls below its minimum, no broker is fenced and no batch is rejected."},
 	{Name: ClientBudgets, KillsMutants: true,
 		Statement: "Partial requests and requests in progress stay within their budgets, apart from one oversized " +
 			"request each, and a producer stays within its quota."},

@@ -22,7 +22,7 @@ func TestDegraded(t *testing.T) {
 		{"slow-processor", testsize.Nightly, setup{}, degraded(func(c *cluster) { c.Host(c.a).StepTime = 3 * ms })},
 		{"loss-of-2-percent", testsize.Nightly, setup{}, degraded(lossy(2))},
 		{"loss-of-15-percent", testsize.Nightly, setup{}, degraded(lossy(15))},
-		{"all-slow", testsize.Short, setup{}, allSlow},
+		{"all-slow", testsize.CI, setup{}, allSlow},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, degraded(func(c *cluster) { c.slowDown(7) })},
 	})
 }
@@ -101,9 +101,11 @@ func stalledDisk(c *cluster) {
 	c.measure("before", second)
 	c.Host(victim).Disks[0].StalledUntil = c.Now() + 3600*second
 	c.topic("other", on(1, 0, 1))
-	c.measure("fault", 15*second)
-	c.wantUnder("the longest stall", writes.Figures().Stall, 2*second)
+	c.measure("fault", 5*second)
 	c.wantStable(writes)
+	late := c.write(load.Writes{Topic: healthy, Rate: 2 * kB, Record: 200})
+	c.measure("later", 10*second)
+	c.wantUnder("the longest stall of a new producer", late.Figures().Stall, 2*second)
 }
 
 func recurringPause(c *cluster) {

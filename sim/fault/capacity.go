@@ -1,6 +1,11 @@
 package fault
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // Capacity gives all nodes of a run the same finite hardware; see package resource. Rates are per second, and 0 means
 // no limit. The times add to those of Header.Net, Header.PeerNet and Header.Disk.
@@ -12,6 +17,9 @@ type Capacity struct {
 	StepTime       event.Time `json:"step_ns,omitempty"` // for each unit of a step's cost
 	// Delays has an entry for each of the first nodes. The one-way delay between two nodes is the larger of theirs.
 	Delays []event.Time `json:"delays_ns,omitempty"`
+
+	Degradation *Degradation `json:"degradation,omitempty"`
+	Overload    *Overload    `json:"overload,omitempty"`
 }
 
 // Delay returns the one-way delay between two nodes.
@@ -22,4 +30,108 @@ func (c *Capacity) Delay(from, to int) (delay event.Time) {
 		}
 	}
 	return delay
+}
+
+// PeerDelay returns the mean time of a small message between the two most distant workers, on idle links.
+func (h *Header) PeerDelay() event.Time {
+	delay := h.PeerNet.Min + h.PeerNet.Tail + h.MessageDelay
+	if h.Capacity != nil && len(h.Capacity.Delays) > 0 {
+		delay += slices.Max(h.Capacity.Delays)
+	}
+	return delay
+}
+
+// Degradation is a fault of one node that keeps recurring until the faults end. Each time, the node is healthy for
+// Interval and then degraded for For.
+type Degradation struct {
+	Kind     string     `json:"kind"`
+	Node     int        `json:"node"`
+	Interval event.Time `json:"interval_ns"`
+	For      event.Time `json:"for_ns"`
+}
+
+// The values of Degradation.Kind.
+const (
+	DegradeLink  = "link"  // its link has a tenth of its rate
+	DegradeDisk  = "disk"  // its disks have a tenth of their rates
+	DegradeLoss  = "loss"  // one packet in ten to and from other nodes is lost
+	DegradeMTU   = "mtu"   // large packets to and from other nodes vanish
+	DegradePause = "pause" // the process is suspended
+)
+
+var degradations = []string{DegradeLink, DegradeDisk, DegradeLoss, DegradeMTU, DegradePause}
+
+// Overload is producers that offer one leader twice what its link can replicate, once the cluster has converged.
+type Overload struct {
+	Producers int  `json:"producers"`
+	AcksOne   bool `json:"acks_one,omitempty"`
+}
+
+// HasOverload reports whether the run has an Overload.
+func (h *Header) HasOverload() bool { return h.Capacity != nil && h.Capacity.Overload != nil }
+
+// drawCapacity gives finite hardware to one in eight of the runs that draw all features.
+func drawCapacity(h *Header, p *Profile) {
+	const ms = event.Millisecond
+	s := NewRand(h.Seed, StreamCapacity, 0).Seq()
+	if !s.OneIn(8) && p.Name != FiniteCapacity || !p.drawsAllFeatures() {
+		return
+	}
+	c := &Capacity{
+		LinkRate: int64(s.LogBetween(1, 128)) << 20, Queue: Pick(s, 5*ms, 20*ms),
+		DiskRate: int64(s.LogBetween(32, 1024)) << 20, DiskOperations: int64(s.LogBetween(10_000, 200_000)),
+		StepTime: event.Time(s.LogBetween(100, 5000)),
+	}
+	h.Capacity = c
+	if !s.OneIn(4) {
+		c.Degradation = &Degradation{
+			Kind: Pick(s, degradations...), Node: s.Below(h.NodeCount()),
+			Interval: event.Time(s.Between(500, 3000)) * ms, For: event.Time(s.Between(200, 4000)) * ms,
+		}
+	}
+	// Upgrades and mirrors move leaders or use the links at times of their own.
+	isUndisturbed := !p.Upgrade && !p.Mirrored
+	switch {
+	case p.Replicated && h.BrokerCount() >= 3 && isUndisturbed && s.OneIn(2):
+		c.Overload = &Overload{Producers: s.Between(6, 12), AcksOne: s.OneIn(3)}
+		makeLinksTheLimit(h)
+	case h.PeerNet.Min < ms: // Otherwise all nodes are distant already.
+		for range h.NodeCount() {
+			c.Delays = append(c.Delays, Pick(s, 0, event.Time(s.LogBetween(5, 70))*ms/2))
+		}
+	}
+}
+
+// makeLinksTheLimit lowers the links' rate to one that is cheap to fill, and lifts the other limits above it.
+func makeLinksTheLimit(h *Header) {
+	h.Capacity.LinkRate = 1 << 20
+	h.PeerNet.Min = min(h.PeerNet.Min, event.Millisecond)
+	h.PeerNet.Tail = min(h.PeerNet.Tail, event.Millisecond)
+	h.Disk.TailRatio = min(h.Disk.TailRatio, 50)
+	h.Store.MaxReadBytes = 64 << 10
+	h.Store.keepJournal()
+}
+
+// validate accepts a nil capacity.
+func (c *Capacity) validate(h *Header) error {
+	if c == nil {
+		return nil
+	}
+	err := cmp.Or(
+		within("a rate of the capacity", 0, 1<<40, c.LinkRate, c.DiskRate, c.DiskOperations),
+		within("a time of the capacity", 0, event.Second, append([]event.Time{c.Queue, c.StepTime}, c.Delays...)...),
+	)
+	if d := c.Degradation; d != nil {
+		err = cmp.Or(err,
+			oneOf("degradation kind", d.Kind, degradations),
+			within("degradation node", 0, h.NodeCount()-1, d.Node),
+			within("a time of the degradation", event.Millisecond, 60*event.Second, d.Interval, d.For))
+	}
+	if o := c.Overload; o != nil {
+		err = cmp.Or(err,
+			within("overload producers", 1, 100, o.Producers),
+			within("the number of brokers with an overload", 3, maxNodes, h.BrokerCount()),
+			within("link_rate with an overload", 64<<10, 16<<20, c.LinkRate))
+	}
+	return err
 }

@@ -62,7 +62,7 @@ func (h *Header) GroupSession() int32 { return cmp.Or(h.GroupSessionMs, defaultG
 // fitGroupSession extends the session on a slow network. A coordinator responds only once its records are replicated,
 // which can take several round trips. A member whose session ends before that could never join.
 func fitGroupSession(h *Header) {
-	if ms := int32(12 * (h.PeerNet.Min + h.PeerNet.Tail + h.MessageDelay) / event.Millisecond); ms > h.GroupSession() {
+	if ms := int32(12 * h.PeerDelay() / event.Millisecond); ms > h.GroupSession() {
 		h.GroupSessionMs = ms
 	}
 }

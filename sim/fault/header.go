@@ -107,6 +107,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Enabled(seed, Boundary) {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}
+	drawCapacity(&h, &p)
 	if h.Store.EraseAfter > 0 {
 		// The eraser needs a chunk to spare besides the active one and the reserve, as the server's smallest ring has.
 		h.Store.MaxChunks = max(4, h.Store.MaxChunks)

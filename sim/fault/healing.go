@@ -77,6 +77,11 @@ func DrawHealing(h *Header) {
 		LostPercent: Pick[int64](s, 30, 30, 100), Balance: s.OneIn(5), Maintenance: s.OneIn(16),
 		DiskBytes: Pick[int64](s, 2, 16, 1024) << 20, Victim: s.Below(h.NodeCount()),
 	}
+	if h.HasOverload() { // The controller watches the overload, and has no other reason to move its partition.
+		x.Balance, x.DiskBytes, x.Rate = false, 1<<30, max(x.Rate, 1<<20)
+		h.Healing = x
+		return
+	}
 	hasSpare := h.BrokerCount() > 3
 	if h.Profile == Healing || hasSpare && !s.OneIn(10) || h.NodeCount() > 2 && s.OneIn(12) {
 		x.drawLastingFault(h, s)

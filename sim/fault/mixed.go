@@ -44,7 +44,8 @@ func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name, ServerDefaults: true, ByProgress: NewRand(seed, StreamProfile, 77).Below(0, 14) > 0}
 	p.drawTopology(s)
-	if name == Mirror || (name == Unclean || p.combinesFeatures()) && (!p.Replicated || p.Nodes < 3) {
+	needsThree := name == Unclean || name == FiniteCapacity || p.combinesFeatures()
+	if name == Mirror || needsThree && (!p.Replicated || p.Nodes < 3) {
 		p.Nodes, p.Controllers, p.Cluster, p.Replicated = 3, 0, true, true
 	}
 	// A single broker gets more appends and disk faults, and runs faster.
@@ -93,7 +94,7 @@ func (p *Profile) addFeatures(s *Seq) {
 
 // drawsAllFeatures reports whether p is Mixed, or differs from it only in its chances.
 func (p *Profile) drawsAllFeatures() bool {
-	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.combinesFeatures()
+	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.Name == FiniteCapacity || p.combinesFeatures()
 }
 
 // combinesFeatures reports whether p raises the chances of the rare features.

@@ -100,6 +100,7 @@ const (
 	Combined            = "combined"
 	Dense               = "dense"
 	Large               = "large"
+	FiniteCapacity      = "capacity"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -359,6 +360,7 @@ var profiles = []Profile{
 	{Name: Damage, summary: "like mixed, often one broker, with corruption that may hit the last copy", base: anyOfMix},
 	{Name: Unclean, summary: "like mixed, always with faults that lead to unclean elections", base: anyOfMix},
 	{Name: Combined, summary: "like mixed, on three or more brokers, with more features in each run", base: anyOfMix},
+	{Name: FiniteCapacity, summary: "like mixed, on three or more brokers with finite links and disks", base: anyOfMix},
 	{Name: Dense, summary: "like combined, with more of the rare faults", base: anyOfMix},
 	{
 		Name: Large, summary: "up to 30 brokers and 30,000 partitions, with bounds on failover and on costs",

@@ -73,6 +73,7 @@ const (
 	StreamRackLoss
 	StreamAddress
 	StreamQuorumChurn
+	StreamCapacity
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

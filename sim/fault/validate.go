@@ -75,6 +75,7 @@ func (h *Header) validate(clientRoles []string) error {
 		h.Outage.validate(h),
 		h.Healing.validate(h),
 		h.Budgets.validate(),
+		h.Capacity.validate(h),
 		h.Aged.validate(h),
 		h.Operator.validate(h),
 		within("validation_timeouts", 0, 100, h.ValidationTimeouts),

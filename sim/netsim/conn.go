@@ -189,7 +189,7 @@ func (c *Conn) Receive(d Direction, now event.Time, dst []byte) ([]byte, End) {
 	dst = append(dst, q.bytes[q.start:q.start+n]...)
 	q.start += n
 	q.compact()
-	if n > 0 && len(q.bytes) == 0 && len(c.cfg.spare) < maxSpare {
+	if n > 0 && len(q.bytes) == 0 && q.flow == nil && len(c.cfg.spare) < maxSpare {
 		c.cfg.spare = append(c.cfg.spare, q.bytes)
 		q.bytes = nil
 	}
@@ -242,7 +242,7 @@ func (q *pipe) drop() {
 
 // compact reclaims the consumed prefix of the buffers.
 func (q *pipe) compact() {
-	if q.start > len(q.bytes)/2 {
+	if q.start > len(q.bytes)/8*7 {
 		q.bytes = q.bytes[:copy(q.bytes, q.bytes[q.start:])]
 		q.start, q.loaded = 0, q.loaded-q.start
 	}

@@ -120,6 +120,8 @@ var Witnesses = map[string][]Witness{
 		{"liveness-phase", "world/outage-survived", 150, false},
 		{"liveness-with-a-bad-disk", "world/outage-after-damage", 30, false},
 		{"abusive-client", "world/abuse-survived", 100, false},
+		{"recurring-degradation", "world/node-degraded", 40, false},
+		{"overload", "world/overload-measured", 10, false},
 		{"lasting-fault", "world/lasting-fault-healed", 60, false},
 		{"tight-disks", "world/tight-disk-filled", 10, false},
 		{"filling-disk", "heal/disk-relieved", 40, false},

@@ -178,6 +178,7 @@ func (s *shrinker) simplify() {
 		func(h *fault.Header) { h.Outage = nil },
 		func(h *fault.Header) { h.Healing = nil },
 		func(h *fault.Header) { h.Budgets = nil },
+		func(h *fault.Header) { h.Capacity = nil },
 		func(h *fault.Header) { h.ValidationTimeouts = 0 },
 		func(h *fault.Header) { h.Turn = 1 },
 		func(h *fault.Header) { h.Store.InFlight = 1 },

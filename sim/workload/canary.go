@@ -16,6 +16,9 @@ import (
 // CanaryTopic is the topic of the canaries. It has up to three replicas, and a partition for each broker.
 const CanaryTopic = "canary"
 
+// OverloadTopic is the topic of a fault.Overload. It is like CanaryTopic, with one partition.
+const OverloadTopic = "overload"
+
 const (
 	// CanaryTimeout is the request timeout of a canary. Nothing else ends a request to a paused broker.
 	CanaryTimeout  = 2 * event.Second
@@ -38,6 +41,8 @@ const (
 	CanaryTransaction CanaryOp = "transaction"
 	CanaryRebalance   CanaryOp = "rebalance"
 	CanaryShare       CanaryOp = "share delivery"
+
+	CanaryOverloadSetup CanaryOp = "overload setup" // creates only OverloadTopic
 )
 
 // Canary is a client that measures progress. It retries every request until it succeeds, and records no history. Like
@@ -139,7 +144,7 @@ func (k *Canary) run() {
 	case CanaryQuotaSetup:
 		k.createTopic()
 		k.setQuota()
-	case CanaryTopicSetup:
+	case CanaryTopicSetup, CanaryOverloadSetup:
 		k.createTopic()
 	case CanaryFetch:
 		k.fetch()
@@ -166,6 +171,9 @@ func (k *Canary) createTopic() {
 	t := kmsg.CreateTopicsRequestTopic{
 		Topic: CanaryTopic, NumPartitions: int32(brokers), ReplicationFactor: int16(min(3, brokers)),
 	}
+	if k.Op == CanaryOverloadSetup {
+		t.Topic, t.NumPartitions = OverloadTopic, 1
+	}
 	const unlimited = "9223372036854775807"
 	for _, config := range [][2]string{ // admins may have changed the defaults, and clocks may be wrong
 		{coremetadata.MinInsyncReplicas, strconv.Itoa(min(2, brokers))},
@@ -184,7 +192,7 @@ func (k *Canary) createTopic() {
 		case event.CodeTopicAlreadyExists:
 			return event.CodeNone
 		case event.CodeInvalidConfig:
-			k.c.fail("the valid configs of topic " + CanaryTopic + " were rejected as invalid")
+			k.c.fail("the valid configs of topic " + t.Topic + " were rejected as invalid")
 		}
 		return code
 	}}, nil)

@@ -52,7 +52,7 @@ func AddErraticClients(p *fault.Plan) (ids []int) {
 	// Other clients rely on their offsets and transactional IDs until the end of the run.
 	if h.Transactions == nil {
 		// A producer whose ID expires between two of its requests could never finish a transaction.
-		shortest := int64(24 * (h.PeerNet.Min + h.PeerNet.Tail + h.MessageDelay) / event.Millisecond)
+		shortest := int64(24 * h.PeerDelay() / event.Millisecond)
 		h.Erratic.IDExpirationMs = max(shortest, int64(s.LogBetween(50, 1000)*h.BrokerCount()))
 		h.Erratic.FirstEpoch = fault.Pick(s, 0, int16(math.MaxInt16-s.Between(1, 8)))
 	}

@@ -33,6 +33,8 @@ var allFeatures = []struct {
 }{
 	// The rolling restart of a growth must end before the liveness phase breaks a broker.
 	{func(h *fault.Header) bool { return h.GrowAt > 0 }, func() feature { return &growthFeature{} }},
+	// An overload must not meet the return of the leaderships that an outage has moved.
+	{func(h *fault.Header) bool { return h.Capacity != nil }, func() feature { return &capacityFeature{} }},
 	// The three with canary clients come next, because the others measure the time since the last fault.
 	{func(h *fault.Header) bool { return h.Outage != nil }, func() feature { return &outageFeature{} }},
 	{func(h *fault.Header) bool { return h.Budgets != nil }, func() feature { return &budgetFeature{} }},

@@ -303,7 +303,7 @@ func (f *outageFeature) chooseBroken(w *World, first int) []int {
 // peerRoundTrip returns the longest round trip between two brokers, with a flush.
 func (w *World) peerRoundTrip() event.Time {
 	h := &w.plan.Header
-	return 2*(h.PeerNet.Min+h.PeerNet.Tail+h.MessageDelay) + h.Disk.Flush
+	return 2*h.PeerDelay() + h.Disk.Flush
 }
 
 func (f *outageFeature) afterEvent(w *World) {
