@@ -40,7 +40,7 @@ var policy = []row{
 		"the harness replaces the router and the shard"},
 	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32",
 		"the batch format does not depend on logs"},
-	{"core/fair core/fetchsize core/quorum core/timer", "core/event core/invariant", "",
+	{"core/fair core/fetchsize core/flow core/quorum core/timer", "core/event core/invariant", "",
 		"pure computation on the basic core types"},
 	{"core/log/producer", "core/event core/fair core/invariant core/record", "",
 		"producer state depends only on batches"},
@@ -48,7 +48,7 @@ var policy = []row{
 		"these data structures are independent of each other"},
 	{"core/log/compact", "core/event core/record core/log core/log/producer", "",
 		"compaction decisions need no storage"},
-	{"core/log/tier", "core/event core/invariant core/record core/log core/log/producer core/wire", "",
+	{"core/log/tier", "core/event core/flow core/invariant core/record core/log core/log/producer core/wire", "",
 		"tiered storage reaches the local log through an interface, and the object store through effects"},
 	{"core/store/internal/format", "core/event core/record core/store/journal", "", "file codecs hold no store state"},
 	{"core/store/internal/retained",
@@ -115,11 +115,12 @@ var policy = []row{
 	{"core/router", "core/event core/fair core/record core/invariant core/timer core/wait core/metadata core/acl", "",
 		"the router communicates with shards only by messages"},
 	{"core/replication",
-		"core/event core/invariant core/recent core/record core/log core/log/producer core/store core/replica", "",
+		"core/event core/invariant core/recent core/record core/log core/log/producer core/store core/replica " +
+			"core/flow", "",
 		"replication knows no client request, tier, mirror or metadata image"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/log/producer " +
-			"core/quorum " +
+			"core/flow core/quorum " +
 			"core/wait core/log/compact core/log/tier core/fair core/recent core/replication", "",
 		"a shard sees metadata only through its assignments"},
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/log/compact"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
@@ -67,6 +68,8 @@ type Config struct {
 	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
 	// all shards, in bytes per second; 0 means no limit.
 	CatchUpBytes, CatchUpRate int64
+	// FlowUnit scales the limits of package flow, in bytes. With 0, neither writes nor bulk traffic are paced.
+	FlowUnit int64
 	// LazyWatermarks is passed to shard.Config.
 	LazyWatermarks bool
 	// StartWait, CreateWait, IDWait and MaxParked are described in router.Config.
@@ -143,7 +146,7 @@ func Production(rng controller.Rand) Config {
 		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, SessionBytes: 128 << 20,
 		SessionIdle:      120 * event.Second,
 		MaxResponseBytes: 512 << 20, SnapshotBytes: 8 << 20, CatchUpBytes: 1 << 20, RegistersLayout: true,
-		LazyWatermarks: true,
+		LazyWatermarks: true, FlowUnit: flow.Unit,
 	}
 	c.generateIDs(rng)
 	return c

@@ -28,7 +28,7 @@ package event
 //	  |                                | <-------------ShardStop-|   leadership has moved away
 //	  |                                | --ShardStopped--------> |   all data is in segments
 //
-// The only message between shards is CheckpointBegun.
+// The only messages between shards are CheckpointBegun and CommitsDelayed.
 //
 // A state machine drops messages about requests that were cancelled or have timed out.
 
@@ -146,7 +146,8 @@ type ShardData struct {
 	Purged  int64 // highest Compaction.Purged among the logs that were read
 	// MemoryExhausted is set if other reads must wait until buffers are returned.
 	MemoryExhausted bool
-	// Loading is set if an item has no records because they did not arrive from remote storage in time.
+	// Loading is set if an item has no records because they did not arrive from remote storage in time, or because
+	// commits left no room on the link for them.
 	Loading bool
 }
 
@@ -352,6 +353,13 @@ type ImageStale struct{ Stale bool }
 // of the file system sync.
 type CheckpointBegun struct{}
 
+// CommitsDelayed notifies the other shards that commits wait for a resource that all of them use, so that their bulk
+// traffic yields too. The receivers must not modify it.
+type CommitsDelayed struct {
+	Send    bool // the outgoing link
+	Receive bool // the incoming link, or a disk
+}
+
 // CacheLimit resizes a shard's read cache. The I/O layer sends it as the other uses of memory grow and shrink.
 type CacheLimit struct{ Bytes int64 }
 
@@ -436,3 +444,4 @@ func (*ImageAdopted) body()        {}
 func (*ImageStale) body()          {}
 func (*CacheLimit) body()          {}
 func (*CheckpointBegun) body()     {}
+func (*CommitsDelayed) body()      {}

@@ -10,12 +10,12 @@ package event
 //	  | --Forward{AlterPartition}-----------> |   proposed ISR, sent through the metadata manager
 //	  | <----Forwarded{AlterPartitionReply}-- |   committed or rejected
 //
-// Each pair of shards has one ReplicaFetch in flight, occasionally two. The flushed offsets in a fetch acknowledge
-// earlier responses.
+// Each ReplicaFetch permits one response, and a pair of shards has as many in flight as its round trip needs. The
+// flushed offsets in a fetch acknowledge earlier responses.
 //
 // Fetches form an incremental session (KIP-227). A request lists only the partitions whose state changed, and the
-// leader remembers the rest. The leader responds for a partition once, when it has an update, and not again until the
-// follower lists it again. Idle partitions therefore cost nothing.
+// leader remembers the rest, so idle partitions cost nothing. The responses for one partition form a stream, in which
+// each continues where the previous one ended. The follower begins a new stream to fetch from another place.
 
 // ReplicaFetch reports a follower's progress and requests more records. The leader delays its response until a
 // partition in the session has an update or MaxWait expires.
@@ -28,11 +28,17 @@ type ReplicaFetch struct {
 	Session     int32  // positive, and unique among the follower's sessions
 	Epoch       int32  // sequence number in the session; 0 starts it and replaces the previous one
 	MaxWait     Time   // in whole milliseconds
-	MaxBytes    int32  // limit on record bytes; the first batch is returned even if it is larger
+	MaxBytes    int32  // limit on record bytes; unless it is 0, the first batch is returned even if it is larger
 	Partitions  []ReplicaState
 	Ranges      []RangeChecksum // for the leader to compare with its own logs
 	// LazyWatermarks means that no consumer reads from the follower, so that new high watermarks are not urgent.
 	LazyWatermarks bool
+	// Depth is how many requests of the session the leader may hold, and how often it may respond for a partition
+	// before the follower lists that again. 0 means 1.
+	Depth uint8
+	// RoundTrip is the follower's measurement of the network without queues. Transit is how much longer the latest
+	// responses have taken. Both are in whole microseconds.
+	RoundTrip, Transit Time
 }
 
 // RangeChecksum is the running checksum of the batches in the offset range [From, To), where From is the base offset
@@ -54,6 +60,9 @@ type ReplicaState struct {
 	HighWatermark int64 // as known to the follower
 	// ProducersCursor, if not 0, asks for a page of the producer state below LogStart instead of records.
 	ProducersCursor int64
+	// Stream, if it equals that of the previous report, means that this one only acknowledges. Otherwise, or if it is 0,
+	// the leader continues at Offset.
+	Stream int32
 }
 
 // ReplicaFetched is the response to ReplicaFetch. It lists only partitions with updates.
@@ -62,6 +71,8 @@ type ReplicaFetched struct {
 	BrokerEpoch int64 // the leader's broker epoch (REPL16)
 	Partitions  []ReplicaResponse
 	Held        []*Buffer // buffers that back the records; see FetchReply
+	Waited      Time      // for how long the leader had the request, in whole microseconds
+	Delayed     bool      // commits wait for this follower for longer than usual, so its bulk traffic should yield
 }
 
 // ReplicaResponse is the leader's response for one partition. If Diverging is set, the follower must only truncate;
@@ -70,8 +81,10 @@ type ReplicaResponse struct {
 	TP             TP
 	Code           Code
 	LeaderEpoch    int32 // the responder's current leader epoch
-	Offset         int64 // from the request, to detect stale responses
-	LastEpoch      int32 // from the request
+	Offset         int64 // the log end offset that the follower must have, to detect stale responses
+	LastEpoch      int32 // the leader epoch of the record before it
+	Stream         int32 // from the request
+	Behind         bool  // the follower must get the next records on its catch-up session
 	Diverging      bool
 	DivergingEpoch int32 // the largest epoch of the leader's log that is <= the follower's last epoch; -1 for none
 	DivergingEnd   int64 // end offset of that epoch; the leader's log start offset if it is -1

@@ -156,6 +156,13 @@ const (
 	RemovalInRingForgotten     // chunks are retained without a deadline, although records in them were removed before
 	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
 	WatermarkWithheld          // a leader never sends a high watermark that was allowed to wait
+	WritesUnpaced              // a leader appends however far its followers are behind
+	OneFetchInFlight           // a distant follower waits for each response before it asks for the next
+	BulkNeverYields            // bulk traffic keeps its rate while commits are delayed
+	OverloadShrinksISR         // a leader removes followers that work, although no commit gains by it
+	StreamNeverRewinds         // a follower that has dropped records does not ask for them again
+	ReportRewindsStream        // an acknowledgement makes the leader repeat the records in flight
+	JoinNeverAwaited           // the high watermark does not wait for a follower that is about to join
 	FrameOvertakesZeros        // a frame is written while the zeros after the previous one are in flight
 	StaleBytesKept             // a reused segment keeps the removed records after its end
 	SparesKeptWhenFull         // spare segments stay on a full disk

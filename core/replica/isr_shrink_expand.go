@@ -34,7 +34,7 @@ func (c *isrChange) has(n event.NodeID) bool {
 // ProposeISRChange returns the ISR change that is due, if any, and marks it as in flight. The ISR itself changes only
 // when the controller commits it.
 //
-//   - ISR shrink: a member that has lagged for Config.Lag is removed.
+//   - ISR shrink: a member that has lagged for Config.Lag is removed, unless all lag; see overload.go.
 //   - ISR expand: a follower that satisfies canExpandISR is added (REPL4).
 //   - A follower with a slow disk is removed, and not added, while the leader can spare it.
 //   - A leader that is unfit or stalled, or whose own flushes lag, removes itself if another replica can take over,
@@ -71,7 +71,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 		if p := r.peer(n); p != nil {
 			epoch = p.brokerEpoch
 			if inISR {
-				include = now < r.shrinkISRDeadline(p) // otherwise, ISR shrink
+				include = r.staysInISR(now, p) // otherwise, ISR shrink
 			} else {
 				include = expand && r.canExpandISR(now, p) && r.isNextToJoin(now, p) // ISR expand
 			}

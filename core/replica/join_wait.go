@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // A follower joins the ISR only at the high watermark. Under steady writes, a follower that is farther away than the
@@ -50,6 +51,9 @@ func (b *joinBackoff) extend(now, lag event.Time) {
 // joining.
 func (r *Replica) observeJoiningFollower(now event.Time, p *peer) {
 	if p.join.isWaiting() {
+		return
+	}
+	if mutant.Enabled(mutant.JoinNeverAwaited) {
 		return
 	}
 	gap := r.hw - p.flushed

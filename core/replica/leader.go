@@ -35,6 +35,7 @@ type peer struct {
 	notAddedAt int32
 	silent     bool
 
+	activity    activity
 	join        joinAttempt
 	joinBackoff joinBackoff
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
@@ -13,7 +14,9 @@ import (
 func (s *Set) Configure(brokerEpoch int64, rates event.ThrottleRates) {
 	s.brokerEpoch = brokerEpoch
 	s.throttles.setRates(s.now, rates)
-	requeueThrottled(s.sessions) // The assignments may add their followers to the ISR.
+	for _, f := range s.sessions {
+		f.requeueThrottled() // The assignments may add their followers to the ISR.
+	}
 }
 
 // Add adds a replica of tp, which is offline until Assign. It continues the log that the store has recovered, or else
@@ -44,6 +47,7 @@ func (s *Set) Add(tp event.TP, owner Owner, out *event.Buf) *Partition {
 // openReplica gives p a new, unassigned replica on its current log.
 func (s *Set) openReplica(p *Partition, highWatermark int64) {
 	p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, p.Log(), highWatermark)
+	p.recency = flow.NewRecency(p.Log().End())
 }
 
 // Assign makes p lead or follow as the committed assignment a says, which must list this broker as a replica of p. If
@@ -68,6 +72,9 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 	if leads && isNewEpoch && p.Producers().Missing() > 0 {
 		s.stats.IncompleteLeaders++
 	}
+	if isNewEpoch {
+		p.positions = nil // The followers learn of the epoch from the metadata, and then report again.
+	}
 	s.countISRChange(p, oldISR)
 	if leads && !s.isReadOnly() {
 		// An unclean election can end the copy of a compacted log midway.
@@ -75,7 +82,10 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 	}
 	p.owner.OnAssigned(a, isNewEpoch || !leads, out)
 
-	s.addToFetcher(p)
+	if len(a.Replicas) > 1 {
+		s.bulk.Start(s.now)
+	}
+	s.addToFetcher(p, p.catchUp && !p.replica.InSync() || s.throttles.limitsFetching(p))
 	s.onRoleChanged(p)
 	s.removals.update(p, s.cfg.Node)
 	if s.isImpaired(p) || len(s.damage.parts) > 0 {
@@ -94,6 +104,7 @@ func (s *Set) Remove(tp event.TP, out *event.Buf) {
 		s.isr.led = nil
 		s.removeFromFetcher(p)
 		s.removals.forget(p)
+		s.admission.update(&s.cfg, p)
 		s.stats.count(p, countedRole{})
 	}
 	if !s.isReadOnly() {

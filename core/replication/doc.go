@@ -36,13 +36,14 @@
 //	H-20  An owner appends to, trims or restarts only a log that it leads.
 //	H-21  A leader's log or producer state is replaced only while the leader is suspended.
 //	H-22  Every completed read and every decision of the controller belongs to a request in flight.
+//	H-30  Fetched records wait for the store only while their partition is being fetched.
 //
 // The package knows no client request, remote storage, mirror or deleted topic; package shard has those. It does not
 // elect leaders. It copies producer state and compaction marks, because a follower needs them to lead, but it neither
 // validates batches nor compacts.
 //
 // Start with the Example, partition.go, assign.go and append.go. Then read:
-//   - session.go, leader.go and isr.go, for the leader
+//   - session.go, leader.go, admission.go and isr.go, for the leader
 //   - fetcher.go, fetcher_apply.go and truncate.go, for the follower
 //   - repair.go and compare.go, for damaged or mismatched logs
 package replication

@@ -6,22 +6,22 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// fetcher replicates the partitions that this shard follows from one shard of another broker. It sends the next
-// request only once the previous response is durable, so each request is also an acknowledgement. Under heavy load
-// it stays one response ahead of the disk instead (see pipeline).
+// fetcher replicates the partitions that this shard follows from one shard of another broker. It sends a request once a
+// response is durable, so each request is also an acknowledgement. Several of these rounds overlap under heavy load or
+// over a long distance; see pipeline.
 //
 //	request: "flushed to 120" --> leader waits for new data --> response: [120, 150)
 //	   ^                                                             |
 //	   +------ [120, 150) is durable <------ appended to the log <---+
 //
 // A request lists only the partitions that changed; the leader caches the rest (see session). If a partition changes
-// while a request is waiting at the leader, the fetcher sends a second request, which makes the leader respond to the
-// first immediately.
+// while enough requests wait at the leader, the fetcher sends one more, which makes the leader respond to the oldest.
 type fetcher struct {
 	leader        event.NodeID
 	address       string
@@ -30,7 +30,6 @@ type fetcher struct {
 	size          int          // number of partitions
 	session       int32        // fetch session ID
 	epoch         int32        // session epoch of the next request; 0 starts the session
-	inFlight      []uint64     // requests without a response, oldest first
 	changed       []*Partition // partitions to list in the next request
 	sendChangesAt event.Time   // when to send changes even with a request in flight, or Never
 	notBefore     event.Time   // earliest time of the next request
@@ -38,7 +37,7 @@ type fetcher struct {
 	lastResponse  event.Time   // time of the last response, or of the fetcher's creation
 	readUntil     event.Time   // consumers count as reading its partitions until this time
 	pipeline      pipeline
-	link          link
+	heldBytes     int64            // its part of Set.held
 	scrubbed      []store.Scrubbed // intact ranges for the leader to compare
 }
 
@@ -46,6 +45,9 @@ type fetcher struct {
 type followerState struct {
 	fetcher          *fetcher           // nil if the partition is not being fetched
 	reported         event.ReplicaState // last position sent to the leader
+	stream           int32              // responses of any other stream are ignored; 0 if the next report begins one
+	streamEnd        int64              // the log end offset after the appended responses of the stream
+	held             []heldResponse     // oldest first
 	awaitingResponse bool               // the leader has not yet responded to that position
 	changed          bool               // listed in fetcher.changed
 	unflushed        bool               // counted in fetcher.unflushed
@@ -61,17 +63,17 @@ const (
 	// fetchBackoff is the pause after an error or a lost response.
 	fetchBackoff = 20 * event.Millisecond
 	// fetchMaxBytes limits the records in one response.
-	fetchMaxBytes = 4 << 20
-	// maxFetchesInFlight limits the outstanding requests per fetcher.
-	maxFetchesInFlight = 2
+	fetchMaxBytes = flow.MaxSize
+	// fetchMinBytes is what a fetcher asks for however many others share Config.FetchMemory.
+	fetchMinBytes = 16 << 10
 )
 
 // addToFetcher attaches p to the fetcher for its current leader, creating one if needed. If p is no longer a
 // follower, it is only detached.
-func (s *Set) addToFetcher(p *Partition) {
+func (s *Set) addToFetcher(p *Partition, catchUp bool) {
 	a := p.replica.Assignment()
 	follows := p.replica.Role() == replica.Follower && a.Leader >= 0 && a.LeaderAddress != ""
-	p.catchUp = p.catchUp && !p.replica.InSync() || s.throttles.limitsFetching(p)
+	p.catchUp = catchUp
 	matches := func(f *fetcher) bool {
 		return f.leader == a.Leader && f.address == a.LeaderAddress && f.shard == a.LeaderShard &&
 			f.catchUp == p.catchUp
@@ -88,7 +90,7 @@ func (s *Set) addToFetcher(p *Partition) {
 			i = len(s.fetchers)
 			s.fetchers = append(s.fetchers, &fetcher{
 				leader: a.Leader, address: a.LeaderAddress, shard: a.LeaderShard, catchUp: p.catchUp,
-				lastResponse: s.now,
+				lastResponse: s.now, pipeline: pipeline{path: flow.NewPath(s.cfg.FlowUnit)},
 			})
 			s.resetSession(s.fetchers[i])
 		}
@@ -99,7 +101,7 @@ func (s *Set) addToFetcher(p *Partition) {
 	s.markPositionChanged(p)
 }
 
-// removeFromFetcher detaches p from its fetcher. The leader may still include p in one more response. An empty
+// removeFromFetcher detaches p from its fetcher. The leader may still include p in a few responses. An empty
 // fetcher is deleted, and responses to its requests are ignored.
 func (s *Set) removeFromFetcher(p *Partition) {
 	f := p.fetcher
@@ -112,6 +114,7 @@ func (s *Set) removeFromFetcher(p *Partition) {
 	if p.unflushed {
 		f.unflushed--
 	}
+	s.held.remove(p, len(p.held))
 	// The leader may add this follower to the ISR. So within one epoch, a log that has matched is not reset again, and
 	// one that has reported records is not discarded for a repair.
 	p.followerState = followerState{matchedIn: p.matchedIn, dataEpoch: p.dataEpoch}
@@ -152,7 +155,7 @@ func (s *Set) beginSession(f *fetcher, out *event.Buf) {
 	out.Touch(len(s.partitions))
 	for _, p := range s.inOrder() {
 		if p.fetcher == f {
-			p.awaitingResponse = false
+			p.endStream()
 			s.markPositionChanged(p)
 		}
 	}
@@ -163,20 +166,44 @@ func (s *Set) resetSession(f *fetcher) {
 	s.lastSessionID = s.lastSessionID%math.MaxInt32 + 1
 	f.session = s.lastSessionID
 	f.epoch = 0
-	f.inFlight = nil
-	f.pipeline = pipeline{}
+	f.pipeline.reset()
 }
 
-// nextSendTime returns when the fetcher may send its next request.
-func (f *fetcher) nextSendTime() event.Time {
-	switch {
-	case f.unflushed > 0 && (!f.pipeline.allowed || len(f.inFlight) > 0),
-		f.pipeline.early, len(f.inFlight) == maxFetchesInFlight:
+// nextSendTime returns when f may send its next request.
+func (s *Set) nextSendTime(f *fetcher) event.Time {
+	pl := &f.pipeline
+	if f.unflushed > 0 && !pl.allowed || len(pl.inFlight) >= 2*pl.depth {
 		return event.Never
-	case len(f.inFlight) > 0 || f.epoch == 0:
-		return max(f.notBefore, f.sendChangesAt)
 	}
-	return f.notBefore
+	at := f.notBefore
+	if !f.wantsRecords() {
+		at = max(at, f.sendChangesAt)
+	}
+	if f.catchUp {
+		at = max(at, s.throttles.fetchAt(), s.bulk.Receive.ReadyAt(flow.Copies))
+	}
+	return at
+}
+
+// wantsRecords reports whether f needs another request in flight even if it has nothing to report.
+func (f *fetcher) wantsRecords() bool {
+	return f.epoch > 0 && len(f.pipeline.inFlight) < f.pipeline.wanted && !f.awaitsStore()
+}
+
+// awaitsStore reports whether f holds so many records for the store that it asks for no more.
+func (f *fetcher) awaitsStore() bool { return f.heldBytes >= f.pipeline.path.Size()/2 }
+
+// fetchLimits returns Depth and MaxBytes for the next request of f.
+func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
+	depth, size = f.pipeline.path.Depth(), f.pipeline.path.Size()
+	if f.catchUp {
+		depth = s.throttles.fetchDepth(depth)
+		size = s.bulk.Receive.Portion(s.throttles.follower.portion(min(size, cmp.Or(s.cfg.CatchUpBytes, size))))
+	}
+	if f.awaitsStore() {
+		return depth, 0
+	}
+	return depth, min(size, max(s.cfg.FetchMemory/int64(2*depth*len(s.fetchers)), fetchMinBytes))
 }
 
 // runFetchers sends a request on every fetcher that is due.
@@ -185,7 +212,7 @@ func (s *Set) runFetchers(out *event.Buf) {
 		return
 	}
 	for _, f := range s.fetchers {
-		if s.now >= max(f.nextSendTime(), s.throttles.fetchAt(f)) {
+		for s.now >= s.nextSendTime(f) {
 			s.sendFetch(f, out)
 		}
 	}
@@ -198,7 +225,7 @@ func (s *Set) fetcherDeadline() event.Time {
 		return due
 	}
 	for _, f := range s.fetchers {
-		due = min(due, max(f.nextSendTime(), s.throttles.fetchAt(f), s.now))
+		due = min(due, max(s.nextSendTime(f), s.now))
 	}
 	return due
 }
@@ -209,20 +236,19 @@ func (s *Set) sendFetch(f *fetcher, out *event.Buf) {
 		s.beginSession(f, out)
 	}
 	positions := s.buildFetchPositions(f, out)
-	if len(positions) == 0 && (len(f.inFlight) > 0 || f.epoch == 0) {
-		return // There is nothing to add to the request in flight, or to start a session with.
+	if len(positions) == 0 && !f.wantsRecords() {
+		return
 	}
-	size := int64(fetchMaxBytes)
-	if f.catchUp {
-		size = s.throttles.fetchSize(cmp.Or(s.cfg.CatchUpBytes, size))
-	}
-	size = f.link.onRequest(s.now, size)
+	depth, size := s.fetchLimits(f)
 	wait := fetchMaxWait
-	f.pipeline.allowed = false
+	if size == 0 {
+		wait = 0 // The request only acknowledges.
+	}
 	if f.unflushed > 0 {
 		out.Hit("shard/fetch-pipelined")
-		f.pipeline.early = true
-		wait = 0
+	}
+	if f.catchUp {
+		s.bulk.Receive.Charge(s.now, flow.Copies, size)
 	}
 	s.fetchSeq++
 	seq := uint64(event.NewIOID(s.cfg.Machine, s.fetchSeq))
@@ -230,8 +256,9 @@ func (s *Set) sendFetch(f *fetcher, out *event.Buf) {
 		Node: s.cfg.Node, BrokerEpoch: s.brokerEpoch, From: s.cfg.Machine.Index, To: f.shard, CatchUp: f.catchUp,
 		Session: f.session, Epoch: f.epoch, MaxWait: wait, MaxBytes: int32(size), Partitions: positions,
 		Ranges: s.takeRangeChecksums(f), LazyWatermarks: s.cfg.LazyWatermarks && s.now >= f.readUntil,
+		Depth: uint8(depth), RoundTrip: f.pipeline.path.RoundTrip(), Transit: f.pipeline.path.Transit(),
 	})
-	f.inFlight = append(f.inFlight, seq)
+	f.pipeline.onRequest(sentFetch{seq: seq, at: s.now, maxBytes: size}, depth)
 	f.epoch++
 }
 
@@ -244,6 +271,7 @@ func (s *Set) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaSta
 	f.sendChangesAt = event.Never
 	for _, p := range f.changed {
 		next, wait, ok := s.nextPosition(p, out)
+		next.Stream = p.stream
 		switch {
 		case !ok:
 			p.changed = false // It is not fetched again until its assignment changes.
@@ -253,6 +281,7 @@ func (s *Set) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaSta
 		case p.awaitingResponse && p.reported == next:
 			p.changed = false
 		default:
+			next.Stream = s.streamFor(p, &next)
 			p.reported = next
 			p.awaitingResponse = true
 			p.changed = false
@@ -263,6 +292,28 @@ func (s *Set) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaSta
 	clear(f.changed[len(waiting):])
 	f.changed = waiting
 	return positions
+}
+
+// streamFor returns the stream in which p reports the position next. It begins a new one unless the responses in flight
+// are what p needs.
+func (s *Set) streamFor(p *Partition, next *event.ReplicaState) int32 {
+	continues := p.stream != 0 && asksForRecords(&p.reported) && asksForRecords(next) &&
+		next.LeaderEpoch == p.reported.LeaderEpoch && next.Offset == p.streamEnd
+	if !continues {
+		s.lastStream = s.lastStream%math.MaxInt32 + 1
+		p.stream = s.lastStream
+		p.streamEnd = next.Offset
+	}
+	return p.stream
+}
+
+// asksForRecords reports whether st asks for the records after the follower's log, not for a repair or producer state.
+func asksForRecords(st *event.ReplicaState) bool { return st.LogStart >= 0 && st.ProducersCursor == 0 }
+
+// endStream makes the follower ignore the responses in flight. Its next report tells the leader where to continue.
+func (p *Partition) endStream() {
+	p.stream = 0
+	p.awaitingResponse = false
 }
 
 // nextPosition returns what follower p asks its leader for: records, producer state, a repair or a reset. wait is true
@@ -280,7 +331,7 @@ func (s *Set) nextPosition(p *Partition, out *event.Buf) (next event.ReplicaStat
 		}
 	}
 
-	wait = s.held.isFor(p)
+	wait = len(p.held) > 0 && p.stream == 0
 	switch {
 	case len(p.stored.Damaged()) > 0:
 		if !ok || !s.safeToRepair(p) {
@@ -309,12 +360,14 @@ func (s *Set) logCreationDurable(p *Partition) bool {
 
 // OnFetchResponse handles the response to a fetcher's request, or the failure of that request.
 func (s *Set) OnFetchResponse(ev *event.Event, out *event.Buf) {
-	i := slices.IndexFunc(s.fetchers, func(f *fetcher) bool { return slices.Contains(f.inFlight, ev.RequestID.Seq) })
+	i := slices.IndexFunc(s.fetchers, func(f *fetcher) bool { return f.pipeline.indexOf(ev.RequestID.Seq) >= 0 })
 	if i < 0 {
 		return // The fetcher was deleted or has started a new session.
 	}
 	f := s.fetchers[i]
-	f.inFlight = slices.DeleteFunc(f.inFlight, func(seq uint64) bool { return seq == ev.RequestID.Seq })
+	at := f.pipeline.indexOf(ev.RequestID.Seq)
+	sent := f.pipeline.inFlight[at]
+	f.pipeline.inFlight = slices.Delete(f.pipeline.inFlight, at, at+1)
 	m, ok := ev.Body.(*event.ReplicaFetched)
 	switch {
 	case !ok:
@@ -328,33 +381,56 @@ func (s *Set) OnFetchResponse(ev *event.Event, out *event.Buf) {
 		return
 	}
 	f.lastResponse = s.now
-	f.pipeline.onResponse(m, f.unflushed == 0, s.cfg.MaxFrame)
-	throttled := s.throttles.onFetched(s.now, f, m.Partitions, s.partitions)
-	copied := s.stats.CopiedBytes
+	bytes := responseBytes(m)
+	f.pipeline.onResponse(s.now, sent, m, bytes, s.cfg.MaxFrame)
+	if f.catchUp {
+		s.throttles.onFetched(s.now, m.Partitions, s.partitions)
+		s.bulk.Receive.Charge(s.now, flow.Copies, bytes-sent.maxBytes)
+	} else {
+		s.bulk.OnCopied(bytes)
+		s.bulk.OnDelay(false, m.Delayed)
+	}
 	out.Touch(len(m.Partitions))
 	for i := range m.Partitions {
 		a := &m.Partitions[i]
-		p := s.partitions[a.TP]
-		if p == nil || p.fetcher != f || a.Offset != p.reported.Offset || a.LastEpoch != p.reported.LastEpoch {
-			continue // The result is stale, because p has changed fetcher or reported a newer position.
+		if p := s.partitions[a.TP]; p != nil && p.fetcher == f && a.Stream == p.stream {
+			s.onPartitionResponse(p, m.BrokerEpoch, a, out)
 		}
-		p.awaitingResponse = false
-		switch {
-		case s.store.State() != store.Ready:
-		case len(p.stored.Damaged()) > 0:
-			s.applyRepairResponse(p, a, out)
-		case p.needsReset():
-			s.applyRequestedReset(p, a, out)
-		case isProducerPage(a):
-			s.applyProducerPage(p, m.BrokerEpoch, a, out)
-		default:
-			s.applyFetchResponse(p, m.BrokerEpoch, a, out)
-		}
-		s.markPositionChanged(p)
 	}
-	appended := int64(s.stats.CopiedBytes - copied)
-	s.throttles.fetchWindow.adapt(throttled, appended)
-	f.link.onResponse(s.now, responseBytes(m), appended)
+}
+
+// onPartitionResponse handles the next response in the stream of p.
+func (s *Set) onPartitionResponse(p *Partition, leaderBrokerEpoch int64, a *event.ReplicaResponse, out *event.Buf) {
+	continues := false
+	switch {
+	case s.store.State() != store.Ready:
+	case len(p.stored.Damaged()) > 0:
+		s.applyRepairResponse(p, a, out)
+	case len(p.held) > 0:
+		continues = a.Code == event.CodeNone && !a.Diverging && s.held.add(p, leaderBrokerEpoch, a, s.cfg.FetchMemory)
+	case p.needsReset():
+		s.applyRequestedReset(p, a, out)
+	case isProducerPage(a):
+		s.applyProducerPage(p, leaderBrokerEpoch, a, out)
+	default:
+		continues = s.applyOrHold(p, leaderBrokerEpoch, a, out)
+	}
+	if mutant.Enabled(mutant.StreamNeverRewinds) {
+		continues = true
+	}
+	p.awaitingResponse = false
+	if !continues {
+		p.endStream()
+	}
+	s.markPositionChanged(p)
+}
+
+// responseBytes returns the size of all records in m.
+func responseBytes(m *event.ReplicaFetched) (n int64) {
+	for i := range m.Partitions {
+		n += recordBytes(&m.Partitions[i])
+	}
+	return n
 }
 
 // IsCaughtUp reports whether follower p is in the ISR and has had a response from its leader within Config.Lag.

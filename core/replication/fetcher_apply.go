@@ -8,9 +8,49 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
+// applyResult says what has become of the records of a response.
+type applyResult uint8
+
+const (
+	applied     applyResult = iota // All are in the log.
+	awaitsStore                    // The store has admitted only some, or none.
+	dropped                        // The follower must fetch again from its log end.
+)
+
+// applyOrHold applies a response, and keeps what the store does not admit yet. It reports whether the next response of
+// the stream can follow.
+func (s *Set) applyOrHold(p *Partition, leaderBrokerEpoch int64, resp *event.ReplicaResponse, out *event.Buf) bool {
+	switch s.applyFetchResponse(p, leaderBrokerEpoch, resp, out) {
+	case applied:
+		s.chooseFetcher(p, resp, out)
+		return true
+	case awaitsStore:
+		held := s.held.add(p, leaderBrokerEpoch, resp, s.cfg.FetchMemory)
+		if held {
+			p.held[0].skipAppended(p)
+			return true
+		}
+		s.delayRefetch(p)
+	}
+	return false
+}
+
+// delayRefetch keeps p from fetching dropped records again before the store may have room for them.
+func (s *Set) delayRefetch(p *Partition) {
+	p.fetcher.pipeline.stop()
+	if p.fetcher.unflushed == 0 && p.stored.Settled() { // Otherwise the next fetch already waits for a flush.
+		p.retryAt = s.now + fetchBackoff/4
+	}
+	if s.store.StalledSince() <= s.now-event.Second { // The disk hangs, and each attempt repeats a download.
+		p.retryAt = s.now + fetchMaxWait
+	}
+}
+
 // applyFetchResponse appends to, truncates or resets the log of follower p, as its replica state decides from the
 // leader's response. leaderBrokerEpoch identifies the incarnation that responded.
-func (s *Set) applyFetchResponse(p *Partition, leaderBrokerEpoch int64, resp *event.ReplicaResponse, out *event.Buf) {
+func (s *Set) applyFetchResponse(
+	p *Partition, leaderBrokerEpoch int64, resp *event.ReplicaResponse, out *event.Buf,
+) applyResult {
 	batches := s.parseBatches(resp.Records)
 	shortenFiller(batches, resp.Offset, out)
 	decision := p.replica.OnFetchResponse(s.now, replica.FetchResponse{
@@ -25,18 +65,16 @@ func (s *Set) applyFetchResponse(p *Partition, leaderBrokerEpoch int64, resp *ev
 		if len(batches) > 0 {
 			mayAppend := s.followCompaction(p, resp, out)
 			if !mayAppend {
-				return
+				return dropped
 			}
 		}
-		next := s.appendFetched(p, batches, out)
-		if int64(len(next)) > s.store.MaxBatch() && s.held == nil {
-			s.held = holdBatch(p, leaderBrokerEpoch, resp, next)
-		}
+		result := s.appendFetched(p, batches, out)
+		p.streamEnd = p.Log().End()
 		s.followHighWatermark(p, decision.HighWatermark, out)
 		s.followLogStart(p, resp.LogStart, out)
 		s.notifyProgress(p, out)
-		s.chooseFetcher(p, batches, out)
 		s.trackUnflushed(p)
+		return result
 	case replica.Truncate:
 		s.truncateFollower(p, decision.To, resp, out)
 	case replica.Reset:
@@ -64,14 +102,14 @@ func (s *Set) applyFetchResponse(p *Partition, leaderBrokerEpoch int64, resp *ev
 			whole.Offset = batches[0].BaseOffset()
 			capacity := int64(s.store.InheritCapacity(s.store.JournalBytes(len(batches[0]))))
 			s.resetLog(p, whole.Offset, s.producerSnapshot(p, whole.Offset, capacity), out)
-			s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
-			return
+			return s.applyFetchResponse(p, leaderBrokerEpoch, &whole, out)
 		}
 		if resp.Code != event.CodeNone || resp.Offset == p.Log().End() {
 			out.Hit("shard/fetch-refused")
 			p.retryAt = s.now + fetchBackoff
 		}
 	}
+	return dropped
 }
 
 // needsReset reports whether follower p must restart its empty log with the leader's producer state. The follower asks
@@ -108,25 +146,18 @@ func (s *Set) parseBatches(pieces [][]byte) []record.Batch {
 	return s.parsed
 }
 
-// appendFetched appends the leader's batches unchanged until the journal is full. The rest are fetched again. It
-// returns the first of those, unless the file system is full.
-func (s *Set) appendFetched(p *Partition, batches []record.Batch, out *event.Buf) record.Batch {
+// appendFetched appends the leader's batches unchanged until the journal is full.
+func (s *Set) appendFetched(p *Partition, batches []record.Batch, out *event.Buf) applyResult {
 	log := p.Log()
 	for _, b := range batches {
 		admission := s.store.PrepareAppend(s.now, p.stored, len(b), b.MaxTimestamp(), out)
+		if admission == store.NoSpace {
+			s.delayRefetch(p)
+			return dropped
+		}
 		if admission != store.Admitted {
 			out.Hit("shard/follower-throttled")
-			p.fetcher.pipeline.stop()
-			if p.fetcher.unflushed == 0 && p.stored.Settled() { // Otherwise the next fetch already waits for a flush.
-				p.retryAt = s.now + fetchBackoff/4
-			}
-			if s.store.StalledSince() <= s.now-event.Second { // The disk hangs, and each attempt repeats a download.
-				p.retryAt = s.now + fetchMaxWait
-			}
-			if admission == store.NoSpace {
-				return nil
-			}
-			return b
+			return awaitsStore
 		}
 		if epoch := b.LeaderEpoch(); epoch > log.LastEpoch() {
 			s.store.EpochStart(p.stored, epoch, b.BaseOffset(), out)
@@ -140,7 +171,7 @@ func (s *Set) appendFetched(p *Partition, batches []record.Batch, out *event.Buf
 			p.Producers().Reset()
 		}
 	}
-	return nil
+	return applied
 }
 
 // followableStart limits the leader's log start offset to the records that are committed and flushed in follower p.

@@ -1,35 +1,41 @@
 package replication
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/record"
 )
 
 // Replicas that are far behind use a separate catch-up fetcher, so that they do not delay commits:
 //
 //	normal fetcher     [ a few records ][ .. ][ .. ]      small responses, flushed quickly
-//	catch-up fetcher   [ Config.CatchUpBytes ] pause [ Config.CatchUpBytes ] pause
+//	catch-up fetcher   [ history ] pause [ history ] pause
 //
-// The pauses keep all catch-up fetchers together within Config.CatchUpRate. A partition outside the ISR moves to the
-// catch-up fetcher when one response carries at least Config.CatchUpBytes for it, and moves back when a response
-// carries less than a quarter of that. A throttled replica stays on it until it is in sync.
+// That is bulk traffic for both brokers, and each pauses it while its own commits are delayed. The leader decides which
+// fetcher a partition needs. A throttled replica stays on the catch-up fetcher until it is in sync.
 
-// chooseFetcher moves p between the normal and the catch-up fetcher, based on the size of the batches just fetched.
-func (s *Set) chooseFetcher(p *Partition, batches []record.Batch, out *event.Buf) {
-	n := int64(0)
-	for _, b := range batches {
-		n += int64(len(b))
+// isBehind reports whether a follower's copy of p from offset on is bulk traffic. It is not if commits wait for it. A
+// copy that has become bulk traffic stays so up to the high watermark, because each change costs a round trip.
+func (s *Set) isBehind(p *Partition, f *session, offset int64) bool {
+	r := p.replica
+	if offset >= r.HighWatermark() || s.cfg.CatchUpBytes == 0 || !r.EnoughReplicas() ||
+		slices.Contains(r.Assignment().ISR, r.FollowerID(f.node, f.shard)) {
+		return false
 	}
-	threshold := s.cfg.CatchUpBytes
-	if p.catchUp {
-		threshold /= 4
+	if f.catchUp {
+		return true
 	}
-	catchUp := n >= threshold && threshold > 0 && !p.replica.InSync() || s.throttles.limitsFetching(p)
-	if catchUp != p.catchUp {
-		p.catchUp = catchUp
-		if catchUp {
-			out.Hit("shard/copied-in-bulk")
-		}
-		s.addToFetcher(p)
+	return p.IsHistory(offset) && p.Log().BytesBetween(offset, r.HighWatermark()) >= s.cfg.CatchUpBytes/16
+}
+
+// chooseFetcher moves p to the fetcher that the leader's response asks for.
+func (s *Set) chooseFetcher(p *Partition, resp *event.ReplicaResponse, out *event.Buf) {
+	catchUp := resp.Behind || s.throttles.limitsFetching(p)
+	if catchUp == p.catchUp {
+		return
 	}
+	if catchUp {
+		out.Hit("shard/copied-in-bulk")
+	}
+	s.addToFetcher(p, catchUp)
 }

@@ -33,6 +33,8 @@ const isrChecksPerLag = 16
 func (s *Set) onRoleChanged(p *Partition) {
 	s.isr.led = nil
 	s.stats.count(p, roleOf(p))
+	s.admission.update(&s.cfg, p)
+	s.admission.onFlushed(s.now, p)
 }
 
 // listLedPartitions rebuilds isrState.led if it is stale.
@@ -74,11 +76,13 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
 		s.isr.giveUpAt = next
 		s.isr.cutOff = true
+		s.admission.changes++
 		s.reportCutOff(out)
 	}
 	if s.isr.inFlight != nil || s.now < s.isr.nextCheck {
 		return
 	}
+	s.admission.checkDelays(s.now, s.bulk)
 	s.stats.resetLag()
 	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)
@@ -95,6 +99,7 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 			continue
 		}
 		s.stats.addLag(p)
+		s.observeFollowers(p)
 		x, due := p.replica.PendingProposal() // An unresolved proposal may have been lost.
 		if !due {
 			x, due = p.replica.ProposeISRChange(s.now)
@@ -118,6 +123,17 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 	out.SendMachine(event.MetadataManager, event.RequestID{}, &event.AlterPartition{
 		Partitions: slices.Clone(proposals),
 	})
+}
+
+// observeFollowers tells the leader p which of its followers work.
+func (s *Set) observeFollowers(p *Partition) {
+	for i := range p.positions {
+		f := p.positions[i].session
+		p.replica.ObserveFollower(s.now, p.replica.FollowerID(f.node, f.shard), f.flushedAt)
+	}
+	if !p.throttled { // An operator's limit on a copy must not become one on the writes.
+		s.admission.setCopiers(p, p.replica.NeededFollowers(s.now))
+	}
 }
 
 func (i *isrState) addJoinDeadline(at event.Time) {

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/replica"
@@ -47,11 +48,13 @@ type Partition struct {
 	verification  *store.Verification // nil unless listed in Set.removals
 	counted       countedRole
 	appendedBytes int64
+	recency       flow.Recency
 
 	// The leader's side.
-	positions []followerPosition // followers that wait for an update
-	updated   bool               // listed in Set.updated
-	purgeAt   event.Time         // see MayPurgeTombstones
+	positions   []followerPosition // where the next response to each follower begins
+	updated     bool               // listed in Set.updated
+	uncommitted uncommitted
+	purgeAt     event.Time // see MayPurgeTombstones
 
 	// The follower's side.
 	followerState
@@ -84,3 +87,6 @@ func (p *Partition) AppendedBytes() int64 { return p.appendedBytes }
 // MayPurgeTombstones reports whether compaction may remove expired tombstones. They stay while a follower copies the
 // clean part of the log.
 func (p *Partition) MayPurgeTombstones(now event.Time) bool { return now >= p.purgeAt }
+
+// IsHistory reports whether the record at offset was committed more than a second or two ago.
+func (p *Partition) IsHistory(offset int64) bool { return offset < p.recency.HistoryEnd(p.set.now) }

@@ -34,7 +34,7 @@ func (f *session) serveProducerPage(p *Partition, st *event.ReplicaState, maxByt
 		f.readyBytes += len(a.Producers)
 	}
 	p.clearPositions(f)
-	f.queueResult(a)
+	f.queueResult(st, a)
 }
 
 func isProducerPage(resp *event.ReplicaResponse) bool {

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -11,8 +13,9 @@ import (
 // on the partitions, so idle partitions cost nothing in requests or responses.
 //
 //	request 7: "X at 120" --> position cached on X
-//	X grows               --> response: X [120, 150); the cached position is dropped
-//	request 8             --> lists only the partitions that changed, such as X
+//	X grows               --> response: X [120, 150); the cached position moves to 150
+//	X grows               --> response to request 8, which already waits: X [150, 160)
+//	request 9: "X at 150" --> acknowledges; the cached position stays at 160
 //
 // A request with the wrong session ID or epoch is either late or follows a lost request. It is rejected without
 // effect, and the follower starts a new session.
@@ -24,26 +27,44 @@ type session struct {
 	id          int32
 	epoch       int32 // session epoch expected in the next request
 
-	request   *event.ReplicaFetch // the waiting request, or nil
-	from      event.Machine       // state machine that forwards the response
-	requestID event.RequestID
-	deadline  event.Time
+	requests  []heldFetch            // oldest first; at most depth
+	responses []*pendingReplicaFetch // wait for their reads or for an earlier response, oldest first
+	depth     int                    // see event.ReplicaFetch
+	// spacing spreads the responses over a round trip. Otherwise a steady load would use up the requests at once.
+	spacing   event.Time
+	notBefore event.Time // of the next urgent response
+	deadline  event.Time // for updates that are not urgent, or Never
+	flushedAt event.Time // when the follower last reported progress, or 0
 
 	ready      []event.ReplicaResponse // results to include in the next response
 	readyBytes int                     // producer state in ready
 	updated    []*Partition            // partitions with an update for the follower, oldest first
-	throttled  []*Partition            // like updated, but waiting for the leader throttle
+	throttled  []*Partition            // like updated, but waiting for the leader throttle or the limit of bulk traffic
+	awaitsBulk bool                    // one of those waits only for the latter
+	hasTurn    bool                    // the next response may have bulk traffic, whatever the other sessions have sent
 	watermarks lazyWatermarks
-	urgent     bool // respond at the end of this turn
+	urgent     bool // respond at the end of this turn, or at notBefore
 }
 
-// followerPosition is a follower's reported position in one partition, cached until the leader responds to it.
+// heldFetch is a request that waits for an update.
+type heldFetch struct {
+	from      event.Machine // state machine that forwards the response
+	requestID event.RequestID
+	maxBytes  int64
+	arrived   event.Time
+	deadline  event.Time
+}
+
+// followerPosition is the state that a follower has in one partition once it has applied the responses in flight.
 type followerPosition struct {
-	session  *session
-	state    event.ReplicaState
-	epoch    int32 // partition epoch when it was reported
-	listed   bool  // the partition is in session.updated
-	deferred bool  // the partition is in session.watermarks
+	session   *session
+	state     event.ReplicaState
+	epoch     int32 // partition epoch at the latest report or response
+	credit    int   // responses that may follow before the follower reports again
+	reading   bool  // a read for the next response is in flight
+	listed    bool  // the partition is in session.updated
+	throttled bool  // the partition is listed, but was last found in session.throttled
+	deferred  bool  // the partition is in session.watermarks
 }
 
 // OnFetch applies the positions that a follower reports. The response is sent at the end of a turn, once there
@@ -60,21 +81,27 @@ func (s *Set) OnFetch(ev *event.Event, m *event.ReplicaFetch, out *event.Buf) {
 	}
 	f.epoch++
 	f.watermarks.allowed = m.LazyWatermarks
-	f.request = m
-	f.from = ev.From
-	f.requestID = ev.RequestID
-	f.deadline = s.now + max(m.MaxWait, 0)
-	if len(f.updated) > 0 {
-		f.deadline = min(f.deadline, s.now+highWatermarkDelay)
+	f.depth = depthOf(m)
+	f.spacing = 0
+	if f.depth > 1 {
+		f.spacing = m.RoundTrip / event.Time(f.depth)
 	}
+	f.requests = append(f.requests, heldFetch{
+		from: ev.From, requestID: ev.RequestID, maxBytes: int64(m.MaxBytes), arrived: s.now,
+		deadline: s.now + max(m.MaxWait, 0),
+	})
 	for i := range m.Partitions {
 		s.applyFollowerPosition(f, &m.Partitions[i], out)
 	}
 	s.compareRanges(f, m.Ranges, out)
+	s.admission.onFetch(m)
+	s.admission.checkDelays(s.now, s.bulk)
 }
 
+func depthOf(m *event.ReplicaFetch) int { return int(min(max(m.Depth, 1), flow.MaxDepth)) }
+
 // resolveSession returns the session that m continues or starts, or nil if m is out of sequence. It first responds to
-// the session's previous request, if that is still waiting.
+// the waiting requests that m displaces.
 func (s *Set) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *session) {
 	i := slices.IndexFunc(s.sessions, func(f *session) bool {
 		return f.node == m.Node && f.shard == m.From && f.catchUp == m.CatchUp
@@ -86,13 +113,16 @@ func (s *Set) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *session)
 	if !begins && (f == nil || f.brokerEpoch != m.BrokerEpoch || f.id != m.Session || f.epoch != m.Epoch) {
 		return nil
 	}
-	if f != nil && f.request != nil {
-		s.serveSession(f, s.throttles.maySend(s.now), out)
+	for f != nil && len(f.requests) > 0 && (begins || len(f.requests) >= depthOf(m)) {
+		s.serveSession(f, s.throttles.maySend(s.now), true, out)
 	}
 	if !begins {
 		return f
 	}
-	f = &session{node: m.Node, shard: m.From, catchUp: m.CatchUp, brokerEpoch: m.BrokerEpoch, id: m.Session}
+	f = &session{
+		node: m.Node, shard: m.From, catchUp: m.CatchUp, brokerEpoch: m.BrokerEpoch, id: m.Session,
+		deadline: event.Never,
+	}
 	if i < 0 {
 		s.sessions = append(s.sessions, f)
 	} else {
@@ -106,7 +136,7 @@ func (s *Set) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *session)
 func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *event.Buf) {
 	p := s.partitions[st.TP]
 	if p == nil || p.owner.IsSuspended() {
-		f.queueResult(event.ReplicaResponse{
+		f.queueResult(st, event.ReplicaResponse{
 			TP: st.TP, Code: event.CodeNotLeaderOrFollower, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset,
 			LastEpoch: st.LastEpoch, HighWatermark: -1,
 		})
@@ -118,7 +148,7 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 			HighWatermark: -1,
 		}
 		p.describeLogStart(&refusal)
-		f.queueResult(refusal)
+		f.queueResult(st, refusal)
 		return
 	}
 	if isPatchRequest(st) { // A repair request reports no progress.
@@ -134,7 +164,12 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 	}
 	before := p.replica.HighWatermark()
 	id := p.replica.FollowerID(f.node, f.shard)
+	flushed := p.replica.FollowerFlushed(id)
 	a := p.replica.OnFollowerFetch(replica.FetchState{Node: id, BrokerEpoch: f.brokerEpoch, ReplicaState: *st})
+	if p.replica.FollowerFlushed(id) > flushed {
+		f.flushedAt = s.now
+		s.admission.onFlushed(s.now, p)
+	}
 	if p.replica.HighWatermark() > before || p.owner.AwaitsLowWatermark() {
 		s.notifyProgress(p, out)
 	}
@@ -153,31 +188,40 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 				a.Diverging = false
 			}
 		}
-		f.queueResult(a.ReplicaResponse)
+		f.queueResult(st, a.ReplicaResponse)
 		return
 	}
-	s.throttles.onPosition(followerShard{f.node, f.shard}, st)
 	s.cachePosition(f, p, st)
 }
 
-// cachePosition stores a follower's position until there is an update for it.
+// cachePosition stores a follower's position, unless the responses of its stream have already passed it.
 func (s *Set) cachePosition(f *session, p *Partition, st *event.ReplicaState) {
-	listed := p.clearPositions(f)
-	p.positions = append(p.positions, followerPosition{
-		session: f, state: *st, epoch: p.replica.Assignment().PartitionEpoch, listed: listed,
-	})
+	x := p.position(f)
+	if x == nil {
+		p.clearPositions(f)
+		p.positions = append(p.positions, followerPosition{session: f})
+		x = p.position(f)
+	}
+	continues := st.Stream != 0 && st.Stream == x.state.Stream
+	if mutant.Enabled(mutant.ReportRewindsStream) {
+		continues = false
+	}
+	if !continues || st.Offset >= x.state.Offset {
+		x.reading = x.reading && continues && st.Offset == x.state.Offset
+		x.state = *st
+	}
+	x.epoch = p.replica.Assignment().PartitionEpoch
+	x.credit = f.depth
 	s.markUpdated(p)
 }
 
-// clearPositions drops the positions cached on p by f and by the sessions that f replaced, and reports whether p is
-// in f.updated. A position from another fetcher of the same broker (normal or catch-up, on any shard) is kept: the
-// leader cannot tell which is newer. An unneeded response is cheap, but a fetcher never repeats a dropped position.
-func (p *Partition) clearPositions(f *session) (listed bool) {
-	x, _ := p.takePosition(f)
+// clearPositions drops the positions cached on p by f and by the sessions that f replaced. A position from another
+// fetcher of the same broker (normal or catch-up, on any shard) is kept: the leader cannot tell which is newer. Its
+// credit limits the unneeded responses, but a fetcher never repeats a dropped position.
+func (p *Partition) clearPositions(f *session) {
 	p.positions = slices.DeleteFunc(p.positions, func(x followerPosition) bool {
 		return x.session.node == f.node && x.session.shard == f.shard && x.session.catchUp == f.catchUp
 	})
-	return x.listed
 }
 
 // checkRepairRequest returns an error code if st is a repair request that this replica cannot serve.
@@ -197,22 +241,21 @@ func checkRepairRequest(p *Partition, st *event.ReplicaState) event.Code {
 	return event.CodeNone
 }
 
-// queueResult adds a to the next response and makes that response urgent.
-func (f *session) queueResult(a event.ReplicaResponse) {
+// queueResult adds the result for st to the next response, and makes that response urgent.
+func (f *session) queueResult(st *event.ReplicaState, a event.ReplicaResponse) {
+	a.Stream = st.Stream
 	f.ready = append(f.ready, a)
 	f.urgent = true
 }
 
-// takePosition removes and returns the position that f cached on p. ok is false if it was already served, or
-// superseded by another session.
-func (p *Partition) takePosition(f *session) (x followerPosition, ok bool) {
-	i := slices.IndexFunc(p.positions, func(x followerPosition) bool { return x.session == f })
-	if i < 0 {
-		return followerPosition{}, false
+// position returns the position that f has cached on p, or nil. It is valid until positions are added or dropped.
+func (p *Partition) position(f *session) *followerPosition {
+	for i := range p.positions {
+		if p.positions[i].session == f {
+			return &p.positions[i]
+		}
 	}
-	x = p.positions[i]
-	p.positions = slices.Delete(p.positions, i, i+1)
-	return x, true
+	return nil
 }
 
 // markUpdated schedules p for notifySessions at the end of the turn.
@@ -231,10 +274,10 @@ func (s *Set) notifySessions(p *Partition) {
 	for i := range p.positions {
 		x := &p.positions[i]
 		switch st := &x.state; {
-		case p.replica.Epoch() != st.LeaderEpoch:
+		case p.replica.Epoch() != st.LeaderEpoch || x.credit == 0 || x.reading:
 			continue
 		case p.replica.Assignment().PartitionEpoch != x.epoch || log.End() > st.Offset || log.Start() > st.LogStart:
-			x.session.urgent = true
+			x.session.urgent = x.session.urgent || !x.throttled
 		case p.replica.HighWatermark() <= st.HighWatermark:
 			continue
 		case x.session.watermarks.allowed:

@@ -9,8 +9,8 @@ import (
 func TestPositions_AreKeptPerSession(t *testing.T) {
 	regular, catchUp := &session{node: 2}, &session{node: 2, catchUp: true}
 	p := &Partition{positions: []followerPosition{{session: regular}}}
-	if _, ok := p.takePosition(catchUp); ok || len(p.positions) != 1 {
-		t.Fatal("a response in one session removed the position of the other")
+	if p.position(catchUp) != nil {
+		t.Fatal("one session found the position of the other")
 	}
 	p.clearPositions(catchUp)
 	if len(p.positions) != 1 {

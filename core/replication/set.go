@@ -1,9 +1,10 @@
 package replication
 
 import (
-	"slices"
+	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
@@ -14,8 +15,12 @@ type Config struct {
 	Node    event.NodeID  // this broker
 	Machine event.Machine // the shard, to which the responses to fetch requests go
 	Lag     event.Time    // how long a follower may lag before it is removed from the ISR
-	// CatchUpBytes is the size of a catch-up fetch, and the response size at which a partition outside the ISR moves to
-	// the catch-up fetcher. With 0, only throttled partitions move there.
+	// FlowUnit is the unit of package flow in bytes. With 0, neither writes nor bulk traffic are paced.
+	FlowUnit int64
+	// FetchMemory limits the bytes that the fetchers ask for, and those that wait for the store. 0 means 64 MiB.
+	FetchMemory int64
+	// CatchUpBytes is the largest size of a catch-up fetch. A follower moves a partition to its catch-up fetcher if it
+	// lacks a sixteenth of that in history. With 0, only throttled partitions move there.
 	CatchUpBytes int64
 	// CatchUpRate limits all catch-up fetchers together, in bytes per second. 0 means unlimited.
 	CatchUpRate int64
@@ -35,28 +40,32 @@ type Set struct {
 	ordered     []*Partition            // the same, in the store's order; nil after an addition or removal
 	truncating  []*Partition            // their assignments wait for a truncation
 	throttles   throttles
+	bulk        *flow.Bulk
 	damage      damageState
 	stats       counts
 
 	// The leader's side.
-	sessions []*session
-	updated  []*Partition          // may have updates for followers
-	reads    map[uint64]readTarget // store reads in flight, by cookie
-	readSeq  uint64                // store reads started so far
-	isr      isrState
-	removals removalChecks
+	sessions  []*session
+	updated   []*Partition          // may have updates for followers
+	reads     map[uint64]readTarget // store reads in flight, by cookie
+	readSeq   uint64                // store reads started so far
+	admission admission
+	isr       isrState
+	removals  removalChecks
 
 	// The follower's side.
 	fetchers      []*fetcher
 	fetchSeq      uint64 // fetch requests sent so far
 	lastSessionID int32  // last session ID used by a fetcher
-	held          *heldBatch
+	lastStream    int32  // last stream ID used by a partition
+	held          heldResponses
 	parsed        []record.Batch // see parseBatches
 }
 
 // New returns a Set without partitions. The caller opens st, and passes it its disk completions and ticks. The derived
 // state of every log in st must be a *producer.Table.
 func New(cfg Config, st *store.Store) *Set {
+	cfg.FetchMemory = cmp.Or(cfg.FetchMemory, 64<<20)
 	return &Set{
 		cfg:         cfg,
 		store:       st,
@@ -64,6 +73,8 @@ func New(cfg Config, st *store.Store) *Set {
 		partitions:  map[event.TP]*Partition{},
 		reads:       map[uint64]readTarget{},
 		throttles:   throttles{catchUp: pacer{rate: cfg.CatchUpRate}},
+		bulk:        flow.NewBulk(cfg.FlowUnit),
+		admission:   admission{leader: newReceiver(&cfg, cfg.Node)},
 	}
 }
 
@@ -77,7 +88,10 @@ func (s *Set) ReplaceStore(st *store.Store) {
 }
 
 // Begin sets the time for the other calls of one step.
-func (s *Set) Begin(now event.Time) { s.now = now }
+func (s *Set) Begin(now event.Time) {
+	s.now = now
+	s.bulk.Advance(now)
+}
 
 // OnTick checks the ISRs and probes the disk, if that is due.
 func (s *Set) OnTick(out *event.Buf) {
@@ -99,6 +113,7 @@ func (s *Set) PollFlushes(out *event.Buf) {
 		}
 		p.replica.OnTrimmed()
 		p.replica.OnFlushed()
+		s.admission.onFlushed(s.now, p)
 		s.notifyProgress(p, out)
 		if p.unflushed {
 			p.fetcher.pipeline.onFlushed()
@@ -128,19 +143,20 @@ func (s *Set) EndTurn(out *event.Buf) {
 
 // NeedsEndTurn reports whether the Set may have work for the end of the turn that NextDeadline does not show.
 func (s *Set) NeedsEndTurn() bool {
-	return len(s.updated) > 0 || len(s.truncating) > 0 || s.held != nil ||
-		slices.ContainsFunc(s.sessions, func(f *session) bool { return f.request != nil && f.urgent })
+	return len(s.updated) > 0 || len(s.truncating) > 0 || len(s.held.partitions) > 0
 }
 
 // NextDeadline returns the time at which the Set next needs OnTick and EndTurn.
 func (s *Set) NextDeadline() event.Time {
-	return min(s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.probeDeadline())
+	return min(s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.probeDeadline(),
+		s.bulk.NextDeadline())
 }
 
 // notifyProgress runs after the offsets or the assignment of p change. It passes the change on to the producer state,
 // the store, the followers and the owner.
 func (s *Set) notifyProgress(p *Partition, out *event.Buf) {
 	hw := p.replica.HighWatermark()
+	p.recency.Observe(s.now, hw)
 	if t := p.Producers(); t.Transactional() {
 		t.Release(p.Log().Start(), min(hw, p.Log().Flushed()))
 	}

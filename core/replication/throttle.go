@@ -5,59 +5,13 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/record"
 )
 
 // throttles paces replication to and from replicas outside the ISR (KIP-73). It never delays a commit.
 type throttles struct {
 	leader, follower pacer // for the replicas that their topics list
 	catchUp          pacer // for all catch-up fetchers; see Config.CatchUpRate
-	// fetchWindow applies under the follower throttle, and sendWindow under the leader throttle.
-	fetchWindow, sendWindow window
-	// lastSent has at most one entry for each shard of another broker. It outlives sessions, because the size of a
-	// response can move a partition to the follower's other fetcher.
-	lastSent map[followerShard]throttledResponse
 }
-
-// followerShard identifies a shard that fetches from this one.
-type followerShard struct {
-	node  event.NodeID
-	shard uint8
-}
-
-// throttledResponse describes the throttled records of a response. A follower drops records from the end.
-type throttledResponse struct {
-	bytes int64
-	tp    event.TP // the last partition with such records
-	end   int64    // the offset after them
-}
-
-// window limits the bytes of a response under a throttle or on a slow link, or is 0. What the follower's store cannot
-// take at once is fetched again, so large responses would spend most of the rate on bytes that are dropped.
-type window int64
-
-// limit lowers size to the window.
-func (w *window) limit(size int64) int64 {
-	if *w == 0 {
-		return size
-	}
-	return min(size, int64(*w))
-}
-
-// adapt updates the window, given the throttled bytes of a response and the bytes known to have been appended.
-func (w *window) adapt(throttled, appended int64) {
-	if appended < throttled {
-		*w = window(max(throttled/2, appended, minThrottledWindow))
-	} else if throttled > 0 {
-		*w = min(*w+*w/2, maxThrottledWindow)
-	}
-}
-
-// Bounds of a window, in bytes.
-const (
-	minThrottledWindow = 16 << 10
-	maxThrottledWindow = 1 << 30
-)
 
 // throttleBurst is the unused time that a throttle can save up. Without it, a replica that has caught up would report
 // that only after a pause, when it is behind again.
@@ -114,38 +68,29 @@ func (t *throttles) limitsFetching(p *Partition) bool {
 	return p.throttled && t.follower.rate > 0 && !p.replica.InSync()
 }
 
-// fetchAt returns the earliest time of the next request of f.
-func (t *throttles) fetchAt(f *fetcher) event.Time {
-	if !f.catchUp {
-		return 0
+// fetchAt returns the earliest time of the next catch-up fetch.
+func (t *throttles) fetchAt() event.Time { return max(t.catchUp.until, t.follower.until) }
+
+// fetchDepth lowers the number of catch-up fetches in flight, so that together they take a fraction of a second at the
+// configured rates.
+func (t *throttles) fetchDepth(depth int) int {
+	for _, rate := range [...]int64{t.follower.rate, t.catchUp.rate} {
+		if rate > 0 {
+			depth = int(min(int64(depth), 1+rate/(4*fetchMaxBytes)))
+		}
 	}
-	return max(t.catchUp.until, t.follower.until)
+	return depth
 }
 
-// fetchSize lowers the size of a catch-up fetch to what the follower throttle and the store allow.
-func (t *throttles) fetchSize(size int64) int64 {
-	if t.follower.rate > 0 {
-		size = t.fetchWindow.limit(size)
-	}
-	return t.follower.portion(size)
-}
-
-// onFetched charges a response that f received, and returns its bytes to which the follower throttle applies.
-func (t *throttles) onFetched(
-	now event.Time, f *fetcher, results []event.ReplicaResponse, partitions map[event.TP]*Partition,
-) (throttled int64) {
-	if !f.catchUp {
-		return 0
-	}
+// onFetched charges a response that a catch-up fetcher has received.
+func (t *throttles) onFetched(now event.Time, results []event.ReplicaResponse, partitions map[event.TP]*Partition) {
 	for i := range results {
 		n := recordBytes(&results[i])
 		t.catchUp.charge(now, n)
 		if p := partitions[results[i].TP]; p != nil && t.limitsFetching(p) {
 			t.follower.charge(now-throttleBurst, n)
-			throttled += n
 		}
 	}
-	return throttled
 }
 
 // limitsSending reports whether the leader throttle applies to a follower of p.
@@ -161,69 +106,25 @@ func (t *throttles) allowance(maySend bool, size int64) int64 {
 	if !maySend {
 		return 0
 	}
-	return t.leader.portion(t.sendWindow.limit(size))
+	return t.leader.portion(size)
 }
 
 // onSent charges a response to a follower.
 func (t *throttles) onSent(now event.Time, x *pendingReplicaFetch) {
-	var last *event.ReplicaResponse
-	total := int64(0)
 	for i, rc := range x.contexts {
-		a := &x.reply.Partitions[i]
-		if rc.p != nil && t.limitsSending(rc.p, x.follower.node) && len(a.Records) > 0 {
-			n := recordBytes(a)
-			t.leader.charge(now-throttleBurst, n)
-			last = a
-			total += n
+		if rc.p != nil && t.limitsSending(rc.p, x.session.node) {
+			t.leader.charge(now-throttleBurst, recordBytes(&x.reply.Partitions[i]))
 		}
 	}
-	if last != nil {
-		t.rememberSent(x.follower, last, total)
-	}
 }
 
-// rememberSent records a response with the given throttled bytes, of which last holds the final ones.
-func (t *throttles) rememberSent(to followerShard, last *event.ReplicaResponse, bytes int64) {
-	sent := throttledResponse{bytes: bytes, tp: last.TP}
-	for b := range record.Batches(last.Records) {
-		sent.end = b.NextOffset()
-	}
-	if t.lastSent == nil {
-		t.lastSent = map[followerShard]throttledResponse{}
-	}
-	t.lastSent[to] = sent
-}
-
-// onPosition adapts the send window if st shows whether the follower has appended all of the last response.
-func (t *throttles) onPosition(from followerShard, st *event.ReplicaState) {
-	sent, ok := t.lastSent[from]
-	if !ok || sent.tp != st.TP {
-		return
-	}
-	delete(t.lastSent, from)
-	appended := int64(0)
-	if st.Offset >= sent.end {
-		appended = sent.bytes
-	}
-	t.sendWindow.adapt(sent.bytes, appended)
-}
-
-// releaseAt returns when the throttled partitions of f can be served, or Never if it has none.
-func (t *throttles) releaseAt(f *session) event.Time {
-	if len(f.throttled) == 0 {
-		return event.Never
-	}
-	return t.leader.until
-}
-
-// requeueThrottled makes the sessions consider their throttled partitions again, ahead of the others.
-func requeueThrottled(sessions []*session) {
-	for _, f := range sessions {
-		if len(f.throttled) > 0 {
-			f.updated = append(f.throttled, f.updated...)
-			f.throttled = nil
-			f.urgent = true
-		}
+// requeueThrottled makes f consider its throttled partitions again, ahead of the others.
+func (f *session) requeueThrottled() {
+	if len(f.throttled) > 0 {
+		f.updated = append(f.throttled, f.updated...)
+		f.throttled = nil
+		f.awaitsBulk = false
+		f.urgent = true
 	}
 }
 

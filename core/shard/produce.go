@@ -26,6 +26,7 @@ type pendingProduce struct {
 	remaining int         // items without a result
 	closed    bool        // the response was sent, or the client disconnected
 	converted *conversion // of the item that waits for the store
+	admitted  bool        // the next item no longer waits for followers
 	preparing bool        // it waits for a segment, not for a busy disk
 	// response is filled in as items complete. Incomplete items have the code codePending.
 	response event.ShardProduced
@@ -79,49 +80,14 @@ func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *pendingProdu
 // codePending marks a result that is not known yet. It is not a Kafka error code.
 const codePending event.Code = -2
 
-// onProduce appends the request's batches, or queues the request after any that are already blocked (H-3).
+// onProduce appends the request's batches, or queues the request.
 func (s *Shard) onProduce(ev *event.Event, m *event.ShardProduce, out *event.Buf) {
 	out.Touch(len(m.Items))
 	w := s.newProduce(ev, m)
-	if len(s.blocked) > 0 || !s.tryProduce(w, out) {
-		out.Hit("shard/produce-held")
-		s.blocked = append(s.blocked, w)
-		if !s.blocked[0].preparing {
-			s.count.blocked++
-		}
-	}
+	s.blocked.submit(s, w, out)
 	if w.remaining > 0 {
 		w.key = s.produces.Set(w, m.Wait, m.Deadline)
 	}
-}
-
-// tryProduce processes the items of w in order until one must wait. It reports whether it reached the end.
-func (s *Shard) tryProduce(w *pendingProduce, out *event.Buf) bool {
-	for ; w.next < len(w.response.Items); w.next++ {
-		if w.response.Results[w.next].Code == codePending && !s.produceItem(w, w.next, out) {
-			return false
-		}
-	}
-	return true
-}
-
-// resumeProduces retries blocked requests in arrival order. It reports whether any item was processed.
-func (s *Shard) resumeProduces(out *event.Buf) bool {
-	n := 0
-	tried := false
-	for ; n < len(s.blocked); n++ {
-		w := s.blocked[n]
-		before := w.next
-		done := s.tryProduce(w, out)
-		tried = tried || w.next > before
-		if !done {
-			break
-		}
-	}
-	left := copy(s.blocked, s.blocked[n:])
-	clear(s.blocked[left:])
-	s.blocked = s.blocked[:left]
-	return tried
 }
 
 // produceItem validates and appends one batch. It returns false if the batch must wait for the store.
@@ -330,16 +296,6 @@ func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePar
 func (s *Shard) closeProduce(w *pendingProduce) {
 	w.closed, w.converted = true, nil
 	s.produces.Cancel(w.key)
-}
-
-// removeBlockedProduce removes w from the blocked requests.
-func (s *Shard) removeBlockedProduce(w *pendingProduce) {
-	for i, h := range s.blocked {
-		if h == w {
-			s.blocked = append(s.blocked[:i], s.blocked[i+1:]...)
-			return
-		}
-	}
 }
 
 // successReply returns the result for a batch appended at base.

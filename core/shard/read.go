@@ -70,6 +70,10 @@ type pendingRead struct {
 	remaining int
 	internal  bool // see event.ShardRead
 	data      event.ShardData
+
+	// portions limits the bytes of each item that is bulk traffic, and is 0 for the others. It is nil if none is.
+	portions []int64
+	charged  int64 // an estimate of their sum
 }
 
 // readContext records the partition's state when a read started, for revalidation when it completes.
@@ -90,8 +94,21 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 		data:     event.ShardData{Index: make([]int, n), Results: make([]event.FetchPartitionReply, n)},
 		internal: m.Internal,
 	}
+	var bulk []bulkItem
 	for i := range m.Items {
-		s.beginRead(w, i, s.now+remoteReadWait, out)
+		bytes := int64(0)
+		if !m.Internal {
+			bytes = bulkBytes(s, &m.Items[i])
+		}
+		if bytes > 0 {
+			bulk = append(bulk, bulkItem{i, bytes})
+		} else {
+			s.beginRead(w, i, s.now+remoteReadWait, out)
+		}
+	}
+	if bulk != nil {
+		out.Hit("shard/read-is-bulk")
+		s.bulkReads.add(s.now, w, bulk)
 	}
 	w.finish(s, out)
 }
@@ -114,8 +131,9 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	remote := st.Code == event.CodeNone && !st.Diverging && p.Replica().Role() == replica.Leader &&
 		p.isRemote(g.Item.Offset)
 	readable := remote || st.Code == event.CodeNone && st.Bytes > 0
+	granted, whole := w.grant(i)
 	memory := &s.responseMemory
-	waits := readable && g.Whole && !w.internal && memory.exhausted()
+	waits := readable && whole && g.Whole && !w.internal && memory.exhausted()
 	if mutant.Enabled(mutant.ReadIgnoresMemory) {
 		waits = false
 	}
@@ -125,16 +143,16 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 			waitingRead{read: w, i: i, bytes: st.Bytes + st.Slack, deadline: s.now + memoryWait})
 		return
 	}
-	if remote {
+	if remote && (granted > 0 || whole) {
 		s.readRemote(w, i, p, deadline, out)
 		return
 	}
-	if !readable || g.Bytes <= 0 && !g.Whole {
+	if !readable || granted <= 0 && !whole {
 		w.finish(s, out)
 		return
 	}
-	bytes := s.responseMemory.available(g.Bytes)
-	if bytes < g.Bytes {
+	bytes := s.responseMemory.available(granted)
+	if bytes < granted {
 		out.Hit("shard/read-bounded")
 	}
 	if bytes == 0 && !g.Whole {
@@ -142,7 +160,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		return
 	}
 	reserved := bytes
-	if g.Whole {
+	if whole {
 		reserved = s.responseMemory.reservation(bytes, int64(p.Replica().Assignment().Limits.MaxMessageBytes))
 	}
 	w.contexts[i] = readContext{
@@ -156,7 +174,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	if mutant.Enabled(mutant.TxnReadsUnstable) {
 		to = st.HighWatermark
 	}
-	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true}
+	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: whole, Cached: true}
 	read.Empty = to == p.Log().End() && p.mayEndWithoutRecord()
 	done, now := s.readLog(read, w, i, out)
 	if now {
@@ -237,6 +255,9 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 				Code: code, HighWatermark: -1, LastStable: -1, LogStart: -1, Leader: hint,
 			}
 		}
+	}
+	if w.portions != nil {
+		w.settlePortions(s)
 	}
 	w.data.MemoryExhausted = s.responseMemory.exhausted()
 	out.SendMachine(w.from, w.requestID, &w.data)

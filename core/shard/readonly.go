@@ -21,13 +21,7 @@ func (s *Shard) enterReadOnly(out *event.Buf) {
 			s.failPending(p, s.storageErrorReply(), out)
 		}
 	}
-	blocked := s.blocked
-	s.blocked = nil
-	for _, w := range blocked {
-		for ; w.next < len(w.response.Items); w.next++ {
-			s.completeProduceItem(w, w.next, s.storageErrorReply(), out)
-		}
-	}
+	s.blocked.fail(s, s.storageErrorReply(), out)
 	for len(s.blockedTrims) > 0 {
 		s.failTrim(s.blockedTrims[0], event.CodeKafkaStorageError, out)
 	}

@@ -33,7 +33,7 @@ type Config struct {
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Cleaner           CleanerConfig
-	Tier              tier.Config      // New sets Machine and Alloc
+	Tier              tier.Config      // New sets Machine, Alloc and Bulk
 	NewConverter      func() Converter // if nil, compression.type has no effect
 	// ResolveOffset bounds the memory of ListOffsets responses. If it is nil, they hold every batch found.
 	ResolveOffset OffsetResolver
@@ -59,10 +59,11 @@ type Shard struct {
 	ordered    []*partition            // the same, in the store's order; nil after an addition or removal
 
 	responseMemory responseMemory
+	bulkReads      bulkReads
 	produces       timer.Lanes[*pendingProduce] // requests in progress, by deadline
 	deadlines      timer.Heap
 	nextKey        uint64
-	blocked        []*pendingProduce       // waiting to append, in arrival order
+	blocked        produceQueue
 	trims          map[uint64]*pendingTrim // DeleteRecords requests in progress
 	blockedTrims   []*pendingTrim
 	retention      retention
@@ -130,8 +131,9 @@ func New(cfg Config) *Shard {
 	}
 	s.converter.create = cfg.NewConverter
 	cfg.Tier.Machine, cfg.Tier.Alloc = cfg.Store.Machine, cfg.Store.Alloc
-	s.tier = tier.New(cfg.Tier)
 	s.replicas = replication.New(cfg.Replication, s.store)
+	cfg.Tier.Bulk = &s.replicas.Bulk().Send
+	s.tier = tier.New(cfg.Tier)
 	s.cleaner = newCleaner(s)
 	return s
 }
@@ -180,6 +182,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		if len(s.responseMemory.waiting) > 0 {
 			s.resumeReads(out)
 		}
+		s.bulkReads.resume(s, out)
 		s.tier.Run(ev.Kind == event.KindTick)
 	}
 	for !ev.More && !s.terminated {
@@ -190,6 +193,11 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	}
 	if !ev.More && !s.terminated {
 		s.replicas.EndTurn(out)
+	}
+	notice := s.replicas.Bulk().TakeNotice()
+	if notice != nil {
+		out.Hit("shard/commits-delayed")
+		s.notifyShards(notice, out)
 	}
 }
 
@@ -248,6 +256,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.cancelBlocked(ev.RequestID, out)
 	case *event.CheckpointBegun:
 		s.store.JoinCheckpoint(ev.Now, out)
+	case *event.CommitsDelayed:
+		s.replicas.Bulk().OnNotice(s.now, m)
 	case *event.CacheLimit:
 		s.store.SetCacheBytes(m.Bytes, out)
 	case *event.ShardRead:
@@ -284,12 +294,12 @@ func (s *Shard) NextDeadline() event.Time {
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.replicas.NextDeadline(), s.expiry.deadline(s.store),
 		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now),
-		s.space.deadline(), s.assignmentDeadline())
+		s.space.deadline(), s.assignmentDeadline(), s.blocked.deadline(s), s.bulkReads.deadline(s))
 }
 
 // NeedsEndTurn reports whether the shard may have work for the end of the turn that NextDeadline does not show.
 func (s *Shard) NeedsEndTurn() bool {
-	waiting := len(s.blocked) + len(s.blockedTrims) + len(s.watches.changed) + len(s.verifier.ready)
+	waiting := s.blocked.Len() + len(s.blockedTrims) + len(s.watches.changed) + len(s.verifier.ready)
 	return waiting > 0 || s.cleaner.job != nil || s.store.NeedsEndTurn() || s.replicas.NeedsEndTurn()
 }
 
@@ -310,14 +320,14 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 		return false
 	}
 	if s.store.TakeCheckpointBegun() {
-		s.announceCheckpoint(out)
+		s.notifyShards(&event.CheckpointBegun{}, out)
 	}
 	s.replicas.PollFlushes(out)
 	for _, done := range s.store.TakeReads() {
 		s.onReadDone(done, out)
 	}
 	verified := len(s.verifier.ready) > 0 && s.verifier.resume(s, out)
-	appended := len(s.blocked) > 0 && s.resumeProduces(out)
+	appended := s.blocked.Len() > 0 && s.blocked.resume(s, out)
 	appended = s.replicas.ResumeAppend(out) || appended
 	trimmed := len(s.blockedTrims) > 0 && s.resumeTrims(out)
 	assigned := s.replicas.ResumeAssignments(out)
@@ -406,13 +416,7 @@ func (s *Shard) stop(out *event.Buf) {
 		}
 		return
 	}
-	blocked := s.blocked
-	s.blocked = nil
-	for _, w := range blocked {
-		for ; w.next < len(w.response.Items); w.next++ {
-			s.completeProduceItem(w, w.next, notLeaderReply(unknownLeader()), out)
-		}
-	}
+	s.blocked.fail(s, notLeaderReply(unknownLeader()), out)
 	for len(s.blockedTrims) > 0 {
 		s.failTrim(s.blockedTrims[0], event.CodeNotLeaderOrFollower, out)
 	}
@@ -430,20 +434,19 @@ func (s *Shard) cancelBlocked(t event.RequestID, out *event.Buf) {
 			delete(s.trims, w.key)
 		}
 	}
-	i := slices.IndexFunc(s.blocked, func(w *pendingProduce) bool { return w.requestID == t })
-	if i < 0 {
+	w := s.blocked.remove(sender{conn: t.Conn}, func(w *pendingProduce) bool { return w.requestID == t })
+	if w == nil {
 		return
 	}
-	s.closeProduce(s.blocked[i])
-	s.blocked = slices.Delete(s.blocked, i, i+1)
+	s.closeProduce(w)
 	out.Hit("shard/held-produce-dropped")
 }
 
-// announceCheckpoint tells the other shards that a checkpoint has started, so that they can join it.
-func (s *Shard) announceCheckpoint(out *event.Buf) {
+// notifyShards sends notice to the other shards of the broker.
+func (s *Shard) notifyShards(notice event.Body, out *event.Buf) {
 	for i := range s.cfg.Shards {
 		if m := (event.Machine{Role: event.RoleShard, Index: uint8(i)}); m != s.cfg.Store.Machine {
-			out.SendMachine(m, event.RequestID{}, &event.CheckpointBegun{})
+			out.SendMachine(m, event.RequestID{}, notice)
 		}
 	}
 }

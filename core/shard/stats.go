@@ -48,7 +48,7 @@ func (s *Shard) Stats() Stats {
 		Store:          s.store.Stats(),
 		Tier:           s.tier.Stats(),
 		Cleaner:        s.cleaner.stats,
-		Blocked:        len(s.blocked),
+		Blocked:        s.blocked.Len(),
 		ResponseMemory: s.responseMemory.pinned,
 		WaitingReads:   len(s.responseMemory.waiting),
 		TotalBlocked:   s.count.blocked,

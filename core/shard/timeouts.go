@@ -33,11 +33,11 @@ func (s *Shard) expireProduce(w *pendingProduce, out *event.Buf) {
 		p := s.partitions[w.response.Items[i].TP]
 		r := errorReply(event.CodeRequestTimedOut, "timed out waiting for flush or replication")
 		if i >= w.next {
-			r.Reason = "timed out waiting for journal space; nothing was appended"
+			r.Reason = "timed out waiting for earlier writes to be flushed or replicated; nothing was appended"
 		} else if w.acks == -1 && p != nil && !p.Replica().EnoughReplicas() {
 			r = errorReply(event.CodeNotEnoughReplicasAfter, "ISR fell below min.insync.replicas after the append")
 		}
 		s.completeProduceItem(w, i, r, out)
 	}
-	s.removeBlockedProduce(w)
+	s.blocked.remove(w.sender(), func(other *pendingProduce) bool { return other == w })
 }

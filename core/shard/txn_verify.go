@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
@@ -227,35 +228,36 @@ func (vr *verifier) onMarker(tp event.TP, m *event.Marker) {
 // resume retries the queues that have a result, until the journal is full. It reports whether any batch left its queue.
 func (vr *verifier) resume(s *Shard, out *event.Buf) bool {
 	before := vr.waiting
-	n := 0
-	for n < len(vr.ready) {
-		done := vr.drain(s, vr.ready[n], out)
-		if !done {
-			break
+	outcome := flow.Done
+	vr.ready = slices.DeleteFunc(vr.ready, func(v *verification) bool {
+		if outcome != flow.Blocked {
+			outcome = vr.drain(s, v, out)
 		}
-		n++
-	}
-	vr.ready = slices.Delete(vr.ready, 0, n)
+		return outcome == flow.Done
+	})
 	return vr.waiting < before
 }
 
-// drain retries the batches of v in order. It returns false if the first one must wait for journal space.
-func (vr *verifier) drain(s *Shard, v *verification, out *event.Buf) bool {
+// drain retries the batches of v in order. They are Skipped if they wait for followers, and Blocked if for the store.
+func (vr *verifier) drain(s *Shard, v *verification, out *event.Buf) flow.Outcome {
 	for len(v.queue) > 0 {
 		item := v.queue[0]
 		if !item.w.closed && item.w.response.Results[item.i].Code == codePending {
+			if awaitsFollowers(s, item.w, item.i, false) {
+				return flow.Skipped
+			}
 			hadSpace := s.produceItem(item.w, item.i, out)
 			if !hadSpace {
-				return false
+				return flow.Blocked
 			}
 		}
 		if v.code == codePending {
-			return true // the batch is being verified again
+			return flow.Done // the batch is being verified again
 		}
 		v.queue[0] = queuedBatch{}
 		v.queue = v.queue[1:]
 		vr.waiting--
 	}
 	delete(vr.byProducer, v.key)
-	return true
+	return flow.Done
 }

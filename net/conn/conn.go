@@ -43,6 +43,7 @@ type Conn struct {
 	heldIn, heldOut int
 	// estimatedOut is the estimated total response size of the unanswered requests, in bytes.
 	estimatedOut int
+	pace         pace
 
 	out  [][]byte        // last result of Output; reused
 	sent []*event.Buffer // backing memory of out
@@ -179,7 +180,7 @@ func (c *Conn) full() bool {
 	if c.next == c.base {
 		return false
 	}
-	return c.open >= c.limits.InFlight || c.heldIn+c.heldOut >= c.limits.Held
+	return c.open >= c.limits.InFlight || c.heldIn+c.heldOut >= c.limits.Held || !c.pace.allows(c.heldIn)
 }
 
 // WantRead reports whether the caller should read more bytes. False means back-pressure; check again after Next,
@@ -199,6 +200,7 @@ func (c *Conn) Respond(seq uint64, bufs [][]byte, held []*event.Buffer) {
 	r := &c.window[i]
 	poison(r.frame)
 	c.heldIn -= len(r.frame)
+	c.pace.current += len(r.frame)
 	c.estimatedOut -= r.estimate
 	c.open--
 	k := r.chunk

@@ -19,15 +19,16 @@ const (
 const (
 	minStateTopic = 16 + 1 + 1
 	minState      = 4 + 4 + 8 + 4 + 8 + 4 + 1
-	typicalState  = minState + (1 + 1 + 8) // followers usually send a high watermark
-	maxFetchTop   = 5*4 + 1 + 5 + 1 + 1 + 1 + (1 + 1 + 13) + (2 + 1 + 3) + (2 + 5)
+	typicalState  = minState + (1 + 1 + 8) + streamTagSize // followers usually send a high watermark
+	streamTagSize = 2 + 1 + 4
+	maxFetchTop   = 5*4 + 1 + 5 + 1 + 1 + 1 + (1 + 1 + 13) + (2 + 1 + 3) + (2 + 5) + (2 + 1 + 9)
 	maxStateTopic = 16 + 5 + 1
 	maxState      = typicalState + (2 + 1 + 8)
 	rangeSize     = 16 + 4 + 3*8
 )
 
 // replicaStateCost is the memory charged per decoded partition in bytes, allowing for slice growth.
-const replicaStateCost = 3 * 72
+const replicaStateCost = 3 * 80
 
 // Errors for invalid replica fetch requests.
 var (
@@ -82,8 +83,19 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 		e.buf[tags]++
 		e.ranges(b.Ranges)
 	}
+	if b.Depth != 0 || b.RoundTrip != 0 || b.Transit != 0 {
+		e.buf[tags]++
+		e.tag(tagPipeline, 1+4+4)
+		e.buf = append(e.buf, b.Depth)
+		e.microseconds(b.RoundTrip)
+		e.microseconds(b.Transit)
+	}
 	return setFrameLength(e.buf)
 }
+
+func (e *encoder) microseconds(t event.Time) { e.int32(int32(min(t/event.Microsecond, math.MaxInt32))) }
+
+func (r *reader) microseconds() event.Time { return event.Time(max(r.int32(), 0)) * event.Microsecond }
 
 // The flags in tagFetcher.
 const (
@@ -134,6 +146,11 @@ func appendReplicaState(p []byte, s *event.ReplicaState, maxBytes int32) []byte 
 	}
 	if s.ProducersCursor != 0 {
 		p = appendInt64Tag(p, tagProducersPage, s.ProducersCursor)
+		p[tags]++
+	}
+	if s.Stream != 0 {
+		p = append(binary.AppendUvarint(p, tagStream), 4)
+		p = binary.BigEndian.AppendUint32(p, uint32(s.Stream))
 		p[tags]++
 	}
 	return p
@@ -203,6 +220,8 @@ func (w *scanner) replicaState(topic event.UUID) event.ReplicaState {
 			s.HighWatermark = r.int64()
 		case tagProducersPage:
 			s.ProducersCursor = r.int64()
+		case tagStream:
+			s.Stream = r.int32()
 		case tagFlushed:
 			s.Flushed = r.int64()
 		}
@@ -235,6 +254,15 @@ func (w *scanner) replicaFetchTags(b *event.ReplicaFetch) {
 				b.From, b.To = value[0], value[1]
 				b.CatchUp, b.LazyWatermarks = flags&flagCatchUp != 0, flags&flagLazyWatermarks != 0
 			}
+		case tagPipeline:
+			depth := r.span(1)
+			b.RoundTrip = r.microseconds()
+			b.Transit = r.microseconds()
+			if r.err != nil {
+				w.fail(r.err)
+				return
+			}
+			b.Depth = depth[0]
 		case tagRanges:
 			if len(value)%rangeSize != 0 {
 				w.fail(errRanges)

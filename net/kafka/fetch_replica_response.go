@@ -19,14 +19,14 @@ const (
 const (
 	minResponseTopic     = 16 + 1 + 1
 	minResponsePartition = 4 + 2 + 3*8 + 1 + 4 + 1 + 1
-	maxResponseTop       = responseHeader + 4 + 2 + 4 + 5 + 1 + (2 + 1 + 8)
+	maxResponseTop       = responseHeader + 4 + 2 + 4 + 5 + 1 + (2 + 1 + 8) + (2 + 1 + 5)
 	maxResponseTopic     = 16 + 5 + 1
-	maxResponsePartition = minResponsePartition + 4 + maxDivergingTag + maxLeaderTag + (2 + 1 + 12)
+	maxResponsePartition = minResponsePartition + 4 + maxDivergingTag + maxLeaderTag + (2 + 1 + 12) + streamTagSize
 )
 
 // replicaResponseCost is the memory charged per decoded partition in bytes, including its Records slice and allowing
 // for slice growth.
-const replicaResponseCost = 3 * (160 + 24)
+const replicaResponseCost = 3 * (176 + 24)
 
 // Errors for invalid replica fetch responses.
 var (
@@ -62,9 +62,20 @@ func EncodeReplicaFetchResponse(h Header, r *event.ReplicaFetched) [][]byte {
 		e.tagsEnd()
 		rest = rest[n:]
 	}
+	tags := len(e.buf)
 	e.buf = append(e.buf, 1)
 	e.tag(tagBrokerEpoch, 8)
 	e.int64(r.BrokerEpoch)
+	if r.Waited != 0 || r.Delayed {
+		delayed := byte(0)
+		if r.Delayed {
+			delayed = 1
+		}
+		e.tag(tagWaited, 4+1)
+		e.microseconds(r.Waited)
+		e.buf = append(e.buf, delayed)
+		e.buf[tags]++
+	}
 	return e.finish()
 }
 
@@ -109,6 +120,15 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 		e.int32(a.StartEpoch)
 		e.buf[tags]++
 	}
+	if a.Stream != 0 {
+		e.tag(tagStream, 4)
+		e.int32(a.Stream)
+		e.buf[tags]++
+	}
+	if a.Behind {
+		e.tag(tagBehind, 0)
+		e.buf[tags]++
+	}
 }
 
 // DecodeReplicaFetchResponse decodes a leader's response. Records and Producers alias body and are not validated.
@@ -124,9 +144,13 @@ func DecodeReplicaFetchResponse(h Header, body []byte) (*event.ReplicaFetched, e
 	}
 	hasEpoch := false
 	w.tags(func(tag uint32, value []byte) {
-		if tag == tagBrokerEpoch {
-			v := reader{rest: value}
+		v := reader{rest: value}
+		switch tag {
+		case tagBrokerEpoch:
 			r.BrokerEpoch, hasEpoch = v.int64(), v.err == nil
+		case tagWaited:
+			r.Waited = v.microseconds()
+			r.Delayed = slices.Equal(v.span(1), []byte{1})
 		}
 	})
 	if !hasEpoch {
@@ -178,6 +202,10 @@ func (w *scanner) replicaResponse(topic event.UUID) event.ReplicaResponse {
 			a.LeaderEpoch = r.int32()
 		case tagFetchPosition:
 			a.Offset, a.LastEpoch, hasPosition = r.int64(), r.int32(), true
+		case tagStream:
+			a.Stream = r.int32()
+		case tagBehind:
+			a.Behind = true
 		case tagProducers:
 			a.Producers = value
 		case tagStartEpoch:

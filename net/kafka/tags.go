@@ -27,6 +27,10 @@ const (
 	tagCompaction    = 10_035 // per partition, optional, three int64: the purged, clean and rewritten offsets
 	tagProducersPage = 10_040 // per partition, optional, int64: cursor of the requested page of producer state
 	tagStartEpoch    = 10_064 // per partition, optional, int32: leader epoch of the record at the log start offset
+	tagStream        = 10_110 // per partition, optional, int32: the stream
+	tagBehind        = 10_111 // per partition, optional and empty: the follower must use its catch-up session
+	tagPipeline      = 10_112 // optional, one byte and two int32: the depth, and the round trip and transit in microseconds
+	tagWaited        = 10_113 // optional, int32 and one byte: microseconds at the leader, and whether commits are delayed
 )
 
 // Tagged fields with which a client copies a cluster (ADR 0081). Other implementations ignore them.

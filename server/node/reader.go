@@ -188,7 +188,8 @@ func (c *connection) dispatch(taken []request) error {
 		c.worker.queue.push(c.events...)
 	}
 	if len(c.localReplies) > 0 {
-		c.completeRequests(c.localReplies)
+		now, _ := c.server.clock.read()
+		c.completeRequests(now, c.localReplies)
 		c.wakeWriter()
 	}
 	clear(taken) // net/conn reuses the frames' memory

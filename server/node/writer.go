@@ -62,7 +62,7 @@ func (c *connection) encode(mayBlock bool) error {
 		c.counters.Served(req.pending.Key(), now-req.since, r.body)
 	}
 	clear(matched)
-	c.completeRequests(replies[:n])
+	c.completeRequests(now, replies[:n])
 	c.discardReplies(replies[n:])
 	if closing {
 		return errNoResponse
@@ -98,12 +98,15 @@ func (c *connection) takeReplies(mayBlock bool) ([]reply, []request) {
 }
 
 // completeRequests passes encoded replies to net/conn and releases their requests' frames and budget.
-func (c *connection) completeRequests(replies []reply) {
+func (c *connection) completeRequests(now event.Time, replies []reply) {
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
 		c.discardReplies(replies)
 		return
+	}
+	if !c.broker {
+		c.frames.Pace(now)
 	}
 	bytes := int64(0)
 	for i := range replies {

@@ -29,6 +29,7 @@ func (*largeFeature) configure(c *brokerSetup) {
 	c.MaxParked, c.MaxPartitions, c.MaxTopics = defaults.MaxParked, defaults.MaxPartitions, defaults.MaxTopics
 	c.SessionBytes = defaults.SessionBytes
 	c.MaxResponseBytes, c.CatchUpBytes, c.CatchUpRate = defaults.MaxResponseBytes, defaults.CatchUpBytes, 0
+	c.FlowUnit = defaults.FlowUnit
 	c.SnapshotBytes = c.header.Large.SnapshotBytes
 	// As in production, every decision of the controller fits in one batch.
 	c.Metadata.ChunkSize, c.Metadata.MaxFrame, c.Metadata.MaxChunks = 2<<20, 2<<20, 4

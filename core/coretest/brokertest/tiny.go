@@ -53,6 +53,7 @@ func Tiny(source *rand.Source) broker.Config {
 		c.CatchUpBytes = 8 << 10 << s.IntN(4)
 		c.CatchUpRate = []int64{0, 500_000, 4_000_000}[s.IntN(3)]
 	}
+	c.FlowUnit = 2 << 10 << (2 * source.Split("flow").IntN(4))
 	// IDs, secrets and the allocator are the same as in production.
 	base := broker.Production(source.Split("identity"))
 	c.Cluster, c.Incarnation = base.Cluster, base.Incarnation

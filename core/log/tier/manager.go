@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
@@ -22,6 +23,7 @@ type Config struct {
 	PageKeys   int        // keys per listing or deletion; 0 means 1000, the most that S3 allows
 	// ManifestBytes limits the manifests in memory; 0 means half of the cache.
 	ManifestBytes int64
+	Bulk          *flow.Limiter // the part of the outgoing link that commits leave; may be nil
 	Alloc         func(size int) *event.Buffer
 }
 
@@ -218,7 +220,7 @@ func (m *Manager) NextDeadline() event.Time {
 	if len(m.due) > 0 || m.canStartWaiting() {
 		return m.now
 	}
-	next := min(m.nextPass, m.uploads.deadline(), m.commits.deadline())
+	next := min(m.nextPass, m.uploads.deadline(m), m.commits.deadline())
 	if len(m.polled) > 0 {
 		next = min(next, m.nextPoll)
 	}

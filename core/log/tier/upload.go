@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
@@ -78,22 +79,31 @@ func (q *uploadQueue) duration(m *Manager, size int64) event.Time {
 	return event.Time(size) * event.Second / event.Time(rate)
 }
 
+// spread returns event.ObjectRequest.Spread for a put of size bytes. The store sends them in the second half of it.
+func (q *uploadQueue) spread(m *Manager, size int64) event.Time {
+	spread := q.duration(m, size)
+	if rate := m.cfg.Bulk.Rate(); rate > 0 {
+		spread = max(spread, 2*event.Time(size)*event.Second/event.Time(rate))
+	}
+	return min(spread, maxSpread)
+}
+
 // first returns the index of the first ready upload that has or can get a buffer, or -1.
 func (q *uploadQueue) first() int {
 	return slices.IndexFunc(q.ready, func(u *upload) bool { return u.part != nil || q.buffers < uploadBuffers })
 }
 
 // deadline returns when run has work.
-func (q *uploadQueue) deadline() event.Time {
+func (q *uploadQueue) deadline(m *Manager) event.Time {
 	if q.first() < 0 {
 		return event.Never
 	}
-	return q.notBefore
+	return max(q.notBefore, m.cfg.Bulk.ReadyAt(flow.Uploads))
 }
 
 // run reads one block, which keeps the step short.
 func (q *uploadQueue) run(m *Manager) {
-	if i := q.first(); i >= 0 && m.now >= q.notBefore {
+	if i := q.first(); i >= 0 && m.now >= q.deadline(m) {
 		u := q.ready[i]
 		q.ready = slices.Delete(q.ready, i, i+1)
 		u.readBlock()
@@ -290,8 +300,11 @@ func (u *upload) addBlock(batches [][]byte, aborted producer.Aborted) bool {
 	m.out.Touch(int(block.Length() / event.BlockSize))
 	duration := m.uploads.duration(m, block.Length())
 	m.uploads.notBefore = max(m.uploads.notBefore, m.now-pollInterval) + duration
+	m.cfg.Bulk.Charge(m.now, flow.Uploads, block.Length())
 
-	if u.filled+m.cfg.BlockBytes > m.partBytes {
+	// A put cannot be slowed down once it has begun, so a data object is smaller while the link has little room.
+	rate := m.cfg.Bulk.Rate()
+	if u.filled+m.cfg.BlockBytes > m.partBytes || rate > 0 && u.filled >= rate/4 {
 		u.putPart()
 	}
 	return true
@@ -355,8 +368,8 @@ func (u *upload) put(key string, data []byte, release func()) {
 	u.written[key] = int64(len(data))
 	u.pending++
 
-	duration := m.uploads.duration(m, int64(len(data)))
-	put := &event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data, Spread: min(duration, maxSpread)}
+	spread := m.uploads.spread(m, int64(len(data)))
+	put := &event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data, Spread: spread}
 	m.send(put, func(result *event.ObjectResult) {
 		release()
 		if result.Error != "" {

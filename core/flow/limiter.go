@@ -1,0 +1,164 @@
+package flow
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// Class is an origin of bulk traffic. The classes that wait for a Limiter get equal shares.
+type Class uint8
+
+// Classes.
+const (
+	History Class = iota // consumers that are behind, which includes backups and the mirrors of other clusters
+	Copies               // replicas outside the ISR
+	Uploads              // to tiered storage
+	Mirrors              // appends of records from another cluster
+	classes
+)
+
+// Limiter paces bulk traffic in one direction. Its rate rises while it is used, and falls while commits are delayed,
+// like the window of LEDBAT (RFC 6817). A nil Limiter limits nothing.
+type Limiter struct {
+	unit    int64
+	rate    int64               // bytes per second; 0 until Bulk.Start
+	readyAt [classes]event.Time // when each class has paid for its transfers
+
+	// These cover the current interval.
+	used     int64
+	reserved int64 // bytes that bulk traffic gets even if commits are delayed
+	delayed  bool
+
+	usedRate    int64 // moving average
+	ceiling     int64 // the rate at which the latest delay began
+	calmFor     int   // intervals since the latest delay
+	delayedFor  int   // intervals in a row with a delay
+	reserveRate int64 // moving average
+}
+
+const (
+	// Interval is the time between two changes of a Limiter's rate.
+	Interval = 100 * event.Millisecond
+	// portionTime is how long one transfer should take at the current rate.
+	portionTime = 20 * event.Millisecond
+	// initialRate is in units per second.
+	initialRate = 8
+	maxRate     = 1 << 40
+	// cautiousIntervals is for how long the rate rises slowly near the one that caused a delay.
+	cautiousIntervals = 30
+)
+
+// Rate returns the limit in bytes per second, or 0 if there is none.
+func (l *Limiter) Rate() int64 {
+	if l == nil {
+		return 0
+	}
+	return l.rate
+}
+
+// ReadyAt returns the earliest time for the next transfer of class c.
+func (l *Limiter) ReadyAt(c Class) event.Time {
+	if l == nil {
+		return 0
+	}
+	return l.readyAt[c]
+}
+
+// Portion lowers the size of a transfer to one that delays no commit for long.
+func (l *Limiter) Portion(size int64) int64 {
+	if l.Rate() == 0 {
+		return size
+	}
+	return min(size, max(MulDiv(l.rate, int64(portionTime), int64(event.Second)), l.unit))
+}
+
+// Charge accounts for a transfer of class c. Negative bytes correct an earlier estimate.
+func (l *Limiter) Charge(now event.Time, c Class, bytes int64) {
+	if l.Rate() == 0 {
+		return
+	}
+	l.used += bytes
+	sharers := int64(1)
+	for other, at := range l.readyAt {
+		if Class(other) != c && at > now-portionTime {
+			sharers++
+		}
+	}
+	duration := event.Time(MulDiv(max(bytes, -bytes)*sharers, int64(event.Second), l.rate))
+	if bytes < 0 {
+		l.readyAt[c] = max(l.readyAt[c]-duration, 0)
+		return
+	}
+	l.readyAt[c] = max(l.readyAt[c], now-portionTime) + duration // A late timer costs no throughput.
+}
+
+// isPausing reports whether a class must wait beyond the time at.
+func (l *Limiter) isPausing(at event.Time) bool {
+	for _, readyAt := range l.readyAt {
+		if readyAt > at {
+			return true
+		}
+	}
+	return false
+}
+
+// endInterval sets the rate for the next interval.
+func (l *Limiter) endInterval(now, elapsed event.Time) {
+	perSecond := func(bytes int64) int64 { return MulDiv(max(bytes, 0), int64(event.Second), int64(elapsed)) }
+	usedRate := perSecond(l.used)
+	if l.isPausing(now) {
+		usedRate = l.rate
+	}
+	l.usedRate = (l.usedRate + usedRate) / 2
+	l.reserveRate = (3*l.reserveRate + perSecond(l.reserved)) / 4
+	if mutant.Enabled(mutant.BulkNeverYields) {
+		l.delayed = false
+	}
+
+	rate := l.rate
+	if l.delayed {
+		rate = l.onDelay()
+	} else {
+		l.delayedFor = 0
+		l.calmFor += int(min(elapsed/Interval, cautiousIntervals))
+		if usedRate >= l.rate*2/3 {
+			rate = l.raised()
+		}
+	}
+	l.setRate(now, min(max(rate, l.reserveRate, l.unit), maxRate))
+	l.used = 0
+	l.reserved = 0
+	l.delayed = false
+}
+
+// onDelay returns the rate after an interval in which commits were delayed.
+func (l *Limiter) onDelay() int64 {
+	l.delayedFor++
+	if l.usedRate < l.unit/2 {
+		return l.rate // Bulk traffic is not the cause.
+	}
+	rate := min(l.rate, 2*l.usedRate)
+	if l.calmFor > 2 {
+		l.ceiling = rate
+	}
+	l.calmFor = 0
+	return rate * 4 / 5
+}
+
+// raised returns the rate after an interval in which it was used, and did no harm.
+func (l *Limiter) raised() int64 {
+	if l.ceiling == 0 || l.calmFor > cautiousIntervals || l.rate < l.ceiling/2 {
+		return l.rate + l.rate/3
+	}
+	return l.rate + l.rate/32 + l.unit/4 // The constant part evens out the shares of shards and brokers.
+}
+
+// setRate also applies to the bytes whose pause has not ended.
+func (l *Limiter) setRate(now event.Time, rate int64) {
+	for c, at := range l.readyAt {
+		if at > now {
+			l.readyAt[c] = now + event.Time(MulDiv(int64(at-now), l.rate, rate))
+		}
+	}
+	l.rate = rate
+}

@@ -1,0 +1,167 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
+)
+
+// produceQueue holds the produce requests that wait for their followers or for the store. Connections take turns, so
+// one that sends too much slows only itself down (ADR 0143). Their budgets bound its size.
+type produceQueue struct {
+	flow.Queue[sender, *pendingProduce]
+	// first is the request that waits for the store, or nil. No other overtakes it, so that a large batch cannot starve.
+	first   *pendingProduce
+	changes uint64 // replication.Set.AdmissionChanges at the last attempt
+	stale   bool   // a request may be able to continue, although no follower has advanced
+	// These describe the requests that were skipped.
+	awaitsFollower, awaitsBulk bool
+}
+
+// sender is a client's connection, the mirrors, or with the zero value the coordinators.
+type sender struct {
+	conn   event.ConnID
+	mirror bool
+}
+
+func (w *pendingProduce) sender() sender {
+	items := w.response.Items
+	return sender{conn: w.requestID.Conn, mirror: len(items) > 0 && items[0].Mirrored}
+}
+
+// NextBytes implements flow.Sized.
+func (w *pendingProduce) NextBytes() int64 {
+	if w.next == len(w.response.Items) {
+		return 0
+	}
+	return int64(len(w.response.Items[w.next].Batch))
+}
+
+// submit appends the batches of a new request until one must wait, and then queues the request (H-3).
+func (q *produceQueue) submit(s *Shard, w *pendingProduce, out *event.Buf) {
+	outcome := flow.Skipped
+	isNewSender := !q.Has(w.sender())
+	if q.first == nil && isNewSender {
+		outcome = flow.Advanced
+	}
+	for outcome == flow.Advanced {
+		outcome = q.serve(s, w, out)
+	}
+	if outcome == flow.Done {
+		return
+	}
+	out.Hit("shard/produce-held")
+	q.Push(w.sender(), w)
+	q.stale = q.stale || isNewSender
+	if q.first == nil || !q.first.preparing {
+		s.count.blocked++
+	}
+}
+
+// resume continues the requests that no longer have to wait. It reports whether any item was processed.
+func (q *produceQueue) resume(s *Shard, out *event.Buf) (advanced bool) {
+	if !q.stale && q.first == nil && s.now < q.deadline(s) {
+		return false
+	}
+	q.stale = false
+	q.changes = s.replicas.AdmissionChanges()
+	q.awaitsFollower = false
+	q.awaitsBulk = false
+	q.first = nil
+	q.Serve(func(w *pendingProduce) flow.Outcome {
+		out.Touch(1)
+		outcome := q.serve(s, w, out)
+		advanced = advanced || outcome == flow.Done || outcome == flow.Advanced
+		return outcome
+	})
+	return advanced
+}
+
+// serve processes the next item of w.
+func (q *produceQueue) serve(s *Shard, w *pendingProduce, out *event.Buf) flow.Outcome {
+	if w.next < len(w.response.Items) && w.response.Results[w.next].Code == codePending {
+		w.admitted = w.admitted || q.admit(s, w, out)
+		if !w.admitted {
+			return flow.Skipped
+		}
+		hadSpace := s.produceItem(w, w.next, out)
+		if !hadSpace {
+			q.first = w
+			return flow.Blocked
+		}
+	}
+	w.admitted = false
+	w.next = min(w.next+1, len(w.response.Items))
+	if w.next < len(w.response.Items) {
+		return flow.Advanced
+	}
+	return flow.Done
+}
+
+// admit reports whether the next batch of w may be appended as soon as the store has room.
+func (q *produceQueue) admit(s *Shard, w *pendingProduce, out *event.Buf) bool {
+	mirrored := w.response.Items[w.next].Mirrored
+	if mirrored && s.now < mirrorReadyAt(s) {
+		q.awaitsBulk = true
+		return false
+	}
+	if awaitsFollowers(s, w, w.next, q.awaitsFollower) {
+		out.Hit("shard/produce-awaits-followers")
+		q.awaitsFollower = true
+		return false
+	}
+	if mirrored { // The batch has come over the incoming link, and leaves over the outgoing one.
+		s.replicas.Bulk().Receive.Charge(s.now, flow.Mirrors, w.NextBytes())
+		s.replicas.Bulk().Send.Charge(s.now, flow.Mirrors, w.NextBytes())
+	}
+	return true
+}
+
+// awaitsFollowers reports whether item i of w must wait until more is committed. A rejection does not wait. Neither do
+// the coordinators, which write little and bound their own writes.
+func awaitsFollowers(s *Shard, w *pendingProduce, i int, overtakes bool) bool {
+	p := s.partitions[w.response.Items[i].TP]
+	if p == nil || s.replicas.HasRoom(p.Partition, overtakes) || p.deleted || w.sender() == (sender{}) {
+		return false
+	}
+	_, rejected := s.produceRejection(p, w.acks)
+	return !rejected
+}
+
+func mirrorReadyAt(s *Shard) event.Time {
+	bulk := s.replicas.Bulk()
+	return max(bulk.Send.ReadyAt(flow.Mirrors), bulk.Receive.ReadyAt(flow.Mirrors))
+}
+
+// deadline returns when a request can continue without any other event.
+func (q *produceQueue) deadline(s *Shard) event.Time {
+	switch {
+	case q.Len() == 0 || q.first != nil:
+		return event.Never
+	case q.changes != s.replicas.AdmissionChanges():
+		return s.now
+	case q.awaitsBulk:
+		return mirrorReadyAt(s)
+	}
+	return event.Never
+}
+
+// remove removes and returns the request of from for which match is true, or nil.
+func (q *produceQueue) remove(from sender, match func(*pendingProduce) bool) *pendingProduce {
+	w, ok := q.Remove(from, match)
+	q.stale = q.stale || ok
+	if q.Len() == 0 {
+		*q = produceQueue{}
+	}
+	return w
+}
+
+// fail completes the waiting items of all requests with r.
+func (q *produceQueue) fail(s *Shard, r event.ProducePartitionReply, out *event.Buf) {
+	q.Serve(func(w *pendingProduce) flow.Outcome {
+		for ; w.next < len(w.response.Items); w.next++ {
+			s.completeProduceItem(w, w.next, r, out)
+		}
+		return flow.Done
+	})
+	*q = produceQueue{}
+}
