@@ -16,6 +16,8 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
+const testUnit = 4 << 10
+
 var testTP = event.TP{Topic: event.UUID{1}}
 
 // cluster replicates one partition between Sets with real stores on in-memory disks. It is their network, and a
@@ -48,6 +50,11 @@ type node struct {
 	store       *store.Store
 	set         *Set
 	p           *Partition
+
+	rate      int64      // of its outgoing link, in bytes of records per second; 0 for no limit
+	distance  event.Time // added to the latency of its messages in both directions
+	busyUntil event.Time // of that link
+	sent      int64      // bytes of records
 
 	isolated  bool // it reaches neither brokers nor the controller
 	stalled   bool // its disk completes nothing
@@ -96,7 +103,10 @@ func (n *node) boot() {
 	n.completions = nil
 	n.leads = false
 	n.store = store.New(cfg)
-	n.set = New(Config{Node: n.id, Machine: cfg.Machine, Lag: 2 * event.Second, MaxFrame: cfg.MaxFrame}, n.store)
+	n.set = New(Config{
+		Node: n.id, Machine: cfg.Machine, Lag: 2 * event.Second, MaxFrame: cfg.MaxFrame, FlowUnit: testUnit,
+		CatchUpBytes: 8 * testUnit,
+	}, n.store)
 	n.step(func(out *event.Buf) { n.store.Open(n.cluster.now, out) })
 	n.completeIO()
 	n.step(func(out *event.Buf) { n.p = n.set.Add(testTP, n, out) })
@@ -149,8 +159,21 @@ func (n *node) execute(e *event.Effect) {
 				a.Records = [][]byte{bytes.Join(a.Records, nil)}
 			}
 		}
+		n.sent += responseBytes(m)
+		x.at += n.transmit(responseBytes(m))
 	}
+	x.at += n.distance + x.to.distance
 	c.packets = append(c.packets, x)
+}
+
+// transmit queues bytes for the outgoing link, and returns the time until they have left.
+func (n *node) transmit(bytes int64) event.Time {
+	now := n.cluster.now
+	n.busyUntil = max(n.busyUntil, now)
+	if n.rate > 0 {
+		n.busyUntil += event.Time(bytes) * event.Second / event.Time(n.rate)
+	}
+	return n.busyUntil - now
 }
 
 // completeIO delivers disk completions until none remain.

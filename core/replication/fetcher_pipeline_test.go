@@ -6,14 +6,14 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// A follower with a stalled disk fetches one response beyond a large one, none beyond a small one, and acknowledges
-// nothing.
-func TestFetcher_PipelinesOneResponse(t *testing.T) {
+// A follower with a stalled disk fetches on after a large response, but not after a small one, and
+// acknowledges nothing.
+func TestFetcher_PipelinesLargeResponses(t *testing.T) {
 	for _, large := range []bool{false, true} {
 		c, leader, follower := newPair()
 		size, want := 10, int64(1)
 		if large {
-			size, want = follower.set.cfg.MaxFrame/pipelineShare, 2
+			size, want = follower.set.cfg.MaxFrame/pipelineShare, 4
 		}
 		follower.stalled = true
 		for seq := range uint64(4) {

@@ -10,7 +10,16 @@ import (
 
 func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	checks := map[mutant.ID]func(*testing.T) error{mutant.TruncationExposesTrim: checkDivergenceDuringTrim}
+	checks := map[mutant.ID]func(*testing.T) error{
+		mutant.TruncationExposesTrim: checkDivergenceDuringTrim,
+		mutant.WritesUnpaced:         checkOverload,
+		mutant.OneFetchInFlight:      checkDistantFollowers,
+		mutant.ReportRewindsStream:   checkDistantFollowers,
+		mutant.BulkNeverYields:       checkBulkYields,
+		mutant.OverloadShrinksISR:    checkBacklogKeepsISR,
+		mutant.StreamNeverRewinds:    checkDroppedRecords,
+		mutant.JoinNeverAwaited:      checkDistantFollowerJoins,
+	}
 	for _, m := range mutant.DetectedBy(mutant.ReplicationTests) {
 		mutant.Enable(m)
 		if checks[m] == nil || checks[m](t) == nil {

@@ -51,7 +51,7 @@ func TestDamagedLog_RepairNeedsANewEpochAfterAChangeOfFetcher(t *testing.T) {
 	}
 
 	p.catchUp = !p.catchUp
-	s.addToFetcher(p)
+	s.addToFetcher(p, false)
 	if s.safeToRepair(p) {
 		t.Error("the follower may discard records that it has reported in this epoch")
 	}

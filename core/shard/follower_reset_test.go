@@ -31,7 +31,7 @@ func checkFollowerReset(t *testing.T) error {
 		Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{
 			{
 				TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, LastEpoch: -1, LogStart: 50,
-				HighWatermark: 60,
+				HighWatermark: 60, Stream: states[0].Stream,
 			},
 		}}})
 	r.wait(20 * event.Millisecond)
@@ -87,7 +87,7 @@ func TestFollower_RepeatsItsRequestForAReset(t *testing.T) {
 			ev.Status = event.StatusOK
 			ev.Body = &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{{
 				TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, Offset: wantOffset,
-				LastEpoch: -1, LogStart: 50,
+				LastEpoch: -1, LogStart: 50, Stream: states[0].Stream,
 			}}}
 		}
 		r.step(ev)
@@ -177,6 +177,7 @@ func (r *harness) respondToFetch(resp event.ReplicaResponse) {
 	r.wait(fetchMaxWait)
 	seq, states := r.takeLastFetch()
 	resp.TP, resp.LeaderEpoch = states[0].TP, states[0].LeaderEpoch
+	resp.Stream = states[0].Stream
 	resp.Offset, resp.LastEpoch = states[0].Offset, states[0].LastEpoch
 	r.step(event.Event{
 		Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq},

@@ -38,7 +38,13 @@ type throttleModel struct {
 	fetches   map[event.RequestID]pendingCopy // the replica fetches in progress
 	copies    map[copyKey][]transfer          // oldest first
 	transfers int                             // number of transfers in copies
-	received  map[event.TP]arrival            // of the latest records; a large batch may be appended much later
+	received  map[batchKey]arrival            // the latest of each batch, which may be appended much later
+}
+
+// batchKey identifies a batch by the offset after it.
+type batchKey struct {
+	tp  event.TP
+	end int64
 }
 
 // arrival is the receipt of records by a follower.
@@ -83,7 +89,7 @@ func (t *throttleModel) charge(key copyKey, at event.Time, bytes int, rate int64
 
 func newThrottleModel() throttleModel {
 	return throttleModel{
-		fetches: map[event.RequestID]pendingCopy{}, copies: map[copyKey][]transfer{}, received: map[event.TP]arrival{},
+		fetches: map[event.RequestID]pendingCopy{}, copies: map[copyKey][]transfer{}, received: map[batchKey]arrival{},
 	}
 }
 
@@ -139,9 +145,11 @@ func (m *Model) checkLeaderThrottle(id event.RequestID, f *event.ReplicaFetched)
 func (m *Model) noteReceived(ev *event.Event, f *event.ReplicaFetched) {
 	t := &m.node.workers[broker.WorkerOf(ev.RequestID.Sender())].throttles
 	for i := 0; t.received != nil && i < len(f.Partitions); i++ {
-		if got := &f.Partitions[i]; len(got.Records) > 0 {
-			r := m.localReplica(got.TP)
-			t.received[got.TP] = arrival{at: ev.Now, inSync: r != nil && slices.Contains(r.current().isr, m.node.id)}
+		got := &f.Partitions[i]
+		r := m.localReplica(got.TP)
+		inSync := r != nil && slices.Contains(r.current().isr, m.node.id)
+		for b := range record.Batches(got.Records) {
+			t.received[batchKey{got.TP, b.NextOffset()}] = arrival{at: ev.Now, inSync: inSync}
 		}
 	}
 }
@@ -151,14 +159,14 @@ func (m *Model) noteCopied(tp event.TP, b record.Batch) {
 	if rate := m.w.Plan().Header.FollowerRate; rate > 0 {
 		if key, ok := m.throttledCopy(tp, m.node.id); ok {
 			m.worker = m.shardOf(tp) // Stepped sets it only after the step
-			m.node.workers[m.worker].throttles.chargeReceived(key, len(b), rate)
+			m.node.workers[m.worker].throttles.chargeReceived(key, b.NextOffset(), len(b), rate)
 		}
 	}
 }
 
-// chargeReceived charges a batch of the latest response, if that arrived while the follower was outside the ISR.
-func (t *throttleModel) chargeReceived(key copyKey, bytes int, rate int64) {
-	if received := t.received[key.tp]; !received.inSync {
+// chargeReceived charges the batch before offset end, if it arrived while the follower was outside the ISR.
+func (t *throttleModel) chargeReceived(key copyKey, end int64, bytes int, rate int64) {
+	if received := t.received[batchKey{key.tp, end}]; !received.inSync {
 		t.charge(key, received.at, bytes, rate)
 	}
 }

@@ -50,9 +50,9 @@ func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 		s := r.current()
 		r.mayLag = s.Role == replica.Leader && !s.Stopping
 		if r.mayLag && r.proposed <= s.PartitionEpoch && !r.excluded {
-			m.checkLag(r, s)
-			// Followers only advance, so a state that has passed at this age passes until it changes.
+			// Followers only advance, so a state in which none lags at this age passes until it changes.
 			r.mayLag = s.since > m.now-replicaLag-isrCheckInterval
+			m.checkLag(r, s)
 		}
 		return !r.mayLag
 	})
@@ -62,6 +62,9 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 	for _, got := range f.Partitions {
 		if p := m.partitions[got.TP]; p != nil {
 			r := p.on(f.Node)
+			if flushed, fetched := r.received[got.LeaderEpoch]; got.Flushed > flushed || !fetched {
+				r.advancedAt = m.now
+			}
 			r.received[got.LeaderEpoch] = max(r.received[got.LeaderEpoch], got.Flushed)
 		}
 	}
@@ -78,7 +81,7 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 		}
 		for _, id := range s.isr {
 			flushed, fetched := r.on(id).received[s.Epoch]
-			if id != m.node.id && (!fetched || flushed < old.End) {
+			if id != m.node.id && (!fetched || flushed < old.End && m.removalHelps(r, s, id)) {
 				m.failf(property.FailureDetection,
 					"%s: broker %d (fetched: %t, offset %d) has been behind offset %d for %d ms, expected a proposal "+
 						"to remove it from the ISR: %s", r, id, fetched, flushed, old.End,
@@ -87,6 +90,37 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 		}
 		return
 	}
+}
+
+// removalHelps reports whether the leader must remove the lagging follower id: it has stopped flushing, or enough other
+// members are well ahead to commit without it.
+func (m *Model) removalHelps(r *replicaModel, s *state, id event.NodeID) bool {
+	works := slices.ContainsFunc(r.worker.replicas, func(other *replicaModel) bool {
+		return m.now < other.on(id).advancedAt+replicaLag+isrCheckInterval
+	})
+	if !works || m.membersWithin(r, s, replicaLag/4) >= max(s.minISR, 2) {
+		return true
+	}
+	m.w.Hit("check/lagging-follower-kept")
+	r.mayLag = true
+	return false
+}
+
+// membersWithin counts the leader and the members of its ISR that have flushed all records older than lag.
+func (m *Model) membersWithin(r *replicaModel, s *state, lag event.Time) (n int) {
+	end := s.epochStart
+	for _, old := range slices.Backward(r.states) {
+		if old.Epoch == s.Epoch && old.since <= m.now-lag {
+			end = old.End
+			break
+		}
+	}
+	for _, id := range s.isr {
+		if flushed, fetched := r.on(id).received[s.Epoch]; id == m.node.id || fetched && flushed >= end {
+			n++
+		}
+	}
+	return n
 }
 
 // checkRemoval checks that a follower leaves the ISR only over records that are old enough. It has all those that the

@@ -1,0 +1,195 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
+)
+
+// These tests run on simulated time, so their delays and rates do not depend on the host.
+func TestCapacity(t *testing.T) {
+	for name, check := range map[string]func(*testing.T) error{
+		"Overload":             checkOverload,
+		"DistantFollowers":     checkDistantFollowers,
+		"DistantFollowerJoins": checkDistantFollowerJoins,
+		"BulkYields":           checkBulkYields,
+		"BacklogKeepsISR":      checkBacklogKeepsISR,
+		"DroppedRecords":       checkDroppedRecords,
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := check(t); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+const (
+	linkRate  = 400_000 // bytes per second
+	loadBatch = 2000    // bytes
+)
+
+// newTriple returns three idle replicas, of which two must be in the ISR.
+func newTriple(latency event.Time, rate int64) (c *cluster, leader *node) {
+	c = newCluster(3)
+	c.latency = latency
+	c.assignment.Limits.MinInsyncReplicas = 2
+	c.elect(1, 1, 2, 3)
+	c.node(1).rate = rate
+	c.run(2 * event.Second)
+	return c, c.node(1)
+}
+
+// offer appends a batch at each interval if the leader n has room, and calls each, if not nil, every millisecond. It
+// returns the sorted times from append to commit.
+func (n *node) offer(interval, duration event.Time, each func()) (delays []event.Time) {
+	c, first := n.cluster, n.p.Log().End()
+	var appendedAt []event.Time
+	for next, end := c.now, c.now+duration; c.now < end; c.run(event.Millisecond) {
+		if c.now >= next && n.set.HasRoom(n.p, false) {
+			next += interval
+			appendedAt = append(appendedAt, c.now)
+			n.append(batchOfSize(loadBatch))
+		}
+		for first+int64(len(delays)) < n.p.replica.HighWatermark() {
+			delays = append(delays, c.now-appendedAt[len(delays)])
+		}
+		if each != nil {
+			each()
+		}
+	}
+	slices.Sort(delays)
+	return delays
+}
+
+func checkOverload(*testing.T) error {
+	c, leader := newTriple(event.Millisecond, linkRate)
+	epoch := c.assignment.PartitionEpoch
+	delays := leader.offer(4*event.Millisecond, 5*event.Second, nil)
+	const limit = 5 * linkRate / 2 / loadBatch
+	if len(delays) < limit*9/10 || slices.Max(delays) > event.Second/2 || c.assignment.PartitionEpoch != epoch {
+		return fmt.Errorf("%d commits took up to %v, with %d ISR changes; want about %d within 500 ms, and no change",
+			len(delays), slices.Max(delays), c.assignment.PartitionEpoch-epoch, limit)
+	}
+	return nil
+}
+
+func checkDistantFollowers(*testing.T) error {
+	const roundTrip = 70 * event.Millisecond
+	for _, interval := range []event.Time{2 * event.Millisecond, 10 * event.Millisecond} {
+		_, leader := newTriple(roundTrip/2, 0)
+		delays := leader.offer(interval, 2*event.Second, nil)
+		median, needed := delays[len(delays)/2], 2*leader.p.AppendedBytes()
+		if median > roundTrip*9/8 || leader.sent > needed {
+			return fmt.Errorf("a write every %v: the median commit took %v, and %d bytes were sent; want about %v and %d",
+				interval, median, leader.sent, roundTrip, needed)
+		}
+	}
+	return nil
+}
+
+func checkDistantFollowerJoins(*testing.T) error {
+	c, leader := newTriple(100*event.Microsecond, 0)
+	c.node(3).distance = 35 * event.Millisecond
+	c.node(3).isolated = true
+	leader.offer(10*event.Millisecond, 3*event.Second, nil)
+	without := len(c.assignment.ISR)
+	c.node(3).isolated = false
+	c.publish()
+	leader.offer(10*event.Millisecond, 8*event.Second, nil)
+	if without != 2 || len(c.assignment.ISR) != 3 {
+		return fmt.Errorf("the ISR had %d and then %d members, want 2 and 3", without, len(c.assignment.ISR))
+	}
+	return nil
+}
+
+// Commits need half of the link, and bulk traffic sends whenever its limiter allows it.
+func checkBulkYields(*testing.T) error {
+	c, leader := newTriple(event.Millisecond, linkRate)
+	limiter, bulk := &leader.set.Bulk().Send, int64(0)
+	delays := leader.offer(20*event.Millisecond, 10*event.Second, func() {
+		if c.now >= limiter.ReadyAt(flow.History) {
+			bytes := limiter.Portion(1 << 20)
+			limiter.Charge(c.now, flow.History, bytes)
+			leader.transmit(bytes)
+			bulk += bytes
+		}
+	})
+	if len(delays) < 475 || slices.Max(delays) > event.Second/2 || bulk < 3*linkRate {
+		return fmt.Errorf("%d commits took up to %v, beside %d bulk bytes; want 475 within 500 ms, and %d bytes",
+			len(delays), slices.Max(delays), bulk, 3*linkRate)
+	}
+	return nil
+}
+
+// The link becomes slower than the leader knows, so both followers lag for several times Config.Lag.
+func checkBacklogKeepsISR(*testing.T) error {
+	c, leader := newTriple(event.Millisecond, linkRate/4)
+	epoch := c.assignment.PartitionEpoch
+	const batches = 150
+	for range batches {
+		leader.append(batchOfSize(loadBatch))
+	}
+	c.run(8 * event.Second)
+	if hw := leader.p.replica.HighWatermark(); hw != batches || c.assignment.PartitionEpoch != epoch {
+		return fmt.Errorf("%d commits and %d ISR changes, want %d and none", hw, c.assignment.PartitionEpoch-epoch, batches)
+	}
+	return nil
+}
+
+// A follower's disk stalls while responses are in flight. It keeps them if it has memory, and else fetches them again.
+func checkDroppedRecords(*testing.T) error {
+	for _, memory := range []int64{1, 1 << 20} {
+		c, leader := newTriple(10*event.Millisecond, 0)
+		leader.offer(event.Millisecond, event.Second/2, nil)
+		follower := c.node(2)
+		follower.set.cfg.FetchMemory = memory
+		follower.stalled = true
+		for range 40 {
+			leader.append(batchOfSize(16 << 10))
+			c.run(event.Millisecond)
+		}
+		c.run(100 * event.Millisecond)
+		follower.stalled = false
+		c.run(event.Second)
+		repeated := leader.sent - 2*leader.p.AppendedBytes()
+		if got, want := follower.p.Log().End(), leader.p.Log().End(); got != want || (repeated > 0) != (memory == 1) {
+			return fmt.Errorf("with %d bytes of memory, the follower is at offset %d and got %d bytes twice; want offset "+
+				"%d, and repeats only without memory", memory, got, repeated, want)
+		}
+	}
+	return nil
+}
+
+// A follower that stops is removed after Config.Lag, also if that leaves too few.
+func TestAdmission_StoppedFollowersDelayWritesUntilRemoved(t *testing.T) {
+	c, leader := newTriple(event.Millisecond, 0)
+	c.node(2).stalled = true
+	c.node(3).stalled = true
+	leader.offer(10*event.Millisecond, 1800*event.Millisecond, nil)
+	if leader.set.HasRoom(leader.p, false) {
+		t.Errorf("the leader has room after %d uncommitted bytes, want none", leader.p.AppendedBytes())
+	}
+	c.run(400 * event.Millisecond)
+	if room := leader.set.HasRoom(leader.p, false); !room || len(c.assignment.ISR) != 1 {
+		t.Errorf("the ISR is %d and the leader has room: %t; want the leader alone, with room", c.assignment.ISR, room)
+	}
+}
+
+// Writes that wait for no commit must not keep the ISR below its minimum.
+func TestAdmission_LetsNeededFollowersCatchUp(t *testing.T) {
+	c, leader := newTriple(event.Millisecond, linkRate)
+	c.node(2).isolated = true
+	c.node(3).isolated = true
+	leader.offer(20*event.Millisecond, 3*event.Second, nil)
+	c.node(2).isolated = false
+	c.node(3).isolated = false
+	c.publish()
+	leader.offer(4*event.Millisecond, 8*event.Second, nil)
+	if len(c.assignment.ISR) < 2 {
+		t.Errorf("the ISR is %d under overload, want at least two members", c.assignment.ISR)
+	}
+}
