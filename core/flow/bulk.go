@@ -20,7 +20,7 @@ const (
 	// reservedShare is the reciprocal of the part of the commits' traffic that bulk traffic gets even under overload.
 	reservedShare = 8
 	// overloadIntervals is the number of delayed intervals in a row after which bulk traffic has yielded what it can.
-	overloadIntervals = 10
+	overloadIntervals = 6
 	// tailLimitTime is long enough for the consumers that do not fit on the link to fall behind, and read history.
 	tailLimitTime = 3 * recentPeriod
 )

@@ -16,6 +16,8 @@ type Window struct {
 	limit           int64
 	periodStart     event.Time
 	periodBytes     int64 // released since periodStart
+	// oversized is the size of the latest batch above the limit, and oversizedEnd is added after it.
+	oversized, oversizedEnd int64
 
 	// One byte at a time is timed, as TCP times a segment.
 	lastAdded  event.Time
@@ -58,14 +60,19 @@ func (w *Window) SetRoundTrip(t event.Time) { w.roundTrip = t }
 // InFlight returns the bytes that have been added and not released.
 func (w *Window) InFlight() int64 { return w.added - w.released }
 
-// HasRoom reports whether another batch may be added. One that overtakes a waiting batch gets only half of the window,
-// so that a batch that needs several windows at once does not starve.
-func (w *Window) HasRoom(overtakes bool) bool {
-	limit := w.limit + extraUnits*w.unit
-	if overtakes {
-		limit /= 2
+// HasRoom reports whether a batch of the given size may be added. One that overtakes a waiting batch gets only a part of
+// the window, so that a batch that is large or needs several windows at once does not starve.
+func (w *Window) HasRoom(bytes int64, overtakes bool) bool {
+	limit, inFlight := w.limit+extraUnits*w.unit, w.InFlight()
+	switch {
+	case w.unit == 0:
+		return true
+	case overtakes:
+		return inFlight < limit/4
+	case bytes <= w.unit/8 && w.released < w.oversizedEnd:
+		inFlight -= w.oversized // Otherwise it would wait for that batch, and then share a response with the next one.
 	}
-	return w.unit == 0 || w.InFlight() < limit
+	return inFlight+min(bytes, limit/2) <= limit
 }
 
 // Add records appended bytes.
@@ -73,6 +80,10 @@ func (w *Window) Add(now event.Time, bytes int64) {
 	wasEmpty := w.InFlight() == 0
 	w.added += bytes
 	w.lastAdded = now
+	if bytes > w.limit {
+		w.oversized = bytes
+		w.oversizedEnd = w.added
+	}
 	if !wasEmpty {
 		return
 	}
@@ -84,6 +95,7 @@ func (w *Window) Add(now event.Time, bytes int64) {
 
 // Release records bytes that the receiver has flushed.
 func (w *Window) Release(now event.Time, bytes int64) {
+	late := w.age(now) > w.period()
 	w.remove(bytes)
 	w.work.Bytes += bytes
 	if w.released >= w.timedByte {
@@ -94,12 +106,16 @@ func (w *Window) Release(now event.Time, bytes int64) {
 	w.periodBytes += bytes
 	elapsed := now - w.periodStart
 	if elapsed < w.period() {
-		w.limit = max(w.limit, w.periodBytes)
+		if !late {
+			w.limit = max(w.limit, w.periodBytes)
+		}
 		return
 	}
 	flushable := MulDiv(w.periodBytes, int64(w.period()), int64(elapsed))
-	if w.InFlight()+bytes > flushable || flushable > w.limit { // A light load does not show what is possible.
-		w.limit = flushable
+	if late {
+		w.limit = min(flushable, w.limit+w.limit/4+w.unit) // Reports can arrive in bunches.
+	} else {
+		w.limit = max(flushable, w.limit) // A light load does not show what is possible.
 	}
 	w.beginPeriod(now)
 }

@@ -214,9 +214,9 @@ func (a *admission) checkDelays(now event.Time, bulk *flow.Bulk) {
 	bulk.OnDelay(send, delayed && !send)
 }
 
-// HasRoom reports whether the owner should append a client's batch to p now. Otherwise the batch waits until
-// AdmissionChanges grows. overtakes is set if a batch for another partition has waited for longer.
-func (s *Set) HasRoom(p *Partition, overtakes bool) bool {
+// HasRoom reports whether the owner should append a client's batch of the given size to p now. Otherwise it waits
+// until AdmissionChanges grows. overtakes is set if a batch for another partition has waited for longer.
+func (s *Set) HasRoom(p *Partition, bytes int, overtakes bool) bool {
 	if mutant.Enabled(mutant.WritesUnpaced) {
 		return true
 	}
@@ -225,7 +225,7 @@ func (s *Set) HasRoom(p *Partition, overtakes bool) bool {
 	}
 	u := &p.uncommitted
 	for i := range u.shares {
-		if !u.shares[i].HasRoom(overtakes) {
+		if !u.shares[i].HasRoom(int64(bytes), overtakes) {
 			return false
 		}
 	}

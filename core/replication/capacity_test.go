@@ -49,7 +49,7 @@ func (n *node) offer(interval, duration event.Time, each func()) (delays []event
 	c, first := n.cluster, n.p.Log().End()
 	var appendedAt []event.Time
 	for next, end := c.now, c.now+duration; c.now < end; c.run(event.Millisecond) {
-		if c.now >= next && n.set.HasRoom(n.p, false) {
+		if c.now >= next && n.set.HasRoom(n.p, loadBatch, false) {
 			next += interval
 			appendedAt = append(appendedAt, c.now)
 			n.append(batchOfSize(loadBatch))
@@ -170,11 +170,11 @@ func TestAdmission_StoppedFollowersDelayWritesUntilRemoved(t *testing.T) {
 	c.node(2).stalled = true
 	c.node(3).stalled = true
 	leader.offer(10*event.Millisecond, 1800*event.Millisecond, nil)
-	if leader.set.HasRoom(leader.p, false) {
+	if leader.set.HasRoom(leader.p, loadBatch, false) {
 		t.Errorf("the leader has room after %d uncommitted bytes, want none", leader.p.AppendedBytes())
 	}
 	c.run(400 * event.Millisecond)
-	if room := leader.set.HasRoom(leader.p, false); !room || len(c.assignment.ISR) != 1 {
+	if room := leader.set.HasRoom(leader.p, loadBatch, false); !room || len(c.assignment.ISR) != 1 {
 		t.Errorf("the ISR is %d and the leader has room: %t; want the leader alone, with room", c.assignment.ISR, room)
 	}
 }

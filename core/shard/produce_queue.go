@@ -119,8 +119,9 @@ func (q *produceQueue) admit(s *Shard, w *pendingProduce, out *event.Buf) bool {
 // awaitsFollowers reports whether item i of w must wait until more is committed. A rejection does not wait. Neither do
 // the coordinators, which write little and bound their own writes.
 func awaitsFollowers(s *Shard, w *pendingProduce, i int, overtakes bool) bool {
-	p := s.partitions[w.response.Items[i].TP]
-	if p == nil || s.replicas.HasRoom(p.Partition, overtakes) || p.deleted || w.sender() == (sender{}) {
+	item := &w.response.Items[i]
+	p := s.partitions[item.TP]
+	if p == nil || s.replicas.HasRoom(p.Partition, len(item.Batch), overtakes) || p.deleted || w.sender() == (sender{}) {
 		return false
 	}
 	_, rejected := s.produceRejection(p, w.acks)

@@ -13,7 +13,7 @@ type pace struct {
 const (
 	pacePeriod = 500 * event.Millisecond
 	// minPacedBytes may be unanswered at any pace. The limit doubles from there with each round of responses.
-	minPacedBytes = 1 << 20
+	minPacedBytes = 512 << 10
 )
 
 // allows reports whether a request may be added to the given unanswered bytes.
