@@ -39,6 +39,10 @@ type Conn struct {
 	open   int // unanswered requests in window
 	last   int // size of the last frame returned by Next
 
+	// unanswered is nil unless Limits.Unordered is set. It then holds the unanswered requests instead of window, and
+	// base counts the responses that Output has returned.
+	unanswered map[uint64]request
+
 	// heldIn counts the bytes of unanswered requests, and heldOut the bytes of responses waiting for Output.
 	heldIn, heldOut int
 	// estimatedOut is the estimated total response size of the unanswered requests, in bytes.
@@ -60,7 +64,11 @@ type request struct {
 
 // New returns a connection with the given ID and limits.
 func New(id event.ConnID, limits Limits) *Conn {
-	return &Conn{id: id, limits: limits.withDefaults(), cur: &chunk{}}
+	c := &Conn{id: id, limits: limits.withDefaults(), cur: &chunk{}}
+	if limits.Unordered {
+		c.unanswered = map[uint64]request{}
+	}
+	return c
 }
 
 // ID returns the connection's ID.
@@ -170,12 +178,20 @@ func (c *Conn) Next() (seq uint64, frame []byte, ok bool) {
 	c.last = n
 	c.heldIn += len(frame)
 	c.estimatedOut += estimate
-	c.window = append(c.window, request{chunk: k, frame: frame, estimate: estimate})
+	r := request{chunk: k, frame: frame, estimate: estimate}
+	if c.limits.Unordered {
+		c.unanswered[seq] = r
+	} else {
+		c.window = append(c.window, r)
+	}
 	return seq, frame, true
 }
 
 // full reports whether a further request must wait.
 func (c *Conn) full() bool {
+	if c.limits.Unordered {
+		return c.fullUnordered()
+	}
 	if c.next == c.base {
 		return false
 	}
@@ -191,12 +207,20 @@ func (c *Conn) WantRead() bool {
 // Respond sets the response to request seq and releases the request's frame. bufs is empty if there is no response
 // (acks=0), and must not change until sent. held lists the reference-counted buffers that back bufs.
 func (c *Conn) Respond(seq uint64, bufs [][]byte, held []*event.Buffer) {
+	if _, ok := c.unanswered[seq]; ok {
+		c.respondUnordered(seq, bufs, held)
+		return
+	}
 	i := c.head + int(seq-c.base)
-	if seq < c.base || seq >= c.next || c.window[i].done {
+	if c.limits.Unordered || seq < c.base || seq >= c.next || c.window[i].done {
 		invariant.Violated("N-2: connection %d: request %d is not in flight (base %d, next %d)",
 			c.id, seq, c.base, c.next)
 	}
-	r := &c.window[i]
+	c.answer(&c.window[i], bufs, held)
+}
+
+// answer replaces the frame of r with its response.
+func (c *Conn) answer(r *request, bufs [][]byte, held []*event.Buffer) {
 	poison(r.frame)
 	c.heldIn -= len(r.frame)
 	c.estimatedOut -= r.estimate
@@ -215,11 +239,16 @@ func (c *Conn) Respond(seq uint64, bufs [][]byte, held []*event.Buffer) {
 
 // Output removes and returns the responses that are ready, in request order; none are if the oldest request is
 // unanswered. The outer slice is valid until the next call. The responses stop counting against the limits, so call
-// Output only once the previous output has been sent.
+// Output only once the previous output has been sent. With Limits.Unordered, the order is that of the calls to
+// Respond, and an Output of 1 MiB or more may leave responses for the next.
 func (c *Conn) Output() [][]byte {
 	clear(c.out)
 	c.out, c.sent = c.out[:0], nil
-	for c.head < len(c.window) && c.window[c.head].done {
+	size := 0
+	for c.head < len(c.window) && c.window[c.head].done && (size < outputBytes || !c.limits.Unordered) {
+		for _, b := range c.window[c.head].bufs {
+			size += len(b)
+		}
 		c.out = append(c.out, c.window[c.head].bufs...)
 		c.sent = append(c.sent, c.window[c.head].held...)
 		c.window[c.head] = request{}
@@ -227,9 +256,7 @@ func (c *Conn) Output() [][]byte {
 		c.base++
 	}
 	c.compact()
-	for _, b := range c.out {
-		c.heldOut -= len(b)
-	}
+	c.heldOut -= size
 	return c.out
 }
 

@@ -17,7 +17,8 @@
 // Invariants:
 //
 //	N-1  Frames depend only on the bytes received, not on how they were split into reads. (by construction)
-//	N-2  Responses are sent in request order. Each request gets exactly one response, which may be empty.
+//	N-2  Responses are sent in request order, or with Limits.Unordered in the order of the calls to Respond. Each
+//	     request gets exactly one response, which may be empty.
 //	N-3  A frame's bytes do not change until Respond. Builds with expensive checks then overwrite them, to
 //	     expose later use. (by construction)
 //	N-4  Memory use depends on bytes received, not on declared lengths. A chunk is at most four times its

@@ -19,6 +19,10 @@ type Limits struct {
 	Spare int
 	// Memory provides the larger chunks. The default is the Go heap.
 	Memory Memory
+	// Unordered sends responses in the order of the calls to Respond, for a client that matches them by correlation ID
+	// and limits their sizes itself. Responses that wait for Output then count against InFlight and not against Held,
+	// so that requests, which may be acknowledgements, are still read while the output is backed up.
+	Unordered bool
 }
 
 // Memory is a buffer pool shared by connections. Take returns at least size uninitialized bytes, and Give returns an

@@ -36,9 +36,12 @@ type Client struct {
 	dialedFor    int        // dialing: the number of requests that were pending when the attempt began
 	served       bool       // up: a response has arrived on this connection
 
-	pending []pendingRequest // unanswered requests, oldest first
-	next    int32            // last correlation ID used
-	usedAt  event.Time       // time of the last Send
+	// pending starts with the oldest unanswered request, and has consecutive correlation IDs. A request that was
+	// answered out of order leaves a zero entry.
+	pending []pendingRequest
+	gaps    int        // zero entries in pending
+	next    int32      // last correlation ID used
+	usedAt  event.Time // time of the last Send
 	actions Actions
 	done    []event.Event
 	reason  string
@@ -53,7 +56,8 @@ type pendingRequest struct {
 	requestID   event.RequestID
 	correlation int32
 	deadline    event.Time
-	sent        bool // the peer may have received it
+	overtakenAt event.Time // when a later request was first answered while this one was the oldest, or 0
+	sent        bool       // the peer may have received it
 }
 
 // Actions is the I/O that the driver must perform, in field order.
@@ -100,7 +104,7 @@ func (c *Client) Reason() string { return c.reason }
 
 // Send queues request q under request ID t.
 func (c *Client) Send(now event.Time, t event.RequestID, q Request) {
-	if len(c.pending) >= c.limits.MaxPending {
+	if len(c.pending)-c.gaps >= c.limits.MaxPending {
 		c.finishRequest(t, event.StatusNotFound, nil)
 		return
 	}
@@ -165,7 +169,11 @@ func (c *Client) failAll(now event.Time, reason string) {
 	c.progressAt, c.partial, c.inbox = 0, false, inbox{memory: c.limits.Memory}
 	lost := c.pending
 	c.pending = nil
+	c.gaps = 0
 	for i := range lost {
+		if lost[i].Request == nil {
+			continue
+		}
 		status := event.StatusNotFound
 		if lost[i].sent {
 			status = event.StatusIOError
@@ -249,30 +257,68 @@ func (c *Client) handleIfComplete(now event.Time) {
 	}
 }
 
-// handleResponse decodes the response to the oldest request.
+// handleResponse decodes a response and completes its request.
 func (c *Client) handleResponse(now event.Time, frame, pooled []byte) {
-	if len(c.pending) == 0 || int32(binary.BigEndian.Uint32(frame)) != c.pending[0].correlation {
+	i, ok := c.findRequest(int32(binary.BigEndian.Uint32(frame)))
+	if !ok {
 		c.disconnect(now, "response has an unexpected correlation ID")
 		return
 	}
-	q := c.pending[0]
+	q := c.pending[i]
 	response, err := q.Response(frame)
 	if err != nil {
 		c.disconnect(now, err.Error())
 		return
 	}
-	c.pending[0] = pendingRequest{}
-	if len(c.pending) == 1 {
-		c.pending = c.pending[:0] // the next request needs no allocation
-	} else {
-		c.pending = c.pending[1:]
-	}
+	c.removeRequest(i)
 	c.served = true
-	if c.partial {
+	if c.partial || c.limits.Unordered {
 		c.progressAt, c.partial = now, false // restart the timeout of the next request, which had to wait
 	}
 	c.finishRequest(q.requestID, event.StatusOK, response)
 	c.done[len(c.done)-1].Data = pooled
+	if i > 0 {
+		c.checkOvertaken(now, q.deadline-c.limits.Timeout)
+	}
+}
+
+// findRequest returns the index in pending of the request with a correlation ID, if its response may arrive now.
+func (c *Client) findRequest(correlation int32) (i int, ok bool) {
+	if len(c.pending) == 0 {
+		return 0, false
+	}
+	i = int(correlation - c.pending[0].correlation) // The difference is also right when the IDs wrap around.
+	return i, i == 0 || c.limits.Unordered && i > 0 && i < len(c.pending) && c.pending[i].Request != nil
+}
+
+// removeRequest forgets the answered request pending[i].
+func (c *Client) removeRequest(i int) {
+	c.pending[i] = pendingRequest{}
+	c.gaps++
+	if c.gaps == len(c.pending) {
+		c.pending = c.pending[:0] // The next request needs no allocation.
+		c.gaps = 0
+		return
+	}
+	for c.pending[0].Request == nil {
+		c.pending = c.pending[1:]
+		c.gaps--
+	}
+}
+
+// ReasonSkipped is the Reason after the peer has kept one request for too long while it responded to others.
+const ReasonSkipped = "a request got no response, although much later ones did"
+
+// checkOvertaken is called when a request that was sent at sentAt is answered before the oldest one (NP-7). The first
+// such response shows that the peer has received the oldest request. A response to a request that was sent a timeout
+// after that shows that the peer has kept it for so long, however slow the link is in either direction.
+func (c *Client) checkOvertaken(now, sentAt event.Time) {
+	switch oldest := &c.pending[0]; {
+	case oldest.overtakenAt == 0:
+		oldest.overtakenAt = now
+	case sentAt >= oldest.overtakenAt+c.limits.Timeout:
+		c.disconnect(now, ReasonSkipped)
+	}
 }
 
 // Close disconnects and fails all pending requests. A later Send reconnects.
@@ -293,7 +339,7 @@ func (c *Client) NextDeadline() event.Time {
 	return at
 }
 
-// Tick handles timeouts and reconnects. Responses arrive in order, so all requests fail when the oldest times out.
+// Tick handles timeouts and reconnects. All requests fail when the oldest times out.
 // Tick reports whether that just happened on an established connection (NP-6).
 func (c *Client) Tick(now event.Time) (timedOut bool) {
 	switch {

@@ -70,7 +70,8 @@ type failer interface {
 // matching response if any.
 func TestClient_CompletesEveryRequestOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := New(3, Limits{MaxPending: 8})
+		unordered := rapid.Bool().Draw(t, "unordered")
+		l := New(3, Limits{MaxPending: 8, Unordered: unordered})
 		now, sent, dials := event.Time(0), uint64(0), 0
 		var server *echoServer
 		var attempt bool
@@ -120,6 +121,7 @@ func TestClient_CompletesEveryRequestOnce(t *testing.T) {
 			case 2:
 				if attempt {
 					attempt, server = false, newEchoServer()
+					server.Conn = conn.New(1, conn.Limits{Unordered: unordered})
 					l.Connected()
 				}
 			case 3:

@@ -14,6 +14,9 @@
 // immediately. The core decides whether and where to retry. The next request opens a new connection. A dial that times
 // out fails only the requests that preceded it, because the core takes StatusNotFound as a sign that the peer is down.
 //
+// On a replication lane, responses arrive as they become ready. The Client matches them by correlation ID, and
+// completes the requests in the order of their responses.
+//
 // Invariants:
 //
 //	NP-1  Each request yields exactly one event with its request ID. On failure, the status tells whether the
@@ -27,6 +30,8 @@
 //	      (by construction)
 //	NP-6  When Tick reports a response timeout on a lane that DetectsFailure, the driver also closes the peer's
 //	      other clients. TCP cannot detect a hung process, whose kernel still acknowledges data.
+//	NP-7  An unordered connection does not time out while response bytes arrive. It is closed if the responses
+//	      show that the peer has kept a request for Limits.Timeout. (by construction)
 //
 // The driver (server/node/peers or the simulator) keeps one Client per peer and Lane. After every call it performs
 // TakeActions and delivers TakeCompleted, and it calls Tick at NextDeadline. After a Disconnect action it must report

@@ -99,14 +99,14 @@ func TestClient_ResponsesOfAnySize(t *testing.T) {
 	})
 }
 
-// Each traffic class has its own lane, and replica fetches have one per pair of shards.
+// Each traffic class has its own lane, and replica fetches have one per leader shard.
 func TestLane(t *testing.T) {
 	seen := map[Lane]event.Body{}
 	bodies := []event.Body{
 		&event.BrokerHeartbeat{}, &event.Packet{Message: event.QuorumFetch{}}, &event.Forward{
 			Request: &event.AlterPartition{},
 		},
-		&event.ReplicaFetch{}, &event.ReplicaFetch{To: 1}, &event.ReplicaFetch{From: 1}, &event.ReplicaFetch{
+		&event.ReplicaFetch{}, &event.ReplicaFetch{To: 1}, &event.ReplicaFetch{CatchUp: true}, &event.ReplicaFetch{
 			From: 255, To: 255,
 		},
 	}
@@ -122,7 +122,7 @@ func TestLane(t *testing.T) {
 				lane, lane.DetectsFailure(), lane.Timeout())
 		}
 	}
-	if got := ReplicaLane(3, 7).String(); got != "replica fetches by shard 3 from shard 7" {
+	if got := ReplicaLane(7).String(); got != "replica fetches from shard 7" {
 		t.Error(got)
 	}
 }

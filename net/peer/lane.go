@@ -6,12 +6,11 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Lane is a class of traffic that has its own connection to each peer. Responses arrive in request order, so separate
-// lanes keep slow requests from blocking urgent ones.
+// Lane is a class of traffic that has its own connection to each peer, so that slow requests do not block urgent ones.
 type Lane uint32
 
-// The lanes to every peer. In addition, each pair of shards has a replication lane and a catch-up lane; see
-// ReplicaLane.
+// The lanes to every peer, on which responses arrive in request order. In addition, each shard of a peer has a
+// replication lane and a catch-up lane; see ReplicaLane.
 const (
 	// ControlLane carries requests that wait for at most a local write: votes, heartbeats and Introduce.
 	ControlLane Lane = iota
@@ -28,25 +27,34 @@ const (
 	DeadLetterLane
 )
 
-// replicaBit marks a replication lane, whose low two bytes are the shard indexes. catchUpBit marks the pair's
-// catch-up lane.
+// A broker opens at most FixedLanes connections to a peer, and LanesPerShard more for each of the peer's shards.
+const (
+	FixedLanes    = int(DeadLetterLane) + 1
+	LanesPerShard = 2
+)
+
+// MaxPendingFetches is how many requests both ends of a replication lane allow to be unanswered: 32 for each of 256
+// follower shards, and as many again for the fetch sessions that those have just replaced.
+const MaxPendingFetches = 2 * 32 * 256
+
+// replicaBit marks a replication lane, whose low byte is the peer's shard. catchUpBit marks that shard's catch-up lane.
 const (
 	replicaBit Lane = 1 << 16
 	catchUpBit Lane = 1 << 17
 )
 
-// ReplicaLane returns the lane on which local shard from fetches from the peer's shard to. A fetch may long-poll for
-// half a second, so each pair needs its own lane.
-func ReplicaLane(from, to uint8) Lane { return replicaBit | Lane(from)<<8 | Lane(to) }
+// ReplicaLane returns the lane on which all local shards fetch from the peer's shard to. A fetch may long-poll for half
+// a second, so the peer sends each response when it is ready (ADR 0146).
+func ReplicaLane(to uint8) Lane { return replicaBit | Lane(to) }
 
 // LaneOf returns the lane for a request.
 func LaneOf(request event.Body) Lane {
 	switch b := request.(type) {
 	case *event.ReplicaFetch:
 		if b.CatchUp {
-			return ReplicaLane(b.From, b.To) | catchUpBit
+			return ReplicaLane(b.To) | catchUpBit
 		}
-		return ReplicaLane(b.From, b.To)
+		return ReplicaLane(b.To)
 	case *event.Forward, *event.RegisterBroker:
 		return CommitLane
 	case *event.RelayTxn:
@@ -76,6 +84,17 @@ func (l Lane) Worker() int {
 	return int(uint8(l))
 }
 
+// Replicates reports whether l is a replication lane or a catch-up lane.
+func (l Lane) Replicates() bool { return l&replicaBit != 0 }
+
+// Limits returns the limits of the lane's Client. The other end must use the same MaxPending and Unordered.
+func (l Lane) Limits() Limits {
+	if l.Replicates() {
+		return Limits{Timeout: l.Timeout(), MaxPending: MaxPendingFetches, Unordered: true}
+	}
+	return Limits{Timeout: l.Timeout()}
+}
+
 // DetectsFailure reports whether a response timeout on the lane means that the peer has failed (NP-6).
 func (l Lane) DetectsFailure() bool { return l < CommitLane || l > DeadLetterLane }
 
@@ -83,8 +102,8 @@ func (l Lane) DetectsFailure() bool { return l < CommitLane || l > DeadLetterLan
 // be reused. This holds for replica fetches, which carry all produced data.
 func (l Lane) PoolsResponses() bool { return l&replicaBit != 0 }
 
-// ClosesWhenIdle reports whether the lane's connection is closed once its client is idle. As leaders move, a broker
-// uses every pair of shards at some time, and would otherwise keep two connections for each pair and peer.
+// ClosesWhenIdle reports whether the lane's connection is closed once its client is idle. A catch-up lane is rarely
+// in use, and a shard may stop leading.
 func (l Lane) ClosesWhenIdle() bool { return l&replicaBit != 0 }
 
 // Timeout returns the lane's response timeout.
@@ -102,9 +121,9 @@ func (l Lane) Timeout() event.Time {
 func (l Lane) String() string {
 	switch {
 	case l&catchUpBit != 0:
-		return fmt.Sprintf("catch-up fetches by shard %d from shard %d", uint8(l>>8), uint8(l))
+		return fmt.Sprintf("catch-up fetches from shard %d", uint8(l))
 	case l >= replicaBit:
-		return fmt.Sprintf("replica fetches by shard %d from shard %d", uint8(l>>8), uint8(l))
+		return fmt.Sprintf("replica fetches from shard %d", uint8(l))
 	}
 	return [...]string{
 		"control", "metadata", "commit", "transaction verification", "transaction markers", "share state",

@@ -17,6 +17,9 @@ type Limits struct {
 	MinBackoff, MaxBackoff event.Time
 	// Memory provides buffers for responses above 16 KiB. The default is the Go heap.
 	Memory Memory
+	// Unordered accepts responses in any order. Timeout then also limits how long the peer may keep one request while
+	// it responds to others (NP-7).
+	Unordered bool
 }
 
 // Memory is a shared pool of buffers for large responses. Take returns at least size uninitialized bytes. The Client

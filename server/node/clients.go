@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
@@ -13,11 +14,11 @@ import (
 type clients struct {
 	groups []*connGroup // indexed by worker
 
-	mu      sync.Mutex
-	next    event.ConnID
-	open    int          // open client connections
-	limit   atomic.Int64 // of open; read without mu too
-	brokers int          // open inter-broker connections
+	mu    sync.Mutex
+	next  event.ConnID
+	open  int          // open client connections
+	limit atomic.Int64 // of open; read without mu too
+	peers peerLimits
 	// staticLimit is the limit without a dynamic value. reserved counts the connections that claimReserve has admitted.
 	staticLimit int64
 	reserved    atomic.Int64
@@ -26,9 +27,6 @@ type clients struct {
 	// stopped rejects all new connections.
 	stopped bool
 }
-
-// maxBrokerConns limits incoming inter-broker connections. Each peer opens several.
-const maxBrokerConns = 1000
 
 // connGroup holds one worker's open connections and batches the replies to them.
 type connGroup struct {
@@ -48,7 +46,7 @@ type queuedReply struct {
 }
 
 func newClients(limit, workers int, returnBuffers func([]*event.Buffer)) *clients {
-	cs := &clients{staticLimit: int64(limit)}
+	cs := &clients{staticLimit: int64(limit), peers: peerLimits{descriptors: files.MaxConnections()}}
 	cs.limit.Store(int64(limit))
 	for range workers {
 		cs.groups = append(cs.groups, newConnGroup(returnBuffers))
@@ -71,14 +69,14 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 	switch {
 	case cs.stopped:
 		return metrics.Stopping, false
-	case c.broker && cs.brokers >= maxBrokerConns,
+	case c.broker && !cs.peers.admits(c.class(), cs.open),
 		!c.broker && !cs.makeRoom(c):
 		return metrics.TooMany, false
 	}
 	cs.next++
 	if c.broker {
-		cs.brokers++
-		for cs.workerOf(cs.next) != c.shard%len(cs.groups) {
+		cs.peers.open[c.class()]++
+		for cs.workerOf(cs.next) != c.lane.Worker()%len(cs.groups) {
 			cs.next++
 		}
 	} else {
@@ -98,6 +96,9 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 
 // makeRoom reports whether the client connection c may be added. The caller holds mu.
 func (cs *clients) makeRoom(c *connection) bool {
+	if cs.open >= cs.peers.leftForClients() {
+		return cs.evictSilent()
+	}
 	open := int64(cs.open)
 	return open < cs.limit.Load() || open < cs.staticLimit && cs.claimReserve(c) || cs.evictSilent()
 }
@@ -123,7 +124,7 @@ func (cs *clients) remove(c *connection) {
 		cs.reserved.Add(-1)
 	}
 	if c.broker {
-		cs.brokers--
+		cs.peers.open[c.class()]--
 	} else {
 		cs.open--
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/net/conn"
+	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/quota"
@@ -38,7 +39,7 @@ type connection struct {
 	addressee *event.BrokerID // from a broker's Hello, or nil
 	certified event.NodeID    // the node in a broker's certificate, or NoNode
 	head      []byte          // bytes that were read before the connection was admitted
-	shard     int             // the shard that a broker fetches from; 0 for its other connections
+	lane      peer.Lane       // that of a broker's first request if it is a fetch, and otherwise ControlLane
 	quota     *quota.Client   // set with usage before the first request; nil for a broker
 	usage     *metrics.Usage
 	activity  diagnostics.Activity // for `cluster clients`

@@ -52,6 +52,7 @@ func (s *Server) watchDependencies(logOutput *blocking.Writer) {
 			stalled[i] = problem != ""
 		}
 		s.reportDirs()
+		s.updatePeerLimits()
 		for name, store := range s.certificates() {
 			s.setCondition(certificatesFailing, "listener "+name, store.Problem())
 		}

@@ -133,7 +133,7 @@ func (s *Server) accept(l *listener) {
 // start serves c in the background, or closes its socket and returns false.
 func (s *Server) start(c *connection) bool {
 	if reason, ok := s.admit(c); !ok {
-		s.reject(c.socket, reason, c.broker)
+		s.reject(c, reason)
 		return false
 	}
 	s.counters.Connections.Opened()
@@ -189,27 +189,30 @@ func (s *Server) limitsOf(c *connection) conn.Limits {
 		limits.Frame += api.MaxForwardGrowth
 		limits.EstimateResponse = nil
 	}
+	if lane := c.lane.Limits(); lane.Unordered {
+		limits.Unordered = true
+		limits.InFlight = lane.MaxPending
+	}
 	return limits
 }
 
-// reject closes a socket that was not admitted and logs the reason.
-func (s *Server) reject(socket net.Conn, reason metrics.RejectReason, broker bool) {
+// reject closes a connection that was not admitted and logs the reason.
+func (s *Server) reject(c *connection, reason metrics.RejectReason) {
 	s.counters.Connections.Rejected(reason)
-	client := socket.RemoteAddr().String()
-	_ = socket.Close() // nothing was written to it
-	switch {
-	case broker && reason == metrics.TooMany:
-		s.warnings.warn("broker limit", "connection rejected: too many connections on the inter-broker listener. "+
-			"Check that only brokers can reach it", "client", client,
-			"limit", maxBrokerConns)
-	case reason == metrics.TooMany:
+	client := c.socket.RemoteAddr().String()
+	_ = c.socket.Close() // nothing was written to it
+	switch reason {
+	case metrics.TooMany:
+		if s.reportExhausted(c, client) {
+			return
+		}
 		s.reportConnectionsFull()
 		s.warnings.warn("total limit", "connection rejected: max.connections reached", "client", client,
 			"limit", s.clients.limit.Load())
-	case reason == metrics.TooManyPerIP:
+	case metrics.TooManyPerIP:
 		s.warnings.warn("per-IP limit", "connection rejected: max.connections.per.ip reached: raise it, or give the "+
 			"address its own limit in max.connections.per.ip.overrides", "client", client)
-	case reason == metrics.RateLimited:
+	case metrics.RateLimited:
 		s.warnings.warn("rate limit", "connection rejected: max.connection.rate.per.ip exceeded: raise it, or give "+
 			"the address a "+event.QuotaConnections+" quota", "client", client)
 	}

@@ -18,21 +18,17 @@ import (
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
-const (
-	// maxPeerHandshakes limits the inter-broker connections that have not yet authenticated and begun a request.
-	maxPeerHandshakes = maxBrokerConns
-	maxHelloBytes     = 64 << 10
-)
+const maxHelloBytes = 64 << 10
 
-// handshakeSet holds those connections. At the limit it closes the oldest, so that stalled connections cannot keep
-// brokers out.
+// handshakeSet holds the inter-broker connections that have not yet authenticated and begun a request. At the limit it
+// closes the oldest, so that stalled connections cannot keep brokers out.
 type handshakeSet struct {
 	mu      sync.Mutex
 	sockets []net.Conn // oldest first
 }
 
-func (h *handshakeSet) add(socket net.Conn) {
-	h.trim(maxPeerHandshakes - 1)
+func (h *handshakeSet) add(socket net.Conn, limit int) {
+	h.trim(limit - 1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.sockets = append(h.sockets, socket)
@@ -55,7 +51,8 @@ func (h *handshakeSet) trim(n int) {
 
 // acceptPeer starts serving a socket of the inter-broker listener.
 func (s *Server) acceptPeer(socket net.Conn) {
-	s.handshakes.add(socket)
+	limits := s.updatePeerLimits()
+	s.handshakes.add(socket, limits.share[quorumClass]+limits.share[replicationClass]+extraPeerConns)
 	s.served.Go(func() {
 		defer s.recoverFatal()
 		c, err := s.identifyPeer(socket)
@@ -164,7 +161,7 @@ func (c *connection) readFirstFetch() error {
 	c.head = append(c.head[:4], frame...)
 	a := c.apis.Get().(*api.API)
 	defer c.apis.Put(a)
-	c.shard = peer.LaneOf(a.Decode(event.RequestID{}, frame).Body).Worker()
+	c.lane = peer.LaneOf(a.Decode(event.RequestID{}, frame).Body)
 	return nil
 }
 

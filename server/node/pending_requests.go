@@ -28,10 +28,11 @@ type pendingRequests struct {
 }
 
 func (w *pendingRequests) add(rs ...request) {
-	if w.head > 0 && len(w.list)+len(rs) > cap(w.list) {
-		n := copy(w.list, w.list[w.head:])
-		clear(w.list[n:])
-		w.list, w.head = w.list[:n], 0
+	if len(w.list)+len(rs) > cap(w.list) {
+		// On a replication lane, many removed requests may follow one that waits.
+		w.list = slices.DeleteFunc(w.list, func(r request) bool { return r.pending == nil })
+		w.list = slices.Grow(w.list, len(w.list)) // The spare room keeps this pass rare.
+		w.head = 0
 	}
 	w.list = append(w.list, rs...)
 }

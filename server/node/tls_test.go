@@ -213,9 +213,9 @@ func TestTLS_StalledHandshakeIsClosed(t *testing.T) {
 func TestHandshakeSet_ClosesTheOldest(t *testing.T) {
 	var set handshakeSet
 	var all []net.Conn
-	for range maxPeerHandshakes + 1 {
+	for range extraPeerConns + 1 {
 		socket, _ := net.Pipe()
-		set.add(socket)
+		set.add(socket, extraPeerConns)
 		all = append(all, socket)
 	}
 	if !slices.Equal(set.sockets, all[1:]) || !errors.Is(all[0].SetDeadline(tomorrow), io.ErrClosedPipe) {

@@ -69,6 +69,8 @@ func (n *node) acceptBroker(pc *peerConn) *link {
 		n.accepted++
 	}
 	l := n.accept(pc, 1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
+	limits := pc.lane.Limits()
+	l.server = conn.New(l.id, conn.Limits{InFlight: limits.MaxPending, Unordered: limits.Unordered})
 	l.identity = nil
 	l.api, l.wire = n.peerAPI, netsim.NewConn(&n.w.peerNet,
 		1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)

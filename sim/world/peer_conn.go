@@ -56,7 +56,7 @@ func (n *node) peerConnTo(to event.NodeID, lane peer.Lane) *peerConn {
 			return pc
 		}
 	}
-	limits := peer.Limits{Timeout: lane.Timeout()}
+	limits := lane.Limits()
 	if lane.PoolsResponses() {
 		limits.Memory = poisonPool{}
 	}

@@ -18,6 +18,9 @@ import (
 // closeWriteTimeout limits the last write after Close, which lets a stopping broker notify its peers.
 const closeWriteTimeout = 100 * time.Millisecond
 
+// writeBytes is how much the socket must accept within a lane's timeout. The requests of many shards may take longer.
+const writeBytes = 256 << 10
+
 // outgoing is a request and its destination address.
 type outgoing struct {
 	address string
@@ -40,10 +43,13 @@ type connection struct {
 	closing bool
 	socket  net.Conn // nil while disconnected
 	address string   // destination of the latest request
+
+	delivering bool // a goroutine is in unlockAndDeliver; guarded by mu
 }
 
 func newConnection(p *Peers, key connKey) *connection {
-	limits := peer.Limits{Timeout: key.lane.Timeout(), Dial: dialTimeout}
+	limits := key.lane.Limits()
+	limits.Dial = dialTimeout
 	if key.lane.PoolsResponses() {
 		limits.Memory = p.config.Memory
 	}
@@ -180,13 +186,23 @@ func (c *connection) poll() (actions peer.Actions, wait time.Duration, closing b
 	return actions, wait, closing
 }
 
-// unlockAndDeliver releases mu, then delivers the completed requests to the core.
+// unlockAndDeliver releases mu, and delivers the completed requests to the core. If a delivery is in progress, it
+// leaves them to that goroutine, so that they keep their order (PE-4).
 func (c *connection) unlockAndDeliver() {
-	done := c.client.TakeCompleted()
-	c.mu.Unlock()
-	for _, ev := range done {
-		c.peers.config.Deliver(ev)
+	for !c.delivering {
+		done := c.client.TakeCompleted()
+		if len(done) == 0 {
+			break
+		}
+		c.delivering = true
+		c.mu.Unlock()
+		for _, ev := range done {
+			c.peers.config.Deliver(ev)
+		}
+		c.mu.Lock()
+		c.delivering = false
 	}
+	c.mu.Unlock()
 }
 
 // closeSocketLocked closes the socket. The caller holds mu.
@@ -225,7 +241,7 @@ func (c *connection) dial() {
 	c.send(api.EncodeHello(hello), false) // The caller holds writeMu, so this precedes every request.
 }
 
-// send writes p, blocking for at most the lane's timeout.
+// send writes p, blocking for at most the lane's timeout for every writeBytes.
 func (c *connection) send(p []byte, last bool) {
 	c.mu.Lock()
 	socket := c.socket
@@ -237,9 +253,14 @@ func (c *connection) send(p []byte, last bool) {
 	if last {
 		timeout = closeWriteTimeout
 	}
-	err := socket.SetWriteDeadline(time.Now().Add(timeout))
-	if err == nil {
-		_, err = socket.Write(p)
+	var err error
+	for len(p) > 0 && err == nil {
+		n := min(len(p), writeBytes)
+		err = socket.SetWriteDeadline(time.Now().Add(timeout))
+		if err == nil {
+			_, err = socket.Write(p[:n])
+		}
+		p = p[n:]
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.peers.logFailure(c.key.peer, c.address, warnTimeout, err.Error())
@@ -304,6 +325,8 @@ func (c *connection) received(socket net.Conn, n int) (space []byte) {
 	address, reason, served := c.address, c.client.Reason(), c.client.Served()
 	c.unlockAndDeliver()
 	switch {
+	case wasActive && space == nil && reason == peer.ReasonSkipped:
+		c.peers.logFailure(c.key.peer, address, warnTimeout, reason)
 	case wasActive && space == nil:
 		c.peers.logFailure(c.key.peer, address, warnInvalid, reason)
 	case served && !wasServed:

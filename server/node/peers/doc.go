@@ -18,6 +18,7 @@
 //	PE-2  Each request yields exactly one event (NP-1), unless the broker has stopped.
 //	PE-3  A failed peer is detected within seconds on every lane, whether it refuses connections, resets them
 //	      or stops responding.
+//	PE-4  The events of a lane are delivered in the order in which its requests completed. (by construction)
 //
 // server/node handles incoming connections.
 //

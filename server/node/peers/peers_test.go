@@ -210,13 +210,13 @@ func TestPeers_ClosesIdleReplicaLanes(t *testing.T) {
 	}
 }
 
-// Each pair of shards has its own connection, which carries a sequence of large, checksummed responses.
+// Each leader shard has one connection, which carries a sequence of large, checksummed responses.
 func TestPeers_Replicas(t *testing.T) {
 	p, events := newPeers(t)
 	at := startFakeBroker(t, "127.0.0.1:0").Addr().String()
 	for i, size := range []int32{10, 3 << 20, 100, 3 << 20, 20 << 10, 2 << 20} {
 		sendRequest(p, at, uint64(i), &event.ReplicaFetch{
-			Session: 1, To: uint8(i % 2), MaxBytes: size, Partitions: []event.ReplicaState{{Offset: 7}},
+			Session: 1, From: uint8(i), To: uint8(i % 2), MaxBytes: size, Partitions: []event.ReplicaState{{Offset: 7}},
 		})
 		ev := nextEvent(t, events)
 		r, ok := ev.Body.(*event.ReplicaFetched)
@@ -226,7 +226,7 @@ func TestPeers_Replicas(t *testing.T) {
 		}
 	}
 	if n := len(p.conns); n != 2 {
-		t.Errorf("got %d connections for two shard pairs, want 2", n)
+		t.Errorf("got %d connections for two leader shards, want 2", n)
 	}
 }
 
@@ -357,5 +357,30 @@ func TestConnection_ResetWhileDialing(t *testing.T) {
 	w.dial()
 	if ev := nextEvent(t, events); ev.Status != event.StatusNotFound || w.socket != nil {
 		t.Fatalf("got %v, status %s, socket %v, want StatusNotFound and no socket", &ev, ev.Status, w.socket)
+	}
+}
+
+// PE-4: a failure that another goroutine notices does not overtake a response that is being delivered.
+func TestPeers_DeliversInOrder(t *testing.T) {
+	p, events := newPeers(t)
+	p.config.Now = func() event.Time { return 0 }
+	delivering, proceed := make(chan event.Event), make(chan struct{})
+	p.config.Deliver = func(ev event.Event) {
+		if ev.RequestID.Seq == 1 {
+			delivering <- ev
+			<-proceed
+		}
+		events <- ev
+	}
+	at := startFakeBroker(t, "127.0.0.1:0").Addr().String()
+	sendRequest(p, at, 1, &event.BrokerHeartbeat{})
+	nextEvent(t, delivering)
+	sendRequest(p, at, 2, &event.Introduce{})
+	c := p.connectionTo(connKey{2, peer.ControlLane})
+	c.step() // The request may still have been queued.
+	c.reset()
+	close(proceed)
+	if ev := nextEvent(t, events); ev.RequestID.Seq != 1 {
+		t.Errorf("got %v first, want the response to request 1", &ev)
 	}
 }

@@ -63,6 +63,7 @@ scripts:
   signing-keys-failing          a broker cannot fetch the keys that sign OAuth tokens
   dns-failing                   a broker's name servers do not resolve the names of other brokers
   wrong-broker-at-address       another broker, or one of another cluster, responds at a broker's address
+  connections-exhausted         a broker rejects connections, usually because its open file limit is too low
   voter-lagging                 a voter has not caught up with the metadata log for 5s
   voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority
