@@ -72,13 +72,19 @@ func NewIsolated(t testing.TB, implementation string) *Server {
 	return newServer(t, implementation, dir, "nice", "-n", "19")
 }
 
-// newServer keeps the objects in dir. wrapper precedes the server's command line.
-func newServer(t testing.TB, implementation, dir string, wrapper ...string) *Server {
+// Install downloads an implementation unless it is cached, and returns the directory of its programs.
+func Install(t testing.TB, implementation string) string {
 	t.Helper()
-	bin := filepath.Join(cache.Dir(t, "s3", []byte(implementation), func(dir string) {
+	return filepath.Join(cache.Dir(t, "s3", []byte(implementation), func(dir string) {
 		cache.Run(t, dir, "micromamba", "create", "-y", "-q", "-p", filepath.Join(dir, "env"), "-c", "conda-forge",
 			implementation)
 	}), "env", "bin")
+}
+
+// newServer keeps the objects in dir. wrapper precedes the server's command line.
+func newServer(t testing.TB, implementation, dir string, wrapper ...string) *Server {
+	t.Helper()
+	bin := Install(t, implementation)
 	s := &Server{Address: process.FreeAddress(t), log: filepath.Join(t.TempDir(), "log")}
 	switch implementation {
 	case MinIO:
