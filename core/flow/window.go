@@ -10,7 +10,7 @@ import (
 type Window struct {
 	unit      int64
 	target    event.Time
-	roundTrip event.Time
+	roundTrip recentMin
 
 	added, released int64 // running totals
 	limit           int64
@@ -54,8 +54,16 @@ func NewWindow(unit int64, target event.Time) *Window {
 	return &Window{unit: unit, target: target, limit: initialUnits * unit, least: event.Never}
 }
 
-// SetRoundTrip sets the time that the network needs to the receiver and back.
-func (w *Window) SetRoundTrip(t event.Time) { w.roundTrip = t }
+// ObserveRoundTrip records a measurement of the network to the receiver and back, unless it is 0. The shortest of the
+// recent ones counts, because some have waited behind other data.
+func (w *Window) ObserveRoundTrip(now, t event.Time) {
+	if t > 0 {
+		w.roundTrip.observe(now, t)
+	}
+}
+
+// RoundTrip returns the round trip of the network without queues, or 0 if it is unknown.
+func (w *Window) RoundTrip() event.Time { return w.roundTrip.value() }
 
 // InFlight returns the bytes that have been added and not released.
 func (w *Window) InFlight() int64 { return w.added - w.released }
@@ -135,7 +143,7 @@ func (w *Window) remove(bytes int64) {
 	w.released += bytes
 }
 
-func (w *Window) period() event.Time { return w.target + min(2*w.roundTrip, 3*w.target) }
+func (w *Window) period() event.Time { return w.target + min(2*w.RoundTrip(), 3*w.target) }
 
 func (w *Window) beginPeriod(now event.Time) {
 	w.periodStart = now
@@ -168,7 +176,7 @@ func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
 	least := w.least
 	w.least = event.Never
 	// TCP repairs a lost packet in one more round trip, also on a link that has room.
-	bound := min(max(w.usual.value(), w.roundTrip), w.roundTrip+maxUsualDelay) + w.roundTrip + tolerableDelay
+	bound := min(max(w.usual.value(), w.RoundTrip()), w.RoundTrip()+maxUsualDelay) + w.RoundTrip() + tolerableDelay
 	if w.age(now) > bound {
 		return true, true
 	}
@@ -179,7 +187,7 @@ func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
 // TakeWork returns the receiver's work since the previous call, without its Node.
 func (w *Window) TakeWork(now event.Time) Work {
 	work := w.work
-	work.RoundTrip = w.roundTrip
+	work.RoundTrip = w.RoundTrip()
 	work.Delay = w.age(now)
 	if w.workDelays > 0 {
 		work.Delay = w.work.Delay / event.Time(w.workDelays)
@@ -188,6 +196,3 @@ func (w *Window) TakeWork(now event.Time) Work {
 	w.workDelays = 0
 	return work
 }
-
-// RoundTrip returns the argument of SetRoundTrip.
-func (w *Window) RoundTrip() event.Time { return w.roundTrip }

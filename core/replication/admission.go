@@ -174,9 +174,9 @@ func (a *admission) setCopiers(p *Partition, n int) {
 }
 
 // onFetch takes a follower's measurements of the network.
-func (a *admission) onFetch(m *event.ReplicaFetch) {
+func (a *admission) onFetch(now event.Time, m *event.ReplicaFetch) {
 	if r := a.follower(m.Node); r != nil && !m.CatchUp {
-		r.SetRoundTrip(m.RoundTrip)
+		r.ObserveRoundTrip(now, m.RoundTrip)
 		r.transit = max(r.transit, m.Transit)
 	}
 }
@@ -203,7 +203,7 @@ func (a *admission) checkDelays(now event.Time, bulk *flow.Bulk) {
 		r.delayed = delayed
 		roundTrip = max(roundTrip, r.RoundTrip())
 	}
-	a.leader.SetRoundTrip(roundTrip)
+	a.leader.ObserveRoundTrip(now, roundTrip)
 	delayed, _ := a.leader.TakeDelayed(now)
 	send := congested > prompt
 	if congested > 1 && send {

@@ -94,7 +94,7 @@ func (s *Set) OnFetch(ev *event.Event, m *event.ReplicaFetch, out *event.Buf) {
 		s.applyFollowerPosition(f, &m.Partitions[i], out)
 	}
 	s.compareRanges(f, m.Ranges, out)
-	s.admission.onFetch(m)
+	s.admission.onFetch(s.now, m)
 	s.admission.checkDelays(s.now, s.bulk)
 }
 
