@@ -7,6 +7,7 @@
 //	record  wire               record batches, the encodings of other data
 //	rand  timer  wait          deterministic random numbers, deadlines and backoff, requests in progress
 //	fair  quorum               the share of a pool that one principal may hold, majority arithmetic
+//	flow                       the pace of writes, replica fetches and bulk traffic
 //	fetchsize  recent          the size of responses on a slow link, the latest events of one kind
 //
 // The log and its replication:

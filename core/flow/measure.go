@@ -38,7 +38,7 @@ func (m *recentMin) observe(now, sample event.Time) {
 
 func (m *recentMin) value() event.Time { return min(m.previous, m.current) }
 
-// recentPeriod is how long a record counts as recent at least. It does for at most twice that time.
+// recentPeriod is how long a record counts as recent at least. Under steady writes, it does for at most twice that.
 const recentPeriod = event.Second
 
 // Recency tells the end of a log from its history by when the records were committed. Their timestamps would not do,

@@ -206,9 +206,13 @@ func (s *Set) cachePosition(f *session, p *Partition, st *event.ReplicaState) {
 	if mutant.Enabled(mutant.ReportRewindsStream) {
 		continues = false
 	}
-	if !continues || st.Offset >= x.state.Offset {
-		x.reading = x.reading && continues && st.Offset == x.state.Offset
+	switch {
+	case !continues || st.Offset > x.state.Offset:
+		x.reading = false
 		x.state = *st
+	case st.Offset == x.state.Offset: // The follower may not have been able to delete records when it was told to.
+		x.state.LogStart = st.LogStart
+		x.state.LastEpoch = st.LastEpoch
 	}
 	x.epoch = p.replica.Assignment().PartitionEpoch
 	x.credit = f.depth

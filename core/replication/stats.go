@@ -17,6 +17,9 @@ type Stats struct {
 	Lag             int64 // records that the slowest follower has not flushed, as of the last ISR check
 	Diverged        int   // followers that are stopped now, to keep their records
 
+	// BulkSendRate and BulkReceiveRate limit bulk traffic, in bytes per second. They are 0 without replication.
+	BulkSendRate, BulkReceiveRate int64
+
 	// These are totals since startup.
 	Shrinks, Expansions uint64 // ISR changes of led partitions
 	CopiedBytes         uint64 // bytes appended as a follower
@@ -30,7 +33,12 @@ type Stats struct {
 }
 
 // Stats returns the current metrics in constant time.
-func (s *Set) Stats() Stats { return s.stats.Stats }
+func (s *Set) Stats() Stats {
+	stats := s.stats.Stats
+	stats.BulkSendRate = s.bulk.Send.Rate()
+	stats.BulkReceiveRate = s.bulk.Receive.Rate()
+	return stats
+}
 
 // Diverged describes a follower whose committed records differ from its leader's log.
 type Diverged struct {

@@ -31,7 +31,7 @@
 //	     (acks=all).
 //	H-2  Every ShardProduce, ShardRead and ShardListOffsets gets exactly one response, with a result for every
 //	     item, unless the client disconnects or the shard stops.
-//	H-3  Batches from one connection are appended in arrival order, even if they wait for journal space.
+//	H-3  Batches from one connection are appended in arrival order, even if they wait for followers or the store.
 //	     (checked in simulation)
 //	H-4  A read returns nothing at or above the high watermark, and returns data only if the replica may still
 //	     serve it when the read completes (REPL13). (checked in simulation)

@@ -59,8 +59,8 @@ func TestHungDisk_AnIdleShardMovesLeaderships(t *testing.T) {
 	}
 }
 
-// Every fetch of a follower that cannot append downloads the same batches again, so it must fetch rarely.
-func TestHungDisk_AFollowerBacksOff(t *testing.T) {
+// A follower that cannot append keeps the batches that it has fetched, instead of downloading them again and again.
+func TestHungDisk_AFollowerDownloadsNothingTwice(t *testing.T) {
 	c := newIdleCluster(t, 1)
 	follower := c.node(2)
 	c.fillJournal(follower)
@@ -75,8 +75,8 @@ func TestHungDisk_AFollowerBacksOff(t *testing.T) {
 			}
 		}
 	}
-	if most := int(period/fetchMaxWait) + 1; downloads == 0 || downloads > most {
-		t.Errorf("got %d downloads in %s, want 1 to %d", downloads, period, most)
+	if downloads > 0 {
+		t.Errorf("got %d downloads in %s, want none", downloads, period)
 	}
 }
 

@@ -195,6 +195,8 @@ func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, worker string)
 	counter(to, uncleanTruncations, s.Replication.UncleanTruncations.Total, worker)
 	counter(to, replicaMismatches, s.Replication.Mismatches.Total, worker)
 	counter(to, replicatedBytes, s.Replication.CopiedBytes, worker)
+	gauge(to, bulkLimit, s.Replication.BulkSendRate, worker, "send")
+	gauge(to, bulkLimit, s.Replication.BulkReceiveRate, worker, "receive")
 	counter(to, partitionsRepaired, s.Replication.Repaired.Total, worker)
 	counter(to, compactionResets, s.Replication.CompactionResets, worker)
 }

@@ -3,8 +3,9 @@ package metrics
 import (
 	"sync/atomic"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // bounds are the bucket upper bounds of every histogram. They range from a fast disk flush to a request timeout.

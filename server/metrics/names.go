@@ -97,8 +97,11 @@ var (
 
 	replicatedBytes = metric("replicated_bytes_total",
 		"Bytes of record batches replicated from partition leaders.", "shard")
+	bulkLimit = metric("bulk_limit_bytes_per_second",
+		"Rate that commits currently leave to bulk traffic; 0 for no limit.", "shard", "direction")
 
-	produceWaiting   = metric("produce_waiting", "Produce requests currently waiting for journal space.", "shard")
+	produceWaiting = metric("produce_waiting",
+		"Produce requests currently waiting for followers or journal space.", "shard")
 	producersLargest = metric("partition_producers_max",
 		"Producer IDs in the fullest partition, at the last expiry check.", "shard")
 	producersExpired = metric("producers_expired_total",
@@ -116,7 +119,7 @@ var (
 	txnStableLag = metric("last_stable_offset_lag_max",
 		"Largest distance from the last stable offset to the high watermark of a led partition.", "shard")
 	produceThrottled = metric("produce_throttled_total",
-		"Produce requests that had to wait for journal space.", "shard")
+		"Produce requests that had to wait for followers or journal space.", "shard")
 
 	partitions        = metric("partitions", "Partition replicas hosted by this broker.", "shard")
 	partitionsOffline = metric("partitions_offline",

@@ -228,14 +228,15 @@ func (c *workerStatus) logProducerLimits(server *Server, s *metrics.Snapshot) {
 	c.incompleteLeaders = s.Shard.Replication.IncompleteLeaders
 }
 
-// logThrottling logs when journal back-pressure starts and stops delaying produce requests.
+// logThrottling logs when back-pressure starts and stops delaying produce requests.
 func (c *workerStatus) logThrottling(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
 	held := s.Shard.Blocked > 0 || s.Shard.TotalBlocked > c.throttleCount
 	switch {
 	case held && c.throttledSince.IsZero():
 		c.throttledSince, c.throttleBase = now, c.throttleCount
 		j := &s.Shard.Store
-		server.log.Warn("produce throttled: the disk cannot keep up. Reduce the write rate or use a faster disk",
+		server.log.Warn("produce throttled: the disk, the link or a follower cannot keep up. If this lasts, reduce "+
+			"the write rate or add capacity",
 			"shard", worker, "waiting", s.Shard.Blocked,
 			"journal_bytes", j.Occupied+j.Referenced, "journal_capacity", j.Capacity, "unwritten_bytes", j.Unwritten)
 	case !held && !c.throttledSince.IsZero() && now.Sub(c.lastThrottled) >= throttleQuietPeriod:

@@ -107,7 +107,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} cannot keep up
+          summary: The disk, the link or the followers of {{ $labels.instance }} cannot keep up
           description: Reduce the write rate, or add disks or brokers.
       - alert: HighwaterMemoryBudgetExceeded
         expr: max_over_time(highwater_memory_budget_exceeded[5m]) == 1

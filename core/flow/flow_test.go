@@ -1,0 +1,197 @@
+package flow
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/violation"
+	"github.com/highwater-log/highwater/core/event"
+)
+
+const ms = event.Millisecond
+
+func Example() {
+	w := NewWindow(1000, 250*ms)
+	now := event.Second
+	for range 500 { // The leader appends whenever it may, and the follower flushes 100 kB a second.
+		for w.HasRoom(1000, false) {
+			w.Add(now, 1000)
+		}
+		now += 10 * ms
+		w.Release(now, 1000)
+	}
+	fmt.Println(w.InFlight(), "bytes wait for the follower")
+	// Output: 26000 bytes wait for the follower
+}
+
+func TestWindow_FollowsTheReceiversRate(t *testing.T) {
+	w, now := NewWindow(1000, 250*ms), event.Second
+	for _, perTick := range []int64{100_000, 10_000, 300_000} {
+		for range 500 {
+			for w.HasRoom(1000, false) {
+				w.Add(now, 1000)
+			}
+			now += 10 * ms
+			w.Release(now, min(perTick, w.InFlight()))
+		}
+		if ticks := w.InFlight() / perTick; ticks < 20 || ticks > 30 {
+			t.Errorf("%d bytes in 10 ms: the window holds %d ms, want about 250", perTick, 10*ticks)
+		}
+	}
+}
+
+func TestWindow_AdmitsAnOversizedBatchAndSmallOnesBesideIt(t *testing.T) {
+	w := NewWindow(1000, 250*ms)
+	if !w.HasRoom(1<<30, true) {
+		t.Fatal("an empty window has no room")
+	}
+	w.Add(event.Second, 1<<30)
+	if large, small := w.HasRoom(1000, false), w.HasRoom(100, false); large || !small {
+		t.Errorf("got room for a large batch: %t, and for a small one: %t; want only the latter", large, small)
+	}
+}
+
+func TestWindow_RejectsAnUnknownRelease(t *testing.T) {
+	violation.Expect(t, "FL-1", func() { NewWindow(1000, ms).Release(0, 1) })
+}
+
+type batch struct {
+	key   string
+	seq   int
+	bytes int64
+}
+
+func (b batch) NextBytes() int64 { return b.bytes }
+
+func TestQueue_SharesBytesAndKeepsOrder(t *testing.T) {
+	var q Queue[string, batch]
+	for seq := range 1000 {
+		q.Push("large", batch{"large", seq, 1000})
+		q.Push("stuck", batch{"stuck", seq, 1})
+		q.Push("small", batch{"small", seq, 100})
+	}
+	served := map[string]int64{}
+	var blocked batch
+	q.Serve(func(b batch) Outcome {
+		switch {
+		case b.key == "stuck":
+			return Skipped
+		case served[b.key] != int64(b.seq)*b.bytes:
+			t.Fatalf("got %+v after %d bytes of its key", b, served[b.key])
+		case served["large"] == 50_000:
+			blocked = b
+			return Blocked
+		}
+		served[b.key] += b.bytes
+		return Done
+	})
+	if small := served["small"]; small < 49_000 || small > 51_000 {
+		t.Errorf("the small batches got %d bytes, want about 50000 like the large ones", small)
+	}
+	q.Push("new", batch{key: "new"})
+	q.Serve(func(b batch) Outcome {
+		if b != blocked {
+			t.Errorf("%+v overtook the blocked %+v", b, blocked)
+		}
+		return Blocked
+	})
+}
+
+// transfer lets the classes send for a second, while a leader appends 8 MB for one follower. It returns their bytes.
+func transfer(b *Bulk, now *event.Time, delayed bool, users ...Class) (sent [classes]int64) {
+	for range 1000 {
+		*now += ms
+		b.Advance(*now)
+		b.OnAppended(8000, 1, 0)
+		b.OnDelay(delayed, false)
+		for _, c := range users {
+			if *now >= b.Send.ReadyAt(c) {
+				bytes := b.Send.Portion(math.MaxInt32) / int64(1+c)
+				b.Send.Charge(*now, c, bytes)
+				sent[c] += bytes
+			}
+		}
+	}
+	return sent
+}
+
+func TestBulk_YieldsButDoesNotStarve(t *testing.T) {
+	b, now := NewBulk(1000), event.Second
+	b.Start(now)
+	var sent [classes]int64
+	for range 3 {
+		sent = transfer(b, &now, false, History)
+	}
+	if sent[History] < 100e6 {
+		t.Errorf("sent %d bytes in the third second without a delay, want over 100 MB", sent[History])
+	}
+	for range 6 {
+		sent = transfer(b, &now, true, History, Uploads)
+	}
+	for _, c := range []Class{History, Uploads} {
+		if sent[c] < 450e3 || sent[c] > 550e3 {
+			t.Errorf("class %d sent %d bytes under overload, want half of an eighth of 8 MB", c, sent[c])
+		}
+	}
+}
+
+func TestBulk_LimitsTheTailOnlyUnderOverload(t *testing.T) {
+	b, now := NewBulk(1000), event.Second
+	b.Start(now)
+	for _, delayed := range []bool{false, true} {
+		transfer(b, &now, delayed)
+		if first, second := b.AdmitTail(now, 1<<30), b.AdmitTail(now, 1); !first || second == delayed {
+			t.Errorf("delayed %t: two reads were admitted: %t and %t; want true and %t", delayed, first, second, !delayed)
+		}
+	}
+}
+
+func TestBulk_TellsOtherShardsOncePerInterval(t *testing.T) {
+	a, b := NewBulk(1000), NewBulk(1000)
+	a.Start(event.Second)
+	a.OnDelay(true, false)
+	b.OnNotice(event.Second, a.TakeNotice())
+	for _, bulk := range []*Bulk{a, b} {
+		bulk.OnDelay(true, false)
+		if notice := bulk.TakeNotice(); notice != nil || bulk.Send.Rate() == 0 {
+			t.Errorf("got notice %+v and rate %d, want no second notice, and a limit", notice, bulk.Send.Rate())
+		}
+	}
+}
+
+func TestPath_TellsDistanceFromItsOwnQueue(t *testing.T) {
+	p, now := NewPath(Unit), event.Second
+	p.OnResponse(now, 2*ms, 0)
+	for range 600 {
+		now += 100 * ms
+		p.OnResponse(now, 300*ms, p.Size())
+	}
+	if p.Depth() != 3 || p.Size() != Unit {
+		t.Errorf("a slow link has depth %d and size %d, want 3 and %d", p.Depth(), p.Size(), Unit)
+	}
+	for range 200 {
+		now += 300 * ms
+		p.OnResponse(now, 300*ms, p.Size())
+	}
+	if p.Depth() != MaxDepth || p.Size() != MaxSize {
+		t.Errorf("a long link has depth %d and size %d, want %d and %d", p.Depth(), p.Size(), MaxDepth, MaxSize)
+	}
+}
+
+func TestRecency_EndsAfterOneToThreeSeconds(t *testing.T) {
+	for _, interval := range []int64{1, 300, 900, 1700, 5000} {
+		r := NewRecency(0)
+		for at := int64(0); at < 20_000; at++ { // The offset of a record is the millisecond of its commit.
+			now := 10*event.Second + event.Time(at)*ms
+			if at%interval == 0 {
+				r.Observe(now, at+1)
+			}
+			end := r.HistoryEnd(now)
+			firstRecent := (end + interval - 1) / interval * interval
+			if end > 0 && end-1 > at-1000 || firstRecent < at-3000 {
+				t.Fatalf("a commit every %d ms: at %d ms, history ends at %d", interval, at, end)
+			}
+		}
+	}
+}
