@@ -72,6 +72,8 @@ func (n *node) acceptBroker(pc *peerConn) *link {
 		n.accepted++
 	}
 	l := n.accept(pc, 1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
+	limits := pc.lane.Limits()
+	l.server = conn.New(l.id, conn.Limits{InFlight: limits.MaxPending, Unordered: limits.Unordered})
 	l.identity = nil
 	l.api, l.wire = n.peerAPI, netsim.NewConn(&n.w.peerNet,
 		1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
@@ -252,6 +254,9 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 	}
 	l.gate.onReply(t.Seq, r.pending, body)
 	bufs, closing := l.api.Encode(r.pending, sent)
+	if l.identity != nil {
+		l.server.Pace(n.now())
+	}
 	l.server.Respond(t.Seq, bufs, event.HeldBy(body))
 	n.flush(l)
 	if closing {

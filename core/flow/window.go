@@ -1,0 +1,198 @@
+package flow
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+)
+
+// Window bounds the bytes that a leader has appended and one receiver has not flushed. The bound is what the receiver
+// flushes in a target time. By Little's law a write then waits for about that time, however much is offered.
+type Window struct {
+	unit      int64
+	target    event.Time
+	roundTrip recentMin
+
+	added, released int64 // running totals
+	limit           int64
+	periodStart     event.Time
+	periodBytes     int64 // released since periodStart
+	// oversized is the size of the latest batch above the limit, and oversizedEnd is added after it.
+	oversized, oversizedEnd int64
+
+	// One byte at a time is timed, as TCP times a segment.
+	lastAdded  event.Time
+	timedByte  int64
+	timedSince event.Time
+	usual      recentMin  // of all delays
+	least      event.Time // of the delays since TakeDelayed, or Never
+
+	work       Work
+	workDelays int // the number of delays that are summed in work.Delay
+}
+
+// Work is what a follower has flushed for one leader shard in some time, as a member of its ISRs.
+type Work struct {
+	Node      event.NodeID
+	Bytes     int64
+	Delay     event.Time // mean time from an append until the follower reports its flush
+	RoundTrip event.Time // of the network without queues
+}
+
+const (
+	// initialUnits is the limit of a new Window.
+	initialUnits = 8
+	// extraUnits is added to every limit. Windows that share a link then converge to equal shares.
+	extraUnits = 2
+	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
+	tolerableDelay = 50 * event.Millisecond
+	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
+	maxUsualDelay = 100 * event.Millisecond
+)
+
+// NewWindow returns an empty Window that aims at a delay of target plus two round trips.
+func NewWindow(unit int64, target event.Time) *Window {
+	return &Window{unit: unit, target: target, limit: initialUnits * unit, least: event.Never}
+}
+
+// ObserveRoundTrip records a measurement of the network to the receiver and back, unless it is 0. The shortest of the
+// recent ones counts, because some have waited behind other data.
+func (w *Window) ObserveRoundTrip(now, t event.Time) {
+	if t > 0 {
+		w.roundTrip.observe(now, t)
+	}
+}
+
+// RoundTrip returns the round trip of the network without queues, or 0 if it is unknown.
+func (w *Window) RoundTrip() event.Time { return w.roundTrip.value() }
+
+// InFlight returns the bytes that have been added and not released.
+func (w *Window) InFlight() int64 { return w.added - w.released }
+
+// HasRoom reports whether a batch of the given size may be added. One that overtakes a waiting batch gets only a part of
+// the window, so that a batch that is large or needs several windows at once does not starve.
+func (w *Window) HasRoom(bytes int64, overtakes bool) bool {
+	limit, inFlight := w.limit+extraUnits*w.unit, w.InFlight()
+	switch {
+	case w.unit == 0:
+		return true
+	case overtakes:
+		return inFlight < limit/4
+	case bytes <= w.unit/8 && w.released < w.oversizedEnd:
+		inFlight -= w.oversized // Otherwise it would wait for that batch, and then share a response with the next one.
+	}
+	return inFlight+min(bytes, limit/2) <= limit
+}
+
+// Add records appended bytes.
+func (w *Window) Add(now event.Time, bytes int64) {
+	wasEmpty := w.InFlight() == 0
+	w.added += bytes
+	w.lastAdded = now
+	if bytes > w.limit {
+		w.oversized = bytes
+		w.oversizedEnd = w.added
+	}
+	if !wasEmpty {
+		return
+	}
+	w.timeLastByte()
+	if now-w.periodStart >= w.period() { // Idle time says nothing about the receiver's rate.
+		w.beginPeriod(now)
+	}
+}
+
+// Release records bytes that the receiver has flushed.
+func (w *Window) Release(now event.Time, bytes int64) {
+	late := w.age(now) > w.period()
+	w.remove(bytes)
+	w.work.Bytes += bytes
+	if w.released >= w.timedByte {
+		w.observeDelay(now, now-w.timedSince)
+		w.timeLastByte()
+	}
+
+	w.periodBytes += bytes
+	elapsed := now - w.periodStart
+	if elapsed < w.period() {
+		if !late {
+			w.limit = max(w.limit, w.periodBytes)
+		}
+		return
+	}
+	flushable := MulDiv(w.periodBytes, int64(w.period()), int64(elapsed))
+	if late {
+		w.limit = min(flushable, w.limit+w.limit/4+w.unit) // Reports can arrive in bunches.
+	} else {
+		w.limit = max(flushable, w.limit) // A light load does not show what is possible.
+	}
+	w.beginPeriod(now)
+}
+
+// Discard removes bytes that no commit waits for any longer.
+func (w *Window) Discard(bytes int64) {
+	w.remove(bytes)
+	if w.released >= w.timedByte {
+		w.timeLastByte()
+	}
+}
+
+func (w *Window) remove(bytes int64) {
+	if bytes < 0 || bytes > w.InFlight() {
+		invariant.Violated("FL-1: removing %d bytes from a window of %d", bytes, w.InFlight())
+	}
+	w.released += bytes
+}
+
+func (w *Window) period() event.Time { return w.target + min(2*w.RoundTrip(), 3*w.target) }
+
+func (w *Window) beginPeriod(now event.Time) {
+	w.periodStart = now
+	w.periodBytes = 0
+}
+
+func (w *Window) timeLastByte() {
+	w.timedByte = w.added
+	w.timedSince = w.lastAdded
+}
+
+func (w *Window) observeDelay(now, delay event.Time) {
+	w.usual.observe(now, delay)
+	w.least = min(w.least, delay)
+	w.work.Delay += delay
+	w.workDelays++
+}
+
+// age returns for how long the timed byte has been in flight.
+func (w *Window) age(now event.Time) event.Time {
+	if w.InFlight() == 0 {
+		return 0
+	}
+	return now - w.timedSince
+}
+
+// TakeDelayed reports whether the receiver has made commits wait for much longer than usual since the previous call.
+// known is false if there is no evidence either way.
+func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
+	least := w.least
+	w.least = event.Never
+	// TCP repairs a lost packet in one more round trip, also on a link that has room.
+	bound := min(max(w.usual.value(), w.RoundTrip()), w.RoundTrip()+maxUsualDelay) + w.RoundTrip() + tolerableDelay
+	if w.age(now) > bound {
+		return true, true
+	}
+	known = least != event.Never
+	return known && least > bound, known
+}
+
+// TakeWork returns the receiver's work since the previous call, without its Node.
+func (w *Window) TakeWork(now event.Time) Work {
+	work := w.work
+	work.RoundTrip = w.RoundTrip()
+	work.Delay = w.age(now)
+	if w.workDelays > 0 {
+		work.Delay = w.work.Delay / event.Time(w.workDelays)
+	}
+	w.work = Work{}
+	w.workDelays = 0
+	return work
+}
