@@ -10,6 +10,7 @@
 //	blackhole   one direction silently stops delivering, even EOF: a half-open connection
 //	clog        delivery pauses, so that a request may execute long after its client timed out
 //	window      bytes in transit are bounded, so that a stalled reader blocks the writer
+//	capacity    with SetFlows, connections share the links of package resource
 //
 // Every delay and split is a hash of (seed, connection, direction, ordinal), so removing one connection from a run
 // does not affect the others. The package has no clock or event queue: the caller schedules Receive at the time
