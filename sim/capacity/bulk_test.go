@@ -43,7 +43,9 @@ func beside(prepare bulk, bytes int64, d event.Time) func(*cluster) {
 		c.measure("start", d/2)
 		c.wantStable(writes)
 		// The followers of "orders" receive none of the bulk traffic.
-		sentToOthers := func() int64 { return leader.Sent() - c.Host(c.b).Link.Received() - c.Host(c.c).Link.Received() }
+		sentToOthers := func() int64 {
+			return leader.Sent() - c.Host(c.b).Link.Received() - c.Host(c.c).Link.Received()
+		}
 		before := sentToOthers()
 		c.measure("beside", d)
 		c.wantRate("goodput", writes.Figures().Rate, 95, w.Rate)

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -77,6 +78,7 @@ type namedMeter struct {
 }
 
 func runScenarios(t *testing.T, scenarios []scenario) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(3 << 30)) // 10 Gbit/s leave gigabytes of garbage.
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			testsize.Require(t, s.size, "simulates seconds of a full link")

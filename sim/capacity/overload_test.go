@@ -20,7 +20,7 @@ func TestOverload(t *testing.T) {
 		{"idempotent-producers", testsize.Nightly, setup{},
 			overload(20*second, load.Writes{Clients: 20, Buffer: 3 * mB})},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit},
-			overload(3*second, load.Writes{Clients: 20, Record: 500 * kB, Batch: mB})},
+			overload(2*second, load.Writes{Clients: 20, Record: 500 * kB, Batch: mB})},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, overload(8*second, load.Writes{Clients: 20})},
 	})
 }

@@ -44,7 +44,8 @@ func TestFlow_Rates(t *testing.T) {
 		{"one sender", []*Flow{flow(a, &Link{}, near), flow(a, newLink(rate), near)}, []int{rate / 2, rate / 2}},
 		{"one receiver", []*Flow{flow(&Link{}, b, near), flow(newLink(rate), b, near)}, []int{rate / 2, rate / 2}},
 		{"both directions", []*Flow{flow(c, &Link{}, near), flow(&Link{}, c, near)}, []int{rate, rate}},
-		{"slow receiver", []*Flow{flow(d, newLink(rate/10), near), flow(d, &Link{}, near)}, []int{rate / 10, rate * 0.9}},
+		{"slow receiver", []*Flow{flow(d, newLink(rate/10), near), flow(d, &Link{}, near)},
+			[]int{rate / 10, rate * 0.9}},
 		{"socket buffer", []*Flow{flow(&Link{}, &Link{}, far)}, []int{maxBuffer * 1000 / 70}},
 	} {
 		got, _ := saturate(test.flows...)

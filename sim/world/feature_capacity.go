@@ -104,7 +104,8 @@ func (f *capacityFeature) pending(w *World) string {
 	case f.stage == overloadActive || w.now < f.stageEnd:
 	case !w.allNodes((*node).healthy) || w.now < w.pausesEnd:
 		return "a pause or a clock drift must end before the overload"
-	case f.stage == overloadDraining, w.skipsForLoss("overload"), f.stage == overloadNotStarted && !f.room.fits(w, 1, 1):
+	case f.stage == overloadDraining, w.skipsForLoss("overload"),
+		f.stage == overloadNotStarted && !f.room.fits(w, 1, 1):
 		f.stage = overloadOver
 		return ""
 	case f.stage == overloadNotStarted:
