@@ -27,7 +27,7 @@ func newActiveController(cfg *Config, mm *metadataManager) *active.Controller {
 // controllerInput returns what the active controller needs to know of this broker.
 func (mm *metadataManager) controllerInput() active.Input {
 	local := active.LocalStatus{
-		Serving: mm.phase == serving, DiskFull: mm.store.Full(), Unreachable: mm.suspects.unreachable(),
+		Serving: mm.phase == serving, DiskFull: mm.store.Full(), Unreachable: mm.suspects.unreachable(&mm.times),
 		Outages: mm.load.outages,
 	}
 	if local.Serving {
@@ -40,12 +40,17 @@ func (mm *metadataManager) controllerInput() active.Input {
 // metadata disk hangs, another voter must lead. Until the journal fills up, the other voters commit without this disk.
 func (mm *metadataManager) runController(out *event.Buf) bool {
 	progress := mm.active.Poll(mm.controllerInput(), out)
-	if progress == active.Blocked && mm.now >= mm.resignationTime() {
+	switch {
+	case progress == active.Blocked && mm.now >= mm.resignationTime():
 		out.Hit("broker/hung-controller-resigns")
-		mm.log.Resign(mm.now, out)
-		return true
+	case progress == active.Degraded:
+		out.Hit("broker/degraded-controller-resigns")
+	default:
+		return progress == active.Advanced
 	}
-	return progress == active.Advanced
+	mm.log.Resign(mm.now, out)
+	mm.heartbeats.resigned = true
+	return true
 }
 
 // resignationTime returns when runController resigns unless the controller can append by then, or Never.

@@ -64,6 +64,12 @@ type Config struct {
 	RecoveryEpoch int32
 	// Lag is how long a follower may lag before it leaves the ISR.
 	Lag event.Time
+	// SessionTimeout is the time without a heartbeat after which this node, as the active controller, fences a broker.
+	// 0 means DefaultSessionTimeout.
+	SessionTimeout event.Time
+	// HeartbeatInterval, if not 0, shortens the time between heartbeats. That is at most MaxHeartbeatInterval, and at
+	// most a third of SessionTimeout.
+	HeartbeatInterval event.Time
 	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
 	// all shards, in bytes per second; 0 means no limit.
 	CatchUpBytes, CatchUpRate int64
@@ -283,10 +289,22 @@ type quorumTimes struct {
 	stall                  event.Time // time for which the metadata disk may keep the controller from appending
 }
 
+const (
+	// DefaultSessionTimeout is the default of Config.SessionTimeout.
+	DefaultSessionTimeout = 1500 * event.Millisecond
+	// MaxHeartbeatInterval lets each load report leave with a heartbeat before the next one is ready.
+	MaxHeartbeatInterval = event.LoadInterval / 2
+)
+
+// intervalsIn returns the number of whole heartbeat intervals in d.
+func (t *quorumTimes) intervalsIn(d event.Time) int { return int(d / t.heartbeat) }
+
 func (c *Config) quorumTimes() quorumTimes {
 	const ms = event.Millisecond
+	session := cmp.Or(c.SessionTimeout, DefaultSessionTimeout)
+	heartbeat := min(cmp.Or(c.HeartbeatInterval, MaxHeartbeatInterval), MaxHeartbeatInterval, session/3)
 	return quorumTimes{
-		election: 1000 * ms, fetch: 1000 * ms, retry: 400 * ms, heartbeat: 500 * ms, session: 1500 * ms,
+		election: 1000 * ms, fetch: 1000 * ms, retry: 400 * ms, heartbeat: heartbeat, session: session,
 		shutdown: 3000 * ms, stall: 2000 * ms,
 	}
 }

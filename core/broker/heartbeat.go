@@ -5,6 +5,9 @@ import "github.com/highwater-log/highwater/core/event"
 // heartbeatTimer schedules this broker's heartbeats to the active controller.
 type heartbeatTimer struct {
 	next event.Time // Never before the broker is registered
+	// resigned is set from when this broker resigns as the active controller until it knows its successor. The
+	// successor gives it only a short session, so the first heartbeat must not wait.
+	resigned bool
 }
 
 // maybeHeartbeat sends a heartbeat if one is due. The active controller sends none. It reports whether a heartbeat
@@ -14,6 +17,10 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) bool {
 	if mm.standalone() {
 		p.next = event.Never
 		return false
+	}
+	if leader := mm.log.Leader().Node; p.resigned && leader != event.NoNode && leader != mm.node {
+		p.resigned = false
+		p.next = mm.now
 	}
 	if mm.now < p.next {
 		return false
@@ -35,6 +42,6 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) bool {
 func (mm *metadataManager) newHeartbeat() *event.BrokerHeartbeat {
 	return &event.BrokerHeartbeat{
 		Broker: mm.node, Epoch: mm.image.Broker(mm.node).Epoch, Offset: mm.image.Offset(), Offline: mm.offlineStores(),
-		Unreachable: mm.suspects.unreachable(),
+		Unreachable: mm.suspects.unreachable(&mm.times),
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Heartbeats show only that a broker can reach the active controller. Other broken links are found as follows
@@ -26,14 +27,26 @@ type suspect struct {
 // suspects are the brokers that this broker is probing.
 type suspects []suspect
 
-// unreachableAfter is the number of heartbeat intervals for which a suspect must fail to respond before it is reported.
-// It equals the session timeout, so a broker that is merely down or hung is fenced first.
-const unreachableAfter = 3
+// probeBytes is the padding of the response to a probe. It exceeds a jumbo frame, so that a probe fails on a link that
+// loses only large packets. The request stays small, because heartbeats follow it on the same connection.
+const probeBytes = 10 << 10
 
-// unreachable returns the suspects to report to the active controller.
-func (ss suspects) unreachable() (nodes []event.NodeID) {
+// probePadding returns the padding of the response to m.
+func probePadding(m *event.Introduce) []byte {
+	if mutant.Enabled(mutant.ProbeUnpadded) {
+		return nil
+	}
+	if !m.Probe {
+		return nil
+	}
+	return make([]byte, probeBytes)
+}
+
+// unreachable returns the suspects to report to the active controller. They have failed to respond for more than a
+// session timeout, so a broker that is merely down or hung is fenced first.
+func (ss suspects) unreachable(times *quorumTimes) (nodes []event.NodeID) {
 	for _, s := range ss {
-		if s.intervals > unreachableAfter {
+		if s.intervals > times.intervalsIn(times.session) {
 			nodes = append(nodes, s.node)
 		}
 	}
@@ -55,7 +68,7 @@ func (mm *metadataManager) probeSuspects(out *event.Buf) {
 		s := &mm.suspects[i]
 		s.intervals++
 		if s.seq == 0 {
-			s.seq = mm.log.SendRequest(s.node, &event.Introduce{Self: mm.self(), Cluster: mm.cluster}, out)
+			s.seq = mm.log.SendRequest(s.node, &event.Introduce{Self: mm.self(), Cluster: mm.cluster, Probe: true}, out)
 		}
 	}
 }

@@ -37,3 +37,29 @@ func TestCluster_ABrokerThatAppliesNoMetadataIsDemoted(t *testing.T) {
 	c.at(hung).hold = false
 	c.run(func() bool { return c.partition("a").Leader == hung })
 }
+
+func TestCluster_FencesAHungBrokerAfterTheConfiguredSession(t *testing.T) {
+	for _, session := range []event.Time{600 * event.Millisecond, 9 * event.Second} {
+		c := newCluster(t, 3)
+		for _, w := range c.all {
+			change := w.change
+			w.change = func(cfg *Config) {
+				change(cfg)
+				cfg.SessionTimeout = session
+				cfg.HeartbeatInterval = 2 * event.Second
+			}
+		}
+		c.start()
+		lead := c.controller()
+		hung, _ := c.others()
+		isFenced := func() bool { return lead.broker.manager.image.Broker(hung).Fenced }
+		begin := lead.now + 2*session
+		c.run(func() bool { return lead.now >= begin || isFenced() })
+		c.hung = hung
+		c.kill(c.at(hung), false)
+		c.run(isFenced)
+		if took := lead.now - begin; took < session*2/3 || took > session*3/2 {
+			t.Errorf("the broker is fenced after %s, want about %s", took, session)
+		}
+	}
+}

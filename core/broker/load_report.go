@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -45,7 +47,7 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 			report.Disks = append(report.Disks, disk)
 		}
 	}
-	l.outages.Observe(mm.now, mm.image, mm.freshness.intervals < staleAfter)
+	l.outages.Observe(mm.now, mm.image, !mm.isStale())
 	if _, leads := mm.log.Leads(); leads {
 		mm.active.ReportLoad(mm.controllerInput(), report)
 		l.ready = nil
@@ -60,8 +62,29 @@ func (l *loadReporter) onShardLoad(store event.UUID, m *event.ShardLoad) {
 	l.measured.Flush = max(l.measured.Flush, m.Flush)
 	l.measured.Partitions = append(l.measured.Partitions, m.Partitions...)
 	l.measured.Diverged = l.measured.Diverged || m.Diverged
+	addWork(&l.measured.Work, &m.Work)
 	if m.Hung > 0 {
 		l.measured.Hung = append(l.measured.Hung, event.HungStore{Store: store, For: m.Hung})
+	}
+}
+
+// addWork adds the work of a shard to sum. It weights the delays of each follower by their bytes.
+func addWork(sum, shard *event.Work) {
+	sum.Written += shard.Written
+	sum.Read += shard.Read
+	for _, f := range shard.Followers {
+		i := slices.IndexFunc(sum.Followers, func(o event.FollowerWork) bool { return o.Node == f.Node })
+		switch {
+		case f.Bytes == 0:
+		case i < 0:
+			sum.Followers = append(sum.Followers, f)
+		default:
+			total := &sum.Followers[i]
+			total.Bytes += f.Bytes
+			permille := event.Time(1000 * f.Bytes / total.Bytes)
+			total.Delay += (f.Delay - total.Delay) * permille / 1000
+			total.RoundTrip = min(total.RoundTrip, f.RoundTrip)
+		}
 	}
 }
 

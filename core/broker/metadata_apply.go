@@ -89,7 +89,11 @@ func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {
 			return
 		}
 		mm.publisher.recordChanges(touched, removed)
+		before := mm.image
 		mm.image = edit.Image()
+		if mm.phase == serving && !mm.isStale() { // Otherwise the records may be of any age.
+			mm.load.outages.ObserveChange(mm.now, before, mm.image)
+		}
 		mm.checkRegistered(out)
 	}, out)
 }

@@ -124,7 +124,9 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 	// A broker that is stopped while its store is opening has no directory ID yet. It must not respond, or the
 	// cluster could be bootstrapped with a voter that can never vote.
 	if m, ok := ev.Body.(*event.Introduce); ok && mm.phase > opening && !mm.store.Hard().Directory.IsZero() {
-		out.Reply(ev.RequestID, mm.introduce(m.Self.Node, out))
+		reply := mm.introduce(m.Self.Node, out)
+		reply.Padding = probePadding(m)
+		out.Reply(ev.RequestID, reply)
 		return
 	}
 	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {

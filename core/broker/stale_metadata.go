@@ -2,9 +2,11 @@ package broker
 
 import "github.com/highwater-log/highwater/core/event"
 
-// staleAfter is the number of heartbeat intervals after which metadata that the quorum has not confirmed is stale. By
-// then the controller has fenced a broker that it does not hear from.
-const staleAfter = 4
+// isStale reports whether the quorum has not confirmed the image for so long that the controller has fenced this
+// broker, if it does not hear from it. An idle quorum confirms it at least once per fetch timeout.
+func (mm *metadataManager) isStale() bool {
+	return mm.freshness.intervals > mm.times.intervalsIn(max(mm.times.session, mm.times.fetch))
+}
 
 // freshness tracks whether the image that the routers serve is the controller's. It is not if this broker is cut off
 // from the controller, or cannot flush the metadata log, or if there is no controller.
@@ -26,12 +28,12 @@ func (mm *metadataManager) confirmImage() {
 // stale or current.
 func (mm *metadataManager) checkFreshness(out *event.Buf) {
 	f := &mm.freshness
-	wasStale := f.intervals >= staleAfter
+	wasStale := mm.isStale()
 	f.intervals++
 	if f.confirmedAt > f.counted {
 		f.counted, f.intervals = f.confirmedAt, 0
 	}
-	if stale := f.intervals >= staleAfter; stale != wasStale {
+	if stale := mm.isStale(); stale != wasStale {
 		for i := range mm.shards {
 			for _, role := range []event.Role{event.RoleRouter, event.RoleShare} {
 				to := event.Machine{Role: role, Index: uint8(i)}

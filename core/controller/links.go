@@ -70,6 +70,18 @@ func nextToDemote(broken []event.Link, previous []event.NodeID) event.NodeID {
 	}).node
 }
 
+// IsCutOff reports whether n is demoted, and several brokers cannot reach it. One broken link does not show which of
+// its ends is at fault.
+func (l Links) IsCutOff(n event.NodeID) bool {
+	inbound := 0
+	for _, link := range l.Broken {
+		if link.To == n {
+			inbound++
+		}
+	}
+	return inbound > 1 && slices.Contains(l.Demoted, n)
+}
+
 func (l Links) isBroken(from, to event.NodeID) bool {
 	return slices.Contains(l.Broken, event.Link{From: from, To: to})
 }

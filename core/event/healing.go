@@ -29,6 +29,7 @@ type ShardLoad struct {
 	Hung       Time // as in HungStore; 0 if the disk responds
 	Diverged   bool
 	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
+	Work       Work
 }
 
 // LoadReport describes one broker during one LoadInterval.
@@ -41,6 +42,22 @@ type LoadReport struct {
 	Hung       []HungStore     `wire:"4"`
 	// Diverged is set if a follower has stopped, because it has committed records that its leader lacks.
 	Diverged bool `wire:"5"`
+	Work     Work `wire:"6"`
+}
+
+// Work is what a broker or a shard has done since its previous report.
+type Work struct {
+	Written   int64          `wire:"1"` // bytes appended, as a leader or a follower
+	Read      int64          `wire:"2"` // bytes sent to consumers
+	Followers []FollowerWork `wire:"3"` // at most one for each broker
+}
+
+// FollowerWork is what one broker has copied from the reporting one, as a member of ISRs.
+type FollowerWork struct {
+	Node      NodeID `wire:"1"`
+	Bytes     int64  `wire:"2"`
+	Delay     Time   `wire:"3"` // the mean time from the leader's append to the follower's report of the flush
+	RoundTrip Time   `wire:"4"` // the shortest one of the network
 }
 
 // HungStore is a shard that waits for a write which its disk neither completes nor fails.
@@ -72,6 +89,8 @@ type PartitionLoad struct {
 type FollowerOffset struct {
 	Node    NodeID `wire:"1"`
 	Flushed int64  `wire:"2"` // -1 if its log has not matched in this leader epoch
+	// FarBehind is set if it lacks records that are older than half of replica.lag.time.max.ms.
+	FarBehind bool `wire:"3"`
 }
 
 // Traffic is what producers write to a replica and consumers read from it, in bytes per second. The rates are averages

@@ -256,7 +256,7 @@ type Assignment struct {
 	ELR            []NodeID // eligible leader replicas (KIP-966)
 	Adding         []NodeID // replicas that the current reassignment adds (KIP-455)
 	Removing       []NodeID // replicas that it removes
-	Slow           []NodeID // replicas on slow disks, which the leader keeps out of the ISR while it can spare them
+	Slow           []NodeID // degraded replicas, which the leader keeps out of the ISR while it can spare them
 	// Recovering is set from an unclean leader election until all replicas have followed the new leader (REPL8,
 	// KIP-704).
 	Recovering bool

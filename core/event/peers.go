@@ -52,6 +52,7 @@ type Voter struct {
 type Introduce struct {
 	Self    Voter `wire:"1"`
 	Cluster UUID  `wire:"2"` // zero if the sender has not joined a cluster
+	Probe   bool  `wire:"3"` // asks for Introduced.Padding
 }
 
 // Introduced is the response to Introduce.
@@ -62,6 +63,8 @@ type Introduced struct {
 	Cluster UUID  `wire:"2"` // zero if the responder has not joined a cluster
 	// BootstrapVoters are the cluster's initial voters (none if it cannot be joined yet), or the configured ones.
 	BootstrapVoters []Voter `wire:"3"`
+	// Padding makes the response to a probe fill a packet, as replicated records do. Its contents have no meaning.
+	Padding []byte `wire:"4"`
 }
 
 // PeerListener is the name of the inter-broker listener, following Kafka's convention.

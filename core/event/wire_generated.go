@@ -799,6 +799,14 @@ func (m *FencedTopic) WireFields(c *wire.Codec) {
 func (m *FollowerOffset) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Node, wire.Int)
 	wire.Field(c, 2, &m.Flushed, wire.Int)
+	wire.Field(c, 3, &m.FarBehind, wire.Bool)
+}
+
+func (m *FollowerWork) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Node, wire.Int)
+	wire.Field(c, 2, &m.Bytes, wire.Int)
+	wire.Field(c, 3, &m.Delay, wire.Int)
+	wire.Field(c, 4, &m.RoundTrip, wire.Int)
 }
 
 func (m *ForceLeader) WireFields(c *wire.Codec) {
@@ -877,6 +885,7 @@ func (m *Identity) WireFields(c *wire.Codec) {
 func (m *Introduce) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Self, wire.Nested)
 	wire.Field(c, 2, &m.Cluster, wire.UUID)
+	wire.Field(c, 3, &m.Probe, wire.Bool)
 }
 func (*Introduce) WireName() string { return "Introduce" }
 func (*Introduce) body()            {}
@@ -885,6 +894,7 @@ func (m *Introduced) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Self, wire.Nested)
 	wire.Field(c, 2, &m.Cluster, wire.UUID)
 	wire.List(c, 3, &m.BootstrapVoters, wire.Nested)
+	wire.Field(c, 4, &m.Padding, wire.Bytes)
 }
 func (*Introduced) WireName() string { return "Introduced" }
 func (*Introduced) body()            {}
@@ -958,6 +968,7 @@ func (m *LoadReport) WireFields(c *wire.Codec) {
 	wire.List(c, 3, &m.Partitions, wire.Nested)
 	wire.List(c, 4, &m.Hung, wire.Nested)
 	wire.Field(c, 5, &m.Diverged, wire.Bool)
+	wire.Field(c, 6, &m.Work, wire.Nested)
 }
 
 func (m *LogDir) WireFields(c *wire.Codec) {
@@ -1438,6 +1449,12 @@ func (m *Voter) WireFields(c *wire.Codec) {
 func (m *VoterID) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Node, wire.Int)
 	wire.Field(c, 2, &m.Directory, wire.UUID)
+}
+
+func (m *Work) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Written, wire.Int)
+	wire.Field(c, 2, &m.Read, wire.Int)
+	wire.List(c, 3, &m.Followers, wire.Nested)
 }
 
 func (m *WriteMarker) WireFields(c *wire.Codec) {

@@ -89,6 +89,7 @@ var wireStructs = []wire.Struct{
 	new(FenceTopic),
 	new(FencedTopic),
 	new(FollowerOffset),
+	new(FollowerWork),
 	new(ForceLeader),
 	new(Forward),
 	new(Forwarded),
@@ -176,6 +177,7 @@ var wireStructs = []wire.Struct{
 	new(VerifyTxn),
 	new(Voter),
 	new(VoterID),
+	new(Work),
 	new(WriteMarker),
 	new(envelope),
 }

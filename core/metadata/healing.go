@@ -61,11 +61,13 @@ func healingConfigs() []ConfigDef {
 		{
 			Name: HealingSlowFlush, Type: event.ConfigTypeLong, Default: "50", Rule: between(0, yearMs),
 			Doc: "Milliseconds per flush above which a disk is slow, if it also takes 10 times as long as those of " +
-				"the other brokers. 0 disables the check." + controllers,
+				"the other brokers. It is also the least delay of a slow link. With 0, no broker is demoted for " +
+				"being slow or for pausing." + controllers,
 		},
 		{
 			Name: HealingSlowTimeout, Type: event.ConfigTypeLong, Default: "15000", Rule: between(500, yearMs),
-			Doc: "Milliseconds for which a disk must be slow before its broker gives up its leaderships." + controllers,
+			Doc: "Milliseconds for which the disk or the links of a broker must be slow before it gives up its " +
+				"leaderships." + controllers,
 		},
 		{
 			Name: HealingPausedUntil, Type: event.ConfigTypeLong, Default: "0", Rule: atLeast(0),

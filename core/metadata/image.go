@@ -63,7 +63,7 @@ type Broker struct {
 	InControlledShutdown bool
 	Directories          []event.UUID
 	Offline              []event.UUID  // those of Directories that this incarnation cannot write to
-	Slow                 bool          // its disk is far slower than the others', so it leads only what no other can
+	Slow                 bool          // it is degraded (ADR 0145), so it leads only what no other can
 	Layout               *event.Layout // nil if it registered none
 }
 

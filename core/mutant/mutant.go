@@ -396,6 +396,13 @@ const (
 	HealForgetsVoterRacks   // voters keep sharing a rack after another has returned
 	SlowLeaderReturns       // preferred leader elections return leaderships to a slow broker
 	SlowFollowerNeverCounts // a slow follower leaves the ISR even if that stops commits
+	ProbeUnpadded           // a link that loses only large packets passes its probes
+	ObserverDropsLeader     // an observer forgets the leader while it waits for its own disk
+	PausesForgotten         // a broker that keeps pausing regains its leaderships each time
+	SlowLinksIgnored        // a broker with slow links stays in the ISRs
+	BusyBrokerBlamed        // a broker is demoted although it does more work than its peers
+	LaggingBrokerRestored   // a demoted broker is restored although it cannot keep up
+	SlowControllerStays     // a degraded broker remains the active controller
 
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
 	AnnouncementIsContact    // BeginQuorumEpoch and its response always count as contact

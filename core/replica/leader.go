@@ -144,14 +144,15 @@ func (r *Replica) MaxFollowerLag() (records int64) {
 }
 
 // LaggingFollowers returns the followers that must advance before they can join the ISR.
-func (r *Replica) LaggingFollowers() (followers []event.FollowerOffset) {
+func (r *Replica) LaggingFollowers(now event.Time) (followers []event.FollowerOffset) {
 	for i := range r.peers {
 		switch p := &r.peers[i]; {
 		case slices.Contains(r.assignment.ISR, p.node), p.isFuture():
 		case !p.matched:
 			followers = append(followers, event.FollowerOffset{Node: p.node, Flushed: -1})
 		case p.silent || p.flushed < r.log.Flushed() || p.logStart < r.log.Start():
-			followers = append(followers, event.FollowerOffset{Node: p.node, Flushed: p.flushed})
+			far := r.lag.behindSince(p.flushed) <= now-r.cfg.Lag/2
+			followers = append(followers, event.FollowerOffset{Node: p.node, Flushed: p.flushed, FarBehind: far})
 		}
 	}
 	return followers

@@ -26,7 +26,7 @@ type View interface {
 	MinISR() int
 	EnoughReplicas() bool
 	IsReadReplica(now event.Time, n event.NodeID, offset int64) bool
-	LaggingFollowers() []event.FollowerOffset
+	LaggingFollowers(now event.Time) []event.FollowerOffset
 	FollowerMatches(n event.NodeID, brokerEpoch, to int64) bool
 	PendingProposal() (event.ISRProposal, bool)
 }

@@ -45,6 +45,15 @@ type loadMeter struct {
 	at           event.Time // of the last measurement
 	stalledSince event.Time // the store's StalledSince then
 	hung         event.Time
+	copied       uint64 // replication.Stats.CopiedBytes at the last measurement
+}
+
+// measureReplication returns what the shard has copied from leaders, and what its followers have copied from it.
+func (l *loadMeter) measureReplication(s *Shard) event.Work {
+	copied := s.replicas.Stats().CopiedBytes
+	work := event.Work{Written: int64(copied - l.copied)}
+	l.copied = copied
+	return work
 }
 
 // measureHang returns for how long the same write has been overdue. A pause of the process does not count.
@@ -67,6 +76,7 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 	load.Flush = s.store.TakeFlushTime()
 	load.Hung = l.measureHang(s)
 	load.Diverged = s.replicas.Stats().Diverged > 0
+	load.Work = l.measureReplication(s)
 	all := s.store.Partitions()
 	n := min(m.Limit, len(all))
 	out.Touch(n)
@@ -75,6 +85,10 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 		p := s.partitions[all[l.next].TP()]
 		if p == nil {
 			continue
+		}
+		load.Work.Read += p.traffic.read
+		if p.Replica().Role() == replica.Leader {
+			load.Work.Written += p.AppendedBytes() - p.traffic.appended
 		}
 		p.traffic.update(s.now, p.AppendedBytes())
 		if p.deleted && !p.isFuture() {
@@ -88,7 +102,8 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 		if p.Replica().Role() == replica.Leader {
 			load.Partitions = append(load.Partitions, event.PartitionLoad{
 				TP: p.TP(), Bytes: p.localBytes(), Traffic: p.traffic.rates,
-				Lagging: p.Replica().LaggingFollowers(), Damaged: len(p.Stored().Damaged()) > 0, DeletedMs: p.deletedMs,
+				Lagging: p.Replica().LaggingFollowers(s.now), Damaged: len(p.Stored().Damaged()) > 0,
+				DeletedMs: p.deletedMs,
 			})
 		}
 	}

@@ -103,6 +103,7 @@ func describeCluster(ctx context.Context, cl Client) (*Cluster, []Topic, error) 
 	}
 	c.Quorum, c.Healing = view.quorum, view.quorum.healing
 	c.probeBrokers(ctx, cl, topics)
+	c.checkDegraded()
 	c.checkLinks(ctx, cl)
 	c.checkDiverged(ctx, cl, topics)
 	c.checkHealth()

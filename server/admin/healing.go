@@ -3,12 +3,14 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -52,6 +54,28 @@ func newHealing(s *event.HealingStatus) *Healing {
 		h.Paused = &convert(s.Paused)[0]
 	}
 	return h
+}
+
+// FindingDegraded is the Finding.ID for running brokers that are far slower than their peers, keep pausing, or make no
+// progress.
+const FindingDegraded = "broker-degraded"
+
+// checkDegraded reports the brokers that the active controller has found to be degraded.
+func (c *Cluster) checkDegraded() {
+	if c.Healing == nil {
+		return
+	}
+	var brokers []int32
+	var details []string
+	for _, w := range c.Healing.Waits {
+		if heal.IsDegraded(w.Kind) && !slices.Contains(brokers, w.Broker) {
+			brokers = append(brokers, w.Broker)
+			details = append(details, w.Detail)
+		}
+	}
+	if len(brokers) > 0 {
+		c.Findings = append(c.Findings, Finding{FindingDegraded, len(brokers), summarize(details)})
+	}
 }
 
 // SetMaintenance pauses self-healing and balancing until the given time. The zero time ends the pause.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 func TestCheckHealth(t *testing.T) {
@@ -79,5 +81,17 @@ func TestClusterStatus_CountsPartitions(t *testing.T) {
 	}
 	if f.Partitions != 6 || f.Brokers[0].Leads != 2 || f.Brokers[2].Replicas != 6 {
 		t.Errorf("%+v", f)
+	}
+}
+
+func TestDegradedBroker_IsNamedWithoutItsPeers(t *testing.T) {
+	c := Cluster{Healing: &Healing{Waits: []HealingNote{
+		{Kind: "queued", Broker: 2}, {Kind: "broker-cut-off", Broker: 1, Detail: "broker 1"},
+	}}}
+	c.Quorum.brokenLinks = []event.Link{{From: 1, To: 2}, {From: 2, To: 1}, {From: 3, To: 1}}
+	c.checkDegraded()
+	c.checkLinks(t.Context(), nil)
+	if want := []Finding{{FindingDegraded, 1, "broker 1"}}; !slices.Equal(c.Findings, want) {
+		t.Errorf("got %+v, want %+v", c.Findings, want)
 	}
 }

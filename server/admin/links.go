@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/server/admin/process"
 )
 
@@ -18,7 +19,8 @@ const FindingLinkBroken = "link-broken"
 const fencedProbeTimeout = 1500 * time.Millisecond
 
 // checkLinks reports the broken links that the active controller knows of, and those that lead to the controller
-// itself. The controller cannot tell the latter from a broker that is down.
+// itself. The controller cannot tell the latter from a broker that is down. It omits the links of a broker that
+// checkDegraded names as cut off, because their other ends are healthy.
 func (c *Cluster) checkLinks(ctx context.Context, cl Client) {
 	if c.Quorum.Leader < 0 {
 		return
@@ -39,7 +41,12 @@ func (c *Cluster) checkLinks(ctx context.Context, cl Client) {
 		}
 	}
 	for _, l := range c.Quorum.brokenLinks {
-		links = append(links, fmt.Sprintf("broker %d cannot reach broker %d", l.From, l.To))
+		explains := func(w HealingNote) bool {
+			return w.Kind == heal.WaitCutOff && (w.Broker == int32(l.From) || w.Broker == int32(l.To))
+		}
+		if c.Healing == nil || !slices.ContainsFunc(c.Healing.Waits, explains) {
+			links = append(links, fmt.Sprintf("broker %d cannot reach broker %d", l.From, l.To))
+		}
 	}
 	if len(links) > 0 {
 		c.Findings = append(c.Findings, Finding{FindingLinkBroken, len(links),

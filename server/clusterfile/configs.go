@@ -18,7 +18,7 @@ import (
 
 // Configs that bear on failures, besides those that package metadata names.
 const (
-	ReplicaLag          = "replica.lag.time.max.ms" // the one key of the server that a simulated broker has
+	ReplicaLag          = "replica.lag.time.max.ms" // a key of the server that a simulated broker has
 	OffsetsReplicas     = "offsets.topic." + metadata.SuffixReplicationFactor
 	TransactionReplicas = "transaction.state.log." + metadata.SuffixReplicationFactor
 	TransactionMinISR   = "transaction.state.log." + metadata.SuffixMinISR
@@ -39,9 +39,9 @@ var decisiveKeys = append(slices.Sorted(maps.Keys(kafkaDefaults)), metadata.Uncl
 func IsDecisive(key string) bool { return slices.Contains(decisiveKeys, key) }
 
 // kafkaTimeouts are the configs that decide how long a failover of Apache Kafka takes, with their defaults (KIP-595,
-// KIP-631). Highwater has fixed values instead.
+// KIP-631). Highwater has shorter ones, and those of its quorum are fixed.
 var kafkaTimeouts = map[string]time.Duration{
-	"broker.session.timeout.ms":                 9 * time.Second,
+	config.SessionTimeout:                       9 * time.Second,
 	"broker.heartbeat.interval.ms":              2 * time.Second,
 	"controller.quorum.fetch.timeout.ms":        2 * time.Second,
 	"controller.quorum.election.timeout.ms":     time.Second,
@@ -53,7 +53,7 @@ func IsKafkaTimeout(key string) bool { return kafkaTimeouts[key] > 0 }
 
 // Uses reports whether a broker config bears on the verdict for f.
 func (f *File) Uses(key string) bool {
-	return IsDecisive(key) || f.Origin == Kafka && IsKafkaTimeout(key)
+	return IsDecisive(key) || key == config.SessionTimeout || f.Origin == Kafka && IsKafkaTimeout(key)
 }
 
 // HasOtherDefault reports whether Kafka and Highwater have different defaults for a decisive broker config.
@@ -184,6 +184,9 @@ func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
 	}
 	n.Core, _ = c.Effective()
 	n.ReplicaLag = c.ReplicaLag
+	if p.file.Origin != Kafka {
+		n.SessionTimeout = c.SessionTimeout
+	}
 }
 
 // estimateKafkaFailover returns File.KafkaFailover for the settings of one node. What a timeout exceeds its default by

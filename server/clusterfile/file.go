@@ -46,6 +46,8 @@ type Node struct {
 	// Load derives the static values from the configs of the file, of the node and of the properties file.
 	Core       []event.ConfigEntry // the keys of the core that are set
 	ReplicaLag time.Duration
+	// SessionTimeout is 0 in a file from Kafka, where File.KafkaFailover accounts for it.
+	SessionTimeout time.Duration
 }
 
 // Topic is a topic. Without a Placement, the controller places its replicas.

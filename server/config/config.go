@@ -23,6 +23,8 @@ type Config struct {
 	// Roles is process.roles, if set. Listen is empty on a node without the broker role.
 	Roles            []string
 	ReplicaLag       time.Duration
+	SessionTimeout   time.Duration
+	Heartbeat        time.Duration
 	bootstrapServers []Address
 
 	Shards          int   // 0 keeps the data directory's shard count

@@ -45,7 +45,7 @@ var kafkaKeys = []kafkaKey{
 	},
 	{
 		reason: "Highwater has its own fixed timeouts and intervals",
-		names: strings.Fields(`add.partitions.to.txn.* broker.heartbeat.interval.ms broker.session.timeout.ms
+		names: strings.Fields(`add.partitions.to.txn.*
 			controller.quorum.election.* controller.quorum.fetch.* controller.quorum.request.timeout.ms
 			controller.quorum.retry.backoff.ms controller.socket.timeout.ms *.quota.window.num
 			*.quota.window.size.seconds group.consumer.regex.refresh.interval.ms

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -79,8 +80,32 @@ func topologyKeyTable() []Key {
 				}
 				return parseMillis(&c.ReplicaLag, v)
 			}},
+		{Name: SessionTimeout, Type: "milliseconds", Default: "1500", Kafka: SessionTimeout,
+			Doc: "Milliseconds without a heartbeat after which a broker is fenced. The partitions that a hung broker " +
+				"leads wait that long. Give every node the same value.",
+			set: func(c *Config, v string) error {
+				if err := parseInt(new(int64), v, 300, math.MaxInt32); err != nil {
+					return err
+				}
+				return parseMillis(&c.SessionTimeout, v)
+			}},
+		{Name: heartbeatInterval, Type: "milliseconds", Default: "500", Kafka: heartbeatInterval,
+			Doc: "Longest time between the heartbeats of a broker, in milliseconds. It sends at least two per " +
+				"second, and three per session timeout. Give every node the same value.",
+			set: func(c *Config, v string) error {
+				if err := parseInt(new(int64), v, 10, math.MaxInt32); err != nil {
+					return err
+				}
+				return parseMillis(&c.Heartbeat, v)
+			}},
 	}
 }
+
+// The keys of a broker's session with the active controller (KIP-631).
+const (
+	SessionTimeout    = "broker.session.timeout.ms"
+	heartbeatInterval = "broker.heartbeat.interval.ms"
+)
 
 // resolveTopology derives and checks what depends on several keys: the quorum, the roles and the listeners' security.
 func (c *Config) resolveTopology(settings []Setting) error {

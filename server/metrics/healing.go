@@ -1,9 +1,12 @@
 package metrics
 
 import (
+	"strconv"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/controller/heal"
 )
 
 // collectHealing reports nothing except on the active controller.
@@ -21,6 +24,9 @@ func collectHealing(to chan<- prometheus.Metric, s *broker.Stats) {
 	waiting := map[string]int{}
 	for _, w := range h.Waits {
 		waiting[w.Kind] += max(1, int(w.Count))
+		if heal.IsDegraded(w.Kind) {
+			gauge(to, brokerDegraded, 1, strconv.Itoa(int(w.Broker)), w.Kind)
+		}
 	}
 	for kind, n := range waiting {
 		gauge(to, healingWaiting, n, kind)

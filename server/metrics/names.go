@@ -39,6 +39,9 @@ var (
 	healingPaused    = metric("healing_paused", "1 while self-healing is paused. Absent otherwise.", "reason")
 	healingWaiting   = metric("healing_waiting",
 		"Partitions, or else brokers, that self-healing has not healed yet. Absent without any.", "reason")
+	brokerDegraded = metric("broker_degraded",
+		"1 for a broker that is far slower than its peers, keeps pausing, or makes no progress. Absent otherwise.",
+		"broker", "reason")
 )
 
 // backupAge is the same on every broker.

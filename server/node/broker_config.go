@@ -69,6 +69,8 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.SetRetainAge(event.Time(s.config.JournalRetainMs) * event.Millisecond)
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
+	c.SessionTimeout = event.Time(s.config.SessionTimeout)
+	c.HeartbeatInterval = event.Time(s.config.Heartbeat)
 	c.Lag, c.NewConverter = event.Time(s.config.ReplicaLag), func() shard.Converter { return kafka.NewConverter() }
 	c.CatchUpRate = s.config.Int64(metadata.FollowerThrottledRate)
 	c.MaxResponseBytes = s.config.ResponseBytes

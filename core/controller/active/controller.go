@@ -35,6 +35,8 @@ type Controller struct {
 	previous event.NodeID
 	// mustSkipProducerIDs is set from a quorum recovery until the first round after it.
 	mustSkipProducerIDs bool
+	// resignsAfter is the earliest time at which Poll returns Degraded again.
+	resignsAfter event.Time
 }
 
 // epochState is the state of one quorum epoch. reset replaces it as a whole (AC-7).
@@ -97,6 +99,7 @@ const (
 	Waiting  Progress = iota // Nothing can be done until the next event or deadline.
 	Advanced                 // The caller should apply what is committed, and poll again.
 	Blocked                  // The log has refused a batch. The next Poll offers it again.
+	Degraded                 // The local broker is degraded, and should resign so that another voter leads.
 )
 
 // Poll notices a change of the quorum's leader, and then starts or advances a round if the local broker leads. The
@@ -125,7 +128,12 @@ func (c *Controller) Poll(in Input, out *event.Buf) Progress {
 		return Waiting
 	}
 	c.deliverDelayedReport()
-	return c.advanceRound(out)
+	progress := c.advanceRound(out)
+	if progress == Waiting && c.shouldResign() {
+		c.resignsAfter = c.in.Now + resignationInterval
+		return Degraded
+	}
+	return progress
 }
 
 // Abort discards all work in progress, because the log accepts no more appends. The requests of an uncommitted round

@@ -53,7 +53,7 @@ func (c *Controller) expiryOf(s *session) event.Time {
 	case s.node == c.node:
 		return event.Never
 	case s.node == c.previous && !s.contacted: // The old controller was already silent for a fetch timeout.
-		return s.lastSeen + c.cfg.SessionTimeout - c.cfg.FetchTimeout
+		return s.lastSeen + max(c.cfg.SessionTimeout-c.cfg.FetchTimeout, c.cfg.HeartbeatInterval)
 	}
 	return s.lastSeen + c.cfg.SessionTimeout
 }

@@ -106,7 +106,9 @@ func (c *Controller) beginPass(out *event.Buf) bool {
 		Now: c.in.Now, WallMs: c.in.WallMs, Image: im, Settings: c.settingsAt(im),
 		Outages: new(c.in.Local.Outages), Quorum: healerQuorum{c},
 		Isolated: slices.Concat(links.Demoted, links.Stuck),
-		Links:    controller.Links{Broken: links.Broken, Demoted: slices.Concat(c.recentlyDemoted(), links.Stuck)},
+		Links: controller.Links{
+			Broken: links.Broken, Stuck: links.Stuck, Demoted: slices.Concat(c.recentlyDemoted(), links.Stuck),
+		},
 	})
 	if h.pass == nil {
 		return false

@@ -18,8 +18,8 @@ const (
 	linkGrace = 3 * event.Second
 	// demotionTime is the time for which a broker gets no leaderships back after a demotion.
 	demotionTime = 10 * event.Second
-	// stuckAfter is the number of heartbeat intervals after which a broker that applies no metadata is stuck.
-	stuckAfter = 4
+	// stuckAfter is the time, counted in heartbeat intervals, after which a broker that applies no metadata is stuck.
+	stuckAfter = 2 * event.Second
 )
 
 // linkState is the active controller's view of the links between brokers.
@@ -117,8 +117,9 @@ func (c *Controller) recentlyDemoted() (nodes []event.NodeID) {
 
 // stuckBrokers returns the active brokers that have stopped applying metadata.
 func (c *Controller) stuckBrokers(im *metadata.Image) (nodes []event.NodeID) {
+	limit := int(stuckAfter / c.cfg.HeartbeatInterval)
 	for i := range c.epoch.sessions {
-		if s := &c.epoch.sessions[i]; s.metadata.intervals >= stuckAfter && im.Broker(s.node).IsActive() {
+		if s := &c.epoch.sessions[i]; s.metadata.intervals >= limit && im.Broker(s.node).IsActive() {
 			nodes = append(nodes, s.node)
 		}
 	}

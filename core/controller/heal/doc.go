@@ -30,6 +30,7 @@
 //	HL-7  No move starts off a running broker's replica that may have diverged, and none drops an incomplete copy
 //	      while the leader is missing or has reported damage.
 //	HL-8  A move that is started for the sake of racks raises the partition's spread over them.
+//	HL-9  A broker is demoted only for a lasting symptom, and not while healing is paused.
 //
 // The simulator checks the outcomes in sim/check/healing.go.
 //

@@ -35,14 +35,16 @@ type Healer struct {
 	actions uint64
 }
 
-// report is what the controller knows about the disks of one incarnation of a broker.
+// report is what the controller knows about one incarnation of a broker.
 type report struct {
-	epoch   int64
-	since   event.Time // when the first report arrived
-	at      event.Time
-	disks   []event.DiskLoad
-	filling []event.UUID // the first store of each disk that is being relieved
-	speed   diskSpeed
+	epoch    int64
+	since    event.Time // when the first report arrived
+	at       event.Time
+	disks    []event.DiskLoad
+	filling  []event.UUID // the first store of each disk that is being relieved
+	speed    diskSpeed
+	work     brokerWork
+	demotion demotion
 	// wasInSync is set once all replicas of the broker have been in sync. Any later lag is not due to its start.
 	wasInSync bool
 	hung      []event.HungStore
@@ -75,6 +77,7 @@ func (h *Healer) Report(now event.Time, b *metadata.Broker, load *event.LoadRepo
 	}
 	r.at, r.disks = now, load.Disks
 	r.hung, r.diverged = load.Hung, load.Diverged
+	r.work.observe(now, &load.Work)
 	if load.Flush > 0 {
 		r.speed.flush, r.speed.measuredAt = load.Flush, now
 	}
@@ -153,6 +156,9 @@ type node struct {
 	copyBytes int64
 	// sending and receiving are the parts of its throttles that new records of the controller's moves use up.
 	sending, receiving int64
+
+	links  [2][]link // by direction, and sorted by delay
+	delays linkDelays
 }
 
 type partition struct {

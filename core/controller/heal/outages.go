@@ -7,11 +7,13 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// Outages measures for how long each broker has been fenced, or has had an offline disk. Every broker keeps one, so the
-// measurement survives a controller failover. The zero value is ready for use.
+// Outages measures for how long each broker has been fenced, or has had an offline disk, and counts its pauses.
+// Every broker keeps one, so the measurements survive a controller failover. The zero value is ready for use.
 type Outages struct {
 	list []outage
 	at   event.Time // of the last observation
+	// pauses lists the latest pauses of each broker, oldest first. Copies of an Outages share it, so it is immutable.
+	pauses []pause
 }
 
 type outage struct {

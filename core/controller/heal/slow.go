@@ -1,42 +1,51 @@
 package heal
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// diskSpeed is what a broker's reports say about its flushes.
-type diskSpeed struct {
-	flush      event.Time // the last one measured; 0 for none
-	measuredAt event.Time
-	comparedAt event.Time // the measuredAt that was last compared with the other brokers
-	peers      event.Time // their median then
+// A broker is degraded if its disk or its links are far slower than those of its peers, or if it keeps pausing. The
+// controller demotes it by setting metadata.Broker.Slow (ADR 0145).
 
-	// Every one of the last samples measurements, from slowSince until slowUntil, was slow.
-	samples              int
-	slowSince, slowUntil event.Time
-	demotions            int
+// symptom is a sign that a broker is degraded. The zero value means none.
+type symptom struct {
+	kind    string // of the wait in the status
+	detail  string
+	seenAt  event.Time
+	lasting bool // It justifies a demotion. Any other symptom only prolongs one.
 }
 
-const (
-	// slowFactor is how many times longer than its peers a slow disk takes.
-	slowFactor = 10
-	// minSlowSamples keeps a few flushes of an idle broker from deciding.
-	minSlowSamples = 3
-	// A demoted broker must be fast for recoveryFactor times self.healing.slow.disk.timeout.ms. That doubles with each
-	// further demotion, up to maxDoublings times, in case it is slow only while it leads.
-	recoveryFactor, maxDoublings = 4, 6
-)
+// demotion is what the controller remembers of the demotions of one incarnation of a broker.
+type demotion struct {
+	count    int
+	cause    symptom    // of the present one; zero until this controller has seen any
+	unwellAt event.Time // when the broker last had a symptom or was far behind
+}
 
-// demoteSlowBrokers marks the brokers whose disks are far slower than the others', clears the mark of those that have
-// recovered, and moves leaderships off the marked ones.
+// A demoted broker must be healthy for recoveryFactor times self.healing.slow.disk.timeout.ms. That doubles with each
+// further demotion, up to maxDoublings times, in case it is slow only while it leads or is waited for.
+const recoveryFactor, maxDoublings = 4, 6
+
+// slowTimeout returns self.healing.slow.disk.timeout.ms, limited so that its multiples do not overflow.
+func (v *Pass) slowTimeout() event.Time {
+	return min(v.duration(metadata.HealingSlowTimeout), 3600*event.Second)
+}
+
+// demoteSlowBrokers marks the degraded brokers, clears the mark of those that have recovered, and moves leaderships off
+// the marked ones.
 func (v *Pass) demoteSlowBrokers() {
+	v.describeIsolation()
+	v.compareLinks()
 	limit, _ := v.faultLimit()
 	marked := 0
 	for _, n := range v.nodes {
-		if n.broker != nil && n.broker.Slow && n.isActive() {
+		if n.isActive() && n.broker.Slow && !n.broker.ControllerOnly() {
 			marked++
 		}
 	}
@@ -45,28 +54,21 @@ func (v *Pass) demoteSlowBrokers() {
 			continue
 		}
 		n.report.wasInSync = n.report.wasInSync || n.behind == 0
-		s := &n.report.speed
-		v.compareSpeed(n, s)
-		switch {
-		case n.broker.Slow:
-			v.restoreIfRecovered(n, s)
-		case v.isCatchingUp(n):
-			s.samples = 0
-		case s.samples < minSlowSamples || s.slowUntil-s.slowSince < v.duration(metadata.HealingSlowTimeout):
-		case v.Now-s.slowUntil > reportLifetime: // it has flushed nothing lately
+		symptoms := []symptom{v.diskSymptom(n), v.pauseSymptom(n), v.linkSymptom(n)}
+		if n.broker.Slow {
+			v.restoreIfRecovered(n, symptoms)
+			continue
+		}
+		switch s := v.findCause(n, symptoms); {
+		case !s.lasting:
 		case v.isPaused():
-			v.waitFor(WaitPaused, n.id, 0, "the disk of broker %d is slow, but self-healing is paused", n.id)
+			v.waitFor(s.kind, n.id, 0, "broker %d is not demoted, because self-healing is paused, but %s", n.id, s.detail)
 		case marked >= limit:
-			v.waitFor(WaitSlowDisk, n.id, 0, "the disk of broker %d is slow, but %d other broker(s) are demoted, "+
-				"which is all that %s allows", n.id, marked, metadata.HealingLostPercent)
+			v.waitFor(s.kind, n.id, 0, "broker %d is not demoted, because %s allows only %d at a time, but %s", n.id,
+				metadata.HealingLostPercent, limit, s.detail)
 		default:
 			marked++
-			s.demotions++
-			v.records = append(v.records, v.h.controller.MarkSlow(n.broker, true))
-			v.out.Hit("heal/broker-demoted")
-			v.act(ActionDemote, n.id, 0, "broker %d gives up its leaderships, and leaves the ISRs that can spare it: "+
-				"its flushes take %d ms, and those of the others %d ms", n.id, s.flush/event.Millisecond,
-				s.peers/event.Millisecond)
+			v.demote(n, s)
 		}
 	}
 	if len(v.records) == 0 && marked > 0 {
@@ -74,70 +76,97 @@ func (v *Pass) demoteSlowBrokers() {
 	}
 }
 
-// isCatchingUp reports whether n copies new replicas, or what it missed before it started. That can saturate a healthy
-// disk, and demoting n would take it out of the ISRs just when the cluster is short of replicas.
-func (v *Pass) isCatchingUp(n *node) bool {
-	return n.copies > 0 || !n.report.wasInSync && v.Now < n.report.since+v.timeout
-}
-
-// compareSpeed compares a new measurement of n with the median of the other brokers' latest. Brokers that have not
-// flushed lately count only if none has, because the last flush of an idle broker may date from a fault of its disk.
-func (v *Pass) compareSpeed(n *node, s *diskSpeed) {
-	if s.measuredAt == s.comparedAt {
-		return
+// findCause returns the first symptom for which n should be demoted now, if there is one.
+func (v *Pass) findCause(n *node, symptoms []symptom) symptom {
+	if v.duration(metadata.HealingSlowFlush) == 0 {
+		return symptom{}
 	}
-	s.comparedAt = s.measuredAt
-	var others, idle []event.Time
-	for _, o := range v.nodes {
-		switch {
-		case o == n || !o.isActive() || o.report == nil || o.report.speed.flush == 0:
-		case v.Now-o.report.speed.measuredAt > reportLifetime:
-			idle = append(idle, o.report.speed.flush)
-		default:
-			others = append(others, o.report.speed.flush)
+	for _, s := range symptoms {
+		lifetime := reportLifetime
+		if s.kind == WaitPausing { // A broker looks healthy between its pauses.
+			lifetime = recoveryFactor * v.slowTimeout()
+		}
+		if s.lasting && v.Now-s.seenAt <= lifetime && s.seenAt > n.report.demotion.unwellAt {
+			return s
 		}
 	}
-	if len(others) == 0 {
-		others = idle
-	}
-	if len(others) == 0 {
-		return
-	}
-	slices.Sort(others)
-	s.peers = others[len(others)/2]
-	if least := v.duration(metadata.HealingSlowFlush); least == 0 || s.flush < max(least, slowFactor*s.peers) {
-		s.samples = 0
-		return
-	}
-	if s.samples == 0 {
-		s.slowSince = s.measuredAt
-	}
-	s.samples++
-	s.slowUntil = s.measuredAt
+	return symptom{}
 }
 
-// restoreIfRecovered clears the mark of a broker that has not been slow for a while. It also does during maintenance,
-// when the operator needs every replica in the ISR.
-func (v *Pass) restoreIfRecovered(n *node, s *diskSpeed) {
-	required := recoveryFactor * min(v.duration(metadata.HealingSlowTimeout), 3600*event.Second)
-	required <<= min(max(s.demotions-1, 0), maxDoublings)
-	reason := "its disk has not been slow for " + formatTime(required)
+func (v *Pass) demote(n *node, cause symptom) {
+	if n.broker.Slow || v.isPaused() || !cause.lasting {
+		invariant.Violated("HL-9: broker %d is demoted for %+v, with slow=%t and the pause %q", n.id, cause,
+			n.broker.Slow, v.status.Paused.Kind)
+	}
+	n.report.demotion = demotion{count: n.report.demotion.count + 1, cause: cause, unwellAt: cause.seenAt}
+	v.records = append(v.records, v.h.controller.MarkSlow(n.broker, true))
+	v.out.Hit("heal/broker-demoted")
+	v.act(ActionDemote, n.id, 0, "broker %d gives up its leaderships, and leaves the ISRs that can spare it: %s", n.id,
+		cause.detail)
+}
+
+// restoreIfRecovered clears the mark of a broker that has kept up without a symptom for a while. It also does during
+// maintenance, when the operator needs every replica in the ISR.
+func (v *Pass) restoreIfRecovered(n *node, symptoms []symptom) {
+	d := &n.report.demotion
+	for _, s := range symptoms {
+		d.unwellAt = max(d.unwellAt, s.seenAt)
+		d.cause = cmp.Or(d.cause, s)
+	}
+	cause := cmp.Or(d.cause, symptom{kind: WaitDemoted, detail: "an earlier controller has logged the cause"})
+	if v.isFarBehind(n) {
+		d.unwellAt = v.Now
+		cause.detail += "; it does not keep up with its leaders"
+	}
+	required := recoveryFactor * v.slowTimeout() << min(max(d.count-1, 0), maxDoublings)
+	reason := "it has been healthy for " + formatTime(required)
 	switch {
 	case v.isSuspended():
 		reason = "self-healing is paused"
 	case v.duration(metadata.HealingSlowFlush) == 0:
 		reason = metadata.HealingSlowFlush + " is 0"
-	case v.Now-max(s.slowUntil, v.h.started) < required:
-		v.waitFor(WaitSlowDisk, n.id, 0, "broker %d is demoted until its disk has been fast for %s. Its flushes take "+
-			"%d ms, and those of the others %d ms", n.id, formatTime(required), s.flush/event.Millisecond,
-			s.peers/event.Millisecond)
+	case v.Now-max(d.unwellAt, v.h.started) < required:
+		v.waitFor(cause.kind, n.id, 0, "broker %d is demoted until it has been healthy for %s: %s", n.id,
+			formatTime(required), cause.detail)
 		return
 	default:
-		s.samples = 0
+		n.report.speed.samples = 0
 	}
 	v.records = append(v.records, v.h.controller.MarkSlow(n.broker, false))
 	v.out.Hit("heal/broker-restored")
 	v.act(ActionRestore, n.id, 0, "broker %d may lead again, because %s", n.id, reason)
+}
+
+// isFarBehind reports whether n copies too slowly to join some ISR. Leaders measure the delays of ISR members only, so
+// this is what shows that the links of a demoted broker are still slow. A new replica may be throttled, and one that
+// does not advance at all has another fault.
+func (v *Pass) isFarBehind(n *node) bool {
+	if mutant.Enabled(mutant.LaggingBrokerRestored) {
+		return false
+	}
+	for i := range v.partitions {
+		p := &v.partitions[i]
+		for _, f := range p.load.Lagging {
+			if f.Node == n.id && f.FarBehind && p.Leader != metadata.NoLeader && !p.IsReassigning() &&
+				!v.isDown(n, p) && !v.isStalled(n.id, p) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// describeIsolation names the brokers that have lost their leaderships because they make no progress (ADR 0067).
+func (v *Pass) describeIsolation() {
+	for _, id := range v.Isolated {
+		if v.Links.IsCutOff(id) {
+			v.waitFor(WaitCutOff, id, 0, "broker %d sends heartbeats, but other brokers cannot fetch from it: check "+
+				"its MTU, and the firewall rules for its inter-broker listener", id)
+		} else if slices.Contains(v.Links.Stuck, id) {
+			v.waitFor(WaitStuck, id, 0, "broker %d sends heartbeats, but applies no metadata: check the disk of its "+
+				"metadata log", id)
+		}
+	}
 }
 
 // moveLeaders runs in every pass while a broker is marked, because topic creation and failovers may choose it.

@@ -28,8 +28,14 @@ const (
 	WaitNoRelief     = "nothing-to-move"
 	WaitNoVoter      = "no-spare-voter"
 	WaitVoterRefused = "voter-change-refused"
-	WaitSlowDisk     = "disk-slow"
 	WaitSlowLeader   = "slow-leader" // no other replica can lead
+
+	WaitSlowDisk  = "disk-slow"
+	WaitSlowLinks = "links-slow"
+	WaitPausing   = "broker-pausing"
+	WaitDemoted   = "broker-demoted"   // by an earlier controller
+	WaitCutOff    = "broker-cut-off"   // several brokers cannot reach it
+	WaitStuck     = "metadata-stalled" // it applies no metadata
 
 	WaitReplicaStalled = "replica-stalled"   // it is out of sync, and does not advance
 	WaitVoterStalled   = "voter-stalled"     // its metadata log does not advance
@@ -50,6 +56,11 @@ const (
 	ActionRestore     = "restore-broker"
 	ActionMoveLeader  = "move-leader"
 )
+
+// IsDegraded reports whether a wait of this kind names a degraded broker.
+func IsDegraded(kind string) bool {
+	return slices.Contains([]string{WaitSlowDisk, WaitSlowLinks, WaitPausing, WaitDemoted, WaitCutOff, WaitStuck}, kind)
+}
 
 const (
 	maxActions = 20  // latest actions that the status lists

@@ -69,6 +69,21 @@ func (r *Raft) FetchFailed(now event.Time, connRefused bool) []Output {
 	return r.finish()
 }
 
+// dropSilentLeader handles the fetch timeout of an observer. One that waits for its own disk has not asked the leader
+// for anything, and could not look for another. It keeps the leader, to which its broker must still send heartbeats.
+func (r *Raft) dropSilentLeader() {
+	waitsForDisk := r.log.Flushed() < r.log.End() || !r.hardStateDurable() || r.download.next > r.download.stored
+	if mutant.Enabled(mutant.ObserverDropsLeader) {
+		waitsForDisk = false
+	}
+	if !waitsForDisk {
+		r.transitionTo(Observer, event.NoNode)
+		return
+	}
+	r.heardFromLeader = false
+	r.timers.Set(fetchTimer, r.now+r.cfg.FetchTimeout)
+}
+
 // randomPeer picks a node to ask for the current leader. The choice is random because some nodes may be down.
 func (r *Raft) randomPeer() event.NodeID {
 	all := make([]event.NodeID, 0, len(r.voters)+len(r.cfg.Others))

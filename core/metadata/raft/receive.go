@@ -145,7 +145,7 @@ func (r *Raft) runAction(a action, p *event.Packet) {
 	case endEpoch:
 		r.handleEndQuorumEpoch(p)
 	case dropLeader:
-		r.transitionTo(Observer, event.NoNode)
+		r.dropSilentLeader()
 	case serveFetch:
 		r.handleFetch(p)
 	case countVote:

@@ -88,7 +88,7 @@ func (a action) describe() (word, sentence string) {
 			"is waiting for its own disk"},
 		endEpoch: {"end epoch", "drops the leader; the first preferred successor starts a pre-vote " +
 			"immediately, the others after a timeout"},
-		dropLeader:    {"drop leader", "drops the leader and asks random peers for the new one"},
+		dropLeader:    {"drop leader", "asks random peers for a new leader, unless it waits for its own disk"},
 		serveFetch:    {"serve", "records the fetch offset, advances the high watermark and responds"},
 		serveSnapshot: {"serve snapshot", "responds with a piece of the snapshot"},
 		countVote:     {"count", "counts the vote; with a majority, becomes Candidate or Leader"},

@@ -52,6 +52,29 @@ groups:
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync"
           description: Find it with `highwater topic describe`. Check `highwater cluster status --restart N` before any restart.
+      - alert: HighwaterBrokerDegraded
+        expr: max by (job, broker, reason) (highwater_broker_degraded) > 0
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.broker }} of {{ $labels.job }} is degraded ({{ $labels.reason }})"
+          description: Check its disks, network and CPU. `highwater cluster status` has the measurements.
+      # The next two name no instance, because the leader that reports the symptom may only be waiting for a follower.
+      - alert: HighwaterISRsUnstable
+        expr: >-
+          count_over_time((sum by (job) (increase(highwater_isr_changes_total{change="shrink"}[2m])) > 0)[20m:2m]) >= 7
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas of {{ $labels.job }} keep leaving their ISRs"
+          description: Unless brokers are being restarted, look for a degraded one with `highwater cluster status`.
+      - alert: HighwaterProduceSlow
+        expr: >-
+          count_over_time((histogram_quantile(0.99, sum by (job, le) (
+          rate(highwater_request_duration_seconds_bucket{api="Produce"}[2m]))) > 1)[20m:2m]) >= 5
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1% of the writes to {{ $labels.job }} take over a second"
+          description: If `highwater cluster status` names no broker, reduce the load or add capacity.
       - alert: HighwaterHealingBlocked
         expr: >-
           max by (job, reason) (highwater_healing_waiting{

@@ -122,6 +122,7 @@ var remedies = map[string]string{
 	admin.FindingBrokerFenced: "Start the broker, or read its log. If it will not return, move its replicas with " +
 		"`highwater cluster drain NODE`.",
 	admin.FindingUnreachable:        "Check the process, and the network between the brokers.",
+	admin.FindingDegraded:           "Check the disks, network and CPU of that broker. It is restored by itself.",
 	admin.FindingLinkBroken:         "Repair the network or the firewall rule. Leaderships return by themselves.",
 	admin.FindingDiskOffline:        "Replace the disk, and restart the broker. The Brokers page lists the disks.",
 	admin.FindingDeadLettersBlocked: "Repair the dead-letter topic, or name another one with `highwater group config`.",

@@ -175,8 +175,15 @@ func checkStatusNamesLinks(t *testing.T, c *target.Cluster, blocked [][2]int) {
 					switch finding.ID {
 					case admin.FindingNoController, admin.FindingDiskOffline:
 						t.Errorf("status from %s names a wrong cause: %+v", address, finding)
+					case admin.FindingDegraded: // It stands for all links to a broker that is cut off.
+						links += finding.Count
+						if slices.ContainsFunc(blocked, func(l [2]int) bool {
+							return strings.HasPrefix(finding.Reason, fmt.Sprintf("broker %d ", l[1]))
+						}) {
+							named++
+						}
 					case admin.FindingLinkBroken:
-						links = finding.Count
+						links += finding.Count
 						for _, l := range blocked {
 							text := fmt.Sprintf("broker %d cannot reach broker %d", l[0], l[1])
 							named += strings.Count(finding.Reason, text)

@@ -89,6 +89,7 @@ func TestMonitoring_Cluster(t *testing.T) {
 		switch {
 		case strings.HasPrefix(name, "highwater_mirror_"), strings.HasPrefix(name, "highwater_backup_"):
 			// These need a mirror or a backup; see server/systest/mirror and server/systest/backup.
+		case name == "highwater_broker_degraded": // This needs a fault that lasts; server/metrics tests it.
 		case strings.HasPrefix(name, "highwater_healing_"):
 			healingMetrics = append(healingMetrics, name)
 		default:

@@ -34,6 +34,7 @@ scripts:
   no-controller                 a majority of metadata voters is unreachable, so metadata cannot change
   broker-fenced                 a registered broker has not sent a recent heartbeat
   broker-unreachable            a broker does not respond at its advertised address, or shares it with another
+  broker-degraded               a running broker is far slower than its peers, keeps pausing, or makes no progress
   link-broken                   a running broker cannot reach another one's inter-broker listener
   disk-offline                  a running broker has replicas on a failed or missing disk
   partitions-unwritable         a leader rejects writes, for example because its disk is full or has failed

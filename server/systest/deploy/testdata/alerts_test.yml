@@ -16,6 +16,12 @@ tests:
       - {series: 'highwater_mirror_problems{instance="b",mirror="m"}', values: 0x30}
       - {series: 'highwater_healing_waiting{instance="b",reason="no-spare-broker"}', values: 3x30}
       - {series: 'highwater_healing_waiting{instance="b",reason="queued"}', values: 3x30}
+      - {series: 'highwater_broker_degraded{instance="b",broker="2",reason="links-slow"}', values: _x15 1x15}
+      - {series: 'highwater_isr_changes_total{job="a",instance="b",change="shrink"}', values: 0+1x30}
+      - {series: 'highwater_isr_changes_total{job="burst",instance="c",change="shrink"}', values: 0x15 900x15}
+      - {series: 'highwater_request_duration_seconds_bucket{instance="b",api="Produce",le="1"}', values: 0+90x30}
+      - {series: 'highwater_request_duration_seconds_bucket{instance="b",api="Produce",le="5"}', values: 0+90x5 550+100x24}
+      - {series: 'highwater_request_duration_seconds_bucket{instance="b",api="Produce",le="+Inf"}', values: 0+90x5 550+100x24}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 10m
@@ -31,3 +37,6 @@ tests:
           - {labels: '{alertname="HighwaterMirrorLagging"}', value: 1}
           - {labels: '{alertname="HighwaterMirrorIncomplete"}', value: 1}
           - {labels: '{alertname="HighwaterHealingBlocked"}', value: 1}
+          - {labels: '{alertname="HighwaterBrokerDegraded"}', value: 1}
+          - {labels: '{alertname="HighwaterISRsUnstable"}', value: 1}
+          - {labels: '{alertname="HighwaterProduceSlow"}', value: 1}

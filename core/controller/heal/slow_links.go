@@ -1,0 +1,191 @@
+package heal
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// A link, from a leader to a follower, can be slow because of either end. The other links of the far end tell which:
+//
+//	B --slow--> A      A is at fault, because B serves C quickly.
+//	B --fast--> C
+//
+// The same holds with the arrows reversed. If all links are slow, none has a fast one to be compared with.
+
+// brokerWork has the moving averages of a broker's reports. Amounts are in bytes per report.
+type brokerWork struct {
+	received, sent int64
+	followers      []link
+	// slowFor grows while the broker's links are slow, and shrinks while they are not. Packet loss comes in bursts, so
+	// one good report must not start the count over.
+	slowFor    event.Time
+	comparedAt event.Time
+}
+
+// link describes the replication between a broker and one peer, in one direction.
+type link struct {
+	peer       event.NodeID
+	bytes      int64
+	delay      event.Time // the part of a write's time that the distance does not explain
+	roundTrip  event.Time
+	measuredAt event.Time
+}
+
+type direction uint8
+
+const (
+	incoming direction = iota // The broker follows.
+	outgoing                  // The broker leads.
+)
+
+const (
+	// linkReports and workReports are about the numbers of reports that the averages of a link and of a broker cover.
+	linkReports, workReports = 4, 8
+	// maxLinkDelay keeps a single stall from dominating an average for long.
+	maxLinkDelay = 2 * event.Second
+	// slowLinkFactor is how many times longer a slow link takes than those that it is compared with.
+	slowLinkFactor = 5
+	// slowRoundTrips is the least delay of a slow link in round trips. TCP takes several to send a burst.
+	slowRoundTrips = 3
+	// slowLeaderFactor raises the least delay of outgoing links, which carry other batches than the links that they are
+	// compared with. A large batch takes long on a healthy link too.
+	slowLeaderFactor = 4
+)
+
+// observe includes a report in the averages.
+func (w *brokerWork) observe(now event.Time, work *event.Work) {
+	w.followers = slices.DeleteFunc(w.followers, func(l link) bool { return now-l.measuredAt > reportLifetime })
+	for i := range w.followers {
+		w.followers[i].bytes -= w.followers[i].bytes / linkReports
+	}
+	sent := work.Read
+	for _, f := range work.Followers {
+		delay := min(max(f.Delay-2*f.RoundTrip, 0), maxLinkDelay)
+		i := slices.IndexFunc(w.followers, func(l link) bool { return l.peer == f.Node })
+		if i < 0 {
+			i = len(w.followers)
+			w.followers = append(w.followers, link{peer: f.Node, delay: delay})
+		}
+		l := &w.followers[i]
+		l.bytes += f.Bytes / linkReports
+		l.delay += (delay - l.delay) / linkReports
+		l.roundTrip = f.RoundTrip
+		l.measuredAt = now
+		sent += f.Bytes
+	}
+	w.received += (work.Written - w.received) / workReports
+	w.sent += (sent - w.sent) / workReports
+}
+
+// linkDelays compares the slow links of a broker with other links. The zero value means that they are not slow.
+type linkDelays struct{ own, others event.Time }
+
+// compareLinks sets the links and the linkDelays of every node.
+func (v *Pass) compareLinks() {
+	for _, n := range v.nodes {
+		if !n.isActive() || !v.hasReported(n) {
+			continue
+		}
+		for _, l := range n.report.work.followers {
+			if follower := v.byID[l.peer]; follower != nil && follower != n && follower.isActive() {
+				n.links[outgoing] = append(n.links[outgoing], l)
+				l.peer = n.id
+				follower.links[incoming] = append(follower.links[incoming], l)
+			}
+		}
+	}
+	for _, n := range v.nodes {
+		for _, links := range n.links {
+			slices.SortStableFunc(links, func(a, b link) int { return cmp.Compare(a.delay, b.delay) })
+		}
+	}
+	least := v.duration(metadata.HealingSlowFlush)
+	for _, n := range v.nodes {
+		n.delays = cmp.Or(v.findSlowLinks(n, incoming, least), v.findSlowLinks(n, outgoing, slowLeaderFactor*least))
+	}
+}
+
+// findSlowLinks returns the delays of n's slowest link in direction d, if links that are slow through the fault of n
+// carry two thirds of the bytes. A link with little traffic can be fast on a slow broker.
+func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays linkDelays) {
+	var total, slow int64
+	for _, l := range n.links[d] {
+		total += l.bytes
+		if l.delay < max(least, slowRoundTrips*l.roundTrip) {
+			continue
+		}
+		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)
+		if 2*bytes >= l.bytes && l.delay >= slowLinkFactor*others {
+			slow += l.bytes
+			delays = linkDelays{own: l.delay, others: others}
+		}
+	}
+	if slow == 0 || 3*slow < 2*total {
+		return linkDelays{}
+	}
+	return delays
+}
+
+// medianDelay returns the delay of the median byte, and the sum of the bytes, on the links to other peers than omitted.
+// links must be sorted by delay.
+func medianDelay(links []link, omitted event.NodeID) (delay event.Time, total int64) {
+	for _, l := range links {
+		if l.peer != omitted {
+			total += l.bytes
+		}
+	}
+	var counted int64
+	for _, l := range links {
+		if l.peer != omitted && 2*counted <= total {
+			counted += l.bytes
+			delay = l.delay
+		}
+	}
+	return delay, total
+}
+
+// isBusiest reports whether n receives or sends an eighth more than each broker whose links are fast. Nothing shows
+// then that another broker would do its work any faster.
+func (v *Pass) isBusiest(n *node) bool {
+	if mutant.Enabled(mutant.BusyBrokerBlamed) {
+		return false
+	}
+	var received, sent int64
+	for _, o := range v.nodes {
+		if o.isActive() && v.hasReported(o) && o.delays.own == 0 {
+			received = max(received, o.report.work.received)
+			sent = max(sent, o.report.work.sent)
+		}
+	}
+	return n.report.work.received > received+received/8 || n.report.work.sent > sent+sent/8
+}
+
+// linkSymptom advances the time for which the links of n have been slow.
+func (v *Pass) linkSymptom(n *node) symptom {
+	w, timeout := &n.report.work, v.duration(metadata.HealingSlowTimeout)
+	elapsed := min(v.Now-max(w.comparedAt, n.report.since), reportLifetime)
+	w.comparedAt = v.Now
+	slow := n.delays.own > 0
+	if mutant.Enabled(mutant.SlowLinksIgnored) {
+		slow = false
+	}
+	switch {
+	case !slow:
+		w.slowFor = max(w.slowFor-elapsed, 0)
+		return symptom{}
+	case v.isBusiest(n): // The amounts of equally busy brokers vary, so this counts for less than a fast link.
+		w.slowFor = max(w.slowFor-elapsed/4, 0)
+		return symptom{}
+	}
+	w.slowFor = min(w.slowFor+elapsed, timeout)
+	return symptom{
+		kind: WaitSlowLinks, seenAt: v.Now, lasting: w.slowFor == timeout,
+		detail: fmt.Sprintf("replication with it is delayed by %d ms, and between other brokers by %d ms",
+			n.delays.own/event.Millisecond, n.delays.others/event.Millisecond),
+	}
+}
