@@ -98,6 +98,7 @@ invariants: ## run the tests of the core and the simulator with expensive invari
 	TEST_SIZE=short $(GOTEST) -tags mutants $$($(GO) list ./core/... | grep '/core/')
 	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/highwatertest) \
 		./cmd/highwater/internal/simtool
+	$(GOTEST) -tags mutants -run TestMutants ./sim/capacity
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	$(GO) build -tags mutants -o $(BIN)-mutants ./cmd/highwater

@@ -74,17 +74,15 @@ func addWork(sum, shard *event.Work) {
 	sum.Read += shard.Read
 	for _, f := range shard.Followers {
 		i := slices.IndexFunc(sum.Followers, func(o event.FollowerWork) bool { return o.Node == f.Node })
-		switch {
-		case f.Bytes == 0:
-		case i < 0:
+		if i < 0 {
 			sum.Followers = append(sum.Followers, f)
-		default:
-			total := &sum.Followers[i]
-			total.Bytes += f.Bytes
-			permille := event.Time(1000 * f.Bytes / total.Bytes)
-			total.Delay += (f.Delay - total.Delay) * permille / 1000
-			total.RoundTrip = min(total.RoundTrip, f.RoundTrip)
+			continue
 		}
+		total := &sum.Followers[i]
+		total.Bytes += f.Bytes
+		permille := event.Time(1000 * f.Bytes / max(total.Bytes, 1))
+		total.Delay += (f.Delay - total.Delay) * permille / 1000
+		total.RoundTrip = min(total.RoundTrip, f.RoundTrip)
 	}
 }
 

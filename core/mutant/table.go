@@ -13,6 +13,7 @@ const (
 	ReplicaTests                     // core/replica
 	ProgressTests                    // sim/world
 	BackupTests                      // core/backup
+	DemotionTests                    // sim/capacity
 	NoDetector                       // a variant, which every test must accept
 )
 
@@ -387,13 +388,13 @@ func All() []Info {
 		{HealForgetsVoterRacks, "heal-forgets-voter-racks", Simulator, "healing"},
 		{SlowLeaderReturns, "slow-leader-returns", Simulator, "healing"},
 		{SlowFollowerNeverCounts, "slow-follower-never-counts", Simulator, "healing"},
-		{ProbeUnpadded, "probe-unpadded", ProgressTests, "healing"},
-		{ObserverDropsLeader, "observer-drops-leader", ProgressTests, "healing"},
-		{PausesForgotten, "pauses-forgotten", ProgressTests, "healing"},
-		{SlowLinksIgnored, "slow-links-ignored", ProgressTests, "healing"},
-		{BusyBrokerBlamed, "busy-broker-blamed", ProgressTests, "healing"},
-		{LaggingBrokerRestored, "lagging-broker-restored", ProgressTests, "healing"},
-		{SlowControllerStays, "slow-controller-stays", ProgressTests, "healing"},
+		{ProbeUnpadded, "probe-unpadded", DemotionTests, "healing"},
+		{ObserverDropsLeader, "observer-drops-leader", DemotionTests, "healing"},
+		{PausesForgotten, "pauses-forgotten", DemotionTests, "healing"},
+		{SlowLinksIgnored, "slow-links-ignored", DemotionTests, "healing"},
+		{BusyBrokerBlamed, "busy-broker-blamed", DemotionTests, "healing"},
+		{LaggingBrokerRestored, "lagging-broker-restored", DemotionTests, "healing"},
+		{SlowControllerStays, "slow-controller-stays", DemotionTests, "healing"},
 		{AnnouncementIsContact, "announcement-is-contact", Simulator, "mixed"},
 		{BrokenLinksIgnored, "broken-links-ignored", ProgressTests, "replicas"},
 		{TimeoutIgnoresDisk, "timeout-ignores-disk", Simulator, "mixed"},

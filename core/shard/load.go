@@ -53,6 +53,9 @@ func (l *loadMeter) measureReplication(s *Shard) event.Work {
 	copied := s.replicas.Stats().CopiedBytes
 	work := event.Work{Written: int64(copied - l.copied)}
 	l.copied = copied
+	for _, f := range s.replicas.TakeFollowerWork() {
+		work.Followers = append(work.Followers, event.FollowerWork(f))
+	}
 	return work
 }
 

@@ -65,7 +65,8 @@ func populatedSource() source {
 	n.Shard.Replication.CopiedBytes, n.Shard.Replication.Stopped.Total, n.Shard.Replication.Repaired.Total = 80, 1, 2
 	n.Shard.Replication.Mismatches.Total, n.Shard.Replication.UncleanTruncations.Total = 3, 4
 	n.Healing = &event.HealingStatus{
-		Paused: event.HealingNote{Kind: "maintenance"}, Waits: []event.HealingNote{{Kind: "paused", Count: 2}},
+		Paused: event.HealingNote{Kind: "maintenance"},
+		Waits:  []event.HealingNote{{Kind: "paused", Count: 2}, {Kind: "links-slow", Broker: 3}},
 	}
 	n.Mirrors = &mirror.Stats{
 		Mirrors: []mirror.LinkStats{{Name: "m"}}, Topics: []mirror.TopicStats{{Mirror: "m", Topic: "t"}},
@@ -142,6 +143,7 @@ func TestExposition_Values(t *testing.T) {
 		`highwater_partitions_under_min_isr{shard="0"} 2`,
 		`highwater_partitions_without_leader 1`,
 		`highwater_follower_lag_records{shard="0"} 60`,
+		`highwater_broker_degraded{broker="3",reason="links-slow"} 1`,
 		`highwater_isr_changes_total{change="shrink",shard="0"} 9`,
 		`highwater_isr_changes_total{change="expand",shard="0"} 8`,
 		`highwater_replicas_stopped_total{shard="0"} 1`,

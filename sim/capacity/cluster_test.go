@@ -149,6 +149,9 @@ func (c *cluster) advance(d event.Time) {
 		before := c.Now()
 		c.AdvanceTo(min(c.Next(), c.load.Next(), end))
 		c.load.Step()
+		if before/event.LoadInterval != c.Now()/event.LoadInterval {
+			c.ReportDiskSpace()
+		}
 		if checker, text := c.Failure(); checker != "" {
 			c.t.Fatalf("%s: %s", checker, text)
 		}

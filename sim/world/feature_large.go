@@ -43,6 +43,12 @@ func (f *largeFeature) afterEvent(w *World) {
 		return
 	}
 	f.nextReport = w.now + event.LoadInterval
+	w.ReportDiskSpace()
+}
+
+// ReportDiskSpace tells each running broker that its disk is half empty. A server does so once per event.LoadInterval,
+// which drives the load reports and self-healing.
+func (w *World) ReportDiskSpace() {
 	for _, n := range w.nodes {
 		if !n.listening() || !n.ready || w.now < n.pausedUntil {
 			continue

@@ -1,0 +1,39 @@
+//go:build mutants
+
+package capacity
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+func TestMutants_AreFoundByDemotions(t *testing.T) {
+	cases := map[mutant.ID]string{
+		mutant.ProbeUnpadded:       "black-hole",
+		mutant.ObserverDropsLeader: "stalled-observer",
+		mutant.PausesForgotten:     "pauses",
+		mutant.SlowLinksIgnored:    "slow-link",
+		mutant.BusyBrokerBlamed:    "busy-leader",
+		mutant.SlowControllerStays: "slow-link",
+	}
+	run := func(t *testing.T, m mutant.ID) error {
+		if m == mutant.LaggingBrokerRestored {
+			return runRecovery(t)
+		}
+		i := slices.IndexFunc(demotionCases, func(d demotionCase) bool { return d.name == cases[m] })
+		return demotionCases[i].run(t, m == mutant.SlowControllerStays)
+	}
+	for _, m := range mutant.DetectedBy(mutant.DemotionTests) {
+		t.Run(m.String(), func(t *testing.T) {
+			defer mutant.Enable(mutant.None)
+			mutant.Enable(m)
+			err := run(t, m)
+			if err == nil {
+				t.Fatal("the mutant has survived")
+			}
+			t.Logf("found: %v", err)
+		})
+	}
+}
