@@ -10,12 +10,14 @@ import (
 type Window struct {
 	unit      int64
 	target    event.Time
-	roundTrip event.Time
+	roundTrip recentMin
 
 	added, released int64 // running totals
 	limit           int64
 	periodStart     event.Time
 	periodBytes     int64 // released since periodStart
+	// oversized is the size of the latest batch above the limit, and oversizedEnd is added after it.
+	oversized, oversizedEnd int64
 
 	// One byte at a time is timed, as TCP times a segment.
 	lastAdded  event.Time
@@ -52,20 +54,33 @@ func NewWindow(unit int64, target event.Time) *Window {
 	return &Window{unit: unit, target: target, limit: initialUnits * unit, least: event.Never}
 }
 
-// SetRoundTrip sets the time that the network needs to the receiver and back.
-func (w *Window) SetRoundTrip(t event.Time) { w.roundTrip = t }
+// ObserveRoundTrip records a measurement of the network to the receiver and back, unless it is 0. The shortest of the
+// recent ones counts, because some have waited behind other data.
+func (w *Window) ObserveRoundTrip(now, t event.Time) {
+	if t > 0 {
+		w.roundTrip.observe(now, t)
+	}
+}
+
+// RoundTrip returns the round trip of the network without queues, or 0 if it is unknown.
+func (w *Window) RoundTrip() event.Time { return w.roundTrip.value() }
 
 // InFlight returns the bytes that have been added and not released.
 func (w *Window) InFlight() int64 { return w.added - w.released }
 
-// HasRoom reports whether another batch may be added. One that overtakes a waiting batch gets only half of the window,
-// so that a batch that needs several windows at once does not starve.
-func (w *Window) HasRoom(overtakes bool) bool {
-	limit := w.limit + extraUnits*w.unit
-	if overtakes {
-		limit /= 2
+// HasRoom reports whether a batch of the given size may be added. One that overtakes a waiting batch gets only a part of
+// the window, so that a batch that is large or needs several windows at once does not starve.
+func (w *Window) HasRoom(bytes int64, overtakes bool) bool {
+	limit, inFlight := w.limit+extraUnits*w.unit, w.InFlight()
+	switch {
+	case w.unit == 0:
+		return true
+	case overtakes:
+		return inFlight < limit/4
+	case bytes <= w.unit/8 && w.released < w.oversizedEnd:
+		inFlight -= w.oversized // Otherwise it would wait for that batch, and then share a response with the next one.
 	}
-	return w.unit == 0 || w.InFlight() < limit
+	return inFlight+min(bytes, limit/2) <= limit
 }
 
 // Add records appended bytes.
@@ -73,6 +88,10 @@ func (w *Window) Add(now event.Time, bytes int64) {
 	wasEmpty := w.InFlight() == 0
 	w.added += bytes
 	w.lastAdded = now
+	if bytes > w.limit {
+		w.oversized = bytes
+		w.oversizedEnd = w.added
+	}
 	if !wasEmpty {
 		return
 	}
@@ -84,6 +103,7 @@ func (w *Window) Add(now event.Time, bytes int64) {
 
 // Release records bytes that the receiver has flushed.
 func (w *Window) Release(now event.Time, bytes int64) {
+	late := w.age(now) > w.period()
 	w.remove(bytes)
 	w.work.Bytes += bytes
 	if w.released >= w.timedByte {
@@ -94,12 +114,16 @@ func (w *Window) Release(now event.Time, bytes int64) {
 	w.periodBytes += bytes
 	elapsed := now - w.periodStart
 	if elapsed < w.period() {
-		w.limit = max(w.limit, w.periodBytes)
+		if !late {
+			w.limit = max(w.limit, w.periodBytes)
+		}
 		return
 	}
 	flushable := MulDiv(w.periodBytes, int64(w.period()), int64(elapsed))
-	if w.InFlight()+bytes > flushable || flushable > w.limit { // A light load does not show what is possible.
-		w.limit = flushable
+	if late {
+		w.limit = min(flushable, w.limit+w.limit/4+w.unit) // Reports can arrive in bunches.
+	} else {
+		w.limit = max(flushable, w.limit) // A light load does not show what is possible.
 	}
 	w.beginPeriod(now)
 }
@@ -119,7 +143,7 @@ func (w *Window) remove(bytes int64) {
 	w.released += bytes
 }
 
-func (w *Window) period() event.Time { return w.target + min(2*w.roundTrip, 3*w.target) }
+func (w *Window) period() event.Time { return w.target + min(2*w.RoundTrip(), 3*w.target) }
 
 func (w *Window) beginPeriod(now event.Time) {
 	w.periodStart = now
@@ -152,7 +176,7 @@ func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
 	least := w.least
 	w.least = event.Never
 	// TCP repairs a lost packet in one more round trip, also on a link that has room.
-	bound := min(max(w.usual.value(), w.roundTrip), w.roundTrip+maxUsualDelay) + w.roundTrip + tolerableDelay
+	bound := min(max(w.usual.value(), w.RoundTrip()), w.RoundTrip()+maxUsualDelay) + w.RoundTrip() + tolerableDelay
 	if w.age(now) > bound {
 		return true, true
 	}
@@ -163,7 +187,7 @@ func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
 // TakeWork returns the receiver's work since the previous call, without its Node.
 func (w *Window) TakeWork(now event.Time) Work {
 	work := w.work
-	work.RoundTrip = w.roundTrip
+	work.RoundTrip = w.RoundTrip()
 	work.Delay = w.age(now)
 	if w.workDelays > 0 {
 		work.Delay = w.work.Delay / event.Time(w.workDelays)
@@ -172,6 +196,3 @@ func (w *Window) TakeWork(now event.Time) Work {
 	w.workDelays = 0
 	return work
 }
-
-// RoundTrip returns the argument of SetRoundTrip.
-func (w *Window) RoundTrip() event.Time { return w.roundTrip }

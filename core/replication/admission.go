@@ -174,9 +174,9 @@ func (a *admission) setCopiers(p *Partition, n int) {
 }
 
 // onFetch takes a follower's measurements of the network.
-func (a *admission) onFetch(m *event.ReplicaFetch) {
+func (a *admission) onFetch(now event.Time, m *event.ReplicaFetch) {
 	if r := a.follower(m.Node); r != nil && !m.CatchUp {
-		r.SetRoundTrip(m.RoundTrip)
+		r.ObserveRoundTrip(now, m.RoundTrip)
 		r.transit = max(r.transit, m.Transit)
 	}
 }
@@ -203,7 +203,7 @@ func (a *admission) checkDelays(now event.Time, bulk *flow.Bulk) {
 		r.delayed = delayed
 		roundTrip = max(roundTrip, r.RoundTrip())
 	}
-	a.leader.SetRoundTrip(roundTrip)
+	a.leader.ObserveRoundTrip(now, roundTrip)
 	delayed, _ := a.leader.TakeDelayed(now)
 	send := congested > prompt
 	if congested > 1 && send {
@@ -214,9 +214,9 @@ func (a *admission) checkDelays(now event.Time, bulk *flow.Bulk) {
 	bulk.OnDelay(send, delayed && !send)
 }
 
-// HasRoom reports whether the owner should append a client's batch to p now. Otherwise the batch waits until
-// AdmissionChanges grows. overtakes is set if a batch for another partition has waited for longer.
-func (s *Set) HasRoom(p *Partition, overtakes bool) bool {
+// HasRoom reports whether the owner should append a client's batch of the given size to p now. Otherwise it waits
+// until AdmissionChanges grows. overtakes is set if a batch for another partition has waited for longer.
+func (s *Set) HasRoom(p *Partition, bytes int, overtakes bool) bool {
 	if mutant.Enabled(mutant.WritesUnpaced) {
 		return true
 	}
@@ -225,7 +225,7 @@ func (s *Set) HasRoom(p *Partition, overtakes bool) bool {
 	}
 	u := &p.uncommitted
 	for i := range u.shares {
-		if !u.shares[i].HasRoom(overtakes) {
+		if !u.shares[i].HasRoom(int64(bytes), overtakes) {
 			return false
 		}
 	}
