@@ -1,5 +1,7 @@
 package event
 
+import "slices"
+
 // This file defines the load reports from which the active controller heals the cluster, and its status (ADR 0086).
 //
 //	I/O layer --DiskSpace--> metadata manager --MeasureLoad--> shards
@@ -149,6 +151,21 @@ type HealingNote struct {
 	Count  int32  `wire:"3"` // of partitions; 0 if it concerns none
 	Detail string `wire:"4"`
 	AtMs   int64  `wire:"5"` // when the action was taken or the wait began, in Unix milliseconds
+}
+
+// The kinds of the waits that name a degraded broker (ADR 0145).
+const (
+	WaitSlowDisk  = "disk-slow"
+	WaitSlowLinks = "links-slow"
+	WaitPausing   = "broker-pausing"
+	WaitDemoted   = "broker-demoted"   // by an earlier controller
+	WaitCutOff    = "broker-cut-off"   // Several brokers cannot reach it.
+	WaitStuck     = "metadata-stalled" // It applies no metadata.
+)
+
+// IsDegraded reports whether a wait of this kind names a degraded broker.
+func IsDegraded(kind string) bool {
+	return slices.Contains([]string{WaitSlowDisk, WaitSlowLinks, WaitPausing, WaitDemoted, WaitCutOff, WaitStuck}, kind)
 }
 
 func (*DiskSpace) body()   {}

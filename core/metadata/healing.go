@@ -61,7 +61,7 @@ func healingConfigs() []ConfigDef {
 		{
 			Name: HealingSlowFlush, Type: event.ConfigTypeLong, Default: "50", Rule: between(0, yearMs),
 			Doc: "Milliseconds per flush above which a disk is slow, if it also takes 10 times as long as those of " +
-				"the other brokers. It is also the least delay of a slow link. With 0, no broker is demoted for " +
+				"the other brokers. A slow link takes at least twice as long. With 0, no broker is demoted for " +
 				"being slow or for pausing." + controllers,
 		},
 		{

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
@@ -68,7 +67,7 @@ func (c *Cluster) checkDegraded() {
 	var brokers []int32
 	var details []string
 	for _, w := range c.Healing.Waits {
-		if heal.IsDegraded(w.Kind) && !slices.Contains(brokers, w.Broker) {
+		if event.IsDegraded(w.Kind) && !slices.Contains(brokers, w.Broker) {
 			brokers = append(brokers, w.Broker)
 			details = append(details, w.Detail)
 		}

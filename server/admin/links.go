@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/highwater-log/highwater/core/controller/heal"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
 )
 
@@ -42,7 +42,7 @@ func (c *Cluster) checkLinks(ctx context.Context, cl Client) {
 	}
 	for _, l := range c.Quorum.brokenLinks {
 		explains := func(w HealingNote) bool {
-			return w.Kind == heal.WaitCutOff && (w.Broker == int32(l.From) || w.Broker == int32(l.To))
+			return w.Kind == event.WaitCutOff && (w.Broker == int32(l.From) || w.Broker == int32(l.To))
 		}
 		if c.Healing == nil || !slices.ContainsFunc(c.Healing.Waits, explains) {
 			links = append(links, fmt.Sprintf("broker %d cannot reach broker %d", l.From, l.To))

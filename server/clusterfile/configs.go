@@ -18,7 +18,7 @@ import (
 
 // Configs that bear on failures, besides those that package metadata names.
 const (
-	ReplicaLag          = "replica.lag.time.max.ms" // a key of the server that a simulated broker has
+	ReplicaLag          = "replica.lag.time.max.ms" // the one key of the server that a simulated broker has
 	OffsetsReplicas     = "offsets.topic." + metadata.SuffixReplicationFactor
 	TransactionReplicas = "transaction.state.log." + metadata.SuffixReplicationFactor
 	TransactionMinISR   = "transaction.state.log." + metadata.SuffixMinISR
@@ -184,8 +184,8 @@ func (p *parser) resolveConfigs(n *Node, settings []config.Setting) {
 	}
 	n.Core, _ = c.Effective()
 	n.ReplicaLag = c.ReplicaLag
-	if p.file.Origin != Kafka {
-		n.SessionTimeout = c.SessionTimeout
+	if excess := c.SessionTimeout - time.Duration(broker.DefaultSessionTimeout); excess > 0 && p.file.Origin != Kafka {
+		p.file.SlowFailover = max(p.file.SlowFailover, DefaultStall+2*excess)
 	}
 }
 

@@ -25,6 +25,9 @@ type File struct {
 	// KafkaFailover is how long Kafka is assumed to need for new leaders: KafkaStall, or more if a node has longer
 	// timeouts than the defaults. It is 0 for other origins.
 	KafkaFailover time.Duration
+	// SlowFailover is the same for Highwater, if a node has a longer session timeout than the simulated brokers.
+	// Otherwise it is 0.
+	SlowFailover time.Duration
 }
 
 // The values of File.Origin.
@@ -46,8 +49,6 @@ type Node struct {
 	// Load derives the static values from the configs of the file, of the node and of the properties file.
 	Core       []event.ConfigEntry // the keys of the core that are set
 	ReplicaLag time.Duration
-	// SessionTimeout is 0 in a file from Kafka, where File.KafkaFailover accounts for it.
-	SessionTimeout time.Duration
 }
 
 // Topic is a topic. Without a Placement, the controller places its replicas.

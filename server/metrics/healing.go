@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/highwater-log/highwater/core/broker"
-	"github.com/highwater-log/highwater/core/controller/heal"
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // collectHealing reports nothing except on the active controller.
@@ -24,7 +24,7 @@ func collectHealing(to chan<- prometheus.Metric, s *broker.Stats) {
 	waiting := map[string]int{}
 	for _, w := range h.Waits {
 		waiting[w.Kind] += max(1, int(w.Count))
-		if heal.IsDegraded(w.Kind) {
+		if event.IsDegraded(w.Kind) {
 			gauge(to, brokerDegraded, 1, strconv.Itoa(int(w.Broker)), w.Kind)
 		}
 	}

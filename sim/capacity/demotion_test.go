@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/load"
@@ -26,6 +25,12 @@ var demotionCases = []demotionCase{
 	{"slow-link", testsize.Short, setup{}, func(c *cluster, victim int) {
 		c.slowDown(victim)
 		c.measure("fault", 30*second)
+	}, true},
+	{"slow-since-start", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+		c.Restart(victim, second)
+		c.measure("restart", 2*second)
+		c.slowDown(victim)
+		c.measure("fault", 35*second)
 	}, true},
 	{"lossy-link", testsize.Nightly, setup{}, func(c *cluster, victim int) {
 		c.changePaths(victim, func(p *resource.Path) { p.Loss = 150_000 })
@@ -137,7 +142,7 @@ func (c *cluster) checkBlamed(want ...int) error {
 		}
 		for _, w := range status.Waits {
 			c.t.Logf("%s: %s", w.Kind, w.Detail)
-			if heal.IsDegraded(w.Kind) {
+			if event.IsDegraded(w.Kind) {
 				named = append(named, int(w.Broker))
 			}
 		}

@@ -73,7 +73,6 @@ func Nodes(f *clusterfile.File) *world.Shape {
 	s.Configure = func(node int, c *broker.Config) {
 		n := &f.Nodes[node]
 		c.Replicas, c.Lag = replicas, event.Time(n.ReplicaLag)
-		c.SessionTimeout = event.Time(n.SessionTimeout)
 		c.Configs = slices.Clone(c.Configs)
 		for _, e := range slices.Concat(entries(n.Dynamic), entries(f.Dynamic), n.Core) {
 			same := func(other event.ConfigEntry) bool { return other.Key == e.Key }

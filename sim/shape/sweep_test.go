@@ -310,6 +310,15 @@ func TestKafkaTimeouts_ReachTheVerdict(t *testing.T) {
 	}
 }
 
+func TestSessionTimeout_ReachesTheVerdict(t *testing.T) {
+	f := parse(t, "brokers: [{id: 1, rack: a}, {id: 2, rack: b}, {id: 3, rack: c}]\n"+
+		"expect:\n- {no_loss: [], max_stall: {}}\n- max_stall: {rack: 20s}\n",
+		config.Setting{Key: config.SessionTimeout, Value: "9000"})
+	if got, want := sweepRacks(f).Summary(), "raise max_stall for rack to 25s"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestProperties_DoNotReplaceStoredValues(t *testing.T) {
 	for _, file := range []string{
 		"brokers: 3\ndynamic_configs: {min.insync.replicas: 3}",

@@ -595,7 +595,7 @@ func TestSlowDisk(t *testing.T) {
 	x.expect("[1 2 3]", "")
 	x.flush[2] = 0
 	x.run(20)
-	x.expect("[1 2 3]", WaitSlowDisk)
+	x.expect("[1 2 3]", event.WaitSlowDisk)
 	x.apply(x.c.Rebalance(x.im, x.im, controller.Links{}, 10)...)
 	if p := x.im.TopicNamed("t").Partition(0); p.Leader != 2 {
 		t.Fatalf("got %+v", p)

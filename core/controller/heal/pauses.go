@@ -87,7 +87,7 @@ func (v *Pass) pauseSymptom(n *node) symptom {
 		return symptom{}
 	}
 	return symptom{
-		kind: WaitPausing, seenAt: last, lasting: true,
+		kind: event.WaitPausing, seenAt: last, lasting: true,
 		detail: fmt.Sprintf("it has stopped responding %d times within %s", count, formatTime(window)),
 	}
 }

@@ -83,7 +83,7 @@ func (v *Pass) findCause(n *node, symptoms []symptom) symptom {
 	}
 	for _, s := range symptoms {
 		lifetime := reportLifetime
-		if s.kind == WaitPausing { // A broker looks healthy between its pauses.
+		if s.kind == event.WaitPausing { // A broker looks healthy between its pauses.
 			lifetime = recoveryFactor * v.slowTimeout()
 		}
 		if s.lasting && v.Now-s.seenAt <= lifetime && s.seenAt > n.report.demotion.unwellAt {
@@ -113,7 +113,7 @@ func (v *Pass) restoreIfRecovered(n *node, symptoms []symptom) {
 		d.unwellAt = max(d.unwellAt, s.seenAt)
 		d.cause = cmp.Or(d.cause, s)
 	}
-	cause := cmp.Or(d.cause, symptom{kind: WaitDemoted, detail: "an earlier controller has logged the cause"})
+	cause := cmp.Or(d.cause, symptom{kind: event.WaitDemoted, detail: "an earlier controller has logged the cause"})
 	if v.isFarBehind(n) {
 		d.unwellAt = v.Now
 		cause.detail += "; it does not keep up with its leaders"
@@ -160,10 +160,10 @@ func (v *Pass) isFarBehind(n *node) bool {
 func (v *Pass) describeIsolation() {
 	for _, id := range v.Isolated {
 		if v.Links.IsCutOff(id) {
-			v.waitFor(WaitCutOff, id, 0, "broker %d sends heartbeats, but other brokers cannot fetch from it: check "+
+			v.waitFor(event.WaitCutOff, id, 0, "broker %d sends heartbeats, but other brokers cannot fetch from it: check "+
 				"its MTU, and the firewall rules for its inter-broker listener", id)
 		} else if slices.Contains(v.Links.Stuck, id) {
-			v.waitFor(WaitStuck, id, 0, "broker %d sends heartbeats, but applies no metadata: check the disk of its "+
+			v.waitFor(event.WaitStuck, id, 0, "broker %d sends heartbeats, but applies no metadata: check the disk of its "+
 				"metadata log", id)
 		}
 	}

@@ -38,7 +38,7 @@ func (v *Pass) diskSymptom(n *node) symptom {
 		return symptom{}
 	}
 	return symptom{
-		kind: WaitSlowDisk, seenAt: s.slowUntil,
+		kind: event.WaitSlowDisk, seenAt: s.slowUntil,
 		lasting: s.samples >= minSlowSamples && s.slowUntil-s.slowSince >= v.duration(metadata.HealingSlowTimeout),
 		detail: fmt.Sprintf("its flushes take %d ms, and those of the others %d ms", s.flush/event.Millisecond,
 			s.peers/event.Millisecond),

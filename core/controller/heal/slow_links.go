@@ -52,9 +52,10 @@ const (
 	slowLinkFactor = 5
 	// slowRoundTrips is the least delay of a slow link in round trips. TCP takes several to send a burst.
 	slowRoundTrips = 3
-	// slowLeaderFactor raises the least delay of outgoing links, which carry other batches than the links that they are
-	// compared with. A large batch takes long on a healthy link too.
-	slowLeaderFactor = 4
+	// The least delays of slow links are these multiples of self.healing.slow.disk.flush.ms, since they include a
+	// flush. Outgoing links carry other batches than those that they are compared with, and a large batch takes long on
+	// a healthy link too.
+	slowFollowerFactor, slowLeaderFactor = 2, 4
 )
 
 // observe includes a report in the averages.
@@ -106,7 +107,8 @@ func (v *Pass) compareLinks() {
 	}
 	least := v.duration(metadata.HealingSlowFlush)
 	for _, n := range v.nodes {
-		n.delays = cmp.Or(v.findSlowLinks(n, incoming, least), v.findSlowLinks(n, outgoing, slowLeaderFactor*least))
+		n.delays = cmp.Or(v.findSlowLinks(n, incoming, slowFollowerFactor*least),
+			v.findSlowLinks(n, outgoing, slowLeaderFactor*least))
 	}
 }
 
@@ -184,7 +186,7 @@ func (v *Pass) linkSymptom(n *node) symptom {
 	}
 	w.slowFor = min(w.slowFor+elapsed, timeout)
 	return symptom{
-		kind: WaitSlowLinks, seenAt: v.Now, lasting: w.slowFor == timeout,
+		kind: event.WaitSlowLinks, seenAt: v.Now, lasting: w.slowFor == timeout,
 		detail: fmt.Sprintf("replication with it is delayed by %d ms, and between other brokers by %d ms",
 			n.delays.own/event.Millisecond, n.delays.others/event.Millisecond),
 	}

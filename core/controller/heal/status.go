@@ -7,7 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// The values of event.HealingNote.Kind. They are stable, because scripts depend on them.
+// The values of event.HealingNote.Kind, besides those of event.IsDegraded. They are stable, because scripts depend on
+// them.
 const (
 	PauseDisabled    = "disabled"
 	PauseUpgrade     = "upgrade"
@@ -30,13 +31,6 @@ const (
 	WaitVoterRefused = "voter-change-refused"
 	WaitSlowLeader   = "slow-leader" // no other replica can lead
 
-	WaitSlowDisk  = "disk-slow"
-	WaitSlowLinks = "links-slow"
-	WaitPausing   = "broker-pausing"
-	WaitDemoted   = "broker-demoted"   // by an earlier controller
-	WaitCutOff    = "broker-cut-off"   // several brokers cannot reach it
-	WaitStuck     = "metadata-stalled" // it applies no metadata
-
 	WaitReplicaStalled = "replica-stalled"   // it is out of sync, and does not advance
 	WaitVoterStalled   = "voter-stalled"     // its metadata log does not advance
 	WaitLeaderDamaged  = "leader-damaged"    // the log to copy is corrupt
@@ -56,11 +50,6 @@ const (
 	ActionRestore     = "restore-broker"
 	ActionMoveLeader  = "move-leader"
 )
-
-// IsDegraded reports whether a wait of this kind names a degraded broker.
-func IsDegraded(kind string) bool {
-	return slices.Contains([]string{WaitSlowDisk, WaitSlowLinks, WaitPausing, WaitDemoted, WaitCutOff, WaitStuck}, kind)
-}
 
 const (
 	maxActions = 20  // latest actions that the status lists

@@ -166,6 +166,13 @@ func New(a *analysis.Analysis, commit, command string) *Report {
 					"highwater verify", failure, f.KafkaFailover,
 			)})
 		}
+		tooStrict := func(t *Topic) bool { return t.MaxStall > 0 && t.MaxStall < f.SlowFailover.Seconds() }
+		if slices.ContainsFunc(k.Topics, tooStrict) {
+			r.Gaps = append(r.Gaps, analysis.Gap{Failure: failure, Text: fmt.Sprintf(
+				"the sweep simulates the default broker.session.timeout.ms: raise max_stall for %s to %s", failure,
+				f.SlowFailover,
+			)})
+		}
 		r.Kinds = append(r.Kinds, k)
 	}
 	for _, risk := range a.Risks(a.Topics...) {
