@@ -51,12 +51,12 @@ var demotionCases = []demotionCase{
 		c.topic("other", on(1, c.a, c.b))
 		c.measure("fault", 10*second)
 	}, true},
-	{"busy-leader", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+	{"busy-leader", testsize.Nightly, setup{brokers: 4}, func(c *cluster, victim int) {
 		c.topic("all", spread(2))
-		c.write(load.Writes{Topic: "all", Rate: 6 * mB, Record: 10 * kB, Batch: 22 * kB})
-		c.topic("busy", on(2, victim, (victim+1)%3, (victim+2)%3))
-		c.write(load.Writes{Topic: "busy", Rate: 5 * mB, AcksOne: true})
-		c.measure("overload", 30*second)
+		c.write(load.Writes{Topic: "all", Rate: 2 * mB})
+		c.topic("busy", slices.Concat(on(1, victim, 0, 1), on(1, victim, 1, 2), on(1, victim, 2, 0)))
+		c.write(load.Writes{Topic: "busy", Rate: 9 * mB, AcksOne: true})
+		c.measure("overload", 25*second)
 	}, false},
 	{"distance", testsize.Nightly, setup{}, func(c *cluster, victim int) {
 		c.changePaths(victim, func(p *resource.Path) { p.Delay = 35 * ms })
