@@ -1,5 +1,7 @@
 package event
 
+import "slices"
+
 // This file defines the load reports from which the active controller heals the cluster, and its status (ADR 0086).
 //
 //	I/O layer --DiskSpace--> metadata manager --MeasureLoad--> shards
@@ -29,6 +31,7 @@ type ShardLoad struct {
 	Hung       Time // as in HungStore; 0 if the disk responds
 	Diverged   bool
 	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
+	Work       Work
 }
 
 // LoadReport describes one broker during one LoadInterval.
@@ -41,6 +44,22 @@ type LoadReport struct {
 	Hung       []HungStore     `wire:"4"`
 	// Diverged is set if a follower has stopped, because it has committed records that its leader lacks.
 	Diverged bool `wire:"5"`
+	Work     Work `wire:"6"`
+}
+
+// Work is what a broker or a shard has done since its previous report.
+type Work struct {
+	Written   int64          `wire:"1"` // bytes appended, as a leader or a follower
+	Read      int64          `wire:"2"` // bytes sent to consumers
+	Followers []FollowerWork `wire:"3"` // at most one for each broker
+}
+
+// FollowerWork is what one broker has copied from the reporting one, as a member of ISRs.
+type FollowerWork struct {
+	Node      NodeID `wire:"1"`
+	Bytes     int64  `wire:"2"`
+	Delay     Time   `wire:"3"` // the mean time from the leader's append to the follower's report of the flush
+	RoundTrip Time   `wire:"4"` // the shortest one of the network
 }
 
 // HungStore is a shard that waits for a write which its disk neither completes nor fails.
@@ -72,6 +91,8 @@ type PartitionLoad struct {
 type FollowerOffset struct {
 	Node    NodeID `wire:"1"`
 	Flushed int64  `wire:"2"` // -1 if its log has not matched in this leader epoch
+	// FarBehind is set if it lacks records that are older than half of replica.lag.time.max.ms.
+	FarBehind bool `wire:"3"`
 }
 
 // Traffic is what producers write to a replica and consumers read from it, in bytes per second. The rates are averages
@@ -130,6 +151,21 @@ type HealingNote struct {
 	Count  int32  `wire:"3"` // of partitions; 0 if it concerns none
 	Detail string `wire:"4"`
 	AtMs   int64  `wire:"5"` // when the action was taken or the wait began, in Unix milliseconds
+}
+
+// The kinds of the waits that name a degraded broker (ADR 0145).
+const (
+	WaitSlowDisk  = "disk-slow"
+	WaitSlowLinks = "links-slow"
+	WaitPausing   = "broker-pausing"
+	WaitDemoted   = "broker-demoted"   // by an earlier controller
+	WaitCutOff    = "broker-cut-off"   // Several brokers cannot reach it.
+	WaitStuck     = "metadata-stalled" // It applies no metadata.
+)
+
+// IsDegraded reports whether a wait of this kind names a degraded broker.
+func IsDegraded(kind string) bool {
+	return slices.Contains([]string{WaitSlowDisk, WaitSlowLinks, WaitPausing, WaitDemoted, WaitCutOff, WaitStuck}, kind)
 }
 
 func (*DiskSpace) body()   {}

@@ -25,6 +25,9 @@ type File struct {
 	// KafkaFailover is how long Kafka is assumed to need for new leaders: KafkaStall, or more if a node has longer
 	// timeouts than the defaults. It is 0 for other origins.
 	KafkaFailover time.Duration
+	// SlowFailover is the same for Highwater, if a node has a longer session timeout than the simulated brokers.
+	// Otherwise it is 0.
+	SlowFailover time.Duration
 }
 
 // The values of File.Origin.

@@ -11,6 +11,7 @@ var Names = []string{
 	"broker/damaged-shard-kept",
 	"broker/decided-in-task",
 	"broker/decision-refused",
+	"broker/degraded-controller-resigns",
 	"broker/forward-cancelled",
 	"broker/forward-expired",
 	"broker/forwarded",

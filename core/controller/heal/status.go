@@ -7,7 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// The values of event.HealingNote.Kind. They are stable, because scripts depend on them.
+// The values of event.HealingNote.Kind, besides those of event.IsDegraded. They are stable, because scripts depend on
+// them.
 const (
 	PauseDisabled    = "disabled"
 	PauseUpgrade     = "upgrade"
@@ -28,7 +29,6 @@ const (
 	WaitNoRelief     = "nothing-to-move"
 	WaitNoVoter      = "no-spare-voter"
 	WaitVoterRefused = "voter-change-refused"
-	WaitSlowDisk     = "disk-slow"
 	WaitSlowLeader   = "slow-leader" // no other replica can lead
 
 	WaitReplicaStalled = "replica-stalled"   // it is out of sync, and does not advance
