@@ -11,14 +11,21 @@ import (
 // overloaded, every follower lags. Removing them would make the leader reject batches, which their producers would then
 // send again.
 
-// maxStallLags is for how many times Config.Lag a lagging follower may advance only in other partitions.
-const maxStallLags = 4
+// These are multiples of Config.Lag, and count from when a follower has begun to lag by that much.
+const (
+	// maxStallLags is for how long it may advance only in other partitions.
+	maxStallLags = 4
+	// burstLags is for how long it stays although others keep up. When a burst begins, the follower's own producers take
+	// its link until their sockets are full.
+	burstLags = 2
+)
 
 // activity is the evidence that a lagging follower still works.
 type activity struct {
 	flushedAt event.Time // its latest flush in any partition that it fetches together with this one
 	flushed   int64      // its flushed offset at the previous call of ObserveFollower
 	stalledAt event.Time // the latest of those calls at which it had advanced or did not lag
+	keptUpAt  event.Time // the latest at which it did not lag
 }
 
 // ObserveFollower records when follower n last reported a flush in any partition that it fetches together with this
@@ -30,7 +37,10 @@ func (r *Replica) ObserveFollower(now event.Time, n event.NodeID, flushedAt even
 	}
 	a := &p.activity
 	a.flushedAt = max(a.flushedAt, flushedAt)
-	if p.flushed != a.flushed || now < r.shrinkISRDeadline(p) {
+	if now < r.shrinkISRDeadline(p) {
+		a.keptUpAt = now
+	}
+	if p.flushed != a.flushed || a.keptUpAt == now {
 		a.flushed = p.flushed
 		a.stalledAt = now
 	}
@@ -42,7 +52,8 @@ func (r *Replica) isWorking(now event.Time, p *peer) bool {
 	return p.matched && a.flushedAt != 0 && now < a.flushedAt+r.cfg.Lag && now < a.stalledAt+maxStallLags*r.cfg.Lag
 }
 
-// staysInISR reports whether the member p keeps up, or else works and cannot be spared.
+// staysInISR reports whether the member p keeps up, or else works and either cannot be spared or has not lagged
+// for long.
 func (r *Replica) staysInISR(now event.Time, p *peer) bool {
 	if now < r.shrinkISRDeadline(p) {
 		return true
@@ -56,7 +67,8 @@ func (r *Replica) staysInISR(now event.Time, p *peer) bool {
 			prompt++
 		}
 	}
-	return r.isWorking(now, p) && prompt < max(r.MinISR(), 2)
+	isBrief := now < p.activity.keptUpAt+burstLags*r.cfg.Lag
+	return r.isWorking(now, p) && (isBrief || prompt < max(r.MinISR(), 2))
 }
 
 // NeededFollowers returns the number of working followers outside the ISR, if nothing commits without one of them.

@@ -21,7 +21,9 @@ func TestOverload(t *testing.T) {
 			overload(20*second, load.Writes{Clients: 20, Buffer: 3 * mB})},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit},
 			overload(2*second, load.Writes{Clients: 20, Record: 500 * kB, Batch: mB})},
-		{"30-brokers", testsize.Nightly, thirtyBrokers, overload(8*second, load.Writes{Clients: 20})},
+		// As in the other scenarios, a batch takes as long on the link as 1 MB does at 1 Gbit/s.
+		{"30-brokers", testsize.Nightly, thirtyBrokers,
+			overload(12*second, load.Writes{Clients: 20, Record: 20 * kB, Batch: 44 * kB})},
 	})
 }
 

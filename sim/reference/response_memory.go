@@ -58,7 +58,8 @@ func (m *Model) trackResponseMemory(ev *event.Event, effects []event.Effect) {
 		}
 		delete(memory.reads, key)
 		heldByOthers := data.MemoryExhausted && len(memory.reads)+len(memory.lent) > 0
-		if q := m.node.requests[e.RequestID]; q != nil && e.Machine.Role == event.RoleRouter && (waited && heldByOthers || passedOver) {
+		starved := waited && heldByOthers || passedOver
+		if q := m.node.requests[e.RequestID]; q != nil && e.Machine.Role == event.RoleRouter && starved {
 			q.starved = true
 		}
 		for _, b := range data.Held {

@@ -92,13 +92,14 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 	}
 }
 
-// removalHelps reports whether the leader must remove the lagging follower id: it has stopped flushing, or enough other
-// members are well ahead to commit without it.
+// removalHelps reports whether the leader must remove the lagging follower id: it has stopped flushing, or it is far
+// behind and enough other members are well ahead to commit without it.
 func (m *Model) removalHelps(r *replicaModel, s *state, id event.NodeID) bool {
 	works := slices.ContainsFunc(r.worker.replicas, func(other *replicaModel) bool {
 		return m.now < other.on(id).advancedAt+replicaLag+isrCheckInterval
 	})
-	if !works || m.membersWithin(r, s, replicaLag/4) >= max(s.minISR, 2) {
+	farBehind := r.on(id).received[s.Epoch] < m.endBefore(r, s, 3*replicaLag+2*isrCheckInterval)
+	if !works || farBehind && m.membersWithin(r, s, replicaLag/4) >= max(s.minISR, 2) {
 		return true
 	}
 	m.w.Hit("check/lagging-follower-kept")
@@ -106,15 +107,19 @@ func (m *Model) removalHelps(r *replicaModel, s *state, id event.NodeID) bool {
 	return false
 }
 
-// membersWithin counts the leader and the members of its ISR that have flushed all records older than lag.
-func (m *Model) membersWithin(r *replicaModel, s *state, lag event.Time) (n int) {
-	end := s.epochStart
+// endBefore returns the log end offset that the leader had the given time ago, or 0 if its epoch is younger.
+func (m *Model) endBefore(r *replicaModel, s *state, ago event.Time) int64 {
 	for _, old := range slices.Backward(r.states) {
-		if old.Epoch == s.Epoch && old.since <= m.now-lag {
-			end = old.End
-			break
+		if old.Epoch == s.Epoch && old.since <= m.now-ago {
+			return old.End
 		}
 	}
+	return 0
+}
+
+// membersWithin counts the leader and the members of its ISR that have flushed all records older than lag.
+func (m *Model) membersWithin(r *replicaModel, s *state, lag event.Time) (n int) {
+	end := max(s.epochStart, m.endBefore(r, s, lag))
 	for _, id := range s.isr {
 		if flushed, fetched := r.on(id).received[s.Epoch]; id == m.node.id || fetched && flushed >= end {
 			n++
