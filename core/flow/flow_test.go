@@ -22,7 +22,7 @@ func Example() {
 		w.Release(now, 1000)
 	}
 	fmt.Println(w.InFlight(), "bytes wait for the follower")
-	// Output: 26000 bytes wait for the follower
+	// Output: 25000 bytes wait for the follower
 }
 
 func TestWindow_FollowsTheReceiversRate(t *testing.T) {

@@ -39,10 +39,10 @@ type Work struct {
 }
 
 const (
-	// initialUnits is the limit of a new Window.
-	initialUnits = 8
+	// initialUnits is the limit of a new Window, and the size of a new Path.
+	initialUnits = 4
 	// extraUnits is added to every limit. Windows that share a link then converge to equal shares.
-	extraUnits = 2
+	extraUnits = 1
 	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
 	tolerableDelay = 50 * event.Millisecond
 	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
