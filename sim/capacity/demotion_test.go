@@ -54,6 +54,14 @@ var demotionCases = []demotionCase{
 	{"busy-leader", testsize.Nightly, setup{brokers: 4}, func(c *cluster, victim int) {
 		c.topic("all", spread(2))
 		c.write(load.Writes{Topic: "all", Rate: 2 * mB})
+		for follower := range 3 {
+			name := fmt.Sprint("busy-", follower)
+			c.topic(name, on(1, victim, follower))
+			c.write(load.Writes{Topic: name, Rate: 6 * mB, AcksOne: true})
+		}
+		c.measure("overload", 25*second)
+	}, false},
+	{"backlog-on-one-link", testsize.Nightly, setup{brokers: 4}, func(c *cluster, victim int) {
 		c.topic("busy", slices.Concat(on(1, victim, 0, 1), on(1, victim, 1, 2), on(1, victim, 2, 0)))
 		c.write(load.Writes{Topic: "busy", Rate: 9 * mB, AcksOne: true})
 		c.measure("overload", 25*second)

@@ -25,12 +25,14 @@ type brokerWork struct {
 	// one good report must not start the count over.
 	slowFor    event.Time
 	comparedAt event.Time
+	delays     linkDelays // the last ones that were slow
 }
 
 // link describes the replication between a broker and one peer, in one direction.
 type link struct {
 	peer       event.NodeID
 	bytes      int64
+	peakBytes  int64      // the largest recent value of bytes
 	delay      event.Time // the part of a write's time that the distance does not explain
 	roundTrip  event.Time
 	measuredAt event.Time
@@ -46,6 +48,8 @@ const (
 const (
 	// linkReports and workReports are about the numbers of reports that the averages of a link and of a broker cover.
 	linkReports, workReports = 4, 8
+	// peakReports is about the number of reports for which a peak is remembered.
+	peakReports = 256
 	// maxLinkDelay keeps a single stall from dominating an average for long.
 	maxLinkDelay = 2 * event.Second
 	// slowLinkFactor is how many times longer a slow link takes than those that it is compared with.
@@ -74,6 +78,7 @@ func (w *brokerWork) observe(now event.Time, work *event.Work) {
 		}
 		l := &w.followers[i]
 		l.bytes += f.Bytes / linkReports
+		l.peakBytes = max(l.peakBytes-l.peakBytes/peakReports, l.bytes)
 		l.delay += (delay - l.delay) / linkReports
 		l.roundTrip = f.RoundTrip
 		l.measuredAt = now
@@ -116,6 +121,7 @@ func (v *Pass) compareLinks() {
 // carry two thirds of the bytes. A link with little traffic can be fast on a slow broker.
 func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays linkDelays) {
 	var total, slow int64
+	confirmed := false
 	for _, l := range n.links[d] {
 		total += l.bytes
 		if l.delay < max(least, slowRoundTrips*l.roundTrip) {
@@ -123,11 +129,14 @@ func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays lin
 		}
 		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)
 		if 2*bytes >= l.bytes && l.delay >= slowLinkFactor*others {
+			// The backlog of an overloaded peer can gather on any one of its links. So one slow link is not enough,
+			// unless it is very slow and has carried much more before.
+			confirmed = slow > 0 || l.delay >= 2*slowLinkFactor*others && 3*l.bytes < 2*l.peakBytes
 			slow += l.bytes
 			delays = linkDelays{own: l.delay, others: others}
 		}
 	}
-	if slow == 0 || 3*slow < 2*total {
+	if !confirmed || 3*slow < 2*total {
 		return linkDelays{}
 	}
 	return delays
@@ -159,7 +168,7 @@ func (v *Pass) isBusiest(n *node) bool {
 	}
 	var received, sent int64
 	for _, o := range v.nodes {
-		if o.isActive() && v.hasReported(o) && o.delays.own == 0 {
+		if o != n && o.isActive() && v.hasReported(o) && o.delays.own == 0 {
 			received = max(received, o.report.work.received)
 			sent = max(sent, o.report.work.sent)
 		}
@@ -172,7 +181,9 @@ func (v *Pass) linkSymptom(n *node) symptom {
 	w, timeout := &n.report.work, v.duration(metadata.HealingSlowTimeout)
 	elapsed := min(v.Now-max(w.comparedAt, n.report.since), reportLifetime)
 	w.comparedAt = v.Now
-	slow := n.delays.own > 0
+	w.delays = cmp.Or(n.delays, w.delays)
+	// Leaders measure only ISR members, so the evidence ends if the links are so slow that n leaves the ISRs.
+	slow := n.delays.own > 0 || w.slowFor > timeout/5 && v.isFarBehind(n)
 	if mutant.Enabled(mutant.SlowLinksIgnored) {
 		slow = false
 	}
@@ -188,6 +199,6 @@ func (v *Pass) linkSymptom(n *node) symptom {
 	return symptom{
 		kind: event.WaitSlowLinks, seenAt: v.Now, lasting: w.slowFor == timeout,
 		detail: fmt.Sprintf("replication with it is delayed by %d ms, and between other brokers by %d ms",
-			n.delays.own/event.Millisecond, n.delays.others/event.Millisecond),
+			w.delays.own/event.Millisecond, w.delays.others/event.Millisecond),
 	}
 }

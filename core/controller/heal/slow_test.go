@@ -98,6 +98,24 @@ func TestSlowLinks(t *testing.T) {
 	}
 }
 
+func TestSlowLinks_OneLeader(t *testing.T) {
+	for bytes, want := range map[int64][]event.NodeID{1e6: on(3), 6e6: nil} {
+		x := newCluster(t, "aaa", on(1, 2, 3))
+		lead := func(bytes int64, delay event.Time) {
+			x.replicate(func(leader, follower event.NodeID) (int64, event.Time, event.Time) {
+				if leader != 1 {
+					return 0, 0, 0
+				}
+				return bytes, map[event.NodeID]event.Time{2: 10, 3: delay}[follower], 2
+			}, 0)
+			x.run(25)
+		}
+		lead(3e6, 10)
+		lead(bytes, 300)
+		x.expectDegraded(want...)
+	}
+}
+
 func TestSlowLinks_OneStallIsForgotten(t *testing.T) {
 	x := newCluster(t, "aaa", on(1, 2, 3))
 	for range 5 {
@@ -109,15 +127,17 @@ func TestSlowLinks_OneStallIsForgotten(t *testing.T) {
 	}
 }
 
-func TestSlowLinks_RestoredOnlyAfterKeepingUp(t *testing.T) {
+func TestSlowLinks_DemotedWhileFarBehind(t *testing.T) {
 	x := newCluster(t, "aaa", on(1, 2, 3))
 	x.replicate(linksOf("13 23", 1e6, 300, 2), 0)
-	x.run(20)
+	x.run(4)
 	x.amend = func(_ *metadata.Broker, report *event.LoadReport) {
 		for i := range report.Partitions {
 			report.Partitions[i].Lagging = []event.FollowerOffset{{Node: 3, Flushed: int64(x.now), FarBehind: true}}
 		}
 	}
+	x.run(16)
+	x.expectDegraded(3)
 	x.failOver()
 	x.run(300)
 	x.amend = nil
