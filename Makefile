@@ -43,7 +43,7 @@ FIRST_SEED    := $(shell date -u +%Y%m%d)00000
 NIGHTLY_SWEEPS = mixed:20000 clusters:20000 compaction:5000 compaction-clusters:5000 groups:5000 groups-clusters:5000 \
 	transactions:5000 transactions-clusters:5000 transactions-unclean:5000 groups-transactions:2000 groups-share:2000 \
 	tier:2000 tier-clusters:2000 growth:1000 mirror:700 backup:1500 retained:2000 damage:5000 unclean:3000 combined:3000 \
-	dense:3000 large:50 aged:10
+	dense:3000 planned:1000 large:50 aged:10
 
 nightly_parts = nightly-tests nightly-sweeps nightly-mutants nightly-system nightly-release
 .PHONY: $(nightly_parts)

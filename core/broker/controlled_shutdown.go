@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/quorum"
 )
@@ -11,7 +12,7 @@ import (
 // to wait for a dead leader to be detected.
 //
 //	this broker                                active controller
-//	  | --BrokerHeartbeat{WantShutdown}--------> |   elects new leaders, removes the broker from all ISRs
+//	  | --BrokerHeartbeat{WantShutdown}--------> |   has it hand over, then removes it from all ISRs
 //	  | <----------------------metadata log----- |
 //	  |   shards and routers apply the change and redirect clients
 //	  | --BrokerHeartbeat{WantShutdown}--------> |   fences the broker
@@ -23,7 +24,7 @@ import (
 // advanceControlledShutdown requests the leadership transfer and stops the shards once it is done or cannot be done
 // (K-9). It reports whether it made progress.
 func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
-	if late := mm.now >= mm.shutdownDeadline || mm.quorumUnreachable(); late || mm.handoverComplete() {
+	if late := mm.now >= mm.nextShutdownDeadline() || mm.quorumUnreachable(); late || mm.handoverComplete() {
 		if late {
 			out.Hit("broker/shutdown-unconfirmed")
 		}
@@ -99,6 +100,9 @@ func (mm *metadataManager) handoverComplete() bool {
 func (mm *metadataManager) nextShutdownDeadline() event.Time {
 	if mm.shutdownDeadline == 0 || mm.phase != serving {
 		return event.Never
+	}
+	if mm.log.Leader().Node != event.NoNode { // The controller may be waiting for successors to catch up.
+		return mm.shutdownDeadline + active.ShutdownHandoverTimeout
 	}
 	return mm.shutdownDeadline
 }

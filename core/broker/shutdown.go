@@ -12,6 +12,10 @@ func (mm *metadataManager) beginShutdown(out *event.Buf) {
 	case mm.phase == stopping:
 	case mm.phase == serving && !mm.readOnly && mm.shutdownDeadline == 0 && !mm.standalone():
 		mm.shutdownDeadline, mm.heartbeats.next = mm.now+mm.times.shutdown, mm.now
+		for i := range mm.shards {
+			shard := event.Machine{Role: event.RoleShard, Index: uint8(i)}
+			out.SendMachine(shard, event.RequestID{}, &event.ShardPrepareStop{})
+		}
 	default:
 		mm.stopShards(out)
 	}

@@ -85,6 +85,10 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 		return validateISR(im, q.TP, p, q.ISR)
 	case event.ProposeSwitch:
 		return validateSwitch(im, p, q.Future)
+	case event.ProposeHandover:
+		if p.Handover.Pending {
+			return event.CodeNone
+		}
 	case event.ProposeNewEpoch, event.ProposeRemoval:
 		if mayFollowerPropose(p, req.Broker, q) && im.Broker(req.Broker).IsActive() {
 			return event.CodeNone
@@ -171,6 +175,9 @@ func acceptProposal(
 	switch q.Kind {
 	case event.ProposeSwitch:
 		return s.switchToFuture(q.Future.Node)
+	case event.ProposeHandover:
+		s.completeHandover(im)
+		return s.buildRecord()
 	case event.ProposeNewEpoch:
 		s.bumpLeaderEpoch = true
 		return s.buildRecord()

@@ -38,6 +38,7 @@
 //	      change an operator's reassignment.
 //	C-20  No new replica is placed in a cordoned directory (KIP-1066). (by construction)
 //	C-21  A move between shards changes neither the ISR nor the ELR. Each of its steps starts a leader epoch.
+//	C-22  A handover names an ISR or ELR member other than the leader.
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it

@@ -38,6 +38,22 @@ func (c *Controller) ElectLeaders(
 	return records, &event.ElectLeadersReply{Partitions: results}
 }
 
+// ConfirmElections changes each successful result of a preferred election to an error, unless the preferred replica
+// leads in im.
+func ConfirmElections(im *metadata.Image, reply *event.ElectLeadersReply) {
+	for i, r := range reply.Partitions {
+		if r.Code != event.CodeNone {
+			continue
+		}
+		_, p, rej := partitionNamed(im, r.PartitionNamed)
+		if rej == nil && p.Leader != preferredLeader(p) {
+			rej = reject(event.CodePreferredLeaderNotAvailable,
+				"Preferred replica %d has not taken over in time: retry when it has caught up.", preferredLeader(p))
+		}
+		reply.Partitions[i] = partitionResult(r.PartitionNamed, rej)
+	}
+}
+
 // preferredLeader returns the first replica that is not being removed.
 func preferredLeader(p *metadata.Partition) event.NodeID {
 	if len(p.Removing) == 0 {
@@ -128,7 +144,7 @@ func (c *Controller) Rebalance(im, before *metadata.Image, links Links, limit in
 			if len(records) == limit {
 				return records
 			}
-			if p.IsReassigning() || !canElectPreferred(im, t, p) {
+			if p.IsReassigning() || p.Handover.Pending || !canElectPreferred(im, t, p) {
 				continue
 			}
 			n := preferredLeader(p)
@@ -151,7 +167,7 @@ func (c *Controller) CompleteReassignments(im *metadata.Image) (records []metada
 	minISR := im.MinISR()
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
-			if p.IsReassigning() {
+			if p.IsReassigning() && !p.Handover.Pending {
 				s := newPartitionChange(minISR, t, p)
 				s.maybeCompleteReassignment(im)
 				records = s.appendIfChanged(records)

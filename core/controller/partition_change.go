@@ -24,11 +24,12 @@ type partitionChange struct {
 	old             *metadata.Partition
 	minISR          int // effective min.insync.replicas
 	leader          event.NodeID
-	bumpLeaderEpoch bool           // even if the leader is unchanged
-	isr             []event.NodeID // empty only if all electable replicas lost their data
-	elr             []event.NodeID // empty if isr has minISR members
-	unclean         bool           // the leader may lack committed records
-	verified        bool           // a replica that the reassignment keeps has just verified its log
+	bumpLeaderEpoch bool            // even if the leader is unchanged
+	isr             []event.NodeID  // empty only if all electable replicas lost their data
+	elr             []event.NodeID  // empty if isr has minISR members
+	unclean         bool            // the leader may lack committed records
+	verified        bool            // a replica that the reassignment keeps has just verified its log
+	handover        *event.Handover // nil if it is unchanged
 	placement       replicaSet
 }
 
@@ -139,7 +140,7 @@ func (s *partitionChange) electLeader(im *metadata.Image, candidates []event.Nod
 func (s *partitionChange) buildRecord() *metadata.PartitionChangeRecord {
 	r := &metadata.PartitionChangeRecord{
 		Partition: s.old.Number, Topic: s.topic.ID, Leader: metadata.LeaderUnchanged,
-		Recovering: metadata.RecoveringUnchanged,
+		Recovering: metadata.RecoveringUnchanged, Handover: s.handover,
 	}
 	removesReplica := slices.ContainsFunc(s.old.Replicas, func(n event.NodeID) bool {
 		return !slices.Contains(s.placement.replicas, n)
@@ -169,7 +170,7 @@ func (s *partitionChange) buildRecord() *metadata.PartitionChangeRecord {
 // appendIfChanged appends the change record to records, unless it would change nothing.
 func (s *partitionChange) appendIfChanged(records []metadata.Record) []metadata.Record {
 	if r := s.buildRecord(); r.Leader != metadata.LeaderUnchanged || r.ISR != nil || r.ELR != nil ||
-		r.Replicas != nil || r.Adding != nil || r.Removing != nil {
+		r.Replicas != nil || r.Adding != nil || r.Removing != nil || r.Handover != nil {
 		return append(records, r)
 	}
 	return records

@@ -5,9 +5,10 @@ import (
 	"strconv"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"pgregory.net/rapid"
 )
 
 // walk is a cluster under random failures, with a model of the data that each replica really has.
@@ -373,9 +374,13 @@ func TestRandomWalk_LeadersHaveAllCommittedRecords(t *testing.T) {
 		w.wiped = 0
 		w.recoverAll()
 		w.check(old)
-		old = w.im
-		w.commit(verifyRemovals(w.im))
-		w.check(old)
+		for _, next := range []func(*metadata.Image) []metadata.Record{
+			confirmHandovers, verifyRemovals, confirmHandovers, verifyRemovals,
+		} {
+			old = w.im
+			w.commit(next(w.im))
+			w.check(old)
+		}
 		for topic := range w.im.Topics() {
 			for p := range topic.Partitions() {
 				if p.IsReassigning() && p.Leader != metadata.NoLeader {

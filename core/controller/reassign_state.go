@@ -55,7 +55,7 @@ func (s *partitionChange) startReassignment(im *metadata.Image, to []event.NodeI
 }
 
 // maybeCompleteReassignment removes the old replicas once all target replicas are in the ISR and one is active. It
-// runs after every accepted ISR proposal.
+// runs after every accepted ISR proposal. A leader that is to be removed hands over first.
 //
 // A replica can be in sync and have corruption that no read has found. One of the remaining copies must therefore be
 // new, or have been verified.
@@ -68,6 +68,16 @@ func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 	}
 	if !intact || slices.ContainsFunc(to, missing) ||
 		!slices.ContainsFunc(to, func(n event.NodeID) bool { return s.canHost(im, n) }) {
+		return
+	}
+	handsOver := s.hasWorkingLeader(im) && !slices.Contains(to, s.leader)
+	if mutant.Enabled(mutant.RemovalSkipsHandover) {
+		handsOver = false
+	}
+	if handsOver {
+		if !s.old.Handover.Pending {
+			s.beginHandover(s.successorAmong(im, to))
+		}
 		return
 	}
 	l.adding, l.removing = []event.NodeID{}, []event.NodeID{}

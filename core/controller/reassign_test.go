@@ -70,6 +70,24 @@ func verifyRemovals(im *metadata.Image) (records []metadata.Record) {
 	return records
 }
 
+// confirmHandovers returns the records that follow once every successor has caught up.
+func confirmHandovers(im *metadata.Image) (records []metadata.Record) {
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			changes, _ := controller().AlterPartition(im, &event.AlterPartition{
+				Broker: p.Leader, Epoch: p.LeaderBrokerEpoch, Partitions: []event.ISRProposal{{
+					TP: t.TP(p.Number), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch,
+					Kind: event.ProposeHandover,
+				}},
+			})
+			records = append(records, changes...)
+		}
+	}
+	return records
+}
+
+func handedOver(im *metadata.Image) *metadata.Image { return Draft(im, confirmHandovers(im)) }
+
 func verified(im *metadata.Image) *metadata.Image { return Draft(im, verifyRemovals(im)) }
 
 // C-12.
@@ -95,19 +113,24 @@ func TestReassign_StartsAndCompletes(t *testing.T) {
 		{"new replica caught up", steps{mv(1, 2, 4), in(1, 2, 3, 4)}, "1 [1 2 4] [1 2 4] +[] -[]"},
 		{"kept replica lags", steps{mv(1, 2, 4), in(1, 3, 4)}, "1 [1 2 3 4] [1 3 4] +[4] -[3]"},
 		{"replace the leader", steps{mv(4, 2, 3)}, "1 [1 4 2 3] [1 2 3] +[4] -[1]"},
-		{"the leader leaves", steps{mv(4, 2, 3), in(1, 2, 3, 4)}, "4 [4 2 3] [2 3 4] +[] -[]"},
+		{"the leader waits", steps{mv(4, 2, 3), in(1, 2, 3, 4), complete}, "1 [1 4 2 3] [1 2 3 4] +[4] -[1]"},
+		{"the leader fails", steps{mv(4, 2, 3), in(1, 2, 3, 4), on("-1"), complete}, "4 [4 2 3] [2 3 4] +[] -[]"},
+		{"the leader leaves", steps{mv(4, 2, 3), in(1, 2, 3, 4), handedOver}, "4 [4 2 3] [2 3 4] +[] -[]"},
 		{"canceled", steps{mv(4, 2, 3), mv()}, "1 [1 2 3] [1 2 3] +[] -[]"},
 		{"canceled after catch-up", steps{mv(4, 2, 3), in(1, 2, 4), mv()}, "1 [1 2 3] [1 2] +[] -[]"},
 		{"redirected", steps{mv(4, 2, 3), mv(1, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[2 3]"},
 		{"fewer, not verified", steps{mv(1, 3), in(1, 2, 3), complete}, "1 [1 2 3] [1 2 3] +[] -[2]"},
 		{"fewer", steps{mv(1, 3), verified}, "1 [1 3] [1 3] +[] -[]"},
-		{"fewer, without the leader", steps{mv(3, 2), verified}, "3 [3 2] [2 3] +[] -[]"},
+		{"fewer, without the leader", steps{mv(3, 2), verified, handedOver, verified}, "3 [3 2] [2 3] +[] -[]"},
 		{"fewer, one of them is behind", steps{on("-3"), mv(1, 3), verified}, "1 [1 2 3] [1 2] +[] -[2]"},
 		{"more", steps{mv(1, 2, 3, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[]"},
 		{"reorder", steps{mv(3, 2, 1)}, "1 [3 2 1] [1 2 3] +[] -[]"},
 		{"reorder and replace", steps{mv(3, 4, 1)}, "1 [3 4 1 2] [1 2 3] +[4] -[2]"},
 		{"unchanged", steps{mv(1, 2, 3)}, "1 [1 2 3] [1 2 3] +[] -[]"},
-		{"last replica restarts", steps{mv(2), verified, on("-2 -3 -1 +2"), complete}, "2 [2] [2] +[] -[]"},
+		{
+			"last replica restarts", steps{mv(2), verified, handedOver, verified, on("-2 -3 -1 +2"), complete},
+			"2 [2] [2] +[] -[]",
+		},
 	} {
 		im := replicatedCluster(t, "2")
 		for _, do := range c.do {

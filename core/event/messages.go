@@ -285,6 +285,14 @@ type Assignment struct {
 	Futures []FutureReplica
 	// IsFuture is set if the recipient holds one of them. ISR and ELR then omit its broker.
 	IsFuture bool
+	Handover Handover
+}
+
+// Handover is a planned change of a partition's leader that waits for the leader's confirmation. The zero value means
+// that there is none.
+type Handover struct {
+	Pending bool
+	To      NodeID // the successor, which is in the ISR or the ELR
 }
 
 // FutureReplica is a second copy of a broker's replica, in the shard to which that replica moves (KIP-113).
@@ -330,6 +338,11 @@ type FoundLog struct {
 	TP    TP
 	Epoch int32 // latest leader epoch in the log; -1 for none
 }
+
+// ShardPrepareStop tells a shard that its broker has begun a controlled shutdown.
+type ShardPrepareStop struct{}
+
+func (*ShardPrepareStop) body() {}
 
 // ShardStop requests a clean shutdown of a shard.
 type ShardStop struct{}

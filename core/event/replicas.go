@@ -126,6 +126,8 @@ const (
 	ProposeNewEpoch
 	// ProposeRemoval comes from a replica that has verified its log, so that a reassignment may remove others.
 	ProposeRemoval
+	// ProposeHandover is the leader's confirmation that its successor has flushed every acknowledged record.
+	ProposeHandover
 )
 
 // ISRMember is a member of a proposed ISR. BrokerEpoch is the epoch in which the leader saw it in sync, so that a

@@ -96,6 +96,7 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 		UncleanEpoch:   r.UncleanEpoch,
 		Truncation:     r.Truncation,
 		Cause:          r.Cause,
+		Handover:       r.Handover,
 
 		LeaderBrokerEpoch: cmp.Or(r.LeaderBrokerEpoch, e.brokerEpoch(r.Leader)),
 	}
@@ -135,6 +136,7 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	replace(&p.Directories, r.Directories)
 	replace(&p.ELR, r.ELR)
 	replace(&p.LastELR, r.LastELR)
+	p.Handover = nextHandover(old, &p, r)
 	if err := p.check(); err != nil {
 		return fmt.Errorf("change of partition %d of topic %q: %w", r.Partition, t.Name, err)
 	}

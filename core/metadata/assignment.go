@@ -87,6 +87,7 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 		Adding:            p.Adding,
 		Removing:          p.Removing,
 		Futures:           p.Futures(),
+		Handover:          p.Handover,
 		Slow:              im.slowReplicas(p),
 		Recovering:        p.Recovering,
 		UncleanEpoch:      p.UncleanEpoch,

@@ -52,6 +52,9 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 	tags.addTruncation(p.Truncation)
 	tags.addInt8(tagCause, int8(p.Cause), 0)
 	tags.addUncleanEpoch(p.UncleanEpoch)
+	if p.Handover.Pending {
+		tags.addHandover(p.Handover)
+	}
 	w.Tags(tags...)
 }
 
@@ -60,6 +63,7 @@ const (
 	tagLeaderBrokerEpoch = 10_000
 	tagTruncation        = 10_001
 	tagUncleanEpoch      = 10_102
+	tagHandover          = 10_138
 )
 
 func (tags *tagSet) addUncleanEpoch(epoch int32) {
@@ -111,6 +115,8 @@ func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 			p.Truncation = readTruncation(field)
 		case tag == tagUncleanEpoch:
 			p.UncleanEpoch = field.Int32()
+		case tag == tagHandover:
+			p.Handover = readHandover(field)
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}
@@ -139,6 +145,9 @@ func (p *PartitionChangeRecord) encode(w *wire.Writer, v int16) {
 	tags.addTruncation(p.Truncation)
 	tags.addInt8(tagCause, int8(p.Cause), 0)
 	tags.addUncleanEpoch(p.UncleanEpoch)
+	if p.Handover != nil {
+		tags.addHandover(*p.Handover)
+	}
 	w.Tags(tags...)
 }
 
@@ -170,6 +179,8 @@ func (p *PartitionChangeRecord) decode(r *wire.Reader, v int16) {
 			p.Truncation = readTruncation(field)
 		case tag == tagUncleanEpoch:
 			p.UncleanEpoch = field.Int32()
+		case tag == tagHandover:
+			p.Handover = new(readHandover(field))
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}

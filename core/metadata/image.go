@@ -117,6 +117,7 @@ type Partition struct {
 	UncleanEpoch      int32 // the leader epoch that the last unclean election began, or 0
 	Tier              event.TierState
 	Truncation        event.Truncation // of the last failback
+	Handover          event.Handover
 }
 
 // IsReassigning reports whether a reassignment is in progress.

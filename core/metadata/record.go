@@ -91,6 +91,7 @@ type PartitionRecord struct {
 	Truncation        event.Truncation // only set in snapshots
 	Cause             event.MoveCause  // only set in snapshots
 	UncleanEpoch      int32            // only set in snapshots
+	Handover          event.Handover   // only set in snapshots
 }
 
 // PartitionChangeRecord updates a partition. Nil slices, LeaderUnchanged and RecoveringUnchanged keep the current
@@ -110,6 +111,7 @@ type PartitionChangeRecord struct {
 	Truncation   event.Truncation // the zero value keeps the current one
 	Cause        event.MoveCause  // applies only if Adding or Removing is set
 	UncleanEpoch int32            // the new leader epoch in an unclean election; 0 keeps the current value
+	Handover     *event.Handover  // nil keeps the current one, unless the change makes it obsolete
 }
 
 // RecoveringUnchanged is the PartitionChangeRecord.Recovering value that keeps the current state.

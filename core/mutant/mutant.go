@@ -102,6 +102,11 @@ const (
 	ActiveProducerExpires   // a batch does not reset its producer's idle time
 	SnapshotUntruncated     // a truncation keeps snapshots of producer state from above it
 	SnapshotNotReplayed     // producer state is restored from a snapshot without the later batches
+	HandoverKeepsAcking     // acks=1 writes are acknowledged before their commit during a handover
+	HandoverUnconfirmed     // the leader confirms a handover before its successor has caught up
+	ShutdownSkipsHandover   // a controlled shutdown elects new leaders at once
+	RemovalSkipsHandover    // a reassignment removes the leader at once
+	SwitchSkipsHandover     // the leader's replica switches to another shard without its uncommitted records
 	AckAtHandover           // pending produces are acknowledged on a leader change
 	TrimUnfollowed          // DeleteRecords is acknowledged before followers have the new log start
 	FollowerUncommitted     // a follower serves consumers records above its high watermark

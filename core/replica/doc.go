@@ -39,6 +39,8 @@
 //	R-7  A replica never truncates below its high watermark. It goes offline instead, and describes both logs.
 //	     It resumes after the next unclean election.
 //	R-8  At most one ISR change is in flight, and the maximal ISR applies until it is resolved. (by construction)
+//	R-9  A leader proposes a handover only to a replica that has flushed every acknowledged record, and
+//	     acknowledges no uncommitted record until that proposal is resolved.
 //
 // Sources: KIP-101, KIP-279, KIP-320 (epochs and truncation), KIP-207 (latest offset after an election), KIP-497
 // (AlterPartition), KIP-841 and KIP-903 (ISR eligibility), KIP-966 (strict min ISR).

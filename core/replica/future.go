@@ -29,6 +29,9 @@ func (r *Replica) proposeSwitch(now event.Time) bool {
 	for _, f := range r.assignment.Futures {
 		p := r.peer(futureID(f.Node))
 		ready := r.canExpandISR(now, p)
+		if ready && f.Node == r.cfg.Self {
+			ready = r.handOverToFuture(now, p)
+		}
 		if mutant.Enabled(mutant.MovedReplicaTrusted) {
 			ready = p.matched
 		}

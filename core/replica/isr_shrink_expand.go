@@ -40,7 +40,7 @@ func (c *isrChange) has(n event.NodeID) bool {
 //   - A leader that is unfit or stalled, or whose own flushes lag, removes itself if another replica can take over,
 //     because it would otherwise block all commits. Only an unfit one gives up its place in the ELR.
 //   - A leader that may lose inherited records adds followers only to hand over to them, and leaves the ELR too.
-//   - Otherwise, a future replica that has caught up replaces the replica of its broker.
+//   - Otherwise, a successor or a future replica that has caught up takes over; see handover.go.
 //
 // Call it several times per Config.Lag. It may make the high watermark wait for a follower that trails it, and the
 // caller must then call ExpireJoinWaits at JoinDeadline.
@@ -48,6 +48,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	if r.role != Leader || r.pendingISR.inFlight {
 		return event.ISRProposal{}, false
 	}
+	r.expireHandover(now)
 	next := r.pendingISR.p.ISR[:0]
 	changed := false
 	blocked := r.unfit || r.stalled
@@ -87,7 +88,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 		ISR: next, Intact: intact,
 	}
 	if !changed && expand {
-		changed = r.proposeSwitch(now)
+		changed = r.proposePlannedChange(now)
 	}
 	if !changed {
 		return event.ISRProposal{}, false
@@ -145,7 +146,7 @@ func (r *Replica) canSpare(now event.Time, n event.NodeID) bool {
 // the common case in which there is nothing to propose.
 func (r *Replica) FullyReplicated() bool {
 	if r.unfit || r.stalled || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
-		r.log.Flushed() < r.log.End() || len(r.assignment.Slow)+len(r.assignment.Futures) > 0 {
+		r.log.Flushed() < r.log.End() || len(r.assignment.Slow)+len(r.assignment.Futures) > 0 || r.handover.active {
 		return false
 	}
 	for i := range r.peers {
@@ -264,6 +265,7 @@ func (r *Replica) updateAssignment(now event.Time, a event.Assignment) {
 	}
 	r.pendingISR.reset()
 	r.reconcilePeers()
+	r.applyAssignedHandover(now)
 	r.advanceHW()
 	r.checkInvariants()
 }

@@ -76,6 +76,7 @@ type Replica struct {
 	members    []quorum.Member // scratch space for advanceHW
 	lag        lagTracker
 	pendingISR isrChange
+	handover   handover
 
 	// Follower state.
 	divergedAt        int64 // see Divergence

@@ -66,6 +66,7 @@ func (r *Replica) transitionTo(now event.Time, role Role, reason string) {
 	r.offerRefused = false
 	r.lag.reset()
 	r.pendingISR.reset()
+	r.handover = handover{}
 	r.leaderBrokerEpoch, r.leaderRestarted = -1, false
 	if mutant.Enabled(mutant.ReplicaOldReports) {
 		return
@@ -99,6 +100,7 @@ func (r *Replica) becomeLeader(now event.Time) {
 	}
 	r.epochStart = r.log.End()
 	r.reconcilePeers()
+	r.applyAssignedHandover(now)
 	r.advanceHW()
 }
 

@@ -77,6 +77,7 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 
 	s.addToFetcher(p)
 	s.onRoleChanged(p)
+	s.checkHandover(p)
 	s.removals.update(p, s.cfg.Node)
 	if s.isImpaired(p) || len(s.damage.parts) > 0 {
 		s.damage.valid = false

@@ -97,7 +97,7 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 		s.stats.addLag(p)
 		x, due := p.replica.PendingProposal() // An unresolved proposal may have been lost.
 		if !due {
-			x, due = p.replica.ProposeISRChange(s.now)
+			x, due = s.proposeChange(p, out)
 			s.isr.addJoinDeadline(p.replica.JoinDeadline())
 		}
 		if due {

@@ -51,7 +51,7 @@ func (c *removalChecks) advance(s *store.Store, proposals []event.ISRProposal, o
 			reading++
 		}
 		// A leader repeats its pending proposal in this request, which may name a partition only once.
-		if _, pending := p.replica.PendingProposal(); intact && !pending {
+		if _, pending := p.replica.PendingProposal(); intact && !pending && !a.Handover.Pending {
 			out.Hit("shard/verified-for-removal")
 			proposals = append(proposals, event.ISRProposal{
 				TP: p.tp, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Kind: event.ProposeRemoval,

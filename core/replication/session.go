@@ -135,6 +135,7 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 	before := p.replica.HighWatermark()
 	id := p.replica.FollowerID(f.node, f.shard)
 	a := p.replica.OnFollowerFetch(replica.FetchState{Node: id, BrokerEpoch: f.brokerEpoch, ReplicaState: *st})
+	s.checkHandover(p)
 	if p.replica.HighWatermark() > before || p.owner.AwaitsLowWatermark() {
 		s.notifyProgress(p, out)
 	}

@@ -69,8 +69,12 @@ func (s *Shard) queueAck(
 }
 
 func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
+	end := p.Replica().LeaderAckEnd()
+	if s.stopExpected { // If the broker stops without a handover, another replica may be elected before it returns.
+		end = min(end, p.Replica().HighWatermark())
+	}
 	for {
-		x, ok := p.flushAcks.pop(p.Log().Flushed())
+		x, ok := p.flushAcks.pop(end)
 		if !ok {
 			return
 		}

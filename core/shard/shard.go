@@ -50,6 +50,7 @@ type Shard struct {
 	readySent     bool         // ShardReady was sent
 	readOnly      bool         // the store is read-only, and pending writes have been failed
 	unrecoverable string       // why the store could not be opened, if the shard is offline for that reason
+	stopExpected  bool         // the broker is in a controlled shutdown
 	stopRequested bool         // ShardStop has arrived
 	terminated    bool         // the store refused to open, failed or stopped
 	assignments   []assignment // wait for the store to open, or are partly applied
@@ -261,6 +262,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.onDeleteRecords(ev, m, out)
 	case *event.ShardAssign:
 		s.onAssign(ev.From, m, out)
+	case *event.ShardPrepareStop:
+		s.stopExpected = true
 	case *event.ShardStop:
 		s.stop(out)
 	case *event.ReplicaFetch:

@@ -252,7 +252,7 @@ func (r *run) checkClients(w *world.World, result *world.Result) {
 	c := historyChecker{
 		header: h, partitions: w.Ledger().Partitions(), report: reporterOf(w), halted: result.HaltReason != "",
 		search: r.opt.SearchWindows, stable: r.convergence.stable, compacted: r.compaction.partitions,
-		terms: r.terms,
+		terms: r.terms, planned: r.planned,
 	}
 	healed := h.NodeCount() > 1 && !c.halted
 	if healed {

@@ -29,6 +29,7 @@ var checkers = []struct {
 	{always, attachIdempotence},
 	{func(h *fault.Header) bool { return h.NodeCount() > 1 }, attachQuorum},
 	{(*fault.Header).Replicated, attachReplicas},
+	{(*fault.Header).Replicated, attachPlannedChanges},
 	{always, attachFetchSize},
 	{always, attachProducerState},
 	{always, attachCompaction},
@@ -60,6 +61,7 @@ type run struct {
 
 	// The check of the history needs the findings of these.
 	terms       leaderTerms
+	planned     plannedChanges
 	quorum      quorumChecker
 	convergence convergenceChecker
 	compaction  *compactionChecker

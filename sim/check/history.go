@@ -47,6 +47,7 @@ type historyChecker struct {
 	leaderless map[event.TP]bool
 	compacted  map[event.TP]*keyedHistory
 	terms      leaderTerms
+	planned    plannedChanges
 	note       string // about searches that timed out
 
 	searchedReads int
@@ -105,6 +106,7 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	lossReported := final.storageError || c.leaderless[p.TP]
 	// The name of a deleted topic may now belong to a new one, whose leader epoch says nothing about the old.
 	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.stable[at])
+	failedOver := leaderChanged && (topic.ToDelete || len(p.Branches) > 1 || !c.planned.keepsLeaderAcks(p.TP))
 	opt := direct.Options{
 		ReportedLoss:  func(string, int32) (int64, bool) { return final.end, lossReported },
 		HasRetention:  func(string, int32) bool { return topic.Name != "" && !topic.RetainsAll() || p.Expired > 0 },
@@ -112,9 +114,9 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	}
 	for i := range p.Branches {
 		on := onBranch(ops, p.Branches, i)
-		if leaderChanged {
+		if failedOver {
 			on = c.relaxLeaderAcks(on)
-		} else if c.header.NodeCount() > 1 && !c.stable[at] {
+		} else if !leaderChanged && c.header.NodeCount() > 1 && !c.stable[at] {
 			on = c.markFollowerReads(on)
 		}
 		lost := lostOnlyCopy(p, &topic, c.header.NodeCount())

@@ -56,7 +56,7 @@ func undecidedOp(op *history.Op) *history.Op {
 	return &open
 }
 
-// relaxLeaderAcks returns the history of a partition that changed leader, in which acks=1 produces have an unknown
+// relaxLeaderAcks returns the history of a partition that has failed over, in which acks=1 produces have an unknown
 // outcome, since failover may lose them. It checks that each such batch is either at its acknowledged offset or
 // absent (stable-offsets).
 func (c *historyChecker) relaxLeaderAcks(ops []*history.Op) (relaxed []*history.Op) {

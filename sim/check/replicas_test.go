@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
@@ -127,6 +128,21 @@ func TestRelaxLeaderAcks(t *testing.T) {
 	} {
 		if got := checked(tc.steady, tc.ops...); got != tc.want {
 			t.Errorf("%s: got violation %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestPlannedChanges_KeepLeaderAcks(t *testing.T) {
+	for failedOver, want := range map[bool]property.Name{false: property.LostRecord, true: ""} {
+		var f violation
+		c := newHistoryChecker(recordFirst(&f))
+		c.header.Topics[0].Replicas = 3
+		c.planned = plannedChanges{undisturbed: true, failedOver: map[event.TP]bool{testTP: failedOver}}
+		write := produceOp(0, 1, 0)
+		write.Acks = 1
+		c.check([]*history.Op{write, finalRead(0)})
+		if f.invariant != want {
+			t.Errorf("failover %t: got violation %q, want %q", failedOver, f.invariant, want)
 		}
 	}
 }

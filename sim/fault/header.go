@@ -77,7 +77,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	}
 	if p.LogDirs {
 		drawLogDirs(&h, NewRand(seed, StreamDiskLoss, 1).Seq())
-		h.DiskChanges = p.Enabled(seed, DiskChange)
+		h.DiskChanges = p.Enabled(seed, DiskChange) || p.Name == Planned
 	}
 	h.Upgrade = p.Upgrade
 	if p.Upgrade && NewRand(seed, StreamRolling, 46).Seq().OneIn(2) {

@@ -100,6 +100,7 @@ const (
 	Combined            = "combined"
 	Dense               = "dense"
 	Large               = "large"
+	Planned             = "planned"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -230,6 +231,11 @@ var profiles = []Profile{
 			{DiskChange, 1, 1}, {DiskLoss, 1, 3}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {BootCrash, 1, 3},
 			{ReplicaDamage, 1, 2},
 		},
+	},
+	{
+		Name: Planned, summary: "acks=1 writes during restarts, elections, reassignments and moves between disks",
+		Cluster: true, Nodes: 4, Replicated: true, LogDirs: true, LargeJournal: true,
+		Families: []Chance{{Rolling, 2, 3}, {Crash, 1, 4}},
 	},
 	{
 		Name: Upgrade, summary: "like disk-loss, with rolling upgrades, rollbacks and finalization",

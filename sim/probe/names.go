@@ -262,6 +262,7 @@ var Names = []string{
 	"shard/follower-read-overtaken",
 	"shard/follower-reads-from-disk",
 	"shard/follower-throttled",
+	"shard/handover-confirmed",
 	"shard/held-batch-appended",
 	"shard/held-produce-dropped",
 	"shard/isr-proposed",

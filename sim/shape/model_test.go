@@ -215,7 +215,7 @@ func (m *model) predict(t *modelTopic, kind string, anyLag bool) (loses, stalls 
 			for _, copies := range (replicas & failed).subsets() { // all that have some record
 				behind := (replicas &^ copies).size()
 				committed := copies.size() >= needed && (anyLag || behind <= 1 || needed == 1)
-				loses = loses || t.acks == "0" || t.acks == "1" && behind > 0 ||
+				loses = loses || t.acks == "0" || t.acks == "1" && behind > 0 && (kind != "restart" || m.kafka) ||
 					committed && (forgets || t.unclean && behind > 0)
 			}
 		}

@@ -125,7 +125,7 @@ func TestCauses(t *testing.T) {
 		},
 		"acks=1 in a clean restart": {
 			"brokers: 3\ntopics: {a: {}}\nexpect: [{topics: a, acks: 1, no_loss: [restart]}]",
-			"rolling restart of brokers 1, 2, 3", "loss [a] acks-1",
+			"rolling restart of brokers 1, 2, 3", "",
 		},
 		"acks=0": {"brokers: 3\ntopics: {a: {}}\nexpect: [{acks: 0}]", "broker 2 fails", "loss [a] acks-0"},
 		"one partition that may be on any broker": {

@@ -49,6 +49,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.ByProgress { // The triggers count from a later point.
 		want.Writes, want.Replies, want.Messages = want.Writes/2, want.Replies/2, want.Messages/2
 	}
+	if p.Name == fault.Planned {
+		size.Produce *= 8
+	}
 	plan.Ops = workload.Generate(&plan.Header, size)
 	if p.Enabled(seed, fault.Boundary) {
 		workload.ApplyBoundaries(&plan.Header, plan.Ops)
@@ -70,6 +73,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	}
 	if p.Enabled(seed, fault.ReplicaCut) {
 		workload.FocusProduces(&plan.Header, plan.Ops)
+	}
+	if p.Name == fault.Planned {
+		workload.UseLeaderAcks(plan)
 	}
 	workload.AddVariety(plan)
 	workload.AddStorageOps(plan)

@@ -91,6 +91,7 @@ type Owner interface {
 
 // DecisionObserver is an event.Observer that also sees the decisions of the controller.
 type DecisionObserver interface {
-	// Decided is called when the controller has decided a request that depends only on im. It will append records.
+	// Decided is called when the controller has decided a request that depends only on im. It will append records,
+	// or first begin the handovers that they need.
 	Decided(im *metadata.Image, request event.Body, records []metadata.Record, reply event.Body)
 }

@@ -1,16 +1,25 @@
 package active
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
+
+// ShutdownHandoverTimeout is how long a controlled shutdown waits for successors to catch up. The remaining leaderships
+// then move as in a failover.
+const ShutdownHandoverTimeout = 5 * event.Second
 
 // shutdownRequest names the registration that has asked for a controlled shutdown.
 type shutdownRequest struct {
-	node  event.NodeID
-	epoch int64
+	node     event.NodeID
+	epoch    int64
+	deadline event.Time      // for its handovers
+	checked  *metadata.Image // the last image that was searched for its leaderships
 }
 
 // BeginShutdown schedules the controlled shutdown of the local broker, which must lead and be registered. Other brokers
@@ -36,24 +45,49 @@ func (c *Controller) CanStop(in Input) bool {
 
 // queueShutdown schedules the controlled shutdown of b for the next round.
 func (c *Controller) queueShutdown(b *metadata.Broker) {
-	if q := (shutdownRequest{b.Node, b.Epoch}); !slices.Contains(c.epoch.shutdowns, q) {
-		c.epoch.shutdowns = append(c.epoch.shutdowns, q)
+	e := &c.epoch
+	isSame := func(q shutdownRequest) bool { return q.node == b.Node && q.epoch == b.Epoch }
+	if !slices.ContainsFunc(e.shutdowns, isSame) {
+		e.shutdowns = append(e.shutdowns, shutdownRequest{
+			node: b.Node, epoch: b.Epoch, deadline: c.in.Now + ShutdownHandoverTimeout,
+		})
 	}
 }
 
-// decideShutdown begins the next scheduled shutdown, and reports whether there was one.
+// decideShutdown advances the next scheduled shutdown that may make progress, and reports whether there was one. The
+// broker stays active until it has handed over. It repeats its request meanwhile, so the deadline needs no timer.
 func (c *Controller) decideShutdown(out *event.Buf) bool {
 	e := &c.epoch
-	if len(e.shutdowns) == 0 {
-		return false
-	}
-	q := e.shutdowns[0]
-	e.shutdowns = e.shutdowns[1:]
-	// The previous round may have registered the broker's next process, which is not shutting down.
-	if b := e.round.draft.Broker(q.node); b.IsActive() && b.Epoch == q.epoch {
-		c.decideByScan(func(im *metadata.Image, _ *event.Buf) []metadata.Record {
+	e.shutdowns = slices.DeleteFunc(e.shutdowns, func(q shutdownRequest) bool {
+		b := e.round.draft.Broker(q.node)
+		return !b.IsActive() || b.Epoch != q.epoch // The broker's next process is not shutting down.
+	})
+	var earlier []event.NodeID
+	for i, q := range e.shutdowns {
+		overdue := c.in.Now >= q.deadline
+		if mutant.Enabled(mutant.ShutdownSkipsHandover) {
+			overdue = true
+		}
+		if q.checked == c.in.Image && !overdue {
+			earlier = append(earlier, q.node)
+			continue
+		}
+		e.shutdowns[i].checked = c.in.Image
+		c.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
+			handovers, done := c.decider.HandOverAll(im, q.node, earlier)
+			if !done && !overdue {
+				return handovers
+			}
+			if !done {
+				notes.Audit(event.Audit{
+					Request: "handover timed out: records acknowledged with acks=1 may be lost",
+					Detail:  fmt.Sprintf("broker %d stops before all its successors have caught up", q.node),
+				})
+			}
+			notes.Touch(controller.ScanCost(im))
 			return c.decider.BeginControlledShutdown(im, q.node)
 		}, out)
+		return true
 	}
-	return true
+	return false
 }

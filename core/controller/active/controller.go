@@ -41,11 +41,12 @@ type Controller struct {
 type epochState struct {
 	number int32 // notLeading if the local broker does not lead
 	queue  []Request
+	parked []parkedRequest
 	round  round
 
 	sessions   []session         // sorted by node ID
 	nextExpiry event.Time        // the earliest expiry of a session; 0 before the first check
-	shutdowns  []shutdownRequest // the controlled shutdowns that start in the next round
+	shutdowns  []shutdownRequest // the controlled shutdowns that have yet to begin, oldest first
 	// checkVoters is set by a heartbeat from a broker whose directory is not a voter.
 	checkVoters bool
 
@@ -151,6 +152,7 @@ func (c *Controller) reset(epoch int32, f event.Failure, out *event.Buf) {
 		}
 		c.owner.Respond(held.request, held.reply, offset, out)
 	}
+	c.failParked(old.parked, f, out)
 	for _, q := range old.queue {
 		c.owner.Reject(q, out)
 	}

@@ -86,7 +86,9 @@ func (c *Controller) advanceHealing(out *event.Buf) bool {
 		return false
 	}
 	c.decide(decision{
-		decide: func(_ *metadata.Image, notes *event.Buf) []metadata.Record { return pass.Plan(notes) },
+		decide: func(im *metadata.Image, notes *event.Buf) []metadata.Record {
+			return withHandovers(im, pass.Plan(notes))
+		},
 		accept: func(_ []metadata.Record, out *event.Buf) bool {
 			c.endPass(out)
 			return true

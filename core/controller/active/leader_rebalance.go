@@ -1,6 +1,8 @@
 package active
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -19,8 +21,8 @@ const rebalanceInterval = 5 * event.Second
 // maxRebalancePartitions limits the leader changes per check, because each briefly interrupts its partition.
 const maxRebalancePartitions = 256
 
-// rebalanceLeaders periodically restores preferred leaders, and completes reassignments that no other event would
-// complete.
+// rebalanceLeaders periodically restores preferred leaders, completes reassignments that no other event would
+// complete, and ends the handovers that have lasted for a whole interval.
 func (c *Controller) rebalanceLeaders(out *event.Buf) {
 	r := &c.epoch.rebalancer
 	if c.in.Now < r.next {
@@ -33,21 +35,27 @@ func (c *Controller) rebalanceLeaders(out *event.Buf) {
 	before := r.lastImage
 	r.next = c.in.Now + rebalanceInterval
 	r.lastImage = c.in.Image
-	enabled := before != nil && c.settingsAt(c.epoch.round.draft).Bool(metadata.AutoLeaderRebalance)
+	enabled := c.settingsAt(c.epoch.round.draft).Bool(metadata.AutoLeaderRebalance)
 	links := controller.Links{Broken: c.epoch.links.Broken, Demoted: c.recentlyDemoted()}
 	if mutant.Enabled(mutant.RebalanceIgnoresLinks) {
 		links = controller.Links{}
 	}
 	c.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
 		records := c.decider.CompleteReassignments(im)
-		if !enabled {
+		if before == nil {
 			return records
 		}
 		notes.Touch(controller.ScanCost(im))
-		returned := c.decider.Rebalance(controller.Draft(im, records), before, links, maxRebalancePartitions)
+		expired := c.decider.ExpireHandovers(im, before)
+		if !enabled {
+			return append(records, expired...)
+		}
+		notes.Touch(controller.ScanCost(im))
+		draft := controller.Draft(im, records)
+		returned := c.decider.Rebalance(draft, before, links, maxRebalancePartitions)
 		if len(returned) > 0 {
 			notes.Hit("broker/leaders-returned")
 		}
-		return append(records, returned...)
+		return slices.Concat(records, expired, withHandovers(draft, returned))
 	}, out)
 }

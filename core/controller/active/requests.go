@@ -17,6 +17,8 @@ type Request struct {
 	ID     event.RequestID // the ID of the inter-broker request, or of the local request
 	Client *event.Identity // nil for a broker's own request, which needs no authorization
 	Body   event.Body
+
+	resumed bool // It has waited for handovers once.
 }
 
 // MaxQueued limits the queue of requests, which does not drain while the metadata disk is full or hangs.
@@ -59,9 +61,9 @@ func (c *Controller) Queued() int { return len(c.epoch.queue) }
 
 // Cancel drops a request of the local broker without a response, unless it has been decided.
 func (c *Controller) Cancel(origin event.Machine, id event.RequestID) {
-	c.epoch.queue = slices.DeleteFunc(c.epoch.queue, func(q Request) bool {
-		return q.From == c.node && q.Origin == origin && q.ID == id
-	})
+	matches := func(q Request) bool { return q.From == c.node && q.Origin == origin && q.ID == id }
+	c.epoch.queue = slices.DeleteFunc(c.epoch.queue, matches)
+	c.epoch.parked = slices.DeleteFunc(c.epoch.parked, func(x parkedRequest) bool { return matches(x.request) })
 }
 
 // ErrorReply returns a response to q that has failed with f. It decides q only to obtain a response with the right
@@ -93,12 +95,18 @@ func (c *Controller) decideRequest(out *event.Buf) bool {
 		return true
 	}
 	reply := c.prepareRequest(&allowed, out)
+	var decided []metadata.Record
+	var waiting []event.TP
 	finish := func(records []metadata.Record, out *event.Buf) {
 		if allowed.Client != nil {
 			screened.Finish(reply)
 			c.guard.AuditChange(im, allowed.Client, allowed.Body, records, out)
 		}
-		c.holdResponse(reply)
+		if len(waiting) > 0 {
+			c.park(reply, waiting)
+		} else {
+			c.holdResponse(reply)
+		}
 	}
 	if reply != nil {
 		finish(nil, out)
@@ -107,14 +115,15 @@ func (c *Controller) decideRequest(out *event.Buf) bool {
 	c.decide(decision{
 		newPartitions: requestedPartitions(allowed.Body),
 		decide: func(im *metadata.Image, notes *event.Buf) (records []metadata.Record) {
-			records, reply = decideOnImage(c.decider, im, allowed, notes)
+			decided, reply = decideOnImage(c.decider, im, allowed, notes)
+			records, waiting = planRequest(im, allowed.Body, decided)
 			return records
 		},
 		accept: func(records []metadata.Record, out *event.Buf) bool {
 			if len(e.queue) == 0 || e.queue[0] != queued { // The request was canceled during the task.
 				return false
 			}
-			c.noteDecision(im, allowed, records, reply, out)
+			c.noteDecision(im, allowed, decided, reply, out)
 			finish(records, out)
 			return true
 		},
@@ -126,7 +135,7 @@ func (c *Controller) decideRequest(out *event.Buf) bool {
 // round with slow decisions ends early.
 func (c *Controller) isRoundFull() bool {
 	r := &c.epoch.round
-	return len(r.responses) == roundSize || len(r.responses) > 0 && c.in.Now >= r.progressAt+c.cfg.HeartbeatInterval
+	return len(r.responses) >= roundSize || len(r.responses) > 0 && c.in.Now >= r.progressAt+c.cfg.HeartbeatInterval
 }
 
 // holdResponse moves the first queued request to the open round, which sends reply once it is committed.

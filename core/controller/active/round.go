@@ -51,6 +51,7 @@ const (
 	stageVoters
 	stageHealing
 	stageGrowth
+	stageParked
 	stageRequests
 	stageEnd
 )
@@ -114,7 +115,7 @@ func (c *Controller) decideRound(out *event.Buf) Progress {
 // decideStage starts at most one decision of the current stage, and reports whether the stage may have more.
 func (c *Controller) decideStage(out *event.Buf) (repeat bool) {
 	r := &c.epoch.round
-	if stageUnclean <= r.stage && r.stage < stageRequests && len(r.waiting) > 0 {
+	if stageUnclean <= r.stage && r.stage < stageParked && len(r.waiting) > 0 {
 		return false
 	}
 	switch r.stage {
@@ -143,6 +144,8 @@ func (c *Controller) decideStage(out *event.Buf) (repeat bool) {
 		return c.advanceHealing(out)
 	case stageGrowth:
 		c.replicateInternalTopics(out)
+	case stageParked:
+		c.resumeParked()
 	case stageRequests:
 		return c.decideRequest(out)
 	}

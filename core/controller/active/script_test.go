@@ -38,6 +38,11 @@ import (
 //	register N DISK           submit the registration of a new process of N
 //	unregister|add|remove N   submit UnregisterBroker, AddVoter or RemoveVoter
 //	describe                  submit DescribeQuorum
+//	reassign [N...]           submit a reassignment of the partition, or its cancellation
+//	prefer                    submit a preferred election
+//	isr N...                  submit the leader's proposal of an ISR
+//	confirm                   submit the leader's confirmation of a handover
+//	verified                  submit the leader's report that it has verified its log
 //	cancel R                  cancel request R
 func TestController_Scripts(t *testing.T) {
 	golden.Scripts(t, func(t *testing.T) golden.Player {
@@ -192,11 +197,33 @@ func (p *player) request(verb string, words []string) event.Body {
 		return &event.AddVoter{Voter: event.Voter{VoterID: voterID(p.node(words[0]), 0)}}
 	case "remove":
 		return &event.RemoveVoter{Voter: voterID(p.node(words[0]), 0)}
+	case "reassign":
+		return &event.AlterPartitionReassignments{Partitions: []event.Reassignment{{
+			PartitionNamed: event.PartitionNamed{Name: "a"}, Replicas: p.nodes(words), Cancel: len(words) == 0,
+		}}}
+	case "prefer":
+		return &event.ElectLeaders{All: true}
+	case "isr":
+		return p.proposal(event.ProposeISR, p.nodes(words))
+	case "confirm":
+		return p.proposal(event.ProposeHandover, nil)
+	case "verified":
+		return p.proposal(event.ProposeRemoval, nil)
 	case "describe":
 		return &event.DescribeQuorum{}
 	}
 	p.t.Fatalf("unknown command %q", verb)
 	return nil
+}
+
+func (p *player) proposal(kind event.ProposalKind, isr []event.NodeID) event.Body {
+	t := p.log.image.TopicNamed("a")
+	a := t.Partition(0)
+	q := event.ISRProposal{TP: t.TP(0), LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Kind: kind}
+	for _, n := range isr {
+		q.ISR = append(q.ISR, event.ISRMember{Node: n, BrokerEpoch: p.log.image.Broker(n).Epoch})
+	}
+	return &event.AlterPartition{Broker: a.Leader, Epoch: a.LeaderBrokerEpoch, Partitions: []event.ISRProposal{q}}
 }
 
 // heartbeat sends a heartbeat from n, and prints the response unless it is the usual one.

@@ -131,6 +131,9 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 	switch r := r.(type) {
 	case *metadata.PartitionChangeRecord:
 		t := im.StoredTopic(r.Topic)
+		if p := t.Partition(0); p.Handover.Pending {
+			return fmt.Sprintf("%s-0 has leader %d, which hands over to %d", t.Name, p.Leader, p.Handover.To)
+		}
 		return fmt.Sprintf("%s-0 has leader %d and ISR %v", t.Name, t.Partition(0).Leader, t.Partition(0).ISR)
 	case *metadata.BrokerRegistrationChangeRecord:
 		b := im.Broker(r.Broker)
@@ -212,6 +215,12 @@ func (r *recorder) Respond(q active.Request, reply event.ControllerReply, offset
 	switch reply := reply.(type) {
 	case *event.CreateTopicsReply:
 		result = reply.Topics[0].Code
+	case *event.AlterPartitionReply:
+		result = reply.Codes[0]
+	case *event.ElectLeadersReply:
+		result = reply.Partitions[0].Code
+	case *event.AlterPartitionReassignmentsReply:
+		result = reply.Partitions[0].Code
 	case *event.RegisterBrokerReply:
 		result = reply.Code
 	case *event.AdminReply:

@@ -185,6 +185,12 @@ func (x *cluster) catchUp() {
 			Broker: p.Leader, Epoch: p.LeaderBrokerEpoch, Partitions: []event.ISRProposal{q},
 		})
 		x.apply(records...)
+		q.PartitionEpoch++
+		q.Kind = event.ProposeHandover // The controller rejects it unless the leader is to be removed.
+		records, _ = x.c.AlterPartition(x.im, &event.AlterPartition{
+			Broker: p.Leader, Epoch: p.LeaderBrokerEpoch, Partitions: []event.ISRProposal{q},
+		})
+		x.apply(records...)
 	}
 }
 

@@ -144,7 +144,7 @@ func (v *Pass) restoreIfRecovered(n *node, s *diskSpeed) {
 func (v *Pass) moveLeaders() {
 	for i := 0; i < len(v.partitions) && len(v.records) < maxRecords; i++ {
 		p := &v.partitions[i]
-		if b := v.Image.Broker(p.Leader); b == nil || !b.Slow {
+		if b := v.Image.Broker(p.Leader); b == nil || !b.Slow || p.Handover.Pending {
 			continue
 		}
 		records := v.h.controller.AvoidSlowLeader(v.Image, p.topic, p.Partition, v.Links)

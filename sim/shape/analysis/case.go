@@ -21,6 +21,7 @@ type Case struct {
 	// Lagging, if not nil, is the only class of the case. Its replicas on the other nodes are behind when it begins.
 	Lagging *Class
 
+	handsOver      bool  // The leaders let their successors catch up, which those of Kafka do not.
 	worstPlacement []int // all brokers; the first n are the worst placement of n replicas
 }
 
@@ -48,6 +49,7 @@ func (c *Case) Struck(nodes []int) (struck int) {
 
 func newCase(f *clusterfile.File, kind clusterfile.Failure, nodes []int, disk int, text string) Case {
 	c := Case{Failure: kind, Text: text, Nodes: nodes, Disk: disk, worstPlacement: placeWorst(f, nodes)}
+	c.handsOver = kind == clusterfile.Restart && f.Origin != clusterfile.Kafka
 	var voters []int
 	for _, id := range f.Voters() {
 		voters = append(voters, f.Index(id))

@@ -118,7 +118,7 @@ func lossCauses(c *Case, class Class) (causes []Cause) {
 	switch {
 	case class.Acks == clusterfile.AcksNone:
 		causes = append(causes, Cause{NoAcks, "acks=0: a producer does not learn that a write has failed"})
-	case class.Acks == clusterfile.AcksLeader && class.Replicas > 1:
+	case class.Acks == clusterfile.AcksLeader && class.Replicas > 1 && !c.handsOver:
 		causes = append(causes, Cause{
 			LeaderAcks, "acks=1: the leader acknowledges a record before another replica has it",
 		})

@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// A leader acknowledges an acks=1 write before any other replica has it. Before another replica takes its place as
+// planned, it therefore hands over (R-9, ADR 0138):
+//
+//  1. It notes its flushed end, which covers all that it has acknowledged.
+//  2. From then on, it acknowledges only committed records, which every successor has.
+//  3. Once the successor has flushed up to the noted offset, it proposes the change.
+//
+// The successor is another broker, which the assignment names, or this broker's future replica.
+
+// handover is the leader's state from the first of those steps until the change is made or abandoned.
+type handover struct {
+	active bool
+	end    int64 // no uncommitted record at or above this offset has been acknowledged
+	since  event.Time
+}
+
+// LeaderAckEnd returns the offset below which the leader may acknowledge writes with acks=1.
+func (r *Replica) LeaderAckEnd() int64 {
+	resigns := r.pendingISR.inFlight && len(r.pendingISR.p.ISR) > 0 && !r.pendingISR.has(r.cfg.Self)
+	leaves := r.handover.active || resigns
+	if mutant.Enabled(mutant.HandoverKeepsAcking) {
+		leaves = false
+	}
+	if leaves {
+		return min(r.hw, r.log.Flushed())
+	}
+	return r.log.Flushed()
+}
+
+// IsHandoverDue reports whether a successor has caught up, so that the caller should call ProposeISRChange at once.
+func (r *Replica) IsHandoverDue(now event.Time) bool {
+	if !r.handover.active || r.pendingISR.inFlight {
+		return false
+	}
+	if h := r.assignment.Handover; h.Pending {
+		return r.hasAcknowledgedRecords(r.peer(h.To))
+	}
+	future := r.peer(futureID(r.cfg.Self))
+	return r.hasAcknowledgedRecords(future) && r.canExpandISR(now, future)
+}
+
+func (r *Replica) beginHandover(now event.Time) {
+	if !r.handover.active {
+		r.handover = handover{active: true, end: r.log.Flushed(), since: now}
+	}
+}
+
+// applyAssignedHandover begins or ends the handover as the assignment says. No proposal to change the leader may be in
+// flight, because the controller could still accept it.
+func (r *Replica) applyAssignedHandover(now event.Time) {
+	if r.pendingISR.inFlight {
+		invariant.Violated("R-9: the handover of %s may end while a proposal is in flight", r.assignment.TP)
+	}
+	if r.assignment.Handover.Pending {
+		r.beginHandover(now)
+	} else {
+		r.handover = handover{}
+	}
+}
+
+// hasAcknowledgedRecords reports whether p, which may be nil, has flushed what was acknowledged before the handover.
+func (r *Replica) hasAcknowledgedRecords(p *peer) bool {
+	if mutant.Enabled(mutant.HandoverUnconfirmed) {
+		return p != nil
+	}
+	return p != nil && p.matched && p.flushed >= r.handover.end
+}
+
+// proposePlannedChange makes the pending proposal one for a handover or a switch, and reports whether either is ready.
+func (r *Replica) proposePlannedChange(now event.Time) bool {
+	if !r.assignment.Handover.Pending {
+		return r.proposeSwitch(now)
+	}
+	if !r.IsHandoverDue(now) {
+		return false
+	}
+	r.pendingISR.p.Kind = event.ProposeHandover
+	return true
+}
+
+// handOverToFuture begins or continues the handover to p, which is this broker's future replica, and reports whether p
+// may take over.
+func (r *Replica) handOverToFuture(now event.Time, p *peer) bool {
+	if mutant.Enabled(mutant.SwitchSkipsHandover) {
+		return true
+	}
+	r.beginHandover(now)
+	return r.hasAcknowledgedRecords(p)
+}
+
+// expireHandover abandons a handover to a future replica that has not caught up within Config.Lag. The controller
+// limits the time of the other handovers.
+func (r *Replica) expireHandover(now event.Time) {
+	if r.handover.active && now >= r.handover.since+r.cfg.Lag {
+		r.applyAssignedHandover(now)
+	}
+}

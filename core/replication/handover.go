@@ -1,0 +1,27 @@
+package replication
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// checkHandover brings the next ISR check forward if the successor of the leader p has caught up. It must be called
+// after each assignment, and whenever a follower reports progress.
+func (s *Set) checkHandover(p *Partition) {
+	if p.replica.IsHandoverDue(s.now) {
+		s.isr.nextCheck = min(s.isr.nextCheck, s.now)
+	}
+}
+
+// proposeChange returns the proposal that is due for the leader p, if any. If p abandons a handover, it lets the owner
+// send the acknowledgements that have waited for that.
+func (s *Set) proposeChange(p *Partition, out *event.Buf) (event.ISRProposal, bool) {
+	before := p.replica.LeaderAckEnd()
+	x, due := p.replica.ProposeISRChange(s.now)
+	if p.replica.LeaderAckEnd() > before {
+		p.owner.OnProgress(out)
+	}
+	if due && x.Kind == event.ProposeHandover {
+		out.Hit("shard/handover-confirmed")
+	}
+	return x, due
+}

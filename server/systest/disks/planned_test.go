@@ -1,0 +1,98 @@
+package disks
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+// writeWithLeaderAcks writes 5,000 numbered records a second to topic with acks=1. The returned function ends that,
+// and fails the test if an acknowledged record is missing.
+func (c *cluster) writeWithLeaderAcks(topic string) (check func()) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.RequiredAcks(kgo.LeaderAck()),
+		kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.MetadataMinAge(50*time.Millisecond), kgo.MaxBufferedRecords(1<<20))
+	target.Must(c, err)
+	c.Cleanup(cl.Close)
+	writing, stop := context.WithCancel(c.Context())
+	var writer sync.WaitGroup
+	unread, began := map[string]bool{}, time.Now()
+	onResult := func(r *kgo.Record, err error) { // The client calls it for one record at a time.
+		if err == nil {
+			unread[string(r.Value)] = true
+		}
+	}
+	sent := 0
+	writer.Go(func() {
+		for ; writing.Err() == nil; sent++ {
+			time.Sleep(time.Until(began.Add(time.Duration(sent) * time.Second / 5000)))
+			cl.Produce(c.Context(), &kgo.Record{Topic: topic, Value: []byte(strconv.Itoa(sent))}, onResult)
+		}
+	})
+	return func() {
+		c.Helper()
+		stop()
+		writer.Wait()
+		target.Must(c, cl.Flush(target.Deadline(c, timeout)))
+		if len(unread) != sent {
+			c.Errorf("got %d acknowledgements, want %d", len(unread), sent)
+		}
+		c.Logf("%d records were acknowledged in %s", len(unread), time.Since(began))
+		reader, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...), kgo.ConsumeTopics(topic))
+		target.Must(c, err)
+		defer reader.Close()
+		for ctx := target.Deadline(c, timeout); len(unread) > 0 && ctx.Err() == nil; {
+			reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { delete(unread, string(r.Value)) })
+		}
+		if len(unread) > 0 {
+			c.Errorf("%d of %d acknowledged records are lost, want none", len(unread), sent)
+		}
+	}
+}
+
+// A rolling restart, preferred elections, 32 moves of a leader between disks and a reassignment lose no record that was
+// acknowledged with acks=1.
+func TestPlannedChanges_KeepLeaderAcks(t *testing.T) {
+	t.Parallel()
+	dirs := process.DataDirs(t, 6)
+	c := startOnPairs(t, dirs)
+	reassign := func(to string) {
+		c.await(fmt.Sprintf("cluster reassign a:0=%s a:1=%[1]s a:2=%[1]s a:3=%[1]s --wait 1m", to), 0, "")
+	}
+	emptyDisk := func(dir string) {
+		target.Must(c, c.cordon(dir))
+		target.Eventually(c, timeout, func() error {
+			c.await("cluster log-dirs balance --broker 1 --execute", 0, "")
+			if counts := c.replicasByDir(); counts[slices.Index(dirs, dir)] > 0 {
+				return fmt.Errorf("the directories have %v replicas, want none in %s", counts, dir)
+			}
+			return nil
+		})
+	}
+	c.await("topic create a --partitions 4", 0, "")
+	reassign("1,2,3")
+	emptyDisk(dirs[1])
+
+	check := c.writeWithLeaderAcks("a")
+	for _, b := range c.Brokers {
+		c.verify()
+		b.Stop(t)
+		b.Start(t)
+		c.awaitHealthy()
+	}
+	c.await("cluster elect", 0, "")
+	for i := range 8 {
+		emptyDisk(dirs[i%2])
+	}
+	reassign("2,3")
+	check()
+}

@@ -1,0 +1,75 @@
+package check
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// shutdownHandoverTime is how long docs/operating/fault-model.md lets a stopping broker wait for its successors.
+const shutdownHandoverTime = 5 * event.Second
+
+// plannedChanges finds the partitions whose leaders have changed only as planned. They must keep the records that were
+// acknowledged with acks=1, even if followers and controllers have crashed. Its maps are never iterated.
+type plannedChanges struct {
+	// undisturbed is set while no fault of a disk or a link may have deposed a leader whose broker is registered.
+	undisturbed bool
+	healed      bool // The replicas have converged, so the final restart of all brokers explains no loss.
+	failedOver  map[event.TP]bool
+	stoppingAt  map[event.NodeID]event.Time // when each running process was asked to stop
+	image       *metadata.Image
+}
+
+func (c *plannedChanges) keepsLeaderAcks(tp event.TP) bool { return c.undisturbed && !c.failedOver[tp] }
+
+func attachPlannedChanges(r *run) world.Hooks {
+	h, c := &r.plan.Header, &r.planned
+	*c = plannedChanges{
+		undisturbed: h.Outage == nil && h.Healing == nil && h.Mirror == nil, // These have faults of their own.
+		failedOver:  map[event.TP]bool{}, stoppingAt: map[event.NodeID]event.Time{},
+	}
+	return world.Hooks{
+		OnFault: c.onFault, OnStepped: c.onStepped,
+		OnHealed: func(*world.World) { c.healed = true },
+		OnBoot:   func(_ *world.World, node int) { delete(c.stoppingAt, event.NodeID(node)) },
+	}
+}
+
+func (c *plannedChanges) onFault(w *world.World, node int, f *fault.Fault) {
+	switch f.Do {
+	case fault.DoStop, fault.DoAddDisk:
+		if _, stopping := c.stoppingAt[event.NodeID(node)]; !stopping {
+			c.stoppingAt[event.NodeID(node)] = w.Now()
+		}
+	case fault.DoKill, fault.DoPowerLoss, fault.DoClockJump, fault.DoClockFreeze:
+	default:
+		c.undisturbed = false
+	}
+}
+
+func (c *plannedChanges) onStepped(w *world.World, _ int) {
+	before, im := c.image, w.Ledger().Image()
+	c.image = im
+	if !c.undisturbed || c.healed || before == nil || im == nil || before == im {
+		return
+	}
+	for old := range before.StoredTopics() {
+		if im.StoredTopic(old.ID) == old {
+			continue
+		}
+		for was := range old.Partitions() {
+			tp := old.TP(was.Number)
+			if _, p := im.StoredPartition(tp); p != nil && p.Leader != was.Leader && c.isGone(w.Now(), was) {
+				c.failedOver[tp] = true
+			}
+		}
+	}
+}
+
+// isGone reports whether the leader of p, which is from the previous image, could not hand over.
+func (c *plannedChanges) isGone(now event.Time, p *metadata.Partition) bool {
+	b := c.image.Broker(p.Leader)
+	since, stopping := c.stoppingAt[p.Leader]
+	return b == nil || b.Fenced || b.Epoch != p.LeaderBrokerEpoch || stopping && now-since >= shutdownHandoverTime
+}
