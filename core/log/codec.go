@@ -13,7 +13,7 @@ import (
 //
 //	version (1), start, end, generation
 //	epoch count (4), then for each: epoch (4), start
-//	segment count (4), then for each: Base, End, Size, MaxTimestamp, First, Idle, Sum
+//	segment count (4), then for each: Base, End, Size, MaxTimestamp, First, -1 - idle milliseconds, Sum
 //	version 4, used only for compacted logs: the fields of Compaction, then each segment's Revision
 //
 // The flushed end is omitted because a checkpoint covers only durable data. Indexes are rebuilt.
@@ -44,8 +44,8 @@ func (l *Log) AppendTo(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.segments)))
 	for i := range l.segments {
 		s := &l.segments[i]
-		idle := s.Idle
-		if s.idleAt != s.End {
+		idle := -1 - s.idle.ms
+		if s.idle.end != s.End {
 			idle = -1
 		}
 		dst = appendInts(dst, s.Base, s.End, s.Size, s.MaxTimestamp, s.First, idle, int64(s.Sum))
@@ -77,11 +77,13 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	for range n {
 		s := Segment{
 			Base: d.int64(), End: d.int64(), Size: d.int64(), MaxTimestamp: d.int64(),
-			First: d.int64(), Idle: max(d.int64(), -1), Sum: d.uint64(), idleAt: -1,
+			First: d.int64(),
 		}
-		if s.Idle >= 0 {
-			s.idleAt = s.End
+		idle := d.int64()
+		if idle < -1 { // Earlier builds stored a reading of the wall clock, which is ignored.
+			s.idle = idleTime{end: s.End, ms: -1 - idle}
 		}
+		s.Sum = d.uint64()
 		if s.Size == 0 {
 			s.Sum = record.InitialChecksum
 		}

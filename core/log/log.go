@@ -33,7 +33,7 @@ func New(settings Settings, base int64) *Log {
 
 func emptySegment(base int64) Segment {
 	return Segment{
-		Base: base, End: base, MaxTimestamp: -1, First: -1, Idle: -1, idleAt: -1, Sum: record.InitialChecksum,
+		Base: base, End: base, MaxTimestamp: -1, First: -1, Sum: record.InitialChecksum,
 		Index: Index{Sum: record.InitialChecksum},
 	}
 }
@@ -181,8 +181,8 @@ func (l *Log) Truncate(to, size int64, sum uint64) (removed []int64) {
 	s := &l.segments[n]
 	s.End, s.Size, s.Sum = min(to, s.End), size, sum
 	s.Index.truncate(size, sum)
-	if s.idleAt > s.End { // Other records may end at that offset later, and must not inherit the age.
-		s.Idle, s.idleAt = -1, -1
+	if s.idle.end > s.End { // Other records may end at that offset later, and must not inherit the age.
+		s.idle = idleTime{}
 	}
 	if s.End == s.Base {
 		s.MaxTimestamp, s.First, s.Sum = -1, -1, record.InitialChecksum

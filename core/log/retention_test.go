@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // logWithTimestamps returns a log with one single-batch segment of size bytes per timestamp.
@@ -63,8 +65,8 @@ func TestRetentionStart(t *testing.T) {
 		{"zero bytes", logWithTimestamps(10, 1, 2), 0, forever, 2, 1 << 50, 2},
 		{"both limits", logWithTimestamps(10, 1, 90, 95), 20, 20, 3, 100, 1},
 	} {
-		if got, more := c.l.RetentionStart(Retention{Bytes: c.bytes, Ms: c.ms}, c.bound, c.wall); got != c.want ||
-			more {
+		got, more := c.l.RetentionStart(Retention{Bytes: c.bytes, Ms: c.ms}, c.bound, c.wall, 0)
+		if got != c.want || more {
 			t.Errorf("%s: got start %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -75,10 +77,11 @@ func TestRetentionStart_UnusableTimestamps(t *testing.T) {
 	r := Retention{Bytes: -1, Ms: 100}
 	for name, ts := range map[string]int64{"ahead": 1 << 60, "none": -1} {
 		l := logWithTimestamps(10, ts, ts, ts)
-		at := func(wall int64) int64 { start, _ := l.RetentionStart(r, l.End(), wall); return start }
+		at := func(wall int64) int64 { start, _ := l.RetentionStart(r, l.End(), wall, millis(wall)); return start }
 		if got := at(1_000); got != 0 {
 			t.Fatalf("%s: expired on the first check", name)
 		}
+		at(1_100)
 		var err error
 		l, _, err = Decode(l.settings, l.AppendTo(nil))
 		if err != nil {
@@ -99,9 +102,10 @@ func TestRetentionStart_UnusableTimestamps(t *testing.T) {
 			t.Errorf("%s: an append did not reset the idle time", name)
 		}
 		l = logWithTimestamps(10, ts)
-		at(1 << 50)
-		if at(1_000) != 0 || at(1_100) != 0 || at(1_101) != 1 {
-			t.Errorf("%s: wrong expiry after the clock jumped back", name)
+		for i, wall := range []int64{1 << 40, 0, 1 << 40, 1 << 50, 0} {
+			if got, _ := l.RetentionStart(r, l.End(), wall, millis(int64(30*i))); got != int64(i/4) {
+				t.Errorf("%s: got start %d after %d ms with a jumping clock, want %d", name, got, 30*i, i/4)
+			}
 		}
 	}
 }
@@ -120,7 +124,7 @@ func TestRetentionStart_MatchesModel(t *testing.T) {
 			want, left = append(want, expires), left-10
 		}
 		n := slices.Index(append(want, false), false)
-		start, more := l.RetentionStart(r, bound, wall)
+		start, more := l.RetentionStart(r, bound, wall, millis(wall))
 		if n < MaxExpiredSegments && (start != int64(n) || more) ||
 			n >= MaxExpiredSegments && (start != MaxExpiredSegments || !more) {
 			t.Fatalf("got start %d, more %v; want start %d", start, more, n)
@@ -147,14 +151,16 @@ func TestRetentionStart_IgnoresTheAgeOfTruncatedRecords(t *testing.T) {
 	const noTimestamp = -1
 	r := Retention{Bytes: -1, Ms: 100}
 	l := logWithTimestamps(10, noTimestamp)
-	l.RetentionStart(r, 0, 1_000)
+	l.RetentionStart(r, 0, 1_000, millis(1_000))
 	l.Truncate(0, 0, 0)
 	l.Append(header(0, 1, 10, 1, noTimestamp))
 
-	if start, _ := l.RetentionStart(r, l.End(), 2_000); start != 0 {
+	if start, _ := l.RetentionStart(r, l.End(), 2_000, millis(2_000)); start != 0 {
 		t.Error("the new record expired on the first check")
 	}
-	if start, _ := l.RetentionStart(r, l.End(), 2_101); start != 1 {
+	if start, _ := l.RetentionStart(r, l.End(), 2_101, millis(2_101)); start != 1 {
 		t.Error("the new record did not expire after the retention time")
 	}
 }
+
+func millis(ms int64) event.Time { return event.Time(ms) * event.Millisecond }

@@ -11,15 +11,12 @@ type EpochEntry struct {
 type Segment struct {
 	Base         int64
 	End          int64
-	Size         int64  // bytes of batches
-	MaxTimestamp int64  // largest record timestamp, or -1
-	First        int64  // largest timestamp in the first batch, or -1
-	Sum          uint64 // running checksum of all batches; 0 if unknown
-	// Idle is the wall time in milliseconds at which retention first saw the segment end at offset idleAt, or -1. It
-	// gives the age of a segment whose timestamps are missing or in the future.
-	Idle   int64
-	idleAt int64
-	Index  Index
+	Size         int64    // bytes of batches
+	MaxTimestamp int64    // largest record timestamp, or -1
+	First        int64    // largest timestamp in the first batch, or -1
+	Sum          uint64   // running checksum of all batches; 0 if unknown
+	idle         idleTime // the age of a segment whose timestamps are missing or in the future
+	Index        Index
 	// Revision is part of the file name. It is 0 unless compaction wrote the segment.
 	Revision uint32
 }

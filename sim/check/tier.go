@@ -26,7 +26,6 @@ type tierChecker struct {
 	w          *world.World
 	node       int
 	wall       int64
-	clocks     []clockHistory  // by node
 	image      *metadata.Image // the newest that has been checked
 	partitions map[event.TP]*tieredLog
 	deletions  map[partitionKey]int64 // highest offset of a DeleteRecords request
@@ -68,10 +67,6 @@ func (c *tierChecker) log(tp event.TP) *tieredLog {
 
 func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 	c.w, c.node, c.wall = w, node, ev.Wall
-	for len(c.clocks) <= node {
-		c.clocks = append(c.clocks, nil)
-	}
-	c.clocks[node] = c.clocks[node].add(w.Now(), ev.Wall)
 	if req, ok := ev.Body.(*event.DeleteRecords); ok {
 		for _, p := range req.Partitions {
 			key := partitionKey{p.Name, p.Partition}
@@ -184,7 +179,7 @@ func (c *tierChecker) Expiring(tp event.TP, start int64) {
 }
 
 // age returns the age of a batch of r in milliseconds. If the timestamps of its segment are missing or in the future,
-// it ages from the segment's upload instead, or from the lowest reading of the broker's clock since the append.
+// it ages from the segment's upload instead, or from the append by the fastest monotonic clock.
 func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
 	since := b.Header.MaxTimestamp()
 	visit := func(base, end, newest, fallback int64) {
@@ -195,7 +190,8 @@ func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
 			}
 		}
 	}
-	appended := c.clocks[c.node].lowestSince(b.AppendedAt)
+	idleMs := int64((c.w.Now() - b.AppendedAt) / event.Millisecond)
+	appended := c.wall - idleMs - idleMs*c.w.MaxDrift()/1_000_000 - 2 // Both terms are rounded down.
 	for _, s := range r.Log.Segments() {
 		visit(s.Base, s.End, s.MaxTimestamp, appended)
 	}

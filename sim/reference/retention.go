@@ -100,9 +100,9 @@ func (m *Model) mayBeExpired(s *state, g *log.Segment) bool {
 	return len(held) > 0 && int64((m.w.Now()-held[len(held)-1].AppendedAt)/event.Millisecond) >= s.Limits.RetentionMs
 }
 
-// mayBeExpiredByWrongClock lets such a segment expire at any time.
+// mayBeExpiredByWrongClock lets such a segment expire at any time once a monotonic clock has drifted.
 func (m *Model) mayBeExpiredByWrongClock(s *state, g *log.Segment) bool {
-	return s.newestIn(g) < 0 || g.MaxTimestamp > m.wall || m.mayBeExpired(s, g)
+	return m.w.MaxDrift() > 0 && (s.newestIn(g) < 0 || g.MaxTimestamp > m.wall) || m.mayBeExpired(s, g)
 }
 
 // newestIn returns the timestamp from which segment g ages, or -1. A replica that has copied a compacted range never

@@ -301,7 +301,7 @@ func (p *Partition) localStart(local *Local) int64 {
 		return p.state.Start
 	}
 
-	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.manager.wall)
+	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.manager.wall, p.manager.now)
 	if local.DamageEnd <= end { // the damaged records can be served from the store instead
 		expired = max(expired, local.DamageEnd)
 	}
@@ -346,7 +346,7 @@ func (p *Partition) retentionStart(local *Local) int64 {
 		}
 	}
 
-	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.manager.wall)
+	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.manager.wall, p.manager.now)
 	return max(start, expired)
 }
 
@@ -363,10 +363,11 @@ func (p *Partition) excessBytes(local *Local) int64 {
 	return size - p.limits.RetentionBytes
 }
 
-// expired reports whether s is older than ms. If its timestamps are missing or in the future, it ages from its upload.
+// expired reports whether s is older than ms. If its timestamps are missing or more than ms ahead, it ages from its
+// upload. A nearer timestamp is awaited, because the clock may have been wrong at the upload.
 func (s *Segment) expired(ms, wall int64) bool {
 	since := s.MaxTimestamp
-	if since < 0 || since > wall {
+	if since < 0 || since > wall && since-wall > ms {
 		since = s.Uploaded
 	}
 	return ms >= 0 && wall-since > ms

@@ -117,11 +117,11 @@ func (p *Partition) uploadEnd(local *Local) int64 {
 	if mutant.Enabled(mutant.TierUploadsUnstable) {
 		stable = local.Committed
 	}
-	expired, _ := local.Log.RetentionStart(p.localRetention(), stable, p.manager.wall)
+	expired, _ := local.Log.RetentionStart(p.localRetention(), stable, p.manager.wall, p.manager.now)
 	sealed := local.Log.Segments()[local.Log.Find(stable)].Base
 	if limits.LagBytes != 0 && limits.LagMs != 0 {
 		lag := log.Retention{Bytes: limits.LagBytes, Ms: limits.LagMs}
-		sealed = min(sealed, local.Log.FirstRetained(lag, stable, p.manager.wall))
+		sealed = min(sealed, local.Log.FirstRetained(lag, stable, p.manager.wall, p.manager.now))
 	}
 	return min(max(sealed, expired), stable)
 }
