@@ -69,6 +69,8 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 		return event.CodeUnknownTopicOrPartition
 	case q.LeaderEpoch > p.LeaderEpoch || q.PartitionEpoch > p.PartitionEpoch:
 		return event.CodeNotController
+	case q.Kind == event.ProposeDiverged:
+		return validateDivergence(p, req.Broker, q)
 	case q.LeaderEpoch < p.LeaderEpoch ||
 		!mayFollowerPropose(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
 		return event.CodeFencedLeaderEpoch
@@ -178,6 +180,10 @@ func acceptProposal(
 	case event.ProposeHandover:
 		s.completeHandover(im)
 		return s.buildRecord()
+	case event.ProposeDiverged:
+		r := s.buildRecord()
+		r.Diverged = append(slices.Clone(p.Diverged), proposer)
+		return r
 	case event.ProposeNewEpoch:
 		s.bumpLeaderEpoch = true
 		return s.buildRecord()

@@ -111,6 +111,9 @@ func reassign(
 			"Partition %d of topic %q would lose replicas %v, leaving %d in sync where %d are required: wait until "+
 				"more of brokers %v are in sync.", r.Partition, r.Name, lost, len(s.isr), need, s.placement.replicas)
 	}
+	if rej := checkDroppedCopies(im, s.old, r, to); rej != nil {
+		return nil, rej
+	}
 	return s.appendIfChanged(nil), nil
 }
 

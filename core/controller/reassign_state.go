@@ -66,7 +66,7 @@ func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 	if mutant.Enabled(mutant.RemovalUnverified) {
 		intact = len(l.adding)+len(l.removing) > 0
 	}
-	if !intact || slices.ContainsFunc(to, missing) ||
+	if !intact || slices.ContainsFunc(to, missing) || firstDiverged(im, s.old, l.removing) != event.NoNode ||
 		!slices.ContainsFunc(to, func(n event.NodeID) bool { return s.canHost(im, n) }) {
 		return
 	}

@@ -182,6 +182,8 @@ func moveReplica(
 		return nil, event.CodeLogDirNotFound
 	case len(online) == 0:
 		return nil, event.CodeKafkaStorageError
+	case hosted && dropsLastCopy(b, p, online):
+		return nil, event.CodeReplicaNotAvailable
 	case hosted && slices.Contains(online, int(b.ShardOf(t.ID, p))):
 		if _, moving := p.FutureShard(b.Node); !moving {
 			return nil, event.CodeNone
@@ -223,7 +225,8 @@ func validateSwitch(im *metadata.Image, p *metadata.Partition, future event.ISRM
 	switch b := im.Broker(future.Node); {
 	case !moving:
 		return event.CodeInvalidRequest
-	case !b.IsActive() || b.Epoch != future.BrokerEpoch || b.IsShardOffline(int(shard)):
+	case !b.IsActive() || b.Epoch != future.BrokerEpoch || b.IsShardOffline(int(shard)),
+		im.HasDiverged(p, future.Node):
 		return event.CodeIneligibleReplica
 	}
 	return event.CodeNone

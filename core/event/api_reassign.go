@@ -35,6 +35,8 @@ type Reassignment struct {
 	PartitionNamed `wire:"1"`
 	Cancel         bool     `wire:"2"` // cancel the ongoing reassignment; Replicas is empty
 	Replicas       []NodeID `wire:"3"` // in order of preference
+	// LeaderDamaged is set by the active controller if the leader has reported corruption in its log.
+	LeaderDamaged bool `wire:"-"`
 }
 
 // PartitionNamed identifies a partition by topic name.

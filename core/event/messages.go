@@ -286,6 +286,7 @@ type Assignment struct {
 	// IsFuture is set if the recipient holds one of them. ISR and ELR then omit its broker.
 	IsFuture bool
 	Handover Handover
+	Diverged []NodeID // see metadata.Partition
 }
 
 // Handover is a planned change of a partition's leader that waits for the leader's confirmation. The zero value means

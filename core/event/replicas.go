@@ -128,6 +128,9 @@ const (
 	ProposeRemoval
 	// ProposeHandover is the leader's confirmation that its successor has flushed every acknowledged record.
 	ProposeHandover
+	// ProposeDiverged comes from a follower that has stopped, because it has committed records that its leader lacks.
+	// Its epochs are those at which it stopped.
+	ProposeDiverged
 )
 
 // ISRMember is a member of a proposed ISR. BrokerEpoch is the epoch in which the leader saw it in sync, so that a

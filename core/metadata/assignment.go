@@ -88,6 +88,7 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 		Removing:          p.Removing,
 		Futures:           p.Futures(),
 		Handover:          p.Handover,
+		Diverged:          p.Diverged,
 		Slow:              im.slowReplicas(p),
 		Recovering:        p.Recovering,
 		UncleanEpoch:      p.UncleanEpoch,

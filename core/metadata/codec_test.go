@@ -7,9 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
-	"pgregory.net/rapid"
 )
 
 // The vectors are composed by hand from Kafka's schemas: framing, then field by field.
@@ -122,6 +123,9 @@ func TestDecode_OlderVersionsAndUnknownTags(t *testing.T) {
 			"01 03 02 00000000" + topicHex + "02 00000001 02 00000001 01 01 00000001 00000000 00000000" +
 				"01 02 01 05 02 00000007 02 01 00",
 			"ELR:[7] LastELR:[]",
+		},
+		"partition change with a handover and a diverged replica": {
+			"01 05 00 00000002" + topicHex + "02 9a4f 04 00000003 9b4f 05 02 00000007", "Diverged:[7]",
 		},
 		"register v0": {"01 00 00 00000001" + topicHex + "0000000000000009 01 01 00 01 00",
 			"Fenced:true"},

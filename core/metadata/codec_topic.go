@@ -55,6 +55,7 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 	if p.Handover.Pending {
 		tags.addHandover(p.Handover)
 	}
+	tags.addNodes(tagDiverged, p.Diverged)
 	w.Tags(tags...)
 }
 
@@ -64,6 +65,7 @@ const (
 	tagTruncation        = 10_001
 	tagUncleanEpoch      = 10_102
 	tagHandover          = 10_138
+	tagDiverged          = 10_139
 )
 
 func (tags *tagSet) addUncleanEpoch(epoch int32) {
@@ -115,6 +117,8 @@ func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 			p.Truncation = readTruncation(field)
 		case tag == tagUncleanEpoch:
 			p.UncleanEpoch = field.Int32()
+		case tag == tagDiverged:
+			p.Diverged = readNullableNodes(field)
 		case tag == tagHandover:
 			p.Handover = readHandover(field)
 		case tag == tagCause:
@@ -148,6 +152,7 @@ func (p *PartitionChangeRecord) encode(w *wire.Writer, v int16) {
 	if p.Handover != nil {
 		tags.addHandover(*p.Handover)
 	}
+	tags.addNodes(tagDiverged, p.Diverged)
 	w.Tags(tags...)
 }
 
@@ -179,6 +184,8 @@ func (p *PartitionChangeRecord) decode(r *wire.Reader, v int16) {
 			p.Truncation = readTruncation(field)
 		case tag == tagUncleanEpoch:
 			p.UncleanEpoch = field.Int32()
+		case tag == tagDiverged:
+			p.Diverged = readNullableNodes(field)
 		case tag == tagHandover:
 			p.Handover = new(readHandover(field))
 		case tag == tagCause:

@@ -118,6 +118,8 @@ type Partition struct {
 	Tier              event.TierState
 	Truncation        event.Truncation // of the last failback
 	Handover          event.Handover
+	// Diverged lists the replicas that have committed records which the leader lacks, and so must not be deleted.
+	Diverged []event.NodeID
 }
 
 // IsReassigning reports whether a reassignment is in progress.

@@ -92,6 +92,7 @@ type PartitionRecord struct {
 	Cause             event.MoveCause  // only set in snapshots
 	UncleanEpoch      int32            // only set in snapshots
 	Handover          event.Handover   // only set in snapshots
+	Diverged          []event.NodeID   // only set in snapshots
 }
 
 // PartitionChangeRecord updates a partition. Nil slices, LeaderUnchanged and RecoveringUnchanged keep the current
@@ -112,6 +113,7 @@ type PartitionChangeRecord struct {
 	Cause        event.MoveCause  // applies only if Adding or Removing is set
 	UncleanEpoch int32            // the new leader epoch in an unclean election; 0 keeps the current value
 	Handover     *event.Handover  // nil keeps the current one, unless the change makes it obsolete
+	Diverged     []event.NodeID   // nil keeps those that the change does not reconcile
 }
 
 // RecoveringUnchanged is the PartitionChangeRecord.Recovering value that keeps the current state.

@@ -57,6 +57,7 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 
 	p.name = a.Name
 	p.throttled = a.Throttled
+	p.listedAsDiverged = slices.Contains(a.Diverged, s.cfg.Node)
 	s.store.SetLevel(a.Level)
 	s.store.AllowRetainedChunks()
 	p.stored.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)

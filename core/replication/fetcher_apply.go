@@ -49,6 +49,7 @@ func (s *Set) applyFetchResponse(p *Partition, leaderBrokerEpoch int64, resp *ev
 		}
 	case replica.Stop:
 		out.Hit("shard/replica-stopped")
+		s.isr.nextCheck = s.now // It reports the divergence.
 		s.stats.Stopped.Add(Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason})
 		s.onRoleChanged(p)
 		s.removeFromFetcher(p)

@@ -55,7 +55,7 @@ func (s *Set) listLedPartitions(out *event.Buf) {
 
 // isrCheckDeadline returns the time of the next ISR check.
 func (s *Set) isrCheckDeadline() event.Time {
-	if s.stats.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.removals) == 0 {
+	if s.stats.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.removals) == 0 && s.stats.Diverged == 0 {
 		return event.Never
 	}
 	due := min(cmp.Or(s.isr.giveUpAt, event.Never), cmp.Or(s.isr.joinDeadline, event.Never))
@@ -105,6 +105,7 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 		}
 	}
 	proposals = s.removals.advance(s.store, proposals, out)
+	proposals = s.reportDiverged(proposals, out)
 	if len(proposals) == 0 {
 		s.isr.giveUpAt = 0
 		s.isr.cutOff = false

@@ -57,6 +57,8 @@ type Partition struct {
 	followerState
 	catchUp     bool  // it uses the catch-up fetcher
 	sourceEpoch int32 // leader epoch of the last fetched records plus one, or 0
+	// listedAsDiverged is from the latest assignment, which a stopped replica ignores.
+	listedAsDiverged bool
 }
 
 // TP identifies the partition.

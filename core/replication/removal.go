@@ -43,7 +43,7 @@ func (c *removalChecks) advance(s *store.Store, proposals []event.ISRProposal, o
 	for _, p := range *c {
 		a := p.replica.Assignment()
 		lags := func(n event.NodeID) bool { return !slices.Contains(a.Removing, n) && !slices.Contains(a.ISR, n) }
-		if reading == maxVerifications || slices.ContainsFunc(a.Replicas, lags) {
+		if reading == maxVerifications || p.counted.stopped || slices.ContainsFunc(a.Replicas, lags) {
 			continue
 		}
 		intact := s.Verify(p.stored, p.verification, out)

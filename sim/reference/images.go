@@ -182,7 +182,7 @@ func samePartition(p, q *metadata.Partition) bool {
 		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastELR, q.LastELR) &&
 		slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
 		slices.Equal(p.Directories, q.Directories) && p.Cause == q.Cause && p.SpreadGoal == q.SpreadGoal &&
-		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover
+		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && slices.Equal(p.Diverged, q.Diverged)
 }
 
 // isTransition reports whether a partition has changed in a way that its replicas must learn of. Only the controller

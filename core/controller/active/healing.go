@@ -43,6 +43,21 @@ func (c *Controller) Healing() (status *event.HealingStatus, actions uint64) {
 	return healer.Status(), healer.Actions()
 }
 
+// markDamagedLeaders returns a copy of req with Reassignment.LeaderDamaged set.
+func (c *Controller) markDamagedLeaders(req *event.AlterPartitionReassignments) *event.AlterPartitionReassignments {
+	h := &c.epoch.healing
+	if h.pass != nil { // The pass owns the Healer. Only ErrorReply gets here then.
+		return req
+	}
+	marked := *req
+	marked.Partitions = slices.Clone(req.Partitions)
+	for i, r := range marked.Partitions {
+		t := c.in.Image.TopicNamed(r.Name)
+		marked.Partitions[i].LeaderDamaged = t != nil && h.healer.IsDamaged(t.TP(r.Partition))
+	}
+	return &marked
+}
+
 // recordLoad passes the load of broker b to the Healer, as soon as no pass is using that.
 func (c *Controller) recordLoad(b *metadata.Broker, load *event.LoadReport) {
 	h := &c.epoch.healing

@@ -172,6 +172,8 @@ func (c *Controller) prepareRequest(q *Request, out *event.Buf) event.Controller
 			named.Principal = q.Client.Principal
 			q.Body = &named
 		}
+	case *event.AlterPartitionReassignments:
+		q.Body = c.markDamagedLeaders(req)
 	case *event.AddVoter, *event.RemoveVoter: // Only ErrorReply gets here, because startVoterChange decides these.
 		return &event.AdminReply{}
 	case *event.DescribeQuorum:

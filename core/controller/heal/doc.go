@@ -27,7 +27,7 @@
 //	      None happens while healing is paused.
 //	HL-5  A move removes a replica only when all others are in sync. (checked in simulation)
 //	HL-6  No move starts toward a disk that it would fill. (checked in simulation)
-//	HL-7  No move starts off a running broker's replica that may have diverged, and none drops an incomplete copy
+//	HL-7  No move starts off a replica that may have diverged, and none drops an incomplete copy
 //	      while the leader is missing or has reported damage.
 //	HL-8  A move that is started for the sake of racks raises the partition's spread over them.
 //

@@ -92,6 +92,9 @@ func (h *Healer) Status() *event.HealingStatus {
 	return h.status
 }
 
+// IsDamaged reports whether the leader of tp has last reported corruption. h may be nil.
+func (h *Healer) IsDamaged(tp event.TP) bool { return h != nil && h.loads[tp].Damaged }
+
 // Actions counts the actions that this controller has taken. h may be nil.
 func (h *Healer) Actions() uint64 {
 	if h == nil {

@@ -262,7 +262,7 @@ func (v *Pass) whyHopeless(p *partition, id event.NodeID) string {
 		lost = false
 	}
 	switch d := v.diskOf(id, p); {
-	case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
+	case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) || v.Image.HasDiverged(p.Partition, id):
 		return ""
 	case slices.ContainsFunc(p.Removing, func(old event.NodeID) bool { return v.mayHaveDiverged(old, p) }):
 		return "because the replica that it would replace may have the only copy of some records"

@@ -169,7 +169,8 @@ func (v *Pass) waitForRepair(p *partition) {
 
 func (v *Pass) waitForDiverged(p *partition, id event.NodeID) {
 	v.waitFor(WaitDiverged, id, 1, "%s stays on broker %d, whose replicas that are out of sync may have the only "+
-		"copy of some records: at least one has diverged from its leader. Run: highwater cluster reconcile", p, id)
+		"copy of some records: at least one has diverged from its leader. Unregister the broker if it is lost. "+
+		"Otherwise start it, and run: highwater cluster reconcile", p, id)
 }
 
 // stallOf returns for how long broker id's replica of p has not advanced, or 0.

@@ -138,3 +138,20 @@ func TestStalledVoter(t *testing.T) {
 	x.run(3)
 	x.expectVoters(1, 2, 4)
 }
+
+func TestDivergedReplica_StaysWhileItsBrokerIsDown(t *testing.T) {
+	x := newCluster(t, "aaaa", on(1, 2, 3))
+	records, _ := x.c.AlterPartition(x.im, &event.AlterPartition{
+		Broker: 3, Epoch: x.im.Broker(3).Epoch,
+		Partitions: []event.ISRProposal{{TP: x.im.TopicNamed("t").TP(0), Kind: event.ProposeDiverged}},
+	})
+	x.apply(records...)
+	x.fence(3, true)
+	x.failOver()
+	x.run(3 * timeout)
+	x.expect("[1 2 3]", WaitDiverged)
+	records, _ = x.c.UnregisterBroker(x.im, &event.UnregisterBroker{Broker: 3})
+	x.apply(records...)
+	x.run(1)
+	x.expect("[1 2 4]+", "")
+}

@@ -100,10 +100,12 @@ func (v *Pass) waitsForSource(p *partition, from event.NodeID) bool {
 	return true
 }
 
-// mayHaveDiverged reports whether broker id runs, and its replica of p may have committed records that no other has.
+// mayHaveDiverged reports whether broker id's replica of p may have committed records that no other has. A broker
+// with one such replica is likely to have more that it has not compared yet.
 func (v *Pass) mayHaveDiverged(id event.NodeID, p *partition) bool {
 	n := v.node(id)
-	return n.isActive() && n.report != nil && n.report.diverged && !slices.Contains(p.ISR, id)
+	return v.Image.HasDiverged(p.Partition, id) ||
+		n.isActive() && n.report != nil && n.report.diverged && !slices.Contains(p.ISR, id)
 }
 
 // lacksReport reports whether n might be a target, but its free space is unknown.

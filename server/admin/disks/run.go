@@ -128,7 +128,7 @@ func (e *Executor) start(ctx context.Context, m Move) (problem string, err error
 	case errors.Is(err, kerr.PolicyViolation):
 		return "it is the only replica", nil
 	case errors.Is(err, kerr.ReplicaNotAvailable):
-		return "the replica no longer exists", nil
+		return "the replica no longer exists, or its partition has no leader", nil
 	case errors.Is(err, kerr.LogDirNotFound):
 		err = errors.New("the broker has no such shard")
 	}
