@@ -13,6 +13,7 @@ type loadReporter struct {
 	ready    *event.LoadReport // for the next heartbeat
 	readyAt  event.Time        // when the free space in ready was measured
 	outages  heal.Outages
+	spares   spareSpace
 }
 
 // reportedPartitions is about the number of partitions that a broker measures for one report.
@@ -30,13 +31,17 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 		l.awaited = mm.shards
 		for i := range mm.shards {
 			out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{},
-				&event.MeasureLoad{Limit: reportedPartitions / mm.shards})
+				&event.MeasureLoad{Limit: reportedPartitions / mm.shards, LowSpace: mm.now < l.spares[i].lowUntil})
 		}
 	}
 	if mm.standalone() { // its shards measure their traffic only for DescribeLogDirs
 		return
 	}
+	settings := mm.settings.At(mm.image, mm.node)
 	for _, d := range m.Dirs {
+		if heal.IsFilling(settings, d) {
+			d.Free += l.spares.reclaim(mm.now, d)
+		}
 		disk := event.DiskLoad{Free: max(0, min(d.Free, d.Size)), Size: d.Size}
 		for _, shard := range d.Shards {
 			disk.Stores = append(disk.Stores, stores[shard])

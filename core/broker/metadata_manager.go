@@ -189,6 +189,7 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.onDiskSpace(m, out)
 	case *event.ShardLoad:
 		mm.load.onShardLoad(mm.directories()[1+int(ev.From.Index)], m)
+		mm.load.spares.record(mm.now, ev.From.Index, m.SpareBytes)
 		mm.measureTrash(m)
 	case *event.Task:
 		mm.active.OnTaskReturned(m)

@@ -70,7 +70,10 @@ func (mm *metadataManager) checkTrashSpace(m *event.DiskSpace, out *event.Buf) {
 		}
 		disk := &e.disks[dir.Shards[0]]
 		shortfall := disk.Shortfall(mm.now, dir)
-		if shortfall == 0 {
+		if shortfall > 0 {
+			shortfall -= mm.load.spares.reclaim(mm.now, dir)
+		}
+		if shortfall <= 0 {
 			continue
 		}
 		var chosen []trash.Entry

@@ -53,10 +53,15 @@ func TestTrash_Expires(t *testing.T) {
 	}
 }
 
-func TestNearlyFullDisk_PurgesWhatItNeeds(t *testing.T) {
+func TestNearlyFullDisk_PurgesWhatItNeeds(t *testing.T) { expectTrashAfterPurge(t, 80, 0) }
+
+// Without the spares, this disk would need the space of the newest topic too.
+func TestNearlyFullDisk_FreesSparesFirst(t *testing.T) { expectTrashAfterPurge(t, 10, 70) }
+
+func expectTrashAfterPurge(t *testing.T, free, spare int64) {
 	w := newWorld(t)
 	w.start()
-	load := &event.ShardLoad{}
+	load := &event.ShardLoad{SpareBytes: spare}
 	for i, bytes := range []int64{0, 10, 200, 200} {
 		id := w.create(fmt.Sprint("t", i), 1).Topics[0].ID
 		call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000, Topics: []event.MetadataTopic{{ID: id}}})
@@ -66,7 +71,7 @@ func TestNearlyFullDisk_PurgesWhatItNeeds(t *testing.T) {
 	}
 	w.step(event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: load})
 	w.step(event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: &event.DiskSpace{
-		Dirs: []event.DirSpace{{Shards: []int{0}, Size: 1000, Free: 80}},
+		Dirs: []event.DirSpace{{Shards: []int{0}, Size: 1000, Free: free}},
 	}})
 	w.run(func() bool { return len(w.broker.Image().Trash()) < 4 })
 	var left []string

@@ -20,7 +20,10 @@ type DirSpace struct {
 }
 
 // MeasureLoad asks a shard for a ShardLoad with at most Limit partitions.
-type MeasureLoad struct{ Limit int }
+type MeasureLoad struct {
+	Limit    int
+	LowSpace bool // the disk is nearly full, so the shard must keep no spare segments
+}
 
 // ShardLoad is the response to MeasureLoad. Its fields are as in LoadReport.
 type ShardLoad struct {
@@ -29,6 +32,7 @@ type ShardLoad struct {
 	Hung       Time // as in HungStore; 0 if the disk responds
 	Diverged   bool
 	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
+	SpareBytes int64           // disk space that was kept for reuse
 }
 
 // LoadReport describes one broker during one LoadInterval.

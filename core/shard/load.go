@@ -67,6 +67,8 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 	load.Flush = s.store.TakeFlushTime()
 	load.Hung = l.measureHang(s)
 	load.Diverged = s.replicas.Stats().Diverged > 0
+	load.SpareBytes = s.store.SpareBytes()
+	s.store.SetLowSpace(m.LowSpace, out)
 	all := s.store.Partitions()
 	n := min(m.Limit, len(all))
 	out.Touch(n)

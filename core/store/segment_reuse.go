@@ -42,7 +42,8 @@ func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
 		return
 	}
 	room := int64(0)
-	if sw.state == Ready && !sw.disk.isFull() && len(p.damage) == 0 && p.directPercent() >= sw.cfg.Reuse.DirectPercent {
+	hasSpace := !sw.disk.isFull() && !sw.lowSpace
+	if sw.state == Ready && hasSpace && len(p.damage) == 0 && p.directPercent() >= sw.cfg.Reuse.DirectPercent {
 		for _, f := range p.files {
 			room += f.size * int64(sw.cfg.Reuse.SparePercent) / 100
 		}
@@ -163,4 +164,31 @@ func (sw *segmentWriter) releaseSpares(out *event.Buf) {
 	for _, p := range sw.parts.live {
 		sw.expireSpares(p, event.Never)
 	}
+}
+
+// SetLowSpace says whether the disk is so full that data may soon be purged or moved. The store then frees its spares,
+// and keeps no new ones.
+func (s *Store) SetLowSpace(low bool, out *event.Buf) {
+	s.segments.lowSpace = low
+	if low && s.segments.hasSpares && s.State() == Ready {
+		s.segments.releaseSpares(out)
+	}
+}
+
+// SpareBytes returns the disk space that is kept for reuse.
+func (s *Store) SpareBytes() (n int64) {
+	if !s.segments.hasSpares {
+		return 0
+	}
+	for _, p := range s.Partitions() {
+		for _, f := range p.obsolete {
+			if f.spare {
+				n += f.length
+			}
+		}
+		if f := p.active(); f.staleUntil != 0 {
+			n += max(f.length-f.usedLength(), 0)
+		}
+	}
+	return n
 }

@@ -205,6 +205,21 @@ func TestReuse_FullDiskFreesSpares(t *testing.T) {
 	}
 }
 
+func TestReuse_LowSpaceFreesSpares(t *testing.T) {
+	w := newReusingWorld(t, 1)
+	w.appendUnderRetention()
+	w.runFor(event.Second)
+	if w.store.SpareBytes() == 0 {
+		t.Fatalf("the store reports no spare bytes, want about %d", w.spareBytes())
+	}
+	w.store.SetLowSpace(true, &event.Buf{})
+	w.appendUnderRetention()
+	w.runFor(event.Second)
+	if got := w.store.SpareBytes(); got != 0 {
+		t.Errorf("%d bytes are kept for reuse, want none", got)
+	}
+}
+
 func TestReuse_LargeTrimFreesItsSpace(t *testing.T) {
 	w := newReusingWorld(t, 1)
 	p := w.store.Get(testTP(0))

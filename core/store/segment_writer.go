@@ -37,6 +37,7 @@ type segmentWriter struct {
 	retain    *retainer
 
 	hasSpares bool // some partition may hold space for reuse (segment_reuse.go)
+	lowSpace  bool // see Store.SetLowSpace
 	enabled   bool
 	queue     []*Partition // partitions whose files may need work
 	inFlight  int          // operations on segment and index files

@@ -20,6 +20,11 @@ const (
 	moveMargin    = 10
 )
 
+// IsFilling reports whether a disk is too full to receive replicas, other than in place of lost ones.
+func IsFilling(settings *metadata.Settings, d event.DirSpace) bool {
+	return d.Size > 0 && d.Size-d.Free >= d.Size/100*(settings.Int64(metadata.HealingFullPercent)-moveMargin)
+}
+
 // disk is a data directory as one pass sees it.
 type disk struct {
 	event.DiskLoad
