@@ -9,6 +9,7 @@ import (
 type fetchWait struct {
 	requestID  event.RequestID
 	session    *session          // nil for none
+	rack       string            // of the client
 	full       bool              // not an incremental fetch
 	items      []fetchItem       // in budget order; without the session's idle partitions
 	positions  map[int]int       // in items, by ShardFetchItem.Index; nil without a session, when the two are equal
@@ -62,6 +63,7 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		max:      min(int64(max(req.MaxBytes, 0)), rt.cfg.Settings.Int64(metadata.FetchMaxBytes)),
 		shards:   make([]watchState, rt.cfg.Shards),
 		waitDone: req.MaxWaitMs <= 0 || req.MinBytes <= 0,
+		rack:     req.Rack,
 	}
 	w.min, w.expired = min(int64(max(req.MinBytes, 0)), w.max), req.MaxWaitMs <= 0
 	w.listItems(rt, now, req, out)
@@ -272,6 +274,10 @@ func (w *fetchWait) maybeRead(rt *Router, out *event.Buf) {
 
 // expire reads whatever is available. The fetch is parked again until the reads complete.
 func (w *fetchWait) expire(rt *Router, out *event.Buf) {
+	if w.reading > 0 {
+		w.checkStalledReads(rt, out)
+		return
+	}
 	rt.purgatory.Park(w.requestID, event.Never, w)
 	w.waitDone, w.expired = true, true
 	w.maybeRead(rt, out)

@@ -59,8 +59,7 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		rt.finish(w.requestID, w.buildReply(rt, out), out)
 		return
 	}
-	rt.purgatory.Take(w.requestID) // reads have no deadline
-	rt.purgatory.Park(w.requestID, event.Never, w)
+	rt.awaitReads(w.requestID, w)
 }
 
 // onData stores one shard's records and responds after the last shard.

@@ -6,6 +6,7 @@ import "github.com/highwater-log/highwater/core/event"
 type listOffsetsWait struct {
 	gather
 	offsets []event.ListOffsetsPartitionReply
+	led     []event.TP // the partitions for which this broker was asked as the leader
 }
 
 // listOffsets sends each lookup to the shard that hosts the partition. As in Kafka, all lookups of a repeated
@@ -14,6 +15,7 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 	out.Touch(len(req.Partitions))
 	reply := event.NewListOffsetsReply(len(req.Partitions), event.CodeNone)
 	parts := make([]*event.ShardListOffsets, rt.cfg.Shards)
+	var led []event.TP
 	counts := map[partKey]int{}
 	for _, p := range req.Partitions {
 		counts[partKey{p.Name, p.ID, p.Partition}]++
@@ -34,14 +36,21 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 			reply.Partitions[i].Code = at.code
 			continue
 		}
+		reply.Partitions[i].Code = event.CodeNotLeaderOrFollower // until the shard responds
+		if !req.DebugReplica {
+			led = append(led, at.tp)
+		}
 		if parts[at.shard] == nil {
 			parts[at.shard] = &event.ShardListOffsets{DebugReplica: req.DebugReplica, ReadCommitted: req.ReadCommitted}
 		}
 		m := parts[at.shard]
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
-	w := &listOffsetsWait{gather{requestID: t, reply: reply}, reply.Partitions}
+	w := &listOffsetsWait{gather{requestID: t, reply: reply}, reply.Partitions, led}
 	scatter(rt, w, &w.gather, parts, out)
+	if len(led) > 0 {
+		rt.awaitReads(t, w)
+	}
 }
 
 func (w *listOffsetsWait) onListed(rt *Router, _ *event.Event, m *event.ShardListedOffsets, out *event.Buf) {

@@ -39,6 +39,7 @@ type Config struct {
 // Router is the state machine that handles the client requests of one worker.
 type Router struct {
 	cfg       Config
+	now       event.Time      // of the current step
 	image     *metadata.Image // nil until the broker is ready (F-4)
 	imageSeq  uint64          // counts the images so far
 	startup   requestQueue
@@ -84,6 +85,7 @@ func (rt *Router) Image() *metadata.Image { return rt.image }
 // Step applies one event.
 func (rt *Router) Step(ev *event.Event, out *event.Buf) {
 	first := out.Len()
+	rt.now = ev.Now
 	switch ev.Kind {
 	case event.KindRequest:
 		rt.onRequest(ev, out)
@@ -98,6 +100,7 @@ func (rt *Router) Step(ev *event.Event, out *event.Buf) {
 	now := ev.Now
 	if mutant.Enabled(mutant.WaitByWall) {
 		now += rt.jumps.since(ev)
+		rt.now = now
 	}
 	rt.expire(now, out)
 	rt.finishScreened(out.Effects()[first:])
