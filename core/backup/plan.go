@@ -33,6 +33,8 @@ type Archive interface {
 
 // Request says what to restore.
 type Request struct {
+	// Continues is set if Backup is that of an unfinished restore, and not the choice of the operator.
+	Continues bool
 	// Backup is the ID of the newest backup to use, or "" for any.
 	Backup string
 	// UntilMs is the time of the state in Unix milliseconds, or nil for that of the backup.
@@ -71,7 +73,11 @@ func PlanRestore(a Archive, headers []Header, req Request) (*Plan, error) {
 		return h.Cluster != newest.Cluster && h.Cluster != "" && newest.Cluster != ""
 	})
 	if req.UntilMs == nil {
-		return planWhole(a, headers, req.Selects)
+		p, err := planWhole(a, headers, req.Selects)
+		if err == nil && (req.Backup == "" || req.Continues) {
+			err = p.lackExcluded(a, headers[:len(headers)-1])
+		}
+		return p, err
 	}
 
 	next := len(headers) // A backup whose time is unknown counts as later, unless a known one shows otherwise.
@@ -93,6 +99,30 @@ func PlanRestore(a Archive, headers []Header, req Request) (*Plan, error) {
 		after = after[len(after)-1:]
 	}
 	return planUntil(a, before, after, req)
+}
+
+// lackExcluded lists as missing the excluded topics that one of the earlier backups has. The operator decides whether
+// to restore them, because they are from another time than the rest.
+func (p *Plan) lackExcluded(a Archive, earlier []Header) error {
+	names := slices.Clone(p.Snapshot.Excluded)
+	for i := len(earlier) - 1; i >= 0 && len(names) > 0; i-- {
+		id := earlier[i].ID
+		s, err := a.Load(id)
+		if errors.Is(err, ErrDamaged) {
+			p.lack(damagedBackup(id))
+			continue
+		} else if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if s.Topic(name) != nil {
+				p.lack(omissionf(name, AllPartitions, "restore it by name with --backup "+id,
+					"is excluded from backup %s, but an earlier backup has it", p.Backups[0]))
+			}
+		}
+		names = slices.DeleteFunc(names, func(name string) bool { return s.Topic(name) != nil || !s.mayOmit(name) })
+	}
+	return nil
 }
 
 // selectFrom returns a plan with copies of the selected topics of a backup. They share its logs.

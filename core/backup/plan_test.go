@@ -215,6 +215,29 @@ func TestUntil_NamesTheTopicsThatStayExcluded(t *testing.T) {
 	}
 }
 
+func TestPlanRestore_LacksWhatOnlyAnEarlierBackupHas(t *testing.T) {
+	s := newScript(t)
+	expect := func(req Request, lacks bool) {
+		t.Helper()
+		req.Selects = func(string) bool { return true }
+		p, err := PlanRestore(s, s.headers, req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := p.Snapshot.Lacks(output, AllPartitions); got != lacks {
+			t.Errorf("the topic is listed as missing: %t, want %t", got, lacks)
+		}
+	}
+	s.saveWithout(output, 100)
+	expect(Request{}, false)
+	s.save(200)
+	s.saveWithout(output, 300)
+	s.saveWithout(output, 400)
+	expect(Request{}, true)
+	expect(Request{Backup: "300", Continues: true}, true)
+	expect(Request{Backup: "400"}, false)
+}
+
 func TestUntil_OutsideTheBackups(t *testing.T) {
 	s := newScript(t)
 	s.put(input, 10, 20)

@@ -82,6 +82,7 @@ type restoration struct {
 	repository *Repository
 	cluster    Cluster
 	options    RestoreOptions
+	continues  bool      // see backup.Request
 	manifest   *manifest // with only what is to be restored
 	mirror     string    // the name of the mirror that keeps clients from writing the topics
 	topics     []*targetTopic
@@ -146,7 +147,7 @@ func (r *Repository) findUnfinished(ctx context.Context, c Cluster, options Rest
 		return nil, err
 	}
 	for _, mirror := range all {
-		x := &restoration{repository: r, cluster: c, options: options}
+		x := &restoration{repository: r, cluster: c, options: options, continues: true}
 		x.options.ID, _, _ = strings.Cut(strings.TrimPrefix(mirror.Name, mirrorPrefix), "-")
 		if !slices.Contains(ids[:len(ids)-1], x.options.ID) {
 			continue
@@ -179,7 +180,7 @@ func (x *restoration) plan(ctx context.Context) (*backup.Plan, *manifest, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	req := backup.Request{Backup: o.ID, Selects: o.selects}
+	req := backup.Request{Backup: o.ID, Selects: o.selects, Continues: x.continues}
 	if !o.Until.IsZero() {
 		req.UntilMs = new(o.Until.UnixMilli())
 	}

@@ -38,7 +38,8 @@ Records keep their offsets. The topics become writable together, when all is in 
 interruption, repeat the command to continue. Start applications only when it has finished.
 
 The exit code is 10 if the backup is damaged, or may lack records of the time --until. It is 15 if
-the restore has finished without something that it lists: from a partial backup, or with --allow-inexact.` +
+the restore has finished without something that it lists: from a partial backup, with --allow-inexact,
+or because the newest backup excludes a topic that an earlier one has.` +
 			clusterstate.Restore.Help(),
 		Example: `  highwater backup restore --from s3://backups/prod
   highwater backup restore orders --as orders-before --until 2030-01-31T09:00:00Z --from s3://backups/prod`,
