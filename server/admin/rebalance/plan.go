@@ -44,6 +44,8 @@ type Plan struct {
 	Brokers []Load `json:"brokers"`
 	// Balanced reports whether every remaining broker ends within the tolerance of the mean in bytes.
 	Balanced bool `json:"balanced"`
+	// Exclude lists the brokers that the operator wants empty, including those that are empty already.
+	Exclude []int32 `json:"exclude,omitempty"`
 }
 
 // Move changes the replicas of a partition, or only its preferred leader.
@@ -70,6 +72,18 @@ type Usage struct {
 	Leaders  int   `json:"leaders"`
 	// Traffic is the bytes per second written to the replicas, and read from those that are the preferred leader.
 	Traffic int64 `json:"traffic"`
+}
+
+// Emptied returns the brokers that must have no replicas after the plan, in order.
+func (p *Plan) Emptied() []int32 {
+	nodes := slices.Clone(p.Exclude)
+	for _, b := range p.Brokers {
+		if b.Excluded {
+			nodes = append(nodes, b.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // Bytes returns how much the plan copies.

@@ -3,14 +3,18 @@ package disks
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -95,4 +99,32 @@ func TestPlannedChanges_KeepLeaderAcks(t *testing.T) {
 	}
 	reassign("2,3")
 	check()
+}
+
+// Commands whose moves have all ended still fail if their goal does not hold.
+func TestCommands_CheckTheirGoals(t *testing.T) {
+	t.Parallel()
+	dirs := process.DataDirs(t, 6)
+	c := &cluster{T: t, Cluster: target.Start(t, highwater, target.Options{
+		Data: []string{dirs[0] + "," + dirs[1], dirs[2] + "," + dirs[3], dirs[4] + "," + dirs[5]},
+		Args: []string{"--shards", "2"}, Properties: []string{"journal.bytes=67108864", "log.reserve.bytes=0"},
+	})}
+	c.await("cluster status", 0, "")
+	plan := filepath.Join(t.TempDir(), "plan.json")
+	target.Must(c, os.WriteFile(plan, []byte(c.await("cluster rebalance --exclude 3 --output json", 0, "")), 0o600))
+	c.await("topic create later --partitions 12 --replication-factor 1", 0, "")
+	c.await("cluster rebalance --execute --plan "+plan, 1, "brokers [3] still have replicas of 4 partition(s)")
+
+	full := slices.IndexFunc(c.replicasByDir(), func(n int) bool { return n > 0 })
+	target.Must(c, c.cordon(dirs[full]))
+	c.await("cluster log-dirs balance --broker 1 --execute", 10, "remain in cordoned directories")
+
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...))
+	target.Must(c, err)
+	defer cl.Close()
+	canceled := []admin.Assignment{{Topic: "later", Replicas: []int32{1, 2}}}
+	err = admin.CheckReassigned(target.Deadline(c, timeout), cl, canceled)
+	if err == nil || !strings.Contains(err.Error(), "later-0") {
+		t.Errorf("got error %v for a move that has not happened, want one that names later-0", err)
+	}
 }

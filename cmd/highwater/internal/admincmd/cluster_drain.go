@@ -59,7 +59,9 @@ The broker is cordoned first, so it gets no new replica, even after a restart, u
 			if err != nil {
 				return err
 			}
-			return r.awaitCompletion(cmd)
+			return r.awaitCompletion(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				return admin.CheckDrained(ctx, cl, []int32{node})
+			})
 		},
 	}
 	r.AddClientFlags(cmd)

@@ -26,6 +26,8 @@ type diskBalancer struct {
 type diskPlan struct {
 	Moves []disks.Move `json:"moves"`
 	Fixed int          `json:"unmovable_replicas"`
+
+	cordoned int // replicas in cordoned directories
 }
 
 // newLogDirsBalance returns the balance command.
@@ -68,7 +70,20 @@ func (c *diskBalancer) run(cmd *cobra.Command) error {
 	if err != nil || !c.execute {
 		return err
 	}
-	return c.runMoves(cmd, plan.Moves)
+	if err := c.runMoves(cmd, plan.Moves); err != nil {
+		return err
+	}
+	return c.Do(cmd.Context(), c.checkCordonedEmpty)
+}
+
+// checkCordonedEmpty fails if a cordoned directory still has replicas, because the operator may be about to remove it.
+func (c *diskBalancer) checkCordonedEmpty(ctx context.Context, cl *kgo.Client) error {
+	plan, err := c.plan(ctx, cl)
+	if err == nil && plan.cordoned > 0 {
+		return cli.WithCode(cli.ExitFinding, "%d replica(s) remain in cordoned directories: see "+
+			"'highwater cluster log-dirs' and docs/operating/disks.md", plan.cordoned)
+	}
+	return err
 }
 
 func (c *diskBalancer) plan(ctx context.Context, cl *kgo.Client) (diskPlan, error) {
@@ -87,6 +102,11 @@ func (c *diskBalancer) plan(ctx context.Context, cl *kgo.Client) (diskPlan, erro
 		shards, err := disks.Read(ctx, cl, id)
 		if err != nil {
 			return plan, err
+		}
+		for _, s := range shards {
+			if s.Cordoned {
+				plan.cordoned += len(s.Replicas)
+			}
 		}
 		plan.Moves = append(plan.Moves, disks.Plan(id, shards)...)
 		for _, s := range shards {

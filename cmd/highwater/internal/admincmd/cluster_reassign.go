@@ -81,7 +81,9 @@ started; --wait waits for completion.
 			if err := r.run(cmd, args); err != nil {
 				return err
 			}
-			return r.awaitCompletion(cmd)
+			return r.awaitCompletion(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				return admin.CheckReassigned(ctx, cl, r.submitted)
+			})
 		},
 	}
 	r.AddClientFlags(cmd)
@@ -200,8 +202,9 @@ func (r *reassigner) preview(ctx context.Context, cl *kgo.Client, w io.Writer, m
 	})
 }
 
-// awaitCompletion polls until the submitted reassignments complete, if --wait is set.
-func (r *reassigner) awaitCompletion(cmd *cobra.Command) error {
+// awaitCompletion polls until the submitted reassignments have ended, if --wait is set. It then checks the goal,
+// because a move also ends when it is canceled.
+func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Context, *kgo.Client) error) error {
 	if r.wait == 0 || len(r.submitted) == 0 {
 		return nil
 	}
@@ -228,7 +231,7 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command) error {
 			p.Step()
 		}
 		if pending == 0 {
-			return nil
+			return r.Do(cmd.Context(), goal)
 		}
 		select {
 		case <-ctx.Done():

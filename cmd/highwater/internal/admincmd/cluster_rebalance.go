@@ -42,7 +42,8 @@ partition spread over the racks. Nothing changes without --execute.
 preferred leaders. If it is interrupted, the moves in progress continue; repeat the command to resume
 or to change --throttle. The throttle must exceed what producers write to the moving partitions.
 
-To run exactly the plan that you reviewed, save it with --output json and pass it to --plan.`,
+To run exactly the plan that you reviewed, save it with --output json and pass it to --plan. The
+command fails if an excluded broker still has replicas at the end, such as those of a newer topic.`,
 		Example: `  highwater cluster rebalance
   highwater cluster rebalance --execute --throttle 200MB
   highwater cluster rebalance --exclude 3 --output json >plan.json
@@ -110,18 +111,18 @@ func (c *rebalancer) run(cmd *cobra.Command) error {
 		return fmt.Errorf("%w\nAny moves in progress continue. Repeat the command to resume, or stop them with: "+
 			"highwater cluster rebalance --cancel", err)
 	}
+	if err := c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		return admin.CheckDrained(ctx, cl, plan.Emptied())
+	}); err != nil {
+		return err
+	}
 	cli.Linef(cmd.ErrOrStderr(), "rebalance complete")
 	return nil
 }
 
 // cordonExcluded keeps the registered brokers that the plan empties from filling again.
 func (c *rebalancer) cordonExcluded(cmd *cobra.Command, plan *rebalance.Plan) error {
-	excluded := slices.Clone(c.exclude) // The plan omits a broker that is empty already.
-	for _, b := range plan.Brokers {
-		if b.Excluded {
-			excluded = append(excluded, b.Node)
-		}
-	}
+	excluded := plan.Emptied()
 	if len(excluded) == 0 {
 		return nil
 	}
@@ -169,7 +170,11 @@ func (c *rebalancer) plan(ctx context.Context) (plan *rebalance.Plan, err error)
 	}); err != nil {
 		return nil, err
 	}
-	return rebalance.NewPlan(cluster, c.tolerance/100)
+	plan, err = rebalance.NewPlan(cluster, c.tolerance/100)
+	if err == nil {
+		plan.Exclude = c.exclude
+	}
+	return plan, err
 }
 
 func readRebalancePlan(file string) (*rebalance.Plan, error) {
