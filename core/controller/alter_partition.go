@@ -69,6 +69,8 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 		return event.CodeUnknownTopicOrPartition
 	case q.LeaderEpoch > p.LeaderEpoch || q.PartitionEpoch > p.PartitionEpoch:
 		return event.CodeNotController
+	case q.Kind == event.ProposeDiverged:
+		return validateDivergence(p, req.Broker, q)
 	case q.LeaderEpoch < p.LeaderEpoch ||
 		!mayFollowerPropose(p, req.Broker, q) && (p.Leader != req.Broker || p.LeaderBrokerEpoch != req.Epoch):
 		return event.CodeFencedLeaderEpoch
@@ -85,6 +87,10 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 		return validateISR(im, q.TP, p, q.ISR)
 	case event.ProposeSwitch:
 		return validateSwitch(im, p, q.Future)
+	case event.ProposeHandover:
+		if p.Handover.Pending {
+			return event.CodeNone
+		}
 	case event.ProposeNewEpoch, event.ProposeRemoval:
 		if mayFollowerPropose(p, req.Broker, q) && im.Broker(req.Broker).IsActive() {
 			return event.CodeNone
@@ -171,6 +177,13 @@ func acceptProposal(
 	switch q.Kind {
 	case event.ProposeSwitch:
 		return s.switchToFuture(q.Future.Node)
+	case event.ProposeHandover:
+		s.completeHandover(im)
+		return s.buildRecord()
+	case event.ProposeDiverged:
+		r := s.buildRecord()
+		r.Diverged = append(slices.Clone(p.Diverged), proposer)
+		return r
 	case event.ProposeNewEpoch:
 		s.bumpLeaderEpoch = true
 		return s.buildRecord()

@@ -139,6 +139,11 @@ const (
 	ProposeNewEpoch
 	// ProposeRemoval comes from a replica that has verified its log, so that a reassignment may remove others.
 	ProposeRemoval
+	// ProposeHandover is the leader's confirmation that its successor has flushed every acknowledged record.
+	ProposeHandover
+	// ProposeDiverged comes from a follower that has stopped, because it has committed records that its leader lacks.
+	// Its epochs are those at which it stopped.
+	ProposeDiverged
 )
 
 // ISRMember is a member of a proposed ISR. BrokerEpoch is the epoch in which the leader saw it in sync, so that a

@@ -87,6 +87,8 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 		Adding:            p.Adding,
 		Removing:          p.Removing,
 		Futures:           p.Futures(),
+		Handover:          p.Handover,
+		Diverged:          p.Diverged,
 		Slow:              im.slowReplicas(p),
 		Recovering:        p.Recovering,
 		UncleanEpoch:      p.UncleanEpoch,

@@ -52,6 +52,10 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 	tags.addTruncation(p.Truncation)
 	tags.addInt8(tagCause, int8(p.Cause), 0)
 	tags.addUncleanEpoch(p.UncleanEpoch)
+	if p.Handover.Pending {
+		tags.addHandover(p.Handover)
+	}
+	tags.addNodes(tagDiverged, p.Diverged)
 	w.Tags(tags...)
 }
 
@@ -60,6 +64,8 @@ const (
 	tagLeaderBrokerEpoch = 10_000
 	tagTruncation        = 10_001
 	tagUncleanEpoch      = 10_102
+	tagHandover          = 10_138
+	tagDiverged          = 10_139
 )
 
 func (tags *tagSet) addUncleanEpoch(epoch int32) {
@@ -111,6 +117,10 @@ func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 			p.Truncation = readTruncation(field)
 		case tag == tagUncleanEpoch:
 			p.UncleanEpoch = field.Int32()
+		case tag == tagDiverged:
+			p.Diverged = readNullableNodes(field)
+		case tag == tagHandover:
+			p.Handover = readHandover(field)
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}
@@ -139,6 +149,10 @@ func (p *PartitionChangeRecord) encode(w *wire.Writer, v int16) {
 	tags.addTruncation(p.Truncation)
 	tags.addInt8(tagCause, int8(p.Cause), 0)
 	tags.addUncleanEpoch(p.UncleanEpoch)
+	if p.Handover != nil {
+		tags.addHandover(*p.Handover)
+	}
+	tags.addNodes(tagDiverged, p.Diverged)
 	w.Tags(tags...)
 }
 
@@ -170,6 +184,10 @@ func (p *PartitionChangeRecord) decode(r *wire.Reader, v int16) {
 			p.Truncation = readTruncation(field)
 		case tag == tagUncleanEpoch:
 			p.UncleanEpoch = field.Int32()
+		case tag == tagDiverged:
+			p.Diverged = readNullableNodes(field)
+		case tag == tagHandover:
+			p.Handover = new(readHandover(field))
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}

@@ -117,6 +117,9 @@ type Partition struct {
 	UncleanEpoch      int32 // the leader epoch that the last unclean election began, or 0
 	Tier              event.TierState
 	Truncation        event.Truncation // of the last failback
+	Handover          event.Handover
+	// Diverged lists the replicas that have committed records which the leader lacks, and so must not be deleted.
+	Diverged []event.NodeID
 }
 
 // IsReassigning reports whether a reassignment is in progress.

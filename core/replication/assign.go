@@ -61,6 +61,7 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 
 	p.name = a.Name
 	p.throttled = a.Throttled
+	p.listedAsDiverged = slices.Contains(a.Diverged, s.cfg.Node)
 	s.store.SetLevel(a.Level)
 	s.store.AllowRetainedChunks()
 	p.stored.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
@@ -87,6 +88,7 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 	}
 	s.addToFetcher(p, p.catchUp && !p.replica.InSync() || s.throttles.limitsFetching(p))
 	s.onRoleChanged(p)
+	s.checkHandover(p)
 	s.removals.update(p, s.cfg.Node)
 	if s.isImpaired(p) || len(s.damage.parts) > 0 {
 		s.damage.valid = false

@@ -57,7 +57,7 @@ func (s *Set) listLedPartitions(out *event.Buf) {
 
 // isrCheckDeadline returns the time of the next ISR check.
 func (s *Set) isrCheckDeadline() event.Time {
-	if s.stats.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.removals) == 0 {
+	if s.stats.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.removals) == 0 && s.stats.Diverged == 0 {
 		return event.Never
 	}
 	due := min(cmp.Or(s.isr.giveUpAt, event.Never), cmp.Or(s.isr.joinDeadline, event.Never))
@@ -102,7 +102,7 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 		s.observeFollowers(p)
 		x, due := p.replica.PendingProposal() // An unresolved proposal may have been lost.
 		if !due {
-			x, due = p.replica.ProposeISRChange(s.now)
+			x, due = s.proposeChange(p, out)
 			s.isr.addJoinDeadline(p.replica.JoinDeadline())
 		}
 		if due {
@@ -110,6 +110,7 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 		}
 	}
 	proposals = s.removals.advance(s.store, proposals, out)
+	proposals = s.reportDiverged(proposals, out)
 	if len(proposals) == 0 {
 		s.isr.giveUpAt = 0
 		s.isr.cutOff = false

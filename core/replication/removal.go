@@ -43,7 +43,7 @@ func (c *removalChecks) advance(s *store.Store, proposals []event.ISRProposal, o
 	for _, p := range *c {
 		a := p.replica.Assignment()
 		lags := func(n event.NodeID) bool { return !slices.Contains(a.Removing, n) && !slices.Contains(a.ISR, n) }
-		if reading == maxVerifications || slices.ContainsFunc(a.Replicas, lags) {
+		if reading == maxVerifications || p.counted.stopped || slices.ContainsFunc(a.Replicas, lags) {
 			continue
 		}
 		intact := s.Verify(p.stored, p.verification, out)
@@ -51,7 +51,7 @@ func (c *removalChecks) advance(s *store.Store, proposals []event.ISRProposal, o
 			reading++
 		}
 		// A leader repeats its pending proposal in this request, which may name a partition only once.
-		if _, pending := p.replica.PendingProposal(); intact && !pending {
+		if _, pending := p.replica.PendingProposal(); intact && !pending && !a.Handover.Pending {
 			out.Hit("shard/verified-for-removal")
 			proposals = append(proposals, event.ISRProposal{
 				TP: p.tp, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Kind: event.ProposeRemoval,

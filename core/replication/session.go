@@ -170,6 +170,7 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 		f.flushedAt = s.now
 		s.admission.onFlushed(s.now, p)
 	}
+	s.checkHandover(p)
 	if p.replica.HighWatermark() > before || p.owner.AwaitsLowWatermark() {
 		s.notifyProgress(p, out)
 	}

@@ -43,6 +43,21 @@ func (c *Controller) Healing() (status *event.HealingStatus, actions uint64) {
 	return healer.Status(), healer.Actions()
 }
 
+// markDamagedLeaders returns a copy of req with Reassignment.LeaderDamaged set.
+func (c *Controller) markDamagedLeaders(req *event.AlterPartitionReassignments) *event.AlterPartitionReassignments {
+	h := &c.epoch.healing
+	if h.pass != nil { // The pass owns the Healer. Only ErrorReply gets here then.
+		return req
+	}
+	marked := *req
+	marked.Partitions = slices.Clone(req.Partitions)
+	for i, r := range marked.Partitions {
+		t := c.in.Image.TopicNamed(r.Name)
+		marked.Partitions[i].LeaderDamaged = t != nil && h.healer.IsDamaged(t.TP(r.Partition))
+	}
+	return &marked
+}
+
 // recordLoad passes the load of broker b to the Healer, as soon as no pass is using that.
 func (c *Controller) recordLoad(b *metadata.Broker, load *event.LoadReport) {
 	h := &c.epoch.healing
@@ -86,7 +101,9 @@ func (c *Controller) advanceHealing(out *event.Buf) bool {
 		return false
 	}
 	c.decide(decision{
-		decide: func(_ *metadata.Image, notes *event.Buf) []metadata.Record { return pass.Plan(notes) },
+		decide: func(im *metadata.Image, notes *event.Buf) []metadata.Record {
+			return withHandovers(im, pass.Plan(notes))
+		},
 		accept: func(_ []metadata.Record, out *event.Buf) bool {
 			c.endPass(out)
 			return true
