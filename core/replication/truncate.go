@@ -10,7 +10,8 @@ import (
 // to, where package replica found that the log diverges from the leader's. If nothing would remain, it resets the log
 // instead. resp is the response that reported the divergence.
 //
-// While a trim is pending, truncateFollower does nothing, and the next fetch response triggers it again.
+// While a trim is pending or the store cannot truncate, truncateFollower does nothing, and the next fetch response
+// triggers it again.
 func (s *Set) truncateFollower(p *Partition, to int64, resp *event.ReplicaResponse, out *event.Buf) {
 	if p.awaitsTrim() {
 		p.retryAt = s.now + fetchBackoff
@@ -30,6 +31,8 @@ func (s *Set) truncateFollower(p *Partition, to int64, resp *event.ReplicaRespon
 		s.resetLog(p, resp.LogStart, inheritedProducers(resp), out)
 	case resets:
 		s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out)
+	case !s.store.CanTruncate(p.stored):
+		p.retryAt = s.now + fetchBackoff
 	default:
 		out.Hit("shard/replica-truncated")
 		s.store.Truncate(p.stored, to, p.replica.Epoch(), out)

@@ -147,7 +147,8 @@ func (c *checkpointer) scheduleWrites(p *Partition) {
 	p.hwRecorded = p.hw
 	for _, f := range p.busy {
 		f.target = max(f.target, f.size)
-		if c.final && !f.exact && f.length != f.finalLength() {
+		mayChange := f.busy || f.written < f.size
+		if c.final && (mayChange || f.length != f.finalLength()) {
 			f.exact = true
 		}
 		c.indexes.scheduleSave(p, f)
@@ -170,10 +171,15 @@ func (c *checkpointer) noteFileProgress(p *Partition, f *segmentFile) {
 	}
 }
 
+// waitsFor reports whether a checkpoint is waiting for bytes of p.
+func (c *checkpointer) waitsFor(p *Partition) bool {
+	return c.phase == checkpointWriting && slices.ContainsFunc(p.files, func(f *segmentFile) bool { return f.awaited })
+}
+
 // abortIfWaitingFor aborts the checkpoint if it waits for bytes of p, which a truncation or deletion is about to
 // discard. Otherwise the checkpoint stays valid, because the change is journaled after its image.
 func (c *checkpointer) abortIfWaitingFor(p *Partition, out *event.Buf) {
-	if c.phase != checkpointWriting || !slices.ContainsFunc(p.files, func(f *segmentFile) bool { return f.awaited }) {
+	if !c.waitsFor(p) {
 		return
 	}
 	out.Hit("store/checkpoint-invalidated")

@@ -56,6 +56,9 @@ func (f *segmentFile) advanceOverExtents(t *tail, upTo int64) (moved bool) {
 		if to > f.written {
 			f.head = f.bytes(t, floorBlock(to), to)
 			f.written, f.hasHeadCRC, f.headSuspect = to, false, false
+			if to == x.to && to == f.size { // The segment has no partial block now.
+				f.trailingGarbage = false
+			}
 			moved = true
 		}
 		f.direct = slices.Delete(f.direct, 0, 1)

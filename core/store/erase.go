@@ -30,12 +30,17 @@ type eraser struct {
 // EraseAfter returns Config.EraseAfter.
 func (s *Store) EraseAfter() event.Time { return s.cfg.EraseAfter }
 
-// noteRemoval schedules a round.
+// noteRemoval schedules a round that covers the entries staged so far.
 func (e *eraser) noteRemoval() {
+	e.removedIn = e.ckpt.writer.lastStaged()
+	e.schedule()
+}
+
+// schedule makes sure that another round follows.
+func (e *eraser) schedule() {
 	if mutant.Enabled(mutant.JournalNeverErased) {
 		return
 	}
-	e.removedIn = e.ckpt.writer.lastStaged()
 	if e.dueAt == 0 && e.cfg.EraseAfter > 0 {
 		e.dueAt = e.now + min(e.cfg.EraseAfter, maxEraseDelay)
 	}

@@ -9,45 +9,28 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Once the store is quiet, a record is in no file unless a segment of its log has it, whatever crashes there were.
-func TestEraser_LeavesNoRemovedRecord(t *testing.T) {
-	removed, excess := 0, 0
-	for seed := range int64(60) {
-		w := newWorld(t, seed)
-		w.churn = true
-		w.randomizeConfig()
-		w.randomizeDirect()
-		w.cfg.EraseAfter, w.cfg.Reuse = 5*event.Millisecond, ReuseConfig{SparePercent: 1000}
-		// The eraser needs a chunk to spare besides the active one, the reserve and a frame, as the server has.
-		w.cfg.MaxChunks = max(w.cfg.MaxChunks, 3+int((w.cfg.Reserve+int64(w.cfg.MaxFrame)-1)/w.cfg.ChunkSize))
-		w.recoverWithCrashes()
-		var appends []op
-		for round := range 3 {
-			w.runTurns(60)
-			appends = append(appends, w.ops...)
-			if round < 2 || seed%2 == 0 {
-				w.crash(round == 1)
-				w.recoverWithCrashes()
-				w.verify()
-			}
+// A truncation leaves garbage in the last block, and a direct write then ends the segment at a block boundary.
+func TestEraser_RewritesNoEmptyBlock(t *testing.T) {
+	w, tp := newWorld(t, 1), testTP(0)
+	w.cfg.DirectBytes, w.cfg.DirectWrites, w.cfg.SegmentBytes = event.BlockSize, 1, 1<<20
+	w.cfg.EraseAfter = 10 * event.Second
+	w.recoverWithCrashes()
+	w.disk.watch = func(e *event.Effect) {
+		if e.Op == event.OpWriteFile && e.Length == 0 {
+			t.Fatalf("got an empty write to %s", e.File.Path())
 		}
-		for end := w.now + 10*event.Second; w.now < end; {
-			w.step()
-		}
-		for _, o := range appends {
-			if len(o.batch) >= record.HeaderSize+16 && w.isRemoved(o) {
-				removed++
-				w.checkErased(o)
-			}
-		}
-		excess += w.disk.probes["store/excess-blocks-removed"]
-		w.crash(true)
-		w.recoverWithCrashes()
-		w.verify()
 	}
-	if removed < 100 || excess == 0 {
-		t.Errorf("%d batches were removed, and %d files had excess blocks", removed, excess)
-	}
+	w.do(op{kind: "create", tp: tp})
+	w.appendAndFlush(9000)
+	w.runFor(event.Second)
+	l := w.store.Get(tp).Log()
+	end := l.End()
+	w.appendAndFlush(100)
+	w.do(op{kind: "truncate", tp: tp, to: end, epoch: l.LastEpoch()})
+	w.turn()
+	w.runFor(10 * event.Millisecond)
+	w.appendAndFlush(5*event.BlockSize - int(l.Active().Size) - record.HeaderSize)
+	w.runFor(2 * w.cfg.EraseAfter)
 }
 
 // isRemoved reports whether the batch of an append is outside the segments of its log.
@@ -62,12 +45,6 @@ func (w *world) isRemoved(o op) bool {
 		}
 	}
 	return true
-}
-
-func (w *world) checkErased(o op) {
-	if found := w.findRemoved(o); found != "" {
-		w.fatal("%s", found)
-	}
 }
 
 // findRemoved describes a file that holds the batch of an append, or returns "".

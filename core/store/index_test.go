@@ -356,3 +356,21 @@ func TestIndex_WrongLegacyEntriesFallBackToScan(t *testing.T) {
 		}
 	}
 }
+
+func TestIndex_RebuildThatMeetsAFailedWriteIsNoDamage(t *testing.T) {
+	w := newFilledWorld(t, 40, 200)
+	w.stop()
+	w.reopen()
+	p := w.store.Get(testTP(0))
+	f := p.active()
+	f.indexed, f.head = false, nil // The scan needs the last block from the file.
+	w.store.segments.beginOp(p, f)
+	w.store.fail("a write has failed", &w.out)
+	result := cursorDone
+	w.store.indexes.require(p, f, func(reason string, _ *event.Buf) { result = reason }, &w.out)
+	w.turn()
+	w.runFor(event.Second)
+	if result == cursorDone || len(p.Damaged()) > 0 {
+		t.Errorf("got the result %q and damage %+v, want a failed load and no damage", result, p.Damaged())
+	}
+}

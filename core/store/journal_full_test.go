@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Control entries must never use the journal space that a checkpoint needs to finish. The test combines a four-block
@@ -49,5 +50,31 @@ func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
 	}
 	if throttled == 0 {
 		t.Error("the journal never filled up")
+	}
+}
+
+// Each truncation here would abort the checkpoint, and the next one would take another frame from the reserve.
+func TestStore_TruncationsLeaveTheReserveToTheCheckpoint(t *testing.T) {
+	w, tp := newWorld(t, 1), testTP(0)
+	w.cfg.Reserve, w.cfg.SegmentBytes = 16<<10, 1<<20
+	w.recoverWithCrashes()
+	w.do(op{kind: "create", tp: tp})
+	p := w.store.Get(tp)
+	finishSlowOp := w.store.segments.beginOp(p, p.active())
+	for w.store.AppendCapacity() > 200 {
+		w.appendAndFlush(100)
+		w.runFor(10 * event.Millisecond)
+	}
+	finishSlowOp(&w.out)
+	for range 20 {
+		if batches := w.model()[tp].batches; w.store.CanTruncate(p) {
+			w.do(op{kind: "truncate", tp: tp, to: batches[len(batches)-1].BaseOffset(), epoch: p.Log().LastEpoch()})
+		}
+		w.turn()
+		w.step()
+	}
+	w.runFor(10 * event.Second)
+	if n := w.store.AppendCapacity(); n <= 0 {
+		t.Errorf("the idle store has an append capacity of %d bytes, want some", n)
 	}
 }

@@ -245,7 +245,8 @@ func (s *Store) Get(tp event.TP) *Partition {
 }
 
 // Create creates partition tp, starting at offset base, and stages its journal entry. Files are created on the first
-// write.
+// write. If tp has just been deleted, the entry may take a frame from the journal's reserve, so a caller that does
+// that repeatedly must check CanTrim.
 func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 	return s.create(tp, journal.Entry{Kind: journal.EntryCreate, Base: base}, out)
 }

@@ -150,7 +150,7 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	}
 	if f.patching || disk+int64(len(head)) < end && f.busy {
 		if s.state == ReadOnly {
-			c.done(c, "the segment was being written when the disk failed", out)
+			c.done(c, readPrevented, out) // The operation that the read would wait for may never end.
 			return
 		}
 		f.parked = append(f.parked, c)

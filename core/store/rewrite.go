@@ -166,6 +166,9 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	if slices.ContainsFunc(old, func(f *segmentFile) bool { return f.busy || f.awaited || !f.reachedTarget() }) {
 		return RewritePending
 	}
+	if slices.ContainsFunc(p.busy, func(f *segmentFile) bool { return f.base < g.Base && f.written < f.size }) {
+		return RewritePending // The tail is about to drop the batches of the earlier segments too.
+	}
 	out.Hit("store/segments-replaced")
 	rw.ckpt.captureBeforeChange(p)
 	keepUntil := rw.ckpt.requestBothCopies()

@@ -47,3 +47,27 @@ func TestRewrite_RequestSurvivesAbortedCheckpoint(t *testing.T) {
 			first, second, c.requested)
 	}
 }
+
+func TestRewrite_KeepsUnwrittenBatchesOfEarlierSegments(t *testing.T) {
+	w, tp := newFilledWorld(t, 0, 0), testTP(0)
+	p, rw := w.store.Get(tp), w.store.Rewriter()
+	finishSlowOp := w.store.segments.beginOp(p, p.active())
+	for range 2 {
+		w.appendAndFlush(200)
+		rw.Roll(p, &w.out)
+	}
+	second := w.model()[tp].batches[1]
+	rw.Begin(p, second.BaseOffset())
+	rw.Add(second)
+	state := log.Compaction{Compaction: event.Compaction{Rewritten: second.NextOffset()}}
+	for steps := 0; rw.Commit(state, &w.out) != RewriteDone; steps++ {
+		if steps == 100 {
+			finishSlowOp(&w.out)
+		}
+		w.turn()
+		w.step()
+	}
+	if f := p.files[0]; f.written < f.size {
+		t.Errorf("the second segment was replaced with %d bytes of the first written, want %d", f.written, f.size)
+	}
+}

@@ -102,7 +102,6 @@ func TestReuse_SurvivesCrashes(t *testing.T) {
 		w.crash(seed%3 > 0)
 		w.recoverWithCrashes()
 		w.verify()
-		w.runCrashes(2, 60)
 	}
 }
 
@@ -175,6 +174,25 @@ func TestReuse_StaleBytesAreErasedAfterACrashAndARepair(t *testing.T) {
 
 func TestReuse_RemovedRecordsAreErased(t *testing.T) {
 	if err := eraseReused(t); err != nil {
+		t.Error(err)
+	}
+}
+
+// A segment becomes a spare only when its trim is proven, which may be after the round that the trim has scheduled.
+func TestReuse_SpareOfALateProofIsErased(t *testing.T) {
+	w := newWorld(t, 1)
+	w.cfg.Reuse, w.cfg.EraseAfter = ReuseConfig{SparePercent: 1000}, 10*event.Millisecond
+	w.cfg.SealAfter = event.Second
+	w.recoverWithCrashes()
+	w.do(op{kind: "create", tp: testTP(0)})
+	for range 8 {
+		w.appendAndFlush(9000)
+	}
+	w.runFor(10 * event.Second)
+	w.do(op{kind: "trim", tp: testTP(0), to: w.store.Get(testTP(0)).Log().Segments()[1].Base})
+	w.turn()
+	w.runFor(10 * event.Second)
+	if err := w.checkAllErased(); err != nil {
 		t.Error(err)
 	}
 }

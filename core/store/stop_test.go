@@ -31,3 +31,17 @@ func TestStop_SleepsWhileWaitingForSeal(t *testing.T) {
 		t.Fatalf("the stop took only %v, so no checkpoint became due", took)
 	}
 }
+
+func TestStop_TruncatesAFileThatWasBeingPreallocated(t *testing.T) {
+	w := newWorld(t, 1)
+	w.cfg.DirectBytes, w.cfg.DirectWrites, w.cfg.LargestBatch = event.BlockSize, 1, 1<<20
+	w.recoverWithCrashes()
+	w.do(op{kind: "create", tp: testTP(0)})
+	w.runFor(event.Second)
+	p := w.store.Get(testTP(0))
+	w.store.PrepareAppend(w.now, p, 100<<10, 0, &w.out)
+	for w.turn(); w.disk.probes["store/segment-reserved"] == 0; {
+		w.step()
+	}
+	w.stopOnly() // It fails if the file has anything but batches.
+}

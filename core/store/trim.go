@@ -1,6 +1,8 @@
 package store
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -159,6 +161,9 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 	}
 	out.Hit("store/segments-removed")
 	lw.segments.chooseSpares(p, len(gone))
+	if slices.ContainsFunc(p.obsolete, func(f *segmentFile) bool { return f.spare }) {
+		lw.ckpt.eraser.schedule() // The round that followed the trim's entry may be over already.
+	}
 	p.tail.dropBelow(p.files[0].base, out)
 	if lw.state != Opening {
 		before := p.cachedEnd

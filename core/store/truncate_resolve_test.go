@@ -171,3 +171,25 @@ func TestTruncate_RangeChecksumIsUnknownUntilResolved(t *testing.T) {
 		t.Errorf("got checksum %x after the scan, want %x", got, want)
 	}
 }
+
+// An index load that ends without a read must start the scan, or the truncation blocks every later checkpoint.
+func TestTruncate_ScanFollowsAQueuedIndexLoad(t *testing.T) {
+	w, tp := newFilledWorld(t, 40, 200), testTP(0)
+	w.stop()
+	w.reopen()
+	p := w.store.Get(tp)
+	p.active().indexed = false
+	w.store.reader.inFlight += w.cfg.MaxReads // Other partitions have all the slots.
+	w.store.indexes.require(p, p.active(), func(string, *event.Buf) {}, &w.out)
+	w.do(op{kind: "truncate", tp: tp, to: w.model()[tp].batches[3].BaseOffset()})
+	w.turn()
+	w.runFor(event.Second)
+	if !p.hasUnresolvedTruncation() {
+		t.Fatal("the truncation has not waited for the index load")
+	}
+	w.store.reader.inFlight -= w.cfg.MaxReads
+	w.runFor(event.Second)
+	if p.hasUnresolvedTruncation() {
+		t.Error("the truncation is unresolved after the index load has ended")
+	}
+}
