@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
@@ -37,18 +38,16 @@ func (n *node) noteDamagedShard(index int) {
 }
 
 // giveUpOnlyCopies plays the operator of a broker that must keep a damaged shard, because no other replica of one of
-// its partitions is electable. The internal topics allow that with their min.insync.replicas of 1.
+// its partitions is both electable and intact. The internal topics allow that with their min.insync.replicas of 1.
 func (n *node) giveUpOnlyCopies() {
 	if n.dirs.abandoned == 0 || !n.ready || n.halted != 0 {
 		return
 	}
 	im, id := n.w.ledger.Image(), event.NodeID(n.id)
-	another := func(other event.NodeID) bool { return other != id }
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			index := im.ShardOf(id, n.shards(), t.ID, p)
-			if slices.Contains(p.Replicas, id) && n.dirs.abandoned>>index&1 != 0 &&
-				!slices.ContainsFunc(p.ISR, another) && !slices.ContainsFunc(p.ELR, another) {
+			if slices.Contains(p.Replicas, id) && n.dirs.abandoned>>index&1 != 0 && !n.w.hasUsableCopy(im, t, p) {
 				n.w.result.excuse(ExcuseOnlyCopy)
 				n.restart(disk.Crash{}, 200*event.Millisecond)
 				n.setAside(int(index))
@@ -58,6 +57,15 @@ func (n *node) giveUpOnlyCopies() {
 			}
 		}
 	}
+}
+
+// hasUsableCopy reports whether an electable replica of p is on a shard that its broker has not given up.
+func (w *World) hasUsableCopy(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) bool {
+	usable := func(id event.NodeID) bool {
+		n := w.nodes[id]
+		return n.dirs.abandoned>>im.ShardOf(id, n.shards(), t.ID, p)&1 == 0
+	}
+	return slices.ContainsFunc(p.ISR, usable) || slices.ContainsFunc(p.ELR, usable)
 }
 
 // restartAfterDamage restarts a broker that has halted because of its bad disk.

@@ -251,6 +251,8 @@ func (w *World) describePending() string {
 			out = append(out, fmt.Sprintf("node %d is down", n.id))
 		} else if !n.ready {
 			out = append(out, fmt.Sprintf("node %d is not ready", n.id))
+		} else if n.readOnly {
+			out = append(out, fmt.Sprintf("node %d has a store that accepts no writes", n.id))
 		}
 	}
 	for id, c := range w.clients {
