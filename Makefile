@@ -18,7 +18,7 @@ GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs dist clean
-.PHONY: invariants licenses reproducible
+.PHONY: fuzz-components invariants licenses reproducible
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -54,6 +54,7 @@ nightly: ## run the five parts below, which takes many hours
 
 nightly-tests: ## run the package tests at full size, also with the race detector and expensive invariants, and fuzz
 	$(MAKE) test race invariants fuzz
+	$(MAKE) fuzz-components FOR=$(or $(FOR),10m)
 
 nightly-sweeps: ## sweep every profile (FOR=5m limits the time for each), and check determinism
 	for sweep in $(NIGHTLY_SWEEPS); do \
@@ -96,7 +97,7 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 # The mutants tag also enables the expensive invariant checks, so the ordinary tests run once more here.
 invariants: ## run the tests of the core and the simulator with expensive invariants, and their tests of mutants
 	TEST_SIZE=short $(GOTEST) -tags mutants $$($(GO) list ./core/... | grep '/core/')
-	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/highwatertest) \
+	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/storefuzz ./sim/highwatertest) \
 		./cmd/highwater/internal/simtool
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
@@ -126,6 +127,9 @@ endif
 
 fuzz: ## run each fuzz target for FUZZTIME=10s (ONLY='core/store' selects targets)
 	FUZZTIME=$(FUZZTIME) .ci/fuzz
+
+fuzz-components: ## fuzz the store, replica, Raft and controller with fresh seeds, each FOR=1m (ONLY=store selects)
+	@GO=$(GO) .ci/fuzz-components
 
 bench: build ## run short disk, broker and Go benchmarks
 	$(BIN) bench disk

@@ -33,6 +33,7 @@ var policy = []row{
 	{"core/event", "core/wire", "", "messages depend only on their codec"},
 	{"core/coretest/fuzz core/coretest/golden core/coretest/testsize", "", "",
 		"generic test helpers have no dependencies"},
+	{"core/coretest/seeds", "core/coretest/testsize", "pgregory.net/rapid", "it only chooses the seeds of tests"},
 	{"core/coretest/violation", "core/invariant", "", "it only recognizes a violation"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
 	{"core/coretest/brokertest", "core/*", "", "a small broker configuration for tests and the simulator"},
@@ -337,7 +338,7 @@ var reserved = []reservation{
 
 // testsOnly lists the packages that any test and the harness of the system tests may import, and no other code may.
 const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest " +
-	"core/coretest/testsize core/coretest/violation server/internal/embedded"
+	"core/coretest/seeds core/coretest/testsize core/coretest/violation server/internal/embedded"
 
 // pureStd lists the standard library packages that the core may import. They only compute.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"
@@ -346,6 +347,7 @@ const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps mat
 var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":      {"runtime runtime/metrics", "test helper that measures allocations"},
 	"core/coretest/golden":    {"flag os path/filepath reflect testing", "test helper that reads testdata"},
+	"core/coretest/seeds":     {"flag os testing time", "test helper that reads the environment and the clock"},
 	"core/coretest/testsize":  {"math/rand/v2 os", "test helper that reads the environment"},
 	"core/coretest/violation": {"testing", "test helper that recovers from a panic"},
 	"core/wire":               {"unsafe", "the sizes of values, to limit a decoder's memory"},
@@ -435,7 +437,9 @@ func importViolation(pkg, target string, test bool) string {
 		if test || matches("server/systest/harness/*", pkg) {
 			return ""
 		}
-		return "only tests may import it"
+		if !matches(testsOnly, pkg) { // A helper may use another one that is in its row.
+			return "only tests may import it"
+		}
 	}
 	i := slices.IndexFunc(policy, func(r row) bool { return matches(r.packages, pkg) })
 	if i < 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // ElectLeaders runs preferred or unclean leader elections (KIP-183, KIP-460). A preferred election requires the
@@ -90,6 +91,11 @@ func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Par
 	electable := slices.Concat(p.ISR, p.ELR)
 	switch {
 	case p.Leader != metadata.NoLeader:
+		if mutant.Enabled(mutant.UncleanDeposesLeader) {
+			if slices.Contains(p.Replicas, n) && canHost(im, n, t.TP(p.Number)) {
+				return nil
+			}
+		}
 		return reject(event.CodeElectionNotNeeded,
 			"No election is needed: broker %d is the leader and has all committed records.", p.Leader)
 	case n != event.NoNode && !slices.Contains(p.Replicas, n):

@@ -5,9 +5,11 @@ import (
 	"strconv"
 	"testing"
 
+	"pgregory.net/rapid"
+
+	"github.com/highwater-log/highwater/core/coretest/seeds"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"pgregory.net/rapid"
 )
 
 // walk is a cluster under random failures, with a model of the data that each replica really has.
@@ -361,7 +363,7 @@ func (w *walk) check(old *metadata.Image) {
 // C-7, C-8, C-9, C-10, C-12: every electable replica has all committed records under broker, disk and controller
 // failures, config changes and reassignments. Every reassignment eventually completes.
 func TestRandomWalk_LeadersHaveAllCommittedRecords(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeds.Check(t, func(t *rapid.T) {
 		w := newWalk(t)
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			old := w.im

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // AlterPartitionReassignments starts or cancels reassignments, independently for each partition (KIP-455). It returns
@@ -129,6 +130,9 @@ func checkTargetReplicas(im *metadata.Image, p *metadata.Partition, r *event.Rea
 				"Partition %d of topic %q cannot be moved to broker %d, whose disk for it is offline: replace that "+
 					"first.", r.Partition, r.Name, n)
 		case !b.IsActive():
+			if mutant.Enabled(mutant.ReassignToFenced) {
+				continue
+			}
 			return reject(event.CodeInvalidReplicaAssignment,
 				"Partition %d of topic %q cannot be moved to broker %d, which is fenced or shutting down: start "+
 					"it first.",

@@ -62,6 +62,11 @@ func (s *partitionChange) startReassignment(im *metadata.Image, to []event.NodeI
 func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 	to, l := s.placement.targetReplicas(), &s.placement
 	missing := func(n event.NodeID) bool { return !slices.Contains(s.isr, n) }
+	if mutant.Enabled(mutant.RemovalBeforeSync) {
+		missing = func(n event.NodeID) bool {
+			return !slices.Contains(s.isr, n) && (slices.Contains(l.adding, n) || len(intersect(s.isr, to)) < s.minISR)
+		}
+	}
 	intact := len(l.adding) > 0 || s.verified
 	if mutant.Enabled(mutant.RemovalUnverified) {
 		intact = len(l.adding)+len(l.removing) > 0

@@ -49,6 +49,11 @@ func forceLeader(im *metadata.Image, req *event.ForceLeader) ([]metadata.Record,
 	case p == nil:
 		return nil, reject(event.CodeUnknownTopicID, "Partition %s does not exist.", req.TP)
 	case p.LeaderEpoch != req.LeaderEpoch || !slices.Equal(p.ISR, req.ISR):
+		if mutant.Enabled(mutant.ForceIgnoresISR) {
+			if p.LeaderEpoch == req.LeaderEpoch && canHost(im, req.Leader, req.TP) {
+				break
+			}
+		}
 		return nil, reject(event.CodeInvalidUpdateVersion,
 			"Partition %s-%d has changed, and now has leader epoch %d and the ISR %v: compare its logs again.",
 			t.Name, p.Number, p.LeaderEpoch, p.ISR)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // UnregisterBroker permanently removes a broker. It must be fenced, or it would keep serving without a registration,
@@ -52,6 +53,9 @@ func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 				name, number = t.Name, p.Number
 			}
 		}
+	}
+	if mutant.Enabled(mutant.UnregisterLastCopy) {
+		alone = 0
 	}
 	if alone == 0 {
 		return nil

@@ -157,6 +157,10 @@ const (
 	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
 	WatermarkWithheld          // a leader never sends a high watermark that was allowed to wait
 	FrameOvertakesZeros        // a frame is written while the zeros after the previous one are in flight
+	TruncationUnjournaled      // a file is truncated inside a block that the journal lacks
+	DirectHeadUnjournaled      // the block before a direct write is rewritten without its prefix
+	ScrubNeverRests            // the scrubber begins each round as soon as the last has ended
+	FullDiskFailsReads         // a store on a full disk serves no consumer
 	StaleBytesKept             // a reused segment keeps the removed records after its end
 	SparesKeptWhenFull         // spare segments stay on a full disk
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
@@ -190,6 +194,7 @@ const (
 	UncleanUnrequested  // the controller elects an out-of-sync replica although the topic forbids it
 
 	GroupSharesAssignment  // every classic member receives the first member's assignment
+	GroupLateKeepsRevoked  // a member that has missed a response may own partitions that it has lost
 	GroupCommitUnfenced    // a commit is accepted from any member and generation
 	GroupCommitUnwritten   // a commit changes memory but writes no record
 	GroupSkipsRevocation   // a KIP-848 member gets partitions that another still owns
@@ -297,6 +302,11 @@ const (
 	ControllerFencedLeads     // a fenced broker remains leader
 	ControllerEpochKept       // a restarted leader gets no new leader epoch
 	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
+	UnregisterLastCopy        // a broker is unregistered with the last complete replica
+	ReassignToFenced          // a reassignment adds a replica on a fenced broker
+	UncleanDeposesLeader      // a requested unclean election replaces a leader
+	ForceIgnoresISR           // a forced election ignores an ISR change that its caller has not seen
+	RemovalBeforeSync         // a reassignment ends while a replica that stays is out of sync
 	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
 
 	// Mirror mutants.
@@ -392,6 +402,7 @@ const (
 	HealKeepsLostVoter      // a lost voter stays in the quorum after a spare has joined
 	HealIgnoresHungDisk     // idle replicas stay on a disk that hangs
 	HealKeepsStalledVoter   // a voter that sends heartbeats keeps its vote, although its log does not advance
+	HealSpreadsAtOnce       // replicas move to a rack as soon as it is back
 	HealForgetsRacks        // replicas keep sharing a rack after another has returned
 	HealForgetsVoterRacks   // voters keep sharing a rack after another has returned
 	SlowLeaderReturns       // preferred leader elections return leaderships to a slow broker

@@ -6,7 +6,7 @@ type Detector uint8
 // Detectors.
 const (
 	Simulator        Detector = iota // `highwater sim mutants` and sim/regress
-	StoreTests                       // core/store
+	StoreTests                       // core/store and sim/storefuzz
 	ShardTests                       // core/shard
 	ReplicationTests                 // core/replication
 	RaftTests                        // core/metadata/raft
@@ -189,6 +189,10 @@ func All() []Info {
 		{SplitForgetsRemoval, "split-forgets-removal", StoreTests, ""},
 		{WatermarkWithheld, "watermark-withheld", ShardTests, ""},
 		{FrameOvertakesZeros, "frame-overtakes-zeros", StoreTests, ""},
+		{TruncationUnjournaled, "truncation-unjournaled", StoreTests, ""},
+		{DirectHeadUnjournaled, "direct-head-unjournaled", Simulator, "crash"},
+		{ScrubNeverRests, "scrub-never-rests", StoreTests, ""},
+		{FullDiskFailsReads, "full-disk-fails-reads", Simulator, "disk-full"},
 		{StaleBytesKept, "stale-bytes-kept", StoreTests, ""},
 		{SparesKeptWhenFull, "spares-kept-when-full", StoreTests, ""},
 		{LeftoversRetained, "leftovers-retained", StoreTests, ""},
@@ -217,6 +221,7 @@ func All() []Info {
 		{FollowerUnthrottled, "follower-unthrottled", Simulator, "policies-clusters"},
 		{UncleanUnrequested, "unclean-unrequested", Simulator, "policies-clusters"},
 		{GroupSharesAssignment, "group-shares-assignment", Simulator, "groups"},
+		{GroupLateKeepsRevoked, "group-late-keeps-revoked", Simulator, "erratic"},
 		{GroupCommitUnfenced, "group-commit-unfenced", Simulator, "groups"},
 		{GroupCommitUnwritten, "group-commit-unwritten", Simulator, "groups"},
 		{GroupSkipsRevocation, "group-skips-revocation", Simulator, "groups"},
@@ -301,6 +306,11 @@ func All() []Info {
 		{ControllerFencedLeads, "standing-fenced-leads", ReplicaTests, "replicas"},
 		{ControllerEpochKept, "standing-epoch-kept", ReplicaTests, "replicas"},
 		{ControllerStaleMember, "standing-old-member", ReplicaTests, "replicas"},
+		{UnregisterLastCopy, "unregister-last-copy", Simulator, "replicas"},
+		{ReassignToFenced, "reassign-to-fenced", Simulator, "replicas"},
+		{UncleanDeposesLeader, "unclean-deposes-leader", Simulator, "replicas"},
+		{ForceIgnoresISR, "force-ignores-isr", Simulator, "replicas"},
+		{RemovalBeforeSync, "removal-before-sync", Simulator, "replicas"},
 		{ControllerStaleProposal, "standing-stale-proposal", ReplicaTests, "replicas"},
 		{MirrorWritable, "mirror-writable", Simulator, "mirror"},
 		{MirrorKeepsProducers, "mirror-keeps-producers", Simulator, "mirror"},
@@ -376,6 +386,7 @@ func All() []Info {
 		{HealKeepsLostVoter, "heal-keeps-lost-voter", Simulator, "healing"},
 		{HealIgnoresHungDisk, "heal-ignores-hung-disk", Simulator, "healing"},
 		{HealKeepsStalledVoter, "heal-keeps-stalled-voter", Simulator, "healing"},
+		{HealSpreadsAtOnce, "heal-spreads-at-once", Simulator, "healing"},
 		{HealForgetsRacks, "heal-forgets-racks", Simulator, "healing"},
 		{HealForgetsVoterRacks, "heal-forgets-voter-racks", Simulator, "healing"},
 		{SlowLeaderReturns, "slow-leader-returns", Simulator, "healing"},

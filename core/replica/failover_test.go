@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/highwater-log/highwater/core/coretest/seeds"
 )
 
 // After any sequence of events, the leader has every committed record. docs/testing/properties.md explains this test.
-func TestFailover_KeepsWhatWasCommitted(t *testing.T) { rapid.Check(t, failover) }
+func TestFailover_KeepsWhatWasCommitted(t *testing.T) { seeds.Check(t, failover) }
 
 func failover(t *rapid.T) {
 	p := newPartition(3)

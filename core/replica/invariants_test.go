@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/seeds"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -14,7 +15,7 @@ import (
 // reordered packets, power loss, stale leaders and ISR changes. After every step it checks log matching, leader
 // completeness, high watermark monotonicity and durability. Once the faults stop, the replicas must converge.
 func TestReplica_InvariantsHoldUnderFaults(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeds.Check(t, func(t *rapid.T) {
 		w := newWorld(3, rapid.IntRange(1, 2).Draw(t, "minISR"))
 		var log []string
 		step := func(format string, args ...any) {

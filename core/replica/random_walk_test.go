@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/seeds"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -16,7 +17,7 @@ import (
 // power loss, disk loss, spurious fencing and changes of min.insync.replicas. The invariants must hold after every
 // step. Once the faults stop, all logs must become equal and fully committed.
 func TestCluster_RandomWalk(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeds.Check(t, func(t *rapid.T) {
 		if err := walkCluster(func(what string, n int) int {
 			return rapid.IntRange(0, n-1).Draw(t, what)
 		}); err != nil {

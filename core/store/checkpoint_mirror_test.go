@@ -9,7 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
@@ -173,59 +172,6 @@ func TestValidateDir_UnpublishedImageNeedsBothHalves(t *testing.T) {
 			t.Errorf("%+v: %+v", c, v)
 		}
 	}
-}
-
-// checkHalves checks S-22 on the checkpoint that recovery would use.
-func (w *world) checkHalves() {
-	if !w.checkpointsIntact {
-		return
-	}
-	f := &Files{
-		Machine: event.Shard0, Hard: w.disk.volatile[hardFile], Sidecar: w.disk.volatile[sidecarFile],
-		Chunks: w.chunks(), Partitions: 1,
-	}
-	for i := range f.Checkpoints {
-		f.Checkpoints[i] = w.disk.volatile[checkpointFile(int64(i))]
-	}
-	e := f.decodeContents(newOffline(w.cfg))
-	if v := validateDir(e); v.image != nil && e.images[v.copy].isUnmirrored() {
-		w.fatal("S-22: checkpoint %d has only one intact half: %v", v.image.generation, e.images[v.copy].halfErrs)
-	}
-}
-
-// corruptHalf corrupts a random checkpoint half. Recovery must tolerate that after any crash.
-func (w *world) corruptHalf() {
-	f := checkpointFile(int64(w.rng.Intn(2)))
-	damage := zeros
-	if w.rng.Intn(2) == 0 {
-		damage = corrupt(record.HeaderSize, record.HeaderSize+1)
-	}
-	if len(w.disk.volatile[f]) > 0 {
-		w.modifyFile(f, oneHalf(w.rng.Intn(2), damage))
-	}
-}
-
-// corruptSlot corrupts a random hard state or sidecar slot, unless a crash has already torn one or a power loss can
-// still tear the other. Two slots cannot survive a fault in each.
-func (w *world) corruptSlot() {
-	f, decodes := hardFile, func(slot []byte) bool { _, _, err := decodeHard(slot); return err == nil }
-	if w.rng.Intn(2) == 0 {
-		f, decodes = sidecarFile, func(slot []byte) bool { _, err := decodeSidecar(slot); return err == nil }
-	}
-	p := w.disk.volatile[f]
-	if len(p) < slotsSize || !decodes(p[:slotSize]) || !decodes(p[slotSize:]) {
-		return
-	}
-	if !bytes.Equal(p[:slotSize], p[slotSize:]) {
-		w.disk.probes["test/slots-apart"]++
-	}
-	slot := w.rng.Intn(2) * slotSize
-	for _, x := range w.disk.pending {
-		if x.effect.File == f && floorBlock(x.effect.Offset) != int64(slot) {
-			return
-		}
-	}
-	w.modifyFile(f, corrupt(slot, slot+64))
 }
 
 // Half of an interrupted checkpoint becomes readable after recovery has published another with its generation.

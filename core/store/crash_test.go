@@ -1,18 +1,11 @@
 package store
 
 import (
-	"flag"
-	"fmt"
-	"maps"
 	"slices"
-	"testing"
 
-	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
-
-var crashSeeds = flag.String("seeds", "", "FIRST-END, the seeds of TestStore_EverythingFlushedSurvivesCrashes")
 
 const partitions = 4
 
@@ -50,7 +43,7 @@ func (w *world) randomOp() {
 			to = l.end()
 		}
 		w.do(op{kind: "truncate", tp: tp, to: to, epoch: p.Log().LastEpoch()})
-	case k < 78 && !w.noTruncation && (w.churn || w.rng.Intn(4) == 0):
+	case k < 78 && !w.noTruncation && w.rng.Intn(4) == 0:
 		w.do(op{kind: "delete", tp: tp})
 		w.reads = ignoreReads(w.reads, tp)
 	case k < 80:
@@ -170,7 +163,6 @@ func (w *world) recoverWithCrashes() {
 		if w.store.State() != Ready && w.rng.Intn(3) == 0 {
 			w.disk.probes["test/crash-in-recovery"]++
 			w.crash(w.rng.Intn(2) == 0)
-			w.checkHalves()
 			continue
 		}
 		if state := w.runUntil(Ready, Refused, Failed); state != Ready {
@@ -178,47 +170,6 @@ func (w *world) recoverWithCrashes() {
 		}
 		return
 	}
-}
-
-func runCrashSeed(t testing.TB, seed int64, rounds int) map[string]int {
-	w := newWorld(t, seed)
-	w.noTruncation = seed%2 == 0
-	w.disk.slow = seed%4 == 0
-	w.large = seed%8 == 0
-	w.churn = seed%16 == 5
-	w.randomizeConfig()
-	w.randomizeDirect()
-	return w.runCrashes(rounds, 120)
-}
-
-// runCrashes alternates up to the given number of turns with a stop or crash, and returns the probes.
-func (w *world) runCrashes(rounds, turns int) map[string]int {
-	w.recoverWithCrashes()
-	for range rounds {
-		w.runTurns(w.rng.Intn(turns))
-		w.checkIndexes()
-		switch w.rng.Intn(8) {
-		case 0:
-			w.stop()
-		case 1:
-			w.crashDuringStop()
-		default:
-			w.crash(w.rng.Intn(2) == 0)
-		}
-		w.checkpointsIntact = w.seed/2%2 == 0
-		if w.checkpointsIntact {
-			w.checkHalves()
-		} else if w.rng.Intn(2) == 0 {
-			w.corruptHalf()
-		} else {
-			w.corruptSlot()
-		}
-		w.recoverWithCrashes()
-		w.checkIndexes()
-		w.verify()
-		w.checkIndexes()
-	}
-	return w.disk.probes
 }
 
 // stop stops the store cleanly, and may then lose power. Every operation must survive.
@@ -293,38 +244,5 @@ func (w *world) randomizeDirect() {
 	if w.cfg.DirectBytes > 0 && w.rng.Intn(4) > 0 {
 		w.cfg.SegmentBytes = 24 << 10 << w.rng.Intn(4)
 		w.cfg.MaxFrame = 32 << 10 << w.rng.Intn(2) // allows long runs
-	}
-}
-
-// crashDuringStop crashes at a random point of a clean stop.
-func (w *world) crashDuringStop() {
-	w.store.Stop(w.now, &w.out)
-	w.disk.submit(&w.out)
-	for range w.rng.Intn(150) {
-		if w.store.State() == Stopped {
-			break
-		}
-		w.step()
-	}
-	w.disk.probes["test/crash-in-stop"]++
-	w.crash(w.rng.Intn(2) == 0)
-}
-
-func TestStore_EverythingFlushedSurvivesCrashes(t *testing.T) {
-	probes := map[string]int{}
-	seeds := testsize.Pick[int64](20, 40, 40)
-	first := int64(0)
-	if *crashSeeds != "" {
-		if _, err := fmt.Sscanf(*crashSeeds, "%d-%d", &first, &seeds); err != nil {
-			t.Fatalf("-seeds=%s: %v", *crashSeeds, err)
-		}
-	}
-	for seed := first; seed < seeds; seed++ {
-		for name, n := range runCrashSeed(t, seed, 8) {
-			probes[name] += n
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(probes)) {
-		t.Logf("%8d %s", probes[name], name)
 	}
 }

@@ -127,6 +127,11 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 		d.PrefixCRC = record.Checksum(r.memory.Bytes[:n])
 	}
 	d.CRC = r.crc
+	if mutant.Enabled(mutant.DirectHeadUnjournaled) {
+		if p.needPrefix {
+			p.needPrefix, f.prefixSeq = false, ^uint64(0)
+		}
+	}
 	if d.InlineHead > 0 && p.needPrefix {
 		dw.writer.stagePrefix(p, r.pos, out)
 	}

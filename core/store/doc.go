@@ -102,7 +102,7 @@
 //	      checkpoint captures it.
 //	S-20  A checkpoint image is valid, and holds each partition as it was when the checkpoint began (expensive).
 //	S-21  Scrubbing only records damage and rewrites a partial last block that differs from memory.
-//	S-22  After any crash, the newest published checkpoint file holds its image twice.
+//	S-22  After any crash, the newest published checkpoint file holds its image twice. (checked in simulation)
 //	S-23  Damage lies below the log end offset, so losing acknowledged records never shortens a log (expensive).
 //	S-24  The flags of a segment file agree: only an existing file has a durable name, a stale index file is not
 //	      usable, a repair is an operation, and reads wait only for work that is in progress.

@@ -53,7 +53,7 @@ func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
 	}
 }
 
-// Each truncation here would abort the checkpoint, and the next one would take another frame from the reserve.
+// A truncation here would abort the checkpoint, and the next one would take another frame from the reserve.
 func TestStore_TruncationsLeaveTheReserveToTheCheckpoint(t *testing.T) {
 	w, tp := newWorld(t, 1), testTP(0)
 	w.cfg.Reserve, w.cfg.SegmentBytes = 16<<10, 1<<20
@@ -65,16 +65,13 @@ func TestStore_TruncationsLeaveTheReserveToTheCheckpoint(t *testing.T) {
 		w.appendAndFlush(100)
 		w.runFor(10 * event.Millisecond)
 	}
-	finishSlowOp(&w.out)
-	for range 20 {
-		if batches := w.model()[tp].batches; w.store.CanTruncate(p) {
-			w.do(op{kind: "truncate", tp: tp, to: batches[len(batches)-1].BaseOffset(), epoch: p.Log().LastEpoch()})
-		}
-		w.turn()
-		w.step()
+	if w.store.CanTruncate(p) {
+		t.Error("the store admits a truncation while its full journal waits for the checkpoint")
 	}
-	w.runFor(10 * event.Second)
-	if n := w.store.AppendCapacity(); n <= 0 {
-		t.Errorf("the idle store has an append capacity of %d bytes, want some", n)
+	finishSlowOp(&w.out)
+	w.turn()
+	w.runFor(event.Second)
+	if !w.store.CanTruncate(p) {
+		t.Error("the store admits no truncation after the checkpoint")
 	}
 }

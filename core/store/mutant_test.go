@@ -20,11 +20,6 @@ func (q panicTB) Fatalf(format string, args ...any) { panic(fatalPanic(fmt.Sprin
 func (q panicTB) Helper()                           {}
 func (q panicTB) Logf(string, ...any)               {}
 
-// seedFailure runs one crash test seed and returns its failure, or "".
-func seedFailure(t *testing.T, seed int64) string {
-	return captureFailure(func() { runCrashSeed(panicTB{t}, seed, 8) })
-}
-
 // captureFailure runs test and returns its failure, or "".
 func captureFailure(test func()) (reason string) {
 	defer func() {
@@ -42,28 +37,6 @@ func captureFailure(test func()) (reason string) {
 	}()
 	test()
 	return ""
-}
-
-func TestMutants_AreFoundByCrashes(t *testing.T) {
-	defer mutant.Enable(mutant.None)
-	for _, c := range []mutant.ID{
-		mutant.AckBeforeFlush, mutant.AckOutOfOrder, mutant.ReuseEarly,
-		mutant.TornTailAccepted, mutant.TornFrameReturns, mutant.CountVolatile,
-		mutant.RewriteUnjournaled, mutant.ReplayTwice, mutant.TrimEarly, mutant.AckBeforeDirect,
-		mutant.DirectRewrites, mutant.IndexSurvivesTruncation, mutant.IndexOfUnflushed,
-		mutant.OldGeneration, mutant.CheckpointCapturedLate, mutant.FrameOvertakesZeros,
-	} {
-		mutant.Enable(c)
-		seed, reason := int64(0), ""
-		for ; seed < 400 && reason == ""; seed++ {
-			reason = seedFailure(t, seed)
-		}
-		if reason == "" {
-			t.Errorf("%v survived %d seeds", c, seed)
-			continue
-		}
-		t.Logf("%v: seed %d: %.200s", c, seed-1, reason)
-	}
 }
 
 // Random crashes rarely hit the window before a proof, so this test crashes at every step.

@@ -39,6 +39,11 @@ type logReader struct {
 // otherwise TakeReads returns it later. The read fails if it starts in or after a damaged range (but see
 // Read.Beyond), or if a truncation or deletion interrupts it.
 func (s *Store) Read(r Read, out *event.Buf) (done ReadDone, now bool) {
+	if mutant.Enabled(mutant.FullDiskFailsReads) {
+		if s.Full() && r.Cached && !r.Beyond {
+			return ReadDone{Read: r, Code: event.CodeKafkaStorageError}, true
+		}
+	}
 	return s.reader.read(r, out)
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -39,25 +38,6 @@ func TestRetain_WritesOnceForTheWholeRetention(t *testing.T) {
 		t.Errorf("%d bytes were retained, and later the chunks have %+v", live, s)
 	}
 	w.verify()
-}
-
-func TestRetain_MergedSetsSurviveCrashes(t *testing.T) {
-	probes := map[string]int{}
-	for seed := range testsize.Pick[int64](3, 6, 200) {
-		w := newMergingWorld(t, seed)
-		w.stop()
-		clear(w.disk.probes)
-		w.noTruncation, w.churn, w.disk.slow = seed%3 == 0, seed%3 == 1, w.rng.Intn(4) == 0
-		w.cfg.Retain.MaxAge = 20 * event.Millisecond << w.rng.Intn(8)
-		for name, n := range w.runCrashes(4, 100) {
-			probes[name] += n
-		}
-	}
-	for _, name := range []string{"set-split", "read-merged-set", "range-moved"} {
-		if probes["store/"+name] == 0 {
-			t.Errorf("no seed reached store/%s", name)
-		}
-	}
 }
 
 // A removal moves only the sets from the time when its records were written.

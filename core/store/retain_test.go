@@ -3,11 +3,9 @@ package store
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/journal"
@@ -43,38 +41,6 @@ func (w *world) segmentBytes(f event.File, size int64) []byte {
 		w.fatal("%s: %v", f.Path(), err)
 	}
 	return data
-}
-
-func TestRetain_EverythingFlushedSurvivesCrashes(t *testing.T) {
-	first, end := int64(0), testsize.Pick[int64](8, 16, 400)
-	if *crashSeeds != "" {
-		if _, err := fmt.Sscanf(*crashSeeds, "%d-%d", &first, &end); err != nil {
-			t.Fatalf("-seeds=%s: %v", *crashSeeds, err)
-		}
-	}
-	probes := map[string]int{}
-	for seed := first; seed < end; seed++ {
-		w := retainingWorld(t, seed)
-		w.noTruncation, w.churn, w.disk.slow = seed%4 == 0, seed%4 == 1, w.rng.Intn(4) == 0
-		c := &w.cfg
-		c.ImageStep, c.SegmentBytes, c.IndexBytes = w.rng.Intn(3), 48<<10<<w.rng.Intn(4), 64<<w.rng.Intn(5)
-		c.DirectBytes, c.DirectWrites = []int{0, 0, 8800}[w.rng.Intn(3)], 2
-		c.CacheBytes, c.DiskReserve = int64(w.rng.Intn(2))*40<<10, int64(w.rng.Intn(4)/3)*16<<10
-		c.Retain.Slack = 256 << 10 << w.rng.Intn(4)
-		c.Retain.MaxAge = 20 * event.Millisecond << w.rng.Intn(8)
-		c.Retain.FanIn = 2
-		for name, n := range w.runCrashes(4, 500) {
-			probes[name] += n
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(probes)) {
-		t.Logf("%8d %s", probes[name], name)
-	}
-	for _, name := range []string{"chunks-retained", "chunk-recycled", "chunks-removed", "range-moved", "read-chunks"} {
-		if probes["store/"+name] == 0 {
-			t.Errorf("no seed reached store/%s", name)
-		}
-	}
 }
 
 // sharedPartitions is the number of partitions whose batches share the chunks of newSharedWorld.

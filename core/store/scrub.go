@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -147,6 +148,9 @@ func (sc *scrubber) nextSegment(out *event.Buf) (*Partition, *segmentFile) {
 		out.Hit("store/scrub-ended-a-round")
 		sc.wrapped, sc.next, sc.stats.Ended = false, sc.first, sc.now
 		sc.dueAt = max(sc.now, sc.roundStart+sc.cfg.ScrubPeriod)
+		if mutant.Enabled(mutant.ScrubNeverRests) {
+			sc.dueAt = sc.now
+		}
 		sc.roundStart = sc.dueAt
 		return nil, nil
 	}

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -222,39 +221,6 @@ func TestScrub_KeepsToItsRate(t *testing.T) {
 	n := int64(w.store.Stats().Scrub.Bytes - before)
 	if took := w.now - from; n == 0 || event.Time(n)*event.Second/(100<<10) > took+event.Second/10 {
 		t.Errorf("%d bytes in %d ms", n, took/event.Millisecond)
-	}
-}
-
-// Truncations, trims, deletions, stops and crashes during a scrub must cause no data loss, false damage or
-// overlapping I/O.
-func TestScrub_ConcurrentWithOtherOperations(t *testing.T) {
-	testsize.Require(t, testsize.CI, "runs many random schedules")
-	probes := map[string]int{}
-	for seed := range int64(24) {
-		w := newWorld(t, seed)
-		w.noTruncation, w.churn = seed%3 == 0, seed%4 == 1
-		w.randomizeConfig()
-		w.randomizeDirect()
-		w.cfg.ScrubPeriod, w.cfg.ScrubRate = event.Millisecond, 1<<30
-		w.recoverWithCrashes()
-		for range 3 {
-			w.runTurns(w.rng.Intn(200))
-			if w.rng.Intn(3) == 0 {
-				w.stop()
-			} else {
-				w.crash(w.rng.Intn(2) == 0)
-			}
-			w.recoverWithCrashes()
-			w.verify()
-		}
-		for name, n := range w.disk.probes {
-			probes[name] += n
-		}
-	}
-	if probes["store/scrub-ended-a-round"] == 0 || probes["store/scrub-found"] > 0 ||
-		probes["store/scrub-doubted"] > 0 {
-		t.Errorf("got %d rounds, %d rechecks, %d corrupt segments; want some, 0, 0",
-			probes["store/scrub-ended-a-round"], probes["store/scrub-doubted"], probes["store/scrub-found"])
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
@@ -19,6 +20,11 @@ import (
 func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out *event.Buf) {
 	size, from := f.size, floorBlock(f.size)
 	if int64(len(f.head)) == size-from {
+		if mutant.Enabled(mutant.TruncationUnjournaled) {
+			f.trailingGarbage = false
+			sw.enqueue(p)
+			return
+		}
 		out.Hit("store/leftover-journalled")
 		sw.writer.stagePartialBlock(p, f, out)
 		f.trailingGarbage = false

@@ -188,6 +188,7 @@ func TestTruncate_ScanFollowsAQueuedIndexLoad(t *testing.T) {
 		t.Fatal("the truncation has not waited for the index load")
 	}
 	w.store.reader.inFlight -= w.cfg.MaxReads
+	w.turn()
 	w.runFor(event.Second)
 	if p.hasUnresolvedTruncation() {
 		t.Error("the truncation is unresolved after the index load has ended")

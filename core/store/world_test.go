@@ -28,17 +28,15 @@ type world struct {
 	cfg   Config
 	// ops lists the operations applied on top of base since the last recovery. The first durableOps are known to be
 	// durable.
-	base              model
-	ops               []op
-	durableOps        int
-	cookie            uint64
-	reads             map[uint64]Read
-	large             bool // use batches that fill the journal quickly
-	noTruncation      bool // no truncations or deletions, so checkpoints are never aborted
-	appendMostly      bool // three times as many appends per other operation
-	churn             bool // many deletions
-	torn              int  // torn direct writes that verify has accounted for
-	checkpointsIntact bool // the test has not corrupted a checkpoint
+	base         model
+	ops          []op
+	durableOps   int
+	cookie       uint64
+	reads        map[uint64]Read
+	large        bool // use batches that fill the journal quickly
+	noTruncation bool // no truncations or deletions, so checkpoints are never aborted
+	appendMostly bool // three times as many appends per other operation
+	torn         int  // torn direct writes that verify has accounted for
 }
 
 // op is one change, as the model applies it.

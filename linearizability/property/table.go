@@ -33,6 +33,7 @@ const (
 	NoFalseStaleness      Name = "no-false-staleness"
 	ForeignDisk           Name = "foreign-disk"
 	StoreRecovery         Name = "store-recovery"
+	PowerCut              Name = "power-cut"
 	RecoveryDecision      Name = "recovery-decision"
 	JournalReuse          Name = "journal-reuse"
 
@@ -69,6 +70,7 @@ const (
 	AdminResponse       Name = "admin-response"
 	ReplicationRules    Name = "replication-rules"
 	ElectionRules       Name = "election-rules"
+	ControllerRefusals  Name = "controller-refusals"
 	QuorumRules         Name = "quorum-rules"
 	WriteOrder          Name = "write-order"
 	FailureDetection    Name = "failure-detection"
@@ -285,6 +287,9 @@ var table = []Property{
 	{Name: StoreRecovery, KillsMutants: true,
 		Statement: "A copy of a running store recovers the same logs. With one bad block in its journal or direct " +
 			"writes, it reports what that block held and loses nothing else."},
+	{Name: PowerCut, KillsMutants: true,
+		Statement: "After a power cut during any kind of disk operation, a copy of a store recovers without damage, " +
+			"with every flushed record and every reported log start offset."},
 	{Name: RecoveryDecision, Class: Prediction, KillsMutants: true,
 		Statement: "With a bad block in a frame's header, a copy of a store refuses to start exactly if the frame is " +
 			"the last one or the first of its chunk. It keeps no part of a write that may be torn."},
@@ -360,6 +365,9 @@ var table = []Property{
 	{Name: ElectionRules, Class: Invariant, KillsMutants: true,
 		Statement: "Metadata changes follow the leader, ISR and ELR rules, reach the shards unchanged, and are the " +
 			"same after a restart."},
+	{Name: ControllerRefusals, KillsMutants: true,
+		Statement: "On any committed metadata, the controller would refuse a request that is outdated, drops a " +
+			"needed replica, or relies on a broker that is down."},
 	{Name: QuorumRules, Class: Invariant, KillsMutants: true,
 		Statement: "A voter votes once per epoch, durably, for an up-to-date log. Elections and commits need a " +
 			"majority. A restart keeps the epoch."},
@@ -532,7 +540,8 @@ var table = []Property{
 		Statement: "Tombstones and markers wait to expire, and are then removed. After faults end, every replica " +
 			"makes the compaction passes that its configs require."},
 	{Name: Erasure, KillsMutants: true,
-		Statement: "After faults end, deleted batches leave the journals and the segment files within a bounded time."},
+		Statement: "The file of a removed segment leaves a working disk within a bounded time. After faults end, so " +
+			"do the deleted batches in the journals and in the other segments."},
 	{Name: CompactedProducers, KillsMutants: true,
 		Statement: "Compaction keeps the headers of each live producer's last batches, its last marker, and the " +
 			"marker of every remaining record."},

@@ -37,6 +37,9 @@ var checkers = []struct {
 	{(*fault.Header).HasPlainTopic, attachHistory},
 	{func(h *fault.Header) bool { return h.Transactions != nil }, attachTransactions},
 	{always, attachJournal},
+	// These two visit every file of a store.
+	{func(h *fault.Header) bool { return h.Large == nil }, attachPowerCuts},
+	{func(h *fault.Header) bool { return h.Large == nil }, attachObsoleteFiles},
 	{always, func(r *run) world.Hooks { return reference.New(r.plan.Header.NodeCount()).Hooks() }},
 	{func(h *fault.Header) bool { return h.Share != nil }, attachShare},
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTier},

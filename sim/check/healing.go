@@ -13,11 +13,12 @@ import (
 // healingChecker checks each change of a partition that the controller makes on its own. The controller decides on a
 // committed image, which is the one that the ledger had before the change.
 type healingChecker struct {
-	image   *metadata.Image
-	outages []firstOutage                 // by node
-	hadRoom []bool                        // by node: some report has shown room for a replica
-	disks   []diskWait                    // by node
-	lagging map[placedReplica]*replicaLag // the replicas that are out of sync; never iterated
+	image    *metadata.Image
+	outages  []firstOutage                 // by node
+	activeAt map[event.NodeID]event.Time   // when each registration was unfenced; never iterated
+	hadRoom  []bool                        // by node: some report has shown room for a replica
+	disks    []diskWait                    // by node
+	lagging  map[placedReplica]*replicaLag // the replicas that are out of sync; never iterated
 	// byHand holds the partitions that an operator has reassigned, and that have lost no replica since.
 	byHand map[event.TP]bool
 }
@@ -50,7 +51,7 @@ func attachHealing(r *run) world.Hooks {
 	nodes := r.plan.Header.NodeCount()
 	c := &healingChecker{
 		outages: make([]firstOutage, nodes), hadRoom: make([]bool, nodes), disks: make([]diskWait, nodes),
-		byHand: map[event.TP]bool{},
+		byHand: map[event.TP]bool{}, activeAt: map[event.NodeID]event.Time{},
 	}
 	return world.Hooks{OnEvent: c.onEvent, OnRequest: c.onRequest, OnStepped: c.onStepped}
 }
@@ -106,6 +107,12 @@ func (c *healingChecker) onStepped(w *world.World, _ int) {
 	}
 	c.trackReplicas(w, im)
 	for b := range im.Brokers() {
+		if before != nil && before.Broker(b.Node) != nil && before.Broker(b.Node).Epoch != b.Epoch {
+			delete(c.activeAt, b.Node)
+		}
+		if !b.Fenced {
+			c.activeAt[b.Node] = cmp.Or(c.activeAt[b.Node], w.Now())
+		}
 		if o := &c.outages[b.Node]; (b.Fenced || len(b.Offline) > 0) && (o.at == 0 || o.epoch != b.Epoch) {
 			*o = firstOutage{b.Epoch, w.Now()}
 		}
@@ -180,6 +187,9 @@ func (c *healingChecker) checkCause(
 		problem = "although more of its replicas then share a rack"
 	case p.Cause == event.MoveRacks && c.byHand[t.TP(p.Number)]:
 		problem = "although an operator has chosen its racks"
+	case p.Cause == event.MoveRacks && !old.IsReassigning() &&
+		!hasPassed(w, c.activeAt[added[0]], min(60_000, setup.TimeoutMs)):
+		problem = "before the target has worked for a minute or for the timeout"
 	case p.Cause == event.MoveLostReplica && slices.ContainsFunc(without(p.Removing, old.Removing),
 		func(n event.NodeID) bool { return !c.isOverdue(w, before.Broker(n), t.TP(p.Number)) }):
 		problem = "before the former have been down or stalled for the timeout"
@@ -215,7 +225,11 @@ func (c *healingChecker) isOverdue(w *world.World, b *metadata.Broker, tp event.
 
 // timeoutHasPassed reports whether since, which is 0 for never, is a replacement timeout ago by any broker's clock.
 func timeoutHasPassed(w *world.World, since event.Time) bool {
+	return hasPassed(w, since, w.Plan().Header.Healing.TimeoutMs)
+}
+
+func hasPassed(w *world.World, since event.Time, ms int64) bool {
 	elapsed := w.Now() - since
 	elapsed += elapsed * event.Time(w.MaxDrift()) / 1_000_000
-	return since != 0 && elapsed >= event.Time(w.Plan().Header.Healing.TimeoutMs)*event.Millisecond
+	return since != 0 && elapsed >= event.Time(ms)*event.Millisecond
 }

@@ -12,6 +12,7 @@ import (
 type Options struct {
 	SearchWindows bool // search windows of the history for a linearization
 	Recovery      bool // recover disk copies at every boot and compare restarts (no-resurrection, repeatable-recovery)
+	NoPowerCuts   bool // omit power-cut, to measure what it costs and finds
 }
 
 // Run is world.Run with the checkers attached. The hooks in opt run after the checkers. A plan with an operator

@@ -62,8 +62,10 @@ type trialStore struct {
 }
 
 // open recovers the store on d.
-func (t *storeTrial) open(d *disk.Disk) *trialStore {
-	s := &trialStore{Store: store.New(t.cfg), disk: d, order: t.Seq, now: event.Second}
+func (t *storeTrial) open(d *disk.Disk) *trialStore { return openTrialStore(&t.cfg, d, t.Seq) }
+
+func openTrialStore(cfg *store.Config, d *disk.Disk, order *fault.Seq) *trialStore {
+	s := &trialStore{Store: store.New(*cfg), disk: d, order: order, now: event.Second}
 	s.Open(s.now, &s.out)
 	s.runUntil(func() bool { return s.State() != store.Opening })
 	return s

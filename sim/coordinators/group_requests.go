@@ -259,6 +259,7 @@ func (s *groupStep) incrementalSender(req *event.ConsumerHeartbeat) (*group.Memb
 	case slices.ContainsFunc(req.Owned, func(tp event.TP) bool { return !slices.Contains(m.Assigned, tp) }):
 		s.w.Hit("fencing/previous-epoch-revoked")
 	default: // the member has only missed a response
+		s.w.Hit("fencing/previous-epoch-accepted")
 		return m, event.CodeNone
 	}
 	return nil, event.CodeFencedMemberEpoch

@@ -234,6 +234,27 @@ func (d *Disk) Clone() *Disk {
 	return c
 }
 
+// CloneStore returns an unlimited disk with a copy of one store's directory and of its operations in flight, but no
+// read errors. The copy keeps new contents in arena, which may be nil. The caller must end those operations with Kill
+// or LosePower.
+func (d *Disk) CloneStore(store event.Machine, arena *Arena) *Disk {
+	root, clones := *d.root, map[*inode]*inode{}
+	foreign := func(e entry) bool { return e.ino != nil && e.file.Store != store }
+	root.entries = slices.DeleteFunc(slices.Clone(root.entries), foreign)
+	root.durable = slices.DeleteFunc(slices.Clone(root.durable), foreign)
+	root.changes = slices.DeleteFunc(slices.Clone(root.changes), func(o entryOp) bool { return foreign(o.added) })
+	c := &Disk{
+		root: root.clone(clones), seq: d.seq, hasCrossDirRename: d.hasCrossDirRename, copies: &copies{arena: arena},
+	}
+	c.reindex()
+	for _, o := range d.pending {
+		if o.File.Store == store && o.Op != event.OpReadFile { // A read would fill the original's buffer.
+			c.pending = append(c.pending, &op{Effect: o.Effect, at: o.at, ino: clones[o.ino], snapshot: o.snapshot})
+		}
+	}
+	return c
+}
+
 func (ino *inode) clone(clones map[*inode]*inode) *inode {
 	if ino == nil {
 		return nil

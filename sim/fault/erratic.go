@@ -19,6 +19,8 @@ type ErraticLimits struct {
 	// invalid values.
 	Varied     bool `json:"varied,omitempty"`
 	MaxMembers int  `json:"max_members,omitempty"` // of a classic group, a KIP-848 group and a share group
+	// LosesResponses is set if the clients often miss the very response that gives them a new epoch.
+	LosesResponses bool `json:"loses_responses,omitempty"`
 }
 
 // weekMs is the default of offsets.retention.minutes and of transactional.id.expiration.ms.

@@ -34,6 +34,7 @@ func (m *Model) Applying(data []byte) {
 	}
 	m.images = append(m.images, edit.Image())
 	m.checkImageChange(before, m.latestImage())
+	m.checkDecisions(before, m.latestImage())
 	m.checkLevelChange(before, m.latestImage(), data)
 }
 

@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,6 +14,34 @@ import (
 // isDown reports whether a replica's broker is fenced or its disk is offline.
 func isDown(im *metadata.Image, id event.NodeID, tp event.TP) bool {
 	return isFenced(im, id) || im.IsOffline(id, tp)
+}
+
+// diskErrors records, by shard, which errors the disk operations of one process have had.
+type diskErrors struct{ failed, wasFull [math.MaxUint8 + 1]bool }
+
+func (d *diskErrors) note(ev *event.Event) {
+	if m := ev.IO.Machine(); m.Role == event.RoleShard {
+		switch ev.Status {
+		case event.StatusOK, event.StatusShort, event.StatusNotFound:
+		case event.StatusNoSpace:
+			d.wasFull[m.Index] = true
+		default:
+			d.failed[m.Index] = true
+		}
+	}
+}
+
+// diskExplainsError reports whether q may get a storage error for tp, which im routes to the current node. A failure
+// concerns only its own shard, and a lack of space only the requests that write.
+func (m *Model) diskExplainsError(q *request, im *metadata.Image, tp event.TP) bool {
+	writes := false
+	switch q.body.(type) {
+	case *event.Produce, *event.DeleteRecords:
+		writes = true
+	}
+	_, p := im.StoredPartition(tp)
+	shard := im.ShardOf(m.node.id, len(m.node.workers), tp.Topic, p)
+	return m.node.disks.failed[shard] || writes && m.node.disks.wasFull[shard]
 }
 
 // checkStoreChanges checks that a replica stops being electable when its shard is replaced (disk-isolation).
@@ -55,7 +84,7 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 	me := im.Broker(m.node.id)
 	for i, d := range reply.Dirs {
 		if d.Code == event.CodeKafkaStorageError {
-			if !m.node.ioFailed {
+			if !m.node.disks.failed[i] && !m.node.disks.wasFull[i] {
 				m.unless(m.local(waiver.Files).During(m.w.Event(), m.w.Event())).failf(property.DiskIsolation,
 					"describes directory %d as failed, but none of its operations has", i)
 			}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -41,7 +42,8 @@ type Model struct {
 	quorum                 quorumModel
 	audit                  auditLog
 	codec                  *kafka.Codec
-	converter              *kafka.Converter // created on first use
+	converter              *kafka.Converter       // created on first use
+	controller             *controller.Controller // for decisionTrial; created on first use
 }
 
 // node is what the model knows of one host.
@@ -57,7 +59,7 @@ type node struct {
 	stores     []storeWrites // by world.StoreNumber
 	voter      voterState
 	fencing    fencingState
-	ioFailed   bool // a disk operation of this incarnation has failed
+	disks      diskErrors
 	rebuilding bool // the broker has offered damaged shards for replacement
 	stopped    bool // this incarnation has shut down cleanly
 	wasClean   bool // the previous one did
@@ -132,8 +134,8 @@ func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
 	m.setBack = m.setBack || ev.Wall < m.node.wall
 	m.node.wall = ev.Wall
 	m.noteDiskSpace(ev)
-	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status == event.StatusNoSpace) {
-		m.node.ioFailed = true
+	if ev.Kind == event.KindIODone {
+		m.node.disks.note(ev)
 	}
 	if f, ok := ev.Body.(*event.ReplicaFetched); ok && ev.Kind == event.KindResponse {
 		m.noteReceived(ev, f)

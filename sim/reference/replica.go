@@ -247,3 +247,9 @@ func (s *state) mayRestartAtTier() bool {
 	diverged := uploaded.End() < s.Tier.End || len(uploaded) > 0 && uploaded[len(uploaded)-1].Epoch != s.Tier.LastEpoch
 	return s.Tier.Active && (diverged || s.Start == s.End && s.End == s.Tier.End)
 }
+
+// loadsRemoteProducers reports whether a leader has no local records, and lacks producer state that the object store
+// has. It serves nothing until it has loaded that. A follower whose disk is full joins the ISR in this state.
+func (s *state) loadsRemoteProducers() bool {
+	return s.Role == replica.Leader && s.Tier.Active && s.PageCursor > 0 && s.Start == s.End && s.End == s.Tier.End
+}

@@ -222,15 +222,19 @@ func (m *Model) explain(
 		if routed == code && code != event.CodeNone || metadata.InternalTopic(at.name) {
 			return mismatch{}, true
 		}
+		if r != nil && code == event.CodeKafkaStorageError && m.diskExplainsError(q, im, r.TP) {
+			return mismatch{}, true
+		}
 		if r == nil || r == tried {
 			continue
 		}
 		tried = r
 		w := window(r.statesSince(q.clock))
-		if r.excluded || code == event.CodeKafkaStorageError && m.node.ioFailed ||
+		if r.excluded ||
 			code == event.CodeKafkaStorageError && w.any((*state).hasRemote) &&
 				(w.last().Stopping || m.now >= q.arrived+remoteLookupWait) ||
 			code == event.CodeNotLeaderOrFollower && w.any(func(s *state) bool { return s.Deleted }) ||
+			code == event.CodeNotLeaderOrFollower && w.any((*state).loadsRemoteProducers) ||
 			w.any(func(s *state) bool { return s.Damaged }) || valid(r, w) {
 			return mismatch{}, true
 		}

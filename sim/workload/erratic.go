@@ -45,7 +45,7 @@ func AddErraticClients(p *fault.Plan) (ids []int) {
 	s := fault.NewRand(h.Seed, fault.StreamWorkload, uint64(len(h.Clients))).Seq()
 	h.Cleaner = cmp.Or(h.Cleaner, &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
 	h.ACLs = h.ACLs || s.OneIn(4)
-	h.Erratic = &fault.ErraticLimits{AllowEveryone: s.OneIn(4), Varied: true}
+	h.Erratic = &fault.ErraticLimits{AllowEveryone: s.OneIn(4), Varied: true, LosesResponses: h.Seed%2 == 1}
 	if !h.Groups && h.Share == nil && s.OneIn(3) {
 		h.Erratic.MaxMembers = 2
 	}
@@ -187,10 +187,30 @@ func (e *erratic) send(broker int, req kmsg.Request) kmsg.Response {
 
 // call is send for the coordinator of a key.
 func (e *erratic) call(to destination, req kmsg.Request) kmsg.Response {
-	if o := e.do(request{to: to, msg: req}, e.neverRetry(to)); !o.inLookup {
-		return o.resp
+	o := e.do(request{to: to, msg: req}, e.neverRetry(to))
+	if o.inLookup || e.h.Erratic.LosesResponses && advancesEpoch(req, o.resp) && e.OneIn(2) {
+		return nil
 	}
-	return nil
+	return o.resp
+}
+
+// advancesEpoch reports whether resp, which may be nil, moves the sender of req from one epoch to a later one. A client
+// that misses it is exactly one response behind, which the coordinator has to tell from an outdated client.
+func advancesEpoch(req kmsg.Request, resp kmsg.Response) bool {
+	var from, to int32
+	switch r := resp.(type) {
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		from, to = req.(*kmsg.ConsumerGroupHeartbeatRequest).MemberEpoch, r.MemberEpoch
+	case *kmsg.StreamsGroupHeartbeatResponse:
+		from, to = req.(*kmsg.StreamsGroupHeartbeatRequest).MemberEpoch, r.MemberEpoch
+	case *kmsg.ShareGroupHeartbeatResponse:
+		from, to = req.(*kmsg.ShareGroupHeartbeatRequest).MemberEpoch, r.MemberEpoch
+	case *kmsg.InitProducerIDResponse:
+		from, to = int32(req.(*kmsg.InitProducerIDRequest).ProducerEpoch), int32(r.ProducerEpoch)
+	case *kmsg.EndTxnResponse:
+		from, to = int32(req.(*kmsg.EndTxnRequest).ProducerEpoch), int32(r.ProducerEpoch)
+	}
+	return 0 < from && from < to
 }
 
 // tell is call for a response that the client does not read.

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // Broker returns a node's broker, or nil if it is down. The caller must not modify it.
@@ -46,3 +47,20 @@ func StoreNumber(m event.Machine) int {
 	}
 	return 1 + int(m.Index)
 }
+
+// Store returns a store of a node's broker, or nil if the node has no such store, is down or is resharding.
+func (w *World) Store(node int, m event.Machine) *store.Store {
+	n := w.nodes[node]
+	switch {
+	case n.broker == nil || n.reshard != nil:
+	case m == event.MetadataManager:
+		_, s := n.broker.Quorum()
+		return s
+	case m.Role == event.RoleShard && int(m.Index) < len(n.workers):
+		return n.broker.Shard(int(m.Index)).Store()
+	}
+	return nil
+}
+
+// MayHaveLost reports whether a waiver overlaps scope. It is for a checker that chooses where to run a trial.
+func (w *World) MayHaveLost(scope waiver.Scope) bool { return w.waivers.Covers(scope) }

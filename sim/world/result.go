@@ -29,6 +29,7 @@ type Result struct {
 	Points    []trace.Checkpoint // intermediate digests
 	Events    uint64
 	Simulated event.Time
+	PowerCuts int // on copies of the stores; set by package check
 
 	Verdict string
 	Checker property.Name // the violated property or assertion; "" if none

@@ -110,6 +110,9 @@ func (n *node) isMember(m Member) bool {
 
 // isSteady reports whether a broker has worked for long enough to take over from another that works.
 func (v *Pass) isSteady(id event.NodeID) bool {
+	if mutant.Enabled(mutant.HealSpreadsAtOnce) {
+		return v.h.presence[id].epoch != 0
+	}
 	return v.h.presence[id].steady >= min(v.timeout, maxSteadyTime)
 }
 

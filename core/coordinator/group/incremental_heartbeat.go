@@ -63,6 +63,9 @@ func (m *consumerMember) missedResponse(req *event.ConsumerHeartbeat) bool {
 		return false
 	}
 	unassigned := partitions(req.Owned).without(m.assigned.has)
+	if mutant.Enabled(mutant.GroupLateKeepsRevoked) {
+		return true
+	}
 	return len(unassigned) == 0
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/seeds"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
@@ -16,7 +17,7 @@ import (
 // loss. Raft's safety properties must hold after every step. Once a majority is healthy, it must elect a leader and
 // commit its whole log.
 func TestRaft_RandomWalk(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeds.Check(t, func(t *rapid.T) {
 		if err := randomWalk(func(what string, n int) int { return rapid.IntRange(0, n-1).Draw(t, what) }); err != nil {
 			t.Fatal(err)
 		}
