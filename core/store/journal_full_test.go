@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Control entries must never use the journal space that a checkpoint needs to finish. The test combines a four-block
@@ -49,5 +50,28 @@ func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
 	}
 	if throttled == 0 {
 		t.Error("the journal never filled up")
+	}
+}
+
+// A truncation here would abort the checkpoint, and the next one would take another frame from the reserve.
+func TestStore_TruncationsLeaveTheReserveToTheCheckpoint(t *testing.T) {
+	w, tp := newWorld(t, 1), testTP(0)
+	w.cfg.Reserve, w.cfg.SegmentBytes = 16<<10, 1<<20
+	w.recoverWithCrashes()
+	w.do(op{kind: "create", tp: tp})
+	p := w.store.Get(tp)
+	finishSlowOp := w.store.segments.beginOp(p, p.active())
+	for w.store.AppendCapacity() > 200 {
+		w.appendAndFlush(100)
+		w.runFor(10 * event.Millisecond)
+	}
+	if w.store.CanTruncate(p) {
+		t.Error("the store admits a truncation while its full journal waits for the checkpoint")
+	}
+	finishSlowOp(&w.out)
+	w.turn()
+	w.runFor(event.Second)
+	if !w.store.CanTruncate(p) {
+		t.Error("the store admits no truncation after the checkpoint")
 	}
 }
