@@ -252,3 +252,20 @@ func TestLog_ParkedFetchIsNotNewContact(t *testing.T) {
 		t.Error("still the leader five fetch timeouts after the last message from a voter")
 	}
 }
+
+// A later start may be able to read the snapshot, which is the only copy of the records before the log.
+func TestLog_FailedRecoveryDeletesNoSnapshot(t *testing.T) {
+	m := newMember(t)
+	cfg, slot := m.log.cfg, m.log.slot(0)
+	m.log = nil
+	m.do(func(out *event.Buf) {
+		m.store.Delete(cfg.TP, out)
+		m.store.Create(cfg.TP, 10, out)
+		m.store.Create(slot, 10, out)
+	})
+	m.do(func(out *event.Buf) {
+		if _, err := New(m.now, 0, cfg, m.store, out); err == nil || m.store.Get(slot) == nil {
+			t.Errorf("got error %v and snapshot %v, want an error and the snapshot", err, m.store.Get(slot))
+		}
+	})
+}

@@ -61,9 +61,11 @@ func StoreReady(s *store.Store, tp event.TP) bool {
 	})
 }
 
-// recoverSnapshots loads the snapshots and the log at startup, and deletes incomplete or damaged snapshots.
+// recoverSnapshots loads the snapshots and the log at startup, and deletes incomplete or damaged snapshots. After an
+// error it has deleted nothing, because a later start may be able to read what this one could not.
 func (l *Log) recoverSnapshots(out *event.Buf) error {
 	var found []snapshot
+	var unusable []*store.Partition
 	for n := range int32(slots) {
 		p := l.store.Get(l.slot(n))
 		if p == nil {
@@ -71,8 +73,7 @@ func (l *Log) recoverSnapshots(out *event.Buf) error {
 		}
 		code, _ := p.Offline()
 		if m := p.Derived().(*controlState); !m.hasFooter || code != event.CodeNone {
-			out.Hit("metalog/snapshot-dropped")
-			l.store.Delete(p.TP(), out)
+			unusable = append(unusable, p)
 			continue
 		}
 		found = append(found, snapshot{id: event.SnapshotID{End: p.Log().Start(), Epoch: p.Log().LastEpoch()}, part: p})
@@ -105,6 +106,10 @@ func (l *Log) recoverSnapshots(out *event.Buf) error {
 	}
 	if start > 0 && l.base.End == 0 {
 		return fmt.Errorf("the log starts at offset %d, but the snapshot of the earlier records is missing", start)
+	}
+	for _, p := range unusable {
+		out.Hit("metalog/snapshot-dropped")
+		l.store.Delete(p.TP(), out)
 	}
 	l.deleteUnusedSnapshots(out)
 	return nil
