@@ -122,6 +122,7 @@ var policy = []row{
 			"core/quorum " +
 			"core/wait core/log/compact core/log/tier core/fair core/recent core/replication", "",
 		"a shard sees metadata only through its assignments"},
+	{"core/broker/metastore", "core/invariant core/store", "", "the choice depends only on the control files"},
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
@@ -159,6 +160,8 @@ var policy = []row{
 		"github.com/twmb/franz-go golang.org/x/sync", "the backup tests use clients, the binary and its output types"},
 	{"server/systest/recovery", "server/objectstore server/systest/harness/*", "github.com/twmb/franz-go",
 		"the model of recovery knows only what clients, the commands and a backup's location show"},
+	{"server/systest/fileerrors", "server/systest/harness/*", "github.com/twmb/franz-go golang.org/x/sys",
+		"the errors come from the kernel, and a client checks the outcome"},
 	{"server/systest/iceberg", "server/systest/harness/*", "github.com/twmb/franz-go golang.org/x/sync",
 		"the test of the Iceberg recipe uses its files, clients and the binary"},
 	{"server/systest/arm64 server/systest/nvme server/systest/systemd",

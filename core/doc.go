@@ -44,6 +44,7 @@
 //	router                     fans client requests out to shards
 //	broker                     composes all of the above
 //	  lifecycle                  registration and fencing
+//	  metastore                  which copy of the metadata store a start uses
 //
 // Only tests use coretest (fuzzing checks, golden files, test sizes, expected violations and an in-memory disk) and
 // replica/model (a model of the replication protocol).

@@ -16,9 +16,6 @@ import (
 	"github.com/highwater-log/highwater/server/platform"
 )
 
-// maxRestarts limits how often a Broker starts again to replace a damaged store.
-const maxRestarts = 3
-
 // Broker is a broker that [Start] has started. Its methods are safe for concurrent use.
 type Broker struct {
 	options     node.Options             // These are the same for every instance.
@@ -73,20 +70,17 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 // supervise runs the current instance, and replaces it each time that it has set a damaged store aside, or has stopped
 // to reopen its stores after a write error.
 func (b *Broker) supervise(stopping, aborting context.Context) error {
-	for restarts := 0; ; {
+	for {
 		in := b.current.Load()
 		err := b.runInstance(stopping, aborting, in)
 		h, halted := errors.AsType[*node.Halted](err)
 		switch {
-		case !halted || stopping.Err() != nil:
+		case !halted || h.Restart == nil || stopping.Err() != nil:
 			return err
-		case h.Reopens > 0:
-			b.Logger().Warn("restarting to reopen the stores after a write error", "attempt", h.Reopens, "error", err)
-		case h.Restart && restarts < maxRestarts:
-			restarts++
+		case h.Restart.DiscardMetadata || len(h.Restart.DiscardShards) > 0:
 			b.Logger().Warn("restarting to fetch a damaged store from the other brokers", "error", err)
 		default:
-			return err
+			b.Logger().Warn("restarting to reopen the stores", "attempt", h.Restart.Reopens, "error", err)
 		}
 		b.restarting.Store(true)
 		next, err := b.startSuccessor(stopping, in, h)
@@ -101,23 +95,20 @@ func (b *Broker) supervise(stopping, aborting context.Context) error {
 	}
 }
 
-// startSuccessor starts the instance that follows one which has halted with h. A disk that fails again before the
-// stores are opened uses up an attempt to reopen them.
+// startSuccessor starts the instance that follows in, and tries until it succeeds or the broker is stopped. A new
+// process would not know which stores this one had.
 func (b *Broker) startSuccessor(stopping context.Context, in *instance, h *node.Halted) (*instance, error) {
-	options, delay := b.options, h.Delay
-	options.Reopens = h.Reopens
-	for {
+	options := b.options
+	for options.Restart = *h.Restart; ; options.Restart = options.Restart.Again() {
 		select {
 		case <-stopping.Done():
-		case <-time.After(delay):
+		case <-time.After(time.Duration(options.Restart.Delay)):
 		}
 		next, err := startInstance(stopping, in.configWithBoundPorts(), options)
-		if err == nil || stopping.Err() != nil || options.Reopens == 0 || options.Reopens == node.MaxReopens {
+		if err == nil || stopping.Err() != nil {
 			return next, err
 		}
-		b.Logger().Warn("cannot reopen the stores", "attempt", options.Reopens, "error", err)
-		options.Reopens++
-		delay = time.Duration(options.Reopens.Backoff())
+		b.Logger().Warn("cannot reopen the stores, and will try again", "error", err)
 	}
 }
 

@@ -46,7 +46,7 @@ func classify(err error, c *config.Config) error {
 	if unusable && len(c.Quorum) > 1 {
 		err = fmt.Errorf("%w\n%s", err, clusterRecoveryAdvice)
 	}
-	if unusable || h.Code == event.HaltDisk || h.Restart {
+	if unusable || h.Code == event.HaltDisk || h.Restart != nil {
 		return classifiedError{err, ErrStorage}
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // discovery is the state of a broker with a new directory that is looking for its cluster. A wiped directory also
@@ -82,7 +83,7 @@ func (mm *metadataManager) discoverCluster(out *event.Buf) bool {
 
 // bootstrapVoters returns the initial voters if this broker should bootstrap the cluster now, and nil otherwise.
 func (mm *metadataManager) bootstrapVoters(self event.Voter) []event.Voter {
-	if !hasNode(mm.quorum, mm.node) {
+	if !hasNode(mm.quorum, mm.node) || mm.hadCluster() {
 		return nil
 	}
 	first := []event.Voter{self}
@@ -100,6 +101,14 @@ func (mm *metadataManager) bootstrapVoters(self event.Voter) []event.Voter {
 		return nil
 	}
 	return first
+}
+
+// hadCluster reports whether the metadata store replaces another. The broker may then join a cluster, but create none.
+func (mm *metadataManager) hadCluster() bool {
+	if mutant.Enabled(mutant.ReplacementBootstraps) {
+		return false
+	}
+	return mm.failures.replacement.Unconfirmed
 }
 
 // onIntroduced handles a discovery response. m is nil if the request failed.
@@ -135,7 +144,9 @@ func (mm *metadataManager) introduce(sender event.NodeID, out *event.Buf) *event
 		BootstrapVoters: hard.BootstrapVoters,
 	}
 	if m.Cluster.IsZero() {
-		m.BootstrapVoters = mm.quorum
+		if !mm.hadCluster() { // Without the list, the sender does not bootstrap.
+			m.BootstrapVoters = mm.quorum
+		}
 	} else if hard.Term == 0 && len(hard.BootstrapVoters) > 1 && !hasNode(hard.BootstrapVoters, sender) {
 		// Until the first election this may be the only record of the cluster. If it were wiped, the voters would
 		// bootstrap another, without asking the sender.

@@ -40,7 +40,7 @@ func New(cfg Config) (*Broker, error) {
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
 		s.Offline = logDirOf(cfg.LogDirs, i).Offline
-		s.RecheckAfter = (cfg.Reopens + 1).Backoff()
+		s.RecheckAfter = recheckAfter
 		var resolve shard.OffsetResolver
 		if cfg.NewOffsetResolver != nil {
 			resolve = cfg.NewOffsetResolver()
@@ -55,7 +55,7 @@ func New(cfg Config) (*Broker, error) {
 			Tier: cfg.tierConfig(settings), Producers: cfg.producerConfig(settings),
 			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1, NewConverter: cfg.NewConverter,
 			Rebuildable: cfg.RebuildsShards, AssignmentsPerStep: cfg.changesPerStep(),
-			LastAttempt: cfg.Reopens >= MaxReopens,
+			KeepsFailing: cfg.Reopens.KeepsFailing(),
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)

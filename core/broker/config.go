@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/highwater-log/highwater/core/broker/metastore"
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
@@ -54,10 +55,12 @@ type Config struct {
 	// replicas between them or cordon single directories.
 	RegistersLayout bool
 	// RebuildsShards makes a cluster member run without a shard that cannot be recovered, and stop once that shard can
-	// be replaced; see Broker.ReplaceableShards.
+	// be replaced; see Restart.DiscardShards.
 	RebuildsShards bool
-	// Reopens is the result of Broker.Reopen for the previous broker of this process, or 0.
+	// Reopens is Restart.Reopens of the previous broker of this process, or 0.
 	Reopens Reopens
+	// Replacement is that of the metastore.Placement for this start.
+	Replacement metastore.Replacement
 	// MaxLevel, if not 0, makes the broker act as a release with that newest feature level. It is for tests.
 	MaxLevel event.Level
 	// RecoveryEpoch is described in metalog.Config.
@@ -182,7 +185,7 @@ func productionShard() store.Config {
 			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20, FanIn: 16,
 			CopyRate: 32 << 20,
 		},
-		CacheReadAge: 600 * event.Second, EarlyRolls: 8,
+		CacheReadAge: 600 * event.Second, EarlyRolls: 8, RereadWindow: 8 * event.Second,
 	}
 }
 

@@ -67,7 +67,7 @@
 //	K-20  A broker registers only with a shard count that has every shard to which its replicas are assigned.
 //	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
-//	K-22  A broker reopens its stores only through recovery, and at most MaxReopens times in a row.
+//	K-22  A broker reopens its stores only through recovery, and never sooner than its backoff allows.
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker

@@ -94,7 +94,7 @@ type metadataManager struct {
 func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {
 	s := cfg.Metadata
 	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewControlState
-	s.RecheckAfter = (cfg.Reopens + 1).Backoff()
+	s.RecheckAfter = recheckAfter
 	limit := int(maxBatch(&s))
 	mm := &metadataManager{
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
@@ -108,7 +108,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		snapshotBytes: cfg.SnapshotBytes,
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
-		failures:        storeFailures{status: ReopenStatus{Count: cfg.Reopens}},
+		failures:        storeFailures{status: ReopenStatus{Count: cfg.Reopens}, replacement: cfg.Replacement},
 		registersLayout: cfg.RegistersLayout,
 		level:           levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
 		lifecycle: lifecycle.New(lifecycle.Identity{
@@ -231,7 +231,7 @@ func (mm *metadataManager) NextDeadline() event.Time {
 	if mm.moreWork {
 		return mm.now
 	}
-	next := mm.store.NextDeadline()
+	next := min(mm.store.NextDeadline(), mm.reopenDeadline())
 	if mm.phase == discovering && mm.store.State() == store.Ready { // Otherwise poll starts no round of discovery.
 		next = min(next, mm.discovery.next)
 	}

@@ -58,6 +58,10 @@ func (mm *metadataManager) waitReason() string {
 
 // discoveryReason explains why a broker has neither joined nor created a cluster.
 func (mm *metadataManager) discoveryReason() string {
+	if mm.hadCluster() {
+		return "the metadata log is missing or unusable, and no other voter has offered one: check the disks of " +
+			"the voters, or see docs/operating/quorum-recovery.md"
+	}
 	var silent []event.Voter
 	for _, p := range mm.discovery.peers {
 		switch r := p.reply; {
@@ -66,6 +70,8 @@ func (mm *metadataManager) discoveryReason() string {
 		case r.Self.Node != p.Node:
 			return fmt.Sprintf("%s is broker %d, not %d: correct controller.quorum.voters", p.Address, r.Self.Node,
 				p.Node)
+		case r.Cluster.IsZero() && len(r.BootstrapVoters) == 0:
+			return fmt.Sprintf("broker %d has been in a cluster, but its metadata log is missing or unusable", p.Node)
 		case r.Cluster.IsZero() && !sameNodes(r.BootstrapVoters, mm.quorum):
 			return fmt.Sprintf("broker %d has controller.quorum.voters=%s, but this broker has %s: use one list",
 				p.Node, formatVoters(r.BootstrapVoters), formatVoters(mm.quorum))

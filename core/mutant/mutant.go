@@ -87,6 +87,9 @@ const (
 	MovedReplicaTrusted      // a replica switches to another shard before the copy there has caught up
 	RemovalUnverified        // the replication factor is lowered although no remaining replica has read its log
 	NeverReopens             // a store stays read-only although its disk works again
+	InaccessibleIsDamage     // a read that cannot reach its file counts as corruption
+	MetadataNeverRetried     // a metadata store that was set aside is not tried again
+	ReplacementBootstraps    // voters that have replaced their metadata stores create a new cluster
 	CordonIgnored            // new replicas are placed in cordoned directories
 	OnlyCopyDiscarded        // a damaged shard is rebuilt although no other broker leads its partitions
 	RecordBeforeFinalization // a record is written before its level is finalized

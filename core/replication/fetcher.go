@@ -345,6 +345,7 @@ func (s *Set) OnFetchResponse(ev *event.Event, out *event.Buf) {
 			s.applyRepairResponse(p, a, out)
 		case p.needsReset():
 			s.applyRequestedReset(p, a, out)
+		case p.reported.LogStart < 0: // The damage has ended since p requested its repair.
 		case isProducerPage(a):
 			s.applyProducerPage(p, m.BrokerEpoch, a, out)
 		default:

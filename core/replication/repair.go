@@ -185,8 +185,12 @@ func (s *Set) repairProducerState(p *Partition, out *event.Buf) {
 func (s *Set) recordPatch(x store.Patched) {
 	if p := s.partitions[x.TP]; p != nil {
 		s.stats.Repaired.Add(Repaired{
-			DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage},
+			DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage}, Intact: x.Intact,
 		})
+		if x.Intact {
+			s.markPositionChanged(p)
+			p.owner.OnDamageForgotten()
+		}
 	}
 }
 
@@ -201,5 +205,6 @@ type DamagedRange struct {
 type Repaired struct {
 	DamagedRange
 	FullCopy  bool // the whole log was copied, rather than the range patched in place
+	Intact    bool // nothing was copied, because the range has passed a later check
 	StateOnly bool // the records were deleted, so only their producer state is copied
 }

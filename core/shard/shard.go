@@ -21,9 +21,9 @@ type Config struct {
 	FailsAlone bool
 	// Rebuildable is set if other brokers can restore a damaged store. The shard then goes offline instead of halting.
 	Rebuildable bool
-	// LastAttempt is set if the broker will not reopen its stores again. A shard that FailsAlone then goes offline
-	// after a write error in recovery, instead of halting.
-	LastAttempt bool
+	// KeepsFailing is set if the broker has reopened its stores several times in a row. A shard that FailsAlone then
+	// goes offline after an error in recovery, instead of halting.
+	KeepsFailing bool
 	// AssignmentsPerStep limits the partitions that are assigned in one step. 0 means unlimited.
 	AssignmentsPerStep int
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
@@ -336,14 +336,8 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 			s.readySent = true
 			s.onStoreReady(out)
 		}
-	case store.Refused:
-		if r := s.store.Refusal(); s.cfg.Rebuildable && !r.OtherVersion && r.Code != event.HaltDisk {
-			s.unrecoverable = r.Problem()
-			s.abandonStore(s.unrecoverable, out)
-			return
-		}
-		s.terminated = true
-		out.Halt(s.store.Refusal().Code, s.store.Refusal().Text)
+	case store.Refused, store.Failed:
+		s.onStoreUnusable(out)
 	case store.ReadOnly:
 		if !s.readOnly {
 			s.enterReadOnly(out)
@@ -351,16 +345,28 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 		if s.store.TakeWritable() {
 			out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardWritable{})
 		}
-	case store.Failed:
-		if s.cfg.FailsAlone && s.cfg.LastAttempt && !s.readySent {
-			s.abandonStore(s.store.Refusal().Text, out)
-			return
-		}
-		s.terminated = true
-		out.Halt(event.HaltDisk, s.store.Refusal().Text)
 	case store.Stopped:
 		s.terminated = true
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})
+	}
+}
+
+// onStoreUnusable takes the shard offline if the broker can run without it, and otherwise halts the broker.
+func (s *Shard) onStoreUnusable(out *event.Buf) {
+	r := s.store.Refusal()
+	switch {
+	case r.Code != event.HaltDisk && s.cfg.Rebuildable && !r.OtherVersion:
+		s.unrecoverable = r.Problem()
+		s.abandonStore(s.unrecoverable, out)
+	case r.Code == event.HaltDisk && s.cfg.FailsAlone && s.cfg.KeepsFailing && !s.readySent:
+		s.abandonStore(r.Text, out)
+	default:
+		s.terminated = true
+		out.Halt(r.Code, r.Text)
+		return
+	}
+	if r.Code == event.HaltDisk || r.Unreadable { // Only another recovery can tell whether the error has passed.
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardWritable{})
 	}
 }
 

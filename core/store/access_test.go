@@ -87,6 +87,14 @@ func TestInaccessible_IsNoDamageWhileRunning(t *testing.T) {
 			if got, found := w.store.Get(tp).Damaged(), w.store.Stats().Scrub.Found; len(got) > 0 || found > 0 {
 				t.Errorf("got damage %+v and %d findings of the scrubber, want none", got, found)
 			}
+			if name != "truncation" { // The store itself does not need the bytes.
+				if got := w.store.Stats().Prevented; w.store.State() != Ready || got.File != c.file {
+					t.Fatalf("the store is %v with %+v, want it ready with %s", w.store.State(), got, c.file)
+				}
+				w.disk.inaccessible = nil
+				w.verify()
+				return
+			}
 			if text := w.store.Refusal().Text; w.store.State() != ReadOnly || !strings.Contains(text, c.file.Path()) {
 				t.Errorf("the store is %v (%q), want it read-only because of %s", w.store.State(), text, c.file)
 			}
@@ -103,4 +111,108 @@ func TestInaccessible_IsNoDamageWhileRunning(t *testing.T) {
 			w.verify()
 		})
 	}
+}
+
+// A read of the missing file would succeed in a directory that is not writable.
+func TestWriteCheck_RepeatsAFailedCreation(t *testing.T) {
+	w := newIndexedWorld(t, 100, 400)
+	w.stopOnly()
+	w.cfg.RecheckAfter = event.Second
+	w.reopen()
+	w.disk.durable[w.store.reserveFile()] = make([]byte, block)
+	w.disk.watch = func(e *event.Effect) {
+		if e.File.Kind == event.FileSegment && e.Op == event.OpCreateFile {
+			w.disk.inaccessible = new(e.File)
+		} else if w.disk.inaccessible != nil && e.File == *w.disk.inaccessible {
+			w.disk.inaccessible = nil
+		}
+	}
+	for w.store.State() == Ready {
+		w.randomOp()
+		w.turn()
+		w.runFor(event.Second)
+	}
+	w.runFor(30 * event.Second)
+	if w.store.TakeWritable() {
+		t.Error("the store asks to be reopened while it cannot create a segment")
+	}
+	w.disk.watch, w.disk.inaccessible = nil, nil
+	w.runFor(30 * event.Second)
+	if !w.store.TakeWritable() {
+		t.Error("the store does not ask to be reopened although it can create the segment")
+	}
+}
+
+func TestDamage_EndsWhenTheBytesVerify(t *testing.T) {
+	tp := testTP(0)
+	for _, name := range []string{"read", "last block", "last block in a checkpoint", "corrupt last block"} {
+		t.Run(name, func(t *testing.T) {
+			w := newIndexedWorld(t, 100, 400)
+			last := w.store.Get(tp).active()
+			file, size := segmentOf(last.base), last.size
+			w.stopOnly()
+			w.cfg.RecheckAfter = event.Second
+			if name == "read" {
+				w.reopen()
+				w.disk.failReads = map[event.File]int{segmentOf(0): 1 << 30}
+				w.readNow(Read{TP: tp, To: 1 << 30, Bytes: 1 << 20, Whole: true})
+			} else {
+				w.disk.failReads = map[event.File]int{file: 1 << 30}
+				w.reopen()
+			}
+			w.runFor(30 * event.Second)
+			if len(w.store.Get(tp).Damaged()) == 0 {
+				t.Fatal("got no damage while every read fails")
+			}
+			clear(w.disk.failReads)
+			corrupt := name == "corrupt last block"
+			if corrupt {
+				w.modifyFile(file, func(data []byte) []byte {
+					data[size-1] ^= 1
+					return data
+				})
+			}
+			if name == "last block in a checkpoint" {
+				w.crash(false)
+				w.reopen()
+			} else {
+				w.runFor(60 * event.Second)
+			}
+			if got := w.store.Get(tp).Damaged(); (len(got) > 0) != corrupt {
+				t.Fatalf("got damage %+v, want some: %t", got, corrupt)
+			}
+			if corrupt {
+				return
+			}
+			for range 20 {
+				w.randomOp()
+				w.turn()
+				w.step()
+			}
+			w.crash(true)
+			w.recoverWithCrashes()
+			w.verify()
+		})
+	}
+}
+
+func TestRecovery_OutlastsPassingReadErrors(t *testing.T) {
+	w := newUsedWorld(t, 100)
+	w.crash(false)
+	w.cfg.RereadWindow = 8 * event.Second
+	end := w.now + 5*event.Second
+	w.disk.watch = func(e *event.Effect) {
+		if e.Op == event.OpReadFile && e.File.Kind == event.FileChunk && w.now < end {
+			w.disk.failReads = map[event.File]int{e.File: 1}
+		}
+	}
+	w.start()
+	w.runFor(10 * event.Second)
+	if w.store.State() != Ready {
+		t.Fatalf("the store is %v (%s), want it ready", w.store.State(), w.store.Refusal().Text)
+	}
+	w.disk.watch = nil
+	w.crash(false)
+	w.recoverWithCrashes()
+	w.verify()
 }

@@ -47,7 +47,8 @@ type Config struct {
 	ScrubPeriod   event.Time                   // interval between full scrubs; 0 disables scrubbing
 	ScrubRate     int64                        // maximum scrub read rate, in bytes per second
 	ProbeAfter    event.Time                   // idle time after which ProbeDisk writes; 0 for never
-	RecheckAfter  event.Time                   // first wait of a ReadOnly store before it tests its disk; 0 for never
+	RecheckAfter  event.Time                   // first wait before a failed disk or damage is tested; 0 for never
+	RereadWindow  event.Time                   // how long a read must keep failing before recovery gives it up
 	Retain        RetainConfig                 // when to retain journal chunks instead of copying their batches
 	EraseAfter    event.Time                   // longest wait before removed records are erased; 0 for never
 	Reuse         ReuseConfig                  // when to overwrite the files of deleted segments instead of new blocks
@@ -116,6 +117,7 @@ type Refusal struct {
 	Code         event.HaltCode
 	Text         string
 	OtherVersion bool // a newer or an older release wrote the files, which are not damaged
+	Unreadable   bool // reads have failed, so the files may be intact
 }
 
 // Problem returns the first sentence of Text, which says what is wrong but not what the operator should do.

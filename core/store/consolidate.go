@@ -325,6 +325,7 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 		switch {
 		case failure != "":
 			out.Hit("store/move-failed")
+			c.disk.failIfPrevented(failure, out)
 			c.targets = c.targets[1:]
 			end(out)
 		case c.state != Ready || t.p.deleted || t.p.file(f.base) != f || f.resets != resets || f.unresolved ||

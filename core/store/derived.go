@@ -268,6 +268,7 @@ func (r *derivedRebuild) finish(reason string, out *event.Buf) {
 	case reason == cursorInvalidated && !r.p.deleted:
 		r.reader.rebuildDerived(r.p, out)
 	case reason == readPrevented: // The state stays stale until the store is reopened.
+		r.reader.disk.failIfPrevented(reason, out)
 	default:
 		d.stale, d.partial = false, true // damage takes the partition offline
 	}

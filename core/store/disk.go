@@ -13,7 +13,7 @@ import (
 )
 
 // diskIO emits file operations and runs a callback when each completes. It retries failed reads, and writes that
-// found the file system full. Any other write error, and a file that is inaccessible, is reported to the owner.
+// found the file system full. Any other write error is reported to the owner.
 type diskIO struct {
 	*env
 	journal *journal.Journal
@@ -34,6 +34,7 @@ type diskIO struct {
 	retries retryQueue
 	reserve reserveState
 	check   writeCheck
+	reads   readFailures
 	// lastStatus is the result of the latest operation, including the journal's. It selects the remedy for a failure.
 	lastStatus event.Status
 }
@@ -87,8 +88,8 @@ func (d *diskIO) handleResult(what string, ev *event.Event, x retryableOp, out *
 
 // failOperation fails the store because an operation on file has ended with status.
 func (d *diskIO) failOperation(what string, file event.File, status event.Status, out *event.Buf) {
-	if status == event.StatusInaccessible && !file.IsDir() {
-		d.check.inaccessible = file
+	if status == event.StatusInaccessible && d.state == Ready {
+		d.check.noteInaccessible(what, file)
 	}
 	d.owner.fail(fmt.Sprintf("%s %s: %s", what, file.Path(), status), out)
 }
@@ -188,18 +189,22 @@ func (d *diskIO) list(dir event.File, then func([]event.FileInfo, *event.Buf), o
 const maxReadAttempts = 3
 
 // readPrevented is the error of a read that could not reach its file. The caller must not record it as damage (DISK13).
-// The store is ReadOnly by then, so it saves nothing that the caller derives from the missing bytes.
+// A caller that can neither do without the bytes nor try again later calls failIfPrevented.
 const readPrevented = "the file is inaccessible"
 
 // read passes the existing bytes in [from, to) of file to then, in garbage-collected memory. err is set if every
-// attempt failed.
+// attempt failed. If the file is inaccessible, the store is ReadOnly by then.
 func (d *diskIO) read(
 	file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
 ) {
-	d.readInto(nil, file, from, to, then, out)
+	d.readInto(nil, file, from, to, func(data []byte, err string, out *event.Buf) {
+		d.failIfPrevented(err, out)
+		then(data, err, out)
+	}, out)
 }
 
-// readInto is like read but uses dst, which must be large enough for all blocks that overlap [from, to).
+// readInto is like read but uses dst, which must be large enough for all blocks that overlap [from, to). An
+// inaccessible file does not fail the store of a running shard.
 func (d *diskIO) readInto(
 	dst []byte, file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
 ) {
@@ -229,16 +234,21 @@ func (d *diskIO) readAttempt(
 ) {
 	low := floorBlock(from)
 	id := d.register(func(ev *event.Event, out *event.Buf) {
+		prevented := ev.Status.PreventedRead()
+		if mutant.Enabled(mutant.InaccessibleIsDamage) {
+			prevented = false
+		}
 		switch {
 		case ev.Status == event.StatusOK || ev.Status == event.StatusShort:
+			d.reads.noteSuccess(file)
 			data := ev.Data[:min(int64(len(ev.Data)), to-low)]
 			then(data[min(from-low, int64(len(data))):], "", out)
 		case try < maxReadAttempts && d.state != Failed:
 			out.Hit("store/read-retry")
 			d.readAttempt(dst, file, from, to, try+1, then, out)
-		case ev.Status.PreventedRead():
-			d.failOperation("read", file, ev.Status, out)
-			if d.state == ReadOnly {
+		case prevented:
+			d.notePrevented(file, ev.Status, out)
+			if d.state != Failed {
 				then(nil, readPrevented, out)
 			}
 		default:
@@ -252,7 +262,7 @@ func (d *diskIO) readAttempt(
 	}
 }
 
-// readVerified is like read, but also retries if valid rejects the data, since corruption in the read path can be
+// readVerified is like readInto, but also retries if valid rejects the data, since corruption in the read path can be
 // transient. The last attempt is passed to then even if it is invalid.
 func (d *diskIO) readVerified(
 	file event.File, from, to int64, valid func([]byte) bool, then func(data []byte, err string, out *event.Buf),
@@ -264,12 +274,12 @@ func (d *diskIO) readVerified(
 		if err == "" && !valid(data) && try < maxReadAttempts {
 			try++
 			out.Hit("store/read-retry")
-			d.read(file, from, to, verify, out)
+			d.readInto(nil, file, from, to, verify, out)
 			return
 		}
 		then(data, err, out)
 	}
-	d.read(file, from, to, verify, out)
+	d.readInto(nil, file, from, to, verify, out)
 }
 
 // floorBlock and ceilBlock round a byte position to block boundaries.

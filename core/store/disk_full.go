@@ -145,6 +145,9 @@ func (d *diskIO) nextRetry() event.Time {
 
 // nextDeadline returns when the next retry, or the next attempt to create the reserve file, is due.
 func (d *diskIO) nextDeadline() event.Time {
+	if len(d.reads.held) > 0 {
+		return d.reads.heldUntil
+	}
 	if d.check.at != 0 {
 		return d.check.at
 	}

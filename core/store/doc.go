@@ -31,6 +31,7 @@
 //	derivedState     derived                         snapshots derived state and rebuilds it after a truncation
 //	scrubber         scrub*                          reads everything periodically to find corruption
 //	patcher          segment_repair                  repairs segments from another replica
+//	rechecker        segment_recheck                 ends damage whose bytes can be read again
 //	Rewriter         rewrite                         writes compacted segments and swaps them in
 //	recovery         recovery*                       opens the directory; discarded once the store is Ready
 //	hardStateWriter  hardstate*                      saves the hard state and the sidecar
@@ -69,8 +70,9 @@
 // # Damage
 //
 // Durable records that are missing or fail three reads are reported as Damage: an offset range and a reason. The
-// partition serves reads below it and rejects appends, until it is repaired or the range leaves the log.
-// A file that is only inaccessible is not damaged. It fails the store as a write error does (DISK13).
+// partition serves reads below it and rejects appends, until it is repaired, verifies again or leaves the log.
+// A file that is only inaccessible is not damaged. The read fails, and if the store itself needs the bytes, it fails as
+// after a write error (DISK13).
 //
 // # Invariants
 //

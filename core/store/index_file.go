@@ -123,12 +123,18 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 	bound := int64(format.EnvelopeSize+indexHeaderSize) + (g.Size/ix.cfg.IndexInterval+1)*indexEntrySize
 	generation := p.log.Generation()
 	ix.reader.pin(f)
-	ix.disk.read(ix.path(p, event.FileIndex, f.base), 0, bound, func(data []byte, reason string, out *event.Buf) {
+	file := ix.path(p, event.FileIndex, f.base)
+	ix.disk.readInto(nil, file, 0, bound, func(data []byte, reason string, out *event.Buf) {
 		ix.reader.unpin(p, f)
 		if p.deleted || p.log.Generation() != generation || p.file(f.base) != f {
 			ix.finishLoad(p, f, cursorInvalidated, out)
 			return
 		}
+		if reason == readPrevented && len(f.indexWaiters) > 0 {
+			ix.finishLoad(p, f, reason, out)
+			return
+		}
+		ix.disk.failIfPrevented(reason, out) // The file was read in order to rewrite it.
 		g := p.segment(f)
 		x, covers, err := decodeIndex(data, p.tp, g)
 		if reason != "" || err != nil {

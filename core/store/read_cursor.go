@@ -34,6 +34,7 @@ type cursor struct {
 	memory        *event.Buffer // backs the batch being visited; nil if garbage collected
 	cached        bool          // use and fill the read cache
 	span          *span         // has the batch being visited, if that is from the read cache
+	head          []byte        // if not nil, it takes the place of segmentFile.head
 	visit         func(b record.Batch, base, pos int64) (more bool)
 	verifyState
 	nextReadSize func(next int64) int64 // optional; gets the next batch's minimum size, returns 0 to stop
@@ -146,7 +147,11 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	disk := max(min(end, f.readableEnd()), c.pos)
 	var head []byte
 	if low := max(disk, floorBlock(f.written)); end > disk && len(f.head) > 0 {
-		head = slices.Clone(f.head[low-floorBlock(f.written) : min(end-floorBlock(f.written), int64(len(f.head)))])
+		block := f.head
+		if len(c.head) == len(block) {
+			block = c.head
+		}
+		head = slices.Clone(block[low-floorBlock(f.written) : min(end-floorBlock(f.written), int64(len(block)))])
 	}
 	if f.patching || disk+int64(len(head)) < end && f.busy {
 		if s.state == ReadOnly {

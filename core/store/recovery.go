@@ -38,6 +38,7 @@ type recovery struct {
 	ckpt     *checkpointer
 	reader   *logReader
 	retain   *retainer
+	recheck  *rechecker
 	owner    interface {
 		becomeReady(out *event.Buf)
 		refuse(code event.HaltCode, reason string, out *event.Buf)

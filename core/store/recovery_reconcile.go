@@ -301,6 +301,9 @@ func (r *recovery) maybeCheckpoint(out *event.Buf) {
 			return
 		}
 	}
+	if !r.recheck.advanceFirstRound(out) {
+		return
+	}
 	r.startSegmentScans(out)
 	if r.parts.blocksCheckpoint() || r.parts.isRebuilding() || r.state != Opening {
 		return

@@ -158,7 +158,7 @@ func (g *gather) finishRead(failure string, out *event.Buf) {
 		return
 	}
 	for _, r := range g.ranges {
-		r.Set.EndRead(g.failure != "")
+		r.Set.EndRead(g.failure != "" && g.failure != readPrevented)
 	}
 	g.done(g.failure, out)
 }

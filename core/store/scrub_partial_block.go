@@ -27,11 +27,11 @@ func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.B
 	end := sc.segments.beginOp(p, f)
 	valid := func(block []byte) bool { return bytes.Equal(block, head) }
 	file := sc.path(p, event.FileSegment, f.base)
-	sc.disk.readVerified(file, floorBlock(size), size, valid, func(block []byte, _ string, out *event.Buf) {
+	sc.disk.readVerified(file, floorBlock(size), size, valid, func(block []byte, reason string, out *event.Buf) {
 		sc.reading = false
 		// If the segment has changed, the append rewrites the block anyway.
 		end(out)
-		if valid(block) || !unchanged() || sc.writer.capacity() <= 0 {
+		if valid(block) || reason == readPrevented || !unchanged() || sc.writer.capacity() <= 0 {
 			return
 		}
 		out.Hit("store/head-rewritten")

@@ -19,6 +19,7 @@ type patcher struct {
 	}
 	ckpt interface {
 		captureBeforeChange(p *Partition)
+		markDirty()
 	}
 	reader interface {
 		locate(p *Partition, offset int64, then func(base, pos int64, reason string, out *event.Buf), out *event.Buf)
@@ -26,6 +27,7 @@ type patcher struct {
 		rebuildDerived(p *Partition, out *event.Buf)
 	}
 
+	recheck   rechecker
 	completed []Patched // for the next TakePatched
 }
 
@@ -75,6 +77,7 @@ type patchJob struct {
 type Patched struct {
 	TP     event.TP
 	Damage Damage
+	Intact bool // nothing was written, because the range has passed a later check
 }
 
 // Patch advances the repair of the first damaged range of p, which must have one. On PatchNeedsBatches, the caller
@@ -134,6 +137,7 @@ func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 	}
 	x.busy = true
 	pt.reader.locate(p, x.damage.From, func(_, _ int64, reason string, out *event.Buf) {
+		pt.disk.failIfPrevented(reason, out)
 		if reason != cursorDone {
 			x.busy, x.impossible = false, reason != cursorInvalidated
 			return

@@ -56,6 +56,7 @@ func (s *Store) fail(text string, out *event.Buf) {
 	}
 	remedy := "Recovery restores all acknowledged records. If the error persists, repair or replace the disk"
 	if s.disk.lastStatus == event.StatusInaccessible {
+		s.disk.check.inaccessible = true
 		remedy = "This is no sign of damage, and the broker's log has the system's error. Check the file's owner and " +
 			"permissions, its mount, the open file limit and the free memory"
 	}
@@ -78,6 +79,7 @@ func (s *Store) refuse(code event.HaltCode, reason string, out *event.Buf) {
 
 func (s *Store) refuseWith(r Refusal, out *event.Buf) {
 	if s.state == Opening {
+		r.Unreadable = s.disk.reads.inRecovery
 		s.state, s.refusal, s.recovery = Refused, r, nil
 		out.Hit("store/refused")
 	}

@@ -11,8 +11,10 @@ type Stats struct {
 	Partitions    int
 	Full          bool   // see Store.Full
 	ReadOnly      bool   // a write or flush has failed
+	Inaccessible  bool   // that failure was event.StatusInaccessible, which is no sign of a bad disk
 	BadReads      uint64 // read attempts that failed or did not verify
 	DamageChanges uint64 // see Store.DamageChanges
+	Prevented     PreventedReads
 	Scrub         ScrubStats
 	ReadCache     CacheStats
 	Retained      RetainedStats
@@ -32,6 +34,8 @@ func (s *Store) Stats() Stats {
 		Full:          s.state != ReadOnly && s.Full(),
 		ReadOnly:      s.state == ReadOnly,
 		DamageChanges: s.DamageChanges(),
+		Prevented:     s.disk.reads.prevented,
+		Inaccessible:  s.disk.check.inaccessible,
 		Scrub:         s.scrub.stats,
 		ReadCache:     s.CacheStats(),
 		Retained:      s.mover.stats,

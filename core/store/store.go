@@ -60,6 +60,13 @@ func (s *Store) Refusal() Refusal { return s.refusal }
 // OnIO handles the completion of one of the store's file operations.
 func (s *Store) OnIO(ev *event.Event, out *event.Buf) {
 	s.now = ev.Now
+	if !s.holdFailedRead(ev) {
+		s.complete(ev, out)
+	}
+}
+
+// complete passes the result of an operation to the component that has started it.
+func (s *Store) complete(ev *event.Event, out *event.Buf) {
 	if then, ok := s.disk.takeCompletion(ev); ok {
 		if s.state != Failed && s.state != Refused {
 			then(ev, out)
@@ -73,6 +80,7 @@ func (s *Store) OnIO(ev *event.Event, out *event.Buf) {
 // OnTick runs the timers that are due at now.
 func (s *Store) OnTick(now event.Time, out *event.Buf) {
 	s.now = now
+	s.releaseFailedReads(out)
 	if s.ckpt.isCapturing() {
 		s.ckpt.captureNext(s.cfg.ImageStep)
 	}
@@ -118,7 +126,8 @@ func (s *Store) NextDeadline() event.Time {
 	if s.state == Ready && s.reader.cache.evictionDue { // Followers read after the store's turn has ended.
 		return s.now
 	}
-	return min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline(), s.mover.nextDeadline())
+	return min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline(), s.mover.nextDeadline(),
+		s.patcher.recheck.nextDeadline())
 }
 
 func (s *Store) nextWriteDeadline() event.Time {
@@ -254,6 +263,9 @@ func (s *Store) advanceWrites(out *event.Buf) {
 	}
 	if s.cfg.ScrubPeriod != 0 && s.now >= s.scrub.dueAt {
 		s.scrub.advance(out)
+	}
+	if s.parts.damageChanges > 0 {
+		s.patcher.recheck.advance(out)
 	}
 	if s.ckpt.finalDone {
 		s.maybeFinishStop(out)

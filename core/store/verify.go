@@ -55,6 +55,7 @@ func (v *Verification) advance(lr *logReader, out *event.Buf) {
 		return
 	}
 	lr.locate(v.p, v.next, func(base, pos int64, reason string, out *event.Buf) {
+		lr.disk.failIfPrevented(reason, out)
 		f := v.p.file(base)
 		v.reading = reason == cursorDone && f != nil && !f.unresolved && v.p.segment(f).End > v.next
 		if v.reading {
@@ -76,6 +77,7 @@ func (v *Verification) readSegment(lr *logReader, f *segmentFile, pos int64, out
 	}
 	c.done = func(_ *cursor, reason string, out *event.Buf) {
 		v.reading = false
+		lr.disk.failIfPrevented(reason, out)
 		if reason == cursorDone && c.pos >= c.diskEnd {
 			v.next = to
 			v.advance(lr, out)

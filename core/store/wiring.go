@@ -53,6 +53,7 @@ func (s *Store) wire() {
 	}
 	s.patcher = patcher{
 		env: &s.env, disk: &s.disk, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader,
+		recheck: rechecker{env: &s.env, disk: &s.disk, parts: &s.parts, reader: &s.reader, patcher: &s.patcher},
 	}
 }
 
@@ -60,6 +61,7 @@ func (s *Store) newRecovery() *recovery {
 	return &recovery{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
 		writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader, retain: &s.retain, owner: s,
+		recheck:  &s.patcher.recheck,
 		contents: dirContents{dir: s.dir(event.DirStore).Path()},
 	}
 }

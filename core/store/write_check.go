@@ -5,11 +5,29 @@ import "github.com/highwater-log/highwater/core/event"
 // writeCheck finds out whether the disk of a ReadOnly store works again, with a durable write to the reserve file,
 // which holds no data. The store stays ReadOnly: only a new recovery can tell what the failure has left on the disk.
 type writeCheck struct {
-	at     event.Time // of the next attempt; 0 for none
-	delay  event.Time
-	passed bool
-	// inaccessible, unless it is zero, is a file that must be accessible first. The broker could not start without it.
-	inaccessible event.File
+	at           event.Time // of the next attempt; 0 for none
+	delay        event.Time
+	passed       bool
+	inaccessible bool // the store has failed because it could not reach a file
+	// repeat, unless it is nil, emits an operation that must reach that file first. Recovery would fail without it.
+	repeat func(id event.IOID, out *event.Buf)
+}
+
+// noteInaccessible records that the operation what could not reach file. A creation and a removal are repeated, since
+// only they show that the directory is writable. That has the same result as if they had been slow.
+func (c *writeCheck) noteInaccessible(what string, file event.File) {
+	c.repeat = func(id event.IOID, out *event.Buf) {
+		switch {
+		case what == "create":
+			out.CreateFile(id, file)
+		case what == "remove":
+			out.RemoveFile(id, file)
+		case file.IsDir():
+			out.ListDir(id, file)
+		default:
+			out.ReadFile(id, file, 0, event.BlockSize)
+		}
+	}
 }
 
 // maxWriteCheckDelay limits the backoff of a writeCheck.
@@ -28,17 +46,17 @@ func (c *writeCheck) run(d *diskIO, out *event.Buf) {
 	}
 	c.at = 0
 	retry := func() { c.schedule(d.now, min(2*c.delay, maxWriteCheckDelay)) }
-	if c.inaccessible.Kind == event.FileNone {
+	if c.repeat == nil {
 		c.write(d, retry, out)
 		return
 	}
-	out.ReadFile(d.register(func(ev *event.Event, out *event.Buf) {
+	c.repeat(d.register(func(ev *event.Event, out *event.Buf) {
 		if ev.Status.PreventedRead() {
 			retry()
 			return
 		}
 		c.write(d, retry, out)
-	}), c.inaccessible, 0, event.BlockSize)
+	}), out)
 }
 
 // write makes the test write, and calls retry if it fails.

@@ -11,10 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // storeEntries returns the modification time of each file and directory of the stores in data.
@@ -68,6 +69,7 @@ func TestWrongPermissions_DoNoDamage(t *testing.T) {
 }
 
 // denyFirstSegmentBriefly makes a consumer meet an inaccessible segment, and expects it to continue afterwards.
+// Writes are accepted throughout.
 func denyFirstSegmentBriefly(t *testing.T, b *process.Broker) {
 	found, err := filepath.Glob(filepath.Join(b.Data, "shard-0/topics/*/*.log"))
 	if len(found) < 2 {
@@ -77,16 +79,16 @@ func denyFirstSegmentBriefly(t *testing.T, b *process.Broker) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Address), kgo.ConsumeTopics("t"), kgo.MetadataMinAge(time.Second/10))
 	target.Must(t, err)
 	defer cl.Close()
-	if b.AwaitOutput(time.Minute, "writes are rejected") == "" ||
-		!strings.Contains(b.Output(), filepath.Base(found[0])+": permission denied") {
+	if b.AwaitOutput(time.Minute, filepath.Base(found[0])+": permission denied") == "" {
 		t.Fatal("the broker did not report the inaccessible segment")
-	}
-	target.Must(t, os.Chmod(found[0], 0o600))
-	if b.AwaitOutput(time.Minute, "restarting to reopen") == "" {
-		t.Fatal("the broker did not reopen its stores")
 	}
 	ctx := target.Deadline(t, time.Minute)
 	target.Must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr())
+	target.Eventually(t, time.Minute, func() error {
+		r := process.Run(t, time.Minute, binary(t), "cluster", "status", "--output", "json", "-b", b.Address)
+		return target.Expect(strings.Contains(r.Stdout, "file-inaccessible"), "got status %s", r.Stdout)
+	})
+	target.Must(t, os.Chmod(found[0], 0o600))
 	for cl.PollFetches(ctx).NumRecords() == 0 {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			t.Fatal("got no record after the permissions were corrected")

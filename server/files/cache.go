@@ -6,8 +6,9 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/highwater-log/highwater/core/event"
 	"golang.org/x/sys/unix"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Handle is an open file. FD is valid from Acquire or Cached to Release.
@@ -78,6 +79,14 @@ func (d *Dir) ReleaseAsync(h *Handle) {
 // renaming or removing a path.
 func (d *Dir) Invalidate(match func(event.File) bool) { d.cache.invalidate(match) }
 
+// CloseIdle closes the less recently used half of the cached files, to free descriptors.
+func (d *Dir) CloseIdle() {
+	d.cache.mu.Lock()
+	cold := d.cache.evict(len(d.cache.open) / 2)
+	d.cache.mu.Unlock()
+	closeAll(cold)
+}
+
 // OpenFiles counts the files that the cache holds open.
 func (d *Dir) OpenFiles() int {
 	d.cache.mu.Lock()
@@ -109,17 +118,17 @@ func (c *cache) add(h *Handle) *Handle {
 	h.refs = 2
 	h.elem = c.lru.PushBack(h)
 	c.open[h.file] = h
-	cold := c.evict()
+	cold := c.evict(c.limit)
 	c.mu.Unlock()
 	closeAll(cold)
 	return h
 }
 
-// evict removes the least recently used idle handles until the cache is within its limit. The cache exceeds the limit
+// evict removes the least recently used idle handles until the cache is within limit. The cache exceeds the limit
 // if all handles are in use.
-func (c *cache) evict() []*Handle {
+func (c *cache) evict(limit int) []*Handle {
 	var cold []*Handle
-	for at := c.lru.Front(); at != nil && len(c.open) > c.limit; {
+	for at := c.lru.Front(); at != nil && len(c.open) > limit; {
 		h := at.Value.(*Handle)
 		at = at.Next()
 		if h.refs == 1 {

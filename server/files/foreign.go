@@ -10,9 +10,10 @@ import (
 
 // Entries that package logdirs keeps beside the stores.
 const (
-	OwnerName       = "owner"          // names the broker, in each of several data directories
-	ReplacementName = "replacement"    // allows lost shards to be created in this directory
-	DiscardedName   = "home.discarded" // the last metadata store that was set aside
+	OwnerName       = "owner"                    // names the broker, in each of several data directories
+	ReplacementName = "replacement"              // allows lost shards to be created in this directory
+	DiscardedName   = "home.discarded"           // the last metadata store that was set aside
+	UnconfirmedName = "home" + ReplacementSuffix // the broker has not registered with this metadata store
 )
 
 // Suffixes of the name of a shard's store, for the entries that package logdirs keeps while it replaces that store.

@@ -7,11 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/store/journal"
-	"golang.org/x/sys/unix"
 )
 
 // ReadStore reads m's store in the data directory root. Segments are read only on demand. Missing files and
@@ -25,6 +27,12 @@ func ReadStore(root string, m event.Machine) (*store.Files, error) {
 func ReadStoreWithoutJournal(root string, m event.Machine) (*store.Files, error) {
 	r := storeReader{root: root}
 	return r.read(m), r.err
+}
+
+// ReadDiscardedMetadata is ReadStoreWithoutJournal for the metadata store that was set aside in root.
+func ReadDiscardedMetadata(root string) (*store.Files, error) {
+	r := storeReader{root: root, suffix: DiscardedSuffix}
+	return r.read(event.MetadataManager), r.err
 }
 
 // ReadStoreIDs returns store.Examination.Directories of m's store, and reads only the two files that hold them.
@@ -78,7 +86,8 @@ func ListPartitions(root string, m event.Machine) ([]event.TP, error) {
 // storeReader reads files under root and keeps the first error. A missing file or directory is not an error.
 type storeReader struct {
 	root    string
-	journal bool // also read the journal chunks
+	suffix  string // follows the name of the store
+	journal bool   // also read the journal chunks
 	err     error
 }
 
@@ -128,7 +137,8 @@ func (r *storeReader) readRing(f *store.Files) {
 }
 
 func (r *storeReader) path(f event.File) string {
-	return filepath.Join(r.root, filepath.FromSlash(f.Path()))
+	name, rest, _ := strings.Cut(f.Path(), "/")
+	return filepath.Join(r.root, name+r.suffix, filepath.FromSlash(rest))
 }
 
 func (r *storeReader) fail(err error) {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"strings"
-	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
@@ -12,12 +11,8 @@ import (
 type Halted struct {
 	Code event.HaltCode // This is 0 after Abort.
 	Text string
-	// Restart means that a new Server would fetch what was damaged from other brokers: the metadata store or a shard.
-	Restart bool
-	// Reopens, if not 0, means that a write has failed, and that the caller should wait for Delay and then start a new
-	// Server with this value in its Options.
-	Reopens broker.Reopens
-	Delay   time.Duration
+	// Restart, if not nil, means that the caller should wait for its Delay, and then start a new Server with it.
+	Restart *broker.Restart
 }
 
 // Error returns a message for the operator.
@@ -26,7 +21,7 @@ func (h *Halted) Error() string {
 	case event.HaltRefused:
 		return "the data directory cannot be used: " + h.Text
 	case event.HaltDisk:
-		return "the disk failed, and no writes were acknowledged after the failure: " + h.Text
+		return "a disk operation failed, and no writes were acknowledged after the failure: " + h.Text
 	case event.HaltLost:
 		return "acknowledged data is missing or damaged: " + h.Text
 	}

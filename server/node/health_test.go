@@ -54,7 +54,7 @@ func TestServing_ReportsReason(t *testing.T) {
 			s.counters.Workers[0].Publish(&full)
 		}, "file system is full"},
 		{func() { s.stopping.Store(true) }, "shutting down"},
-		{func() { s.state.haltAll(&Halted{Code: event.HaltDisk, Text: "a write failed"}) }, "the disk failed"},
+		{func() { s.state.haltAll(&Halted{Code: event.HaltDisk, Text: "a write failed"}) }, "a disk operation failed"},
 	} {
 		c.then()
 		got := ""

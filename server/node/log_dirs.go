@@ -1,12 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -46,7 +48,8 @@ func (s *Server) reportDirs() {
 func (s *Server) openDirs(o *Options) (*logdirs.Set, error) {
 	return logdirs.Open(logdirs.Config{
 		Paths: s.config.DataDirs(), Metadata: s.config.MetadataDir, Node: event.NodeID(s.config.NodeID),
-		Member: s.hasOtherVoters(), Log: s.log, Known: o.KnownStores, LastAttempt: o.Reopens >= MaxReopens,
+		Member: s.hasOtherVoters(), Log: s.log, Known: o.KnownStores,
+		KeepsFailing: o.Restart.Reopens.KeepsFailing(), RetryMetadata: o.Restart.RetryMetadata,
 	})
 }
 
@@ -71,33 +74,45 @@ func (s *Server) hasOtherVoters() bool {
 func (s *Server) confirmDirs() {
 	select {
 	case <-s.state.ready:
+	case <-s.state.halt:
+		return
+	}
+	for delay := pollInterval; ; delay = min(2*delay, time.Minute) {
 		im := s.Image()
 		assigned := im == nil || im.RequiredShards(event.NodeID(s.config.NodeID)) > 0
-		if err := s.dirs.Confirm(assigned); err != nil {
-			s.log.Warn("cannot update the marker files of the data directories", "error", err)
+		err := s.dirs.Confirm(assigned)
+		if err == nil {
+			return
 		}
-	case <-s.state.halt:
+		s.log.Warn("cannot update the marker files of the data directories", "error", err)
+		select {
+		case <-time.After(delay):
+		case <-s.state.halt:
+			return
+		}
 	}
 }
 
-// prepareRestart reports whether the broker can continue with a new metadata store or new shards.
-func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
-	switch fault := s.broker.MetadataFault(); {
-	case !s.hasOtherVoters() || s.dirs.RecoveryEpoch() != 0:
-	case h.Code == event.HaltClean && len(s.broker.ReplaceableShards()) > 0:
-		for _, shard := range s.broker.ReplaceableShards() {
-			err = errors.Join(err, s.discardShard(shard))
-		}
-		h.Text = fmt.Sprintf("damaged shards %v were set aside", s.broker.ReplaceableShards())
-		restart = err == nil && !s.stopping.Load()
-	case fault == broker.MetadataDamaged:
-		err = s.dirs.DiscardMetadata(h.Text)
-		restart = err == nil
-		if restart {
-			h.Text = "the damaged metadata store was set aside"
-		}
+// prepareRestart sets aside what the core has given up, and returns how to start the next broker, or nil.
+func (s *Server) prepareRestart(h *Halted) (_ *broker.Restart, err error) {
+	r, ok := s.broker.Restart(h.Code)
+	if !ok {
+		return nil, nil
 	}
-	return restart, err
+	for _, shard := range r.DiscardShards {
+		err = errors.Join(err, s.discardShard(shard))
+		h.Text = fmt.Sprintf("shards %v are damaged", r.DiscardShards)
+	}
+	if r.DiscardMetadata {
+		err = s.dirs.DiscardMetadata(h.Text)
+		h.Text = "the metadata store is damaged"
+	}
+	// After an error of the system, the next broker finds the same damage and tries again.
+	if _, mayPass := errors.AsType[syscall.Errno](err); s.stopping.Load() || err != nil && !mayPass {
+		return nil, err
+	}
+	h.Text = cmp.Or(h.Text, "a store may be usable again")
+	return &r, err
 }
 
 // discardShard sets a damaged store aside, unless it is not the one that the broker registered. The core cannot tell,

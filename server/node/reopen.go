@@ -2,58 +2,83 @@ package node
 
 import (
 	"cmp"
-	"fmt"
 	"path/filepath"
 	"time"
 
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/files"
 )
 
-// MaxReopens is the limit on Options.Reopens.
-const MaxReopens = broker.MaxReopens
-
-// The conditions of a store after a write error.
+// The conditions of a store after an error.
 var (
 	storeReadOnly = condition.Kind{ID: "store-read-only", Remedy: "The broker reopens it once the disk accepts " +
 		"writes. If this lasts, check the file that its log names, and the disk and its mount with " +
 		"`highwater doctor`."}
-	storeFailed = condition.Kind{ID: "store-failed", Remedy: "Repair the disk and restart the broker. Or stop the " +
-		"broker, mount a new disk, and run `highwater storage replace DIR`."}
+	storeFailed = condition.Kind{ID: "store-failed", Remedy: "The broker keeps trying, at growing intervals. Check " +
+		"the error in its log. If the disk is faulty, stop the broker, mount a new disk, and run " +
+		"`highwater storage replace DIR`."}
+	fileInaccessible = condition.Kind{ID: "file-inaccessible", Remedy: "This is no sign of damage, and the broker " +
+		"continues by itself. Its log has the system's error. Check owner and permissions, the mount, the open file " +
+		"limit and the free memory."}
 )
 
 // reportFailedStores renews the conditions of the stores that have failed a write.
 func (s *Server) reportFailedStores() {
 	first := s.counters.Workers[0].Read()
-	report := func(path string) {
-		r := first.Reopen
-		if r.Refusal == "" && r.Count < broker.MaxReopens {
-			s.conditions.Report(storeReadOnly, path,
-				fmt.Sprintf("a write has failed or a file is inaccessible; reopening is attempt %d of %d",
-					r.Count+1, broker.MaxReopens))
-			return
+	report := func(path string, inaccessible bool) {
+		switch r := first.Reopen; {
+		case r.Refusal == "" && inaccessible:
+			s.conditions.Report(fileInaccessible, path, "the store accepts no writes until it can reach its files")
+		case r.Refusal == "" && !r.Count.KeepsFailing():
+			s.conditions.Report(storeReadOnly, path, "a write has failed")
+		default:
+			s.conditions.Clear(storeReadOnly, path)
+			s.conditions.Report(storeFailed, path, cmp.Or(r.Refusal, "it has failed several times in a row"))
 		}
-		s.conditions.Clear(storeReadOnly, path)
-		s.conditions.Report(storeFailed, path, cmp.Or(r.Refusal, "a write has failed after the last attempt to reopen"))
 	}
 	if first.Metadata.ReadOnly {
-		report(filepath.Join(s.dirs.Home().Root(), storeDir(event.MetadataManager)))
+		report(filepath.Join(s.dirs.Home().Root(), storeDir(event.MetadataManager)), first.Metadata.Inaccessible)
 	}
 	for i, w := range s.counters.Workers {
 		shard, dir := w.Read().Shard, s.dirOf(i)
 		if shard.Store.ReadOnly && shard.Unrecoverable == "" && dir.Offline == "" {
-			report(dir.ShardPath(i))
+			report(dir.ShardPath(i), shard.Store.Inaccessible)
 		}
 	}
 }
 
-// planReopen records in h whether the core wants its stores reopened.
-func (s *Server) planReopen(h *Halted) {
-	if next, delay, ok := s.broker.Reopen(h.Code); ok && !s.stopping.Load() {
-		h.Reopens, h.Delay = next, time.Duration(delay)
-		h.Text = cmp.Or(h.Text, "a disk accepts writes again")
+// reportPreventedReads updates the condition of a shard whose reads cannot reach a file.
+func (c *workerStatus) reportPreventedReads(server *Server, worker int, now store.PreventedReads) {
+	if now == c.prevented {
+		return
+	}
+	c.prevented = now
+	path := new(server.dirOf(worker)).ShardPath(worker)
+	if now.Ended {
+		server.conditions.Clear(fileInaccessible, path)
+	} else {
+		server.conditions.Report(fileInaccessible, path, "cannot read "+now.File.Path())
+	}
+}
+
+// offlineCheckInterval is the time between the tests of an offline directory.
+const offlineCheckInterval = time.Second
+
+// awaitDirectory tells the core when an offline directory has returned.
+func (s *Server) awaitDirectory(hasReturned func() bool) {
+	for {
+		select {
+		case <-s.state.halt:
+			return
+		case <-time.After(offlineCheckInterval):
+		}
+		if hasReturned() {
+			s.log.Info("an offline data directory is usable again")
+			s.enqueue(event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: &event.ShardWritable{}})
+			return
+		}
 	}
 }
 
@@ -87,7 +112,7 @@ func (s *Server) registeredID(_ string, m event.Machine) event.UUID {
 
 // dropPageCache makes the recovery after a write error read from the disks.
 func (s *Server) dropPageCache(h *Halted) {
-	if _, _, reopens := s.broker.Reopen(h.Code); !reopens && h.Code != event.HaltDisk {
+	if _, restarts := s.broker.Restart(h.Code); !restarts {
 		return
 	}
 	files.DropPageCache(filepath.Join(s.dirs.Home().Root(), storeDir(event.MetadataManager)))

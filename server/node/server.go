@@ -114,8 +114,8 @@ type Options struct {
 	HTTPCertificates *certs.Store
 	// WriteMetrics, if not nil, writes the metrics of the process for `debug bundle`.
 	WriteMetrics func(io.Writer) error
-	// Reopens is Halted.Reopens of the previous server.
-	Reopens broker.Reopens
+	// Restart is Halted.Restart of the previous server.
+	Restart broker.Restart
 	// KnownStores, if not nil, is shared with the previous servers of this broker, whose stores this one requires.
 	KnownStores logdirs.KnownStores
 }
@@ -145,7 +145,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)))
-	b, err := s.openBroker(o.Stop, o.Reopens)
+	b, err := s.openBroker(o.Stop, o.Restart.Reopens)
 	if err != nil {
 		if s.disk != nil {
 			s.disk.Close()
@@ -164,6 +164,9 @@ func Start(c config.Config, o Options) (*Server, error) {
 	views := make(chan clusterView, maxQueuedViews)
 	s.loops[0].stats.views = views
 	go newClusterLog(s.log).run(views, s.done)
+	for _, check := range s.dirs.OfflineChecks() {
+		go s.awaitDirectory(check)
+	}
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
 	go s.watchBudgets()
@@ -258,7 +261,7 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 	if err != nil {
 		return nil, err
 	}
-	c.Reopens = reopens
+	c.Reopens, c.Replacement = reopens, s.dirs.Replacement()
 	s.dirs.RememberStores(storedID)
 	return broker.New(c)
 }
@@ -323,7 +326,7 @@ func (s *Server) run() {
 	s.handshakes.trim(0)
 	s.clients.closeAll(metrics.BrokerStopped, "the broker stopped")
 	s.served.Wait()
-	restart := false // valid only if the release has finished
+	var restart *broker.Restart // valid only if the release has finished
 	err := s.awaitRelease(func() (err error) {
 		confirming.Wait()
 		s.disk.Close()
@@ -339,10 +342,9 @@ func (s *Server) run() {
 	})
 	if !errors.Is(err, errNotReleased) {
 		halted.Restart = restart
-		s.planReopen(halted)
 	}
 	errs = append(errs, err)
-	if halted.Code != event.HaltClean || halted.Restart || halted.Reopens > 0 {
+	if halted.Code != event.HaltClean || halted.Restart != nil {
 		errs = append([]error{halted}, errs...)
 	}
 	s.err = errors.Join(errs...)

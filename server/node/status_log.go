@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -88,8 +89,9 @@ type workerStatus struct {
 	mismatches        int            // replica mismatches already logged
 	throttleCount     uint64         // total throttled requests at the last poll
 	throttledSince    time.Time
-	lastThrottled     time.Time           // when throttling was last observed
-	throttleBase      uint64              // total throttled requests when throttling began
+	lastThrottled     time.Time // when throttling was last observed
+	throttleBase      uint64    // total throttled requests when throttling began
+	prevented         store.PreventedReads
 	diskFailed        bool                // the disk failure was logged
 	fullSince         time.Time           // zero unless the file system is full
 	metadataRepairs   uint64              // metadata log repairs already logged
@@ -130,6 +132,10 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 			"Check the disk, which returned corrupt data")
 	}
 	for _, r := range s.Shard.Replication.Repaired.Since(c.repaired) {
+		if r.Intact {
+			server.logDamage(slog.LevelWarn, "damaged records can be read again: check the disk", &r.DamagedRange)
+			continue
+		}
 		copied := "damaged range"
 		if r.FullCopy {
 			copied = "whole partition"
@@ -252,6 +258,7 @@ func (c *workerStatus) logThrottling(server *Server, worker int, s *metrics.Snap
 
 // logDiskState logs when the disk fails, fills up, or has free space again.
 func (c *workerStatus) logDiskState(server *Server, worker int, s *metrics.Snapshot, now time.Time) {
+	c.reportPreventedReads(server, worker, s.Shard.Store.Prevented)
 	// A damaged shard and a missing directory have their own messages.
 	shardFailed := s.Shard.Store.ReadOnly && s.Shard.Unrecoverable == "" && server.dirOf(worker).Offline == ""
 	if failed := shardFailed || s.Metadata.ReadOnly; failed && !c.diskFailed {
@@ -260,7 +267,11 @@ func (c *workerStatus) logDiskState(server *Server, worker int, s *metrics.Snaps
 		if server.dirs.Several() {
 			effect = "the shard's replicas are offline"
 		}
-		server.log.Error("disk failed: "+effect+". 'highwater cluster status' shows whether the store will reopen",
+		cause := "disk failed: "
+		if s.Shard.Store.Inaccessible || s.Metadata.Inaccessible {
+			cause = "a file is inaccessible: "
+		}
+		server.log.Error(cause+effect+". 'highwater cluster status' shows whether the store will reopen",
 			"shard", worker, "data", server.dirOf(worker).Path)
 	}
 	switch full := s.Shard.Store.Full || s.Metadata.Full; {

@@ -107,7 +107,7 @@ func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
 	if j == nil {
 		return
 	}
-	j.failed = j.failed || ev.Status == event.StatusIOError
+	j.failed = j.failed || ev.Status == event.StatusIOError || ev.Status == event.StatusInaccessible
 	if j.trialAt != ev.IO || j.failed || w.Broker(node) == nil || !w.Broker(node).Ready() {
 		return
 	}

@@ -21,6 +21,8 @@ var actions = map[string]string{
 	DoStall:             "disk operations stalled",
 	DoExchangeAddresses: "restarted at another broker's address",
 	DoFull:              "disk full",
+	DoDenyAccess:        "files are inaccessible",
+	DoUnreadableStart:   "all restart with unreadable metadata",
 	DoDeadDisk:          "disk rejects all writes",
 	DoReadError:         "unreadable block",
 	DoWriteError:        "write fails",

@@ -206,6 +206,7 @@ func (g *generator) addWriteErrors() {
 			On: Trigger{Point: AtSubmit, Op: event.OpListDir.String(), Nth: g.LogBetween(1, 30)},
 		})
 	}
+	g.addAccessErrors()
 }
 
 // addClockFaults makes the wall clock freeze or jump by up to a day, and the monotonic clock run fast, run slow or

@@ -132,7 +132,7 @@ func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
 	m.setBack = m.setBack || ev.Wall < m.node.wall
 	m.node.wall = ev.Wall
 	m.noteDiskSpace(ev)
-	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status == event.StatusNoSpace) {
+	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status.PreventedRead()) {
 		m.node.ioFailed = true
 	}
 	if f, ok := ev.Body.(*event.ReplicaFetched); ok && ev.Kind == event.KindResponse {

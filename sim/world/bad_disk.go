@@ -3,7 +3,6 @@ package world
 import (
 	"slices"
 
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -58,18 +57,6 @@ func (n *node) giveUpOnlyCopies() {
 			}
 		}
 	}
-}
-
-// restartAfterDamage restarts a broker that has halted because of its bad disk.
-func (n *node) restartAfterDamage() {
-	n.noteReplacement()
-	if n.broker.MetadataFault() != broker.MetadataDamaged {
-		n.replaceDisk()
-		return
-	}
-	n.w.hit("world/bad-disk-metadata-discarded")
-	n.restart(disk.Crash{}, 10*event.Millisecond)
-	n.loseMetadata()
 }
 
 // replaceDisk restarts a broker on an empty disk after it halted because of its bad one.

@@ -3,7 +3,6 @@ package world
 import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
@@ -77,19 +76,6 @@ func (n *node) loseJournal(f *fault.Fault) (applied bool) {
 	n.wiped, d.damaged = true, 1<<shard.Index
 	n.runWithoutShard()
 	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
-	return true
-}
-
-// restartForRebuild restarts a broker that has stopped to have shards replaced, and reports whether it did.
-func (n *node) restartForRebuild() bool {
-	shards := n.broker.ReplaceableShards()
-	if len(shards) == 0 {
-		return false
-	}
-	n.restart(disk.Crash{}, 10*event.Millisecond)
-	for _, i := range shards {
-		n.setAside(i)
-	}
 	return true
 }
 

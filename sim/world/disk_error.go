@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,8 +14,9 @@ import (
 // ioFailure describes how an in-flight disk operation will fail.
 type ioFailure struct {
 	seed      uint64
-	dropsData bool      // a failed sync drops the dirty data, so a retry will not write it
-	keep      disk.Keep // how much of that data reaches the disk anyway
+	status    event.Status // event.StatusOK stands for event.StatusIOError
+	dropsData bool         // a failed sync drops the dirty data, so a retry will not write it
+	keep      disk.Keep    // how much of that data reaches the disk anyway
 }
 
 // failIO completes an operation with an I/O error.
@@ -28,7 +30,7 @@ func (n *node) failIO(io event.IOID, x ioFailure, ev *event.Event) {
 			return
 		}
 	}
-	n.disk.Fail(io, event.StatusIOError, x.seed, ev)
+	n.disk.Fail(io, cmp.Or(x.status, event.StatusIOError), x.seed, ev)
 }
 
 // failConcurrentSyncs makes all other in-flight syncs fail along with io. The dropped data may be theirs too, and the

@@ -38,6 +38,12 @@ func (n *node) faultPointIO(p *fault.Occurrence, io event.IOID) bool {
 // inject applies f. It reports whether the process crashed.
 func (n *node) inject(f *fault.Fault, p fault.Occurrence, io event.IOID) bool {
 	w := n.w
+	if f.Do == fault.DoUnreadableStart {
+		w.makeMetadataUnreadable(f)
+		kill := *f
+		kill.Do = fault.DoKill
+		f = &kill
+	}
 	crashes, remark := f.Do == fault.DoKill || f.Do == fault.DoPowerLoss || f.Do == fault.DoExchangeAddresses, ""
 	if crashes || n.applyFault(f, p.Op, io) {
 		w.result.countInjected(f.Do)
@@ -108,6 +114,8 @@ func (n *node) applyFault(f *fault.Fault, op event.Op, io event.IOID) (applied b
 		n.failing[io] = ioFailure{seed: f.Seed, dropsData: true, keep: f.Data}
 	case fault.DoDeadDisk:
 		n.deadUntil = w.now + f.For
+	case fault.DoDenyAccess:
+		n.denyAccess(f)
 	case fault.DoFull:
 		n.fillDisk(f)
 	case fault.DoStop:

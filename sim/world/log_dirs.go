@@ -21,6 +21,8 @@ type dirFaults struct {
 	setAside     uint64         // since the node was last ready
 	lostMetadata bool           // at some point, and with it the node's vote
 	reopen       reopenState
+	access       accessFaults
+	metadata     metadataCopies
 	abandoned    uint64 // the broker has found them damaged in this incarnation
 }
 
@@ -119,4 +121,5 @@ func (n *node) failIfStoreFailed(e *event.Effect) {
 func (n *node) confirmDirs() {
 	n.dirs.replaced, n.dirs.setAside = 0, 0
 	n.dirs.established = true
+	n.dirs.metadata.dir.Marked = false
 }

@@ -111,6 +111,7 @@ func (n *node) boot() {
 	}
 	n.remountDirs()
 	n.changeDisks()
+	n.placeMetadata()
 	w.ledger.Boot(event.NodeID(n.id), n.shards())
 	n.heap = &heap{free: &w.free, arena: w.arena}
 	n.api, n.budgets = api.New(api.Config{}), n.newBudgets()
@@ -195,6 +196,9 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		s.PackFrames, s.FillBytes = k.PackFrames, k.FillBytes
 		s.Alloc = n.heap.alloc
 		s.DiskReserve = n.w.reserve
+		if background {
+			s.RereadWindow = 16 * event.Millisecond
+		}
 	}
 	for i := range c.Shards {
 		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
@@ -212,7 +216,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	}
 	c.NewOffsetResolver = api.NewOffsetResolver
 	if background {
-		c.Reopens = n.dirs.reopen.count
+		c.Reopens, c.Replacement = n.dirs.reopen.next.Reopens, n.dirs.metadata.replacement
 		c.SetScrub(k.ScrubPeriod, scrubRate)
 	}
 	return c

@@ -2,6 +2,7 @@ package world
 
 import (
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/broker/metastore"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -9,18 +10,14 @@ import (
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// This file plays the server after a write error. The operator acts only once the broker reports that it has given up,
-// so a store that never reopens fails the run's liveness check.
-
-// promisedReopens is how often in a row docs/operating/disks.md lets a broker reopen its stores.
-const promisedReopens = 5
+// This file carries out broker.Restart, as the server does. The operator acts only if the broker refuses to reopen its
+// stores, so a store that never reopens fails the run's liveness check.
 
 // reopenState is what a process remembers from one of its brokers to the next.
 type reopenState struct {
-	count    broker.Reopens // as the last broker has returned it
-	observed int            // as the simulator has counted it
-	pending  bool           // the next boot is in the same process
-	gaveUp   bool
+	next    broker.Restart
+	pending bool // the next boot is in the same process
+	refused bool
 }
 
 // onBoot forgets the state unless the process continues.
@@ -33,6 +30,7 @@ func (r *reopenState) onBoot() {
 
 // watchStores notes the stores of a worker that accept no writes.
 func (n *node) watchStores(worker int) {
+	n.checkNoFalseDamage(worker)
 	_, home := n.broker.Quorum()
 	if !n.readOnly && n.broker.Shard(worker).Store().State() != store.ReadOnly && home.State() != store.ReadOnly {
 		return
@@ -44,52 +42,66 @@ func (n *node) watchStores(worker int) {
 	} else if len(n.failing) > 0 {
 		n.w.hit("world/disk-error-freezes")
 	}
-	if !n.dirs.reopen.gaveUp && (s.Reopen.Refusal != "" || s.Reopen.Count == broker.MaxReopens) {
-		n.checkGivingUp()
+	if !n.dirs.reopen.refused && s.Reopen.Refusal != "" {
+		n.checkRefusal()
 		n.scheduleRestart()
 	}
 }
 
-// checkGivingUp checks that a broker has a reason to leave a write error to its operator.
-func (n *node) checkGivingUp() {
-	n.dirs.reopen.gaveUp = true
-	if n.dirs.reopen.observed == promisedReopens {
-		n.w.result.excuse(ExcuseReopenLimit)
-		return
-	}
+// checkRefusal checks that a broker has a reason to leave a write error to its operator.
+func (n *node) checkRefusal() {
+	n.dirs.reopen.refused = true
 	var unreadableMetadata []waiver.Scope
 	if len(n.w.nodes) == 1 {
 		unreadableMetadata = append(unreadableMetadata, n.scope(waiver.MetadataLog|waiver.Unsynced))
 	}
-	n.w.Report(property.Liveness, "the broker stopped reopening its stores before the limit", unreadableMetadata...)
+	n.w.Report(property.Liveness, "the broker refuses to reopen its stores", unreadableMetadata...)
 }
 
-// restartAfterWriteError restarts a broker that has halted after a write error, and reports whether it did.
-func (n *node) restartAfterWriteError(code event.HaltCode) bool {
-	w, r := n.w, &n.dirs.reopen
-	if len(n.failing) == 0 {
-		return false
-	}
+// restartItself restarts a halted broker that asks for it with a reason, and reports whether it did.
+func (n *node) restartItself(code event.HaltCode) bool {
+	w := n.w
 	crash := disk.Crash{Seed: w.event, InFlight: disk.KeepSome}
 	// A stop or a resharding ends the process in any case, and its operator starts the next one.
 	attended := n.stopping || w.phase == phaseStop || n.reshard != nil
-	if !attended {
-		if next, delay, ok := n.broker.Reopen(code); ok {
-			*r = reopenState{count: next, observed: r.observed + 1, pending: true}
-			if r.observed > promisedReopens {
-				w.Failf(property.UnexpectedHalt, "the broker reopens its stores %d times in a row", r.observed)
-			}
-			n.restart(crash, delay+10*event.Millisecond)
-			return true
-		}
+	if attended && code == event.HaltDisk && len(n.failing) > 0 {
+		w.hit("world/disk-error-halts")
+		n.restart(crash, 50*event.Millisecond)
+		return true
 	}
-	if code != event.HaltDisk {
+	if n.reshard != nil {
 		return false
 	}
-	if !attended {
-		n.checkGivingUp()
+	r, ok := n.broker.Restart(code)
+	if !ok || !n.hasCauseFor(&r, code, attended) {
+		return false
 	}
-	w.hit("world/disk-error-halts")
-	n.restart(crash, 50*event.Millisecond)
+	n.dirs.reopen = reopenState{next: r, pending: !attended}
+	n.restart(crash, r.Delay+10*event.Millisecond)
+	for _, i := range r.DiscardShards {
+		n.setAside(i)
+	}
+	if r.DiscardMetadata {
+		w.hit("world/bad-disk-metadata-discarded")
+		n.noteReplacement()
+		n.changeMetadata(metastore.Discard(n.dirs.metadata.dir))
+	}
 	return true
+}
+
+// hasCauseFor reports whether a fault explains the restart that a broker asks for.
+func (n *node) hasCauseFor(r *broker.Restart, code event.HaltCode, attended bool) bool {
+	switch {
+	case len(r.DiscardShards) > 0: // noteDamagedShard has checked these.
+		return true
+	case r.DiscardMetadata:
+		return n.swapped == nil && n.restore == nil &&
+			(n.dirs.access.unreadableIn == n.incarnation || n.badDiskDamaged() && n.mayHalt())
+	case attended:
+		return false
+	case code == event.HaltClean:
+		return len(n.failing) > 0 || n.damaged || n.dirs.metadata.replacement.CanRetry
+	}
+	// After a refusal, the broker would wait forever for a block that the plan has destroyed.
+	return code == event.HaltDisk && len(n.failing) > 0
 }

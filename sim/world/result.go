@@ -61,7 +61,6 @@ type Result struct {
 
 // An excuse is a halt that a fault explains, and after which the simulated operator acts.
 const (
-	ExcuseReopenLimit  = "reopen-limit"  // a broker gave up on a disk that kept failing, and was restarted
 	ExcuseOnlyCopy     = "only-copy"     // a damaged shard had a partition without another leader, and was given up
 	ExcuseFull         = "full"          // a full disk prevented a clean shutdown and the broker was restarted
 	ExcuseStaleRestore = "stale-restore" // a broker rejected stale files and the current ones were restored

@@ -127,6 +127,7 @@ func (c *worker) execute(e *event.Effect) bool {
 		return false
 	}
 	n.failIfDiskDead(e)
+	n.failIfInaccessible(e)
 	n.trackSyncFs(e)
 	n.failIfStoreFailed(e)
 	n.disk.Submit(e)
@@ -215,14 +216,11 @@ func (n *node) halt(e *event.Effect) {
 	w.trace.Note(w.event, w.now, n.id, n.incarnation, "halt", uint64(e.Halt), 0, func() string {
 		return e.Halt.String() + ": " + e.Text
 	})
-	if n.restartAfterWriteError(e.Halt) {
+	if n.restartItself(e.Halt) {
 		return
 	}
 	switch e.Halt {
 	case event.HaltClean:
-		if n.restartForRebuild() {
-			return
-		}
 		if w.phase != phaseStop && !n.stopping {
 			w.Fail(property.UnexpectedHalt, "the broker shut down without being asked to: "+e.Text)
 		}
@@ -254,7 +252,8 @@ func (n *node) halt(e *event.Effect) {
 		}
 	}
 	if n.badDiskDamaged() && n.mayHalt() {
-		n.restartAfterDamage()
+		n.noteReplacement()
+		n.replaceDisk()
 		return
 	}
 	reason := e.Halt.String() + ": " + e.Text

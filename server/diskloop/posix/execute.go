@@ -4,15 +4,20 @@ import (
 	"errors"
 	"os"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/files"
-	"golang.org/x/sys/unix"
 )
 
 // execute performs e and returns its completion.
 func (l *Loop) execute(e *event.Effect) event.Event {
 	ev := event.Event{Kind: event.KindIODone, To: e.IO.Machine(), IO: e.IO}
 	err := l.do(e, &ev)
+	if errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) { // These come from open, so no flush is repeated.
+		l.dir.CloseIdle()
+		err = l.do(e, &ev)
+	}
 	if err == nil {
 		return ev
 	}

@@ -58,7 +58,7 @@ func TestOpen_InaccessibleFileIsNeitherMissingNorDamaged(t *testing.T) {
 	}
 }
 
-func TestOpen_LastAttemptLeavesAnInaccessibleShardToRecovery(t *testing.T) {
+func TestOpen_RepeatedFailureLeavesAnInaccessibleShardToRecovery(t *testing.T) {
 	for _, c := range []struct {
 		denied string
 		dirs   []string
@@ -74,7 +74,7 @@ func TestOpen_LastAttemptLeavesAnInaccessibleShardToRecovery(t *testing.T) {
 			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o400)); err != nil {
 				t.Fatal(err)
 			}
-			cfg := Config{Node: 1, Member: true, Log: slog.New(slog.DiscardHandler), LastAttempt: true}
+			cfg := Config{Node: 1, Member: true, Log: slog.New(slog.DiscardHandler), KeepsFailing: true}
 			for _, name := range c.dirs {
 				cfg.Paths = append(cfg.Paths, filepath.Join(root, name))
 			}

@@ -55,7 +55,7 @@ func removeMarker(root, name string) error {
 func (s *Set) checkOwner(d *dir) error {
 	var node event.NodeID
 	var shards uint8
-	if !readMarker(d.Path, files.OwnerName, ownerFormat, &node, &shards) {
+	if n, _ := fmt.Sscanf(string(d.owner), ownerFormat, &node, &shards); n < 2 { // An invalid file counts as missing.
 		return nil
 	}
 	if node != s.cfg.Node {
@@ -81,6 +81,7 @@ func (s *Set) Confirm(assigned bool) (err error) {
 			err = errors.Join(err, removeMarker(d.Path, files.OwnerName))
 		}
 		err = errors.Join(err, removeMarker(d.Path, files.ReplacementName), removeMarker(d.Path, recoveryName))
+		err = errors.Join(err, removeMarker(d.Path, files.UnconfirmedName))
 		for _, i := range d.SetAside {
 			err = errors.Join(err, removeMarker(d.Path, shardName(i)+files.ReplacementSuffix))
 		}

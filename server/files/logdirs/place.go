@@ -117,7 +117,9 @@ func (s *Set) Place(n int) error {
 func (s *Set) locateShards() (missing []int, err error) {
 	for i := range s.shards {
 		found := s.holding(shardMachine(i))
-		marked := func(d *dir) bool { return d.Offline == "" && exists(d.Path, shardName(i)+files.ReplacementSuffix) }
+		marked := func(d *dir) bool {
+			return d.Offline == "" && slices.Contains(d.names, shardName(i)+files.ReplacementSuffix)
+		}
 		if len(found) == 0 {
 			found = s.forShards(marked)
 		}
@@ -197,7 +199,7 @@ func (s *Set) logPlacement() {
 		switch log := s.cfg.Log.With("data", d.Path, "shards", d.Shards); {
 		case d.Offline != "":
 			log.Error("data directory is offline, and so are its replicas. Mount its disk, or run 'highwater storage "+
-				"replace DIR' on a new one, then restart the broker", "reason", d.Offline)
+				"replace DIR' on a new one and restart the broker", "reason", d.Offline)
 		case len(d.Shards) == 0 && d != s.home:
 			log.Warn("data directory has no shard: " + UnusedRemedy)
 		case slices.ContainsFunc(d.Shards, func(i int) bool { return i >= s.firstAdded }):

@@ -88,15 +88,6 @@ func TestMarkReplacement_RejectsUnrelatedFiles(t *testing.T) {
 	}
 }
 
-// The disk with the first copy and shard 0 was missing for one start.
-func TestCompareUse_IgnoresOfflineShards(t *testing.T) {
-	var first, fetched metadataCopy
-	first.Hard.ShardIncarnations, fetched.Hard.ShardIncarnations = []uint64{5, 5}, []uint64{0, 6}
-	if compareUse(first, fetched) >= 0 || compareUse(fetched, first) <= 0 {
-		t.Error("the fetched copy is not the more recent one")
-	}
-}
-
 // Two directories have two shards each, and a third is empty.
 func TestExtend(t *testing.T) {
 	for _, c := range []struct {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker/metastore"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/files"
@@ -22,8 +23,8 @@ type Config struct {
 	Member   bool // other voters have the metadata log
 	Log      *slog.Logger
 	Known    KnownStores // updated by the Set; may be nil
-	// LastAttempt is set if the broker is reopening its stores, and will not try again.
-	LastAttempt bool
+	// KeepsFailing and RetryMetadata come from the broker.Restart of the previous broker.
+	KeepsFailing, RetryMetadata bool
 }
 
 // dir is one directory of a Set.
@@ -33,6 +34,8 @@ type dir struct {
 	openErr      error      // why it could not be opened
 	metadataOnly bool
 	stores       []event.Machine // those found at startup
+	names        []string        // its entries at startup
+	owner        []byte          // the content of its owner file
 }
 
 // Set is the locked data directories of a broker. It does not change after Place.
@@ -44,7 +47,8 @@ type Set struct {
 	shards []*dir          // by shard
 	owned  int             // shard count in the owner files; 0 if there is none
 	// firstAdded is the index of the first shard that this start adds, or the shard count.
-	firstAdded int
+	firstAdded  int
+	replacement metastore.Replacement
 }
 
 // Open locks the directories and finds the metadata store. One of several directories may be unusable.
@@ -97,17 +101,19 @@ func (s *Set) open(d *dir) (err error) {
 	}
 	if err == nil {
 		d.files.ShareOpenFiles(len(s.dirs))
-		d.stores, err = listStores(d.Path)
+		err = d.scan()
 	}
 	_, inUse := errors.AsType[*files.InUse](err)
 	_, foreign := errors.AsType[*files.Foreign](err)
 	switch {
 	case err == nil:
-		d.Replacement = exists(d.Path, files.ReplacementName)
+		d.Replacement = slices.Contains(d.names, files.ReplacementName)
 		if err := s.checkAccess(d); err != nil {
 			return err
 		}
 		return s.checkOwner(d)
+	case d.names != nil && !s.cfg.KeepsFailing && files.IsInaccessible(err):
+		return files.AccessError(d.Path, err)
 	case len(s.dirs) == 1 && d.files != nil: // Only the errors of files.Open have a remedy already.
 		return cmp.Or(files.AccessError(d.Path, err), err)
 	case inUse || foreign || len(s.dirs) == 1:
@@ -115,6 +121,26 @@ func (s *Set) open(d *dir) (err error) {
 	}
 	d.Offline, d.openErr = err.Error(), err
 	return nil
+}
+
+// scan reads what d holds. A marker that cannot be read must not pass for a missing one.
+func (d *dir) scan() (err error) {
+	d.names, err = listNames(d.Path)
+	if err == nil && slices.Contains(d.names, files.OwnerName) {
+		d.owner, err = os.ReadFile(filepath.Join(d.Path, files.OwnerName))
+	}
+	if err == nil {
+		d.stores, err = listStores(d.Path)
+	}
+	return err
+}
+
+func listNames(root string) (names []string, err error) {
+	entries, err := os.ReadDir(root)
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names, err
 }
 
 // CheckDistinct returns an error if one of the other paths leads to the same directory as path.

@@ -13,9 +13,9 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-// A block device fails single writes of the metadata log and of a shard, until the broker gives up.
+// A block device fails single writes of the metadata log and of a shard, again and again.
 func TestPassingWriteErrors(t *testing.T) {
-	testsize.Require(t, testsize.Nightly, "the backoffs alone take 8 s")
+	testsize.Require(t, testsize.Nightly, "the backoffs alone take 16 s")
 	t.Parallel()
 	for name, brokers := range map[string]int{"standalone": 1, "member": 3} {
 		t.Run(name, func(t *testing.T) {
@@ -37,18 +37,9 @@ func TestPassingWriteErrors(t *testing.T) {
 				} else {
 					cl.Produce(t.Context(), &kgo.Record{Topic: "marked", Value: []byte(marker)}, nil)
 				}
-				if attempt == 5 { // Its backoff is long enough to be seen.
-					c.await("cluster status --output json", 10, "store-read-only")
-				}
-				if attempt <= 5 {
-					c.expectOutput(b, fmt.Sprint("attempt=", attempt))
-					c.awaitHealthy()
-				}
+				c.expectOutput(b, fmt.Sprint("attempt=", attempt))
+				c.awaitHealthy()
 			}
-			c.await("cluster status --output json", 10, "store-failed")
-			b.Kill(t)
-			b.Start(t)
-			c.awaitHealthy()
 		})
 	}
 }

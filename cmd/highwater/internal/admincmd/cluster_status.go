@@ -53,7 +53,8 @@ scripts:
   directory-unused              a directory of log.dirs has no shard
   shard-damaged                 a shard cannot be recovered, and waits to be rebuilt
   store-read-only               a write has failed, and the store reopens once its disk works
-  store-failed                  a write has failed, and the broker no longer reopens the store
+  store-failed                  a store keeps failing, and the broker reopens it less and less often
+  file-inaccessible             permissions, a mount or a lack of resources keep a broker from a file
   disk-stalled                  a disk has not completed a read or write for 10s
   mirror-failing                a mirror has failed to copy a partition for 5s
   mirror-stopped                a mirror has stopped copying a partition
