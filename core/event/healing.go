@@ -35,7 +35,7 @@ type ShardLoad struct {
 	Diverged   bool
 	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
 	Work       Work
-	SpareBytes int64           // disk space that was kept for reuse
+	SpareBytes int64 // disk space that was kept for reuse
 }
 
 // LoadReport describes one broker during one LoadInterval.

@@ -410,6 +410,7 @@ func (s *Set) onPartitionResponse(p *Partition, leaderBrokerEpoch int64, a *even
 		continues = a.Code == event.CodeNone && !a.Diverging && s.held.add(p, leaderBrokerEpoch, a, s.cfg.FetchMemory)
 	case p.needsReset():
 		s.applyRequestedReset(p, a, out)
+	case p.reported.LogStart < 0: // The damage has ended since p requested its repair.
 	case isProducerPage(a):
 		s.applyProducerPage(p, leaderBrokerEpoch, a, out)
 	default:

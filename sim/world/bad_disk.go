@@ -3,7 +3,6 @@ package world
 import (
 	"slices"
 
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
@@ -66,18 +65,6 @@ func (w *World) hasUsableCopy(im *metadata.Image, t *metadata.Topic, p *metadata
 		return n.dirs.abandoned>>im.ShardOf(id, n.shards(), t.ID, p)&1 == 0
 	}
 	return slices.ContainsFunc(p.ISR, usable) || slices.ContainsFunc(p.ELR, usable)
-}
-
-// restartAfterDamage restarts a broker that has halted because of its bad disk.
-func (n *node) restartAfterDamage() {
-	n.noteReplacement()
-	if n.broker.MetadataFault() != broker.MetadataDamaged {
-		n.replaceDisk()
-		return
-	}
-	n.w.hit("world/bad-disk-metadata-discarded")
-	n.restart(disk.Crash{}, 10*event.Millisecond)
-	n.loseMetadata()
 }
 
 // replaceDisk restarts a broker on an empty disk after it halted because of its bad one.
