@@ -21,9 +21,8 @@ func TestOverload(t *testing.T) {
 			overload(20*second, load.Writes{Clients: 20, Buffer: 3 * mB})},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit},
 			overload(2*second, load.Writes{Clients: 20, Record: 500 * kB, Batch: mB})},
-		// As in the other scenarios, a batch takes as long on the link as 1 MB does at 1 Gbit/s.
-		{"30-brokers", testsize.Nightly, thirtyBrokers,
-			overload(12*second, load.Writes{Clients: 20, Record: 20 * kB, Batch: 44 * kB})},
+		// The clients are scaled with the link, so that their sockets hold as many seconds of it as those above.
+		{"30-brokers", testsize.Nightly, thirtyBrokers, overload(12*second, load.Writes{Clients: 8})},
 	})
 }
 
