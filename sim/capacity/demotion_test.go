@@ -57,7 +57,7 @@ var demotionCases = []demotionCase{
 		for follower := range 3 {
 			name := fmt.Sprint("busy-", follower)
 			c.topic(name, on(1, victim, follower))
-			c.write(load.Writes{Topic: name, Rate: 6 * mB, AcksOne: true})
+			c.write(load.Writes{Topic: name, Rate: 6 * mB, Clients: 3, Batch: 500 * kB})
 		}
 		c.measure("overload", 25*second)
 	}, false},

@@ -166,8 +166,7 @@ func New(a *analysis.Analysis, commit, command string) *Report {
 					"highwater verify", failure, f.KafkaFailover,
 			)})
 		}
-		tooStrict := func(t *Topic) bool { return t.MaxStall > 0 && t.MaxStall < f.SlowFailover.Seconds() }
-		if slices.ContainsFunc(k.Topics, tooStrict) {
+		if slices.ContainsFunc(k.Topics, r.needsShorterSession) {
 			r.Gaps = append(r.Gaps, analysis.Gap{Failure: failure, Text: fmt.Sprintf(
 				"the sweep simulates the default broker.session.timeout.ms: raise max_stall for %s to %s", failure,
 				f.SlowFailover,
@@ -188,6 +187,11 @@ func New(a *analysis.Analysis, commit, command string) *Report {
 // needsKafkaTiming reports whether only a measurement of Kafka could show that t meets its limit.
 func (r *Report) needsKafkaTiming(t *Topic) bool {
 	return t.MaxStall > 0 && t.MaxStall < r.analysis.File.KafkaFailover.Seconds()
+}
+
+// needsShorterSession reports whether the configured session timeout may keep t from meeting its limit.
+func (r *Report) needsShorterSession(t *Topic) bool {
+	return t.MaxStall > 0 && t.MaxStall < r.analysis.File.SlowFailover.Seconds()
 }
 
 func (r *Report) kind(failure clusterfile.Failure) *Kind {
@@ -327,7 +331,7 @@ func (r *Report) Finish() {
 				t.Verdict = Missed
 			case !t.NoLoss && t.MaxStall == 0:
 				t.Verdict = NotRequired
-			case hasGaps || !t.Probed || r.needsKafkaTiming(t):
+			case hasGaps || !t.Probed || r.needsKafkaTiming(t) || r.needsShorterSession(t):
 				t.Verdict = Unknown
 			default:
 				t.Verdict = Met
