@@ -14,6 +14,7 @@ const (
 	ProgressTests                    // sim/world
 	BackupTests                      // core/backup
 	DemotionTests                    // sim/capacity
+	HealTests                        // core/controller/heal
 	NoDetector                       // a variant, which every test must accept
 )
 
@@ -392,7 +393,7 @@ func All() []Info {
 		{ObserverDropsLeader, "observer-drops-leader", DemotionTests, "healing"},
 		{PausesForgotten, "pauses-forgotten", DemotionTests, "healing"},
 		{SlowLinksIgnored, "slow-links-ignored", DemotionTests, "healing"},
-		{BusyBrokerBlamed, "busy-broker-blamed", DemotionTests, "healing"},
+		{BusyBrokerBlamed, "busy-broker-blamed", HealTests, "healing"},
 		{LaggingBrokerRestored, "lagging-broker-restored", DemotionTests, "healing"},
 		{SlowControllerStays, "slow-controller-stays", DemotionTests, "healing"},
 		{AnnouncementIsContact, "announcement-is-contact", Simulator, "mixed"},

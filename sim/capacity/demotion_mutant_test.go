@@ -15,7 +15,6 @@ func TestMutants_AreFoundByDemotions(t *testing.T) {
 		mutant.ObserverDropsLeader: "stalled-observer",
 		mutant.PausesForgotten:     "pauses",
 		mutant.SlowLinksIgnored:    "slow-link",
-		mutant.BusyBrokerBlamed:    "busy-leader",
 		mutant.SlowControllerStays: "slow-link",
 	}
 	run := func(t *testing.T, m mutant.ID) error {
