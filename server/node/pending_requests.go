@@ -18,6 +18,7 @@ type request struct {
 	since   event.Time     // when it was fully received
 	limited bool           // a quota applies
 	quota   *quota.Request // set once a limited request is charged
+	oneWay  bool           // a Produce with acks=0
 }
 
 // pendingRequests holds one connection's in-flight requests. They are added in sequence order and usually complete in
@@ -35,6 +36,11 @@ func (w *pendingRequests) add(rs ...request) {
 		w.head = 0
 	}
 	w.list = append(w.list, rs...)
+}
+
+// hasOneWay reports whether the client expects no response to one of the requests.
+func (w *pendingRequests) hasOneWay() bool {
+	return slices.ContainsFunc(w.list[w.head:], func(r request) bool { return r.oneWay })
 }
 
 // take removes and returns request seq. ok is false if it is not pending.

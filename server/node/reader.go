@@ -56,9 +56,26 @@ func (c *connection) readLoop() error {
 			}
 			continue
 		}
-		if err := c.fill(); err != nil {
+		err = c.fill()
+		if errors.Is(err, errClientClosed) {
+			c.awaitOneWayRequests()
+		}
+		if err != nil {
 			return err
 		}
+	}
+}
+
+// awaitOneWayRequests waits for the writes with acks=0 of a client that has closed its side. It considers them sent,
+// but those that wait for followers would be dropped with the connection.
+func (c *connection) awaitOneWayRequests() {
+	c.chargeReceiveBudget(0)
+	timeout := time.AfterFunc(maxMuteAfterClose, func() { c.fail(errClientClosed) })
+	defer timeout.Stop()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for !c.closed && c.pending.hasOneWay() {
+		c.canRead.Wait()
 	}
 }
 
@@ -224,6 +241,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		out := a.Decode(t, r.frame)
 		if req, ok := out.Body.(*event.Produce); ok {
 			c.server.converters.convert(req, c.worker.image.Load())
+			r.oneWay = req.Acks == 0
 		}
 		if r.limited {
 			c.admit(a, &r, &out, now)
