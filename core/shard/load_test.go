@@ -38,8 +38,8 @@ func TestLoad_ReportsLaggingAndDivergedFollowers(t *testing.T) {
 		c.command(strings.Fields(line))
 	}
 	load := measureLoad(c.node(1))
-	if load.Diverged || !slices.Equal(load.Partitions[0].Lagging, []event.FollowerOffset{{Node: 2}}) {
-		t.Errorf("got %+v, want follower 2 at offset 0", load)
+	if load.Diverged || !slices.Equal(load.Partitions[0].Lagging, []event.FollowerOffset{{Node: 2, FarBehind: true}}) {
+		t.Errorf("got %+v, want follower 2 far behind, at offset 0", load)
 	}
 
 	c.lead(2, 1) // It lacks committed records, as after a restore from an old copy.

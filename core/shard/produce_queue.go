@@ -9,7 +9,7 @@ import (
 // one that sends too much slows only itself down (ADR 0143). Their budgets bound its size.
 type produceQueue struct {
 	flow.Queue[sender, *pendingProduce]
-	// first is the request that waits for the store, or nil. No other overtakes it, so that a large batch cannot starve.
+	// first is the request that waits for the store, or nil. None overtakes it, so that a large batch cannot starve.
 	first   *pendingProduce
 	changes uint64 // replication.Set.AdmissionChanges at the last attempt
 	stale   bool   // a request may be able to continue, although no follower has advanced
@@ -99,12 +99,12 @@ func (q *produceQueue) serve(s *Shard, w *pendingProduce, out *event.Buf) flow.O
 
 // admit reports whether the next batch of w may be appended as soon as the store has room.
 func (q *produceQueue) admit(s *Shard, w *pendingProduce, out *event.Buf) bool {
-	mirrored := w.response.Items[w.next].Mirrored
+	mirrored := w.response.Items[w.next].Mirrored && !isRejected(s, w, w.next)
 	if mirrored && s.now < mirrorReadyAt(s) {
 		q.awaitsBulk = true
 		return false
 	}
-	if awaitsFollowers(s, w, w.next, q.awaitsFollower) {
+	if awaitsFollowers(s, w, w.next, q.awaitsFollower || s.verifier.awaitsFollower) {
 		out.Hit("shard/produce-awaits-followers")
 		q.awaitsFollower = true
 		return false
@@ -121,11 +121,17 @@ func (q *produceQueue) admit(s *Shard, w *pendingProduce, out *event.Buf) bool {
 func awaitsFollowers(s *Shard, w *pendingProduce, i int, overtakes bool) bool {
 	item := &w.response.Items[i]
 	p := s.partitions[item.TP]
-	if p == nil || s.replicas.HasRoom(p.Partition, len(item.Batch), overtakes) || p.deleted || w.sender() == (sender{}) {
+	if p == nil || s.replicas.HasRoom(p.Partition, len(item.Batch), overtakes) {
 		return false
 	}
+	return w.sender() != (sender{}) && !isRejected(s, w, i)
+}
+
+// isRejected reports whether the partition of item i of w takes no records at present.
+func isRejected(s *Shard, w *pendingProduce, i int) bool {
+	p := s.partitions[w.response.Items[i].TP]
 	_, rejected := s.produceRejection(p, w.acks)
-	return !rejected
+	return rejected || p.deleted
 }
 
 func mirrorReadyAt(s *Shard) event.Time {
@@ -152,6 +158,16 @@ func (q *produceQueue) remove(from sender, match func(*pendingProduce) bool) *pe
 	q.stale = q.stale || ok
 	if q.Len() == 0 {
 		*q = produceQueue{}
+	}
+	return w
+}
+
+// cancel removes and returns a client's request, or nil. That of a restore has mirrored batches.
+func (q *produceQueue) cancel(id event.RequestID) *pendingProduce {
+	match := func(w *pendingProduce) bool { return w.requestID == id }
+	w := q.remove(sender{conn: id.Conn}, match)
+	if w == nil {
+		w = q.remove(sender{conn: id.Conn, mirror: true}, match)
 	}
 	return w
 }

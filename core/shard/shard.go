@@ -443,7 +443,7 @@ func (s *Shard) cancelBlocked(t event.RequestID, out *event.Buf) {
 			delete(s.trims, w.key)
 		}
 	}
-	w := s.blocked.remove(sender{conn: t.Conn}, func(w *pendingProduce) bool { return w.requestID == t })
+	w := s.blocked.cancel(t)
 	if w == nil {
 		return
 	}

@@ -23,6 +23,9 @@ type verifier struct {
 	// retrying holds the first batch of producers without sequence state whose verification failed retriably. A later
 	// batch must not overtake its retry (KAFKA-14920). It is for lookups only.
 	retrying map[producerKey]batchID
+	// awaitsFollower is set while a verified batch waits for followers. It has had its turn in the produce queue, so
+	// any batch that is appended meanwhile overtakes it.
+	awaitsFollower bool
 }
 
 type batchID struct {
@@ -228,6 +231,8 @@ func (vr *verifier) onMarker(tp event.TP, m *event.Marker) {
 // resume retries the queues that have a result, until the journal is full. It reports whether any batch left its queue.
 func (vr *verifier) resume(s *Shard, out *event.Buf) bool {
 	before := vr.waiting
+	awaited := vr.awaitsFollower
+	vr.awaitsFollower = false
 	outcome := flow.Done
 	vr.ready = slices.DeleteFunc(vr.ready, func(v *verification) bool {
 		if outcome != flow.Blocked {
@@ -235,6 +240,9 @@ func (vr *verifier) resume(s *Shard, out *event.Buf) bool {
 		}
 		return outcome == flow.Done
 	})
+	if awaited && !vr.awaitsFollower {
+		s.blocked.stale = true
+	}
 	return vr.waiting < before
 }
 
@@ -243,7 +251,8 @@ func (vr *verifier) drain(s *Shard, v *verification, out *event.Buf) flow.Outcom
 	for len(v.queue) > 0 {
 		item := v.queue[0]
 		if !item.w.closed && item.w.response.Results[item.i].Code == codePending {
-			if awaitsFollowers(s, item.w, item.i, false) {
+			if awaitsFollowers(s, item.w, item.i, vr.awaitsFollower) {
+				vr.awaitsFollower = true
 				return flow.Skipped
 			}
 			hadSpace := s.produceItem(item.w, item.i, out)

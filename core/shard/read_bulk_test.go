@@ -1,0 +1,65 @@
+package shard
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
+)
+
+// newHistoryHarness returns a pacedHarness in whose topic 2 only the last of four offsets is recent.
+func newHistoryHarness(t *testing.T) *pacedHarness {
+	r := newPacedHarness(t)
+	for i := range uint64(4) {
+		r.wait(3 * event.Second)
+		r.produce(9, i, 1, pacedBatch(), 2)
+		r.drainIO()
+	}
+	r.take()
+	return r
+}
+
+func (r *pacedHarness) read(conn event.ConnID, offset int64, internal bool) {
+	item := event.ShardFetchItem{TP: partitionOf(2), CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: offset}
+	r.message(conn, 0, &event.ShardRead{
+		Items: []event.ShardGrant{{Item: item, Bytes: 1 << 20, Whole: true}}, Internal: internal,
+	})
+}
+
+func TestBulkReads_OnlyClientsWaitForHistory(t *testing.T) {
+	r := newHistoryHarness(t)
+	r.read(1, 0, false)
+	r.expect("c1/0 data 0:4 [0,1)e0")
+	r.read(1, 1, false)
+	r.read(2, 3, false)
+	r.read(3, 2, true)
+	r.expect("c2/0 data 0:4 [3,4)e0", "c3/0 data 0:4 [2,3)e0 [3,4)e0")
+	r.wait(bulkReadWait / 2)
+	r.expect("c1/0 data 0:4 [1,2)e0")
+}
+
+func TestBulkReads_PassedOverConnectionKeepsItsPlace(t *testing.T) {
+	r := newHistoryHarness(t)
+	limiter := &r.s.replicas.Bulk().Send
+	limiter.Charge(r.now, flow.History, 1<<20)
+	r.read(1, 0, false)
+	r.wait(bulkReadWait)
+	data := lastMessage[*event.ShardData](r.harness)
+	if got := data.Results[0]; !data.Loading || got.Code != event.CodeNone || len(got.Records) > 0 {
+		t.Fatalf("got %+v, want Loading without an error or records", data)
+	}
+	r.read(2, 0, false)
+	r.read(1, 0, false)
+	limiter.Charge(r.now, flow.History, -1<<20)
+	r.wait(0)
+	r.expect("c1/0 data 0:4 [0,1)e0")
+}
+
+func TestBulkReads_PartitionIsRemovedDuringTheWait(t *testing.T) {
+	r := newHistoryHarness(t)
+	r.s.replicas.Bulk().Send.Charge(r.now, flow.History, 1000)
+	r.read(1, 0, false)
+	r.assign(true)
+	r.wait(bulkReadWait)
+	r.expect("c1/0 data 0:error 6")
+}
