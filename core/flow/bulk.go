@@ -61,8 +61,8 @@ func (b *Bulk) NextDeadline() event.Time {
 	return event.Never
 }
 
-// OnAppended records bytes that a leader has appended for the given numbers of followers in and outside its ISR. The
-// latter keep their share of the link, or they would never catch up under load.
+// OnAppended records bytes that a leader has appended for the given numbers of followers that are in its ISR, and
+// that copy outside it. The latter keep their share of the link, or they would never catch up under load.
 func (b *Bulk) OnAppended(bytes int64, inSync, lagging int) {
 	b.Send.reserved += bytes*int64(inSync)/reservedShare + bytes*int64(lagging)
 	b.OnCopied(bytes)

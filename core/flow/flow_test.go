@@ -142,7 +142,8 @@ func TestBulk_LimitsTheTailOnlyUnderOverload(t *testing.T) {
 	for _, delayed := range []bool{false, true} {
 		transfer(b, &now, delayed)
 		if first, second := b.AdmitTail(now, 1<<30), b.AdmitTail(now, 1); !first || second == delayed {
-			t.Errorf("delayed %t: two reads were admitted: %t and %t; want true and %t", delayed, first, second, !delayed)
+			t.Errorf("delayed %t: two reads were admitted: %t and %t; want true and %t",
+				delayed, first, second, !delayed)
 		}
 	}
 }

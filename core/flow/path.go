@@ -42,7 +42,7 @@ func NewPath(unit int64) Path {
 // without the time for which the leader held it.
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
-	// A response that has waited behind this path's own data must not raise the round trip, which would allow more data.
+	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
 	unqueued := max(bytes, p.lastBytes) <= smallResponse || p.size == p.unit && now-p.lastResponse >= elapsed/2
 	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip))

@@ -68,8 +68,8 @@ func (w *Window) RoundTrip() event.Time { return w.roundTrip.value() }
 // InFlight returns the bytes that have been added and not released.
 func (w *Window) InFlight() int64 { return w.added - w.released }
 
-// HasRoom reports whether a batch of the given size may be added. One that overtakes a waiting batch gets only a part of
-// the window, so that a batch that is large or needs several windows at once does not starve.
+// HasRoom reports whether a batch of the given size may be added. One that overtakes a waiting batch gets only a part
+// of the window, so that a batch that is large or needs several windows at once does not starve.
 func (w *Window) HasRoom(bytes int64, overtakes bool) bool {
 	limit, inFlight := w.limit+extraUnits*w.unit, w.InFlight()
 	switch {

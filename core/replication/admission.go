@@ -96,7 +96,8 @@ func (a *admission) update(cfg *Config, p *Partition) {
 
 	for _, x := range old {
 		x.partitions--
-		if i := slices.IndexFunc(u.shares, func(y share) bool { return y.receiver == x.receiver }); i >= 0 && continues {
+		i := slices.IndexFunc(u.shares, func(y share) bool { return y.receiver == x.receiver })
+		if i >= 0 && continues {
 			u.shares[i] = x
 		} else {
 			x.Discard(x.bytes)

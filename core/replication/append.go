@@ -27,7 +27,7 @@ func (s *Set) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	p.replica.OnAppended(s.now)
 	if a := p.replica.Assignment(); len(a.Replicas) > 1 {
 		p.uncommitted.onAppended(s.now, batch.BaseOffset(), int64(len(batch)))
-		s.bulk.OnAppended(int64(len(batch)), len(a.ISR)-1, len(a.Replicas)-len(a.ISR))
+		s.bulk.OnAppended(int64(len(batch)), len(a.ISR)-1, s.copyingFollowers(p))
 		s.admission.checkDelays(s.now, s.bulk)
 	}
 	s.markUpdated(p)

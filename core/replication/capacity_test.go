@@ -84,7 +84,7 @@ func checkDistantFollowers(*testing.T) error {
 		delays := leader.offer(interval, 2*event.Second, nil)
 		median, needed := delays[len(delays)/2], 2*leader.p.AppendedBytes()
 		if median > roundTrip*9/8 || leader.sent > needed {
-			return fmt.Errorf("a write every %v: the median commit took %v, and %d bytes were sent; want about %v and %d",
+			return fmt.Errorf("a write every %v: the median commit took %v, with %d bytes sent; want about %v and %d",
 				interval, median, leader.sent, roundTrip, needed)
 		}
 	}
@@ -135,7 +135,8 @@ func checkBacklogKeepsISR(*testing.T) error {
 	}
 	c.run(8 * event.Second)
 	if hw := leader.p.replica.HighWatermark(); hw != batches || c.assignment.PartitionEpoch != epoch {
-		return fmt.Errorf("%d commits and %d ISR changes, want %d and none", hw, c.assignment.PartitionEpoch-epoch, batches)
+		return fmt.Errorf("%d commits and %d ISR changes, want %d and none",
+			hw, c.assignment.PartitionEpoch-epoch, batches)
 	}
 	return nil
 }
@@ -157,8 +158,8 @@ func checkDroppedRecords(*testing.T) error {
 		c.run(event.Second)
 		repeated := leader.sent - 2*leader.p.AppendedBytes()
 		if got, want := follower.p.Log().End(), leader.p.Log().End(); got != want || (repeated > 0) != (memory == 1) {
-			return fmt.Errorf("with %d bytes of memory, the follower is at offset %d and got %d bytes twice; want offset "+
-				"%d, and repeats only without memory", memory, got, repeated, want)
+			return fmt.Errorf("with %d bytes of memory, the follower is at offset %d and got %d bytes twice; "+
+				"want offset %d, and repeats only without memory", memory, got, repeated, want)
 		}
 	}
 	return nil
@@ -191,5 +192,23 @@ func TestAdmission_LetsNeededFollowersCatchUp(t *testing.T) {
 	leader.offer(4*event.Millisecond, 8*event.Second, nil)
 	if len(c.assignment.ISR) < 2 {
 		t.Errorf("the ISR is %d under overload, want at least two members", c.assignment.ISR)
+	}
+}
+
+// The share of a follower that is down must not go to other bulk traffic at the expense of commits.
+func TestBulk_ReservesNothingForAStoppedFollower(t *testing.T) {
+	c, leader := newTriple(event.Millisecond, linkRate)
+	c.node(3).isolated = true
+	leader.offer(100*event.Millisecond, 3*event.Second, nil)
+	limiter := &leader.set.Bulk().Send
+	delays := leader.offer(2*event.Millisecond, 5*event.Second, func() {
+		if c.now >= limiter.ReadyAt(flow.History) {
+			bytes := limiter.Portion(1 << 20)
+			limiter.Charge(c.now, flow.History, bytes)
+			leader.transmit(bytes)
+		}
+	})
+	if want := 5 * linkRate / loadBatch * 3 / 4; len(delays) < want {
+		t.Errorf("got %d commits, want at least %d", len(delays), want)
 	}
 }

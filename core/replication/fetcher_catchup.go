@@ -28,6 +28,18 @@ func (s *Set) isBehind(p *Partition, f *session, offset int64) bool {
 	return p.IsHistory(offset) && p.Log().BytesBetween(offset, r.HighWatermark()) >= s.cfg.CatchUpBytes/16
 }
 
+// copyingFollowers returns the number of followers outside the ISR of p that have reported a flush within Config.Lag.
+func (s *Set) copyingFollowers(p *Partition) (n int) {
+	a := p.replica.Assignment()
+	for _, node := range a.Replicas {
+		copies := func(f *session) bool { return f.node == node && f.flushedAt != 0 && s.now < f.flushedAt+s.cfg.Lag }
+		if !slices.Contains(a.ISR, node) && slices.ContainsFunc(s.sessions, copies) {
+			n++
+		}
+	}
+	return n
+}
+
 // chooseFetcher moves p to the fetcher that the leader's response asks for.
 func (s *Set) chooseFetcher(p *Partition, resp *event.ReplicaResponse, out *event.Buf) {
 	catchUp := resp.Behind || s.throttles.limitsFetching(p)

@@ -29,7 +29,8 @@ func (s *Set) serveFollowers(out *event.Buf) {
 			f.releaseWatermarks(out)
 		}
 		for first := true; s.now >= f.responseTime(); first = false {
-			s.serveSession(f, first && sendThrottled || s.throttles.maySend(s.now), s.now >= f.requests[0].deadline, out)
+			expired := s.now >= f.requests[0].deadline
+			s.serveSession(f, first && sendThrottled || s.throttles.maySend(s.now), expired, out)
 			s.listUpdates()
 		}
 	}
