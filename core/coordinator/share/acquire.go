@@ -14,6 +14,9 @@ const (
 	minRead = 16 << 10
 	// extraReads limits the reads of a request beyond one per partition, such as those that find only aborted records.
 	extraReads = 64
+	// maxReadTime is the duration of its reads after which a request prefers to respond. Each read of history can wait
+	// for its turn, and together they could outlast the locks and the client's timeout.
+	maxReadTime = event.Second
 )
 
 func (r *request) maxBytes() int64 { return min(int64(r.body.MaxBytes), r.manager.maxFetchBytes) }
@@ -25,7 +28,7 @@ func (r *request) recordsLeft() int64 { return int64(r.body.MaxRecords) - r.reco
 func (r *request) satisfied() bool {
 	atByteLimit := r.bytes > 0 && r.bytes >= r.maxBytes() // The first batch is delivered whatever the limit is.
 	atReadLimit := r.reads >= len(r.items)+extraReads
-	return r.isolated || r.recordsLeft() <= 0 || atByteLimit || atReadLimit
+	return r.isolated || r.overdue || r.recordsLeft() <= 0 || atByteLimit || atReadLimit
 }
 
 // startRead starts to read the next partition that may have records to acquire, if there is one.
@@ -56,7 +59,9 @@ func (r *request) read(it *item, offset int64) {
 	grant := event.ShardGrant{Item: p.fetchItem(offset), Bytes: r.readSize(p, offset), Whole: r.bytes == 0}
 	r.reading = true
 	p.reading = true
+	began := r.manager.now
 	call(r.manager, p.shard(), &event.ShardRead{Items: []event.ShardGrant{grant}}, func(data *event.ShardData) {
+		r.readTime += r.manager.now - began
 		r.onRead(it, &grant.Item, data)
 	})
 }
@@ -76,10 +81,16 @@ func (r *request) onRead(it *item, asked *event.ShardFetchItem, data *event.Shar
 	p.reading = false
 
 	recordsBefore := r.records
-	if !p.dropped && r.isLatestFetch() {
+	expired := r.manager.now >= r.deadline
+	switch {
+	case p.dropped || !r.isLatestFetch():
+	case data.Loading && data.Results[0].Code == event.CodeNone && r.records == 0 && !expired:
+		r.cursor++ // The partition has records, and is read again after the others.
+	default:
 		r.applyRead(it, asked, &data.Results[0])
 	}
 	r.reads++
+	r.overdue = r.readTime >= maxReadTime && (r.records > 0 || data.Loading) && (expired || !r.wantsMoreRecords())
 
 	if r.records == recordsBefore {
 		p.returnBuffers(data.Held)

@@ -37,6 +37,8 @@ type request struct {
 	committing bool       // the request has stopped acquiring
 	deadline   event.Time // when it stops waiting for more records
 	stoppedAt  event.Time // when it stopped acquiring
+	readTime   event.Time // the total duration of its reads
+	overdue    bool       // it starts no further read; see maxReadTime
 
 	reading  bool  // a read is in flight
 	cursor   int   // modulo len(items), the item that is read next

@@ -117,7 +117,22 @@ func (l *remoteLog) open() (err error) {
 }
 
 // fetch returns at least one batch, from the one that ends after offset.
-func (l *remoteLog) fetch(offset int64, size int32) ([][]byte, error) {
+func (l *remoteLog) fetch(offset int64, size int32) (batches [][]byte, err error) {
+	for range maxEmptyFetches {
+		batches, err = l.fetchOnce(offset, size)
+		if !errors.Is(err, errHeldBack) {
+			break
+		}
+	}
+	return batches, err
+}
+
+// maxEmptyFetches limits the attempts to read from a leader whose link leaves little room for history.
+const maxEmptyFetches = 10
+
+var errHeldBack = errors.New("the leader has returned no records, and may be overloaded")
+
+func (l *remoteLog) fetchOnce(offset int64, size int32) ([][]byte, error) {
 	reply, err := call[*event.FetchReply](l.cluster, l.leader().Node, &event.Fetch{
 		MaxWaitMs: fetchWaitMs, MinBytes: 1, MaxBytes: size, Partitions: []event.FetchPartition{{
 			Name: l.topic.Name, ID: l.topic.ID, Partition: l.partition, CurrentEpoch: l.leader().Epoch,
@@ -130,6 +145,9 @@ func (l *remoteLog) fetch(offset int64, size int32) ([][]byte, error) {
 	result := &reply.Partitions[0]
 	if err := errorOf(cmp.Or(reply.Code, result.Code), ""); err != nil {
 		return nil, l.wrap(err)
+	}
+	if len(result.Records) == 0 && offset < result.HighWatermark {
+		return nil, l.wrap(errHeldBack)
 	}
 	if n := len(result.Records); n == 0 || record.Batch(result.Records[n-1]).NextOffset() <= offset {
 		return nil, l.wrap(errors.New("the leader has returned no records"))

@@ -14,6 +14,9 @@ import (
 
 const fetchBytes = 256 << 10
 
+// historyWait is the wait for records that the leader has, but holds back while its link is full.
+const historyWait = 5 * time.Second
+
 var errNotVisible = errors.New("the leader does not return the acknowledged record")
 
 // readRange visits the records from c's offset up to at least end, which a leader has acknowledged. It skips those
@@ -36,7 +39,11 @@ func readRange(
 		if err != nil {
 			return 0, err
 		}
-		if c.Offset == before {
+		switch {
+		case c.Offset > before:
+		case before < c.End && wait < historyWait:
+			wait = historyWait
+		default:
 			return 0, errNotVisible
 		}
 	}
