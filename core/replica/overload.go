@@ -15,8 +15,8 @@ import (
 const (
 	// maxStallLags is for how long it may advance only in other partitions.
 	maxStallLags = 4
-	// burstLags is for how long it stays although others keep up. When a burst begins, the follower's own producers take
-	// its link until their sockets are full.
+	// burstLags is for how long it stays although others keep up. When a burst begins, the follower's own producers
+	// take its link until their sockets are full.
 	burstLags = 2
 )
 

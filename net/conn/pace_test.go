@@ -25,7 +25,8 @@ func TestPace_ReadsAboutHalfASecondAhead(t *testing.T) {
 			c.Output()
 		}
 		if got, most := c.InFlight(), perSecond*6/10+minPacedBytes/size; got < perSecond/4 || got > most {
-			t.Errorf("%d responses a second: %d requests are unanswered, want %d to %d", perSecond, got, perSecond/4, most)
+			t.Errorf("%d responses a second: %d requests are unanswered, want %d to %d",
+				perSecond, got, perSecond/4, most)
 		}
 	}
 }

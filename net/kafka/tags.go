@@ -29,8 +29,8 @@ const (
 	tagStartEpoch    = 10_064 // per partition, optional, int32: leader epoch of the record at the log start offset
 	tagStream        = 10_110 // per partition, optional, int32: the stream
 	tagBehind        = 10_111 // per partition, optional and empty: the follower must use its catch-up session
-	tagPipeline      = 10_112 // optional, one byte and two int32: the depth, and the round trip and transit in microseconds
-	tagWaited        = 10_113 // optional, int32 and one byte: microseconds at the leader, and whether commits are delayed
+	tagPipeline      = 10_112 // optional, one byte and two int32: depth, and round trip and transit in microseconds
+	tagWaited        = 10_113 // optional, int32 and one byte: microseconds held, and whether commits are delayed
 )
 
 // Tagged fields with which a client copies a cluster (ADR 0081). Other implementations ignore them.

@@ -62,7 +62,8 @@ func (v *Pass) demoteSlowBrokers() {
 		switch s := v.findCause(n, symptoms); {
 		case !s.lasting:
 		case v.isPaused():
-			v.waitFor(s.kind, n.id, 0, "broker %d is not demoted, because self-healing is paused, but %s", n.id, s.detail)
+			v.waitFor(s.kind, n.id, 0,
+				"broker %d is not demoted, because self-healing is paused, but %s", n.id, s.detail)
 		case marked >= limit:
 			v.waitFor(s.kind, n.id, 0, "broker %d is not demoted, because %s allows only %d at a time, but %s", n.id,
 				metadata.HealingLostPercent, limit, s.detail)
@@ -160,11 +161,11 @@ func (v *Pass) isFarBehind(n *node) bool {
 func (v *Pass) describeIsolation() {
 	for _, id := range v.Isolated {
 		if v.Links.IsCutOff(id) {
-			v.waitFor(event.WaitCutOff, id, 0, "broker %d sends heartbeats, but other brokers cannot fetch from it: check "+
-				"its MTU, and the firewall rules for its inter-broker listener", id)
+			v.waitFor(event.WaitCutOff, id, 0, "broker %d sends heartbeats, but other brokers cannot fetch from "+
+				"it: check its MTU, and the firewall rules for its inter-broker listener", id)
 		} else if slices.Contains(v.Links.Stuck, id) {
-			v.waitFor(event.WaitStuck, id, 0, "broker %d sends heartbeats, but applies no metadata: check the disk of its "+
-				"metadata log", id)
+			v.waitFor(event.WaitStuck, id, 0, "broker %d sends heartbeats, but applies no metadata: check the "+
+				"disk of its metadata log", id)
 		}
 	}
 }
