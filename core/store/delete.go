@@ -75,7 +75,11 @@ func (sw *segmentWriter) advanceDeletions(out *event.Buf) {
 		recorded := sw.hard.isProven(g.applied.Seq)
 		open := func(o *pendingDeletion) bool { return o.p.tp == g.p.tp && o.step != deletionDone }
 		if _, recreated := sw.parts.search(g.p.tp); recreated {
-			sw.hard.proveNow(g.applied.Seq, out) // a recreated partition blocks checkpoints until this is done
+			// A recreated partition blocks the next checkpoint until this is done.
+			if sw.ckpt.mayBegin() {
+				sw.journal.ForceSubmit(g.applied.Seq, sw.now, out)
+			}
+			sw.hard.proveNow(g.applied.Seq, out)
 		}
 		if recorded && g.p.isIdle() && !slices.ContainsFunc(sw.parts.deleted[:i], open) {
 			sw.removeDir(g, out)

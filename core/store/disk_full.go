@@ -52,14 +52,19 @@ func (d *diskIO) isFull() bool {
 }
 
 // CanTrim reports whether Trim may be called. On a full disk it is allowed even without append capacity, because the
-// checkpoint that would free the journal may itself be waiting for space. The entry then uses the journal's reserve,
-// after the frames that the checkpoint needs.
-func (s *Store) CanTrim() bool { return s.AppendCapacity() > 0 || s.state == Ready && s.Full() }
+// checkpoint that would free the journal may itself be waiting for space. The entry then uses the first half of the
+// journal's reserve, while that lasts.
+func (s *Store) CanTrim() bool {
+	return s.AppendCapacity() > 0 || s.state == Ready && s.Full() && s.journal.CanExpedite(removalEntries)
+}
+
+// removalEntries is the most entries that a trim, a truncation, or a deletion and a creation stage.
+const removalEntries = 2
 
 // expediteIfFull lets frame seq, which will free space, use the journal's reserve if the disk is full.
 func (lw *logWriter) expediteIfFull(seq uint64, out *event.Buf) {
 	if lw.disk.isFull() {
-		lw.journal.ForceSubmit(seq, lw.now, out)
+		lw.journal.Expedite(seq, lw.now, out)
 	}
 }
 

@@ -75,3 +75,68 @@ func TestStore_TruncationsLeaveTheReserveToTheCheckpoint(t *testing.T) {
 		t.Error("the store admits no truncation after the checkpoint")
 	}
 }
+
+// While a checkpoint is stalled, entries that arrive one at a time must leave space for the checkpoint that replaces
+// it.
+func TestStore_ReserveOutlastsAStalledCheckpoint(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		fullDisk bool
+		operate  func(w *world, p *Partition, round int)
+	}{
+		{"trims", true, func(w *world, p *Partition, _ int) {
+			if w.store.CanTrim() {
+				w.do(op{kind: "trim", tp: p.TP(), to: p.StagedStart() + 1})
+			}
+		}},
+		{"deletions", true, func(w *world, _ *Partition, round int) {
+			w.do(op{kind: "create", tp: testTP(10 + round)})
+			w.do(op{kind: "delete", tp: testTP(10 + round)})
+		}},
+		{"recreations", false, func(w *world, _ *Partition, _ int) {
+			w.do(op{kind: "delete", tp: testTP(1)})
+			w.do(op{kind: "create", tp: testTP(1)})
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w, tp := newWorld(t, 1), testTP(0)
+			w.cfg.Reserve, w.cfg.SegmentBytes = 16<<10, 1<<20
+			w.recoverWithCrashes()
+			w.do(op{kind: "create", tp: tp})
+			w.do(op{kind: "create", tp: testTP(1)})
+			p := w.store.Get(tp)
+			finishSlowOp := w.store.segments.beginOp(p, p.active())
+			for w.store.AppendCapacity() > 200 {
+				w.appendAndFlush(100)
+				w.runFor(10 * event.Millisecond)
+			}
+			if tt.fullDisk {
+				w.disk.limit = w.disk.used()
+				finishSlowOp(&w.out)
+				w.turn()
+				w.runFor(event.Second)
+			}
+			if got := w.store.Full(); got != tt.fullDisk {
+				t.Fatalf("Full() = %t, want %t", got, tt.fullDisk)
+			}
+			for round := range 10 {
+				tt.operate(w, p, round)
+				w.turn()
+				w.runFor(50 * event.Millisecond)
+			}
+			w.do(op{kind: "delete", tp: tp}) // This aborts the checkpoint.
+			if !tt.fullDisk {
+				finishSlowOp(&w.out)
+			}
+			w.disk.limit = 0
+			w.turn()
+			w.runFor(3 * event.Second)
+			if got := w.store.AppendCapacity(); got <= 0 {
+				t.Fatalf("got an append capacity of %d, want a checkpoint to have freed the journal", got)
+			}
+			w.crash(true)
+			w.recoverWithCrashes()
+			w.verify()
+		})
+	}
+}

@@ -245,11 +245,14 @@ func (s *Store) Get(tp event.TP) *Partition {
 }
 
 // Create creates partition tp, starting at offset base, and stages its journal entry. Files are created on the first
-// write. If tp has just been deleted, the entry may take a frame from the journal's reserve, so a caller that does
-// that repeatedly must check CanTrim.
+// write. A caller that may delete and create tp many times in a row must wait for CanRecreate.
 func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 	return s.create(tp, journal.Entry{Kind: journal.EntryCreate, Base: base}, out)
 }
+
+// CanRecreate reports whether the journal has space to delete a partition and create it again. No checkpoint can begin
+// until that is durable, so its frame must fit in the first half of the reserve (S-12).
+func (s *Store) CanRecreate() bool { return s.journal.CanExpedite(removalEntries) }
 
 func (s *Store) create(tp event.TP, e journal.Entry, out *event.Buf) *Partition {
 	p := s.parts.newPartition(tp, e.Base)
@@ -260,7 +263,7 @@ func (s *Store) create(tp event.TP, e journal.Entry, out *event.Buf) *Partition 
 	seq, _, _ := s.writer.stage(p, e)
 	p.active().createSeq = seq
 	if s.parts.hasPendingDeletion(tp) {
-		s.journal.ForceSubmit(seq, s.now, out)
+		s.journal.Expedite(seq, s.now, out)
 	}
 	return p
 }

@@ -28,6 +28,7 @@ type segmentWriter struct {
 	}
 	ckpt interface {
 		firstRetainedSeq() uint64
+		mayBegin() bool
 		noteFileProgress(p *Partition, f *segmentFile)
 	}
 	reader interface {

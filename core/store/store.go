@@ -231,9 +231,12 @@ func (s *Store) advanceWrites(out *event.Buf) {
 		if len(s.parts.deleted) > 0 {
 			s.segments.advanceDeletions(out)
 		}
-		if !s.ckpt.final { // the final checkpoint saves both
+		if !s.ckpt.final { // the final checkpoint saves all of these
 			s.hard.maybeSaveBound(out)
 			s.hard.maybeSaveChunkCount(out)
+			if seq, ok := s.journal.Unsealable(); ok {
+				s.hard.proveNow(seq, out)
+			}
 		}
 		s.mover.advance(out)
 		if s.disk.reserve.wrongSize || s.disk.needsReserve() {

@@ -19,11 +19,13 @@ import (
 // unknownSize is the segment size in the journal entry of an unresolved truncation.
 const unknownSize = -1
 
-// CanTruncate reports whether p can be truncated without aborting the checkpoint that a full journal waits for. Each
-// new checkpoint takes a frame from the journal's reserve, and none can finish once that is used up. A caller that may
-// truncate many times in a row must therefore wait for this. On a full disk it need not, because the checkpoint may be
-// waiting for the space that the truncation frees.
-func (s *Store) CanTruncate(p *Partition) bool { return s.CanTrim() || !s.ckpt.waitsFor(p) }
+// CanTruncate reports whether p can be truncated without endangering the checkpoint that a full journal waits for. The
+// next checkpoint needs the truncation's frame before its own, so that frame must fit in the first half of the reserve
+// (S-12). The current checkpoint is aborted only on a full disk, where it may be waiting for the space that the
+// truncation frees. A caller that may truncate many times in a row must wait for this.
+func (s *Store) CanTruncate(p *Partition) bool {
+	return s.CanTrim() || !s.ckpt.waitsFor(p) && s.journal.CanExpedite(removalEntries)
+}
 
 // Truncate truncates p to offset to, as instructed by the leader of epoch. The offset must be a batch boundary at or
 // above the log start offset. Leader epochs that start at or after it are removed, even if no records are. Reads in

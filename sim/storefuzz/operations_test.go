@@ -17,7 +17,7 @@ func (f *fuzzer) operate() {
 		fault.Pick(f.rand, f.workload.operations...)(f, h, f.store.Get(h.tp))
 		return
 	}
-	if !f.store.CanTrim() {
+	if !f.store.CanRecreate() {
 		return
 	}
 	base := int64(f.rand.Below(3) * 100)

@@ -23,7 +23,8 @@
 // an empty frame that records that the last frames are durable too.
 //
 // Part of the ring is reserved for control entries, which have no payload. When only this reserve is left, they
-// collect in memory until ForceSubmit, which the checkpoint that frees the ring calls.
+// collect in memory until ForceSubmit, which the checkpoint that frees the ring calls. Seals, and entries that free
+// disk space (Expedite), may use only the first half of it.
 //
 // See frame.go for the format, ring.go for placement, prepare.go and fill.go for chunk files, and layout.go for chunks
 // that the store retains instead of copying them. erase.go overwrites released frames.

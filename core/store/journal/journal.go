@@ -36,7 +36,8 @@ type Journal struct {
 	content   uint64 // one past the last submitted frame that is not a seal
 	claimed   uint64 // highest Header.Durable submitted
 	proven    uint64 // highest Header.Durable in a durable frame
-	forced    uint64 // frames below may use the reserve
+	expedited uint64 // frames below may use the first half of the reserve
+	forced    uint64 // frames below may use the whole reserve
 
 	open     group // receives staged entries; has no buffer until the first
 	closed   []group

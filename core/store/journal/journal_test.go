@@ -322,7 +322,9 @@ func TestJournal_FullRing(t *testing.T) {
 
 // Control entries collect in one frame until forced, instead of using up the reserve frame by frame.
 func TestJournal_ControlEntriesSpendTheReserveOnDemand(t *testing.T) {
-	b := newFixture(t, smallConfig())
+	cfg := smallConfig()
+	cfg.Reserve = 4 * event.BlockSize // Both frames fit in the half that a seal may use.
+	b := newFixture(t, cfg)
 	b.finishAll()
 	for b.j.Available() > 0 {
 		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, b.j.Available()))
@@ -379,8 +381,11 @@ func TestJournal_SealsDoNotSpendTheReserve(t *testing.T) {
 		b.endTurn()
 		b.finishAll()
 	}
-	if b.j.content > b.j.claimed {
-		t.Errorf("frames below %d have content, but only those below %d are sealed", b.j.content, b.j.claimed)
+	if seq, ok := b.j.Unsealable(); !ok || seq != b.j.Durable()-1 {
+		t.Errorf("Unsealable() = %d, %t, want the last durable frame, %d", seq, ok, b.j.Durable()-1)
+	}
+	if got := b.j.ring.space(); got < cfg.Reserve/2 {
+		t.Errorf("seals have left %d bytes, want at least %d", got, cfg.Reserve/2)
 	}
 	b.j.ForceSubmit(last, 0, &b.out)
 	b.endTurn()

@@ -34,10 +34,41 @@ func (j *Journal) deferring() bool {
 		g = &j.closed[0]
 	}
 	control := len(g.entries) > 0 && g.body == 0
-	return control && g.seq >= j.forced && int64(g.size()) > j.ring.largestFrame(j.cfg.Reserve)
+	keep := j.cfg.Reserve
+	if g.seq < j.expedited {
+		keep = j.checkpointReserve()
+	}
+	return control && g.seq >= j.forced && int64(g.size()) > j.ring.largestFrame(keep)
 }
 
-// ForceSubmit lets the frames up to and including seq use the reserve. The store calls it when a checkpoint or
+// checkpointReserve returns the bytes of the reserve that only ForceSubmit may use.
+func (j *Journal) checkpointReserve() int64 { return j.cfg.Reserve / 2 }
+
+// CanExpedite reports whether Expedite has space for all that is staged, and the given number of control entries more.
+func (j *Journal) CanExpedite(entries int) bool {
+	keep := j.checkpointReserve()
+	for i := range j.closed {
+		keep += int64(j.closed[i].size())
+	}
+	size := alignUp(headerSize(len(j.open.entries)+entries, j.copied()) + j.open.body)
+	return int64(size) <= j.ring.largestFrame(keep)
+}
+
+// Expedite lets the frames up to and including seq use the first half of the reserve. However often it is called, the
+// other half remains for the checkpoint that frees the ring.
+func (j *Journal) Expedite(seq uint64, now event.Time, out *event.Buf) {
+	held := j.deferring()
+	j.expedited = max(j.expedited, seq+1)
+	switch {
+	case j.deferring():
+		out.Hit("journal/reserve-spared")
+	case held:
+		out.Hit("journal/reserve-spent")
+		j.EndTurn(now, out)
+	}
+}
+
+// ForceSubmit lets the frames up to and including seq use the whole reserve. The store calls it when a checkpoint or
 // shutdown is waiting for them.
 func (j *Journal) ForceSubmit(seq uint64, now event.Time, out *event.Buf) {
 	held := j.deferring()

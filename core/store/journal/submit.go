@@ -211,34 +211,28 @@ func (j *Journal) needsSeal() bool {
 // OnTick seals an idle journal by writing a small frame that records all earlier frames as durable. A deferred frame
 // is used instead if there is one. OnTick also retries chunk preparation.
 func (j *Journal) OnTick(now event.Time, out *event.Buf) {
-	if now >= j.sealAt && j.needsSeal() {
+	if now >= j.sealAt && j.needsSeal() && j.CanExpedite(1) {
 		out.Hit("journal/sealed")
 		if !j.staged() {
 			j.Stage(Entry{Kind: EntrySeal})
 		}
-		j.forced = max(j.forced, j.submitted+1)
+		j.expedited = max(j.expedited, j.submitted+1)
 		j.EndTurn(now, out)
-		j.protectReserve(out)
 		return
 	}
 	j.prepareChunks(now, out)
 }
 
-// protectReserve stops seals from exhausting the reserve. A deferred frame used as a seal needs a seal itself, so a
-// trickle of control entries could consume the space that the next checkpoint needs (WAL6). Once half the reserve is
-// used, the next frame is a pure seal, which ends the chain.
-func (j *Journal) protectReserve(out *event.Buf) {
-	if j.content == j.submitted && !j.staged() && j.ring.space() <= j.cfg.Reserve/2 {
-		out.Hit("journal/reserve-spared")
-		j.Stage(Entry{Kind: EntrySeal})
-		j.closeGroup()
-	}
+// Unsealable returns the last frame with content, if it needs a seal for which the ring has no space. The caller must
+// then record in the superblock that the frame is durable.
+func (j *Journal) Unsealable() (seq uint64, ok bool) {
+	return j.content - 1, j.needsSeal() && !j.CanExpedite(1)
 }
 
 // NextDeadline returns the time at which OnTick should next be called.
 func (j *Journal) NextDeadline() event.Time {
 	due := event.Never
-	if j.needsSeal() {
+	if j.needsSeal() && j.CanExpedite(1) {
 		due = j.sealAt
 	}
 	if j.began && j.failure == "" && !j.prepare.busy && len(j.prepare.jobs) > 0 && !j.prepare.blocked() {
