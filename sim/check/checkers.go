@@ -48,6 +48,7 @@ var checkers = []struct {
 	{func(h *fault.Header) bool { return h.Trash != nil }, attachTrash},
 	{func(h *fault.Header) bool { return h.Backup != nil }, attachBackups},
 	{func(h *fault.Header) bool { return h.Healing != nil }, attachHealing},
+	{func(h *fault.Header) bool { return h.Healing != nil }, attachVoterWaits},
 	{func(h *fault.Header) bool { return h.Large != nil }, attachLarge},
 	{func(h *fault.Header) bool { return h.Aged != nil }, attachLifetimes},
 	{func(h *fault.Header) bool { return h.Aged != nil }, attachGrowth},

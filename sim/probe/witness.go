@@ -103,6 +103,13 @@ var Witnesses = map[string][]Witness{
 		{"isr-expansion", "decision/isr-expanded", 100, false},
 		{"outdated-isr-expansion", "decision/isr-refused-outdated", 200, false},
 		{"isr-expansion-to-a-fenced-broker", "decision/isr-refused-down", 200, false},
+		{"new-voter", "decision/voter-added", 100, false},
+		{"voter-removal", "decision/voter-removed", 200, false},
+		{"voter-change-by-a-new-leader", "decision/voter-refused-new-leader", 200, false},
+		{"second-voter-change", "decision/voter-refused-pending", 40, false},
+		{"second-vote-of-a-node", "decision/voter-refused-duplicate", 10, false},
+		{"new-voter-behind", "decision/voter-refused-behind", 40, false},
+		{"voters-without-a-majority", "decision/voter-refused-no-majority", 100, false},
 
 		// Faults.
 		{"missed-response", "fencing/previous-epoch-accepted", 30, false},
@@ -153,6 +160,7 @@ var Witnesses = map[string][]Witness{
 		{"returning-broker", "world/lost-broker-returns", 10, false},
 		{"canceled-move", "world/move-canceled", 10, false},
 		{"lost-sources", "world/move-loses-sources", 10, false},
+		{"wait-for-a-lost-voter", "check/lost-voter-timed", 20, false},
 		{"lost-voter", "heal/voter-added", 40, false},
 		{"returning-rack", "heal/replica-spread", 20, false},
 		{"balancing", "heal/balanced", 50, false},

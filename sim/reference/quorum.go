@@ -48,6 +48,7 @@ type voterState struct {
 	hw, end int64
 	flushed int64
 	voters  []event.Voter
+	changes voterChanges
 	behind  map[ballot]bool // candidates whose log was behind the local one; never iterated
 }
 
@@ -82,6 +83,7 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 	if v.end != l.End() {
 		m.checkVoters(l)
 	}
+	m.checkVoterChanges(l, ev)
 	m.checkMajorities(l)
 }
 

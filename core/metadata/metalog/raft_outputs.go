@@ -154,6 +154,11 @@ func (l *Log) AddVoter(v event.Voter, out *event.Buf) (code event.Code, reason s
 	return code, reason
 }
 
+// AcceptsVoterChange reports whether AddVoter, or else RemoveVoter, would succeed. It changes nothing.
+func (l *Log) AcceptsVoterChange(now event.Time, id event.VoterID, add bool) bool {
+	return l.raft.AcceptsVoterChange(now, id, add)
+}
+
 // RemoveVoter demotes a voter to observer, with the same results as AddVoter. If rejoining is set, the log records
 // that the node should be added again with its new directory.
 func (l *Log) RemoveVoter(id event.VoterID, rejoining bool, out *event.Buf) (code event.Code, reason string) {

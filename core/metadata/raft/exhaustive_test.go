@@ -283,7 +283,11 @@ func (w *world) toggleVoter(n *node, id event.VoterID) bool {
 	if len(voters) == 0 {
 		return false
 	}
-	outputs, _, reason := r.changeVoters(voters)
+	_, reason := r.checkNewVoters(voters)
+	if reason == "" {
+		r.appendVoters(voters)
+	}
+	outputs := r.finish()
 	w.applyOutputs(n, outputs, nil)
 	return reason == ""
 }

@@ -71,46 +71,86 @@ func (r *Raft) applyVoterSet() {
 // explain why.
 func (r *Raft) AddVoter(now event.Time, id event.VoterID) (outputs []Output, code event.Code, reason string) {
 	r.now = now
+	code, reason = r.checkAddition(id)
+	if reason == "" {
+		r.appendVoters(r.votersWith(id))
+	}
+	return r.finish(), code, reason
+}
+
+func (r *Raft) checkAddition(id event.VoterID) (code event.Code, reason string) {
 	other, o := r.voterByNode(id.Node), findPeer(r.observers, id)
 	switch {
 	case r.role != Leader:
 	case id.IsZero():
-		return r.finish(), event.CodeInvalidVoterKey,
+		return event.CodeInvalidVoterKey,
 			"the new voter's directory ID is required: DescribeQuorum lists it among the observers"
 	case other != nil && other.id == id:
-		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf("node %d is already a voter", id.Node)
+		return event.CodeDuplicateVoter, fmt.Sprintf("node %d is already a voter", id.Node)
 	case other != nil:
-		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf(
+		return event.CodeDuplicateVoter, fmt.Sprintf(
 			"node %d is already a voter with directory %v: remove that voter first", id.Node, other.id.Directory)
 	case o == nil || !r.isRecent(o.lastCaughtUp) || !r.isRecent(o.lastContact): // a held fetch may predate a pause
-		return r.finish(), event.CodeRequestTimedOut,
+		return event.CodeRequestTimedOut,
 			fmt.Sprintf("node %d has not recently caught up with the metadata log: start it with this directory and "+
 				"retry once it has caught up", id.Node)
 	}
-	return r.changeVoters(append(slices.Clone(r.voterIDs), id))
+	return r.checkNewVoters(r.votersWith(id))
 }
 
 // RemoveVoter asks the leader to demote a voter to observer. A leader that removes itself resigns once the change is
 // committed. The results are as for AddVoter.
 func (r *Raft) RemoveVoter(now event.Time, id event.VoterID) (outputs []Output, code event.Code, reason string) {
 	r.now = now
+	code, reason = r.checkRemoval(id)
+	if reason == "" {
+		r.appendVoters(r.votersWithout(id))
+	}
+	return r.finish(), code, reason
+}
+
+func (r *Raft) checkRemoval(id event.VoterID) (code event.Code, reason string) {
 	switch {
 	case r.role != Leader:
 	case r.voterByID(id) == nil:
-		return r.finish(), event.CodeVoterNotFound, fmt.Sprintf(
+		return event.CodeVoterNotFound, fmt.Sprintf(
 			"node %d with directory %v is not a voter: DescribeQuorum lists the current voters", id.Node, id.Directory)
 	case len(r.voters) == 1:
-		return r.finish(), event.CodeInvalidRequest, fmt.Sprintf("node %d is the only voter: add another one first",
+		return event.CodeInvalidRequest, fmt.Sprintf("node %d is the only voter: add another one first",
 			id.Node)
 	}
-	return r.changeVoters(slices.DeleteFunc(slices.Clone(r.voterIDs), func(v event.VoterID) bool { return v == id }))
+	return r.checkNewVoters(r.votersWithout(id))
 }
 
-// changeVoters emits a record with a new voter set, which differs from the current one by one member (E-11).
+// AcceptsVoterChange reports whether AddVoter, or else RemoveVoter, would succeed. It changes nothing.
+func (r *Raft) AcceptsVoterChange(now event.Time, id event.VoterID, add bool) bool {
+	trial := *r
+	trial.now = now
+	check := trial.checkRemoval
+	if add {
+		check = trial.checkAddition
+	}
+	_, reason := check(id)
+	return reason == ""
+}
+
+func (r *Raft) votersWith(id event.VoterID) []event.VoterID {
+	return append(slices.Clone(r.voterIDs), id)
+}
+
+func (r *Raft) votersWithout(id event.VoterID) []event.VoterID {
+	return slices.DeleteFunc(slices.Clone(r.voterIDs), func(v event.VoterID) bool { return v == id })
+}
+
+func (r *Raft) appendVoters(voters []event.VoterID) {
+	r.emit(Output{Kind: AppendVoters, Epoch: r.hard.Epoch, Offset: r.log.End(), Voters: voters})
+}
+
+// checkNewVoters may refuse a new voter set, which differs from the current one by one member (E-11).
 // Majorities of two such sets overlap, but that is only sufficient if they are the last two sets of a single history.
 // The leader must therefore have committed both a record of its own epoch and the previous change. Otherwise an
 // earlier leader with an unreplicated change could win an election with a disjoint majority.
-func (r *Raft) changeVoters(voters []event.VoterID) (outputs []Output, code event.Code, reason string) {
+func (r *Raft) checkNewVoters(voters []event.VoterID) (code event.Code, reason string) {
 	reachable := 0
 	for _, id := range voters {
 		if p := findPeer(r.voters, id); id == r.cfg.Self || p != nil && r.isRecent(p.lastContact) || p == nil {
@@ -141,8 +181,6 @@ func (r *Raft) changeVoters(voters []event.VoterID) (outputs []Output, code even
 		code, reason = event.CodeRequestTimedOut,
 			fmt.Sprintf("only %d of the %d resulting voters are reachable, too few to commit the change: start the "+
 				"others first", reachable, len(voters))
-	default:
-		r.emit(Output{Kind: AppendVoters, Epoch: r.hard.Epoch, Offset: r.log.End(), Voters: voters})
 	}
-	return r.finish(), code, reason
+	return code, reason
 }
