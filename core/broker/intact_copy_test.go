@@ -47,7 +47,13 @@ func (w *world) shardOf(tp event.TP) uint8 {
 func (c *cluster) expectRecords(want []string) {
 	c.t.Helper()
 	c.write("a", "last")
-	if got := c.at(c.partition("a").Leader).fetch("a", 0, 0); !slices.Equal(got, append(want, "last")) {
+	var got []string
+	for range len(want) + 1 { // A fetch of history may return a single batch.
+		if len(got) <= len(want) {
+			got = append(got, c.at(c.partition("a").Leader).fetch("a", 0, int64(len(got)))...)
+		}
+	}
+	if !slices.Equal(got, append(want, "last")) {
 		c.t.Errorf("got %d records, want %d", len(got), len(want)+1)
 	}
 }

@@ -107,14 +107,15 @@ func (mm *metadataManager) publish(out *event.Buf) bool {
 
 // releaseResponses sends the held responses whose records every router has seen (K-3). Responses to shards do not
 // wait for their offset: shards get the committed state as an assignment, which never arrives if the metadata disk
-// hangs.
+// hangs. Neither does a block of producer IDs, without which no new producer could write to the other disks.
 func (mm *metadataManager) releaseResponses(out *event.Buf) bool {
 	n := len(mm.held)
 	if n == 0 {
 		return false
 	}
 	mm.held = slices.DeleteFunc(mm.held, func(o heldResponse) bool {
-		if o.offset > mm.publisher.image.Offset() && o.from.Role != event.RoleShard {
+		_, isBlock := o.reply.(*event.PIDBlock)
+		if o.offset > mm.publisher.image.Offset() && o.from.Role != event.RoleShard && !isBlock {
 			return false
 		}
 		out.SendMachine(o.from, o.requestID, o.reply)

@@ -60,8 +60,8 @@ type ReplicaState struct {
 	HighWatermark int64 // as known to the follower
 	// ProducersCursor, if not 0, asks for a page of the producer state below LogStart instead of records.
 	ProducersCursor int64
-	// Stream, if it equals that of the previous report, means that this one only acknowledges. Otherwise, or if it is 0,
-	// the leader continues at Offset.
+	// Stream, if it equals that of the previous report, means that this one only acknowledges. Otherwise, or if it is
+	// 0, the leader continues at Offset.
 	Stream int32
 }
 

@@ -29,7 +29,7 @@ var checkers = []struct {
 	{always, attachIdempotence},
 	{func(h *fault.Header) bool { return h.NodeCount() > 1 }, attachQuorum},
 	{(*fault.Header).Replicated, attachReplicas},
-	{(*fault.Header).Replicated, attachPlannedChanges},
+	{(*fault.Header).Replicated, func(r *run) world.Hooks { return r.planned.Attach(&r.plan.Header) }},
 	{always, attachFetchSize},
 	{always, attachProducerState},
 	{always, attachCompaction},
@@ -65,7 +65,7 @@ type run struct {
 
 	// The check of the history needs the findings of these.
 	terms       leaderTerms
-	planned     plannedChanges
+	planned     world.PlannedChanges
 	quorum      quorumChecker
 	convergence convergenceChecker
 	compaction  *compactionChecker

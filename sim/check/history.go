@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
 // partitionKey identifies a partition by topic name, as clients do.
@@ -47,7 +48,7 @@ type historyChecker struct {
 	leaderless map[event.TP]bool
 	compacted  map[event.TP]*keyedHistory
 	terms      leaderTerms
-	planned    plannedChanges
+	planned    world.PlannedChanges
 	note       string // about searches that timed out
 
 	searchedReads int
@@ -106,7 +107,7 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	lossReported := final.storageError || c.leaderless[p.TP]
 	// The name of a deleted topic may now belong to a new one, whose leader epoch says nothing about the old.
 	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.stable[at])
-	failedOver := leaderChanged && (topic.ToDelete || len(p.Branches) > 1 || !c.planned.keepsLeaderAcks(p.TP))
+	failedOver := leaderChanged && (topic.ToDelete || len(p.Branches) > 1 || !c.planned.KeepsLeaderAcks(p.TP))
 	opt := direct.Options{
 		ReportedLoss:  func(string, int32) (int64, bool) { return final.end, lossReported },
 		HasRetention:  func(string, int32) bool { return topic.Name != "" && !topic.RetainsAll() || p.Expired > 0 },

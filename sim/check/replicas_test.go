@@ -5,12 +5,12 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -137,7 +137,9 @@ func TestPlannedChanges_KeepLeaderAcks(t *testing.T) {
 		var f violation
 		c := newHistoryChecker(recordFirst(&f))
 		c.header.Topics[0].Replicas = 3
-		c.planned = plannedChanges{undisturbed: true, failedOver: map[event.TP]bool{testTP: failedOver}}
+		if !failedOver {
+			c.planned.Attach(&fault.Header{})
+		}
 		write := produceOp(0, 1, 0)
 		write.Acks = 1
 		c.check([]*history.Op{write, finalRead(0)})

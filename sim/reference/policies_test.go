@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // Broker 0 appends a batch outside the ISR. It may have received it before it left.
@@ -24,11 +25,12 @@ func TestChargeReceived_DependsOnTheISRAtTheArrival(t *testing.T) {
 			node:       &node{workers: []worker{{throttles: newThrottleModel()}}},
 			partitions: map[event.TP]*partition{key.tp: {replicas: []*replicaModel{{states: []*state{s}}}}},
 		}
-		m.noteReceived(&event.Event{},
-			&event.ReplicaFetched{Partitions: []event.ReplicaResponse{{TP: key.tp, Records: [][]byte{{0}}}}})
+		m.noteReceived(&event.Event{}, &event.ReplicaFetched{
+			Partitions: []event.ReplicaResponse{{TP: key.tp, Records: [][]byte{record.Filler(0, 1, 0)}}},
+		})
 		s.isr = []event.NodeID{1}
 		throttles := &m.node.workers[0].throttles
-		throttles.chargeReceived(key, bytesPerSecond, bytesPerSecond)
+		throttles.chargeReceived(key, 1, bytesPerSecond, bytesPerSecond)
 
 		if got := throttles.endOf(key, throttles.transfers); got != tt.want {
 			t.Errorf("with the ISR %v at the arrival, the pause ends at %d, want %d", tt.isr, got, tt.want)

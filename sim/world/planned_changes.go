@@ -1,18 +1,17 @@
-package check
+package world
 
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // shutdownHandoverTime is how long docs/operating/fault-model.md lets a stopping broker wait for its successors.
 const shutdownHandoverTime = 5 * event.Second
 
-// plannedChanges finds the partitions whose leaders have changed only as planned. They must keep the records that were
+// PlannedChanges finds the partitions whose leaders have changed only as planned. They must keep the records that were
 // acknowledged with acks=1, even if followers and controllers have crashed. Its maps are never iterated.
-type plannedChanges struct {
+type PlannedChanges struct {
 	// undisturbed is set while no fault of a disk or a link may have deposed a leader whose broker is registered.
 	undisturbed bool
 	healed      bool // The replicas have converged, so the final restart of all brokers explains no loss.
@@ -21,22 +20,24 @@ type plannedChanges struct {
 	image       *metadata.Image
 }
 
-func (c *plannedChanges) keepsLeaderAcks(tp event.TP) bool { return c.undisturbed && !c.failedOver[tp] }
+// KeepsLeaderAcks reports whether no leader of tp has failed.
+func (c *PlannedChanges) KeepsLeaderAcks(tp event.TP) bool { return c.undisturbed && !c.failedOver[tp] }
 
-func attachPlannedChanges(r *run) world.Hooks {
-	h, c := &r.plan.Header, &r.planned
-	*c = plannedChanges{
-		undisturbed: h.Outage == nil && h.Healing == nil && h.Mirror == nil, // These have faults of their own.
+// Attach returns the hooks with which c follows the run of h. Without them, every leader counts as failed.
+func (c *PlannedChanges) Attach(h *fault.Header) Hooks {
+	degrades := h.Capacity != nil && h.Capacity.Degradation != nil
+	*c = PlannedChanges{
+		undisturbed: h.Outage == nil && h.Healing == nil && h.Mirror == nil && !degrades, // These inject faults too.
 		failedOver:  map[event.TP]bool{}, stoppingAt: map[event.NodeID]event.Time{},
 	}
-	return world.Hooks{
+	return Hooks{
 		OnFault: c.onFault, OnStepped: c.onStepped,
-		OnHealed: func(*world.World) { c.healed = true },
-		OnBoot:   func(_ *world.World, node int) { delete(c.stoppingAt, event.NodeID(node)) },
+		OnHealed: func(*World) { c.healed = true },
+		OnBoot:   func(_ *World, node int) { delete(c.stoppingAt, event.NodeID(node)) },
 	}
 }
 
-func (c *plannedChanges) onFault(w *world.World, node int, f *fault.Fault) {
+func (c *PlannedChanges) onFault(w *World, node int, f *fault.Fault) {
 	switch f.Do {
 	case fault.DoStop, fault.DoAddDisk:
 		if _, stopping := c.stoppingAt[event.NodeID(node)]; !stopping {
@@ -48,7 +49,7 @@ func (c *plannedChanges) onFault(w *world.World, node int, f *fault.Fault) {
 	}
 }
 
-func (c *plannedChanges) onStepped(w *world.World, _ int) {
+func (c *PlannedChanges) onStepped(w *World, _ int) {
 	before, im := c.image, w.Ledger().Image()
 	c.image = im
 	if !c.undisturbed || c.healed || before == nil || im == nil || before == im {
@@ -68,7 +69,7 @@ func (c *plannedChanges) onStepped(w *world.World, _ int) {
 }
 
 // isGone reports whether the leader of p, which is from the previous image, could not hand over.
-func (c *plannedChanges) isGone(now event.Time, p *metadata.Partition) bool {
+func (c *PlannedChanges) isGone(now event.Time, p *metadata.Partition) bool {
 	b := c.image.Broker(p.Leader)
 	since, stopping := c.stoppingAt[p.Leader]
 	return b == nil || b.Fenced || b.Epoch != p.LeaderBrokerEpoch || stopping && now-since >= shutdownHandoverTime
