@@ -1,6 +1,7 @@
 package store
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -215,4 +216,58 @@ func TestRecovery_OutlastsPassingReadErrors(t *testing.T) {
 	w.crash(false)
 	w.recoverWithCrashes()
 	w.verify()
+}
+
+func TestDamage_EndsWhenAMissingSegmentReturns(t *testing.T) {
+	tp := testTP(0)
+	for _, name := range []string{"active", "sealed", "all with indexes", "corrupt"} {
+		t.Run(name, func(t *testing.T) {
+			w := newIndexedWorld(t, 100, 400)
+			file := segmentOf(0)
+			if name == "sealed" {
+				for len(w.store.Get(tp).files) == 1 {
+					w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 4000)})
+					w.turn()
+					w.runFor(10 * event.Millisecond)
+				}
+			}
+			w.stopOnly()
+			w.disk.losePower(1)
+			removed := map[event.File][]byte{}
+			for f, data := range w.disk.volatile {
+				if f == file || name == "all with indexes" && f.Dir() == file.Dir() {
+					removed[f] = data
+					delete(w.disk.volatile, f)
+					delete(w.disk.durable, f)
+				}
+			}
+			w.cfg.RecheckAfter = event.Second
+			w.reopen()
+			w.runFor(30 * event.Second)
+			if len(w.store.Get(tp).Damaged()) == 0 {
+				t.Fatal("got no damage while the segment is missing")
+			}
+			if name == "corrupt" {
+				removed[file][100] ^= 1
+			}
+			maps.Copy(w.disk.volatile, cloneFiles(removed))
+			maps.Copy(w.disk.durable, cloneFiles(removed))
+			w.runFor(60 * event.Second)
+			if got := w.store.Get(tp).Damaged(); (len(got) > 0) != (name == "corrupt") {
+				t.Fatalf("got damage %+v, want some only if the file is corrupt", got)
+			}
+			if name == "corrupt" {
+				return
+			}
+			w.verify()
+			for range 20 {
+				w.randomOp()
+				w.turn()
+				w.step()
+			}
+			w.crash(true)
+			w.recoverWithCrashes()
+			w.verify()
+		})
+	}
 }

@@ -87,7 +87,11 @@ func (rc *rechecker) continueRound(out *event.Buf) {
 	for len(rc.unvisited) > 0 && !rc.reading {
 		p := rc.unvisited[0]
 		rc.unvisited = rc.unvisited[1:]
-		if f := p.recheckableFile(); f != nil {
+		switch f := p.recheckableFile(); {
+		case f == nil:
+		case !f.exists || f.length < f.written:
+			rc.findSegment(p, f, out)
+		default:
 			rc.checkSegment(p, f, out)
 		}
 	}
@@ -101,10 +105,40 @@ func (p *Partition) recheckableFile() *segmentFile {
 	i := p.log.Find(p.intactEnd())
 	f, g := p.files[i], &p.log.Segments()[i]
 	if p.damage[0].From < g.Base || p.damage[0].To > g.End || g.ChecksumAt(f.size) == 0 ||
-		!f.exists || f.length < f.written || f.busy || f.unresolved {
+		!f.exists && f.written == 0 || f.busy || f.unresolved {
 		return nil
 	}
 	return f
+}
+
+// findSegment looks for f, which recovery found missing or too short. If it is back, an early round verifies it.
+func (rc *rechecker) findSegment(p *Partition, f *segmentFile, out *event.Buf) {
+	if rc.state != Ready {
+		return // Recovery has just listed the directory.
+	}
+	rc.reading = true
+	generation, length := p.log.Generation(), f.length
+	out.ListDir(rc.disk.register(func(ev *event.Event, out *event.Buf) {
+		rc.reading = false
+		if ev.Status != event.StatusOK || !rc.isEnabled() || p.recheckableFile() != f ||
+			p.log.Generation() != generation || f.length != length {
+			return
+		}
+		name := rc.pathOf(p, event.FileSegment, f)
+		i := slices.IndexFunc(ev.Files, func(info event.FileInfo) bool { return info.File == name })
+		if i < 0 || ev.Files[i].Size < f.written {
+			return
+		}
+		p.hasDir = true
+		f.exists, f.length = true, ev.Files[i].Size
+		if !f.indexed && !f.savingIndex { // An index of unknown age may have returned with it.
+			f.staleIndex = true
+		}
+		p.markBusy(f)
+		rc.patcher.segments.enqueue(p)
+		rc.delay = rc.cfg.RecheckAfter
+		rc.dueAt = rc.now + rc.delay
+	}), rc.path(p, event.DirPartition, 0))
 }
 
 // checkSegment verifies f. If recovery has put zeros in place of its partial last block, that is read first. The
