@@ -194,7 +194,7 @@ func productionShard() store.Config {
 			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20, FanIn: 16,
 			CopyRate: 32 << 20,
 		},
-		CacheReadAge: 600 * event.Second, EarlyRolls: 8, RereadWindow: 8 * event.Second,
+		CacheReadAge: 600 * event.Second, EarlyRolls: 8, RereadWindow: 8 * event.Second, KeepUnread: true,
 	}
 }
 

@@ -49,6 +49,7 @@ type Config struct {
 	ProbeAfter    event.Time                   // idle time after which ProbeDisk writes; 0 for never
 	RecheckAfter  event.Time                   // first wait before a failed disk or damage is tested; 0 for never
 	RereadWindow  event.Time                   // how long a read must keep failing before recovery gives it up
+	KeepUnread    bool                         // refuse to open, instead of giving up records that cannot be read
 	Retain        RetainConfig                 // when to retain journal chunks instead of copying their batches
 	EraseAfter    event.Time                   // longest wait before removed records are erased; 0 for never
 	Reuse         ReuseConfig                  // when to overwrite the files of deleted segments instead of new blocks

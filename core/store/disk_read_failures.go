@@ -45,7 +45,7 @@ func (d *diskIO) failIfPrevented(reason string, out *event.Buf) {
 }
 
 // holdFailedRead delays the completion of a read that has failed in recovery, and reports whether it did. Recovery
-// overwrites the journal, so what it cannot read there is lost for good. The delays spread the maxReadAttempts of a
+// must refuse the store or give up what it cannot read in the journal. The delays spread the maxReadAttempts of a
 // read over Config.RereadWindow. All reads share that time, so that many bad blocks cost no more than one.
 func (s *Store) holdFailedRead(ev *event.Event) bool {
 	if ev.Status != event.StatusIOError || s.state != Opening || s.recovery == nil || !s.recovery.isReading() {

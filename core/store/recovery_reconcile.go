@@ -82,12 +82,17 @@ func (e *env) describeJournalLoss(rec *journal.Recovery) string {
 func (r *recovery) replayJournal(out *event.Buf) {
 	rec := r.recovered
 	r.validateDirectEntries(rec, r.directEntries, out)
+	unread := r.findUnread()
 	r.directEntries = nil
 	if rec.Torn {
 		out.Hit("store/torn-recovered")
 	}
 	if reason := r.replay(rec, out); reason != "" {
 		r.owner.refuse(event.HaltLost, "its journal contradicts its checkpoint: "+reason, out)
+		return
+	}
+	if reason := r.describeUnread(unread); reason != "" {
+		r.owner.refuse(event.HaltLost, reason, out)
 		return
 	}
 	if reason := r.checkTerm(); reason != "" {
