@@ -147,3 +147,57 @@ func TestShutdown_EndsDiscovery(t *testing.T) {
 		t.Errorf("the deadline %s stays due at %s", due, later)
 	}
 }
+
+// Every electable replica must have the records, although one follower was behind when all were told to stop.
+func TestControlledShutdown_OfAllBrokersKeepsLeaderAcks(t *testing.T) {
+	for _, replicas := range [][]event.NodeID{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}} {
+		for _, behind := range replicas[1:] {
+			c := newCluster(t, 3)
+			c.start()
+			tp := c.createOn("a", replicas...)
+			c.write("a", "committed")
+			var delayed []packet
+			runWithDelay := func(done func() bool) {
+				c.run(func() bool {
+					c.packets = slices.DeleteFunc(c.packets, func(p packet) bool {
+						_, isRecords := p.body.(*event.ReplicaFetched)
+						if isRecords && p.to == behind {
+							delayed = append(delayed, p)
+						}
+						return isRecords && p.to == behind
+					})
+					return done()
+				})
+			}
+			allHalted := func() bool {
+				for _, w := range c.all {
+					w.down = w.halted != nil
+				}
+				return !slices.ContainsFunc(c.all, func(w *world) bool { return !w.down })
+			}
+			leader := c.at(replicas[0])
+			id := leader.send(&event.Produce{Acks: 1, TimeoutMs: 1000, Partitions: []event.ProducePartition{
+				{Name: "a", Batch: batch("acknowledged")},
+			}})
+			runWithDelay(func() bool { return leader.replies[id] != nil })
+			for _, w := range c.all {
+				w.step(event.Event{Kind: event.KindStop})
+			}
+			stopAt := leader.now
+			runWithDelay(func() bool { return allHalted() || leader.now > stopAt+500*event.Millisecond })
+			c.packets = append(delayed, c.packets...)
+			c.run(allHalted)
+			if took := leader.now - stopAt; took > 2*event.Second {
+				t.Errorf("replicas %v, %d behind: the stop took %s, want at most 2s", replicas, behind, took)
+			}
+			for _, w := range c.all {
+				w.down = false // The newest image may be on any of them.
+			}
+			for _, n := range slices.Concat(c.partition("a").ISR, c.partition("a").ELR) {
+				if held, _ := c.at(n).broker.Replica(tp); held.Log.Flushed() != 2 {
+					t.Errorf("replicas %v: broker %d has %d records, want 2", replicas, n, held.Log.Flushed())
+				}
+			}
+		}
+	}
+}

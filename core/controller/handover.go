@@ -72,17 +72,43 @@ func PlanHandovers(
 	return handovers, rest, waiting
 }
 
-// HandOverAll begins a handover for each partition that node leads and another broker could. done reports that there is
-// no such partition. It passes over the brokers in leaving, which hand over first, so that two brokers that stop
-// together do not choose each other.
+// Stopping is a broker that has asked for a controlled shutdown, and is still active.
+type Stopping struct {
+	Node  event.NodeID
+	Since *metadata.Image // The image at its request.
+}
+
+// mayHaveSoleCopy reports whether b leads p since before its request. Later it acknowledges only committed records.
+func (b Stopping) mayHaveSoleCopy(t *metadata.Topic, p *metadata.Partition) bool {
+	if p.Leader != b.Node {
+		return false
+	}
+	_, old := b.Since.StoredPartition(t.TP(p.Number))
+	return old != nil && old.LeaderEpoch == p.LeaderEpoch
+}
+
+// HandOverAll begins a handover for each partition that the broker stopping[i] leads and another broker could. done
+// reports that there is no such partition, and that no other stopping leader needs the broker to copy its records.
+//
+// The earlier brokers of the list hand over first. One of them becomes a successor only to confirm that the ISR has the
+// acknowledged records, so that two brokers do not keep choosing each other.
 func (c *Controller) HandOverAll(
-	im *metadata.Image, node event.NodeID, leaving []event.NodeID,
+	im *metadata.Image, stopping []Stopping, i int,
 ) (records []metadata.Record, done bool) {
+	node := stopping[i].Node
+	var earlier []event.NodeID
+	for _, b := range stopping[:i] {
+		earlier = append(earlier, b.Node)
+	}
 	minISR := im.MinISR()
 	done = true
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if p.Leader != node {
+				needsCopy := func(b Stopping) bool { return b.mayHaveSoleCopy(t, p) }
+				if slices.Contains(p.ISR, node) && slices.ContainsFunc(stopping, needsCopy) {
+					done = false
+				}
 				continue
 			}
 			s, others := newPartitionChange(minISR, t, p), without(p.Replicas, node)
@@ -93,7 +119,11 @@ func (c *Controller) HandOverAll(
 			if p.Handover.Pending && s.canHost(im, p.Handover.To) {
 				continue
 			}
-			if n := s.successorAmong(im, except(others, leaving)); n != metadata.NoLeader {
+			n := s.successorAmong(im, except(others, earlier))
+			if n == metadata.NoLeader && stopping[i].mayHaveSoleCopy(t, p) {
+				n = s.successorAmong(im, others)
+			}
+			if n != metadata.NoLeader {
 				s.beginHandover(n)
 				records = s.appendIfChanged(records)
 			}

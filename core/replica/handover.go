@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -41,10 +43,27 @@ func (r *Replica) IsHandoverDue(now event.Time) bool {
 		return false
 	}
 	if h := r.assignment.Handover; h.Pending {
-		return r.hasAcknowledgedRecords(r.peer(h.To))
+		return r.hasAcknowledgedRecords(r.peer(h.To)) && !r.awaitsISR(now)
 	}
 	future := r.peer(futureID(r.cfg.Self))
 	return r.hasAcknowledgedRecords(future) && r.canExpandISR(now, future)
+}
+
+// isrCatchUpTime is how long the handover of a stopping leader waits for the followers other than the successor.
+const isrCatchUpTime = 3 * event.Second
+
+// PrepareStop notes that the broker has begun a controlled shutdown.
+func (r *Replica) PrepareStop() { r.stopping = true }
+
+// awaitsISR reports whether a stopping leader still waits for an in-sync follower. The successor may be stopping too,
+// and any of them may be the first to return.
+func (r *Replica) awaitsISR(now event.Time) bool {
+	if !r.stopping || r.hw >= r.handover.end || now >= r.handover.since+isrCatchUpTime {
+		return false
+	}
+	return slices.ContainsFunc(r.assignment.ISR, func(n event.NodeID) bool {
+		return n != r.cfg.Self && !r.hasAcknowledgedRecords(r.peer(n))
+	})
 }
 
 func (r *Replica) beginHandover(now event.Time) {

@@ -77,6 +77,7 @@ type Replica struct {
 	lag        lagTracker
 	pendingISR isrChange
 	handover   handover
+	stopping   bool // see PrepareStop
 
 	// Follower state.
 	divergedAt        int64 // see Divergence

@@ -25,3 +25,11 @@ func (s *Set) proposeChange(p *Partition, out *event.Buf) (event.ISRProposal, bo
 	}
 	return x, due
 }
+
+// PrepareStop tells the replicas that the broker has begun a controlled shutdown.
+func (s *Set) PrepareStop(out *event.Buf) {
+	out.Touch(len(s.partitions))
+	for _, p := range s.inOrder() {
+		p.replica.PrepareStop()
+	}
+}

@@ -274,6 +274,7 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.onAssign(ev.From, m, out)
 	case *event.ShardPrepareStop:
 		s.stopExpected = true
+		s.replicas.PrepareStop(out)
 	case *event.ShardStop:
 		s.stop(out)
 	case *event.ReplicaFetch:

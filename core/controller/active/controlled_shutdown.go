@@ -19,6 +19,7 @@ type shutdownRequest struct {
 	node     event.NodeID
 	epoch    int64
 	deadline event.Time      // for its handovers
+	since    *metadata.Image // at its first request
 	checked  *metadata.Image // the last image that was searched for its leaderships
 }
 
@@ -49,7 +50,7 @@ func (c *Controller) queueShutdown(b *metadata.Broker) {
 	isSame := func(q shutdownRequest) bool { return q.node == b.Node && q.epoch == b.Epoch }
 	if !slices.ContainsFunc(e.shutdowns, isSame) {
 		e.shutdowns = append(e.shutdowns, shutdownRequest{
-			node: b.Node, epoch: b.Epoch, deadline: c.in.Now + ShutdownHandoverTimeout,
+			node: b.Node, epoch: b.Epoch, deadline: c.in.Now + ShutdownHandoverTimeout, since: c.in.Image,
 		})
 	}
 }
@@ -62,19 +63,21 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 		b := e.round.draft.Broker(q.node)
 		return !b.IsActive() || b.Epoch != q.epoch // The broker's next process is not shutting down.
 	})
-	var earlier []event.NodeID
+	var stopping []controller.Stopping
+	for _, q := range e.shutdowns {
+		stopping = append(stopping, controller.Stopping{Node: q.node, Since: q.since})
+	}
 	for i, q := range e.shutdowns {
 		overdue := c.in.Now >= q.deadline
 		if mutant.Enabled(mutant.ShutdownSkipsHandover) {
 			overdue = true
 		}
 		if q.checked == c.in.Image && !overdue {
-			earlier = append(earlier, q.node)
 			continue
 		}
 		e.shutdowns[i].checked = c.in.Image
 		c.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
-			handovers, done := c.decider.HandOverAll(im, q.node, earlier)
+			handovers, done := c.decider.HandOverAll(im, stopping, i)
 			if !done && !overdue {
 				return handovers
 			}
