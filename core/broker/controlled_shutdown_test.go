@@ -201,3 +201,50 @@ func TestControlledShutdown_OfAllBrokersKeepsLeaderAcks(t *testing.T) {
 		}
 	}
 }
+
+// The last broker to stop has no controller, so the others take it for failed if they return without it.
+func TestControlledShutdown_InSequenceKeepsLeaderAcks(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	tp := c.createOn("a", 3, 2, 1)
+	c.write("a", "committed")
+	leader := c.at(3)
+	var sent []event.RequestID
+	for _, w := range c.all {
+		next := leader.now
+		produceUntil := func(done func() bool) {
+			c.run(func() bool {
+				if leader.now >= next && leader.halted == nil {
+					next = leader.now + event.Millisecond
+					sent = append(sent, leader.send(&event.Produce{
+						Acks: 1, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: "a", Batch: batch("x")}},
+					}))
+				}
+				return done()
+			})
+		}
+		stopAt := leader.now + 50*event.Millisecond
+		produceUntil(func() bool { return leader.now >= stopAt })
+		w.step(event.Event{Kind: event.KindStop})
+		produceUntil(func() bool { return w.halted != nil })
+		w.down = true
+	}
+	var acknowledged int64
+	for _, id := range sent {
+		if r, ok := leader.replies[id].(*event.ProduceReply); ok && r.Partitions[0].Code == event.CodeNone {
+			acknowledged++
+		}
+	}
+	c.at(1).boot()
+	c.at(2).boot()
+	c.run(func() bool { return c.ready() && c.partition("a").Leader == 2 })
+	if held, _ := c.at(2).broker.Replica(tp); acknowledged == 0 || held.Log.End() < 1+acknowledged {
+		t.Errorf("the new leader has %d records, want %d and more than one", held.Log.End(), 1+acknowledged)
+	}
+
+	leader.boot()
+	c.run(func() bool { return c.ready() && len(c.partition("a").ISR) == 3 })
+	if got := c.at(2).broker.manager.publisher.votersStopped; got != event.QuorumHasSpare {
+		t.Errorf("got state %d after all brokers have returned, want %d", got, event.QuorumHasSpare)
+	}
+}

@@ -33,6 +33,8 @@ type publisher struct {
 
 	shardLimits  event.ShardLimits // as last sent to the shards, or as they were created
 	cleanerBytes int64             // Config.MaxCleanerBytes
+
+	votersStopped event.VotersStopped // as last sent to the shards
 }
 
 type publishStage uint8
@@ -158,6 +160,10 @@ func (mm *metadataManager) sendAssignments(b *assignmentBuilder, out *event.Buf)
 		newLimits = &limits
 		mm.publisher.shardLimits = limits
 	}
+	if stopped := mm.classifyStoppedVoters(b.image); stopped != mm.publisher.votersStopped {
+		toAll = true
+		mm.publisher.votersStopped = stopped
+	}
 	var purges []event.UUID
 	if b.image.Purger() == mm.node {
 		purges = slices.Collect(b.image.Purges())
@@ -191,6 +197,7 @@ func (mm *metadataManager) assignMoved(out *event.Buf) {
 func (mm *metadataManager) sendToShard(s int, m *event.ShardAssign, out *event.Buf) {
 	p := &mm.publisher
 	m.Throttle, m.Cluster, m.BrokerEpoch = p.throttle, p.image.ClusterID(), p.image.Broker(mm.node).Epoch
+	m.VotersStopped = p.votersStopped
 	if s == 0 {
 		m.Purges = p.purges
 	}

@@ -209,6 +209,16 @@ type ShardDeletedRecords struct {
 	Results []DeleteRecordsPartitionReply
 }
 
+// VotersStopped says what clean stops have left of the quorum. Failed voters count as running.
+type VotersStopped uint8
+
+// The states, in the order in which a cluster stops.
+const (
+	QuorumHasSpare   VotersStopped = iota // No voter has stopped, or another one can.
+	QuorumHasNoSpare                      // Exactly a majority is left.
+	QuorumStopped                         // Less than a majority is left.
+)
+
 // ShardAssign updates the partitions that a shard hosts. If Full is set, Assign is complete and up to date, so any
 // other partition on the shard is a stray; otherwise it is a delta. Removed lists partitions whose deletion is
 // committed.
@@ -219,6 +229,8 @@ type ShardAssign struct {
 	// Incoming lists replicas that the next message assigns. A full assignment does not delete their logs.
 	Incoming []TP
 	Throttle ThrottleRates
+	// VotersStopped decides which writes with acks=1 wait for their commit.
+	VotersStopped VotersStopped
 	// Limits is nil unless a dynamic config has changed it.
 	Limits *ShardLimits
 	// BrokerEpoch is the epoch of this broker's registration.

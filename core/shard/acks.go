@@ -68,9 +68,32 @@ func (s *Shard) queueAck(
 	}
 }
 
+// mayStopWithoutHandover reports whether clean stops alone could lead to the election of a replica that lacks the
+// uncommitted records of p. A follower that leaves an ISR of the minimum size stays electable, and if the quorum ends
+// with it, the leader can no longer hand over.
+func (s *Shard) mayStopWithoutHandover(p *partition) bool {
+	if s.stopExpected || s.votersStopped == event.QuorumStopped {
+		return true
+	}
+	return s.votersStopped == event.QuorumHasNoSpare && len(p.Replica().Assignment().ISR) == p.Replica().MinISR()
+}
+
+// setVotersStopped adopts state, and sends the acknowledgements that no longer have to wait.
+func (s *Shard) setVotersStopped(state event.VotersStopped, out *event.Buf) {
+	before := s.votersStopped
+	s.votersStopped = state
+	if state >= before {
+		return
+	}
+	out.Touch(len(s.partitions))
+	for _, p := range s.orderedPartitions() {
+		s.releaseFlushed(p, out)
+	}
+}
+
 func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 	end := p.Replica().LeaderAckEnd()
-	if s.stopExpected { // If the broker stops without a handover, another replica may be elected before it returns.
+	if s.mayStopWithoutHandover(p) {
 		end = min(end, p.Replica().HighWatermark())
 	}
 	for {

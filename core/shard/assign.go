@@ -42,6 +42,7 @@ func (s *Shard) applyAssignments(out *event.Buf) {
 		a := &s.assignments[0]
 		if a.applied == 0 {
 			s.applyShardSettings(a.message)
+			s.votersStopped = max(s.votersStopped, a.message.VotersStopped) // It falls after the new leaders apply.
 		}
 		s.replicas.Configure(a.message.BrokerEpoch, a.message.Throttle)
 		part := a.message.Assign[a.applied:]
@@ -56,6 +57,7 @@ func (s *Shard) applyAssignments(out *event.Buf) {
 			return
 		}
 		s.removeUnassigned(a.message, out)
+		s.setVotersStopped(a.message.VotersStopped, out)
 		s.trash.measure(s.partitions)
 		out.SendMachine(a.from, event.RequestID{}, &event.ShardAssigned{})
 		s.assignments = slices.Delete(s.assignments, 0, 1)

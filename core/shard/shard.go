@@ -55,6 +55,7 @@ type Shard struct {
 	terminated    bool         // the store refused to open, failed or stopped
 	assignments   []assignment // wait for the store to open, or are partly applied
 	assignmentSeq uint64       // counts the assignments of single partitions
+	votersStopped event.VotersStopped
 
 	partitions map[event.TP]*partition // lookups only; see orderedPartitions
 	ordered    []*partition            // the same, in the store's order; nil after an addition or removal
