@@ -117,7 +117,8 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 		}
 	case *event.ElectLeaders:
 		for _, got := range reply.(*event.ElectLeadersReply).Partitions {
-			expect(*req, got, func(im *metadata.Image) bool { return isElected(im, req, &got) })
+			hasFailed := watchHandover(&got)
+			expect(*req, got, func(im *metadata.Image) bool { return hasFailed(im) || isElected(im, req, &got) })
 		}
 	case *event.CreateACLs, *event.DeleteACLs, *event.DescribeACLs, *event.AlterQuotas:
 		if m.w.Plan().Header.ACLs {
@@ -224,6 +225,20 @@ func isReassigned(im *metadata.Image, req *event.Reassignment, code event.Code) 
 			(req.Cancel && !p.IsReassigning() || code == event.CodeNone && slices.Equal(replicas, req.Replicas))
 	}
 	return true
+}
+
+// watchHandover returns a function that takes successive images. It reports whether got is an error, and a handover has
+// ended without making the preferred replica the leader.
+func watchHandover(got *event.PartitionResult) func(*metadata.Image) bool {
+	began := false
+	return func(im *metadata.Image) bool {
+		p, replicas := targetReplicas(im, got.PartitionNamed)
+		if p == nil || got.Code != event.CodePreferredLeaderNotAvailable {
+			return false
+		}
+		began = began || p.Handover.Pending
+		return began && !p.Handover.Pending && p.Leader != replicas[0]
+	}
 }
 
 func isElected(im *metadata.Image, req *event.ElectLeaders, got *event.PartitionResult) bool {

@@ -8,7 +8,6 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // Trimming implements event.Observer. A leader needs a DeleteRecords request or a retention limit for every trim.
@@ -35,11 +34,7 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 		start == min(s.HW, s.Flushed) && slices.Contains(r.deletions, event.HighWatermark)
 	// Package check covers tiered logs. A request accepted while tiering was on may trim after it is off.
 	if !requested && !s.Damaged && !s.Tier.Active && start > m.retentionStart(s, m.mayBeExpired) {
-		var clock []waiver.Scope
-		if start <= m.retentionStart(s, m.mayBeExpiredByWrongClock) {
-			clock = append(clock, waiver.Of(waiver.Clock))
-		}
-		m.unless(clock...).failf(property.Retention,
+		m.failf(property.Retention,
 			"%s: leader deletes below offset %d, but no request asked for that, and retention.bytes=%d and "+
 				"retention.ms=%d allow only %d: %s", r, start, s.Limits.RetentionBytes, s.Limits.RetentionMs,
 			m.retentionStart(s, m.mayBeExpired), s)
@@ -56,11 +51,7 @@ func (m *Model) checkLocalRetention(r *replicaModel, start int64) {
 	if s.Damaged || start <= max(s.Tier.Start, allowed) || start > s.End {
 		return
 	}
-	var clock []waiver.Scope
-	if start <= m.retentionStart(&s, m.mayBeExpiredByWrongClock) {
-		clock = append(clock, waiver.Of(waiver.Clock))
-	}
-	m.unless(clock...).failf(property.LocalRetention, "%s: leader deletes its local records below offset %d, but "+
+	m.failf(property.LocalRetention, "%s: leader deletes its local records below offset %d, but "+
 		"local.retention.bytes=%d and local.retention.ms=%d allow only %d: %s", r, start, s.Limits.RetentionBytes,
 		s.Limits.RetentionMs, allowed, &s)
 }
@@ -97,12 +88,12 @@ func (m *Model) mayBeExpired(s *state, g *log.Segment) bool {
 	if newest := s.newestIn(g); newest >= 0 && g.MaxTimestamp <= m.wall {
 		return m.wall-newest > s.Limits.RetentionMs
 	}
-	return len(held) > 0 && int64((m.w.Now()-held[len(held)-1].AppendedAt)/event.Millisecond) >= s.Limits.RetentionMs
-}
-
-// mayBeExpiredByWrongClock lets such a segment expire at any time once a monotonic clock has drifted.
-func (m *Model) mayBeExpiredByWrongClock(s *state, g *log.Segment) bool {
-	return m.w.MaxDrift() > 0 && (s.newestIn(g) < 0 || g.MaxTimestamp > m.wall) || m.mayBeExpired(s, g)
+	if len(held) == 0 {
+		return false
+	}
+	age := m.w.Now() - held[len(held)-1].AppendedAt
+	age += (age/1_000_000 + 1) * event.Time(m.w.MaxDrift()) // The broker's monotonic clock may run that fast.
+	return int64(age/event.Millisecond) >= s.Limits.RetentionMs
 }
 
 // newestIn returns the timestamp from which segment g ages, or -1. A replica that has copied a compacted range never

@@ -144,11 +144,14 @@ func moveResult(im *metadata.Image, id event.NodeID, r event.ReplicaLogDir) (cod
 	}
 	t := im.TopicNamed(r.Name)
 	p, _ := targetReplicas(im, r.PartitionNamed)
+	isElsewhere := func(f event.FutureReplica) bool { return f.Node == id && int(f.Shard) != shard }
 	switch {
 	case shard == b.ShardCount():
 		return event.CodeLogDirNotFound, true
 	case slices.Contains(b.Offline, b.Directories[1+shard]):
 		return event.CodeKafkaStorageError, true
+	case p != nil && p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Futures(), isElsewhere):
+		return event.CodeReplicaNotAvailable, true // That future replica may have the last copy of some records.
 	case p != nil && slices.Contains(p.Replicas, id) && int(b.ShardOf(t.ID, p)) == shard:
 		_, moving := p.FutureShard(id)
 		return event.CodeNone, !moving

@@ -178,7 +178,8 @@ func (v *Pass) isBusiest(n *node) bool {
 
 // linkSymptom advances the time for which the links of n have been slow.
 func (v *Pass) linkSymptom(n *node) symptom {
-	w, timeout := &n.report.work, v.duration(metadata.HealingSlowTimeout)
+	// The reports of its peers can show the delays of a burst before those of n show that it has the most work.
+	w, timeout := &n.report.work, max(v.duration(metadata.HealingSlowTimeout), linkReports*event.LoadInterval)
 	elapsed := min(v.Now-max(w.comparedAt, n.report.since), reportLifetime)
 	w.comparedAt = v.Now
 	w.delays = cmp.Or(n.delays, w.delays)
