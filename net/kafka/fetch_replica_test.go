@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"math"
 	"reflect"
@@ -35,6 +36,9 @@ func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 		MaxBytes: rapid.Int32Range(0, math.MaxInt32).Draw(t, "bytes"),
 
 		LazyWatermarks: rapid.Bool().Draw(t, "lazy"),
+		Depth:          rapid.Byte().Draw(t, "depth"),
+		RoundTrip:      drawMicroseconds(t),
+		Transit:        drawMicroseconds(t),
 	}
 	seen := map[event.TP]bool{}
 	for range rapid.IntRange(0, 12).Draw(t, "partitions") {
@@ -43,6 +47,7 @@ func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 			LastEpoch: rapid.Int32().Draw(t, "last epoch"), LogStart: rapid.Int64().Draw(t, "start"),
 			HighWatermark: rapid.SampledFrom([]int64{-1, 0, 7, math.MaxInt64}).Draw(t, "high watermark"),
 		}
+		s.Stream = rapid.Int32().Draw(t, "stream")
 		s.Flushed = s.Offset
 		if rapid.Bool().Draw(t, "behind") {
 			s.Flushed = rapid.Int64Range(math.MinInt64, s.Offset).Draw(t, "flushed")
@@ -61,6 +66,20 @@ func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 	return b
 }
 
+func drawMicroseconds(t *rapid.T) event.Time {
+	return event.Time(rapid.Int32Min(0).Draw(t, "microseconds")) * event.Microsecond
+}
+
+func appendMicroseconds(p []byte, d event.Time) []byte {
+	return binary.BigEndian.AppendUint32(p, uint32(d/event.Microsecond))
+}
+
+func streamTag(tags *kmsg.Tags, stream int32) {
+	if stream != 0 {
+		tags.Set(tagStream, binary.BigEndian.AppendUint32(nil, uint32(stream)))
+	}
+}
+
 func int64Tag(tags *kmsg.Tags, number uint32, n int64) {
 	e := encoder{}
 	e.int64(n)
@@ -77,6 +96,10 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 	req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To})
 	if flags := map[[2]bool]byte{{true, false}: 1, {false, true}: 2, {true, true}: 3}; b.CatchUp || b.LazyWatermarks {
 		req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To, flags[[2]bool{b.CatchUp, b.LazyWatermarks}]})
+	}
+	if b.Depth != 0 || b.RoundTrip != 0 || b.Transit != 0 {
+		value := appendMicroseconds([]byte{b.Depth}, b.RoundTrip)
+		req.UnknownTags.Set(tagPipeline, appendMicroseconds(value, b.Transit))
 	}
 	if len(b.Ranges) > 0 {
 		e := encoder{}
@@ -98,6 +121,7 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 		if s.Flushed != s.Offset {
 			int64Tag(&part.UnknownTags, tagFlushed, s.Flushed)
 		}
+		streamTag(&part.UnknownTags, s.Stream)
 		n := len(req.Topics)
 		if n == 0 || req.Topics[n-1].TopicID != s.TP.Topic {
 			topic := kmsg.NewFetchRequestTopic()
@@ -224,6 +248,8 @@ func TestReplicaFetch_RejectsInvalid(t *testing.T) {
 func drawReplicaFetchResponse(t *rapid.T) *event.ReplicaFetched {
 	r := &event.ReplicaFetched{BrokerEpoch: rapid.Int64().Draw(t, "broker epoch")}
 	r.Code = rapid.SampledFrom([]event.Code{event.CodeNone, event.CodeFetchSessionIDNotFound}).Draw(t, "top-level code")
+	r.Waited = drawMicroseconds(t)
+	r.Delayed = rapid.Bool().Draw(t, "delayed")
 	for range rapid.IntRange(0, 12).Draw(t, "partitions") {
 		a := event.ReplicaResponse{
 			TP: drawTP(t), Code: event.Code(rapid.Int16().Draw(t, "code")),
@@ -240,6 +266,8 @@ func drawReplicaFetchResponse(t *rapid.T) *event.ReplicaFetched {
 		if rapid.Bool().Draw(t, "known") {
 			a.Producers = rapid.SliceOfN(rapid.Byte(), 1, 300).Draw(t, "producers")
 		}
+		a.Stream = rapid.Int32().Draw(t, "stream")
+		a.Behind = rapid.Bool().Draw(t, "behind")
 		a.HasStartEpoch = rapid.Bool().Draw(t, "has start epoch")
 		if a.HasStartEpoch {
 			a.StartEpoch = rapid.Int32Range(0, 3).Draw(t, "start epoch")
@@ -254,6 +282,9 @@ func responseOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version, resp.ErrorCode = replicaHeader.Version, int16(r.Code)
 	int64Tag(&resp.UnknownTags, tagBrokerEpoch, r.BrokerEpoch)
+	if r.Waited != 0 || r.Delayed {
+		resp.UnknownTags.Set(tagWaited, append(appendMicroseconds(nil, r.Waited), map[bool]byte{true: 1}[r.Delayed]))
+	}
 	for i := range r.Partitions {
 		a := &r.Partitions[i]
 		part := kmsg.NewFetchResponseTopicPartition()
@@ -275,6 +306,10 @@ func responseOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
 			epoch := encoder{}
 			epoch.int32(a.StartEpoch)
 			part.UnknownTags.Set(tagStartEpoch, epoch.buf)
+		}
+		streamTag(&part.UnknownTags, a.Stream)
+		if a.Behind {
+			part.UnknownTags.Set(tagBehind, []byte{})
 		}
 		n := len(resp.Topics)
 		if n == 0 || resp.Topics[n-1].TopicID != a.TP.Topic {
