@@ -8,7 +8,7 @@ var Exempt = map[string]string{
 	"world/pause-outlasts-catch-up":          "rare; the witness of a plan in sim/regress",
 	"world/bad-disk-replaced-late":           "rare; the witness of a plan in sim/regress",
 	"check/assigned-before-topic":            "needs a consumer group; the witness of a plan in sim/regress",
-	"check/displaced-batch-forgotten":        "rare; the witness of a plan in sim/regress",
+	"check/displaced-batch-forgotten":        "rare; see TestStoreTrial_TruncatedBatchesDisplaceDeletedOnes",
 	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",
 	"check/fetch-starved":                    "needs clients that hold all response memory of a shard for a second",
 	"check/producer-page-awaited":            "rare; the witness of a plan in sim/regress",
