@@ -136,6 +136,20 @@ func TestBulk_YieldsButDoesNotStarve(t *testing.T) {
 	}
 }
 
+func TestBulk_ForgetsABurstOfWrites(t *testing.T) {
+	b, now := NewBulk(1000), event.Second
+	b.Start(now)
+	want := b.Send.Rate()
+	transfer(b, &now, false)
+	for range 50 {
+		now += Interval
+		b.Advance(now)
+	}
+	if got := b.Send.Rate(); got != want {
+		t.Errorf("the rate is %d after the writes have ended, want the initial %d", got, want)
+	}
+}
+
 func TestBulk_LimitsTheTailOnlyUnderOverload(t *testing.T) {
 	b, now := NewBulk(1000), event.Second
 	b.Start(now)

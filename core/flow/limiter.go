@@ -110,6 +110,7 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 		usedRate = l.rate
 	}
 	l.usedRate = (l.usedRate + usedRate) / 2
+	followsReserve := l.rate == l.reserveRate
 	l.reserveRate = (3*l.reserveRate + perSecond(l.reserved)) / 4
 	if mutant.Enabled(mutant.BulkNeverYields) {
 		l.delayed = false
@@ -123,6 +124,8 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 		l.calmFor += int(min(elapsed/Interval, cautiousIntervals))
 		if usedRate >= l.rate*2/3 {
 			rate = l.raised()
+		} else if followsReserve { // Only a burst of writes has raised the rate, which says nothing about what is left.
+			rate = min(rate, initialRate*l.unit)
 		}
 	}
 	l.setRate(now, min(max(rate, l.reserveRate, l.unit), maxRate))
