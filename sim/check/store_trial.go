@@ -47,6 +47,7 @@ func newStoreTrial(w *world.World, node int, m event.Machine) *storeTrial {
 	}
 	t.replica = func(tp event.TP) *ledger.Replica { return w.Ledger().Declare(tp, "").On(event.NodeID(node)) }
 	t.cfg.Machine, t.cfg.NewDerived = m, func(event.TP) store.Derived { return producer.New(1 << 20) }
+	t.cfg.KeepUnread = t.cfg.KeepUnread || h.Seed%2 == 0
 	t.disk.SetCapacity(0)
 	t.disk.ClearReadErrors()
 	return t
@@ -203,6 +204,7 @@ type badBlock struct {
 	torn    bool            // they may never have been durable, so recovery drops them silently
 	header  bool            // the block is part of a frame's header
 	refuse  bool            // the last frame may start in the block, so any log may have lost its end
+	unread  bool            // the block is intact, but every read of it fails
 }
 
 // damage damages one block of the first of frames, or of one of its direct writes.
@@ -233,6 +235,7 @@ func (t *storeTrial) damage(d *disk.Disk, frames []journal.ScannedFrame, durable
 	default:
 		d.FailReads(file, at, -1)
 		bad.text = "an unreadable block"
+		bad.unread = true
 		// A later frame may have reused the chunk. A header can have several blocks.
 		bad.refuse = bad.refuse || file.Kind == event.FileChunk && f.Offset == 0 && header
 	}
@@ -293,6 +296,12 @@ func (b *badBlock) lowestOffset(tp event.TP) int64 {
 func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 	s := t.open(d)
 	refused := s.State() != store.Ready
+	keeps := t.cfg.KeepUnread && bad.unread && len(bad.entries) > 0
+	if keeps && refused { // Everything must be there once the error has passed.
+		d.Kill(disk.Crash{})
+		d.ClearReadErrors()
+		return t.checkDamaged(d, &badBlock{})
+	}
 	if refused != bad.refuse {
 		text := fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t",
 			s.State(), s.Refusal().Text, bad.refuse)
@@ -319,7 +328,7 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 				t.mispredicted(fmt.Sprintf("with %s: partition %v ends at %d, expected it to end before the torn write",
 					bad.text, want.TP(), end))
 			}
-		case hit >= 0 && len(got.Damaged()) > 0:
+		case hit >= 0 && len(got.Damaged()) > 0 && !keeps:
 			from := min(bad.lowestOffset(want.TP()), want.Log().End()) // an earlier write may be torn in both copies
 			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < from {
 				text = fmt.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block",
