@@ -16,7 +16,7 @@ import (
 	"testing" //pure:ok test-only code
 	"time"    //pure:ok test-only code
 
-	"pgregory.net/rapid"
+	"pgregory.net/rapid" //nolint:depguard // Only tests import this package, which core/arch_test.go checks.
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
