@@ -6,7 +6,7 @@ import (
 )
 
 // Window bounds the bytes that a leader has appended and one receiver has not flushed. The bound is what the receiver
-// flushes in a target time. By Little's law a write then waits for about that time, however much is offered.
+// flushes in a target time. A write then waits for about that time, however much is offered.
 type Window struct {
 	unit      int64
 	target    event.Time
