@@ -163,8 +163,8 @@ func (c *checkpointer) scheduleWrites(p *Partition) {
 	p.needPrefix = p.active().size%event.BlockSize != 0
 }
 
-// noteFileProgress is called after a successful operation on f.
-func (c *checkpointer) noteFileProgress(p *Partition, f *segmentFile) {
+// noteFileProgress is called after every operation on f, since any of them may bring it to its target.
+func (c *checkpointer) noteFileProgress(f *segmentFile) {
 	if f.awaited && f.reachedTarget() {
 		f.awaited = false
 		c.pendingFiles--

@@ -133,7 +133,6 @@ func (sw *segmentWriter) removeExcessBlocks(p *Partition, f *segmentFile, out *e
 		sw.disk.syncFile(file, func(out *event.Buf) {
 			f.excessBlocks = false
 			end(out)
-			sw.ckpt.noteFileProgress(p, f)
 		}, out)
 	}, out)
 }

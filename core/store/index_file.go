@@ -25,7 +25,6 @@ type indexer struct {
 	}
 	ckpt interface {
 		isFinal() bool
-		noteFileProgress(p *Partition, f *segmentFile)
 	}
 	reader interface {
 		newCursor(p *Partition, base, pos int64) *cursor

@@ -178,6 +178,5 @@ func (ix *indexer) removeStale(p *Partition, f *segmentFile, out *event.Buf) {
 	ix.disk.remove(ix.path(p, event.FileIndex, f.base), func(out *event.Buf) {
 		f.staleIndex = false
 		end(out)
-		ix.ckpt.noteFileProgress(p, f)
 	}, out)
 }

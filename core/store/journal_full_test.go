@@ -140,3 +140,32 @@ func TestStore_ReserveOutlastsAStalledCheckpoint(t *testing.T) {
 		})
 	}
 }
+
+// The move of a retained range can give a file its final length, although the segment writer has nothing left to do.
+// A checkpoint that overlooked this would never end, and so the journal would stay full.
+func TestCheckpoint_NoticesAnyOperationThatCompletesAFile(t *testing.T) {
+	w, tp := newWorld(t, 1), testTP(0)
+	w.recoverWithCrashes()
+	w.do(op{kind: "create", tp: tp})
+	w.appendAndFlush(100)
+	w.runFor(3 * event.Second)
+	p := w.store.Get(tp)
+	f := p.active()
+	endMove := w.store.segments.beginOp(p, f)
+	f.exact = true
+	f.length = 0
+
+	want := w.store.ckpt.generation + 1
+	w.store.ckpt.begin(&w.out)
+	w.turn()
+	if !f.awaited {
+		t.Fatal("the checkpoint does not wait for the incomplete file")
+	}
+	f.length = f.finalLength()
+	endMove(&w.out)
+	w.turn()
+	w.runFor(event.Second)
+	if got := w.store.ckpt.generation; got < want {
+		t.Errorf("got checkpoint %d in phase %d, want checkpoint %d to be durable", got, w.store.ckpt.phase, want)
+	}
+}

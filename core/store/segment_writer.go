@@ -29,7 +29,7 @@ type segmentWriter struct {
 	ckpt interface {
 		firstRetainedSeq() uint64
 		mayBegin() bool
-		noteFileProgress(p *Partition, f *segmentFile)
+		noteFileProgress(f *segmentFile)
 	}
 	reader interface {
 		resolveTruncation(p *Partition, f *segmentFile, out *event.Buf)
@@ -81,7 +81,8 @@ func (sw *segmentWriter) advancePartition(p *Partition, out *event.Buf) {
 	p.busy = slices.DeleteFunc(p.busy, func(f *segmentFile) bool { return f.sealed && f.isSettled() })
 }
 
-// beginOp marks f as busy. The returned function ends the operation, requeues p and resumes parked cursors.
+// beginOp marks f as busy. The returned function ends the operation, tells a checkpoint that waits for f, requeues p
+// and resumes parked cursors.
 func (sw *segmentWriter) beginOp(p *Partition, f *segmentFile) (end func(*event.Buf)) {
 	if f.busy {
 		invariant.Violated("S-2: second operation on segment %d of %s-%d", f.base, p.tp.Topic, p.tp.Partition)
@@ -91,6 +92,7 @@ func (sw *segmentWriter) beginOp(p *Partition, f *segmentFile) (end func(*event.
 	return func(out *event.Buf) {
 		f.busy = false
 		sw.inFlight--
+		sw.ckpt.noteFileProgress(f)
 		sw.enqueue(p)
 		parked := f.parked
 		f.parked = nil
@@ -286,7 +288,6 @@ func (sw *segmentWriter) completeWrite(p *Partition, f *segmentFile, from, to in
 	f.written = to
 	f.head = slices.Clone(data[floorBlock(to)-from : to-from])
 	sw.cache.admit(p, out)
-	sw.ckpt.noteFileProgress(p, f)
 	sw.advanceOverExtents(p, f, out)
 }
 
@@ -300,7 +301,6 @@ func (sw *segmentWriter) truncateSegment(p *Partition, f *segmentFile, out *even
 	sw.disk.truncate(sw.path(p, event.FileSegment, f.base), size, func(out *event.Buf) {
 		f.length = size
 		end(out)
-		sw.ckpt.noteFileProgress(p, f)
 	}, out)
 }
 
@@ -342,7 +342,7 @@ func (sw *segmentWriter) advanceOverExtents(p *Partition, f *segmentFile, out *e
 	}
 	sw.parts.unwritten -= f.written - before
 	sw.cache.admit(p, out)
-	sw.ckpt.noteFileProgress(p, f)
+	sw.ckpt.noteFileProgress(f)
 }
 
 // withoutFirst removes the head of a queue. A queue that becomes empty keeps its memory for the next element.
