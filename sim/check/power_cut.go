@@ -111,6 +111,7 @@ func (c *powerCutChecker) cut(w *world.World, node int, live *store.Store, e *ev
 		cfg.NewDerived = func(event.TP) store.Derived { return producer.New(1 << 20) }
 	}
 	cfg.Machine = m
+	cfg.RecheckAfter = event.Second // As in a broker, recovery verifies the damage that a passing read error has left.
 	cfg.Alloc = func(size int) *event.Buffer { return event.NewBuffer(c.arena.Take(size), m) }
 	s := openTrialStore(&cfg, d, r)
 	if s.State() != store.Ready {
