@@ -28,12 +28,12 @@ func newActiveController(cfg *Config, mm *metadataManager) *active.Controller {
 func (mm *metadataManager) controllerInput() active.Input {
 	local := active.LocalStatus{
 		Serving: mm.phase == serving, DiskFull: mm.store.Full(), Unreachable: mm.suspects.unreachable(&mm.times),
-		Outages: mm.load.outages,
+		Outages: mm.load.outages, LeaderAcks: mm.heartbeats.leaderAcks,
 	}
 	if local.Serving {
 		local.Offline = mm.offlineStores()
 	}
-	return active.Input{Now: mm.now, WallMs: mm.wall, Image: mm.image, Local: local}
+	return active.Input{Now: mm.now, WallMs: mm.wall, SetBackMs: mm.setBackMs, Image: mm.image, Local: local}
 }
 
 // runController polls the active controller, and reports whether it made progress. If it cannot append because the

@@ -5,7 +5,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
@@ -106,22 +105,4 @@ func (mm *metadataManager) nextShutdownDeadline() event.Time {
 		return mm.shutdownDeadline + active.ShutdownHandoverTimeout
 	}
 	return mm.shutdownDeadline
-}
-
-// classifyStoppedVoters returns what the clean stops in im have left of the quorum.
-func (mm *metadataManager) classifyStoppedVoters(im *metadata.Image) event.VotersStopped {
-	voters := mm.log.Voters()
-	left := len(voters)
-	for _, v := range voters {
-		if b := im.Broker(v.Node); b != nil && b.InControlledShutdown {
-			left--
-		}
-	}
-	switch majority := quorum.Majority(len(voters)); {
-	case left < majority:
-		return event.QuorumStopped
-	case left == majority && left < len(voters):
-		return event.QuorumHasNoSpare
-	}
-	return event.QuorumHasSpare
 }

@@ -8,6 +8,17 @@ type heartbeatTimer struct {
 	// resigned is set from when this broker resigns as the active controller until it knows its successor. The
 	// successor gives it only a short session, so the first heartbeat must not wait.
 	resigned bool
+	// leaderAcks is set once a client has asked this process for acks=1, which a clean stop then has to protect.
+	leaderAcks bool
+}
+
+// noteLeaderAcks lets the active controller know at once that this broker takes writes with acks=1.
+func (mm *metadataManager) noteLeaderAcks() {
+	p := &mm.heartbeats
+	if !p.leaderAcks && p.next != event.Never {
+		p.next = mm.now
+	}
+	p.leaderAcks = true
 }
 
 // maybeHeartbeat sends a heartbeat if one is due. The active controller sends none. It reports whether a heartbeat
@@ -42,6 +53,6 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) bool {
 func (mm *metadataManager) newHeartbeat() *event.BrokerHeartbeat {
 	return &event.BrokerHeartbeat{
 		Broker: mm.node, Epoch: mm.image.Broker(mm.node).Epoch, Offset: mm.image.Offset(), Offline: mm.offlineStores(),
-		Unreachable: mm.suspects.unreachable(&mm.times),
+		Unreachable: mm.suspects.unreachable(&mm.times), LeaderAcks: mm.heartbeats.leaderAcks,
 	}
 }

@@ -60,6 +60,7 @@ type metadataManager struct {
 	store     *store.Store
 	now       event.Time
 	wall      int64
+	setBackMs int64
 
 	phase       phase
 	awaitedSave uint64 // the hard state save that the current phase waits for
@@ -135,7 +136,7 @@ func (mm *metadataManager) self() event.Voter {
 
 // Step applies one event.
 func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
-	mm.now, mm.wall = ev.Now, ev.Wall
+	mm.now, mm.wall, mm.setBackMs = ev.Now, ev.Wall, ev.SetBackMs
 	if mm.unreadable != nil {
 		mm.stepUnreadable(ev, out)
 		return
@@ -198,6 +199,8 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
 	case *event.AdminReply: // of an eviction, which is repeated if the disk stays full
+	case *event.LeaderAcksRequested:
+		mm.noteLeaderAcks()
 	case *event.PeerFailed:
 		mm.onPeerFailed(m.Peer)
 	case *event.ShardStopped:

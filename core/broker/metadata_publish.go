@@ -3,6 +3,7 @@ package broker
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -160,7 +161,7 @@ func (mm *metadataManager) sendAssignments(b *assignmentBuilder, out *event.Buf)
 		newLimits = &limits
 		mm.publisher.shardLimits = limits
 	}
-	if stopped := mm.classifyStoppedVoters(b.image); stopped != mm.publisher.votersStopped {
+	if stopped := active.ClassifyStoppedVoters(b.image, mm.log.Voters()); stopped != mm.publisher.votersStopped {
 		toAll = true
 		mm.publisher.votersStopped = stopped
 	}

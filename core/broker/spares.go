@@ -1,6 +1,9 @@
 package broker
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // Spare segments only make writes faster. A disk that is short of space frees them, and neither the trash nor
 // self-healing counts them as used.
@@ -24,6 +27,9 @@ func (s *spareSpace) record(now event.Time, shard uint8, bytes int64) {
 
 // reclaim makes the shards of dir free their spares, and returns how many bytes that is about to yield.
 func (s *spareSpace) reclaim(now event.Time, dir event.DirSpace) (bytes int64) {
+	if mutant.Enabled(mutant.SparesOutrankTrash) {
+		return 0
+	}
 	for _, shard := range dir.Shards {
 		s[shard].lowUntil = now + spareReleaseTime
 		bytes += s[shard].bytes

@@ -58,7 +58,15 @@ func TestNearlyFullDisk_PurgesWhatItNeeds(t *testing.T) { expectTrashAfterPurge(
 // Without the spares, this disk would need the space of the newest topic too.
 func TestNearlyFullDisk_FreesSparesFirst(t *testing.T) { expectTrashAfterPurge(t, 10, 70) }
 
+const newestAndEmpty = "[t0 t3]"
+
 func expectTrashAfterPurge(t *testing.T, free, spare int64) {
+	if left := trashAfterPurge(t, free, spare); left != newestAndEmpty {
+		t.Errorf("the trash has %s, want the empty topic and the newest", left)
+	}
+}
+
+func trashAfterPurge(t *testing.T, free, spare int64) string {
 	w := newWorld(t)
 	w.start()
 	load := &event.ShardLoad{SpareBytes: spare}
@@ -78,7 +86,5 @@ func expectTrashAfterPurge(t *testing.T, free, spare int64) {
 	for _, topic := range w.broker.Image().Trash() {
 		left = append(left, topic.ClientName())
 	}
-	if fmt.Sprint(left) != "[t0 t3]" {
-		t.Errorf("the trash has %v, want the empty topic and the newest", left)
-	}
+	return fmt.Sprint(left)
 }

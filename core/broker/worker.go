@@ -7,8 +7,10 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // Worker holds the state machines that run on one thread: a router, a shard, the coordinators, a relay and, in worker
@@ -28,6 +30,10 @@ type Worker struct {
 	queue   []event.Message // undelivered local messages
 	event   event.Event     // scratch event passed to the state machines
 	halting bool
+	// leaderAcks is set once the metadata manager has been sent LeaderAcksRequested.
+	leaderAcks bool
+	setBack    timer.SetBack
+	setBackMs  int64 // for the current event
 
 	shardTurn, managerTurn storeOwner
 	othersDue              cachedDeadline
@@ -72,6 +78,10 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 		return
 	}
 	now, wall := ev.Now, ev.Wall
+	w.setBackMs = w.setBack.Observe(now, wall)
+	if mutant.Enabled(mutant.DatesFollowClock) {
+		w.setBackMs = 0
+	}
 	switch ev.Kind {
 	case event.KindStart:
 		w.broadcast(ev, out)
@@ -127,9 +137,22 @@ func (w *Worker) onRequest(ev *event.Event, out *event.Buf) {
 			return
 		}
 		w.dispatch(event.MetadataManager, ev, out)
+	case *event.Produce:
+		if b.Acks == 1 && !w.leaderAcks {
+			w.leaderAcks = true
+			w.notifyManager(w.routerAddr(), &event.LeaderAcksRequested{}, out)
+		}
+		w.dispatch(w.routerAddr(), ev, out)
 	default:
 		w.dispatch(w.routerAddr(), ev, out)
 	}
+}
+
+// notifyManager sends the metadata manager a message on behalf of a state machine.
+func (w *Worker) notifyManager(sender event.Machine, m event.Body, out *event.Buf) {
+	from := out.Len()
+	out.SendMachine(event.MetadataManager, event.RequestID{}, m)
+	w.queue = out.TakeMessages(from, sender, w.local, w.queue)
 }
 
 // onResponse passes a response to the sender of the request. It tells the metadata manager about failed replica
@@ -138,9 +161,7 @@ func (w *Worker) onResponse(ev *event.Event, out *event.Buf) {
 	sender := ev.RequestID.Sender()
 	w.dispatch(sender, ev, out)
 	if ev.Body == nil && !w.halting && (sender.Role == event.RoleShard || sender.Role == event.RoleRelay) {
-		from := out.Len()
-		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.PeerFailed{Peer: ev.Peer})
-		w.queue = out.TakeMessages(from, sender, w.local, w.queue)
+		w.notifyManager(sender, &event.PeerFailed{Peer: ev.Peer}, out)
 	}
 }
 
@@ -181,6 +202,7 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		return
 	}
 	ev, from := &w.event, out.Len()
+	ev.SetBackMs = w.setBackMs
 	w.deadlineOf(m.Role).valid = false
 	switch {
 	case m == event.MetadataManager && w.manager != nil:

@@ -22,6 +22,8 @@ type Config struct {
 	Rand     Rand
 	// Wall returns the time in Unix milliseconds. If it is nil, the clock stands still.
 	Wall func() int64
+	// SetBackMs returns how far Wall has recently been set back; see event.Event. If it is nil, Wall never is.
+	SetBackMs func() int64
 	// MaxBytes limits the size of one request's records, which are committed as a single batch.
 	MaxBytes int
 	// MaxPartitions limits the partitions that one request may create.
@@ -41,6 +43,9 @@ type Controller struct{ cfg Config }
 func New(cfg Config) *Controller {
 	if cfg.Wall == nil {
 		cfg.Wall = func() int64 { return 0 }
+	}
+	if cfg.SetBackMs == nil {
+		cfg.SetBackMs = func() int64 { return 0 }
 	}
 	return &Controller{cfg: cfg}
 }

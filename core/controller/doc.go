@@ -21,7 +21,8 @@
 //	C-4  Producer ID blocks never overlap.
 //	C-5  No record removes a partition from a topic. (by construction)
 //	C-6  A request changes a resource's configuration atomically, and only to values valid at topic creation.
-//	C-7  A leader is unfenced and in the ISR. A partition has a leader whenever an electable replica is active.
+//	C-7  A leader is unfenced and in the ISR. A partition has a leader whenever an electable replica is active,
+//	     except for C-23.
 //	C-8  Every member of the ISR or ELR (KIP-966) has all committed records.
 //	C-9  An ISR proposal is accepted only with the current leader and partition epochs, and only if its members
 //	     still have the broker epochs that the leader saw.
@@ -39,6 +40,8 @@
 //	C-20  No new replica is placed in a cordoned directory (KIP-1066). (by construction)
 //	C-21  A move between shards changes neither the ISR nor the ELR. Each of its steps starts a leader epoch.
 //	C-22  A handover names an ISR or ELR member other than the leader.
+//	C-23  An ELR member does not replace a broker that has stopped cleanly with uncommitted acks=1 records, unless that
+//	      broker returns without them or an operator decides so.
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it

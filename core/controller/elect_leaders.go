@@ -98,7 +98,9 @@ func electUnclean(
 		return nil, rej
 	}
 	s := newPartitionChange(minISR, t, p)
-	s.setUncleanLeader(n)
+	if !p.AwaitsISR || !s.electFromELR(im, []event.NodeID{n}) {
+		s.setUncleanLeader(n)
+	}
 	return s.appendIfChanged(nil), nil
 }
 
@@ -123,6 +125,11 @@ func checkUncleanElection(im *metadata.Image, t *metadata.Topic, p *metadata.Par
 		return reject(event.CodeEligibleLeadersNotAvailable, "The replica on broker %d is on an offline disk.", n)
 	case n != event.NoNode:
 		return nil
+	case p.AwaitsISR:
+		return reject(event.CodeEligibleLeadersNotAvailable,
+			"Start broker %d: it has stopped with records that were acknowledged with acks=1, and that brokers %v may "+
+				"lack. To give up only those records, elect one of them with: highwater cluster elect %s:%d "+
+				"--unclean-leader BROKER.", p.ISR[0], p.ELR, t.Name, p.Number)
 	case len(electable) == 0:
 		return reject(event.CodeEligibleLeadersNotAvailable,
 			"No eligible leader: no replica is known to hold all committed records. To accept data loss, run: "+

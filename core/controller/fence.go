@@ -68,6 +68,9 @@ func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Reco
 			case !canHost(im, p.Leader, t.TP(p.Number)): // includes a leader fenced just before a controller failover
 				s := newPartitionChange(minISR, t, p)
 				s.electLeader(im, candidates)
+				if s.leader == metadata.NoLeader && p.AwaitsISR { // n may have returned without the replica's disk.
+					s.electLeader(im, p.Replicas)
+				}
 				records = s.appendIfChanged(records)
 			case p.Leader == n && p.LeaderBrokerEpoch != epoch:
 				if mutant.Enabled(mutant.ControllerEpochKept) {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -25,6 +26,58 @@ func TestHandover_OfASlowLeader(t *testing.T) {
 		p := Draft(pending, x.records).TopicNamed("t").Partition(0)
 		if p.Leader != x.leader || p.Handover.Pending != (x.leader == 1) {
 			t.Errorf("%s: got leader %d and handover %+v, want leader %d", name, p.Leader, p.Handover, x.leader)
+		}
+	}
+}
+
+// Broker 1 leads below the minimum ISR and stops, and the ELR member 2 returns first (C-23).
+func TestAwaitISRs_KeepTheRecordsOfAStoppedLeader(t *testing.T) {
+	c, im := controller(), replicatedCluster(t, "2")
+	im = Draft(im, c.BeginControlledShutdown(im, 3))
+	withFollower := im
+	im = Draft(im, c.Fence(im, 2, true))
+	if got := c.AwaitISRs(im, withFollower, []event.NodeID{1}); len(got) > 0 {
+		t.Errorf("got %d records for a follower that has left during the handover, want none", len(got))
+	}
+	if got := c.AwaitISRs(im, im, []event.NodeID{3}); len(got) > 0 {
+		t.Errorf("got %d records for a broker outside the ISR, want none", len(got))
+	}
+	im = Draft(im, c.AwaitISRs(im, im, []event.NodeID{1}))
+	im = Draft(im, c.BeginControlledShutdown(im, 1))
+	im = Draft(im, c.Fence(im, 1, true))
+	im = Draft(im, c.Fence(im, 2, false))
+
+	elect := func(n event.NodeID) ([]metadata.Record, *event.ElectLeadersReply) {
+		return c.ElectLeaders(im, &event.ElectLeaders{
+			Unclean: true, Leader: n, Partitions: []event.PartitionNamed{{Name: "t"}},
+		})
+	}
+	if _, reply := elect(event.NoNode); !strings.HasPrefix(reply.Partitions[0].Reason, "Start broker 1:") {
+		t.Errorf("got the advice %q, want it to name broker 1", reply.Partitions[0].Reason)
+	}
+	elected, _ := elect(2)
+	unregistered, _ := c.UnregisterBroker(im, &event.UnregisterBroker{Broker: 1})
+	back := &event.RegisterBroker{
+		Broker: 1, Incarnation: event.UUID{9}, Previous: im.Broker(1).Epoch, Directories: im.Broker(1).Directories,
+		Features: im.Broker(1).Features,
+	}
+	returned, _ := c.Register(im, back)
+	back.Directories = []event.UUID{{8}}
+	wiped, _ := c.Register(im, back)
+	for name, x := range map[string]struct {
+		records []metadata.Record
+		leader  event.NodeID
+	}{
+		"still stopped": {nil, metadata.NoLeader},
+		"returned":      {returned, 1},
+		"wiped":         {wiped, 2},
+		"unregistered":  {unregistered, 2},
+		"elected":       {elected, 2},
+	} {
+		p := Draft(im, x.records).TopicNamed("t").Partition(0)
+		if p.Leader != x.leader || p.UncleanEpoch != 0 {
+			t.Errorf("%s: got leader %d and unclean epoch %d, want leader %d after a clean election",
+				name, p.Leader, p.UncleanEpoch, x.leader)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // This file keeps the replicas that may have the last copy of some records (ADR 0139).
@@ -23,6 +24,9 @@ func validateDivergence(p *metadata.Partition, n event.NodeID, q *event.ISRPropo
 
 // firstDiverged returns the first of nodes whose replica of p has diverged, or event.NoNode.
 func firstDiverged(im *metadata.Image, p *metadata.Partition, nodes []event.NodeID) event.NodeID {
+	if mutant.Enabled(mutant.DivergedReplicaDropped) {
+		return event.NoNode
+	}
 	for _, n := range nodes {
 		if im.HasDiverged(p, n) {
 			return n
@@ -41,6 +45,9 @@ func checkDroppedCopies(
 				"run highwater cluster reconcile, or unregister that broker if it is lost.", r.Partition, r.Name, n)
 	}
 	dropped := slices.DeleteFunc(except(p.Adding, to), func(n event.NodeID) bool { return im.Broker(n) == nil })
+	if mutant.Enabled(mutant.CancelDropsLastCopy) {
+		dropped = nil
+	}
 	switch {
 	case len(dropped) == 0:
 	case p.Leader == metadata.NoLeader:

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,7 +17,8 @@ func diverge(im *metadata.Image, n event.NodeID) *metadata.Image {
 	return Draft(im, records)
 }
 
-func TestReassign_KeepsPossibleLastCopies(t *testing.T) {
+// findDroppedCopies tries reassignments that would delete a possible last copy, and describes those that succeed.
+func findDroppedCopies(t *testing.T) (failures []string) {
 	im := replicatedCluster(t, "2")
 	moving := move(t, im, to(1, 2, 4))
 	leaderless := applyEvents(t, moving, "-3 -2 -1")
@@ -35,11 +37,20 @@ func TestReassign_KeepsPossibleLastCopies(t *testing.T) {
 			Partitions: []event.Reassignment{c.r},
 		})
 		if got := reply.Partitions[0].Reason; len(records) > 0 || !strings.Contains(got, c.want) {
-			t.Errorf("%s: got %d records and %q, want a rejection with %q", name, len(records), got, c.want)
+			failures = append(failures,
+				fmt.Sprintf("%s: got %d records and %q, want a rejection with %q", name, len(records), got, c.want))
 		}
 	}
+	return failures
+}
 
-	im = proposeISR(t, diverge(moving, 3), 1, 2, 4)
+func TestReassign_KeepsPossibleLastCopies(t *testing.T) {
+	for _, failure := range findDroppedCopies(t) {
+		t.Error(failure)
+	}
+
+	moving := move(t, replicatedCluster(t, "2"), to(1, 2, 4))
+	im := proposeISR(t, diverge(moving, 3), 1, 2, 4)
 	if got, want := formatPlacement(im), "1 [1 2 3 4] [1 2 4] +[4] -[3]"; got != want {
 		t.Errorf("after a divergence during the move: got %s, want %s", got, want)
 	}

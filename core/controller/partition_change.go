@@ -27,6 +27,7 @@ type partitionChange struct {
 	bumpLeaderEpoch bool            // even if the leader is unchanged
 	isr             []event.NodeID  // empty only if all electable replicas lost their data
 	elr             []event.NodeID  // empty if isr has minISR members
+	awaited         bool            // the ISR may have records that were acknowledged with acks=1, and that the ELR lacks
 	unclean         bool            // the leader may lack committed records
 	verified        bool            // a replica that the reassignment keeps has just verified its log
 	handover        *event.Handover // nil if it is unchanged
@@ -36,6 +37,7 @@ type partitionChange struct {
 func newPartitionChange(minISR metadata.MinISR, t *metadata.Topic, p *metadata.Partition) *partitionChange {
 	return &partitionChange{
 		topic: t, old: p, minISR: minISR.Of(t, p), leader: p.Leader, isr: p.ISR, elr: p.ELR, placement: placementOf(p),
+		awaited: p.AwaitsISR,
 	}
 }
 
@@ -94,6 +96,7 @@ func (s *partitionChange) removeLostReplica(n event.NodeID) {
 	if mutant.Enabled(mutant.ControllerWipedEligible) {
 		elr = s.elr
 	}
+	s.awaited = s.awaited && len(isr) == len(s.isr)
 	s.isr, s.elr = isr, elr
 	if len(s.isr) == 0 && len(s.elr) > 0 {
 		s.setISR(s.elr[:1:1])
@@ -110,14 +113,18 @@ func without(set []event.NodeID, n event.NodeID) []event.NodeID {
 }
 
 // electLeader picks the first active candidate in the ISR or, failing that, in the ELR. A leader from the ELR becomes
-// the only ISR member. If no candidate qualifies, the partition has no leader.
+// the only ISR member. If no candidate qualifies, or the partition awaits its ISR, it has no leader.
 func (s *partitionChange) electLeader(im *metadata.Image, candidates []event.NodeID) {
 	if mutant.Enabled(mutant.VariantLastLeads) {
 		candidates = slices.Clone(candidates)
 		slices.Reverse(candidates)
 	}
 	s.leader = metadata.NoLeader
-	for _, set := range [2][]event.NodeID{s.isr, s.elr} {
+	sets := [2][]event.NodeID{s.isr, s.elr}
+	if s.awaitsISR(im) {
+		sets[1] = nil
+	}
+	for _, set := range sets {
 		for _, n := range candidates {
 			eligible := slices.Contains(set, n)
 			if mutant.Enabled(mutant.ControllerElectsAny) {

@@ -25,6 +25,11 @@ func (c *Controller) ElectUnclean(im *metadata.Image) (records []metadata.Record
 			if p.Leader != metadata.NoLeader {
 				continue
 			}
+			s := newPartitionChange(minISR, t, p)
+			if p.AwaitsISR && s.electFromELR(im, p.Replicas) {
+				records = s.appendIfChanged(records)
+				continue
+			}
 			active := func(n event.NodeID) bool { return canHost(im, n, event.TP{Topic: t.ID, Partition: p.Number}) }
 			complete := slices.Concat(p.ISR, p.ELR)
 			candidates := slices.Concat(except(p.Replicas, p.Adding), p.Adding) // new replicas have the least data
@@ -32,7 +37,6 @@ func (c *Controller) ElectUnclean(im *metadata.Image) (records []metadata.Record
 			if i < 0 || slices.ContainsFunc(complete, active) {
 				continue
 			}
-			s := newPartitionChange(minISR, t, p)
 			s.setUncleanLeader(candidates[i])
 			records = s.appendIfChanged(records)
 			notices = append(notices, fmt.Sprintf("broker %d becomes leader of %s-%d in place of %v, because %s=true",

@@ -66,6 +66,9 @@ func (p *Partition) Now() event.Time { return p.rt.now }
 // Wall returns Unix time in milliseconds.
 func (p *Partition) Wall() int64 { return p.rt.wall }
 
+// Date returns the Unix time in milliseconds from which new state expires; see event.Event.Date.
+func (p *Partition) Date() int64 { return p.rt.date }
+
 // Image returns the current metadata. It is at least as recent as any image that an earlier leader used.
 func (p *Partition) Image() *metadata.Image { return p.rt.image }
 

@@ -63,6 +63,7 @@ type Runtime struct {
 	// The current step.
 	now  event.Time
 	wall int64
+	date int64
 	out  *event.Buf
 }
 
@@ -78,6 +79,7 @@ func New(cfg Config) *Runtime {
 func (r *Runtime) Step(ev *event.Event, out *event.Buf) {
 	r.now = ev.Now
 	r.wall = ev.Wall
+	r.date = ev.Date()
 	r.out = out
 
 	if ev.Kind == event.KindMessage {

@@ -128,6 +128,7 @@ type BrokerHeartbeat struct {
 	Offline      []UUID      `wire:"5"` // as in RegisterBroker
 	Unreachable  []NodeID    `wire:"6"` // brokers that do not respond to this broker's requests
 	Load         *LoadReport `wire:"7"` // nil in most heartbeats
+	LeaderAcks   bool        `wire:"8"` // this process has received a write with acks=1
 }
 
 // Link is the direction between two brokers in which From opens connections and sends requests, and To responds.
@@ -138,6 +139,9 @@ type Link struct {
 
 // PeerFailed tells the metadata manager that a request of a shard or a relay to another broker got no response.
 type PeerFailed struct{ Peer NodeID }
+
+// LeaderAcksRequested tells the metadata manager that a worker has received its first write with acks=1.
+type LeaderAcksRequested struct{}
 
 // BrokerHeartbeatReply is the response to BrokerHeartbeat.
 //
@@ -167,3 +171,5 @@ type Forwarded struct {
 }
 
 func (*PeerFailed) body() {}
+
+func (*LeaderAcksRequested) body() {}

@@ -97,6 +97,7 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 		Truncation:     r.Truncation,
 		Cause:          r.Cause,
 		Handover:       r.Handover,
+		AwaitsISR:      r.AwaitsISR,
 		Diverged:       r.Diverged,
 
 		LeaderBrokerEpoch: cmp.Or(r.LeaderBrokerEpoch, e.brokerEpoch(r.Leader)),
@@ -138,6 +139,7 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	replace(&p.ELR, r.ELR)
 	replace(&p.LastELR, r.LastELR)
 	p.Handover = nextHandover(old, &p, r)
+	p.AwaitsISR = nextAwaitsISR(old, &p, r)
 	p.Diverged = nextDiverged(old, &p, r)
 	if err := p.check(); err != nil {
 		return fmt.Errorf("change of partition %d of topic %q: %w", r.Partition, t.Name, err)

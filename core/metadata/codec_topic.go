@@ -56,6 +56,7 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 		tags.addHandover(p.Handover)
 	}
 	tags.addNodes(tagDiverged, p.Diverged)
+	tags.addAwaitsISR(p.AwaitsISR)
 	w.Tags(tags...)
 }
 
@@ -66,6 +67,7 @@ const (
 	tagUncleanEpoch      = 10_102
 	tagHandover          = 10_138
 	tagDiverged          = 10_139
+	tagAwaitsISR         = 10_156
 )
 
 func (tags *tagSet) addUncleanEpoch(epoch int32) {
@@ -121,6 +123,8 @@ func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 			p.Diverged = readNullableNodes(field)
 		case tag == tagHandover:
 			p.Handover = readHandover(field)
+		case tag == tagAwaitsISR:
+			p.AwaitsISR = true
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}
@@ -153,6 +157,7 @@ func (p *PartitionChangeRecord) encode(w *wire.Writer, v int16) {
 		tags.addHandover(*p.Handover)
 	}
 	tags.addNodes(tagDiverged, p.Diverged)
+	tags.addAwaitsISR(p.AwaitISR)
 	w.Tags(tags...)
 }
 
@@ -188,6 +193,8 @@ func (p *PartitionChangeRecord) decode(r *wire.Reader, v int16) {
 			p.Diverged = readNullableNodes(field)
 		case tag == tagHandover:
 			p.Handover = new(readHandover(field))
+		case tag == tagAwaitsISR:
+			p.AwaitISR = true
 		case tag == tagCause:
 			p.Cause = event.MoveCause(field.Int8())
 		}

@@ -21,6 +21,20 @@ func nextHandover(old, p *Partition, r *PartitionChangeRecord) event.Handover {
 	return old.Handover
 }
 
+// nextAwaitsISR returns Partition.AwaitsISR for p, which r has derived from old. The wait ends with the ELR, and when
+// a member of the ISR has lost its replica.
+func nextAwaitsISR(old, p *Partition, r *PartitionChangeRecord) bool {
+	isLost := func(n event.NodeID) bool { return !slices.Contains(p.ISR, n) && !slices.Contains(p.ELR, n) }
+	return (old.AwaitsISR || r.AwaitISR) && len(p.ISR) > 0 && len(p.ELR) > 0 && !slices.ContainsFunc(old.ISR, isLost)
+}
+
+// addAwaitsISR encodes a flag that is set as an empty field.
+func (tags *tagSet) addAwaitsISR(set bool) {
+	if set {
+		tags.add(tagAwaitsISR, func(*wire.Writer) {})
+	}
+}
+
 // addHandover encodes h as the ID of the successor, or as -1 if it is not pending.
 func (tags *tagSet) addHandover(h event.Handover) {
 	if !h.Pending {

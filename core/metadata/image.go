@@ -118,6 +118,9 @@ type Partition struct {
 	Tier              event.TierState
 	Truncation        event.Truncation // of the last failback
 	Handover          event.Handover
+	// AwaitsISR means that the ISR may have stopped cleanly with records that were acknowledged with acks=1, and that
+	// the ELR lacks. Neither the ISR nor the ELR is empty then.
+	AwaitsISR bool
 	// Diverged lists the replicas that have committed records which the leader lacks, and so must not be deleted.
 	Diverged []event.NodeID
 }

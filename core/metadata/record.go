@@ -92,6 +92,7 @@ type PartitionRecord struct {
 	Cause             event.MoveCause  // only set in snapshots
 	UncleanEpoch      int32            // only set in snapshots
 	Handover          event.Handover   // only set in snapshots
+	AwaitsISR         bool             // only set in snapshots
 	Diverged          []event.NodeID   // only set in snapshots
 }
 
@@ -113,6 +114,7 @@ type PartitionChangeRecord struct {
 	Cause        event.MoveCause  // applies only if Adding or Removing is set
 	UncleanEpoch int32            // the new leader epoch in an unclean election; 0 keeps the current value
 	Handover     *event.Handover  // nil keeps the current one, unless the change makes it obsolete
+	AwaitISR     bool             // false keeps Partition.AwaitsISR, unless the change makes it obsolete
 	Diverged     []event.NodeID   // nil keeps those that the change does not reconcile
 }
 

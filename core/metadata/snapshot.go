@@ -189,7 +189,7 @@ func (im *Image) partitionRecord(t *Topic, p *Partition) Record {
 		Partition: p.Number, Topic: t.ID, Replicas: p.Replicas, ISR: p.ISR, Removing: p.Removing, Adding: p.Adding,
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
 		ELR: p.ELR, LastELR: p.LastELR, Truncation: p.Truncation, Cause: p.Cause, UncleanEpoch: p.UncleanEpoch,
-		Handover: p.Handover, Diverged: p.Diverged,
+		Handover: p.Handover, AwaitsISR: p.AwaitsISR, Diverged: p.Diverged,
 	}
 	if p.Recovering {
 		r.Recovering = 1

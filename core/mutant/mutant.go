@@ -62,6 +62,7 @@ const (
 	ConfigReset                 // changing one topic config resets the others
 	CopyIgnored                 // recovery ignores the directory copy of a corrupt frame (WAL3)
 	LostAtRoll                  // a segment write that hit a full disk is dropped when the log rolls
+	DatesFollowClock            // data gets its timestamp from a wall clock that has just been set back
 	WaitByWall                  // request timeouts use the wall clock, which may jump
 	FilesFirst                  // segments are deleted before the new log start offset is durable (WAL8)
 	ChunkUnregistered           // a journal chunk is used before the hard state records it
@@ -108,6 +109,10 @@ const (
 	HandoverKeepsAcking     // acks=1 writes are acknowledged before their commit during a handover
 	HandoverUnconfirmed     // the leader confirms a handover before its successor has caught up
 	ShutdownSkipsHandover   // a controlled shutdown elects new leaders at once
+	DivergedReplicaDropped  // a reassignment deletes a replica with committed records that the leader lacks
+	CancelDropsLastCopy     // a canceled reassignment deletes the new copies of a partition without a leader
+	SparesOutrankTrash      // a nearly full disk purges deleted topics instead of freeing spare segments
+	ShutdownLeavesELR       // an ELR member replaces a stopped leader that has uncommitted acks=1 records
 	RemovalSkipsHandover    // a reassignment removes the leader at once
 	SwitchSkipsHandover     // the leader's replica switches to another shard without its uncommitted records
 	AckAtHandover           // pending produces are acknowledged on a leader change

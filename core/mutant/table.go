@@ -15,6 +15,8 @@ const (
 	BackupTests                      // core/backup
 	DemotionTests                    // sim/capacity
 	HealTests                        // core/controller/heal
+	ControllerTests                  // core/controller
+	BrokerTests                      // core/broker
 	NoDetector                       // a variant, which every test must accept
 )
 
@@ -110,6 +112,7 @@ func All() []Info {
 		{ConfigReset, "config-reset", Simulator, ""},
 		{CopyIgnored, "copy-ignored", Simulator, "disk-errors"},
 		{LostAtRoll, "lost-at-roll", Simulator, "disk-full"},
+		{DatesFollowClock, "dates-follow-clock", Simulator, ""},
 		{WaitByWall, "wait-by-wall-clock", Simulator, ""},
 		{FilesFirst, "files-before-record", Simulator, ""},
 		{ChunkUnregistered, "chunk-uncounted", Simulator, ""},
@@ -150,6 +153,7 @@ func All() []Info {
 		{HandoverKeepsAcking, "handover-keeps-acking", Simulator, "planned"},
 		{HandoverUnconfirmed, "handover-unconfirmed", Simulator, "planned"},
 		{ShutdownSkipsHandover, "shutdown-skips-handover", Simulator, "planned"},
+		{ShutdownLeavesELR, "shutdown-leaves-elr", Simulator, "planned"},
 		{RemovalSkipsHandover, "removal-skips-handover", Simulator, "planned"},
 		{SwitchSkipsHandover, "switch-skips-handover", Simulator, "planned"},
 		{AckAtHandover, "ack-at-handover", Simulator, "replicas"},
@@ -413,6 +417,9 @@ func All() []Info {
 		{PausesForgotten, "pauses-forgotten", DemotionTests, "healing"},
 		{SlowLinksIgnored, "slow-links-ignored", DemotionTests, "healing"},
 		{BusyBrokerBlamed, "busy-broker-blamed", HealTests, "healing"},
+		{DivergedReplicaDropped, "diverged-replica-dropped", ControllerTests, "healing"},
+		{CancelDropsLastCopy, "cancel-drops-last-copy", ControllerTests, "healing"},
+		{SparesOutrankTrash, "spares-outrank-trash", BrokerTests, "mixed"},
 		{LaggingBrokerRestored, "lagging-broker-restored", DemotionTests, "healing"},
 		{SlowControllerStays, "slow-controller-stays", DemotionTests, "healing"},
 		{AnnouncementIsContact, "announcement-is-contact", Simulator, "mixed"},

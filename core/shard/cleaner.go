@@ -117,7 +117,7 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 		c.validate(out)
 	}
 	if c.writing {
-		c.write(ev.Wall, out)
+		c.write(ev.Date(), out)
 		return
 	}
 	if ev.Kind != event.KindTick || ev.Now < c.deadline() {
@@ -131,7 +131,7 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 		c.startRead(out)
 	default:
 		before := c.stats.BytesRead + c.stats.BytesWritten
-		c.process(ev.Wall, out)
+		c.process(ev.Date(), out)
 		bytes := c.stats.BytesRead + c.stats.BytesWritten - before
 		c.at = ev.Now
 		if c.cfg.Rate > 0 {
@@ -310,7 +310,7 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 }
 
 // process scans or filters one step's worth of input.
-func (c *cleaner) process(wall int64, out *event.Buf) {
+func (c *cleaner) process(date int64, out *event.Buf) {
 	job := c.job
 	in := &job.input
 	if job.scanned && job.end == 0 && firstBatch(in.Batches).BaseOffset() >= job.limit() {
@@ -343,7 +343,7 @@ func (c *cleaner) process(wall int64, out *event.Buf) {
 		in.Drop(out)
 	}
 	if job.scanned {
-		c.write(wall, out)
+		c.write(date, out)
 	}
 }
 
@@ -369,7 +369,7 @@ func (c *cleaner) emit(b record.Batch) {
 }
 
 // write writes the filtered batches, and replaces the group of segments once all of it is filtered.
-func (c *cleaner) write(wall int64, out *event.Buf) {
+func (c *cleaner) write(date int64, out *event.Buf) {
 	job := c.job
 	l := job.log.Log()
 	var status store.RewriteStatus
@@ -377,7 +377,7 @@ func (c *cleaner) write(wall int64, out *event.Buf) {
 		status = c.store.Rewriter().Write(out)
 	} else {
 		job.pass.Flush(c.emit)
-		status = c.store.Rewriter().Commit(job.pass.State(l.Compaction(), job.end, wall), out)
+		status = c.store.Rewriter().Commit(job.pass.State(l.Compaction(), job.end, date), out)
 	}
 
 	c.writing = status == store.RewritePending

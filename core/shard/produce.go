@@ -228,8 +228,8 @@ func (s *Shard) appendBatch(
 	w.converted = nil
 	r := successReply(p, p.Log().End())
 	if getsAppendTime(p, item) {
-		batch.SetLogAppendTime(s.wall)
-		r.LogAppendTime = s.wall
+		batch.SetLogAppendTime(s.date)
+		r.LogAppendTime = s.date
 	}
 	if !item.Internal && batch.ProducerID() >= 0 {
 		p.owners.Claim(batch.ProducerID(), w.principal, &s.producerLimits.owned)

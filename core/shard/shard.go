@@ -46,7 +46,7 @@ type Shard struct {
 	store         *store.Store
 	replicas      *replication.Set
 	now           event.Time
-	wall          int64
+	wall, date    int64        // see event.Event
 	readySent     bool         // ShardReady was sent
 	readOnly      bool         // the store is read-only, and pending writes have been failed
 	unrecoverable string       // why the store could not be opened, if the shard is offline for that reason
@@ -151,13 +151,13 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 			return
 		}
 	}
-	s.now, s.wall, s.out = ev.Now, ev.Wall, out
+	s.now, s.wall, s.date, s.out = ev.Now, ev.Wall, ev.Date(), out
 	if s.terminated {
 		s.stepTerminated(ev, out)
 		return
 	}
 	s.replicas.Begin(ev.Now)
-	s.tier.Begin(ev.Now, ev.Wall, out)
+	s.tier.Begin(ev, out)
 	switch ev.Kind {
 	case event.KindStart:
 		s.store.Open(ev.Now, out)

@@ -39,6 +39,7 @@ type checker struct {
 
 // process is what the checker knows of one incarnation of a broker.
 type process struct {
+	dates    world.Dates
 	ticked   map[uint8]event.Time // by worker
 	open     []openCalls          // by worker
 	awaited  map[callKey]func(reply event.Body)
@@ -66,8 +67,9 @@ func Hooks(h *fault.Header) world.Hooks {
 	return world.Hooks{
 		Observer: c,
 		OnBoot:   c.onBoot,
-		OnEvent: func(w *world.World, node int, _ *event.Event) {
+		OnEvent: func(w *world.World, node int, ev *event.Event) {
 			c.w, c.node, c.process = w, node, c.nodes[node]
+			c.process.dates.Observe(ev)
 		},
 	}
 }

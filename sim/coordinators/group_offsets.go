@@ -53,11 +53,11 @@ func (s *groupStep) isCurrent(o *group.OffsetView) bool {
 func (s *groupStep) commits(req *event.OffsetCommit, o *group.OffsetView) bool {
 	expiresAt := int64(-1)
 	if req.RetentionMs != -1 {
-		expiresAt = s.wall + req.RetentionMs
+		expiresAt = o.CommittedAt + req.RetentionMs
 	}
 	for t, p := range s.partitionsOf(req) {
 		if t != nil && t.Name == o.Topic && t.ID == o.TopicID && p == o.PartitionOffset {
-			return o.ExpiresAt == expiresAt && o.CommittedAt == s.wall
+			return o.ExpiresAt == expiresAt && s.process.dates.Allows(o.CommittedAt)
 		}
 	}
 	return false

@@ -53,7 +53,7 @@ func (s *txnStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 		s.failf(property.TransactionFencing, "%v should give %s and change %s", req, code,
 			pretty.Diff(*s.before, want))
 	}
-	if !s.is(*s.before) && s.after.UpdatedAt != s.wall {
+	if !s.is(*s.before) && !s.process.dates.Allows(s.after.UpdatedAt) {
 		s.failf(property.TransactionLifetime, "it changes at %d, and records another time", s.wall)
 	}
 	if _, isInit := req.(*event.InitProducerID); isPrepared(s.before) || isInit && isPrepared(&want) {

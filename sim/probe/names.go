@@ -62,6 +62,7 @@ var Names = []string{
 	"check/offset-beyond-32-bits",
 	"check/producer-page-awaited",
 	"check/test-level-journaled",
+	"controller/isr-awaited",
 	"decision/cancel-refused",
 	"decision/canceled",
 	"decision/force-refused-outdated",

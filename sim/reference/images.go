@@ -183,7 +183,8 @@ func samePartition(p, q *metadata.Partition) bool {
 		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastELR, q.LastELR) &&
 		slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
 		slices.Equal(p.Directories, q.Directories) && p.Cause == q.Cause && p.SpreadGoal == q.SpreadGoal &&
-		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && slices.Equal(p.Diverged, q.Diverged)
+		p.UncleanEpoch == q.UncleanEpoch && p.Handover == q.Handover && p.AwaitsISR == q.AwaitsISR &&
+		slices.Equal(p.Diverged, q.Diverged)
 }
 
 // isTransition reports whether a partition has changed in a way that its replicas must learn of. Only the controller
@@ -265,6 +266,12 @@ func isElectable(p *metadata.Partition, id event.NodeID) bool {
 	return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
 }
 
+// isAwaited reports whether p may stay without a leader because the brokers of its ISR have yet to return.
+func isAwaited(im *metadata.Image, p *metadata.Partition) bool {
+	isBack := func(id event.NodeID) bool { return !isFenced(im, id) && !im.Broker(id).InControlledShutdown }
+	return p.AwaitsISR && !slices.ContainsFunc(p.ISR, isBack)
+}
+
 // brokenRule names a rule that the state of p violates, or returns "". Simulated clusters are small enough for each
 // controller decision to fit in one batch.
 func brokenRule(im *metadata.Image, tp event.TP, p *metadata.Partition, minISR int) string {
@@ -277,7 +284,7 @@ func brokenRule(im *metadata.Image, tp event.TP, p *metadata.Partition, minISR i
 		switch fenced := isDown(im, id, tp); {
 		case fenced && (id == p.Leader || len(p.ISR) > 1 && slices.Contains(p.ISR, id)):
 			return "a fenced or offline replica leads or stays in the ISR"
-		case !fenced && !im.Broker(id).InControlledShutdown && p.Leader == metadata.NoLeader:
+		case !fenced && !im.Broker(id).InControlledShutdown && p.Leader == metadata.NoLeader && !isAwaited(im, p):
 			return "there is no leader although an ISR or ELR member is active"
 		case id == p.Leader && p.LeaderBrokerEpoch != im.Broker(id).Epoch:
 			return "the leader epoch belongs to an earlier incarnation"

@@ -49,7 +49,8 @@ type Model struct {
 // node is what the model knows of one host.
 type node struct {
 	boots      int
-	wall       int64  // of its last event
+	wall       int64 // of its last event
+	dates      world.Dates
 	bootedAt   uint64 // event number
 	id         event.NodeID
 	workers    []worker
@@ -133,6 +134,7 @@ func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
 	m.highestWall = max(m.highestWall, ev.Wall)
 	m.setBack = m.setBack || ev.Wall < m.node.wall
 	m.node.wall = ev.Wall
+	m.node.dates.Observe(ev)
 	m.noteDiskSpace(ev)
 	if ev.Kind == event.KindIODone {
 		m.node.disks.note(ev)

@@ -9,29 +9,43 @@ import (
 // shutdownHandoverTime is how long docs/operating/fault-model.md lets a stopping broker wait for its successors.
 const shutdownHandoverTime = 5 * event.Second
 
+// disturbance orders the faults of a run by the changes of leader that they can explain.
+type disturbance uint8
+
+const (
+	noFault       disturbance = iota // Brokers have at most stopped cleanly, which explains no loss.
+	crashes                          // A leader whose process has ended cannot hand over.
+	partialFaults                    // A fault of a disk or a link can also depose a leader whose broker runs.
+)
+
 // PlannedChanges finds the partitions whose leaders have changed only as planned. They must keep the records that were
-// acknowledged with acks=1, even if followers and controllers have crashed. Its maps are never iterated.
+// acknowledged with acks=1, whatever has happened to their followers and to other partitions. Its maps are never
+// iterated.
 type PlannedChanges struct {
-	// undisturbed is set while no fault of a disk or a link may have deposed a leader whose broker is registered.
-	undisturbed bool
-	healed      bool // The replicas have converged, so the final restart of all brokers explains no loss.
-	failedOver  map[event.TP]bool
-	stoppingAt  map[event.NodeID]event.Time // when each running process was asked to stop
-	image       *metadata.Image
+	worst      disturbance // of the faults so far
+	healed     bool        // The replicas have converged, so the final restart of all brokers explains no loss.
+	failedOver map[event.TP]bool
+	confirmed  map[event.TP]int32          // the partition epoch of the last handover that a leader has confirmed
+	stoppingAt map[event.NodeID]event.Time // when each running process was asked to stop
+	image      *metadata.Image
 }
 
 // KeepsLeaderAcks reports whether no leader of tp has failed.
-func (c *PlannedChanges) KeepsLeaderAcks(tp event.TP) bool { return c.undisturbed && !c.failedOver[tp] }
+func (c *PlannedChanges) KeepsLeaderAcks(tp event.TP) bool {
+	return c.failedOver != nil && !c.failedOver[tp]
+}
 
 // Attach returns the hooks with which c follows the run of h. Without them, every leader counts as failed.
 func (c *PlannedChanges) Attach(h *fault.Header) Hooks {
-	degrades := h.Capacity != nil && h.Capacity.Degradation != nil
 	*c = PlannedChanges{
-		undisturbed: h.Outage == nil && h.Healing == nil && h.Mirror == nil && !degrades, // These inject faults too.
-		failedOver:  map[event.TP]bool{}, stoppingAt: map[event.NodeID]event.Time{},
+		failedOver: map[event.TP]bool{}, confirmed: map[event.TP]int32{}, stoppingAt: map[event.NodeID]event.Time{},
+	}
+	degrades := h.Capacity != nil && h.Capacity.Degradation != nil
+	if h.Outage != nil || h.Healing != nil || h.Mirror != nil || degrades { // These inject faults of their own.
+		c.worst = partialFaults
 	}
 	return Hooks{
-		OnFault: c.onFault, OnStepped: c.onStepped,
+		OnFault: c.onFault, OnRequest: c.onRequest, OnStepped: c.onStepped,
 		OnHealed: func(*World) { c.healed = true },
 		OnBoot:   func(_ *World, node int) { delete(c.stoppingAt, event.NodeID(node)) },
 	}
@@ -44,15 +58,30 @@ func (c *PlannedChanges) onFault(w *World, node int, f *fault.Fault) {
 			c.stoppingAt[event.NodeID(node)] = w.Now()
 		}
 	case fault.DoKill, fault.DoPowerLoss, fault.DoClockJump, fault.DoClockFreeze:
+		c.worst = max(c.worst, crashes)
 	default:
-		c.undisturbed = false
+		c.worst = partialFaults
+	}
+}
+
+func (c *PlannedChanges) onRequest(_ *World, _ int, ev *event.Event) {
+	forward, ok := ev.Body.(*event.Forward)
+	if !ok {
+		return
+	}
+	if req, ok := forward.Request.(*event.AlterPartition); ok {
+		for _, x := range req.Partitions {
+			if x.Kind == event.ProposeHandover {
+				c.confirmed[x.TP] = x.PartitionEpoch
+			}
+		}
 	}
 }
 
 func (c *PlannedChanges) onStepped(w *World, _ int) {
 	before, im := c.image, w.Ledger().Image()
 	c.image = im
-	if !c.undisturbed || c.healed || before == nil || im == nil || before == im {
+	if c.healed || before == nil || im == nil || before == im {
 		return
 	}
 	for old := range before.StoredTopics() {
@@ -61,11 +90,26 @@ func (c *PlannedChanges) onStepped(w *World, _ int) {
 		}
 		for was := range old.Partitions() {
 			tp := old.TP(was.Number)
-			if _, p := im.StoredPartition(tp); p != nil && p.Leader != was.Leader && c.isGone(w.Now(), was) {
+			if _, p := im.StoredPartition(tp); p != nil && p.Leader != was.Leader && c.isFailover(w, tp, was, p) {
 				c.failedOver[tp] = true
 			}
 		}
 	}
+}
+
+// isFailover reports whether a fault explains that the leader in was has been replaced without its records.
+func (c *PlannedChanges) isFailover(w *World, tp event.TP, was, p *metadata.Partition) bool {
+	if was.Leader == metadata.NoLeader && w.uncleanElected[tp] { // An operator or the topic's config has given them up.
+		return true
+	}
+	switch c.worst {
+	case noFault:
+		return false
+	case crashes:
+		return c.isGone(w.Now(), was)
+	}
+	epoch, confirmed := c.confirmed[tp]
+	return !confirmed || epoch != was.PartitionEpoch || p.Leader != was.Handover.To
 }
 
 // isGone reports whether the leader of p, which is from the previous image, could not hand over.

@@ -11,7 +11,7 @@ import (
 
 // Config is the fixed configuration of a Controller.
 type Config struct {
-	// Decisions configures core/controller, and names the local broker and its settings. New sets its Wall. If it has
+	// Decisions configures core/controller, and names the local broker and its settings. New sets its clocks. If it has
 	// no Voters, the broker is standalone, and no other can join it.
 	Decisions controller.Config
 	// ErrorRand replaces Decisions.Rand in ErrorReply, because a task may be using that.
@@ -28,16 +28,18 @@ type Config struct {
 
 // Input is what the local broker knows at the time of a call. The Controller retains it, and modifies nothing in it.
 type Input struct {
-	Now    event.Time
-	WallMs int64           // Unix milliseconds
-	Image  *metadata.Image // the committed records that the broker has applied; never nil
-	Local  LocalStatus
+	Now       event.Time
+	WallMs    int64           // Unix milliseconds
+	SetBackMs int64           // see event.Event
+	Image     *metadata.Image // the committed records that the broker has applied; never nil
+	Local     LocalStatus
 }
 
 // LocalStatus describes the local broker, which sends no heartbeats to itself.
 type LocalStatus struct {
 	Serving     bool           // It has registered, and has not stopped its shards.
 	DiskFull    bool           // The file system of its metadata log is full.
+	LeaderAcks  bool           // It has received a write with acks=1.
 	Offline     []event.UUID   // the IDs of its offline shards; nil unless Serving
 	Unreachable []event.NodeID // the brokers that do not respond to its probes
 	Outages     heal.Outages   // how long it has seen other brokers down, also before it was elected

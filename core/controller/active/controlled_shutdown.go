@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/quorum"
 )
 
 // ShutdownHandoverTimeout is how long a controlled shutdown waits for successors to catch up. The remaining leaderships
@@ -76,6 +77,7 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 			continue
 		}
 		e.shutdowns[i].checked = c.in.Image
+		holders := c.findLeaderAckHolders(q.node)
 		c.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
 			handovers, done := c.decider.HandOverAll(im, stopping, i)
 			if !done && !overdue {
@@ -88,9 +90,56 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 				})
 			}
 			notes.Touch(controller.ScanCost(im))
-			return c.decider.BeginControlledShutdown(im, q.node)
+			awaited := c.decider.AwaitISRs(im, q.since, holders)
+			if len(awaited) > 0 {
+				notes.Hit("controller/isr-awaited")
+			}
+			return append(awaited, c.decider.BeginControlledShutdown(controller.Draft(im, awaited), q.node)...)
 		}, out)
 		return true
 	}
 	return false
+}
+
+// findLeaderAckHolders returns the brokers that have taken writes with acks=1, and cannot hand over once the shutdown
+// of node is committed. That is only node, unless the quorum ends with it.
+func (c *Controller) findLeaderAckHolders(node event.NodeID) (holders []event.NodeID) {
+	im := c.epoch.round.draft
+	spare := countSpareVoters(im, c.quorum.Voters())
+	if spare < 0 { // The shutdown that has ended the quorum has covered all brokers.
+		return nil
+	}
+	endsQuorum := spare == 0 && c.isVoter(im.Broker(node))
+	for b := range im.Brokers() {
+		leaderAcks := !c.session(b.Node).commitsOnly
+		if b.Node == c.node {
+			leaderAcks = c.in.Local.LeaderAcks
+		}
+		if leaderAcks && b.IsActive() && (b.Node == node || endsQuorum) {
+			holders = append(holders, b.Node)
+		}
+	}
+	return holders
+}
+
+// countSpareVoters returns how many more voters can stop cleanly before no majority is left.
+func countSpareVoters(im *metadata.Image, voters []event.Voter) int {
+	spare := len(voters) - quorum.Majority(len(voters))
+	for _, v := range voters {
+		if b := im.Broker(v.Node); b != nil && b.InControlledShutdown {
+			spare--
+		}
+	}
+	return spare
+}
+
+// ClassifyStoppedVoters returns what the clean stops in im have left of the quorum.
+func ClassifyStoppedVoters(im *metadata.Image, voters []event.Voter) event.VotersStopped {
+	switch spare := countSpareVoters(im, voters); {
+	case spare < 0:
+		return event.QuorumStopped
+	case spare == 0 && len(voters) > quorum.Majority(len(voters)):
+		return event.QuorumHasNoSpare
+	}
+	return event.QuorumHasSpare
 }

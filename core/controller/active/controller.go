@@ -28,8 +28,8 @@ type Controller struct {
 
 	// task is a decision of the open round, or one of an earlier epoch, which cannot be interrupted.
 	task wait.TaskSlot
-	// deciderWallMs is the clock of decider, which stands still during a task.
-	deciderWallMs int64
+	// deciderWallMs and deciderSetBackMs are the clocks of decider, which stand still during a task.
+	deciderWallMs, deciderSetBackMs int64
 	// previous is the last active controller that the local broker has followed. It is NoNode if there is none, or if
 	// that broker has contacted this controller since.
 	previous event.NodeID
@@ -76,10 +76,12 @@ func New(cfg Config, owner Owner) *Controller {
 	}
 	decisions := cfg.Decisions
 	decisions.Wall = func() int64 { return c.deciderWallMs }
+	decisions.SetBackMs = func() int64 { return c.deciderSetBackMs }
 	c.decider = controller.New(decisions)
 
 	decisions.Rand = cfg.ErrorRand
 	decisions.Wall = func() int64 { return c.in.WallMs }
+	decisions.SetBackMs = nil
 	c.errorDecider = controller.New(decisions)
 	return c
 }

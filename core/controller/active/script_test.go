@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // TestController_Scripts runs the scripts in testdata, which record what the controller of broker 1 appends and sends.
@@ -18,6 +19,7 @@ import (
 //	start [tasks|recovered]   start the controller, with a task for every decision or after a quorum recovery
 //	elect N                   let N lead a new epoch, which drops the uncommitted records
 //	commit [resign]           commit and apply the whole log, and optionally stop leading in the same step
+//	min-isr N                 commit that value of min.insync.replicas
 //	log full|free             make the log refuse or accept batches
 //	disk full|free            set the state of the local file system
 //	abort                     report that the log has become read-only
@@ -26,7 +28,7 @@ import (
 //	run MS N...               advance the time in steps of 500 ms, each with heartbeats from N... and a commit
 //	show                      print the partition, the sessions and the next deadline
 //
-//	heartbeat N [FLAG]        send a heartbeat; the flags are shutdown, offline, behind and stale
+//	heartbeat N [FLAG]        send a heartbeat; the flags are acks, shutdown, both, offline, behind and stale
 //	unreachable N A...        let N name A... as unreachable from now on
 //	close N                   close the connection of N's heartbeats
 //	ping N ok|lost|refused    complete the ping of N
@@ -120,6 +122,11 @@ func (p *player) command(verb string, words []string) {
 		if slices.Contains(words, "resign") {
 			p.log.leader.Node = event.NoNode
 		}
+	case "min-isr":
+		p.log.appendRecord(&metadata.ConfigRecord{
+			Type: event.ResourceBroker, Key: "min.insync.replicas", Value: words[0],
+		})
+		p.log.commit()
 	case "log":
 		p.log.full = words[0] == "full"
 	case "disk":
@@ -233,6 +240,11 @@ func (p *player) heartbeat(n event.NodeID, flag string) {
 	switch flag {
 	case "":
 	case "shutdown":
+		h.WantShutdown = true
+	case "acks":
+		h.LeaderAcks = true
+	case "acks shutdown":
+		h.LeaderAcks = true
 		h.WantShutdown = true
 	case "offline":
 		h.Offline = b.Directories[1:]

@@ -134,6 +134,9 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 		if p := t.Partition(0); p.Handover.Pending {
 			return fmt.Sprintf("%s-0 has leader %d, which hands over to %d", t.Name, p.Leader, p.Handover.To)
 		}
+		if r.AwaitISR {
+			return fmt.Sprintf("%s-0 awaits its ISR %v", t.Name, t.Partition(0).ISR)
+		}
 		return fmt.Sprintf("%s-0 has leader %d and ISR %v", t.Name, t.Partition(0).Leader, t.Partition(0).ISR)
 	case *metadata.BrokerRegistrationChangeRecord:
 		b := im.Broker(r.Broker)

@@ -83,7 +83,7 @@ func (g *classicGroup) setState(next string) {
 		invariant.Violated("G-11: classic group %q changes from %s to %s", g.group.id, g.state, next)
 	}
 	g.state = next
-	g.stateChangedAt = g.runtime.Wall()
+	g.stateChangedAt = g.runtime.Date()
 }
 
 // canChangeState reports whether the state diagram of a classic group has a transition.

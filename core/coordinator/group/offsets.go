@@ -31,7 +31,7 @@ func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer
 	expiresAt := int64(-1)
 	if req.RetentionMs != -1 {
 		retentionMs := min(max(req.RetentionMs, 0), math.MaxInt64/2) // the limit keeps the sum from overflowing
-		expiresAt = c.runtime.Wall() + retentionMs
+		expiresAt = c.runtime.Date() + retentionMs
 	}
 
 	reply := &event.GroupReply{}
@@ -119,7 +119,7 @@ func (g *group) commit(
 	if !c.cfg.allowsMetadata(p.Metadata) {
 		return event.CodeOffsetMetadataTooLarge
 	}
-	o := offset{partition: p.Partition, leaderEpoch: p.LeaderEpoch, offset: p.Offset, committedAt: g.runtime.Wall()}
+	o := offset{partition: p.Partition, leaderEpoch: p.LeaderEpoch, offset: p.Offset, committedAt: g.runtime.Date()}
 	attrs := offsetAttrs{topicID: topic.ID, metadata: p.Metadata, expiresAt: expiresAt}
 
 	key := appendOffsetKey(c.buf[:0], g.id, topic.Name, p.Partition)

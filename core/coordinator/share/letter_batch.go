@@ -126,7 +126,7 @@ func (b *letterBatch) add(source *record.Record, omitted string) {
 		b.remaining = nil
 	default:
 		headers := append(producerHeaders(source), description...)
-		b.builder.Add(b.partition.manager.wall, source.Key, source.Value, headers...)
+		b.builder.Add(b.partition.manager.date, source.Key, source.Value, headers...)
 		b.remaining = b.remaining[1:]
 	}
 }

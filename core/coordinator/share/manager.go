@@ -73,6 +73,7 @@ type Manager struct {
 	// The current step.
 	now  event.Time
 	wall int64
+	date int64
 	out  *event.Buf
 }
 
@@ -95,6 +96,7 @@ func New(cfg Config) *Manager {
 func (m *Manager) Step(ev *event.Event, out *event.Buf) {
 	m.now = ev.Now
 	m.wall = ev.Wall
+	m.date = ev.Date()
 	m.out = out
 
 	if ev.Kind == event.KindMessage {

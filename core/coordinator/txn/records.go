@@ -65,7 +65,7 @@ func (t *transaction) store() {
 			t.id, t.producer.ID)
 	}
 	t.recharge()
-	t.updatedAt = t.runtime.Wall()
+	t.updatedAt = t.runtime.Date()
 
 	key := appendKey(c.buf[:0], t.id)
 	c.buf = t.appendValue(key)

@@ -63,6 +63,7 @@ type Manager struct {
 	partBytes int64 // size of a data object, and the most that one request reads
 	now       event.Time
 	wall      int64
+	date      int64
 	out       *event.Buf
 	stats     Stats
 
@@ -118,10 +119,11 @@ func New(cfg Config) *Manager {
 	}
 }
 
-// Begin starts a step. wall is in Unix milliseconds. Effects go to out until the next call.
-func (m *Manager) Begin(now event.Time, wall int64, out *event.Buf) {
-	m.now = now
-	m.wall = wall
+// Begin starts the step of ev, and uses only its clocks. Effects go to out until the next call.
+func (m *Manager) Begin(ev *event.Event, out *event.Buf) {
+	m.now = ev.Now
+	m.wall = ev.Wall
+	m.date = ev.Date()
 	m.out = out
 }
 

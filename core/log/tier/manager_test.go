@@ -44,7 +44,7 @@ func newRig(t *testing.T) *rig {
 			Deleted: true, RetentionBytes: -1, RetentionMs: -1, Tier: event.TierLimits{Enabled: true, LocalMs: -1},
 		},
 	}
-	r.m.Begin(0, 0, &r.out)
+	r.m.Begin(&event.Event{}, &r.out)
 	r.m.SetCluster("a", nil)
 	r.p = r.m.Lead(&r.a, r, nil)
 	r.run(event.Second)
@@ -82,7 +82,7 @@ const rigStep = 10 * event.Millisecond
 
 func (r *rig) run(d event.Time) {
 	for end := r.now + d; r.now < end; r.now += rigStep {
-		r.m.Begin(r.now, 0, &r.out)
+		r.m.Begin(&event.Event{Now: r.now}, &r.out)
 		r.m.Run(true)
 		effects := slices.Clone(r.out.Effects())
 		r.out.Reset()
@@ -274,7 +274,7 @@ func TestProblem_OfAReadEnds(t *testing.T) {
 func TestOwner_EmptyStoreIsNotClaimedAfterARestart(t *testing.T) {
 	r := newRig(t)
 	r.objects, r.m = map[string][]byte{}, New(r.m.cfg)
-	r.m.Begin(r.now, 0, &r.out)
+	r.m.Begin(&event.Event{Now: r.now}, &r.out)
 	r.m.SetCluster("a", nil)
 	r.m.ExpectOwner()
 	r.p = r.m.Lead(&r.a, r, nil)

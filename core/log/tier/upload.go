@@ -280,7 +280,7 @@ func (u *upload) addBlock(batches [][]byte, aborted producer.Aborted) bool {
 
 	if len(u.blocks) == 0 {
 		u.segments = append(u.segments, Segment{
-			Index: event.ObjectRef{ID: u.partition.nextID()}, Base: u.next, MaxTimestamp: -1, Uploaded: m.wall,
+			Index: event.ObjectRef{ID: u.partition.nextID()}, Base: u.next, MaxTimestamp: -1, Uploaded: m.date,
 		})
 	}
 	s := u.lastSegment()

@@ -1,0 +1,46 @@
+package world
+
+import "github.com/highwater-log/highwater/core/event"
+
+// Dates judges the timestamps with which one broker process dates data that expires. The zero value is ready to use.
+type Dates struct {
+	events  int
+	now     event.Time
+	wall    int64
+	steps   int   // of the wall clock, by more than a second
+	highest int64 // of the wall clock minus the monotonic clock, in milliseconds
+	steady  int64 // the lowest such difference before the first step
+	began   event.Time
+}
+
+// Observe must be called with each event of the process.
+func (d *Dates) Observe(ev *event.Event) {
+	last := d.difference()
+	d.now = ev.Now
+	d.wall = ev.Wall
+	d.events++
+	difference := d.difference()
+	switch {
+	case d.events == 1:
+		d.highest, d.steady, d.began = difference, difference, ev.Now
+	case max(difference-last, last-difference) > 1000:
+		d.steps++
+	case d.steps == 0:
+		d.steady = min(d.steady, difference)
+	}
+	d.highest = max(d.highest, difference)
+}
+
+func (d *Dates) difference() int64 { return d.wall - int64(d.now/event.Millisecond) }
+
+// Allows reports whether the process may give data the date ms in its current step. No date is earlier than the wall
+// clock, or later than the clock would be without its steps back. A single such step of minutes changes no date for
+// the hour that docs/operating/fault-model.md promises.
+func (d *Dates) Allows(ms int64) bool {
+	nowMs := int64(d.now / event.Millisecond)
+	earliest := d.wall
+	if d.steps == 1 && d.steady-d.difference() > 120_000 && d.now-d.began < 3600*event.Second {
+		earliest = nowMs + d.steady
+	}
+	return ms == d.wall && earliest == d.wall || d.steps > 0 && earliest <= ms && ms <= nowMs+d.highest
+}
