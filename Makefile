@@ -9,6 +9,8 @@ PLANS    ?= sim/regress/testdata/mutants
 # Every target compiles with the same flags, so that the build cache holds only three builds: plain, race and mutants.
 export CGO_ENABLED := 0
 export GOFLAGS     := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
+# Benchmarks and tests must not reach the cluster of the current profile.
+export HIGHWATER_CLIENT_PROFILE := none
 # Tests run this binary instead of building their own.
 export TEST_BINARY ?= $(CURDIR)/$(BIN)
 

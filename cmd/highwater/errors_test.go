@@ -39,7 +39,7 @@ var clientArguments = map[string][]string{
 	"cluster remove-voter":      {"7"},
 	"cluster unregister-broker": {"7"},
 	"consume":                   {"t", "t --group reader --from start -n 1"},
-	"debug bundle":              {"DIR/bundle.tar.gz --profile 0"},
+	"debug bundle":              {"DIR/bundle.tar.gz --cpu-profile 0"},
 	"dlq list":                  {"t"},
 	"dlq redrive":               {"t"},
 	"group config":              {"g", "g share.auto.offset.reset=earliest"},

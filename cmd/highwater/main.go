@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/debugtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/profilecmd"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
@@ -80,12 +81,13 @@ simulator.`,
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(admincmd.Commands()...)
 	root.AddCommand(
-		newServe(), newVersion(), configtool.New(), storagetool.NewCommand(),
+		newServe(), newVersion(), profilecmd.NewCommand(), configtool.New(), storagetool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		canary.NewCommand(), debugtool.NewCommand(), debugtool.NewDoctorCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(), verifycmd.NewCommand(),
 	)
+	cli.AddProfiles(root)
 	cli.ExplainDenials(root)
 	return root
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/load"
 )
 
@@ -46,6 +47,9 @@ func TestMain(m *testing.M) {
 		if err := os.Setenv(name, value); err != nil {
 			panic(err)
 		}
+	}
+	if err := os.Setenv(cli.ProfileEnv, cli.NoProfile); err != nil { // The developer's profile may name a real cluster.
+		panic(err)
 	}
 	code := m.Run()
 	if shared.server != nil {

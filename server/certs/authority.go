@@ -1,81 +1,164 @@
 package certs
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Authority issues certificates for the local host. Its key is never stored.
+// Authority issues certificates for brokers and clients. All its inputs and results are PEM.
 type Authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	cert    *x509.Certificate
+	key     crypto.Signer
+	issuers [][]byte // the DER certificates above cert, if it is an intermediate
 }
+
+// backdating lets a host whose clock is behind accept a new certificate.
+const backdating = 24 * time.Hour
 
 // NewAuthority returns a new self-signed authority.
 func NewAuthority(expires time.Time) (*Authority, error) {
-	a := &Authority{}
-	der, key, err := a.sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: "Highwater development CA " + rand.Text()[:8]}, NotAfter: expires,
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	})
+	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
-	a.key = key
+	a := &Authority{key: key, cert: &x509.Certificate{
+		Subject: pkix.Name{CommonName: "Highwater cluster CA " + rand.Text()[:8]},
+		IsCA:    true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}}
+	return a, a.Extend(expires)
+}
+
+// LoadAuthority returns the authority with the given unencrypted key. chain has its certificate, and then any issuers.
+func LoadAuthority(chain, key []byte) (*Authority, error) {
+	pair, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, err
+	}
+	cert := pair.Leaf
+	if !cert.IsCA || cert.KeyUsage != 0 && cert.KeyUsage&x509.KeyUsageCertSign == 0 {
+		return nil, fmt.Errorf("the certificate %q may not sign others: put the authority's own certificate first",
+			Subject(cert))
+	}
+	return &Authority{cert: cert, key: pair.PrivateKey.(crypto.Signer), issuers: pair.Certificate[1:]}, nil
+}
+
+// Expires returns the end of the authority's own validity.
+func (a *Authority) Expires() time.Time { return a.cert.NotAfter }
+
+// Extend gives a self-signed authority a new certificate for the same name and key, so that the certificates that it
+// has issued stay valid.
+func (a *Authority) Extend(expires time.Time) error {
+	template := &x509.Certificate{
+		Subject: a.cert.Subject, RawSubject: a.cert.RawSubject, SubjectKeyId: a.cert.SubjectKeyId,
+		NotBefore: time.Now().Add(-backdating), NotAfter: expires,
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: a.cert.KeyUsage,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, a.key.Public(), a.key)
+	if err != nil {
+		return err
+	}
 	a.cert, err = x509.ParseCertificate(der)
-	return a, err
+	return err
 }
 
 // PEM returns the authority's certificate, for use as a truststore.
-func (a *Authority) PEM() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})
+func (a *Authority) PEM() []byte { return encodeCertificates(a.cert.Raw) }
+
+// ChainPEM returns that certificate and its issuers. OpenSSL needs all of them in a truststore.
+func (a *Authority) ChainPEM() []byte { return append(a.PEM(), encodeCertificates(a.issuers...)...) }
+
+// KeyPEM returns the authority's key, unencrypted.
+func (a *Authority) KeyPEM() ([]byte, error) { return encodeKey(a.key) }
+
+// Issue returns a keystore for the local host, with a new key. node is event.NoNode for a client.
+func (a *Authority) Issue(commonName string, node event.NodeID, expires time.Time) ([]byte, error) {
+	return a.IssueFor(commonName, node, []string{"localhost", "127.0.0.1", "::1"}, expires)
 }
 
-// Issue returns a PEM keystore with a new key and its certificate. node is event.NoNode for a client.
-func (a *Authority) Issue(commonName string, node event.NodeID, expires time.Time) ([]byte, error) {
+// IssueFor is like Issue, for a broker with the given DNS names and IP addresses.
+func (a *Authority) IssueFor(commonName string, node event.NodeID, hosts []string, expires time.Time) ([]byte, error) {
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: commonName}, NotAfter: expires, KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Subject: pkix.Name{CommonName: commonName}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	if node != event.NoNode {
 		uri, err := url.Parse(fmt.Sprintf("%s%d", nodeURI, node))
 		if err != nil {
 			return nil, err
 		}
-		template.URIs, template.DNSNames = []*url.URL{uri}, []string{"localhost"}
-		template.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}
+		template.URIs = []*url.URL{uri}
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
+		for _, host := range hosts {
+			if ip := net.ParseIP(host); ip != nil {
+				template.IPAddresses = append(template.IPAddresses, ip)
+			} else {
+				template.DNSNames = append(template.DNSNames, host)
+			}
+		}
 	}
-	der, key, err := a.sign(template)
+	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	return append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...), err
+	return a.sign(template, key, expires)
 }
 
-// sign creates a key and its certificate, which is self-signed if the authority has no key yet.
-func (a *Authority) sign(template *x509.Certificate) (der []byte, key *ecdsa.PrivateKey, err error) {
-	key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+// Renew returns keystore with the same key and names, and a new certificate. It fails unless a has issued the old one.
+func (a *Authority) Renew(keystore []byte, expires time.Time) ([]byte, error) {
+	pair, err := tls.X509KeyPair(keystore, keystore)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	template.NotBefore = time.Now().Add(-24 * time.Hour)
-	parent, signer := a.cert, a.key
-	if signer == nil {
-		parent, signer = template, key
+	old := pair.Leaf
+	if err := old.CheckSignatureFrom(a.cert); err != nil {
+		return nil, fmt.Errorf("the certificate %q is not from the authority %q: %w",
+			Subject(old), Subject(a.cert), err)
 	}
-	der, err = x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
-	return der, key, err
+	return a.sign(&x509.Certificate{
+		RawSubject: old.RawSubject, ExtKeyUsage: old.ExtKeyUsage, URIs: old.URIs, DNSNames: old.DNSNames,
+		IPAddresses: old.IPAddresses,
+	}, pair.PrivateKey.(crypto.Signer), expires)
+}
+
+// sign returns a keystore with key and a certificate like template.
+func (a *Authority) sign(template *x509.Certificate, key crypto.Signer, expires time.Time) ([]byte, error) {
+	template.KeyUsage = x509.KeyUsageDigitalSignature
+	template.NotBefore = time.Now().Add(-backdating)
+	template.NotAfter = expires
+	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
+	if err != nil {
+		return nil, err
+	}
+	chain := encodeCertificates(der)
+	if len(a.issuers) > 0 { // A client may trust only the root.
+		chain = append(chain, a.ChainPEM()...)
+	}
+	private, err := encodeKey(key)
+	return slices.Concat(private, chain), err
+}
+
+func newKey() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
+
+func encodeKey(key crypto.Signer) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
+}
+
+func encodeCertificates(ders ...[]byte) (text []byte) {
+	for _, der := range ders {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	return text
 }

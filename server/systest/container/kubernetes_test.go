@@ -164,7 +164,7 @@ func (k cluster) testFeatures(t *testing.T) {
 		t.Errorf("not every broker has its node's zone as its rack:\n%s", got)
 	}
 	expect(t, k.Run(t, inPod+"cluster log-dirs"+bootstrap), "/var/lib/highwater ", "/var/lib/highwater-1 ")
-	expect(t, k.Run(t, inPod+"debug bundle - --profile 0"+bootstrap+" | tar -tz"), "manifest.json", "metrics.txt")
+	expect(t, k.Run(t, inPod+"debug bundle - --cpu-profile 0"+bootstrap+" | tar -tz"), "manifest.json", "metrics.txt")
 
 	const outside = " -b 10.87.0.1:30091"
 	expect(t, k.admin(t, "highwater cluster describe"+outside), "10.87.0.1:30090", "10.87.0.1:30092")
@@ -267,5 +267,6 @@ func (k cluster) testPlainManifest(t *testing.T) {
 	k.await(t, "highwater cluster status -b localhost:4092")
 	k.Run(t, "highwater topic create t -p 6 -b localhost:4092; seq 100 | highwater produce t -b localhost:4192")
 	k.Run(t, "highwater consume t -b localhost:4292 | sort -n | cmp - <(seq 100)")
-	expect(t, k.Run(t, "kubectl exec highwater-0 -- highwater debug bundle - --profile 0 | tar -tz"), "manifest.json")
+	expect(t, k.Run(t, "kubectl exec highwater-0 -- highwater debug bundle - --cpu-profile 0 | tar -tz"),
+		"manifest.json")
 }

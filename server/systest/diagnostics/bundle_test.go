@@ -131,7 +131,7 @@ func testBundle(s *secured) {
 			s.configs["admin"]).Stdout, "east"), "the mirror is not listed")
 	})
 	path := filepath.Join(dir, "all.tar.gz")
-	s.run("admin", 0, "debug bundle "+path+" --profile 300ms --timeout 1m", "node-3: done")
+	s.run("admin", 0, "debug bundle "+path+" --cpu-profile 300ms --timeout 1m", "node-3: done")
 	s.run("admin", 1, "debug bundle "+path, "file exists")
 	if mode := target.Value(os.Stat(path)).Mode().Perm(); mode != 0o600 {
 		t.Errorf("the bundle has mode %o, want 600", mode)
@@ -186,7 +186,7 @@ func testFrozenBroker(s *secured) {
 	defer s.Brokers[1].Thaw(t)
 	target.Eventually(t, timeout, func() error { // The short timeout may be too short for the others too.
 		path := filepath.Join(t.TempDir(), "partial.tar.gz")
-		line := "debug bundle " + path + " --profile 0 --timeout 2s --command-config " + s.configs["admin"]
+		line := "debug bundle " + path + " --cpu-profile 0 --timeout 2s --command-config " + s.configs["admin"]
 		if _, err := s.Try(t, 10, line, "missing node-2: ", "no response within 2s"); err != nil {
 			return err
 		}
@@ -212,7 +212,7 @@ func TestBundle_BrokerWithoutCluster(t *testing.T) {
 	b.Launch(t)
 	target.Eventually(t, timeout, func() error {
 		os.Remove(path)
-		if _, err := c.Try(t, 10, "debug bundle "+path+" --profile 0 --timeout 2s", "missing cluster"); err != nil {
+		if _, err := c.Try(t, 10, "debug bundle "+path+" --cpu-profile 0 --timeout 2s", "missing cluster"); err != nil {
 			return err
 		}
 		files := readBundle(t, path)
@@ -222,7 +222,7 @@ func TestBundle_BrokerWithoutCluster(t *testing.T) {
 		return target.Expect(!lacking, "the bundle lacks parts:\n%s", files["manifest.json"])
 	})
 
-	r := c.Command(t, "debug", "bundle", "-", "--profile", "0", "--timeout", "2s")
+	r := c.Command(t, "debug", "bundle", "-", "--cpu-profile", "0", "--timeout", "2s")
 	target.Must(t, os.WriteFile(path, []byte(r.Stdout), 0o600))
 	if readBundle(t, path)["manifest.json"] == "" || !strings.Contains(r.Stderr, "files to standard output") ||
 		strings.Contains(r.Stdout, "files to standard output") {

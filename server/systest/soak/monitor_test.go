@@ -124,7 +124,7 @@ func (m *monitor) sampleIdleIfDue() {
 	for _, b := range []*broker{m.brokers[0], m.mirror} {
 		m.await(func() error {
 			name := fmt.Sprintf("bundle-%s-%05.0fs.tar.gz", b.name, time.Since(m.begun).Seconds())
-			_, err := m.try(b, "debug bundle %s --profile 0", filepath.Join(m.dir, name))
+			_, err := m.try(b, "debug bundle %s --cpu-profile 0", filepath.Join(m.dir, name))
 			return err
 		})
 	}

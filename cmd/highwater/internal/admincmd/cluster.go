@@ -7,16 +7,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/provision"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
 func newCluster() *cobra.Command {
-	return cli.Group("cluster", "Inspect a cluster, change its membership and reassign partitions",
+	return cli.Group("cluster", "Set up or inspect a cluster, change its membership and reassign partitions",
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
 		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterClients(), newClusterConfig(),
 		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance(),
 		newClusterReconcile(), newClusterExport(),
-		newClusterMaintenance())
+		newClusterMaintenance(), provision.NewCommand())
 }
 
 func parseSelector(arg string) (admin.Selector, error) {

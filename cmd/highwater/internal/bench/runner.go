@@ -69,8 +69,9 @@ type runner struct {
 func (r *runner) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	cli.AddConfigFlag(cmd, &r.clientFile)
+	cli.LoadsCluster(cmd, "server-config", "server-binary")
 	f.StringSliceVarP(&r.bootstrap, "bootstrap-server", "b", nil,
-		"`HOST:PORT`,... of a running cluster (default: start a temporary broker)")
+		"`HOST:PORT`,... of a running cluster (default: the profile's, or else a temporary broker)")
 	f.IntVar(&r.serverPID, "server-pid", 0, "with -b: process `ID` of a local broker, to report its resource usage")
 	f.StringVar(&r.serverFile, "server-config", "", "configuration `FILE` for the temporary broker")
 	f.StringVar(&r.serverPath, "server-binary", "",

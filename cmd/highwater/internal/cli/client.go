@@ -30,7 +30,7 @@ type Client struct {
 
 // AddClientFlags registers --bootstrap-server, --timeout and --command-config.
 func (c *Client) AddClientFlags(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVarP(&c.Bootstrap, "bootstrap-server", "b", []string{"127.0.0.1:9092"},
+	cmd.Flags().StringSliceVarP(&c.Bootstrap, bootstrapServerFlag, "b", []string{"127.0.0.1:9092"},
 		"bootstrap brokers, as `HOST:PORT`,...")
 	cmd.Flags().DurationVar(&c.Timeout, "timeout", 30*time.Second, "how long to wait for a broker's response")
 	AddConfigFlag(cmd, &c.Config)
@@ -74,7 +74,7 @@ func (c *Client) newDialer(ctx context.Context) (*Dialer, error) {
 	var err error
 	d.security, err = loadSecurity(c.Config)
 	if err != nil {
-		return nil, Usagef("client configuration: %w", err)
+		return nil, err
 	}
 	return d, nil
 }
@@ -152,10 +152,18 @@ func (c *Client) explain(err error) error {
 		return Usagef("%w", err)
 	case errors.As(err, &dial) && dial.Op == "dial" && c.dialer == nil:
 		return WithCode(ExitError, "cannot connect to a broker at %s: %w\n"+
-			"Name a running broker with --bootstrap-server, or start one with: highwater serve",
-			strings.Join(c.Bootstrap, ","), err)
+			"Name a running broker with --bootstrap-server%s, or start one with: highwater serve",
+			strings.Join(c.Bootstrap, ","), err, c.describeOtherSource())
 	}
 	return err
+}
+
+// describeOtherSource names the file from which the bootstrap addresses may have come, as a clause of a remedy.
+func (c *Client) describeOtherSource() string {
+	if c.Config == "" {
+		return ""
+	}
+	return " or as " + KeyBootstrap + " in " + c.Config
 }
 
 // ExplainTopic is like Explain, for an operation on one topic.

@@ -16,7 +16,7 @@ func HTTPClient(file string, timeout time.Duration) (c *http.Client, authorize f
 	}
 	s, err := loadSecurity(file)
 	if err != nil {
-		return nil, nil, Usagef("client configuration: %w", err)
+		return nil, nil, err
 	}
 	return &http.Client{Timeout: timeout, Transport: &http.Transport{TLSClientConfig: s.tls}}, s.authorize, nil
 }
@@ -35,7 +35,7 @@ func (s security) authorize(r *http.Request) error {
 		r.Header.Set("Authorization", "Bearer "+token)
 		return err
 	default:
-		r.SetBasicAuth(s.properties[keyUser], s.properties[keyPassword])
+		r.SetBasicAuth(s.properties.login())
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (o *Output) AddOutputFlag(cmd *cobra.Command) {
 
 // AddDryRunFlag registers --dry-run. With it, Print ends its text with a line that says that nothing was changed.
 func (o *Output) AddDryRunFlag(cmd *cobra.Command, usage string) {
-	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, usage)
+	cmd.Flags().BoolVar(&o.dryRun, dryRunFlag, false, usage)
 }
 
 // IsDryRun reports whether the flag of AddDryRunFlag is set.

@@ -13,7 +13,8 @@ func PrintQuickStart(w io.Writer, address string) {
   highwater consume greetings%[1]s`, bootstrapFlag(address))
 }
 
-// bootstrapFlag returns the -b flag that a local client needs to reach address, or "" for the default address.
+// bootstrapFlag returns the -b flag that a local client needs to reach address, or "" for the default address
+// while no profile would replace it.
 func bootstrapFlag(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -23,7 +24,7 @@ func bootstrapFlag(address string) string {
 		host = "127.0.0.1"
 	}
 	address = net.JoinHostPort(host, port)
-	if address == "127.0.0.1:9092" {
+	if t, err := ChooseTarget("", ""); address == "127.0.0.1:9092" && err == nil && t.Profile == "" {
 		return ""
 	}
 	return " -b " + address

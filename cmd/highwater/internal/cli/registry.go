@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,8 +23,9 @@ const (
 
 // AddRegistryFlag registers --registry.
 func AddRegistryFlag(cmd *cobra.Command, address *string) {
-	cmd.Flags().StringVar(address, "registry", "",
-		"`URL` of a broker's HTTP listener (default $"+registryEnv+" or "+defaultRegistry+")")
+	cmd.Flags().StringVar(address, registryFlag, "",
+		"`URL` of a broker's HTTP listener (default $"+
+			registryEnv+", the profile's "+KeyRegistry+" or "+defaultRegistry+")")
 }
 
 // RegistryClient returns a client of the schema registry. address is the value of --registry, and config that of
@@ -31,8 +35,23 @@ func RegistryClient(address, config string, timeout time.Duration) (*sr.Client, 
 	if err != nil {
 		return nil, err
 	}
-	address = cmp.Or(address, os.Getenv(registryEnv), defaultRegistry)
-	return sr.NewClient(sr.URLs(address), sr.HTTPClient(client), sr.PreReq(authorize))
+	settings, err := LoadSettings(config)
+	if err != nil {
+		return nil, err
+	}
+	address = cmp.Or(address, os.Getenv(registryEnv), settings[KeyRegistry])
+	if address == "" && slices.ContainsFunc(settings.BootstrapServers(), isRemote) {
+		// A broker on this host would be another cluster than the one that the command has named.
+		return nil, Usagef("%s does not say where its schema registry is: set %s there, or use --registry",
+			cmp.Or(config, "the environment"), KeyRegistry)
+	}
+	address = cmp.Or(address, defaultRegistry)
+	return sr.NewClient(sr.URLs(strings.Split(address, ",")...), sr.HTTPClient(client), sr.PreReq(authorize))
+}
+
+func isRemote(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // LoadSettings has checked the address.
+	return host != "localhost" && !net.ParseIP(host).IsLoopback()
 }
 
 // ExplainRegistry adds an exit code or a remedy to an error of the schema registry's client.

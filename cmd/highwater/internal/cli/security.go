@@ -30,8 +30,19 @@ import (
 // ConfigEnv is the environment variable that stands in for --command-config.
 const ConfigEnv = "HIGHWATER_CLIENT_CONFIG"
 
+// The flags that a profile provides or looks at.
+const (
+	configFlag          = "command-config"
+	bootstrapServerFlag = "bootstrap-server"
+	registryFlag        = "registry"
+	dryRunFlag          = "dry-run"
+)
+
 // Client properties, besides those that brokers have too.
 const (
+	KeyBootstrap = "bootstrap.servers"
+	KeyRegistry  = "schema.registry.url"
+
 	keyProtocol  = "security.protocol"
 	keyHostCheck = "ssl.endpoint.identification.algorithm"
 	keyMechanism = "sasl.mechanism"
@@ -49,6 +60,7 @@ const (
 )
 
 var clientKeys = []string{
+	KeyBootstrap, KeyRegistry,
 	keyProtocol, config.Truststore, config.Keystore, config.PrivateKey, "ssl.truststore.type", "ssl.keystore.type",
 	keyHostCheck, keyMechanism, keyUser, keyPassword, keyJAAS, keyTokenFile, keyTokenEndpoint, keyClientID,
 	keyClientSecret, keyScope, keyRegistryUser,
@@ -57,6 +69,7 @@ var clientKeys = []string{
 // librdkafkaKeys maps librdkafka's names to Kafka's.
 var librdkafkaKeys = map[string]string{
 	"ssl.ca.location": config.Truststore, "ssl.certificate.location": config.Keystore, "sasl.mechanisms": keyMechanism,
+	"metadata.broker.list":       KeyBootstrap,
 	"sasl.oauthbearer.client.id": keyClientID, "sasl.oauthbearer.client.secret": keyClientSecret,
 }
 
@@ -68,8 +81,8 @@ var (
 
 // AddConfigFlag registers --command-config.
 func AddConfigFlag(cmd *cobra.Command, file *string) {
-	cmd.Flags().StringVar(file, "command-config", "",
-		"properties `FILE` with TLS and SASL settings (default $"+ConfigEnv+")")
+	cmd.Flags().StringVar(file, configFlag, "",
+		"properties `FILE` with bootstrap.servers, TLS and SASL settings (default $"+ConfigEnv+")")
 }
 
 // security is how a client protects and authenticates its connections.
@@ -77,28 +90,27 @@ type security struct {
 	tls  *tls.Config         // nil without TLS
 	sasl []kgosasl.Mechanism // empty without SASL
 
-	properties properties
+	properties Settings
+	file       string // from which they were read, if any
 }
 
-// properties holds client settings by Kafka's names.
-type properties map[string]string
+// loadSecurity reads the file, if any, and then the environment. Its errors are usage errors.
+func loadSecurity(file string) (security, error) {
+	p, err := LoadSettings(file)
+	if err != nil {
+		return security{}, err
+	}
+	s, err := p.security()
+	if err != nil {
+		return s, settingsError(file, err)
+	}
+	s.file = file
+	return s, nil
+}
 
-// loadSecurity reads the file, if any, and then the environment.
-func loadSecurity(file string) (s security, err error) {
-	p := properties{}
-	file = cmp.Or(file, os.Getenv(ConfigEnv))
-	if file != "" {
-		if err := p.read(file); err != nil {
-			return s, err
-		}
-	}
-	for _, key := range clientKeys {
-		if value, set := os.LookupEnv(config.EnvName("client." + key)); set {
-			p[key] = value
-		}
-	}
+func (p Settings) security() (s security, err error) {
 	s.properties = p
-	if len(p) == 0 {
+	if !slices.ContainsFunc(SortedKeys(p), func(key string) bool { return key != KeyBootstrap && key != KeyRegistry }) {
 		return s, nil
 	}
 	protocol, err := config.ParseProtocol(p[keyProtocol]) // required, so that a mistake cannot select plaintext
@@ -118,8 +130,9 @@ func loadSecurity(file string) (s security, err error) {
 	return s, err
 }
 
-// read ignores keys that are not about security, so that the file can be shared with other clients.
-func (p properties) read(file string) error {
+// Read adds the settings of a file. It ignores keys that are about neither addresses nor security,
+// so that the file can be shared with other clients.
+func (p Settings) Read(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -142,7 +155,7 @@ func (p properties) read(file string) error {
 	return err
 }
 
-func (p properties) tlsConfig() (*tls.Config, error) {
+func (p Settings) tlsConfig() (*tls.Config, error) {
 	c := &tls.Config{}
 	if path := p[config.Truststore]; path != "" {
 		text, err := os.ReadFile(path)
@@ -163,18 +176,15 @@ func (p properties) tlsConfig() (*tls.Config, error) {
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
-	if check, set := p[keyHostCheck]; set && (check == "" || check == "none") {
+	if p.skipsHostCheck() {
 		certs.SkipHostname(c)
 	}
 	return c, nil
 }
 
-func (p properties) mechanism() (kgosasl.Mechanism, error) {
-	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
-		p["sasl."+m[1]] = cmp.Or(p["sasl."+m[1]], jaasEscapes.Replace(m[2]), m[3], m[4])
-	}
-	user, password := p[keyUser], p[keyPassword]
-	switch name := strings.ToUpper(cmp.Or(p[keyMechanism], config.ScramSHA512)); {
+func (p Settings) mechanism() (kgosasl.Mechanism, error) {
+	user, password := p.login()
+	switch name := p.mechanismName(); {
 	case name == config.OAuthBearer:
 		next, err := p.tokenSource()
 		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
@@ -194,7 +204,7 @@ func (p properties) mechanism() (kgosasl.Mechanism, error) {
 }
 
 // tokenSource returns a function that gives the token for a login. It does not contact a token endpoint yet.
-func (p properties) tokenSource() (func() (string, error), error) {
+func (p Settings) tokenSource() (func() (string, error), error) {
 	switch {
 	case p[keyTokenEndpoint] == "":
 		next := func() (string, error) { return sasl.ReadSecretFile(p[keyTokenFile]) } // tokens are renewed
@@ -210,21 +220,24 @@ func (p properties) tokenSource() (func() (string, error), error) {
 
 // explain adds a remedy to the error of a first request, if the security settings may have caused it.
 func (s security) explain(err error) error {
-	protocol := cmp.Or(s.properties[keyProtocol], "PLAINTEXT")
+	protocol, where := s.properties.protocolName(), "--command-config"
+	if s.file != "" {
+		where = s.file + " (--command-config or --profile)"
+	}
 	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
 	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
 	switch text := admin.ErrorText(err); {
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return fmt.Errorf("%w\nCheck the credentials and %s in --command-config", err, keyMechanism)
+		return fmt.Errorf("%w\nCheck the credentials and %s in %s", err, keyMechanism, where)
 	case untrusted:
-		return fmt.Errorf("%w\nCheck %s in --command-config", err, config.Truststore)
+		return fmt.Errorf("%w\nCheck %s in %s", err, config.Truststore, where)
 	case strings.Contains(text, "remote error: tls: "): // crypto/tls has no type for an alert
-		return fmt.Errorf("%w\nCheck %s in --command-config, and that the address is not the inter-broker listener",
-			err, config.Keystore)
+		return fmt.Errorf("%w\nCheck %s in %s, and that the address is not the inter-broker listener",
+			err, config.Keystore, where)
 	case plaintext, errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE),
 		errors.Is(err, kerr.IllegalSaslState), strings.Contains(text, admin.TextNeedsTLS):
-		return fmt.Errorf("%w\nThis client uses %s. Check that %s in --command-config matches the broker's listener, "+
-			"and that the address is not the inter-broker listener", err, protocol, keyProtocol)
+		return fmt.Errorf("%w\nThis client uses %s. Check that %s in %s matches the broker's listener, "+
+			"and that the address is not the inter-broker listener", err, protocol, keyProtocol, where)
 	}
 	return err
 }

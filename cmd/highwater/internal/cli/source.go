@@ -15,8 +15,8 @@ import (
 // contents of the files that it names. Configs that the file does not need are nil. It ignores the environment, which
 // describes the target.
 func ReadSourceConfig(file string) (map[string]*string, error) {
-	p := properties{}
-	if err := p.read(file); err != nil {
+	p := Settings{}
+	if err := p.Read(file); err != nil {
 		return nil, err
 	}
 	protocol, err := config.ParseProtocol(p[keyProtocol])
@@ -41,7 +41,7 @@ func ReadSourceConfig(file string) (map[string]*string, error) {
 	return configs, err
 }
 
-func (p properties) addSourceTLS(configs map[string]*string) error {
+func (p Settings) addSourceTLS(configs map[string]*string) error {
 	c, err := p.tlsConfig()
 	if err != nil {
 		return err
@@ -69,14 +69,15 @@ func (p properties) addSourceTLS(configs map[string]*string) error {
 	return nil
 }
 
-func (p properties) addSourceSASL(configs map[string]*string) error {
+func (p Settings) addSourceSASL(configs map[string]*string) error {
 	m, err := p.mechanism()
 	if err != nil {
 		return err
 	}
 	configs[metadata.MirrorMechanism] = new(m.Name())
 	if m.Name() != config.OAuthBearer {
-		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = new(p[keyUser]), new(p[keyPassword])
+		user, password := p.login()
+		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = &user, &password
 		return nil
 	}
 	if p[keyTokenEndpoint] != "" {

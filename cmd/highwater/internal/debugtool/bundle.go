@@ -49,14 +49,14 @@ The caller needs ALTER and DESCRIBE_CONFIGS on the cluster, and sees the topics 
 describe. A broker that does not respond within --timeout is left out. The exit code is 0 if the
 archive is complete, 10 if parts are missing, and 1 or 3 if nothing could be collected.`,
 		Example: `  highwater debug bundle
-  highwater debug bundle incident.tar.gz --profile 30s --timeout 10s
+  highwater debug bundle incident.tar.gz --cpu-profile 30s --timeout 10s
   kubectl exec highwater-0 -- highwater debug bundle - -b highwater-0.logs.svc:9092 >bundle.tar.gz`,
 		Args: cli.MaxArgs(1),
 		RunE: b.run,
 	}
 	b.AddClientFlags(cmd)
 	b.out.AddOutputFlag(cmd)
-	cmd.Flags().DurationVar(&b.profile, "profile", 5*time.Second, "length of the CPU profiles; 0 omits them")
+	cmd.Flags().DurationVar(&b.profile, "cpu-profile", 5*time.Second, "length of the CPU profiles; 0 omits them")
 	return cmd
 }
 
@@ -69,7 +69,7 @@ type bundleReport struct {
 
 func (b *bundleCommand) run(cmd *cobra.Command, args []string) error {
 	if b.profile < 0 || b.profile > diagnostics.MaxWindow {
-		return cli.Usagef("--profile must be between 0 and %s, not %s", diagnostics.MaxWindow, b.profile)
+		return cli.Usagef("--cpu-profile must be between 0 and %s, not %s", diagnostics.MaxWindow, b.profile)
 	}
 	directory := "highwater-bundle-" + time.Now().UTC().Format("20060102T150405Z")
 	r := &bundleReport{File: directory + ".tar.gz"}

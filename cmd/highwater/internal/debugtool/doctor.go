@@ -1,8 +1,12 @@
 package debugtool
 
 import (
+	"cmp"
+	"context"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +19,7 @@ import (
 
 // doctorCommand holds the flags of `doctor`.
 type doctorCommand struct {
+	profile    *string
 	out        cli.Output
 	file, data string
 	timeout    time.Duration
@@ -29,7 +34,8 @@ func NewDoctorCommand() *cobra.Command {
 		Short: "Check whether this host suits a broker",
 		Long: `Check each data directory (access, file system, free space, direct I/O, io_uring, flush latency) and
 the host (open files, file size, memory, clock, the store of tiered storage). Each check has a verdict:
-ok, warning, failure or skipped. A warning or a failure comes with a remedy.
+ok, warning, failure or skipped. A warning or a failure comes with a remedy. With a profile, it
+also tests the login to that cluster.
 
 The configuration is read as by 'highwater serve'. Run the command as the broker's user, and in its
 container if it has one. A broker may be running: the command takes no lock, and writes less than
@@ -42,6 +48,7 @@ The exit code is 0 without failures, 10 with a failure, and 2 if the configurati
 		RunE: func(cmd *cobra.Command, _ []string) error { return d.run(cmd) },
 	}
 	d.out.AddOutputFlag(cmd)
+	d.profile = cli.AddProfileFlag(cmd)
 	cmd.Flags().StringVar(&d.file, "config", "", "configuration `FILE` in server.properties format")
 	cmd.Flags().StringVar(&d.data, "data", "", "data directory `DIR`, or several separated by commas (log.dirs)")
 	cmd.Flags().DurationVar(&d.timeout, "timeout", 10*time.Second, "how long each check may take")
@@ -72,6 +79,7 @@ func (d *doctorCommand) run(cmd *cobra.Command) error {
 		return cli.Usagef("%w", err)
 	}
 	r := &doctorReport{Checks: doctor.Run(cmd.Context(), &c, d.timeout)}
+	r.Checks = slices.Concat(d.checkProfile(cmd.Context()), r.Checks)
 	if err := cmd.Context().Err(); err != nil {
 		return err
 	}
@@ -90,6 +98,33 @@ func (d *doctorCommand) run(cmd *cobra.Command) error {
 		return cli.WithCode(cli.ExitFinding, "this host did not pass the check")
 	}
 	return nil
+}
+
+// checkProfile tests the login to the cluster of the profile. It returns nothing if the profile names none.
+func (d *doctorCommand) checkProfile(ctx context.Context) []doctor.Result {
+	t, err := cli.ChooseTarget("", *d.profile)
+	var settings cli.Settings
+	if err == nil {
+		settings, err = cli.LoadSettings(t.File)
+	}
+	client := cli.Client{Bootstrap: settings.BootstrapServers(), Timeout: d.timeout, Config: t.File}
+	if err == nil && len(client.Bootstrap) == 0 {
+		return nil
+	}
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, d.timeout)
+		defer cancel()
+		_, _, err = client.Reach(ctx)
+	}
+	if err != nil {
+		detail, remedy, _ := strings.Cut(err.Error(), "\n")
+		return []doctor.Result{{
+			Check: "profile", Verdict: doctor.Warning, Detail: detail,
+			Remedy: cmp.Or(remedy, "Correct the profile, or start its cluster."),
+		}}
+	}
+	name := cmp.Or(t.Profile, t.File, "the environment")
+	return []doctor.Result{{Check: "profile", Verdict: doctor.OK, Detail: name + " reaches its cluster"}}
 }
 
 func (r *doctorReport) print(w io.Writer) {

@@ -97,7 +97,7 @@ func (c *cluster) run(cmd *cobra.Command) error {
 		return fmt.Errorf("locate the highwater executable: %w", err)
 	}
 	if c.secure {
-		c.files, err = prepareSecure(c.data, c.nodes)
+		c.files, err = prepareSecure(c.data, c.clientAddresses())
 		if err != nil {
 			return fmt.Errorf("dev --secure: %w", err)
 		}
@@ -174,12 +174,16 @@ func (c *cluster) brokerArgs(id int) []string {
 	return append(args, c.extraArgs...)
 }
 
-// printBanner prints the cluster's addresses and example commands.
-func (c *cluster) printBanner(w io.Writer, ready int) {
-	var clients []string
+func (c *cluster) clientAddresses() (clients []string) {
 	for id := range c.nodes {
 		clients = append(clients, c.address(0, id+1))
 	}
+	return clients
+}
+
+// printBanner prints the cluster's addresses and example commands.
+func (c *cluster) printBanner(w io.Writer, ready int) {
+	clients := c.clientAddresses()
 	cli.Linef(w, "%d of %d brokers are ready: clients at %s, data in %s",
 		ready, c.nodes, strings.Join(clients, ","), c.data)
 	cli.Linef(w, "Console: http://%s/console/", c.address(httpPortOffset, 1))

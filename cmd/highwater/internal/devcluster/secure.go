@@ -7,49 +7,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/provision"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
-// The files of a secure cluster, besides each broker's keystore and configuration.
-const (
-	caFile       = "ca.pem"
-	passwordFile = "admin.password"
-	clientFile   = "client.properties"
-	kcatFile     = "librdkafka.properties"
-)
-
-const (
-	brokerTemplate = `listener.security.protocol.map=CONTROLLER:SSL
-ssl.keystore.location={keystore}
-ssl.truststore.location={ca}
-sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN
-sasl.bootstrap.password.file={password file}
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users=User:admin
-`
-	clientTemplate = `security.protocol=SASL_SSL
-ssl.truststore.type=PEM
-ssl.truststore.location={ca}
-sasl.mechanism=SCRAM-SHA-512
-sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
-  username="admin" password="{password}";
-`
-	// PLAIN works with every version of librdkafka, and SCRAM only from 2.6.1.
-	kcatTemplate = `security.protocol=SASL_SSL
-ssl.ca.location={ca}
-sasl.mechanism=PLAIN
-sasl.username=admin
-sasl.password={password}
-`
-)
-
-// secureDir is the absolute path of the directory with those files.
+// secureDir is the absolute path of the directory with the files of a secure cluster.
 type secureDir string
 
 func (d secureDir) path(name string) string { return filepath.Join(string(d), name) }
@@ -57,8 +24,9 @@ func (d secureDir) keystore(id int) string  { return d.path(fmt.Sprintf("node-%d
 func (d secureDir) config(id int) string    { return d.path(fmt.Sprintf("node-%d.properties", id)) }
 
 // prepareSecure writes the files below data. It keeps the password of an earlier run, and also the certificates unless
-// the cluster has grown.
-func prepareSecure(data string, nodes int) (secureDir, error) {
+// the cluster has grown. clients has the address of each broker.
+func prepareSecure(data string, clients []string) (secureDir, error) {
+	nodes := len(clients)
 	path, err := filepath.Abs(filepath.Join(data, "security"))
 	if err != nil {
 		return "", err
@@ -72,22 +40,19 @@ func prepareSecure(data string, nodes int) (secureDir, error) {
 			return "", err
 		}
 	}
-	password, err := sasl.ReadSecretFile(d.path(passwordFile))
+	password, err := sasl.ReadSecretFile(d.path(provision.PasswordFile))
 	if errors.Is(err, os.ErrNotExist) {
 		password = rand.Text()
-		err = os.WriteFile(d.path(passwordFile), []byte(password+"\n"), 0o600)
+		err = os.WriteFile(d.path(provision.PasswordFile), []byte(password+"\n"), 0o600)
 	}
 	if err != nil {
 		return "", err
 	}
-	write := func(path, template string, id int) error {
-		values := strings.NewReplacer("{ca}", d.path(caFile), "{keystore}", d.keystore(id), "{password}", password,
-			"{password file}", d.path(passwordFile))
-		return os.WriteFile(path, []byte(values.Replace(template)), 0o600)
-	}
-	err = errors.Join(write(d.path(clientFile), clientTemplate, 0), write(d.path(kcatFile), kcatTemplate, 0))
+	truststore := d.path(provision.TruststoreFile)
+	err = provision.WriteClientFiles(path, truststore, password, clients, "")
 	for id := 1; id <= nodes && err == nil; id++ {
-		err = write(d.config(id), brokerTemplate, id)
+		properties := provision.BrokerSecurity(d.keystore(id), truststore, d.path(provision.PasswordFile))
+		err = os.WriteFile(d.config(id), []byte(properties), 0o600)
 	}
 	return d, err
 }
@@ -98,7 +63,7 @@ func (d secureDir) issueCertificates(nodes int) error {
 	if err != nil {
 		return err
 	}
-	err = os.WriteFile(d.path(caFile), ca.PEM(), 0o600)
+	err = os.WriteFile(d.path(provision.TruststoreFile), ca.PEM(), 0o600)
 	for id := 1; id <= nodes && err == nil; id++ {
 		var keystore []byte
 		keystore, err = ca.Issue(fmt.Sprintf("broker-%d", id), event.NodeID(id), expires)
@@ -113,5 +78,5 @@ func (d secureDir) printUsage(w io.Writer) {
 	cli.Linef(w, `Clients need SASL_SSL. To connect as the user admin:
   export %s=%q
 Kafka's tools take that file with --command-config, and kcat takes %s with -F.`,
-		cli.ConfigEnv, d.path(clientFile), kcatFile)
+		cli.ConfigEnv, d.path(provision.ClientFile), provision.KcatFile)
 }

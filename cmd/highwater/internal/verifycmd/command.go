@@ -57,6 +57,7 @@ checked), 15 pass, but the run was cut short or left something behind.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
 	}
 	c.client.AddClientFlags(cmd)
+	cli.LoadsCluster(cmd)
 	c.out.AddOutputFlag(cmd)
 	f := cmd.Flags()
 	c.client.Timeout = time.Minute

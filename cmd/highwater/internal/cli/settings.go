@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// Settings holds the settings of a client by Kafka's names.
+type Settings map[string]string
+
+// LoadSettings reads a client file, if any, and then the environment. It does not open the files that they name.
+func LoadSettings(file string) (Settings, error) {
+	p := Settings{}
+	if file != "" {
+		if err := p.Read(file); err != nil {
+			return nil, settingsError(file, err)
+		}
+	}
+	for _, key := range clientKeys {
+		if value, set := os.LookupEnv(config.EnvName("client." + key)); set {
+			p[key] = value
+		}
+	}
+	if err := p.checkAddresses(); err != nil {
+		return nil, settingsError(file, err)
+	}
+	return p, nil
+}
+
+// settingsError returns a usage error for the settings from file, which may be "", and the environment.
+func settingsError(file string, err error) error {
+	if file == "" {
+		return Usagef("client configuration: %w", err)
+	}
+	return Usagef("client configuration: %w\nCorrect %s, or choose another file or profile", err, file)
+}
+
+// BootstrapServers returns the addresses in bootstrap.servers.
+func (p Settings) BootstrapServers() []string {
+	return strings.FieldsFunc(p[KeyBootstrap], func(r rune) bool { return r == ',' || r == ' ' })
+}
+
+func (p Settings) checkAddresses() error {
+	for _, address := range p.BootstrapServers() {
+		if _, err := config.ParseAddress(address); err != nil {
+			return fmt.Errorf("%s: %w", KeyBootstrap, err)
+		}
+	}
+	return nil
+}
+
+// Check returns why a client could not use p, or nil. It contacts nothing.
+func (p Settings) Check() error {
+	if err := p.checkAddresses(); err != nil {
+		return err
+	}
+	_, err := maps.Clone(p).security()
+	return err
+}
+
+// Set sets a key, by Kafka's or librdkafka's name. An empty value is a value too.
+func (p Settings) Set(key, value string) error {
+	key = cmp.Or(librdkafkaKeys[key], key)
+	if !slices.Contains(clientKeys, key) {
+		return fmt.Errorf("unsupported key %q%s", key, config.DidYouMean(key, clientKeys))
+	}
+	p[key] = value
+	return nil
+}
+
+// SetLogin replaces the user and the password, in whichever form p has them.
+func (p Settings) SetLogin(user, password string) {
+	delete(p, keyJAAS)
+	p[keyUser], p[keyPassword] = user, password
+}
+
+// User returns the SASL user, or "".
+func (p Settings) User() string {
+	user, _ := p.login()
+	return user
+}
+
+// login returns the user and the password for SCRAM and PLAIN.
+func (p Settings) login() (user, password string) {
+	options := map[string]string{}
+	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
+		options[m[1]] = cmp.Or(options[m[1]], jaasEscapes.Replace(m[2]), m[3], m[4])
+	}
+	return cmp.Or(p[keyUser], options["username"]), cmp.Or(p[keyPassword], options["password"])
+}
+
+func (p Settings) mechanismName() string {
+	return strings.ToUpper(cmp.Or(p[keyMechanism], config.ScramSHA512))
+}
+
+// MakePathsAbsolute lets p work from any directory. A relative path that leads nowhere from the working directory is
+// taken as relative to dir.
+func (p Settings) MakePathsAbsolute(dir string) (err error) {
+	for _, key := range []string{config.Truststore, config.Keystore, config.PrivateKey, keyTokenFile} {
+		path := p[key]
+		if path == "" || filepath.IsAbs(path) {
+			continue
+		}
+		if _, err := os.Stat(path); err != nil {
+			path = filepath.Join(dir, path)
+		}
+		p[key], err = filepath.Abs(path)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// propertyEscapes are those of java.util.Properties that a value needs.
+var propertyEscapes = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`, "\f", `\f`)
+
+// FormatProperty returns one line of a properties file.
+func FormatProperty(key, value string) string {
+	value = propertyEscapes.Replace(value)
+	if strings.HasPrefix(value, " ") {
+		value = `\u0020` + value[1:]
+	}
+	if strings.HasSuffix(value, " ") {
+		value = value[:len(value)-1] + `\u0020`
+	}
+	return key + "=" + value + "\n"
+}
+
+// Properties returns p as a client file.
+func (p Settings) Properties() string {
+	var b strings.Builder
+	for _, key := range clientKeys {
+		if value, set := p[key]; set {
+			b.WriteString(FormatProperty(key, value))
+		}
+	}
+	return b.String()
+}

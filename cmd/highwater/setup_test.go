@@ -1,0 +1,291 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"go/format"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// enterHome gives the test an empty working directory, and a user without profiles.
+func enterHome(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv(cli.ProfileEnv, "")
+}
+
+// expectCommand runs a command line, and returns its standard output.
+func expectCommand(t *testing.T, wantCode int, want, line string) string {
+	t.Helper()
+	code, stdout, stderr := runCommand(strings.Fields(line)...)
+	if code != wantCode || !strings.Contains(stdout+stderr, want) {
+		t.Fatalf("%s: got exit %d and\n%s%s\nwant exit %d and %q", line, code, stdout, stderr, wantCode, want)
+	}
+	return stdout
+}
+
+func readOrFail(t *testing.T, path string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+func writeOrFail(t *testing.T, path string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// verifiedKeystore returns the keystore of host, which the administrator's truststore must accept.
+func verifiedKeystore(t *testing.T, host string) tls.Certificate {
+	t.Helper()
+	text := readOrFail(t, "highwater-cluster/hosts/"+host+"/broker.pem")
+	pair, err := tls.X509KeyPair(text, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(readOrFail(t, "highwater-cluster/admin/ca.pem"))
+	if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: roots}); err != nil {
+		t.Fatalf("%s: %v", host, err)
+	}
+	return pair
+}
+
+func TestClusterInit_KeepsKeysSecretAndNeverReplacesThem(t *testing.T) {
+	enterHome(t)
+	out := expectCommand(t, 0, "broker,voter", "cluster init b1@a b2@a,b3@b 10.0.0.4@c --days 30")
+	if strings.Contains(out, "warning") {
+		t.Errorf("got %s\nwant no warning for voters in three racks", out)
+	}
+	authorityKey := readOrFail(t, "highwater-cluster/admin/ca.key")
+	old := verifiedKeystore(t, "10.0.0.4")
+
+	expectCommand(t, cli.ExitError, "never overwritten", "cluster init b1 b2 b3")
+	expectCommand(t, cli.ExitError, "never overwritten", "cluster init --add b5@a B2@a")
+	expectCommand(t, 0, "5     b5", "cluster init --add b5@b")
+	expectCommand(t, 0, "need no restart", "cluster init --renew")
+	expectCommand(t, 0, "the authority is renewed too", "cluster init --renew --days 3650")
+
+	renewed := verifiedKeystore(t, "10.0.0.4")
+	if !bytes.Equal(old.Leaf.RawSubjectPublicKeyInfo, renewed.Leaf.RawSubjectPublicKeyInfo) ||
+		!renewed.Leaf.NotAfter.After(old.Leaf.NotAfter) {
+		t.Errorf("got a certificate until %s, want a longer one for the same key", renewed.Leaf.NotAfter)
+	}
+	verifiedKeystore(t, "b5")
+	added := string(readOrFail(t, "highwater-cluster/hosts/b5/server.properties"))
+	for _, want := range []string{"SASL_SSL://b5:9092", "=1@b1:9093,3@b3:9093,4@10.0.0.4:9093", "broker.rack=b\n"} {
+		if !strings.Contains(added, want) {
+			t.Errorf("got the configuration\n%s\nwant %q in it", added, want)
+		}
+	}
+	err := filepath.WalkDir("highwater-cluster", func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := e.Info()
+		if err == nil && info.Mode().Perm()&0o077 != 0 {
+			t.Errorf("%s has the mode %s, want it closed to other users", path, info.Mode())
+		}
+		if !e.IsDir() && bytes.Contains(readOrFail(t, path), authorityKey) != strings.HasSuffix(path, "admin/ca.key") {
+			t.Errorf("%s: want the authority's first key in admin/ca.key, and nowhere else", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestClusterInit_WarnsAndRefuses(t *testing.T) {
+	enterHome(t)
+	writeOrFail(t, "c.yaml", []byte("brokers: [{id: 7, disks: 2}, {id: 8}, {id: 9}]\ncontrollers: 3\n"+
+		"configs: {default.replication.factor: 2}\n"))
+	for i, c := range []struct {
+		code       int
+		args, want string
+	}{
+		{0, "b1", "warning: the quorum has 1 voter"},
+		{0, "b1 b2", "warning: with 2 broker(s)"},
+		{0, "b1@a b2@a b3@b", "warning: rack a has 2 of 3 voters"},
+		{0, "b1@a b2 b3", "warning: 2 of 3 hosts have no rack"},
+		{0, "--cluster c.yaml n{id} --log-dirs /a,/b", "n7"},
+		{2, "--cluster c.yaml n{id}", "node 7 has 2 disks"},
+		{2, "--cluster c.yaml b1 b2 --log-dirs /a,/b", "6 nodes, but 2 hosts"},
+		{2, "b1:9092", "without a port"},
+		{2, "../b1", "no host name"},
+		{2, "0.0.0.0", "cannot dial"},
+		{2, "b1 B1", "named twice"},
+		{2, "b1 b2 b3 --port 9093", "would be invalid"},
+		{2, "--renew", "has no hosts"},
+		{2, "--add b4 --port 1", "only to a new cluster"},
+		{2, "b1 --ca-cert c.yaml --ca-key c.yaml", "no authority"},
+	} {
+		dir := fmt.Sprint("d", i)
+		expectCommand(t, c.code, c.want, "cluster init --dir "+dir+" "+c.args)
+		if left, _ := filepath.Glob("*" + dir + "*"); c.code != 0 && len(left) > 0 {
+			t.Errorf("%s: got %v, want no file after an error", c.args, left)
+		}
+	}
+	for host, want := range map[string]string{
+		"n7": "log.dirs=/a,/b\n", "n8": "default.replication.factor=2\n", "n1": "process.roles=controller\n",
+	} {
+		if got := string(readOrFail(t, "d4/hosts/"+host+"/server.properties")); !strings.Contains(got, want) {
+			t.Errorf("%s: got\n%s\nwant %q in it", host, got, want)
+		}
+	}
+}
+
+func TestClusterInit_UsesTheUsersAuthority(t *testing.T) {
+	enterHome(t)
+	for _, name := range []string{"own", "other"} {
+		ca, _ := certs.NewAuthority(time.Now().Add(48 * time.Hour))
+		key, _ := ca.KeyPEM()
+		writeOrFail(t, name+".pem", ca.PEM())
+		writeOrFail(t, name+".key", key)
+	}
+	expectCommand(t, 0, "expire early", "cluster init b1 b2 b3 --ca-cert own.pem --ca-key own.key")
+	if _, err := os.Stat("highwater-cluster/admin/ca.key"); err == nil {
+		t.Error("the key of the user's authority was copied")
+	}
+	expectCommand(t, cli.ExitUsage, "--ca-cert and --ca-key", "cluster init --renew")
+	for _, action := range []string{"--renew", "--add b4"} {
+		expectCommand(t, cli.ExitError, "is not from", "cluster init --ca-cert other.pem --ca-key other.key "+action)
+		expectCommand(t, 0, "", "cluster init --ca-cert own.pem --ca-key own.key "+action)
+	}
+	verifiedKeystore(t, "b4")
+}
+
+func TestProfiles_SelectTheCluster(t *testing.T) {
+	enterHome(t)
+	const list = "topic list --timeout 1s"
+	expectCommand(t, 0, "commands now use a", "profile create a --bootstrap 127.0.0.1:1")
+	expectCommand(t, 0, "", "profile create b --bootstrap 127.0.0.1:2")
+	writeOrFail(t, "c.properties", []byte("bootstrap.servers=127.0.0.1:3\nlinger.ms=5\n"))
+	expectCommand(t, 1, "broker at 127.0.0.1:1", list)
+	expectCommand(t, 1, "broker at 127.0.0.1:2", list+" --profile b")
+	expectCommand(t, 1, "broker at 127.0.0.1:3", list+" --command-config c.properties")
+	expectCommand(t, 1, "broker at 127.0.0.1:4", list+" --profile b -b 127.0.0.1:4")
+	for _, line := range []string{"topic delete t", "verify", "bench produce"} {
+		expectCommand(t, 1, "cluster: a (127.0.0.1:1)", line+" --timeout 1s")
+	}
+
+	path := filepath.Join(os.Getenv("XDG_CONFIG_HOME"), "highwater/profiles/a.properties")
+	writeOrFail(t, path, []byte("bootstrap.servers=127.0.0.1:1\nsecurity.protocol=SASL_SSL\n"))
+	expectCommand(t, cli.ExitUsage, "needs sasl.username and sasl.password\nCorrect "+path, list)
+	expectCommand(t, cli.ExitUsage, path, list+" -b 127.0.0.1:1")
+	expectCommand(t, 1, "broker at 127.0.0.1:4", list+" -b 127.0.0.1:4") // Another cluster gets no settings from it.
+	expectCommand(t, cli.ExitUsage, `the profile "c" does not exist`, list+" --profile c")
+	expectCommand(t, cli.ExitUsage, "cannot name a profile", "profile create ../c --bootstrap h:1")
+	expectCommand(t, 1, "already exists", "profile create a --bootstrap h:1")
+
+	expectCommand(t, 0, "", "profile create far --bootstrap far.invalid:9092 --use")
+	expectCommand(t, cli.ExitUsage, "schema.registry.url", "schema list")
+	expectCommand(t, 0, "*        far", "profile list")
+	expectCommand(t, 0, "", "profile delete far")
+	expectCommand(t, cli.ExitUsage, "no profile is current", "profile print java")
+}
+
+func TestProfiles_PrintSettingsThatReadBack(t *testing.T) {
+	enterHome(t)
+	const password = `a "b" \c; d`
+	writeOrFail(t, "password", []byte(password))
+	expectCommand(t, 0, "", "cluster init b1 b2 b3")
+	expectCommand(t, 0, "", "profile create prod --from highwater-cluster/admin/client.properties")
+	expectCommand(t, 0, "", "profile create shop --like prod --user shop --password-file password --use")
+	writeOrFail(t, "java.properties", []byte(expectCommand(t, 0, "ScramLoginModule", "profile print java")))
+	expectCommand(t, 0, "", "profile create copy --from java.properties --use")
+	expectCommand(t, 0, "\nsasl.password="+password+"\n", "profile print librdkafka")
+	source := expectCommand(t, 0, fmt.Sprintf("Pass: %q", password), "profile print franz-go")
+	if formatted, err := format.Source([]byte(source)); err != nil || string(formatted) != source {
+		t.Errorf("got %v and\n%s\nwant formatted Go", err, source)
+	}
+}
+
+// Three brokers start from the files as they are, apart from what lets them share a host.
+func TestClusterInit_StartsAClusterAndRenewsItUnderLoad(t *testing.T) {
+	testsize.Require(t, testsize.CI, "starts a secured cluster")
+	enterHome(t)
+	hosts, port := []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"}, freePorts(t, 3)
+	expectCommand(t, 0, "", fmt.Sprintf("cluster init %s --config-dir . --log-dirs data --port %d "+
+		"--controller-port %d --https-port %d --days 30", strings.Join(hosts, ","), port, port+1, port+2))
+	binary, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, host := range hosts {
+		ctx, stop := context.WithCancel(context.Background())
+		broker := exec.CommandContext(ctx, binary, "serve", "--config", "server.properties", "--shards", "1")
+		broker.Dir = filepath.Join("highwater-cluster", "hosts", host)
+		broker.Env = append(os.Environ(),
+			fmt.Sprintf("%s=SASL_SSL://%s:%d,CONTROLLER://%[2]s:%[4]d",
+				config.EnvName("listeners"), host, port, port+1),
+			fmt.Sprintf("%s=https://%s:%d", config.EnvName("http.listener"), host, port+2))
+		var log bytes.Buffer
+		broker.Stderr = &log
+		if err := broker.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			stop()
+			_ = broker.Wait() // It reports the kill.
+			if t.Failed() {
+				t.Logf("%s:\n%s", host, &log)
+			}
+		})
+	}
+	expectCommand(t, 0, "", "profile create prod --from highwater-cluster/admin/client.properties")
+	expectCommand(t, 0, "", "cluster status --wait 2m")
+	expectCommand(t, 0, "", "schema list")
+	if _, stdout, _ := runCommand("doctor", "--data", t.TempDir()); !strings.Contains(stdout, "prod reaches its") {
+		t.Errorf("doctor: got\n%s\nwant a check of the profile", stdout)
+	}
+	expectCommand(t, 1, "", "topic list --profile none --timeout 2s -b "+fmt.Sprint(hosts[0], ":", port))
+
+	renewed := make(chan int, 1)
+	time.AfterFunc(2*time.Second, func() {
+		code, _, _ := runCommand("cluster", "init", "--renew")
+		renewed <- code
+	})
+	expectCommand(t, 0, "pass:", "verify --duration 4s")
+	if code := <-renewed; code != 0 {
+		t.Fatalf("the renewal exits with %d, want 0", code)
+	}
+	for _, host := range hosts {
+		want := verifiedKeystore(t, host).Leaf
+		for deadline := time.Now().Add(time.Minute); !servedCertificate(t, fmt.Sprint(host, ":", port)).Equal(want); {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s still serves its old certificate", host)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+}
+
+func servedCertificate(t *testing.T, address string) *x509.Certificate {
+	t.Helper()
+	conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true}) // The caller compares it.
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0]
+}
