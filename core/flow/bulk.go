@@ -32,8 +32,8 @@ func NewBulk(unit int64) *Bulk { return &Bulk{Send: Limiter{unit: unit}, Receive
 // because bytes in a socket cannot be taken back.
 func (b *Bulk) Start(now event.Time) {
 	if b.Send.rate == 0 {
-		b.Send.rate = initialRate * b.Send.unit
-		b.Receive.rate = initialRate * b.Receive.unit
+		b.Send.setRate(now, initialRate*b.Send.unit)
+		b.Receive.setRate(now, initialRate*b.Receive.unit)
 		b.intervalStart = now
 	}
 }

@@ -20,9 +20,9 @@ const (
 // Limiter paces bulk traffic in one direction. Its rate rises while it is used, and falls while commits are delayed,
 // like the window of LEDBAT (RFC 6817). A nil Limiter limits nothing.
 type Limiter struct {
-	unit    int64
-	rate    int64               // bytes per second; 0 until Bulk.Start
-	readyAt [classes]event.Time // when each class has paid for its transfers
+	unit   int64
+	rate   int64          // bytes per second; 0 until Bulk.Start
+	pacers [classes]Pacer // Each has the whole rate, and is charged once for every class that shares it.
 
 	// These cover the current interval.
 	used     int64
@@ -61,7 +61,7 @@ func (l *Limiter) ReadyAt(c Class) event.Time {
 	if l == nil {
 		return 0
 	}
-	return l.readyAt[c]
+	return l.pacers[c].readyAt
 }
 
 // Portion lowers the size of a transfer to one that delays no commit for long.
@@ -69,7 +69,7 @@ func (l *Limiter) Portion(size int64) int64 {
 	if l.Rate() == 0 {
 		return size
 	}
-	return min(size, max(MulDiv(l.rate, int64(portionTime), int64(event.Second)), l.unit))
+	return min(size, max(MulDiv(l.rate, int64(portionTime), int64(event.Second)), l.unit/4, 1))
 }
 
 // Charge accounts for a transfer of class c. Negative bytes correct an earlier estimate.
@@ -79,23 +79,18 @@ func (l *Limiter) Charge(now event.Time, c Class, bytes int64) {
 	}
 	l.used += bytes
 	sharers := int64(1)
-	for other, at := range l.readyAt {
-		if Class(other) != c && at > now-portionTime {
+	for other, p := range l.pacers {
+		if Class(other) != c && p.readyAt > now-portionTime {
 			sharers++
 		}
 	}
-	duration := event.Time(MulDiv(max(bytes, -bytes)*sharers, int64(event.Second), l.rate))
-	if bytes < 0 {
-		l.readyAt[c] = max(l.readyAt[c]-duration, 0)
-		return
-	}
-	l.readyAt[c] = max(l.readyAt[c], now-portionTime) + duration // A late timer costs no throughput.
+	l.pacers[c].Charge(now-portionTime, bytes*sharers) // A late timer costs no throughput.
 }
 
 // isPausing reports whether a class must wait beyond the time at.
 func (l *Limiter) isPausing(at event.Time) bool {
-	for _, readyAt := range l.readyAt {
-		if readyAt > at {
+	for _, p := range l.pacers {
+		if p.readyAt > at {
 			return true
 		}
 	}
@@ -122,7 +117,7 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 	} else {
 		l.delayedFor = 0
 		l.calmFor += int(min(elapsed/Interval, cautiousIntervals))
-		if usedRate >= l.rate*2/3 {
+		if usedRate >= l.rate-l.rate/6 {
 			rate = l.raised()
 		} else if followsReserve { // Only a burst of writes has raised the rate, which says nothing about what is left.
 			rate = min(rate, initialRate*l.unit)
@@ -156,12 +151,9 @@ func (l *Limiter) raised() int64 {
 	return l.rate + l.rate/32 + l.unit/4 // The constant part evens out the shares of shards and brokers.
 }
 
-// setRate also applies to the bytes whose pause has not ended.
 func (l *Limiter) setRate(now event.Time, rate int64) {
-	for c, at := range l.readyAt {
-		if at > now {
-			l.readyAt[c] = now + event.Time(MulDiv(int64(at-now), l.rate, rate))
-		}
+	for c := range l.pacers {
+		l.pacers[c].SetRate(now, rate)
 	}
 	l.rate = rate
 }

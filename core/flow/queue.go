@@ -35,6 +35,7 @@ const (
 	Advanced                // The value has another part.
 	Skipped                 // The part must wait, and other keys may overtake it.
 	Blocked                 // The part must wait, and is served before any other.
+	Stopped                 // The part has not been tried, and no later one is.
 )
 
 // Len returns the number of values.
@@ -71,12 +72,15 @@ func (q *Queue[K, V]) schedule(k *keyQueue[K, V]) {
 	q.turns = slices.Insert(q.turns, i, k)
 }
 
-// Serve calls serve for the first value of each key in turn, until one is Blocked or all are Skipped. serve must not
-// use the queue.
+// Serve calls serve for the first value of each key in turn, until one is Blocked or Stopped, or all are Skipped. serve
+// must not use the queue.
 func (q *Queue[K, V]) Serve(serve func(v V) Outcome) {
 	for i := 0; i < len(q.turns); {
 		k := q.turns[i]
 		outcome := serve(k.values[0])
+		if outcome == Stopped {
+			return
+		}
 		if outcome == Skipped {
 			i++
 			continue

@@ -44,9 +44,13 @@ const (
 	// extraUnits is added to every limit. Windows that share a link then converge to equal shares.
 	extraUnits = 1
 	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
-	tolerableDelay = 50 * event.Millisecond
+	tolerableDelay = 25 * event.Millisecond
 	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
 	maxUsualDelay = 100 * event.Millisecond
+	// usualPeriod is for how long the least delay counts as the usual one.
+	usualPeriod = 10 * event.Second
+	// reportPeriod is long enough for each shard of an idle receiver to report its round trip.
+	reportPeriod = event.Second
 )
 
 // NewWindow returns an empty Window that aims at a delay of target plus two round trips.
@@ -58,7 +62,7 @@ func NewWindow(unit int64, target event.Time) *Window {
 // recent ones counts, because some have waited behind other data.
 func (w *Window) ObserveRoundTrip(now, t event.Time) {
 	if t > 0 {
-		w.roundTrip.observe(now, t)
+		w.roundTrip.observe(now, t, reportPeriod)
 	}
 }
 
@@ -156,7 +160,7 @@ func (w *Window) timeLastByte() {
 }
 
 func (w *Window) observeDelay(now, delay event.Time) {
-	w.usual.observe(now, delay)
+	w.usual.observe(now, delay, usualPeriod)
 	w.least = min(w.least, delay)
 	w.work.Delay += delay
 	w.workDelays++

@@ -68,6 +68,7 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 
 	oldEpoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
 	a = s.applyTruncation(p, a, out)
+	led := p.replica.Role() == replica.Leader
 	p.replica.Assign(s.now, *a, s.brokerEpoch)
 	leads, isNewEpoch := p.replica.Role() == replica.Leader, p.replica.Epoch() != oldEpoch
 	if leads && isNewEpoch && p.Producers().Missing() > 0 {
@@ -86,7 +87,10 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 	if len(a.Replicas) > 1 {
 		s.bulk.Start(s.now)
 	}
-	s.addToFetcher(p, p.catchUp && !p.replica.InSync() || s.throttles.limitsFetching(p))
+	if led && !leads && slices.Contains(a.Slow, s.cfg.Node) {
+		s.throttles.pausedUntil = s.now + demotionPauseLags*s.cfg.Lag
+	}
+	s.addToFetcher(p, s.keepsCatchingUp(p) || s.throttles.limitsFetching(p))
 	s.onRoleChanged(p)
 	s.checkHandover(p)
 	s.removals.update(p, s.cfg.Node)

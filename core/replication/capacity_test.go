@@ -212,3 +212,30 @@ func TestBulk_ReservesNothingForAStoppedFollower(t *testing.T) {
 		t.Errorf("got %d commits, want at least %d", len(delays), want)
 	}
 }
+
+// A demoted leader falls behind. It leaves its link to the requests of its former producers, unless commits need it.
+func TestBulk_DemotedLeaderPausesItsCatchUp(t *testing.T) {
+	for _, needed := range []bool{false, true} {
+		c, demoted := newTriple(event.Millisecond, 0)
+		c.assignment.Slow = []event.NodeID{1}
+		c.elect(2, 2, 3)
+		demoted.isolated = true
+		c.node(2).offer(10*event.Millisecond, 3*event.Second, nil)
+		demoted.isolated = false
+		c.run(event.Second)
+		if got := demoted.p.Log().End(); got != 0 {
+			t.Fatalf("the demoted broker has copied %d records after 4 s, want none", got)
+		}
+
+		wait := 10 * event.Second
+		if needed {
+			c.node(3).isolated = true
+			c.setISR(2)
+			wait = event.Second
+		}
+		c.run(wait)
+		if got, want := demoted.p.Log().End(), c.node(2).p.Log().End(); got != want {
+			t.Errorf("needed=%t: it has %d records %s later, want %d", needed, got, wait, want)
+		}
+	}
+}

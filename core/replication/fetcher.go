@@ -198,7 +198,7 @@ func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
 	depth, size = f.pipeline.path.Depth(), f.pipeline.path.Size()
 	if f.catchUp {
 		depth = s.throttles.fetchDepth(depth)
-		size = s.bulk.Receive.Portion(s.throttles.follower.portion(min(size, cmp.Or(s.cfg.CatchUpBytes, size))))
+		size = s.bulk.Receive.Portion(portion(&s.throttles.follower, min(size, cmp.Or(s.cfg.CatchUpBytes, size))))
 	}
 	if f.awaitsStore() {
 		return depth, 0

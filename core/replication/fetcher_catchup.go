@@ -28,6 +28,17 @@ func (s *Set) isBehind(p *Partition, f *session, offset int64) bool {
 	return p.IsHistory(offset) && p.Log().BytesBetween(offset, r.HighWatermark()) >= s.cfg.CatchUpBytes/16
 }
 
+// demotionPauseLags is for how many times Config.Lag a demoted broker does not catch up after it has lost a leadership.
+// Producers turn to the new leader only once this broker has received and rejected their requests in flight. Those need
+// its slow link, and no commit shows that they wait.
+const demotionPauseLags = 3
+
+// keepsCatchingUp reports whether p stays on the catch-up fetcher after an assignment. It does not wait for the pause
+// after a demotion if commits need it.
+func (s *Set) keepsCatchingUp(p *Partition) bool {
+	return p.catchUp && !p.replica.InSync() && (p.replica.EnoughReplicas() || s.now >= s.throttles.pausedUntil)
+}
+
 // copyingFollowers returns the number of followers outside the ISR of p that have reported a flush within Config.Lag.
 func (s *Set) copyingFollowers(p *Partition) (n int) {
 	a := p.replica.Assignment()

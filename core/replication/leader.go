@@ -67,7 +67,7 @@ func (s *Set) releaseTime(f *session) event.Time {
 	case len(f.responses) > 0: // The leader throttle is charged when they are sent.
 		return event.Never
 	}
-	return s.throttles.leader.until
+	return s.throttles.leader.ReadyAt()
 }
 
 // replicaFetchDeadline returns the earliest time at which a waiting replica fetch may need a response.

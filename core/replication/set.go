@@ -66,16 +66,17 @@ type Set struct {
 // state of every log in st must be a *producer.Table.
 func New(cfg Config, st *store.Store) *Set {
 	cfg.FetchMemory = cmp.Or(cfg.FetchMemory, 64<<20)
-	return &Set{
+	s := &Set{
 		cfg:         cfg,
 		store:       st,
 		brokerEpoch: -1,
 		partitions:  map[event.TP]*Partition{},
 		reads:       map[uint64]readTarget{},
-		throttles:   throttles{catchUp: pacer{rate: cfg.CatchUpRate}},
 		bulk:        flow.NewBulk(cfg.FlowUnit),
 		admission:   admission{leader: newReceiver(&cfg, cfg.Node)},
 	}
+	s.throttles.catchUp.SetRate(0, cfg.CatchUpRate)
+	return s
 }
 
 // ReplaceStore makes the Set use st instead of a store that has failed to open. It keeps the sessions of followers,
