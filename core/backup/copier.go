@@ -88,7 +88,7 @@ type Copier struct {
 	view    *event.MetadataReply // the cluster as of the current attempt
 	contact event.NodeID         // the broker for requests that any can serve
 	sources map[*Log]*source     // never iterated
-	copying event.Time           // spent on fetches that returned records, in the current attempt
+	copying event.Time           // spent on fetches that returned or deferred records, in the current attempt
 	// progress is the part of copying that brought a log nearer to its source's goal. Its sum over all attempts is
 	// finite, however busy the cluster is.
 	progress event.Time

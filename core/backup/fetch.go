@@ -14,7 +14,8 @@ import (
 
 const (
 	fetchWaitMs = 100
-	// maxStall is how long the leaders may return no records, for example while they read from remote storage.
+	// maxStall is how long the leaders may return no records, for example while they read from remote storage. A
+	// leader that defers a read still works, and the wait for a turn grows with the number of its readers.
 	maxStall = 10 * event.Second
 
 	// fetchBudget is the duration of a fetch up to which a reduced size grows again.
@@ -88,11 +89,11 @@ func (c *Copier) copyTo(ends, seeds []int64) error {
 	queue := slices.DeleteFunc(c.activeScans(), isDone)
 	for movedAt := c.env.Now(); len(queue) > 0; {
 		began := c.env.Now()
-		moved, failures, err := c.fetch(queue, ends, seeds)
+		moved, deferred, failures, err := c.fetch(queue, ends, seeds)
 		if err != nil {
 			return err
 		}
-		if len(moved) > 0 {
+		if len(moved) > 0 || deferred {
 			movedAt = c.env.Now()
 			c.countCopying(moved, ends, movedAt-began)
 		}
@@ -127,7 +128,7 @@ func (c *Copier) copyTo(ends, seeds []int64) error {
 	return failedBy(culprits...)
 }
 
-// countCopying accounts for a fetch in which some logs have advanced.
+// countCopying accounts for a fetch in which some logs have advanced, or have waited for their turn.
 func (c *Copier) countCopying(moved []int, ends []int64, took event.Time) {
 	c.copying += took
 	isProgress := false
@@ -148,7 +149,8 @@ func (c *Copier) countCopying(moved []int, ends []int64, took event.Time) {
 }
 
 // fetch sends one request to each leader of the logs in queue, and returns those that have advanced or failed.
-func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, culprits []Omission, err error) {
+// deferred reports whether a leader has had no room on its link for one of them.
+func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, deferred bool, culprits []Omission, err error) {
 	var shares []*share
 	var calls []Call
 	for _, share := range c.byLeader(queue) {
@@ -160,7 +162,7 @@ func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, culprits 
 	began := c.env.Now()
 	results, err := c.env.Call(calls)
 	if err != nil {
-		return nil, nil, err
+		return nil, false, nil, err
 	}
 	hasFailed := func(r event.MirrorResult) bool { return r.Error != "" }
 	if took := c.env.Now() - began; slices.ContainsFunc(results, hasFailed) {
@@ -186,14 +188,15 @@ func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, culprits 
 			if failed, again := errors.AsType[*temporary](err); again {
 				culprits = append(culprits, failed.culprits...)
 			} else if err != nil {
-				return nil, nil, err
+				return nil, false, nil, err
 			}
+			deferred = deferred || result.Deferred
 			if s.log.Next > before {
 				moved = append(moved, i)
 			}
 		}
 	}
-	return moved, culprits, nil
+	return moved, deferred, culprits, nil
 }
 
 func (c *Copier) fetchRequest(share *share) *event.Fetch {

@@ -33,3 +33,28 @@ func TestCopier_AsksForLessAfterATimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A leader returns no records for ten minutes, which is far longer than Config.RetryFor.
+func TestCopier_WaitsOnlyForALeaderThatDefersItsReads(t *testing.T) {
+	for _, deferred := range []bool{true, false} {
+		s := newScript(t)
+		s.process(1, 10, 1)
+		s.change = func(_, reply event.Body) {
+			fetched, ok := reply.(*event.FetchReply)
+			if !ok || s.now > 600*event.Second {
+				return
+			}
+			s.now += event.Second / 2
+			for i := range fetched.Partitions {
+				fetched.Partitions[i].Records = nil
+				fetched.Partitions[i].Deferred = deferred
+			}
+		}
+		snapshot := new(Snapshot)
+		err := NewCopier(s, Config{FetchBytes: 1 << 20, RetryFor: 60 * event.Second}, snapshot).Run()
+		if complete := err == nil && len(snapshot.Missing) == 0; complete != deferred {
+			t.Errorf("deferred=%t: got the error %v and the omissions %v, want a complete backup only if deferred",
+				deferred, err, snapshot.Missing)
+		}
+	}
+}

@@ -117,6 +117,9 @@ type FetchPartitionReply struct {
 	// HasPreferred redirects the consumer to Preferred, which is a replica in its rack or the leader (KIP-392).
 	HasPreferred bool
 	Preferred    NodeID
+	// Deferred is set if the broker has the records, but other traffic leaves no room on its link. A client that
+	// keeps asking gets its turn. It is sent only to a client that asks for Clean and Purged.
+	Deferred bool
 	// Clean is the log's Compaction.Clean before the records were read, and Purged its Compaction.Purged afterwards.
 	// They are sent only to a client that asks for them.
 	Clean, Purged int64

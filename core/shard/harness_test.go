@@ -48,6 +48,7 @@ type harness struct {
 	lastFetchedEpoch int32          // the client's last fetched epoch, or -1
 	stalled          bool           // cluster tests only: the disk is stalled
 	segmentsHang     bool           // operations on segments never complete, while the journal still works
+	hungOperations   []event.Effect // those operations
 	rebuildable      bool           // Config.Rebuildable
 	probes           map[string]bool
 	requestIDs       []event.RequestID            // all requests so far
@@ -117,6 +118,7 @@ func (r *harness) step(ev event.Event) {
 			continue
 		}
 		if r.segmentsHang && e.File.Kind == event.FileSegment {
+			r.hungOperations = append(r.hungOperations, *e)
 			continue
 		}
 		if done, ok := r.disk.apply(e); ok {

@@ -78,6 +78,20 @@ func TestHungDisk_AFollowerDownloadsNothingTwice(t *testing.T) {
 	if downloads > 0 {
 		t.Errorf("got %d downloads in %s, want none", downloads, period)
 	}
+
+	log, want := follower.s.partitions[partitionOf(1)].Log(), c.node(1).s.partitions[partitionOf(1)].Log().End()
+	if log.End() >= want {
+		t.Fatalf("the follower has %d records while its disk hangs, want fewer than %d", log.End(), want)
+	}
+	follower.segmentsHang = false
+	for i := range follower.hungOperations {
+		done, _ := follower.disk.apply(&follower.hungOperations[i])
+		follower.done = append(follower.done, done)
+	}
+	follower.drainIO() // No response arrives meanwhile.
+	if log.End() != want {
+		t.Errorf("the follower has %d records once its disk works, want the %d that it had fetched", log.End(), want)
+	}
 }
 
 // Without other replicas, as in a standalone broker, no ISR check runs that would probe the disk.

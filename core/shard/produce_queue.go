@@ -15,7 +15,18 @@ type produceQueue struct {
 	stale   bool   // a request may be able to continue, although no follower has advanced
 	// These describe the requests that were skipped.
 	awaitsFollower, awaitsBulk bool
+	// Before nextFullPass, an attempt ends after maxSkips. incomplete is set if that has left requests untried.
+	nextFullPass event.Time
+	incomplete   bool
 }
+
+// When the first requests must wait, the others usually must too. Trying them all after each flush of a follower would
+// make the time for a request grow with the number of connections.
+const (
+	maxSkips = 32
+	// pausePerSkip is the time between two passes over the whole queue, for each request that the first has skipped.
+	pausePerSkip = 10 * event.Microsecond
+)
 
 // sender is a client's connection, the mirrors, or with the zero value the coordinators.
 type sender struct {
@@ -67,12 +78,24 @@ func (q *produceQueue) resume(s *Shard, out *event.Buf) (advanced bool) {
 	q.awaitsFollower = false
 	q.awaitsBulk = false
 	q.first = nil
+	q.incomplete = false
+	skips := 0
 	q.Serve(func(w *pendingProduce) flow.Outcome {
+		if skips == maxSkips && s.now < q.nextFullPass {
+			q.incomplete = true
+			return flow.Stopped
+		}
 		out.Touch(1)
 		outcome := q.serve(s, w, out)
 		advanced = advanced || outcome == flow.Done || outcome == flow.Advanced
+		if outcome == flow.Skipped {
+			skips++
+		}
 		return outcome
 	})
+	if skips > maxSkips {
+		q.nextFullPass = s.now + event.Time(skips)*pausePerSkip
+	}
 	return advanced
 }
 
@@ -146,6 +169,8 @@ func (q *produceQueue) deadline(s *Shard) event.Time {
 		return event.Never
 	case q.changes != s.replicas.AdmissionChanges():
 		return s.now
+	case q.incomplete:
+		return q.nextFullPass
 	case q.awaitsBulk:
 		return mirrorReadyAt(s)
 	}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,7 @@ type pacedHarness struct {
 // pacedBatch returns a batch of which five fill a new window.
 func pacedBatch() record.Batch { return batch(1, 900, -1, 0) }
 
-func newPacedHarness(t *testing.T) *pacedHarness {
+func newPacedHarness(t testing.TB) *pacedHarness {
 	r := &pacedHarness{harness: newHarness(t)}
 	r.replication.FlowUnit = 1000
 	r.replication.Lag = 60 * event.Second
@@ -32,7 +33,7 @@ func newPacedHarness(t *testing.T) *pacedHarness {
 }
 
 // newFullHarness returns a pacedHarness whose window is full of the offsets below 5.
-func newFullHarness(t *testing.T) *pacedHarness {
+func newFullHarness(t testing.TB) *pacedHarness {
 	r := newPacedHarness(t)
 	for i := range uint64(5) {
 		r.produce(9, i, 1, pacedBatch(), 1)
@@ -160,5 +161,42 @@ func TestProduceQueue_VerifiedBatchDoesNotStarve(t *testing.T) {
 	got := r.responses()
 	if len(got) != 15 || !strings.HasPrefix(got[5], "c1/0") {
 		t.Errorf("got %q, want 15 responses, of which the sixth is for the transaction", got)
+	}
+}
+
+// A request for a partition without followers waits behind one that has them, and then behind other connections.
+func TestProduceQueue_ServesARequestBehindManyThatWait(t *testing.T) {
+	r := newFullHarness(t)
+	r.produce(1, 0, 1, pacedBatch(), 1)
+	r.produce(1, 1, 1, batch(1, 5000, -1, 0), 2)
+	for conn := range event.ConnID(1000) {
+		r.produce(10+conn, 0, 1, pacedBatch(), 1)
+	}
+	r.flush(1)
+	r.wait(20 * event.Millisecond)
+	if got := r.responses(); !slices.Contains(got, "c1/1 produced 0:0") {
+		t.Errorf("got %q, want the response to c1/1 among them", got)
+	}
+}
+
+// Each flush of the follower makes room for one batch, whose connection then sends the next.
+func BenchmarkProduceQueue(b *testing.B) {
+	for _, conns := range []event.ConnID{10, 1000, 10_000} {
+		b.Run(fmt.Sprint("connections=", conns), func(b *testing.B) {
+			r := newFullHarness(b)
+			for conn := range conns {
+				r.produce(10+conn, 0, 1, pacedBatch(), 1)
+			}
+			for offset := int64(1); b.Loop(); offset++ {
+				r.now += 50 * event.Microsecond
+				r.requestIDs = nil
+				r.flush(offset)
+				for _, e := range r.take() {
+					if e.RequestID.Conn != 0 {
+						r.produce(e.RequestID.Conn, e.RequestID.Seq+1, 1, pacedBatch(), 1)
+					}
+				}
+			}
+		})
 	}
 }

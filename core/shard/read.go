@@ -131,6 +131,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	remote := st.Code == event.CodeNone && !st.Diverging && p.Replica().Role() == replica.Leader &&
 		p.isRemote(g.Item.Offset)
 	readable := remote || st.Code == event.CodeNone && st.Bytes > 0
+	w.data.Results[i].Deferred = readable && w.portions != nil && w.portions[i] == noPortion
 	granted, whole := w.grant(i)
 	memory := &s.responseMemory
 	waits := readable && whole && g.Whole && !w.internal && memory.exhausted()

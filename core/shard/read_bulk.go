@@ -3,10 +3,10 @@ package shard
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // bulkReadWait is how long a read waits for its turn. It then returns without its history, so that the other partitions
@@ -18,17 +18,20 @@ const maxPassedOver = 1 << 14
 
 // bulkReads holds the clients' reads of history until commits leave room on the link (ADR 0144).
 type bulkReads struct {
-	waiting []bulkRead // in order of arrival; at most one for each request
+	// waiting has at most one read for each request, by its number in order of arrival. It is never iterated.
+	waiting   map[uint64]bulkRead
+	arrivals  uint64
+	turns     timer.Heap // their numbers by bulkRead.since
+	deadlines timer.Heap // their numbers by the end of bulkReadWait
 	// passedOver holds since when a connection has waited, if its latest read got no turn. It is never iterated.
 	passedOver map[event.ConnID]event.Time
 }
 
 // bulkRead is the items of a read that are bulk traffic.
 type bulkRead struct {
-	read     *pendingRead
-	items    []bulkItem
-	since    event.Time
-	deadline event.Time
+	read  *pendingRead
+	items []bulkItem
+	since event.Time
 }
 
 type bulkItem struct {
@@ -65,7 +68,23 @@ func bulkBytes(s *Shard, g *event.ShardGrant) int64 {
 // add queues items of w.
 func (b *bulkReads) add(now event.Time, w *pendingRead, items []bulkItem) {
 	since := cmp.Or(b.passedOver[w.requestID.Conn], now)
-	b.waiting = append(b.waiting, bulkRead{read: w, items: items, since: since, deadline: now + bulkReadWait})
+	if b.waiting == nil {
+		b.waiting = map[uint64]bulkRead{}
+	}
+	b.arrivals++
+	b.waiting[b.arrivals] = bulkRead{read: w, items: items, since: since}
+	b.turns.Set(b.arrivals, since)
+	b.deadlines.Set(b.arrivals, now+bulkReadWait)
+}
+
+// take removes and returns the first read of order, which is turns or deadlines.
+func (b *bulkReads) take(now event.Time, order *timer.Heap) bulkRead {
+	number, _ := order.Pop(now)
+	r := b.waiting[number]
+	delete(b.waiting, number)
+	b.turns.Cancel(number)
+	b.deadlines.Cancel(number)
+	return r
 }
 
 // deadline returns the time at which a waiting read can next start or expire.
@@ -73,23 +92,24 @@ func (b *bulkReads) deadline(s *Shard) event.Time {
 	if len(b.waiting) == 0 {
 		return event.Never
 	}
-	return min(b.waiting[0].deadline, s.replicas.Bulk().Send.ReadyAt(flow.History))
+	return min(b.deadlines.Next(), s.replicas.Bulk().Send.ReadyAt(flow.History))
 }
 
 // resume starts the reads whose connections have waited longest, and completes those that have waited too long.
 func (b *bulkReads) resume(s *Shard, out *event.Buf) {
+	if len(b.waiting) == 0 {
+		return
+	}
 	limiter := &s.replicas.Bulk().Send
 	for len(b.waiting) > 0 && s.now >= limiter.ReadyAt(flow.History) {
-		out.Touch(len(b.waiting))
-		next := slices.MinFunc(b.waiting, func(x, y bulkRead) int { return cmp.Compare(x.since, y.since) })
-		b.waiting = slices.DeleteFunc(b.waiting, func(x bulkRead) bool { return x.read == next.read })
+		out.Touch(1)
+		next := b.take(s.now, &b.turns)
 		delete(b.passedOver, next.read.requestID.Conn)
 		next.begin(s, limiter.Portion(math.MaxInt32), out)
 	}
-	for len(b.waiting) > 0 && s.now >= b.waiting[0].deadline {
+	for s.now >= b.deadlines.Next() {
 		out.Hit("shard/bulk-read-passed-over")
-		expired := b.waiting[0]
-		b.waiting = slices.Delete(b.waiting, 0, 1)
+		expired := b.take(s.now, &b.deadlines)
 		if b.passedOver == nil || len(b.passedOver) >= maxPassedOver {
 			b.passedOver = map[event.ConnID]event.Time{}
 		}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -8,7 +9,7 @@ import (
 )
 
 // newHistoryHarness returns a pacedHarness in whose topic 2 only the last of four offsets is recent.
-func newHistoryHarness(t *testing.T) *pacedHarness {
+func newHistoryHarness(t testing.TB) *pacedHarness {
 	r := newPacedHarness(t)
 	for i := range uint64(4) {
 		r.wait(3 * event.Second)
@@ -45,8 +46,8 @@ func TestBulkReads_PassedOverConnectionKeepsItsPlace(t *testing.T) {
 	r.read(1, 0, false)
 	r.wait(bulkReadWait)
 	data := lastMessage[*event.ShardData](r.harness)
-	if got := data.Results[0]; !data.Loading || got.Code != event.CodeNone || len(got.Records) > 0 {
-		t.Fatalf("got %+v, want Loading without an error or records", data)
+	if got := data.Results[0]; !data.Loading || !got.Deferred || got.Code != event.CodeNone || len(got.Records) > 0 {
+		t.Fatalf("got %+v, want Loading and Deferred, without an error or records", data)
 	}
 	r.read(2, 0, false)
 	r.read(1, 0, false)
@@ -62,4 +63,26 @@ func TestBulkReads_PartitionIsRemovedDuringTheWait(t *testing.T) {
 	r.assign(true)
 	r.wait(bulkReadWait)
 	r.expect("c1/0 data 0:error 6")
+}
+
+// The link has no room, so each read expires and its connection sends the next.
+func BenchmarkBulkReads(b *testing.B) {
+	for _, conns := range []int{10, 1000, 10_000} {
+		b.Run(fmt.Sprint("connections=", conns), func(b *testing.B) {
+			r := newHistoryHarness(b)
+			r.s.replicas.Bulk().Send.Charge(r.now, flow.History, 1<<50)
+			read := func(i int) {
+				r.now += bulkReadWait / event.Time(conns)
+				r.read(event.ConnID(1+i%conns), 0, false)
+				r.take()
+				r.requestIDs = nil
+			}
+			for i := range conns {
+				read(i)
+			}
+			for i := 0; b.Loop(); i++ {
+				read(i)
+			}
+		})
+	}
 }

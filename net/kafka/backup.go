@@ -14,6 +14,9 @@ const (
 	maxCompactionTag = 2 + 1 + compactionSize
 )
 
+// deferredTag is the size of TagDeferred in bytes.
+const deferredTag = 2 + 1
+
 // compaction writes TagCompaction.
 func (e *fetchEncoder) compaction(p *event.FetchPartitionReply) {
 	e.tag(TagCompaction, compactionSize)

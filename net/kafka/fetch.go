@@ -12,7 +12,7 @@ import (
 const (
 	fetchTop       = responseHeader + 4 + 2 + 4 + 5 + 1
 	fetchTopic     = 16 + 5 + 5 + 1
-	fetchPartition = 4 + 2 + 8 + 8 + 8 + 4 + 4 + 5 + 1 + maxDivergingTag + maxLeaderTag + maxCompactionTag
+	fetchPartition = 4 + 2 + 8 + 8 + 8 + 4 + 4 + 5 + 1 + maxDivergingTag + maxLeaderTag + maxCompactionTag + deferredTag
 )
 
 // endpointsVersion is the first Fetch version with NodeEndpoints (KIP-951).
@@ -173,7 +173,7 @@ func (e *fetchEncoder) flush() {
 	}
 }
 
-// partitionTags writes DivergingEpoch, CurrentLeader and TagCompaction, where they apply.
+// partitionTags writes DivergingEpoch, CurrentLeader, TagCompaction and TagDeferred, where they apply.
 func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	if !e.flexible {
 		return
@@ -190,6 +190,10 @@ func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	}
 	if e.copying && (p.Clean > 0 || p.Purged > 0) {
 		e.compaction(p)
+		e.buf[tags]++
+	}
+	if e.copying && p.Deferred {
+		e.tag(TagDeferred, 0)
 		e.buf[tags]++
 	}
 }

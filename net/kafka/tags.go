@@ -44,6 +44,9 @@ const (
 	// with the stored key, the server key and the salt. In an upsertion of AlterUserScramCredentials it has the two
 	// keys, in place of the salted password.
 	TagKeys = 10_083
+	// TagDeferred is empty, and marks a partition of a Fetch response as event.FetchPartitionReply.Deferred. It is sent
+	// only if the request has TagCompaction.
+	TagDeferred = 10_114
 )
 
 // Tagged fields that extend Kafka's administrative APIs.

@@ -118,19 +118,27 @@ func (l *remoteLog) open() (err error) {
 
 // fetch returns at least one batch, from the one that ends after offset.
 func (l *remoteLog) fetch(offset int64, size int32) (batches [][]byte, err error) {
-	for range maxEmptyFetches {
+	for empty := 0; empty < maxEmptyFetches; {
 		batches, err = l.fetchOnce(offset, size)
-		if !errors.Is(err, errHeldBack) {
-			break
+		switch {
+		case errors.Is(err, errDeferred):
+		case errors.Is(err, errHeldBack):
+			empty++
+		default:
+			return batches, err
 		}
 	}
-	return batches, err
+	return nil, err
 }
 
-// maxEmptyFetches limits the attempts to read from a leader whose link leaves little room for history.
+// maxEmptyFetches limits the attempts to read from a leader that returns no records and gives no reason. One that
+// defers the read still works, and the wait for a turn grows with the number of its readers.
 const maxEmptyFetches = 10
 
-var errHeldBack = errors.New("the leader has returned no records, and may be overloaded")
+var (
+	errDeferred = errors.New("the leader has deferred the read")
+	errHeldBack = errors.New("the leader has returned no records, and may be overloaded")
+)
 
 func (l *remoteLog) fetchOnce(offset int64, size int32) ([][]byte, error) {
 	reply, err := call[*event.FetchReply](l.cluster, l.leader().Node, &event.Fetch{
@@ -145,6 +153,9 @@ func (l *remoteLog) fetchOnce(offset int64, size int32) ([][]byte, error) {
 	result := &reply.Partitions[0]
 	if err := errorOf(cmp.Or(reply.Code, result.Code), ""); err != nil {
 		return nil, l.wrap(err)
+	}
+	if result.Deferred {
+		return nil, errDeferred
 	}
 	if len(result.Records) == 0 && offset < result.HighWatermark {
 		return nil, l.wrap(errHeldBack)

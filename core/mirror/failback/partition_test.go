@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // timedLog is a cluster with one log of ten records, whose timestamps equal their offsets.
@@ -45,6 +46,34 @@ func TestLacksEarlierRecords_CountsWhatTheSourceKeeps(t *testing.T) {
 		}
 		if got, err := c.lacksEarlierRecords(); got != tc.want || err != nil {
 			t.Errorf("%s: got %t and the error %v, want %t", name, got, err, tc.want)
+		}
+	}
+}
+
+// busyLeader has one record, and returns it only after some empty responses.
+type busyLeader struct {
+	empty    int
+	deferred bool
+}
+
+func (l *busyLeader) Call(event.NodeID, event.Body) event.MirrorResult {
+	result := event.FetchPartitionReply{HighWatermark: 1, Deferred: l.deferred && l.empty > 0}
+	if l.empty == 0 {
+		b := record.NewBuilder()
+		b.Add(0, nil, nil)
+		result.Records = [][]byte{b.Build()}
+	}
+	l.empty--
+	return event.MirrorResult{Reply: &event.FetchReply{Partitions: []event.FetchPartitionReply{result}}}
+}
+
+func TestFetch_WaitsForHistory(t *testing.T) {
+	topic := &event.MetadataTopicReply{Partitions: make([]event.MetadataPartition, 1)}
+	for leader, want := range map[busyLeader]int{{3, false}: 1, {1000, true}: 1, {1000, false}: 0} {
+		batches, err := (&remoteLog{cluster: new(leader), topic: topic}).fetch(0, 1)
+		if len(batches) != want || (err == nil) != (want > 0) {
+			t.Errorf("%+v: got %d batches and the error %v, want %d batches, or an error without any",
+				leader, len(batches), err, want)
 		}
 	}
 }

@@ -279,6 +279,7 @@ func decodeFetch(sent *event.Fetch, r *kmsg.FetchResponse, split func([]byte) ([
 				DivergingEpoch: p.DivergingEpoch.Epoch, DivergingEnd: p.DivergingEpoch.EndOffset,
 			}
 			reply.Partitions[i].Clean, reply.Partitions[i].Purged = kafka.Compaction(&p.UnknownTags)
+			_, reply.Partitions[i].Deferred = kafka.Tag(&p.UnknownTags, kafka.TagDeferred)
 		}
 	}
 	return reply
