@@ -72,14 +72,15 @@ type node struct {
 
 // worker is what the model knows of one router and its shard.
 type worker struct {
-	images       []*metadata.Image // adopted by the router, starting with nil; see forgetImages
-	replicas     []*replicaModel   // of the shard
-	mayLag       []*replicaModel   // those that checkISRShrink must look at
-	nextISRCheck event.Time
-	throttles    throttleModel
-	memory       responseMemory
-	deletions    openDeletions
-	proposing    bool // an AlterPartition request is in flight
+	images        []*metadata.Image // adopted by the router, starting with nil; see forgetImages
+	replicas      []*replicaModel   // of the shard
+	mayLag        []*replicaModel   // those that checkISRShrink must look at
+	nextISRCheck  event.Time
+	throttles     throttleModel
+	memory        responseMemory
+	deferredReads deferredReads
+	deletions     openDeletions
+	proposing     bool // an AlterPartition request is in flight
 	// undecidedSince is when the shard first proposed an ISR change that the controller has not decided, or 0.
 	undecidedSince event.Time
 	proposedAt     event.Time // of the latest AlterPartition request
@@ -125,6 +126,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}
 		n.workers[i].memory = responseMemory{reads: map[readKey]event.Time{}, lent: map[*event.Buffer]int{}}
+		n.workers[i].deferredReads = newDeferredReads()
 	}
 }
 
@@ -152,6 +154,7 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 		m.shardStepped(ev, effects)
 		if ev.Body != nil || len(effects) > 0 {
 			m.trackResponseMemory(ev, effects)
+			m.checkDeferredReads(ev, effects)
 		}
 		m.checkISRShrink(ev, effects)
 		if ev.Kind == event.KindIODone || len(effects) > 0 {

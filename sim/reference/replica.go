@@ -56,6 +56,7 @@ type replicaModel struct {
 	expired    expiry
 	received   map[int32]int64 // the part of reported that reached the leader
 	advancedAt event.Time      // when received last grew, by the clock of that leader
+	stall      commitStall
 
 	passedLimits limitInputs // see checkLimits
 }
@@ -65,6 +66,7 @@ func (r *replicaModel) current() *state { return r.states[len(r.states)-1] }
 func (r *replicaModel) restart() {
 	r.states, r.trimming, r.expired = []*state{noReplica}, 0, expiry{}
 	r.mayLag = false
+	r.stall = commitStall{}
 }
 
 // epochLogStart is the highest log start offset that a replica had in a leader epoch.

@@ -25,7 +25,7 @@ type request struct {
 	latest  int                    // index of the latest committed image on arrival
 	watched event.Time             // when a fetch reached the shards
 	parts   []event.FetchPartition // of a fetch, including those in its session
-	starved bool                   // a shard has waited in vain for response memory that other reads held
+	starved bool                   // a shard has deferred it, or waited in vain for memory that other reads held
 
 	restricted string   // the principal, if ACLs restrict it
 	aclFloor   int      // of the node, on arrival

@@ -5,21 +5,12 @@ import "github.com/highwater-log/highwater/core/event"
 // responseMemoryWait is how long a read waits for response memory before it returns no records.
 const responseMemoryWait = event.Second
 
-// A read of history returns no records if earlier ones use the shard's part of the link for bulkReadWait. In simulated
-// brokers, that part is at least slowestBulkRate bytes per second.
-const (
-	bulkReadWait    = 500 * event.Millisecond
-	slowestBulkRate = 512
-)
-
 // responseMemory is what holds the response memory of a shard: its reads, and the results that have not come back. A
 // client that does not read, a paused router and a share fetch whose acquisition is not saved all delay the latter.
 // Its maps are never iterated.
 type responseMemory struct {
-	// sentUntil is when the records that the shard has returned would be sent at slowestBulkRate.
-	sentUntil event.Time
-	reads     map[readKey]event.Time // arrival of the reads in progress
-	lent      map[*event.Buffer]int  // number of results that refer to each buffer
+	reads map[readKey]event.Time // arrival of the reads in progress
+	lent  map[*event.Buffer]int  // number of results that refer to each buffer
 }
 
 // readKey identifies a ShardRead.
@@ -50,15 +41,9 @@ func (m *Model) trackResponseMemory(ev *event.Event, effects []event.Effect) {
 		}
 		key := readKey{e.Machine, e.RequestID}
 		waited := m.now-memory.reads[key] >= responseMemoryWait
-		passedOver := data.Loading && m.now-memory.reads[key] >= bulkReadWait &&
-			(len(memory.reads) > 1 || m.now < memory.sentUntil)
-		for j := range data.Results {
-			duration := event.Time(data.Results[j].Bytes()) * event.Second / slowestBulkRate
-			memory.sentUntil = max(memory.sentUntil, m.now) + duration
-		}
 		delete(memory.reads, key)
 		heldByOthers := data.MemoryExhausted && len(memory.reads)+len(memory.lent) > 0
-		starved := waited && heldByOthers || passedOver
+		starved := waited && heldByOthers || isDeferred(data)
 		if q := m.node.requests[e.RequestID]; q != nil && e.Machine.Role == event.RoleRouter && starved {
 			q.starved = true
 		}

@@ -81,7 +81,7 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 		}
 		for _, id := range s.isr {
 			flushed, fetched := r.on(id).received[s.Epoch]
-			if id != m.node.id && (!fetched || flushed < old.End && m.removalHelps(r, s, id)) {
+			if id != m.node.id && (!fetched || flushed < old.End && !m.mayDelayCommits(r, s, id)) {
 				m.failf(property.FailureDetection,
 					"%s: broker %d (fetched: %t, offset %d) has been behind offset %d for %d ms, expected a proposal "+
 						"to remove it from the ISR: %s", r, id, fetched, flushed, old.End,
@@ -92,19 +92,42 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 	}
 }
 
-// removalHelps reports whether the leader must remove the lagging follower id: it has stopped flushing, or it is far
-// behind and enough other members are well ahead to commit without it.
-func (m *Model) removalHelps(r *replicaModel, s *state, id event.NodeID) bool {
-	works := slices.ContainsFunc(r.worker.replicas, func(other *replicaModel) bool {
+// Limits on the waits that a follower may cause although it works.
+const (
+	// maxCommitStall is for how long a partition may commit nothing.
+	maxCommitStall = 5*replicaLag + 2*isrCheckInterval
+	// A record may wait for maxAvoidableWait if the other members would commit every record within promptCommit.
+	maxAvoidableWait = 3*replicaLag + 2*isrCheckInterval
+	promptCommit     = replicaLag / 4
+)
+
+// commitStall is a high watermark that waits for a follower, and the first check that has found it so.
+type commitStall struct {
+	epoch, partitionEpoch int32
+	highWatermark         int64
+	since                 event.Time
+}
+
+// mayDelayCommits reports whether what the producers of r see is acceptable, although follower id lags. Overload may
+// slow their writes down, but a broker that has stopped must not, and the writes must neither stop nor wait for long if
+// they need not.
+func (m *Model) mayDelayCommits(r *replicaModel, s *state, id event.NodeID) bool {
+	hasStopped := !slices.ContainsFunc(r.worker.replicas, func(other *replicaModel) bool {
 		return m.now < other.on(id).advancedAt+replicaLag+isrCheckInterval
 	})
-	farBehind := r.on(id).received[s.Epoch] < m.endBefore(r, s, 3*replicaLag+2*isrCheckInterval)
-	if !works || farBehind && m.membersWithin(r, s, replicaLag/4) >= max(s.minISR, 2) {
-		return true
+	if r.stall != (commitStall{s.Epoch, s.PartitionEpoch, s.HW, r.stall.since}) || r.stall.since == 0 {
+		r.stall = commitStall{s.Epoch, s.PartitionEpoch, s.HW, m.now}
+	}
+	flushed := r.on(id).received[s.Epoch]
+	stalls := flushed <= s.HW && m.now >= max(r.stall.since, r.on(id).advancedAt+replicaLag)+maxCommitStall
+	waitsInVain := flushed < m.endBefore(r, s, maxAvoidableWait) &&
+		committableWithout(r, s, id) >= max(s.epochStart, m.endBefore(r, s, promptCommit))
+	if hasStopped || stalls || waitsInVain {
+		return false
 	}
 	m.w.Hit("check/lagging-follower-kept")
 	r.mayLag = true
-	return false
+	return true
 }
 
 // endBefore returns the log end offset that the leader had the given time ago, or 0 if its epoch is younger.
@@ -117,15 +140,21 @@ func (m *Model) endBefore(r *replicaModel, s *state, ago event.Time) int64 {
 	return 0
 }
 
-// membersWithin counts the leader and the members of its ISR that have flushed all records older than lag.
-func (m *Model) membersWithin(r *replicaModel, s *state, lag event.Time) (n int) {
-	end := max(s.epochStart, m.endBefore(r, s, lag))
-	for _, id := range s.isr {
-		if flushed, fetched := r.on(id).received[s.Epoch]; id == m.node.id || fetched && flushed >= end {
-			n++
+// committableWithout returns the offset up to which enough followers in the ISR, other than id, have flushed for a
+// commit on the minimum ISR and on two brokers. It returns -1 if there are too few.
+func committableWithout(r *replicaModel, s *state, id event.NodeID) int64 {
+	var offsets []int64
+	for _, other := range s.isr {
+		if flushed, fetched := r.on(other).received[s.Epoch]; fetched && other != id && other != s.leader {
+			offsets = append(offsets, flushed)
 		}
 	}
-	return n
+	needed := max(s.minISR, 2) - 1
+	if len(offsets) < needed {
+		return -1
+	}
+	slices.Sort(offsets)
+	return offsets[len(offsets)-needed]
 }
 
 // checkRemoval checks that a follower leaves the ISR only over records that are old enough. It has all those that the
