@@ -22,9 +22,19 @@ func (p *pace) allows(unanswered int) bool {
 }
 
 // Pace limits the unanswered requests of a client to those that the broker serves in about half a second. The caller
-// passes the time before it calls Respond. The limit begins with the first call, which is usually for ApiVersions.
+// passes the time after it has called Respond. The limit begins with the first call, which is usually for ApiVersions.
 func (c *Conn) Pace(now event.Time) {
-	if p := &c.pace; now >= p.periodEnd {
-		*p = pace{previous: p.current, periodEnd: now + pacePeriod}
+	p := &c.pace
+	if now < p.periodEnd {
+		return
 	}
+	elapsed := now - p.periodEnd + pacePeriod // A period lasts until the next response, which can take seconds.
+	*p = pace{previous: int(event.Time(p.current) * pacePeriod / elapsed), periodEnd: now + pacePeriod}
+}
+
+// PacedRate returns about how many bytes of requests the broker serves in a second, and whether that is why the next
+// request must wait.
+func (c *Conn) PacedRate() (rate int64, limits bool) {
+	p := &c.pace
+	return int64(max(p.previous, p.current)) * int64(event.Second) / int64(pacePeriod), !p.allows(c.heldIn)
 }

@@ -76,6 +76,7 @@ type connection struct {
 	screen        schemaScreen
 	localReplies  []reply   // scratch: replies from the protocol layer alone
 	readDeadline  time.Time // currently set on the socket
+	window        receiveWindow
 	charged       int64     // bytes reserved in the server's receive budget, or waited for
 	firstDeadline time.Time // set at the first byte; zero once the first request has arrived
 	spoken        bool      // the first request has arrived

@@ -12,18 +12,23 @@ import (
 
 // peerClosed reports whether the other side has closed or reset a socket. It neither blocks nor consumes input.
 func peerClosed(socket net.Conn) (closed bool) {
+	withDescriptor(socket, func(fd uintptr) {
+		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: platform.PollHangup}}, 0)
+		closed = n > 0
+	})
+	return closed
+}
+
+// withDescriptor calls use with the file descriptor of a socket, unless it has none or this side has closed it.
+func withDescriptor(socket net.Conn, use func(fd uintptr)) {
 	if secure, ok := socket.(*certs.Conn); ok {
 		socket = secure.Socket()
 	}
 	file, ok := socket.(syscall.Conn)
 	if !ok {
-		return false
+		return
 	}
 	if raw, err := file.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { // fails only if this side has closed
-			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: platform.PollHangup}}, 0)
-			closed = n > 0
-		})
+		_ = raw.Control(use) // fails only if this side has closed
 	}
-	return closed
 }

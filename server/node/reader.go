@@ -103,6 +103,9 @@ func (c *connection) nextRequests() ([]request, error) {
 		case c.frameErr != nil && c.frames.InFlight() == 0:
 			return nil, c.frameErr // all requests before the bad frame have been served
 		}
+		if rate, limits := c.frames.PacedRate(); limits {
+			c.window.narrow(c.socket, rate)
+		}
 		c.canRead.Wait()
 	}
 }
@@ -121,6 +124,7 @@ func (c *connection) fill() error {
 	c.mu.Unlock()
 	c.awaitUnmuted()
 	now := time.Now()
+	c.window.restore(c.socket, now)
 	due, timeoutErr := c.nextReadDeadline(now)
 	n, err := c.receive(space, now, due)
 	c.mu.Lock()

@@ -105,15 +105,15 @@ func (c *connection) completeRequests(now event.Time, replies []reply) {
 		c.discardReplies(replies)
 		return
 	}
-	if !c.broker {
-		c.frames.Pace(now)
-	}
 	bytes := int64(0)
 	for i := range replies {
 		r := &replies[i]
 		c.frames.Respond(r.seq, r.bufs, event.HeldBy(r.body))
 		c.listings.countEncoded(r)
 		bytes += r.cost
+	}
+	if !c.broker {
+		c.frames.Pace(now)
 	}
 	c.account.Finish(bytes)
 	c.releaseRequestBudget()

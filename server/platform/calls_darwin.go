@@ -42,6 +42,8 @@ func Allocate(int, int64, int64) error            { return unix.EOPNOTSUPP }
 func TakeWriteLease(uintptr) error                { return unix.ENOSYS }
 func Volume(string) (uint64, bool, error)         { return 0, false, unix.ENOSYS }
 func SetUserTimeout(uintptr, time.Duration) error { return unix.ENOSYS }
+func TCPPath(uintptr) (time.Duration, int, error) { return 0, 0, unix.ENOSYS }
+func SetWindowClamp(uintptr, int) (int, error)    { return 0, unix.ENOSYS }
 func ClockError() (time.Duration, bool, error)    { return 0, false, unix.ENOSYS }
 
 func Space(s *unix.Statfs_t) (free, size int64) {

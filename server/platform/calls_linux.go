@@ -76,6 +76,25 @@ func SetUserTimeout(fd uintptr, d time.Duration) error {
 	return unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
 }
 
+// TCPPath returns the shortest round trip that a TCP connection has had, and the largest segment that it may receive.
+func TCPPath(fd uintptr) (roundTrip time.Duration, segment int, err error) {
+	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0, 0, err
+	}
+	return time.Duration(min(info.Min_rtt, info.Rtt)) * time.Microsecond, int(info.Advmss), nil
+}
+
+// SetWindowClamp limits the receive window that a TCP connection advertises, in bytes, and returns the previous limit.
+// Unlike SO_RCVBUF it leaves the kernel's tuning on, which may raise the limit again.
+func SetWindowClamp(fd uintptr, bytes int) (previous int, err error) {
+	previous, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP)
+	if err != nil {
+		return 0, err
+	}
+	return previous, unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, bytes)
+}
+
 // ClockError returns the kernel's bound on the error of the time of day, and whether a daemon keeps it synchronized.
 func ClockError() (maxError time.Duration, synchronized bool, err error) {
 	var t unix.Timex

@@ -254,10 +254,10 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 	}
 	l.gate.onReply(t.Seq, r.pending, body)
 	bufs, closing := l.api.Encode(r.pending, sent)
+	l.server.Respond(t.Seq, bufs, event.HeldBy(body))
 	if l.identity != nil {
 		l.server.Pace(n.now())
 	}
-	l.server.Respond(t.Seq, bufs, event.HeldBy(body))
 	n.flush(l)
 	if closing {
 		n.closeLink(l)
