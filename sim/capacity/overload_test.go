@@ -17,12 +17,13 @@ func TestOverload(t *testing.T) {
 		{"busy-disks-empty-isr", testsize.Short, setup{link: 10_000 * mbit, rtt: 100 * us, disk: 8 * mB}, busyDisks},
 		{"acks1-burst-stops-consumers", testsize.Short, setup{}, acksOneBurst},
 		{"greedy-and-modest", testsize.Short, setup{}, greedyAndModest},
+		{"history-never-starves", testsize.CI, setup{}, historyUnderOverload},
 		{"idempotent-producers", testsize.Nightly, setup{},
 			overload(20*second, load.Writes{Clients: 20, Buffer: 3 * mB})},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit},
 			overload(2*second, load.Writes{Clients: 20, Record: 500 * kB, Batch: mB})},
-		// The clients are scaled with the link, so that their sockets hold as many seconds of it as those above.
 		{"30-brokers", testsize.Nightly, thirtyBrokers, overload(12*second, load.Writes{Clients: 8})},
+		{"30-brokers-20-producers", testsize.Nightly, thirtyBrokers, overload(8*second, load.Writes{Clients: 20})},
 	})
 }
 
@@ -128,4 +129,25 @@ func greedyAndModest(c *cluster) {
 	c.wantUnder("the modest producer's p99", modest.Figures().P99, 2*second)
 	c.wantRate("goodput", greedy.Figures().Rate+modest.Figures().Rate, 80, link/2)
 	c.wantStable(greedy, modest)
+}
+
+// historyUnderOverload has consumers of history on a leader that is offered twice its limit.
+func historyUnderOverload(c *cluster) {
+	c.topic("old", on(2, c.a, c.b, c.c))
+	c.fill("old", 10*mB)
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	writes := c.write(load.Writes{Rate: link, Clients: 6})
+	var consumers []*load.Consumers
+	for range 8 {
+		consumers = append(consumers, c.read(load.Reads{Topic: "old", History: true}))
+	}
+	c.measure("start", 3*second)
+	c.measure("overload", 10*second)
+	total := int64(0)
+	for _, reads := range consumers {
+		total += reads.Figures().Rate
+		c.wantUnder("a consumer's longest stall", reads.Figures().Stall, 5*second)
+	}
+	c.wantRate("the history that is read", total, 10, 2*writes.Figures().Rate)
+	c.wantRate("goodput", writes.Figures().Rate, 80, link/2)
 }
