@@ -46,6 +46,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	}
 	b := &Broker{options: logOptions(&c, &settings), ready: make(chan struct{}), done: make(chan struct{})}
 	b.options.Fatal = c.OnPanic
+	b.options.LoadConfig = c.loader()
 	b.options.KnownStores = logdirs.KnownStores{}
 	if c.TuneRuntime {
 		tuneGC()

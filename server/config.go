@@ -66,6 +66,14 @@ func (c *Config) load() (config.Config, error) {
 	return config.Load(c.File, c.Environ, overrides)
 }
 
+// loader returns a function that loads a copy of c again. It returns nil if File can be read only once, like a pipe.
+func (c *Config) loader() func() (config.Config, error) {
+	if info, err := os.Stat(c.File); c.File != "" && (err != nil || !info.Mode().IsRegular()) {
+		return nil
+	}
+	return (&Config{Properties: maps.Clone(c.Properties), File: c.File, Environ: slices.Clone(c.Environ)}).load
+}
+
 // tuneGC lets the heap grow to five times its live size, unless GOGC is set. Payloads are off-heap, so the live heap
 // is small, and at the default setting a small request would cost more in garbage collection than in decoding.
 func tuneGC() {

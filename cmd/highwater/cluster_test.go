@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // testClusterCommands runs the cluster commands against a two-broker cluster with bootstrap address b.
@@ -21,13 +22,13 @@ func testClusterCommands(t *testing.T, b string) {
 		}
 		return stdout
 	}
-	must(cli.ExitFinding, admin.FindingNoSpareVoter, "cluster", "status")
+	must(cli.ExitFinding, finding.NoSpareVoter.ID, "cluster", "status")
 	must(cli.ExitOK, "BROKER", "cluster", "describe")
 	must(cli.ExitOK, "CAUGHT UP", "cluster", "quorum")
 	must(cli.ExitError, "not among the observers", "cluster", "add-voter", "2")
 	must(cli.ExitError, "is still running", "cluster", "unregister-broker", "2")
 	must(cli.ExitUsage, "not a valid node ID", "cluster", "remove-voter", "two")
-	must(cli.ExitFinding, admin.FindingRestartQuorum, "cluster", "status", "--restart", "2", "--wait", "600ms")
+	must(cli.ExitFinding, finding.RestartLosesQuorum.ID, "cluster", "status", "--restart", "2", "--wait", "600ms")
 	must(cli.ExitUsage, "no broker 9", "cluster", "status", "--restart", "9", "--wait", "1h")
 	testReassignCommands(must)
 	testRebalance(t, must)
@@ -42,7 +43,7 @@ func testClusterCommands(t *testing.T, b string) {
 		t.Fatal(err)
 	}
 	if len(f.Brokers) != 2 || len(f.Quorum.Voters()) != 2 || f.Quorum.Leader < 1 || len(f.Findings) != 1 ||
-		f.Findings[0].ID != admin.FindingNoSpareVoter {
+		f.Findings[0].ID != finding.NoSpareVoter.ID {
 		t.Errorf("%+v", f)
 	}
 }

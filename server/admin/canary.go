@@ -13,14 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/diagnostics"
-)
-
-// Values of Finding.ID that come from the reports of canaries.
-const (
-	FindingCanaryFailing   = "canary-failing"
-	FindingCanaryViolation = "canary-violation"
-	WarningCanarySilent    = "canary-silent"
-	WarningCanaryUnprobed  = "canary-unprobed"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // readCanaries sets Canaries to the newest report of each canary that any reachable broker has.
@@ -49,7 +42,7 @@ func (c *Cluster) readCanaries(ctx context.Context, cl Client) {
 	}
 	queries.Wait()
 	if !slices.Contains(responded, true) { // One response is enough, because all brokers have the same reports.
-		c.noteFailure(FindingCanaryViolation, cmp.Or(failures...))
+		c.noteFailure(finding.CanaryViolation.ID, cmp.Or(failures...))
 	}
 	newest := map[string]diagnostics.ReceivedReport{}
 	for _, r := range slices.Concat(received...) {
@@ -88,16 +81,16 @@ func (c *Cluster) checkCanaries() {
 			}
 		}
 	}
-	add := func(to *[]Finding, id string, items []string, format string) {
+	add := func(kind *finding.Kind, items []string, format string) {
 		if len(items) > 0 {
-			*to = append(*to, Finding{id, len(items), fmt.Sprintf(format, printable(summarize(items)))})
+			c.add(kind, len(items), fmt.Sprintf(format, printable(summarize(items))))
 		}
 	}
-	add(&c.Findings, FindingCanaryViolation, violations, "%s. Unless an unclean election or a deletion of records "+
+	add(finding.CanaryViolation, violations, "%s. Unless an unclean election or a deletion of records "+
 		"explains this, run 'debug bundle' now and report it")
-	add(&c.Findings, FindingCanaryFailing, failing, "%s. Other clients probably fail in the same way")
-	add(&c.Warnings, WarningCanarySilent, silent, "no report from the canary of %s. Start it, or delete its topic")
-	add(&c.Warnings, WarningCanaryUnprobed, unprobed,
+	add(finding.CanaryFailing, failing, "%s. Other clients probably fail in the same way")
+	add(finding.CanarySilent, silent, "no report from the canary of %s. Start it, or delete its topic")
+	add(finding.CanaryUnprobed, unprobed,
 		"no canary record passes through %s, which leads no partition of that topic")
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/server/diagnostics"
@@ -27,6 +28,8 @@ type Cluster struct {
 	Findings        []Finding `json:"findings"`
 	// Warnings are risks that may be deliberate. They do not make the cluster unhealthy.
 	Warnings []Finding `json:"warnings"`
+	// Controllers has the running voters that are no brokers. Only CheckHealth sets it.
+	Controllers []NodeReport `json:"controllers,omitempty"`
 	// Canaries has the newest report of each canary.
 	Canaries []diagnostics.ReceivedReport `json:"canaries,omitempty"`
 	// Healing is nil for a standalone broker, without an active controller, and for a second after an election.
@@ -54,7 +57,7 @@ type Broker struct {
 // DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
 // unhealthy cluster is reported in Findings, not as an error.
 func DescribeCluster(ctx context.Context, cl Client) (*Cluster, error) {
-	c, _, err := describeCluster(ctx, cl)
+	c, _, err := describeCluster(ctx, cl, false)
 	if err != nil {
 		return nil, err
 	}
@@ -62,10 +65,11 @@ func DescribeCluster(ctx context.Context, cl Client) (*Cluster, error) {
 	return c, nil
 }
 
-// CheckHealth is DescribeCluster for a caller that takes the absence of findings as proof of health. The report is
-// also incomplete, with or without findings, if the user may not describe all topics.
+// CheckHealth is DescribeCluster for a caller that takes the absence of findings as proof of health. It also
+// compares the clocks, and has each node check its files now. The report is also incomplete, with or without findings,
+// if the user may not describe all topics.
 func CheckHealth(ctx context.Context, cl Client) (*Cluster, error) {
-	c, _, err := describeCluster(ctx, cl)
+	c, _, err := describeCluster(ctx, cl, true)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +78,20 @@ func CheckHealth(ctx context.Context, cl Client) (*Cluster, error) {
 	return c, nil
 }
 
-func describeCluster(ctx context.Context, cl Client) (*Cluster, []Topic, error) {
+// CheckHealthThrough is CheckHealth with a new client, which starts at the address seed and connects with dial.
+func CheckHealthThrough(
+	ctx context.Context, seed string, dial func(ctx context.Context, network, address string) (net.Conn, error),
+) (*Cluster, error) {
+	cl, err := NewClient(ctx, "highwater-health", kgo.SeedBrokers(seed), kgo.Dialer(dial))
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	return CheckHealth(ctx, cl)
+}
+
+// describeCluster runs the checks. With asksNodes, each node first repeats its own, and the clocks are compared.
+func describeCluster(ctx context.Context, cl Client, asksNodes bool) (*Cluster, []Topic, error) {
 	view, err := readView(ctx, cl)
 	if err != nil {
 		return nil, nil, err
@@ -103,6 +120,9 @@ func describeCluster(ctx context.Context, cl Client) (*Cluster, []Topic, error) 
 	}
 	c.Quorum, c.Healing = view.quorum, view.quorum.healing
 	c.probeBrokers(ctx, cl, topics)
+	if asksNodes {
+		c.checkNodes(ctx, cl)
+	}
 	c.checkDegraded()
 	c.checkLinks(ctx, cl)
 	c.checkDiverged(ctx, cl, topics)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // Condition is a local problem that a broker reports about itself; see package condition.
@@ -31,32 +32,47 @@ func (b *Broker) readConditions(ctx context.Context, cl Client) error {
 		return err
 	}
 	b.mayDescribe = true
-	for _, c := range reply.Conditions {
-		since := time.UnixMilli(c.SinceMs).UTC()
-		b.Conditions = append(b.Conditions, Condition{c.Kind, c.Subject, c.Detail, since, c.Remedy})
-	}
+	b.Conditions = convertConditions(reply.Conditions)
 	return nil
 }
 
-// checkConditions adds one finding or warning for each kind of condition that the brokers report.
-func (c *Cluster) checkConditions() {
-	var kinds []Condition
-	reasons := map[string][]string{}
-	for _, b := range c.Brokers {
-		for _, one := range b.Conditions {
-			if !slices.ContainsFunc(kinds, func(k Condition) bool { return k.Kind == one.Kind }) {
-				kinds = append(kinds, one)
-			}
-			reasons[one.Kind] = append(reasons[one.Kind], fmt.Sprintf("broker %d, %s: %s (since %s)",
-				b.Node, one.Subject, one.Detail, one.Since.Format(time.RFC3339)))
-		}
+func convertConditions(reported []event.Condition) (list []Condition) {
+	for _, c := range reported {
+		list = append(list, Condition{c.Kind, c.Subject, c.Detail, time.UnixMilli(c.SinceMs).UTC(), c.Remedy})
 	}
-	for _, k := range kinds {
-		f := Finding{k.Kind, len(reasons[k.Kind]), summarize(reasons[k.Kind]) + ". " + k.Remedy}
-		if k.Kind == WarningRemoteOverwrites {
-			c.Warnings = append(c.Warnings, f)
+	return list
+}
+
+// checkConditions adds one finding or warning for each kind of condition that the nodes report.
+func (c *Cluster) checkConditions() {
+	var nodes []NodeReport
+	for _, b := range c.Brokers {
+		nodes = append(nodes, NodeReport{b.Node, b.Conditions})
+	}
+	for _, f := range findingsOf(append(nodes, c.Controllers...)) {
+		if kind := finding.Lookup(f.ID); kind != nil {
+			c.add(kind, f.Count, f.Reason)
 		} else {
 			c.Findings = append(c.Findings, f)
 		}
 	}
+}
+
+// findingsOf combines the conditions of each kind, including kinds that only a newer release declares.
+func findingsOf(nodes []NodeReport) (findings []Finding) {
+	var kinds []Condition
+	reasons := map[string][]string{}
+	for _, n := range nodes {
+		for _, one := range n.Conditions {
+			if !slices.ContainsFunc(kinds, func(k Condition) bool { return k.Kind == one.Kind }) {
+				kinds = append(kinds, one)
+			}
+			reasons[one.Kind] = append(reasons[one.Kind], fmt.Sprintf("broker %d, %s: %s (since %s)",
+				n.Node, one.Subject, one.Detail, one.Since.Format(time.RFC3339)))
+		}
+	}
+	for _, k := range kinds {
+		findings = append(findings, Finding{k.Kind, len(reasons[k.Kind]), summarize(reasons[k.Kind]) + ". " + k.Remedy})
+	}
+	return findings
 }

@@ -9,10 +9,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
-
-// FindingDiverged is the Finding.ID for followers that have stopped because their leader lacks committed records.
-const FindingDiverged = "replicas-diverged"
 
 // stoppedReplica is a follower that has committed records from an offset on, which its leader lacks.
 type stoppedReplica struct {
@@ -60,7 +58,7 @@ func findStopped(
 func (c *Cluster) checkDiverged(ctx context.Context, cl Client, topics []Topic) {
 	nodes := c.nodesWhere(func(b *Broker) bool { return !b.Fenced && b.Error == "" && b.mayDescribe })
 	stopped, err := findStopped(ctx, cl, nodes, topics)
-	c.noteFailure(FindingDiverged, err)
+	c.noteFailure(finding.ReplicasDiverged.ID, err)
 	var reasons []string
 	for _, t := range topics {
 		for _, p := range t.Partitions {
@@ -71,9 +69,9 @@ func (c *Cluster) checkDiverged(ctx context.Context, cl Client, topics []Topic) 
 		}
 	}
 	if len(stopped) > 0 {
-		c.Findings = append(c.Findings, Finding{FindingDiverged, len(stopped), "followers have stopped, because they " +
-			"have committed records that their leader lacks, as after a restore of volume snapshots (run 'cluster " +
-			"reconcile' to continue from the longest log): " + summarize(reasons)})
+		c.add(finding.ReplicasDiverged, len(stopped), "followers have stopped, because they "+
+			"have committed records that their leader lacks, as after a restore of volume snapshots (run 'cluster "+
+			"reconcile' to continue from the longest log): "+summarize(reasons))
 	}
 }
 

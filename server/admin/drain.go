@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // PlanDrain computes the reassignments that move every replica off node; pass them to Reassign to start them. It
@@ -70,21 +71,18 @@ func uncordonCommand(node int32) string {
 	return fmt.Sprintf("highwater cluster config unset %s --broker %d", metadata.CordonedDirs, node)
 }
 
-// WarningDrained is the Finding.ID for running brokers that are empty and cordoned.
-const WarningDrained = "broker-drained"
-
 // checkDrained adds that warning. A cordon belongs to the node ID, so it would surprise the operator of a new broker.
 func (c *Cluster) checkDrained(ctx context.Context, cl Client) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	empty := c.nodesWhere(func(b *Broker) bool { return b.Replicas == 0 && !b.Fenced && b.mayDescribe })
 	cordoned, err := askBrokers(ctx, empty, func(node int32) (bool, error) { return isCordoned(ctx, cl, node) })
-	c.noteFailure(WarningDrained, err)
+	c.noteFailure(finding.BrokerDrained.ID, err)
 	drained := slices.DeleteFunc(empty, func(node int32) bool { return !cordoned[node] })
 	if len(drained) > 0 {
-		c.Warnings = append(c.Warnings, Finding{WarningDrained, len(drained), fmt.Sprintf(
+		c.add(finding.BrokerDrained, len(drained), fmt.Sprintf(
 			"brokers %v are cordoned, and stay empty. To use one again, run: %s", drained,
-			uncordonCommand(drained[0]))})
+			uncordonCommand(drained[0])))
 	}
 }
 

@@ -8,16 +8,14 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
-
-// FindingFailback is the ID of the finding for topics that a failback has made read-only, and not truncated.
-const FindingFailback = "failback-unfinished"
 
 func (c *Cluster) checkFailbacks(ctx context.Context, source kmsg.Requestor) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	reply, err := Call[*event.ListFencesReply](ctx, source, &event.ListFences{})
-	c.noteFailure(FindingFailback, err)
+	c.noteFailure(finding.FailbackUnfinished.ID, err)
 	if err != nil || len(reply.Topics) == 0 {
 		return
 	}
@@ -25,7 +23,7 @@ func (c *Cluster) checkFailbacks(ctx context.Context, source kmsg.Requestor) {
 	for _, t := range reply.Topics {
 		names = append(names, fmt.Sprintf("%s (mirror %s)", t.Name, t.Fence.Mirror))
 	}
-	c.Findings = append(c.Findings, Finding{FindingFailback, len(names), fmt.Sprintf(
+	c.add(finding.FailbackUnfinished, len(names), fmt.Sprintf(
 		"%d topic(s) are read-only for an unfinished failback: %s. Repeat 'mirror failback', or add --cancel",
-		len(names), summarize(names))})
+		len(names), summarize(names)))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // Healing describes what the active controller does to heal and balance the cluster.
@@ -55,10 +56,6 @@ func newHealing(s *event.HealingStatus) *Healing {
 	return h
 }
 
-// FindingDegraded is the Finding.ID for running brokers that are far slower than their peers, keep pausing, or make no
-// progress.
-const FindingDegraded = "broker-degraded"
-
 // checkDegraded reports the brokers that the active controller has found to be degraded.
 func (c *Cluster) checkDegraded() {
 	if c.Healing == nil {
@@ -73,7 +70,7 @@ func (c *Cluster) checkDegraded() {
 		}
 	}
 	if len(brokers) > 0 {
-		c.Findings = append(c.Findings, Finding{FindingDegraded, len(brokers), summarize(details)})
+		c.add(finding.BrokerDegraded, len(brokers), summarize(details))
 	}
 }
 

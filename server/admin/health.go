@@ -5,44 +5,45 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
-// Finding is one kind of health problem. Count is the number of affected brokers, voters or partitions.
+// Finding is one kind of health problem, which package finding declares. Count is the number of affected
+// brokers, voters or partitions.
 type Finding struct {
 	ID     string `json:"id"`
 	Count  int    `json:"count"`
 	Reason string `json:"reason"`
 }
 
-// Values of Finding.ID. They are stable, because scripts depend on them.
-const (
-	FindingNoController    = "no-controller"
-	FindingBrokerFenced    = "broker-fenced"
-	FindingUnreachable     = "broker-unreachable"
-	FindingDiskOffline     = "disk-offline"
-	FindingUnwritable      = "partitions-unwritable"
-	FindingOffline         = "partitions-offline"
-	FindingRecovering      = "partitions-recovering"
-	FindingUnderReplicated = "partitions-under-replicated"
-	FindingUnderMinISR     = "partitions-under-min-isr"
-	FindingVoterLagging    = "voter-lagging"
-	FindingVoterReplaced   = "voter-replaced"
-	FindingNoSpareVoter    = "quorum-without-spare"
-)
+func newFinding(kind *finding.Kind, count int, reason string) Finding {
+	return Finding{ID: kind.ID, Count: count, Reason: reason}
+}
+
+// add adds a finding or a warning, as kind says. It replaces an earlier one of the same kind.
+func (c *Cluster) add(kind *finding.Kind, count int, reason string) {
+	list := &c.Findings
+	if kind.Warning {
+		list = &c.Warnings
+	}
+	*list = slices.DeleteFunc(*list, func(f Finding) bool { return f.ID == kind.ID })
+	*list = append(*list, newFinding(kind, count, reason))
+}
 
 // maxVoterLagMs is how long a voter may go without catching up before it counts as lagging: a few fetch intervals.
 const maxVoterLagMs = 5000
 
 // checkHealth adds one finding for each kind of problem present.
 func (c *Cluster) checkHealth() {
-	add := func(id string, count int, format string, args ...any) {
+	add := func(kind *finding.Kind, count int, format string, args ...any) {
 		if count > 0 {
-			c.Findings = append(c.Findings, Finding{id, count, fmt.Sprintf(format, args...)})
+			c.add(kind, count, fmt.Sprintf(format, args...))
 		}
 	}
 	q := &c.Quorum
 	if q.Leader < 0 {
-		add(FindingNoController, 1, "no active controller, so metadata cannot change and brokers cannot join: %s",
+		add(finding.NoController, 1, "no active controller, so metadata cannot change and brokers cannot join: %s",
 			q.Error)
 	}
 	var fenced, unreachable, diskless []string
@@ -60,23 +61,24 @@ func (c *Cluster) checkHealth() {
 			unreachable = append(unreachable, fmt.Sprintf("%d at %s (shared with another broker)", b.Node, b.Address))
 		}
 	}
-	add(FindingBrokerFenced, len(fenced), "broker %s is fenced: no recent heartbeat", summarize(fenced))
-	add(FindingUnreachable, len(unreachable),
+	add(finding.BrokerFenced, len(fenced), "broker %s is fenced: no recent heartbeat", summarize(fenced))
+	add(finding.BrokerUnreachable, len(unreachable),
 		"cannot reach broker %s: check that it is running and that advertised.listeners is correct",
 		summarize(unreachable))
-	add(FindingDiskOffline, len(diskless),
+	add(finding.DiskOffline, len(diskless),
 		"broker %s has replicas on a failed or missing disk (run 'cluster log-dirs' for details)", summarize(diskless))
-	add(FindingUnwritable, len(c.Unwritable), "%d of %d partitions have a leader that rejects writes: %s",
+	add(finding.PartitionsUnwritable, len(c.Unwritable), "%d of %d partitions have a leader that rejects writes: %s",
 		len(c.Unwritable), c.Partitions, summarize(c.Unwritable))
-	add(FindingOffline, len(c.Offline), "%d of %d partitions have no leader (run 'cluster elect' for details): %s",
+	add(finding.PartitionsOffline, len(c.Offline),
+		"%d of %d partitions have no leader (run 'cluster elect' for details): %s",
 		len(c.Offline), c.Partitions, summarize(c.Offline))
-	add(FindingUnderMinISR, len(c.UnderMinISR),
+	add(finding.UnderMinISR, len(c.UnderMinISR),
 		"%d of %d partitions are below min.insync.replicas and cannot commit records: %s",
 		len(c.UnderMinISR), c.Partitions, summarize(c.UnderMinISR))
-	add(FindingRecovering, len(c.Recovering),
+	add(finding.PartitionsRecovering, len(c.Recovering),
 		"%d of %d partitions have replicas still recovering from an unclean leader election: %s",
 		len(c.Recovering), c.Partitions, summarize(c.Recovering))
-	add(FindingUnderReplicated, len(c.UnderReplicated), "%d of %d partitions are under-replicated: %s",
+	add(finding.UnderReplicated, len(c.UnderReplicated), "%d of %d partitions are under-replicated: %s",
 		len(c.UnderReplicated), c.Partitions, summarize(c.UnderReplicated))
 	if q.Leader < 0 {
 		return // only the leader tracks the voters' progress
@@ -93,12 +95,12 @@ func (c *Cluster) checkHealth() {
 			lagging = append(lagging, fmt.Sprintf("%d for %s", v.Node, milliseconds(v.SinceCaughtUpMs)))
 		}
 	}
-	add(FindingVoterLagging, len(lagging), "not caught up with the metadata log: voter %s", summarize(lagging))
-	add(FindingVoterReplaced, len(replaced), "voter %s runs with a data directory that has no vote yet",
+	add(finding.VoterLagging, len(lagging), "not caught up with the metadata log: voter %s", summarize(lagging))
+	add(finding.VoterReplaced, len(replaced), "voter %s runs with a data directory that has no vote yet",
 		summarize(replaced))
 	healthy, need := len(voters)-len(lagging)-len(replaced), len(voters)/2+1
 	if len(c.Brokers) > 1 && healthy <= need {
-		add(FindingNoSpareVoter, 1,
+		add(finding.NoSpareVoter, 1,
 			"%d of %d voters are healthy and %d are required: one more failure would block metadata changes",
 			healthy, len(voters), need)
 	}

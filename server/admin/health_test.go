@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 func TestCheckHealth(t *testing.T) {
@@ -26,25 +27,27 @@ func TestCheckHealth(t *testing.T) {
 			f.Quorum.Members = append(f.Quorum.Members, QuorumMember{Node: 4, SinceFetchMs: -1, SinceCaughtUpMs: -1})
 		}, nil},
 		"single broker": {func(f *Cluster) { f.Brokers, f.Quorum.Members = f.Brokers[:1], f.Quorum.Members[:1] }, nil},
-		"two voters":    {func(f *Cluster) { f.Quorum.Members = f.Quorum.Members[:2] }, []string{FindingNoSpareVoter}},
+		"two voters": {func(f *Cluster) { f.Quorum.Members = f.Quorum.Members[:2] },
+			[]string{finding.NoSpareVoter.ID}},
 		"a dead broker": {func(f *Cluster) {
 			f.Brokers[2].Fenced, f.Offline, f.UnderReplicated, f.UnderMinISR = true, []string{"a-0"},
 				[]string{"b-0", "b-1"}, []string{"b-0"}
 			f.Brokers[2].Offline = 6
 			f.Quorum.Members[2].SinceCaughtUpMs = 2 * maxVoterLagMs
-		}, []string{FindingBrokerFenced, FindingOffline, FindingUnderMinISR, FindingUnderReplicated,
-			FindingVoterLagging, FindingNoSpareVoter}},
+		}, []string{finding.BrokerFenced.ID, finding.PartitionsOffline.ID, finding.UnderMinISR.ID,
+			finding.UnderReplicated.ID,
+			finding.VoterLagging.ID, finding.NoSpareVoter.ID}},
 		"voter never caught up": {func(f *Cluster) {
 			f.Quorum.Members[2].SinceCaughtUpMs = -1
-		}, []string{FindingVoterLagging, FindingNoSpareVoter}},
+		}, []string{finding.VoterLagging.ID, finding.NoSpareVoter.ID}},
 		"voter with a new disk": {func(f *Cluster) {
 			f.Quorum.Members = append(f.Quorum.Members, QuorumMember{Node: 3, Directory: "new"})
-		}, []string{FindingVoterReplaced, FindingNoSpareVoter}},
-		"offline disk":   {func(f *Cluster) { f.Brokers[1].Offline = 3 }, []string{FindingDiskOffline}},
-		"shared address": {func(f *Cluster) { f.Brokers[1].Address = "h:0" }, []string{FindingUnreachable}},
+		}, []string{finding.VoterReplaced.ID, finding.NoSpareVoter.ID}},
+		"offline disk":   {func(f *Cluster) { f.Brokers[1].Offline = 3 }, []string{finding.DiskOffline.ID}},
+		"shared address": {func(f *Cluster) { f.Brokers[1].Address = "h:0" }, []string{finding.BrokerUnreachable.ID}},
 		"majority lost": {func(f *Cluster) {
 			f.Quorum.Leader, f.Quorum.Error = -1, "no leader"
-		}, []string{FindingNoController}},
+		}, []string{finding.NoController.ID}},
 	} {
 		f, got := healthy(), []string(nil)
 		c.change(f)
@@ -91,7 +94,7 @@ func TestDegradedBroker_IsNamedWithoutItsPeers(t *testing.T) {
 	c.Quorum.brokenLinks = []event.Link{{From: 1, To: 2}, {From: 2, To: 1}, {From: 3, To: 1}}
 	c.checkDegraded()
 	c.checkLinks(t.Context(), nil)
-	if want := []Finding{{FindingDegraded, 1, "broker 1"}}; !slices.Equal(c.Findings, want) {
+	if want := []Finding{{finding.BrokerDegraded.ID, 1, "broker 1"}}; !slices.Equal(c.Findings, want) {
 		t.Errorf("got %+v, want %+v", c.Findings, want)
 	}
 }

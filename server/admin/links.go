@@ -10,10 +10,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
-
-// FindingLinkBroken is the Finding.ID for running brokers that cannot reach each other.
-const FindingLinkBroken = "link-broken"
 
 // fencedProbeTimeout is how long a fenced broker has to respond and to reach the active controller.
 const fencedProbeTimeout = 1500 * time.Millisecond
@@ -49,8 +47,8 @@ func (c *Cluster) checkLinks(ctx context.Context, cl Client) {
 		}
 	}
 	if len(links) > 0 {
-		c.Findings = append(c.Findings, Finding{FindingLinkBroken, len(links),
-			summarize(links) + ": check the network and the firewall rules for the inter-broker listener"})
+		c.add(finding.LinkBroken, len(links),
+			summarize(links)+": check the network and the firewall rules for the inter-broker listener")
 	}
 }
 

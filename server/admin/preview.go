@@ -274,7 +274,7 @@ func PreviewRemoveVoter(ctx context.Context, cl *kgo.Client, m MemberID) ([]Quor
 // PreviewUnregister is the dry run of UnregisterBroker. It returns the partitions that would be left without one of
 // their replicas, including those of deleted topics.
 func PreviewUnregister(ctx context.Context, cl *kgo.Client, node int32) (partitions []string, err error) {
-	c, topics, err := describeCluster(ctx, cl)
+	c, topics, err := describeCluster(ctx, cl, false)
 	if err != nil {
 		return nil, err
 	}

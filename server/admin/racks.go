@@ -3,20 +3,16 @@ package admin
 import (
 	"fmt"
 	"slices"
-)
 
-// Values of Finding.ID for placements that depend too much on one rack.
-const (
-	FindingVoterRacks   = "voters-share-rack" // also the kind of the controller's note
-	WarningReplicaRacks = "replicas-share-rack"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // checkRacks reports the voters and replicas that the registered brokers could spread over the racks more evenly.
 func (c *Cluster) checkRacks(topics []Topic) {
 	// Only the active controller knows the racks of dedicated controllers.
 	for i := 0; c.Healing != nil && i < len(c.Healing.Waits); i++ {
-		if note := &c.Healing.Waits[i]; note.Kind == FindingVoterRacks {
-			c.Findings = append(c.Findings, Finding{FindingVoterRacks, 1, note.Detail})
+		if note := &c.Healing.Waits[i]; note.Kind == finding.VotersShareRack.ID {
+			c.add(finding.VotersShareRack, 1, note.Detail)
 		}
 	}
 	var weak []string
@@ -28,10 +24,10 @@ func (c *Cluster) checkRacks(topics []Topic) {
 		}
 	}
 	if len(weak) > 0 {
-		c.Warnings = append(c.Warnings, Finding{WarningReplicaRacks, len(weak), fmt.Sprintf(
+		c.add(finding.ReplicasShareRack, len(weak), fmt.Sprintf(
 			"%d partition(s) have more replicas in one rack than necessary: %s. Self-healing, unless it is paused, "+
 				"spreads those that it has moved once their rack is back. To spread all, run 'cluster rebalance "+
-				"--execute'", len(weak), summarize(weak))})
+				"--execute'", len(weak), summarize(weak)))
 	}
 }
 

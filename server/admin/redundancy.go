@@ -11,12 +11,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/process"
-)
-
-// Values of Finding.ID for missing redundancy.
-const (
-	FindingInternalReplicas = "internal-topics-few-replicas"
-	WarningFewReplicas      = "topics-few-replicas"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // redundantBrokers is the size from which a cluster is expected to survive the loss of a broker, and the default
@@ -38,7 +33,7 @@ func (c *Cluster) checkRedundancy(ctx context.Context, cl Client, topics []Topic
 	// It is the controller that decides whether internal topics grow.
 	asked := max(slices.IndexFunc(reachable, func(b Broker) bool { return b.Node == c.Quorum.Leader }), 0)
 	configured, err := readRedundancy(ctx, cl, reachable[asked].Node, topics)
-	c.noteFailure(WarningFewReplicas, err)
+	c.noteFailure(finding.FewReplicas.ID, err)
 	c.addRedundancy(topics, configured)
 }
 
@@ -116,13 +111,13 @@ func (c *Cluster) addRedundancy(topics []Topic, r redundancy) {
 		}
 	}
 	if len(internal) > 0 {
-		c.Findings = append(c.Findings, Finding{FindingInternalReplicas, len(internal), fmt.Sprintf(
+		c.add(finding.InternalFewReplicas, len(internal), fmt.Sprintf(
 			"internal topics have too few replicas: %s. The controller adds more while enough brokers are up",
-			summarize(internal))})
+			summarize(internal)))
 	}
 	if len(others) > 0 {
-		c.Warnings = append(c.Warnings, Finding{WarningFewReplicas, len(others), fmt.Sprintf(
+		c.add(finding.FewReplicas, len(others), fmt.Sprintf(
 			"%d topic(s) have fewer than %d replicas: %s. Add replicas with 'cluster reassign', unless this is "+
-				"deliberate", len(others), expected, summarize(others))})
+				"deliberate", len(others), expected, summarize(others)))
 	}
 }

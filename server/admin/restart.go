@@ -4,24 +4,22 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/diagnostics"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
-// Restart says whether a node can be stopped without making a partition or the metadata quorum unavailable.
+// Restart says whether a node can be stopped without making a partition or the metadata quorum unavailable, and
+// would work after its next start.
 type Restart struct {
 	Node     int32     `json:"node"`
 	Safe     bool      `json:"safe"`
 	Findings []Finding `json:"findings"` // why not
 }
-
-// Values of Finding.ID in a Restart, besides FindingNoController.
-const (
-	FindingRestartQuorum = "restart-loses-quorum"
-	FindingRestartMinISR = "restart-under-min-isr"
-	// FindingRestartNoSpare does not resolve by waiting.
-	FindingRestartNoSpare = "restart-without-spare-replica"
-)
 
 // maxVoterSilenceMs is how recently a voter must have fetched to count as running: two fetch intervals. A voter with
 // the controller role alone cannot be probed.
@@ -29,7 +27,7 @@ const maxVoterSilenceMs = 1500
 
 // CheckRestart reports whether node is safe to restart now. The caller must not stop another node meanwhile.
 func CheckRestart(ctx context.Context, cl *kgo.Client, node int32) (*Restart, error) {
-	c, topics, err := describeCluster(ctx, cl)
+	c, topics, err := describeCluster(ctx, cl, false)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +49,39 @@ func CheckRestart(ctx context.Context, cl *kgo.Client, node int32) (*Restart, er
 			return nil, fmt.Errorf("cannot read min.insync.replicas of topic %s: this needs DESCRIBE_CONFIGS", t.Name)
 		}
 	}
-	return c.checkRestart(node, topics, minISR), nil
+	r := c.checkRestart(node, topics, minISR)
+	blocking, err := c.checkNextStart(ctx, cl, node)
+	if err != nil && r.Safe {
+		return nil, err
+	}
+	r.Findings = append(r.Findings, blocking...)
+	r.Safe = len(r.Findings) == 0
+	return r, nil
+}
+
+// nextStartTimeout is longer than a node waits for its checks.
+const nextStartTimeout = 8 * time.Second
+
+// checkNextStart has node check what it needs to start and to serve again, and returns the findings that block its
+// restart. A node that is down has none.
+func (c *Cluster) checkNextStart(ctx context.Context, cl Client, node int32) (blocking []Finding, err error) {
+	isRunning := slices.Contains(c.nodesWhere((*Broker).mayBeAsked), node) ||
+		slices.Contains(c.controllersHeardWithin(maxVoterSilenceMs), node)
+	if !isRunning {
+		return nil, nil
+	}
+	ctx, cancel := process.WithTimeout(ctx, nextStartTimeout)
+	defer cancel()
+	health, err := c.askNode(ctx, cl, node, diagnostics.SubjectRestart)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range findingsOf([]NodeReport{{node, convertConditions(health.Conditions)}}) {
+		if kind := finding.Lookup(f.ID); kind != nil && kind.Blocks == finding.BlocksRestart {
+			blocking = append(blocking, f)
+		}
+	}
+	return blocking, nil
 }
 
 func (c *Cluster) checkRestart(node int32, topics []Topic, minISR map[string]int) *Restart {
@@ -78,12 +108,12 @@ func (c *Cluster) checkRestart(node int32, topics []Topic, minISR map[string]int
 	}
 	r := &Restart{Node: node, Findings: c.checkQuorumWithout(node, down)}
 	if len(lagging) > 0 {
-		r.Findings = append(r.Findings, Finding{FindingRestartMinISR, len(lagging),
-			"these would be below min.insync.replicas until other replicas catch up: " + summarize(lagging)})
+		r.Findings = append(r.Findings, newFinding(finding.RestartUnderMinISR, len(lagging),
+			"these would be below min.insync.replicas until other replicas catch up: "+summarize(lagging)))
 	}
 	if len(noSpare) > 0 {
-		r.Findings = append(r.Findings, Finding{FindingRestartNoSpare, len(noSpare),
-			"these need all their replicas to commit; add one with 'cluster reassign': " + summarize(noSpare)})
+		r.Findings = append(r.Findings, newFinding(finding.RestartNoSpare, len(noSpare),
+			"these need all their replicas to commit; add one with 'cluster reassign': "+summarize(noSpare)))
 	}
 	r.Safe = len(r.Findings) == 0
 	return r
@@ -93,7 +123,9 @@ func (c *Cluster) checkRestart(node int32, topics []Topic, minISR map[string]int
 func (c *Cluster) checkQuorumWithout(node int32, down map[int32]bool) []Finding {
 	q, voters := &c.Quorum, c.Quorum.Voters()
 	if q.Leader < 0 {
-		return []Finding{{FindingNoController, 1, "no active controller, so no leader could move: " + q.Error}}
+		return []Finding{
+			newFinding(finding.NoController, 1, "no active controller, so no leader could move: "+q.Error),
+		}
 	}
 	left, need := 0, len(voters)/2+1
 	for _, v := range voters {
@@ -105,6 +137,6 @@ func (c *Cluster) checkQuorumWithout(node int32, down map[int32]bool) []Finding 
 	if left >= need || !slices.ContainsFunc(voters, func(v QuorumMember) bool { return v.Node == node }) {
 		return []Finding{}
 	}
-	return []Finding{{FindingRestartQuorum, 1,
-		fmt.Sprintf("%d of %d voters would be healthy, and %d are required", left, len(voters), need)}}
+	return []Finding{newFinding(finding.RestartLosesQuorum, 1,
+		fmt.Sprintf("%d of %d voters would be healthy, and %d are required", left, len(voters), need))}
 }

@@ -3,10 +3,12 @@ package admin
 import (
 	"slices"
 	"testing"
+
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 func TestCheckRestart(t *testing.T) {
-	const quorum, minISR, noSpare = FindingRestartQuorum, FindingRestartMinISR, FindingRestartNoSpare
+	quorum, minISR, noSpare := finding.RestartLosesQuorum.ID, finding.RestartUnderMinISR.ID, finding.RestartNoSpare.ID
 	for name, tc := range map[string]struct {
 		node   int32
 		change func(c *Cluster, p *Partition)
@@ -26,8 +28,9 @@ func TestCheckRestart(t *testing.T) {
 			[]string{quorum}},
 		"voter with a new disk": {1, func(c *Cluster, _ *Partition) { c.Quorum.Members[3].Node = 3 },
 			[]string{quorum}},
-		"observer":      {4, func(c *Cluster, _ *Partition) { c.Brokers[2].Fenced = true }, nil},
-		"no controller": {4, func(c *Cluster, _ *Partition) { c.Quorum.Leader = -1 }, []string{FindingNoController}},
+		"observer": {4, func(c *Cluster, _ *Partition) { c.Brokers[2].Fenced = true }, nil},
+		"no controller": {4, func(c *Cluster, _ *Partition) { c.Quorum.Leader = -1 },
+			[]string{finding.NoController.ID}},
 	} {
 		c := &Cluster{Quorum: Quorum{Leader: 1}}
 		for n := int32(1); n <= 4; n++ {

@@ -16,10 +16,8 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
-
-// WarningUnevenShards is the Finding.ID of an assignment with which some shards do far more work than others.
-const WarningUnevenShards = "shards-uneven"
 
 // ShardMap tells the default shard of each partition, on the brokers that have the most common number of shards. The
 // zero value is that of brokers with one shard.
@@ -159,7 +157,7 @@ func (c *Cluster) checkShards(ctx context.Context, cl Client, topics []Topic) {
 	defer cancel()
 	all, err := readShards(ctx, cl, c.nodesWhere(func(b *Broker) bool { return !b.Fenced }))
 	if err != nil {
-		c.noteFailure(WarningUnevenShards, err)
+		c.noteFailure(finding.ShardsUneven.ID, err)
 		return
 	}
 	c.addShardWarnings(topics, all)
@@ -196,9 +194,9 @@ func (c *Cluster) addEmptyShards(topics []Topic, all shardsByBroker) {
 		}
 	}
 	if len(nodes) > 0 {
-		c.Warnings = append(c.Warnings, Finding{WarningUnevenShards, len(nodes), fmt.Sprintf(
+		c.add(finding.ShardsUneven, len(nodes), fmt.Sprintf(
 			"some cores or disks of the brokers %v are idle, because their shards have no replica. To use them, run "+
-				"'cluster log-dirs balance --execute'", nodes)})
+				"'cluster log-dirs balance --execute'", nodes))
 	}
 }
 
@@ -230,9 +228,9 @@ func (c *Cluster) addSkews(topics []Topic, m *ShardMap) {
 			p.Shard, s.Node, verb, s.Has, describeGroup(&topics[p.Topic], s), s.Share))
 	}
 	if len(examples) > 0 {
-		c.Warnings = append(c.Warnings, Finding{WarningUnevenShards, len(examples), fmt.Sprintf(
+		c.add(finding.ShardsUneven, len(examples), fmt.Sprintf(
 			"some cores and disks do far more work than others. For example, %s. To even them out, run 'cluster "+
-				"rebalance --execute'", strings.Join(examples, "; "))})
+				"rebalance --execute'", strings.Join(examples, "; ")))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 func TestCluster_WarnsOfUnevenShards(t *testing.T) {
@@ -43,7 +44,7 @@ func TestCluster_WarnsOfUnevenShards(t *testing.T) {
 			}
 		}
 		c.addShardWarnings([]Topic{topic}, all)
-		warned := len(c.Warnings) == 1 && c.Warnings[0].ID == WarningUnevenShards
+		warned := len(c.Warnings) == 1 && c.Warnings[0].ID == finding.ShardsUneven.ID
 		if warned != (tc.want != "") || warned && !strings.Contains(c.Warnings[0].Reason, tc.want) {
 			t.Errorf("%s: got %+v, want %q", name, c.Warnings, tc.want)
 		}

@@ -11,10 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
-
-// FindingDeadLettersBlocked is the Finding.ID for share groups that cannot write their dead letters.
-const FindingDeadLettersBlocked = "dead-letters-blocked"
 
 // ShareOffsets returns the start offsets of share groups by name. A group whose coordinator cannot be asked is in
 // failed instead, with the error of its own request.
@@ -69,7 +67,7 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 	listed, err := askBrokers(ctx, nodes, func(node int32) ([]string, error) {
 		return listShareGroups(listing, cl, node)
 	})
-	c.noteFailure(FindingDeadLettersBlocked, err)
+	c.noteFailure(finding.DeadLettersBlocked.ID, err)
 	var names, blocked []string
 	for _, node := range nodes {
 		names = append(names, listed[node]...)
@@ -83,7 +81,8 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 	for _, name := range names {
 		g := offsets[name]
 		if err := cmp.Or(failed[name], ResponseError(g.ErrorCode, g.ErrorMessage)); err != nil {
-			c.noteFailure(FindingDeadLettersBlocked, fmt.Errorf("read the offsets of share group %q: %w", name, err))
+			c.noteFailure(finding.DeadLettersBlocked.ID,
+				fmt.Errorf("read the offsets of share group %q: %w", name, err))
 		}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
@@ -95,8 +94,8 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 	}
 	if n := len(blocked); n > 0 {
 		slices.Sort(blocked)
-		c.Findings = append(c.Findings, Finding{FindingDeadLettersBlocked, n, fmt.Sprintf(
-			"share groups cannot finish records in %d partition(s): %s", n, summarize(slices.Compact(blocked)))})
+		c.add(finding.DeadLettersBlocked, n, fmt.Sprintf(
+			"share groups cannot finish records in %d partition(s): %s", n, summarize(slices.Compact(blocked))))
 	}
 }
 

@@ -13,18 +13,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
-
-// FindingRemoteStorage is the Finding.ID for failing uploads, deletions or reads of tiered storage.
-const FindingRemoteStorage = "remote-storage-failing"
-
-// WarningRemoteOverwrites is the Finding.ID for a store of tiered storage that ignores create-only writes. Brokers
-// report it as a condition. It is only a warning, because such a store is safe while no two clusters share a prefix.
-const WarningRemoteOverwrites = "remote-storage-overwrites"
-
-// RemoteOverwritesRemedy is the consequence and the remedy of WarningRemoteOverwrites.
-const RemoteOverwritesRemedy = "Two clusters that claim the same prefix at once can both write to it, until one " +
-	"reads the owner again. Give each cluster a prefix of its own, or use a store that honors If-None-Match."
 
 // TieredPartition is a leader's report on a tiered partition. Remote storage holds the offsets [LogStart, RemoteEnd),
 // and the leader's disk those from LocalStart on.
@@ -159,7 +149,8 @@ func (t *Tiering) addFinding() {
 		}
 	}
 	if len(reasons) > 0 {
-		t.Findings = append(t.Findings, Finding{FindingRemoteStorage, cmp.Or(count, len(reasons)), summarize(reasons)})
+		t.Findings = append(t.Findings,
+			newFinding(finding.RemoteStorageFailing, cmp.Or(count, len(reasons)), summarize(reasons)))
 	}
 }
 
@@ -174,6 +165,8 @@ func (c *Cluster) checkTiering(ctx context.Context, cl Client, topics []Topic) {
 		})
 	}
 	tiering := DescribeTiering(ctx, cl, topics)
-	c.noteFailure(FindingRemoteStorage, tiering.failure)
-	c.Findings = append(c.Findings, tiering.Findings...)
+	c.noteFailure(finding.RemoteStorageFailing.ID, tiering.failure)
+	for _, f := range tiering.Findings {
+		c.add(finding.RemoteStorageFailing, f.Count, f.Reason)
+	}
 }

@@ -3,6 +3,8 @@ package admin
 import (
 	"slices"
 	"testing"
+
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 func TestTiering_NamesOnlyTieredPartitions(t *testing.T) {
@@ -14,7 +16,7 @@ func TestTiering_NamesOnlyTieredPartitions(t *testing.T) {
 	} {
 		got := Tiering{Partitions: partitions}
 		got.addFinding()
-		if !slices.Equal(got.Findings, []Finding{{FindingRemoteStorage, 1, want}}) {
+		if !slices.Equal(got.Findings, []Finding{{finding.RemoteStorageFailing.ID, 1, want}}) {
 			t.Errorf("got %+v, want one finding with %q", got.Findings, want)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // DeletedTopic is a topic in the trash (ADR 0080).
@@ -162,16 +163,12 @@ func DrainWarning(ctx context.Context, cl *kgo.Client, node int32) (string, erro
 		"drain again", len(names), node, summarize(names)), nil
 }
 
-// WarningTrashReplicas is the Finding.ID for deleted partitions that lack a leader or an in-sync replica. It is only a
-// warning, because deleting a topic is the last remedy for such partitions.
-const WarningTrashReplicas = "deleted-partitions-degraded"
-
 // checkTrash adds that warning.
 func (c *Cluster) checkTrash(ctx context.Context, source kmsg.Requestor) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	trash, err := readTrash(ctx, source)
-	c.noteFailure(WarningTrashReplicas, err)
+	c.noteFailure(finding.TrashDegraded.ID, err)
 	var degraded []string
 	for _, t := range trash {
 		for _, p := range t.Partitions {
@@ -183,9 +180,9 @@ func (c *Cluster) checkTrash(ctx context.Context, source kmsg.Requestor) {
 		}
 	}
 	if len(degraded) > 0 {
-		c.Warnings = append(c.Warnings, Finding{WarningTrashReplicas, len(degraded), fmt.Sprintf(
+		c.add(finding.TrashDegraded, len(degraded), fmt.Sprintf(
 			"%d partition(s) of deleted topics lack replicas: %s. Start their brokers and wait, or run 'topic purge'",
-			len(degraded), summarize(degraded))})
+			len(degraded), summarize(degraded)))
 	}
 }
 

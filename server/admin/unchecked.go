@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-)
 
-// WarningUnchecked is the Finding.ID of a report for which a request has failed or was denied, so that it may lack a
-// finding or a warning.
-const WarningUnchecked = "checks-incomplete"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
+)
 
 // noteFailure records that the check for subject, usually a Finding.ID, is incomplete, unless err is nil. Another
 // product has none of the conditions that Highwater's own operations report, so its refusal leaves nothing out.
@@ -21,13 +19,13 @@ func (c *Cluster) noteFailure(subject string, err error) {
 // addUnchecked warns about the incomplete checks.
 func (c *Cluster) addUnchecked() {
 	if len(c.unchecked) > 0 {
-		c.Warnings = append(c.Warnings, Finding{WarningUnchecked, len(c.unchecked), fmt.Sprintf(
+		c.add(finding.ChecksIncomplete, len(c.unchecked), fmt.Sprintf(
 			"not checked for %s. Grant any permission that is missing, and repeat the check",
-			summarize(c.unchecked))})
+			summarize(c.unchecked)))
 	}
 }
 
-// IsIncomplete reports whether c has the warning WarningUnchecked.
+// IsIncomplete reports whether c has the warning finding.ChecksIncomplete.
 func (c *Cluster) IsIncomplete() bool {
-	return slices.ContainsFunc(c.Warnings, func(f Finding) bool { return f.ID == WarningUnchecked })
+	return slices.ContainsFunc(c.Warnings, func(f Finding) bool { return f.ID == finding.ChecksIncomplete.ID })
 }

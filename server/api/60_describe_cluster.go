@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 )
 
 // DescribeCluster (key 60), versions 0 to 2, all flexible.
@@ -82,13 +83,18 @@ func (a *API) encodeOperation(p *Pending, reply event.OperationReply) (bufs [][]
 	f, resp := reply.Outcome(), response(p, kmsg.NewPtrDescribeClusterResponse)
 	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Reason)
 	if node, ok := reply.(*event.DescribeNodeReply); ok && f.Code == event.CodeNone {
-		for _, c := range a.conditions.List() {
-			node.Conditions = append(node.Conditions, event.Condition{
-				Kind: c.Kind.ID, Remedy: c.Kind.Remedy, Subject: c.Subject, Detail: c.Detail,
-				SinceMs: c.Since.UnixMilli(),
-			})
-		}
+		node.Conditions = DescribeConditions(a.conditions)
 	}
 	kafka.SetOperationReply(resp, reply)
 	return p.reply(resp, 0)
+}
+
+// DescribeConditions returns the conditions of a table as they are sent to clients.
+func DescribeConditions(table *condition.Table) (list []event.Condition) {
+	for _, c := range table.List() {
+		list = append(list, event.Condition{
+			Kind: c.Kind.ID, Remedy: c.Kind.Remedy, Subject: c.Subject, Detail: c.Detail, SinceMs: c.Since.UnixMilli(),
+		})
+	}
+	return list
 }

@@ -16,6 +16,7 @@ import (
 	image "github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // exchange passes req through a, and returns the client's view of the response from serve.
@@ -31,7 +32,7 @@ func exchange(t *testing.T, a *API, req kmsg.Request, serve func(event.Body) eve
 
 func TestDescribeNode_HasConditionsUnlessDenied(t *testing.T) {
 	table, op := &condition.Table{}, &event.DescribeNode{}
-	table.Report(condition.Kind{ID: "disk-stalled"}, "/data", "no response")
+	table.Report(finding.DiskStalled, "/data", "no response")
 	for code, want := range map[event.Code]int{event.CodeNone: 1, event.CodeClusterAuthorizationFailed: 0} {
 		serve := func(event.Body) event.Body { return op.ErrorReply(event.Failure{Code: code}) }
 		resp := exchange(t, New(Config{Conditions: table}), kafka.OperationRequest(op), serve)

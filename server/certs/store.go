@@ -39,11 +39,12 @@ const (
 // changes. If they are unusable, as in the middle of a rotation, or do not respond, the previous contents stay in use.
 // Established connections are never affected. A Store is safe for concurrent use.
 type Store struct {
-	settings *config.Security
-	node     event.NodeID
-	log      *slog.Logger
-	files    atomic.Pointer[Files]
-	current  atomic.Pointer[tls.Config]
+	settings     *config.Security
+	node         event.NodeID
+	log          *slog.Logger
+	files        atomic.Pointer[Files]
+	current      atomic.Pointer[tls.Config]
+	certificates atomic.Pointer[certificates] // those of current
 
 	reloads blocking.Call[error]
 	loaded  [][]byte // file contents behind current; only load uses them
@@ -166,6 +167,7 @@ func (s *Store) load() error {
 		return err
 	}
 	s.loaded = files
+	s.certificates.Store(&certificates{chain: ParsePEM(files[0]), trusted: ParsePEM(files[2])})
 	s.current.Store(&tls.Config{
 		Certificates: []tls.Certificate{pair}, RootCAs: trusted, ClientCAs: trusted, ClientAuth: s.settings.ClientAuth,
 		MinVersion: s.settings.MinTLS, MaxVersion: s.settings.MaxTLS, DynamicRecordSizingDisabled: true,
@@ -195,10 +197,15 @@ func (s *Store) validate(leaf *x509.Certificate) error {
 
 // config returns the current configuration, which the caller must not modify.
 func (s *Store) config() *tls.Config {
+	s.Refresh()
+	return s.current.Load()
+}
+
+// Refresh looks for changed files, as a handshake does. It waits for the file system for a short time.
+func (s *Store) Refresh() {
 	if state := s.reloads.State(); state.Running || state.Age >= reloadInterval {
 		_, _ = s.reloads.Do(context.Background(), handshakeWait, s.reload) // Problem reports a failure
 	}
-	return s.current.Load()
 }
 
 // reload is load with a warning for each new error.

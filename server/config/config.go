@@ -61,6 +61,7 @@ type Config struct {
 	security   Security            // from the keys without a listener prefix
 	byListener map[string]*Security
 
+	HealthInterval   time.Duration // pause between the active controller's health checks; 0 disables them
 	GroupLagInterval time.Duration // pause between measurements of consumer group lag
 	GroupLagSeries   int           // limit on pairs of group and topic in the lag metrics; 0 disables them
 

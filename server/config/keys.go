@@ -202,6 +202,16 @@ func serverKeys() []Key {
 		{Name: "group.lag.max.series", Type: "int", Default: "1000",
 			Doc: "Maximum number of pairs of group and topic in this broker's lag metrics. 0 disables them.",
 			set: func(c *Config, v string) error { return parseInt(&c.GroupLagSeries, v, 0, 100_000) }},
+		{Name: "health.check.interval.ms", Type: "milliseconds", Default: "30000",
+			Doc: "Milliseconds between the active controller's runs of the checks of 'highwater cluster status' for " +
+				"/metrics. 0 disables them, and with them the alerts for findings about the whole cluster.",
+			set: func(c *Config, v string) error {
+				if v == "0" {
+					c.HealthInterval = 0
+					return nil
+				}
+				return parseMillis(&c.HealthInterval, v)
+			}},
 		{Name: LoggingFormat, Type: "text or json", Default: "text",
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},

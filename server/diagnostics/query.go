@@ -27,7 +27,18 @@ const (
 	SubjectHeap       Subject = "heap"       // a profile
 	SubjectCPU        Subject = "cpu"        // a profile over Query.WindowMs
 	SubjectConnect    Subject = "connect"    // empty, once the receiver has connected to Query.Node
+	SubjectHealth     Subject = "health"     // Health as JSON, after the checks of the local files
+	SubjectRestart    Subject = "restart"    // the same, after every check that can block a restart
 )
+
+// Health is what a node reports about itself.
+type Health struct {
+	Now        time.Time         `json:"now"` // by the node's clock
+	Conditions []event.Condition `json:"conditions"`
+}
+
+// IsHealthQuery reports whether the result of q is a Health.
+func IsHealthQuery(q *Query) bool { return q.Subject == SubjectHealth || q.Subject == SubjectRestart }
 
 // Query is a request for diagnostics. Its window is at most MaxWindow.
 type Query = event.Diagnose

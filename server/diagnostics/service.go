@@ -33,6 +33,8 @@ type Sources struct {
 	Metrics, Events func(io.Writer) error
 	// Traffic returns the result for SubjectTraffic.
 	Traffic func() []byte
+	// Health returns the result for SubjectHealth or SubjectRestart.
+	Health func(ctx context.Context, subject Subject) Health
 	// Forward sends q to q.Node on behalf of client, and returns the content of the result.
 	Forward func(ctx context.Context, client *event.Identity, q *Query) ([]byte, error)
 	// Connect opens a connection to the inter-broker listener of node, and closes it again.
@@ -56,7 +58,7 @@ type Service struct {
 	sources  Sources
 	canaries canaryTable
 	// Users with fewer permissions must not be able to block the queries of the others, so each class has its limits.
-	reports, instant, clients, privileged *class
+	reports, instant, clients, health, slowHealth, privileged *class
 }
 
 // class limits one group of queries.
@@ -74,12 +76,18 @@ func newClass() *class { return &class{slots: make(chan struct{}, maxQueries)} }
 func NewService(sources Sources) *Service {
 	return &Service{
 		sources: sources, reports: newClass(), instant: newClass(), clients: newClass(), privileged: newClass(),
+		health: newClass(), slowHealth: newClass(),
 	}
 }
 
-// classOf returns the class of q. A query for another node is privileged, because it waits as long as that node does.
+// classOf returns the class of q. A query for another node waits as long as that node does, so it is privileged unless
+// `cluster status` needs it.
 func (s *Service) classOf(q *Query) *class {
 	switch {
+	case q.Subject == SubjectHealth && q.Node == nil:
+		return s.health
+	case IsHealthQuery(q):
+		return s.slowHealth
 	case q.Node != nil:
 	case q.Subject == SubjectCanaries, q.Subject == SubjectTraffic:
 		return s.instant
@@ -228,6 +236,8 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 	case SubjectTraffic:
 		_, err := w.Write(s.sources.Traffic())
 		return err
+	case SubjectHealth, SubjectRestart:
+		return writeJSON(w, s.sources.Health(ctx, q.Subject))
 	case SubjectProcess:
 		return writeJSON(w, s.sources.Process())
 	case SubjectConfig:

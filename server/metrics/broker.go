@@ -1,6 +1,11 @@
 package metrics
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
+)
 
 // Broker holds the counters of one broker.
 type Broker struct {
@@ -49,6 +54,9 @@ type Gauges struct {
 	TrashTopics, TrashPartitions int // of deleted topics; likewise
 
 	GroupLag *GroupLag // the last measurement; nil if there is none
+
+	Findings           map[*finding.Kind]int // for each kind that this node detects
+	CredentialExpiries map[string]time.Time  // by listener or mirror
 }
 
 // Source supplies a broker's metrics at each scrape.

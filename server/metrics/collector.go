@@ -34,6 +34,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	b.peers.collect(to)
 	gauges := c.source.Gauges()
 	gauges.collect(to)
+	gauges.collectFindings(to)
 	gauges.GroupLag.collect(to)
 	collectMirrors(to, b.Workers[0].Read().Mirrors)
 	collectBackups(to, b.Workers[0].Read().Image)

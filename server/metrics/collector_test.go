@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -19,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // source is a fixed Source.
@@ -79,7 +81,9 @@ func populatedSource() source {
 	b.Workers[0].Publish(&n)
 	return source{b, Gauges{
 		DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1,
-		GroupLag: &GroupLag{Series: []GroupTopicLag{{"g", "t", new(int64(3)), new(1.5)}}},
+		Findings:           map[*finding.Kind]int{finding.DiskOffline: 1},
+		CredentialExpiries: map[string]time.Time{"listener SSL": time.Unix(1e9, 0)},
+		GroupLag:           &GroupLag{Series: []GroupTopicLag{{"g", "t", new(int64(3)), new(1.5)}}},
 	}}
 }
 

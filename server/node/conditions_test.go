@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 func TestServer_ConditionsBecomeFindings(t *testing.T) {
 	s := startServer(t, t.TempDir())
 	cl := dialClient(t, s)
-	kind := condition.Kind{ID: "pool-full", Remedy: "Raise the limit."}
+	kind := finding.PoolFull
 	s.conditions.Report(kind, "groups", "3 of 3 are in use")
 	s.conditions.Report(kind, "sessions", "5 of 5 are in use")
 	c, err := admin.DescribeCluster(t.Context(), cl)

@@ -9,23 +9,7 @@ import (
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/diagnostics/condition"
-)
-
-// The conditions of the things outside the cluster that a broker waits for.
-var (
-	diskStalled = condition.Kind{ID: "disk-stalled", Remedy: "Check the device and the kernel log. Partitions move " +
-		"to other in-sync replicas when they are written; the others wait for the disk."}
-	logBlocked = condition.Kind{ID: "log-output-blocked",
-		Remedy: "Check the process or the file system that receives the broker's standard error."}
-	certificatesFailing = condition.Kind{ID: "certificate-reload-failing",
-		Remedy: "Repair the files before the certificate in use expires."}
-	signingKeysFailing = condition.Kind{ID: "signing-keys-failing",
-		Remedy: "Check the identity provider. Only tokens that are signed with a known key are accepted meanwhile."}
-	dnsFailing = condition.Kind{ID: "dns-failing",
-		Remedy: "Check the name servers. The last known addresses stay in use meanwhile."}
-	wrongBroker = condition.Kind{ID: "wrong-broker-at-address",
-		Remedy: "Check controller.quorum.voters and the name servers. The broker keeps dialing."}
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // logBlockedAfter is how long a write to the log may take before it is reported.
@@ -43,7 +27,7 @@ func (s *Server) watchDependencies(logOutput *blocking.Writer) {
 		}
 		for i, d := range s.disks {
 			problem := d.problem()
-			s.setCondition(diskStalled, d.path, problem)
+			s.setCondition(finding.DiskStalled, d.path, problem)
 			if problem != "" && !stalled[i] {
 				s.log.Error("disk does not respond: check the device", "data", d.path, "reason", problem)
 			} else if problem == "" && stalled[i] {
@@ -51,14 +35,15 @@ func (s *Server) watchDependencies(logOutput *blocking.Writer) {
 			}
 			stalled[i] = problem != ""
 		}
+		s.selfChecks.Poll()
 		s.reportDirs()
 		s.updatePeerLimits()
 		for name, store := range s.certificates() {
-			s.setCondition(certificatesFailing, "listener "+name, store.Problem())
+			s.setCondition(finding.CertificateReloadFailing, "listener "+name, store.Problem())
 		}
 		for _, l := range s.listeners {
 			if l.sasl != nil {
-				s.setCondition(signingKeysFailing, "listener "+l.name, l.sasl.Problem())
+				s.setCondition(finding.SigningKeysFailing, "listener "+l.name, l.sasl.Problem())
 			}
 		}
 		if logOutput != nil {
@@ -66,15 +51,15 @@ func (s *Server) watchDependencies(logOutput *blocking.Writer) {
 			if blocked, dropped := logOutput.Blocked(); blocked >= logBlockedAfter {
 				problem = fmt.Sprintf("blocked for %s, %d lines dropped", blocked.Round(time.Second), dropped)
 			}
-			s.setCondition(logBlocked, "standard error", problem)
+			s.setCondition(finding.LogBlocked, "standard error", problem)
 		}
-		s.setCondition(dnsFailing, "inter-broker addresses", s.peers.DNSProblem())
-		s.setCondition(wrongBroker, "inter-broker addresses", s.peers.AddressProblem())
+		s.setCondition(finding.DNSFailing, "inter-broker addresses", s.peers.DNSProblem())
+		s.setCondition(finding.WrongBroker, "inter-broker addresses", s.peers.AddressProblem())
 	}
 }
 
 // setCondition reports a problem, or clears the condition if problem is "".
-func (s *Server) setCondition(kind condition.Kind, subject, problem string) {
+func (s *Server) setCondition(kind *finding.Kind, subject, problem string) {
 	if problem == "" {
 		s.conditions.Clear(kind, subject)
 	} else {

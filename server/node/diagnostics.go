@@ -34,7 +34,7 @@ func (s *Server) newDiagnostics(writeMetrics func(io.Writer) error) *diagnostics
 			image := s.loops[0].image.Load()
 			return image != nil && image.TopicNamed(name) != nil
 		},
-		Cordoned: s.cordonedBrokers, Connect: s.tryConnect,
+		Cordoned: s.cordonedBrokers, Connect: s.tryConnect, Health: s.answerHealth,
 		Process: func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
 		Metrics: writeMetrics, Traffic: s.counters.EncodeTraffic,
 		Events: func(w io.Writer) error {
@@ -124,12 +124,13 @@ func (s *Server) describeStaticConfig() any {
 	return values
 }
 
-// forwardQuery implements diagnostics.Sources.Forward. A query that a broker has delegated is not forwarded, so a
-// wrong address cannot cause a cycle.
+// forwardQuery implements diagnostics.Sources.Forward. A query that a broker has delegated is not forwarded, unless
+// it asks for the health of a controller on behalf of the console or the metrics. That cannot cause a cycle, because
+// DialAs verifies the ID of the node.
 func (s *Server) forwardQuery(ctx context.Context, client *event.Identity, q *diagnostics.Query) ([]byte, error) {
 	node := event.NodeID(*q.Node)
 	address := s.peerAddressOf(s.loops[0].image.Load(), node)
-	if address == "" || client.Listener == event.PeerListener {
+	if address == "" || client.Listener == event.PeerListener && !diagnostics.IsHealthQuery(q) {
 		return nil, fmt.Errorf("broker %d has no route to node %d", s.config.NodeID, node)
 	}
 	delegated := &event.Identity{Listener: event.PeerListener, Principal: client.Principal, Host: client.Host}

@@ -65,14 +65,15 @@ func (s *Server) Serving() []health.Check {
 	return append(checks, s.checkDisk())
 }
 
-// InSync returns the checks of Serving, and those for the broker's replicas, its vote and the connections from other
-// brokers. It may wait half a second for those.
+// InSync returns the checks of Serving, and those for the broker's replicas, its vote, the connections from other
+// brokers, and what its next connection and its next start need. It may wait a second for those.
 func (s *Server) InSync() []health.Check {
 	ready, im := s.isReady(), s.loops[0].image.Load()
 	if !ready || im == nil {
 		return append(s.Serving(), health.Failed("replicas", "not started"))
 	}
 	checks := append(s.Serving(), checkReplicas(im, event.NodeID(s.config.NodeID)), s.checkReachable(im))
+	checks = append(checks, s.checkDependencies()...)
 	if s.counters.Workers[0].Read().AwaitsVote {
 		return append(checks, health.Failed("vote", "the new data directory has not replaced the old one as a voter"))
 	}

@@ -17,31 +17,40 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/files/logdirs"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
-// The conditions of data directories and shards.
-var (
-	directoryUnused = condition.Kind{ID: "directory-unused", Remedy: "To use it, " + logdirs.UnusedRemedy + "."}
-	shardDamaged    = condition.Kind{ID: "shard-damaged", Remedy: "The broker rebuilds it once other brokers lead " +
-		"all its partitions. For those that have no other copy, restore the files and restart the broker, or give " +
-		"them up with `highwater storage replace DIR --shard N`."}
-)
-
 // reportDirs renews the conditions of the data directories and shards.
 func (s *Server) reportDirs() {
 	s.reportFailedStores()
+	s.reportOfflineDirs()
 	for _, path := range s.dirs.Unused() {
-		s.conditions.Report(directoryUnused, path, "it has no shard")
+		s.conditions.Report(finding.DirectoryUnused, path, "it has no shard")
 	}
 	for i, w := range s.counters.Workers {
 		if reason := w.Read().Shard.Unrecoverable; reason != "" {
-			s.conditions.Report(shardDamaged, new(s.dirOf(i)).ShardPath(i), reason)
+			s.conditions.Report(finding.ShardDamaged, new(s.dirOf(i)).ShardPath(i), reason)
 		}
+	}
+}
+
+// reportOfflineDirs reports each directory that was unusable at startup, and each shard that has gone offline since.
+// Neither needs to have replicas, because self-healing replaces those.
+func (s *Server) reportOfflineDirs() {
+	var me *metadata.Broker
+	if im := s.Image(); im != nil && s.isReady() {
+		me = im.Broker(event.NodeID(s.config.NodeID))
+	}
+	for _, d := range s.dirs.Dirs() {
+		problem := d.Offline
+		if problem == "" && me != nil && slices.ContainsFunc(d.Shards, me.IsShardOffline) {
+			problem = "a shard in it is offline"
+		}
+		s.setCondition(finding.DiskOffline, cmp.Or(d.Path, fmt.Sprint("shards ", d.Shards)), problem)
 	}
 }
 

@@ -21,6 +21,7 @@ func (s *Server) Gauges() metrics.Gauges {
 		BuffersUsed: pool.Used, BuffersFree: pool.Free,
 		Ready:    s.isServing(),
 		GroupLag: s.groupLag.Load(),
+		Findings: s.countFindings(), CredentialExpiries: s.credentialExpiries(),
 	}
 	for _, c := range s.clients.all() {
 		c.mu.Lock()

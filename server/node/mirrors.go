@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	coremirror "github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/mirror"
 	"github.com/highwater-log/highwater/server/mirror/standby"
 	"github.com/highwater-log/highwater/server/node/peers"
@@ -43,14 +44,6 @@ func (o outbound) Send(e *event.Effect) {
 // mirrorWarningDelay is how long an error that is retried must last before it is logged.
 const mirrorWarningDelay = 5 * time.Second
 
-const mirrorRemedy = "`highwater mirror status` shows every cause and its remedy."
-
-// The findings about mirrors.
-var (
-	mirrorStopped = condition.Kind{ID: "mirror-stopped", Remedy: mirrorRemedy}
-	mirrorFailing = condition.Kind{ID: "mirror-failing", Remedy: mirrorRemedy}
-)
-
 // mirrorLogger logs the errors of mirrors once, and reports them as conditions for as long as they last.
 type mirrorLogger struct {
 	known      map[string]mirrorError
@@ -59,7 +52,7 @@ type mirrorLogger struct {
 }
 
 type mirrorCondition struct {
-	kind    condition.Kind
+	kind    *finding.Kind
 	subject string
 }
 
@@ -68,9 +61,9 @@ func (m *mirrorLogger) report(stats *coremirror.Stats) {
 	ended := m.reported
 	m.reported = map[mirrorCondition]bool{}
 	for _, t := range cmp.Or(stats, &coremirror.Stats{}).Topics {
-		c := mirrorCondition{mirrorFailing, "mirror " + t.Mirror}
+		c := mirrorCondition{finding.MirrorFailing, "mirror " + t.Mirror}
 		if t.Stopped > 0 {
-			c.kind = mirrorStopped
+			c.kind = finding.MirrorStopped
 		} else if !m.known[t.Topic+"\nfailing"].logged {
 			continue
 		}

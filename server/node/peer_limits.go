@@ -5,12 +5,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/peer"
-	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
-
-var connectionsExhausted = condition.Kind{ID: "connections-exhausted",
-	Remedy: "Raise the broker's open file limit (ulimit -n, or LimitNOFILE in the systemd unit). If far more " +
-		"connections are open than the cluster needs, check that only brokers can reach the inter-broker listener."}
 
 // peerClass is a class of incoming inter-broker connections. Each has its own share of the file descriptors.
 type peerClass int
@@ -112,8 +108,8 @@ func (s *Server) reportExhausted(c *connection, client string) bool {
 		return false
 	}
 	detail += fmt.Sprintf("; ulimit -n allows %d connections of all kinds", l.descriptors)
-	s.conditions.Report(connectionsExhausted, subject, detail)
-	s.warnings.warn(subject, "connection rejected: too many connections. "+connectionsExhausted.Remedy,
+	s.conditions.Report(finding.ConnectionsExhausted, subject, detail)
+	s.warnings.warn(subject, "connection rejected: too many connections. "+finding.ConnectionsExhausted.Remedy,
 		"client", client, "kind", subject, "reason", detail)
 	return true
 }

@@ -10,13 +10,9 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/metrics"
 )
-
-var poolFull = condition.Kind{ID: "pool-full", Remedy: "Stop the client that holds the pool, or delete its unused " +
-	"groups or subjects. If the load is intended, raise " + config.MemoryMax + ", " + fair.ShareConfig + " or the " +
-	"pool's own limit: see docs/operating/quotas.md."}
 
 // PrincipalShare returns the part of a pool that one principal may hold.
 func (s *Server) PrincipalShare() fair.Share {
@@ -28,7 +24,7 @@ func (s *Server) PrincipalShare() fair.Share {
 
 // ReportShortage makes `cluster status` report that the named pool has no room for a principal.
 func (s *Server) ReportShortage(pool string, shortage fair.Shortage) {
-	s.conditions.Report(poolFull, pool, fmt.Sprintf("no room for %.100s, which holds %d; %d of %d are in use",
+	s.conditions.Report(finding.PoolFull, pool, fmt.Sprintf("no room for %.100s, which holds %d; %d of %d are in use",
 		cmp.Or(shortage.Principal, "a client"), shortage.Held, shortage.Used, shortage.Limit))
 }
 
@@ -115,5 +111,5 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 // reportConnectionsFull reports a connection that was rejected at max.connections, before its principal was known.
 func (s *Server) reportConnectionsFull() {
 	detail := fmt.Sprintf("all %d are in use (%s)", s.clients.limit.Load(), config.MaxConns)
-	s.conditions.Report(poolFull, connectionPool, detail)
+	s.conditions.Report(finding.PoolFull, connectionPool, detail)
 }

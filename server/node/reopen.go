@@ -6,22 +6,10 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/files"
-)
-
-// The conditions of a store after an error.
-var (
-	storeReadOnly = condition.Kind{ID: "store-read-only", Remedy: "The broker reopens it once the disk accepts " +
-		"writes. If this lasts, check the file that its log names, and the disk and its mount with " +
-		"`highwater doctor`."}
-	storeFailed = condition.Kind{ID: "store-failed", Remedy: "The broker keeps trying, at growing intervals. Check " +
-		"the error in its log. If the disk is faulty, stop the broker, mount a new disk, and run " +
-		"`highwater storage replace DIR`."}
-	fileInaccessible = condition.Kind{ID: "file-inaccessible", Remedy: "This is no sign of damage, and the broker " +
-		"continues by itself. Its log has the system's error. Check owner and permissions, the mount, the open file " +
-		"limit and the free memory."}
 )
 
 // reportFailedStores renews the conditions of the stores that have failed a write.
@@ -30,12 +18,13 @@ func (s *Server) reportFailedStores() {
 	report := func(path string, inaccessible bool) {
 		switch r := first.Reopen; {
 		case r.Refusal == "" && inaccessible:
-			s.conditions.Report(fileInaccessible, path, "the store accepts no writes until it can reach its files")
+			s.conditions.Report(finding.FileInaccessible, path,
+				"the store accepts no writes until it can reach its files")
 		case r.Refusal == "" && !r.Count.KeepsFailing():
-			s.conditions.Report(storeReadOnly, path, "a write has failed")
+			s.conditions.Report(finding.StoreReadOnly, path, "a write has failed")
 		default:
-			s.conditions.Clear(storeReadOnly, path)
-			s.conditions.Report(storeFailed, path, cmp.Or(r.Refusal, "it has failed several times in a row"))
+			s.conditions.Clear(finding.StoreReadOnly, path)
+			s.conditions.Report(finding.StoreFailed, path, cmp.Or(r.Refusal, "it has failed several times in a row"))
 		}
 	}
 	if first.Metadata.ReadOnly {
@@ -57,9 +46,9 @@ func (c *workerStatus) reportPreventedReads(server *Server, worker int, now stor
 	c.prevented = now
 	path := new(server.dirOf(worker)).ShardPath(worker)
 	if now.Ended {
-		server.conditions.Clear(fileInaccessible, path)
+		server.conditions.Clear(finding.FileInaccessible, path)
 	} else {
-		server.conditions.Report(fileInaccessible, path, "cannot read "+now.File.Path())
+		server.conditions.Report(finding.FileInaccessible, path, "cannot read "+now.File.Path())
 	}
 }
 
@@ -99,11 +88,19 @@ func (s *Server) registeredID(_ string, m event.Machine) event.UUID {
 	default: // The registration may be that of an earlier run.
 		return event.UUID{}
 	}
+	return registeredIn(s.broker.Image(), event.NodeID(s.config.NodeID), m)
+}
+
+// registeredIn returns the ID of a store in the registration of node, or zero. im may be nil.
+func registeredIn(im *metadata.Image, node event.NodeID, m event.Machine) event.UUID {
+	if im == nil {
+		return event.UUID{}
+	}
 	i := 0
 	if m.Role == event.RoleShard {
 		i = 1 + int(m.Index)
 	}
-	me := s.broker.Image().Broker(event.NodeID(s.config.NodeID))
+	me := im.Broker(node)
 	if me == nil || i >= len(me.Directories) {
 		return event.UUID{}
 	}

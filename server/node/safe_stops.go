@@ -8,22 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replication"
-	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/metrics"
-)
-
-// The table of safe stops in docs/operating/guide.md lists every kind in this file.
-var (
-	replicaDamaged = condition.Kind{ID: "replica-damaged", Remedy: "Start the other replicas, from which the broker " +
-		"repairs it. If none has the records, give them up with `highwater topic delete-records`."}
-	replicaMismatch = condition.Kind{ID: "replica-mismatch", Remedy: "Keep both data directories. Remove the wrong " +
-		"replica with `highwater cluster reassign`, and then add it again."}
-	coordinatorStopped = condition.Kind{ID: "coordinator-stopped", Remedy: "Run the release that wrote the record. " +
-		"As a last resort, `highwater topic delete` gives up all state in that internal topic."}
-	metadataReadOnly = condition.Kind{ID: "metadata-log-read-only", Remedy: "Check the disk and the broker's log. " +
-		"Run `highwater backup create` before you restart a standalone broker, which may refuse to start."}
-	transactionsEnded = condition.Kind{ID: "transactions-ended", Remedy: "Restart these producers, and check whether " +
-		"their last transactions are complete. The broker's log lists them all."}
 )
 
 // stopReporter turns the safe stops in one worker's stats into conditions.
@@ -35,7 +21,7 @@ type stopReporter struct {
 }
 
 type conditionKey struct {
-	kind    condition.Kind
+	kind    *finding.Kind
 	subject string
 }
 
@@ -43,7 +29,7 @@ type conditionKey struct {
 func (r *stopReporter) report(server *Server, s *metrics.Snapshot) {
 	previous, current := r.lasting, map[conditionKey]bool{}
 	r.lasting = nil
-	add := func(kind condition.Kind, subject, detail string) {
+	add := func(kind *finding.Kind, subject, detail string) {
 		if key := (conditionKey{kind, subject}); !current[key] {
 			current[key] = true
 			r.lasting = append(r.lasting, key)
@@ -53,20 +39,21 @@ func (r *stopReporter) report(server *Server, s *metrics.Snapshot) {
 
 	for _, d := range s.Damaged {
 		if d.TP != metadata.LogTP() && d.Name != "" {
-			add(replicaDamaged, fmt.Sprintf("%s-%d", d.Name, d.TP.Partition),
+			add(finding.ReplicaDamaged, fmt.Sprintf("%s-%d", d.Name, d.TP.Partition),
 				fmt.Sprintf("offsets [%d, %d): %s", d.Damage.From, d.Damage.To, d.Damage.Reason))
 		}
 	}
 	r.updateMismatches(server, s)
 	for _, m := range r.mismatches {
-		add(replicaMismatch, fmt.Sprintf("%s-%d", m.Name, m.TP.Partition),
+		add(finding.ReplicaMismatch, fmt.Sprintf("%s-%d", m.Name, m.TP.Partition),
 			fmt.Sprintf("broker %d has other records at the offsets [%d, %d)", m.Node, m.From, m.To))
 	}
 	if s.LoadFailure != "" {
-		add(coordinatorStopped, "coordinator", s.LoadFailure)
+		add(finding.CoordinatorStopped, "coordinator", s.LoadFailure)
 	}
 	if s.MetadataReadOnly {
-		add(metadataReadOnly, metadata.LogName, "it is damaged or on a failed disk, so metadata cannot change here")
+		add(finding.MetadataReadOnly, metadata.LogName,
+			"it is damaged or on a failed disk, so metadata cannot change here")
 	}
 
 	for _, key := range previous {
@@ -107,7 +94,7 @@ func (r *stopReporter) reportOrphans(server *Server, s *metrics.Snapshot) {
 		server.log.Warn("transaction ended after a loss of records: it may be incomplete", "transactional_id", o.ID,
 			"producer_id", producer.ID, "producer_epoch", producer.Epoch, "topic", o.Name, "partition", o.TP.Partition,
 			"offset", o.Txn.First, "outcome", outcome)
-		server.conditions.Report(transactionsEnded, cmp.Or(o.ID, fmt.Sprint("producer ", producer.ID)),
+		server.conditions.Report(finding.TransactionsEnded, cmp.Or(o.ID, fmt.Sprint("producer ", producer.ID)),
 			fmt.Sprintf("%s in %s-%d from offset %d", outcome, o.Name, o.TP.Partition, o.Txn.First))
 	}
 	r.seenOrphans = s.Shard.Orphans.Total

@@ -23,6 +23,7 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/selfcheck"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/files/logdirs"
@@ -68,6 +69,8 @@ type Server struct {
 	groupLag         atomic.Pointer[metrics.GroupLag]
 	warnings         *rateLimitedLog
 	conditions       *condition.Table // local problems, for `cluster status`
+	selfChecks       *selfcheck.Runner
+	clusterMonitor   clusterMonitor
 	diagnostics      *diagnostics.Service
 	stopping         atomic.Bool
 	closing          sync.RWMutex          // keeps DirSpace from racing with dirs.Close
@@ -114,6 +117,8 @@ type Options struct {
 	HTTPCertificates *certs.Store
 	// WriteMetrics, if not nil, writes the metrics of the process for `debug bundle`.
 	WriteMetrics func(io.Writer) error
+	// LoadConfig, if not nil, returns the configuration that the next start of the process would have.
+	LoadConfig func() (config.Config, error)
 	// Restart is Halted.Restart of the previous server.
 	Restart broker.Restart
 	// KnownStores, if not nil, is shared with the previous servers of this broker, whose stores this one requires.
@@ -157,6 +162,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID), concurrentCodecs(s.config.Memory))
 	s.broker = b
 	s.createLoops(b)
+	s.selfChecks = s.newSelfChecks(o.LoadConfig, remoteStore)
 	s.diagnostics = s.newDiagnostics(o.WriteMetrics)
 	if o.Schemas != nil {
 		s.schemas = o.Schemas(s)
@@ -173,6 +179,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.reportDiskSpace()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
+	go s.monitorCluster()
 	go s.counters.RecordTraffic(s.done)
 	go s.watchDependencies(o.LogOutput)
 	go s.probeObjectStore(remoteStore)

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin/tiered"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
@@ -38,8 +39,6 @@ func openRemoteStorage(c *config.Config) (store objectstore.Store, err error) {
 	return store, nil
 }
 
-var remoteOverwrites = condition.Kind{ID: admin.WarningRemoteOverwrites, Remedy: admin.RemoteOverwritesRemedy}
-
 // maxProbePause is the longest wait between two attempts to probe the object store.
 const maxProbePause = time.Minute
 
@@ -64,9 +63,9 @@ func (s *Server) probeObjectStore(store objectstore.Store) {
 			return
 		}
 	}
-	s.log.Warn(err.Error(), "remedy", remoteOverwrites.Remedy)
+	s.log.Warn(err.Error(), "remedy", finding.RemoteOverwrites.Remedy)
 	for s.ctx.Err() == nil {
-		s.conditions.Report(remoteOverwrites, metadata.RemoteURL, err.Error())
+		s.conditions.Report(finding.RemoteOverwrites, metadata.RemoteURL, err.Error())
 		_ = admin.Sleep(s.ctx, condition.Lifetime/3) // The loop ends with the context.
 	}
 }

@@ -105,6 +105,13 @@ func (c *keyCache) refresh(ctx context.Context, interval, wait time.Duration) er
 	return err
 }
 
+// FetchKeys fetches the keys that sign tokens, unless a fetch has just ended. Problem has the outcome.
+func (a *Authenticator) FetchKeys(ctx context.Context) {
+	if a.keys != nil {
+		_ = a.keys.refresh(ctx, fetchInterval, fetchTimeout) // Problem reports a failure.
+	}
+}
+
 // Problem returns why the latest fetch of the keys that sign tokens has failed or hangs, or "". After a failure it
 // starts other fetches, so that a recovery is noticed without a client. It does not wait.
 func (a *Authenticator) Problem() string {
@@ -120,6 +127,10 @@ func (a *Authenticator) Problem() string {
 			return fmt.Sprintf("%s: %v", config.JWKSURL, request.Err) // the URL may hold a secret
 		}
 		return state.Last.Error()
+	}
+	if set := a.keys.current.Load(); set != nil && len(set.keys) == 0 {
+		_ = a.keys.refresh(context.Background(), retryInterval, 0) // a later call sees the result
+		return config.JWKSURL + ": the key set has no usable key"
 	}
 	return ""
 }

@@ -29,7 +29,7 @@ type Authenticator struct {
 }
 
 // New returns an Authenticator. It fails if the signing keys are in a file that cannot be loaded; a remote key set is
-// fetched on first use, so that an outage of the identity provider cannot keep the broker from starting.
+// fetched by FetchKeys or on first use, so that a broker starts during an outage of the identity provider.
 func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 	a := &Authenticator{settings: settings, hashing: newHashQueue(max(1, runtime.GOMAXPROCS(0)/4))}
 	if slices.Contains(settings.Mechanisms, config.OAuthBearer) {

@@ -17,13 +17,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready"
           description: The broker's /readyz gives the reason.
-      - alert: HighwaterNoController
-        expr: max by (job) (highwater_controller_known) == 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.job }} has no active controller"
-          description: Leaders cannot be elected. Start the missing voters.
       - alert: HighwaterControllerUnreachable
         expr: highwater_controller_known == 0 and on (job) max by (job) (highwater_controller_known) == 1
         for: 2m
@@ -31,34 +24,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not know the active controller"
           description: Check its connections to the inter-broker port of the voters.
-      - alert: HighwaterPartitionsWithoutLeader
-        expr: max by (job) (highwater_partitions_without_leader) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader"
-          description: "`highwater cluster elect` reports what each partition needs."
-      - alert: HighwaterPartitionsUnderMinISR
-        expr: sum by (job) (highwater_partitions_under_min_isr) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} cannot commit records"
-          description: Too few replicas are in sync. Start the missing brokers.
-      - alert: HighwaterPartitionsUnderReplicated
-        expr: sum by (job) (highwater_partitions_under_replicated) > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync"
-          description: Find it with `highwater topic describe`. Check `highwater cluster status --restart N` before any restart.
-      - alert: HighwaterBrokerDegraded
-        expr: max by (job, broker, reason) (highwater_broker_degraded) > 0
-        for: 30s
-        labels: {severity: warning}
-        annotations:
-          summary: "Broker {{ $labels.broker }} of {{ $labels.job }} is degraded ({{ $labels.reason }})"
-          description: Check its disks, network and CPU. `highwater cluster status` has the measurements.
       # The next two name no instance, because the leader that reports the symptom may only be waiting for a follower.
       - alert: HighwaterISRsUnstable
         expr: >-
@@ -85,13 +50,6 @@ groups:
         annotations:
           summary: "{{ $labels.job }} cannot heal itself ({{ $labels.reason }})"
           description: "`highwater cluster status` says what self-healing needs."
-      - alert: HighwaterPartitionsDamaged
-        expr: sum without (found) (highwater_partitions_offline) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $value }} partitions on {{ $labels.instance }} have lost or corrupt data"
-          description: The broker's log names the offsets. See docs/operating/disks.md.
       - alert: HighwaterCorruptionFound
         expr: >-
           sum without (store) (highwater_read_verification_failures_total) > 0
@@ -100,18 +58,6 @@ groups:
         annotations:
           summary: A disk of {{ $labels.instance }} has returned corrupt data
           description: Check the disk, even if the data was repaired. A restart clears this alert.
-      - alert: HighwaterReplicasDiverged
-        expr: sum without (shard) (highwater_replicas_stopped_total + highwater_replica_mismatches_total) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: A replica on {{ $labels.instance }} disagrees with another about committed records
-          description: Keep all data directories, and see the broker's log.
-      - alert: HighwaterDiskFailed
-        expr: max without (store) (highwater_disk_failed) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: A disk of {{ $labels.instance }} has failed
-          description: Repair or replace it, then restart the broker.
       - alert: HighwaterDiskFull
         expr: max without (store) (highwater_disk_full) == 1
         labels: {severity: critical}
@@ -185,10 +131,14 @@ groups:
         annotations:
           summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
           description: See `highwater mirror status`. Set the threshold to what a forced promotion may lose.
-      - alert: HighwaterMirrorIncomplete
-        expr: sum by (job, mirror) (highwater_mirror_stopped_partitions or highwater_mirror_problems) > 0
-        for: 5m
-        labels: {severity: critical}
+      - alert: HighwaterUploadsBehind
+        expr: max without (shard) (highwater_tier_upload_lag_bytes > 0 and delta(highwater_tier_upload_lag_bytes[30m]) > 0)
+        for: 2h
+        labels: {severity: warning}
         annotations:
-          summary: "Mirror {{ $labels.mirror }} cannot copy everything"
-          description: "`highwater mirror status` gives the reason and the remedy."
+          summary: "The uploads of {{ $labels.instance }} to remote storage keep falling behind"
+          description: Local disks fill meanwhile. Check `highwater tier status`, the object store and the network.
+  # One rule for each finding of `highwater cluster status`. The rest of this file is generated from the declarations
+  # in server/diagnostics/finding.
+  - name: highwater-findings
+    rules:

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // Lifetime is how long a condition lasts after its last report.
@@ -16,17 +18,9 @@ const (
 	maxText     = 400
 )
 
-// Kind is a type of problem. A program has a fixed set of them.
-type Kind struct {
-	// ID is the ID of the finding, such as "disk-stalled". It is stable, because scripts depend on it.
-	ID string
-	// Remedy tells the operator what to do, in full sentences. Commands are in backquotes.
-	Remedy string
-}
-
 // Condition is a current problem of one broker.
 type Condition struct {
-	Kind Kind
+	Kind *finding.Kind
 	// Subject names the affected object, such as a directory or a pool.
 	Subject string
 	// Detail is the text of the latest report.
@@ -48,7 +42,7 @@ type entry struct {
 }
 
 // Report starts or renews the condition of the given kind and subject.
-func (t *Table) Report(kind Kind, subject, detail string) {
+func (t *Table) Report(kind *finding.Kind, subject, detail string) {
 	if t == nil {
 		return
 	}
@@ -60,7 +54,7 @@ func (t *Table) Report(kind Kind, subject, detail string) {
 	subjects := 0
 	for i := range t.entries {
 		e := &t.entries[i]
-		if e.condition.Kind.ID != kind.ID {
+		if e.condition.Kind != kind {
 			continue
 		}
 		if e.condition.Subject == subject {
@@ -75,7 +69,7 @@ func (t *Table) Report(kind Kind, subject, detail string) {
 }
 
 // Clear ends the condition of the given kind and subject, if there is one.
-func (t *Table) Clear(kind Kind, subject string) {
+func (t *Table) Clear(kind *finding.Kind, subject string) {
 	if t == nil {
 		return
 	}
@@ -83,7 +77,7 @@ func (t *Table) Clear(kind Kind, subject string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.entries = slices.DeleteFunc(t.entries, func(e entry) bool {
-		return e.condition.Kind.ID == kind.ID && e.condition.Subject == subject
+		return e.condition.Kind == kind && e.condition.Subject == subject
 	})
 }
 

@@ -6,9 +6,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
-var full, stalled = Kind{ID: "full"}, Kind{ID: "stalled"}
+var full, stalled = finding.PoolFull, finding.DiskStalled
 
 func TestTable_ConditionLastsUntilClearedOrExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

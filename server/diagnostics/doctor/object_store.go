@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
 
@@ -25,7 +25,7 @@ func checkObjectStore(ctx context.Context, c *config.Config, timeout time.Durati
 	defer cancel()
 	switch err := objectstore.NewProbe(store).Run(ctx); {
 	case errors.Is(err, objectstore.ErrOverwrites):
-		return problem(Warning, admin.RemoteOverwritesRemedy, "%v", err)
+		return problem(Warning, finding.RemoteOverwrites.Remedy, "%v", err)
 	case err != nil:
 		return problem(Warning, "Check the store, and the credentials in this environment.", "%v", err)
 	}

@@ -32,6 +32,29 @@ func (s *Set) checkAccess(d *dir) error {
 	return nil
 }
 
+// CheckAccess returns an error if Open would now refuse a file of a directory that is online. It visits every file,
+// modifies nothing, and stays valid after Close. Call it after Place.
+func (s *Set) CheckAccess() error {
+	for _, d := range s.dirs {
+		if d.Offline != "" {
+			continue
+		}
+		var stores []event.Machine
+		if d == s.home {
+			stores = append(stores, event.MetadataManager)
+		}
+		for _, shard := range d.Shards {
+			stores = append(stores, shardMachine(shard))
+		}
+		for _, m := range stores {
+			if err := d.files.CheckAccess(event.File{Kind: event.DirStore, Store: m}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // checkMetadataAbsent returns an error if d may have an intact metadata store that is only inaccessible. That is a
 // mistake for the operator to correct, and no reason to give up a vote.
 func (d *dir) checkMetadataAbsent() error {

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
@@ -116,31 +117,15 @@ func (c *console) session(r *gateway.Request) (any, error) {
 	return map[string]any{"principal": r.Caller.Principal, "node": c.Node, "version": c.Version}, nil
 }
 
-// remedies has the next step for each kind of finding. Commands are in backquotes.
-var remedies = map[string]string{
-	admin.FindingNoController: "Start a majority of the voters, and check the network between them.",
-	admin.FindingBrokerFenced: "Start the broker, or read its log. If it will not return, move its replicas with " +
-		"`highwater cluster drain NODE`.",
-	admin.FindingUnreachable:        "Check the process, and the network between the brokers.",
-	admin.FindingDegraded:           "Check the disks, network and CPU of that broker. It is restored by itself.",
-	admin.FindingLinkBroken:         "Repair the network or the firewall rule. Leaderships return by themselves.",
-	admin.FindingDiskOffline:        "Replace the disk, and restart the broker. The Brokers page lists the disks.",
-	admin.FindingDeadLettersBlocked: "Repair the dead-letter topic, or name another one with `highwater group config`.",
-	admin.FindingRemoteStorage: "Check the object store and the brokers' credentials. Records stay on local disks " +
-		"until they are uploaded.",
-	admin.FindingUnwritable: "Check the leader's `/readyz`. Free space on a full disk, or replace a failed one.",
-	admin.FindingOffline: "Start a broker that was in sync. `highwater cluster elect` explains why no other " +
-		"replica can lead.",
-	admin.FindingDiverged:         "Stop the producers, and run `highwater cluster reconcile`.",
-	admin.FindingRecovering:       "Keep all replicas running until they have caught up.",
-	admin.FindingUnderReplicated:  "Start any stopped broker. If all are running, check the followers' disks.",
-	admin.FindingUnderMinISR:      "Start the missing replicas. Writes resume when they have caught up.",
-	admin.FindingInternalReplicas: "Start all brokers, and the controller adds replicas.",
-	admin.FindingVoterRacks:       "Bring the missing rack back, or move a vote to another rack.",
-	admin.FindingVoterLagging:     "Check that the voter is running, and can reach the active controller.",
-	admin.FindingVoterReplaced:    "Let it catch up, and follow its progress with `highwater cluster quorum`.",
-	admin.FindingNoSpareVoter: "Do not restart a voter now. Restore the missing one, or add one with " +
-		"`highwater cluster add-voter NODE`.",
+// remedies returns the next step for each of the findings whose reason lacks it. Commands are in backquotes.
+func remedies(findings []admin.Finding) map[string]string {
+	byID := map[string]string{}
+	for _, f := range findings {
+		if kind := finding.Lookup(f.ID); kind != nil && !strings.HasSuffix(f.Reason, kind.Remedy) {
+			byID[f.ID] = kind.Remedy
+		}
+	}
+	return byID
 }
 
 func (c *console) cluster(r *gateway.Request) (any, error) {
@@ -161,7 +146,7 @@ func (c *console) cluster(r *gateway.Request) (any, error) {
 		*admin.Cluster
 		Remedies map[string]string `json:"remedies"`
 		SilentMs int64             `json:"canary_silent_ms"`
-	}{cluster, remedies, diagnostics.CanarySilentAfter.Milliseconds()}, nil
+	}{cluster, remedies(cluster.Findings), diagnostics.CanarySilentAfter.Milliseconds()}, nil
 }
 
 func listDisks(r *gateway.Request) (any, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 	"github.com/highwater-log/highwater/server/systest/torture"
@@ -171,22 +172,22 @@ func checkStatusNamesLinks(t *testing.T, c *target.Cluster, blocked [][2]int) {
 					return nil
 				}
 				named, links := 0, 0
-				for _, finding := range status.Findings {
-					switch finding.ID {
-					case admin.FindingNoController, admin.FindingDiskOffline:
-						t.Errorf("status from %s names a wrong cause: %+v", address, finding)
-					case admin.FindingDegraded: // It stands for all links to a broker that is cut off.
-						links += finding.Count
+				for _, f := range status.Findings {
+					switch f.ID {
+					case finding.NoController.ID, finding.DiskOffline.ID:
+						t.Errorf("status from %s names a wrong cause: %+v", address, f)
+					case finding.BrokerDegraded.ID: // It stands for all links to a broker that is cut off.
+						links += f.Count
 						if slices.ContainsFunc(blocked, func(l [2]int) bool {
-							return strings.HasPrefix(finding.Reason, fmt.Sprintf("broker %d ", l[1]))
+							return strings.HasPrefix(f.Reason, fmt.Sprintf("broker %d ", l[1]))
 						}) {
 							named++
 						}
-					case admin.FindingLinkBroken:
-						links += finding.Count
+					case finding.LinkBroken.ID:
+						links += f.Count
 						for _, l := range blocked {
 							text := fmt.Sprintf("broker %d cannot reach broker %d", l[0], l[1])
-							named += strings.Count(finding.Reason, text)
+							named += strings.Count(f.Reason, text)
 						}
 					}
 				}

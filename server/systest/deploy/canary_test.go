@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/prometheus"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -22,7 +23,7 @@ func TestCanary_Monitoring(t *testing.T) {
 	target.Must(t, canary.Start())
 	t.Cleanup(func() { canary.Wait() })
 	rules := shipped(t, "monitoring/canary-alerts.yml")
-	p := launchPrometheus(t, strings.Replace(shipped(t, "monitoring/prometheus.yml"), "job_name: highwater",
+	p := prometheus.Start(t, strings.Replace(shipped(t, "monitoring/prometheus.yml"), "job_name: highwater",
 		"job_name: canary", 1), rules, http)
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
@@ -31,21 +32,21 @@ func TestCanary_Monitoring(t *testing.T) {
 	variables := strings.NewReplacer("$instance", http, "$__rate_interval", "5m")
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			p.awaitData(t, variables.Replace(target.Expr))
+			awaitData(t, p, variables.Replace(target.Expr))
 		}
 	}
 	for _, name := range regexp.MustCompile(`highwater_\w+`).FindAllString(rules, -1) {
-		p.awaitData(t, name)
+		awaitData(t, p, name)
 	}
-	p.awaitAlerts(t)
+	awaitAlerts(t, p)
 	run(t, highwater, "topic", "delete-records", "__canary", "--before", "end", "-b", b.Address)
-	p.awaitAlerts(t, "CanaryViolation")
+	awaitAlerts(t, p, "CanaryViolation")
 }
 
 func TestCanary_Rules(t *testing.T) {
 	t.Parallel()
 	const file = "testdata/canary_alerts_test.yml"
-	run(t, findProgram(t, "promtool"), "test", "rules", file)
+	run(t, prometheus.Program(t, "promtool"), "test", "rules", file)
 	tests := string(target.Value(os.ReadFile(file)))
 	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(
 		shipped(t, "monitoring/canary-alerts.yml"), -1) {

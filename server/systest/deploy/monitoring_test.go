@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/prometheus"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -25,7 +26,7 @@ func newBroker(t *testing.T, dir string, properties ...string) (*process.Broker,
 	t.Helper()
 	file, http := filepath.Join(t.TempDir(), "server.properties"), process.FreeAddress(t)
 	properties = append(properties, "group.lag.interval.ms=1000", "offsets.topic.num.partitions=3",
-		"group.initial.rebalance.delay.ms=0", "journal.bytes=64MiB", "num.shards=1")
+		"group.initial.rebalance.delay.ms=0", "journal.bytes=64MiB", "num.shards=1", "health.check.interval.ms=1000")
 	target.Must(t, os.WriteFile(file, []byte(strings.Join(properties, "\n")), 0o600))
 	return process.New(t, highwater, filepath.Join(dir, "data"), "--config", file, "--http", http), http
 }
@@ -44,7 +45,7 @@ func produce(t *testing.T, b *process.Broker, r *kgo.Record, timeout time.Durati
 }
 
 // checkDashboard waits until every panel has data.
-func checkDashboard(t *testing.T, p *prometheus, b *process.Broker) {
+func checkDashboard(t *testing.T, p *prometheus.Server, b *process.Broker) {
 	t.Helper()
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
@@ -56,7 +57,7 @@ func checkDashboard(t *testing.T, p *prometheus, b *process.Broker) {
 	queries := 0
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			p.awaitData(t, variables.Replace(target.Expr))
+			awaitData(t, p, variables.Replace(target.Expr))
 			queries++
 		}
 	}
@@ -78,8 +79,8 @@ func TestMonitoring_Cluster(t *testing.T) {
 		b.Launch(t)
 		brokers, targets = append(brokers, b), append(targets, http)
 	}
-	p, first := startPrometheus(t, targets...), brokers[0]
-	p.awaitData(t, "sum(highwater_ready) == 3")
+	p, first := prometheus.StartShipped(t, targets...), brokers[0]
+	awaitData(t, p, "sum(highwater_ready) == 3")
 	run(t, highwater, "topic", "create", "single", "-p", "3", "-r", "1", "-b", first.Address)
 	run(t, highwater, "topic", "create", "strict", "--config", "min.insync.replicas=3", "-b", first.Address)
 	process.Run(t, timeout, highwater, "topic", "create", "strict", "-b", first.Address) // for the panel of errors
@@ -93,56 +94,57 @@ func TestMonitoring_Cluster(t *testing.T) {
 		case strings.HasPrefix(name, "highwater_healing_"):
 			healingMetrics = append(healingMetrics, name)
 		default:
-			p.awaitData(t, name)
+			awaitData(t, p, name)
 		}
 	}
 	run(t, highwater, "cluster", "maintenance", "start", "-b", first.Address)
-	p.awaitAlerts(t)
+	awaitAlerts(t, p)
 
 	brokers[2].Kill(t)
-	p.awaitAlerts(t, "BrokerDown", "PartitionsWithoutLeader", "PartitionsUnderMinISR", "PartitionsUnderReplicated")
+	awaitAlerts(t, p, "BrokerDown", "PartitionsWithoutLeader", "PartitionsUnderMinISR", "PartitionsUnderReplicated",
+		"BrokerFenced", "VoterLagging", "QuorumWithoutSpare")
 	for _, name := range healingMetrics {
-		p.awaitData(t, name)
+		awaitData(t, p, name)
 	}
 	brokers[2].Start(t)
-	p.awaitAlerts(t)
+	awaitAlerts(t, p)
 
 	// Broker 3 returns with voter addresses that lead nowhere.
 	brokers[2].Kill(t)
 	lost := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--node-id", "3", "--http", targets[2],
 		"--shards", "1", "--quorum", "1@"+process.FreeAddress(t))
 	lost.Launch(t)
-	p.awaitAlerts(t, "BrokerNotReady", "ControllerUnreachable", "PartitionsWithoutLeader", "PartitionsUnderMinISR",
+	awaitAlerts(t, p, "BrokerNotReady", "ControllerUnreachable", "PartitionsWithoutLeader", "PartitionsUnderMinISR",
 		"PartitionsUnderReplicated")
 	first.Kill(t)
 	brokers[1].Kill(t)
-	p.awaitAlerts(t, "BrokerDown", "BrokerNotReady", "NoController")
+	awaitAlerts(t, p, "BrokerDown", "BrokerNotReady", "NoController")
 }
 
 func TestMonitoring_Clients(t *testing.T) {
 	t.Parallel()
 	b, http := newBroker(t, t.TempDir(), "group.lag.max.series=1", "max.producer.ids.per.partition=2")
 	b.Start(t)
-	p := startPrometheus(t, http)
-	p.awaitData(t, "highwater_ready == 1")
+	p := prometheus.StartShipped(t, http)
+	awaitData(t, p, "highwater_ready == 1")
 	for range 2 {
 		target.Must(t, produce(t, b, &kgo.Record{Topic: "t", Timestamp: time.Now().Add(-time.Hour)}, timeout))
 	}
-	p.awaitAlerts(t)
+	awaitAlerts(t, p)
 	run(t, highwater, "consume", "t", "-g", "a", "-n", "1", "-b", b.Address)
-	p.awaitAlerts(t, "GroupLagging")
+	awaitAlerts(t, p, "GroupLagging")
 	run(t, highwater, "consume", "t", "-g", "b", "-n", "1", "-b", b.Address)
-	p.awaitAlerts(t, "GroupLagging", "GroupLagUnknown")
+	awaitAlerts(t, p, "GroupLagging", "GroupLagUnknown")
 	if produce(t, b, &kgo.Record{Topic: "t"}, 3*time.Second) == nil {
 		t.Fatal("a third producer was accepted")
 	}
-	p.awaitAlerts(t, "GroupLagging", "GroupLagUnknown", "ProducersRejected")
+	awaitAlerts(t, p, "GroupLagging", "GroupLagUnknown", "ProducersRejected")
 }
 
 func TestMonitoring_Corruption(t *testing.T) {
 	t.Parallel()
 	b, http := newBroker(t, t.TempDir(), "log.scrub.period.ms=300")
-	p := startPrometheus(t, http)
+	p := prometheus.StartShipped(t, http)
 	b.Start(t)
 	target.Must(t, produce(t, b, &kgo.Record{Topic: "t", Value: make([]byte, 512<<10)}, timeout))
 	b.Stop(t)
@@ -155,7 +157,7 @@ func TestMonitoring_Corruption(t *testing.T) {
 	segment[len(segment)/2] ^= 1
 	target.Must(t, os.WriteFile(segments[0], segment, 0o600))
 	b.Start(t)
-	p.awaitAlerts(t, "CorruptionFound", "PartitionsDamaged")
+	awaitAlerts(t, p, "CorruptionFound", "PartitionsDamaged")
 }
 
 func TestMonitoring_Disk(t *testing.T) {
@@ -164,35 +166,58 @@ func TestMonitoring_Disk(t *testing.T) {
 	disk := device.New(t, "ext4")
 	b, http := newBroker(t, disk.Dir)
 	b.Start(t)
-	p := startPrometheus(t, http)
+	p := prometheus.StartShipped(t, http)
 	write := func() { produce(t, b, &kgo.Record{Topic: "t", Value: make([]byte, 512<<10)}, 3*time.Second) }
-	p.awaitData(t, "highwater_ready == 1")
-	p.awaitAlerts(t)
+	awaitData(t, p, "highwater_ready == 1")
+	awaitAlerts(t, p)
 	target.Must(t, disk.Fill(100<<20))
-	p.awaitAlerts(t, "DiskSpaceLow")
+	awaitAlerts(t, p, "DiskSpaceLow")
 	target.Must(t, disk.Exhaust())
-	target.Eventually(t, timeout, func() error { write(); _, err := p.query("highwater_disk_full == 1"); return err })
-	p.awaitAlerts(t, "DiskSpaceLow", "DiskFull", "BrokerNotReady")
+	target.Eventually(t, timeout, func() error { write(); return p.HasData("highwater_disk_full == 1") })
+	awaitAlerts(t, p, "DiskSpaceLow", "DiskFull", "BrokerNotReady")
 	target.Must(t, disk.Free())
-	p.awaitAlerts(t)
+	awaitAlerts(t, p)
 	disk.LosePower(device.Loss{})
 	disk.Release()
 	write()
-	p.awaitAlerts(t, "DiskFailed", "BrokerNotReady")
+	awaitAlerts(t, p, "DiskFailed", "BrokerNotReady")
 }
 
 // The alerts whose causes take too long to provoke are tested on synthetic series. No alert may lack a test.
 func TestMonitoring_Rules(t *testing.T) {
 	t.Parallel()
-	run(t, findProgram(t, "promtool"), "test", "rules", "testdata/alerts_test.yml")
+	run(t, prometheus.Program(t, "promtool"), "test", "rules", "testdata/alerts_test.yml")
 	synthetic, err := os.ReadFile("testdata/alerts_test.yml")
 	target.Must(t, err)
 	provoked, err := os.ReadFile("monitoring_test.go")
 	target.Must(t, err)
 	for _, m := range regexp.MustCompile(`alert: Highwater(\w+)`).FindAllStringSubmatch(
 		shipped(t, "monitoring/alerts.yml"), -1) {
-		if !strings.Contains(string(provoked), strconv.Quote(m[1])) && !strings.Contains(string(synthetic), m[1]) {
+		if !strings.Contains(string(provoked), strconv.Quote(m[1])) && !strings.Contains(string(synthetic), m[1]) &&
+			kindsByAlert()[m[1]] == nil {
 			t.Errorf("%s has no test", m[0])
 		}
 	}
+}
+
+// A finding that lasts half an hour fires its own alert and no other, and the alert ends.
+func TestMonitoring_RulesOfFindings(t *testing.T) {
+	t.Parallel()
+	rules := target.Value(filepath.Abs("../../../docs/deploy/monitoring/alerts.yml"))
+	tests := fmt.Sprintf("rule_files: [%q]\ntests:\n", rules)
+	for alert, kind := range kindsByAlert() {
+		tests += fmt.Sprintf(`  - interval: 1m
+    input_series:
+      - {series: 'highwater_finding{job="j",instance="b",finding=%q}', values: 0x4 1x29 0x25}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 4m}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="Highwater%s"}', value: 1}]
+      - {expr: ALERTS, eval_time: 55m}
+`, kind.ID, alert)
+	}
+	file := filepath.Join(t.TempDir(), "tests.yml")
+	target.Must(t, os.WriteFile(file, []byte(tests), 0o600))
+	run(t, prometheus.Program(t, "promtool"), "test", "rules", file)
 }

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // Under load and continuous scraping, the metrics match the client's counts of records, requests, connections and
 // bytes.
 func TestMetrics_MatchClientCounts(t *testing.T) {
-	r := newHarness(t)
+	r := newHarness(t, "--config", process.ConfigFile(t, "health.check.interval.ms=0")) // Its requests count too.
 	r.Start(t)
 	settled := func(n samples) bool { return n["highwater_connections"] == 0 }
 	before := r.scrapeUntil(t, "startup connections are closed", settled)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
@@ -52,7 +53,7 @@ func TestCreateOnlyWrites(t *testing.T) {
 			c.await("t", func(p admin.TieredPartition) bool { return p.RemoteEnd == 10 })
 			if test.overwrites {
 				target.Eventually(t, timeout, func() error {
-					_, err := c.Try(t, 0, "cluster status", admin.WarningRemoteOverwrites)
+					_, err := c.Try(t, 0, "cluster status", finding.RemoteOverwrites.ID)
 					return err
 				})
 			}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
@@ -76,8 +77,8 @@ func (c *cluster) createTopic(name string, partitions int32, replicas int16, con
 func (c *cluster) awaitFinding(text string) {
 	c.t.Helper()
 	target.Eventually(c.t, timeout, func() error {
-		_, tier := c.Try(c.t, 10, "tier status", admin.FindingRemoteStorage, text)
-		_, all := c.Try(c.t, 10, "cluster status", admin.FindingRemoteStorage, text)
+		_, tier := c.Try(c.t, 10, "tier status", finding.RemoteStorageFailing.ID, text)
+		_, all := c.Try(c.t, 10, "cluster status", finding.RemoteStorageFailing.ID, text)
 		return errors.Join(tier, all)
 	})
 }

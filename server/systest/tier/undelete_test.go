@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -93,7 +94,7 @@ func TestTrash_OnABrokerThatLeaves(t *testing.T) {
 	eventually(0, "cluster drain 3 --dry-run", "2 deleted topic(s) keep their replicas on broker 3")
 
 	c.Nodes[2].Kill(t)
-	eventually(10, "cluster status", admin.WarningTrashReplicas, "(no leader)", "(out of sync: [3])")
+	eventually(10, "cluster status", finding.TrashDegraded.ID, "(no leader)", "(out of sync: [3])")
 	eventually(1, "cluster unregister-broker 3 --dry-run", "only eligible replica of single@")
 	eventually(0, "topic purge single", "the replicas on broker(s) [3] are down")
 	eventually(0, "cluster unregister-broker 3 --dry-run", "still has replicas of 1 partition(s)")

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // statusCheck holds the flags of `cluster status`.
@@ -31,65 +33,19 @@ func newClusterStatus() *cobra.Command {
 		Long: `Report cluster health, and exit with code 10 if there is a problem. Findings have stable IDs for
 scripts:
 
-  no-controller                 a majority of metadata voters is unreachable, so metadata cannot change
-  broker-fenced                 a registered broker has not sent a recent heartbeat
-  broker-unreachable            a broker does not respond at its advertised address, or shares it with another
-  broker-degraded               a running broker is far slower than its peers, keeps pausing, or makes no progress
-  link-broken                   a running broker cannot reach another one's inter-broker listener
-  disk-offline                  a running broker has replicas on a failed or missing disk
-  partitions-unwritable         a leader rejects writes, for example because its disk is full or has failed
-  partitions-offline            partitions have no leader and cannot be read or written
-  partitions-under-min-isr      too few replicas are in sync: acks=all is rejected and consumers see no new records
-  partitions-recovering         not all replicas have caught up since an unclean leader election
-  partitions-under-replicated   partitions have replicas that are out of sync
-  replicas-diverged             followers have stopped, because their leader lacks committed records
-  replica-damaged               a replica has lost or corrupt records that are not repaired yet
-  replica-mismatch              two intact replicas have different committed records
-  coordinator-stopped           a coordinator cannot replay a record of its internal topic
-  metadata-log-read-only        a broker cannot append to its metadata log
-  transactions-ended            in the last 30s, a leader has ended transactions after a loss of records
-  pool-full                     a client is refused, because a pool of memory, connections or groups is full
-  dead-letters-blocked          a share group cannot write to its dead-letter topic, and will stall
-  remote-storage-failing        tiered storage cannot upload, delete or read objects
-  directory-unused              a directory of log.dirs has no shard
-  shard-damaged                 a shard cannot be recovered, and waits to be rebuilt
-  store-read-only               a write has failed, and the store reopens once its disk works
-  store-failed                  a store keeps failing, and the broker reopens it less and less often
-  file-inaccessible             permissions, a mount or a lack of resources keep a broker from a file
-  disk-stalled                  a disk has not completed a read or write for 10s
-  mirror-failing                a mirror has failed to copy a partition for 5s
-  mirror-stopped                a mirror has stopped copying a partition
-  failback-unfinished           a failback has made topics read-only, and has not truncated them
-  log-output-blocked            a broker cannot write to its standard error
-  certificate-reload-failing    a broker cannot read or use its TLS files, and keeps the previous ones
-  signing-keys-failing          a broker cannot fetch the keys that sign OAuth tokens
-  dns-failing                   a broker's name servers do not resolve the names of other brokers
-  wrong-broker-at-address       another broker, or one of another cluster, responds at a broker's address
-  connections-exhausted         a broker rejects connections, usually because its open file limit is too low
-  voter-lagging                 a voter has not caught up with the metadata log for 5s
-  voter-replaced                a voter has a new data directory and has not regained its vote yet
-  quorum-without-spare          one more voter failure would leave the quorum without a majority
-  voters-share-rack             the quorum depends on one rack, although three have nodes that could vote
-  canary-failing                a canary's writes, reads or connections have failed for 30s
-  canary-violation              a canary has found a record lost, duplicated, reordered or corrupted
-  internal-topics-few-replicas  offsets, transactions or schemas have fewer replicas than the cluster should give them
+` + listKinds(func(k *finding.Kind) bool { return !k.Warning && k.Scope != finding.ScopeRestart }) + `
+The lines on self-healing say what the controller has done, and what it is waiting for. They do not change the
+exit code, and neither do warnings:
 
-The warning topics-few-replicas lists topics with one replica, or fewer than the default. It does not
-change the exit code. Neither do the lines on self-healing, which say what the controller has done, and
-what it is waiting for. Neither do canary-silent and canary-unprobed; see 'highwater canary'.
-Other warnings are replicas-share-rack, for partitions that could be spread better, broker-drained,
-shards-uneven, for a topic that loads some cores and disks far more than others,
-and remote-storage-overwrites, for an object store that ignores create-only writes.
-
+` + listKinds(func(k *finding.Kind) bool { return k.Warning }) + `
 If there is no finding, but a request for one of these checks has failed or the user may not describe all
 topics, the warning checks-incomplete says so and the exit code is 15. With a finding, the exit code is
 10, and only hidden topics cause that warning.
 
-With --restart, report instead whether stopping that broker would interrupt service:
+With --restart, report instead whether stopping that broker would interrupt service, or whether it would
+not work after its next start:
 
-  restart-loses-quorum            too few other voters are healthy
-  restart-under-min-isr           partitions would be below min.insync.replicas until other replicas catch up
-  restart-without-spare-replica   partitions have no more replicas than min.insync.replicas`,
+` + strings.TrimSuffix(listKinds(blocksRestart), "\n"),
 		Example: `  highwater cluster status
   highwater cluster status --restart 2 --wait 10m && ssh b2 systemctl restart highwater
   highwater cluster status --output json | jq -r '.findings[] | [.id, .count] | @tsv'`,
@@ -106,6 +62,21 @@ With --restart, report instead whether stopping that broker would interrupt serv
 	cmd.Flags().Int32Var(&s.restart, "restart", 0, "check whether `BROKER` is safe to restart")
 	cmd.Flags().DurationVar(&s.wait, "wait", 0, "how long to repeat the check until it passes")
 	return cmd
+}
+
+func blocksRestart(k *finding.Kind) bool {
+	return k.Scope == finding.ScopeRestart || k.Blocks == finding.BlocksRestart
+}
+
+// listKinds returns a line of help for each kind of finding that matches.
+func listKinds(match func(*finding.Kind) bool) string {
+	var lines strings.Builder
+	for _, k := range finding.All() {
+		if match(k) {
+			fmt.Fprintf(&lines, "  %-29s %s\n", k.ID, k.Meaning)
+		}
+	}
+	return lines.String()
 }
 
 // run repeats check until it passes or --wait has elapsed, and prints the last result.

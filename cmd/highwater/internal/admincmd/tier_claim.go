@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/tiered"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
 
@@ -54,7 +54,7 @@ func (o *tierOptions) claim(ctx context.Context, cl *kgo.Client, stderr io.Write
 		return "", fmt.Errorf("the store belongs to cluster %q, not to this one (%s): choose another prefix, or adopt "+
 			"its data with 'highwater tier restore --take-over'", owner, cluster)
 	}
-	warnIfOverwrites(ctx, stderr, store, admin.RemoteOverwritesRemedy)
+	warnIfOverwrites(ctx, stderr, store, finding.RemoteOverwrites.Remedy)
 	return cluster, nil
 }
 

@@ -2,7 +2,9 @@ rule_files: [../../../../docs/deploy/monitoring/alerts.yml]
 tests:
   - interval: 1m
     input_series:
-      - {series: 'highwater_replicas_stopped_total{instance="b",shard="0"}', values: 0x30}
+      - {series: 'highwater_replicas_stopped_total{instance="c",shard="0"}', values: 0x19 1x10}
+      - {series: 'highwater_tier_problems{instance="b",shard="0"}', values: 0x12 1x18}
+      - {series: 'highwater_tier_upload_lag_bytes{instance="b",shard="0"}', values: 0x30}
       - {series: 'highwater_replica_mismatches_total{instance="b",shard="0"}', values: 0x19 1x10}
       - {series: 'highwater_produce_throttled_total{instance="b",shard="0"}', values: 0+5x30}
       - {series: 'highwater_produce_throttled_total{instance="burst",shard="0"}', values: 0 9x29}
@@ -28,7 +30,9 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 22m
         exp_samples:
-          - {labels: '{alertname="HighwaterReplicasDiverged",instance="b"}', value: 1}
+          - {labels: '{alertname="HighwaterReplicasDiverged",instance="c"}', value: 1}
+          - {labels: '{alertname="HighwaterReplicaMismatch",instance="b"}', value: 1}
+          - {labels: '{alertname="HighwaterRemoteStorageFailing",instance="b"}', value: 1}
           - {labels: '{alertname="HighwaterProduceThrottled",instance="b"}', value: 1}
           - {labels: '{alertname="HighwaterMemoryBudgetExceeded",instance="b"}', value: 1}
           - {labels: '{alertname="HighwaterTransactionHanging",instance="b"}', value: 1}
@@ -40,3 +44,12 @@ tests:
           - {labels: '{alertname="HighwaterBrokerDegraded"}', value: 1}
           - {labels: '{alertname="HighwaterISRsUnstable"}', value: 1}
           - {labels: '{alertname="HighwaterProduceSlow"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'highwater_tier_upload_lag_bytes{instance="stuck",shard="0"}', values: 1+1000x200}
+      - {series: 'highwater_tier_upload_lag_bytes{instance="busy",shard="0"}', values: 900x49 0 900x49 0 900x49 0 900x49}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 190m
+        exp_samples:
+          - {labels: '{alertname="HighwaterUploadsBehind",instance="stuck"}', value: 1}
