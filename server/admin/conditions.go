@@ -50,9 +50,13 @@ func (c *Cluster) checkConditions() {
 		nodes = append(nodes, NodeReport{b.Node, b.Conditions})
 	}
 	for _, f := range findingsOf(append(nodes, c.Controllers...)) {
-		if kind := finding.Lookup(f.ID); kind != nil {
+		kind := finding.Lookup(f.ID)
+		switch i := slices.IndexFunc(c.Findings, func(other Finding) bool { return other.ID == f.ID }); {
+		case i >= 0: // The metadata shows it too.
+			c.Findings[i] = newFinding(kind, max(c.Findings[i].Count, f.Count), c.Findings[i].Reason+"; "+f.Reason)
+		case kind != nil:
 			c.add(kind, f.Count, f.Reason)
-		} else {
+		default:
 			c.Findings = append(c.Findings, f)
 		}
 	}

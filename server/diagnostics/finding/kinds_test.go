@@ -128,7 +128,7 @@ func TestKinds_AreUsedAsDeclared(t *testing.T) {
 	}
 	declarations := regexp.MustCompile(`(\w+) = declare\(Kind\{\s+ID: +"(.*?)"`)
 	for _, m := range declarations.FindAllStringSubmatch(read(t, "kinds.go"), -1) {
-		use, kind := regexp.MustCompile(`finding\.`+m[1]+`[,)]`), Lookup(m[2])
+		use, kind := regexp.MustCompile(`finding\.`+m[1]+`[,)\n]`), Lookup(m[2])
 		inNode := use.MatchString(node)
 		if inNode != (kind.Scope == ScopeBroker) || !inNode && !use.MatchString(admin) {
 			t.Errorf("%s has scope %d; reported by server/node: %t, by server/admin: %t", kind.ID, kind.Scope, inNode,

@@ -305,8 +305,10 @@ func TestFindings_DedicatedController(t *testing.T) {
 	file := process.ConfigFile(t, common, "process.roles=controller")
 	controller := newHarness(t, "--listen", "CONTROLLER://"+address, "--config", file)
 	broker := newHarness(t, "--config", process.ConfigFile(t, common, "process.roles=broker", "broker.id=2"))
+	other := newHarness(t, "--config", process.ConfigFile(t, common, "process.roles=broker", "broker.id=3"))
 	controller.Launch(t)
 	broker.Start(t)
+	other.Start(t)
 	m := &monitored{
 		Cluster: &target.Cluster{Binary: highwater, Nodes: []target.Node{{Address: broker.Address}}},
 		t:       t, nodes: []*harness{controller, broker},
@@ -321,8 +323,8 @@ func TestFindings_DedicatedController(t *testing.T) {
 	target.Must(t, os.Rename(file+".away", file))
 	m.awaitRepaired(1, "NextStartFailing")
 
-	broker.Kill(t)
+	other.Kill(t)
 	m.awaitAlert("BrokerFenced", true)
-	broker.Start(t)
+	other.Start(t)
 	m.awaitRepaired(2, "BrokerFenced")
 }
