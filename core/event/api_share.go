@@ -92,7 +92,14 @@ type ShareFetch struct {
 	Strict                        bool  // MaxRecords applies even within a batch (KIP-1206)
 	Partitions                    []ShareFetchPartition
 	Forgotten                     []TP
-	Identity                      *Identity // set by the router
+	Identity                      *Identity  // set by the router
+	Quota                         FetchQuota // set by the I/O layer; nil if the client has none
+}
+
+// FetchQuota is the byte rate that a request shares with other connections (ADR 0151).
+type FetchQuota interface {
+	// Take charges bytes of records, or reports that the quota does not allow them now. It does not wait.
+	Take(now Time, bytes int) bool
 }
 
 // ShareFetchPartition is a partition of a ShareFetch, which lists each at most once.

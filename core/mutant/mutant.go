@@ -236,6 +236,9 @@ const (
 	StreamsCommitAnyTask   // a member with an older epoch may commit for a task that it has given up
 	StreamsStandbyUnloaded // a new coordinator does not load the standby tasks
 
+	// Quotas.
+	QuotaCheckedOnArrival // a fetch that was within its quota on arrival is served in any case
+
 	// Tiered storage.
 	TierTrimsUncommitted  // local data is deleted before its upload is committed
 	TierUploadUnverified  // an upload is committed although the store has lost an object
@@ -247,6 +250,8 @@ const (
 	TierKeepsOrphans      // the orphans of earlier leaders are never deleted
 	TierCommitUnfenced    // the controller accepts a deposed leader's commit
 	TierCountsTwice       // retention.bytes counts records that are both local and remote twice
+	TierUploadStartsOver  // one failed request discards the progress of an upload
+	TierCheckStopsUploads // a failed check of the owner discards the progress of all uploads
 	TierDivergenceIgnored // an unclean leader reuses offsets that remote storage holds
 
 	// The store destroys directly written data before a later journal frame records it as durable. This and the next
@@ -367,6 +372,8 @@ const (
 	BackupMissesTombstones  // a copy continues although the tombstones after it have expired
 	BackupHidesOmission     // a backup does not list the partitions that it has given up
 	BackupForgetsDeleted    // a restore to a time starts each log where the next backup does
+	BackupRetriesDeleted    // the deletion of a topic makes a backup start its attempt again
+	BackupIgnoresCreated    // a cut does not look for its transactions in the topics that were created during it
 	BackupKeepsOldStart     // a copy keeps its start although the log start offset has decreased
 
 	// The state that a recovery carries or replaces.

@@ -680,7 +680,7 @@ var table = []Property{
 			"of that limit. No ISR falls below its minimum, no broker is fenced and no batch is rejected."},
 	{Name: ClientBudgets, KillsMutants: true,
 		Statement: "Partial requests and requests in progress stay within their budgets, apart from one oversized " +
-			"request each, and a producer stays within its quota."},
+			"request each, and producers and consumers stay within their quotas."},
 	{Name: RetryOrder, KillsMutants: true,
 		Statement: "After the schema validation of an idempotent batch has timed out, a connection rejects the " +
 			"producer's later batches for that leader, and no others, until the producer retries."},

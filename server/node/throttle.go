@@ -132,10 +132,7 @@ func (c *connection) admit(a *api.API, r *request, out *api.Outcome, began event
 
 // encodeMetered charges a response and encodes it with its throttle time.
 func (c *connection) encodeMetered(a *api.API, r *request, reply event.Body) (bufs [][]byte, closing bool) {
-	if n := quota.FetchedBytes(reply); n > 0 && c.usage != nil {
-		c.usage.FetchedBytes.Add(uint64(n))
-		c.activity.FetchedBytes.Add(uint64(n))
-	}
+	defer c.countFetched(reply) // after the quota, which may remove the records
 	if r.quota == nil {
 		return a.Encode(r.pending, reply)
 	}
@@ -145,4 +142,11 @@ func (c *connection) encodeMetered(a *api.API, r *request, reply event.Body) (bu
 	now, _ := c.server.clock.read()
 	r.quota.Spent(now, time.Duration(now-began))
 	return bufs, closing
+}
+
+func (c *connection) countFetched(reply event.Body) {
+	if n := quota.FetchedBytes(reply); n > 0 && c.usage != nil {
+		c.usage.FetchedBytes.Add(uint64(n))
+		c.activity.FetchedBytes.Add(uint64(n))
+	}
 }

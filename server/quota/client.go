@@ -21,6 +21,7 @@ type Client struct {
 	SeesTopic func(im *metadata.Image, name string) bool
 
 	limiter *Limiter
+	demand  *demand // nil unless it waits for its fetch quota; guarded by limiter.mu
 
 	mu         sync.Mutex
 	entity     metadata.QuotaEntity // with the client ID of the last request
@@ -114,7 +115,9 @@ type Request struct {
 	clientID  string
 	limits    limits
 	until     event.Time // end of its throttle time
-	emptied   bool       // a fetch that returns nothing
+	fetches   bool       // it asks for records under a fetch quota
+	emptied   bool       // that quota has denied it records
+	taken     int        // bytes that it has taken from that quota
 	mutations []float64  // charged for each topic
 }
 
@@ -129,14 +132,14 @@ func (c *Client) Admit(now event.Time, im *metadata.Image, h kafka.Header, body 
 	case *event.Produce:
 		r.charge(now, r.limits.produce, float64(size), maxThrottle)
 	case *event.Fetch:
-		if q := r.limits.fetch; q.rate > 0 {
-			r.emptied = r.charge(now, q, 0, maxThrottle)
-			body.Throttled, body.MaxBytes = r.emptied, int32(min(float64(body.MaxBytes), q.rate*c.limiter.burst))
+		if r.limits.fetch.rate > 0 {
+			body.MaxBytes = r.admitFetch(now, body.MaxBytes)
+			body.Throttled = r.emptied
 		}
 	case *event.ShareFetch:
-		if q := r.limits.fetch; q.rate > 0 && body.MaxRecords > 0 {
-			body.MaxBytes = int32(min(float64(body.MaxBytes), q.rate*c.limiter.burst))
-			r.emptied = r.charge(now, q, 0, maxThrottle)
+		if r.limits.fetch.rate > 0 && body.MaxRecords > 0 {
+			body.MaxBytes = r.admitFetch(now, body.MaxBytes)
+			body.Quota = r
 			if r.emptied {
 				body.MaxRecords = 0
 			}
@@ -149,8 +152,12 @@ func (c *Client) Admit(now event.Time, im *metadata.Image, h kafka.Header, body 
 
 // charge mutes the connection while q's bucket is in debt, and reports whether it is.
 func (r *Request) charge(now event.Time, q limit, tokens float64, longest time.Duration) bool {
+	return r.mute(now, r.client.limiter.charge(now, q, tokens, longest))
+}
+
+// mute extends the throttle time to delay from now, and reports whether there is a delay.
+func (r *Request) mute(now event.Time, delay time.Duration) bool {
 	c := r.client
-	delay := c.limiter.charge(now, q, tokens, longest)
 	if delay == 0 {
 		return false
 	}
@@ -168,10 +175,11 @@ func (r *Request) Spent(now event.Time, d time.Duration) {
 	r.charge(now, r.limits.requests, 100*d.Seconds(), maxRequestThrottle)
 }
 
-// Complete charges the response, which may be nil, and returns its throttle time in milliseconds.
+// Complete charges the response, which may be nil, and returns its throttle time in milliseconds. It removes the
+// records from a Fetch response that exceeds the quota.
 func (r *Request) Complete(now event.Time, reply event.Body) int32 {
-	if n := FetchedBytes(reply); n > 0 {
-		r.charge(now, r.limits.fetch, float64(n), maxThrottle)
+	if r.fetches {
+		r.settleFetch(now, reply)
 	}
 	r.settleMutations(now, reply)
 	r.Spent(now, coreTime)
@@ -180,19 +188,6 @@ func (r *Request) Complete(now event.Time, reply event.Body) int32 {
 		return max(ms, 1)
 	}
 	return ms
-}
-
-// FetchedBytes returns the size of the records in a response.
-func FetchedBytes(reply event.Body) (n int) {
-	if shared, ok := reply.(*event.ShareFetchReply); ok {
-		return shared.Bytes()
-	}
-	if fetched, ok := reply.(*event.FetchReply); ok {
-		for i := range fetched.Partitions {
-			n += fetched.Partitions[i].Bytes()
-		}
-	}
-	return n
 }
 
 // Version returns a value that changes with the quotas of a client.

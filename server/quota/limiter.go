@@ -43,11 +43,17 @@ func NewLimiter(burst time.Duration, defaultPartitions int32) *Limiter {
 type bucket struct {
 	used, rate float64 // tokens missing at the given time, and tokens per second
 	at         event.Time
+	queue      queue // of a fetch quota
 }
 
 func (b bucket) usedAt(now event.Time) float64 {
 	// The conversion prevents a fused multiply-add, so that a simulated run is the same on every architecture.
 	return max(0, b.used-float64(b.rate*time.Duration(max(0, now-b.at)).Seconds()))
+}
+
+// timeFor returns the time in which b gains the given tokens, rounded up to milliseconds.
+func (b bucket) timeFor(tokens float64) time.Duration {
+	return time.Duration(math.Ceil(min(max(0, tokens/b.rate), maxThrottle.Seconds())*1000)) * time.Millisecond
 }
 
 // limit is the quota that applies to a client. The zero value is unlimited.
@@ -99,20 +105,27 @@ func (l *Limiter) charge(now event.Time, q limit, tokens float64, longest time.D
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	key, b := l.find(now, q)
+	b.used = max(0, b.used+tokens)
+	if tokens > 0 {
+		b.used = min(b.used, q.rate*(l.burst+longest.Seconds()))
+	}
+	l.buckets[key] = b
+	return b.timeFor(b.used - float64(q.rate*l.burst))
+}
+
+// find returns q's bucket as it is now, and the key under which to store it. The caller holds l.mu.
+func (l *Limiter) find(now event.Time, q limit) (key uint64, b bucket) {
 	if now >= l.nextSweep && len(l.buckets) >= maxBuckets {
 		l.nextSweep = now + 10*event.Second
 		maps.DeleteFunc(l.buckets, func(_ uint64, b bucket) bool { return b.usedAt(now) == 0 })
 	}
-	b, known := l.buckets[q.bucket]
-	if !known && len(l.buckets) >= maxBuckets {
-		q.bucket, b = q.shared, l.buckets[q.shared]
+	key = q.bucket
+	if _, known := l.buckets[key]; !known && len(l.buckets) >= maxBuckets {
+		key = q.shared
 	}
-	used := max(0, b.usedAt(now)+tokens)
-	if tokens > 0 {
-		used = min(used, q.rate*(l.burst+longest.Seconds()))
-	}
-	l.buckets[q.bucket] = bucket{used: used, rate: q.rate, at: max(now, b.at)}
-	return time.Duration(math.Ceil(min(max(0, used/q.rate-l.burst), maxThrottle.Seconds())*1000)) * time.Millisecond
+	b = l.buckets[key]
+	return key, bucket{used: b.usedAt(now), rate: q.rate, at: max(now, b.at), queue: b.queue}
 }
 
 func (l *Limiter) connectionQuota(im *metadata.Image, ip string) limit {

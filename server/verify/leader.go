@@ -162,7 +162,11 @@ func (l *leader) fetch(kind history.Kind, offset int64, wait time.Duration) (fet
 	case resp.ErrorCode != 0:
 		return fetched{}, kerr.ErrorForCode(resp.ErrorCode)
 	case len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0:
-		return l.decode(kind, offset, &resp.Topics[0].Partitions[0])
+		raw := &resp.Topics[0].Partitions[0]
+		if resp.ThrottleMillis > 0 && raw.ErrorCode == 0 && len(raw.RecordBatches) == 0 {
+			return fetched{}, kerr.ThrottlingQuotaExceeded // The broker may have withheld records.
+		}
+		return l.decode(kind, offset, raw)
 	case resp.ThrottleMillis > 0:
 		return fetched{}, kerr.ThrottlingQuotaExceeded
 	}

@@ -17,13 +17,14 @@ type Budgets struct {
 
 // The values of Budgets.Abuse.
 const (
-	AbuseSlowUpload = "slow-upload" // sends most of a large request, and then a byte at a time
-	AbuseNoReading  = "no-reading"  // sends fetches and never reads their responses
-	AbuseLongPoll   = "long-poll"   // sends large fetches that wait for a minute
-	AbuseFlood      = "flood"       // produces beyond its quota, and ignores throttle times
+	AbuseSlowUpload  = "slow-upload"  // sends most of a large request, and then a byte at a time
+	AbuseNoReading   = "no-reading"   // sends fetches and never reads their responses
+	AbuseLongPoll    = "long-poll"    // sends large fetches that wait for a minute
+	AbuseFlood       = "flood"        // produces beyond its quota, and ignores throttle times
+	AbuseGreedyFetch = "greedy-fetch" // keeps many fetches in flight, beyond its quota
 )
 
-var abuses = []string{"", AbuseSlowUpload, AbuseNoReading, AbuseLongPoll, AbuseFlood}
+var abuses = []string{"", AbuseSlowUpload, AbuseNoReading, AbuseLongPoll, AbuseFlood, AbuseGreedyFetch}
 
 // DrawBudgets gives one run in four budgets that a few ordinary requests exhaust.
 func DrawBudgets(h *Header) {

@@ -14,7 +14,7 @@ import (
 const (
 	// AbuserName is the user of all abusers.
 	AbuserName = "abuser"
-	// AbuserQuota is that user's produce quota, in bytes per second.
+	// AbuserQuota is that user's produce quota, in bytes per second. For greedy fetches it is also the fetch quota.
 	AbuserQuota = 8 << 10
 
 	trickleInterval = 2 * event.Second
@@ -80,6 +80,10 @@ func (a *abuser) pump(c *Client, m Moment) {
 		out.Send, a.unsent = out.Send[:sent], slices.Clone(out.Send[sent:])
 	case a.budgets.Abuse == fault.AbuseFlood:
 		a.call(c, m, abusiveProduce(c, m, AbuserQuota/4))
+	case a.budgets.Abuse == fault.AbuseGreedyFetch:
+		for range 4 {
+			a.call(c, m, canaryFetch(500, 1))
+		}
 	case a.budgets.Abuse == fault.AbuseLongPoll:
 		req := canaryFetch(60_000, 1<<20)
 		req.Rack = strings.Repeat("r", 4<<10)

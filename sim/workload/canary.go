@@ -57,6 +57,8 @@ type Canary struct {
 	Partitions []int32
 	Bytes      int        // the least size of its records
 	Timeout    event.Time // of its requests; 0 for CanaryTimeout
+	// LimitsFetches makes CanaryQuotaSetup set a fetch quota as well.
+	LimitsFetches bool
 
 	Since     event.Time // start of the current operation, or event.Never
 	Successes int        // since Repeat
@@ -199,9 +201,13 @@ func (k *Canary) createTopic() {
 }
 
 func (k *Canary) setQuota() {
+	ops := []kmsg.AlterClientQuotasRequestEntryOp{{Key: event.QuotaProduce, Value: AbuserQuota}}
+	if k.LimitsFetches {
+		ops = append(ops, kmsg.AlterClientQuotasRequestEntryOp{Key: event.QuotaFetch, Value: AbuserQuota})
+	}
 	k.call(anyBroker, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: event.QuotaUser, Name: new(AbuserName)}},
-		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: event.QuotaProduce, Value: AbuserQuota}},
+		Ops:    ops,
 	}}})
 }
 

@@ -34,6 +34,8 @@ type nodeBudgets struct {
 	largestRequest int64      // the cost of the largest so far
 	floodStart     event.Time // of the first Produce request of an abuser
 	floodBytes     int64      // in those requests
+	fetchStart     event.Time // of the first response with records to a greedy abuser
+	fetchedBytes   int64      // in those responses
 }
 
 // newBudgets returns the budgets of a process that starts, or nil if the run has none.
@@ -190,4 +192,21 @@ func (b *nodeBudgets) checkAdmitted(g *gate, r *gatedRequest) {
 		b.node.w.Failf(property.ClientBudgets, "broker %d admitted %d bytes within %v from a user whose quota is %d "+
 			"bytes per second, expected at most %d", b.node.id, b.floodBytes, elapsed, workload.AbuserQuota, limit)
 	}
+}
+
+// checkFetched checks that greedy abusers receive records no faster than their quota, apart from one response.
+func (b *nodeBudgets) checkFetched(g *gate, reply event.Body) {
+	bytes := int64(quota.FetchedBytes(reply))
+	if c, ok := g.link.caller.(*client); bytes == 0 || b.Abuse != fault.AbuseGreedyFetch || !ok || !c.IsAbuser() {
+		return
+	}
+	if b.fetchedBytes == 0 {
+		b.fetchStart = b.now()
+	}
+	elapsed := time.Duration(b.now() - b.fetchStart)
+	if limit := workload.AbuserQuota * (elapsed + quotaBurst).Milliseconds() / 1000; b.fetchedBytes > limit+16 {
+		b.node.w.Failf(property.ClientBudgets, "broker %d sends more records after %d bytes within %v to a user whose "+
+			"quota is %d bytes per second", b.node.id, b.fetchedBytes, elapsed, workload.AbuserQuota)
+	}
+	b.fetchedBytes += bytes
 }

@@ -62,7 +62,9 @@ func (f *budgetFeature) pending(w *World) string {
 		f.stage = abuseSetup
 		w.restartPhaseLimits()
 		w.resetSilentPeers()
-		w.startClient(workload.NewCanary(len(w.clients), h, &workload.Canary{Op: workload.CanaryQuotaSetup}))
+		w.startClient(workload.NewCanary(len(w.clients), h, &workload.Canary{
+			Op: workload.CanaryQuotaSetup, LimitsFetches: h.Budgets.Abuse == fault.AbuseGreedyFetch,
+		}))
 	case f.stage == abuseSetup:
 		f.stage = abuseWarmUp
 		f.addCanary(w, workload.CanaryProduce)

@@ -232,6 +232,7 @@ func (g *gate) onReply(seq uint64, p *api.Pending, reply event.Body) {
 	if r.quota != nil && p != nil {
 		p.SetThrottle(r.quota.Complete(g.budgets.now(), reply))
 	}
+	g.budgets.checkFetched(g, reply)
 	g.account.Finish(r.Cost)
 	g.release()
 }

@@ -28,7 +28,7 @@ func (r *request) recordsLeft() int64 { return int64(r.body.MaxRecords) - r.reco
 func (r *request) satisfied() bool {
 	atByteLimit := r.bytes > 0 && r.bytes >= r.maxBytes() // The first batch is delivered whatever the limit is.
 	atReadLimit := r.reads >= len(r.items)+extraReads
-	return r.isolated || r.overdue || r.recordsLeft() <= 0 || atByteLimit || atReadLimit
+	return r.isolated || r.overdue || r.throttled || r.recordsLeft() <= 0 || atByteLimit || atReadLimit
 }
 
 // startRead starts to read the next partition that may have records to acquire, if there is one.
@@ -86,6 +86,8 @@ func (r *request) onRead(it *item, asked *event.ShardFetchItem, data *event.Shar
 	case p.dropped || !r.isLatestFetch():
 	case data.Loading && data.Results[0].Code == event.CodeNone && r.records == 0 && !expired:
 		r.cursor++ // The partition has records, and is read again after the others.
+	case !r.takeQuota(data.Results[0].Bytes()):
+		r.throttled = true
 	default:
 		r.applyRead(it, asked, &data.Results[0])
 	}
@@ -103,6 +105,12 @@ func (r *request) onRead(it *item, asked *event.ShardFetchItem, data *event.Shar
 		r.deadline = min(r.deadline, r.manager.now)
 	}
 	p.wakeAll()
+}
+
+// takeQuota reports whether the client's quota allows bytes of records, and charges them if so. The I/O layer cannot
+// decide that from the response, because records that it withheld would stay locked and lose a delivery.
+func (r *request) takeQuota(bytes int) bool {
+	return r.body.Quota == nil || bytes == 0 || r.body.Quota.Take(r.manager.now, bytes)
 }
 
 func (r *request) applyRead(it *item, asked *event.ShardFetchItem, data *event.FetchPartitionReply) {

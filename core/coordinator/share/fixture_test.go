@@ -171,6 +171,7 @@ type member struct {
 	conn   event.ConnID
 	epoch  int32
 	strict bool
+	quota  event.FetchQuota
 }
 
 func (f *fixture) join() *member {
@@ -188,7 +189,7 @@ func (m *member) send(maxRecords int32, acks ...event.Ack) *event.ShareFetchRepl
 	m.epoch++
 	return m.call(m.conn, &event.ShareFetch{
 		Group: "g", Member: fmt.Sprint(m.conn), Epoch: m.epoch - 1, MaxWaitMs: 100, MinBytes: 1, MaxBytes: 1 << 20,
-		MaxRecords: maxRecords, Strict: m.strict, AcknowledgeOnly: maxRecords == 0,
+		MaxRecords: maxRecords, Strict: m.strict, AcknowledgeOnly: maxRecords == 0, Quota: m.quota,
 		Partitions: []event.ShareFetchPartition{{TP: m.tp, Acks: acks}},
 	}).(*event.ShareFetchReply)
 }

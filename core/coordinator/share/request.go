@@ -39,6 +39,7 @@ type request struct {
 	stoppedAt  event.Time // when it stopped acquiring
 	readTime   event.Time // the total duration of its reads
 	overdue    bool       // it starts no further read; see maxReadTime
+	throttled  bool       // the client's quota allows no further records
 
 	reading  bool  // a read is in flight
 	cursor   int   // modulo len(items), the item that is read next

@@ -302,3 +302,23 @@ func TestAcknowledge_WaitsLessWithStaleImage(t *testing.T) {
 		f.want(f.now-began, want)
 	}
 }
+
+// fixedQuota allows records while it has bytes left.
+type fixedQuota struct{ bytes int }
+
+func (q *fixedQuota) Take(_ event.Time, bytes int) bool {
+	if bytes > q.bytes {
+		return false
+	}
+	q.bytes -= bytes
+	return true
+}
+
+func TestQuota_DeniedRecordsAreNeitherLockedNorCounted(t *testing.T) {
+	f := newFixture(t)
+	f.produce(3, "value")
+	throttled, other := f.join(), f.join()
+	throttled.quota, other.quota = &fixedQuota{10}, &fixedQuota{1000}
+	f.want(throttled.fetch(10), []event.Acquired{})
+	f.want(other.fetch(10), []event.Acquired{{First: 0, Last: 2, Deliveries: 1}})
+}
