@@ -1,8 +1,8 @@
 package check
 
 import (
-	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 
@@ -28,8 +28,9 @@ type tierChecker struct {
 	wall       int64
 	image      *metadata.Image // the newest that has been checked
 	partitions map[event.TP]*tieredLog
-	deletions  map[partitionKey]int64 // highest offset of a DeleteRecords request
-	referenced map[string]event.TP    // by key
+	deletions  map[partitionKey]int64       // highest offset of a DeleteRecords request
+	referenced map[string]event.TP          // by key
+	sent       map[string][sha256.Size]byte // by key: the digest of the last put
 	policies   map[*ledger.Replica]*uploadPolicy
 	purging    map[event.UUID]event.Time // since when the metadata has listed each deleted topic
 }
@@ -47,6 +48,7 @@ func attachTier(*run) world.Hooks {
 	c := &tierChecker{
 		partitions: map[event.TP]*tieredLog{}, deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{},
 		policies: map[*ledger.Replica]*uploadPolicy{}, purging: map[event.UUID]event.Time{},
+		sent: map[string][sha256.Size]byte{},
 	}
 	return world.Hooks{
 		Observer: c, OnEvent: c.onEvent, OnChange: c.onChange, OnAppend: c.onAppend, OnObject: c.onObject,
@@ -317,8 +319,12 @@ func (c *tierChecker) appended(tp event.TP, b record.Batch) *ledger.Batch {
 // onObject checks that objects are immutable, and that referenced ones are not deleted (referenced-objects).
 func (c *tierChecker) onObject(w *world.World, node int, r *event.ObjectRequest) {
 	c.w, c.node = w, node
-	if old := w.Object(r.Key); r.Op == event.ObjectPut && old != nil && !bytes.Equal(old, r.Data) {
-		w.Failf(property.ReferencedObjects, "broker %d overwrites the object %s", node, r.Key)
+	if r.Op == event.ObjectPut { // The store may have kept only a part of an earlier put, so its content is no evidence.
+		sum := sha256.Sum256(r.Data)
+		if w.Object(r.Key) != nil && c.sent[r.Key] != sum {
+			w.Failf(property.ReferencedObjects, "broker %d overwrites the object %s", node, r.Key)
+		}
+		c.sent[r.Key] = sum
 	}
 	for _, key := range r.Keys {
 		if tp, referenced := c.referenced[key]; referenced && c.image.StoredTopic(tp.Topic) != nil {

@@ -26,9 +26,19 @@ type TierLimits struct {
 	Corrupt   int `json:"corrupt,omitempty"`   // a get returns changed or fewer bytes
 	// LosesParts makes some lost puts store half of their data, and lets the owner of the prefix be missing as often.
 	LosesParts bool `json:"loses_parts,omitempty"`
-	// All requests fail from OutageFrom for OutageFor.
-	OutageFrom event.Time `json:"outage_from,omitempty"`
-	OutageFor  event.Time `json:"outage_for,omitempty"`
+	// All requests fail from OutageFrom for OutageFor, and again after each OutageEvery unless that is 0.
+	OutageFrom  event.Time `json:"outage_from,omitempty"`
+	OutageFor   event.Time `json:"outage_for,omitempty"`
+	OutageEvery event.Time `json:"outage_every,omitempty"`
+}
+
+// InOutage reports whether a request at the given time fails, provided that the faults have not ended.
+func (t *TierLimits) InOutage(now event.Time) bool {
+	since := now - t.OutageFrom
+	if t.OutageEvery > 0 {
+		since %= t.OutageEvery
+	}
+	return now >= t.OutageFrom && since < t.OutageFor
 }
 
 // TieredTopic holds the configs of a tiered topic. -2 follows total retention.
@@ -69,6 +79,9 @@ func DrawTiering(h *Header) {
 	}
 	if interval := event.Time(h.Tier.IntervalMs) * event.Millisecond; s.OneIn(4) {
 		h.Tier.OutageFrom, h.Tier.OutageFor = interval*event.Time(s.Below(20)), interval*event.Time(s.Between(1, 30))
+	} else if bursts := NewRand(h.Seed, StreamKnobs, 151).Seq(); bursts.OneIn(3) {
+		h.Tier.OutageEvery = h.Tier.Latency * event.Time(bursts.LogBetween(4, 200))
+		h.Tier.OutageFor = h.Tier.OutageEvery / event.Time(bursts.Between(2, 8))
 	}
 	for i := range h.Topics {
 		t := &h.Topics[i]

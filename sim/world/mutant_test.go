@@ -37,7 +37,8 @@ func failoverFailure(seed int) (reason any) {
 	return reason
 }
 
-// Each liveness mutant must make a client stall, or leaderships oscillate, during a cut.
+// Each liveness mutant must make a client stall, or leaderships oscillate, during a cut. The others need their
+// own scenario.
 func TestMutants_AreFoundByCuts(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	cuts := map[mutant.ID]cut{
@@ -48,9 +49,17 @@ func TestMutants_AreFoundByCuts(t *testing.T) {
 	}
 	for _, m := range mutant.DetectedBy(mutant.ProgressTests) {
 		mutant.Enable(m)
-		err := runCut(t, cuts[m], false)
+		var err error
+		switch m {
+		case mutant.TierUploadStartsOver, mutant.TierCheckStopsUploads:
+			err = runBursts(t, 1, 1)
+		case mutant.QuotaCheckedOnArrival:
+			err = runGreedyFetches()
+		default:
+			err = runCut(t, cuts[m], false)
+		}
 		if err == nil {
-			t.Errorf("%v survived the cut %v", m, cuts[m])
+			t.Errorf("%v has survived", m)
 		}
 		t.Logf("%v: %v", m, err)
 	}

@@ -66,6 +66,7 @@ type objectCall struct {
 	result              event.ObjectResult
 	incarnation         int
 	read                []byte
+	lostBytes           int // at the end of a put, which the store does not keep
 	draw                *fault.Seq
 	steps               int
 	transfer            *resource.Transfer // nil until data crosses a finite link
@@ -102,7 +103,7 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 		effect += long()
 	}
 	reply += effect
-	switch outage := w.phase == phaseChaos && w.now >= t.OutageFrom && w.now < t.OutageFrom+t.OutageFor; {
+	switch outage := w.phase == phaseChaos && t.InOutage(w.now); {
 	case outage || c.has(w, t.Errors):
 		c.result.Error, effect = "simulated error", event.Never
 	case c.has(w, t.Ambiguous):
@@ -113,7 +114,7 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 		}
 	case r.Op == event.ObjectPut && c.has(w, t.Lost):
 		if t.LosesParts && r.Key != tier.OwnerKey && c.draw.OneIn(3) {
-			c.Data = c.Data[:len(c.Data)/2]
+			c.lostBytes = len(c.Data) - len(c.Data)/2
 			break
 		}
 		w.hit("world/object-lost")
@@ -201,7 +202,7 @@ func (s *objectStore) apply(w *World, c *objectCall) {
 			s.keys = slices.Insert(s.keys, i, c.Key)
 		}
 		if !found || !c.IfAbsent {
-			s.objects[c.Key] = c.Data
+			s.objects[c.Key] = c.Data[:len(c.Data)-c.lostBytes]
 		}
 	case event.ObjectList:
 		i, _ := slices.BinarySearch(s.keys, max(c.Key, c.After+"\x00"))

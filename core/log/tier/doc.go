@@ -36,9 +36,10 @@
 //	                     --> read it back --> propose it --> the assignment arrives ---+
 //
 // An uploaded record is durable in the store once its manifest is committed. Only then may local retention remove it.
-// Before that, a crash, a leader change or a failed request leaves objects that no committed manifest names, and a
-// later sweep deletes them. After a failed task, the partition starts no other until the next pass, except to load the
-// manifest for a reader. The objects of a deleted topic are removed by the purger (sweep.go).
+// Before that, a crash or a leader change leaves objects that no committed manifest names, and a later sweep deletes
+// them. An upload repeats a failed request after a growing pause, and fails only if that lasts for minutes (retry.go).
+// After a failed task, the partition starts no other until the next pass, except to load the manifest for a reader. The
+// objects of a deleted topic are removed by the purger (sweep.go).
 //
 // Each manifest comes with a snapshot of the producer state at its end. A leader that lacks uploaded records after an
 // unclean election loads it, and restarts its log there (producers.go).

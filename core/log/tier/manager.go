@@ -71,9 +71,10 @@ type Manager struct {
 
 	stopped      bool
 	cluster      string
-	owned        bool // the last check found that the prefix belongs to this cluster
-	wasOwned     bool // some check has found that, before or since startup
-	checking     bool // a check is in flight
+	owned        bool   // the last check found that the prefix belongs to this cluster
+	wasOwned     bool   // some check has found that, before or since startup
+	disowned     uint64 // counts the checks that found another owner or none, and Stop
+	checking     bool   // a check is in flight
 	checkStarted event.Time
 	storeProblem string // why the last check failed
 	nextPass     event.Time
@@ -147,6 +148,8 @@ func (m *Manager) ExpectOwner() { m.wasOwned = true }
 func (m *Manager) Stop() {
 	m.stopped = true
 	m.owned = false
+	m.disowned++
+	m.uploads.retry(event.Never)
 	for len(m.uploads.ready) > 0 {
 		u := pop(&m.uploads.ready)
 		u.proceed() // the prefix no longer counts as owned, so this ends the upload
@@ -172,6 +175,7 @@ func (m *Manager) Run(tick bool) {
 	if len(m.polled) > 0 && m.now >= m.nextPoll {
 		m.wakePolled()
 	}
+	m.uploads.retry(m.now)
 	m.planPartitions()
 	if !m.canStartWaiting() { // otherwise a waiting task is about to need its manifest
 		m.unloadManifests(false)
@@ -220,7 +224,7 @@ func (m *Manager) NextDeadline() event.Time {
 	if len(m.due) > 0 || m.canStartWaiting() {
 		return m.now
 	}
-	next := min(m.nextPass, m.uploads.deadline(m), m.commits.deadline())
+	next := min(m.nextPass, m.uploads.deadline(m), m.uploads.nextRetry(), m.commits.deadline())
 	if len(m.polled) > 0 {
 		next = min(next, m.nextPoll)
 	}
@@ -229,7 +233,7 @@ func (m *Manager) NextDeadline() event.Time {
 
 // inUse reports whether the Manager makes passes. Without a store it does so only while it has tiered partitions.
 func (m *Manager) inUse() bool {
-	hasWork := len(m.partitions) > 0 || len(m.uploads.ready) > 0
+	hasWork := len(m.partitions) > 0 || len(m.uploads.ready) > 0 || len(m.uploads.retries) > 0
 	return m.cluster != "" && !m.stopped && (m.cfg.Configured || hasWork)
 }
 
@@ -294,6 +298,10 @@ func (m *Manager) checkOwner(claim bool) {
 	get := &event.ObjectRequest{Op: event.ObjectGet, Key: OwnerKey, Data: make([]byte, 64)}
 	m.send(get, func(result *event.ObjectResult) {
 		owner := strings.TrimSpace(string(get.Data[:result.N]))
+		isForeign := result.Error == "" && owner != m.cluster
+		if result.NotFound || isForeign {
+			m.disowned++
+		}
 		switch {
 		case result.NotFound && m.wasOwned:
 			// This may be an empty mount point. Uploads to it would be lost when the store returns.
@@ -301,7 +309,7 @@ func (m *Manager) checkOwner(claim bool) {
 				"store, or claim it again with 'highwater tier claim'")
 		case result.NotFound && claim:
 			m.claimPrefix()
-		case result.Error == "" && owner != m.cluster:
+		case isForeign:
 			m.endCheck(fmt.Sprintf("the prefix in remote.storage.url belongs to cluster %q, not to this cluster (%s): "+
 				"choose another prefix, or adopt its data with 'highwater tier restore --take-over'", owner, m.cluster))
 		default:

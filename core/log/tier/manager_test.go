@@ -323,3 +323,71 @@ func TestSetCopyRate_AppliesAtOnce(t *testing.T) {
 	r.run(5 * event.Second)
 	r.wantEnd(2)
 }
+
+func TestUpload_ContinuesWithTheFailedRequest(t *testing.T) {
+	for _, op := range []event.ObjectOp{event.ObjectPut, event.ObjectList, event.ObjectGet} {
+		r := newRig(t)
+		var failedAt []event.Time
+		puts := map[string]int{}
+		r.fails = func(q *event.ObjectRequest) bool {
+			if q.Op == op && q.Key != OwnerKey && len(failedAt) < 4 && len(puts) > 0 {
+				failedAt = append(failedAt, r.now)
+				return true
+			}
+			if q.Op == event.ObjectPut {
+				puts[q.Key]++
+			}
+			return false
+		}
+		r.produce()
+		r.run(4 * event.Second)
+		r.wantEnd(1)
+		r.wantProblem("")
+		if len(puts) != 3 || len(failedAt) != 4 || failedAt[3]-failedAt[2] < 2*(failedAt[1]-failedAt[0]) {
+			t.Errorf("op %d: got the puts %v after failures at %v, want three objects and growing pauses",
+				op, puts, failedAt)
+		}
+	}
+}
+
+func TestUpload_GivesUpARequestThatKeepsFailing(t *testing.T) {
+	r := newRig(t)
+	keys := map[string]bool{}
+	r.fails = func(q *event.ObjectRequest) bool {
+		if strings.HasSuffix(q.Key, ".data") {
+			keys[q.Key] = true
+		}
+		return q.Op == event.ObjectPut
+	}
+	r.produce()
+	r.run(retryFor + 10*event.Second)
+	r.wantProblem("denied")
+	if len(keys) != 2 {
+		t.Errorf("got the data objects %v, want those of two uploads", keys)
+	}
+	r.m.Stop()
+	if lent := r.m.Stats().LentBuffers; lent != 0 || r.m.uploads.buffers != 0 {
+		t.Errorf("after Stop, %d buffers are lent and %d are in use, want none", lent, r.m.uploads.buffers)
+	}
+}
+
+// The objects that an upload has written to an empty mount point are gone when the store returns.
+func TestUpload_StartsOverAfterTheOwnerWasMissing(t *testing.T) {
+	r := newRig(t)
+	mounted := r.objects
+	r.fails = func(q *event.ObjectRequest) bool {
+		if strings.HasSuffix(q.Key, ".data") {
+			r.objects = map[string][]byte{}
+		}
+		return q.Op == event.ObjectPut && strings.HasSuffix(q.Key, ".manifest")
+	}
+	r.produce()
+	r.run(3 * event.Second)
+	r.wantProblem("has disappeared")
+	r.objects, r.fails = mounted, nil
+	r.run(5 * event.Second)
+	r.wantEnd(1)
+	if key := DataKey(r.a.TP, r.p.manifest.Segments[0].Index.ID, 0); mounted[key] == nil {
+		t.Errorf("the manifest names %s, which the store lacks", key)
+	}
+}

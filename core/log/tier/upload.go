@@ -20,8 +20,8 @@ const (
 	maxUploadBytes    = 64 << 20
 )
 
-// upload copies a range of the local log and writes the next manifest. If any step fails, its objects are orphans for
-// the next sweep, and a new upload starts over with new IDs.
+// upload copies a range of the local log and writes the next manifest. It repeats the requests that fail (retry.go). If
+// it stops, its objects are orphans for the next sweep, and a new upload starts over with new IDs.
 //
 //	read a block --> fill a data object --> put     ...     put the index     ...     list --> put the manifest
 //	|<------------------------- for each segment ---------------------------->|
@@ -35,6 +35,9 @@ type upload struct {
 	filled    int64            // bytes used in part
 	written   map[string]int64 // sizes of the objects that no listing has confirmed yet, by key; lookups only
 	pending   int              // puts in flight, plus one until the reading ends
+	failing   int              // requests that have failed and are being repeated
+	cautious  bool             // the previous task has failed, and no put has succeeded since
+	disowned  uint64           // Manager.disowned when the upload began
 	stopped   bool
 	problem   string // why it stopped; "" if it is merely no longer wanted
 	excused   bool   // problem delays the next task, but is not reported
@@ -46,9 +49,10 @@ type upload struct {
 
 // uploadQueue shares the upload buffers and the rate limit among the uploads of a shard.
 type uploadQueue struct {
-	ready     []*upload  // can read their next block, if they have or get a buffer
-	buffers   int        // number that uploads hold, at most uploadBuffers
-	notBefore event.Time // the earliest time for the next read
+	ready     []*upload        // can read their next block, if they have or get a buffer
+	retries   []*uploadRequest // pause after a failure
+	buffers   int              // number that uploads hold, at most uploadBuffers
+	notBefore event.Time       // the earliest time for the next read
 
 	pace      int64      // bytes per second
 	paceUntil event.Time // the pace is not lowered before this time
@@ -88,10 +92,16 @@ func (q *uploadQueue) spread(m *Manager, size int64) event.Time {
 	return min(spread, maxSpread)
 }
 
-// first returns the index of the first ready upload that has or can get a buffer, or -1.
+// first returns the index of the first ready upload that may read, and has or can get a buffer, or -1.
 func (q *uploadQueue) first() int {
-	return slices.IndexFunc(q.ready, func(u *upload) bool { return u.part != nil || q.buffers < uploadBuffers })
+	return slices.IndexFunc(q.ready, func(u *upload) bool {
+		return !u.awaitsStore() && (u.part != nil || q.buffers < uploadBuffers)
+	})
 }
+
+// awaitsStore reports whether u must see a request succeed before it reads more. Otherwise a partition whose puts are
+// refused would hold all buffers.
+func (u *upload) awaitsStore() bool { return u.failing > 0 || u.cautious && u.pending > 1 }
 
 // deadline returns when run has work.
 func (q *uploadQueue) deadline(m *Manager) event.Time {
@@ -153,7 +163,10 @@ func (p *Partition) beginUpload(end int64) {
 		invariant.Violated("TS-8: %s starts an upload at offset %d while the next state is undecided",
 			p.tp, p.state.End)
 	}
-	u := &upload{partition: p, next: p.state.End, end: end, written: map[string]int64{}, pending: 1}
+	u := &upload{
+		partition: p, next: p.state.End, end: end, written: map[string]int64{}, pending: 1,
+		cautious: p.taskProblem != "", disowned: p.manager.disowned,
+	}
 	u.proceed()
 }
 
@@ -195,7 +208,12 @@ func (q *uploadQueue) releaseBuffer(m *Manager, buffer *event.Buffer) {
 // stopIfUnwanted stops the upload for good if its partition can no longer use the result. It must precede each write.
 func (u *upload) stopIfUnwanted() {
 	p := u.partition
-	if p.closed || !p.limits.Tier.Enabled || !p.manager.owned || p.manifest == nil {
+	// What the upload has written may be in another store if the prefix has had another owner, or none, since it began.
+	lostPrefix := p.manager.disowned != u.disowned
+	if mutant.Enabled(mutant.TierCheckStopsUploads) {
+		lostPrefix = !p.manager.owned
+	}
+	if p.closed || !p.limits.Tier.Enabled || lostPrefix || p.manifest == nil {
 		u.stopped = true
 	}
 }
@@ -370,11 +388,12 @@ func (u *upload) put(key string, data []byte, release func()) {
 
 	spread := m.uploads.spread(m, int64(len(data)))
 	put := &event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data, Spread: spread}
-	m.send(put, func(result *event.ObjectResult) {
+	u.send(put, func(result *event.ObjectResult) {
 		release()
 		if result.Error != "" {
 			u.fail(result.Error)
 		}
+		u.cautious = false
 		u.complete()
 	})
 }
@@ -413,7 +432,7 @@ func (u *upload) verify(after string) {
 	list := &event.ObjectRequest{
 		Op: event.ObjectList, Key: PartitionPrefix(p.remote), After: after, Limit: m.cfg.PageKeys,
 	}
-	m.send(list, func(result *event.ObjectResult) {
+	u.send(list, func(result *event.ObjectResult) {
 		for _, object := range result.Objects {
 			after = object.Key
 			if u.written[object.Key] == object.Size {
@@ -447,7 +466,7 @@ func (u *upload) putManifest() {
 	m.out.Touch(len(data) / event.BlockSize)
 
 	put := &event.ObjectRequest{Op: event.ObjectPut, Key: ManifestKey(p.remote, u.ref.ID), Data: data}
-	m.send(put, func(result *event.ObjectResult) {
+	u.send(put, func(result *event.ObjectResult) {
 		if result.Error != "" {
 			u.fail(result.Error)
 			u.abandon()
@@ -461,7 +480,7 @@ func (u *upload) putManifest() {
 func (u *upload) verifyManifest(key string, written []byte) {
 	p := u.partition
 	get := &event.ObjectRequest{Op: event.ObjectGet, Key: key, Data: make([]byte, len(written))}
-	p.manager.send(get, func(result *event.ObjectResult) {
+	u.send(get, func(result *event.ObjectResult) {
 		switch {
 		case result.NotFound:
 			u.failMissing(result.Error)
