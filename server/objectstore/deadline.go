@@ -36,8 +36,8 @@ func withDeadline[T any](
 ) (none T, _ error) {
 	overdue := &d.deadlines.overdue[op]
 	noResponse := func() error {
-		return fmt.Errorf("%s file://%s: no response from the file system: check its mount and its server",
-			op, d.path(key))
+		return unavailableError{fmt.Errorf("%s file://%s: no response from the file system: check its mount and its "+
+			"server", op, d.path(key))}
 	}
 	if overdue.Load() > 0 {
 		return none, noResponse()

@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -40,6 +41,8 @@ type bucket struct {
 	client       minio.Core
 	name, prefix string        // prefix is "" or ends with a slash
 	hashing      chan struct{} // has an element for each piece that is being hashed
+	keys         *keyring
+	responded    atomic.Bool // a request has had a response, so the endpoint is right
 }
 
 func openS3(c Config, name, prefix string) (Store, error) {
@@ -60,19 +63,17 @@ func openS3(c Config, name, prefix string) (Store, error) {
 	transport.MaxIdleConnsPerHost = 2 * maxRequests
 	transport.DialContext = (&net.Dialer{Timeout: attemptTimeout / 2, KeepAlive: 15 * time.Second}).DialContext
 	transport.ResponseHeaderTimeout = 2 * attemptTimeout
+	keys := &keyring{now: time.Now, sources: defaultSources()}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Secure: secure, Transport: transport, MaxRetries: 1,
 		Region: cmp.Or(c.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
-		Creds: credentials.NewChainCredentials([]credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{},
-			&credentials.IAM{Client: &http.Client{Timeout: 2 * time.Second}},
-		}),
+		Creds:  credentials.New(keys),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint: %w", err)
 	}
 	return &bucket{
-		client: *client, name: name, prefix: strings.TrimPrefix(prefix+"/", "/"),
+		client: *client, keys: keys, name: name, prefix: strings.TrimPrefix(prefix+"/", "/"),
 		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 	}, nil
 }
@@ -86,16 +87,24 @@ func (b *bucket) String() string {
 func (b *bucket) do(ctx context.Context, op, key string, size int, attempt func(context.Context) error) error {
 	for n := 1; ; n++ {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout+transferTime(size))
+		b.keys.prepare(limited)
 		err := attempt(limited)
 		timedOut := limited.Err() != nil
 		cancel()
+		r := minio.ToErrorResponse(err)
+		if err == nil || r.StatusCode != 0 {
+			b.responded.Store(true)
+		}
 		if err == nil {
 			return nil
 		}
-		r := minio.ToErrorResponse(err)
 		final := r.StatusCode/100 == 4 && r.StatusCode != http.StatusTooManyRequests && r.Code != "RequestTimeout"
 		if final || timedOut || n == attempts {
-			return fmt.Errorf("%s s3://%s/%s%s: %w", op, b.name, b.prefix, key, b.explain(err))
+			err = fmt.Errorf("%s s3://%s/%s%s: %w", op, b.name, b.prefix, key, b.explain(err))
+			if !final && b.responded.Load() {
+				return unavailableError{err}
+			}
+			return err
 		}
 		time.Sleep(time.Duration(n) * retryBackoff)
 	}
@@ -103,7 +112,15 @@ func (b *bucket) do(ctx context.Context, op, key string, size int, attempt func(
 
 func (b *bucket) explain(err error) error {
 	const sources = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the shared credentials file or the instance's role"
-	switch code := minio.ToErrorResponse(err).Code; code {
+	if failure, ok := errors.AsType[*credentialsError](err); ok {
+		return failure
+	}
+	response := minio.ToErrorResponse(err)
+	isRejected := response.StatusCode == http.StatusForbidden || response.Code == "ExpiredToken"
+	if problem := b.keys.problem(); problem != nil && isRejected {
+		return fmt.Errorf("%w; the store then responded with %s: check %s", problem, response.Code, sources)
+	}
+	switch code := response.Code; code {
 	case "NoSuchKey":
 		return ErrNotFound
 	case "NoSuchBucket":

@@ -44,6 +44,14 @@ type PutOptions struct {
 // ErrNotFound is wrapped by the error for a missing object. A missing bucket or root directory is another error.
 var ErrNotFound = errors.New("no such object")
 
+// ErrUnavailable matches the errors that may pass by themselves: the store is overloaded, or has stopped responding.
+var ErrUnavailable = errors.New("the store is unavailable")
+
+// unavailableError makes an error match ErrUnavailable, and keeps its text.
+type unavailableError struct{ error }
+
+func (e unavailableError) Unwrap() []error { return []error{e.error, ErrUnavailable} }
+
 // Config locates a Store.
 type Config struct {
 	URL      string // s3://BUCKET/PREFIX or file:///DIRECTORY

@@ -1,0 +1,167 @@
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+const (
+	// sourceTimeout limits each request for the credentials of a role.
+	sourceTimeout = 2 * time.Second
+	// refreshPause is the shortest time between two attempts to get credentials.
+	refreshPause = time.Second
+	// expiryMargin is how long before their expiry credentials are no longer used, because a request takes time.
+	expiryMargin = time.Second
+)
+
+// source is a place that may have credentials.
+type source struct {
+	name     string
+	provider credentials.Provider
+	// isAbsent reports whether an error means only that the operator does not use this source.
+	isAbsent func(error) bool
+}
+
+// defaultSources returns the sources in the order of the AWS SDKs.
+func defaultSources() []source {
+	role := source{"the instance's role", &credentials.IAM{Client: &http.Client{Timeout: sourceTimeout}},
+		func(error) bool { return true }}
+	for _, name := range []string{ // The last that is set applies.
+		"AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_WEB_IDENTITY_TOKEN_FILE",
+	} {
+		if os.Getenv(name) != "" {
+			role.name, role.isAbsent = "the role of "+name, func(error) bool { return false }
+		}
+	}
+	return []source{
+		{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", &credentials.EnvAWS{}, func(error) bool { return true }},
+		{"the shared credentials file", &credentials.FileAWSCredentials{}, lacksProfile},
+		role,
+	}
+}
+
+// lacksProfile reports whether the shared files do not define the default profile, and no other is selected.
+func lacksProfile(err error) bool {
+	_, isPath := errors.AsType[*fs.PathError](err) // as for the unreadable home directory of a service
+	return os.Getenv("AWS_PROFILE") == "" &&
+		(isPath || os.Getenv("HOME") == "" || err.Error() == `section "default" does not exist`)
+}
+
+// credentialsError is the failure of a source of credentials.
+type credentialsError struct {
+	source string
+	cause  error
+}
+
+func (e *credentialsError) Error() string {
+	return fmt.Sprintf("cannot get credentials from %s: %v: repair that source", e.source, e.cause)
+}
+
+// keyring is a credentials.Provider that stays with the first source that has had credentials, and uses them until they
+// expire. The chain of minio-go 7.4.1 drops them at the first failed refresh, hides its error and stops signing.
+type keyring struct {
+	now func() time.Time
+
+	mu         sync.Mutex
+	sources    []source // only the chosen one, once there is one
+	value      credentials.Value
+	refreshing chan struct{} // closed when the attempt in progress ends; nil if there is none
+	triedAt    time.Time     // the end of the last attempt
+	failure    error         // of the last attempt
+	absence    error         // why the last source had no credentials, while requests are anonymous
+}
+
+// IsExpired implements credentials.Provider. It makes the library ask for each request.
+func (k *keyring) IsExpired() bool { return true }
+
+// Retrieve implements credentials.Provider.
+func (k *keyring) Retrieve() (credentials.Value, error) { return k.RetrieveWithCredContext(nil) }
+
+// RetrieveWithCredContext implements credentials.Provider. It never waits: the library holds a lock during the call.
+func (k *keyring) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	switch {
+	case k.isValid():
+		return k.value, nil
+	case k.failure != nil:
+		return credentials.Value{}, k.failure
+	case k.absence != nil:
+		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
+	}
+	return credentials.Value{}, &credentialsError{k.sources[len(k.sources)-1].name, errors.New("none are current")}
+}
+
+func (k *keyring) isValid() bool {
+	expiry := k.value.Expiration
+	return k.value.AccessKeyID != "" && (expiry.IsZero() || k.now().Add(expiryMargin).Before(expiry))
+}
+
+// prepare starts a refresh if one is due, and waits for it only if there are no valid credentials.
+func (k *keyring) prepare(ctx context.Context) {
+	k.mu.Lock()
+	valid := k.isValid()
+	// The provider is not safe for concurrent use, so it is asked only while no attempt runs.
+	if k.refreshing == nil && k.now().Sub(k.triedAt) >= refreshPause && (!valid || k.sources[0].provider.IsExpired()) {
+		k.refreshing = make(chan struct{})
+		go k.refresh(k.sources, k.value.AccessKeyID != "")
+	}
+	done, isAnonymous := k.refreshing, k.absence != nil
+	k.mu.Unlock()
+	if done != nil && !valid && !isAnonymous {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// refresh asks the sources in turn, up to the first that has credentials or fails. A later one may be another identity.
+func (k *keyring) refresh(sources []source, isChosen bool) {
+	var value credentials.Value
+	var failure, absence error
+	for i, s := range sources {
+		var err error
+		value, err = s.provider.RetrieveWithCredContext(nil)
+		if err == nil && value.AccessKeyID != "" && value.SecretAccessKey != "" {
+			sources, absence = sources[i:i+1], nil
+			break
+		}
+		isAbsent := !isChosen && (err == nil || s.isAbsent(err))
+		if err == nil {
+			err = errors.New("it has none")
+		}
+		if !isAbsent {
+			failure, absence = &credentialsError{s.name, err}, nil
+			break
+		}
+		absence = fmt.Errorf("%s: %w", s.name, err)
+	}
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if failure == nil && absence == nil {
+		k.sources, k.value = sources, value
+	}
+	k.failure, k.absence, k.triedAt = failure, absence, k.now()
+	close(k.refreshing)
+	k.refreshing = nil
+}
+
+// problem returns why the store may reject a request: it is anonymous, or its credentials could not be refreshed.
+func (k *keyring) problem() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.absence != nil {
+		return fmt.Errorf("no credentials were found (%w)", k.absence)
+	}
+	return k.failure
+}
