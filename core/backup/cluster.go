@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -96,6 +97,7 @@ func (c *Copier) refresh() error {
 		}
 		return failedBy(culprits...)
 	}
+	c.refreshed = true
 	c.snapshot.Topics = topics
 	c.cutter = newCutter(c.snapshot, c.snapshot.Commits)
 	return nil
@@ -128,7 +130,7 @@ func (c *Copier) updateTopic(from *event.MetadataTopicReply) *Topic {
 			t.Logs = append(t.Logs, &Log{Epoch: -1})
 		}
 		if c.sources[t.Logs[i]] == nil {
-			c.sources[t.Logs[i]] = &source{fetchedEpoch: -1, goal: -1}
+			c.sources[t.Logs[i]] = &source{fetchedEpoch: -1, goal: -1, isNew: c.refreshed}
 		}
 		c.sources[t.Logs[i]].leader = p.Leader
 	}
@@ -191,20 +193,19 @@ func (c *Copier) readMetadata() (*event.MetadataReply, error) {
 }
 
 // confirmLeaders checks that the partitions and their leaders are still those of the view. Otherwise a response may
-// have come from a deposed leader, or a transaction may have written to a partition that the view lacks.
-func (c *Copier) confirmLeaders() error {
+// have come from a deposed leader, or a transaction may have written to a partition that the view lacks. It returns the
+// current metadata, which may have further topics.
+func (c *Copier) confirmLeaders() (*event.MetadataReply, error) {
 	current, err := c.readCurrentMetadata()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// ListOffsets identifies a topic by its name, so the ends of a deleted topic may be those of its successor.
-	sameTopic := func(a, b event.MetadataTopicReply) bool { return a.ID == b.ID && a.Name == b.Name }
-	if !slices.EqualFunc(current.Topics, c.view.Topics, sameTopic) {
-		return retryf("topics were created or deleted during the cut")
-	}
+	c.dropDeleted(current)
 	var culprits []Omission
-	for i, t := range current.Topics {
-		before := c.view.Topics[i].Partitions
+	topics := topicsOf(current)
+	for _, old := range c.view.Topics {
+		t, before := topics[topicKey{old.Name, old.ID}], old.Partitions
 		for j, p := range t.Partitions {
 			if (j >= len(before) || p.Leader != before[j].Leader) && !c.isOmitted(t.Name, p.Partition) {
 				culprits = append(culprits,
@@ -212,13 +213,13 @@ func (c *Copier) confirmLeaders() error {
 			}
 		}
 	}
-	return failedBy(culprits...)
+	return current, failedBy(culprits...)
 }
 
-// readConfigs reads the configs of all topics.
-func (c *Copier) readConfigs() error {
+// readConfigs reads the configs of some topics.
+func (c *Copier) readConfigs(all []*Topic) error {
 	var culprits []Omission
-	for topics := range slices.Chunk(c.snapshot.Topics, topicsPerCall) {
+	for topics := range slices.Chunk(all, topicsPerCall) {
 		req := &event.DescribeConfigs{}
 		for _, t := range topics {
 			req.Resources = append(req.Resources, event.ConfigResource{Type: event.ResourceTopic, Name: t.Name})
@@ -235,7 +236,8 @@ func (c *Copier) readConfigs() error {
 			}
 		}
 	}
-	return failedBy(culprits...)
+	culprits, err := c.withoutDeleted(culprits)
+	return cmp.Or(err, failedBy(culprits...))
 }
 
 func (t *Topic) setConfigs(configs []event.Config) {
@@ -271,10 +273,10 @@ func (c *Copier) byLeader(scans []int) (shares []*share) {
 	return shares
 }
 
-// activeScans returns the indexes of those of cutter.scans that have not been given up.
+// activeScans returns the indexes of those of cutter.scans that have not been dropped or given up.
 func (c *Copier) activeScans() (active []int) {
 	for i, s := range c.cutter.scans {
-		if !c.isOmitted(s.topic.Name, s.partition) {
+		if !s.dropped && !c.isOmitted(s.topic.Name, s.partition) {
 			active = append(active, i)
 		}
 	}
@@ -283,7 +285,30 @@ func (c *Copier) activeScans() (active []int) {
 
 // listOffsets returns the log start offset or the high watermark for each active scan, from the leaders of the view.
 func (c *Copier) listOffsets(timestamp int64) ([]int64, error) {
-	shares := c.byLeader(c.activeScans())
+	return c.listOffsetsFrom(0, timestamp)
+}
+
+// listOffsetsFrom is listOffsets for the scans from the index first. It waits briefly for the leaders of new topics.
+func (c *Copier) listOffsetsFrom(first int, timestamp int64) ([]int64, error) {
+	deadline := c.env.Now() + leaderWait
+	for pause := markerPoll; ; pause *= 2 {
+		scans := slices.DeleteFunc(c.activeScans(), func(i int) bool { return i < first })
+		offsets, culprits, err := c.askForOffsets(scans, timestamp)
+		if err == nil {
+			culprits, err = c.withoutDeleted(culprits)
+		}
+		if err != nil || len(culprits) == 0 || !c.areNew(culprits) || c.env.Now() >= deadline {
+			return offsets, cmp.Or(err, failedBy(culprits...))
+		}
+		if err := c.env.Sleep(pause, nil); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// askForOffsets returns an offset for each of cutter.scans, which is valid for those in scans that have not failed.
+func (c *Copier) askForOffsets(scans []int, timestamp int64) (offsets []int64, culprits []Omission, err error) {
+	shares := c.byLeader(scans)
 	calls := make([]Call, len(shares))
 	for n, share := range shares {
 		req := &event.ListOffsets{}
@@ -298,10 +323,9 @@ func (c *Copier) listOffsets(timestamp int64) ([]int64, error) {
 	}
 	results, err := c.env.Call(calls)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	offsets := make([]int64, len(c.cutter.scans))
-	var culprits []Omission
+	offsets = make([]int64, len(c.cutter.scans))
 	for n, result := range results {
 		if result.Error != "" {
 			culprits = append(culprits, c.unreachable(shares[n], result.Error)...)
@@ -311,11 +335,13 @@ func (c *Copier) listOffsets(timestamp int64) ([]int64, error) {
 			i := shares[n].scans[j]
 			if s := c.cutter.scans[i]; p.Code != event.CodeNone {
 				culprits = append(culprits, c.refused(s.topic.Name, s.partition, p.Code, "reports no offsets")...)
+			} else {
+				c.sources[s.log].isNew = false
 			}
 			offsets[i] = p.Offset
 		}
 	}
-	return offsets, failedBy(culprits...)
+	return offsets, culprits, nil
 }
 
 // unreachable returns the logs of a request that has no response.

@@ -47,8 +47,9 @@ type Config struct {
 
 // Limits on the steps of an attempt.
 const (
-	maxCatchUps  = 8            // passes over the logs before the cut
-	caughtUp     = event.Second // a pass that is this short is the last
+	maxCatchUps  = 8                       // passes over the logs before the cut
+	caughtUp     = event.Second            // a pass that is this short is the last
+	maxViewAge   = 100 * event.Millisecond // at the start of the cut, unless the topics have just been read again
 	maxCutRounds = 3
 	markerPoll   = 2 * event.Millisecond
 	markerWait   = 5 * event.Second
@@ -91,9 +92,10 @@ type Copier struct {
 	copying event.Time           // spent on fetches that returned records, in the current attempt
 	// progress is the part of copying that brought a log nearer to its source's goal. Its sum over all attempts is
 	// finite, however busy the cluster is.
-	progress event.Time
-	blamed   map[subject]int // failed attempts since the last omission; never iterated
-	omitted  map[subject]Omission
+	progress  event.Time
+	blamed    map[subject]int // failed attempts since the last omission; never iterated
+	omitted   map[subject]Omission
+	refreshed bool // the snapshot has been given the topics of the cluster at least once
 	// fetchSize limits the next response.
 	fetchSize fetchsize.Limit
 }
@@ -194,10 +196,25 @@ func (c *Copier) attempt() error {
 		}
 		previous = took
 	}
-	if err := c.readConfigs(); err != nil {
+	if err := c.prepareCut(); err != nil {
 		return err
 	}
 	return c.cut()
+}
+
+// prepareCut reads the configs of the topics. If that takes long, it adds the topics that have been created meanwhile,
+// because a transaction that uses one of them would repeat the cut.
+func (c *Copier) prepareCut() error {
+	began := c.env.Now()
+	if err := c.readConfigs(c.snapshot.Topics); err != nil || c.env.Now() <= began+maxViewAge {
+		return err
+	}
+	if err := c.refresh(); err != nil {
+		return err
+	}
+	return c.readConfigs(slices.DeleteFunc(slices.Clone(c.snapshot.Topics), func(t *Topic) bool {
+		return t.Configs != nil
+	}))
 }
 
 // catchUp drops what the cluster has deleted, and copies what it has now. The log start offsets change only here, so
@@ -237,8 +254,15 @@ func (c *Copier) cut() error {
 		}
 	}
 
+	if err := c.dropCreated(len(seeds)); err != nil {
+		return err
+	}
+
 	for i, s := range c.cutter.scans {
 		l := s.log
+		if s.dropped {
+			continue
+		}
 		if c.isOmitted(s.topic.Name, s.partition) {
 			l.Cut = s.cut(min(l.Next, s.limit))
 			continue
@@ -275,12 +299,20 @@ func (c *Copier) copyDecided(seeds []int64) error {
 	if err != nil {
 		return err
 	}
-	if err := c.confirmLeaders(); err != nil {
+	current, err := c.confirmLeaders()
+	if err != nil {
 		return err
 	}
+	createdEnds, err := c.addCreated(current)
+	if err != nil {
+		return err
+	}
+	ends = append(ends, createdEnds...)
+	decided = append(decided, make([]int64, len(ends)-len(decided))...)
+	seeds = append(slices.Clip(seeds), make([]int64, len(ends)-len(seeds))...)
 
 	for i, s := range c.cutter.scans {
-		if c.isOmitted(s.topic.Name, s.partition) {
+		if s.dropped || c.isOmitted(s.topic.Name, s.partition) {
 			s.limit = s.log.Next
 			continue
 		}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,6 +29,9 @@ var races = map[string]func(reporter){
 	"compaction":        repeatsACutThatCompactionOvertakes,
 	"leader change":     repeatsACutAfterALeaderChange,
 	"deleted topic":     repeatsACutAfterADeletion,
+	"created topic":     includesANewTopicThatASeedHasWritten,
+	"created input":     includesANewTopicThatASeedHasRead,
+	"topic churn":       finishesWhileTopicsComeAndGo,
 	"lower log start":   copiesALogAgainWhoseStartHasDecreased,
 }
 
@@ -50,6 +54,8 @@ type script struct {
 	starts  map[string]int64 // the log start offsets, by topic
 	wallMs  int64
 	exclude func(string) bool
+	// idsByName derives the ID of a topic from its name, instead of from its place in topics.
+	idsByName bool
 	// change, unless it is nil, modifies each response.
 	change func(request, reply event.Body)
 
@@ -129,8 +135,13 @@ func (s *script) serve(request event.Body) event.Body {
 	case *event.Metadata:
 		reply := &event.MetadataReply{ClusterID: "c", Brokers: []event.Broker{{}}}
 		for i, name := range s.topics {
+			id := event.UUID{byte(i + 1)}
+			if s.idsByName {
+				hash := sha256.Sum256([]byte(name))
+				id = event.UUID(hash[:])
+			}
 			reply.Topics = append(reply.Topics, event.MetadataTopicReply{
-				Name: name, ID: event.UUID{byte(i + 1)},
+				Name: name, ID: id,
 				Partitions: []event.MetadataPartition{{Leader: event.Leader{Epoch: s.epoch}}},
 			})
 		}
@@ -300,6 +311,83 @@ func repeatsACutAfterADeletion(t reporter) {
 			t.Errorf("the backup has topic %s, but the cluster has only %q", output, remaining)
 		}
 	}
+}
+
+func includesANewTopicThatASeedHasWritten(t reporter) {
+	s := newScript(t)
+	s.topics = scriptTopics[:len(scriptTopics)-1]
+	s.after["2 "+metadata.OffsetsTopic] = func() {
+		s.topics = scriptTopics
+		s.write(input, 1, 10, nil, []byte("x"))
+		s.write(output, 1, 10, nil, []byte("x"))
+		s.commit(1, 10, input, output)
+	}
+	if snapshot := s.backUp(&Snapshot{}); snapshot.Topic(output) == nil {
+		t.Errorf("the backup lacks topic %s, which has a part of a transaction", output)
+	} else {
+		s.want(snapshot, "[0 1] [0 1] -1")
+	}
+}
+
+func includesANewTopicThatASeedHasRead(t reporter) {
+	s := newScript(t)
+	s.idsByName = true
+	s.topics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic, output}
+	s.after["2 "+metadata.OffsetsTopic] = func() {
+		s.topics = scriptTopics
+		s.write(input, -1, 10, nil, []byte("x"))
+		s.process(2, 11, 1)
+	}
+	if snapshot := s.backUp(&Snapshot{}); snapshot.Topic(input) == nil {
+		t.Errorf("the backup lacks topic %s, which is the input of a transaction", input)
+	} else {
+		s.want(snapshot, "[0] [0 1] 1")
+	}
+}
+
+// After each request, one topic is deleted and another is created, whose leader needs two more requests to learn of it.
+func finishesWhileTopicsComeAndGo(t reporter) {
+	s := newScript(t)
+	s.write(input, -1, 10, nil, []byte("x"))
+	s.idsByName = true
+	const lifetime = 6 // in requests
+	requests := 0
+	name := func(n int) string { return fmt.Sprintf("c-%06d", n) }
+	codeOf := func(topic string, isLeader bool) event.Code {
+		if !slices.Contains(s.topics, topic) || isLeader && topic >= name(requests+lifetime-2) {
+			return event.CodeUnknownTopicOrPartition
+		}
+		return event.CodeNone
+	}
+	s.change = func(request, reply event.Body) {
+		switch req := request.(type) {
+		case *event.DescribeConfigs:
+			for i, r := range req.Resources {
+				reply.(*event.DescribeConfigsReply).Resources[i].Code = codeOf(r.Name, false)
+			}
+		case *event.ListOffsets:
+			for i, p := range req.Partitions {
+				reply.(*event.ListOffsetsReply).Partitions[i].Code = codeOf(p.Name, true)
+			}
+		case *event.Fetch:
+			for i, p := range req.Partitions {
+				reply.(*event.FetchReply).Partitions[i].Code = codeOf(p.Name, true)
+			}
+		}
+		requests++
+		s.topics = slices.Clone(scriptTopics)
+		for n := requests; n < requests+lifetime; n++ {
+			s.topics = append(s.topics, name(n))
+			s.write(name(n), -1, 10, nil, []byte("x"))
+		}
+	}
+	snapshot := &Snapshot{}
+	if err := NewCopier(s, Config{RetryFor: event.Second}, snapshot).Run(); err != nil || len(snapshot.Missing) > 0 ||
+		requests > 100 {
+		t.Errorf("after %d requests, got the error %v and the omissions %v, want none", requests, err, snapshot.Missing)
+		return
+	}
+	s.want(snapshot, "[0] [] -1")
 }
 
 func TestCopier_GivesUp(t *testing.T) {

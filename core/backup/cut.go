@@ -31,6 +31,7 @@ type scan struct {
 	topic     *Topic
 	partition int32
 	log       *Log
+	dropped   bool // the topic has left the attempt
 
 	pending []ending          // in log order
 	late    map[string]Offset // committed outside transactions, after the seeds
@@ -57,12 +58,16 @@ type ending struct {
 func newCutter(s *Snapshot, included map[int64]Stamp) *cutter {
 	c := &cutter{snapshot: s, byLog: map[*Log]*scan{}, included: included}
 	for _, t := range s.Topics {
-		for i, l := range t.Logs {
-			c.byLog[l] = &scan{topic: t, partition: int32(i), log: l}
-			c.scans = append(c.scans, c.byLog[l])
-		}
+		c.addTopic(t)
 	}
 	return c
+}
+
+func (c *cutter) addTopic(t *Topic) {
+	for i, l := range t.Logs {
+		c.byLog[l] = &scan{topic: t, partition: int32(i), log: l}
+		c.scans = append(c.scans, c.byLog[l])
+	}
 }
 
 // String returns the topic name and the partition number.

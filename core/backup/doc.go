@@ -21,6 +21,7 @@
 // Each wait lasts until the transactions that were prepared have all their markers. A transaction with a marker below
 // seeds is a seed, and its dependencies have one below decided. Any such transaction is complete below ends. If a
 // leader has changed, or compaction has overtaken the last copy, the Copier keeps what it has copied and starts again.
+// Topics that are created or deleted meanwhile do not end an attempt (topics.go).
 //
 // A partition or transaction that keeps failing is given up, and the backup is then partial (ADR 0098). Such a log
 // keeps what has been copied of it. BA-1 to BA-4 hold for the rest.

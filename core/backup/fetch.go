@@ -27,6 +27,7 @@ type source struct {
 	leader       event.Leader
 	fetchedEpoch int32 // the leader's epoch in the last successful fetch, or -1
 	restarted    bool
+	isNew        bool        // it has appeared during the backup, and its leader has yet to report an offset
 	lastRead     *logRead    // of the last response with records, or nil
 	goal         int64       // the end of the first copy, or -1 before it; 0 once that is complete or discarded
 	discardedAt  *event.Time // when the Copier first discarded records that it had fetched, or nil
@@ -82,7 +83,7 @@ func (c *Copier) copyTo(ends, seeds []int64) error {
 		s := c.cutter.scans[i]
 		l, source := s.log, c.sources[s.log]
 		isCopied := l.Next >= ends[i] && (len(l.Chunks) == 0 || source.fetchedEpoch == source.leader.Epoch)
-		return isCopied || failed[subject{topic: s.topic.Name, partition: s.partition}] ||
+		return isCopied || s.dropped || failed[subject{topic: s.topic.Name, partition: s.partition}] ||
 			c.isOmitted(s.topic.Name, s.partition)
 	}
 	queue := slices.DeleteFunc(c.activeScans(), isDone)
@@ -95,6 +96,10 @@ func (c *Copier) copyTo(ends, seeds []int64) error {
 		if len(moved) > 0 {
 			movedAt = c.env.Now()
 			c.countCopying(moved, ends, movedAt-began)
+		}
+		failures, err = c.withoutDeleted(failures)
+		if err != nil {
+			return err
 		}
 		culprits = append(culprits, failures...)
 		// A partial backup continues, and so finds the other damaged logs in one attempt.

@@ -275,7 +275,7 @@ func (c *creation) copyAndCommit() error {
 
 // commit writes the manifest under a new ID.
 func (c *creation) commit() error {
-	m, store := c.manifest, c.repository.Store
+	m, r := c.manifest, c.repository
 	m.summarize()
 	at := m.Summary.Time.Truncate(time.Second)
 	if previous, err := time.Parse(idLayout, m.Summary.Previous); err == nil && !at.After(previous) {
@@ -286,14 +286,14 @@ func (c *creation) commit() error {
 	if err != nil {
 		return err
 	}
-	if err := c.lock.confirm(c.ctx); err != nil {
-		return err
-	}
-	if err := store.Put(c.ctx, manifestKey(m.Summary.ID), data, objectstore.PutOptions{IfAbsent: true}); err != nil {
+	err = c.lock.whileHeld(c.ctx, func() error {
+		return r.Store.Put(c.ctx, manifestKey(m.Summary.ID), data, objectstore.PutOptions{IfAbsent: true})
+	})
+	if err != nil {
 		return err
 	}
 	stored := make([]byte, len(data))
-	if _, err := store.Get(c.ctx, manifestKey(m.Summary.ID), 0, stored); err != nil {
+	if _, err := r.get(c.ctx, manifestKey(m.Summary.ID), 0, stored); err != nil {
 		return err
 	}
 	if !slices.Equal(stored, data) {
@@ -302,7 +302,7 @@ func (c *creation) commit() error {
 	c.result.Summary = m.Summary
 	c.result.Notes = append(c.result.Notes, m.Configs.notes(clusterstate.Backup)...)
 	c.result.Omissions = omissionsOf(&m.Snapshot)
-	_ = store.Delete(c.ctx, []string{checkpointKey}) // The next backup ignores it, because this one is newer.
+	_ = r.remove(c.ctx, checkpointKey) // The next backup ignores it, because this one is newer.
 	return nil
 }
 
@@ -329,7 +329,7 @@ func (c *creation) checkpoint() error {
 	if err != nil {
 		return err
 	}
-	if err := c.lock.confirm(ctx); err != nil {
+	if err := c.repository.request(ctx, func() error { return c.lock.confirm(ctx) }); err != nil {
 		return err
 	}
 	c.checkpointAt = process.Now(ctx).Add(max(checkpointInterval, 20*process.Since(ctx, began)))

@@ -21,7 +21,9 @@ const (
 	lockValidity = time.Minute
 	lockExpiry   = 3 * time.Minute
 	lockAttempts = 3
-	lockSuffix   = ".json"
+	// lockRelease limits the attempts to delete the lock, for which even an interrupted command waits.
+	lockRelease = 10 * time.Second
+	lockSuffix  = ".json"
 )
 
 // ErrLocked is wrapped by the error for a repository that another process is changing.
@@ -37,22 +39,24 @@ type lockHolder struct {
 // lock excludes other changes to a repository. Each contender writes an object of its own and then lists them all, so
 // the store needs no conditional writes.
 type lock struct {
-	store   objectstore.Store
-	key     string
-	holder  lockHolder
-	renewed atomic.Int64 // Unix nanoseconds
-	stop    func()
+	repository *Repository
+	key        string
+	holder     lockHolder
+	renewed    atomic.Int64 // Unix nanoseconds
+	stop       func()
 }
 
 // lock acquires the lock of r for an operation. The caller must release it.
 func (r *Repository) lock(ctx context.Context, operation string) (*lock, error) {
 	l := &lock{
-		store: r.Store, key: lockPrefix + randomName(ctx, 26) + lockSuffix, stop: func() {},
+		repository: r, key: lockPrefix + randomName(ctx, 26) + lockSuffix, stop: func() {},
 		holder: lockHolder{Operation: operation, Identity: process.Self(ctx)},
 	}
 	for attempt := 1; ; attempt++ {
-		l.renewed.Store(process.Now(ctx).UnixNano())
-		err := l.write(ctx)
+		err := r.request(ctx, func() error {
+			l.renewed.Store(process.Now(ctx).UnixNano())
+			return l.write(ctx)
+		})
 		if err == nil {
 			err = l.checkAlone(ctx)
 		}
@@ -76,12 +80,12 @@ func (l *lock) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return l.store.Put(ctx, l.key, data, objectstore.PutOptions{})
+	return l.repository.Store.Put(ctx, l.key, data, objectstore.PutOptions{})
 }
 
 // checkAlone returns an error if another live process has a lock object. It removes those of the dead.
 func (l *lock) checkAlone(ctx context.Context) error {
-	objects, err := l.store.List(ctx, lockPrefix, "", 0)
+	objects, err := l.repository.list(ctx, lockPrefix, 0)
 	if err != nil {
 		return err
 	}
@@ -91,7 +95,7 @@ func (l *lock) checkAlone(ctx context.Context) error {
 		}
 		var other lockHolder
 		data := make([]byte, maxSummary)
-		n, err := l.store.Get(ctx, o.Key, 0, data)
+		n, err := l.repository.get(ctx, o.Key, 0, data)
 		switch {
 		case errors.Is(err, objectstore.ErrNotFound):
 			continue
@@ -105,7 +109,7 @@ func (l *lock) checkAlone(ctx context.Context) error {
 				"lock %s expires at %s", ErrLocked, other.Operation, other.Host, other.PID, o.Key,
 				other.Renewed.Add(lockExpiry).Format(time.RFC3339))
 		}
-		if err := l.store.Delete(ctx, []string{o.Key}); err != nil {
+		if err := l.repository.remove(ctx, o.Key); err != nil {
 			return err
 		}
 	}
@@ -128,7 +132,7 @@ func (l *lock) keepRenewing(ctx context.Context) {
 		for admin.Sleep(ctx, lockRenewal) == nil {
 			began := process.Now(ctx)
 			// A lock that another process has removed must stay lost, because that process may have pruned.
-			if l.confirm(ctx) == nil && l.write(ctx) == nil && l.isValid(ctx) {
+			if l.whileHeld(ctx, func() error { return l.write(ctx) }) == nil && l.isValid(ctx) {
 				l.renewed.Store(began.UnixNano())
 			}
 		}
@@ -140,13 +144,24 @@ func (l *lock) isValid(ctx context.Context) bool {
 	return process.Since(ctx, time.Unix(0, l.renewed.Load())) < lockValidity
 }
 
-// confirm returns an error unless the lock is still held. Call it before each step that relies on that.
+// whileHeld runs an operation that relies on the lock, and repeats it while the store is unavailable. It confirms the
+// lock before each attempt.
+func (l *lock) whileHeld(ctx context.Context, operation func() error) error {
+	return l.repository.request(ctx, func() error {
+		if err := l.confirm(ctx); err != nil {
+			return err
+		}
+		return operation()
+	})
+}
+
+// confirm returns an error unless the lock is still held.
 func (l *lock) confirm(ctx context.Context) error {
 	if !l.isValid(ctx) {
 		return fmt.Errorf("the lock %s could not be renewed for %s, and may have expired: repeat the command",
 			l.key, lockValidity)
 	}
-	_, err := l.store.Get(ctx, l.key, 0, make([]byte, 1))
+	_, err := l.repository.Store.Get(ctx, l.key, 0, make([]byte, 1))
 	if errors.Is(err, objectstore.ErrNotFound) {
 		return fmt.Errorf("another process has removed the lock %s: repeat the command", l.key)
 	}
@@ -155,5 +170,7 @@ func (l *lock) confirm(ctx context.Context) error {
 
 func (l *lock) release(ctx context.Context) {
 	l.stop()
-	_ = l.store.Delete(context.WithoutCancel(ctx), []string{l.key}) // otherwise it expires
+	ctx, cancel := process.WithTimeout(context.WithoutCancel(ctx), lockRelease)
+	defer cancel()
+	_ = l.repository.remove(ctx, l.key) // otherwise it expires
 }

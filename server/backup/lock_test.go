@@ -30,7 +30,7 @@ func TestLock_StaysLost(t *testing.T) {
 		if err := l.confirm(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.store.Delete(t.Context(), []string{l.key}); err != nil {
+		if err := l.repository.Store.Delete(t.Context(), []string{l.key}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * lockRenewal)

@@ -62,10 +62,7 @@ func (r *Repository) Prune(ctx context.Context, o PruneOptions) (*Pruned, error)
 	// The manifests go first, so that an interruption leaves no backup without its data.
 	for _, keys := range [][]string{manifests, unused} {
 		for part := range slices.Chunk(keys, deletesPerRequest) {
-			if err := l.confirm(ctx); err != nil {
-				return nil, err
-			}
-			if err := r.Store.Delete(ctx, part); err != nil {
+			if err := l.whileHeld(ctx, func() error { return r.Store.Delete(ctx, part) }); err != nil {
 				return nil, err
 			}
 		}

@@ -2,7 +2,7 @@ package operator
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,7 +14,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-var errStore = errors.New("the object store has failed a request")
+var errStore = fmt.Errorf("the object store has failed a request: %w", objectstore.ErrUnavailable)
 
 // store is the objectstore.Store of the backups, as one process uses it. If proc is nil, it neither waits nor fails.
 type store struct {
