@@ -269,7 +269,7 @@ var policy = []row{
 		"HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics",
 		"core/event core/metadata core/store core/shard core/log/tier core/broker core/mirror core/wire net/kafka " +
-			"core/replication",
+			"core/replication core/record",
 		"github.com/prometheus github.com/twmb/franz-go/pkg/kerr",
 		"metrics reads core statistics, and is the only server package that defines metrics"},
 	{"server", "core/event core/metadata server/*", "github.com/prometheus",

@@ -46,6 +46,7 @@ type loadMeter struct {
 	stalledSince event.Time // the store's StalledSince then
 	hung         event.Time
 	copied       uint64 // replication.Stats.CopiedBytes at the last measurement
+	sizes        sizeMeter
 }
 
 // measureReplication returns what the shard has copied from leaders, and what its followers have copied from it.
@@ -73,6 +74,9 @@ func (l *loadMeter) measureHang(s *Shard) event.Time {
 
 func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *event.ShardLoad {
 	load := &event.ShardLoad{}
+	if s.readySent {
+		l.sizes.measure(s, m.Limit)
+	}
 	if s.readOnly || !s.readySent {
 		return load
 	}

@@ -38,6 +38,31 @@ func (p *partition) localBytes() (bytes int64) {
 	return bytes
 }
 
+// ReplicaBytes is the size of the segments of one replica.
+type ReplicaBytes struct {
+	Topic event.UUID
+	Bytes int64
+}
+
+// sizeMeter measures all replicas for the metrics, a limited number at a time.
+type sizeMeter struct {
+	next     int            // index into the store's partitions
+	partial  []ReplicaBytes // of the current pass
+	complete []ReplicaBytes // of the last pass; never modified
+}
+
+func (m *sizeMeter) measure(s *Shard, limit int) {
+	all := s.store.Partitions()
+	for end := min(m.next+limit, len(all)); m.next < end; m.next++ {
+		if p := s.partitions[all[m.next].TP()]; p != nil {
+			m.partial = append(m.partial, ReplicaBytes{p.TP().Topic, p.localBytes()})
+		}
+	}
+	if m.next >= len(all) {
+		*m = sizeMeter{complete: m.partial}
+	}
+}
+
 // trashMeter measures the replicas of deleted topics without visiting the others.
 type trashMeter struct {
 	partitions []*partition // includes all whose topics are deleted

@@ -14,6 +14,7 @@ type Stats struct {
 
 	Replication replication.Stats
 	TrashBytes  int64               // in the replicas of deleted topics, as of the last assignment
+	Sizes       []ReplicaBytes      // of all replicas, as of the last MeasureLoad requests; shared and read-only
 	Orphans     recent.List[Orphan] // transactions that this leader has ended after a loss of records
 
 	Producers      ProducerStats
@@ -42,6 +43,7 @@ func (s *Shard) Stats() Stats {
 		Unrecoverable:  s.unrecoverable,
 		Replication:    s.replicas.Stats(),
 		TrashBytes:     s.trash.bytes,
+		Sizes:          s.load.sizes.complete,
 		Orphans:        s.txnMonitor.resolver.ended,
 		Producers:      s.count.producers,
 		Transactions:   s.txnMonitor.stats,

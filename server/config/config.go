@@ -63,6 +63,7 @@ type Config struct {
 
 	GroupLagInterval time.Duration // pause between measurements of consumer group lag
 	GroupLagSeries   int           // limit on pairs of group and topic in the lag metrics; 0 disables them
+	MetricsTopics    int           // limit on the topics with their own series; 0 disables topic metrics
 
 	// values holds the keys that are set, in canonical form. adjusted holds the values in effect that differ from
 	// those or from the defaults. Copies of a Config share both maps, so they are not modified after Load.

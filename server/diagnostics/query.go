@@ -19,6 +19,7 @@ const (
 	SubjectClients    Subject = "clients"    // Clients as JSON
 	SubjectCanaries   Subject = "canaries"   // a list of ReceivedReport as JSON
 	SubjectTraffic    Subject = "traffic"    // binary: recent rates and latencies; see metrics.DecodeTraffic
+	SubjectTopics     Subject = "topics"     // JSON: metrics.TopicRates by topic; null if they are not measured
 	SubjectProcess    Subject = "process"    // JSON: identity, clock and health checks
 	SubjectConfig     Subject = "config"     // JSON: the static configuration, without secrets
 	SubjectMetrics    Subject = "metrics"    // Prometheus text format

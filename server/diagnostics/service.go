@@ -33,6 +33,8 @@ type Sources struct {
 	Metrics, Events func(io.Writer) error
 	// Traffic returns the result for SubjectTraffic.
 	Traffic func() []byte
+	// Topics returns the value for SubjectTopics, without the topics that are hidden from client.
+	Topics func(client *event.Identity) any
 	// Forward sends q to q.Node on behalf of client, and returns the content of the result.
 	Forward func(ctx context.Context, client *event.Identity, q *Query) ([]byte, error)
 	// Connect opens a connection to the inter-broker listener of node, and closes it again.
@@ -81,7 +83,7 @@ func NewService(sources Sources) *Service {
 func (s *Service) classOf(q *Query) *class {
 	switch {
 	case q.Node != nil:
-	case q.Subject == SubjectCanaries, q.Subject == SubjectTraffic:
+	case q.Subject == SubjectCanaries, q.Subject == SubjectTraffic, q.Subject == SubjectTopics:
 		return s.instant
 	case q.Subject == SubjectClients:
 		return s.clients
@@ -106,8 +108,8 @@ func (s *Service) answerQuery(ctx context.Context, client *event.Identity, q *Qu
 	switch {
 	case q.WindowMs < 0 || q.WindowMs > MaxWindow.Milliseconds():
 		return nil, invalid("the window of %d ms is not between 0 and %s", q.WindowMs, MaxWindow)
-	case q.Node != nil && q.Subject == SubjectCanaries:
-		return nil, invalid("queries about canaries are not passed on to other nodes")
+	case q.Node != nil && (q.Subject == SubjectCanaries || q.Subject == SubjectTopics):
+		return nil, invalid("queries about %s are not passed on to other nodes", q.Subject)
 	}
 	for _, op := range s.neededOnCluster(q) {
 		if !s.sources.Allows(client, op, event.ACLCluster, event.ACLClusterName) {
@@ -228,6 +230,8 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 	case SubjectTraffic:
 		_, err := w.Write(s.sources.Traffic())
 		return err
+	case SubjectTopics:
+		return writeJSON(w, s.sources.Topics(client))
 	case SubjectProcess:
 		return writeJSON(w, s.sources.Process())
 	case SubjectConfig:

@@ -5,6 +5,7 @@ import "github.com/highwater-log/highwater/core/event"
 // Broker holds the counters of one broker.
 type Broker struct {
 	Principals  Principals
+	Topics      Topics
 	Connections Connections
 	Workers     []*Worker // indexed by shard
 

@@ -38,6 +38,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	collectMirrors(to, b.Workers[0].Read().Mirrors)
 	collectBackups(to, b.Workers[0].Read().Image)
 	b.Principals.collect(to)
+	b.collectTopics(to)
 	for i, worker := range b.Workers {
 		worker.collect(to, i)
 	}

@@ -33,6 +33,7 @@ func (s source) Gauges() Gauges  { return s.gauges }
 // populatedSource returns a two-worker broker with sample data for every metric.
 func populatedSource() source {
 	b := New(2)
+	b.Topics.Limit = 1
 	b.Connections.Opened()
 	b.Connections.Rejected(RateLimited)
 	b.Connections.Closed(SlowReader)
@@ -89,7 +90,7 @@ func registry(s Source) *prometheus.Registry {
 	return r
 }
 
-func scrape(t *testing.T, s Source) string {
+func scrape(t testing.TB, s Source) string {
 	t.Helper()
 	w := httptest.NewRecorder()
 	Handler(registry(s)).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))

@@ -15,7 +15,8 @@
 //	MT-2  An event loop never waits for a scrape: if its Worker is being read, it publishes in a later turn.
 //	MT-3  Every metric has a row in docs/operating/monitoring.md, and every row has a metric.
 //
-// Only the group lag metrics have label values that clients choose, and group.lag.max.series bounds their cardinality.
+// Clients choose some label values. Their number is bounded: by group.lag.max.series for groups, by
+// topic.metrics.max.topics for topics, and by a constant for principals.
 //
 // Start reading at broker.go, then stripe.go and worker.go. names.go lists the metrics.
 package metrics

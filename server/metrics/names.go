@@ -214,6 +214,18 @@ var (
 		"Bytes of off-heap buffers for journal frames and reads, in use or pooled.", "state")
 )
 
+// Usage by topic.
+var (
+	topicProducedBytes = metric("topic_produced_bytes_total",
+		"Size of the batches that clients have produced successfully.", "topic")
+	topicProducedRecords = metric("topic_produced_records_total", "Records in those batches.", "topic")
+	topicFetched         = metric("topic_fetched_bytes_total",
+		"Size of the records in Fetch and ShareFetch responses to clients.", "topic")
+	topicErrors = metric("topic_errors_total",
+		"Partitions with an error in responses to clients. Fetch includes ShareFetch.", "topic", "api")
+	topicSize = metric("topic_size_bytes", "Size of the segments of this broker's replicas.", "topic")
+)
+
 // Usage by principal.
 var (
 	userRequests  = metric("user_requests_total", "Requests received.", "principal")

@@ -64,6 +64,7 @@ func (b *Broker) RecordTraffic(done <-chan struct{}) {
 	for {
 		now := time.Now()
 		b.sampleTraffic(now)
+		b.Topics.sample(now, b.Workers[0].Read().Image)
 		select {
 		case <-done:
 			return

@@ -36,7 +36,7 @@ func (s *Server) newDiagnostics(writeMetrics func(io.Writer) error) *diagnostics
 		},
 		Cordoned: s.cordonedBrokers, Connect: s.tryConnect,
 		Process: func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
-		Metrics: writeMetrics, Traffic: s.counters.EncodeTraffic,
+		Metrics: writeMetrics, Traffic: s.counters.EncodeTraffic, Topics: s.topicRates,
 		Events: func(w io.Writer) error {
 			now, wall := s.clock.read()
 			date := time.UnixMilli(wall).UTC().Format(time.RFC3339Nano)

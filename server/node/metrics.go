@@ -1,12 +1,32 @@
 package node
 
 import (
+	"maps"
+
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
 // Counts implements metrics.Source.
 func (s *Server) Counts() *metrics.Broker { return s.counters }
+
+// topicCounter returns the counter for the next responses of c. Those to a broker do not count.
+func (c *connection) topicCounter() metrics.TopicCounter {
+	if c.usage == nil {
+		return metrics.TopicCounter{}
+	}
+	return c.server.counters.Topics.Counter(c.worker.image.Load())
+}
+
+// topicRates returns the recent traffic of the topics that client may describe.
+func (s *Server) topicRates(client *event.Identity) any {
+	rates := s.counters.Topics.Rates()
+	maps.DeleteFunc(rates, func(topic string, _ metrics.TopicRates) bool {
+		return !s.allows(client, event.ACLDescribe, event.ACLTopic, topic)
+	})
+	return rates
+}
 
 // Gauges implements metrics.Source. It sums over all connections on each scrape, which keeps shared counters off the
 // request path.

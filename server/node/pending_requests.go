@@ -15,6 +15,7 @@ type request struct {
 	frame   []byte
 	cost    int64          // see admission.RequestCost; 0 for a broker's request
 	pending *api.Pending   // nil once removed
+	body    event.Body     // for the metrics of its topics
 	since   event.Time     // when it was fully received
 	limited bool           // a quota applies
 	quota   *quota.Request // set once a limited request is charged

@@ -246,7 +246,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		if r.limited {
 			c.admit(a, &r, &out, now)
 		}
-		r.pending, r.since = out.Pending, now
+		r.pending, r.body, r.since = out.Pending, out.Body, now
 		switch op, isDiagnostic := out.Body.(event.Diagnostic); {
 		case isDiagnostic && c.identity != nil:
 			if err := c.answerDiagnostic(a, &r, op); err != nil {

@@ -272,6 +272,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 	s.clients, s.state = newClients(s.maxConnections(), len(workers), s.returnBuffers), newRunState(len(workers))
 	s.clock = newClock() // shared, because workers exchange deadlines
 	s.counters = metrics.New(len(workers))
+	s.counters.Topics.Limit = s.config.MetricsTopics
 	out := s.newOutbound()
 	for i, c := range workers {
 		s.loops = append(s.loops, &loop{

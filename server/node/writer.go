@@ -54,13 +54,16 @@ func (c *connection) encode(mayBlock bool) error {
 	a := c.apis.Get().(*api.API)
 	defer c.apis.Put(a)
 	now, _ := c.server.clock.read()
+	topics := c.topicCounter()
 	n, closing := 0, false
 	for ; n < len(replies) && !closing; n++ {
 		r, req := &replies[n], matched[n]
 		r.cost = req.cost
 		r.bufs, closing = c.encodeMetered(a, &req, r.body)
 		c.counters.Served(req.pending.Key(), now-req.since, r.body)
+		topics.Count(req.body, r.body)
 	}
+	topics.Flush()
 	clear(matched)
 	c.completeRequests(now, replies[:n])
 	c.discardReplies(replies[n:])

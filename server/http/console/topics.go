@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/http/gateway"
+	"github.com/highwater-log/highwater/server/metrics"
 )
 
 // traits are the configs of a topic that change how a page presents it.
@@ -68,6 +69,7 @@ func parseTraits(configs []kmsg.DescribeConfigsResponseResourceConfig) traits {
 type measurement struct {
 	starts, ends, sizes, remoteSizes logs.Values
 	traits                           map[string]traits
+	rates                            map[string]*metrics.TopicRates
 }
 
 func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
@@ -76,6 +78,7 @@ func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
 	requests.Go(func() { m.starts = logs.Offsets(ctx, cl, logs.Earliest, topics...) })
 	requests.Go(func() { m.ends = logs.Offsets(ctx, cl, logs.Latest, topics...) })
 	requests.Go(func() { m.remoteSizes = remoteSizes(topics, m.traits, describeTiering(ctx, cl, topics, m.traits)) })
+	requests.Go(func() { m.rates = readTopicRates(r, topics) })
 	m.sizes = logs.Sizes(ctx, cl, topics...)
 	requests.Wait()
 	return m
@@ -115,13 +118,14 @@ type extent struct {
 
 func listTopics(r *gateway.Request) (any, error) {
 	type row struct {
-		Name            string `json:"name"`
-		Internal        bool   `json:"internal"`
-		Compacted       bool   `json:"compacted"`
-		Partitions      int    `json:"partitions"`
-		Replicas        int    `json:"replicas"`
-		Offline         int    `json:"offline"`
-		UnderReplicated int    `json:"under_replicated"`
+		Name            string              `json:"name"`
+		Internal        bool                `json:"internal"`
+		Compacted       bool                `json:"compacted"`
+		Partitions      int                 `json:"partitions"`
+		Replicas        int                 `json:"replicas"`
+		Offline         int                 `json:"offline"`
+		UnderReplicated int                 `json:"under_replicated"`
+		Traffic         *metrics.TopicRates `json:"traffic"`
 		extent
 	}
 	topics, err := logs.List(r.Context(), r.Kafka())
@@ -133,6 +137,7 @@ func listTopics(r *gateway.Request) (any, error) {
 	for i, t := range topics {
 		rows[i] = row{Name: t.Name, Internal: t.Internal, Partitions: len(t.Partitions)}
 		rows[i].extent = m.extent(t.Name, 0, len(t.Partitions))
+		rows[i].Traffic = m.rates[t.Name]
 		rows[i].Compacted = m.traits[t.Name].compacted
 		for _, p := range t.Partitions {
 			rows[i].Replicas = max(rows[i].Replicas, len(p.Replicas))
@@ -160,7 +165,7 @@ func describeTopic(r *gateway.Request) (any, error) {
 	for i, p := range t.Partitions {
 		rows[i] = row{p, m.extent(t.Name, i, i+1)}
 	}
-	return map[string]any{"partitions": rows, "compacted": m.traits[t.Name].compacted}, nil
+	return map[string]any{"partitions": rows, "compacted": m.traits[t.Name].compacted, "traffic": m.rates[t.Name]}, nil
 }
 
 func createTopic(r *gateway.Request) (any, error) {

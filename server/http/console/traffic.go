@@ -67,6 +67,18 @@ func (h *trafficHistory) get(r *gateway.Request) (any, error) {
 func readTraffic(
 	ctx context.Context, cl *kgo.Client,
 ) (reported map[int32][]metrics.Traffic, missing []int32, err error) {
+	contents, missing, err := askBrokers(ctx, cl, diagnostics.SubjectTraffic)
+	reported = map[int32][]metrics.Traffic{}
+	for node, content := range contents {
+		reported[node] = metrics.DecodeTraffic(content)
+	}
+	return reported, missing, err
+}
+
+// askBrokers sends a query to every registered broker. missing lists those that do not answer it.
+func askBrokers(
+	ctx context.Context, cl *kgo.Client, subject diagnostics.Subject,
+) (reported map[int32][]byte, missing []int32, err error) {
 	brokers, err := admin.ListBrokers(ctx, cl.SeedBrokers()[0])
 	if err != nil {
 		return nil, nil, err
@@ -74,7 +86,7 @@ func readTraffic(
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
 	contents, errs := make([][]byte, len(brokers)), make([]error, len(brokers))
-	q := &diagnostics.Query{Subject: diagnostics.SubjectTraffic}
+	q := &diagnostics.Query{Subject: subject}
 	var queries sync.WaitGroup
 	for i, b := range brokers {
 		if !b.Fenced {
@@ -82,12 +94,12 @@ func readTraffic(
 		}
 	}
 	queries.Wait()
-	reported, missing = map[int32][]metrics.Traffic{}, []int32{}
+	reported, missing = map[int32][]byte{}, []int32{}
 	for i, b := range brokers {
 		if b.Fenced || errs[i] != nil {
 			missing = append(missing, b.Node)
 		} else {
-			reported[b.Node] = metrics.DecodeTraffic(contents[i])
+			reported[b.Node] = contents[i]
 		}
 	}
 	return reported, missing, nil

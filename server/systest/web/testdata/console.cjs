@@ -321,6 +321,8 @@ const steps = {
       'trash': 'orders-v1', 'users': markup, 'acls': 'kafka-cluster', 'quotas': 'Default user',
       'groups/fulfilment': 'Stable', 'clients': /\d kB\/s/,
     })) await visit(route, text);
+    await visit('topics/orders', /^Bytes in[1-9]/);
+    await visit('topics', /\d kB\/s/);
     await go('reassignments');
     await act('archive', 'Cancel');
     await submit({}, 'Cancel the move');

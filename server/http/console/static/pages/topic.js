@@ -1,6 +1,6 @@
 // The tabs of one topic.
 import {base64, path} from '../api.js';
-import {bytes, count, percent, seconds} from '../format.js';
+import {byteRate, bytes, compact, count, percent, seconds} from '../format.js';
 import {
   badge, bar, button, code, column, confirmDeletion, dialog, fill, h, input, label, link, notice, numeric, rowActions,
   select, table, tile, twoLines,
@@ -58,6 +58,8 @@ function partitions(view, name) {
     fill(tiles, tile('Partitions', count(rows.length)),
       tile(topic.compacted ? 'Records, at most' : 'Records', count(total(rows, records))),
       tile('Records per second', count(total(rows, p => p.rate))),
+      tile('Bytes in', byteRate(topic.traffic?.in)), tile('Bytes out', byteRate(topic.traffic?.out)),
+      tile('Errors per second', compact(topic.traffic?.errors)),
       tile(tiered ? 'Local size' : 'Size of one replica', bytes(total(rows, p => p.bytes))),
       tiered && tile('Remote size', bytes(total(rows, p => p.remote_bytes))));
     list.show(rows);

@@ -1,5 +1,5 @@
 import {path} from '../api.js';
-import {count} from '../format.js';
+import {byteRate, compact, count} from '../format.js';
 import {badge, button, column, dialog, h, input, link, numeric, select, table} from '../ui.js';
 import {compactionNote, rates, records, renderTopic, size} from './topic.js';
 
@@ -19,6 +19,9 @@ export const columns = [
   numeric('Records', records, (n, t) =>
     t.compacted ? h('span', {title: compactionNote}, badge('Compacted'), `≤ ${count(n)}`) : count(n)),
   numeric('Records/s', t => t.rate),
+  numeric('In', t => t.traffic?.in, byteRate),
+  numeric('Out', t => t.traffic?.out, byteRate),
+  numeric('Errors/s', t => t.traffic?.errors, n => n > 0 ? badge(compact(n), 'warn') : compact(n)),
   numeric('Size', t => t.bytes, (_, t) => size(t)),
 ];
 
