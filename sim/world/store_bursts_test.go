@@ -47,8 +47,11 @@ func runBursts(t *testing.T, seed uint64, brokers int) error {
 		if put, ok := e.Body.(*event.ObjectRequest); ok && put.Op == event.ObjectPut && tieredAt == 0 {
 			sent += len(put.Data)
 		}
-		if topic := w.Ledger().Image().TopicNamed(h.Topics[0].Name); topic != nil && tieredAt == 0 &&
-			topic.Partition(0).Tier.End > 0 {
+		im := w.Ledger().Image()
+		if im == nil || tieredAt > 0 {
+			return
+		}
+		if topic := im.TopicNamed(h.Topics[0].Name); topic != nil && topic.Partition(0).Tier.End > 0 {
 			tieredAt = w.Now()
 		}
 	}}})
