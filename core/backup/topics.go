@@ -100,7 +100,9 @@ func (c *Copier) addCreated(current *event.MetadataReply) (ends []int64, err err
 		if err := failedBy(c.findUnavailable(from)...); err != nil {
 			return nil, err
 		}
-		c.addTopic(from)
+		if len(from.Partitions) > 0 {
+			c.addTopic(from)
+		}
 	}
 	if len(c.cutter.scans) == first {
 		return nil, nil

@@ -74,6 +74,7 @@ type keyring struct {
 	sources    []source // only the chosen one, once there is one
 	value      credentials.Value
 	refreshing chan struct{} // closed when the attempt in progress ends; nil if there is none
+	asked      string        // the name of the source that was asked last
 	triedAt    time.Time     // the end of the last attempt
 	failure    error         // of the last attempt
 	absence    error         // why the last source had no credentials, while requests are anonymous
@@ -97,7 +98,7 @@ func (k *keyring) RetrieveWithCredContext(*credentials.CredContext) (credentials
 	case k.absence != nil:
 		return credentials.Value{SignerType: credentials.SignatureAnonymous}, nil
 	}
-	return credentials.Value{}, &credentialsError{k.sources[len(k.sources)-1].name, errors.New("none are current")}
+	return credentials.Value{}, &credentialsError{k.asked, errors.New("it has not responded with current ones")}
 }
 
 func (k *keyring) isValid() bool {
@@ -129,6 +130,9 @@ func (k *keyring) refresh(sources []source, isChosen bool) {
 	var value credentials.Value
 	var failure, absence error
 	for i, s := range sources {
+		k.mu.Lock()
+		k.asked = s.name
+		k.mu.Unlock()
 		var err error
 		value, err = s.provider.RetrieveWithCredContext(nil)
 		if err == nil && value.AccessKeyID != "" && value.SecretAccessKey != "" {

@@ -163,7 +163,7 @@ func (l *leader) fetch(kind history.Kind, offset int64, wait time.Duration) (fet
 		return fetched{}, kerr.ErrorForCode(resp.ErrorCode)
 	case len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0:
 		raw := &resp.Topics[0].Partitions[0]
-		if resp.ThrottleMillis > 0 && raw.ErrorCode == 0 && len(raw.RecordBatches) == 0 {
+		if resp.ThrottleMillis > 0 && raw.ErrorCode == 0 && len(raw.RecordBatches) == 0 && offset < raw.HighWatermark {
 			return fetched{}, kerr.ThrottlingQuotaExceeded // The broker may have withheld records.
 		}
 		return l.decode(kind, offset, raw)

@@ -84,7 +84,7 @@ func (c *Cursor) fetch(
 		if p.ErrorCode == kerr.OffsetOutOfRange.Code && c.Offset >= max(p.LogStartOffset, 0) {
 			return nil, cmp.Or(c.Topic.ConfirmLeader(ctx, cl, c.Partition), error(kerr.OffsetOutOfRange))
 		}
-		if resp.ThrottleMillis > 0 && p.ErrorCode == 0 && len(p.RecordBatches) == 0 {
+		if resp.ThrottleMillis > 0 && p.ErrorCode == 0 && len(p.RecordBatches) == 0 && c.Offset < p.HighWatermark {
 			return nil, kerr.ThrottlingQuotaExceeded // The broker may have withheld records.
 		}
 		return p, kerr.ErrorForCode(p.ErrorCode)
