@@ -319,7 +319,7 @@ func (c *tierChecker) appended(tp event.TP, b record.Batch) *ledger.Batch {
 // onObject checks that objects are immutable, and that referenced ones are not deleted (referenced-objects).
 func (c *tierChecker) onObject(w *world.World, node int, r *event.ObjectRequest) {
 	c.w, c.node = w, node
-	if r.Op == event.ObjectPut { // The store may have kept only a part of an earlier put, so its content is no evidence.
+	if r.Op == event.ObjectPut { // The store may have kept only a part of an earlier put, so this compares the puts.
 		sum := sha256.Sum256(r.Data)
 		if w.Object(r.Key) != nil && c.sent[r.Key] != sum {
 			w.Failf(property.ReferencedObjects, "broker %d overwrites the object %s", node, r.Key)
