@@ -212,6 +212,9 @@ func serverKeys() []Key {
 				}
 				return parseMillis(&c.HealthInterval, v)
 			}},
+		{Name: "topic.metrics.max.topics", Type: "int", Default: "1000",
+			Doc: "Maximum number of topics with their own series in this broker's metrics. 0 disables topic metrics.",
+			set: func(c *Config, v string) error { return parseInt(&c.MetricsTopics, v, 0, 100_000) }},
 		{Name: LoggingFormat, Type: "text or json", Default: "text",
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},

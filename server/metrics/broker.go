@@ -10,6 +10,7 @@ import (
 // Broker holds the counters of one broker.
 type Broker struct {
 	Principals  Principals
+	Topics      Topics
 	Connections Connections
 	Workers     []*Worker // indexed by shard
 
