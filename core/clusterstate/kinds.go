@@ -64,7 +64,8 @@ func topicKinds() []Kind {
 			neverCopied("each cluster places and uploads the records itself", Carried),
 		},
 		{
-			DeletedTopics, "metadata/TopicNameRecord metadata/AutoCreatedRecord metadata/RemovedIDsRecord",
+			DeletedTopics,
+			"metadata/TopicNameRecord metadata/AutoCreatedRecord metadata/RemovedIDsRecord group/keyTrashedOffset",
 			reportedByBackups("clients cannot read the trash, so a topic must be undeleted to be copied"),
 		},
 		{Schemas, "topic/SchemasTopic", answers(

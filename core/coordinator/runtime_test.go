@@ -42,7 +42,7 @@ func (r *register) Handle(c *coordinator.Call) {
 		r.p.Reply(c, &event.GroupReply{})
 	case *event.DescribeGroup:
 		if req.GroupID == "confirmed" {
-			r.p.ConfirmLeader([]byte("unused"))
+			r.p.ConfirmLeader()
 		}
 		r.p.Reply(c, &event.DescribeGroupReply{State: r.value})
 	}

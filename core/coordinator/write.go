@@ -115,12 +115,16 @@ func (p *Partition) WriteMarker(m event.Marker) {
 	p.countRecord()
 }
 
+// confirmationKey has the record type 20002 and an empty ID. Kafka does not define that type, so the coordinators and
+// the tools that read their topics skip it.
+const confirmationKey = "\x4e\x22\x00\x00"
+
 // ConfirmLeader makes the next Reply wait for a write that is appended after this call. A leader that has been replaced
 // without noticing cannot commit one, so the response reflects every write that a client has seen complete (CO-6).
-// If no other record is about to be sent, it writes a tombstone for unusedKey, which must never have a value.
-func (p *Partition) ConfirmLeader(unusedKey []byte) {
+// If no other record is about to be sent, it writes a tombstone for confirmationKey.
+func (p *Partition) ConfirmLeader() {
 	if p.open.Count() == 0 {
-		p.Write(unusedKey, nil)
+		p.Write([]byte(confirmationKey), nil)
 	}
 }
 

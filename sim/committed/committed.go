@@ -194,7 +194,12 @@ type Offset struct {
 
 // AsOffset decodes a record of the offsets topic.
 func (r *Record) AsOffset() (o Offset, ok bool) {
-	if len(r.Key) < 2 || r.Key[0] != 0 || r.Key[1] > 1 || o.Key.ReadFrom(r.Key) != nil {
+	const lastKafkaType, trashedType = 1, 20_001 // all have the same fields
+	if len(r.Key) < 2 {
+		return o, false
+	}
+	if kind := binary.BigEndian.Uint16(r.Key); kind > lastKafkaType && kind != trashedType ||
+		o.Key.ReadFrom(r.Key) != nil {
 		return o, false
 	}
 	o.Deleted = r.Value == nil

@@ -170,9 +170,6 @@ func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) Entry {
 	switch kind {
 	case keyOffset:
 		topic := readString(s.key)
-		if topic == "" {
-			return Entry{} // The coordinator only confirms that it still leads.
-		}
 		e.about = []string{partitionName(topic, s.key.Int32())}
 		offset := v.Int64()
 		subject, text = "the offset of "+e.about[0], fmt.Sprint(offset)

@@ -216,7 +216,7 @@ func (g *classicGroup) member(id event.Member) (*classicMember, event.Code) {
 	case m == nil:
 		return nil, event.CodeUnknownMemberID
 	case m.MemberID != id.MemberID:
-		g.group.coordinator.confirmLeader() // G-10
+		g.group.coordinator.runtime.ConfirmLeader() // G-10
 		return nil, event.CodeFencedInstanceID
 	}
 	return m, event.CodeNone

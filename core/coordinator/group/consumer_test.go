@@ -132,7 +132,7 @@ func TestConsumer_RejectedHeartbeatsChangeNothing(t *testing.T) {
 		if test.want == event.CodeFencedInstanceID || test.want == event.CodeUnreleasedInstanceID {
 			written++ // G-10
 			last := h.Records()[len(h.Records())-1]
-			h.is("record", [][]byte{last.Key, last.Value}, [][]byte{appendOffsetKey(nil, "", "", -1), nil})
+			h.is("record", [][]byte{last.Key, last.Value}, [][]byte{groupKey(20_002, ""), nil})
 		}
 		h.is("batches", len(h.Log), written)
 	}

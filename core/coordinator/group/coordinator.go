@@ -178,12 +178,6 @@ func (c *Coordinator) dispatch(call *coordinator.Call) {
 	}
 }
 
-// confirmLeader must precede a response that would do harm if this coordinator has been replaced (ADR 0064).
-func (c *Coordinator) confirmLeader() {
-	unusedKey := appendOffsetKey(nil, "", "", -1) // no topic has an empty name
-	c.runtime.ConfirmLeader(unusedKey)
-}
-
 // fail responds with code, unless call is nil or code is CodeNone.
 func (c *Coordinator) fail(call *coordinator.Call, code event.Code) {
 	if call != nil && code != event.CodeNone {

@@ -268,7 +268,7 @@ func (g *incrementalGroup) member(id event.Member) (*consumerMember, event.Code)
 	case m == nil:
 		return nil, event.CodeUnknownMemberID
 	case m.MemberID != id.MemberID:
-		g.group.coordinator.confirmLeader() // G-10
+		g.group.coordinator.runtime.ConfirmLeader() // G-10
 		return nil, event.CodeFencedInstanceID
 	}
 	return m, event.CodeNone

@@ -50,7 +50,7 @@ func (g *incrementalGroup) joiner(req *event.ConsumerHeartbeat) (*consumerMember
 	if m == nil && replaceable {
 		return static, event.Failure{}
 	}
-	g.group.coordinator.confirmLeader() // G-10
+	g.group.coordinator.runtime.ConfirmLeader() // G-10
 	return nil, failure(event.CodeUnreleasedInstanceID,
 		"Instance ID %s belongs to member %s: stop that process, or use another group.instance.id.",
 		req.InstanceID, static.MemberID)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/wire"
@@ -15,6 +16,10 @@ const (
 	keyOffset       int16 = 1 // OffsetCommitKey
 	keyClassicGroup int16 = 2 // GroupMetadataKey
 )
+
+// keyTrashedOffset is specific to Highwater. It has the schemas of keyOffset, for an offset under a parkedName. Tools
+// that read the topic skip a type that they do not know, but would take that name for a topic.
+const keyTrashedOffset int16 = 20_001
 
 // tagExpiresAt is a field of OffsetCommitValue that is specific to Highwater.
 const tagExpiresAt = 10_000
@@ -31,7 +36,8 @@ func (c *Coordinator) ReplayTxn(p event.Producer, key, value []byte) error {
 func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 	keyDecoder := newDecoder(key)
 	kind := keyDecoder.Int16()
-	known := kind >= keyLegacyOffset && kind <= keyAssignment || isShareRecord(kind) || isStreamsRecord(kind)
+	known := kind >= keyLegacyOffset && kind <= keyAssignment || kind == keyTrashedOffset || isShareRecord(kind) ||
+		isStreamsRecord(kind)
 	if !known {
 		return nil
 	}
@@ -44,7 +50,7 @@ func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 
 	var err error
 	switch kind {
-	case keyLegacyOffset, keyOffset:
+	case keyLegacyOffset, keyOffset, keyTrashedOffset:
 		topic := keyDecoder.string()
 		partition := keyDecoder.Int32()
 		err = g.replayOffset(topic, partition, value, txn)
@@ -82,8 +88,12 @@ func groupKey(kind int16, fields ...string) []byte {
 }
 
 func appendOffsetKey(dst []byte, groupID, topic string, partition int32) []byte {
+	kind := keyOffset
+	if strings.HasPrefix(topic, parkedPrefix) {
+		kind = keyTrashedOffset
+	}
 	w := wire.NewWriter(dst)
-	w.Int16(keyOffset)
+	w.Int16(kind)
 	putString(w, groupID)
 	putString(w, topic)
 	w.Int32(partition)
@@ -139,7 +149,7 @@ func DecodeOffsetRecord(key, value []byte) (r OffsetRecord, ok bool, err error) 
 		r, err = decodeShareOffset(d, value)
 		return r, true, err
 	}
-	if kind != keyLegacyOffset && kind != keyOffset {
+	if kind != keyLegacyOffset && kind != keyOffset && kind != keyTrashedOffset {
 		return r, false, nil
 	}
 	r = OffsetRecord{Group: d.string(), Topic: d.string(), Partition: d.Int32(), Deleted: value == nil}

@@ -13,9 +13,16 @@ import (
 // Offsets are keyed by topic name, but a topic gives up its name in the trash and may return with another (ADR 0080).
 // Before the coordinator uses a group, it therefore moves each offset to the key that its topic ID has now (G-15):
 //
-//	old name --> "@" + topic ID, which no other topic can claim --> new name, once the topic has one
+//	old name --> "@@" + topic ID, which no other topic can claim --> new name, once the topic has one
 //
 // Each move writes the new key before it deletes the old one, so the next coordinator can finish an interrupted move.
+
+// parkedPrefix starts a parkedName. Development builds used one "@", in records of type keyOffset. Such a key is just
+// another old name, so its offset moves and its record gets a tombstone of the same type.
+const parkedPrefix = "@@"
+
+// parkedName returns the name under which the offsets of a topic are kept while it has none of its own.
+func parkedName(id event.UUID) string { return parkedPrefix + metadata.IDString(id) }
 
 // followRenames moves the offsets of the topics that have been deleted or undeleted.
 func (g *group) followRenames() {
@@ -31,7 +38,7 @@ func (g *group) followRenames() {
 		if key == t.Name {
 			return key
 		}
-		return metadata.TrashName("", t.ID)
+		return parkedName(t.ID)
 	})
 	g.moveOffsets(func(key string, t *metadata.Topic) string {
 		if t.IsDeleted() {

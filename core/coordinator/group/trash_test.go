@@ -1,7 +1,11 @@
 package group
 
 import (
+	"encoding/binary"
+	"fmt"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -60,4 +64,55 @@ func TestTrash_PurgeDeletesOffsets(t *testing.T) {
 	h.Apply(&metadata.RemoveTopicRecord{Topic: id})
 	h.Advance(3600 * event.Second)
 	h.is("groups after the purge", h.c.IDs(), "[]")
+}
+
+// publicOffsets returns the topics that have offsets in the view of a tool that knows only Kafka's record types.
+func (h *harness) publicOffsets() map[string]bool {
+	topics := map[string]bool{}
+	for _, r := range h.Records() {
+		var key kmsg.OffsetCommitKey
+		if binary.BigEndian.Uint16(r.Key) > 1 || key.ReadFrom(r.Key) != nil {
+			continue
+		}
+		topics[key.Topic] = true
+		if r.Value == nil {
+			delete(topics, key.Topic)
+		}
+	}
+	return topics
+}
+
+// kminion 2.3.5 exports a lag series for each topic that an OffsetCommitKey names. On Apache Kafka 4.4.0, that of a
+// deleted topic disappears.
+func TestTrash_ToolsSeeNoOffsetsOfDeletedTopics(t *testing.T) {
+	h := newHarness(t)
+	id := h.Image.TopicNamed("t").ID
+	h.Call(adminCommit("t", 1))
+	h.rename(id, "t", 1)
+	h.Call(adminCommit("u", 2))
+	h.is("topics in Kafka's records", h.publicOffsets(), "map[u:true]")
+	h.Reload()
+	h.rename(id, "t", 0)
+	h.is("offset after an undeletion", h.offset("t"), 1)
+}
+
+// Development builds stored the offsets of a deleted topic as ordinary commits for the topic "@" + ID.
+func TestTrash_ConvertsOffsetsOfDevelopmentBuilds(t *testing.T) {
+	h := newHarness(t)
+	id := h.Image.TopicNamed("t").ID
+	h.Call(adminCommit("u", 2))
+	h.rename(id, "t", 1)
+	former := metadata.TrashName("", id)
+	key := kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: former}
+	h.c.runtime.Write(key.AppendTo(nil), appendOffsetValue(nil, &offset{offset: 7, committedAt: h.c.runtime.Wall()},
+		&offsetAttrs{topicID: id, expiresAt: -1}))
+	h.Call(adminCommit("u", 3))
+	h.is("topics before", h.publicOffsets(), fmt.Sprintf("map[%s:true u:true]", former))
+
+	h.Reload()
+	h.Call(adminCommit("u", 4))
+	h.is("topics after", h.publicOffsets(), "map[u:true]")
+	h.Reload()
+	h.rename(id, "t", 0)
+	h.is("offset after an undeletion", h.offset("t"), 7)
 }

@@ -317,7 +317,7 @@ func (c *Coordinator) fetchStableOffsets(req *event.OffsetFetch) *event.OffsetFe
 		confirm = false
 	}
 	if confirm {
-		c.confirmLeader()
+		c.runtime.ConfirmLeader()
 	}
 
 	reply := c.fetchOffsets(req)

@@ -133,6 +133,8 @@ func (p *partition) createDeadLetterTopic() {
 		Configs: []event.ConfigEntry{
 			{Key: cleanupPolicyConfig, Value: "delete"},
 			{Key: metadata.DeadLetterEnable, Value: "true"},
+			// A request that replaces the topic's configs must not stop the dead letters.
+			{Key: metadata.ImplicitConfigs, Value: cleanupPolicyConfig + "," + metadata.DeadLetterEnable},
 		},
 	}
 	req := &event.CreateTopics{TimeoutMs: createTimeoutMs, Topics: []event.CreateTopic{topic}, Automatic: true}

@@ -138,13 +138,8 @@ func (c *Coordinator) confirmRejection(code event.Code) {
 	switch code {
 	case event.CodeProducerFenced, event.CodeInvalidProducerIDMapping, event.CodeInvalidTxnState,
 		event.CodeTransactionAbortable:
-		c.confirmLeader()
+		c.runtime.ConfirmLeader()
 	}
-}
-
-// confirmLeader makes the next response wait for a write, which a deposed coordinator cannot commit (ADR 0064).
-func (c *Coordinator) confirmLeader() {
-	c.runtime.ConfirmLeader(appendKey(nil, "")) // the empty transactional ID is invalid
 }
 
 // waitList holds calls that cannot be served yet.
@@ -174,7 +169,7 @@ func (c *Coordinator) hold(list *waitList, call *coordinator.Call) {
 // giveUp fails the calls of list. A deposed coordinator may wait for markers or producer IDs for as long as it is cut
 // off, and clients retry CONCURRENT_TRANSACTIONS without looking for its successor, so it must not respond with that.
 func (c *Coordinator) giveUp(list *waitList) {
-	c.confirmLeader()
+	c.runtime.ConfirmLeader()
 	c.release(list, c.failAsBusy)
 }
 

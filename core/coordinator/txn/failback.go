@@ -41,7 +41,7 @@ func (c *Coordinator) enforceFences(req *event.EnforceFences) event.Body {
 		}
 	}
 	if !req.ListOnly {
-		c.confirmLeader()
+		c.runtime.ConfirmLeader()
 	}
 	return reply
 }

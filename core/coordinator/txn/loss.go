@@ -96,6 +96,6 @@ func (c *Coordinator) query(call *coordinator.Call, req *event.QueryTxn) {
 		c.runtime.ReplyNow(call, status)
 		return
 	}
-	c.confirmLeader()
+	c.runtime.ConfirmLeader()
 	c.runtime.Reply(call, status)
 }

@@ -245,7 +245,7 @@ func TestBadInput_ChangesNothing(t *testing.T) {
 		h.is(fmt.Sprintf("%T", req), fmt.Sprint(h.do(req))[:len(want)], want)
 	}
 	for _, r := range h.Records()[2:] {
-		h.is("record", [][]byte{r.Key, r.Value}, [][]byte{appendKey(nil, ""), nil})
+		h.is("record", [][]byte{r.Key, r.Value}, [][]byte{{0x4e, 0x22, 0, 0}, nil}) // a type that tools skip
 	}
 }
 
