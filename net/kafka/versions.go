@@ -64,6 +64,14 @@ const (
 	KeyRemoveRaftVoter         Key = 81
 )
 
+// Client APIs of delegation tokens. They only answer that the feature is disabled.
+const (
+	KeyCreateDelegationToken   Key = 38
+	KeyRenewDelegationToken    Key = 39
+	KeyExpireDelegationToken   Key = 40
+	KeyDescribeDelegationToken Key = 41
+)
+
 // Client APIs of share groups.
 const (
 	KeyShareGroupHeartbeat       Key = 76
@@ -148,6 +156,10 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyDescribeLogDirs, "DescribeLogDirs", 1, 1, 5, 2},
 	{KeySASLAuthenticate, "SaslAuthenticate", 0, 0, 2, 2},
 	{KeyCreatePartitions, "CreatePartitions", 0, 0, 3, 2},
+	{KeyCreateDelegationToken, "CreateDelegationToken", 1, 1, 3, 2},
+	{KeyRenewDelegationToken, "RenewDelegationToken", 1, 1, 2, 2},
+	{KeyExpireDelegationToken, "ExpireDelegationToken", 1, 1, 2, 2},
+	{KeyDescribeDelegationToken, "DescribeDelegationToken", 1, 1, 3, 2},
 	{KeyDeleteGroups, "DeleteGroups", 0, 0, 3, 2},
 	{KeyElectLeaders, "ElectLeaders", 0, 0, 2, 2},
 	{KeyIncrementalAlterConfigs, "IncrementalAlterConfigs", 0, 0, 1, 1},

@@ -592,7 +592,7 @@ func TestDescribeQuorumUnknownPartitions(t *testing.T) {
 func TestMismatchedCoreResponses(t *testing.T) {
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
-		if row.Key == kafka.KeyAPIVersions || isSASL(row.Key) {
+		if row.Key == kafka.KeyAPIVersions || bypassesCore(row.Key) {
 			return
 		}
 		for _, reply := range []event.Body{&event.PIDRequest{}, nil} {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -53,5 +54,16 @@ func TestKafka44_GroupConfigs(t *testing.T) {
 	}}).(*event.DescribeConfigsReply).Resources[0]
 	if len(r.Configs) != 26 || r.Configs[2].Value != "45000" {
 		t.Errorf("got %+v, want 26 defaults and no consumer.assignor.offload.enable", r)
+	}
+}
+
+// kminion 2.3.5, kcl and consoles show the guess of franz-go's kversion. Without the APIs of delegation tokens, that of
+// franz-go 1.22.2 is "between v1.0 and v1.1". An exact guess would need Kafka's inter-broker APIs for share state.
+func TestAPIVersions_ToolsGuessARecentRelease(t *testing.T) {
+	req := example(kafka.KeyAPIVersions, 3)
+	out := New(Config{}).Decode(requestID, frameOf(req))
+	r := clientReads(t, req, bytes.Join(out.Response, nil)).(*kmsg.ApiVersionsResponse)
+	if got, want := kversion.FromApiVersionsResponse(r).VersionGuess(), "at least v3.9"; got != want {
+		t.Errorf("got the guess %q, want %q", got, want)
 	}
 }

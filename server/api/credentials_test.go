@@ -10,13 +10,14 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// isSASL reports whether key is one of the APIs that are answered without the core.
-func isSASL(key kafka.Key) bool {
-	return key == kafka.KeySASLHandshake || key == kafka.KeySASLAuthenticate
+// bypassesCore reports whether key is one of the APIs that are answered without the core.
+func bypassesCore(key kafka.Key) bool {
+	return key == kafka.KeySASLHandshake || key == kafka.KeySASLAuthenticate ||
+		key >= kafka.KeyCreateDelegationToken && key <= kafka.KeyDescribeDelegationToken
 }
 
 func isSecurityAPI(key kafka.Key) bool {
-	return isSASL(key) || key == kafka.KeyListConfigResources ||
+	return bypassesCore(key) || key == kafka.KeyListConfigResources ||
 		key >= kafka.KeyDescribeACLs && key <= kafka.KeyDeleteACLs ||
 		key >= kafka.KeyDescribeQuotas && key <= kafka.KeyAlterCredentials
 }
@@ -47,3 +48,8 @@ func FuzzCreateACLs(f *testing.F)          { fuzzAPI(f, kafka.KeyCreateACLs) }
 func FuzzDeleteACLs(f *testing.F)          { fuzzAPI(f, kafka.KeyDeleteACLs) }
 func FuzzDescribeQuotas(f *testing.F)      { fuzzAPI(f, kafka.KeyDescribeQuotas) }
 func FuzzAlterQuotas(f *testing.F)         { fuzzAPI(f, kafka.KeyAlterQuotas) }
+
+func FuzzCreateDelegationToken(f *testing.F)   { fuzzAPI(f, kafka.KeyCreateDelegationToken) }
+func FuzzRenewDelegationToken(f *testing.F)    { fuzzAPI(f, kafka.KeyRenewDelegationToken) }
+func FuzzExpireDelegationToken(f *testing.F)   { fuzzAPI(f, kafka.KeyExpireDelegationToken) }
+func FuzzDescribeDelegationToken(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeDelegationToken) }

@@ -22,7 +22,7 @@ func TestHandlers_MatchVersionTables(t *testing.T) {
 		}
 		for _, row := range a.table {
 			h := a.handlers.lookup(row.Key)
-			if h == nil || (h.encode == nil) != isSASL(row.Key) ||
+			if h == nil || (h.encode == nil) != bypassesCore(row.Key) ||
 				h.direct == nil && (h.request == nil || h.decode == nil) {
 				t.Errorf("%s: handler is missing or incomplete", row.Name)
 				continue
@@ -39,7 +39,7 @@ func TestHandlers_MatchVersionTables(t *testing.T) {
 // eachClientRequest runs a subtest with the decoded example of every client API that reaches the core.
 func eachClientRequest(t *testing.T, f func(t *testing.T, a *API, p *Pending, req event.Request)) {
 	for _, row := range kafka.APIs() {
-		if row.Key == kafka.KeyAPIVersions || isSASL(row.Key) {
+		if row.Key == kafka.KeyAPIVersions || bypassesCore(row.Key) {
 			continue
 		}
 		t.Run(row.Name, func(t *testing.T) {

@@ -38,6 +38,9 @@ func TestClients_BuildEveryServedRequest(t *testing.T) {
 		if api.Key == kafka.KeySASLHandshake || api.Key == kafka.KeySASLAuthenticate {
 			continue // the I/O layer serves these
 		}
+		if api.Key >= kafka.KeyCreateDelegationToken && api.Key <= kafka.KeyDescribeDelegationToken {
+			continue // these have one response, and do not reach the core
+		}
 		if name := reflect.TypeOf(kmsg.RequestForKey(int16(api.Key))).Elem().Name(); !built[name] {
 			t.Errorf("no client sends %s: build a kmsg.%s in a workload, and check its response", api.Name, name)
 		}

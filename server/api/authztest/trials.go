@@ -28,7 +28,8 @@ func cluster(op event.ACLOperation) grant { return grant{event.ACLCluster, op} }
 func needs(key kmsg.Key, version int16) (all []grant, ok bool) {
 	switch key {
 	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.DescribeCluster, kmsg.ListGroups,
-		kmsg.ListTransactions:
+		kmsg.ListTransactions, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken,
+		kmsg.DescribeDelegationToken:
 	case kmsg.Produce:
 		all = []grant{topic(event.ACLWrite), txn(event.ACLWrite)}
 	case kmsg.Fetch, kmsg.DescribeProducers:
