@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -153,21 +154,32 @@ func mentions(ops []event.ConfigOp, key string) bool {
 }
 
 // removeOthers deletes the overrides that ops do not mention. Implicit ones stay, because the client has seen them as
-// defaults and does not mean to change them. So does the cluster's minimum ISR.
+// defaults and does not mean to change them. So do the required ones, and the cordon of a broker that is drained.
 func (a *configChange) removeOthers(ops []event.ConfigOp) {
-	kept := append(metadata.ImplicitKeys(a.set), metadata.ImplicitConfigs)
+	kept := append(metadata.ImplicitKeys(a.set), metadata.ImplicitConfigs, metadata.CordonedDirs)
 	for _, entry := range a.set {
-		if !mentions(ops, entry.Key) && !slices.Contains(kept, entry.Key) && !a.isClusterMinISR(entry.Key) {
+		if !mentions(ops, entry.Key) && !slices.Contains(kept, entry.Key) && !a.isRequired(entry.Key) {
 			a.addRecord(entry.Key, "", true)
 		}
 	}
 }
 
-// isClusterMinISR reports whether key is the default min.insync.replicas of all brokers. Once stored, it can only be
-// set, as in Kafka (KIP-966). The cluster writes it at bootstrap, and without it one disk could lose a committed
-// record.
-func (a *configChange) isClusterMinISR(key string) bool {
-	return a.kind == event.ResourceBroker && a.name == "" && key == metadata.MinInsyncReplicas
+// isRequired reports whether the cluster writes key for its own safety. Once stored, such a value can only be set.
+//
+//   - Without the default min.insync.replicas of all brokers, one disk could lose a committed record. Kafka has the
+//     same rule (KIP-966).
+//   - The transaction log has a minimum of its own, which can be higher.
+//   - The schema registry refuses writes unless its topic is compacted, and tools that copy an internal topic rely on
+//     its cleanup.policy.
+func (a *configChange) isRequired(key string) bool {
+	switch a.kind {
+	case event.ResourceBroker:
+		return a.name == "" && key == metadata.MinInsyncReplicas
+	case event.ResourceTopic:
+		return a.name == metadata.TransactionsTopic && key == metadata.MinInsyncReplicas ||
+			metadata.InternalTopic(a.name) && key == "cleanup.policy"
+	}
+	return false
 }
 
 // makeExplicit removes the keys of ops from metadata.ImplicitConfigs, unless ops set that list themselves.
@@ -324,9 +336,10 @@ func (a *configChange) remove(key string) *rejection {
 	if !found {
 		return a.checkKey(key)
 	}
-	if a.isClusterMinISR(key) {
+	if a.isRequired(key) {
 		return reject(event.CodeInvalidConfig,
-			"The cluster-wide %s, now %s, cannot be removed: set it to the value that you want.", key, value)
+			"The %s of %s, now %s, cannot be removed: set it to the value that you want.",
+			key, cmp.Or(a.name, "the cluster"), value)
 	}
 	a.addRecord(key, "", true)
 	return nil

@@ -225,6 +225,47 @@ func TestAlterConfigs_KeepsTheClusterMinISR(t *testing.T) {
 	}
 }
 
+// A request that replaces a resource's configs keeps those that the cluster wrote for its own safety.
+func TestAlterConfigs_KeepsWhatTheClusterWrote(t *testing.T) {
+	const minISR, policy = metadata.MinInsyncReplicas, "cleanup.policy"
+	stored := func(name, key, value string) metadata.Record {
+		return &metadata.ConfigRecord{Type: event.ResourceTopic, Name: name, Key: key, Value: value}
+	}
+	im := Draft(cluster(3), []metadata.Record{
+		&metadata.TopicRecord{Name: metadata.TransactionsTopic, ID: event.UUID{0xe1}},
+		&metadata.TopicRecord{Name: metadata.SchemasTopic, ID: event.UUID{0xe2}},
+		stored(metadata.TransactionsTopic, minISR, "3"), stored(metadata.TransactionsTopic, "segment.ms", "9"),
+		stored(metadata.SchemasTopic, policy, "compact"),
+		&metadata.ConfigRecord{Type: event.ResourceBroker, Name: "1", Key: metadata.CordonedDirs, Value: "*"},
+	})
+	named := func(name string, ops ...event.ConfigOp) event.ConfigAlteration {
+		return event.ConfigAlteration{Type: event.ResourceTopic, Name: name, Ops: ops}
+	}
+	for _, c := range []struct {
+		change  event.ConfigAlteration
+		replace bool
+		code    event.Code
+		want    string
+	}{
+		{named(metadata.TransactionsTopic), true, event.CodeNone, minISR + "=3"},
+		{named(metadata.TransactionsTopic, set(minISR, "2")), true, event.CodeNone, minISR + "=2"},
+		{named(metadata.TransactionsTopic, unset(minISR)), false, event.CodeInvalidConfig, minISR + "=3 segment.ms=9"},
+		{named(metadata.SchemasTopic), true, event.CodeNone, policy + "=compact"},
+		{named(metadata.SchemasTopic, unset(policy)), false, event.CodeInvalidConfig, policy + "=compact"},
+		{broker("2", set("log.retention.ms", "0")), false, event.CodeInvalidRequest, ""}, // as in Kafka 4.4.0
+		{broker("1"), true, event.CodeNone, metadata.CordonedDirs + "=*"},
+		{broker("1", unset(metadata.CordonedDirs)), false, event.CodeNone, ""},
+	} {
+		records, reply := controller().AlterConfigs(im, &event.AlterConfigs{
+			Resources: []event.ConfigAlteration{c.change}, Replace: c.replace,
+		})
+		got := formatConfigs(Draft(im, records).Configs(c.change.Type, c.change.Name))
+		if code := reply.Resources[0].Code; code != c.code || got != c.want {
+			t.Errorf("%+v: got %s and %q", c, code, got)
+		}
+	}
+}
+
 // An error in one resource does not affect the others.
 func TestAlterConfigs_ManyInOneRequest(t *testing.T) {
 	im := configured(t)

@@ -43,7 +43,8 @@ func ParseBrokerConfig(c event.ConfigEntry, s *Settings) (value string, code eve
 	}
 	d, _ := findTLSFileConfig(c.Key)
 	value, reason = s.parse(cmp.Or(d, findConfig(s.table, c.Key)), c.Value)
-	reason = cmp.Or(reason, s.checkGroupDefault(c.Key, value), checkCleanerBuffer(c.Key, value))
+	reason = cmp.Or(reason, s.checkGroupDefault(c.Key, value), checkCleanerBuffer(c.Key, value),
+		CheckDefaultRetention(c.Key, value))
 	if reason != "" {
 		return "", event.CodeInvalidRequest, reason
 	}
@@ -57,6 +58,20 @@ func checkCleanerBuffer(key, value string) string {
 		return fmt.Sprintf("Invalid value %q for configuration %s: it must be at least %d.", value, key, least)
 	}
 	return ""
+}
+
+// RetentionTimeConfigs returns the broker configs that give the default retention.ms, in order of precedence.
+func RetentionTimeConfigs() []string {
+	return []string{"log.retention.ms", "log.retention.minutes", "log.retention.hours"}
+}
+
+// CheckDefaultRetention returns why a broker config must not have a canonical value, or "". Kafka refuses a default
+// retention time of 0, which an operator may take for no limit. A single topic may have it.
+func CheckDefaultRetention(key, value string) string {
+	if value != "0" || !slices.Contains(RetentionTimeConfigs(), key) {
+		return ""
+	}
+	return fmt.Sprintf("%s=0 would delete the records of every topic at once: use -1 for no limit.", key)
 }
 
 // CheckBrokerChange returns why a change of the dynamic config key is invalid, or "". im includes the change. b is the
