@@ -18,9 +18,13 @@ const (
 	MaxProducerIDs         = "max.producer.ids.per.partition"
 	ProducerCheckInterval  = "producer.id.expiration.check.interval.ms"
 	ProducerExpiration     = "producer.id.expiration.ms"
+	ReplicaSelector        = "replica.selector.class"
 	RetentionCheckInterval = "log.retention.check.interval.ms"
 	SuperUsers             = "super.users"
 )
+
+// RackAwareSelector is the value of ReplicaSelector that enables fetching from followers (KIP-392).
+const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 // Names of broker configs that are defaults for topics.
 const (
@@ -99,6 +103,11 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 	{
 		Name: ProducerExpiration, Type: event.ConfigTypeInt, Default: "86400000", Rule: atLeast(1),
 		Doc: "Milliseconds for which an idle producer is remembered. Keep it above delivery.timeout.ms.",
+	},
+	{
+		Name: ReplicaSelector, Type: event.ConfigTypeString,
+		Doc: "With " + RackAwareSelector + ", a leader sends a consumer to the in-sync replica whose broker.rack " +
+			"matches its client.rack. If empty, consumers read from leaders.",
 	},
 	{
 		Name: SuperUsers, Type: event.ConfigTypeString,

@@ -23,7 +23,8 @@ func connectionConfigs() []ConfigDef {
 			Name: MaxConnections, Type: event.ConfigTypeInt, Default: "10000", Rule: atLeast(1),
 			Doc: "Maximum number of client connections. Further connections are closed immediately. A lower dynamic " +
 				"value closes no open connection, and counts as at least 16. So that it can be changed again, 16 " +
-				"connections from the broker's own address may exceed it.",
+				"connections from the broker's own address may exceed it. At startup, the prefix " + ListenerPrefix +
+				"NAME. sets a further limit for one listener.",
 		},
 		intConfig(MaxConnectionsPerIP, "2147483647", 0,
 			"Maximum number of client connections per IP address (per /64 network for IPv6). Further connections "+

@@ -114,3 +114,19 @@ func TestFetch_RedirectsToPreferredReplica(t *testing.T) {
 		}
 	}
 }
+
+// Without replica.selector.class, a leader of Apache Kafka 4.4.0 serves every consumer itself. A follower still serves
+// one that another leader has sent.
+func TestFetch_RedirectNeedsReplicaSelector(t *testing.T) {
+	for leader, rack := range map[event.NodeID]string{1: "b", 3: "r"} {
+		s := newRackFixture(t, leader)
+		cfg := s.router.cfg
+		cfg.Settings, _ = metadata.NewSettings(nil, 0) // the defaults are valid
+		s.router = New(cfg)
+		s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
+		at := s.router.locateForFetch(&event.FetchPartition{Name: "near"}, rack)
+		if at.code != event.CodeNone || at.rackReplicas != nil {
+			t.Errorf("leader %d: got %s and the read replicas %v, want neither", leader, at.code, at.rackReplicas)
+		}
+	}
+}

@@ -50,7 +50,8 @@ type location struct {
 	rackReplicas []event.NodeID
 }
 
-// locateForFetch resolves a partition for a consumer in the given rack.
+// locateForFetch resolves a partition for a consumer in the given rack. As in Kafka, only the leader's replica selector
+// counts: a follower that refused would send the consumer back and forth while the brokers' settings differ.
 func (rt *Router) locateForFetch(p *event.FetchPartition, rack string) location {
 	at := rt.locate(p.Name, p.ID, p.Partition)
 	if rack == "" || at.code != event.CodeNone && at.code != event.CodeNotLeaderOrFollower {
@@ -61,7 +62,7 @@ func (rt *Router) locateForFetch(p *event.FetchPartition, rack string) location 
 	case at.code != event.CodeNone && here:
 		at = rt.locateReplica(p.Name, p.ID, p.Partition)
 		at.follower = at.code == event.CodeNone
-	case at.code == event.CodeNone && !here:
+	case at.code == event.CodeNone && !here && rt.selectsByRack:
 		_, part := rt.image.Partition(at.tp)
 		for i := range part.ISR { // rotate by partition number to spread the load
 			if n := part.ISR[(i+int(part.Number))%len(part.ISR)]; rt.inRack(n, rack) {

@@ -53,6 +53,8 @@ type Router struct {
 	stale      *staleClients
 	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
 
+	selectsByRack bool // a leader may redirect a consumer to a follower
+
 	sessions  sessions
 	poolShare fair.Share            // as of image
 	sharing   map[event.ConnID]bool // connections that may have share sessions
@@ -72,7 +74,8 @@ func New(cfg Config) *Router {
 	return &Router{
 		cfg: cfg, identities: make(map[event.ConnID]*event.Identity),
 		guard: acl.NewGuard(cfg.Settings), screened: make(map[event.RequestID]acl.Decision),
-		sharing: make(map[event.ConnID]bool),
+		sharing:       make(map[event.ConnID]bool),
+		selectsByRack: cfg.Settings.String(metadata.ReplicaSelector) == metadata.RackAwareSelector,
 	}
 }
 

@@ -66,7 +66,9 @@ func newFixture(t *testing.T) *fixture {
 
 func newFixtureWithShards(t *testing.T, shards int) *fixture {
 	t.Helper()
-	s, err := metadata.NewSettings([]event.ConfigEntry{{Key: "fetch.max.bytes", Value: "5000"}}, 0)
+	s, err := metadata.NewSettings([]event.ConfigEntry{
+		{Key: "fetch.max.bytes", Value: "5000"}, {Key: metadata.ReplicaSelector, Value: metadata.RackAwareSelector},
+	}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

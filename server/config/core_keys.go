@@ -47,7 +47,7 @@ func (c *Config) setCore(d *metadata.ConfigDef, s Setting) error {
 	if d.Ignored() != "" {
 		c.warnf(s, "no effect: %s", d.Ignored())
 	}
-	return checkAuthorization(d.Name, value)
+	return checkMeaning(d.Name, value)
 }
 
 // fromFileSyntax converts text to the syntax of requests. Its errors are worded like those of the server's keys.
@@ -101,12 +101,16 @@ func fileRange(d *metadata.ConfigDef) (lo, hi int64) {
 	return cmp.Or(d.File.Min, lo), hi
 }
 
-// checkAuthorization rejects the values that the core would accept, but with another meaning than the operator's.
-func checkAuthorization(key, value string) error {
+// checkMeaning rejects the values that the core would accept, but with another meaning than the operator's.
+func checkMeaning(key, value string) error {
 	switch key {
 	case metadata.Authorizer:
 		if value != "" && value != acl.StandardAuthorizer {
 			return fmt.Errorf("%q is not supported: use %s", value, acl.StandardAuthorizer)
+		}
+	case metadata.ReplicaSelector:
+		if value != "" && value != metadata.RackAwareSelector {
+			return fmt.Errorf("%q is not supported: use %s, or remove the key", value, metadata.RackAwareSelector)
 		}
 	case metadata.SuperUsers:
 		for _, p := range acl.SplitPrincipals(value) {

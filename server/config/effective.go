@@ -64,7 +64,7 @@ func (c *Config) Effective() (set []event.ConfigEntry, server metadata.ServerCon
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.values)) {
-		for _, k := range listenerKeys() {
+		for _, k := range prefixedKeys() {
 			if isPerListener(name) && strings.HasSuffix(name, "."+k.Name) {
 				server.Described = append(server.Described, c.describe(&k, name))
 			}

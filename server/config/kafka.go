@@ -61,16 +61,39 @@ func renameListener(s Setting, from, to string) Setting {
 	return s
 }
 
-var (
-	// listenerScope matches the prefix of a key for one listener or one of its SASL mechanisms.
-	listenerScope = regexp.MustCompile(`^listener\.name\..+\.((ssl|sasl|principal)\.)`)
-	// securityScope matches the keys that are too important to be ignored if they are unknown.
-	securityScope = regexp.MustCompile(`^(ssl|sasl|security|authorizer|listeners?)\.`)
-)
+// securityScope matches the keys that are too important to be ignored if they are unknown.
+var securityScope = regexp.MustCompile(`^(ssl|sasl|security|authorizer|listeners?)\.`)
 
-// kafkaKeyOf returns the entry of kafkaKeys for key, or nil.
+// withoutPrefix returns the known key with which a key for one listener or one of its SASL mechanisms ends. It returns
+// any other key unchanged.
+func withoutPrefix(key string) string {
+	rest, more := strings.CutPrefix(key, listenerPrefix)
+	for more {
+		_, rest, more = strings.Cut(rest, ".")
+		if isDeclared(rest) || findKafkaKey(rest) != nil {
+			return rest
+		}
+	}
+	return key
+}
+
+func isDeclared(key string) bool {
+	return slices.ContainsFunc(keyTable(), func(k Key) bool { return k.Name == key })
+}
+
+// kafkaKeyOf returns the entry of kafkaKeys for key, which may have a listener's prefix, or nil.
 func kafkaKeyOf(key string) *kafkaKey {
-	key = listenerScope.ReplaceAllString(key, "$1")
+	key = withoutPrefix(key)
+	if isDeclared(key) {
+		return nil
+	}
+	return findKafkaKey(key)
+}
+
+func findKafkaKey(key string) *kafkaKey {
+	if strings.HasPrefix(key, listenerPrefix) { // a pattern that starts with * must not match the prefix
+		return nil
+	}
 	for i := range kafkaKeys {
 		if matchesAny(kafkaKeys[i].names, key) {
 			return &kafkaKeys[i]
@@ -87,12 +110,23 @@ func matchesAny(patterns []string, text string) bool {
 	})
 }
 
+// refuses reports whether ignoring value would give the configuration another meaning.
+func (k *kafkaKey) refuses(value string) bool {
+	harmless := value == "" || matchesAny(k.harmless, value) || matchesAny(k.harmless, strings.ToLower(value))
+	return k.strict && !harmless || slices.Contains(k.refused, value)
+}
+
 // checkUndeclared warns about a key that is not in Keys, or returns an error if it must not be ignored.
 func (c *Config) checkUndeclared(s Setting) error {
 	switch k := kafkaKeyOf(s.Key); {
-	case k != nil && k.strict && s.Value != "" && !matchesAny(k.harmless, s.Value) &&
-		!matchesAny(k.harmless, strings.ToLower(s.Value)):
+	case k != nil && k.refuses(s.Value):
 		return fmt.Errorf("not supported, so remove it: %s", k.reason)
+	case withoutPrefix(s.Key) == jaasConfig && strings.HasPrefix(s.Value, oauthModule):
+		truststore, err := parseOAuthOptions(s.Value)
+		if err == nil && (truststore == "" || !strings.HasSuffix(s.Key, oauthPrefix+jaasConfig)) {
+			c.warnf(s, "no effect: %s", k.reason)
+		}
+		return err
 	case k != nil:
 		c.warnf(s, "no effect: %s", k.reason)
 	case isPerListener(s.Key): // see resolveSecurity

@@ -10,22 +10,38 @@ type kafkaKey struct {
 	// or matches one of the harmless patterns.
 	strict   bool
 	harmless []string
+	// refused lists the values that are errors, for a key whose other values only tune Kafka.
+	refused []string
 }
 
-// kafkaKeys covers Kafka 4.4, and keys of earlier releases that remain in many files.
+const kafkaSecurity = "org.apache.kafka.common.security."
+
+// kafkaKeys covers Kafka 4.4, and keys of earlier releases that remain in many files. The first match applies. A key
+// may give a mere warning only if none of its values asks for a limit, a check, or the absence of a feature.
 var kafkaKeys = []kafkaKey{
+	{
+		reason:  "fetch sessions cannot be turned off, and the memory budget limits their number",
+		names:   strings.Fields(`max.incremental.fetch.session.cache.slots`),
+		refused: strings.Fields(`0`),
+	},
+	{
+		reason:   "reads of the object store have no limit of their own; give their clients a consumer_byte_rate quota",
+		names:    strings.Fields(`remote.log.manager.fetch.max.bytes.per.second`),
+		strict:   true,
+		harmless: strings.Fields(`9223372036854775807`),
+	},
 	{
 		reason: "Highwater manages its own threads, queues and buffers",
 		names: strings.Fields(`*.purgatory.purge.interval.requests *.load.buffer.size *.append.linger.ms
 			*.cached.buffer.max.bytes group.coordinator.threads group.coordinator.background.threads
 			share.coordinator.threads num.replica.alter.log.dirs.threads queued.max.requests
 			*.assignor.offload.enable
-			max.incremental.fetch.session.cache.slots max.request.partition.size.limit *.topic.compression.codec
+			max.request.partition.size.limit *.topic.compression.codec
 			remote.log.manager.* remote.log.reader.* remote.log.index.*`),
 	},
 	{
-		reason: "remote.storage.url enables tiered storage",
-		names:  strings.Fields(`remote.log.storage.system.enable`),
+		reason: "remote.storage.url enables tiered storage, and this key must agree with it",
+		names:  []string{tieringSwitch},
 	},
 	{
 		reason: "the kernel sizes socket buffers and backlogs",
@@ -73,40 +89,63 @@ var kafkaKeys = []kafkaKey{
 			sasl.oauthbearer.token.endpoint.url ssl.endpoint.identification.algorithm`),
 	},
 	{
-		reason: "TLS uses unencrypted PEM files and no Java providers",
-		names: strings.Fields(`ssl.key.password ssl.keystore.password ssl.truststore.password
-			ssl.keymanager.algorithm ssl.trustmanager.algorithm ssl.protocol ssl.provider
-			ssl.secure.random.implementation ssl.allow.*`),
+		reason: "TLS uses unencrypted PEM files, and ssl.enabled.protocols selects its versions",
+		names:  strings.Fields(`ssl.key.password ssl.keystore.password ssl.truststore.password ssl.protocol`),
 	},
 	{
-		reason: "it is always enabled",
-		names: strings.Fields(`controlled.shutdown.enable transaction.partition.verification.enable
-			group.coordinator.rebalance.protocols`),
+		reason: "TLS uses no Java providers, and verifies certificates against ssl.truststore.location",
+		names: strings.Fields(`ssl.keymanager.algorithm ssl.trustmanager.algorithm ssl.provider
+			ssl.secure.random.implementation`),
+		strict:   true,
+		harmless: strings.Fields(`SunX509 NewSunX509 X509 PKIX SunJSSE SHA1PRNG NativePRNG* DRBG`),
+	},
+	{
+		reason:   "a reloaded certificate may always have other names",
+		names:    strings.Fields(`ssl.allow.dn.changes ssl.allow.san.changes`),
+		strict:   true,
+		harmless: strings.Fields(`true`),
+	},
+	{
+		reason:   "it is always enabled",
+		names:    strings.Fields(`controlled.shutdown.enable transaction.partition.verification.enable`),
+		strict:   true,
+		harmless: strings.Fields(`true`),
+	},
+	{
+		reason:   "the classic, consumer and streams protocols are always enabled, and each client chooses its own",
+		names:    strings.Fields(`group.coordinator.rebalance.protocols`),
+		strict:   true,
+		harmless: strings.Fields(`*consumer*streams* *streams*consumer*`),
 	},
 	{
 		reason: "Kafka 4 no longer has it",
 		names: strings.Fields(`zookeeper.* broker.id.generation.enable reserved.broker.max.id
 			inter.broker.protocol.version log.message.format.version log.message.downconversion.enable
 			offsets.commit.required.acks controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms
-			password.encoder.*`),
+			password.encoder.* group.coordinator.new.enable group.share.enable`),
 	},
 	{
-		reason: "Highwater has no equivalent",
-		names: strings.Fields(`group.streams.*.plugin.class group.streams.assignor.offload.enable
-			group.share.assignors group.share.*.class.name
-			group.share.initialize.retry.interval.ms share.coordinator.* remote.log.metadata.*
-			remote.log.storage.manager.* delegation.token.expiry.* delegation.token.max.lifetime.ms sasl.kerberos.*
-			unstable.*`),
+		reason: "share groups keep their state in __consumer_offsets, so the offsets.topic keys apply",
+		names:  strings.Fields(`share.coordinator.* group.share.initialize.retry.interval.ms`),
+	},
+	{
+		reason: "the feature that it tunes is not implemented",
+		names: strings.Fields(`remote.log.metadata.* remote.log.storage.manager.* delegation.token.expiry.*
+			delegation.token.max.lifetime.ms sasl.kerberos.* unstable.*`),
 	},
 	{
 		reason: "Highwater cannot load Java plug-ins, and behaves like the built-in one",
 		names: strings.Fields(`alter.config.policy.class.name create.topic.policy.class.name
-			client.quota.callback.class principal.builder.class replica.selector.class
+			client.quota.callback.class principal.builder.class
 			sasl.server.callback.handler.class sasl.oauthbearer.jwt.validator.class ssl.engine.factory.class
-			security.providers`),
+			security.providers group.streams.*.plugin.class group.share.assignors group.share.*.class.name`),
 		strict: true,
-		harmless: strings.Fields(`*.DefaultKafkaPrincipalBuilder *.RackAwareReplicaSelector *.DefaultJwtValidator
-			*.BrokerJwtValidator *.OAuthBearerValidatorCallbackHandler`),
+		harmless: []string{
+			kafkaSecurity + "authenticator.DefaultKafkaPrincipalBuilder", kafkaSecurity + "ssl.DefaultSslEngineFactory",
+			kafkaSecurity + "oauthbearer.DefaultJwtValidator", kafkaSecurity + "oauthbearer.BrokerJwtValidator",
+			kafkaSecurity + "oauthbearer.*OAuthBearerValidatorCallbackHandler",
+			"org.apache.kafka.server.share.*.Default*", "simple",
+		},
 	},
 	{
 		reason: "values are not substituted; use HIGHWATER_ environment variables",
@@ -115,9 +154,9 @@ var kafkaKeys = []kafkaKey{
 	},
 	{
 		reason:   "sasl.enabled.mechanisms is enough, and 'highwater user' manages the users",
-		names:    strings.Fields(`sasl.jaas.config`),
+		names:    []string{jaasConfig},
 		strict:   true,
-		harmless: strings.Fields(`*.ScramLoginModule* *.OAuthBearerLoginModule*`),
+		harmless: []string{scramModule + "*", oauthModule + "*"}, // jaas.go checks the options of the latter
 	},
 	{
 		reason: "keys and certificates come from ssl.keystore.location and ssl.truststore.location",

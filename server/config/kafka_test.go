@@ -65,7 +65,31 @@ func TestLoad_KafkaKeys(t *testing.T) {
 		{text: "sasl.something.new=secret", err: "unknown key"},
 		{text: "create.topic.policy.class.name=a.B", err: "plug-ins"},
 		{text: "listener.name.a.plain.sasl.jaas.config=a.PlainLoginModule user_a=secret", err: "highwater user"},
-		{text: "listener.name.a.scram-sha-256.sasl.jaas.config=a.ScramLoginModule secret", warning: "no effect"},
+		{text: "listener.name.a.scram-sha-256.sasl.jaas.config=" + scramModule + " secret", warning: "no effect"},
+		{text: "listener.name.a.scram-sha-256.sasl.jaas.config=a.ScramLoginModule secret", err: "highwater user"},
+		{text: "principal.builder.class=com.example.DefaultKafkaPrincipalBuilder", err: "plug-ins"},
+		{text: "replica.selector.class=" + metadata.RackAwareSelector},
+		{text: "replica.selector.class=com.example.RackAwareReplicaSelector", err: metadata.RackAwareSelector},
+		{text: "group.coordinator.rebalance.protocols=classic", err: "always enabled"},
+		{text: "group.coordinator.rebalance.protocols=classic,consumer,streams", warning: "always enabled"},
+		{text: "max.incremental.fetch.session.cache.slots=0", err: "cannot be turned off"},
+		{text: "max.incremental.fetch.session.cache.slots=2000", warning: "memory budget"},
+		{text: "remote.log.manager.fetch.max.bytes.per.second=1000", err: "quota"},
+		{text: "remote.log.storage.system.enable=true", err: "set remote.storage.url"},
+		{text: "remote.log.storage.system.enable=false;remote.storage.url=file:///r", err: "remove one"},
+		{text: "ssl.provider=BCJSSE", err: "Java providers"},
+		{text: "log.retention.hours=0", err: "-1 for no limit"},
+		{text: "log.retention.ms=1;log.retention.hours=0"},
+		{text: "node.id=1;broker.id=2", err: "differs from node.id=1"},
+		{text: "listeners=SASL_PLAINTEXT://h:1;sasl.kerberos.service.name=kafka", err: "GSSAPI"},
+		{text: "listener.name.plaintext.max.connections=5"},
+		{text: "listener.name.plaintext.max.connections=x", err: "not an integer"},
+		{text: "listener.name.plaintext.num.network.threads=5", warning: "cannot be set for one listener"},
+		{text: "listener.name.plaintext.max.connection.creation.rate=5", err: "max.connection.rate.per.ip"},
+		{text: "listener.name.plaintext.plain.ssl.client.auth=required", err: "unknown key"},
+		{text: "listener.name.plaintext.scram-sha-1.connections.max.reauth.ms=1", err: "unknown key"},
+		{text: "listener.name.typo.max.connections=5", err: "unknown key"},
+		{text: ProtocolMap + "=B:SSL;listener.name.b.ssl.client.auth=required", warning: "does not have that listener"},
 		{text: "ssl.keystore.password=secret", warning: "PEM"},
 		{text: "cruise.control.metrics.topic=a", warning: "plug-in"},
 		{text: "log.flush.interval.ms=1", warning: "flushed before"},
@@ -79,6 +103,15 @@ func TestLoad_KafkaKeys(t *testing.T) {
 			strings.Contains(fmt.Sprint(err, got.Warnings), "secret") {
 			t.Errorf("%+v: got error %v, warnings %v", c, err, got.Warnings)
 		}
+	}
+}
+
+func TestLoad_RefusesKafkaKeysInVariablesToo(t *testing.T) {
+	if _, err := loadLines(t, "", "HIGHWATER_SSL_CIPHER_SUITES=a"); !strings.Contains(fmt.Sprint(err), "cipher") {
+		t.Errorf("got %v, want an error about cipher suites", err)
+	}
+	if _, err := loadLines(t, "", "HIGHWATER_PORT=tcp://10.0.0.1:9092"); err != nil {
+		t.Errorf("a variable of Kubernetes: got %v, want no error", err)
 	}
 }
 

@@ -115,8 +115,7 @@ func serverKeys() []Key {
 			set: func(c *Config, v string) error { return parseListeners(&c.Advertised, &c.PeerAdvertised, v) }},
 		{Name: Rack, Type: "string", Default: "", Kafka: Rack,
 			Doc: "The broker's rack or availability zone, if any. Replicas of new partitions are spread across " +
-				"racks, and a consumer with a matching client.rack fetches from the replica in its rack, even if " +
-				"that is a follower.",
+				"racks. " + metadata.ReplicaSelector + " lets consumers fetch from the replica in their rack.",
 			set: func(c *Config, v string) error { c.Rack = v; return nil }},
 		{Name: Quorum, Type: "list of ID@HOST:PORT", Default: "", Kafka: Quorum,
 			Doc: "Voters of the metadata quorum and their inter-broker addresses. Use the same list on every " +

@@ -81,6 +81,7 @@ func Load(file string, env []string, flags []Setting) (Config, error) {
 		problems.add(Setting{}, err)
 	}
 	settings, repeated := lastOfEach(settings)
+	problems.add(Setting{}, checkNodeID(settings))
 	variables, ignored := fromEnv(env)
 	c, err := merge(slices.Concat(settings, variables, flags))
 	problems.add(Setting{}, err)
@@ -138,6 +139,7 @@ func merge(settings []Setting) (Config, error) {
 	if c.TopologyValid {
 		c.adjustToTopology()
 	}
+	c.checkKafkaRules(settings, &problems)
 	if c.Value(metadata.UncleanElection) == "true" {
 		c.warnf(lookup(settings, metadata.UncleanElection),
 			"acknowledged records are lost when all in-sync replicas of a partition are down")
@@ -176,7 +178,7 @@ func fromEnv(env []string) (settings []Setting, ignored []string) {
 		switch {
 		case !strings.HasPrefix(name, envPrefix):
 		case strings.HasPrefix(name, envPrefix+"CLIENT_"): // Commands that run beside the broker read these.
-		case aliases[keyOfEnv(name)] != "":
+		case aliases[keyOfEnv(name)] != "", isRefusedVariable(name, value):
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})
 		case isPerListener(name), slices.ContainsFunc(keys, func(k Key) bool { return resembles(name, k.Env) }):
 			settings = append(settings, Setting{Key: name, Value: value, Where: name})
@@ -185,6 +187,13 @@ func fromEnv(env []string) (settings []Setting, ignored []string) {
 		}
 	}
 	return settings, ignored
+}
+
+// isRefusedVariable reports whether a variable gives one of Kafka's keys a value that must not be ignored. The keys of
+// addresses do not count, because other software sets variables of those names.
+func isRefusedVariable(name, value string) bool {
+	k := kafkaKeyOf(keyOfEnv(name))
+	return k != nil && k.refuses(strings.TrimSpace(value)) && !slices.Contains(k.names, "port")
 }
 
 // resembles reports whether a variable is the known one or a likely misspelling of it. A name such as

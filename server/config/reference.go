@@ -48,6 +48,9 @@ func Reference() string {
 		if k.strict {
 			result = strings.TrimSuffix("Error, unless empty or "+code(k.harmless...), " or ")
 		}
+		if k.refused != nil {
+			result = "Error if " + code(k.refused...)
+		}
 		row(code(k.names...), result, k.reason)
 	}
 	return b.String()

@@ -25,6 +25,8 @@ const (
 	ClientAuth         = "ssl.client.auth"
 	BrokerName         = "ssl.broker.certificate.name"
 	Mechanisms         = "sasl.enabled.mechanisms"
+	MaxReauth          = "connections.max.reauth.ms"
+	FailureDelay       = "connection.failed.authentication.delay.ms"
 	MaxSASLReceive     = "sasl.server.max.receive.size"
 	JWKSURL            = "sasl.oauthbearer.jwks.endpoint.url"
 	Audience           = "sasl.oauthbearer.expected.audience"
@@ -49,9 +51,13 @@ const HTTPName = "HTTP"
 // listenerPrefix starts a key that applies to one listener: listener.name.NAME.KEY.
 const listenerPrefix = metadata.ListenerPrefix
 
-// Security holds the TLS and SASL settings of one listener.
+// oauthPrefix follows a listener's prefix in a key that applies only to OAUTHBEARER.
+const oauthPrefix = "oauthbearer."
+
+// Security holds the TLS and SASL settings of one listener, and its limit on connections.
 type Security struct {
-	Protocol Protocol
+	Protocol       Protocol
+	MaxConnections *int // nil if only the broker's limit applies
 
 	Keystore, PrivateKey, Truststore string // paths of PEM files
 	ClientAuth                       tls.ClientAuthType
@@ -60,11 +66,13 @@ type Security struct {
 	BrokerName                       string // DNS name that marks a certificate as that of any broker; may be empty
 
 	Mechanisms   []string
-	MaxSession   time.Duration // 0 means no limit
+	MaxSession   time.Duration // 0 means no limit; see MaxSessionOf
 	FailureDelay time.Duration
-	MaxReceive   int32 // bytes in a request before authentication
+	MaxReceive   int32                    // bytes in a request before authentication
+	maxSessions  map[string]time.Duration // by mechanism, where one has its own
 
 	JWKS                 *url.URL
+	JWKSTruststore       string // PEM file with the authorities of the key server; "" for those of the system
 	JWKSRefresh          time.Duration
 	Audiences            []string
 	Issuer, SubjectClaim string
@@ -76,6 +84,14 @@ type Security struct {
 // Authenticates reports whether every client must prove its identity.
 func (s *Security) Authenticates() bool {
 	return s.Protocol.SASL() || s.Protocol.TLS() && s.ClientAuth == tls.RequireAndVerifyClientCert
+}
+
+// MaxSessionOf returns the time after which a client of a SASL mechanism must authenticate again, or 0 for no limit.
+func (s *Security) MaxSessionOf(mechanism string) time.Duration {
+	if limit, own := s.maxSessions[mechanism]; own {
+		return limit
+	}
+	return s.MaxSession
 }
 
 // SecurityOf returns the settings of a client listener, event.PeerListener or HTTPName.
@@ -116,6 +132,18 @@ var listenerKeys = sync.OnceValue(func() []Key {
 		}
 	}
 	return keys
+})
+
+// prefixedKeys returns listenerKeys, and the keys that the server reads only with the prefix of a listener.
+var prefixedKeys = sync.OnceValue(func() []Key {
+	return append(slices.Clone(listenerKeys()), Key{
+		Name: MaxConns, Env: EnvName(MaxConns), Type: "int", Default: "2147483647",
+		Doc: "Maximum number of connections on the listener. They also count towards the broker's limit.",
+		set: func(c *Config, v string) error {
+			c.security.MaxConnections = new(int)
+			return parseInt(c.security.MaxConnections, v, 0, math.MaxInt32)
+		},
+	})
 })
 
 func tlsKeys() []Key {
@@ -172,11 +200,12 @@ func saslKeys() []Key {
 				c.security.Mechanisms, err = parseEnumList(v, ScramSHA256, ScramSHA512, Plain, OAuthBearer)
 				return err
 			}},
-		{Name: "connections.max.reauth.ms", Type: "milliseconds", Default: "0",
+		{Name: MaxReauth, Type: "milliseconds", Default: "0",
 			Doc: "Milliseconds after which a SASL client must authenticate again; 0 means no limit. A session also " +
-				"ends when its token expires.",
+				"ends when its token expires. The prefix " + listenerPrefix + "NAME.MECHANISM. sets it for one " +
+				"mechanism.",
 			set: func(c *Config, v string) error { return parseUnits(&c.security.MaxSession, v, time.Millisecond) }},
-		{Name: "connection.failed.authentication.delay.ms", Type: "milliseconds", Default: "100",
+		{Name: FailureDelay, Type: "milliseconds", Default: "100",
 			reportAs: event.ConfigTypeInt,
 			Doc:      "Milliseconds between a failed SASL request and its response.",
 			set: func(c *Config, v string) error {
@@ -279,9 +308,7 @@ func (c *Config) resolveSecurity(settings []Setting) error {
 	}
 	for _, s := range settings {
 		if isPerListener(s.Key) && !used[s.Key] && kafkaKeyOf(s.Key) == nil {
-			problems.add(Setting{Where: s.Where}, fmt.Errorf(
-				"unknown key %q: %s must be followed by one of %s and a TLS or SASL key",
-				s.Key, listenerPrefix, strings.ToLower(strings.Join(names, ", "))))
+			problems.add(Setting{Where: s.Where}, c.checkUnusedPrefixed(s, names))
 		}
 	}
 	for _, name := range names {
@@ -292,28 +319,81 @@ func (c *Config) resolveSecurity(settings []Setting) error {
 	return problems.orNil()
 }
 
-// resolveListener applies the general settings and then the listener's own, and marks their keys as used. It follows
-// the order of listenerKeys, so that a listener with its own keystore does not inherit a private key.
+// checkUnusedPrefixed warns about a key with a listener's prefix that none of the enabled listeners has read. It is an
+// error if the key or the listener may be misspelled, or if the operator may rely on it for security.
+func (c *Config) checkUnusedPrefixed(s Setting, enabled []string) error {
+	key := s.Key
+	if strings.HasPrefix(key, envPrefix) {
+		key = keyOfEnv(key)
+	}
+	prefixes := func(listener string) bool { // a variable has _ for both . and _
+		return strings.HasPrefix(EnvName(key), EnvName(listenerPrefix+listener+"."))
+	}
+	switch base := withoutPrefix(key); {
+	case base == key:
+	case !slices.ContainsFunc(enabled, prefixes):
+		if slices.ContainsFunc(slices.Collect(maps.Keys(c.protocols)), prefixes) { // a file that several nodes share
+			c.warnf(s, "no effect: this node does not have that listener")
+			return nil
+		}
+	case base == MaxConns && (prefixes(event.PeerListener) || prefixes(HTTPName)):
+		c.warnf(s, "no effect: the broker derives this listener's limit from the limit on open files")
+		return nil
+	case !securityScope.MatchString(base) && base != MaxReauth && base != MaxConns:
+		c.warnf(s, "no effect: %s cannot be set for one listener", base)
+		return nil
+	}
+	return fmt.Errorf("unknown key %q: %s must be followed by one of %s and a TLS or SASL key, or %s",
+		s.Key, listenerPrefix, strings.ToLower(strings.Join(enabled, ", ")), MaxConns)
+}
+
+// resolveListener applies the general settings, the listener's own and those of its mechanisms, and marks their keys as
+// used. It follows the order of listenerKeys, so that a listener with its own keystore does not inherit a private key.
 func (c *Config) resolveListener(
 	name string, p Protocol, settings []Setting, used map[string]bool, problems *Problems,
 ) *Security {
-	own, prefix := Config{security: c.security}, listenerPrefix+strings.ToLower(name)+"."
-	for _, prefix := range []string{"", prefix, prefix + "oauthbearer."} {
-		env := EnvName(prefix)
-		for _, k := range listenerKeys() {
+	// apply sets the keys that begin with start, if they are given under a prefix, and reports whether any was.
+	apply := func(to *Config, prefix, start string) (found bool) {
+		keys, env := prefixedKeys(), EnvName(prefix)
+		if prefix == "" || name == event.PeerListener || name == HTTPName {
+			keys = listenerKeys()
+		}
+		for _, k := range keys {
+			if !strings.HasPrefix(k.Name, start) {
+				continue
+			}
 			for _, s := range settings {
 				if !isJoined(s.Key, prefix, k.Name) && !isJoined(s.Key, env, k.Env[len(envPrefix):]) {
 					continue
 				}
-				used[s.Key] = true
-				if err := k.set(&own, s.Value); prefix != "" { // merge reports the others
+				used[s.Key], found = true, true
+				if err := k.set(to, s.Value); prefix != "" { // merge reports the others
 					problems.add(Setting{Key: prefix + k.Name, Where: s.Where}, err)
 					c.values[prefix+k.Name] = k.canonical(s.Value)
 				}
 			}
 		}
-		if prefix == "" && (p.SASL() || name == HTTPName) {
-			own.security.ClientAuth = tls.NoClientCert // KIP-684
+		return found
+	}
+
+	own, prefix := Config{security: c.security}, listenerPrefix+strings.ToLower(name)+"."
+	apply(&own, "", "")
+	if p.SASL() || name == HTTPName {
+		own.security.ClientAuth = tls.NoClientCert // KIP-684
+	}
+	apply(&own, prefix, "")
+	apply(&own, prefix+oauthPrefix, "sasl."+oauthPrefix)
+	own.security.maxSessions = map[string]time.Duration{}
+	var scratch Config
+	for _, mechanism := range []string{ScramSHA256, ScramSHA512, Plain, OAuthBearer} {
+		if apply(&scratch, prefix+strings.ToLower(mechanism)+".", MaxReauth) {
+			own.security.maxSessions[mechanism] = scratch.security.MaxSession
+		}
+	}
+	for _, s := range settings {
+		// A key that normalize has made of a variable has a dot for each _ in the listener's name.
+		if strings.HasSuffix(s.Key, jaasConfig) && EnvName(s.Key) == EnvName(prefix+oauthPrefix+jaasConfig) {
+			own.security.JWKSTruststore, _ = parseOAuthOptions(s.Value) // checkUndeclared reports the error
 		}
 	}
 	own.security.Protocol = p

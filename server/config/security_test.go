@@ -2,8 +2,10 @@ package config
 
 import (
 	"crypto/tls"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // loadWords loads properties that are separated by spaces.
@@ -86,6 +88,53 @@ func TestSecurity_ListenersOverrideTheGeneralKeys(t *testing.T) {
 	s := c.SecurityOf("SASL_SSL")
 	if s.Keystore != "own" || s.PrivateKey != "" || s.Issuer != "i" || s.ClientAuth != tls.NoClientCert {
 		t.Errorf("SASL_SSL: %+v", s)
+	}
+}
+
+// Apache Kafka 4.4.0 prefers a mechanism's value to the listener's, and that to the broker's (KIP-368).
+func TestSecurity_SessionLimitOfOneMechanism(t *testing.T) {
+	const own = " listener.name.sasl_plaintext."
+	c, err := loadWords("listeners=SASL_PLAINTEXT://h:1 " + MaxReauth + "=1000" + own + MaxReauth + "=2000" +
+		own + "scram-sha-512." + MaxReauth + "=3000" + own + "oauthbearer." + MaxReauth + "=0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for mechanism, want := range map[string]time.Duration{
+		ScramSHA256: 2 * time.Second, ScramSHA512: 3 * time.Second, OAuthBearer: 0,
+	} {
+		if got := c.SecurityOf("SASL_PLAINTEXT").MaxSessionOf(mechanism); got != want {
+			t.Errorf("%s: got %s, want %s", mechanism, got, want)
+		}
+	}
+}
+
+// Apache Kafka 4.4.0 verifies the key server with the truststore in the options of the login module (KIP-768).
+func TestSecurity_OAuthLoginModuleOptions(t *testing.T) {
+	const key = "listener.name.sasl_plaintext.oauthbearer." + jaasConfig
+	const pem = ` ssl.truststore.type="PEM";`
+	for _, c := range []struct{ options, truststore, wantError string }{
+		{`unsecuredLoginStringClaim_sub="x" ssl.truststore.location="ca.pem"` + pem, "ca.pem", ""},
+		{`clientSecret='hunter2 a="b";' ssl.truststore.location = "/a b/\"c\""` + pem, `/a b/"c"`, ""},
+		{`;`, "", ""},
+		{`ssl.truststore.location="ca.jks" ssl.truststore.password="hunter2";`, "", "PEM"},
+		{`ssl.keystore.location="hunter2";`, "", "ssl.keystore.location is not supported"},
+		{`unsecuredValidatorRequiredScope="hunter2";`, "", "unsecuredValidatorRequiredScope"},
+		{`oauth.valid.issuer.uri="hunter2";`, "", "oauth.valid.issuer.uri"},
+		{`clientSecret="hunter2`, "", "not of the form"},
+	} {
+		got, err := Load("", nil, []Setting{
+			{Key: Listeners, Value: "SASL_PLAINTEXT://h:1"},
+			{Key: key, Value: oauthModule + " required " + c.options},
+		})
+		switch text := fmt.Sprint(err); {
+		case (err == nil) != (c.wantError == ""), !strings.Contains(text, c.wantError),
+			strings.Contains(text, "hunter2"):
+			t.Errorf("%s: got error %v, want %q and no password", c.options, err, c.wantError)
+		case err != nil:
+		case got.SecurityOf("SASL_PLAINTEXT").JWKSTruststore != c.truststore,
+			(got.Warnings == nil) == (c.truststore == ""):
+			t.Errorf("%s: got %+v and warnings %v", c.options, got.SecurityOf("SASL_PLAINTEXT"), got.Warnings)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -19,6 +20,8 @@ type clients struct {
 	open  int          // open client connections
 	limit atomic.Int64 // of open; read without mu too
 	peers peerLimits
+	// byListener counts the open connections of the client listeners, which their settings identify.
+	byListener map[*config.Security]int
 	// staticLimit is the limit without a dynamic value. reserved counts the connections that claimReserve has admitted.
 	staticLimit int64
 	reserved    atomic.Int64
@@ -47,6 +50,7 @@ type queuedReply struct {
 
 func newClients(limit, workers int, returnBuffers func([]*event.Buffer)) *clients {
 	cs := &clients{staticLimit: int64(limit), peers: peerLimits{descriptors: files.MaxConnections()}}
+	cs.byListener = make(map[*config.Security]int)
 	cs.limit.Store(int64(limit))
 	for range workers {
 		cs.groups = append(cs.groups, newConnGroup(returnBuffers))
@@ -84,6 +88,7 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 	}
 	if c.listener != nil {
 		c.silent = cs.silent.PushBack(c)
+		cs.byListener[c.listener.security]++
 	}
 	c.id = cs.next
 	setup()
@@ -96,11 +101,19 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 
 // makeRoom reports whether the client connection c may be added. The caller holds mu.
 func (cs *clients) makeRoom(c *connection) bool {
+	if cs.isFull(c.listener) {
+		return cs.evictSilent(c.listener)
+	}
 	if cs.open >= cs.peers.leftForClients() {
-		return cs.evictSilent()
+		return cs.evictSilent(nil)
 	}
 	open := int64(cs.open)
-	return open < cs.limit.Load() || open < cs.staticLimit && cs.claimReserve(c) || cs.evictSilent()
+	return open < cs.limit.Load() || open < cs.staticLimit && cs.claimReserve(c) || cs.evictSilent(nil)
+}
+
+// isFull reports whether l, which may be nil, has reached a max.connections of its own. The caller holds mu.
+func (cs *clients) isFull(l *listener) bool {
+	return l != nil && l.security.MaxConnections != nil && cs.byListener[l.security] >= *l.security.MaxConnections
 }
 
 // claimReserve reports whether c may exceed a dynamic max.connections that is below the static one. A few connections
@@ -127,6 +140,9 @@ func (cs *clients) remove(c *connection) {
 		cs.peers.open[c.class()]--
 	} else {
 		cs.open--
+	}
+	if c.listener != nil {
+		cs.byListener[c.listener.security]--
 	}
 	cs.forgetSilent(c)
 	g := cs.groups[cs.workerOf(c.id)]

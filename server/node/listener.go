@@ -203,7 +203,7 @@ func (s *Server) reject(c *connection, reason metrics.RejectReason) {
 	_ = c.socket.Close() // nothing was written to it
 	switch reason {
 	case metrics.TooMany:
-		if s.reportExhausted(c, client) {
+		if s.reportListenerFull(c.listener, client) || s.reportExhausted(c, client) {
 			return
 		}
 		s.reportConnectionsFull()
@@ -216,4 +216,16 @@ func (s *Server) reject(c *connection, reason metrics.RejectReason) {
 		s.warnings.warn("rate limit", "connection rejected: max.connection.rate.per.ip exceeded: raise it, or give "+
 			"the address a "+event.QuotaConnections+" quota", "client", client)
 	}
+}
+
+// reportListenerFull reports a rejected connection and returns true, if the limit of its listener is the cause.
+func (s *Server) reportListenerFull(l *listener, client string) bool {
+	s.clients.mu.Lock()
+	full := s.clients.isFull(l)
+	s.clients.mu.Unlock()
+	if full {
+		s.warnings.warn("listener limit", "connection rejected: the listener's own max.connections is reached",
+			"client", client, "listener", l.name, "limit", *l.security.MaxConnections)
+	}
+	return full
 }

@@ -264,6 +264,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			if body, ok := out.Body.(interface{ SetClientHost(ip string) }); ok && c.identity != nil {
 				body.SetClientHost(c.identity.Host)
 			}
+			c.warnOfZeroTimeout(out.Body)
 			taken[expected] = r
 			expected++
 			c.events = append(c.events, event.Event{

@@ -63,9 +63,12 @@ func (cs *clients) forgetSilent(c *connection) {
 }
 
 // evictSilent closes the oldest connection that has sent no request, and reports whether there was one. That counts
-// as open until its goroutines end. The caller holds mu.
-func (cs *clients) evictSilent() bool {
+// as open until its goroutines end. If of is not nil, it must belong to that listener. The caller holds mu.
+func (cs *clients) evictSilent(of *listener) bool {
 	oldest := cs.silent.Front()
+	for of != nil && oldest != nil && oldest.Value.(*connection).listener.security != of.security {
+		oldest = oldest.Next()
+	}
 	if oldest == nil {
 		return false
 	}

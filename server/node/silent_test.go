@@ -54,6 +54,32 @@ func TestSilentConnection_OldestGivesWayAtTheLimit(t *testing.T) {
 	}
 }
 
+func TestMaxConnections_OfOneListener(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), "listeners=PLAINTEXT://127.0.0.1:0,OUT://127.0.0.1:0",
+		"listener.security.protocol.map=OUT:PLAINTEXT", "listener.name.out.max.connections=1")
+	dialOut := func() net.Conn {
+		socket := must(net.Dial("tcp", s.Addresses()[1]))
+		t.Cleanup(func() { _ = socket.Close() })
+		return socket
+	}
+	other, silent, active := dialRaw(t, s), dialOut(), dialOut()
+	waitClosed(t, silent, "the listener's silent connection")
+	if !responds(t, active, apiVersions(1)) || !responds(t, other, apiVersions(1)) {
+		t.Fatal("a connection within the limits was closed")
+	}
+	if responds(t, dialOut(), apiVersions(1)) {
+		t.Error("a connection was admitted above the listener's limit")
+	}
+	_ = active.Close()
+	for deadline := time.Now().Add(time.Minute); !responds(t, dialOut(), apiVersions(1)); {
+		if time.Now().After(deadline) {
+			t.Fatal("the listener stays full after its connection has closed")
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
+
 func TestMaxConnections_IsDynamic(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, t.TempDir(), "max.connections=100")

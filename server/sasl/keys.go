@@ -174,6 +174,10 @@ func (c *keyCache) fetch(ctx context.Context) ([]byte, error) {
 		}
 		return nil
 	}}
+	client.Transport, err = keyServerTransport(c.settings.JWKSTruststore)
+	if err != nil {
+		return nil, err
+	}
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err

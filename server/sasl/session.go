@@ -43,6 +43,9 @@ func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 		if settings.JWKS.Scheme == "file" {
 			return a, a.keys.load(context.Background())
 		}
+		if _, err := keyServerTransport(settings.JWKSTruststore); err != nil {
+			return nil, err
+		}
 		host := settings.JWKS.Hostname()
 		if settings.JWKS.Scheme == "http" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
 			log.Warn("an attacker on the network can replace the keys that sign tokens: use https in "+config.JWKSURL,
@@ -244,7 +247,8 @@ func (s *Session) advance(ctx context.Context, image *metadata.Image, message []
 		return "", fmt.Errorf("user %.100q tried to reauthenticate as %.100q", s.user, o.user)
 	}
 	s.user, s.expires, s.exchange = o.user, o.expires, nil
-	if limit := s.listener.settings.MaxSession; limit > 0 && (o.expires.IsZero() || time.Until(o.expires) > limit) {
+	limit := s.listener.settings.MaxSessionOf(s.mechanism)
+	if limit > 0 && (o.expires.IsZero() || time.Until(o.expires) > limit) {
 		s.expires = time.Now().Add(limit)
 	}
 	return o.challenge, nil

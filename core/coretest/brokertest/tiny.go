@@ -3,6 +3,7 @@ package brokertest
 import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -63,6 +64,8 @@ func Tiny(source *rand.Source) broker.Config {
 	inherit(&c.Metadata, &base.Metadata)
 	inherit(&c.Shards[0], &base.Shards[0])
 	AllowAnyTimestamps(&c)
+	c.Server.Defaults = append(c.Server.Defaults,
+		event.ConfigEntry{Key: metadata.ReplicaSelector, Value: metadata.RackAwareSelector})
 	return c
 }
 

@@ -57,7 +57,8 @@ external:
   allowAnonymous: false
 
 racks:
-  # Whether to spread the brokers over the nodes' zones, and to use each zone as broker.rack.
+  # Whether to spread the brokers over the nodes' zones, and to use each zone as broker.rack. Consumers read in
+  # their own zone only if the brokers also have replica.selector.class.
   enabled: false
   # Kubernetes copies the zone to the pod from 1.35 on. Set this on 1.33 or 1.34 with PodTopologyLabelsAdmission.
   featureGateEnabled: false

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // fetchCounter counts a client's Fetch response bytes per broker.
@@ -38,8 +40,9 @@ func TestReadReplica_ConsumersReadInTheirRack(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for id := 1; id <= members; id++ {
-		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(id)), fmt.Appendf(nil, "broker.rack=rack-%d\n", id),
-			0o600); err != nil {
+		text := fmt.Appendf(nil, "broker.rack=rack-%d\n%s=%s\n", id, metadata.ReplicaSelector,
+			metadata.RackAwareSelector)
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(id)), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

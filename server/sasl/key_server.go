@@ -1,0 +1,29 @@
+package sasl
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"os"
+)
+
+// keyServerTransport returns the transport for one fetch of a key set. It trusts only the authorities in the PEM file
+// truststore, or those of the system if that is "". The file is read each time, so that it can be replaced.
+func keyServerTransport(truststore string) (http.RoundTripper, error) {
+	if truststore == "" {
+		return http.DefaultTransport, nil
+	}
+	const option = "the option ssl.truststore.location in sasl.jaas.config"
+	text, err := os.ReadFile(truststore)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", option, err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s: %s has no certificate in PEM format", option, truststore)
+	}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots},
+	}, nil
+}
