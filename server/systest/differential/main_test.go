@@ -69,7 +69,7 @@ func TestDifferential(t *testing.T) {
 	if !slices.ContainsFunc(scenarios, func(s scenario) bool { return only.MatchString(s.name) }) {
 		t.Fatalf("no scenario matches %q", only)
 	}
-	known := readKnown(t)
+	known := readKnown(t, "testdata/known.txt")
 	ours := target.Highwater(t, highwater, 1, slices.Concat(properties, authorizerProperties)...)
 	theirs := target.Kafka(t, 1, slices.Concat(properties, authorizerProperties, kafkaProperties)...)
 	versions := prepare(t, theirs)
@@ -91,10 +91,8 @@ func TestDifferential(t *testing.T) {
 		}
 		fmt.Printf("differential: %-28s %9d %7d %11d\n", sc.name, responses, explained, len(differences)-explained)
 	}
-	for pattern, used := range known {
-		if !used && only.String() == "" && testsize.AtLeast(testsize.Nightly) {
-			t.Errorf("no difference matches %q; remove it from testdata/known.txt", pattern)
-		}
+	if only.String() == "" && testsize.AtLeast(testsize.Nightly) {
+		known.checkAllUsed(t)
 	}
 }
 
@@ -170,18 +168,18 @@ func compare(sc scenario, theirs, ours *session) (responses int, differences map
 	return responses, differences
 }
 
-// knownDifferences holds the patterns of testdata/known.txt, and whether each has matched.
+// knownDifferences holds the patterns of a file such as testdata/known.txt, and whether each has matched.
 type knownDifferences map[*regexp.Regexp]bool
 
-func readKnown(t *testing.T) knownDifferences {
-	text, err := os.ReadFile("testdata/known.txt")
+func readKnown(t *testing.T, path string) knownDifferences {
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	known := knownDifferences{}
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		if !strings.HasPrefix(paragraph, "#") {
-			t.Fatalf("testdata/known.txt gives no reason for %s", paragraph)
+			t.Fatalf("%s gives no reason for %s", path, paragraph)
 		}
 		for line := range strings.SplitSeq(paragraph, "\n") {
 			if !strings.HasPrefix(line, "#") {
@@ -199,4 +197,12 @@ func (k knownDifferences) explains(difference string) (found bool) {
 		}
 	}
 	return found
+}
+
+func (k knownDifferences) checkAllUsed(t *testing.T) {
+	for pattern, used := range k {
+		if !used {
+			t.Errorf("no difference matches %q; remove it from its file in testdata", pattern)
+		}
+	}
 }

@@ -15,6 +15,9 @@ import (
 // tree is a struct, with keys like ".Field", or a list of structs, with keys like "[name]". Its leaves are strings.
 type tree map[string]any
 
+// orderKey is the key of a list that has the keys of its elements, as a []string in the order of the response.
+const orderKey = " order"
+
 // ignored lists the fields that are free text, or that differ between any two clusters.
 var ignored = []string{"Version", "ErrorMessage", "StatusDetail", "Documentation", "Port", "ClusterID", "UnknownTags"}
 
@@ -87,6 +90,7 @@ func (s *session) normalizeBytes(field string, b []byte) any {
 
 func (s *session) normalizeList(field string, v reflect.Value) tree {
 	list := tree{}
+	var order []string
 	for i := range v.Len() {
 		element := s.normalize(field, v.Index(i).Interface())
 		key := element
@@ -103,7 +107,9 @@ func (s *session) normalizeList(field string, v reflect.Value) tree {
 			name += "'"
 		}
 		list[name] = element
+		order = append(order, name)
 	}
+	list[orderKey] = order
 	return list
 }
 
@@ -153,10 +159,20 @@ func diff(path string, theirs, ours any) (found []string) {
 	}
 	all := maps.Clone(a)
 	maps.Copy(all, b)
+	delete(all, orderKey)
+	if want, got := commonOrder(a, b), commonOrder(b, a); want != got {
+		found = append(found, fmt.Sprintf("%s order: Kafka %s, Highwater %s", path, summary(want), summary(got)))
+	}
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		found = append(found, diff(path+key, a[key], b[key])...)
 	}
 	return found
+}
+
+// commonOrder returns the keys of the elements of list that other has too, in the order of list.
+func commonOrder(list, other tree) string {
+	order, _ := list[orderKey].([]string) // a struct has none
+	return strings.Join(slices.DeleteFunc(slices.Clone(order), func(key string) bool { return other[key] == nil }), "")
 }
 
 func summary(value any) string {
@@ -182,6 +198,7 @@ func TestDiff(t *testing.T) {
 		normalize(partition{0, 5, nil}, partition{1, 5, nil}, partition{2, 5, nil}),
 		normalize(partition{1, 7, new("")}, partition{0, 7, nil}, partition{2, 8, nil}, partition{2, 8, nil}))
 	want := []string{
+		" order: Kafka '[0][1][2]', Highwater '[1][0][2]'",
 		"[1].Metadata: Kafka 'null', Highwater ''",
 		"[2].ProducerID: Kafka 'producer0', Highwater 'producer1'",
 		"[2]': Kafka absent, Highwater present",

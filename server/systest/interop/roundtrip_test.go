@@ -3,6 +3,7 @@ package interop
 import (
 	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 func init() {
 	register(
 		scenario{name: "kcat codecs and DumpLogSegments", run: roundTrip},
+		scenario{name: "tool DumpLogSegments compacted", run: dumpCompacted},
 		scenario{name: "confluent-kafka codecs", run: func(e *env) {
 			e.run(python(e, "testdata/python/roundtrip.py", e.cluster.Bootstrap()))
 		}},
@@ -72,6 +74,30 @@ func roundTrip(shared *env) {
 			e.Errorf("no stored batch has the codec %s", codec)
 		}
 	}
+}
+
+// dumpCompacted follows docs/internals/formats/segment.md: DumpLogSegments of Kafka 4.4.0 takes the base offset from a
+// file's name, so it reads a compacted segment only as a copy without the revision.
+func dumpCompacted(shared *env) {
+	e := newEnv(shared.T, target.Highwater(shared, highwater, 1, "log.cleaner.backoff.ms=500"), shared.topic)
+	log := newTransactionLog(e, 1)
+	log.write("first")
+	log.compact()
+	broker := e.cluster.Brokers[0]
+	broker.Stop(e)
+	segments, err := filepath.Glob(filepath.Join(broker.Data, "shard-*", "topics", "*", "*-*.log"))
+	target.Must(e, err)
+	var copies []string
+	for _, segment := range segments {
+		base, _, _ := strings.Cut(filepath.Base(segment), "-")
+		path := filepath.Join(e.TempDir(), base+".log")
+		target.Must(e, os.WriteFile(path, []byte(e.read(segment)), 0o600))
+		copies = append(copies, path)
+	}
+	out := e.run(kafka.Java(e, "org.apache.kafka.tools.DumpLogSegments", "--print-data-log", "--files",
+		strings.Join(copies, ",")))
+	e.match(out, 0, `isvalid: false|invalid bytes`)
+	e.match(out, len(log.visible[0]), `key: first-`)
 }
 
 // goSourceLines returns n lines of realistic text. None is empty, because kcat does not send those.

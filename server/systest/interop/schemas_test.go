@@ -15,6 +15,7 @@ import (
 
 func init() {
 	register(scenario{name: "schemas confluent-kafka", run: serializers},
+		scenario{name: "schemas refused record in Python", run: refusedRecord},
 		scenario{name: "schemas avro verdicts", run: avroVerdicts})
 }
 
@@ -31,6 +32,15 @@ func serializers(shared *env) {
 		e.match(e.run(exec.Command(highwater, "consume", topic, "-b", e.cluster.Bootstrap(), "--registry", address)),
 			4, `^\{"item":\{"sku":"article-1"\}\}$`)
 	}
+}
+
+// refusedRecord pins the warning in docs/using/schemas.md: the idempotent producers of kafka-python 3.0.13 and aiokafka
+// 0.15.0 do not recover from a refused record.
+func refusedRecord(e *env) {
+	e.createTopic("confluent.value.schema.validation=true")
+	out := e.run(python(e, "testdata/python/refused.py", e.cluster.Bootstrap(), e.topic))
+	e.match(out, 2, `idempotent=True: ok failed failed$`)
+	e.match(out, 2, `idempotent=False: ok failed ok$`)
 }
 
 // avroDifferences are the pairs on which the verdicts differ, as listed in docs/using/schemas.md.

@@ -20,6 +20,12 @@ func runFranzGo(ctx context.Context) {
 	}
 	for key, value := range properties {
 		switch key {
+		case "client.rack":
+			opts = append(opts, kgo.Rack(value))
+		case "isolation.level":
+			if value == "read_committed" {
+				opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+			}
 		case "DialTimeout":
 			opts = append(opts, kgo.DialTimeout(duration(value)))
 		case "FetchMaxWait":

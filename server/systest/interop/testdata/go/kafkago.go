@@ -30,6 +30,9 @@ func runKafkaGo(ctx context.Context) {
 	dialer := *kafka.DefaultDialer
 	configure("Dialer", &dialer)
 	config := kafka.ReaderConfig{Brokers: brokers, GroupID: topic, Topic: topic, Dialer: &dialer}
+	if properties["isolation.level"] == "read_committed" {
+		config.IsolationLevel = kafka.ReadCommitted
+	}
 	configure("ReaderConfig", &config)
 	reader := kafka.NewReader(config)
 	for ctx.Err() == nil {

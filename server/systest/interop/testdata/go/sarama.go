@@ -13,6 +13,7 @@ func runSarama(ctx context.Context) {
 	if properties["isolation.level"] == "read_committed" {
 		config.Consumer.IsolationLevel = sarama.ReadCommitted
 	}
+	config.RackID = properties["client.rack"]
 	configure("Config", config)
 	switch action {
 	case "count":

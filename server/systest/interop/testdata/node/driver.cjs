@@ -70,14 +70,16 @@ async function kafkajs () {
 
 async function platformatic () {
   const { Consumer, Producer, stringDeserializers, stringSerializers } = require('@platformatic/kafka')
-  const options = { clientId: 'interop', bootstrapBrokers: brokers }
+  const common = { clientId: 'interop', bootstrapBrokers: brokers }
   if (action === 'produce') {
-    const producer = new Producer({ ...options, serializers: stringSerializers })
+    const producer = new Producer({ ...common, serializers: stringSerializers })
     await producer.send({ messages: lines().map(([key, value]) => ({ topic, key, value })) })
     await producer.close()
     return
   }
-  const consumer = new Consumer({ ...options, groupId: topic, deserializers: stringDeserializers })
+  const consumer = new Consumer({
+    ...common, groupId: topic, deserializers: stringDeserializers, ...options('consumer')
+  })
   const stream = await consumer.consume({ topics: [topic], mode: 'committed', fallbackMode: 'earliest' })
   stream.on('data', show)
   await stopped
