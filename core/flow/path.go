@@ -26,9 +26,6 @@ const (
 	maxTransit = 100 * event.Millisecond
 	// maxRoundTrip limits the effect of a process that pauses while it measures.
 	maxRoundTrip = event.Second
-	// roundTripPeriod makes a longer route known within twice this time. The controller would otherwise take its delay
-	// for that of a slow link, and demote the broker.
-	roundTripPeriod = 4 * event.Second
 	// smallResponse is the number of bytes that any usable link carries in a negligible time.
 	smallResponse = 16 << 10
 )
@@ -46,10 +43,9 @@ func NewPath(unit int64) Path {
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	largest := max(bytes, p.lastBytes)
-	unqueued := largest <= smallResponse || min(largest, p.size) <= p.unit && now-p.lastResponse >= elapsed/2
+	unqueued := max(bytes, p.lastBytes) <= smallResponse || p.size == p.unit && now-p.lastResponse >= elapsed/2
 	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
-		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), roundTripPeriod)
+		p.roundTrip.observe(now, min(elapsed, maxRoundTrip))
 	}
 	p.lastResponse = now
 	p.lastBytes = bytes

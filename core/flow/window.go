@@ -47,10 +47,6 @@ const (
 	tolerableDelay = 25 * event.Millisecond
 	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
 	maxUsualDelay = 100 * event.Millisecond
-	// usualPeriod is for how long the least delay counts as the usual one.
-	usualPeriod = 10 * event.Second
-	// reportPeriod is long enough for each shard of an idle receiver to report its round trip.
-	reportPeriod = event.Second
 )
 
 // NewWindow returns an empty Window that aims at a delay of target plus two round trips.
@@ -62,7 +58,7 @@ func NewWindow(unit int64, target event.Time) *Window {
 // recent ones counts, because some have waited behind other data.
 func (w *Window) ObserveRoundTrip(now, t event.Time) {
 	if t > 0 {
-		w.roundTrip.observe(now, t, reportPeriod)
+		w.roundTrip.observe(now, t)
 	}
 }
 
@@ -160,7 +156,7 @@ func (w *Window) timeLastByte() {
 }
 
 func (w *Window) observeDelay(now, delay event.Time) {
-	w.usual.observe(now, delay, usualPeriod)
+	w.usual.observe(now, delay)
 	w.least = min(w.least, delay)
 	w.work.Delay += delay
 	w.workDelays++

@@ -22,7 +22,7 @@ const (
 	readerDelay = 10 * time.Millisecond
 	// narrowTime is for how long a window stays narrow after the reader has waited. A client that the window slows down
 	// no longer waits for commits, so the limit then ends.
-	narrowTime = time.Second
+	narrowTime = 5 * time.Second
 )
 
 // narrow lets the client send about twice the given bytes per second. Errors leave the window as it is.

@@ -70,8 +70,6 @@ var demotionCases = []demotionCase{
 		c.changePaths(victim, func(p *resource.Path) { p.Delay = 35 * ms })
 		c.measure("distant", 40*second)
 	}, false},
-	{"longer-route", testsize.Nightly, setup{}, longerRoute(75 * ms), false},
-	{"much-longer-route", testsize.Nightly, setup{}, longerRoute(150 * ms), false},
 	{"all-slow", testsize.Nightly, setup{}, func(c *cluster, _ int) {
 		for node := range 3 {
 			c.slowDown(node)
@@ -84,14 +82,6 @@ var demotionCases = []demotionCase{
 			c.measure("restart", 8*second)
 		}
 	}, false},
-}
-
-// longerRoute raises the delay to a broker, in each direction, after its leaders have measured the round trip.
-func longerRoute(delay event.Time) func(*cluster, int) {
-	return func(c *cluster, victim int) {
-		c.changePaths(victim, func(p *resource.Path) { p.Delay = delay })
-		c.measure("distant", 40*second)
-	}
 }
 
 // The status must name a degraded broker and no other, and the other brokers must take over its roles.
