@@ -204,19 +204,24 @@ func TestMonitoring_Rules(t *testing.T) {
 func TestMonitoring_RulesOfFindings(t *testing.T) {
 	t.Parallel()
 	rules := target.Value(filepath.Abs("../../../docs/deploy/monitoring/alerts.yml"))
-	tests := fmt.Sprintf("rule_files: [%q]\ntests:\n", rules)
-	for alert, kind := range kindsByAlert() {
-		tests += fmt.Sprintf(`  - interval: 1m
-    input_series:
-      - {series: 'highwater_finding{job="j",instance="b",finding=%q}', values: 0x4 1x29 0x25}
+	var series, alerts strings.Builder
+	for alert, kind := range kindsByAlert() { // Each kind has a job of its own.
+		fmt.Fprintf(&series, `
+      - {series: 'highwater_finding{job=%q,instance="b",finding=%[1]q}', values: 0x4 1x29 0x25}`, kind.ID)
+		fmt.Fprintf(&alerts, `
+          - {labels: '{alertname="Highwater%s",job=%q}', value: 1}`, alert, kind.ID)
+	}
+	tests := fmt.Sprintf(`rule_files: [%q]
+tests:
+  - interval: 1m
+    input_series:%s
     promql_expr_test:
       - {expr: ALERTS, eval_time: 4m}
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 30m
-        exp_samples: [{labels: '{alertname="Highwater%s"}', value: 1}]
+        exp_samples:%s
       - {expr: ALERTS, eval_time: 55m}
-`, kind.ID, alert)
-	}
+`, rules, &series, &alerts)
 	file := filepath.Join(t.TempDir(), "tests.yml")
 	target.Must(t, os.WriteFile(file, []byte(tests), 0o600))
 	run(t, prometheus.Program(t, "promtool"), "test", "rules", file)
