@@ -308,7 +308,6 @@ func TestFindings_DedicatedController(t *testing.T) {
 	other := newHarness(t, "--config", process.ConfigFile(t, common, "process.roles=broker", "broker.id=3"))
 	controller.Launch(t)
 	broker.Start(t)
-	other.Start(t)
 	m := &monitored{
 		Cluster: &target.Cluster{Binary: highwater, Nodes: []target.Node{{Address: broker.Address}}},
 		t:       t, nodes: []*harness{controller, broker},
@@ -323,8 +322,10 @@ func TestFindings_DedicatedController(t *testing.T) {
 	target.Must(t, os.Rename(file+".away", file))
 	m.awaitRepaired(1, "NextStartFailing")
 
-	other.Kill(t)
-	m.awaitAlert("BrokerFenced", true)
 	other.Start(t)
+	m.awaitAlert("QuorumWithoutSpare", true)
+	other.Stop(t)
+	m.awaitAlert("BrokerFenced", true)
+	m.await(0, "cluster unregister-broker 3")
 	m.awaitRepaired(2, "BrokerFenced")
 }
