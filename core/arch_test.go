@@ -145,7 +145,7 @@ var policy = []row{
 		"codecs are pure, because the simulator runs them too"},
 	{"server/api",
 		"core/acl core/event core/record core/invariant core/wire net/* " +
-			"server/diagnostics/condition",
+			"server/diagnostics/condition server/diagnostics/finding",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"the protocol layer is pure, because the simulator runs it too"},
 	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop only executes effects"},
@@ -176,7 +176,7 @@ var policy = []row{
 		"the tests of self-healing read the status that the binary prints"},
 	{"server/systest/container", "server/verify server/systest/harness/*", "",
 		"the tests in containers use the shipped files and the binary"},
-	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
+	{"server/systest/deploy", "server/diagnostics/finding server/systest/harness/*", "go.yaml.in/yaml",
 		"the deployment tests read the shipped files and run the binary"},
 	{"server/systest/transactions", "linearizability/history server/admin/groups server/systest/harness/*",
 		"github.com/twmb/franz-go", "the tests record a history for the binary's checker, and describe streams groups"},

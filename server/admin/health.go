@@ -21,13 +21,12 @@ func newFinding(kind *finding.Kind, count int, reason string) Finding {
 	return Finding{ID: kind.ID, Count: count, Reason: reason}
 }
 
-// add adds a finding or a warning, as kind says. It replaces an earlier one of the same kind.
+// add adds a finding or a warning, as kind says.
 func (c *Cluster) add(kind *finding.Kind, count int, reason string) {
 	list := &c.Findings
 	if kind.Warning {
 		list = &c.Warnings
 	}
-	*list = slices.DeleteFunc(*list, func(f Finding) bool { return f.ID == kind.ID })
 	*list = append(*list, newFinding(kind, count, reason))
 }
 

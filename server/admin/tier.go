@@ -166,7 +166,5 @@ func (c *Cluster) checkTiering(ctx context.Context, cl Client, topics []Topic) {
 	}
 	tiering := DescribeTiering(ctx, cl, topics)
 	c.noteFailure(finding.RemoteStorageFailing.ID, tiering.failure)
-	for _, f := range tiering.Findings {
-		c.add(finding.RemoteStorageFailing, f.Count, f.Reason)
-	}
+	c.Findings = append(c.Findings, tiering.Findings...)
 }

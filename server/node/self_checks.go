@@ -14,7 +14,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/admin/tiered"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
@@ -24,7 +23,6 @@ import (
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/mirror"
-	"github.com/highwater-log/highwater/server/objectstore"
 )
 
 // The pauses between the checks of a few local files, of other servers, and of all files of the data directories.
@@ -41,8 +39,8 @@ const (
 )
 
 // newSelfChecks returns the checks of what the broker needs for its next connection and its next start (ADR 0150).
-// loadConfig and remote may be nil.
-func (s *Server) newSelfChecks(loadConfig func() (config.Config, error), remote objectstore.Store) *selfcheck.Runner {
+// loadConfig may be nil. core/log/tier checks the object store.
+func (s *Server) newSelfChecks(loadConfig func() (config.Config, error)) *selfcheck.Runner {
 	checks := []selfcheck.Check{
 		{Kind: finding.CertificateExpired, Subject: "certificates", Run: s.checkCertificates},
 		{Kind: finding.MirrorCredentialsExpired, Subject: "mirrors", Run: s.checkMirrorCredentials},
@@ -74,12 +72,6 @@ func (s *Server) newSelfChecks(loadConfig func() (config.Config, error), remote 
 		if l.sasl != nil && slices.Contains(l.security.Mechanisms, config.OAuthBearer) {
 			addCostly(s.signingKeysCheck(l), min(l.security.JWKSRefresh, remoteCheckInterval))
 		}
-	}
-	if remote != nil {
-		addCostly(failsWith(finding.RemoteStorageFailing, metadata.RemoteURL, func() error {
-			_, err := tiered.Owner(s.ctx, remote)
-			return err
-		}), remoteCheckInterval)
 	}
 	for i, c := range checks {
 		checks[i].Run = func() []selfcheck.Problem {

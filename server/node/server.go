@@ -162,7 +162,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID), concurrentCodecs(s.config.Memory))
 	s.broker = b
 	s.createLoops(b)
-	s.selfChecks = s.newSelfChecks(o.LoadConfig, remoteStore)
+	s.selfChecks = s.newSelfChecks(o.LoadConfig)
 	s.diagnostics = s.newDiagnostics(o.WriteMetrics)
 	if o.Schemas != nil {
 		s.schemas = o.Schemas(s)

@@ -399,11 +399,11 @@ groups:
           description: "This is no sign of damage, and the broker continues by itself. Its log has the system's error. Check owner and permissions, the mount, the open file limit and the free memory."
           finding: file-inaccessible
       - alert: HighwaterRemoteStorageFailing
-        expr: 'max by (job, instance) (highwater_tier_problems or highwater_finding{finding="remote-storage-failing"}) > 0'
+        expr: 'sum without (shard) (highwater_tier_problems) > 0'
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: tiered storage cannot upload, delete or read objects"
+          summary: "{{ $labels.instance }} cannot upload, delete or read objects in remote storage"
           description: "Check the object store and the brokers' credentials before the local disks fill. `highwater cluster status` gives the cause."
           finding: remote-storage-failing
       - alert: HighwaterMirrorFailing

@@ -272,15 +272,15 @@ var (
 		Page: "disks.md#inaccessible-files",
 	})
 	RemoteStorageFailing = declare(Kind{
-		ID: "remote-storage-failing", Scope: ScopeBroker,
+		ID:      "remote-storage-failing",
 		Meaning: "tiered storage cannot upload, delete or read objects",
 		Remedy: "Check the object store and the brokers' credentials before the local disks fill. `highwater " +
 			"cluster status` gives the cause.",
 		Page: "tiered-storage.md#monitor",
 		alert: Alert{
-			For: "5m",
-			Expr: "max by (job, instance) (highwater_tier_problems or " +
-				"highwater_finding{finding=\"remote-storage-failing\"}) > 0",
+			For:     "5m",
+			Expr:    "sum without (shard) (highwater_tier_problems) > 0",
+			Summary: "{{ $labels.instance }} cannot upload, delete or read objects in remote storage",
 		},
 	})
 )

@@ -23,7 +23,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-// findingTimeout exceeds the minute between two checks of another server.
+// findingTimeout exceeds the longest pause between two checks of another server.
 const findingTimeout = 2 * time.Minute
 
 // exitFinding is the exit code of `cluster status` for a cluster that is unhealthy, or a restart that is unsafe.
