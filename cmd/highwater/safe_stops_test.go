@@ -3,11 +3,12 @@ package main
 import (
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // stopSubjects matches the IDs of the findings about replicas, partitions, coordinators, tiering and the metadata log.
@@ -17,20 +18,11 @@ var stopSubjects = regexp.MustCompile(`^(replica|partition|coordinator|transacti
 var notStops = []string{"partitions-under-replicated", "partitions-recovering"}
 
 // declaredFindings returns the IDs that the brokers and `cluster status` can report.
-func declaredFindings(t *testing.T) map[string]bool {
-	declaration := regexp.MustCompile(`(?:Finding\w+ +=|condition\.Kind\{\s*ID:) "([a-z-]+)"`)
-	files, err := filepath.Glob("../../server/*/*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+func declaredFindings() map[string]bool {
 	ids := map[string]bool{}
-	for _, name := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
-		source, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, match := range declaration.FindAllSubmatch(source, -1) {
-			ids[string(match[1])] = true
+	for _, kind := range finding.All() {
+		if !kind.Warning {
+			ids[kind.ID] = true
 		}
 	}
 	return ids
@@ -49,7 +41,7 @@ func TestGuide_GivesEverySafeStopAFindingAndACommand(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	declared, listed := declaredFindings(t), map[string]bool{}
+	declared, listed := declaredFindings(), map[string]bool{}
 	for row := range strings.Lines(table) {
 		cells := strings.Split(row, "|")
 		id := strings.Trim(cells[3], " `")
