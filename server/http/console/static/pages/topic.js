@@ -36,7 +36,7 @@ export function rates(key) {
 }
 
 function partitions(view, name) {
-  const tiles = h('.tiles'), note = h('p.muted'), withRates = rates(p => p.partition);
+  const tiles = h('.tiles'), traffic = h('.tiles'), note = h('p.muted'), withRates = rates(p => p.partition);
   const tones = {'Offline': 'bad', 'Under-replicated': 'warn', 'In sync': 'good'};
   const list = table('Partitions', [
     column('Partition', p => p.partition),
@@ -57,14 +57,14 @@ function partitions(view, name) {
     fill(note, topic.compacted && compactionNote);
     fill(tiles, tile('Partitions', count(rows.length)),
       tile(topic.compacted ? 'Records, at most' : 'Records', count(total(rows, records))),
-      tile('Records per second', count(total(rows, p => p.rate))),
-      tile('Bytes in', byteRate(topic.traffic?.in)), tile('Bytes out', byteRate(topic.traffic?.out)),
-      tile('Errors per second', compact(topic.traffic?.errors)),
       tile(tiered ? 'Local size' : 'Size of one replica', bytes(total(rows, p => p.bytes))),
       tiered && tile('Remote size', bytes(total(rows, p => p.remote_bytes))));
+    fill(traffic, tile('Records per second', count(total(rows, p => p.rate))),
+      tile('Bytes in', byteRate(topic.traffic?.in)), tile('Bytes out', byteRate(topic.traffic?.out)),
+      tile('Errors per second', compact(topic.traffic?.errors)));
     list.show(rows);
   });
-  return [tiles, note, list];
+  return [tiles, traffic, note, list];
 }
 
 function hot(view, name) {
