@@ -350,7 +350,7 @@ func finishesWhileTopicsComeAndGo(t reporter) {
 	s := newScript(t)
 	s.write(input, -1, 10, nil, []byte("x"))
 	s.idsByName = true
-	const lifetime = 6 // in requests
+	const lifetime, maxRequests = 6, 100 // A topic lasts for 6 requests.
 	requests := 0
 	name := func(n int) string { return fmt.Sprintf("c-%06d", n) }
 	codeOf := func(topic string, isLeader bool) event.Code {
@@ -360,6 +360,9 @@ func finishesWhileTopicsComeAndGo(t reporter) {
 		return event.CodeNone
 	}
 	s.change = func(request, reply event.Body) {
+		if requests > maxRequests { // A Copier that has not finished by now may never.
+			return
+		}
 		switch req := request.(type) {
 		case *event.DescribeConfigs:
 			for i, r := range req.Resources {
@@ -383,7 +386,7 @@ func finishesWhileTopicsComeAndGo(t reporter) {
 	}
 	snapshot := &Snapshot{}
 	if err := NewCopier(s, Config{RetryFor: event.Second}, snapshot).Run(); err != nil || len(snapshot.Missing) > 0 ||
-		requests > 100 {
+		requests > maxRequests {
 		t.Errorf("after %d requests, got the error %v and the omissions %v, want none", requests, err, snapshot.Missing)
 		return
 	}
