@@ -35,6 +35,11 @@ func (c *Config) checkKafkaRules(settings []Setting, problems *Problems) {
 		problems.add(s, fmt.Errorf("%s is not less than %s (%s), so the connection would close first: lower it",
 			c.security.FailureDelay, MaxIdle, c.MaxIdle))
 	}
+	const heartbeat, session = "group." + metadata.ShareHeartbeatInterval, "group." + metadata.ShareSessionTimeout
+	if c.Int64(heartbeat) > c.Int64(session) {
+		problems.add(Setting{}, fmt.Errorf("%s (%s) must not exceed %s (%s), or every member would be removed",
+			heartbeat, c.Value(heartbeat), session, c.Value(session)))
+	}
 	if c.TopologyValid {
 		c.checkKerberos(settings, problems)
 	}

@@ -67,7 +67,6 @@ func NewConfig(s *metadata.Settings) (*Config, error) {
 		{metadata.GroupMinSessionTimeout, metadata.GroupMaxSessionTimeout},
 		{defaultPrefix + metadata.GroupHeartbeatInterval, defaultPrefix + metadata.GroupSessionTimeout},
 		{defaultPrefix + metadata.StreamsHeartbeatInterval, defaultPrefix + metadata.StreamsSessionTimeout},
-		{defaultPrefix + metadata.ShareHeartbeatInterval, defaultPrefix + metadata.ShareSessionTimeout},
 	} {
 		if low, high := s.Int32(pair[0]), s.Int32(pair[1]); low > high {
 			return nil, fmt.Errorf("%s (%d) must not exceed %s (%d)", pair[0], low, pair[1], high)
