@@ -1,7 +1,6 @@
 package api
 
 import (
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -11,6 +10,9 @@ import (
 // The APIs of delegation tokens (keys 38 to 41, KIP-48). Highwater has no tokens, and answers like a Kafka broker
 // without delegation.token.secret.key. The keys are advertised because tools guess a broker's release from them:
 // without them, the kversion package of franz-go reports Kafka 1.0.
+
+// delegationTokenAuthDisabled is an error code that the core never returns.
+const delegationTokenAuthDisabled = 61
 
 func createDelegationToken() handler {
 	return tokensDisabled(kafka.KeyCreateDelegationToken, func(code int16) kmsg.Response {
@@ -44,7 +46,7 @@ func tokensDisabled(key kafka.Key, failure func(code int16) kmsg.Response) handl
 		key:     key,
 		request: func() kmsg.Request { return kmsg.RequestForKey(int16(key)) },
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
-			resp := failure(kerr.DelegationTokenAuthDisabled.Code)
+			resp := failure(delegationTokenAuthDisabled)
 			resp.SetVersion(p.header.Version)
 			return nil, resp
 		},

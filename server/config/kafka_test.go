@@ -77,6 +77,7 @@ func TestLoad_KafkaKeys(t *testing.T) {
 		{text: "remote.log.manager.fetch.max.bytes.per.second=1000", err: "quota"},
 		{text: "remote.log.storage.system.enable=true", err: "set remote.storage.url"},
 		{text: "remote.log.storage.system.enable=false;remote.storage.url=file:///r", err: "remove one"},
+		{text: "group.share.session.timeout.ms=1000", err: "must not exceed"},
 		{text: "ssl.provider=BCJSSE", err: "Java providers"},
 		{text: "log.retention.hours=0", err: "-1 for no limit"},
 		{text: "log.retention.ms=1;log.retention.hours=0"},

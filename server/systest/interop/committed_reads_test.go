@@ -48,6 +48,7 @@ type transactionLog struct {
 	producers map[string]*env
 	end       int64
 	visible   [][]*kgo.Record // by partition
+	aborted   []*kgo.Record   // that compaction has not removed
 }
 
 // newTransactionLog creates the scenario's topic. Broker 1 leads every partition.
@@ -113,6 +114,8 @@ func (l *transactionLog) write(prefix string) (offsets []int64) {
 			target.Must(l, client.EndTransaction(l.Context(), action == "commit"))
 			if action == "commit" {
 				l.expect(open[producer])
+			} else {
+				l.aborted = append(l.aborted, open[producer]...)
 			}
 			delete(open, producer)
 			l.end++
@@ -158,6 +161,7 @@ const fillerKey = "filler"
 
 // compact turns compaction on until the leader has removed all aborted and replaced records.
 func (l *transactionLog) compact() {
+	l.aborted = nil
 	want := 0
 	for p, records := range l.visible {
 		at := slices.IndexFunc(records, func(r *kgo.Record) bool { return strings.HasSuffix(string(r.Key), "twice") })
@@ -211,6 +215,8 @@ func readTransactions(e *env, client string, inRack bool) {
 		properties, rack = nil, `consumer.rackId="rack-2"`
 	case "platformatic":
 		properties, rack = nil, `consumer.clientRack="rack-2"`
+	case "kafka-go": // Version 0.4.51 discards a response's aborted transactions; see docs/using/clients.md.
+		log.expect(log.aborted)
 	}
 	if inRack {
 		properties = append(properties, rack)
