@@ -132,7 +132,7 @@ func TestSilentConnection_EvictionFreesItsShareAtOnce(t *testing.T) {
 	}
 	s.clients.mu.Lock()
 	c.silent = s.clients.silent.PushBack(c)
-	s.clients.evictSilent()
+	s.clients.evictSilent(nil)
 	s.clients.mu.Unlock()
 
 	s.connectionShares.mu.Lock()

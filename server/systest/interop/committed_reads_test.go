@@ -197,7 +197,9 @@ func (l *transactionLog) compact() {
 func readTransactions(e *env, client string, inRack bool) {
 	log := newTransactionLog(e, 2*interleavedOffsets)
 	starts := log.write("compacted")
-	log.compact()
+	if !e.cluster.IsKafka { // The cleaner of Kafka 4.4.0 does not reach the state that compact waits for.
+		log.compact()
+	}
 	starts = append(starts, log.write("whole")...)
 	log.expect(log.append("P", "end"))
 	if len(starts) != len(log.visible) {
