@@ -51,7 +51,8 @@ func TestDescribeConfigs_Broker(t *testing.T) {
 		"connections.max.idle.ms=+70000", "sasl.enabled.mechanisms=PLAIN, SCRAM-SHA-256", listenerMax+"=2KiB",
 		config.JWKSURL+"=https://user:"+secret+"@idp/keys", listenerURL+"=https://idp/keys?token="+secret,
 		metadata.RemoteEndpoint+"=https://user:"+secret+"@s3", "ssl.keystore.password="+secret,
-		"listener.name.plaintext.scram-sha-256.sasl.jaas.config=a.ScramLoginModule password="+secret)
+		"listener.name.plaintext.scram-sha-256.sasl.jaas.config="+
+			"org.apache.kafka.common.security.scram.ScramLoginModule password="+secret)
 	cl := dialClient(t, s)
 	configs, encoded := describeBrokerConfigs(t, cl)
 

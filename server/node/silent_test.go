@@ -146,7 +146,7 @@ func TestSilentConnection_EvictionFreesItsShareAtOnce(t *testing.T) {
 func TestSilentConnection_EvictionEndsAWaitingLogin(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, t.TempDir(), saslSettings(t, "max.connections=1",
-		"connection.failed.authentication.delay.ms=600000", "connections.first.request.ms=600000")...)
+		"connection.failed.authentication.delay.ms=590000", "connections.first.request.ms=600000")...)
 	waiting := dialRaw(t, s)
 	// The broker reads the password at once after its response to the handshake, because both are in one write.
 	requests := append(frameOf(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}),
