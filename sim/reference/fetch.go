@@ -72,6 +72,13 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	if s == nil {
 		return
 	}
+	if req.Throttled { // Its response says nothing about any partition, not even that it is unchanged.
+		if len(reply.Partitions) > 0 {
+			m.failf(property.FetchResponse, "Fetch over its quota got %d partitions, expected none",
+				len(reply.Partitions))
+		}
+		return
+	}
 	named := reply.Named
 	if named == nil {
 		named = req.Partitions
