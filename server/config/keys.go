@@ -115,8 +115,7 @@ func serverKeys() []Key {
 			set: func(c *Config, v string) error { return parseListeners(&c.Advertised, &c.PeerAdvertised, v) }},
 		{Name: Rack, Type: "string", Default: "", Kafka: Rack,
 			Doc: "The broker's rack or availability zone, if any. Replicas of new partitions are spread across " +
-				"racks, and a consumer with a matching client.rack fetches from the replica in its rack, even if " +
-				"that is a follower.",
+				"racks. " + metadata.ReplicaSelector + " lets consumers fetch from the replica in their rack.",
 			set: func(c *Config, v string) error { c.Rack = v; return nil }},
 		{Name: Quorum, Type: "list of ID@HOST:PORT", Default: "", Kafka: Quorum,
 			Doc: "Voters of the metadata quorum and their inter-broker addresses. Use the same list on every " +
@@ -202,6 +201,19 @@ func serverKeys() []Key {
 		{Name: "group.lag.max.series", Type: "int", Default: "1000",
 			Doc: "Maximum number of pairs of group and topic in this broker's lag metrics. 0 disables them.",
 			set: func(c *Config, v string) error { return parseInt(&c.GroupLagSeries, v, 0, 100_000) }},
+		{Name: "health.check.interval.ms", Type: "milliseconds", Default: "30000",
+			Doc: "Milliseconds between the active controller's runs of the checks of 'highwater cluster status' for " +
+				"/metrics. 0 disables them, and with them the alerts for findings about the whole cluster.",
+			set: func(c *Config, v string) error {
+				if v == "0" {
+					c.HealthInterval = 0
+					return nil
+				}
+				return parseMillis(&c.HealthInterval, v)
+			}},
+		{Name: "topic.metrics.max.topics", Type: "int", Default: "1000",
+			Doc: "Maximum number of topics with their own series in this broker's metrics. 0 disables topic metrics.",
+			set: func(c *Config, v string) error { return parseInt(&c.MetricsTopics, v, 0, 100_000) }},
 		{Name: LoggingFormat, Type: "text or json", Default: "text",
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -19,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
 // source is a fixed Source.
@@ -33,6 +35,7 @@ func (s source) Gauges() Gauges  { return s.gauges }
 // populatedSource returns a two-worker broker with sample data for every metric.
 func populatedSource() source {
 	b := New(2)
+	b.Topics.Limit = 1
 	b.Connections.Opened()
 	b.Connections.Rejected(RateLimited)
 	b.Connections.Closed(SlowReader)
@@ -79,7 +82,9 @@ func populatedSource() source {
 	b.Workers[0].Publish(&n)
 	return source{b, Gauges{
 		DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1,
-		GroupLag: &GroupLag{Series: []GroupTopicLag{{"g", "t", new(int64(3)), new(1.5)}}},
+		Findings:           map[*finding.Kind]int{finding.DiskOffline: 1},
+		CredentialExpiries: map[string]time.Time{"listener SSL": time.Unix(1e9, 0)},
+		GroupLag:           &GroupLag{Series: []GroupTopicLag{{"g", "t", new(int64(3)), new(1.5)}}},
 	}}
 }
 
@@ -89,7 +94,7 @@ func registry(s Source) *prometheus.Registry {
 	return r
 }
 
-func scrape(t *testing.T, s Source) string {
+func scrape(t testing.TB, s Source) string {
 	t.Helper()
 	w := httptest.NewRecorder()
 	Handler(registry(s)).ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))

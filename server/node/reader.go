@@ -250,7 +250,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		if r.limited {
 			c.admit(a, &r, &out, now)
 		}
-		r.pending, r.since = out.Pending, now
+		r.pending, r.body, r.since = out.Pending, out.Body, now
 		switch op, isDiagnostic := out.Body.(event.Diagnostic); {
 		case isDiagnostic && c.identity != nil:
 			if err := c.answerDiagnostic(a, &r, op); err != nil {
@@ -268,6 +268,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			if body, ok := out.Body.(interface{ SetClientHost(ip string) }); ok && c.identity != nil {
 				body.SetClientHost(c.identity.Host)
 			}
+			c.warnOfZeroTimeout(out.Body)
 			taken[expected] = r
 			expected++
 			c.events = append(c.events, event.Event{

@@ -29,7 +29,7 @@ type Authenticator struct {
 }
 
 // New returns an Authenticator. It fails if the signing keys are in a file that cannot be loaded; a remote key set is
-// fetched on first use, so that an outage of the identity provider cannot keep the broker from starting.
+// fetched by FetchKeys or on first use, so that a broker starts during an outage of the identity provider.
 func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 	a := &Authenticator{settings: settings, hashing: newHashQueue(max(1, runtime.GOMAXPROCS(0)/4))}
 	if slices.Contains(settings.Mechanisms, config.OAuthBearer) {
@@ -42,6 +42,9 @@ func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 		}
 		if settings.JWKS.Scheme == "file" {
 			return a, a.keys.load(context.Background())
+		}
+		if _, err := keyServerTransport(settings.JWKSTruststore); err != nil {
+			return nil, err
 		}
 		host := settings.JWKS.Hostname()
 		if settings.JWKS.Scheme == "http" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
@@ -244,7 +247,8 @@ func (s *Session) advance(ctx context.Context, image *metadata.Image, message []
 		return "", fmt.Errorf("user %.100q tried to reauthenticate as %.100q", s.user, o.user)
 	}
 	s.user, s.expires, s.exchange = o.user, o.expires, nil
-	if limit := s.listener.settings.MaxSession; limit > 0 && (o.expires.IsZero() || time.Until(o.expires) > limit) {
+	limit := s.listener.settings.MaxSessionOf(s.mechanism)
+	if limit > 0 && (o.expires.IsZero() || time.Until(o.expires) > limit) {
 		s.expires = time.Now().Add(limit)
 	}
 	return o.challenge, nil
