@@ -57,7 +57,8 @@ func TestShareFetch_ReadsDeferredHistoryAgain(t *testing.T) {
 
 func TestShareFetch_DoesNotAddUpTheWaitsForHistory(t *testing.T) {
 	m := newFixture(t).join()
-	if n, took := m.fetchHistory(m.limitHistory(8), 100); n != 0 || took < event.Second || took > 1500*event.Millisecond {
+	n, took := m.fetchHistory(m.limitHistory(8), 100)
+	if n != 0 || took < event.Second || took > 1500*event.Millisecond {
 		t.Errorf("got records of %d partitions after %s, want none after 1 to 1.5 s", n, took)
 	}
 }
