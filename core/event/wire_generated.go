@@ -337,6 +337,7 @@ func (m *BrokerHeartbeat) WireFields(c *wire.Codec) {
 	wire.List(c, 5, &m.Offline, wire.UUID)
 	wire.List(c, 6, &m.Unreachable, wire.Int)
 	wire.Optional(c, 7, &m.Load, wire.Nested)
+	wire.Field(c, 8, &m.LeaderAcks, wire.Bool)
 }
 func (*BrokerHeartbeat) WireName() string { return "BrokerHeartbeat" }
 func (*BrokerHeartbeat) body()            {}

@@ -11,12 +11,17 @@ import (
 )
 
 // peerClosed reports whether the other side has closed or reset a socket. It neither blocks nor consumes input.
-func peerClosed(socket net.Conn) (closed bool) {
+func peerClosed(socket net.Conn) bool { return hasEvent(socket, platform.PollHangup) }
+
+// hasInput reports whether a read of a socket would not block.
+func hasInput(socket net.Conn) bool { return hasEvent(socket, unix.POLLIN) }
+
+func hasEvent(socket net.Conn, events int16) (ready bool) {
 	withDescriptor(socket, func(fd uintptr) {
-		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: platform.PollHangup}}, 0)
-		closed = n > 0
+		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: events}}, 0)
+		ready = n > 0
 	})
-	return closed
+	return ready
 }
 
 // withDescriptor calls use with the file descriptor of a socket, unless it has none or this side has closed it.

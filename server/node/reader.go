@@ -103,10 +103,21 @@ func (c *connection) nextRequests() ([]request, error) {
 		case c.frameErr != nil && c.frames.InFlight() == 0:
 			return nil, c.frameErr // all requests before the bad frame have been served
 		}
-		if rate, limits := c.frames.PacedRate(); limits {
-			c.window.narrow(c.socket, rate)
-		}
+		c.awaitAdmission()
+	}
+}
+
+// awaitAdmission waits until the limits may admit more. The caller holds mu.
+func (c *connection) awaitAdmission() {
+	if _, paced := c.frames.PacedRate(); !paced {
 		c.canRead.Wait()
+		return
+	}
+	began := time.Now()
+	c.canRead.Wait()
+	if c.frames.Pending() > 0 || hasInput(c.socket) {
+		rate, _ := c.frames.PacedRate()
+		c.window.afterWait(c.socket, rate, began, time.Now())
 	}
 }
 

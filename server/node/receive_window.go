@@ -12,6 +12,9 @@ import (
 type receiveWindow struct {
 	widest int       // the largest limit that it has had, in bytes, or 0 while it is not narrowed
 	until  time.Time // zero from a call of narrow until the next read
+
+	waited time.Duration // the sum of the waits that may lead to the next call of narrow
+	since  time.Time     // when the first of them began
 }
 
 const (
@@ -23,7 +26,26 @@ const (
 	// narrowTime is for how long a window stays narrow after the reader has waited. A client that the window slows down
 	// no longer waits for commits, so the limit then ends.
 	narrowTime = 5 * time.Second
+	// minWaited is the sum of waits after which the broker, and not a large request or a pause, may set the pace.
+	minWaited = 200 * time.Millisecond
 )
+
+// afterWait narrows the window if the broker is what slows the client down. The reader has waited for commits from
+// began until now, and the client has already sent more. That must have taken most of the recent time: the measured
+// rate of a client that pauses is its own, and a window for that rate would slow each of its requests.
+func (w *receiveWindow) afterWait(socket net.Conn, rate int64, began, now time.Time) {
+	if w.waited == 0 {
+		w.since = began
+	}
+	w.waited += now.Sub(began)
+	if w.widest == 0 && w.waited < minWaited {
+		return
+	}
+	if w.widest > 0 || 2*w.waited >= now.Sub(w.since) {
+		w.narrow(socket, rate)
+	}
+	w.waited = 0
+}
 
 // narrow lets the client send about twice the given bytes per second. Errors leave the window as it is.
 func (w *receiveWindow) narrow(socket net.Conn, rate int64) {

@@ -37,3 +37,22 @@ func TestReceiveWindow_FollowsTheRateAndIsRestored(t *testing.T) {
 		t.Errorf("got a window of %d bytes after %s, want %d again", got, narrowTime, wide)
 	}
 }
+
+func TestReceiveWindow_StaysWideForAClientThatPauses(t *testing.T) {
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer listener.Close()
+	socket := must(net.Dial("tcp", listener.Addr().String()))
+	defer socket.Close()
+	const wait = 30 * time.Millisecond
+	for pause, want := range map[time.Duration]bool{wait / 2: true, 2 * time.Second: false} {
+		var w receiveWindow
+		now := time.Now()
+		for range 20 {
+			w.afterWait(socket, 1e6, now, now.Add(wait))
+			now = now.Add(wait + pause)
+		}
+		if got := w.widest > 0; got != want {
+			t.Errorf("with pauses of %s between waits of %s: got narrowed=%t, want %t", pause, wait, got, want)
+		}
+	}
+}

@@ -19,8 +19,8 @@ const (
 )
 
 // PlannedChanges finds the partitions whose leaders have changed only as planned. They must keep the records that were
-// acknowledged with acks=1, whatever has happened to their followers and to other partitions. Its maps are never
-// iterated.
+// acknowledged with acks=1. A partition that has been without a leader is judged only in runs without a fault. Its maps
+// are never iterated.
 type PlannedChanges struct {
 	worst      disturbance // of the faults so far
 	healed     bool        // The replicas have converged, so the final restart of all brokers explains no loss.

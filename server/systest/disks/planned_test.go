@@ -101,6 +101,31 @@ func TestPlannedChanges_KeepLeaderAcks(t *testing.T) {
 	check()
 }
 
+// A leader below its minimum ISR stops, and the follower that lacks its records returns first. Each broker leads
+// once, because the active controller learns of its own writes without a heartbeat.
+func TestPlannedChanges_AwaitAStoppedLeader(t *testing.T) {
+	t.Parallel()
+	c := &cluster{T: t, Cluster: target.Start(t, highwater, target.Options{
+		Data: process.DataDirs(t, 3), Args: []string{"--shards", "1"},
+		Properties: []string{"journal.bytes=67108864", "log.reserve.bytes=0"},
+	})}
+	for i, leader := range c.Brokers {
+		topic, follower, third := fmt.Sprint("t", i), c.Brokers[(i+1)%3], c.Brokers[(i+2)%3]
+		c.await("cluster status", 0, "")
+		c.await("topic create "+topic+" --partitions 1 --replication-factor 2", 0, "")
+		c.await(fmt.Sprintf("cluster reassign %s:0=%d,%d --wait 1m", topic, i+1, (i+1)%3+1), 0, "")
+		follower.Stop(t)
+		cl := c.Client(t, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		record := &kgo.Record{Topic: topic, Value: []byte("kept")}
+		target.Must(c, cl.ProduceSync(target.Deadline(c, timeout), record).FirstErr())
+		leader.Stop(t)
+		follower.Start(t)
+		c.await("cluster elect "+topic, 1, fmt.Sprintf("Start broker %d:", i+1))
+		leader.Start(t)
+		c.await("consume "+topic+" -b "+third.Address, 0, "kept")
+	}
+}
+
 // Commands whose moves have all ended still fail if their goal does not hold.
 func TestCommands_CheckTheirGoals(t *testing.T) {
 	t.Parallel()
