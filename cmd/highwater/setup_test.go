@@ -81,7 +81,11 @@ func TestClusterInit_KeepsKeysSecretAndNeverReplacesThem(t *testing.T) {
 
 	expectCommand(t, cli.ExitError, "never overwritten", "cluster init b1 b2 b3")
 	expectCommand(t, cli.ExitError, "never overwritten", "cluster init --add b5@a B2@a")
-	expectCommand(t, 0, "5     b5", "cluster init --add b5@b")
+	expectCommand(t, 0, "5     retired", "cluster init --add retired@b")
+	if err := os.RemoveAll("highwater-cluster/hosts/retired"); err != nil {
+		t.Fatal(err)
+	}
+	expectCommand(t, 0, "6     b5", "cluster init --add b5@b")
 	expectCommand(t, 0, "need no restart", "cluster init --renew")
 	expectCommand(t, 0, "the authority is renewed too", "cluster init --renew --days 3650")
 
@@ -197,7 +201,9 @@ func TestProfiles_SelectTheCluster(t *testing.T) {
 	expectCommand(t, cli.ExitUsage, "cannot name a profile", "profile create ../c --bootstrap h:1")
 	expectCommand(t, 1, "already exists", "profile create a --bootstrap h:1")
 
-	expectCommand(t, 0, "", "profile create far --bootstrap far.invalid:9092 --use")
+	expectCommand(t, 0, "", "profile create near --like b --set schema.registry.url=http://127.0.0.1:5")
+	expectCommand(t, 1, "cluster: near (http://127.0.0.1:5)", "schema delete s --profile near --timeout 1s")
+	expectCommand(t, 0, "", "profile create far --like near --bootstrap far.invalid:9092 --use")
 	expectCommand(t, cli.ExitUsage, "schema.registry.url", "schema list")
 	expectCommand(t, 0, "*        far", "profile list")
 	expectCommand(t, 0, "", "profile delete far")
@@ -270,13 +276,32 @@ func TestClusterInit_StartsAClusterAndRenewsItUnderLoad(t *testing.T) {
 		t.Fatalf("the renewal exits with %d, want 0", code)
 	}
 	for _, host := range hosts {
-		want := verifiedKeystore(t, host).Leaf
-		for deadline := time.Now().Add(time.Minute); !servedCertificate(t, fmt.Sprint(host, ":", port)).Equal(want); {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s still serves its old certificate", host)
-			}
-			time.Sleep(100 * time.Millisecond)
+		awaitCertificate(t, fmt.Sprint(host, ":", port), verifiedKeystore(t, host).Leaf)
+	}
+
+	// A broker that clients cannot verify still runs, and would not return from a restart.
+	expectCommand(t, 0, "safe to restart", "cluster status --restart 2 --wait 1m")
+	other, _ := certs.NewAuthority(time.Now().Add(time.Hour))
+	keystore, _ := other.IssueFor("b", 2, hosts[1:2], time.Now().Add(time.Hour))
+	pair, _ := tls.X509KeyPair(keystore, keystore)
+	if err := cli.ReplaceFile("highwater-cluster/hosts/"+hosts[1]+"/broker.pem", keystore); err != nil {
+		t.Fatal(err)
+	}
+	awaitCertificate(t, fmt.Sprint(hosts[1], ":", port), pair.Leaf)
+	for range 10 { // Some runs fail sooner, because the client happens to ask that broker first.
+		if code, stdout, _ := runCommand("cluster", "status", "--restart", "2", "--timeout", "2s"); code == 0 {
+			t.Fatalf("got %q for a broker with a foreign certificate, want a refusal", stdout)
 		}
+	}
+}
+
+func awaitCertificate(t *testing.T, address string, want *x509.Certificate) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !servedCertificate(t, address).Equal(want); {
+		if time.Now().After(deadline) {
+			t.Fatalf("%s still serves its old certificate", address)
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 

@@ -44,7 +44,7 @@ const (
 	// extraUnits is added to every limit. Windows that share a link then converge to equal shares.
 	extraUnits = 1
 	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
-	tolerableDelay = 25 * event.Millisecond
+	tolerableDelay = 30 * event.Millisecond
 	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
 	maxUsualDelay = 100 * event.Millisecond
 )

@@ -63,9 +63,10 @@ func CheckRestart(ctx context.Context, cl *kgo.Client, node int32) (*Restart, er
 const nextStartTimeout = 8 * time.Second
 
 // checkNextStart has node check what it needs to start and to serve again, and returns the findings that block its
-// restart. A node that is down has none.
+// restart. A node that is down has none. A broker that only the caller cannot reach, as with an expired certificate,
+// still runs, and is asked through another.
 func (c *Cluster) checkNextStart(ctx context.Context, cl Client, node int32) (blocking []Finding, err error) {
-	isRunning := slices.Contains(c.nodesWhere((*Broker).mayBeAsked), node) ||
+	isRunning := slices.Contains(c.nodesWhere(func(b *Broker) bool { return !b.Fenced }), node) ||
 		slices.Contains(c.controllersHeardWithin(maxVoterSilenceMs), node)
 	if !isRunning {
 		return nil, nil

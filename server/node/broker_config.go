@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/sasl"
 )
 
 // entropy is the core's random source. It uses crypto/rand, so it is suitable for keys and IDs.
@@ -40,7 +41,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.NewOffsetResolver = api.NewOffsetResolver
 	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
 	var err error
-	c.FirstUser, err = bootstrapCredentials(&s.config)
+	c.FirstUser, err = bootstrapCredentials(&s.config, sasl.DefaultIterations)
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", config.BootstrapPassword, err)
 	}

@@ -51,7 +51,7 @@ func CheckSettings(c *config.Config) (errs []error) {
 // that it names. It opens no socket, and neither locks nor changes a directory.
 func CheckConfig(c *config.Config) []error {
 	errs := CheckSettings(c)
-	if _, err := bootstrapCredentials(c); err != nil {
+	if _, err := bootstrapCredentials(c, 1); err != nil { // Health checks repeat this, so it must be cheap.
 		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
 	}
 	errs = slices.Concat(errs, c.CheckPorts(), checkDataDirs(c))

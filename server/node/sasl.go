@@ -105,7 +105,7 @@ func (c *connection) reauthenticate(r request) error {
 }
 
 // bootstrapCredentials returns the records that create the configured first user, if there is one.
-func bootstrapCredentials(c *config.Config) (records []metadata.Record, err error) {
+func bootstrapCredentials(c *config.Config, iterations int32) (records []metadata.Record, err error) {
 	if c.BootstrapPasswordFile == "" {
 		return nil, nil
 	}
@@ -113,7 +113,7 @@ func bootstrapCredentials(c *config.Config) (records []metadata.Record, err erro
 	if err != nil {
 		return nil, err
 	}
-	changes, err := sasl.SetPassword(c.BootstrapUser, password, sasl.DefaultIterations)
+	changes, err := sasl.SetPassword(c.BootstrapUser, password, iterations)
 	for i := range changes {
 		records = append(records, metadata.NewCredential(&changes[i]))
 	}

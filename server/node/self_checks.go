@@ -184,6 +184,9 @@ func (s *Server) checkNextConfig(load func() (config.Config, error)) error {
 	if errs := CheckConfig(&next); len(errs) > 0 {
 		return errs[0]
 	}
+	if err := s.checkChangedListeners(&next); err != nil {
+		return err
+	}
 	listed := append(next.DataDirs(), next.MetadataDir)
 	for _, store := range s.workingStores() {
 		used, err := os.Stat(store.root) // checkStoresInPlace reports an error.
@@ -196,6 +199,23 @@ func (s *Server) checkNextConfig(load func() (config.Config, error)) error {
 		}
 	}
 	return nil
+}
+
+// checkChangedListeners returns why next could not bind its listeners, or would be rejected by the other brokers. It
+// skips what is unchanged: that works now, although the tests may fail with a slow resolver or another truststore.
+func (s *Server) checkChangedListeners(next *config.Config) error {
+	if !slices.Equal(next.AllListeners(), s.config.AllListeners()) {
+		if errs := CheckHost(s.ctx, next); len(errs) > 0 {
+			return errs[0]
+		}
+	}
+	_, advertised := s.config.PeerAddresses()
+	_, nextAdvertised := next.PeerAddresses()
+	used, planned := s.config.SecurityOf(event.PeerListener), next.SecurityOf(event.PeerListener)
+	if advertised == nextAdvertised && used.Keystore == planned.Keystore && used.Truststore == planned.Truststore {
+		return nil
+	}
+	return CheckPeerCertificate(next)
 }
 
 // workingStore is a store that accepts writes, in the data directory root.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/replication"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -112,8 +114,11 @@ type damagedRange struct {
 
 // poll logs what has changed since the previous poll.
 func (w *statusLogger) poll(now time.Time) {
+	led, tierProblem := 0, ""
 	for i, c := range w.server.counters.Workers {
 		s := c.Read()
+		led += s.Shard.Replication.Led
+		tierProblem = cmp.Or(tierProblem, s.Shard.Tier.LastProblem)
 		w.workers[i].logNewDamage(w.server, &s)
 		w.workers[i].stops.report(w.server, &s)
 		w.workers[i].logReplicaProblems(w.server, &s)
@@ -122,6 +127,10 @@ func (w *statusLogger) poll(now time.Time) {
 		w.workers[i].logThrottling(w.server, i, &s, now)
 		w.workers[i].logDiskState(w.server, i, &s, now)
 	}
+	if led > 0 {
+		tierProblem = "" // A leader reports the problem with its partitions.
+	}
+	w.server.setCondition(finding.RemoteStorageUnusable, "remote.storage.url", tierProblem)
 }
 
 // logNewDamage logs damage and repairs that have not been logged yet.

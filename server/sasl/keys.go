@@ -191,7 +191,7 @@ func (c *keyCache) fetch(ctx context.Context) ([]byte, error) {
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, err
+		return nil, errors.Unwrap(err) // The outer error quotes the URL, whose query may hold a secret.
 	}
 	defer func() { _ = resp.Body.Close() }() // only read from
 	if resp.StatusCode != http.StatusOK {

@@ -47,10 +47,11 @@ func (p *timeoutChecker) onReply(t event.RequestID, request, reply event.Body) v
 }
 
 // isEmptyFetch reports whether a fetch that requested data got no records, error or redirect. Every simulated fetch,
-// including an incremental one, covers at least one partition.
+// including an incremental one, covers at least one partition. A fetch over its quota does not time out: as in Kafka,
+// it gets an empty response at once, and the client waits.
 func isEmptyFetch(req *event.Fetch, reply event.Body) bool {
 	resp, ok := reply.(*event.FetchReply)
-	if !ok || resp.Code != event.CodeNone || req.MinBytes <= 0 || req.MaxBytes <= 0 {
+	if !ok || resp.Code != event.CodeNone || req.MinBytes <= 0 || req.MaxBytes <= 0 || req.Throttled {
 		return false
 	}
 	for i := range resp.Partitions {

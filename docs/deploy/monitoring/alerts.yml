@@ -510,6 +510,14 @@ groups:
           summary: "{{ $labels.instance }}: a broker rejects connections, usually because its open file limit is too low"
           description: "Raise the broker's open file limit (ulimit -n, or LimitNOFILE in the systemd unit). If far more connections are open than the cluster needs, check that only brokers can reach the inter-broker listener."
           finding: connections-exhausted
+      - alert: HighwaterRemoteStorageUnusable
+        expr: 'highwater_finding{finding="remote-storage-unusable"} > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a broker that leads no partition cannot use the object store, so it would fail as a leader"
+          description: "Check the object store and this broker's credentials. `highwater cluster status` gives the cause."
+          finding: remote-storage-unusable
       - alert: HighwaterLogOutputBlocked
         expr: 'highwater_finding{finding="log-output-blocked"} > 0'
         for: 1m

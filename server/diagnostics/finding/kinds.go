@@ -393,6 +393,13 @@ var (
 			"connections are open than the cluster needs, check that only brokers can reach the inter-broker " +
 			"listener.",
 	})
+	RemoteStorageUnusable = declare(Kind{
+		ID:      "remote-storage-unusable",
+		Scope:   ScopeBroker,
+		Meaning: "a broker that leads no partition cannot use the object store, so it would fail as a leader",
+		Remedy:  "Check the object store and this broker's credentials. `highwater cluster status` gives the cause.",
+		Page:    "tiered-storage.md#monitor",
+	})
 	LogBlocked = declare(Kind{
 		ID: "log-output-blocked", Scope: ScopeBroker,
 		Meaning: "a broker cannot write to its standard error",

@@ -213,8 +213,11 @@ func applyTarget(cmd *cobra.Command, profile string) error {
 		return nil
 	}
 	if loads || flags.Lookup(dryRunFlag) != nil {
-		Linef(cmd.ErrOrStderr(), "cluster: %s (%s)", cmp.Or(t.Profile, t.File, "from the environment"),
-			strings.Join(servers, ","))
+		addresses := strings.Join(servers, ",")
+		if addressFlag == registryFlag {
+			addresses = cmp.Or(s.registryURL(), addresses)
+		}
+		Linef(cmd.ErrOrStderr(), "cluster: %s (%s)", cmp.Or(t.Profile, t.File, "from the environment"), addresses)
 	}
 	if addressFlag != bootstrapServerFlag {
 		return nil

@@ -24,8 +24,8 @@ const (
 // AddRegistryFlag registers --registry.
 func AddRegistryFlag(cmd *cobra.Command, address *string) {
 	cmd.Flags().StringVar(address, registryFlag, "",
-		"`URL` of a broker's HTTP listener (default $"+
-			registryEnv+", the profile's "+KeyRegistry+" or "+defaultRegistry+")")
+		"`URL` of a broker's HTTP listener (default: the profile's "+KeyRegistry+", $"+
+			registryEnv+" or "+defaultRegistry+")")
 }
 
 // RegistryClient returns a client of the schema registry. address is the value of --registry, and config that of
@@ -39,7 +39,7 @@ func RegistryClient(address, config string, timeout time.Duration) (*sr.Client, 
 	if err != nil {
 		return nil, err
 	}
-	address = cmp.Or(address, os.Getenv(registryEnv), settings[KeyRegistry])
+	address = cmp.Or(address, settings.registryURL())
 	if address == "" && slices.ContainsFunc(settings.BootstrapServers(), isRemote) {
 		// A broker on this host would be another cluster than the one that the command has named.
 		return nil, Usagef("%s does not say where its schema registry is: set %s there, or use --registry",
@@ -48,6 +48,9 @@ func RegistryClient(address, config string, timeout time.Duration) (*sr.Client, 
 	address = cmp.Or(address, defaultRegistry)
 	return sr.NewClient(sr.URLs(strings.Split(address, ",")...), sr.HTTPClient(client), sr.PreReq(authorize))
 }
+
+// registryURL returns the registry of p, or "". The variable comes last, because it may be meant for another cluster.
+func (p Settings) registryURL() string { return cmp.Or(p[KeyRegistry], os.Getenv(registryEnv)) }
 
 func isRemote(address string) bool {
 	host, _, _ := net.SplitHostPort(address) // LoadSettings has checked the address.

@@ -141,6 +141,7 @@ func (o *createOptions) collect(cmd *cobra.Command, profiles cli.Profiles) (s cl
 	}
 	if len(o.bootstrap) > 0 {
 		s[cli.KeyBootstrap] = strings.Join(o.bootstrap, ",")
+		delete(s, cli.KeyRegistry) // It is that of the other brokers.
 	}
 	if o.user != "" {
 		password, err := readPassword(cmd, o.passwordSrc)

@@ -158,6 +158,11 @@ func (o *options) create(d directory, args []string, r *report) error {
 	}
 	r.Nodes = nodes
 	r.Warnings = append(r.Warnings, findRisks(nodes)...)
+	for _, path := range append(slices.Clip(o.logDirs), o.etc) {
+		if !filepath.IsAbs(path) {
+			r.Warnings = append(r.Warnings, path+" is relative, so it depends on where a broker is started")
+		}
+	}
 	return d.create(&o.site, nodes, ca)
 }
 
@@ -216,7 +221,11 @@ func (o *options) addHosts(d directory, args []string, r *report) error {
 		return err
 	}
 	for _, n := range added {
-		n.ID, n.Dir = nodes[len(nodes)-1].ID+1, d.host(n.Host)
+		n.Dir = d.host(n.Host)
+		n.ID, err = d.takeNodeID(nodes)
+		if err != nil {
+			return err
+		}
 		if err := d.add(n, like, o.logDirs, ca); err != nil {
 			return err
 		}

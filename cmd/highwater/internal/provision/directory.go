@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -23,7 +24,8 @@ import (
 const (
 	adminDir         = "admin"
 	hostsDir         = "hosts"
-	authorityKeyFile = "ca.key" // in adminDir, unless the authority is the user's own
+	authorityKeyFile = "ca.key"       // in adminDir, unless the authority is the user's own
+	lastIDFile       = "last-node-id" // in adminDir: the highest ID that has had a certificate
 	keystoreFile     = "broker.pem"
 	serverFile       = "server.properties"
 )
@@ -160,6 +162,7 @@ func (ca *issuer) writeHost(dir string, n node, properties string, password []by
 func (d directory) create(s *site, nodes []node, ca *issuer) error {
 	password := rand.Text()
 	admin := map[string][]byte{TruststoreFile: ca.ChainPEM(), PasswordFile: []byte(password + "\n")}
+	admin[lastIDFile] = fmt.Appendln(nil, slices.MaxFunc(nodes, compareIDs).ID)
 	if ca.isOwn {
 		key, err := ca.KeyPEM()
 		if err != nil {
@@ -226,8 +229,25 @@ func (d directory) readNodes() (nodes []node, err error) {
 	if len(nodes) == 0 {
 		return nil, cli.Usagef("%s has no hosts: set --dir to the directory that 'cluster init' has written", d)
 	}
-	slices.SortFunc(nodes, func(a, b node) int { return int(a.ID - b.ID) })
+	slices.SortFunc(nodes, compareIDs)
 	return nodes, nil
+}
+
+func compareIDs(a, b node) int { return cmp.Compare(a.ID, b.ID) }
+
+// takeNodeID returns an ID that none of nodes has. It never returns that of a host whose directory has been removed,
+// because its certificate is still valid.
+func (d directory) takeNodeID(nodes []node) (int32, error) {
+	path, last := d.admin(lastIDFile), int32(0)
+	text, err := os.ReadFile(path)
+	if err == nil {
+		_, err = fmt.Sscan(string(text), &last)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("%w: write the highest node ID that the cluster has had to %s", err, path)
+	}
+	id := max(last, slices.MaxFunc(nodes, compareIDs).ID) + 1
+	return id, cli.ReplaceFile(path, fmt.Appendln(nil, id))
 }
 
 func readSettings(n node) ([]config.Setting, error) {
