@@ -152,3 +152,29 @@ func TestAwaitAddress_OutlastsStaleRoutes(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckChangedListeners(t *testing.T) {
+	load := func(text string) config.Config {
+		settings := []config.Setting{{Key: config.LogDirs, Value: t.TempDir()}}
+		for line := range strings.SplitSeq(text, ";") {
+			key, value, _ := strings.Cut(line, "=")
+			settings = append(settings, config.Setting{Key: key, Value: value})
+		}
+		return must(config.Load("", nil, settings))
+	}
+	const local, foreign = "listeners=127.0.0.1:9000", "listeners=203.0.113.9:9000"
+	const quorum = ";controller.quorum.voters=1@127.0.0.1:9093"
+	for _, c := range []struct{ used, next, want string }{
+		{local, local, "<nil>"},
+		{foreign, foreign, "<nil>"},
+		{local, foreign, "cannot bind"},
+		{local, local + quorum, "<nil>"},
+		{local + quorum, local, "<nil>"},
+		{local + quorum, foreign + quorum, "cannot bind"},
+	} {
+		s := &Server{ctx: t.Context(), config: load(c.used)}
+		if got := fmt.Sprint(s.checkChangedListeners(new(load(c.next)))); !strings.Contains(got, c.want) {
+			t.Errorf("from %s to %s: got %s, want %s", c.used, c.next, got, c.want)
+		}
+	}
+}

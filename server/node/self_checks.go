@@ -209,6 +209,9 @@ func (s *Server) checkChangedListeners(next *config.Config) error {
 			return errs[0]
 		}
 	}
+	if len(s.config.Quorum) == 0 || len(next.Quorum) == 0 {
+		return CheckPeerCertificate(next)
+	}
 	_, advertised := s.config.PeerAddresses()
 	_, nextAdvertised := next.PeerAddresses()
 	used, planned := s.config.SecurityOf(event.PeerListener), next.SecurityOf(event.PeerListener)

@@ -238,6 +238,12 @@ func TestFindings_FailingObjectStore(t *testing.T) {
 	m := startMonitored(t, target.Options{
 		Data: process.DataDirs(t, 1), Properties: []string{"remote.storage.url=file://" + store, "num.shards=1"},
 	})
+	m.await(0, "cluster status")
+	target.Must(t, os.Rename(store, store+".away"))
+	m.await(exitFinding, "cluster status", "remote-storage-unusable", "does not exist") // The broker leads nothing.
+	target.Must(t, os.Rename(store+".away", store))
+	m.await(0, "cluster status")
+
 	m.CreateTopic(t, "tiered", 1, "remote.storage.enable=true")
 	m.awaitAlert("RemoteStorageFailing", false)
 	target.Must(t, os.Rename(store, store+".away"))
