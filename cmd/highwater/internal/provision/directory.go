@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -107,7 +108,7 @@ func writeAtomically(path string, fill func(temporary string) error) error {
 	}
 	err = fill(temporary)
 	if err == nil {
-		_ = os.Remove(path) // This removes at most an empty directory. Otherwise the rename fails.
+		_ = syscall.Rmdir(path) // If path is anything but an empty directory, the rename fails.
 		err = os.Rename(temporary, path)
 	}
 	if err != nil {
