@@ -40,8 +40,8 @@
 //	C-20  No new replica is placed in a cordoned directory (KIP-1066). (by construction)
 //	C-21  A move between shards changes neither the ISR nor the ELR. Each of its steps starts a leader epoch.
 //	C-22  A handover names an ISR or ELR member other than the leader.
-//	C-23  An ELR member does not replace a broker that has stopped cleanly with uncommitted acks=1 records, unless that
-//	      broker returns without them or an operator decides so.
+//	C-23  An ELR member does not replace a broker that has stopped cleanly with uncommitted acks=1 records, unless
+//	      that broker returns without them or an operator decides so.
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it

@@ -27,7 +27,7 @@ type partitionChange struct {
 	bumpLeaderEpoch bool            // even if the leader is unchanged
 	isr             []event.NodeID  // empty only if all electable replicas lost their data
 	elr             []event.NodeID  // empty if isr has minISR members
-	awaited         bool            // the ISR may have records that were acknowledged with acks=1, and that the ELR lacks
+	awaited         bool            // the ISR may have acknowledged acks=1 records that the ELR lacks
 	unclean         bool            // the leader may lack committed records
 	verified        bool            // a replica that the reassignment keeps has just verified its log
 	handover        *event.Handover // nil if it is unchanged

@@ -11,8 +11,9 @@ import (
 // keyServerTransport returns the transport for one fetch of a key set. It trusts only the authorities in the PEM file
 // truststore, or those of the system if that is "". The file is read each time, so that it can be replaced.
 func keyServerTransport(truststore string) (http.RoundTripper, error) {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if truststore == "" {
-		return http.DefaultTransport, nil
+		return transport, nil
 	}
 	const option = "the option ssl.truststore.location in sasl.jaas.config"
 	text, err := os.ReadFile(truststore)
@@ -23,7 +24,6 @@ func keyServerTransport(truststore string) (http.RoundTripper, error) {
 	if !roots.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s: %s has no certificate in PEM format", option, truststore)
 	}
-	return &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots},
-	}, nil
+	transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	return transport, nil
 }

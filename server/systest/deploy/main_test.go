@@ -1,9 +1,6 @@
 package deploy
 
 import (
-	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -40,18 +37,4 @@ func run(t *testing.T, program string, args ...string) string {
 		t.Fatalf("%s %q: exit code %d\n%s%s", program, args, r.Code, r.Stdout, r.Stderr)
 	}
 	return r.Stdout
-}
-
-// get returns the body of a response with status 200.
-func get(url string) ([]byte, error) {
-	r, err := (&http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}).Get(url)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Body.Close()
-	body, err := io.ReadAll(r.Body)
-	if err == nil && r.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s: %s", url, r.Status, body)
-	}
-	return body, err
 }
