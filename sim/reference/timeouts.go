@@ -62,8 +62,12 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 	for _, got := range f.Partitions {
 		if p := m.partitions[got.TP]; p != nil {
 			r := p.on(f.Node)
-			if flushed, fetched := r.received[got.LeaderEpoch]; got.Flushed > flushed || !fetched {
-				r.advancedAt = m.now
+			// A broker that does not lead in that epoch yet learns nothing from the fetch.
+			if s := p.on(m.node.id).current(); s.Role == replica.Leader && s.Epoch == got.LeaderEpoch {
+				if got.Flushed > r.received[s.Epoch] || r.reportedEpochs <= s.Epoch {
+					r.advancedAt = m.now
+				}
+				r.reportedEpochs = s.Epoch + 1
 			}
 			r.received[got.LeaderEpoch] = max(r.received[got.LeaderEpoch], got.Flushed)
 		}
