@@ -83,7 +83,8 @@ func (c *powerCutChecker) onEffect(w *world.World, node int, e *event.Effect) {
 	}
 	// What damaged files recover to is unknown, so the cut waits for the pair's next occurrence.
 	const damage = waiver.Files | waiver.StaleFiles | waiver.Unsynced | waiver.Halt | waiver.MetadataLog
-	if w.MayHaveLost(waiver.Of(damage).On(event.NodeID(node))) {
+	if w.MayHaveLost(waiver.Of(damage).On(event.NodeID(node))) ||
+		w.MayHaveLost(waiver.Of(damage).On(event.NodeID(w.DiskOwner(node)))) {
 		return
 	}
 	c.pairs[pair] = n

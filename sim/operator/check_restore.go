@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/backup"
 	"github.com/highwater-log/highwater/sim/committed"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
@@ -118,11 +119,28 @@ func (r *restoreCheck) warns(id event.UUID, partition int32) bool {
 // know of one that has come and gone between two.
 func (r *restoreCheck) existed(tp event.TP) bool {
 	return slices.ContainsFunc(r.neighbors, func(at event.Time) bool {
-		images := r.imagesDuring(min(at, r.at), max(at, r.at)+event.Millisecond)
-		return !slices.ContainsFunc(images, func(im *metadata.Image) bool {
-			t := im.Topic(tp.Topic)
-			return t == nil || t.IsDeleted() || t.Count() <= tp.Partition
-		})
+		return r.existsDuring(tp, min(at, r.at), max(at, r.at))
+	})
+}
+
+// outlasted is like existed, but the partition must also remain until that backup has finished. A topic that is deleted
+// during a backup may be left out of it (ADR 0152).
+func (r *restoreCheck) outlasted(tp event.TP) bool {
+	return slices.ContainsFunc(r.neighbors, func(at event.Time) bool {
+		end := max(at, r.at)
+		for _, cmd := range r.operator.Commands {
+			if cmd.Line.Do == fault.DoBackupCreate && cmd.Began <= at+event.Millisecond && at <= cmd.Ended {
+				end = max(end, cmd.Ended)
+			}
+		}
+		return r.existsDuring(tp, min(at, r.at), end)
+	})
+}
+
+func (r *restoreCheck) existsDuring(tp event.TP, from, to event.Time) bool {
+	return !slices.ContainsFunc(r.imagesDuring(from, to+event.Millisecond), func(im *metadata.Image) bool {
+		t := im.Topic(tp.Topic)
+		return t == nil || t.IsDeleted() || t.Count() <= tp.Partition
 	})
 }
 
@@ -147,7 +165,7 @@ func (r *restoreCheck) checkTopics() {
 	}
 	for _, p := range r.w.Ledger().Partitions() {
 		if len(r.options.Topics) == 0 && !metadata.IsCoordinatorTopic(p.Name) && !restored[p.TP] &&
-			r.existed(p.TP) && !r.warns(p.TP.Topic, p.TP.Partition) {
+			r.outlasted(p.TP) && !r.warns(p.TP.Topic, p.TP.Partition) {
 			r.fail(property.RestoreContent, r.cmd, nil, "it silently lacks %s, which existed at %s", p, r.time())
 		}
 	}
@@ -326,7 +344,7 @@ func (r *restoreCheck) checkPositions() {
 		}
 	})
 	for _, at := range order {
-		if want[at] < 0 || !r.existed(at.tp) || r.warns(at.tp.Topic, at.tp.Partition) {
+		if want[at] < 0 || !r.outlasted(at.tp) || r.warns(at.tp.Topic, at.tp.Partition) {
 			continue
 		}
 		r.w.Hit("operator/restored-group-offset")

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -213,6 +214,9 @@ func (w *World) Plan() *fault.Plan { return w.plan }
 
 // Disk returns a node's disk. The caller may read or clone it but must not modify it.
 func (w *World) Disk(node int) *disk.Disk { return w.nodes[node].disk }
+
+// DiskOwner returns the node whose disk the given one has now. That is another node after a swap.
+func (w *World) DiskOwner(node int) int { return cmp.Or(w.nodes[node].swapped, w.nodes[node]).id }
 
 // MaxDrift returns the highest rate at which a monotonic clock has run fast so far, in parts per million.
 func (w *World) MaxDrift() int64 { return w.maxDrift }
