@@ -2,7 +2,7 @@ package world
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Dates judges the timestamps with which one broker process dates data that expires. The zero value is ready to use.
+// Dates checks the timestamps with which one broker process dates data that expires. The zero value is ready to use.
 type Dates struct {
 	events  int
 	now     event.Time
