@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -34,7 +35,7 @@ func (p Settings) Java() (string, error) {
 	var b strings.Builder
 	add := func(key, value string) {
 		if value != "" {
-			b.WriteString(FormatProperty(key, value))
+			b.WriteString(escapeForJava(FormatProperty(key, value)))
 		}
 	}
 	add(KeyBootstrap, p[KeyBootstrap])
@@ -81,6 +82,20 @@ func (p Settings) Java() (string, error) {
 		add(keyJAAS, modules+"scram.ScramLoginModule"+login)
 	}
 	return b.String(), nil
+}
+
+// escapeForJava writes the characters from U+0080 to U+FFFF as escapes. Kafka's tools read a properties file as
+// ISO 8859-1, and would not find a path such as /home/josé.
+func escapeForJava(line string) string {
+	var b strings.Builder
+	for _, r := range line {
+		if r > unicode.MaxASCII && r <= 0xffff {
+			fmt.Fprintf(&b, `\u%04x`, r)
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
 }
 
 // Librdkafka returns p as the properties of librdkafka, in the form that kcat reads with -F. It has no escapes.
