@@ -128,6 +128,7 @@ var policy = []row{
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
+	{"docs/examples/connect/go", "", "github.com/twmb/franz-go", "an application needs only its Kafka client"},
 	{"docs/examples/failover/gallery", "sim/highwatertest sim/highwatertest/*", "github.com/twmb/franz-go",
 		"an example uses the public packages"},
 	{"docs/examples/failover", "sim/highwatertest sim/highwatertest/* server/systest/harness/target",

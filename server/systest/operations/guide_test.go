@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -36,33 +37,34 @@ type operator struct {
 }
 
 func TestGuide(t *testing.T) {
-	if skipReason != "" {
-		t.Skip(skipReason)
-	}
-	failing := device.New(t, "ext4") // skips the test unless it has its own mount namespace
+	requirePrograms(t, "curl", "dpkg", "dpkg-deb")
+	failing := device.New(t, "ext4")
 	o := &operator{site: newSite(t)}
-	spare := t.TempDir()
+	spare, onlySpare := t.TempDir(), t.TempDir()
 	for n := 1; n <= 3; n++ {
 		o.addHost(n, highwater, t.TempDir())
 	}
 	o.addHost(4, highwater, failing.Dir, t.TempDir())
 	o.addHost(5, highwater, t.TempDir(), t.TempDir())
 
-	o.follow("Install three brokers")
+	o.install()
 	o.follow("Add an application")
 	o.startLoad()
-	// One binary stands for both releases. The simulator runs brokers of different feature levels together.
-	o.sh("cp " + highwater + " highwater-old; cp " + highwater + " highwater-new")
-	for _, heading := range []string{"Upgrade", "Roll back", "Finalize the upgrade"} {
-		if testsize.AtLeast(testsize.Nightly) {
-			o.follow(heading)
-		} else {
+	if testsize.AtLeast(testsize.Nightly) {
+		o.buildPackages()
+		o.followRestart("Upgrade", 1, 2, 3)
+		o.followRestart("Roll back", 1, 2, 3)
+		o.follow("Finalize the upgrade")
+	} else {
+		for _, heading := range []string{"Upgrade", "Roll back", "Finalize the upgrade"} {
 			delete(o.guide, heading)
 		}
 	}
+	o.followRestart("Reach the metrics and the console", 1, 2, 3)
+	o.followRestart("Restart a broker", 1)
 	for _, heading := range []string{
-		"Reach the metrics and the console", "Add an application", "Check health and logs",
-		"Inspect topics and groups", "Inspect topics and groups", "Change a setting", "Restart a broker", "Back up",
+		"Add an application", "Check health and logs", "Inspect topics and groups", "Inspect topics and groups",
+		"Change a setting", "Back up", "Renew the certificates",
 	} {
 		o.follow(heading)
 	}
@@ -73,13 +75,15 @@ func TestGuide(t *testing.T) {
 
 	failing.LosePower(device.RandomLoss(rand.New(rand.NewPCG(1, 1))))
 	failing.Release()
-	o.sh(`until (hw cluster log-dirs || true) | grep '^4 .*nvme1.* offline'; do sleep 0.2; done
-		(hw cluster status --restart 1 || true) | grep restart-under-min-isr`)
+	o.sh(`until (highwater cluster log-dirs || true) | grep '^4 .*nvme1.* offline'; do sleep 0.2; done
+		(highwater cluster status --restart 1 || true) | grep restart-under-min-isr`)
 	o.verify("with a failed disk")
 	o.follow("Replace a failed disk")
 	o.sh("ssh b4 umount /mnt/nvme1")
 	o.mount(4, 1, spare)
+	replacement := o.guide["Replace a failed disk"][0]
 	o.follow("Replace a failed disk")
+	o.replaceOnlyDisk(replacement, onlySpare)
 
 	o.follow("Tolerate two failures")
 	o.loseTwoBrokers()
@@ -90,26 +94,69 @@ func TestGuide(t *testing.T) {
 	}
 }
 
+// install runs the three blocks that take the first hosts from their packages to a healthy cluster.
+func (s *site) install() {
+	for range 3 {
+		s.Log(s.sh(s.guide.next(s, "Install three brokers")))
+	}
+}
+
 // follow runs the next block under a heading of the guide.
 func (o *operator) follow(heading string) {
 	o.Helper()
-	blocks := o.guide[heading]
-	if len(blocks) == 0 {
-		o.Fatalf("the guide has no further block under %q", heading)
-	}
-	o.guide[heading] = blocks[1:]
-	if len(blocks) == 1 {
-		delete(o.guide, heading)
-	}
-	o.Log(o.sh(blocks[0]))
+	o.Log(o.sh(o.guide.next(o, heading)))
 	if o.load != nil {
 		o.verify(heading)
 	}
 }
 
+// followRestart is follow for a block that must restart brokers. The guide's loops end without an error at the first
+// broker that is not safe to restart.
+func (o *operator) followRestart(heading string, brokers ...int) {
+	o.Helper()
+	processID := func(n int) string { return o.sh(fmt.Sprintf("cat b%d/broker", n)) }
+	before := map[int]string{}
+	for _, n := range brokers {
+		before[n] = processID(n)
+	}
+	o.follow(heading)
+	for _, n := range brokers {
+		if processID(n) == before[n] {
+			o.Fatalf("%s: broker %d still has its old process, want a restart", heading, n)
+		}
+	}
+}
+
+// replaceOnlyDisk gives broker 2 the empty disk dir. It runs the guide's block for broker 4 without storage replace, as
+// the text after that block says.
+func (o *operator) replaceOnlyDisk(block, dir string) {
+	o.sh("ssh b2 systemctl stop highwater; ssh b2 umount /mnt/nvme1")
+	o.mount(2, 1, dir)
+	block = regexp.MustCompile(`.*storage replace.*\n`).ReplaceAllString(block, "")
+	o.Log(o.sh(strings.ReplaceAll(block, "@b4", "@b2")))
+	o.verify("a broker's only disk")
+}
+
+// buildPackages writes the two packages that the guide installs. One binary stands for both releases: the suite
+// upgrade runs different ones together, and the suite systemd installs the complete package.
+func (o *operator) buildPackages() {
+	o.sh(`install -D ` + highwater + ` package/usr/bin/highwater; install -d package/DEBIAN
+		for release in old:1 new:2; do
+			printf '%s\n' 'Package: highwater' "Version: ${release#*:}" 'Architecture: all' 'Maintainer: test' \
+				'Description: test' >package/DEBIAN/control
+			dpkg-deb -Znone --build package highwater-${release%:*}.deb
+		done`)
+}
+
+// decode runs a command of highwater, and decodes its JSON output into result.
+func (o *operator) decode(command string, result any) {
+	o.Helper()
+	target.Must(o, json.Unmarshal([]byte(o.sh("highwater "+command+" --output json")), result))
+}
+
 // connection returns the options with which the application connects.
 func (o *operator) connection() []kgo.Opt {
-	ca, err := os.ReadFile(filepath.Join(o.dir, "ca.pem"))
+	ca, err := os.ReadFile(filepath.Join(o.dir, "highwater-cluster/admin/ca.pem"))
 	target.Must(o, err)
 	password, err := os.ReadFile(filepath.Join(o.dir, "shop.password"))
 	target.Must(o, err)
@@ -131,10 +178,9 @@ func (o *operator) startLoad() {
 	o.Cleanup(o.load.Close)
 	go o.load.Run(o.Context())
 	// A second topic makes the partitions unequal, and shows that the application's user is restricted.
-	o.sh(`hw topic create archive --partitions 20
-		head -c 6000000 /dev/urandom | base64 -w 1000 | hw produce archive
-		if HIGHWATER_CLIENT_SASL_USERNAME=shop HIGHWATER_CLIENT_SASL_PASSWORD=$(cat shop.password) hw consume archive
-		then exit 1; fi`)
+	o.sh(`highwater topic create archive --partitions 20
+		head -c 6000000 /dev/urandom | base64 -w 1000 | highwater produce archive
+		if highwater consume archive --profile shop; then exit 1; fi`)
 	o.verify("Install three brokers")
 }
 
@@ -154,11 +200,11 @@ func (o *operator) verify(step string) {
 // interruptRebalance leaves moves in progress that their throttle keeps from completing. The partitions of the
 // other topics are nearly empty, and move at once.
 func (o *operator) interruptRebalance() {
-	o.sh(`highwater cluster rebalance --execute --throttle 1KB --max-moves 2 -b b1:9092 &
-		until hw cluster reassign --list | grep -E 'orders|archive'; do sleep 0.1; done
+	o.sh(`highwater cluster rebalance --execute --throttle 1KB --max-moves 2 &
+		until highwater cluster reassign --list | grep -E 'orders|archive'; do sleep 0.1; done
 		sleep 2; kill $!; if wait $!; then exit 1; fi`)
 	var moving []admin.Reassignment
-	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster reassign --list --output json")), &moving))
+	o.decode("cluster reassign --list", &moving)
 	if len(moving) == 0 || len(moving) > 2*2 {
 		o.Fatalf("got moves %+v, want one or two to each new broker", moving)
 	}
@@ -168,8 +214,8 @@ func (o *operator) interruptRebalance() {
 func (o *operator) checkBalance(n int) {
 	var usage struct{ Dirs []admin.LogDir }
 	var cluster admin.Cluster
-	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster status --wait 1m --output json")), &cluster))
-	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster log-dirs --output json")), &usage))
+	o.decode("cluster status --wait 1m", &cluster)
+	o.decode("cluster log-dirs", &usage)
 	bytes, leaders := map[int32]float64{}, map[int32]float64{}
 	for _, d := range usage.Dirs {
 		bytes[d.Broker] += float64(d.Bytes)
@@ -190,7 +236,8 @@ func (o *operator) checkBalance(n int) {
 		}
 		fmt.Printf("operations: %d brokers are within %.1f%% in %s\n", n, 100*worst, name)
 	}
-	if text := o.sh("hw topic describe orders; hw topic describe archive"); strings.Contains(text, "throttled") {
+	text := o.sh("highwater topic describe orders; highwater topic describe archive")
+	if strings.Contains(text, "throttled") {
 		o.Fatalf("a throttle is left:\n%s", text)
 	}
 }
@@ -200,9 +247,10 @@ func (o *operator) checkBalance(n int) {
 func (o *operator) loseTwoBrokers() {
 	var cluster admin.Cluster
 	var topic admin.Topic
-	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster status --wait 1m --output json")), &cluster))
-	o.sh("hw topic create events --partitions 10; hw acl add --user shop --operation all --topic events")
-	target.Must(o, json.Unmarshal([]byte(o.sh("hw topic describe events --output json")), &topic))
+	o.decode("cluster status --wait 1m", &cluster)
+	o.sh(`highwater topic create events --partitions 10
+		highwater acl add --user shop --operation all --topic events`)
+	o.decode("topic describe events", &topic)
 	down := []int32{cluster.Quorum.Leader}
 	for _, p := range topic.Partitions {
 		if i := slices.Index(p.Replicas, down[0]); i >= 0 && len(down) == 1 {
@@ -220,10 +268,10 @@ func (o *operator) loseTwoBrokers() {
 	defer events.Close()
 	each := func(script string) { o.sh(fmt.Sprintf("for n in %d %d; do %s; done", down[0], down[1], script)) }
 	each("ssh b$n systemctl kill --signal KILL highwater")
-	o.sh(`until (hw cluster status || true) | grep 'partitions-under-min-isr'; do sleep 0.2; done`)
+	o.sh(`until (highwater cluster status || true) | grep 'partitions-under-min-isr'; do sleep 0.2; done`)
 	target.Must(o, events.Send(o.deadline(), 20, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9))
 	each("ssh b$n systemctl start highwater")
-	o.sh("hw cluster status --wait 2m")
+	o.sh("highwater cluster status --wait 2m")
 	v, err := events.Check(o.deadline())
 	target.Must(o, err)
 	if !v.OK() || v.Acked != 200 {

@@ -8,10 +8,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
@@ -22,8 +25,9 @@ import (
 // highwater is the path of the binary under test.
 var highwater string
 
-// isolated is set in the environment once the tests have their own network namespace.
-const isolated = "TEST_NETWORK_ISOLATED"
+// outerNetwork is set in the environment once the tests have their own network namespace. It holds a path through which
+// their processes can enter the original one.
+const outerNetwork = "TEST_OUTER_NETWORK"
 
 // skipReason says why the tests cannot run, or is empty.
 var skipReason string
@@ -40,22 +44,32 @@ func TestMain(m *testing.M) {
 func isolate() string {
 	switch {
 	case !testsize.AtLeast(testsize.CI):
-		return "needs TEST_SIZE=ci: runs five hosts in network namespaces"
+		return "needs TEST_SIZE=ci: runs hosts in network namespaces"
 	case os.Geteuid() != 0:
 		return "network namespaces and mounts require root"
-	case os.Getenv(isolated) != "":
+	case os.Getenv(outerNetwork) != "":
 		return ""
 	}
-	for _, program := range []string{"bash", "ip", "nsenter", "setpriv", "openssl"} {
+	for _, program := range []string{"bash", "ip", "nsenter", "setpriv", "rsync"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return err.Error()
 		}
 	}
 	runtime.LockOSThread()
+	outer, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		return err.Error()
+	}
+	defer outer.Close()
+	// All descendants inherit this copy. Its number is above those that device.Main passes to them.
+	fd, err := unix.FcntlInt(outer.Fd(), unix.F_DUPFD, 100)
+	if err != nil {
+		return err.Error()
+	}
 	if err := syscall.Unshare(syscall.CLONE_NEWNET); err != nil {
 		return "cannot create a network namespace: " + err.Error()
 	}
-	if err := os.Setenv(isolated, "1"); err != nil {
+	if err := os.Setenv(outerNetwork, fmt.Sprint("/proc/self/fd/", fd)); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -64,31 +78,65 @@ func isolate() string {
 // timeout limits every script and wait.
 const timeout = 3 * time.Minute
 
+// requirePrograms skips the test unless it has its namespaces and these programs.
+func requirePrograms(t *testing.T, programs ...string) {
+	if skipReason != "" {
+		t.Skip(skipReason)
+	}
+	if reason := device.SkipReason("ext4"); reason != "" { // Then device.Main has created no mount namespace.
+		t.Skip(reason)
+	}
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skip(err)
+		}
+	}
+}
+
+// page holds the sh blocks of a page that have not run yet, by heading.
+type page map[string][]string
+
+func readPage(t *testing.T, name string) page {
+	text, err := os.ReadFile("../../../docs/" + name)
+	target.Must(t, err)
+	p, block := page{}, regexp.MustCompile("(?s)```sh\n(.*?)```")
+	for section := range strings.SplitSeq(string(text), "\n## ") {
+		heading, _, _ := strings.Cut(section, "\n")
+		for _, match := range block.FindAllStringSubmatch(section, -1) {
+			p[heading] = append(p[heading], match[1])
+		}
+	}
+	return p
+}
+
+// next removes the first block under heading, and returns it.
+func (p page) next(t testing.TB, heading string) string {
+	t.Helper()
+	blocks := p[heading]
+	if len(blocks) == 0 {
+		t.Fatalf("the page has no further block under %q", heading)
+	}
+	p[heading] = blocks[1:]
+	if len(blocks) == 1 {
+		delete(p, heading)
+	}
+	return blocks[0]
+}
+
 // site is the operator's machine and the hosts.
 type site struct {
 	*testing.T
-	dir   string              // the operator's working directory, with a subdirectory for each host
-	guide map[string][]string // the sh blocks that have not run yet, by heading
-	setup string              // the block that every shell starts with
+	dir   string // the operator's working directory, with a subdirectory for each host
+	guide page
 }
 
 func newSite(t *testing.T) *site {
-	s := &site{T: t, dir: t.TempDir(), guide: map[string][]string{}}
-	text, err := os.ReadFile("../../../docs/operating/guide.md")
-	target.Must(s, err)
-	block := regexp.MustCompile("(?s)```sh\n(.*?)```")
-	for _, section := range strings.Split(string(text), "\n## ") {
-		heading, _, _ := strings.Cut(section, "\n")
-		for _, match := range block.FindAllStringSubmatch(section, -1) {
-			s.guide[heading] = append(s.guide[heading], match[1])
-		}
-	}
-	s.setup = s.guide["Before you start"][0]
-	delete(s.guide, "Before you start")
+	s := &site{T: t, dir: t.TempDir(), guide: readPage(t, "operating/guide.md")}
 	s.sh(`ip link set lo up
 		ip link add lan type bridge; ip address add 10.0.0.100/24 dev lan; ip link set lan up
-		(echo 127.0.0.1 localhost; for n in 1 2 3 4 5; do echo 10.0.0.$n b$n; done) >hosts
+		(cat /etc/hosts; for n in 1 2 3 4 5; do echo 10.0.0.$n b$n; done) >hosts
 		chmod 644 hosts; mount --bind hosts /etc/hosts`)
+	t.Cleanup(func() { s.sh("umount /etc/hosts; ip link delete lan") })
 	return s
 }
 
@@ -98,7 +146,7 @@ func (s *site) addHost(n int, binary string, disks ...string) {
 	holder.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
 	target.Must(s, holder.Start())
 	s.Cleanup(func() {
-		s.sh(fmt.Sprintf("ssh b%d systemctl kill --signal KILL highwater", n))
+		s.sh(fmt.Sprintf("ssh b%d systemctl kill --signal KILL highwater; ip link delete b%[1]d", n))
 		_ = holder.Process.Kill() // it only sleeps
 		_ = holder.Wait()         // reports the signal
 		if log, err := os.ReadFile(fmt.Sprintf("%s/b%d/log", s.dir, n)); s.Failed() && err == nil {
@@ -111,14 +159,14 @@ func (s *site) addHost(n int, binary string, disks ...string) {
 		ssh b$n "ip link set lo up; ip address add 10.0.0.$n/24 dev eth0; ip link set eth0 up"
 		ssh b$n 'mount -t tmpfs -o mode=755 none /mnt; mkdir /mnt/.layers; mount -t tmpfs none /mnt/.layers
 			cp /etc/hosts /mnt/.layers
-			for d in /etc /usr/bin; do
+			for d in /etc /usr/bin /var; do
 				mkdir -p /mnt/.layers$d/upper /mnt/.layers$d/work
 				mount -t overlay -o lowerdir=$d,upperdir=/mnt/.layers$d/upper,workdir=/mnt/.layers$d/work none $d
 			done
 			cp /mnt/.layers/hosts /etc/hosts; rm -rf /etc/highwater; mkdir /etc/highwater
 			sed -i /^highwater:/d /etc/passwd /etc/group
 			echo highwater:x:4242:4242::/:/bin/false >>/etc/passwd; echo highwater:x:4242: >>/etc/group'
-		install_release $n $binary`)
+		ssh b$n install $binary /usr/bin/highwater`)
 	for i, disk := range disks {
 		s.mount(n, i+1, disk)
 	}
@@ -140,10 +188,12 @@ func (s *site) sh(script string) string {
 	s.Helper()
 	standIns, err := filepath.Abs("testdata")
 	target.Must(s, err)
-	cmd := exec.Command("bash", "-euo", "pipefail", "-c", s.setup+script)
-	cmd.Dir, cmd.WaitDelay, cmd.Env = s.dir, time.Second, []string{
-		"HOSTS=" + s.dir, "PATH=" + standIns + ":" + filepath.Dir(highwater) + ":/usr/sbin:/usr/bin:/sbin:/bin",
-	}
+	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
+	cmd.Dir, cmd.WaitDelay = s.dir, time.Second
+	// The compilers and package managers keep their settings, and highwater gets profiles of its own.
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "HIGHWATER_") })
+	cmd.Env = append(cmd.Env, "HOSTS="+s.dir, "XDG_CONFIG_HOME="+s.dir,
+		"PATH="+standIns+":"+filepath.Dir(highwater)+":"+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	r := process.RunCommand(s, timeout, cmd)
 	if r.Code != 0 {
 		s.Fatalf("exit code %d from:\n%s\n%s%s", r.Code, script, r.Stdout, r.Stderr)
