@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -16,9 +17,9 @@ var (
 	target = regexp.MustCompile(`\x60make ([a-z]+)`)
 )
 
-// Every test, property, mutant, probe and make target cited in using/guarantees.md must exist.
+// Every test, property, mutant, probe and make target cited in internals/evidence.md must exist.
 func TestGuarantees_ReferencesExist(t *testing.T) {
-	page := read(t, "using/guarantees.md")
+	page := read(t, "internals/evidence.md")
 	tests := testFunctions(t)
 	for _, m := range testName.FindAllStringSubmatch(page, -1) {
 		if !tests[m[1]] {
@@ -44,6 +45,37 @@ func TestGuarantees_ReferencesExist(t *testing.T) {
 	}
 	if n := len(testName.FindAllString(page, -1)); n < 20 {
 		t.Errorf("the page cites %d tests, want at least 20", n)
+	}
+}
+
+// Every guarantee that users read must have a table of evidence under the same sentence, and the reverse.
+func TestGuarantees_HaveEvidence(t *testing.T) {
+	promises, _, _ := strings.Cut(read(t, "using/guarantees.md"), "\n## What is not guaranteed\n")
+	var promised, proven []string
+	for _, item := range strings.Split(promises, "\n- ")[1:] {
+		sentence, _, _ := strings.Cut(strings.TrimPrefix(item, "**"), ".**")
+		promised = append(promised, sentence)
+	}
+	for _, section := range strings.Split(read(t, "internals/evidence.md"), "\n### ")[1:] {
+		sentence, _, _ := strings.Cut(section, "\n")
+		proven = append(proven, sentence)
+		section, _, _ = strings.Cut(section, "\n## ")
+		_, table, _ := strings.Cut(section, "|---|\n")
+		for row := range strings.SplitSeq(strings.TrimSpace(table), "\n") {
+			if cells := strings.Split(row, "|"); len(cells) < 3 || !strings.Contains(cells[2], "`") {
+				t.Errorf("%s: got the row %q, want one that names a test or a checker", sentence, row)
+			}
+		}
+	}
+	for _, sentence := range promised {
+		if !slices.Contains(proven, sentence) {
+			t.Errorf("the guarantee %q needs a heading in internals/evidence.md", sentence)
+		}
+	}
+	for _, sentence := range proven {
+		if !slices.Contains(promised, sentence) {
+			t.Errorf("the heading %q of internals/evidence.md is no guarantee in using/guarantees.md", sentence)
+		}
 	}
 }
 
