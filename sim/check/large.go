@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// This file checks the bounds on the costs of a large cluster, which docs/testing/sweeps.md derives.
+// This file checks the bounds on the costs of a large cluster, which docs/internals/sweep-coverage.md derives.
 
 func attachLarge(r *run) world.Hooks {
 	h := &r.plan.Header
