@@ -22,7 +22,7 @@ archives:
       - {src: README.md, info: *file}
       - {src: out/THIRD_PARTY_LICENSES, dst: THIRD_PARTY_LICENSES, info: *file}
       - {src: docs/*.md, info: *file}
-      - {src: "docs/{benchmarks,internals,operating,testing,using}/**", info: *file}
+      - {src: "docs/{benchmarks,concepts,internals,operating,testing,using}/**", info: *file}
       - {src: docs/deploy/**, info: *file}
 
 nfpms:

@@ -15,8 +15,10 @@ exclude_docs: |
   !/site/style.css
   !/site/search.js
   !/assets/**
+  !/testing/reports/*.html
   .*/
   target/
+  venv/
 
 not_in_nav: /source/
 
@@ -31,10 +33,12 @@ theme:
   name: material
   font: false # The site loads nothing from other hosts.
   icon: {logo: material/waves}
-  features: [navigation.tabs, navigation.footer, content.code.copy, search.highlight]
+  # With the page's headings in the left column, 120 columns of code fit into a window of 1,280 pixels.
+  features:
+    [navigation.tabs, navigation.sections, navigation.footer, toc.integrate, content.code.copy, search.highlight]
   palette:
-    - {media: "(prefers-color-scheme: light)", scheme: default}
-    - {media: "(prefers-color-scheme: dark)", scheme: slate}
+    - {media: "(prefers-color-scheme: light)", scheme: default, primary: custom}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: custom}
 extra_css: [site/style.css]
 extra_javascript: [site/search.js]
 
@@ -44,6 +48,7 @@ plugins:
 
 # These make the pages render as they do in a repository browser.
 markdown_extensions:
+  - attr_list # for the buttons that the hooks add
   - mdx_truly_sane_lists
   - pymdownx.highlight
   - pymdownx.superfences

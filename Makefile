@@ -19,7 +19,7 @@ is_nightly = $(filter nightly,$(TEST_SIZE))
 GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs dist clean
+.PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs docs-check dist clean
 .PHONY: fuzz-components invariants licenses reproducible
 
 help: ## list the targets
@@ -74,8 +74,8 @@ nightly-mutants: ## kill the mutants with and without their saved plans, and rep
 nightly-system: ## run every system test at full size
 	$(MAKE) system
 
-nightly-release: ## build the documentation site, and check that the release is reproducible
-	$(MAKE) docs reproducible
+nightly-release: ## build and check the documentation site, and check that the release is reproducible
+	$(MAKE) docs-check reproducible
 
 # The core, the simulator and the system tests are left out: the first two are single-threaded, and the race detector
 # would not see a broker in another process. Below the nightly size, so are the command line and the codecs.
@@ -152,6 +152,10 @@ bin/docs-venv/installed: docs/site/requirements.txt
 docs: build bin/docs-venv/installed ## build the documentation site in out/docs; needs Python 3.11
 	DOCS_BINARY=$(BIN) NO_MKDOCS_2_WARNING=1 bin/docs-venv/bin/python -B -m mkdocs build --config-file .mkdocs.yml
 	@echo "To read it, run 'python3 -m http.server --bind 127.0.0.1 --directory out/docs' and open http://127.0.0.1:8000"
+
+docs-check: docs ## check in Chromium that no page of the site is clipped in a window of 1,280 pixels
+	bin/docs-venv/bin/pip install --quiet --disable-pip-version-check --no-compile playwright==1.66.1
+	bin/docs-venv/bin/python -B docs/site/check.py out/docs
 
 GORELEASER_VERSION = 2.11.2
 

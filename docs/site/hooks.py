@@ -1,27 +1,35 @@
 """MkDocs hooks that build the site from pages that are written for a repository browser.
 
-They add the project's README as the home page, a command reference from the help of the binary, and a page for each
-source file or directory that a page links to. The navigation follows docs/README.md.
+They add the project's README as the home page, a command reference from the help of the binary, the example reports
+that the binary writes, and a page for each source file or directory that a page links to. The navigation follows
+docs/README.md.
 """
 
 import html
 import os
 import posixpath
 import re
+import shlex
+import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
+from mkdocs.exceptions import PluginError
 from mkdocs.structure.files import File
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
-BINARY = os.environ.get("DOCS_BINARY", ROOT / "bin/highwater")
+BINARY = Path(os.environ.get("DOCS_BINARY", ROOT / "bin/highwater")).absolute()
 
 HOME, CONTENTS, COMMANDS = "index.md", "README.md", "operating/commands.md"
 SETTINGS = "operating/configuration-reference.md"
+REPORTS = "testing/reports.md"
 
 # Matches a fenced code block, which is left alone, or else the path and the anchor of a relative link.
 LINK = re.compile(r"^```.*?^```$|\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)", re.M | re.S)
+# Matches a command that writes a report, and the comment after it, which stands for a link to that report.
+REPORT = re.compile(r"^(```sh\nhighwater (.* --html (\S+))\n```\n\n)<!-- The site runs this .*: (.*) -->$", re.M)
 FLAG = re.compile(r"^ +((?:-\w, )?--\S+(?: \S+)?) {2,}(.*)$")
 
 
@@ -40,6 +48,8 @@ def on_files(files, config):
         if path not in added:
             added.add(path)
             add(site_uri(path), source_page(path, sources))
+
+    add_reports(files.get_file_from_path(REPORTS), add)
 
     index = files.get_file_from_path(COMMANDS)
     rows, commands = ["", "## Commands", "", "| Command | Purpose |", "|---|---|"], []
@@ -63,6 +73,24 @@ def on_page_markdown(markdown, page, config, files):
     if page.file.src_uri == SETTINGS:
         return re.sub(r"^\| Key .*\| Description \|\n(\|.*\n?)+", key_sections, markdown, flags=re.M)
     return markdown
+
+
+def add_reports(page, add):
+    """Runs the marked commands of page, calls add with each report that they write, and links to it from page."""
+
+    def run(match):
+        block, arguments, name, label = match.groups()
+        with tempfile.TemporaryDirectory() as directory:
+            shutil.copytree(DOCS / "examples/reports", directory, dirs_exist_ok=True)
+            result = subprocess.run([BINARY, *shlex.split(arguments)], cwd=directory, capture_output=True, text=True)
+            if result.returncode not in (0, 10):  # The example cluster misses its expectations on purpose.
+                raise PluginError(f"highwater {arguments}: exit code {result.returncode}\n{result.stderr}")
+            add(f"testing/reports/{name}", Path(directory, name).read_text())
+        return f"{block}[{label}](reports/{name}){{ .md-button .md-button--primary }}"
+
+    page.content_string, count = REPORT.subn(run, page.content_string)
+    if count != page.content_string.count(" --html ") or count == 0:
+        raise PluginError(f"{page.src_uri}: each command with --html needs the comment that stands for its link")
 
 
 def key_sections(table):
@@ -124,15 +152,21 @@ def source_page(path, sources):
 def navigation(files, commands):
     """Returns a tab for each section of docs/README.md, with the pages that the section links to.
 
-    Any other page follows the last listed page of its directory, or of the nearest one above. The other pages of a
-    directory with a README are grouped with it.
+    A list item that starts with a label and a colon becomes a group. Any other page follows the last listed page of
+    its directory, or of the nearest one above. The other pages of a directory with a README are grouped with it.
     """
-    tabs = {}
+    tabs, listed = {}, {}
     for section in files.get_file_from_path(CONTENTS).content_string.split("\n## ")[1:]:
-        title, _, text = section.partition("\n")
-        tabs[title] = [{label: uri} for label, uri in re.findall(r"\[([^]]+)\]\(([^)#]+\.md)\)", text)]
-    entries = [(tab, entry) for tab in tabs.values() for entry in tab]
-    listed = {uri: (tab, entry) for tab, entry in entries for uri in entry.values()}
+        title, *items = section.split("\n- ")
+        tab = tabs[title.partition("\n")[0]] = []
+        for item in items:
+            group = tab
+            if heading := re.match(r"([^[:]+): ", item):
+                group = []
+                tab.append({heading[1]: group})
+            for label, uri in re.findall(r"\[([^]]+)\]\(([^)#]+\.md)\)", item):
+                group.append({label: uri})
+                listed[uri] = (group, group[-1])
 
     for uri in sorted(page.src_uri for page in files.documentation_pages()):
         if uri in listed or uri in (HOME, CONTENTS) or uri.startswith(("source/", "commands/")):
@@ -148,13 +182,15 @@ def navigation(files, commands):
             continue
         while not any(other.startswith(directory) for other in listed):
             directory = posixpath.dirname(directory)
-        tab, _ = [place for other, place in listed.items() if other.startswith(directory)][-1]
-        tab.append(uri)
+        group, _ = [place for other, place in listed.items() if other.startswith(directory)][-1]
+        group.append(uri)
 
-    tab, entry = listed[COMMANDS]
-    tab.remove(entry)
-    start = [{"Highwater": HOME}, {"All pages": CONTENTS}]
-    return [{"Home": start}, *({title: tab} for title, tab in tabs.items()), {"Commands": [COMMANDS, *commands]}]
+    _, entry = listed[COMMANDS]
+    (label,) = entry
+    entry[label] = [COMMANDS, *commands]
+    first, _ = listed[HOME]
+    first.append({"All pages": CONTENTS})
+    return [{title: tab} for title, tab in tabs.items()]
 
 
 def help_text(words):
