@@ -20,13 +20,30 @@ import (
 // AllBrokers stands for the whole cluster where a node ID is expected.
 const AllBrokers = -1
 
-// The sources of a broker config's value, in order of precedence.
+// The sources of a config's value, in order of precedence.
 const (
+	SourceTopic   = "topic"   // set for one topic
 	SourceBroker  = "broker"  // set dynamically for one broker
 	SourceCluster = "cluster" // set dynamically for all brokers
 	SourceStartup = "startup" // the broker's file, environment or flags
 	SourceDefault = "default"
 )
+
+// SourceOf returns the Source constant for a source in a DescribeConfigs response.
+func SourceOf(source kmsg.ConfigSource) string {
+	switch source {
+	case kmsg.ConfigSourceDynamicTopicConfig:
+		return SourceTopic
+	case kmsg.ConfigSourceDynamicBrokerConfig:
+		return SourceBroker
+	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
+		return SourceCluster
+	case kmsg.ConfigSourceStaticBrokerConfig:
+		return SourceStartup
+	default:
+		return SourceDefault
+	}
+}
 
 // ConfigValue is a value of a broker config, and where it comes from. Value is nil if it is secret.
 type ConfigValue struct {
@@ -149,16 +166,7 @@ func describeBroker(ctx context.Context, broker BrokerClient, node int32) (confi
 
 func newBrokerConfig(from *kmsg.DescribeConfigsResponseResourceConfig, node int32) BrokerConfig {
 	value := func(key string, text *string, source kmsg.ConfigSource) ConfigValue {
-		v := ConfigValue{Key: key, Value: cmp.Or(text, new("")), Source: SourceDefault}
-		switch source {
-		case kmsg.ConfigSourceDynamicBrokerConfig:
-			v.Source = SourceBroker
-		case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
-			v.Source = SourceCluster
-		case kmsg.ConfigSourceStaticBrokerConfig:
-			v.Source = SourceStartup
-		default:
-		}
+		v := ConfigValue{Key: key, Value: cmp.Or(text, new("")), Source: SourceOf(source)}
 		if from.IsSensitive {
 			v.Value = nil
 		}

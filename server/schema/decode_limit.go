@@ -58,6 +58,8 @@ type protobufDecoder struct {
 	*dynamicpb.Types
 	memory *allowance
 	values steps
+
+	withDefaults bool
 }
 
 // FindExtensionByNumber finds nothing, because scanMessage does not look into extensions.
@@ -86,6 +88,9 @@ func (d *protobufDecoder) chargeMessage(m protoreflect.Message, depth int) (err 
 			return err
 		}
 	}
+	if d.withDefaults {
+		d.chargeDefaults(m)
+	}
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		d.memory.chargeText(len(f.TextName()))
 		switch {
@@ -105,6 +110,22 @@ func (d *protobufDecoder) chargeMessage(m protoreflect.Message, depth int) (err 
 		return err == nil
 	})
 	return err
+}
+
+// chargeDefaults charges for the fields that m does not set. The JSON encoder visits each of them.
+func (d *protobufDecoder) chargeDefaults(m protoreflect.Message) {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		f := fields.Get(i)
+		if m.Has(f) {
+			continue
+		}
+		d.memory.charge(valueBytes)
+		d.memory.chargeText(len(f.TextName()))
+		if f.Enum() != nil {
+			d.memory.chargeText(len(f.Enum().Values().Get(0).Name()))
+		}
+	}
 }
 
 // chargeAny charges for the message inside an Any, which the JSON encoder unmarshals.

@@ -29,6 +29,8 @@ func TestDecode_ChargesForOutput(t *testing.T) {
 		{"symbols", Protobuf, enums, "\x00" + packed},
 		{"field names", Protobuf, "message M {repeated M m=1; bool " + name + "=2;}",
 			"\x00" + strings.Repeat(field(1, "\x10\x01"), items)},
+		{"defaults", Protobuf, "message M {repeated M m=1; bool " + name + "=2;}",
+			"\x00" + strings.Repeat(field(1, ""), items)},
 		{"Any", Protobuf, `import "google/protobuf/any.proto"; message M {google.protobuf.Any a=1;}` + enums,
 			"\x00" + field(1, field(2, packed)) + field(1, field(1, "x/N"))},
 	} {
@@ -36,7 +38,7 @@ func TestDecode_ChargesForOutput(t *testing.T) {
 		if c[1] == Avro {
 			text = `{"type":"array","items":` + c[2] + `}`
 		}
-		s, p := mustCompile(t, c[1], text), Payload{Data: []byte(c[3])}
+		s, p := mustCompile(t, c[1], text), Payload{Data: []byte(c[3]), WithDefaults: c[0] == "defaults"}
 		json, err := s.Decode(p, 4<<20)
 		if err != nil || len(json) < 300_000 {
 			t.Fatalf("%s %s: got %d bytes and %v", c[1], c[0], len(json), err)

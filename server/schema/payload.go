@@ -53,6 +53,8 @@ func (id ID) String() string {
 // Payload is a key or value without its schema ID.
 type Payload struct {
 	Data []byte
+	// WithDefaults makes Decode also write the Protobuf fields that the encoding omits because they are zero or empty.
+	WithDefaults bool
 	// header is what follows the ID, if that came from a header. Protobuf keeps its message indexes there.
 	header []byte
 }
@@ -63,7 +65,7 @@ var ErrNoID = errors.New("no schema ID: expected a zero byte and a 4-byte ID, as
 // Split parses Confluent's wire format: 0 and a big-endian number, or 1 and a GUID. header is the value of KeyHeader or
 // ValueHeader. If it is nil, the ID is a prefix of data.
 func Split(data, header []byte) (id ID, p Payload, err error) {
-	p = Payload{data, header}
+	p = Payload{Data: data, header: header}
 	from := &p.Data
 	if header != nil {
 		from = &p.header

@@ -27,11 +27,12 @@ func (s *protobufSchema) decode(p Payload, memory *allowance) ([]byte, error) {
 		return nil, err
 	}
 	d := &protobufDecoder{Types: dynamicpb.NewTypes(s.files), memory: memory, values: maxDecodedValues}
+	d.withDefaults = p.WithDefaults
 	v, err := d.unmarshal(types[0], data, 0)
 	if err != nil {
 		return nil, err
 	}
-	return protojson.MarshalOptions{UseProtoNames: true, Resolver: d}.Marshal(v)
+	return protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: p.WithDefaults, Resolver: d}.Marshal(v)
 }
 
 // protobufScan holds the limits and the result of one scan.

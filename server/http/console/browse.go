@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/http/filter"
 	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/schema"
 )
@@ -20,6 +22,7 @@ const (
 	pagePartitions = 50
 	pageScanned    = 50_000 // records, with a filter
 	pageBytes      = 8 << 20
+	pageExamined   = 32 << 20 // bytes of records after decompression and decoding
 
 	shownBytes       = 8 << 10 // of a key or value
 	shownHeaders     = 32
@@ -31,17 +34,26 @@ type search struct {
 	From      string  `json:"from"` // newest, tail, beginning, offset or time
 	At        int64   `json:"at"`   // the offset or the time
 	Partition *int32  `json:"partition"`
-	Filter    string  `json:"filter"`
+	Filter    string  `json:"filter"` // text in the key, the value or a header
+	Where     string  `json:"where"`  // a filter on fields; see package filter
 	Cursor    []int64 `json:"cursor"` // from the previous page
 }
 
 type page struct {
-	Messages    []message `json:"messages"`
-	Cursor      []int64   `json:"cursor"` // by partition; -1 if not yet known
-	More        bool      `json:"more"`
-	Scanned     int       `json:"scanned"`
-	Skipped     int64     `json:"skipped"`
-	Unavailable int       `json:"unavailable"` // partitions
+	Messages []message `json:"messages"`
+	Cursor   []int64   `json:"cursor"` // by partition; -1 if not yet known
+	More     bool      `json:"more"`
+	tally
+	Remaining   int64 `json:"remaining"` // offsets beyond the cursor, in the partitions that are available
+	Skipped     int64 `json:"skipped"`
+	Unavailable int   `json:"unavailable"` // partitions
+}
+
+// tally counts the records that a page has examined.
+type tally struct {
+	Scanned int `json:"scanned"`
+	Opaque  int `json:"opaque"` // records in which search.Where found no JSON
+	bytes   int
 }
 
 type message struct {
@@ -66,8 +78,9 @@ type browser struct {
 	console *console
 	request *gateway.Request
 	topic   *logs.Topic
-	filter  []byte // in lower case
-	shares  int    // partitions on this page
+	text    []byte         // search.Filter in lower case
+	where   *filter.Filter // nil without search.Where
+	shares  int            // partitions on this page
 }
 
 func (c *console) browse(r *gateway.Request) (_ any, err error) {
@@ -77,6 +90,12 @@ func (c *console) browse(r *gateway.Request) (_ any, err error) {
 	}
 	if !slices.Contains([]string{"newest", "tail", "beginning", "offset", "time"}, b.search.From) || b.search.At < 0 {
 		return nil, gateway.Invalidf("from must be newest, tail, beginning, offset or time, and at must be 0 or more")
+	}
+	if strings.TrimSpace(b.search.Where) != "" {
+		b.where, err = filter.Parse(b.search.Where)
+		if err != nil {
+			return nil, gateway.Invalidf("%v", err)
+		}
 	}
 	b.topic, err = r.Topic()
 	if err != nil {
@@ -92,7 +111,7 @@ func (c *console) browse(r *gateway.Request) (_ any, err error) {
 		return nil, err
 	}
 	spans := b.unread()
-	b.filter, b.shares = bytes.ToLower([]byte(b.search.Filter)), min(len(spans), pagePartitions)
+	b.text, b.shares = bytes.ToLower([]byte(b.search.Filter)), min(len(spans), pagePartitions)
 	b.page.More = len(spans) > b.shares
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
@@ -104,6 +123,13 @@ func (c *console) browse(r *gateway.Request) (_ any, err error) {
 		if err != nil {
 			b.page.Unavailable++
 			b.page.More = true
+		}
+	}
+	for _, s := range spans {
+		if cursor := b.page.Cursor[s.partition]; b.search.From == "newest" {
+			b.page.Remaining += cursor - s.low
+		} else {
+			b.page.Remaining += s.high - cursor
 		}
 	}
 	return b.page, nil
@@ -185,9 +211,9 @@ func (b *browser) read(ctx context.Context, s span) error {
 
 // readFirst returns up to n matches from the start of s, and the part of s that has no others.
 func (b *browser) readFirst(ctx context.Context, s span, n int) (found []message, covered span, err error) {
-	c, limit := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: s.low}, b.page.Scanned+pageScanned/b.shares
+	c, before := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: s.low}, b.page.tally
 	err = c.Scan(ctx, b.request.Kafka(), s.high, pageBytes/b.shares, func(r logs.Record) bool {
-		if len(found) == n || b.page.Scanned == limit {
+		if len(found) == n || b.page.Scanned-before.Scanned == pageScanned/b.shares || b.usedBytes(before) {
 			return false
 		}
 		found = b.appendMatch(ctx, found, s.partition, r)
@@ -196,17 +222,25 @@ func (b *browser) readFirst(ctx context.Context, s span, n int) (found []message
 	return found, span{s.partition, s.low, c.Offset}, cmp.Or(err, ctx.Err())
 }
 
+// usedBytes reports whether a partition has examined its share of bytes. before is the tally at its start.
+func (b *browser) usedBytes(before tally) bool {
+	return b.page.bytes-before.bytes >= pageExamined/b.shares
+}
+
 // readLast is readFirst for the end of s.
 func (b *browser) readLast(ctx context.Context, s span, n int) (found []message, covered span, err error) {
 	records, maxBytes := n, pageBytes/b.shares
-	if len(b.filter) > 0 {
+	if len(b.text) > 0 || b.where != nil {
 		records = pageScanned / b.shares
 	}
 	width, narrowed := int64(records), false
-	for scanned := b.page.Scanned; ; found, b.page.Scanned = nil, scanned {
+	for before := b.page.tally; ; found, b.page.tally = nil, before {
 		first := max(s.low, s.high-width)
 		c, low := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: first}, first
 		err = c.Scan(ctx, b.request.Kafka(), s.high, maxBytes, func(r logs.Record) bool {
+			if b.usedBytes(before) {
+				return false
+			}
 			found = b.appendMatch(ctx, found, s.partition, r)
 			if len(found) > n {
 				low, found = found[0].Offset+1, found[1:]
@@ -218,9 +252,9 @@ func (b *browser) readLast(ctx context.Context, s span, n int) (found []message,
 			return nil, s, err
 		case c.Offset < s.high && c.End < s.high: // an open transaction
 			s.high = max(s.low, c.End)
-		case c.Offset < s.high && c.Fetched >= maxBytes:
+		case c.Offset < s.high && (c.Fetched >= maxBytes || b.usedBytes(before)):
 			width, narrowed = max(1, (c.Offset-first)/2), true
-		case 4*(b.page.Scanned-scanned) < records && first > s.low && !narrowed: // mostly compacted or aborted
+		case 4*(b.page.Scanned-before.Scanned) < records && first > s.low && !narrowed: // mostly compacted or aborted
 			width *= 4
 		default:
 			return found, span{s.partition, low, s.high}, nil
@@ -233,13 +267,22 @@ func (b *browser) appendMatch(ctx context.Context, found []message, partition in
 	m := message{Partition: partition, Offset: r.Offset, Timestamp: r.Timestamp}
 	key := b.decode(ctx, &m.Key, r, r.Key, schema.KeyHeader)
 	value := b.decode(ctx, &m.Value, r, r.Value, schema.ValueHeader)
-	matches := func(data []byte) bool { return len(b.filter) == 0 || bytes.Contains(bytes.ToLower(data), b.filter) }
+	matches := func(data []byte) bool { return len(b.text) == 0 || bytes.Contains(bytes.ToLower(data), b.text) }
 	matched := matches(key) || matches(value)
+	b.page.bytes += len(key) + len(value)
 	for name, data := range r.Headers() {
+		b.page.bytes += len(name) + len(data)
 		matched = matched || matches(name) || matches(data)
 		if len(m.Headers) < shownHeaders {
 			m.Headers = append(m.Headers,
 				[2]*string{logs.Printable(name, shownHeaderBytes), logs.Printable(data, shownHeaderBytes)})
+		}
+	}
+	if matched && b.where != nil {
+		var opaque bool
+		matched, opaque = b.where.Match(filter.Record{Key: key, Value: value, Headers: r.Headers()})
+		if opaque {
+			b.page.Opaque++
 		}
 	}
 	if !matched {

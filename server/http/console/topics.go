@@ -194,9 +194,9 @@ func deleteTopic(r *gateway.Request) (any, error) {
 }
 
 type setting struct {
-	Name     string  `json:"name"`
-	Value    *string `json:"value"` // in a request, nil restores the default
-	Override bool    `json:"override"`
+	Name   string  `json:"name"`
+	Value  *string `json:"value"` // in a request, nil restores the default
+	Source string  `json:"source"`
 }
 
 func describeConfigs(r *gateway.Request) (any, error) {
@@ -205,7 +205,7 @@ func describeConfigs(r *gateway.Request) (any, error) {
 	for _, topic := range described {
 		err = cmp.Or(err, topic.Err)
 		for _, c := range topic.Configs {
-			settings = append(settings, setting{c.Key, c.Value, c.Source == kmsg.ConfigSourceDynamicTopicConfig})
+			settings = append(settings, setting{c.Key, c.Value, admin.SourceOf(c.Source)})
 		}
 	}
 	return settings, err

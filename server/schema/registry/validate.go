@@ -187,6 +187,7 @@ func (g *Registry) Decode(
 	defer g.working.Release(r.Caller.Principal, 1)
 	s, err := g.compile(st, stored)
 	if err == nil {
+		payload.WithDefaults = true // A filter must find a field that is 0 or false.
 		json, err = s.Decode(payload, g.config.MemoryBytes)
 	}
 	return json, stored.entry.ID, err == nil

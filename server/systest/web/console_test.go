@@ -40,11 +40,12 @@ func openTransaction(t *testing.T, cluster *target.Cluster, id, topic string) {
 
 func TestConsole(t *testing.T) {
 	t.Parallel()
-	cluster, callers := start(t, 1, tieringProperties(t))
+	cluster, callers := start(t, 1, tieringProperties(t)+"group.initial.rebalance.delay.ms=0")
 	for name, test := range map[string]func(*testing.T, *target.Cluster, caller){
 		"topics": testConsoleTopics, "trash": testConsoleTrash, "dead letters": testConsoleDeadLetters,
 		"reassignments": testConsoleReassignments, "quotas": testConsoleQuotas, "backups": testConsoleBackups,
-		"compressed letters": testConsoleCompressedLetters,
+		"compressed letters": testConsoleCompressedLetters, "field filter": testConsoleFieldFilter,
+		"search limits": testConsoleSearchLimits, "consumers": testConsoleConsumers,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := callers[0]

@@ -131,6 +131,8 @@ func fillPages(t *testing.T, cluster *target.Cluster) {
 	createTieredTopic(t, cluster, "audit-log", 2)
 	openTransaction(t, cluster, "billing-1", "audit-log")
 	openTransaction(t, cluster, "billing-2", "audit-log")
+	cluster.Client(t, kgo.ConsumerGroup("no-commits"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	cluster.Run(t, 0, "cluster config set log.retention.ms=864000000 --broker 2")
 	// A move of this topic lasts until it is cancelled.
 	target.Value(cluster.Admin(t).CreateTopic(t.Context(), 1, 1,
 		map[string]*string{"follower.replication.throttled.replicas": new("*")}, "archive"))

@@ -25,6 +25,19 @@ export function time(ms) {
 
 export const minute = ms => time(ms).slice(0, -7);
 
+// indentedProtobuf lays out a schema that was registered as one line, and returns any other unchanged.
+export function indentedProtobuf(text) {
+  if (text.trim().includes('\n')) return text;
+  let depth = 0;
+  const statement = /(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\/\*.*?\*\/|\/\/.*|[^;{}])+[;{]?|[;{]|\};?/g;
+  return (text.match(statement) ?? []).map(s => s.trim()).filter(Boolean).map(s => {
+    if (s.startsWith('}')) depth--;
+    const line = '  '.repeat(Math.max(0, Math.min(depth, 20))) + s;
+    if (s.endsWith('{')) depth++;
+    return line;
+  }).join('\n');
+}
+
 // indented lays out JSON without changing its tokens: JSON.stringify would round large numbers.
 export function indented(text) {
   try {

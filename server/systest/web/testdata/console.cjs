@@ -5,7 +5,7 @@ const {chromium} = require('playwright-core');
 const [executablePath, out, broker, secureBroker, thirdBrokerPID, mirrorBroker] = process.argv.slice(2);
 const markup = '<img src=x onerror=alert(1)>';
 const timeout = 90_000; // 10,000 partitions take long on a busy machine
-const wide = {width: 1200, height: 720}, narrow = {width: 400, height: 800};
+const wide = {width: 1280, height: 720}, narrow = {width: 400, height: 800};
 let page;
 
 const go = route => page.goto(`${broker}/console/#/${route}`);
@@ -58,6 +58,13 @@ async function visit(route, text) {
   assert.equal(await page.locator('main img, [role=alert] .notice').count(), 0, route);
 }
 
+// fits saves a screenshot, and fails if the page or one of its tables is wider than the window.
+async function fits(name) {
+  await save(name);
+  assert.deepEqual(await page.locator('html, .scroll, .diff, dialog').evaluateAll(all =>
+    all.filter(e => e.scrollWidth > e.clientWidth).map(e => e.className || e.tagName)), [], name);
+}
+
 async function signIn(user, password) {
   await type('user', user);
   await type('password', password);
@@ -80,6 +87,11 @@ const steps = {
       await see(text);
       await save(`empty-${name.replace(' ', '-').toLowerCase()}`);
     }
+    await page.goto(`${secureBroker}/console/#/brokers/configuration/1`);
+    await choose('show', 'set');
+    await row(/jwks\.endpoint\.urlSensitive, hiddenBroker startup/).waitFor();
+    await fits('broker-secret');
+    await page.getByRole('link', {name: 'Users', exact: true}).click();
     await click('Add user');
     await submit({name: 'guest', password: 'one', again: 'two'}, 'Save');
     await see('The passwords differ');
@@ -90,6 +102,11 @@ const steps = {
     await see('User:guest needs the DESCRIBE permission on the cluster to see its users');
     await see('Not available');
     await save('denied');
+    await page.goto(`${secureBroker}/console/#/brokers/configuration`);
+    await see('User:guest needs the DESCRIBE_CONFIGS permission');
+    await page.goto(`${secureBroker}/console/#/topics/orders/consumers`);
+    await see('TOPIC_AUTHORIZATION_FAILED');
+    await save('denied-consumers');
     await click('Sign out');
     await signIn('admin', 'secret');
     await page.getByRole('link', {name: 'ACLs', exact: true}).first().click();
@@ -184,7 +201,7 @@ const steps = {
     await click('Apply');
     await see('2 h');
     await page.evaluate(() => scrollTo(0, 0));
-    await save('configuration');
+    await fits('configuration');
     await click('Delete topic');
     await click('Delete');
     await see('does not match');
@@ -233,6 +250,136 @@ const steps = {
     await submit({typed: 'scratch-value'}, 'Delete');
     await see('Latest version');
     assert.deepEqual(await call('/subjects'), ['orders-value']);
+  },
+
+  async fieldFilter() {
+    await call('/console/api/topics', {name: 'mixed', partitions: 1});
+    const schema = 'syntax = "proto3"; message Payment { int64 cents = 1; bool paid = 2; }';
+    const {id} = await call('/subjects/mixed-value/versions', {schemaType: 'PROTOBUF', schema});
+    await call('/topics/mixed/messages', {messages: [
+      {key_base64: encode([0, 255]), value: encode([0, 0, 0, 0, id, 0, 8, 7])},
+      {key: 'k'.repeat(5000), value: encode(JSON.stringify({padding: 'x'.repeat(900_000), cents: 9}))},
+      {key: 'gone', value: null, headers: {'trace-id': markup}}, {value: encode([255, 254])},
+    ]});
+    await go('topics/mixed/messages');
+    await see('4 shown');
+    const search = where => type('where', where).then(() => click('Search'));
+    for (const [where, text] of Object.entries({
+      'value.paid == false': '{"cents":"7","paid":false}', [`headers.trace-id == '${markup}'`]: 'tombstone',
+      'key == 0x00ff': '0x00ff', 'value.cents > 8': '{"padding"',
+    })) {
+      await search(where);
+      await row(text).waitFor();
+      await see('1 shown, 4 read');
+    }
+    await search('value.cents > 0 || value == null');
+    await see('3 shown');
+    await see('No fields were found in 1 of the records');
+    await see('The search is complete');
+    await fits('field-filter');
+    await search('value.cents = 7');
+    await see('invalid filter at column 13');
+    await fits('field-filter-error');
+    await click('Examples');
+    await fits('field-filter-examples');
+    const examples = await page.locator('dt').allTextContents();
+    assert(examples.length > 0);
+    for (const where of examples) await call('/console/api/topics/mixed/browse', {from: 'newest', where});
+    await click('Close');
+    await go('topics/orders/messages');
+    await search('value.cents > 5000 && headers.source == "shop"');
+    await see(/^[1-9][\d,]* offsets have not been searched yet/);
+    await fits('field-filter-more');
+    const before = await page.getByRole('status').textContent();
+    await click('Load more');
+    await eventually(async () =>
+      assert(parseInt(await page.getByRole('status').textContent()) > parseInt(before)));
+  },
+
+  async consumers() {
+    await go('topics/orders/consumers');
+    await row(/^fulfilment.*6 of 6\d/).waitFor();
+    await row(/^no-commits.*No commits––$/).waitFor();
+    assert.equal(await row('receipts').count(), 0);
+    await fits('consumers');
+    await row('fulfilment').getByRole('link').click();
+    await see('Lag over time');
+    await go('topics/payments/consumers');
+    await row(/^receiptsshare/).waitFor();
+    await go('topics/customers/consumers');
+    await see('No group that you may see');
+  },
+
+  async schemaDifferences() {
+    const changed = () => Promise.all(['del', 'ins'].map(async tag =>
+      (await page.locator(tag).allTextContents()).map(line => line.trim())));
+    await go('schemas/orders-value');
+    await choose('base', '1');
+    await see('Version 1, schema ID');
+    assert.deepEqual(await changed(),
+      [[], ['{', '"name": "note",', '"type": "string",', `"default": "${markup}"`, '}']]);
+    await fits('difference-avro');
+    await click('5 unchanged lines');
+    await see('"record"');
+    await go('schemas/mixed-value');
+    await page.locator('select[name=base]:disabled', {hasText: 'No other version'}).waitFor();
+    await fits('difference-one-version');
+
+    const register = (subject, schemaType, schema, references) =>
+      call(`/subjects/${subject}/versions`, {schemaType, schema, references});
+    for (const [version, field] of [[1, ''], [2, 'string currency = 2;']]) {
+      await register('money', 'PROTOBUF', `syntax = "proto3"; message Money { int64 cents = 1; ${field} }`);
+      await register('invoice', 'PROTOBUF',
+        `syntax = "proto3"; import "money.proto"; message Invoice { Money total = 1; ${field} }`,
+        [{name: 'money.proto', subject: 'money', version}]);
+    }
+    await go('schemas/invoice/2/1');
+    await see('money.proto: money, version 2');
+    assert.deepEqual(await changed(),
+      [['money.proto: money, version 1'], ['string currency = 2;', 'money.proto: money, version 2']]);
+    await page.evaluate(() => scrollTo(0, 1000));
+    await fits('difference-protobuf');
+    for (const maxLength of [10, 20]) {
+      const description = 'x'.repeat(20 * maxLength);
+      await register('name', 'JSON', JSON.stringify({type: 'string', description, maxLength}));
+    }
+    await go('schemas/name/2/1');
+    await see('2 removed');
+    await fits('difference-json');
+    await go('schemas/name/2/9');
+    await page.locator('[role=alert] .notice').waitFor();
+
+    // For all short texts, the rows must have each line once, in order, and as many equal lines as possible.
+    assert.equal(await page.evaluate(async () => {
+      const {align} = await import('./diff.js');
+      const texts = Array.from({length: 63}, (_, n) => [...(n + 1).toString(2).slice(1)]);
+      const common = (a, b) => !a.length || !b.length ? 0 : a[0] === b[0] ? 1 + common(a.slice(1), b.slice(1)) :
+        Math.max(common(a.slice(1), b), common(a, b.slice(1)));
+      for (const [a, b] of texts.flatMap(a => texts.map(b => [a, b]))) {
+        const {rows} = align(a, b), same = rows.filter(r => r.same);
+        const covers = (lines, side) => String(rows.flatMap(r => r[side] ?? [])) === String([...lines.keys()]);
+        if (!covers(a, 'left') || !covers(b, 'right') || same.length !== common(a, b) ||
+          same.some(r => a[r.left] !== b[r.right])) return `wrong rows for ${a} and ${b}`;
+      }
+      return align(Array(3000).fill('a'), Array(3000).fill('b')).aligned;
+    }), false);
+  },
+
+  async brokerConfigs() {
+    await go('brokers');
+    await page.getByRole('link', {name: 'Configuration'}).nth(1).click();
+    await row(/^log\.retention\.ms864000000.*Overrides.*Dynamic, this broker/).waitFor();
+    await fits('broker-configuration');
+    await page.getByRole('link', {name: 'Compare all brokers'}).click();
+    await see('Brokers / Configuration');
+    await row('log.retention.ms').waitFor();
+    for (const next = page.getByRole('button', {name: 'Next'}); await next.isEnabled(); await next.click()) {
+      await fits('broker-configurations-page');
+    }
+    await choose('show', 'differing');
+    await row(/^log\.retention\.ms.*1, 3$/).waitFor();
+    await page.evaluate(() => scrollTo(0, 0));
+    await fits('broker-configurations');
   },
 
   async access() {
@@ -319,7 +466,8 @@ const steps = {
       'reassignments': 'archive', 'schemas': 'Avro', 'schemas/orders-value': '"note"', 'transactions': 'billing-1',
       'dead-letters': 'dlq.payments', 'dead-letters/dlq.payments': 'receipts', 'backups': 'There is a recent backup',
       'trash': 'orders-v1', 'users': markup, 'acls': 'kafka-cluster', 'quotas': 'Default user',
-      'groups/fulfilment': 'Stable', 'clients': /\d kB\/s/,
+      'groups/fulfilment': 'Stable', 'clients': /\d kB\/s/, 'topics/orders/consumers': 'fulfilment',
+      'schemas/invoice/2/1': 'currency', 'brokers/configuration': 'log.retention.ms',
     })) await visit(route, text);
     await visit('topics/orders', /^Bytes in[1-9]/);
     await visit('topics', /\d kB\/s/);
@@ -354,7 +502,8 @@ const steps = {
     for (const [route, text] of Object.entries({
       'overview': 'highwater cluster drain', 'brokers': 'Fenced', 'topics': `${offline} offline`,
       'tiering': 'audit-log', 'clients': 'broker 3 are unknown', 'healing': 'broker-down', 'groups': 'fulfilment',
-      'topics/wide/messages': 'still readable', 'topics/wide': '1–50 of 10,000',
+      'topics/wide/messages': 'still readable', 'brokers/configuration': 'broker 3 is fenced',
+      'topics/orders/consumers': 'fulfilment', 'topics/wide': '1–50 of 10,000',
     })) {
       const began = Date.now();
       await go(route);

@@ -1,11 +1,13 @@
 import {chart, trafficSeries} from '../chart.js';
 import {byteRate, bytes, count, seconds} from '../format.js';
-import {badge, bar, code, column, fill, h, notice, numeric, table, tile} from '../ui.js';
+import {badge, bar, button, code, column, fill, h, link, notice, numeric, rowActions, table, tile} from '../ui.js';
+import {renderConfigs} from './configs.js';
 
 export const title = 'Brokers';
 export const icon = 'M3 4h18v6H3zM3 14h18v6H3zM6 7h2M6 17h2';
 
-export function render(view) {
+export function render(view, tab, broker) {
+  if (tab === 'configuration') return renderConfigs(view, broker);
   let cluster;
   const tiles = h('.tiles'), failure = h('.stack'), known = n => n < 0 ? null : n;
   const brokers = table('Brokers', [
@@ -17,6 +19,7 @@ export function render(view) {
     numeric('Replicas', b => b.replicas),
     numeric('Leaders', b => b.leads),
     column('Share of leaders', b => b.leads / cluster.partitions, share => bar(share)),
+    rowActions(b => link(`#/brokers/configuration/${b.node}`, 'Configuration')),
   ], {sort: 0});
   const quorum = table('Metadata quorum', [
     column('Broker', m => m.node),
@@ -52,7 +55,8 @@ export function render(view) {
     numeric('p99', p => p.p99_ms, ms),
   ], {sort: 0, empty: 'No canary reports to this cluster.'});
   const written = chart('Bytes in', byteRate, 1000), latency = chart('Produce p99', seconds, 0.001);
-  view.show({title}, failure, tiles, brokers, h('.columns', written, latency), disks, probes, quorum);
+  const actions = button('Configuration', () => view.open('#/brokers/configuration'));
+  view.show({title, actions}, failure, tiles, brokers, h('.columns', written, latency), disks, probes, quorum);
   view.poll(async () => {
     const {busiest, slowest} = await view.api('api/traffic?by=broker');
     const series = (byBroker, field) => Object.fromEntries(

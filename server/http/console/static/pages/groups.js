@@ -6,12 +6,11 @@ import {
   badge, button, code, column, confirmDeletion, dependent, dialog, fill, h, input, label, link, notice, numeric,
   select, table, tile,
 } from '../ui.js';
+import {stateBadge} from './consumers.js';
 import {topicLink} from './topics.js';
 
 export const title = 'Groups';
 export const icon = 'M9 4a4 4 0 100 8 4 4 0 000-8M2 21c0-8 14-8 14 0M16 4c4 1 4 7 0 8M18 15c3 1 4 3 4 6';
-
-const stateBadge = state => badge(state, {Stable: 'good', Empty: ''}[state] ?? 'warn');
 
 export function render(view, name) {
   if (name) return renderGroup(view, name);

@@ -1,7 +1,9 @@
 // The message browser.
 import {path} from '../api.js';
 import {bytes, count, indented, time} from '../format.js';
-import {badge, button, code, column, dependent, dialog, fill, h, input, label, select, table, values} from '../ui.js';
+import {
+  badge, button, code, column, dependent, dialog, fill, h, input, label, notice, select, table, values,
+} from '../ui.js';
 
 const maxKept = 2000; // messages in the browser's memory
 const wanted = 50, maxPages = 20; // one search ends after this many messages or requests
@@ -28,6 +30,22 @@ function inspect(view, topic, m) {
   ], {action: m.value.text != null && 'Download value', dismiss: 'Close', submit: download});
 }
 
+const examples = {
+  'value.customer.country == "DE"': 'A field of JSON, Avro or Protobuf',
+  'value.cents >= 5000 && value.paid != true': 'Also <, <=, >, ||, ! and parentheses',
+  'value.items[*].sku == "A-1"': 'Any element; [0] is the first',
+  'value["first name"] contains "ann"': 'A part of the text, ignoring case',
+  'key == "acme" || key.id == 7': 'The whole key, or a field of it',
+  'key == 0x00ff': 'Binary data',
+  'headers.trace-id != null': 'A missing header or field equals null',
+  'value == null': 'Tombstones',
+};
+
+function explainFilters() {
+  dialog('Filters on fields', h('dl', Object.entries(examples).map(([example, meaning]) =>
+    [h('dt', code(example)), h('dd.muted', meaning)])), {dismiss: 'Close'});
+}
+
 // messages starts with the newest messages, or at an offset of a partition.
 export function messages(view, topic, partition, offset) {
   let search;
@@ -36,15 +54,18 @@ export function messages(view, topic, partition, offset) {
     tail: 'Live tail',
   });
   if (offset) from.value = 'offset';
-  const form = h('form.row', {onsubmit(event) { event.preventDefault(); start(); }},
+  const form = h('form.stack', {onsubmit(event) { event.preventDefault(); start(); }}, h('.row',
     label('Show', from),
     dependent(from, {
       offset: input('Offset', 'offset', {type: 'number', min: 0, required: true, value: offset}),
       time: input('Local time', 'time', {type: 'datetime-local', step: 1, required: true}),
     }),
     input('Partition', 'partition', {type: 'number', min: 0, placeholder: 'All', value: partition}),
-    h('.grow.search', input('Key, value or header contains', 'filter', {type: 'search'})),
-    h('button.primary', 'Search'));
+    h('.grow.search', input('Key, value or header contains', 'filter', {type: 'search'}))),
+  h('.row', h('.grow.search', input('Filter on fields', 'where', {
+    type: 'search', class: 'source', spellcheck: 'false', placeholder: 'value.cents > 5000 && headers.source == "shop"',
+  })), button('Examples', explainFilters), h('button.primary', 'Search')));
+  const notices = h('.stack'), progress = h('.row.pager.muted', {hidden: true});
   const status = h('span.muted', {role: 'status'}), more = button('Load more', () => view.attempt(load));
   const pause = button('Pause', () => { search.paused = !search.paused; describe(); });
   const list = table('Messages', [
@@ -55,6 +76,7 @@ export function messages(view, topic, partition, offset) {
     column('Value', m => m.value.text ?? '',
       (_, m) => [schema(m.value), code(m.value.text?.slice(0, 300), 'tombstone')], 'wide'),
   ], {tools: [status, more, pause], empty: 'No messages so far.'});
+  list.firstChild.after(progress);
 
   function describe() {
     const s = search;
@@ -63,6 +85,13 @@ export function messages(view, topic, partition, offset) {
       s.busy && !s.live && 'Searching… ', `${count(s.rows.length)} shown, ${count(s.scanned)} read`,
       s.skipped > 0 && `, ${count(s.skipped)} skipped to keep up`);
     more.hidden = s.live || s.busy || !s.more;
+    const filtered = s.body.filter || s.body.where;
+    fill(progress, s.more ? `${count(s.remaining)} offsets have not been searched yet. Load more continues from here.` :
+      s.remaining > 0 ? `${count(s.remaining)} offsets wait for an open transaction, and were not searched.` :
+        s.unavailable > 0 ? 'The other partitions have been searched completely.' : 'The search is complete.',
+    ).hidden = !filtered || s.live || s.busy || !s.body.cursor;
+    fill(notices, s.opaque > 0 && notice('warn', `No fields were found in ${count(s.opaque)} of the records`,
+      'Their key or value is not JSON, and has no schema that you may read. The filter takes their fields as null.'));
     fill(pause, s.paused ? 'Resume' : 'Pause').hidden = !s.live;
   }
 
@@ -72,7 +101,8 @@ export function messages(view, topic, partition, offset) {
     s.body.cursor = page.cursor;
     s.scanned += page.scanned;
     s.skipped += page.skipped;
-    Object.assign(s, {more: page.more, unavailable: page.unavailable});
+    s.opaque += page.opaque;
+    Object.assign(s, {more: page.more, remaining: page.remaining, unavailable: page.unavailable});
     list.show(s.rows.toSorted((a, b) => order * (merged && a.timestamp - b.timestamp || a.offset - b.offset)));
   }
 
@@ -97,8 +127,10 @@ export function messages(view, topic, partition, offset) {
 
   function start() {
     const v = values(form), at = v.time ? new Date(v.time).getTime() : Number(v.offset ?? 0);
-    const body = {from: v.from, at, filter: v.filter, partition: v.partition ? Number(v.partition) : null};
-    search = {body, live: v.from === 'tail', rows: [], scanned: 0, skipped: 0};
+    const body = {
+      from: v.from, at, filter: v.filter, where: v.where, partition: v.partition ? Number(v.partition) : null,
+    };
+    search = {body, live: v.from === 'tail', rows: [], scanned: 0, skipped: 0, opaque: 0};
     list.show([]);
     view.attempt(load);
   }
@@ -106,5 +138,5 @@ export function messages(view, topic, partition, offset) {
   from.addEventListener('change', () => form.checkValidity() && start());
   start();
   view.poll(() => search.live && !search.paused && view.attempt(load), 1000);
-  return [form, list];
+  return [form, notices, list];
 }

@@ -1,6 +1,7 @@
 // The schema registry, through its REST API.
 import {path} from '../api.js';
-import {count, indented} from '../format.js';
+import {difference} from '../diff.js';
+import {count, indented, indentedProtobuf} from '../format.js';
 import {listing} from '../listing.js';
 import {
   badge, button, code, column, confirmDeletion, dialog, h, input, label, link, numeric, select, table, tile,
@@ -13,7 +14,7 @@ const listed = 200;
 const types = {AVRO: 'Avro', PROTOBUF: 'Protobuf', JSON: 'JSON Schema'};
 const levels = ['BACKWARD', 'FORWARD', 'FULL'].flatMap(level => [level, `${level}_TRANSITIVE`]).concat('NONE');
 const typeOf = schema => schema.schemaType ?? 'AVRO';
-const textOf = schema => typeOf(schema) === 'PROTOBUF' ? schema.schema : indented(schema.schema);
+const textOf = schema => (typeOf(schema) === 'PROTOBUF' ? indentedProtobuf : indented)(schema.schema);
 const subjectLink = subject => link(path`#/schemas/${subject}`, subject);
 
 // register asks for a new subject, or for the version that follows base. That keeps the references of base.
@@ -46,8 +47,8 @@ function setCompatibility(view, current, subject) {
   });
 }
 
-export function render(view, subject, version) {
-  if (subject) return renderSubject(view, subject, version);
+export function render(view, subject, version, base) {
+  if (subject) return renderSubject(view, subject, version, base);
   const list = listing(view, 'Subjects', [
     column('Subject', s => s.subject, subjectLink),
     column('Type', s => types[typeOf(s)], type => badge(type)),
@@ -66,18 +67,36 @@ export function render(view, subject, version) {
   ]}, list);
 }
 
-async function renderSubject(view, subject, version = 'latest') {
+// differences compares the text of two versions, and each of their other parts that differs.
+function differences(...schemas) {
+  const json = value => value && JSON.stringify(value, null, 2);
+  const parts = {
+    Type: s => types[typeOf(s)], Schema: textOf,
+    References: s => s.references?.map(r => `${r.name}: ${r.subject}, version ${r.version}`).join('\n'),
+    Metadata: s => json(s.metadata), Rules: s => json(s.ruleSet),
+  };
+  return Object.entries(parts).map(([part, text]) => {
+    const [before, after] = schemas.map(s => ({name: `Version ${s.version}, schema ID ${s.id}`, text: text(s) ?? ''}));
+    return (part === 'Schema' || before.text !== after.text) && difference(part, before, after);
+  });
+}
+
+// renderSubject shows a version or, with the number of a base version, its differences from that.
+async function renderSubject(view, subject, version = 'latest', base = '') {
   const url = path`../subjects/${subject}`, heading = {title: subject, parent: link('#/schemas', title)};
   view.show(heading);
-  const [numbers, schema, {compatibilityLevel}] = await Promise.all([
+  const [numbers, schema, {compatibilityLevel}, baseSchema] = await Promise.all([
     view.api(`${url}/versions`), view.api(url + path`/versions/${version}`),
-    view.api(path`../config/${subject}?defaultToGlobal=true`),
+    view.api(path`../config/${subject}?defaultToGlobal=true`), base && view.api(url + path`/versions/${base}`),
   ]);
-  const versions = select('version', Object.fromEntries(numbers.map(n => [n, `Version ${n}`])));
-  Object.assign(versions, {
-    value: schema.version, ariaLabel: 'Version',
-    onchange: () => view.open(path`#/schemas/${subject}/${versions.value}`),
-  });
+  const options = list => Object.fromEntries(list.map(n => [n, `Version ${n}`]));
+  const others = numbers.filter(n => n !== schema.version);
+  const versions = select('version', options(numbers)), bases = select('base', options(others));
+  bases.prepend(h('option', {value: ''}, others.length ? 'Nothing' : 'No other version'));
+  const onchange = () => view.open(path`#/schemas/${subject}/${versions.value}` +
+    (bases.value && bases.value !== versions.value ? `/${bases.value}` : ''));
+  Object.assign(versions, {value: schema.version, onchange});
+  Object.assign(bases, {value: base, disabled: others.length === 0, onchange});
   const remove = () => confirmDeletion(subject, 'This soft-deletes every version. Existing records stay readable.',
     () => view.api(url, {method: 'DELETE'}).then(() => view.open('#/schemas')));
   const references = schema.references?.length > 0 && table('References', [
@@ -92,5 +111,7 @@ async function renderSubject(view, subject, version = 'latest') {
   ]},
   h('.tiles', tile('Type', types[typeOf(schema)]), tile('Versions', count(numbers.length)),
     tile('Schema ID', schema.id), tile('Compatibility', compatibilityLevel.toLowerCase().replace('_', ' '))),
-  h('section.card', h('.row', h('h2.grow', 'Schema'), versions), h('pre.whole', textOf(schema))), references);
+  h('.row', label('Show', versions), label('Compare with', bases)),
+  base ? differences(baseSchema, schema) :
+    [h('section.card', h('.row', h('h2', 'Schema')), h('pre.whole', textOf(schema))), references]);
 }

@@ -1,10 +1,12 @@
 // The tabs of one topic.
 import {base64, path} from '../api.js';
-import {byteRate, bytes, compact, count, percent, seconds} from '../format.js';
+import {byteRate, bytes, compact, count, percent} from '../format.js';
 import {
   badge, bar, button, code, column, confirmDeletion, dialog, fill, h, input, label, link, notice, numeric, rowActions,
   select, table, tile, twoLines,
 } from '../ui.js';
+import {byPrecedence, configValue, sourceColumn} from './configs.js';
+import {consumers} from './consumers.js';
 import {messages} from './messages.js';
 import {tiering} from './tiering.js';
 import {openTransactions} from './transactions.js';
@@ -99,7 +101,8 @@ function hot(view, name) {
 }
 
 function configuration(view, name) {
-  const url = path`api/topics/${name}/configs`, load = async () => list.show(await view.api(url));
+  const url = path`api/topics/${name}/configs`;
+  const load = async () => list.show(byPrecedence(await view.api(url), s => s.name));
   function edit(setting) {
     dialog(`Change ${setting.name}?`, [
       /retention|cleanup|compaction|unclean|remote/.test(setting.name) &&
@@ -110,14 +113,12 @@ function configuration(view, name) {
       submit: ({value}) => view.api(url, {body: {name: setting.name, value: value || null}}).then(load),
     });
   }
-  const readable = ({name, value}) => value >= 1000 && value < 2 ** 53 &&
-    (name.endsWith('.ms') ? seconds(value / 1000) : name.endsWith('.bytes') && bytes(Number(value)));
   const list = table('Configuration', [
-    column('Name', s => s.name),
-    column('Value', s => s.value ?? '', (value, s) => [code(value), h('span.muted', '\u2003', readable(s))]),
-    column('Source', s => s.override ? 'Topic' : 'Default', (text, s) => badge(text, s.override ? 'info' : '')),
+    column('Name', s => s.name, String, 'name'),
+    column('Value', s => s.value ?? '', (value, s) => configValue(s.name, value), 'prose'),
+    sourceColumn,
     rowActions(s => button('Edit', () => edit(s), 'link')),
-  ], {search: true, sort: 2, order: -1});
+  ], {search: true});
   view.poll(load);
   return list;
 }
@@ -135,9 +136,9 @@ function publish(view, name) {
 }
 
 const tabs = [
-  ['partitions', 'Partitions', partitions], ['messages', 'Messages', messages], ['hot', 'Hot partitions', hot],
-  ['transactions', 'Transactions', openTransactions], ['tiering', 'Tiered storage', tiering],
-  ['configuration', 'Configuration', configuration],
+  ['partitions', 'Partitions', partitions], ['messages', 'Messages', messages], ['consumers', 'Consumers', consumers],
+  ['hot', 'Hot partitions', hot], ['transactions', 'Transactions', openTransactions],
+  ['tiering', 'Tiered storage', tiering], ['configuration', 'Configuration', configuration],
 ];
 
 export function renderTopic(view, name, tab, ...rest) {
