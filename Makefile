@@ -136,6 +136,7 @@ fuzz-components: ## fuzz the store, replica, Raft and controller with fresh seed
 
 bench: build ## run short disk, broker and Go benchmarks
 	$(BIN) bench disk
+	$(BIN) bench everyday --duration 5s
 	$(BIN) bench produce --duration 5s --verify
 	$(BIN) bench produce --duration 5s --batch-size 16KiB --partitions 1000
 	$(BIN) bench produce --duration 5s --connections 1 --in-flight 1 --record-size 1024 --batch-size 1KiB

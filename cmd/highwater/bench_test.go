@@ -48,6 +48,7 @@ func TestBench_EachModeRunsAndVerifies(t *testing.T) {
 		"produce --verify --limits-for 20ms",
 		"consume --fill 8MiB --partitions 2 -z snappy --limits-for 20ms",
 		"e2e --verify --rate 1MB --limits-for 20ms",
+		"everyday --rate 1MB --limits-for 20ms",
 	}
 	variations := []string{
 		"produce --verify --partitions 7 --batch-size 16KiB --idempotent",
@@ -141,6 +142,11 @@ func TestBench_RejectsInvalidFlags(t *testing.T) {
 		{"consume --existing", "-b and --topic"},
 		{"e2e -z zstd", "--client kgo"},
 		{"e2e --consumers 0", "--consumers"},
+		{"everyday --groups -1", "--groups must be between 0"},
+		{"everyday --poll -1s", "--poll"},
+		{"everyday --rate=", "--rate must not be empty"},
+		{"everyday --client raw", "unknown flag --client"},
+		{"everyday -b 127.0.0.1:1 --server-pid 0", "usage of process 0"},
 	} {
 		code, _, stderr := runCommand(append([]string{"bench"}, strings.Fields(c.args)...)...)
 		if code != cli.ExitUsage || !strings.Contains(stderr, c.want) {

@@ -27,6 +27,7 @@ var clientArguments = map[string][]string{
 	"backup restore":            {"t --from file://DIR/backups --as restored --retry-for 1s"},
 	"bench consume":             {benchArguments + " --fill 10kB"},
 	"bench e2e":                 {benchArguments},
+	"bench everyday":            {benchArguments + " --groups 1 --partitions 1"},
 	"bench produce":             {benchArguments},
 	"canary":                    {"--for 1ms --http off"},
 	"cluster add-voter":         {"7"},

@@ -10,7 +10,8 @@
 // There are two clients. The raw client encodes its batches once, before measurement starts. For each request it
 // patches a few bytes (timestamps, producer sequence and the start of the first record) and updates the checksum in
 // constant time (crc_delta.go). It pipelines requests without allocating, so results reflect the broker rather than
-// the client. The kgo client uses franz-go as an application would, one record at a time.
+// the client. The kgo client uses franz-go as an application would, one record at a time. It can also
+// write keyed records, and read them in consumer groups (consumer_group.go).
 //
 // Verification uses a hash chain (value.go, chain.go, verifier.go). Records are sent in groups: a batch for the raw
 // client, a single record for kgo. Every record carries its producer, its index in the group, and a link: a checksum

@@ -33,7 +33,8 @@ type Result struct {
 	Latency   Histogram
 	Chains    []Chain // set by producers
 	Seconds   float64
-	Verifiers []*Verifier // set by verifying consumers
+	Verifiers []*Verifier   // set by verifying consumers
+	Groups    []GroupResult // set by consumer groups
 }
 
 // gauge publishes a worker's running totals for progress reports.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 )
@@ -27,6 +28,11 @@ type Plan struct {
 	Timeout    time.Duration // maximum wait for a response
 	Producers  int           // number of raw connections or kgo clients
 
+	// Keyed makes each kgo producer give its records distinct keys, which select among all partitions.
+	Keyed bool
+	// Linger is how long a kgo producer waits to fill a batch; 0 for franz-go's default.
+	Linger time.Duration
+
 	// Dial, if not nil, opens all connections.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// AdminDial, if not nil, replaces Dial for the connections that carry no load.
@@ -35,6 +41,7 @@ type Plan struct {
 	SASL []sasl.Mechanism
 
 	Leaders map[int32]string // leader address by partition, set by Prepare
+	Groups  []string         // names of consumer groups, set by JoinGroups
 }
 
 // adminClient returns a client whose requests fail once ctx is done.
@@ -144,7 +151,7 @@ func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
 	return ends, nil
 }
 
-// Delete removes the topic.
+// Delete removes the consumer groups and the topic.
 func (p *Plan) Delete(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
@@ -153,7 +160,28 @@ func (p *Plan) Delete(ctx context.Context) error {
 		return err
 	}
 	defer cl.Close()
-	resp, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
+	admin := kadm.NewClient(cl)
+	return errors.Join(p.deleteGroups(ctx, admin), p.deleteTopic(ctx, admin))
+}
+
+func (p *Plan) deleteGroups(ctx context.Context, admin *kadm.Client) error {
+	if len(p.Groups) == 0 {
+		return nil
+	}
+	deleted, err := admin.DeleteGroups(ctx, p.Groups...)
+	for _, g := range deleted.Sorted() {
+		if !errors.Is(g.Err, kerr.GroupIDNotFound) { // A broker may drop an empty group without offsets.
+			err = firstError(err, g.Err)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("delete the consumer groups of topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
+	}
+	return nil
+}
+
+func (p *Plan) deleteTopic(ctx context.Context, admin *kadm.Client) error {
+	resp, err := admin.DeleteTopic(ctx, p.Topic)
 	if err == nil {
 		err = resp.Err
 	}

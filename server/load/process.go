@@ -52,6 +52,22 @@ func UsageOf(pid int) (u Usage, err error) {
 	return u, nil
 }
 
+// TotalUsage returns the sum of the resource usage of local processes.
+func TotalUsage(pids []int) (total Usage, _ error) {
+	for _, pid := range pids {
+		u, err := UsageOf(pid)
+		if err != nil {
+			return Usage{}, err
+		}
+		total.CPU += u.CPU
+		total.DiskWritten += u.DiskWritten
+		total.DiskRead += u.DiskRead
+		total.Resident += u.Resident
+		total.PeakResident += u.PeakResident
+	}
+	return total, nil
+}
+
 // readProcFields parses the "KEY: NUMBER" lines of /proc/pid/name.
 func readProcFields(pid int, name string) (map[string]int64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, name))

@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -15,7 +16,8 @@ type kgoProducer struct {
 	plan   *Plan
 	cl     *kgo.Client
 	window Window
-	chains []*Chain
+	chains []*Chain             // indexed by partition if the plan is keyed
+	byKey  kgo.TopicPartitioner // hashes keys like the Java client
 
 	sent, done atomic.Int64
 	gauge
@@ -48,12 +50,15 @@ func NewKgoProducers(plan *Plan) (*Run, error) {
 		if plan.InFlight > 0 {
 			opts = append(opts, kgo.MaxProduceRequestsInflightPerBroker(plan.InFlight))
 		}
+		if plan.Linger > 0 {
+			opts = append(opts, kgo.ProducerLinger(plan.Linger))
+		}
 		cl, err := kgo.NewClient(opts...)
 		if err != nil {
 			return nil, err
 		}
-		p := &kgoProducer{plan: plan, cl: cl}
-		_, partitions, err := plan.assignPartitions(i, plan.Producers)
+		p := &kgoProducer{plan: plan, cl: cl, byKey: kgo.StickyKeyPartitioner(nil).ForTopic(plan.Topic)}
+		partitions, err := plan.producedPartitions(i)
 		if err != nil {
 			return nil, err
 		}
@@ -63,6 +68,18 @@ func NewKgoProducers(plan *Plan) (*Run, error) {
 		r.workers = append(r.workers, p)
 	}
 	return r, nil
+}
+
+// producedPartitions returns the partitions that kgo producer i writes to.
+func (p *Plan) producedPartitions(i int) (partitions []int32, err error) {
+	if !p.Keyed {
+		_, partitions, err = p.assignPartitions(i, p.Producers)
+		return partitions, err
+	}
+	for partition := range int32(p.Partitions) {
+		partitions = append(partitions, partition)
+	}
+	return partitions, nil
 }
 
 func (p *kgoProducer) setWindow(w Window)               { p.window = w }
@@ -87,8 +104,8 @@ func (p *kgoProducer) collect(r *Result) {
 	}
 }
 
-// run produces until the window ends, at least one record. Like franz-go's sticky partitioner, it switches partitions
-// about once per batch.
+// run produces until the window ends, at least one record. Without keys it switches partitions about once per batch,
+// like franz-go's sticky partitioner.
 func (p *kgoProducer) run(ctx context.Context) error {
 	interval, due := float64(0), float64(Now())
 	if p.plan.Rate > 0 {
@@ -105,7 +122,12 @@ func (p *kgoProducer) run(ctx context.Context) error {
 			break
 		}
 		p.sent.Add(1)
-		r := p.nextRecord(p.chains[n/batch%len(p.chains)], now)
+		var r *kgo.Record
+		if p.plan.Keyed {
+			r = p.nextKeyedRecord(n, now)
+		} else {
+			r = p.nextRecord(p.chains[n/batch%len(p.chains)], now)
+		}
 		p.cl.Produce(ctx, r, func(r *kgo.Record, err error) { p.acked(r, now, err) })
 	}
 	if err := p.cl.Flush(ctx); err != nil {
@@ -122,6 +144,15 @@ func (p *kgoProducer) nextRecord(c *Chain, sent int64) *kgo.Record {
 	copy(v[atStamp:], s[:])
 	c.add(v.link())
 	*r = kgo.Record{Value: v, Partition: c.Partition} // clear the fields set during its previous use
+	return r
+}
+
+// nextKeyedRecord returns the producer's record number n. It selects the partition itself, because the value continues
+// that partition's chain.
+func (p *kgoProducer) nextKeyedRecord(n int, sent int64) *kgo.Record {
+	key := binary.BigEndian.AppendUint64(nil, uint64(n*p.plan.Producers)+uint64(p.chains[0].Producer))
+	r := p.nextRecord(p.chains[p.byKey.Partition(&kgo.Record{Key: key}, len(p.chains))], sent)
+	r.Key = key
 	return r
 }
 
@@ -155,9 +186,13 @@ func (p *kgoProducer) acked(r *kgo.Record, sent int64, err error) {
 		p.total.Add(one)
 		if p.window.Contains(now) {
 			p.counts.Add(one)
-			if p.plan.Acks != 0 {
-				p.latency.Record(now - sent)
-			}
+		}
+		measuredAt := now
+		if p.plan.Rate > 0 { // A stall that outlasts the window must still count.
+			measuredAt = sent
+		}
+		if p.window.Contains(measuredAt) && p.plan.Acks != 0 {
+			p.latency.Record(now - sent)
 		}
 		p.bytes.Store(p.total.Bytes)
 		p.records.Store(p.total.Records)

@@ -20,6 +20,7 @@ type Report struct {
 	Idempotent bool   `json:"idempotent"`
 	Rate       uint64 `json:"rate_bytes_per_s,omitempty"`
 	From       string `json:"from,omitempty"`
+	PollMicros int64  `json:"poll_us,omitempty"`
 
 	Seconds     float64  `json:"seconds"`
 	BytesPerS   float64  `json:"bytes_per_s"`
@@ -36,14 +37,16 @@ type Report struct {
 	Latency *Quantiles `json:"latency_us,omitempty"`
 	Ack     *Quantiles `json:"ack_latency_us,omitempty"`
 
-	ClientCPU  float64  `json:"client_cpu_s_per_gb"`
-	ServerCPU  *float64 `json:"server_cpu_s_per_gb,omitempty"`
-	DiskWrites *float64 `json:"disk_write_bytes_per_byte,omitempty"`
-	DiskReads  *float64 `json:"disk_read_bytes_per_byte,omitempty"`
-	RSS        *int64   `json:"rss_bytes,omitempty"`
-	PeakRSS    *int64   `json:"rss_peak_bytes,omitempty"`
-	IdleRSS    *int64   `json:"rss_idle_bytes,omitempty"` // just after broker startup
-	Startup    *float64 `json:"startup_s,omitempty"`
+	ClientCores float64  `json:"client_cores"` // CPU seconds per second
+	ServerCores *float64 `json:"server_cores,omitempty"`
+	ClientCPU   float64  `json:"client_cpu_s_per_gb"`
+	ServerCPU   *float64 `json:"server_cpu_s_per_gb,omitempty"`
+	DiskWrites  *float64 `json:"disk_write_bytes_per_byte,omitempty"`
+	DiskReads   *float64 `json:"disk_read_bytes_per_byte,omitempty"`
+	RSS         *int64   `json:"rss_bytes,omitempty"`
+	PeakRSS     *int64   `json:"rss_peak_bytes,omitempty"`
+	IdleRSS     *int64   `json:"rss_idle_bytes,omitempty"` // just after broker startup
+	Startup     *float64 `json:"startup_s,omitempty"`
 
 	SmallWrite *float64 `json:"durable_write_4kib_p50_us,omitempty"`
 	RoundTrip  *float64 `json:"loopback_round_trip_p50_us,omitempty"`
@@ -54,6 +57,8 @@ type Report struct {
 
 	Acknowledged int64         `json:"acknowledged_records,omitempty"`
 	Verified     *Verification `json:"verified,omitempty"`
+	// UnfinishedGroups names the consumer groups that did not reach the end of the topic.
+	UnfinishedGroups []string `json:"unfinished_groups,omitempty"`
 }
 
 // Quantiles summarizes latencies in microseconds.
@@ -108,7 +113,9 @@ func (f *Report) SetResult(r *Result, c Cost) {
 		return
 	}
 	f.ClientCPU = c.Client.Seconds() / float64(r.Bytes) * 1e9
+	f.ClientCores = c.Client.Seconds() / r.Seconds
 	if c.Known {
+		f.ServerCores = new(c.Server.CPU.Seconds() / r.Seconds)
 		cpu := c.Server.CPU.Seconds() / float64(r.Bytes) * 1e9
 		wrote := float64(c.Server.DiskWritten) / float64(r.Bytes)
 		read := float64(c.Server.DiskRead) / float64(r.Bytes)

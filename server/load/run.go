@@ -151,11 +151,13 @@ func (r *Run) End(ctx context.Context, mark bool) error {
 
 // Close closes all connections.
 func (r *Run) Close() error {
-	var err error
-	for _, w := range r.workers {
-		err = errors.Join(err, w.close())
+	var closing sync.WaitGroup // Each member of a group may wait for a broker.
+	failed := make([]error, len(r.workers))
+	for i, w := range r.workers {
+		closing.Go(func() { failed[i] = w.close() })
 	}
-	return err
+	closing.Wait()
+	return errors.Join(failed...)
 }
 
 // firstError returns a if it is not nil, and otherwise b.

@@ -9,5 +9,6 @@ import (
 // NewCommand returns the `bench` command.
 func NewCommand() *cobra.Command {
 	return cli.Group("bench", "Benchmark a broker against this machine's disk and network limits",
-		newBenchProduce(), newBenchConsume(), newBenchE2E(), newBenchDisk(), newBenchTable(), newBenchEcho())
+		newBenchEveryday(), newBenchProduce(), newBenchConsume(), newBenchE2E(), newBenchDisk(), newBenchTable(),
+		newBenchEcho())
 }

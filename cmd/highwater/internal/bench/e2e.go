@@ -54,11 +54,8 @@ broker is a separate process.`,
 	f := cmd.Flags()
 	f.IntVar(&l.consumers, "consumers", 1,
 		"number of consumer connections; they split the partitions, or share them if there are too few")
-	l.rate, l.batchSize, l.connections = "10MB", "16KiB", 1
-	f.Lookup("rate").DefValue = l.rate
-	f.Lookup("batch-size").DefValue = l.batchSize
-	f.Lookup("connections").DefValue = "1"
-	f.Lookup("rate").Usage = "bytes of record values per second, such as 200MB, sent on a fixed schedule"
+	setDefaults(f, map[string]string{"rate": "10MB", "batch-size": "16KiB", "connections": "1"})
+	f.Lookup("rate").Usage = pacedRateUsage
 	return cmd
 }
 

@@ -21,8 +21,8 @@ func (r *runner) newReport(command string) *load.Report {
 
 // addProcessStats adds the broker's memory usage and startup time to the report.
 func addProcessStats(f *load.Report, l *runner) {
-	if pid := l.pid(); pid != 0 {
-		if u, err := load.UsageOf(pid); err == nil { // omitted on error
+	if pids := l.pids(); len(pids) > 0 {
+		if u, err := load.TotalUsage(pids); err == nil { // omitted on error
 			f.RSS, f.PeakRSS = &u.Resident, &u.PeakResident
 		}
 	}
@@ -73,10 +73,14 @@ func addVerification(f *load.Report, v *load.Verifier) {
 
 // printReport prints the report as text.
 func printReport(w io.Writer, f *load.Report) {
+	clients := fmt.Sprintf("%d connection(s)", max(f.Producers, f.Consumers))
+	if f.Command == "everyday" {
+		clients = fmt.Sprintf("%d producer(s), %d group(s)", f.Producers, f.Consumers)
+	}
 	cli.Table(w, func(row func(columns ...any)) {
 		row(f.Command, fmt.Sprintf(
-			"%s client, %d partition(s), %d connection(s), batches of %d x %d bytes, acks=%s, compression %s",
-			f.Client, f.Partitions, max(f.Producers, f.Consumers), f.PerBatch, f.RecordSize, f.Acks, f.Codec))
+			"%s client, %d partition(s), %s, batches of %d x %d bytes, acks=%s, compression %s",
+			f.Client, f.Partitions, clients, f.PerBatch, f.RecordSize, f.Acks, f.Codec))
 		rate := fmt.Sprintf("%s, %s records/s", formatRate(f.BytesPerS), humanize.Comma(int64(f.RecordsPerS)))
 		if f.Requests > 0 {
 			rate += fmt.Sprintf(", %s requests/s", humanize.Comma(int64(f.Requests)))
@@ -94,10 +98,11 @@ func printReport(w io.Writer, f *load.Report) {
 				"%.0f us: durable 4 KiB write %.0f, loopback round trip %.0f; median latency is %.2f times the floor",
 				*f.Floor, *f.SmallWrite, *f.RoundTrip, *f.FloorRatio))
 		}
-		row("client", fmt.Sprintf("%.2f CPU s/GB", f.ClientCPU))
+		row("client", fmt.Sprintf("%.2f CPU s/GB, %.2f cores", f.ClientCPU, f.ClientCores))
 		if f.ServerCPU != nil {
-			row("server", fmt.Sprintf("%.2f CPU s/GB, %.2f disk bytes written and %.2f read per payload byte",
-				*f.ServerCPU, *f.DiskWrites, *f.DiskReads))
+			row("server", fmt.Sprintf(
+				"%.2f CPU s/GB, %.2f cores, %.2f disk bytes written and %.2f read per payload byte",
+				*f.ServerCPU, *f.ServerCores, *f.DiskWrites, *f.DiskReads))
 		}
 		if f.RSS != nil {
 			memory := fmt.Sprintf("%s, peak %s", humanize.IBytes(uint64(*f.RSS)), humanize.IBytes(uint64(*f.PeakRSS)))
@@ -110,6 +115,9 @@ func printReport(w io.Writer, f *load.Report) {
 			row("verified", fmt.Sprintf(
 				"%s records in %d chain(s): lost %d, duplicated %d, reordered %d, altered %d, unexpected %d",
 				humanize.Comma(v.Records), v.Chains, v.Lost, v.Duplicated, v.Reordered, v.Altered, v.Unexpected))
+		}
+		if n := len(f.UnfinishedGroups); n > 0 {
+			row("incomplete", fmt.Sprintf("%d group(s) did not reach the end of the topic", n))
 		}
 	})
 }

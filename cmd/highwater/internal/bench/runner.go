@@ -28,13 +28,13 @@ import (
 	"github.com/highwater-log/highwater/server/platform"
 )
 
-// runner holds the flags and state shared by `bench produce`, `bench consume` and `bench e2e`.
+// runner holds the flags and state shared by the commands that load a broker.
 type runner struct {
 	cli.Output
 	bootstrap   []string
 	clientFile  string
 	label       string
-	serverPID   int
+	serverPIDs  []int
 	serverFile  string
 	serverPath  string
 	data        string
@@ -66,13 +66,22 @@ type runner struct {
 	limits   *limitMeter
 }
 
+// addFlags adds the common flags, and those of a command that offers both clients.
 func (r *runner) addFlags(cmd *cobra.Command) {
+	r.addCommonFlags(cmd)
+	f := cmd.Flags()
+	f.StringVar(&r.clientKind, "client", "raw", "client to use: raw (pre-encoded batches) or kgo (franz-go)")
+	f.BoolVar(&r.verify, "verify", false, "read all records back and compare them with those acknowledged")
+}
+
+func (r *runner) addCommonFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	cli.AddConfigFlag(cmd, &r.clientFile)
 	cli.LoadsCluster(cmd, "server-config", "server-binary")
 	f.StringSliceVarP(&r.bootstrap, "bootstrap-server", "b", nil,
 		"`HOST:PORT`,... of a running cluster (default: the profile's, or else a temporary broker)")
-	f.IntVar(&r.serverPID, "server-pid", 0, "with -b: process `ID` of a local broker, to report its resource usage")
+	f.IntSliceVar(&r.serverPIDs, "server-pid", nil,
+		"with -b: process `ID`,... of local brokers, to report the sum of their resource usage")
 	f.StringVar(&r.serverFile, "server-config", "", "configuration `FILE` for the temporary broker")
 	f.StringVar(&r.serverPath, "server-binary", "",
 		"executable `FILE` of the temporary broker, to measure another build (default: this one)")
@@ -81,7 +90,6 @@ func (r *runner) addFlags(cmd *cobra.Command) {
 			"directory is used and no limits are measured unless this flag or --limits-for is given")
 	f.StringVar(&r.topic, "topic", "", "name of the topic to create (default: a random name)")
 	f.BoolVar(&r.keep, "keep", false, "keep the topic (with -b) or the temporary broker's data directory")
-	f.StringVar(&r.clientKind, "client", "raw", "client to use: raw (pre-encoded batches) or kgo (franz-go)")
 	f.IntVar(&r.partitions, "partitions", 1, "number of partitions")
 	f.Int16VarP(&r.replicas, "replication-factor", "r", 1, "replicas per partition; -1 uses the broker default")
 	f.StringVar(&r.recordSize, "record-size", "1KiB", fmt.Sprintf("size of each record value in bytes, at least %d",
@@ -100,9 +108,22 @@ func (r *runner) addFlags(cmd *cobra.Command) {
 	f.DurationVar(&r.timeout, "timeout", 30*time.Second, "how long to wait for a response")
 	f.DurationVar(&r.limitsFor, "limits-for", 500*time.Millisecond,
 		"duration of each hardware limit measurement before and after the run; 0 skips them")
-	f.BoolVar(&r.verify, "verify", false, "read all records back and compare them with those acknowledged")
 	f.StringVar(&r.label, "label", "", "name for this run in the output of 'bench table'")
 	r.AddOutputFlag(cmd)
+}
+
+// pacedRateUsage describes --rate where it has a default.
+const pacedRateUsage = "bytes of record values per second, such as 200MB, sent on a fixed schedule"
+
+// setDefaults replaces the defaults of common flags. It panics if a value is invalid.
+func setDefaults(flags *pflag.FlagSet, defaults map[string]string) {
+	for name, value := range defaults {
+		f := flags.Lookup(name)
+		if err := f.Value.Set(value); err != nil {
+			panic(err)
+		}
+		f.DefValue = value
+	}
 }
 
 // parseFlags validates the flags and builds the load plan.
@@ -139,8 +160,11 @@ func (r *runner) parseFlags(flags *pflag.FlagSet) error {
 	if r.warmup < 0 || r.limitsFor < 0 {
 		return cli.Usagef("--warmup and --limits-for cannot be negative")
 	}
-	if r.serverPID != 0 && len(r.bootstrap) == 0 {
+	if len(r.serverPIDs) > 0 && len(r.bootstrap) == 0 {
 		return cli.Usagef("--server-pid requires -b")
+	}
+	if _, err := load.TotalUsage(r.serverPIDs); err != nil {
+		return cli.Usagef("--server-pid: %w", err)
 	}
 	if r.serverFile != "" && len(r.bootstrap) > 0 {
 		return cli.Usagef("--server-config cannot be used with -b: no broker is started")
@@ -291,7 +315,8 @@ func (r *runner) finish(ctx context.Context) error {
 	return r.limits.measure(ctx, limitsAfter)
 }
 
-// close removes the topic and the temporary files, subject to --keep. It returns err joined with any cleanup errors.
+// close removes the topic, its groups and the temporary files, subject to --keep. It returns err joined with any
+// cleanup errors.
 func (r *runner) close(err error) error {
 	if r.server != nil {
 		if died := r.server.ExitErr(); died != nil {
@@ -333,10 +358,15 @@ func (r *runner) explain(err error) error {
 		return cli.WithCode(cli.ExitTimeout, "%w", err)
 	}
 	// The connections that carry the load are not watched for denials, because that would slow them.
-	if failed, ok := errors.AsType[*load.PartitionError](err); ok && errors.Is(err, kerr.TopicAuthorizationFailed) {
-		if failed.Reading {
-			return cli.Denied(err, event.ACLRead, event.ACLTopic, r.plan.Topic)
-		}
+	partition, inPartition := errors.AsType[*load.PartitionError](err)
+	group, inGroup := errors.AsType[*load.GroupError](err)
+	switch topicDenied := errors.Is(err, kerr.TopicAuthorizationFailed); {
+	case inGroup && errors.Is(err, kerr.GroupAuthorizationFailed):
+		return cli.Denied(err, event.ACLRead, event.ACLGroup, group.Group)
+	case topicDenied && (inGroup || inPartition && partition.Reading):
+		return cli.Denied(err, event.ACLRead, event.ACLTopic, r.plan.Topic)
+	case inPartition && (topicDenied || errors.Is(err, kerr.ClusterAuthorizationFailed)):
+		// An idempotent producer that may write to no topic is already denied its producer ID.
 		return cli.Denied(err, event.ACLWrite, event.ACLTopic, r.plan.Topic)
 	}
 	return c.Explain(err)
@@ -364,12 +394,12 @@ func (r *runner) window() load.Window {
 	return load.Window{Begin: begin, End: begin + int64(r.duration)}
 }
 
-// pid returns the broker's process ID, or 0 if unknown.
-func (r *runner) pid() int {
+// pids returns the process IDs of the brokers, as far as they are known.
+func (r *runner) pids() []int {
 	if r.server != nil {
-		return r.server.PID()
+		return []int{r.server.PID()}
 	}
-	return r.serverPID
+	return r.serverPIDs
 }
 
 // monitor stores the resource usage during w in c, prints progress, and cancels the run if the disk is nearly full.
@@ -395,7 +425,7 @@ func (r *runner) monitor(
 	waitUntil(ctx, w.End) // returns early if the run finishes first
 	clientAfter, serverAfter, errAfter := r.usage()
 	c.Client = clientAfter - client
-	c.Known = err == nil && errAfter == nil && r.pid() != 0
+	c.Known = err == nil && errAfter == nil && len(r.pids()) > 0
 	if c.Known {
 		c.Server = load.Usage{
 			CPU: serverAfter.CPU - server.CPU, DiskWritten: serverAfter.DiskWritten - server.DiskWritten,
@@ -420,9 +450,7 @@ func waitUntil(ctx context.Context, at int64) bool {
 }
 
 func (r *runner) usage() (client time.Duration, server load.Usage, err error) {
-	if pid := r.pid(); pid != 0 {
-		server, err = load.UsageOf(pid)
-	}
+	server, err = load.TotalUsage(r.pids())
 	return load.OwnCPU(), server, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -22,7 +23,7 @@ func newBenchTable() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "table FILE...",
 		Short: "Format benchmark results as a Markdown table",
-		Long: `Read the concatenated JSON output of 'bench produce', 'bench consume' and 'bench e2e' and print one
+		Long: `Read the concatenated JSON output of 'bench everyday', 'produce', 'consume' and 'e2e' and print one
 row per run. With --median, print only the median run for each label and workload. A dash marks a
 value that was not measured.`,
 		Example: `  highwater bench produce --output json --label one >>results.json
@@ -59,7 +60,7 @@ func medians(all []load.Report) (picked []load.Report) {
 	runs := map[string][]load.Report{}
 	for _, f := range all {
 		name := fmt.Sprint(f.Label, f.Command, f.Client, f.Partitions, f.BatchSize, f.RecordSize, f.Producers,
-			f.Consumers)
+			f.Consumers, f.PollMicros)
 		if runs[name] == nil {
 			names = append(names, name)
 		}
@@ -76,6 +77,8 @@ func medians(all []load.Report) (picked []load.Report) {
 // score ranks runs of the same workload. Higher is better.
 func score(f load.Report) float64 {
 	switch {
+	case len(f.UnfinishedGroups) > 0:
+		return math.Inf(-1)
 	case f.FloorRatio != nil:
 		return -*f.FloorRatio
 	case f.Rate > 0 && f.Latency != nil:
@@ -151,6 +154,9 @@ func formatRow(f load.Report) []string {
 	}
 	if v := f.Verified; v != nil {
 		verified = "yes"
+		if n := len(f.UnfinishedGroups); n > 0 {
+			verified = fmt.Sprintf("NO: %d unfinished group(s)", n)
+		}
 		if v.Lost+v.Duplicated+v.Reordered+v.Altered+v.Unexpected > 0 {
 			verified = fmt.Sprintf("NO: lost %d, duplicated %d, reordered %d, altered %d, unexpected %d",
 				v.Lost, v.Duplicated, v.Reordered, v.Altered, v.Unexpected)
