@@ -150,7 +150,7 @@ func TestDamage_EndsWhenTheBytesVerify(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newIndexedWorld(t, 100, 400)
 			last := w.store.Get(tp).active()
-			file, size := segmentOf(last.base), last.size
+			file, size := segmentOf(last.base), last.Size()
 			w.stopOnly()
 			w.cfg.RecheckAfter = event.Second
 			if name == "read" {

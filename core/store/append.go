@@ -83,7 +83,7 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 		return
 	}
 	s.direct.closeRun(p, out)
-	if d, ok := s.direct.planWrite(p, p.active().size, size, out); ok {
+	if d, ok := s.direct.planWrite(p, p.active().Size(), size, out); ok {
 		s.direct.appendBatch(p, batch, &d, out)
 	} else {
 		s.direct.noteInlineAppend(p, size)
@@ -94,7 +94,7 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 // appendInline writes the whole batch through the journal.
 func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.Buf) {
 	if p.needPrefix {
-		lw.stagePrefix(p, p.active().size, out)
+		lw.stagePrefix(p, p.active().Size(), out)
 	}
 	e := journal.Entry{
 		Kind: journal.EntryAppend, Epoch: batch.LeaderEpoch(), Base: batch.BaseOffset(), End: batch.NextOffset(),
@@ -113,7 +113,7 @@ func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.B
 func (lw *logWriter) trackInFlight(p *Partition, seq uint64, base int64) {
 	f := p.active()
 	lw.inFlight = append(lw.inFlight, inFlightWrite{
-		seq: seq, at: event.Never, p: p, f: f, end: f.size, base: base, next: p.log.End(),
+		seq: seq, at: event.Never, p: p, f: f, end: f.Size(), base: base, next: p.log.End(),
 	})
 }
 
@@ -124,13 +124,13 @@ func (lw *logWriter) applyAppend(p *Partition, b record.Batch, memory *event.Buf
 		invariant.Violated("S-25: append to sealed segment %d of %s-%d", f.base, p.tp.Topic, p.tp.Partition)
 	}
 	x := tailBatch{
-		base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, checksum: p.log.Active().Sum, batch: b,
+		base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.Size(), checksum: p.log.Active().Sum, batch: b,
 		memory: memory, age: lw.cache.currentAge(),
 	}
 	p.log.Append(b)
 	p.tail.push(x)
 	lw.cache.noteAppend(int64(len(b)), lw.lastSeq)
-	f.size += int64(len(b))
+	f.Append(int64(len(b)))
 	p.derived.apply(b, p.committedEnd(), lw.cfg.MaxReadBytes)
 }
 

@@ -146,9 +146,9 @@ func (c *checkpointer) begin(out *event.Buf) {
 func (c *checkpointer) scheduleWrites(p *Partition) {
 	p.hwRecorded = p.hw
 	for _, f := range p.busy {
-		f.target = max(f.target, f.size)
-		mayChange := f.busy || f.written < f.size
-		if c.final && (mayChange || f.length != f.finalLength()) {
+		f.RequestAll()
+		mayChange := f.busy || f.Written() < f.Size()
+		if c.final && (mayChange || f.Length() != f.FinalLength()) {
 			f.exact = true
 		}
 		c.indexes.scheduleSave(p, f)
@@ -160,7 +160,7 @@ func (c *checkpointer) scheduleWrites(p *Partition) {
 		c.awaited = append(c.awaited, f)
 		c.segments.enqueue(p)
 	}
-	p.needPrefix = p.active().size%event.BlockSize != 0
+	p.needPrefix = p.active().Size()%event.BlockSize != 0
 }
 
 // noteFileProgress is called after every operation on f, since any of them may bring it to its target.

@@ -183,9 +183,9 @@ func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imageParti
 		m.count = p.applied.Count
 	}
 	m.derived = p.derived.capture(p.log.End(), p.committedEnd())
-	if f := p.active(); f.size%event.BlockSize != 0 {
-		head := scratch[:f.size%event.BlockSize]
-		f.copyBytes(head, &p.tail, floorBlock(f.size))
+	if f := p.active(); f.Size()%event.BlockSize != 0 {
+		head := scratch[:f.Size()%event.BlockSize]
+		f.copyBytes(head, &p.tail, floorBlock(f.Size()))
 		m.headCRC = record.Checksum(head)
 	}
 	damage := append(p.derived.captureRepair(), p.damage...)

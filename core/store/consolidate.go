@@ -251,11 +251,11 @@ func (c *consolidator) beginMove(set *retained.Set) {
 }
 
 func firstRangeIn(f *segmentFile, set *retained.Set) (r retained.Range, found bool) {
-	i := slices.IndexFunc(f.retained, func(r retained.Range) bool { return r.Set == set })
+	i := slices.IndexFunc(f.Ranges(), func(r retained.Range) bool { return r.Set == set })
 	if i < 0 {
 		return r, false
 	}
-	return f.retained[i], true
+	return f.Ranges()[i], true
 }
 
 // move starts the next step of the move, if its segment file is available.
@@ -274,9 +274,9 @@ func (c *consolidator) move(out *event.Buf) {
 		switch {
 		case !found || t.p.deleted || t.p.file(t.f.base) != t.f:
 			c.targets = c.targets[1:]
-		case t.f.busy || t.f.unresolved:
+		case t.f.busy || t.f.Unresolved():
 			return
-		case !t.f.exists || t.f.written < min(r.To, t.f.size):
+		case !t.f.exists || t.f.Written() < min(r.To, t.f.Size()):
 			c.targets = c.targets[1:] // the file is lost, or write-behind has not reached the range
 		default:
 			r.To = min(r.To, r.From+ceilBlock(c.cfg.MaxReadBytes))
@@ -297,7 +297,7 @@ func (c *consolidator) endMove() {
 // moveRange copies r, the start of a range, to its segment file. If a batch does not verify, the range stays where it
 // is: the error may be temporary, and otherwise a read or the scrubber reports the damage and has it repaired.
 func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf) {
-	f, resets := t.f, t.f.resets
+	f, resets := t.f, t.f.Resets()
 	file, memory := c.path(t.p, event.FileSegment, f.base), c.cfg.Alloc(int(r.To-r.From))
 	data := memory.Bytes[:r.To-r.From]
 	c.moving = true
@@ -311,9 +311,9 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 	written := func(out *event.Buf) {
 		out.Hit("store/range-moved")
 		c.stats.Moved += uint64(len(data))
-		f.length = max(f.length, r.To)
-		if f.resets == resets {
-			f.retained.Remove(r.From, r.To)
+		f.Extend(r.To)
+		if f.Resets() == resets {
+			f.Overwrite(r.From, r.To)
 		}
 		end(out)
 	}
@@ -328,11 +328,11 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 			c.disk.failIfPrevented(failure, out)
 			c.targets = c.targets[1:]
 			end(out)
-		case c.state != Ready || t.p.deleted || t.p.file(f.base) != f || f.resets != resets || f.unresolved ||
-			f.size <= r.From:
+		case c.state != Ready || t.p.deleted || t.p.file(f.base) != f || f.Resets() != resets || f.Unresolved() ||
+			f.Size() <= r.From:
 			end(out)
 		default:
-			clear(data[min(f.size, r.To)-r.From:]) // truncated batches
+			clear(data[min(f.Size(), r.To)-r.From:]) // truncated batches
 			c.write(file, r.From, data, written, end, out)
 		}
 	}, out)

@@ -28,7 +28,7 @@ const (
 func (g *pendingDeletion) finish() {
 	g.step = deletionDone
 	for _, f := range slices.Concat(g.p.files, g.p.obsolete) {
-		f.retained.Drop()
+		f.DropRanges()
 	}
 }
 
@@ -57,7 +57,7 @@ func (lw *logWriter) markDeleted(p *Partition, out *event.Buf) {
 	p.leaveCaches(out)
 	lw.retain.noteRemoval(p.files...)
 	for _, f := range p.files {
-		lw.parts.unwritten -= f.size - f.written
+		lw.parts.unwritten -= f.Unwritten()
 	}
 	i, _ := lw.parts.search(p.tp)
 	lw.parts.live = slices.Delete(lw.parts.live, i, i+1)

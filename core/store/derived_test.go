@@ -41,7 +41,7 @@ func TestTruncate_ReadsOnlyTheEndOfTheLog(t *testing.T) {
 				to = w.model()[tp].end()
 				w.appendAndFlush(10)
 			}
-			read, size := int64(0), w.store.Get(tp).active().size
+			read, size := int64(0), w.store.Get(tp).active().Size()
 			w.disk.watch = func(e *event.Effect) {
 				if e.Op == event.OpReadFile && e.File.Kind == event.FileSegment {
 					read += e.Length

@@ -5,6 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/internal/placement"
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
@@ -46,7 +47,7 @@ type directWrite struct {
 	p      *Partition
 	f      *segmentFile
 	resets int
-	extent *extent
+	extent *placement.Extent
 	seq    uint64 // journal frame that waits for this write
 	data   []byte
 	memory *event.Buffer
@@ -60,7 +61,7 @@ type directWrite struct {
 func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf) (d format.Descriptor, ok bool) {
 	f := p.active()
 	worthwhile := dw.cfg.DirectBytes > 0 && size >= int64(dw.cfg.DirectBytes)
-	if len(f.retained) > 0 && dw.retain.defers(f) {
+	if len(f.Ranges()) > 0 && dw.retain.defers(f) {
 		worthwhile = false // it is written once either way, and the batches around it are not copied
 	}
 	if mutant.Enabled(mutant.VariantInline) {
@@ -81,13 +82,13 @@ func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf)
 		return d, false
 	}
 	d = format.Descriptor{Segment: f.base, Pos: pos, Length: size}
-	if f.submitted > floorBlock(pos) {
+	if f.Submitted() > floorBlock(pos) {
 		d.InlineHead = ceilBlock(pos) - pos
 	}
 	if mutant.Enabled(mutant.DirectRewrites) {
 		d.InlineHead = 0
 	}
-	if d.To() > f.length && (dw.disk.isFull() || dw.now < f.preallocateAt || !dw.fitsDiskReserve(size)) {
+	if d.To() > f.Length() && (dw.disk.isFull() || dw.now < f.preallocateAt || !dw.fitsDiskReserve(size)) {
 		out.Hit("store/direct-unreserved")
 		return d, false
 	}
@@ -147,7 +148,7 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 	dw.readCache.evict(out) // an append is not followed by Store.advance until the turn ends
 	r.memory.Retain()
 	w := directWrite{
-		p: p, f: f, resets: f.resets, extent: f.addExtent(d.From(), d.To()), seq: seq,
+		p: p, f: f, resets: f.Resets(), extent: f.AddExtent(d.From(), d.To()), seq: seq,
 		data: r.memory.Bytes[d.From()-low : d.To()-low], memory: r.memory,
 	}
 	if dw.segments.needsPreallocation(f) {
@@ -187,7 +188,7 @@ func (dw *directWriter) submitQueued(out *event.Buf) {
 		dw.queue[0] = directWrite{}
 		dw.queue = dw.queue[1:]
 		dw.slotsInUse += slots
-		dw.disk.write(dw.path(w.p, event.FileSegment, w.f.base), w.extent.from, w.data, true, func(out *event.Buf) {
+		dw.disk.write(dw.path(w.p, event.FileSegment, w.f.base), w.extent.From(), w.data, true, func(out *event.Buf) {
 			dw.slotsInUse -= slots
 			dw.pendingBytes -= int64(len(w.data))
 			dw.submitQueued(out)
@@ -200,9 +201,8 @@ func (dw *directWriter) submitQueued(out *event.Buf) {
 // exists: removing it needs a proven entry, which in turn needs this write's frame.
 func (dw *directWriter) completeWrite(w *directWrite, out *event.Buf) {
 	f := w.f
-	f.length = max(f.length, w.extent.to)
-	w.extent.done = true
-	if w.resets == f.resets {
+	f.CompleteExtent(w.extent)
+	if w.resets == f.Resets() {
 		dw.segments.advanceOverExtents(w.p, f, out)
 	}
 	out.Drop(w.memory)

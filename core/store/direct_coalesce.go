@@ -124,7 +124,7 @@ func (dw *directWriter) appendToRun(p *Partition, batch record.Batch, out *event
 func (dw *directWriter) openRun(p *Partition, first record.Batch) {
 	capacity := dw.runCapacity(p)
 	p.run = run{
-		memory: dw.cfg.Alloc(int(capacity)), capacity: capacity, pos: p.active().size, base: first.BaseOffset(),
+		memory: dw.cfg.Alloc(int(capacity)), capacity: capacity, pos: p.active().Size(), base: first.BaseOffset(),
 		epoch: first.LeaderEpoch(),
 	}
 	dw.runs.open = append(dw.runs.open, p)

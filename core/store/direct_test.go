@@ -11,7 +11,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
@@ -19,122 +18,6 @@ import (
 )
 
 const block = event.BlockSize
-
-// Write-behind stops at a direct write, and ignores its threshold once the gap before that write is complete.
-func TestNextWrite_StopsAtDirectWrites(t *testing.T) {
-	one := []*extent{{from: 4 * block, to: 6 * block}}
-	for _, c := range []struct {
-		name     string
-		f        segmentFile
-		from, to int64
-		ok       bool
-	}{
-		{"nothing is durable", segmentFile{size: 4 * block, direct: one}, 0, 0, false},
-		{"below the threshold, gap incomplete", segmentFile{size: 7 * block, durable: 3 * block, direct: one}, 0, 0,
-			false},
-		{"gap complete", segmentFile{size: 7 * block, durable: 4 * block, direct: one}, 0, 4 * block, true},
-		{"everything durable", segmentFile{size: 7 * block, durable: 7 * block, written: block, direct: one}, block,
-			4 * block, true},
-		{"no gap", segmentFile{size: 7 * block, durable: 7 * block, written: 4 * block, direct: one}, 4 * block,
-			4 * block, false},
-		{"target inside a block", segmentFile{size: 7 * block, durable: block + 9, target: block + 9, direct: one}, 0,
-			block + 9, true},
-		{"target after the extent", segmentFile{size: 7 * block, durable: 7 * block, target: 7 * block, direct: one}, 0,
-			4 * block, true},
-		{"partial block before the extent, gap incomplete",
-			segmentFile{size: 7 * block, durable: 4*block - 9, written: 3*block + 9, direct: one}, 3 * block, 0, false},
-		{"partial block before the extent, gap complete", segmentFile{size: 7 * block, durable: 5 * block,
-			written: 3*block + 9, direct: one}, 3 * block, 4 * block, true},
-		{"none", segmentFile{size: 9 * block, durable: 9*block - 1}, 0, 8 * block, true},
-	} {
-		from, to, ok := c.f.nextWrite(8 * block)
-		if ok != c.ok || ok && (from != c.from || to != c.to) {
-			t.Errorf("%s: [%d, %d) %t, want [%d, %d) %t", c.name, from, to, ok, c.from, c.to, c.ok)
-		}
-	}
-}
-
-// In any random history, the file matches the log below written, and write-behind never overlaps a direct write.
-func TestExtents_StateMatchesFile(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		f := &segmentFile{base: 7}
-		tl := &tail{}
-		var logged []byte               // log content
-		file := make([]byte, 200*block) // file content
-		var inFlight []*extent          // direct writes
-		setSize := func(n int64) { f.size = n }
-		write := func(from, to int64) {
-			copy(file[from:ceilBlock(to)], append(slices.Clone(logged[from:to]), make([]byte, ceilBlock(to)-to)...))
-		}
-		for range rapid.IntRange(1, 40).Draw(t, "steps") {
-			switch rapid.IntRange(0, 5).Draw(t, "step") {
-			case 0, 1: // append, possibly direct
-				n := rapid.IntRange(1, 4*block).Draw(t, "bytes")
-				b := bytes.Repeat([]byte{byte(len(tl.list) + 1)}, n)
-				pos := f.size
-				logged = append(logged, b...)
-				tl.push(tailBatch{
-					base: int64(len(tl.list)), next: int64(len(tl.list) + 1), file: f, pos: pos, batch: b,
-				})
-				setSize(f.size + int64(n))
-				d := format.Descriptor{Pos: pos, Length: int64(n)}
-				if f.submitted > floorBlock(pos) {
-					d.InlineHead = ceilBlock(pos) - pos
-				}
-				if d.To() >= d.From()+block && rapid.Bool().Draw(t, "direct") {
-					inFlight = append(inFlight, f.addExtent(d.From(), d.To()))
-				}
-			case 2: // complete a direct write
-				if len(inFlight) > 0 {
-					i := rapid.IntRange(0, len(inFlight)-1).Draw(t, "which")
-					write(inFlight[i].from, inFlight[i].to)
-					inFlight[i].done = true
-					inFlight = slices.Delete(inFlight, i, i+1)
-				}
-			case 3: // advance the durable position
-				f.durable = rapid.Int64Range(f.durable, f.size).Draw(t, "durable")
-			case 4: // a checkpoint
-				f.target = f.size
-			case 5: // one complete write-behind write
-				if from, to, ok := f.nextWrite(2 * block); ok {
-					for _, x := range f.direct {
-						if from < x.to && x.from < ceilBlock(to) {
-							t.Fatalf("write-behind of [%d, %d) over a direct write of [%d, %d)", from, to, x.from, x.to)
-						}
-					}
-					write(from, to)
-					f.submitted = max(f.submitted, to)
-					f.head = slices.Clone(logged[floorBlock(to):to])
-					f.written = to
-				}
-			}
-			f.advanceOverExtents(tl, f.durable)
-			if f.written > f.durable || !bytes.Equal(file[:f.written], logged[:f.written]) {
-				t.Fatalf("file differs from the log: written %d of %d, durable %d", f.written, f.size, f.durable)
-			}
-			if want := logged[floorBlock(f.written):f.written]; !bytes.Equal(f.head, want) {
-				t.Fatalf("head of %d bytes, want %d", len(f.head), len(want))
-			}
-		}
-		// All durable bytes must eventually reach the file.
-		for _, x := range inFlight {
-			write(x.from, x.to)
-			x.done = true
-		}
-		f.durable, f.target = f.size, f.size
-		for f.advanceOverExtents(tl, f.durable); f.written < f.size; f.advanceOverExtents(tl, f.durable) {
-			from, to, ok := f.nextWrite(2 * block)
-			if !ok {
-				t.Fatalf("stalled after writing %d of %d bytes", f.written, f.size)
-			}
-			write(from, to)
-			f.head, f.written = slices.Clone(logged[floorBlock(to):to]), to
-		}
-		if !bytes.Equal(file[:f.size], logged) {
-			t.Fatal("file differs from the log")
-		}
-	})
-}
 
 func TestDescriptor_RoundTripsAndRejectsCorruption(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -189,9 +72,9 @@ func newDirectWorld(t testing.TB, n int, change func(*Config)) *world {
 		w.step()
 	}
 	for range n {
-		before := len(p.active().direct) + int(p.active().submitted)
+		before := p.active().Submitted()
 		w.appendAndFlush(9000)
-		if len(p.active().direct)+int(p.active().submitted) == before {
+		if p.active().Submitted() == before {
 			t.Fatal("the batch went through the journal")
 		}
 	}
@@ -368,16 +251,6 @@ func TestDirect_AFailedWriteIsLatched(t *testing.T) {
 	}
 }
 
-func TestDirect_OverlapViolatesInvariant(t *testing.T) {
-	f := &segmentFile{submitted: 2 * block}
-	defer func() {
-		if v, ok := recover().(invariant.Violation); !ok || !strings.HasPrefix(v.Text, "S-14") {
-			t.Errorf("%v", v)
-		}
-	}()
-	f.addExtent(block, 3*block)
-}
-
 // Recovery moves the batches after damage to a new segment. A crash during that must not widen the damage (WAL9), so
 // the original blocks must stay until the checkpoint is durable.
 func TestDirect_ACrashInARecoveryMakesNoMoreDamage(t *testing.T) {
@@ -428,7 +301,7 @@ func newUnprovenWorld(t testing.TB, removal func(w *world)) *world {
 	}
 	tp := testTP(0)
 	large, small := w.batch(w.model()[tp], 9000), w.batch(w.model()[tp], 1500)
-	rest := int(w.store.Get(tp).active().size+int64(len(large))) % event.BlockSize
+	rest := int(w.store.Get(tp).active().Size()+int64(len(large))) % event.BlockSize
 	w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 9000+event.BlockSize-rest)}) // to the end of a block
 	for range 7 {
 		b := w.batch(w.model()[tp], 1500+event.BlockSize/2-len(small)) // two fill a block
@@ -525,7 +398,7 @@ func TestDirect_RecreatedDirectoryIsKept(t *testing.T) {
 		w.step()
 	}
 	w.appendAndFlush(9000)
-	if len(w.store.Get(tp).active().direct) == 0 && w.store.Get(tp).active().submitted == 0 {
+	if !w.store.Get(tp).active().HasExtents() && w.store.Get(tp).active().Submitted() == 0 {
 		t.Fatal("the batch went through the journal")
 	}
 	for range 2 {

@@ -40,6 +40,8 @@
 //	diskIO           disk*                           emits file operations; retries them on a full disk
 //	partitionSet     partition*                      the partitions that all of the above work on
 //
+// Package internal/placement owns the state that says where the bytes of each segment are.
+//
 // Reshard (reshard*.go) changes the shard count of a stopped broker. Inspect and Examine check a directory offline.
 //
 // # Writing
@@ -84,7 +86,7 @@
 //	      with any other. Truncation and removal wait for all operations, and reads avoid blocks that are being
 //	      written.
 //	S-3   A partially written block is rewritten only while the journal holds its prefix (WAL4).
-//	S-4   written <= durable <= size, for each segment (expensive).
+//	S-4   written <= durable <= size, for each segment, and the copy of its partial last block ends at written.
 //	S-5   Only a durable checkpoint releases journal frames (WAL6).
 //	S-6   Flushed offsets advance only over a contiguous prefix of the journal. (checked in simulation)
 //	S-7   Entries are staged only while the store is Ready.

@@ -94,7 +94,7 @@ func (e *eraser) beginRound(out *event.Buf) {
 // eraseAfterEnd schedules the erasure of what the files of p may hold after their last batches.
 func (e *eraser) eraseAfterEnd(p *Partition, out *event.Buf) {
 	f := p.active()
-	hasExcess := f.length > f.usedLength()
+	hasExcess := f.Length() > f.UsedLength()
 	if len(p.damage) > 0 { // Those bytes may help to repair it.
 		if f.unexamined && hasExcess {
 			e.noteRemoval()
@@ -105,31 +105,28 @@ func (e *eraser) eraseAfterEnd(p *Partition, out *event.Buf) {
 		e.segments.enqueue(p)
 		e.noteRemoval()
 	}
-	if (f.unexamined || f.resets > 0) && hasExcess {
+	if (f.unexamined || f.Resets() > 0) && hasExcess {
 		f.excessBlocks = true
 		e.segments.enqueue(p)
 	}
 	f.unexamined = false
 	switch {
-	case !f.trailingGarbage || int64(len(f.head)) != f.size%event.BlockSize:
+	case !f.HasGarbage() || int64(len(f.Head())) != f.Size()%event.BlockSize:
 	case !f.isFullyWritten() || e.segments.writer.capacity() <= 0:
 		e.noteRemoval()
 	default:
 		e.segments.writer.stagePartialBlock(p, f, out)
-		f.headSuspect = true
+		f.SuspectHead()
 	}
 }
 
-// usedLength returns the end of the last block that the present use of f has written.
-func (f *segmentFile) usedLength() int64 { return ceilBlock(max(f.submitted, f.written)) }
-
-// removeExcessBlocks truncates f to usedLength. The truncation is durable before any direct write can follow it.
+// removeExcessBlocks truncates f to UsedLength. The truncation is durable before any direct write can follow it.
 func (sw *segmentWriter) removeExcessBlocks(p *Partition, f *segmentFile, out *event.Buf) {
 	out.Hit("store/excess-blocks-removed")
 	end := sw.beginOp(p, f)
-	file, size := sw.path(p, event.FileSegment, f.base), min(f.length, f.usedLength())
+	file, size := sw.path(p, event.FileSegment, f.base), min(f.Length(), f.UsedLength())
 	sw.disk.truncate(file, size, func(out *event.Buf) {
-		f.length = size
+		f.SetLength(size)
 		sw.disk.syncFile(file, func(out *event.Buf) {
 			f.excessBlocks = false
 			end(out)

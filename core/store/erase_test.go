@@ -40,7 +40,7 @@ func (w *world) isRemoved(o op) bool {
 		return true
 	}
 	for _, f := range p.files {
-		if bytes.Contains(w.disk.volatile[w.store.pathOf(p, event.FileSegment, f)][:f.size], o.batch) {
+		if bytes.Contains(w.disk.volatile[w.store.pathOf(p, event.FileSegment, f)][:f.Size()], o.batch) {
 			return false
 		}
 	}

@@ -34,7 +34,7 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 		if x.p == nil {
 			continue
 		}
-		x.f.durable = max(x.f.durable, x.end)
+		x.f.MarkDurable(x.end)
 		x.p.log.Flush(x.next)
 		lw.segments.advanceOverExtents(x.p, x.f, out)
 		if !x.p.flushQueued {

@@ -88,7 +88,7 @@ func (x *cachedIndex) noteRead(pos int64) {
 // isIndexPinned reports whether a read, a save or a repair depends on the index entries of f.
 func (p *Partition) isIndexPinned(f *segmentFile) bool {
 	g := p.segment(f)
-	return f.readers > 0 || len(f.parked) > 0 || f.indexing || f.savingIndex || f.unresolved || f.wantsIndex() ||
+	return f.readers > 0 || len(f.parked) > 0 || f.indexing || f.savingIndex || f.Unresolved() || f.wantsIndex() ||
 		slices.ContainsFunc(p.damage, func(d Damage) bool { return d.From < g.End && g.Base < d.To })
 }
 
@@ -141,7 +141,7 @@ func (ic *indexCache) shrink(x *cachedIndex, out *event.Buf) {
 	saved := f.indexedBytes
 	switch {
 	case f.sealed && f.unindexed && f.base >= x.p.log.Start():
-		saved = f.written // it will not be saved until a reader has the segment scanned
+		saved = f.Written() // it will not be saved until a reader has the segment scanned
 	case !f.indexed:
 		return // the next save admits it again
 	}

@@ -243,7 +243,7 @@ func (ix *indexer) finishLoad(p *Partition, f *segmentFile, reason string, out *
 	if !p.deleted && p.file(f.base) == f {
 		p.markBusy(f)
 		ix.advance(p, f, out)
-		if f.unresolved { // The scan for the truncation point has waited for this load.
+		if f.Unresolved() { // The scan for the truncation point has waited for this load.
 			ix.segments.enqueue(p)
 		}
 	}

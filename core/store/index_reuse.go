@@ -29,7 +29,7 @@ func (f *segmentFile) hasReusableIndex() bool { return f.staleIndex && f.reusabl
 
 // readReusable passes the correct entries of the stale index file to then; none if the file is invalid.
 func (ix *indexer) readReusable(p *Partition, f *segmentFile, then func(log.Index, *event.Buf), out *event.Buf) {
-	bound := int64(format.EnvelopeSize+indexHeaderSize) + (f.length/ix.cfg.IndexInterval+1)*indexEntrySize
+	bound := int64(format.EnvelopeSize+indexHeaderSize) + (f.Length()/ix.cfg.IndexInterval+1)*indexEntrySize
 	ix.reader.pin(f)
 	ix.disk.read(ix.path(p, event.FileIndex, f.base), 0, bound, func(data []byte, reason string, out *event.Buf) {
 		ix.reader.unpin(p, f)
@@ -38,7 +38,7 @@ func (ix *indexer) readReusable(p *Partition, f *segmentFile, then func(log.Inde
 		if reason != "" || err != nil {
 			x = log.Index{}
 		}
-		then(entriesBelow(x, f.reusableBelow, f.written), out)
+		then(entriesBelow(x, f.reusableBelow, f.Written()), out)
 	}, out)
 }
 
@@ -46,7 +46,7 @@ func (ix *indexer) readReusable(p *Partition, f *segmentFile, then func(log.Inde
 func (ix *indexer) loadReusable(p *Partition, f *segmentFile, out *event.Buf) {
 	generation := p.log.Generation()
 	ix.readReusable(p, f, func(x log.Index, out *event.Buf) {
-		if p.deleted || p.log.Generation() != generation || p.file(f.base) != f || f.unresolved {
+		if p.deleted || p.log.Generation() != generation || p.file(f.base) != f || f.Unresolved() {
 			ix.finishLoad(p, f, cursorInvalidated, out)
 			return
 		}

@@ -49,10 +49,10 @@ func (f *segmentFile) canTrustIndex() bool {
 
 // wantsIndex reports whether the index file needs to be written.
 func (f *segmentFile) wantsIndex() bool {
-	if f.unindexed || f.size == 0 || f.written < f.size && f.sealed {
+	if f.unindexed || f.Size() == 0 || f.Written() < f.Size() && f.sealed {
 		return false
 	}
-	return f.indexDue || f.sealed && (!f.indexed || f.indexedBytes < f.size)
+	return f.indexDue || f.sealed && (!f.indexed || f.indexedBytes < f.Size())
 }
 
 // minUnindexedIntervals is the smallest growth, in units of Config.IndexInterval, that justifies saving an index.
@@ -69,13 +69,13 @@ func (ix *indexer) isOutgrown(f *segmentFile) bool {
 	if !f.indexed {
 		covers = 0
 	}
-	return f.size-covers > share
+	return f.Size()-covers > share
 }
 
 // scheduleSave schedules an index save along with a checkpoint, if f is active, has outgrown its index file, and has
 // index data in memory.
 func (ix *indexer) scheduleSave(p *Partition, f *segmentFile) {
-	if !f.sealed && ix.state != Opening && ix.isOutgrown(f) && p.segment(f).Index.From < f.size {
+	if !f.sealed && ix.state != Opening && ix.isOutgrown(f) && p.segment(f).Index.From < f.Size() {
 		f.indexDue = true
 		ix.segments.enqueue(p)
 	}
@@ -86,7 +86,7 @@ func (ix *indexer) advance(p *Partition, f *segmentFile, out *event.Buf) {
 	if f.sealed && f.unindexed {
 		ix.cache.admit(p, f)
 	}
-	if !f.wantsIndex() || !f.reachedTarget() || f.savingIndex || f.indexing || f.unresolved ||
+	if !f.wantsIndex() || !f.reachedTarget() || f.savingIndex || f.indexing || f.Unresolved() ||
 		!ix.hard.isProven(f.guardSeq) {
 		return
 	}
@@ -125,20 +125,20 @@ func (ix *indexer) handleIncomplete(p *Partition, f *segmentFile, x log.Index, o
 // save writes an index file for the written part of f.
 func (ix *indexer) save(p *Partition, f *segmentFile, out *event.Buf) {
 	f.indexDue = false
-	part := p.segment(f).Prefix(f.written)
+	part := p.segment(f).Prefix(f.Written())
 	if mutant.Enabled(mutant.IndexOfUnflushed) {
 		part = *p.segment(f)
 	}
 	if f.indexed && part.Size <= f.indexedBytes || part.Size == 0 {
 		return
 	}
-	durable := part.Size <= f.durable
+	durable := part.Size <= f.Durable()
 	if mutant.Enabled(mutant.IndexOfUnflushed) {
 		durable = true
 	}
 	if !durable {
 		invariant.Violated("S-18: index of segment %d of %s-%d covers %d bytes, but only %d are durable",
-			f.base, p.tp.Topic, p.tp.Partition, part.Size, f.durable)
+			f.base, p.tp.Topic, p.tp.Partition, part.Size, f.Durable())
 	}
 	if !f.sealed {
 		out.Hit("store/index-early")

@@ -18,7 +18,7 @@ func (w *world) checkIndexes() {
 		for i, f := range p.files {
 			g := p.log.Segments()[i]
 			file := w.disk.volatile[w.store.path(p, event.FileIndex, f.base)]
-			if !f.indexed || file == nil || f.unresolved {
+			if !f.indexed || file == nil || f.Unresolved() {
 				continue
 			}
 			x, err := InspectIndex(&SegmentInspection{
@@ -50,10 +50,10 @@ func (w *world) checkIndexes() {
 
 // bytesOf returns the whole segment, combined from the file and memory.
 func (w *world) bytesOf(p *Partition, f *segmentFile) []byte {
-	data := make([]byte, f.size)
-	copy(data[:f.written], w.segmentBytes(w.store.path(p, event.FileSegment, f.base), f.written))
-	copy(data[floorBlock(f.written):], f.head)
-	p.tail.copyTo(data[f.written:], f, f.written)
+	data := make([]byte, f.Size())
+	copy(data[:f.Written()], w.segmentBytes(w.store.path(p, event.FileSegment, f.base), f.Written()))
+	copy(data[floorBlock(f.Written()):], f.Head())
+	p.tail.copyTo(data[f.Written():], f, f.Written())
 	return data
 }
 
@@ -363,7 +363,8 @@ func TestIndex_RebuildThatMeetsAFailedWriteIsNoDamage(t *testing.T) {
 	w.reopen()
 	p := w.store.Get(testTP(0))
 	f := p.active()
-	f.indexed, f.head = false, nil // The scan needs the last block from the file.
+	f.indexed = false
+	f.LoadHead(nil) // The scan needs the last block from the file.
 	w.store.segments.beginOp(p, f)
 	w.store.fail("a write has failed", &w.out)
 	result := cursorDone

@@ -251,7 +251,7 @@ func (v checkpointedSegment) compare(w checkpointedSegment) int {
 func (in *Inspection) listCheckpointed(s *Store) (list []checkpointedSegment) {
 	for _, p := range s.parts.live {
 		for _, f := range p.files {
-			list = append(list, checkpointedSegment{p.tp, f.base, f.written, p.segment(f).Sum})
+			list = append(list, checkpointedSegment{p.tp, f.base, f.Written(), p.segment(f).Sum})
 		}
 	}
 	return list
@@ -270,7 +270,7 @@ func inspectPartition(
 			checkpointedSegment.compare)
 		seg := SegmentInspection{
 			File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size,
-			Index: f.canTrustIndex(), Retained: RetainedRanges{s.cfg.Machine, f.retained},
+			Index: f.canTrustIndex(), Retained: RetainedRanges{s.cfg.Machine, f.Ranges()},
 		}
 		if found {
 			seg.Written = min(written[n].bytes, g.Size)

@@ -13,7 +13,7 @@ func TestInvariants_AreChecked(t *testing.T) {
 	for _, f := range []*segmentFile{{dirSynced: true}, {patching: true}, {indexed: true, staleIndex: true}} {
 		violation.Expect(t, "S-24", func() { sw.advanceFile(p, f, &w.out) })
 	}
-	violation.Expect(t, "S-26", func() { sw.writeSegment(p, &segmentFile{size: 9, durable: 8}, 0, 9, &w.out) })
+	violation.Expect(t, "S-26", func() { sw.writeSegment(p, &segmentFile{staleIndex: true}, 0, 9, &w.out) })
 	violation.Expect(t, "S-27", func() { sw.truncateSegment(p, &segmentFile{guardSeq: 1 << 40}, &w.out) })
 	sameName := &segmentFile{base: p.active().base, exists: true}
 	violation.Expect(t, "S-27", func() { sw.removeObsolete(p, sameName, &w.out) })

@@ -153,7 +153,7 @@ func TestCheckpoint_NoticesAnyOperationThatCompletesAFile(t *testing.T) {
 	f := p.active()
 	endMove := w.store.segments.beginOp(p, f)
 	f.exact = true
-	f.length = 0
+	f.SetLength(0)
 
 	want := w.store.ckpt.generation + 1
 	w.store.ckpt.begin(&w.out)
@@ -161,7 +161,7 @@ func TestCheckpoint_NoticesAnyOperationThatCompletesAFile(t *testing.T) {
 	if !f.awaited {
 		t.Fatal("the checkpoint does not wait for the incomplete file")
 	}
-	f.length = f.finalLength()
+	f.SetLength(f.FinalLength())
 	endMove(&w.out)
 	w.turn()
 	w.runFor(event.Second)

@@ -57,16 +57,16 @@ func (dw *directWriter) prepareOversized(p *Partition, size, maxTimestamp int64,
 	}
 	f := p.active()
 	f.wantsDirect = true
-	if _, ok := dw.planWrite(p, f.size, size, out); ok {
+	if _, ok := dw.planWrite(p, f.Size(), size, out); ok {
 		out.Hit("store/oversized")
 		return Admitted
 	}
 	dw.journal.EndTurn(dw.now, out) // the owner may have ended this turn already
-	if f.length < f.size+size && dw.now < f.preallocateAt {
+	if f.Length() < f.Size()+size && dw.now < f.preallocateAt {
 		return NoSpace
 	}
 	out.Hit("store/oversized-waits")
-	f.neededLength = ceilBlock(f.size + size)
+	f.neededLength = ceilBlock(f.Size() + size)
 	p.markBusy(f)
 	dw.segments.enqueue(p)
 	dw.segments.advance(out)

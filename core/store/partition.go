@@ -201,7 +201,8 @@ func (p *Partition) openSegment(base int64) *segmentFile {
 	}
 	if n := len(p.files); n > 0 {
 		last := p.files[n-1]
-		last.sealed, last.exact, last.target = true, true, last.size
+		last.sealed, last.exact = true, true
+		last.RequestAll()
 	}
 	p.files, p.busy = append(p.files, f), append(p.busy, f) // neither a new nor an obsolete file is in busy
 	p.needPrefix = false
@@ -219,7 +220,8 @@ func (p *Partition) markBusy(f *segmentFile) {
 func (p *Partition) markObsolete(base int64, seq uint64) {
 	for i, f := range p.files {
 		if f.base == base {
-			f.guardSeq, f.direct = seq, nil
+			f.guardSeq = seq
+			f.Retire()
 			f.cachedIndex.unlink()
 			f.cached.forget()
 			p.files = slices.Delete(p.files, i, i+1)

@@ -113,10 +113,10 @@ func (ps *partitionSet) checkInvariants() {
 				invariant.Violated("S-25: segment %d of %s-%d is file %d of %d, and sealed is %t",
 					f.base, p.tp.Topic, p.tp.Partition, i+1, len(p.files), f.sealed)
 			}
-			unwritten += f.size - f.written
-			if f.written > f.size || f.durable > f.size || ps.state == Ready && f.written > f.durable {
+			unwritten += f.Unwritten()
+			if ps.state == Ready && f.Written() > f.Durable() {
 				invariant.Violated("S-4: segment %d of %s-%d: written %d, durable %d, size %d",
-					f.base, p.tp.Topic, p.tp.Partition, f.written, f.durable, f.size)
+					f.base, p.tp.Topic, p.tp.Partition, f.Written(), f.Durable(), f.Size())
 			}
 		}
 	}

@@ -55,7 +55,7 @@ func (lr *logReader) read(r Read, out *event.Buf) (done ReadDone, now bool) {
 	if r.From >= r.To {
 		return ReadDone{Read: r}, true
 	}
-	if batches := p.tail.fromOffset(r.From); len(batches) > 0 && len(p.damage) == 0 && !batches[0].file.unresolved {
+	if batches := p.tail.fromOffset(r.From); len(batches) > 0 && len(p.damage) == 0 && !batches[0].file.Unresolved() {
 		return lr.readTail(p, r, batches, out), true
 	}
 	x := &readOp{request: r, version: p.logVersion()}

@@ -186,14 +186,14 @@ func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data [
 // batchesOfWrite returns the range of the batches that start in a write-behind write, which ends at byte to. The last
 // one may extend beyond the write. If there are none, both results are to.
 func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (start, end int64) {
-	first, last := p.tail.at(f.base, f.written), p.tail.at(f.base, to-1)
+	first, last := p.tail.at(f.base, f.Written()), p.tail.at(f.base, to-1)
 	// Growing the cache costs page faults, so small batches are kept only once a reader has fallen behind the tail.
 	wanted := f.wantsDirect || len(f.cached.spans) > 0
-	if !rc.isEnabled() || !wanted || to <= f.written || first == nil || last == nil {
+	if !rc.isEnabled() || !wanted || to <= f.Written() || first == nil || last == nil {
 		return to, to
 	}
 	start = first.pos
-	if start < f.written {
+	if start < f.Written() {
 		start = first.end()
 	}
 	end = last.end()

@@ -106,7 +106,7 @@ func (l *load) add(b record.Batch, _, pos int64) (more bool) {
 func (lr *logReader) readAhead(c *cursor, size int64, out *event.Buf) {
 	rc, f := &lr.cache, c.p.file(c.base)
 	size = min(size, lr.cfg.MaxReadBytes)
-	limit := min(f.readableEnd(), c.p.tail.firstPos(f, f.size))
+	limit := min(f.readableEnd(), c.p.tail.firstPos(f, f.Size()))
 	for pos := c.pos; pos < min(c.pos+readAheadDepth*size, limit); {
 		if x := f.cached.at(pos); x != nil {
 			pos = x.end()

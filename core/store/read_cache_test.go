@@ -209,7 +209,7 @@ func TestReadCache_ReadsAheadOfSequentialReadersOnly(t *testing.T) {
 		}
 	}
 	w.readCached(0, 100)
-	if loaded, size := w.store.CacheStats().Loaded, w.store.Get(r.TP).active().size; int64(loaded) > size*11/10 {
+	if loaded, size := w.store.CacheStats().Loaded, w.store.Get(r.TP).active().Size(); int64(loaded) > size*11/10 {
 		t.Errorf("loaded %d bytes of a segment of %d", loaded, size)
 	}
 }
@@ -243,9 +243,9 @@ func TestReadCache_StaysWithinItsLimitWhilePreparingAnOversizedBatch(t *testing.
 	p := w.store.Get(testTP(0))
 	f := p.active()
 	f.wantsDirect = true
-	before := f.submitted
-	if a := w.store.PrepareAppend(w.now, p, 1<<20, 0, &w.out); a != AwaitSegment || f.submitted == before {
-		t.Fatalf("got admission %d and %d submitted bytes, want a roll that writes the segment", a, f.submitted-before)
+	before := f.Submitted()
+	if a := w.store.PrepareAppend(w.now, p, 1<<20, 0, &w.out); a != AwaitSegment || f.Submitted() == before {
+		t.Fatalf("got admission %d and %d submitted bytes, want a roll that writes the segment", a, f.Submitted()-before)
 	}
 	if size := w.store.CacheStats().Bytes; size > cacheBytes {
 		t.Errorf("the cache holds %d bytes, want at most %d", size, cacheBytes)

@@ -73,11 +73,11 @@ func (c *cursor) run(out *event.Buf) {
 			return
 		}
 		f := c.p.file(c.base)
-		if f == nil || f.unresolved {
+		if f == nil || f.Unresolved() {
 			c.done(c, cursorInvalidated, out)
 			return
 		}
-		if c.pos >= f.size {
+		if c.pos >= f.Size() {
 			if !c.nextSegment() {
 				c.done(c, cursorDone, out)
 				return
@@ -146,12 +146,12 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	end := c.planRead(f)
 	disk := max(min(end, f.readableEnd()), c.pos)
 	var head []byte
-	if low := max(disk, floorBlock(f.written)); end > disk && len(f.head) > 0 {
-		block := f.head
+	if low := max(disk, floorBlock(f.Written())); end > disk && len(f.Head()) > 0 {
+		block := f.Head()
 		if len(c.head) == len(block) {
 			block = c.head
 		}
-		head = slices.Clone(block[low-floorBlock(f.written) : min(end-floorBlock(f.written), int64(len(block)))])
+		head = slices.Clone(block[low-floorBlock(f.Written()) : min(end-floorBlock(f.Written()), int64(len(block)))])
 	}
 	if f.patching || disk+int64(len(head)) < end && f.busy {
 		if s.state == ReadOnly {
@@ -256,7 +256,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 		c.continueRead(need, out)
 		return
 	}
-	if need <= int64(len(data)) || need > f.size-c.pos || need <= c.want && int64(len(data)) < c.want {
+	if need <= int64(len(data)) || need > f.Size()-c.pos || need <= c.want && int64(len(data)) < c.want {
 		c.handleBadRead(fmt.Sprintf("incomplete batch: expected %d bytes, found %d", need, len(data)), out)
 		return
 	}

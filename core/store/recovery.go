@@ -347,7 +347,8 @@ func (r *recovery) loadImage(m *image) {
 			p.adoptSegment(&p.log.Segments()[k])
 		}
 		f := p.active()
-		f.headCRC, f.hasHeadCRC, f.indexedBytes = x.headCRC, true, 0
+		f.ExpectHead(x.headCRC)
+		f.indexedBytes = 0
 		p.derived.restore(x.derived, p.log.End())
 		r.parts.live = append(r.parts.live, p)
 	}
@@ -367,7 +368,7 @@ func (r *recovery) loadImage(m *image) {
 func (p *Partition) adoptSegment(g *log.Segment) {
 	f := p.openSegment(g.Base)
 	f.revision = g.Revision
-	f.size, f.durable, f.written, f.submitted, f.target = g.Size, g.Size, g.Size, g.Size, g.Size
+	f.Adopt(g.Size)
 	f.checkpointed, f.indexedBytes = true, g.Size
 }
 

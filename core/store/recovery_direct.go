@@ -262,9 +262,8 @@ func (r *recovery) replayDirect(p *Partition, seq uint64, e *journal.Entry, payl
 		return
 	}
 	f := p.active()
-	if f.base == d.Segment && f.size == d.Pos+d.Length {
-		f.direct = append(f.direct, &extent{from: d.From(), to: d.To(), done: true})
-		f.submitted, f.durable = max(f.submitted, d.To()), f.size
+	if f.base == d.Segment && f.Size() == d.Pos+d.Length {
+		f.ReplayExtent(d.From(), d.To())
 		r.segments.advanceOverExtents(p, f, out)
 		return
 	}

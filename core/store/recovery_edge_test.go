@@ -92,11 +92,13 @@ func TestOpen_ResumesWhenFullDiskIsFreed(t *testing.T) {
 // of the preallocated tail, although nothing is left to write.
 func TestHasWork_TruncationAfterDirectWrites(t *testing.T) {
 	const size = 2 * event.BlockSize
-	f := segmentFile{exists: true, exact: true, size: size, written: size, durable: size, target: size, length: size}
+	f := segmentFile{exists: true, exact: true}
+	f.Adopt(size)
+	f.SetLength(size)
 	if f.hasWork(1) {
 		t.Error("a finished segment has work")
 	}
-	f.length *= 2
+	f.SetLength(2 * size)
 	if !f.hasWork(1) {
 		t.Error("a segment whose file is too long has no work")
 	}

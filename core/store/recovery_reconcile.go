@@ -6,8 +6,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/store/internal/format"
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
@@ -152,14 +150,13 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 		f := p.fileNamed(info.File)
 		switch {
 		case info.File.Kind == event.FileSegment && f != nil:
-			f.exists, f.dirSynced, f.length = true, true, info.Size // recovery syncs before it writes
+			f.exists, f.dirSynced = true, true // Recovery syncs before it writes.
+			f.SetLength(info.Size)
 			if mutant.Enabled(mutant.LengthTrusted) {
-				if !f.unresolved {
-					trusted := max(f.written, min(f.length, f.size))
-					r.parts.unwritten -= trusted - f.written
-					f.written = trusted
-					f.submitted = max(f.submitted, min(f.length, f.size))
-					f.head, f.hasHeadCRC, f.headSuspect = nil, false, false
+				if !f.Unresolved() {
+					r.parts.unwritten -= f.Unwritten()
+					f.TrustFile()
+					r.parts.unwritten += f.Unwritten()
 				}
 			}
 		case info.File.Kind == event.FileIndex && f != nil:
@@ -171,19 +168,19 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 	}
 	for i, f := range p.files {
 		g := p.log.Segments()[i]
-		if f.unresolved && f.length > 0 && f.length < f.written {
+		if f.Unresolved() && f.Length() > 0 && f.Length() < f.Written() {
 			// The file was already truncated before the crash, so the truncation point is at or before its end.
-			f.shrink(f.length)
-			f.unresolved = true
+			f.Shrink(f.Length())
+			f.ShrinkToUnknown()
 		}
-		if f.written > 0 && (!f.exists || f.length < f.written) {
+		if f.Written() > 0 && (!f.exists || f.Length() < f.Written()) {
 			out.Hit("store/segment-missing")
 			missing := Damage{From: g.Base, To: max(g.End, g.Base+1), Kept: true, Reason: fmt.Sprintf(
 				"are not in their segment: %s has %d of %d bytes",
-				r.path(p, event.FileSegment, f.base).Path(), f.length, f.written)}
+				r.path(p, event.FileSegment, f.base).Path(), f.Length(), f.Written())}
 			p.markDamaged(missing)
 			r.holes = append(r.holes, hole{tp: p.tp, damage: missing})
-			f.head = make([]byte, f.written-floorBlock(f.written))
+			f.LoseHead()
 		}
 		if !f.staleIndex {
 			f.reusableBelow = 0
@@ -246,7 +243,7 @@ func (r *recovery) beginRebuild(out *event.Buf) {
 func (r *recovery) startSegmentScans(out *event.Buf) {
 	for _, p := range r.parts.live {
 		for _, f := range p.busy {
-			if f.unresolved {
+			if f.Unresolved() {
 				r.reader.resolveTruncation(p, f, out)
 			}
 		}
@@ -254,41 +251,41 @@ func (r *recovery) startSegmentScans(out *event.Buf) {
 	}
 }
 
-// loadPartialBlock reads f.head from the file and verifies it against the checkpoint. A copy from the journal takes
+// loadPartialBlock reads f.Head() from the file and verifies it against the checkpoint. A copy from the journal takes
 // precedence, since a rewrite may have torn the block.
 func (r *recovery) loadPartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
-	n := f.written - floorBlock(f.written)
-	if n == 0 || int64(len(f.head)) == n || f.written == f.size && f.length == f.size && f.sealed {
+	n := f.Written() - floorBlock(f.Written())
+	if n == 0 || int64(len(f.Head())) == n || f.Written() == f.Size() && f.Length() == f.Size() && f.sealed {
 		return
 	}
 	r.waiting++
 	validPart := func(block []byte) []byte { return block[:min(n, int64(len(block)))] }
 	valid := func(block []byte) bool {
-		return int64(len(block)) >= n && (!f.hasHeadCRC || f.headCRC == record.Checksum(validPart(block)))
+		return int64(len(block)) >= n && f.IsExpectedHead(validPart(block))
 	}
-	r.disk.readVerified(r.path(p, event.FileSegment, f.base), floorBlock(f.written), ceilBlock(f.written), valid,
+	r.disk.readVerified(r.path(p, event.FileSegment, f.base), floorBlock(f.Written()), ceilBlock(f.Written()), valid,
 		func(block []byte, reason string, out *event.Buf) {
 			r.waiting--
 			data := validPart(block)
-			f.trailingGarbage = !format.AllZero(block[len(data):])
+			f.ExamineGarbage(block[len(data):])
 			if reason == "" && int64(len(data)) != n {
 				reason = "the file is too short"
 			}
 			if reason == "" && !valid(data) {
 				reason = "the last block fails its checksum"
 			}
-			f.head = slices.Clone(data)
 			if reason == "" {
+				f.LoadHead(data)
 				return
 			}
-			if f.unresolved {
+			if f.Unresolved() {
 				// The block may lie after the truncation point, where a power loss can leave anything. The scan for
 				// that point reads and verifies the batches before it.
-				f.head = nil
+				f.LoadHead(nil)
 				return
 			}
 			out.Hit("store/head-lost")
-			f.head = make([]byte, n)
+			f.LoseHead()
 			// Mark only the last offset. Earlier blocks are intact, and a read will find the exact range.
 			end := p.segment(f).End
 			p.markDamaged(Damage{From: end - 1, To: end, Kept: true, Reason: "are in a damaged last block: " + reason})
@@ -323,7 +320,7 @@ func (r *recovery) maybeCheckpoint(out *event.Buf) {
 	for _, p := range r.parts.live {
 		p.log.Flush(p.log.End())
 		for _, f := range p.files {
-			f.durable = f.size
+			f.MarkDurable(f.Size())
 		}
 		p.applied = journalPosition{}
 		p.notePartialTrim(max(r.now, 1)) // The time of that trim is unknown.

@@ -201,8 +201,8 @@ func (r *recovery) replayBatch(p *Partition, b record.Batch) {
 // appendDuplicate implements the ReplayTwice mutant: it adds b to the segment a second time.
 func (p *Partition) appendDuplicate(b record.Batch) {
 	f := p.active()
-	p.tail.push(tailBatch{base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.size, batch: b})
-	f.size += int64(len(b))
+	p.tail.push(tailBatch{base: b.BaseOffset(), next: b.NextOffset(), file: f, pos: f.Size(), batch: b})
+	f.Append(int64(len(b)))
 	p.log.Active().Size += int64(len(b))
 	if p.derived.current != nil {
 		p.derived.current.Apply(b)
@@ -322,15 +322,7 @@ func (p *Partition) replayPrefix(seq uint64, e *journal.Entry, payload []byte) {
 		return
 	}
 	f.prefixSeq = seq
-	f.endExtentAt(e.Pos) // A truncation may have torn the block after the direct write had completed.
-	if f.unresolved {    // the prefix ends exactly at the truncation point
-		f.written = e.Pos + int64(len(payload))
-		f.size, f.durable, f.target = f.written, f.written, f.written
-	}
-	if floorBlock(f.written) == e.Pos && e.Pos+int64(len(payload)) >= f.written {
-		f.head = slices.Clone(payload[:f.written-e.Pos])
-		f.headSuspect = len(f.head) > 0
-	}
+	f.ReplayPrefix(e.Pos, payload)
 }
 
 // parseBatch returns the batch at the start of p, and whether its header is usable. It skips the CRC check, because

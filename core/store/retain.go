@@ -100,8 +100,8 @@ func (rt *retainer) noteTrim(p *Partition, start int64) {
 // defers reports whether the unwritten bytes of f wait for the next checkpoint. Space that the file already has is
 // filled first.
 func (rt *retainer) defers(f *segmentFile) bool {
-	return rt.deferring && !rt.stopRequested && !f.awaited && !f.wantsDirect && len(f.direct) == 0 &&
-		f.length <= ceilBlock(f.written) && !f.headSuspect && !f.trailingGarbage
+	return rt.deferring && !rt.stopRequested && !f.awaited && !f.wantsDirect && !f.HasExtents() &&
+		f.Length() <= ceilBlock(f.Written()) && !f.HeadSuspect() && !f.HasGarbage()
 }
 
 // mayRetain reports whether the store's state allows new ranges.
@@ -145,10 +145,10 @@ func (rt *retainer) listRanges(snapshot *retained.Snapshot) {
 	inSets := rt.sets.Frames()
 	for _, p := range rt.parts.live {
 		for _, f := range p.files {
-			if frames := f.journaled.Intersect(inSets); len(f.retained) > 0 || !frames.IsEmpty() {
-				rt.ranges += len(f.retained)
+			if frames := f.journaled.Intersect(inSets); len(f.Ranges()) > 0 || !frames.IsEmpty() {
+				rt.ranges += len(f.Ranges())
 				snapshot.Segments = append(snapshot.Segments,
-					retained.Segment{TP: p.tp, Base: f.base, Revision: f.revision, Frames: frames, Ranges: f.retained})
+					retained.Segment{TP: p.tp, Base: f.base, Revision: f.revision, Frames: frames, Ranges: f.Ranges()})
 			}
 		}
 	}
@@ -217,8 +217,7 @@ func (rt *retainer) retainChunks(x journal.Extent, out *event.Buf) {
 	for _, c := range list {
 		r := retained.Range{From: c.from, To: c.to, Bytes: c.to - c.from, Set: set}
 		set.Index, r.Table = retained.AppendTable(set.Index, c.pieces)
-		c.f.retained.Add(r)
-		c.f.addExtent(c.from, c.to).done = true // write-behind skips it, as it does a direct write
+		c.f.Retain(r)
 	}
 	rt.writeIndex(set, out)
 }
@@ -252,8 +251,8 @@ func (rt *retainer) eraseLeftovers(list []journal.Hole, out *event.Buf) {
 // findCandidate returns the last run of unwritten batches of f that are in x. It leaves a block at each end to
 // write-behind, so that the file exists and has its full length.
 func (rt *retainer) findCandidate(p *Partition, f *segmentFile, x journal.Extent) (c candidate, ok bool) {
-	c = candidate{f: f, from: floorBlock(max(f.submitted, f.length)) + event.BlockSize}
-	if f.wantsDirect || f.size-c.from < rt.cfg.Retain.MinRange {
+	c = candidate{f: f, from: floorBlock(max(f.Submitted(), f.Length())) + event.BlockSize}
+	if f.wantsDirect || f.Size()-c.from < rt.cfg.Retain.MinRange {
 		return c, false
 	}
 	for _, b := range p.tail.from(f, c.from) {
@@ -279,7 +278,7 @@ func (rt *retainer) findCandidate(p *Partition, f *segmentFile, x journal.Extent
 		return c, false
 	}
 	first, end := c.pieces[0].Pos, c.pieces[len(c.pieces)-1].End()
-	c.from, c.to = max(c.from, ceilBlock(first)), floorBlock(min(end, f.size-1))
+	c.from, c.to = max(c.from, ceilBlock(first)), floorBlock(min(end, f.Size()-1))
 	return c, c.to-c.from >= max(rt.cfg.Retain.MinRange, 1) && end-first >= int64(len(c.pieces)*rt.cfg.Retain.MinBatch)
 }
 
@@ -330,7 +329,7 @@ func (rt *retainer) restore(snapshot *retained.Snapshot) {
 		if f := rt.parts.live[i].fileNamed(event.File{Base: g.Base, Revision: g.Revision}); f != nil {
 			f.journaled = g.Frames
 			for _, r := range g.Ranges {
-				f.retained.Add(r)
+				f.RestoreRange(r)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ func TestRetain_TruncationToEndOfRangeSurvivesCrash(t *testing.T) {
 	tp := testTP(0)
 	w.do(op{kind: "create", tp: tp})
 	p := w.store.Get(tp)
-	for n := 0; len(p.active().retained) == 0; n++ {
+	for n := 0; len(p.active().Ranges()) == 0; n++ {
 		if n > 10_000 {
 			t.Fatal("no chunk was retained")
 		}
@@ -29,9 +29,9 @@ func TestRetain_TruncationToEndOfRangeSurvivesCrash(t *testing.T) {
 		}
 	}
 	f := p.active()
-	end := f.retained.End()
-	if f.length >= end {
-		t.Fatalf("the file already has %d bytes, and the range ends at %d", f.length, end)
+	end := f.Ranges().End()
+	if f.Length() >= end {
+		t.Fatalf("the file already has %d bytes, and the range ends at %d", f.Length(), end)
 	}
 	w.do(op{kind: "truncate", tp: tp, to: p.tail.at(f.base, end).base, epoch: p.Log().LastEpoch()})
 	w.turn()

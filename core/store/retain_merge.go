@@ -19,7 +19,7 @@ func (ps *partitionSet) allRanges(yield func(*retained.Ranges) bool) {
 	for _, p := range parts {
 		for _, files := range [...][]*segmentFile{p.files, p.obsolete} {
 			for _, f := range files {
-				if len(f.retained) > 0 && !yield(&f.retained) {
+				if !f.Regroup(yield) {
 					return
 				}
 			}

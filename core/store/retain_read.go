@@ -189,7 +189,7 @@ func (ps *partitionSet) retainedRanges(file event.File, from, to int64) retained
 		return nil
 	}
 	if f := ps.live[i].fileNamed(file); f != nil {
-		return f.retained.Overlapping(from, to)
+		return f.Ranges().Overlapping(from, to)
 	}
 	return nil
 }

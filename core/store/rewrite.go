@@ -37,7 +37,8 @@ type rewrite struct {
 	p       *Partition
 	file    *segmentFile // listed in p.obsolete until the commit, so that abandoning it needs no other cleanup
 	log     *log.Log     // has the new segment as its only one
-	pending []byte       // bytes from file.written on
+	written int64        // bytes submitted to the file
+	pending []byte       // bytes from there on
 	noSpace bool
 }
 
@@ -123,12 +124,13 @@ func (rw *Rewriter) write(n int64, out *event.Buf) RewriteStatus {
 		memory := rw.cfg.Alloc(int(ceilBlock(n)))
 		data := memory.Bytes[:ceilBlock(n)]
 		clear(data[copy(data, x.pending[:n]):])
-		out.WriteFile(rw.register("write", memory, ceilBlock(n)), name, f.written, data, false)
+		out.WriteFile(rw.register("write", memory, ceilBlock(n)), name, x.written, data, false)
 		x.pending = x.pending[:copy(x.pending, x.pending[n:])]
-		f.written, f.length = f.written+n, f.written+ceilBlock(n)
-	case f.length > f.written:
-		f.length = f.written
-		out.TruncateFile(rw.register("truncate", nil, 0), name, f.length)
+		x.written += n
+		f.SetLength(ceilBlock(x.written))
+	case f.Length() > x.written:
+		f.SetLength(x.written)
+		out.TruncateFile(rw.register("truncate", nil, 0), name, f.Length())
 	default:
 		return RewriteDone
 	}
@@ -166,7 +168,7 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	if slices.ContainsFunc(old, func(f *segmentFile) bool { return f.busy || f.awaited || !f.reachedTarget() }) {
 		return RewritePending
 	}
-	if slices.ContainsFunc(p.busy, func(f *segmentFile) bool { return f.base < g.Base && f.written < f.size }) {
+	if slices.ContainsFunc(p.busy, func(f *segmentFile) bool { return f.base < g.Base && f.Written() < f.Size() }) {
 		return RewritePending // The tail is about to drop the batches of the earlier segments too.
 	}
 	out.Hit("store/segments-replaced")
@@ -184,7 +186,7 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	p.log.Replace(g, state)
 	p.replacements++
 
-	f.size, f.durable, f.submitted, f.target = g.Size, g.Size, g.Size, g.Size
+	f.Adopt(g.Size)
 	f.sealed, f.exact, f.keepUntil = true, true, 0
 	p.obsolete = slices.DeleteFunc(p.obsolete, func(o *segmentFile) bool { return o == f })
 	p.files = slices.Insert(p.files, first, f)

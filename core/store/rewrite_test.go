@@ -67,7 +67,7 @@ func TestRewrite_KeepsUnwrittenBatchesOfEarlierSegments(t *testing.T) {
 		w.turn()
 		w.step()
 	}
-	if f := p.files[0]; f.written < f.size {
-		t.Errorf("the second segment was replaced with %d bytes of the first written, want %d", f.written, f.size)
+	if f := p.files[0]; f.Written() < f.Size() {
+		t.Errorf("the second segment was replaced with %d bytes of the first written, want %d", f.Written(), f.Size())
 	}
 }

@@ -85,13 +85,13 @@ func (sc *scrubber) start(now event.Time, incarnation uint64, out *event.Buf) {
 	for _, p := range sc.parts.live {
 		out.Touch(1)
 		for _, f := range p.files {
-			all += f.size
+			all += f.Size()
 		}
 	}
 	before := scrubStartByte(incarnation, all)
 	for _, p := range sc.parts.live {
 		for _, f := range p.files {
-			before -= f.size
+			before -= f.Size()
 			if before < 0 {
 				sc.first = scrubPosition{p.tp, f.base}
 				sc.next = sc.first
@@ -179,7 +179,7 @@ func (sc *scrubber) peekSegment() (*Partition, *segmentFile) {
 // final checksum is unknown.
 func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precise bool) {
 	w := sc.reader.newCursor(p, f.base, pos)
-	end, sum, valid := f.size, p.segment(f).ChecksumAt(f.size), true
+	end, sum, valid := f.Size(), p.segment(f).ChecksumAt(f.Size()), true
 	to := p.segment(f).End
 	precise = precise || sum == 0
 	w.singleSegment, w.diskEnd, w.ignoreMarks, w.headersOnly = true, end, !precise, !precise

@@ -15,10 +15,10 @@ import (
 
 // scrubPartialBlock checks the last block of f, unless the cursor has read it from disk.
 func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
-	size, head, generation := f.size, f.head, p.log.Generation()
+	size, head, generation := f.Size(), f.Head(), p.log.Generation()
 	unchanged := func() bool {
 		return sc.state == Ready && !p.deleted && p.log.Generation() == generation && p.active() == f &&
-			f.size == size && f.isFullyWritten()
+			f.Size() == size && f.isFullyWritten()
 	}
 	if !unchanged() || f.readableEnd() == size || int64(len(head)) != size-floorBlock(size) {
 		return
@@ -37,6 +37,6 @@ func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.B
 		out.Hit("store/head-rewritten")
 		sc.stats.Found++
 		sc.writer.stagePartialBlock(p, f, out)
-		f.headSuspect = true
+		f.SuspectHead()
 	}, out)
 }

@@ -90,7 +90,7 @@ func TestScrub_ChangesNothing(t *testing.T) {
 	entries := len(w.store.Get(testTP(0)).log.Segments()[0].Index.Entries)
 	size, read := int64(0), int64(0)
 	for _, p := range w.store.Partitions() {
-		size += p.files[0].size
+		size += p.files[0].Size()
 	}
 	w.disk.watch = func(e *event.Effect) {
 		read += e.Length
@@ -255,7 +255,7 @@ func TestScrub_RepairsLastBlockFromMemory(t *testing.T) {
 		w.checkpoint()
 		w.checkpoint()
 		f := w.store.Get(testTP(0)).active()
-		w.modifyFile(segmentOf(f.base), func(p []byte) []byte { p[f.size-1] ^= 1; return p })
+		w.modifyFile(segmentOf(f.base), func(p []byte) []byte { p[f.Size()-1] ^= 1; return p })
 		w.store.cfg.ScrubPeriod, w.store.cfg.ScrubRate = event.Second, 1<<30
 		w.runScrubRound()
 		if n := w.store.Stats().Scrub; n.Found != 1 {

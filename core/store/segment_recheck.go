@@ -89,7 +89,7 @@ func (rc *rechecker) continueRound(out *event.Buf) {
 		rc.unvisited = rc.unvisited[1:]
 		switch f := p.recheckableFile(); {
 		case f == nil:
-		case !f.exists || f.length < f.written:
+		case !f.exists || f.Length() < f.Written():
 			rc.findSegment(p, f, out)
 		default:
 			rc.checkSegment(p, f, out)
@@ -104,8 +104,8 @@ func (p *Partition) recheckableFile() *segmentFile {
 	}
 	i := p.log.Find(p.intactEnd())
 	f, g := p.files[i], &p.log.Segments()[i]
-	if p.damage[0].From < g.Base || p.damage[0].To > g.End || g.ChecksumAt(f.size) == 0 ||
-		!f.exists && f.written == 0 || f.busy || f.unresolved {
+	if p.damage[0].From < g.Base || p.damage[0].To > g.End || g.ChecksumAt(f.Size()) == 0 ||
+		!f.exists && f.Written() == 0 || f.busy || f.Unresolved() {
 		return nil
 	}
 	return f
@@ -117,20 +117,21 @@ func (rc *rechecker) findSegment(p *Partition, f *segmentFile, out *event.Buf) {
 		return // Recovery has just listed the directory.
 	}
 	rc.reading = true
-	generation, length := p.log.Generation(), f.length
+	generation, length := p.log.Generation(), f.Length()
 	out.ListDir(rc.disk.register(func(ev *event.Event, out *event.Buf) {
 		rc.reading = false
 		if ev.Status != event.StatusOK || !rc.isEnabled() || p.recheckableFile() != f ||
-			p.log.Generation() != generation || f.length != length {
+			p.log.Generation() != generation || f.Length() != length {
 			return
 		}
 		name := rc.pathOf(p, event.FileSegment, f)
 		i := slices.IndexFunc(ev.Files, func(info event.FileInfo) bool { return info.File == name })
-		if i < 0 || ev.Files[i].Size < f.written {
+		if i < 0 || ev.Files[i].Size < f.Written() {
 			return
 		}
 		p.hasDir = true
-		f.exists, f.length = true, ev.Files[i].Size
+		f.exists = true
+		f.SetLength(ev.Files[i].Size)
 		if !f.indexed && !f.savingIndex { // An index of unknown age may have returned with it.
 			f.staleIndex = true
 		}
@@ -145,11 +146,11 @@ func (rc *rechecker) findSegment(p *Partition, f *segmentFile, out *event.Buf) {
 // checksum of the block is of no use then, because a later checkpoint has that of the zeros.
 func (rc *rechecker) checkSegment(p *Partition, f *segmentFile, out *event.Buf) {
 	rc.reading = true
-	generation, written, size := p.log.Generation(), f.written, f.size
+	generation, written, size := p.log.Generation(), f.Written(), f.Size()
 	unchanged := func() bool {
-		return p.recheckableFile() == f && p.log.Generation() == generation && f.written == written && f.size == size
+		return p.recheckableFile() == f && p.log.Generation() == generation && f.Written() == written && f.Size() == size
 	}
-	if len(f.head) == 0 || !format.AllZero(f.head) || f.headSuspect {
+	if len(f.Head()) == 0 || !format.AllZero(f.Head()) || f.HeadSuspect() {
 		rc.scan(p, f, nil, unchanged, out)
 		return
 	}
@@ -157,7 +158,7 @@ func (rc *rechecker) checkSegment(p *Partition, f *segmentFile, out *event.Buf) 
 	file, from := rc.path(p, event.FileSegment, f.base), floorBlock(written)
 	rc.disk.readInto(nil, file, from, from+event.BlockSize, func(block []byte, _ string, out *event.Buf) {
 		rc.reader.unpin(p, f)
-		if !unchanged() || len(block) < len(f.head) {
+		if !unchanged() || len(block) < len(f.Head()) {
 			rc.reading = false
 			return
 		}
@@ -174,10 +175,10 @@ func (rc *rechecker) scan(p *Partition, f *segmentFile, lastBlock []byte, unchan
 	c := rc.reader.newCursor(p, f.base, pos)
 	c.singleSegment, c.ignoreMarks, c.headersOnly, c.yields = true, true, true, true
 	if f.isFullyWritten() {
-		c.diskEnd = f.size
+		c.diskEnd = f.Size()
 	}
 	if lastBlock != nil {
-		c.head = lastBlock[:len(f.head)]
+		c.head = lastBlock[:len(f.Head())]
 	}
 	from, valid := c.offset, true
 	c.visit = func(b record.Batch, _, _ int64) bool {
@@ -189,13 +190,13 @@ func (rc *rechecker) scan(p *Partition, f *segmentFile, lastBlock []byte, unchan
 		if reason != cursorDone || !valid || rc.state == ReadOnly || rc.stopRequested || !unchanged() {
 			return
 		}
-		if g := p.segment(f); c.offset != g.End || c.checksum != g.ChecksumAt(f.size) || p.damage[0].From < from {
+		if g := p.segment(f); c.offset != g.End || c.checksum != g.ChecksumAt(f.Size()) || p.damage[0].From < from {
 			return
 		}
 		rc.patcher.ckpt.captureBeforeChange(p)
 		if lastBlock != nil {
-			f.head = slices.Clone(c.head)
-			f.trailingGarbage = !format.AllZero(lastBlock[len(c.head):])
+			f.LoadHead(c.head)
+			f.ExamineGarbage(lastBlock[len(c.head):])
 		}
 		rc.endDamage(p, f, out)
 	}

@@ -132,7 +132,7 @@ func (p *Partition) beginPatch() *patchJob {
 // locateRange chooses the two marks between which to repair.
 func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 	f := x.file
-	if f.busy || f.headSuspect || f.unresolved || len(f.direct) > 0 {
+	if f.busy || f.HeadSuspect() || f.Unresolved() || f.HasExtents() {
 		return
 	}
 	x.busy = true
@@ -202,12 +202,12 @@ func (s *Store) PatchWith(p *Partition, batches []record.Batch, out *event.Buf) 
 // writeRange writes the whole blocks inside the range, unless other I/O on the file is in flight.
 func (pt *patcher) writeRange(p *Partition, x *patchJob, out *event.Buf) {
 	f := x.file
-	if !f.isIdle() || f.headSuspect {
+	if !f.isIdle() || f.HeadSuspect() {
 		return
 	}
-	from, to := ceilBlock(x.from.Pos), floorBlock(min(x.to.Pos, f.written))
-	if x.to.Pos == f.size && f.readableEnd() == f.size {
-		to = f.size // include the partial last block, which is read from disk
+	from, to := ceilBlock(x.from.Pos), floorBlock(min(x.to.Pos, f.Written()))
+	if x.to.Pos == f.Size() && f.readableEnd() == f.Size() {
+		to = f.Size() // include the partial last block, which is read from disk
 	}
 	if to <= from {
 		x.impossible = true // the range contains no whole written block
@@ -218,8 +218,9 @@ func (pt *patcher) writeRange(p *Partition, x *patchJob, out *event.Buf) {
 	end := pt.segments.beginOp(p, f)
 	pt.disk.writePadded(pt.path(p, event.FileSegment, f.base), from, x.received[from-x.from.Pos:to-x.from.Pos], true,
 		func(out *event.Buf) {
-			f.patching, f.length = false, max(f.length, ceilBlock(to))
-			f.retained.Remove(from, ceilBlock(to))
+			f.patching = false
+			f.Extend(ceilBlock(to))
+			f.Overwrite(from, ceilBlock(to))
 			x.received = nil
 			end(out)
 			pt.verifySegment(p, x, out)
@@ -234,7 +235,7 @@ func (pt *patcher) verifySegment(p *Partition, x *patchJob, out *event.Buf) {
 	w := pt.reader.newCursor(p, x.file.base, x.from.Pos)
 	w.singleSegment = true
 	if x.file.isFullyWritten() {
-		w.diskEnd = x.file.size
+		w.diskEnd = x.file.Size()
 	}
 	w.visit = func(record.Batch, int64, int64) bool { return true }
 	w.done = func(w *cursor, reason string, out *event.Buf) {

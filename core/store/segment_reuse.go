@@ -45,17 +45,17 @@ func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
 	hasSpace := !sw.disk.isFull() && !sw.lowSpace
 	if sw.state == Ready && hasSpace && len(p.damage) == 0 && p.directPercent() >= sw.cfg.Reuse.DirectPercent {
 		for _, f := range p.files {
-			room += f.size * int64(sw.cfg.Reuse.SparePercent) / 100
+			room += f.Size() * int64(sw.cfg.Reuse.SparePercent) / 100
 		}
 	}
 	for i, f := range slices.Backward(p.obsolete) {
-		if i >= len(p.obsolete)-dropped && f.exists && f.revision == 0 && len(f.retained) == 0 {
+		if i >= len(p.obsolete)-dropped && f.exists && f.revision == 0 && len(f.Ranges()) == 0 {
 			f.staleUntil = cmp.Or(f.eraseBy, sw.now+sw.cfg.EraseAfter)
 			f.spare = f.staleUntil > sw.now
 		}
-		f.spare = f.spare && 0 < f.length && f.length <= room
+		f.spare = f.spare && 0 < f.Length() && f.Length() <= room
 		if f.spare {
-			room -= f.length
+			room -= f.Length()
 			sw.hasSpares = true
 		}
 	}
@@ -75,14 +75,14 @@ func (p *Partition) directPercent() int {
 	direct, all := int64(0), int64(0)
 	for _, f := range p.files[max(len(p.files)-2, 0):] {
 		direct += f.directBytes
-		all += f.size
+		all += f.Size()
 	}
 	return int(100 * direct / max(all, 1))
 }
 
 // spareFor returns the spare to use for f, or nil if f should get a new file or needs none now.
 func (sw *segmentWriter) spareFor(p *Partition, f *segmentFile) *segmentFile {
-	if f.exists || !f.wantsDirect || f.exact || len(f.retained) > 0 || f.createSeq >= sw.journal.Durable() {
+	if f.exists || !f.wantsDirect || f.exact || len(f.Ranges()) > 0 || f.createSeq >= sw.journal.Durable() {
 		return nil
 	}
 	for _, spare := range p.obsolete {
@@ -106,8 +106,10 @@ func (sw *segmentWriter) reuseSpare(p *Partition, f, spare *segmentFile, out *ev
 		switch ev.Status {
 		case event.StatusOK:
 			out.Hit("store/segment-reused")
-			f.exists, f.length, f.staleUntil = true, spare.length, spare.staleUntil
-			spare.exists, spare.length = false, 0
+			f.exists, f.staleUntil = true, spare.staleUntil
+			f.SetLength(spare.Length())
+			spare.exists = false
+			spare.SetLength(0)
 			sw.noteReused(f)
 		case event.StatusNoSpace, event.StatusNotFound:
 		default:
@@ -142,7 +144,7 @@ func (sw *segmentWriter) expireSpares(p *Partition, at event.Time) (remain bool)
 	if mutant.Enabled(mutant.StaleBytesKept) {
 		return remain
 	}
-	if f.staleUntil == 0 || f.length <= f.usedLength() {
+	if f.staleUntil == 0 || f.Length() <= f.UsedLength() {
 		return remain
 	}
 	if f.staleUntil > at {
@@ -183,11 +185,11 @@ func (s *Store) SpareBytes() (n int64) {
 	for _, p := range s.Partitions() {
 		for _, f := range p.obsolete {
 			if f.spare {
-				n += f.length
+				n += f.Length()
 			}
 		}
 		if f := p.active(); f.staleUntil != 0 {
-			n += max(f.length-f.usedLength(), 0)
+			n += max(f.Length()-f.UsedLength(), 0)
 		}
 	}
 	return n

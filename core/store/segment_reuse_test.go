@@ -3,11 +3,11 @@ package store
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
 // keptSegments is the length of the log under retention in these tests.
@@ -84,7 +84,7 @@ func TestReuse_SegmentWithRetainedRangesGetsNoSpare(t *testing.T) {
 			w.fatal("a segment without retained ranges gets no spare")
 		}
 	}
-	f.retained = slices.Grow(f.retained, 1)[:1]
+	f.RestoreRange(retained.Range{To: block, Bytes: block, Set: &retained.Set{}})
 	if w.store.segments.spareFor(p, f) != nil {
 		t.Error("a segment with a retained range gets a spare")
 	}
@@ -152,7 +152,7 @@ func TestReuse_DeadlineRunsFromTheFirstTrim(t *testing.T) {
 
 func TestReuse_StaleBytesAreErasedAfterACrashAndARepair(t *testing.T) {
 	w := newReusingWorld(t, 1)
-	for f := w.store.Get(testTP(0)).active(); f.staleUntil == 0 || f.size == 0 || f.size > w.cfg.SegmentBytes/2; {
+	for f := w.store.Get(testTP(0)).active(); f.staleUntil == 0 || f.Size() == 0 || f.Size() > w.cfg.SegmentBytes/2; {
 		w.appendUnderRetention()
 		f = w.store.Get(testTP(0)).active()
 	}

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"slices"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/journal"
@@ -18,42 +16,43 @@ import (
 // prepareExactTruncate journals the valid bytes of the last block of f. If they are not in memory, it reads them for
 // the next call.
 func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out *event.Buf) {
-	size, from := f.size, floorBlock(f.size)
-	if int64(len(f.head)) == size-from {
+	size, from := f.Size(), floorBlock(f.Size())
+	if int64(len(f.Head())) == size-from {
 		if mutant.Enabled(mutant.TruncationUnjournaled) {
-			f.trailingGarbage = false
+			f.ForgetGarbage()
 			sw.enqueue(p)
 			return
 		}
 		out.Hit("store/leftover-journalled")
 		sw.writer.stagePartialBlock(p, f, out)
-		f.trailingGarbage = false
+		f.ForgetGarbage()
 		return
 	}
-	resets, end := f.resets, sw.beginOp(p, f)
+	resets, end := f.Resets(), sw.beginOp(p, f)
 	sw.disk.read(sw.path(p, event.FileSegment, f.base), from, size, func(data []byte, _ string, out *event.Buf) {
 		switch {
-		case f.resets != resets || f.size != size:
+		case f.Resets() != resets || f.Size() != size:
 		case int64(len(data)) == size-from:
-			f.head = slices.Clone(data)
+			f.LoadHead(data)
 		default:
-			f.trailingGarbage, f.exact = false, false // a later read will report the damage
+			f.ForgetGarbage() // A later read will report the damage.
+			f.exact = false
 		}
 		end(out)
 	}, out)
 }
 
-// stagePartialBlock journals f.head, and has the segment writer revisit f once the entry is proven.
+// stagePartialBlock journals f.Head(), and has the segment writer revisit f once the entry is proven.
 func (lw *logWriter) stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
 	lw.direct.closeRun(p, out)
-	seq, _, _ := lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.size)}, f.head)
+	seq, _, _ := lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.Size())}, f.Head())
 	f.prefixSeq, f.guardSeq = seq, seq
 	lw.unproven = append(lw.unproven, frameWaiter{seq: seq, p: p})
 }
 
 // needsExactTruncate reports whether f has trailing garbage to remove once it is fully written.
 func (sw *segmentWriter) needsExactTruncate(f *segmentFile) bool {
-	return f.trailingGarbage && (f.exact || sw.stopRequested) && f.exists
+	return f.HasGarbage() && (f.exact || sw.stopRequested) && f.exists
 }
 
 // prepareStop schedules the removal of trailing garbage, so that a clean stop leaves only batches in segment files.
@@ -63,10 +62,10 @@ func (sw *segmentWriter) prepareStop() bool {
 	for _, p := range sw.parts.live {
 		for _, f := range p.busy {
 			if sw.needsExactTruncate(f) {
-				f.target = max(f.target, f.size)
+				f.RequestAll()
 				sw.enqueue(p)
 			}
-			ready = ready && !sw.needsExactTruncate(f) && !f.unresolved
+			ready = ready && !sw.needsExactTruncate(f) && !f.Unresolved()
 		}
 	}
 	return ready || sw.disk.isFull()

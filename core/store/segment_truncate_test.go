@@ -37,10 +37,10 @@ func TestTruncate_TornBlockOfDirectWriteIsRestored(t *testing.T) {
 				w.do(op{kind: "truncate", tp: tp, to: w.model()[tp].batches[first+kept].BaseOffset(), epoch: epoch})
 				w.turn()
 				w.drainAndKill()
-				if got := int64(len(w.disk.durable[segmentOf(0)])); got != f.size {
-					t.Fatalf("the file has %d bytes, want it cut to %d", got, f.size)
+				if got := int64(len(w.disk.durable[segmentOf(0)])); got != f.Size() {
+					t.Fatalf("the file has %d bytes, want it cut to %d", got, f.Size())
 				}
-				w.modifyFile(segmentOf(0), corrupt(int(floorBlock(f.size)), int(f.size)))
+				w.modifyFile(segmentOf(0), corrupt(int(floorBlock(f.Size())), int(f.Size())))
 				for range 2 { // The second recovery has only the segment.
 					w.recoverWithCrashes()
 					w.verify()

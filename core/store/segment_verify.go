@@ -76,7 +76,7 @@ func (c *cursor) awaitIndex(f *segmentFile, out *event.Buf) bool {
 func (c *cursor) planRead(f *segmentFile) int64 {
 	limit := c.diskEnd
 	if limit == 0 {
-		limit = c.p.tail.firstPos(f, f.size)
+		limit = c.p.tail.firstPos(f, f.Size())
 	}
 	end := min(limit, c.pos+max(c.want, record.HeaderSize))
 	c.verifiedTo, c.readEndChecksum = c.pos, 0

@@ -110,7 +110,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 	if f.busy || f.mayHaveIOOnDiscardedContent() {
 		return
 	}
-	if f.unresolved {
+	if f.Unresolved() {
 		sw.reader.resolveTruncation(p, f, out)
 		return
 	}
@@ -119,17 +119,17 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 		sw.journal.ForceSubmit(f.guardSeq, sw.now, out)
 		sw.hard.proveNow(f.guardSeq, out)
 	}
-	from, to, ok := f.nextWrite(int64(sw.cfg.WriteBehind))
+	from, to, ok := f.NextWrite(int64(sw.cfg.WriteBehind))
 	ok = ok && !sw.retain.defers(f)
 	spare := sw.spareFor(p, f)
 	switch {
-	case f.resets > 0 && !proven: // the old content may still be needed, or still be in flight
-	case f.headSuspect && !proven: // wait until the journal has the last block
+	case f.Resets() > 0 && !proven: // the old content may still be needed, or still be in flight
+	case f.HeadSuspect() && !proven: // wait until the journal has the last block
 	case f.staleIndex:
 		if proven {
 			sw.indexes.removeStale(p, f, out)
 		}
-	case f.excessBlocks && f.exists && proven && len(f.direct) == 0 && f.readers == 0:
+	case f.excessBlocks && f.exists && proven && !f.HasExtents() && f.readers == 0:
 		sw.removeExcessBlocks(p, f, out)
 	case spare != nil:
 		sw.reuseSpare(p, f, spare, out)
@@ -141,7 +141,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 		sw.preallocate(p, f, out)
 	case ok:
 		sw.writeSegment(p, f, from, to, out)
-	case proven && sw.state == Ready && sw.needsExactTruncate(f) && f.written == f.size && sw.writer.capacity() > 0:
+	case proven && sw.state == Ready && sw.needsExactTruncate(f) && f.Written() == f.Size() && sw.writer.capacity() > 0:
 		sw.prepareExactTruncate(p, f, out)
 	case f.needsFinalLength():
 		if f.readers == 0 && proven {
@@ -154,7 +154,8 @@ func (sw *segmentWriter) createSegment(p *Partition, f *segmentFile, out *event.
 	end := sw.beginOp(p, f)
 	p.hasDir = true
 	sw.disk.create(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
-		f.exists, f.length = true, 0
+		f.exists = true
+		f.SetLength(0)
 		end(out)
 	}, out)
 }
@@ -184,7 +185,8 @@ func (sw *segmentWriter) createDurably(p *Partition, f *segmentFile, out *event.
 	}
 	p.hasDir = true
 	sw.disk.create(sw.path(p, event.FileSegment, f.base), func(out *event.Buf) {
-		f.exists, f.length = true, 0
+		f.exists = true
+		f.SetLength(0)
 		sync(out)
 	}, out)
 }
@@ -194,13 +196,13 @@ const maxPreallocation = 32 << 20
 
 // preallocationSize returns how far ahead to allocate: the current size of f, within limits.
 func (sw *segmentWriter) preallocationSize(f *segmentFile) int64 {
-	return ceilBlock(min(max(f.size, 8*int64(sw.cfg.DirectBytes)), maxPreallocation))
+	return ceilBlock(min(max(f.Size(), 8*int64(sw.cfg.DirectBytes)), maxPreallocation))
 }
 
 // needsPreallocation reports whether direct writes would soon have to extend the file.
 func (sw *segmentWriter) needsPreallocation(f *segmentFile) bool {
 	return f.wantsDirect && f.dirSynced && !f.sealed && !f.exact && sw.now >= f.preallocateAt && sw.state == Ready &&
-		(f.length-f.submitted < sw.preallocationSize(f)/2 || f.length < f.neededLength)
+		(f.Length()-f.Submitted() < sw.preallocationSize(f)/2 || f.Length() < f.neededLength)
 }
 
 // preallocate extends the file ahead of direct writes. The excess is truncated when the segment is sealed or the
@@ -208,7 +210,7 @@ func (sw *segmentWriter) needsPreallocation(f *segmentFile) bool {
 func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Buf) {
 	out.Hit("store/segment-reserved")
 	end := sw.beginOp(p, f)
-	size := max(ceilBlock(f.submitted)+sw.preallocationSize(f), f.neededLength)
+	size := max(ceilBlock(f.Submitted())+sw.preallocationSize(f), f.neededLength)
 	f.neededLength = 0
 	file := sw.path(p, event.FileSegment, f.base)
 	id := sw.disk.register(func(ev *event.Event, out *event.Buf) {
@@ -218,16 +220,20 @@ func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Bu
 			return
 		}
 		sw.disk.requireSuccess("reserve", file, nil, func(out *event.Buf) {
-			f.length = max(f.length, size)
+			f.Extend(size)
 			end(out)
 		})(ev, out)
 	})
-	out.ReserveFile(id, file, f.retained.End(), size) // the holes must take no space
+	out.ReserveFile(id, file, f.Ranges().End(), size) // the holes must take no space
 }
 
 // writeSegment writes the bytes [from, to) of a segment, padded with zeros to whole blocks.
 func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int64, out *event.Buf) {
-	f.checkWriteBehind(p, to)
+	if f.staleIndex {
+		invariant.Violated("S-26: segment %d of %s-%d is written while its stale index file remains",
+			f.base, p.tp.Topic, p.tp.Partition)
+	}
+	f.BeginWrite(to)
 	sw.checkRewrite(p, f, out)
 	cacheFrom, cacheTo := sw.readCache.batchesOfWrite(p, f, to)
 	memory := sw.cfg.Alloc(int(ceilBlock(max(to, cacheTo)) - from))
@@ -235,12 +241,11 @@ func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int
 	f.copyBytes(memory.Bytes[:max(to, cacheTo)-from], &p.tail, from)
 	clear(data[to-from:])
 	sw.readCache.keepWritten(p, f, cacheFrom, memory.Bytes[cacheFrom-from:cacheTo-from], memory)
-	resets := f.resets
-	f.submitted = max(f.submitted, to)
+	resets := f.Resets()
 	end := sw.beginOp(p, f)
 	sw.disk.write(sw.path(p, event.FileSegment, f.base), from, data, false, func(out *event.Buf) {
-		f.length = max(f.length, from+int64(len(data)))
-		if f.resets == resets {
+		f.Extend(from + int64(len(data)))
+		if f.Resets() == resets {
 			sw.completeWrite(p, f, from, to, data, out)
 		}
 		out.Drop(memory)
@@ -248,58 +253,43 @@ func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int
 	}, out)
 }
 
-// checkWriteBehind checks S-2 and S-26 for a write that ends at byte to.
-func (f *segmentFile) checkWriteBehind(p *Partition, to int64) {
-	if at, ok := f.nextExtent(); ok && to > at {
-		invariant.Violated("S-2: segment %d of %s-%d: write-behind to byte %d overlaps the direct write from byte %d",
-			f.base, p.tp.Topic, p.tp.Partition, to, at)
-	}
-	if to > max(f.durable, f.written) || f.unresolved || f.staleIndex {
-		invariant.Violated("S-26: segment %d of %s-%d: write-behind to byte %d with %d durable, unresolved "+
-			"truncation %t, stale index %t",
-			f.base, p.tp.Topic, p.tp.Partition, to, f.durable, f.unresolved, f.staleIndex)
-	}
-}
-
 // checkRewrite checks S-3: a partially written block is rewritten only while the journal holds its prefix (WAL4).
 func (sw *segmentWriter) checkRewrite(p *Partition, f *segmentFile, out *event.Buf) {
-	if f.written%event.BlockSize == 0 {
+	if f.Written()%event.BlockSize == 0 {
 		return
 	}
 	if f.prefixSeq < sw.ckpt.firstRetainedSeq() && sw.state != Opening {
 		invariant.Violated("S-3: segment %d of %s-%d: rewriting the block at byte %d, but the journal starts at "+
 			"frame %d and its prefix is in frame %d",
-			f.base, p.tp.Topic, p.tp.Partition, floorBlock(f.written), sw.ckpt.firstRetainedSeq(), f.prefixSeq)
+			f.base, p.tp.Topic, p.tp.Partition, floorBlock(f.Written()), sw.ckpt.firstRetainedSeq(), f.prefixSeq)
 	}
 	out.Hit("store/partial-rewritten")
 }
 
-// completeWrite advances f.written after data was written to [from, to). The log may have been truncated meanwhile.
+// completeWrite advances f.Written() after data was written to [from, to). The log may have been truncated meanwhile.
 func (sw *segmentWriter) completeWrite(p *Partition, f *segmentFile, from, to int64, data []byte, out *event.Buf) {
-	padded := to == f.size // the rest of the last block was zeroed
-	to = min(to, f.size)
-	if to < f.written || to == f.written && !f.headSuspect || p.deleted {
+	if p.deleted {
 		return
 	}
-	f.retained.Remove(from, ceilBlock(to))
-	f.headSuspect = false
-	f.trailingGarbage = f.trailingGarbage && (!padded || from > floorBlock(to))
-	sw.parts.unwritten -= to - f.written
-	f.written = to
-	f.head = slices.Clone(data[floorBlock(to)-from : to-from])
+	before := f.Written()
+	counts := f.CompleteWrite(from, to, data)
+	if !counts {
+		return
+	}
+	sw.parts.unwritten -= f.Written() - before
 	sw.cache.admit(p, out)
 	sw.advanceOverExtents(p, f, out)
 }
 
 func (sw *segmentWriter) truncateSegment(p *Partition, f *segmentFile, out *event.Buf) {
 	end := sw.beginOp(p, f)
-	size := f.finalLength()
-	if proven := sw.hard.isProven(f.guardSeq); size < f.size || !proven {
+	size := f.FinalLength()
+	if proven := sw.hard.isProven(f.guardSeq); size < f.Size() || !proven {
 		invariant.Violated("S-27: segment %d of %s-%d has %d bytes, and is truncated to %d; frame %d proven: %t",
-			f.base, p.tp.Topic, p.tp.Partition, f.size, size, f.guardSeq, proven)
+			f.base, p.tp.Topic, p.tp.Partition, f.Size(), size, f.guardSeq, proven)
 	}
 	sw.disk.truncate(sw.path(p, event.FileSegment, f.base), size, func(out *event.Buf) {
-		f.length = size
+		f.SetLength(size)
 		end(out)
 	}, out)
 }
@@ -311,7 +301,7 @@ func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event
 		return
 	}
 	if !f.exists {
-		f.retained.Drop()
+		f.DropRanges()
 		p.obsolete = slices.DeleteFunc(p.obsolete, func(d *segmentFile) bool { return d == f })
 		return
 	}
@@ -322,7 +312,8 @@ func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event
 	end := sw.beginOp(p, f)
 	sw.disk.remove(sw.pathOf(p, event.FileIndex, f), func(out *event.Buf) {
 		sw.disk.remove(sw.pathOf(p, event.FileSegment, f), func(out *event.Buf) {
-			f.exists, f.length = false, 0
+			f.exists = false
+			f.SetLength(0)
 			end(out)
 		}, out)
 	}, out)
@@ -334,13 +325,16 @@ func (sw *segmentWriter) enable() { sw.enabled = true }
 // addInFlight counts index file writes against the limit on concurrent operations.
 func (sw *segmentWriter) addInFlight(delta int) { sw.inFlight += delta }
 
-// advanceOverExtents advances f.written over direct writes that are complete and whose frames are durable.
+// advanceOverExtents advances f.Written() over direct writes that are complete and whose frames are durable.
 func (sw *segmentWriter) advanceOverExtents(p *Partition, f *segmentFile, out *event.Buf) {
-	before := f.written
-	if p.deleted || !f.advanceOverExtents(&p.tail, f.durable) {
+	if p.deleted || !f.HasExtents() {
 		return
 	}
-	sw.parts.unwritten -= f.written - before
+	advanced := f.AdvanceOverExtents(func(dst []byte, pos int64) int { return p.tail.copyTo(dst, f, pos) })
+	if advanced == 0 {
+		return
+	}
+	sw.parts.unwritten -= advanced
 	sw.cache.admit(p, out)
 	sw.ckpt.noteFileProgress(f)
 }

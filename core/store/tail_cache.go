@@ -115,9 +115,9 @@ func (tc *tailCache) admit(p *Partition, out *event.Buf) {
 	}
 	l := p.tail.live()
 	from := sort.Search(len(l), func(i int) bool { return l[i].next > p.cachedEnd })
-	for i := from; i < len(l) && l[i].end() <= l[i].file.written; {
+	for i := from; i < len(l) && l[i].end() <= l[i].file.Written(); {
 		x, age := cachedRange{link: p.tail.link}, l[i].age
-		for ; i < len(l) && l[i].age == age && l[i].end() <= l[i].file.written; i++ {
+		for ; i < len(l) && l[i].age == age && l[i].end() <= l[i].file.Written(); i++ {
 			x.next = l[i].next
 			tc.charge(&l[i], 1)
 		}

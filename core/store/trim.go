@@ -43,7 +43,7 @@ func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	out.Hit("store/trim")
 	s.direct.closeRun(p, out)
 	s.journal.KeepTogether(2, 0)
-	if start == p.log.End() && p.active().size > 0 {
+	if start == p.log.End() && p.active().Size() > 0 {
 		out.Hit("store/trim-all")
 		s.writer.roll(p, out)
 	}
@@ -151,8 +151,7 @@ func (lw *logWriter) skipToOffset(p *Partition, base int64, seq uint64) {
 func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *event.Buf) {
 	for _, base := range gone {
 		f := p.file(base)
-		lw.parts.unwritten -= f.size - f.written
-		f.size = f.written
+		lw.parts.unwritten -= f.Unwritten()
 		lw.ckpt.stopWaitingFor(f)
 		p.markObsolete(base, seq)
 	}

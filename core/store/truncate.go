@@ -55,8 +55,8 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	s.writer.truncateInFlight(p, to, size)
 	s.writer.applyTruncate(p, to, size, seq, out)
 	f := p.active()
-	endsInHole := f.size <= f.retained.End() // only sealing extends the file to its size then
-	if f.size > 0 && (f.size < f.submitted || endsInHole || to == p.log.Start()) || f.unresolved {
+	endsInHole := f.Size() <= f.Ranges().End() // only sealing extends the file to its size then
+	if f.Size() > 0 && (f.Size() < f.Submitted() || endsInHole || to == p.log.Start()) || f.Unresolved() {
 		roll, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
 		s.writer.applyRoll(p, roll, out)
 	}
@@ -71,7 +71,7 @@ func (p *Partition) sizeAt(to int64) int64 {
 		return g.Size
 	}
 	if to >= g.End { // the offset is in a lost range
-		if p.file(g.Base).unresolved {
+		if p.file(g.Base).Unresolved() {
 			return unknownSize // g.Size is only a lower bound
 		}
 		return g.Size
@@ -114,15 +114,14 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	cut.limitIndexFile(p.segment(cut), to, lw.state == Opening)
 	for _, base := range p.log.Truncate(to, size, p.checksumAt(cut, size)) {
 		f := p.file(base)
-		lw.parts.unwritten -= f.size - f.written
-		f.size = f.written
+		lw.parts.unwritten -= f.Unwritten()
 		p.markObsolete(base, seq)
 	}
 	if len(p.files) == 0 { // the offset is in a lost range before the first segment
 		p.openSegment(to)
 	}
 	f := p.active()
-	unwritten := f.size - f.written
+	unwritten := f.Unwritten()
 	p.tail.truncate(to, out)
 	f.cached.forget()
 	p.dropDamageFrom(to)
@@ -131,40 +130,18 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	f.invalidateIndex()
 	f.sealed, f.exact = false, false
 	p.markBusy(f)
-	f.unresolved = unresolved
-	if unresolved {
-		f.size = f.written // an upper bound: a position in the unwritten part would be known
-		f.dropExtentsFrom(f.size)
-		f.durable, f.target = min(f.durable, f.size), min(f.target, f.size)
-	} else {
-		f.shrink(size)
+	switch {
+	case unresolved:
+		f.ShrinkToUnknown()
+	case size == 0:
+		f.reset()
+	default:
+		f.Shrink(size)
 	}
-	lw.parts.unwritten -= unwritten - (f.size - f.written)
+	lw.parts.unwritten -= unwritten - f.Unwritten()
 	p.needPrefix = true
 	p.derived.truncate(to)
 	if to > p.log.End() { // the offset is in a lost range
 		lw.skipToOffset(p, to, seq)
-	}
-}
-
-// shrink reduces the logical size of f. Bytes on disk after size become garbage.
-func (f *segmentFile) shrink(size int64) {
-	if size == 0 {
-		f.reset()
-		return
-	}
-	f.size = size
-	f.retained.Truncate(ceilBlock(size))
-	f.trailingGarbage = size%event.BlockSize != 0
-	f.dropExtentsFrom(size)
-	f.durable, f.target = min(f.durable, size), min(f.target, size)
-	if size < f.written {
-		// At a block boundary no partial block remains, so there is none to rewrite either.
-		if from := floorBlock(size); from < size && from == floorBlock(f.written) && int64(len(f.head)) >= size-from {
-			f.head = f.head[:size-from]
-		} else {
-			f.head, f.headSuspect = nil, false
-		}
-		f.written, f.hasHeadCRC = size, false
 	}
 }

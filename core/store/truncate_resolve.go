@@ -22,9 +22,9 @@ func (lr *logReader) resolveTruncation(p *Partition, f *segmentFile, out *event.
 	case f.hasReusableIndex():
 		lr.indexes.readReusable(p, f, r.scanFrom, out)
 	case g.Index.From == 0:
-		r.scanFrom(entriesBelow(g.Index, r.to, f.written), out)
+		r.scanFrom(entriesBelow(g.Index, r.to, f.Written()), out)
 	default:
-		r.scanFrom(entriesBelow(g.Index, r.to, min(g.Index.From, f.written)), out)
+		r.scanFrom(entriesBelow(g.Index, r.to, min(g.Index.From, f.Written())), out)
 	}
 }
 
@@ -70,11 +70,11 @@ func (r *truncationResolver) release(out *event.Buf) {
 }
 
 func (r *truncationResolver) readNext(want int64, out *event.Buf) {
-	end := min(r.pos+want, r.f.written)
+	end := min(r.pos+want, r.f.Written())
 	var head []byte
-	if at := floorBlock(r.f.written); len(r.f.head) > 0 && end > at {
+	if at := floorBlock(r.f.Written()); len(r.f.Head()) > 0 && end > at {
 		// Prefer the in-memory copy of the last block: a crash may have torn the one on disk.
-		head = r.f.head[max(r.pos-at, 0) : end-at]
+		head = r.f.Head()[max(r.pos-at, 0) : end-at]
 		end = max(at, r.pos)
 	}
 	if end == r.pos {
@@ -103,7 +103,7 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 	for reason == "" {
 		b, rest, err := record.Parse(data)
 		if errors.Is(err, record.ErrShort) &&
-			(progress || len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.written) {
+			(progress || len(data) >= record.HeaderSize && r.pos+int64(record.Batch(data).Size()) <= r.f.Written()) {
 			want := r.reader.cfg.MaxReadBytes
 			if !progress {
 				want = int64(record.Batch(data).Size())
@@ -153,7 +153,7 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 	}
 	out.Hit("store/read-damaged")
 	r.p.markDamaged(Damage{From: r.p.segment(r.f).Base, To: r.to, Kept: true, Reason: "cannot be truncated: " + reason})
-	r.pos = max(r.pos, min(record.HeaderSize, r.f.written)) // a segment that covers offsets is never empty (L-6)
+	r.pos = max(r.pos, min(record.HeaderSize, r.f.Written())) // a segment that covers offsets is never empty (L-6)
 	r.readLastBlock(out)
 }
 
@@ -164,8 +164,8 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 		r.applySize(nil, out)
 		return
 	}
-	if int64(len(r.f.head)) >= r.pos-from && from == floorBlock(r.f.written) {
-		r.applySize(r.f.head[:r.pos-from], out)
+	if int64(len(r.f.Head())) >= r.pos-from && from == floorBlock(r.f.Written()) {
+		r.applySize(r.f.Head()[:r.pos-from], out)
 		return
 	}
 	r.reader.pin(r.f)
@@ -189,12 +189,8 @@ func (r *truncationResolver) readLastBlock(out *event.Buf) {
 // applySize records the exact size of the segment.
 func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
 	f := r.f
-	was := f.written
-	f.unresolved, f.reusableBelow = false, 0
-	f.retained.Truncate(ceilBlock(r.pos))
-	f.trailingGarbage = r.pos%event.BlockSize != 0
-	f.size, f.durable, f.written, f.target = r.pos, r.pos, r.pos, r.pos
-	f.head, f.headSuspect = head, f.headSuspect && floorBlock(r.pos) == floorBlock(was) && len(head) > 0
+	f.Resolve(r.pos, head)
+	f.reusableBelow = 0
 	r.p.log.Resolve(f.base, r.pos, r.max, r.scan.Index)
 	r.release(out)
 	r.reader.segments.enqueue(r.p)
@@ -204,7 +200,7 @@ func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
 // hasUnresolvedTruncation reports whether the byte position of a truncation is still unknown.
 func (p *Partition) hasUnresolvedTruncation() bool {
 	for _, f := range p.busy {
-		if f.unresolved {
+		if f.Unresolved() {
 			return true
 		}
 	}

@@ -19,7 +19,7 @@ func (s *Store) Usage() Usage {
 	seen := map[*event.Buffer]bool{}
 	for _, p := range s.Partitions() {
 		for _, b := range p.tail.live() {
-			if b.end() > b.file.written {
+			if b.end() > b.file.Written() {
 				break
 			}
 			if b.memory != nil && !seen[b.memory] {

@@ -172,7 +172,7 @@ func TestRecovery_BoundsOperationsInFlight(t *testing.T) {
 		t.Errorf("%d operations were in flight, want %d", most, maxRecoveryOps)
 	}
 	for _, p := range w.store.Partitions()[1:] {
-		if !p.hasDir || len(p.active().head) == 0 {
+		if !p.hasDir || len(p.active().Head()) == 0 {
 			t.Fatalf("recovery skipped partition %d", p.tp.Partition)
 		}
 	}

@@ -57,7 +57,7 @@ func (v *Verification) advance(lr *logReader, out *event.Buf) {
 	lr.locate(v.p, v.next, func(base, pos int64, reason string, out *event.Buf) {
 		lr.disk.failIfPrevented(reason, out)
 		f := v.p.file(base)
-		v.reading = reason == cursorDone && f != nil && !f.unresolved && v.p.segment(f).End > v.next
+		v.reading = reason == cursorDone && f != nil && !f.Unresolved() && v.p.segment(f).End > v.next
 		if v.reading {
 			v.readSegment(lr, f, pos, out)
 		}
@@ -67,8 +67,8 @@ func (v *Verification) advance(lr *logReader, out *event.Buf) {
 // readSegment reads the written batches of f from byte pos on.
 func (v *Verification) readSegment(lr *logReader, f *segmentFile, pos int64, out *event.Buf) {
 	c, to := lr.newCursor(v.p, f.base, pos), v.p.segment(f).End
-	c.singleSegment, c.yields, c.diskEnd = true, true, f.size
-	if unwritten := v.p.tail.at(f.base, f.written); unwritten != nil && unwritten.file == f {
+	c.singleSegment, c.yields, c.diskEnd = true, true, f.Size()
+	if unwritten := v.p.tail.at(f.base, f.Written()); unwritten != nil && unwritten.file == f {
 		c.diskEnd = unwritten.pos
 	}
 	c.visit = func(b record.Batch, _, _ int64) bool {
