@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/server/diskloop/posix"
 )
 
@@ -15,9 +16,6 @@ const (
 	writeQuantum = 256 << 10
 	// readQuantum is the least that may be read at a time.
 	readQuantum = 1 << 20
-	// readShare is the reciprocal of the share of time spent reading while the foreground is active. So that lagging
-	// consumers catch up, they may also read that multiple of the foreground's bytes.
-	readShare = 4
 	// backgroundShare raises both limits to a multiple of the foreground's bytes, so that the background keeps up: a
 	// journaled byte is copied to its segment, and may need a byte of new journal.
 	backgroundShare = 2
@@ -41,18 +39,24 @@ type pacer struct {
 	timer       *time.Timer
 	armed       bool
 	closing     bool
-	flushes     map[event.IOID]int64 // sizes of the foreground writes in flight
-	flushing    int64                // their sum
+	flushes     map[event.IOID]flush // the foreground writes in flight
+	flushing    int64                // their total size
 	flushed     int64                // foreground bytes completed since the start
 	activeUntil time.Time
-	quantum     int64     // the latest write allowance
-	allowance   int64     // its remainder
-	readAt      time.Time // reads pause until this time,
-	readAfter   int64     // or until flushed reaches this
+	quantum     int64 // the latest write allowance
+	allowance   int64 // its remainder
+	readRate    *flow.DiskReads
+	lastRead    time.Time // when a read was last in flight, if none is now
+	created     time.Time // the origin of the times of readRate
 	renewedAt   time.Time
 	ops         map[event.IOID]*backgroundOp // queued or in flight
 	writes      backgroundQueue
 	reads       backgroundQueue
+}
+
+type flush struct {
+	size  int64
+	begun time.Time
 }
 
 // backgroundOp is a read, or a write that is submitted in pieces.
@@ -94,8 +98,8 @@ func (op *backgroundOp) cost() int64 { return max(op.piece, minCost) }
 // newPacer returns a pacer without a Loop. That loop must report its completions to complete.
 func newPacer(done func(event.Event)) *pacer {
 	p := &pacer{
-		done: done, quantum: writeQuantum,
-		flushes: map[event.IOID]int64{}, ops: map[event.IOID]*backgroundOp{},
+		done: done, quantum: writeQuantum, readRate: flow.NewDiskReads(flow.Unit), created: time.Now(),
+		flushes: map[event.IOID]flush{}, ops: map[event.IOID]*backgroundOp{},
 	}
 	p.drained.L = &p.mu
 	p.timer = time.AfterFunc(time.Hour, p.tick)
@@ -121,7 +125,7 @@ func (p *pacer) hold(e *event.Effect) bool {
 	if e.Op == event.OpWriteFile {
 		q = &p.writes
 		if e.Durable {
-			p.flushes[e.IO], p.activeUntil = e.Length, now.Add(maxWait)
+			p.flushes[e.IO], p.activeUntil = flush{e.Length, now}, now.Add(maxWait)
 			p.flushing += e.Length
 			return false
 		}
@@ -174,9 +178,12 @@ func (p *pacer) admit() (ops []*backgroundOp) {
 		p.allowance -= op.cost()
 		ops = append(ops, op)
 	}
-	rested := !now.Before(p.readAt) || p.flushed >= p.readAfter
-	for due(&p.reads, rested && p.reads.inFlight < max(readQuantum, p.quantum)) {
-		ops = append(ops, p.reads.start(0, now))
+	for due(&p.reads, p.reads.inFlight < max(readQuantum, p.quantum) && p.readRate.IsReady(p.clock(now))) {
+		op := p.reads.start(0, now)
+		if !idle {
+			p.readRate.Charge(p.clock(now), op.cost())
+		}
+		ops = append(ops, op)
 	}
 	if len(p.writes.waiting)+len(p.reads.waiting) > 0 && !p.armed {
 		p.armed = true
@@ -184,6 +191,8 @@ func (p *pacer) admit() (ops []*backgroundOp) {
 	}
 	return ops
 }
+
+func (p *pacer) clock(now time.Time) event.Time { return event.Time(now.Sub(p.created)) }
 
 func (p *pacer) isIdle(now time.Time) bool { return p.closing || !now.Before(p.activeUntil) }
 
@@ -216,11 +225,13 @@ func (p *pacer) account(ev *event.Event) bool {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if size, ok := p.flushes[ev.IO]; ok {
+	if f, ok := p.flushes[ev.IO]; ok {
 		delete(p.flushes, ev.IO)
 		p.quantum, p.activeUntil = max(writeQuantum, backgroundShare*p.flushing), now.Add(maxWait)
-		p.flushing -= size
-		p.flushed += size
+		p.flushing -= f.size
+		p.flushed += f.size
+		besideReads := p.reads.inFlight > 0 || p.lastRead.After(f.begun)
+		p.readRate.OnFlushed(p.clock(now), event.Time(now.Sub(f.begun)), f.size, besideReads)
 		p.renew(now)
 	}
 	op := p.ops[ev.IO]
@@ -229,7 +240,7 @@ func (p *pacer) account(ev *event.Event) bool {
 	}
 	op.queue.inFlight -= op.cost()
 	if op.queue == &p.reads {
-		p.readAt, p.readAfter = now.Add((readShare-1)*now.Sub(p.reads.servedAt)), p.flushed+op.cost()/readShare
+		p.lastRead = now
 	}
 	whole := ev.Status == event.StatusOK && ev.N == op.piece
 	ev.N += op.written

@@ -158,23 +158,57 @@ func TestPacer_ReadsTakeTurnsUnlessOneHangs(t *testing.T) {
 	})
 }
 
-func TestPacer_ReadsPauseButOutrunTheForeground(t *testing.T) {
+// readBesideFlushes keeps reads waiting for 3 s beside one flush after the other, and returns the bytes read in the last
+// second. A read takes 1 ms, and so does a flush, plus delay if it meets a read.
+func readBesideFlushes(t *testing.T, delay time.Duration) (read int64) {
 	runPacer(t, func(_ *testing.T, r *pacerRig) {
-		flush := r.flush(readQuantum / readShare)
-		for range 3 {
-			r.submit(event.OpReadFile, readQuantum, false)
+		take := func() []event.Effect {
+			synctest.Wait()
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			started := r.started
+			r.started = nil
+			return started
 		}
-		for _, endPause := range []func(){
-			func() { time.Sleep((readShare - 1) * paceInterval) },
-			func() { r.complete(flush) },
-		} {
-			time.Sleep(paceInterval)
-			r.complete(r.expect(readQuantum)...)
-			r.expect(0)
-			endPause()
+		start, waiting := time.Now(), 0
+		for time.Since(start) < 3*time.Second {
+			r.submit(event.OpWriteFile, event.BlockSize, true)
+			for ; waiting < 2 && time.Since(start) > 100*time.Millisecond; waiting++ {
+				r.pacer.Submit(&event.Effect{
+					Op: event.OpReadFile, IO: r.lastID + 1, Length: readQuantum, Data: readBuffer,
+					File: event.File{Store: event.Shard0},
+				})
+				r.lastID++
+			}
+			r.pacer.Flush()
+			started := take()
+			time.Sleep(time.Millisecond)
+			if len(started) > 1 {
+				time.Sleep(delay)
+			}
+			r.complete(started...)
+			waiting -= len(started) - 1
+			if time.Since(start) > 2*time.Second {
+				read += int64(len(started)-1) * readQuantum
+			}
 		}
-		r.expect(readQuantum)
+		r.pacer.mu.Lock()
+		r.pacer.reads.waiting = nil
+		r.pacer.mu.Unlock()
 	})
+	return read
+}
+
+var readBuffer = make([]byte, readQuantum)
+
+func TestPacer_ReadsYieldByTheDelayThatTheyCause(t *testing.T) {
+	if got, want := readBesideFlushes(t, 0), int64(900*readQuantum); got < want {
+		t.Errorf("reads that delay no flush got %d bytes in a second, want at least %d", got, want)
+	}
+	// Without a limit, these would get 90 times readQuantum.
+	if got := readBesideFlushes(t, 10*time.Millisecond); got == 0 || got > 25*readQuantum {
+		t.Errorf("reads that delay flushes got %d bytes in a second, want some and at most %d", got, 25*readQuantum)
+	}
 }
 
 func TestPacer_CloseStartsWhatWaits(t *testing.T) {
