@@ -55,6 +55,8 @@ var policy = []row{
 	{"core/store/internal/retained",
 		"core/event core/invariant core/record core/store/journal core/store/internal/format",
 		"", "the bookkeeping of retained chunks does no I/O"},
+	{"core/store/internal/chunkcache", "core/event core/invariant core/store/internal/retained", "",
+		"the cache of chunks knows no segment, and its owner does the reads"},
 	{"core/store/internal/placement",
 		"core/event core/invariant core/record core/store/internal/format core/store/internal/retained",
 		"", "the map of a segment's bytes does no I/O, and only its transitions change it"},

@@ -128,6 +128,9 @@ func (p *Partition) ConfirmLeader() {
 	}
 }
 
+// RequestErasure follows the tombstones for records that a user has deleted; see event.ErasureKey.
+func (p *Partition) RequestErasure() { p.Write([]byte(event.ErasureKey), nil) }
+
 // AfterCommit calls f once all records written so far are committed, however many attempts that takes. The caller
 // must have written a record in this step.
 func (p *Partition) AfterCommit(f func()) { p.actions = append(p.actions, heldAction{f, p.written}) }

@@ -16,3 +16,14 @@ type CompactionPolicy struct {
 	DeleteRetentionMs int64 // delete.retention.ms
 	MinDirtyPermille  int64 // min.cleanable.dirty.ratio, in thousandths
 }
+
+// The topics in which the coordinators keep their state.
+const (
+	OffsetsTopic      = "__consumer_offsets"
+	TransactionsTopic = "__transaction_state"
+)
+
+// ErasureKey is the key of a tombstone in a coordinator's topic. It says that a user has deleted some of the earlier
+// records, so the compaction that reaches it must give their copies a deadline. It has the record type 20003 and an
+// empty ID. Kafka does not define that type, so the coordinators and the tools that read their topics skip it.
+const ErasureKey = "\x4e\x23\x00\x00"

@@ -1,7 +1,9 @@
 package metadata
 
+import "github.com/highwater-log/highwater/core/event"
+
 // OffsetsTopic is the internal topic that stores groups and their offsets.
-const OffsetsTopic = "__consumer_offsets"
+const OffsetsTopic = event.OffsetsTopic
 
 // PartitionFor returns the partition of an internal topic that stores key.
 func (t *Topic) PartitionFor(key string) *Partition {

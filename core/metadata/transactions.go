@@ -1,7 +1,9 @@
 package metadata
 
+import "github.com/highwater-log/highwater/core/event"
+
 // TransactionsTopic is the internal topic that stores the state of transactional IDs.
-const TransactionsTopic = "__transaction_state"
+const TransactionsTopic = event.TransactionsTopic
 
 // IsCoordinatorTopic reports whether a coordinator stores its state in the named topic.
 func IsCoordinatorTopic(name string) bool { return name == OffsetsTopic || name == TransactionsTopic }

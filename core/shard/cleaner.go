@@ -377,7 +377,7 @@ func (c *cleaner) write(date int64, out *event.Buf) {
 		status = c.store.Rewriter().Write(out)
 	} else {
 		job.pass.Flush(c.emit)
-		status = c.store.Rewriter().Commit(job.pass.State(l.Compaction(), job.end, date), out)
+		status = c.store.Rewriter().Commit(job.pass.State(l.Compaction(), job.end, date), job.needsDeadline(), out)
 	}
 
 	c.writing = status == store.RewritePending

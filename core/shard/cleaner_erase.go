@@ -2,6 +2,7 @@ package shard
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/compact"
@@ -50,6 +51,20 @@ func (c *cleaner) beginErasure(p *partition, now event.Time, wall int64, out *ev
 
 // erases reports whether beginErasure started the pass.
 func (job *cleaning) erases() bool { return job.copyTo > 0 }
+
+// needsDeadline reports whether the copies of the records that the pass removes must be erased in time. The coordinators
+// supersede their own records all the time, and erasing those would make a shard copy the data of all its topics.
+func (job *cleaning) needsDeadline() bool {
+	a := job.p.Replica().Assignment()
+	if a.Name != event.OffsetsTopic && a.Name != event.TransactionsTopic {
+		return true
+	}
+	requested := job.pass.ErasureRequested
+	if mutant.Enabled(mutant.DeletedGroupNotErased) {
+		requested = false
+	}
+	return requested || job.erases() || a.Limits.Compaction.MaxLagMs < math.MaxInt64
+}
 
 // limit returns the offset below which the segments to replace begin.
 func (job *cleaning) limit() int64 { return max(job.pass.End, job.copyTo) }

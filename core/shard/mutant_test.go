@@ -19,6 +19,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.WatermarkWithheld:      checkLazyWatermarks,
 		mutant.RollsUnbounded:         checkTimestampRolls,
 		mutant.TxnOrphanUnasked:       checkOrphan,
+		mutant.DeletedGroupNotErased:  deletedGroup.check,
 		mutant.CompactSkipsDeleted:    func(t *testing.T) error { return checkCompactionOfDeletedRecords(t, 100) },
 	} {
 		mutant.Enable(m)

@@ -28,6 +28,7 @@ type consolidator struct {
 	ckpt     *checkpointer
 
 	stats    RetainedStats // as of the last plan
+	logBytes int64         // size of all segments as of the last plan, or 0 if the slack covers the unused space
 	wasFull  bool
 	blocked  bool          // operations wait for disk space, so no checkpoint could record a move
 	resumeAt event.Time    // when to move again after ENOSPC
@@ -51,10 +52,11 @@ type RetainedStats struct {
 	Moved  uint64 // copied to segments since the store was opened
 }
 
-// maxUnusedPercent limits the unused and free bytes relative to the live ones. Moves begin at moveAtPercent.
+// maxUnusedPercent limits the unused and free bytes relative to the size of all logs. Moves begin at moveAtPercent,
+// which is above what the padding of new sets takes (retained.Policy).
 const (
 	maxUnusedPercent = 30
-	moveAtPercent    = 25
+	moveAtPercent    = 28
 )
 
 // fullPause is for how many Config.CheckpointAge no chunks are retained after the disk was full.
@@ -67,7 +69,7 @@ const ageSaveInterval = 600 * event.Second
 func (c *consolidator) isBehind() bool { return c.stats.Unused > c.allowance() }
 
 func (c *consolidator) allowance() int64 {
-	return c.stats.Live*maxUnusedPercent/100 + c.cfg.Retain.Slack
+	return c.logBytes*maxUnusedPercent/100 + c.cfg.Retain.Slack
 }
 
 // isDrained reports whether a clean stop may proceed. It waits neither for disk space nor for damaged ranges.
@@ -132,6 +134,10 @@ func (c *consolidator) plan(out *event.Buf) {
 				c.dueAt = min(c.dueAt, at)
 			}
 		}
+	}
+	c.logBytes = 0
+	if c.stats.Unused+c.stats.Free > c.cfg.Retain.Slack/2 {
+		c.logBytes = c.parts.segmentBytes()
 	}
 	if c.retain.deferring {
 		c.ckpt.markDirty() // the next checkpoint notices if the load has ended
@@ -225,7 +231,7 @@ func (c *consolidator) chooseSource(out *event.Buf) (emptiest *retained.Set) {
 	case emptiest == nil:
 	case c.wasFull:
 		out.Hit("store/move-when-full")
-	case c.stats.Unused > c.stats.Live*moveAtPercent/100+c.cfg.Retain.Slack/2:
+	case c.stats.Unused > c.logBytes*moveAtPercent/100+c.cfg.Retain.Slack/2:
 		out.Hit("store/move-by-space")
 	default:
 		return nil
@@ -321,7 +327,8 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 	if mutant.Enabled(mutant.MoveUnverified) {
 		verify = false
 	}
-	c.disk.gather(file, retained.Ranges{r}, data, r.From, verify, func(failure string, out *event.Buf) {
+	g := &gather{disk: c.disk, segment: file, dst: data, pos: r.From, verify: verify}
+	g.done = func(failure string, out *event.Buf) {
 		switch {
 		case failure != "":
 			out.Hit("store/move-failed")
@@ -335,7 +342,8 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 			clear(data[min(f.Size(), r.To)-r.From:]) // truncated batches
 			c.write(file, r.From, data, written, end, out)
 		}
-	}, out)
+	}
+	g.run(retained.Ranges{r}, out)
 }
 
 // write writes part of a range and calls written. On a full disk it abandons the move instead of retrying, so that it

@@ -61,7 +61,7 @@ type directWrite struct {
 func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf) (d format.Descriptor, ok bool) {
 	f := p.active()
 	worthwhile := dw.cfg.DirectBytes > 0 && size >= int64(dw.cfg.DirectBytes)
-	if len(f.Ranges()) > 0 && dw.retain.defers(f) {
+	if p.rate.largeLead <= 0 && dw.retain.defers(f) {
 		worthwhile = false // it is written once either way, and the batches around it are not copied
 	}
 	if mutant.Enabled(mutant.VariantInline) {
@@ -136,7 +136,7 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 	if d.InlineHead > 0 && p.needPrefix {
 		dw.writer.stagePrefix(p, r.pos, out)
 	}
-	p.needPrefix, f.wroteDirect = false, true
+	p.needPrefix = false
 	f.directBytes += d.Length
 	seq, _, _ := dw.writer.stage(p, journal.Entry{
 		Kind: journal.EntryDirect, Epoch: r.epoch, Base: r.base, End: p.log.End(), Pos: d.Pos,

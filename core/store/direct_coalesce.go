@@ -74,6 +74,17 @@ type appendRate struct {
 	bytes      int64  // bytes appended inline to that frame
 	coalescing bool
 	typicalRun int64 // size of recent runs, in bytes
+	// largeLead is the bytes of batches that are large enough for direct writes, less those of other batches. Each
+	// checkpoint halves it.
+	largeLead int64
+}
+
+// noteSize counts an append of size bytes.
+func (dw *directWriter) noteSize(p *Partition, size int64) {
+	if dw.cfg.DirectBytes == 0 || size < int64(dw.cfg.DirectBytes) {
+		size = -size
+	}
+	p.rate.largeLead += size
 }
 
 // shouldCoalesce reports whether a batch of size bytes should go into a run.
@@ -175,6 +186,7 @@ func (dw *directWriter) stageRunInline(p *Partition, r *run, out *event.Buf) {
 	seq, _, _ := dw.writer.stage(p, journal.Entry{
 		Kind: journal.EntryAppend, Epoch: r.epoch, Base: r.base, End: p.log.End(), CRC: r.crc,
 	}, r.batches())
+	dw.retain.noteJournaled(r.length, r.count)
 	dw.writer.trackInFlight(p, seq, r.base)
 }
 

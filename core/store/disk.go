@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/chunkcache"
 	"github.com/highwater-log/highwater/core/store/internal/format"
 	"github.com/highwater-log/highwater/core/store/internal/retained"
 	"github.com/highwater-log/highwater/core/store/journal"
@@ -208,6 +209,14 @@ func (d *diskIO) read(
 func (d *diskIO) readInto(
 	dst []byte, file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
 ) {
+	d.readShared(nil, dst, file, from, to, then, out)
+}
+
+// readShared is like readInto, but shared may supply the bytes that are in retained chunks, unless it is nil.
+func (d *diskIO) readShared(
+	shared *chunkcache.Cache, dst []byte, file event.File, from, to int64,
+	then func(data []byte, err string, out *event.Buf), out *event.Buf,
+) {
 	var ranges retained.Ranges
 	if len(d.sets.List) > 0 {
 		ranges = d.parts.retainedRanges(file, from, to)
@@ -220,12 +229,14 @@ func (d *diskIO) readInto(
 		dst = make([]byte, to-floorBlock(from))
 	}
 	data := dst[from-floorBlock(from) : to-floorBlock(from)]
-	d.gather(file, ranges, data, from, false, func(failure string, out *event.Buf) {
+	g := &gather{disk: d, segment: file, dst: data, pos: from, shared: shared}
+	g.done = func(failure string, out *event.Buf) {
 		if failure != "" {
 			data = nil
 		}
 		then(data, failure, out)
-	}, out)
+	}
+	g.run(ranges, out)
 }
 
 func (d *diskIO) readAttempt(

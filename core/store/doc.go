@@ -40,7 +40,8 @@
 //	diskIO           disk*                           emits file operations; retries them on a full disk
 //	partitionSet     partition*                      the partitions that all of the above work on
 //
-// Package internal/placement owns the state that says where the bytes of each segment are.
+// Package internal/placement owns the state that says where the bytes of each segment are, and internal/chunkcache
+// the reads of retained chunks that partitions share.
 //
 // Reshard (reshard*.go) changes the shard count of a stopped broker. Inspect and Examine check a directory offline.
 //

@@ -108,6 +108,21 @@ func TestMutants_UnerasedChunksAreFound(t *testing.T) {
 	}
 }
 
+func TestMutants_OfRetentionAndReplaysAreFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	for id, check := range map[mutant.ID]func(testing.TB) error{
+		mutant.ReplacementForgetsFrames: eraseAfterReplacement,
+		mutant.PreallocationKept:        checkCostAfterLargeBatches,
+		mutant.WindowsConfused:          checkSharedReplay,
+		mutant.RetryUsesWindow:          checkBadWindows,
+	} {
+		mutant.Enable(id)
+		if check(t) == nil {
+			t.Errorf("%s went unnoticed", id)
+		}
+	}
+}
+
 func TestMutants_KeptSparesAreFound(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.StaleBytesKept)

@@ -39,6 +39,16 @@ func (ps *partitionSet) hasPendingDeletion(tp event.TP) bool {
 	return false
 }
 
+// segmentBytes returns the total size of the segments of all logs.
+func (ps *partitionSet) segmentBytes() (n int64) {
+	for _, p := range ps.live {
+		for _, f := range p.files {
+			n += f.Size()
+		}
+	}
+	return n
+}
+
 // pruneDeletions forgets finished deletions whose entries are in frames below seq.
 func (ps *partitionSet) pruneDeletions(seq uint64) {
 	ps.deleted = slices.DeleteFunc(ps.deleted, func(g *pendingDeletion) bool {

@@ -148,6 +148,7 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		w.deletedFrom = x.request.From
 	}
 	w.want = min(max(x.request.Bytes, 0)+s.cfg.IndexInterval+record.HeaderSize, s.cfg.MaxReadBytes)
+	w.shares = true
 	w.cached = x.request.Cached && s.cache.isEnabled() && len(p.damage) == 0
 	if x.request.Cached && (!x.request.Beyond || p.tail.containing(x.request.From) == nil) {
 		p.cacheUntil = s.now + s.cfg.CacheReadAge // a follower that keeps up never needs the cache

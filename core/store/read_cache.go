@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/chunkcache"
 )
 
 // readCache keeps ranges of segments in memory for all readers, up to Config.CacheBytes. It copies nothing: it retains
@@ -25,6 +26,7 @@ import (
 type readCache struct {
 	*env
 
+	chunks          *chunkcache.Cache // takes its memory from the same limit
 	main, probation spanList
 	transient       spanList        // see Config.CacheReadAge
 	unread          int64           // bytes in probation that no reader has used yet
@@ -43,7 +45,8 @@ type CacheStats struct {
 }
 
 const (
-	probationShare = 4
+	probationShare  = 4
+	chunkCacheShare = 4
 	// maxTransient limits the transient list, in bytes, until readers miss what it has dropped.
 	maxTransient = 64 << 20
 	// correlatedPeriod is how long after the first read further ones count as the same scan, as when several
@@ -258,6 +261,14 @@ func (rc *readCache) remove(x *span) {
 	rc.dropped, rc.evictionDue = append(rc.dropped, x.memory), true
 }
 
+// nextEviction returns when evict must be called: 0 for at once, or event.Never.
+func (rc *readCache) nextEviction() event.Time {
+	if rc.evictionDue {
+		return 0
+	}
+	return rc.chunks.NextEviction()
+}
+
 // evict enforces the limit. It runs after each completion and turn, so a span stays cached while the readers that
 // waited for it run.
 func (rc *readCache) evict(out *event.Buf) {
@@ -268,6 +279,11 @@ func (rc *readCache) evict(out *event.Buf) {
 	if rc.state == Stopped {
 		limit = 0
 	}
+	rc.chunks.SetLimit(limit / chunkCacheShare)
+	if rc.now >= rc.chunks.NextEviction() {
+		rc.chunks.Evict(rc.now, out)
+	}
+	limit = max(limit-rc.chunks.Bytes(), 0)
 	transientLimit := min(limit/probationShare, maxTransient) + rc.reloaded
 	// The list takes only unused space, unless readers have missed it. Then it shares the quarter of probation.
 	protected := min(rc.reloaded, limit/probationShare)
@@ -298,6 +314,6 @@ func (s *Store) SetCacheBytes(n int64, out *event.Buf) {
 // CacheStats returns the statistics of the read cache.
 func (s *Store) CacheStats() CacheStats {
 	stats := s.reader.cache.stats
-	stats.Bytes = s.reader.cache.size()
+	stats.Bytes = s.reader.cache.size() + s.reader.cache.chunks.Bytes()
 	return stats
 }

@@ -61,6 +61,7 @@ func (rc *readCache) startLoad(f *segmentFile, w, requester *cursor, out *event.
 		l.waiters = []*cursor{requester}
 	}
 	w.singleSegment, w.deletedFrom = true, 0 // replicas also read trimmed batches, so verify those too
+	w.shares = true
 	w.nextReadSize = func(int64) int64 { return 0 }
 	w.visit = l.add
 	w.done = func(_ *cursor, _ string, out *event.Buf) {

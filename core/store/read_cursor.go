@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/chunkcache"
 )
 
 // cursor iterates over a partition's batches in order and passes each to visit. Reads, timestamp lookups, scrubbing
@@ -33,6 +34,7 @@ type cursor struct {
 	narrow        bool          // a large read failed, so read from one mark to the next
 	memory        *event.Buffer // backs the batch being visited; nil if garbage collected
 	cached        bool          // use and fill the read cache
+	shares        bool          // share reads of retained chunks with the readers of other partitions
 	span          *span         // has the batch being visited, if that is from the read cache
 	head          []byte        // if not nil, it takes the place of segmentFile.head
 	visit         func(b record.Batch, base, pos int64) (more bool)
@@ -181,7 +183,7 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	low := floorBlock(c.pos)
 	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
 	file := s.path(c.p, event.FileSegment, f.base)
-	s.disk.readInto(memory.Bytes, file, c.pos, disk, func(data []byte, reason string, out *event.Buf) {
+	then := func(data []byte, reason string, out *event.Buf) {
 		defer out.Drop(memory)
 		s.unpin(c.p, f)
 		if c.yields && s.state == Ready {
@@ -211,7 +213,23 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 		c.memory = memory
 		data = memory.Bytes[c.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], head))]
 		c.consume(data, f, out)
-	}, out)
+	}
+	s.disk.readShared(c.sharedReads(), memory.Bytes, file, c.pos, disk, then, out)
+}
+
+// sharedReads returns the cache through which the next read goes, or nil. A retry goes to the disk, because the cache
+// may have kept the result of a bad read.
+func (c *cursor) sharedReads() *chunkcache.Cache {
+	retry := c.tries > 0 || c.narrow
+	if mutant.Enabled(mutant.RetryUsesWindow) {
+		retry = false
+	}
+	if !c.shares || retry || !c.reader.cache.isEnabled() {
+		return nil
+	}
+	chunks := c.reader.cache.chunks
+	chunks.SetLimit(c.reader.cfg.CacheBytes / chunkCacheShare)
+	return chunks
 }
 
 // consume verifies and delivers the complete batches in data. An incomplete last batch is fetched by the next read.

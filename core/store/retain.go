@@ -24,31 +24,40 @@ type RetainConfig struct {
 	MaxRanges int        // ranges from which no more are created; bounds memory and the size of a checkpoint
 	MinBatch  int        // average size in bytes below which batches are too scattered to read well
 	MinRange  int64      // size in bytes below which a segment's new bytes are copied
-	Percent   int        // share of the chunks that their ranges must fill
+	Percent   int        // share of the chunks that their ranges must fill for all of them to be retained
 	Slack     int64      // bytes of unused space in retained chunks that are allowed besides maxUnusedPercent
 	FanIn     int        // sets that one merge replaces; 0 for no merges
 	MaxAge    event.Time // running time from the removal of a record to the end of the set that holds it
 	CopyRate  int64      // bytes per second that moves are expected to reach; 0 if they may begin at MaxAge
 }
 
+// checkpointBytes returns the journal occupancy at which a checkpoint is due.
+func (c *Config) checkpointBytes() int64 {
+	return max(c.ChunkSize*int64(c.MaxChunks)*int64(c.CheckpointAt)/100, 1)
+}
+
+func (c *Config) retentionPolicy() retained.Policy {
+	return retained.Policy{Threshold: c.checkpointBytes(), Age: c.CheckpointAge, Percent: int64(c.Retain.Percent)}
+}
+
 // retainer decides at each checkpoint which chunks to retain and to recycle.
 type retainer struct {
 	*env
-	journal *journal.Journal
-	disk    *diskIO
-	parts   *partitionSet
-	mover   *consolidator
+	journal  *journal.Journal
+	disk     *diskIO
+	parts    *partitionSet
+	mover    *consolidator
+	segments *segmentWriter
 
-	sets        retained.Sets
-	allowed     bool       // see AllowRetainedChunks
-	deferring   bool       // the next checkpoint is expected to retain chunks
-	pausedUntil event.Time // after the disk was full
-	ranges      int        // number of retained ranges at the last checkpoint
-	indexWrites int        // writes to new sets, which the checkpoint waits for
-	agesSavedAt event.Time // when the last checkpoint began
-	// Since the last checkpoint began:
-	largeBytes    int64 // bytes of journaled batches of at least MinBatch
-	submittedFrom int64 // Journal.SubmittedBytes then
+	sets          retained.Sets
+	policy        retained.Policy
+	allowed       bool       // see AllowRetainedChunks
+	deferring     bool       // the next checkpoint is expected to retain chunks
+	pausedUntil   event.Time // after the disk was full
+	ranges        int        // number of retained ranges at the last checkpoint
+	indexWrites   int        // writes to new sets, which the checkpoint waits for
+	agesSavedAt   event.Time // when the last checkpoint began
+	submittedFrom int64      // Journal.SubmittedBytes then
 }
 
 // AllowRetainedChunks lets the store retain journal chunks. Only a shard that serves partitions does so.
@@ -58,8 +67,13 @@ func (s *Store) AllowRetainedChunks() { s.retain.allowed = true }
 func (rt *retainer) noteAppend(p *Partition, seq uint64, size int, crc uint32) {
 	b := &p.tail.list[len(p.tail.list)-1]
 	b.frame, b.inFrame, b.crc = seq, int32(rt.journal.StagedBody()-size), crc
-	if size >= rt.cfg.Retain.MinBatch {
-		rt.largeBytes += int64(size)
+	rt.noteJournaled(int64(size), 1)
+}
+
+// noteJournaled records that count batches with a total of size bytes were just staged.
+func (rt *retainer) noteJournaled(size int64, count int) {
+	if size >= int64(count*rt.cfg.Retain.MinBatch) {
+		rt.policy.NoteLarge(size)
 	}
 }
 
@@ -81,6 +95,20 @@ func (rt *retainer) noteRemoval(files ...*segmentFile) {
 	for _, f := range files {
 		rt.sets.NoteRemoval(f.journaled, rt.now)
 		f.journaled = retained.Frames{} // A later removal cannot bring those deadlines forward.
+	}
+}
+
+// noteReplacement is noteRemoval for the segments that f replaces if erase is set. Otherwise f inherits their frames.
+func (rt *retainer) noteReplacement(f *segmentFile, old []*segmentFile, erase bool) {
+	if erase {
+		rt.noteRemoval(old...)
+		return
+	}
+	if mutant.Enabled(mutant.ReplacementForgetsFrames) {
+		return
+	}
+	for _, o := range old {
+		f.journaled = f.journaled.Union(o.journaled)
 	}
 }
 
@@ -114,6 +142,7 @@ func (rt *retainer) mayRetain() bool {
 // beginCheckpoint retains and recycles chunks for the checkpoint of the given generation, which covers the frames below
 // seq and the entries staged since the given time. It returns the last section of the image.
 func (rt *retainer) beginCheckpoint(generation, seq uint64, since event.Time, out *event.Buf) []byte {
+	rt.policy.Measure(since, rt.now, rt.journal.SubmittedBytes()-rt.submittedFrom)
 	if rt.deferring && rt.mayRetain() && rt.disk.hasReserve() {
 		rt.retainChunks(rt.journal.Retainable(seq), out)
 		rt.recycleChunks(generation-1, out)
@@ -132,8 +161,9 @@ func (rt *retainer) beginCheckpoint(generation, seq uint64, since event.Time, ou
 		}
 	}
 	rt.listRanges(&snapshot)
-	rt.setDeferring(rt.mayRetain() && rt.isLoaded(since))
-	rt.largeBytes, rt.submittedFrom, rt.agesSavedAt = 0, rt.journal.SubmittedBytes(), rt.now
+	rt.setDeferring(rt.mayRetain() && rt.policy.ExpectsRetention())
+	rt.reviewDirectWrites()
+	rt.submittedFrom, rt.agesSavedAt = rt.journal.SubmittedBytes(), rt.now
 	return snapshot.Encode(rt.now)
 }
 
@@ -154,31 +184,31 @@ func (rt *retainer) listRanges(snapshot *retained.Snapshot) {
 	}
 }
 
-// isLoaded reports whether batches worth retaining have filled the journal faster than checkpoints are due by age. A
-// lighter load is copied: that costs little, and keeps the journal on written blocks, where a flush is fastest.
-func (rt *retainer) isLoaded(since event.Time) bool {
-	bytes := rt.journal.SubmittedBytes() - rt.submittedFrom
-	threshold := rt.journal.Capacity() * int64(rt.cfg.CheckpointAt) / 100
-	if since == event.Never || bytes < threshold/4 || rt.largeBytes*100 < bytes*int64(rt.cfg.Retain.Percent) {
-		return false
-	}
-	allowed := rt.cfg.CheckpointAge / 100 * event.Time(min(bytes*100/threshold, 200))
-	return rt.now-since <= allowed
-}
-
 // setDeferring starts or ends the deferral of write-behind.
 func (rt *retainer) setDeferring(deferring bool) {
 	if deferring != rt.deferring {
 		rt.deferring, rt.sets.Changed = deferring, true
 		rt.journal.ExpectRetention(deferring)
 	}
-	if !deferring {
-		return
-	}
+}
+
+// reviewDirectWrites ends the direct writes of partitions that get mostly small batches, if those can be retained. It
+// frees the space that was preallocated for them, which would otherwise have to be filled with copies first.
+func (rt *retainer) reviewDirectWrites() {
 	for _, p := range rt.parts.live {
+		p.rate.largeLead /= 2
 		f := p.active()
-		f.wantsDirect = f.wantsDirect && (f.wroteDirect || f.neededLength > 0)
-		f.wroteDirect = false
+		if !rt.deferring || p.rate.largeLead > 0 || f.neededLength > 0 {
+			continue
+		}
+		f.wantsDirect = false
+		if mutant.Enabled(mutant.PreallocationKept) {
+			continue
+		}
+		if f.Length() > f.UsedLength() && len(p.damage) == 0 {
+			f.excessBlocks = true
+			rt.segments.enqueue(p)
+		}
 	}
 }
 
@@ -189,23 +219,22 @@ type candidate struct {
 	pieces   []retained.Piece
 }
 
-// retainChunks makes a set of the chunks x, if enough of their bytes need not be copied then.
+// retainChunks makes a set of as many of the chunks x as the policy allows.
 func (rt *retainer) retainChunks(x journal.Extent, out *event.Buf) {
-	if x.Len() == 0 || !rt.journal.CanRetain(x) {
+	if x.Len() == 0 {
 		return
 	}
-	var list []candidate
-	bytes := int64(0)
-	for _, p := range rt.parts.live {
-		for _, f := range p.busy {
-			if c, ok := rt.findCandidate(p, f, x); ok {
-				list = append(list, c)
-				bytes += c.to - c.from
-			}
-		}
+	list, usable := rt.findCandidates(x)
+	n := rt.policy.Choose(x.Len(), int64(x.Len())*rt.cfg.ChunkSize, usable)
+	for n > 0 && !rt.journal.CanRetain(x.Prefix(n)) {
+		n--
 	}
-	if bytes == 0 || bytes*100 < int64(x.Len())*rt.cfg.ChunkSize*int64(rt.cfg.Retain.Percent) {
+	if n < x.Len() {
 		out.Hit("store/chunks-too-sparse")
+		x = x.Prefix(n)
+		list, _ = rt.findCandidates(x)
+	}
+	if len(list) == 0 {
 		return
 	}
 	out.Hit("store/chunks-retained")
@@ -213,7 +242,7 @@ func (rt *retainer) retainChunks(x journal.Extent, out *event.Buf) {
 	slices.Sort(set.Chunks)
 	set.Frames.First, set.Frames.End = x.Frames()
 	rt.sets.AddRetained(set, rt.now)
-	rt.eraseLeftovers(rt.journal.Leftovers(x), out)
+	rt.eraseLeftovers(set, rt.journal.Leftovers(x), out)
 	for _, c := range list {
 		r := retained.Range{From: c.from, To: c.to, Bytes: c.to - c.from, Set: set}
 		set.Index, r.Table = retained.AppendTable(set.Index, c.pieces)
@@ -224,11 +253,12 @@ func (rt *retainer) retainChunks(x journal.Extent, out *event.Buf) {
 
 // eraseLeftovers writes zeros over the old frames in the chunks of a new set, which nothing else would erase. The
 // checkpoint waits for that, and syncs the files.
-func (rt *retainer) eraseLeftovers(list []journal.Hole, out *event.Buf) {
+func (rt *retainer) eraseLeftovers(set *retained.Set, list []journal.Hole, out *event.Buf) {
 	if mutant.Enabled(mutant.LeftoversRetained) {
 		return
 	}
-	if len(list) == 0 {
+	set.Erasing = len(list) > 0
+	if !set.Erasing {
 		return
 	}
 	out.Hit("store/leftovers-erased")
@@ -243,9 +273,22 @@ func (rt *retainer) eraseLeftovers(list []journal.Hole, out *event.Buf) {
 	rt.indexWrites++
 	rt.disk.write(file, at, memory.Bytes[:size], false, func(out *event.Buf) {
 		out.Drop(memory)
-		rt.eraseLeftovers(list, out)
+		rt.eraseLeftovers(set, list, out)
 		rt.indexWrites--
 	}, out)
+}
+
+// findCandidates returns the ranges that a set of the chunks x would have, and their total size.
+func (rt *retainer) findCandidates(x journal.Extent) (list []candidate, bytes int64) {
+	for _, p := range rt.parts.live {
+		for _, f := range p.busy {
+			if c, ok := rt.findCandidate(p, f, x); ok {
+				list = append(list, c)
+				bytes += c.to - c.from
+			}
+		}
+	}
+	return list, bytes
 }
 
 // findCandidate returns the last run of unwritten batches of f that are in x. It leaves a block at each end to

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -116,6 +117,50 @@ func TestConsolidate_ErasesRemovedRecords(t *testing.T) {
 		if err := eraseRetained(t, crashes); err != nil {
 			t.Errorf("with a crash: %t: %v", crashes, err)
 		}
+	}
+}
+
+// eraseAfterReplacement replaces a segment without a deadline, and deletes its partition after a restart. It returns an
+// error if the first step moves anything, or if the second leaves a batch of that segment.
+func eraseAfterReplacement(t testing.TB) error {
+	w := newMergingWorld(t, 1)
+	w.cfg.EraseAfter = 5 * event.Second
+	p, rw := w.store.Get(testTP(0)), w.store.Rewriter()
+	end := p.Log().Segments()[3].Base
+	var replaced []record.Batch
+	rw.Begin(p, 0)
+	for _, b := range w.model()[p.tp].batches {
+		if b.NextOffset() <= end {
+			rw.Add(b)
+			replaced = append(replaced, b)
+		}
+	}
+	for rw.Commit(log.Compaction{Compaction: event.Compaction{Rewritten: end}}, false, &w.out) != RewriteDone {
+		w.turn()
+		w.step()
+	}
+	w.runFor(2 * w.cfg.Retain.MaxAge)
+	if moved := w.store.Stats().Retained.Moved; moved > 0 {
+		return fmt.Errorf("%d bytes were moved, want none", moved)
+	}
+	w.stop()
+	w.reopen()
+	w.do(op{kind: "delete", tp: p.tp})
+	w.turn()
+	w.runFor(2 * w.cfg.Retain.MaxAge)
+	for file, content := range w.disk.volatile {
+		for _, b := range replaced {
+			if bytes.Contains(content, b[len(b)-32:]) {
+				return fmt.Errorf("%s holds the deleted batch at offset %d", file.Path(), b.BaseOffset())
+			}
+		}
+	}
+	return nil
+}
+
+func TestConsolidate_ReplacementLeavesTheDeadlineToALaterRemoval(t *testing.T) {
+	if err := eraseAfterReplacement(t); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/chunkcache"
 	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
@@ -16,7 +17,8 @@ type gather struct {
 	segment event.File
 	dst     []byte // receives the bytes from pos on
 	pos     int64
-	verify  bool // check each batch against its table; other callers verify what they get
+	verify  bool              // check each batch against its table; other callers verify what they get
+	shared  *chunkcache.Cache // if not nil, it may supply the batches
 	ranges  retained.Ranges
 	queue   []gatherRead
 	waiting int // reads in flight
@@ -36,20 +38,37 @@ const (
 	// Batches share a read if at most gatherGap bytes lie between them, until it has gatherBytes.
 	gatherGap   = 2 * event.BlockSize
 	gatherBytes = 256 << 10
+	// sharedReadPercent is the share of the batches in a dense chunk that must be wanted for readers to share reads.
+	sharedReadPercent = 25
 )
 
-// gather fills dst with the bytes of a segment from pos on. ranges must be those that overlap them.
-func (d *diskIO) gather(
-	file event.File, ranges retained.Ranges, dst []byte, pos int64, verify bool,
-	done func(failure string, out *event.Buf), out *event.Buf,
-) {
+// newChunkCache returns a cache that reads through d.
+func (d *diskIO) newChunkCache() *chunkcache.Cache {
+	load := func(chunk, from, to int64, done func(*event.Buffer, *event.Buf), out *event.Buf) {
+		memory, file := d.cfg.Alloc(int(to-from)), chunkFile(d.cfg.Machine, chunk)
+		d.readAttempt(memory.Bytes, file, from, to, 1, func(data []byte, _ string, out *event.Buf) {
+			if int64(len(data)) < to-from {
+				out.Drop(memory)
+				memory = nil
+			}
+			done(memory, out)
+		}, out)
+	}
+	return chunkcache.New(chunkcache.Config{
+		WindowBytes: ceilBlock(d.cfg.MaxReadBytes / 2), ChunkSize: d.cfg.ChunkSize, SetBytes: d.cfg.checkpointBytes(),
+		MinPercent: int64(d.cfg.Retain.Percent) * sharedReadPercent / 100, Load: load,
+	})
+}
+
+// run fills g.dst. ranges must be those that overlap it.
+func (g *gather) run(ranges retained.Ranges, out *event.Buf) {
 	out.Hit("store/read-chunks")
-	g := &gather{disk: d, segment: file, dst: dst, pos: pos, verify: verify, ranges: slices.Clone(ranges), done: done}
+	g.ranges = slices.Clone(ranges)
 	for _, r := range g.ranges {
 		r.Set.Readers++
 	}
 	g.waiting++
-	g.readRanges(g.ranges, pos, pos+int64(len(dst)), out)
+	g.readRanges(g.ranges, g.pos, g.pos+int64(len(g.dst)), out)
 	g.finishRead("", out)
 }
 
@@ -106,19 +125,40 @@ func (g *gather) followTable(r retained.Range, data []byte, out *event.Buf) bool
 		return ok
 	}
 	pieces, ok := r.Table.Pieces(data, from, to)
-	if ok {
-		g.queuePieces(pieces, from, to)
+	if !ok {
+		return false
 	}
-	return ok
-}
-
-// queuePieces queues the reads for the bytes [from, to) of a range.
-func (g *gather) queuePieces(pieces []retained.Piece, from, to int64) {
 	if !g.verify {
 		last := len(pieces) - 1
 		pieces[0] = pieces[0].Clip(from, to)
 		pieces[last] = pieces[last].Clip(from, to)
 	}
+	if g.shared != nil && !r.Set.Erasing {
+		reader := chunkcache.Reader{
+			TP: g.segment.TP(), Segment: g.segment.Base, Pos: to, Set: r.Set.ID, Rest: retained.RestOf(data, to),
+		}
+		var pending int
+		pieces, pending = g.shared.Read(g.disk.now, &reader, pieces, g, out)
+		g.waiting += pending
+	}
+	g.queuePieces(pieces)
+	return true
+}
+
+// Fill implements chunkcache.Sink.
+func (g *gather) Fill(part retained.Piece, data []byte) { copy(g.dst[part.Pos-g.pos:], data) }
+
+// Complete implements chunkcache.Sink.
+func (g *gather) Complete(part retained.Piece, data []byte, out *event.Buf) {
+	if data == nil {
+		g.queuePieces([]retained.Piece{part})
+	}
+	g.Fill(part, data)
+	g.finishRead("", out)
+}
+
+// queuePieces queues the reads for pieces, which are in the order of their segment.
+func (g *gather) queuePieces(pieces []retained.Piece) {
 	for len(pieces) > 0 {
 		first, n := pieces[0], 1
 		for n < len(pieces) && pieces[n].Chunk == first.Chunk && pieces[n].Offset-first.Offset < gatherBytes &&

@@ -57,9 +57,12 @@ func newSharedWorld(t testing.TB) *world {
 }
 
 // appendToAll appends and flushes n batches of one record to each partition.
-func (w *world) appendToAll(n int) {
-	for i := range n * sharedPartitions {
-		tp := testTP(i % sharedPartitions)
+func (w *world) appendToAll(n int) { w.appendRounds(sharedPartitions, n) }
+
+// appendRounds is appendToAll for the given number of partitions.
+func (w *world) appendRounds(partitions, n int) {
+	for i := range n * partitions {
+		tp := testTP(i % partitions)
 		if w.store.Get(tp) == nil {
 			w.do(op{kind: "create", tp: tp})
 		}
@@ -68,7 +71,7 @@ func (w *world) appendToAll(n int) {
 		}
 		p := w.store.Get(tp)
 		w.do(op{kind: "append", tp: tp, batch: w.batch(&modelLog{base: p.Log().End(), epochs: p.Log().Epochs()}, 9000)})
-		if i%sharedPartitions < sharedPartitions-1 {
+		if i%partitions < partitions-1 {
 			continue
 		}
 		for w.turn(); !p.Settled(); {
@@ -114,6 +117,47 @@ func TestRetain_WritesBatchesOnceAndOnlyIfAllowed(t *testing.T) {
 			t.Errorf("retention allowed: %t; %d%% of the bytes were copied", allowed, share)
 		}
 		w.stop()
+	}
+}
+
+// checkCostAfterLargeBatches returns an error if small batches are copied because their partitions had large ones before.
+func checkCostAfterLargeBatches(t testing.TB) error {
+	w := retainingWorld(t, 1)
+	c := &w.cfg
+	c.MaxFrame, c.SegmentBytes, c.ChunkSize, c.DirectBytes, c.DirectWrites = 128<<10, 64<<20, 256<<10, 32<<10, 4
+	w.recoverWithCrashes()
+	w.appendToAll(1)
+	for i := range 70 * sharedPartitions {
+		p := w.store.Get(testTP(i % sharedPartitions))
+		for w.store.AppendCapacity() < 61_000 {
+			w.step()
+		}
+		w.do(op{kind: "append", tp: p.tp, batch: w.batch(&modelLog{base: p.Log().End(), epochs: p.Log().Epochs()}, 60_000)})
+		for w.turn(); !p.Settled(); {
+			w.step()
+		}
+	}
+	if f := w.store.Get(testTP(0)).active(); f.Length()-f.Size() < 2<<20 {
+		w.fatal("a segment of %d bytes has a file of %d, want 2 MiB more", f.Size(), f.Length())
+	}
+	w.appendToAll(120)
+	copied := int64(0)
+	w.disk.watch = func(e *event.Effect) {
+		if e.Op == event.OpWriteFile && e.File.Kind == event.FileSegment {
+			copied += e.Length
+		}
+	}
+	w.appendToAll(120)
+	w.verify()
+	if share := copied * 100 / (120 * sharedPartitions * 9000); share >= 30 {
+		return fmt.Errorf("%d%% of the bytes were copied, want less than 30%%, as in a new store", share)
+	}
+	return nil
+}
+
+func TestRetain_CostsTheSameAfterLargeBatches(t *testing.T) {
+	if err := checkCostAfterLargeBatches(t); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -158,7 +158,11 @@ func (rw *Rewriter) register(what string, memory *event.Buffer, size int64) even
 
 // Commit finishes the new segment, substitutes it for the sealed segments with the same offsets, and sets the log's
 // compaction state. Reads in flight start again.
-func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
+//
+// If erase is set, the copies that retained chunks have of the old segments get the deadline RetainConfig.MaxAge, which
+// makes the store move the other records in those chunks. Otherwise they get it with the next such removal from the new
+// segment.
+func (rw *Rewriter) Commit(state log.Compaction, erase bool, out *event.Buf) RewriteStatus {
 	if status := rw.write(int64(len(rw.job.pending)), out); status != RewriteDone {
 		return status
 	}
@@ -193,7 +197,7 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	p.markBusy(f) // to save its index
 	rw.disk.noteObsoleteFiles()
 	rw.ckpt.eraser.noteRemoval()
-	rw.writer.retain.noteRemoval(old...)
+	rw.writer.retain.noteReplacement(f, old, erase)
 	rw.segments.enqueue(p)
 	rw.job = nil
 	return RewriteDone

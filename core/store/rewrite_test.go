@@ -19,7 +19,7 @@ func TestRewrite_WaitsForRemovalOfOldDirectory(t *testing.T) {
 	rw.Roll(p, &w.out)
 	rw.Begin(p, 0)
 	rw.Add(w.model()[tp].batches[0])
-	for rw.Commit(log.Compaction{}, &w.out) != RewriteDone {
+	for rw.Commit(log.Compaction{}, true, &w.out) != RewriteDone {
 		for _, e := range w.out.Effects() {
 			if e.File.Kind == event.FileSegment && e.File.TP() == tp && w.store.parts.hasPendingDeletion(tp) {
 				t.Fatalf("%v of %s precedes the removal of the old directory", e.Op, e.File.Path())
@@ -60,7 +60,7 @@ func TestRewrite_KeepsUnwrittenBatchesOfEarlierSegments(t *testing.T) {
 	rw.Begin(p, second.BaseOffset())
 	rw.Add(second)
 	state := log.Compaction{Compaction: event.Compaction{Rewritten: second.NextOffset()}}
-	for steps := 0; rw.Commit(state, &w.out) != RewriteDone; steps++ {
+	for steps := 0; rw.Commit(state, true, &w.out) != RewriteDone; steps++ {
 		if steps == 100 {
 			finishSlowOp(&w.out)
 		}

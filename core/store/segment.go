@@ -45,7 +45,6 @@ type segmentFile struct {
 
 	createSeq    uint64 // frame of the create or roll entry; must be durable before the file is created
 	wantsDirect  bool   // create the file early, for direct writes
-	wroteDirect  bool   // since the last checkpoint that deferred write-behind
 	dirSynced    bool   // the directory entry is durable
 	exists       bool
 	busy         bool  // an operation is in flight

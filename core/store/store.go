@@ -123,11 +123,12 @@ func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 
 // NextDeadline returns when OnTick must next be called.
 func (s *Store) NextDeadline() event.Time {
-	if s.state == Ready && s.reader.cache.evictionDue { // Followers read after the store's turn has ended.
-		return s.now
-	}
-	return min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline(), s.mover.nextDeadline(),
+	due := min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline(), s.mover.nextDeadline(),
 		s.patcher.recheck.nextDeadline())
+	if s.state == Ready { // Followers read after the store's turn has ended.
+		due = min(due, max(s.reader.cache.nextEviction(), s.now))
+	}
+	return due
 }
 
 func (s *Store) nextWriteDeadline() event.Time {
@@ -201,7 +202,7 @@ func (s *Store) advance(out *event.Buf) {
 	} else {
 		s.disk.check.run(&s.disk, out)
 	}
-	if s.reader.cache.evictionDue || s.state == Stopped {
+	if s.now >= s.reader.cache.nextEviction() || s.state == Stopped {
 		s.reader.cache.evict(out)
 	}
 	if s.indexes.cache.exceedsLimit() {

@@ -15,7 +15,7 @@ type Usage struct {
 
 // Usage returns the current usage. It visits every batch and index entry in memory.
 func (s *Store) Usage() Usage {
-	u := Usage{ReadExcess: s.reader.maxExcess}
+	u := Usage{ReadExcess: s.reader.maxExcess, CacheBytes: s.reader.cache.chunks.Held()}
 	seen := map[*event.Buffer]bool{}
 	for _, p := range s.Partitions() {
 		for _, b := range p.tail.live() {

@@ -37,7 +37,7 @@ func (s *Store) wire() {
 	}
 	s.reader = logReader{
 		env: &s.env, disk: &s.disk, parts: &s.parts, segments: &s.segments, indexes: &s.indexes,
-		ckpt: &s.ckpt, cache: readCache{env: &s.env},
+		ckpt: &s.ckpt, cache: readCache{env: &s.env, chunks: s.disk.newChunkCache()},
 	}
 	s.scrub = scrubber{
 		env: &s.env, disk: &s.disk, parts: &s.parts, writer: &s.writer, segments: &s.segments,
@@ -46,7 +46,10 @@ func (s *Store) wire() {
 	s.rewriter = Rewriter{
 		env: &s.env, disk: &s.disk, direct: &s.direct, writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt,
 	}
-	s.retain = retainer{env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, mover: &s.mover}
+	s.retain = retainer{
+		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, mover: &s.mover, segments: &s.segments,
+		policy: s.cfg.retentionPolicy(),
+	}
 	s.mover = consolidator{
 		env: &s.env, disk: &s.disk, parts: &s.parts, retain: &s.retain, segments: &s.segments, ckpt: &s.ckpt,
 		dueAt: event.Never,

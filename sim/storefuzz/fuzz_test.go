@@ -22,6 +22,7 @@ var witnesses = []string{
 	"store/chunk-recycled", "store/chunks-removed", "store/range-moved", "store/read-chunks", "store/segment-reused",
 	"store/excess-blocks-removed", "store/segments-replaced", "store/read-restarted", "store/scrub-ended-a-round",
 	"store/slot-corrupt", "store/checkpoint-mirror-corrupt", "store/set-split", "store/read-merged-set",
+	"store/window-shared",
 }
 
 func TestFuzzStore(t *testing.T) {

@@ -203,7 +203,7 @@ func (f *fuzzer) advanceReplacement() {
 	if r.next == r.end {
 		state := p.Log().Compaction()
 		state.Rewritten = max(state.Rewritten, r.end)
-		status = rewriter.Commit(state, &f.out)
+		status = rewriter.Commit(state, r.base%2 == 0, &f.out)
 	}
 	switch status {
 	case store.RewriteNoSpace:

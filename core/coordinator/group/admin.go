@@ -76,6 +76,7 @@ func (c *Coordinator) deleteGroup(req *event.DeleteGroup) event.Code {
 		return event.CodeNonEmptyGroup
 	}
 	g.delete()
+	c.runtime.RequestErasure()
 	return event.CodeNone
 }
 

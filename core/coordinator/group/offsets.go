@@ -224,7 +224,7 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 
 	g.followRenames()
 	subscribed, known := g.membership.subscriptions()
-	reply := &event.GroupReply{}
+	reply, deleted := &event.GroupReply{}, false
 	for _, requested := range req.Topics {
 		topic := c.topic(requested.MetadataTopic)
 		for _, partition := range requested.Partitions {
@@ -238,10 +238,14 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 				removed := g.offsets.remove(topic.Name, partition)
 				if removed || g.staged.has(topic.Name, partition) {
 					g.writeOffsetTombstone(topic.Name, partition)
+					deleted = true
 				}
 			}
 			reply.Items = append(reply.Items, code)
 		}
+	}
+	if deleted {
+		c.runtime.RequestErasure()
 	}
 	return reply
 }

@@ -186,7 +186,11 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 		}
 	}
 
+	before := len(g.states)
 	g.deleteStatesIf(func(tp event.TP) bool { return deleted[tp.Topic] })
+	if len(g.states) < before {
+		g.group.runtime.RequestErasure()
+	}
 	return reply
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -41,6 +42,8 @@ type Pass struct {
 	Range
 	Work    int64 // bytes processed so far, after decompression
 	Removed int64 // records removed so far
+	// ErasureRequested is set once Scan has found event.ErasureKey.
+	ErasureRequested bool
 	// Aborted must include the transaction of the next batch for Scan or Filter, if that was aborted.
 	Aborted producer.Aborted
 
@@ -93,6 +96,7 @@ func (p *Pass) Scan(b record.Batch) error {
 		if !p.keys.put(r.Key, offset) {
 			p.End = offset
 		}
+		p.ErasureRequested = p.ErasureRequested || string(r.Key) == event.ErasureKey
 	})
 }
 

@@ -58,6 +58,9 @@ type Extent struct {
 // Len returns the number of chunks.
 func (x Extent) Len() int { return len(x.chunks) }
 
+// Prefix returns the first n chunks of x.
+func (x Extent) Prefix(n int) Extent { return Extent{x.chunks[:n]} }
+
 // Frames returns the sequence numbers [first, end) of the frames in x, which must not be empty.
 func (x Extent) Frames() (first, end uint64) {
 	return x.chunks[0].last + 1 - uint64(len(x.chunks[0].bodies)), x.chunks[len(x.chunks)-1].last + 1

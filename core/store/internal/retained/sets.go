@@ -75,6 +75,7 @@ type Set struct {
 	RemovedAt event.Time
 
 	Index      []byte     // one copy of the index until the file is written, and then nil
+	Erasing    bool       // zeros are being written after the frames of its chunks, so only its batches may be read
 	Readers    int        // reads in flight
 	Unsaved    bool       // it has lost bytes that the newest checkpoint image still refers to
 	SavedBy    uint64     // generation of the checkpoint that records the set in its present state

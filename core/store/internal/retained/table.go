@@ -70,3 +70,33 @@ func (p Piece) Clip(from, to int64) Piece {
 	p.Offset += skipped
 	return p
 }
+
+// Rest describes the pieces of a range that follow a read.
+type Rest struct {
+	Chunks        []int64 // that hold them, in the order of the segment
+	Offset        int64   // of the first piece in the first chunk
+	BytesPerChunk int64   // that the whole range has in each of its chunks, on average
+}
+
+// RestOf returns the Rest from byte pos of the segment on, given table bytes that Table.Pieces has accepted.
+func RestOf(data []byte, pos int64) (rest Rest) {
+	le := binary.LittleEndian
+	start := int64(le.Uint64(data))
+	end, chunks, last := start, int64(0), int64(-1)
+	for data = data[tableHeaderSize:]; len(data) > 0; data = data[pieceSize:] {
+		chunk := int64(le.Uint32(data))
+		end += int64(le.Uint32(data[8:]))
+		if end > pos && len(rest.Chunks) == 0 {
+			rest.Offset = int64(le.Uint32(data[4:]))
+		}
+		if end > pos && (len(rest.Chunks) == 0 || chunk != last) {
+			rest.Chunks = append(rest.Chunks, chunk)
+		}
+		if chunk != last {
+			chunks++
+		}
+		last = chunk
+	}
+	rest.BytesPerChunk = (end - start) / chunks
+	return rest
+}
