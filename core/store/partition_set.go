@@ -39,6 +39,16 @@ func (ps *partitionSet) hasPendingDeletion(tp event.TP) bool {
 	return false
 }
 
+// segmentBytes returns the total size of the segments of all logs.
+func (ps *partitionSet) segmentBytes() (n int64) {
+	for _, p := range ps.live {
+		for _, f := range p.files {
+			n += f.Size()
+		}
+	}
+	return n
+}
+
 // pruneDeletions forgets finished deletions whose entries are in frames below seq.
 func (ps *partitionSet) pruneDeletions(seq uint64) {
 	ps.deleted = slices.DeleteFunc(ps.deleted, func(g *pendingDeletion) bool {
@@ -113,10 +123,10 @@ func (ps *partitionSet) checkInvariants() {
 				invariant.Violated("S-25: segment %d of %s-%d is file %d of %d, and sealed is %t",
 					f.base, p.tp.Topic, p.tp.Partition, i+1, len(p.files), f.sealed)
 			}
-			unwritten += f.size - f.written
-			if f.written > f.size || f.durable > f.size || ps.state == Ready && f.written > f.durable {
+			unwritten += f.Unwritten()
+			if ps.state == Ready && f.Written() > f.Durable() {
 				invariant.Violated("S-4: segment %d of %s-%d: written %d, durable %d, size %d",
-					f.base, p.tp.Topic, p.tp.Partition, f.written, f.durable, f.size)
+					f.base, p.tp.Topic, p.tp.Partition, f.Written(), f.Durable(), f.Size())
 			}
 		}
 	}

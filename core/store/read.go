@@ -55,7 +55,7 @@ func (lr *logReader) read(r Read, out *event.Buf) (done ReadDone, now bool) {
 	if r.From >= r.To {
 		return ReadDone{Read: r}, true
 	}
-	if batches := p.tail.fromOffset(r.From); len(batches) > 0 && len(p.damage) == 0 && !batches[0].file.unresolved {
+	if batches := p.tail.fromOffset(r.From); len(batches) > 0 && len(p.damage) == 0 && !batches[0].file.Unresolved() {
 		return lr.readTail(p, r, batches, out), true
 	}
 	x := &readOp{request: r, version: p.logVersion()}
@@ -148,6 +148,7 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		w.deletedFrom = x.request.From
 	}
 	w.want = min(max(x.request.Bytes, 0)+s.cfg.IndexInterval+record.HeaderSize, s.cfg.MaxReadBytes)
+	w.shares = true
 	w.cached = x.request.Cached && s.cache.isEnabled() && len(p.damage) == 0
 	if x.request.Cached && (!x.request.Beyond || p.tail.containing(x.request.From) == nil) {
 		p.cacheUntil = s.now + s.cfg.CacheReadAge // a follower that keeps up never needs the cache

@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/chunkcache"
 )
 
 // cursor iterates over a partition's batches in order and passes each to visit. Reads, timestamp lookups, scrubbing
@@ -33,6 +34,7 @@ type cursor struct {
 	narrow        bool          // a large read failed, so read from one mark to the next
 	memory        *event.Buffer // backs the batch being visited; nil if garbage collected
 	cached        bool          // use and fill the read cache
+	shares        bool          // share reads of retained chunks with the readers of other partitions
 	span          *span         // has the batch being visited, if that is from the read cache
 	head          []byte        // if not nil, it takes the place of segmentFile.head
 	visit         func(b record.Batch, base, pos int64) (more bool)
@@ -73,11 +75,11 @@ func (c *cursor) run(out *event.Buf) {
 			return
 		}
 		f := c.p.file(c.base)
-		if f == nil || f.unresolved {
+		if f == nil || f.Unresolved() {
 			c.done(c, cursorInvalidated, out)
 			return
 		}
-		if c.pos >= f.size {
+		if c.pos >= f.Size() {
 			if !c.nextSegment() {
 				c.done(c, cursorDone, out)
 				return
@@ -146,12 +148,12 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	end := c.planRead(f)
 	disk := max(min(end, f.readableEnd()), c.pos)
 	var head []byte
-	if low := max(disk, floorBlock(f.written)); end > disk && len(f.head) > 0 {
-		block := f.head
+	if low := max(disk, floorBlock(f.Written())); end > disk && len(f.Head()) > 0 {
+		block := f.Head()
 		if len(c.head) == len(block) {
 			block = c.head
 		}
-		head = slices.Clone(block[low-floorBlock(f.written) : min(end-floorBlock(f.written), int64(len(block)))])
+		head = slices.Clone(block[low-floorBlock(f.Written()) : min(end-floorBlock(f.Written()), int64(len(block)))])
 	}
 	if f.patching || disk+int64(len(head)) < end && f.busy {
 		if s.state == ReadOnly {
@@ -181,7 +183,7 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 	low := floorBlock(c.pos)
 	memory := s.cfg.Alloc(int(max(ceilBlock(disk), disk+int64(len(head))) - low))
 	file := s.path(c.p, event.FileSegment, f.base)
-	s.disk.readInto(memory.Bytes, file, c.pos, disk, func(data []byte, reason string, out *event.Buf) {
+	then := func(data []byte, reason string, out *event.Buf) {
 		defer out.Drop(memory)
 		s.unpin(c.p, f)
 		if c.yields && s.state == Ready {
@@ -211,7 +213,23 @@ func (c *cursor) read(f *segmentFile, out *event.Buf) {
 		c.memory = memory
 		data = memory.Bytes[c.pos-low : disk-low+int64(copy(memory.Bytes[disk-low:], head))]
 		c.consume(data, f, out)
-	}, out)
+	}
+	s.disk.readShared(c.sharedReads(), memory.Bytes, file, c.pos, disk, then, out)
+}
+
+// sharedReads returns the cache through which the next read goes, or nil. A retry goes to the disk, because the cache
+// may have kept the result of a bad read.
+func (c *cursor) sharedReads() *chunkcache.Cache {
+	retry := c.tries > 0 || c.narrow
+	if mutant.Enabled(mutant.RetryUsesWindow) {
+		retry = false
+	}
+	if !c.shares || retry || !c.reader.cache.isEnabled() {
+		return nil
+	}
+	chunks := c.reader.cache.chunks
+	chunks.SetLimit(c.reader.cfg.CacheBytes / chunkCacheShare)
+	return chunks
 }
 
 // consume verifies and delivers the complete batches in data. An incomplete last batch is fetched by the next read.
@@ -256,7 +274,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 		c.continueRead(need, out)
 		return
 	}
-	if need <= int64(len(data)) || need > f.size-c.pos || need <= c.want && int64(len(data)) < c.want {
+	if need <= int64(len(data)) || need > f.Size()-c.pos || need <= c.want && int64(len(data)) < c.want {
 		c.handleBadRead(fmt.Sprintf("incomplete batch: expected %d bytes, found %d", need, len(data)), out)
 		return
 	}

@@ -37,7 +37,8 @@ type rewrite struct {
 	p       *Partition
 	file    *segmentFile // listed in p.obsolete until the commit, so that abandoning it needs no other cleanup
 	log     *log.Log     // has the new segment as its only one
-	pending []byte       // bytes from file.written on
+	written int64        // bytes submitted to the file
+	pending []byte       // bytes from there on
 	noSpace bool
 }
 
@@ -123,12 +124,13 @@ func (rw *Rewriter) write(n int64, out *event.Buf) RewriteStatus {
 		memory := rw.cfg.Alloc(int(ceilBlock(n)))
 		data := memory.Bytes[:ceilBlock(n)]
 		clear(data[copy(data, x.pending[:n]):])
-		out.WriteFile(rw.register("write", memory, ceilBlock(n)), name, f.written, data, false)
+		out.WriteFile(rw.register("write", memory, ceilBlock(n)), name, x.written, data, false)
 		x.pending = x.pending[:copy(x.pending, x.pending[n:])]
-		f.written, f.length = f.written+n, f.written+ceilBlock(n)
-	case f.length > f.written:
-		f.length = f.written
-		out.TruncateFile(rw.register("truncate", nil, 0), name, f.length)
+		x.written += n
+		f.SetLength(ceilBlock(x.written))
+	case f.Length() > x.written:
+		f.SetLength(x.written)
+		out.TruncateFile(rw.register("truncate", nil, 0), name, f.Length())
 	default:
 		return RewriteDone
 	}
@@ -156,7 +158,11 @@ func (rw *Rewriter) register(what string, memory *event.Buffer, size int64) even
 
 // Commit finishes the new segment, substitutes it for the sealed segments with the same offsets, and sets the log's
 // compaction state. Reads in flight start again.
-func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
+//
+// If erase is set, the copies that retained chunks have of the old segments get the deadline RetainConfig.MaxAge, which
+// makes the store move the other records in those chunks. Otherwise they get it with the next such removal from the new
+// segment.
+func (rw *Rewriter) Commit(state log.Compaction, erase bool, out *event.Buf) RewriteStatus {
 	if status := rw.write(int64(len(rw.job.pending)), out); status != RewriteDone {
 		return status
 	}
@@ -166,7 +172,7 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	if slices.ContainsFunc(old, func(f *segmentFile) bool { return f.busy || f.awaited || !f.reachedTarget() }) {
 		return RewritePending
 	}
-	if slices.ContainsFunc(p.busy, func(f *segmentFile) bool { return f.base < g.Base && f.written < f.size }) {
+	if slices.ContainsFunc(p.busy, func(f *segmentFile) bool { return f.base < g.Base && f.Written() < f.Size() }) {
 		return RewritePending // The tail is about to drop the batches of the earlier segments too.
 	}
 	out.Hit("store/segments-replaced")
@@ -184,14 +190,14 @@ func (rw *Rewriter) Commit(state log.Compaction, out *event.Buf) RewriteStatus {
 	p.log.Replace(g, state)
 	p.replacements++
 
-	f.size, f.durable, f.submitted, f.target = g.Size, g.Size, g.Size, g.Size
+	f.Adopt(g.Size)
 	f.sealed, f.exact, f.keepUntil = true, true, 0
 	p.obsolete = slices.DeleteFunc(p.obsolete, func(o *segmentFile) bool { return o == f })
 	p.files = slices.Insert(p.files, first, f)
 	p.markBusy(f) // to save its index
 	rw.disk.noteObsoleteFiles()
 	rw.ckpt.eraser.noteRemoval()
-	rw.writer.retain.noteRemoval(old...)
+	rw.writer.retain.noteReplacement(f, old, erase)
 	rw.segments.enqueue(p)
 	rw.job = nil
 	return RewriteDone
