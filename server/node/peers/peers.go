@@ -128,8 +128,8 @@ const (
 	warnTimeout     = "broker does not respond: check its load, its disk and the network"
 	warnInvalid     = "broker sent an invalid response: check that the address is its inter-broker listener"
 	warnWrongBroker = "another broker responds at the address: check controller.quorum.voters and the name servers"
-	warnRefused     = "broker closed the connection without accepting it: check its log, address and release; " +
-		api.OlderBrokerRemedy
+	warnRefused     = "broker closed the connection without accepting it: it may have just stopped. If this " +
+		"repeats, check its log, address and release; " + api.OlderBrokerRemedy
 )
 
 // logFailure logs a warning about a peer, unless it repeats the previous one.
