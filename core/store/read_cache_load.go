@@ -108,7 +108,11 @@ func (lr *logReader) readAhead(c *cursor, size int64, out *event.Buf) {
 	rc, f := &lr.cache, c.p.file(c.base)
 	size = min(size, lr.cfg.MaxReadBytes)
 	limit := min(f.readableEnd(), c.p.tail.firstPos(f, f.Size()))
-	for pos := c.pos; pos < min(c.pos+readAheadDepth*size, limit); {
+	depth := int64(readAheadDepth)
+	if len(f.Ranges().Overlapping(c.pos, c.pos+size)) > 0 { // Each such read spans far more of the chunks than its size.
+		depth = 1
+	}
+	for pos := c.pos; pos < min(c.pos+depth*size, limit); {
 		if x := f.cached.at(pos); x != nil {
 			pos = x.end()
 			continue

@@ -55,7 +55,7 @@ func (d *diskIO) newChunkCache() *chunkcache.Cache {
 		}, out)
 	}
 	return chunkcache.New(chunkcache.Config{
-		WindowBytes: ceilBlock(d.cfg.MaxReadBytes / 2), ChunkSize: d.cfg.ChunkSize, SetBytes: d.cfg.checkpointBytes(),
+		WindowBytes: ceilBlock(d.cfg.MaxReadBytes), ChunkSize: d.cfg.ChunkSize, SetBytes: d.cfg.checkpointBytes(),
 		MinPercent: int64(d.cfg.Retain.Percent) * sharedReadPercent / 100, Load: load,
 	})
 }

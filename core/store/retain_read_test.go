@@ -17,7 +17,7 @@ func newReplayWorld(t testing.TB, cacheBytes int64) *world {
 	w := retainingWorld(t, 1)
 	c := &w.cfg
 	c.ChunkSize, c.MaxFrame, c.SegmentBytes, c.Retain.Percent = 512<<10, 256<<10, 8<<20, 70
-	c.MaxReadBytes, c.CacheBytes, c.MaxReads = 256<<10, cacheBytes, 0
+	c.MaxReadBytes, c.CacheBytes, c.MaxReads = 128<<10, cacheBytes, 0
 	w.recoverWithCrashes()
 	w.appendRounds(replayPartitions, 160)
 	w.stop()
