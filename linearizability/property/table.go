@@ -341,7 +341,7 @@ var table = []Property{
 			"node had applied."},
 	{Name: TopicLinearizability, KillsMutants: true,
 		Statement: "Topic creations and deletions are linearizable across brokers."},
-	{Name: QuorumElection,
+	{Name: QuorumElection, KillsMutants: true,
 		Statement: "If all voters are up and connected, the quorum has a leader within 15 seconds."},
 
 	{Name: LogStructure, Class: Invariant, KillsMutants: true,
