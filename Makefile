@@ -20,7 +20,7 @@ GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs docs-check dist clean
-.PHONY: fuzz-components invariants licenses reproducible
+.PHONY: race-short mutant-plans fuzz-components invariants licenses reproducible
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -84,6 +84,10 @@ NOT_RACED = /(core|sim|linearizability|docs)(/|$$)|/systest/[a-z0-9]+$$$(if $(is
 race: build ## run the concurrent packages with the race detector
 	CGO_ENABLED=1 TEST_SIZE=ci $(GOTEST) -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '$(NOT_RACED)')
 
+# These packages have the goroutines of a broker: its connections, its loops, its buffers and its disks.
+race-short: build ## run the broker's own concurrent packages with the race detector, as CI does
+	CGO_ENABLED=1 TEST_SIZE=short $(GOTEST) -race -short ./server/node/... ./server/diskloop/... ./io_uring/ring
+
 # The linter's cache holds absolute paths under keys that -trimpath makes equal in all checkouts. With a shared cache it
 # would look for nolint comments in another checkout, which may be gone.
 lint: export GOLANGCI_LINT_CACHE = $(shell $(GO) env GOCACHE)-lint/$(subst /,_,$(CURDIR))
@@ -102,6 +106,9 @@ invariants: ## run the tests of the core and the simulator with expensive invari
 	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/storefuzz ./sim/highwatertest) \
 		./cmd/highwater/internal/simtool
 	$(GOTEST) -tags mutants -run TestMutants ./sim/capacity
+
+mutant-plans: ## check that each saved plan kills its mutant, as CI does
+	TEST_SIZE=ci $(GOTEST) -timeout 30m -tags mutants -run '^TestMutants' ./sim/regress
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	$(GO) build -tags mutants -o $(BIN)-mutants ./cmd/highwater
