@@ -80,20 +80,20 @@ func (g *Guard) Screen(im *metadata.Image, client *event.Identity, req event.Req
 	return d
 }
 
-// CheckFetch calls deny with the index and the error of each partition that client may not read.
+// CheckFetch calls deny with the index and the error of each of n partitions that client may not read.
 func (g *Guard) CheckFetch(
-	im *metadata.Image, client *event.Identity, parts []event.FetchPartition, out *event.Buf,
+	im *metadata.Image, client *event.Identity, n int, part func(int) *event.FetchPartition, out *event.Buf,
 	deny func(int, event.Code),
 ) {
 	if g == nil || g.policy.exempt(client) {
 		return
 	}
 	a, code := access{g, im, client}, event.CodeNone
-	for i := range parts {
-		p := &parts[i]
-		startsTopic := i == 0 || p.ID != parts[i-1].ID || p.Name != parts[i-1].Name
+	for i := range n {
+		p := part(i)
+		startsTopic := i == 0 || p.ID != part(i-1).ID || p.Name != part(i-1).Name
 		if mutant.Enabled(mutant.ACLFetchChecksFirstID) {
-			startsTopic = i == 0 || p.Name != parts[i-1].Name
+			startsTopic = i == 0 || p.Name != part(i-1).Name
 		}
 		if startsTopic {
 			code = a.topicOrID(event.ACLRead, p.Name, p.ID).Code

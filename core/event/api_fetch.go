@@ -17,6 +17,9 @@ type Fetch struct {
 	ReadCommitted bool
 	// Throttled is set by the I/O layer if the client is over its quota. The response then has no partitions.
 	Throttled bool
+	// Spare is nil, or an earlier response that has been sent and reset. The router may use it for this response. After
+	// responding, the router refers to neither the request nor the response, so the I/O layer may use both again.
+	Spare *FetchReply
 }
 
 // Descriptor implements Request.

@@ -69,8 +69,10 @@ type ShardProduced struct {
 }
 
 // ShardWatch subscribes a fetch to the state of its partitions. The shard sends a ShardState immediately, and again
-// on each change that could complete the fetch, until ShardRead or ShardUnwatch.
+// on each change that could complete the fetch, until ShardRead or ShardUnwatch. The shard owns the message until it
+// sends State, and keeps no reference to it.
 type ShardWatch struct {
+	Lease
 	Items []ShardFetchItem
 	// MinBytes is the total over all shards that completes the fetch, or 0 if it does not wait. The shard reads to
 	// remove the Slack of its items while they could decide that.
@@ -79,6 +81,8 @@ type ShardWatch struct {
 	// or to report in any case, and Removed has the Index of those to drop. The shard reports others when they change.
 	Session int32
 	Removed []int
+	// State is the memory for the first report. The sender leaves it empty.
+	State ShardState
 }
 
 // ShardFetchItem is one partition of a fetch. Index identifies it within the request or the session.
@@ -100,6 +104,8 @@ type ShardFetchItem struct {
 // An error completes the fetch immediately.
 type ShardState struct {
 	Items []ShardFetchState
+	// Watch is set only in the first report, which returns it to its sender.
+	Watch *ShardWatch
 }
 
 // ShardFetchState is the state of one watched partition. Bytes is a lower bound on the bytes readable from the fetch
@@ -122,11 +128,15 @@ type ShardFetchState struct {
 	Preferred    NodeID
 }
 
-// ShardRead ends a watch and reads some or all of the watched partitions.
+// ShardRead ends a watch and reads some or all of the watched partitions. The shard owns the message until it sends
+// Data, and keeps no reference to it.
 type ShardRead struct {
+	Lease
 	Items []ShardGrant
 	// Internal is set if the records go to no client, so that the read need not wait for response memory.
 	Internal bool
+	// Data is the memory for the response. The sender leaves it empty.
+	Data ShardData
 }
 
 // ShardGrant is the byte budget of one partition. If Whole is set, the first batch is returned even if it exceeds
@@ -149,6 +159,8 @@ type ShardData struct {
 	// Loading is set if an item has no records because they did not arrive from remote storage in time, or because
 	// commits left no room on the link for them.
 	Loading bool
+	// Read is the request, which returns to its sender.
+	Read *ShardRead
 }
 
 // ReturnBuffers returns buffers to their owner after the response that used them was sent or discarded. A router or

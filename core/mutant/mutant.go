@@ -36,6 +36,9 @@ const (
 	BudgetPerShard              // each shard gets the whole byte limit of a fetch
 	PausedWatchMissesChanges    // a session's watch ignores the changes between two fetches
 	LateReportLost              // a change that the router learns of after its response is not reported again
+	LateReportTakenForFirst     // a fetch that watches again takes a report of its earlier watch for the first
+	SessionKeepsLocations       // a session does not locate its partitions again in a new image
+	ReadReusedBeforeResponse    // the router uses a ShardRead again while the shard has it
 	ReadIgnoresMemory           // a first batch is read although response memory is exhausted
 	BudgetByLowerBound          // a fetch is charged the least that each read may return
 	CacheChargesBatches         // the tail cache counts the bytes of batches, not of their buffers

@@ -17,6 +17,7 @@ const (
 	HealTests                        // core/controller/heal
 	ControllerTests                  // core/controller
 	BrokerTests                      // core/broker
+	RouterTests                      // core/router
 	NoDetector                       // a variant, which every test must accept
 )
 
@@ -88,6 +89,9 @@ func All() []Info {
 		{BudgetPerShard, "budget-per-shard", Simulator, ""},
 		{PausedWatchMissesChanges, "paused-watch-misses-changes", Simulator, ""},
 		{LateReportLost, "late-report-lost", Simulator, ""},
+		{LateReportTakenForFirst, "late-report-taken-for-first", RouterTests, ""},
+		{SessionKeepsLocations, "session-keeps-locations", RouterTests, ""},
+		{ReadReusedBeforeResponse, "read-reused-before-response", RouterTests, ""},
 		{BudgetByLowerBound, "budget-by-lower-bound", Simulator, ""},
 		{CacheChargesBatches, "cache-charges-batches", Simulator, ""},
 		{IndexNeverEvicted, "index-never-evicted", Simulator, ""},

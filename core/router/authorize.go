@@ -57,11 +57,8 @@ func (w *fetchWait) authorize(rt *Router, out *event.Buf, deny func(i int, code 
 		return
 	}
 	w.authorized = rt.image
-	parts := make([]event.FetchPartition, len(w.items))
-	for i := range parts {
-		parts[i] = w.items[i].part
-	}
-	rt.guard.CheckFetch(rt.image, rt.identity(w.requestID), parts, out, deny)
+	part := func(i int) *event.FetchPartition { return &w.items[i].part }
+	rt.guard.CheckFetch(rt.image, rt.identity(w.requestID), len(w.items), part, out, deny)
 }
 
 func (rt *Router) describeACLs(req *event.DescribeACLs) *event.MatchedACLs {

@@ -27,9 +27,12 @@
 //	     bounded in length and time.
 //	F-5  A fetch session reports each partition in full once, and then only when it has records, a new high watermark
 //	     or log start offset, an error, or the end of an error. The client sends only changes (KIP-227).
+//	F-6  Memory that fetches use again has one owner at a time: a message to a shard returns to the router only with
+//	     its response, and the items of a session are lent to one fetch.
 //
 // The router holds no partition state, does not order responses within a connection (net/conn does), and knows no
 // wire format.
 //
-// Start reading at router.go, then gather.go, fetch.go, fetch_budget.go, fetch_session.go and fetch_idle.go.
+// Start reading at router.go, then gather.go, fetch.go, fetch_budget.go, fetch_session.go, fetch_idle.go and
+// fetch_messages.go.
 package router

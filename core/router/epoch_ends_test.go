@@ -72,7 +72,7 @@ func TestFetch_DivergenceEndsWait(t *testing.T) {
 		if m.Items[0].LastFetchedEpoch != 3 {
 			t.Fatalf("%+v", m)
 		}
-		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{
+		s.from(e.To, requestID, &event.ShardState{Watch: &event.ShardWatch{}, Items: []event.ShardFetchState{
 			{
 				Index:         m.Items[0].Index,
 				HighWatermark: 77, LastStable: 77, LogStart: 7, Leader: event.UnknownLeader(), Diverging: true,

@@ -104,7 +104,7 @@ func TestFanIn_FetchInAnyShardOrder(t *testing.T) {
 		requestID := s.request(req)
 		watches, from := takePerShard[*event.ShardWatch](s, order)
 		for i, m := range watches {
-			state := &event.ShardState{}
+			state := &event.ShardState{Watch: m}
 			for _, item := range m.Items {
 				state.Items = append(state.Items, event.ShardFetchState{
 					Index: item.Index, Bytes: 300, HighWatermark: int64(item.TP.Partition),

@@ -1,8 +1,11 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // fetchWait is a fetch in progress. It first watches its partitions, then reads them.
@@ -11,8 +14,8 @@ type fetchWait struct {
 	session    *session          // nil for none
 	rack       string            // of the client
 	full       bool              // not an incremental fetch
-	items      []fetchItem       // in budget order; without the session's idle partitions
-	positions  map[int]int       // in items, by ShardFetchItem.Index; nil without a session, when the two are equal
+	items      []*fetchItem      // without the session's idle partitions; in budget order unless unsorted is set
+	unsorted   bool              // an idle partition has been appended
 	reply      *event.FetchReply // gets its partitions when the watching ends
 	min        int64             // readable bytes that complete the wait
 	max        int64             // response size limit in bytes
@@ -38,13 +41,15 @@ const (
 	readSent                    // ShardRead sent
 )
 
-// fetchItem is one partition of a fetch.
+// fetchItem is one partition of a fetch. The fetch that has the watches of a session uses the session's items.
 type fetchItem struct {
 	part   event.FetchPartition
 	cached *sessionPart // nil without a session
 	at     location
 	want   event.ShardFetchItem
 	state  event.ShardFetchState
+
+	position int // in fetchWait.items and in the response, once the watching has ended
 }
 
 // fetch starts watching the requested partitions. An error on one partition ends the wait, but the others still
@@ -59,11 +64,14 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		return
 	}
 	w := &fetchWait{
-		requestID: t, session: s, full: req.Session.Step != event.SessionNext, reply: &event.FetchReply{},
+		requestID: t, session: s, full: req.Session.Step != event.SessionNext, reply: req.Spare,
 		max:      min(int64(max(req.MaxBytes, 0)), rt.cfg.Settings.Int64(metadata.FetchMaxBytes)),
 		shards:   make([]watchState, rt.cfg.Shards),
 		waitDone: req.MaxWaitMs <= 0 || req.MinBytes <= 0,
 		rack:     req.Rack,
+	}
+	if w.reply == nil {
+		w.reply = &event.FetchReply{}
 	}
 	w.min, w.expired = min(int64(max(req.MinBytes, 0)), w.max), req.MaxWaitMs <= 0
 	w.listItems(rt, now, req, out)
@@ -72,6 +80,9 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 	w.deadline = now + req.Descriptor().Timeout
 	if w.waitDone { // Without a long poll, the fetch waits only for the shards' first reports.
 		w.min, w.deadline = 0, event.Never
+	}
+	if w.keepsWatches() {
+		s.dropRemoved(rt, w)
 	}
 	w.watch(rt, out)
 	if w.unreported == 0 {
@@ -82,39 +93,51 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 	rt.purgatory.Park(t, w.deadline, w)
 }
 
-// listItems sets the partitions of w, which are not resolved yet.
+// listItems sets the partitions of w.
 func (w *fetchWait) listItems(rt *Router, now event.Time, req *event.Fetch, out *event.Buf) {
-	wanted, repeats := req.Partitions, false
+	wanted := req.Partitions
 	if w.full { // a session's partitions are distinct
-		wanted, repeats = mergeRepeated(wanted)
-	}
-	if repeats {
-		w.reply.Named = wanted
-	}
-	if w.session == nil {
-		w.items = make([]fetchItem, len(wanted))
-		for i := range wanted {
-			w.items[i].part, w.items[i].want.Index = wanted[i], i
+		w.reply.Named = mergeRepeated(wanted)
+		if w.reply.Named != nil {
+			wanted = w.reply.Named
 		}
-		return
 	}
-	listed := w.session.beginFetch(rt, now, w, req, out)
-	w.items = make([]fetchItem, len(listed))
-	for i, p := range listed {
-		w.items[i].part, w.items[i].cached, w.items[i].want.Index = p.want, p, p.index
+	switch s := w.session; {
+	case s == nil:
+		w.items = newItems(len(wanted))
+		for i, item := range w.items {
+			item.part = wanted[i]
+		}
+	case s.watch.fetch != nil: // The earlier fetch has the session's items and watches, so w gets its own.
+		out.Hit("router/session-pipelined")
+		s.watch.imageSeq = 0
+		w.items = newItems(len(s.parts))
+		for i, p := range slices.SortedFunc(slices.Values(s.parts), compareParts) {
+			w.items[i].part, w.items[i].cached = p.want, p
+		}
+	default:
+		s.beginFetch(rt, now, w, req, out)
 	}
-	w.indexItems()
 }
 
-// resolve authorizes and locates the partitions.
+// newItems returns n items that belong to one fetch, and are identified by their positions.
+func newItems(n int) []*fetchItem {
+	memory, items := make([]fetchItem, n), make([]*fetchItem, n)
+	for i := range items {
+		items[i] = &memory[i]
+		items[i].want.Index = i
+	}
+	return items
+}
+
+// resolve authorizes the partitions, and locates those that an earlier fetch of the session has not.
 func (w *fetchWait) resolve(rt *Router, req *event.Fetch, out *event.Buf) {
 	w.authorize(rt, out, func(i int, code event.Code) {
 		w.items[i].at = location{code: code, leader: event.UnknownLeader()}
 	})
-	for i := range w.items {
-		item := &w.items[i]
+	for _, item := range w.items {
 		p := &item.part
-		if item.at.code == event.CodeNone {
+		if item.at.code == event.CodeNone && item.at.topic == "" {
 			item.at = rt.locateForFetch(p, req.Rack)
 		}
 		if item.at.code != event.CodeNone {
@@ -126,53 +149,52 @@ func (w *fetchWait) resolve(rt *Router, req *event.Fetch, out *event.Buf) {
 			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: item.at.inRack,
 			RackReplicas: item.at.rackReplicas, ReadCommitted: req.ReadCommitted,
 		}
-		if w.keepsWatches() {
-			item.cached.item = *item
+	}
+}
+
+// item returns the item with the given ShardFetchItem.Index. It may be an idle one of the session.
+func (w *fetchWait) item(index int) *fetchItem {
+	if w.hasSessionItems() {
+		return w.session.watch.byIndex[index]
+	}
+	return w.items[index]
+}
+
+// watch asks the shards to report the state of the partitions. That includes each shard that has only idle partitions,
+// because the fetch must not miss a change that happened before it arrived.
+func (w *fetchWait) watch(rt *Router, out *event.Buf) {
+	for _, item := range w.items {
+		if item.at.code == event.CodeNone {
+			m := rt.watches.to(item.at.shard, w)
+			m.Items = append(m.Items, item.want)
 		}
 	}
-}
-
-// item returns the item with the given ShardFetchItem.Index, or nil.
-func (w *fetchWait) item(index int) *fetchItem {
-	if w.session == nil {
-		return &w.items[index]
-	}
-	if i, ok := w.positions[index]; ok {
-		return &w.items[i]
-	}
-	return nil
-}
-
-// watch asks the shards to report the state of the partitions.
-func (w *fetchWait) watch(rt *Router, out *event.Buf) {
-	messages := make([]*event.ShardWatch, rt.cfg.Shards)
-	for i := range w.items {
-		item := &w.items[i]
-		if item.at.code != event.CodeNone {
+	for shard := range w.shards {
+		if w.keepsWatches() && w.session.watch.shards.has(shard) {
+			rt.watches.to(shard, w)
+		}
+		m := rt.watches.takeUnsent(shard)
+		if m == nil {
 			continue
 		}
-		if messages[item.at.shard] == nil {
-			messages[item.at.shard] = &event.ShardWatch{MinBytes: w.min}
+		m.MinBytes = w.min
+		if w.keepsWatches() {
+			m.Session = w.session.id
+			w.session.watch.shards.add(shard)
 		}
-		messages[item.at.shard].Items = append(messages[item.at.shard].Items, item.want)
-	}
-	if w.keepsWatches() {
-		w.session.extendWatches(messages, w.min)
-	}
-	for s, m := range messages {
-		if m != nil {
-			w.shards[s] = watchSent
-			w.unreported++
-			out.SendMachine(rt.shard(s), w.requestID, m)
-		}
+		w.shards[shard] = watchSent
+		w.unreported++
+		out.SendMachine(rt.shard(shard), w.requestID, m)
 	}
 }
 
 // fillReply gives the response an entry for each item, with the state that its shard has reported.
 func (w *fetchWait) fillReply(out *event.Buf) {
-	w.reply.Partitions = event.NewFetchReply(len(w.items), event.CodeNone).Partitions
-	for i := range w.items {
-		item, r := &w.items[i], &w.reply.Partitions[i]
+	w.reply.Partitions = slices.Grow(w.reply.Partitions[:0], len(w.items))[:len(w.items)]
+	for i, item := range w.items {
+		item.position = i
+		r := &w.reply.Partitions[i]
+		*r = event.FetchPartitionReply{HighWatermark: -1, LastStable: -1, LogStart: -1}
 		if item.at.code != event.CodeNone {
 			r.Code, r.Leader = item.at.code, item.at.leader
 			continue
@@ -192,11 +214,11 @@ func (w *fetchWait) fillReply(out *event.Buf) {
 	}
 }
 
-// mergeRepeated returns parts with each partition once, and whether any was repeated. As in Kafka, a partition has the
+// mergeRepeated returns parts with each partition once, or nil if none is repeated. As in Kafka, a partition has the
 // place of its first entry and the values of its last.
-func mergeRepeated(parts []event.FetchPartition) (merged []event.FetchPartition, repeats bool) {
+func mergeRepeated(parts []event.FetchPartition) []event.FetchPartition {
 	if len(parts) < 2 {
-		return parts, false
+		return nil
 	}
 	places := make(map[partKey]int, len(parts))
 	for i := range parts {
@@ -205,13 +227,13 @@ func mergeRepeated(parts []event.FetchPartition) (merged []event.FetchPartition,
 		}
 	}
 	if len(places) == len(parts) {
-		return parts, false
+		return nil
 	}
-	merged = make([]event.FetchPartition, len(places))
+	merged := make([]event.FetchPartition, len(places))
 	for i := range parts {
 		merged[places[keyOf(&parts[i])]] = parts[i]
 	}
-	return merged, true
+	return merged
 }
 
 // buildReply applies the session's filter to the response and adds the endpoints for leader hints.
@@ -232,21 +254,28 @@ func (w *fetchWait) buildReply(rt *Router, out *event.Buf) *event.FetchReply {
 // onState handles a shard's first or updated report.
 func (w *fetchWait) onState(rt *Router, ev *event.Event, m *event.ShardState, out *event.Buf) {
 	s := ev.From.Index
-	if w.reading > 0 || w.shards[s] == unwatched {
+	// A fetch that watches again can receive a report of its earlier watch. The shard's first report repeats that.
+	isLate := w.shards[s] == watchSent && m.Watch == nil
+	if mutant.Enabled(mutant.LateReportTakenForFirst) {
+		isLate = false
+	}
+	if w.reading > 0 || w.shards[s] == unwatched || isLate {
 		out.Hit("router/late-state")
 		return
 	}
-	if w.session != nil {
-		w.takeUpIdle(m.Items, out)
-	}
-	for _, state := range m.Items {
-		if item := w.item(state.Index); item != nil {
-			item.state = state
+	for i := range m.Items {
+		item := w.item(m.Items[i].Index)
+		item.state = m.Items[i]
+		if w.hasSessionItems() {
+			w.takeUpIdle(item, out)
 		}
 	}
 	if w.shards[s] == watchSent {
 		w.shards[s] = reported
 		w.unreported--
+	}
+	if m.Watch != nil {
+		rt.watches.put(m.Watch, w.requestID)
 	}
 	w.maybeRead(rt, out)
 }
@@ -257,14 +286,18 @@ func (w *fetchWait) maybeRead(rt *Router, out *event.Buf) {
 	if w.unreported > 0 {
 		return
 	}
+	if w.unsorted {
+		slices.SortFunc(w.items, compareItems)
+		w.unsorted = false
+	}
 	available, left := int64(0), w.max
-	for i := range w.items {
-		if s := &w.items[i].state; s.Code != event.CodeNone || s.Diverging ||
-			s.HasPreferred && !w.items[i].at.follower {
+	for _, item := range w.items {
+		s := &item.state
+		if s.Code != event.CodeNone || s.Diverging || s.HasPreferred && !item.at.follower {
 			w.waitDone = true
 		}
-		grant, charge := w.items[i].share(left)
-		available += min(w.items[i].state.Bytes, grant)
+		grant, charge := item.share(left)
+		available += min(s.Bytes, grant)
 		left -= charge
 	}
 	if w.waitDone || available >= w.min {

@@ -19,11 +19,9 @@ func (x *fetchItem) share(left int64) (grant, charge int64) {
 // startReads divides the fetch's byte budget in request order and reads from the shards that got a share. The first
 // partition with data returns at least one whole batch (KIP-74).
 func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
-	grants := make([][]event.ShardGrant, rt.cfg.Shards)
 	left, first := w.max, true
 	w.fillReply(out)
-	for i := range w.items {
-		item := &w.items[i]
+	for i, item := range w.items {
 		if item.at.code != event.CodeNone {
 			continue
 		}
@@ -32,25 +30,29 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		if s.Code != event.CodeNone || s.Bytes <= 0 || bytes <= 0 && !first {
 			continue
 		}
+		m := rt.reads.to(item.at.shard, w)
 		if mutant.Enabled(mutant.BudgetPerShard) {
-			if grants[item.at.shard] == nil {
+			if len(m.Items) == 0 {
 				bytes = min(int64(item.want.MaxBytes), w.max)
 			}
 		}
 		if mutant.Enabled(mutant.ReplyByArrival) {
 			w.order = append(w.order, i)
 		}
-		grants[item.at.shard] = append(grants[item.at.shard],
-			event.ShardGrant{Item: item.want, Bytes: bytes, Whole: first})
+		m.Items = append(m.Items, event.ShardGrant{Item: item.want, Bytes: bytes, Whole: first})
 		left -= charge
 		first = false
 	}
-	for s, items := range grants {
+	for s := range w.shards {
+		m := rt.reads.takeUnsent(s)
 		switch {
-		case len(items) > 0:
+		case m != nil:
 			w.shards[s] = readSent
 			w.reading++
-			out.SendMachine(rt.shard(s), w.requestID, &event.ShardRead{Items: items})
+			out.SendMachine(rt.shard(s), w.requestID, m)
+			if mutant.Enabled(mutant.ReadReusedBeforeResponse) {
+				rt.reads.put(m, w.requestID)
+			}
 		case w.shards[s] == reported:
 			out.SendMachine(rt.shard(s), w.requestID, &event.ShardUnwatch{})
 		}
@@ -72,21 +74,23 @@ func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out 
 	}
 	w.shards[ev.From.Index] = unwatched
 	w.reply.Held = append(w.reply.Held, m.Held...)
-	for i, at := range m.Index {
-		if w.session != nil {
-			at = w.positions[at]
-		}
+	for i, index := range m.Index {
+		at := w.item(index).position
 		if mutant.Enabled(mutant.ReplyByArrival) {
 			at, w.order = w.order[0], w.order[1:]
 		}
 		w.reply.Partitions[at] = m.Results[i]
 	}
 	w.loading = w.loading || m.Loading
+	if m.Read != nil {
+		rt.reads.put(m.Read, w.requestID)
+	}
 	w.reading--
 	if w.reading > 0 {
 		return
 	}
-	if w.loading && !w.waitDone && ev.Now < w.deadline && !slices.ContainsFunc(w.reply.Partitions, endsWait) {
+	ends := func(r event.FetchPartitionReply) bool { return endsWait(&r) }
+	if w.loading && !w.waitDone && ev.Now < w.deadline && !slices.ContainsFunc(w.reply.Partitions, ends) {
 		// A shard limits a read's wait for remote data, so that the other partitions are served. They had nothing.
 		out.Hit("router/fetch-watches-again")
 		w.loading = false
@@ -100,7 +104,7 @@ func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out 
 }
 
 // endsWait reports whether r has records, an error or a redirection, which the client must get before max_wait.
-func endsWait(r event.FetchPartitionReply) bool {
+func endsWait(r *event.FetchPartitionReply) bool {
 	return len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.HasPreferred
 }
 

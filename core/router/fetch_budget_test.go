@@ -13,7 +13,8 @@ func TestFetch_ChargesUpperBound(t *testing.T) {
 	id, m := s.startFetch(0, 1, 1000, 1000)
 	s.watched(2)
 	for i := range m {
-		s.from(m[i], id, &event.ShardState{Items: []event.ShardFetchState{{Index: i, Bytes: 1, Slack: 699}}})
+		states := []event.ShardFetchState{{Index: i, Bytes: 1, Slack: 699}}
+		s.from(m[i], id, &event.ShardState{Watch: &event.ShardWatch{}, Items: states})
 	}
 	for range m {
 		r, _ := take[*event.ShardRead](s)

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // An incremental fetch costs what has changed, and not what its session holds (ADR 0117). A partition is idle once a
@@ -13,10 +15,12 @@ import (
 
 // sessionWatch is a session's view of the watches that the shards keep for it.
 type sessionWatch struct {
-	active  []*sessionPart // those that the next fetch must list; it may include removed ones
-	removed []*sessionPart // since the last fetch
-	shards  []bool         // those that have a watch
-	fetch   *fetchWait     // the fetch in progress that uses the watches, or nil
+	active  []*fetchItem       // those that the next fetch must list; it may include removed ones
+	spare   []*fetchItem       // the memory of the last fetch's list
+	removed []*fetchItem       // since the last fetch
+	byIndex map[int]*fetchItem // those that a shard may report
+	shards  shardSet           // those that have a watch
+	fetch   *fetchWait         // the fetch in progress that uses the watches and the items, or nil
 	// The partitions were resolved and authorized for these. An imageSeq of 0 makes the next fetch list all of them.
 	imageSeq      uint64 // see Router.imageSeq; the image itself would stay in memory for an idle session
 	identity      *event.Identity
@@ -32,63 +36,66 @@ const rackRefresh = event.Second
 func (s *session) activate(p *sessionPart) {
 	if !p.active {
 		p.active = true
-		s.watch.active = append(s.watch.active, p)
+		s.watch.active = append(s.watch.active, &p.item)
 	}
 }
 
-func compareOrder(a, b *sessionPart) int { return cmp.Compare(a.order, b.order) }
+func compareParts(a, b *sessionPart) int { return cmp.Compare(a.order, b.order) }
 
-// beginFetch returns the partitions that w must list, in budget order.
-func (s *session) beginFetch(
-	rt *Router, now event.Time, w *fetchWait, req *event.Fetch, out *event.Buf,
-) []*sessionPart {
-	sw := &s.watch
-	if sw.fetch != nil { // The earlier fetch has the watches, so w gets its own.
-		out.Hit("router/session-pipelined")
-		sw.imageSeq = 0
-		return slices.SortedFunc(slices.Values(s.parts), compareOrder)
-	}
-	identity := rt.identity(w.requestID)
-	listed := slices.DeleteFunc(sw.active, func(p *sessionPart) bool { return p.gone })
+func compareItems(a, b *fetchItem) int { return compareParts(a.cached, b.cached) }
+
+// beginFetch lends the session's items to w until filterReply, and lists those that are not idle.
+func (s *session) beginFetch(rt *Router, now event.Time, w *fetchWait, req *event.Fetch, out *event.Buf) {
+	sw, identity := &s.watch, rt.identity(w.requestID)
+	w.items = slices.DeleteFunc(sw.active, func(item *fetchItem) bool { return item.cached.gone })
 	if sw.imageSeq != rt.imageSeq || sw.identity != identity || sw.rack != req.Rack ||
 		sw.readCommitted != req.ReadCommitted || req.Rack != "" && now >= sw.resolvedAt+rackRefresh {
 		s.endWatches(rt, out)
-		listed = slices.Clone(s.parts)
 		*sw = sessionWatch{
-			shards: make([]bool, rt.cfg.Shards), imageSeq: rt.imageSeq, identity: identity, rack: req.Rack,
+			byIndex: make(map[int]*fetchItem, len(s.parts)), imageSeq: rt.imageSeq, identity: identity, rack: req.Rack,
 			readCommitted: req.ReadCommitted, resolvedAt: now,
 		}
-	} else if len(listed) < len(s.parts) {
+		w.items = make([]*fetchItem, len(s.parts))
+		for i, p := range s.parts {
+			w.items[i] = &p.item
+			if mutant.Enabled(mutant.SessionKeepsLocations) {
+				sw.byIndex[p.item.want.Index] = &p.item
+				continue
+			}
+			p.item.at = location{}
+		}
+	} else if len(w.items) < len(s.parts) {
 		out.Hit("router/idle-partitions-skipped")
 	}
-	for _, p := range listed {
-		p.active = false
+	for _, item := range w.items {
+		p := item.cached
+		if p.listed {
+			invariant.Violated("F-6: two fetches of session %d list partition %d", s.id, p.want.Partition)
+		}
+		p.active, p.listed, item.part = false, true, p.want
+		if item.at.topic == "" || item.at.code != event.CodeNone {
+			item.at, item.state = location{}, event.ShardFetchState{}
+			sw.byIndex[item.want.Index] = item
+		}
 	}
-	sw.active, sw.fetch = nil, w
-	slices.SortFunc(listed, compareOrder)
-	return listed
+	sw.active, sw.spare, sw.fetch = sw.spare, nil, w
+	slices.SortFunc(w.items, compareItems)
 }
 
-// keepsWatches reports whether w uses the watches of its session.
-func (w *fetchWait) keepsWatches() bool {
-	return w.session != nil && w.session.watch.fetch == w && !w.session.ended
-}
+// hasSessionItems reports whether the items of w belong to its session.
+func (w *fetchWait) hasSessionItems() bool { return w.session != nil && w.session.watch.fetch == w }
 
-// extendWatches makes the messages of a fetch, by shard, continue the session's watches. It adds one for each shard
-// that has only idle partitions, because the fetch must not miss a change that happened before it arrived.
-func (s *session) extendWatches(messages []*event.ShardWatch, minBytes int64) {
+// keepsWatches reports whether the shards keep the watches of w for its session.
+func (w *fetchWait) keepsWatches() bool { return w.hasSessionItems() && !w.session.ended }
+
+// dropRemoved adds the partitions that have left the session to the unsent ShardWatch messages of w.
+func (s *session) dropRemoved(rt *Router, w *fetchWait) {
 	sw := &s.watch
-	for shard := range messages {
-		if messages[shard] == nil && sw.shards[shard] {
-			messages[shard] = &event.ShardWatch{MinBytes: minBytes}
-		}
-		if messages[shard] != nil {
-			messages[shard].Session, sw.shards[shard] = s.id, true
-		}
-	}
-	for _, p := range sw.removed {
-		if m := messages[p.item.at.shard]; m != nil {
-			m.Removed = append(m.Removed, p.index)
+	for _, item := range sw.removed {
+		delete(sw.byIndex, item.want.Index)
+		if sw.shards.has(item.at.shard) {
+			m := rt.watches.to(item.at.shard, w)
+			m.Removed = append(m.Removed, item.want.Index)
 		}
 	}
 	sw.removed = nil
@@ -96,36 +103,20 @@ func (s *session) extendWatches(messages []*event.ShardWatch, minBytes int64) {
 
 // endWatches tells the shards to drop the session's watches.
 func (s *session) endWatches(rt *Router, out *event.Buf) {
-	for shard, watched := range s.watch.shards {
-		if watched {
+	for shard := range rt.cfg.Shards {
+		if s.watch.shards.has(shard) {
 			out.SendMachine(rt.shard(shard), event.RequestID{}, &event.ShardUnwatch{Session: s.id})
 		}
 	}
-	clear(s.watch.shards)
+	s.watch.shards = shardSet{}
 }
 
-// takeUpIdle adds the idle partitions that a shard has reported to the items of w.
-func (w *fetchWait) takeUpIdle(states []event.ShardFetchState, out *event.Buf) {
-	listed := len(w.items)
-	for i := range states {
-		if _, known := w.positions[states[i].Index]; known {
-			continue
-		}
-		if p := w.session.byIndex[states[i].Index]; p != nil { // A later request may have removed it.
-			w.items = append(w.items, p.item)
-		}
-	}
-	if len(w.items) > listed {
+// takeUpIdle lists an item that its shard has reported, if it was idle. A later request may have removed it.
+func (w *fetchWait) takeUpIdle(item *fetchItem, out *event.Buf) {
+	if p := item.cached; !p.listed && !p.gone {
 		out.Hit("router/idle-partition-changed")
-		slices.SortFunc(w.items, func(a, b fetchItem) int { return compareOrder(a.cached, b.cached) })
-		w.indexItems()
-	}
-}
-
-func (w *fetchWait) indexItems() {
-	w.positions = make(map[int]int, len(w.items))
-	for i := range w.items {
-		w.positions[w.items[i].want.Index] = i
+		p.listed, w.unsorted = true, true
+		w.items = append(w.items, item)
 	}
 }
 
@@ -135,5 +126,5 @@ func (x *fetchItem) isIdle(r *event.FetchPartitionReply) bool {
 	if x.want.ReadCommitted {
 		end = r.LastStable
 	}
-	return !endsWait(*r) && x.want.Offset == end && len(x.want.RackReplicas) == 0
+	return !endsWait(r) && x.want.Offset == end && len(x.want.RackReplicas) == 0
 }

@@ -32,8 +32,7 @@ type session struct {
 
 	parts   []*sessionPart // in no particular order
 	byKey   map[partKey]*sessionPart
-	byIndex map[int]*sessionPart
-	counter int // the source of sessionPart.index and sessionPart.order
+	counter int // the source of ShardFetchItem.Index, which is never reused, and of sessionPart.order
 	watch   sessionWatch
 }
 
@@ -48,16 +47,16 @@ func keyOf(p *event.FetchPartition) partKey { return partKey{p.Name, p.ID, p.Par
 
 // sessionPart is a partition in a session, with its last reported state.
 type sessionPart struct {
-	want  event.FetchPartition
-	item  fetchItem // as its shard watches it
-	index int       // identifies it to the shard, and is never reused
-	order int       // in the budget; partitions that returned data move to the end
-	at    int       // in session.parts
+	want  event.FetchPartition // as of the latest request
+	item  fetchItem            // as its shard watches it; only sessionWatch.fetch changes it
+	order int                  // in the budget; partitions that returned data move to the end
+	at    int                  // in session.parts
 
 	highWatermark, lastStable, logStart int64
 
 	reported bool
 	active   bool // listed in sessionWatch.active
+	listed   bool // in the items of sessionWatch.fetch
 	gone     bool // removed from the session
 }
 
@@ -94,7 +93,7 @@ func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch,
 		code = event.CodeInvalidFetchSessionEpoch
 	case s.byID != req.ByID:
 		code = event.CodeFetchSessionTopicID
-	case !rt.fitsSession(s.owner, s.countNew(req), req):
+	case !rt.fitsSession(s.owner, len(req.Partitions), req) && !rt.fitsSession(s.owner, s.countNew(req), req):
 		rt.endSession(s, out) // the client falls back to a full fetch
 		code = event.CodeFetchSessionIDNotFound
 	}
@@ -142,10 +141,7 @@ func (rt *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, o
 	if own := ss.byConn[c]; len(own) == maxConnSessions {
 		rt.endSession(slices.MinFunc(own, func(a, b *session) int { return cmp.Compare(a.used, b.used) }), out)
 	}
-	s := &session{
-		conn: c, owner: owner, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{},
-		byIndex: map[int]*sessionPart{},
-	}
+	s := &session{conn: c, owner: owner, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{}}
 	for s.id == 0 || ss.byID[s.id] != nil {
 		s.id = int32(rt.cfg.Rand.Uint64() & (1<<31 - 1))
 	}
@@ -179,8 +175,9 @@ func (ss *sessions) update(s *session, req *event.Fetch) {
 		p := s.byKey[keyOf(want)]
 		if p == nil {
 			s.counter++
-			p = &sessionPart{index: s.counter, order: s.counter, at: len(s.parts)}
-			s.byKey[keyOf(want)], s.byIndex[p.index] = p, p
+			p = &sessionPart{order: s.counter, at: len(s.parts)}
+			p.item.cached, p.item.want.Index = p, s.counter
+			s.byKey[keyOf(want)] = p
 			s.parts = append(s.parts, p)
 			ss.entries.Add(s.owner, 1)
 		}
@@ -206,9 +203,8 @@ func (s *session) remove(p *sessionPart) {
 	s.parts[p.at], last.at = last, p.at
 	s.parts = slices.Delete(s.parts, len(s.parts)-1, len(s.parts))
 	delete(s.byKey, keyOf(&p.want))
-	delete(s.byIndex, p.index)
 	p.gone = true
-	s.watch.removed = append(s.watch.removed, p)
+	s.watch.removed = append(s.watch.removed, &p.item)
 }
 
 // touch advances the session's epoch and marks it most recently used.
@@ -273,16 +269,13 @@ func (s *session) filterReply(w *fetchWait) {
 	if !s.ended {
 		reply.Session = s.id
 	}
-	if s.watch.fetch == w {
-		s.watch.fetch = nil
-	} else {
-		s.watch.imageSeq = 0 // The shards' watches do not know what this response reports.
+	borrowed, kept := w.hasSessionItems(), 0
+	if !w.full && reply.Named == nil {
+		reply.Named = make([]event.FetchPartition, 0, len(w.items))
 	}
-	kept, named := reply.Partitions[:0], []event.FetchPartition{}
-	for i := range w.items {
-		item, r := &w.items[i], &reply.Partitions[i]
-		p := item.cached
-		include := w.full || endsWait(*r) || !p.reported ||
+	for i, item := range w.items {
+		p, r := item.cached, &reply.Partitions[i]
+		include := w.full || endsWait(r) || !p.reported ||
 			r.HighWatermark != p.highWatermark || r.LastStable != p.lastStable || r.LogStart != p.logStart
 		p.reported = r.Code == event.CodeNone // the first success after an error must be reported too
 		p.highWatermark, p.lastStable, p.logStart = r.HighWatermark, r.LastStable, r.LogStart
@@ -294,11 +287,18 @@ func (s *session) filterReply(w *fetchWait) {
 			s.activate(p)
 		}
 		if include {
-			kept, named = append(kept, *r), append(named, item.part)
+			reply.Partitions[kept] = *r
+			kept++
 		}
+		if include && !w.full {
+			reply.Named = append(reply.Named, item.part)
+		}
+		p.listed = p.listed && !borrowed
 	}
-	reply.Partitions = kept
-	if !w.full {
-		reply.Named = named
+	reply.Partitions = slices.Delete(reply.Partitions, kept, len(reply.Partitions))
+	if borrowed {
+		s.watch.fetch, s.watch.spare, w.items = nil, event.Emptied(w.items), nil
+	} else {
+		s.watch.imageSeq = 0 // The shards' watches do not know what this response reports.
 	}
 }

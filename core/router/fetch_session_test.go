@@ -98,7 +98,7 @@ func (s *sessionFixture) serve(e event.Message) {
 	case *event.ShardUnwatch:
 		delete(s.watches, m.Session)
 	case *event.ShardRead:
-		data := &event.ShardData{}
+		data := &event.ShardData{Read: m}
 		for _, g := range m.Items {
 			log := s.logs[g.Item.TP.Partition]
 			data.Index = append(data.Index, g.Item.Index)
@@ -126,7 +126,7 @@ func (s *sessionFixture) watch(m *event.ShardWatch) *event.ShardState {
 		items[item.Index] = &watched{partition: item.TP.Partition}
 	}
 	s.listed = len(m.Items)
-	report := &event.ShardState{}
+	report := &event.ShardState{Watch: m}
 	for index, x := range items {
 		log := s.logs[x.partition]
 		state := event.ShardFetchState{
@@ -300,10 +300,11 @@ func TestSession_PipelinedFetches(t *testing.T) {
 		MaxWaitMs: 500, MinBytes: 1, MaxBytes: 1000, Session: next(1, 1),
 	}})
 	watch, sent := take[*event.ShardWatch](s.fixture)
+	again := &event.ShardWatch{Session: watch.Session}
 	s.from(sent.To, first, s.watch(watch))
 	s.logs[1].bytes, s.logs[1].hw = 40, 9
 	expect(t, s.fetch(3, next(1, 2), nil), "1 1:9/40")
-	s.from(sent.To, first, s.watch(watch))
+	s.from(sent.To, first, &event.ShardState{Items: s.watch(again).Items})
 	_, read := take[*event.ShardRead](s.fixture)
 	s.serve(read)
 	if r := s.reply[first].(*event.FetchReply); len(r.Named) != 1 || r.Partitions[0].Bytes() != 40 {

@@ -60,9 +60,15 @@ func (rt *Router) produce(now event.Time, t event.RequestID, req *event.Produce,
 	reply := event.NewProduceReply(len(req.Partitions), event.CodeNone)
 	parts := make([][]event.ShardProduceItem, rt.cfg.Shards)
 	for i := range req.Partitions {
-		if item, shard, ok := rt.routeBatch(client, req, i, &reply.Partitions[i]); ok {
-			parts[shard] = append(parts[shard], item)
+		item, shard, ok := rt.routeBatch(client, req, i, &reply.Partitions[i])
+		if !ok {
+			continue
 		}
+		if parts[shard] == nil { // A little more than an even share is usually enough.
+			even := len(req.Partitions) / rt.cfg.Shards
+			parts[shard] = make([]event.ShardProduceItem, 0, min(even+even/4+2, len(req.Partitions)-i))
+		}
+		parts[shard] = append(parts[shard], item)
 	}
 	w := &produceWait{requestID: t, reply: reply}
 	for s, items := range parts {

@@ -103,7 +103,8 @@ func TestFetch_RedirectsToPreferredReplica(t *testing.T) {
 				{Name: "near", Offset: 10, CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 100},
 			}})
 		_, e := take[*event.ShardWatch](s)
-		s.from(e.To, requestID, &event.ShardState{Items: []event.ShardFetchState{c.state}})
+		s.from(e.To, requestID,
+			&event.ShardState{Watch: &event.ShardWatch{}, Items: []event.ShardFetchState{c.state}})
 		if waits := s.reply[requestID] == nil; waits != c.waits {
 			t.Errorf("%s: waits: %v", c.name, waits)
 		}

@@ -55,6 +55,8 @@ type Router struct {
 
 	selectsByRack bool // a leader may redirect a consumer to a follower
 
+	watches   messagePool[event.ShardWatch, *event.ShardWatch]
+	reads     messagePool[event.ShardRead, *event.ShardRead]
 	sessions  sessions
 	poolShare fair.Share            // as of image
 	sharing   map[event.ConnID]bool // connections that may have share sessions

@@ -281,7 +281,7 @@ func (s *fixture) watched(n int) {
 
 func (s *fixture) state(m event.Machine, t event.RequestID, index int, code event.Code, bytes int64) {
 	s.t.Helper()
-	s.from(m, t, &event.ShardState{Items: []event.ShardFetchState{
+	s.from(m, t, &event.ShardState{Watch: &event.ShardWatch{}, Items: []event.ShardFetchState{
 		{
 			Index: index, Code: code, Bytes: bytes, HighWatermark: 77, LastStable: 77, LogStart: 7,
 			Leader: event.UnknownLeader(),

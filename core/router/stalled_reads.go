@@ -21,8 +21,8 @@ func (rt *Router) awaitReads(id event.RequestID, w waiter) {
 // checkStalledReads may respond without records for the partitions that are still being read.
 func (w *fetchWait) checkStalledReads(rt *Router, out *event.Buf) {
 	responds := false
-	for i := range w.items {
-		item, r := &w.items[i], &w.reply.Partitions[i]
+	for i, item := range w.items {
+		r := &w.reply.Partitions[i]
 		if item.at.code != event.CodeNone || w.shards[item.at.shard] != readSent {
 			responds = true
 			continue

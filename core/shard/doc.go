@@ -49,6 +49,8 @@
 //	H-17  A leader ends a transaction by itself only after it has stopped that transaction's writes, and the
 //	     coordinators have fenced it.
 //	H-18  Every partition of a copy has reached the leader epoch of its topic's creation and last promotion.
+//	H-23  The shard uses a ShardWatch or a ShardRead only between its arrival and the response that returns it, and
+//	     its sender does not use it meanwhile.
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

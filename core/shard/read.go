@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log/producer"
@@ -68,13 +70,16 @@ type pendingRead struct {
 	grants    []event.ShardGrant
 	contexts  []readContext
 	remaining int
-	internal  bool // see event.ShardRead
-	data      event.ShardData
+	internal  bool             // see event.ShardRead
+	data      *event.ShardData // part of the request
 
 	// portions limits the bytes of each item that is bulk traffic, and is 0 for the others. It is nil if none is.
 	portions []int64
 	charged  int64 // an estimate of their sum
 }
+
+// maxSpareContexts limits the items of the read that a shard keeps as Shard.spareRead.
+const maxSpareContexts = 256
 
 // readContext records the partition's state when a read started, for revalidation when it completes.
 type readContext struct {
@@ -87,12 +92,19 @@ type readContext struct {
 // onRead ends the request's watch and reads the bytes that the router granted. Each item's upper offset is fixed
 // here.
 func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
+	checkLease(&m.Lease, ev.RequestID)
 	s.unwatch(ev.RequestID)
-	n := len(m.Items)
-	w := &pendingRead{
-		from: ev.From, requestID: ev.RequestID, grants: m.Items, contexts: make([]readContext, n), remaining: n + 1,
-		data:     event.ShardData{Index: make([]int, n), Results: make([]event.FetchPartitionReply, n)},
-		internal: m.Internal,
+	w, n := s.spareRead, len(m.Items)
+	if w == nil {
+		w = &pendingRead{}
+	}
+	s.spareRead = nil
+	m.Data.Read = m
+	m.Data.Index = slices.Grow(m.Data.Index[:0], n)[:n]
+	m.Data.Results = slices.Grow(m.Data.Results[:0], n)[:n]
+	*w = pendingRead{
+		from: ev.From, requestID: ev.RequestID, grants: m.Items, contexts: slices.Grow(w.contexts, n)[:n],
+		remaining: n + 1, data: &m.Data, internal: m.Internal,
 	}
 	var bulk []bulkItem
 	for i := range m.Items {
@@ -110,7 +122,17 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 		out.Hit("shard/read-is-bulk")
 		s.bulkReads.add(s.now, w, bulk)
 	}
+	if w.remaining == 1 { // Every item has completed in this step, so none needs revalidation.
+		w.contexts = event.Emptied(w.contexts)
+	}
 	w.finish(s, out)
+}
+
+// checkLease asserts that the sender of a message has not taken it back from request t.
+func checkLease(l *event.Lease, t event.RequestID) {
+	if !l.LeasedTo(t) {
+		invariant.Violated("H-23: the message of request %s has the lease %+v", t, *l)
+	}
 }
 
 // beginRead completes item i, or starts the read that will. It waits for remote data until deadline.
@@ -207,8 +229,7 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 		r.Purged = w.contexts[i].log.Log().Compaction().Purged
 		w.data.Purged = max(w.data.Purged, r.Purged)
 	}
-	w.data.Held = append(w.data.Held, done.Held...)
-	s.responseMemory.pin(done.Held)
+	w.hold(s, done.Held, out)
 	s.responseMemory.reserved -= w.contexts[i].bytes
 	if !w.grants[i].Item.ReadCommitted || len(r.Records) == 0 {
 		w.finish(s, out)
@@ -221,6 +242,20 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 		}
 		w.finish(s, out)
 	}, out)
+}
+
+// hold takes over the references to buffers that back the response. Partitions that were written together share
+// buffers, and the response needs only one reference to each.
+func (w *pendingRead) hold(s *Shard, buffers []*event.Buffer, out *event.Buf) {
+	const searched = 16
+	for i, b := range buffers {
+		if slices.Contains(w.data.Held[max(len(w.data.Held)-searched, 0):], b) {
+			out.Drop(b)
+			continue
+		}
+		w.data.Held = append(w.data.Held, b)
+		s.responseMemory.pin(buffers[i : i+1])
+	}
 }
 
 // revalidateRead checks that the replica may still serve a read that it started earlier (REPL13). Items that needed
@@ -247,6 +282,10 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 	if w.remaining > 0 {
 		return
 	}
+	if w.remaining < 0 {
+		invariant.Violated("H-23: an item has completed after the response to its read")
+	}
+	checkLease(&w.data.Read.Lease, w.requestID)
 	for i := range w.contexts {
 		item := &w.grants[i].Item
 		if code, hint := s.revalidateRead(w.contexts[i], item.TP, item.CurrentEpoch, item.AllowFollower); code !=
@@ -261,7 +300,11 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 		w.settlePortions(s)
 	}
 	w.data.MemoryExhausted = s.responseMemory.exhausted()
-	out.SendMachine(w.from, w.requestID, &w.data)
+	out.SendMachine(w.from, w.requestID, w.data)
+	*w = pendingRead{contexts: event.Emptied(w.contexts)}
+	if cap(w.contexts) <= maxSpareContexts {
+		s.spareRead = w
+	}
 }
 
 // firstBatch returns the first batch in pieces.

@@ -41,8 +41,12 @@ type bulkItem struct {
 
 // bulkBytes returns the expected size of a client's read if it is bulk traffic, and otherwise 0.
 func bulkBytes(s *Shard, g *event.ShardGrant) int64 {
-	bulk, p := s.replicas.Bulk(), s.partitions[g.Item.TP]
-	if p == nil || bulk.Send.Rate() == 0 {
+	bulk := s.replicas.Bulk()
+	if bulk.Send.Rate() == 0 {
+		return 0
+	}
+	p := s.partitions[g.Item.TP]
+	if p == nil {
 		return 0
 	}
 	if p.isRemote(g.Item.Offset) {

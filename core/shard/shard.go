@@ -82,6 +82,7 @@ type Shard struct {
 	watches        watches
 	reads          map[uint64]readTarget
 	cookie         uint64
+	spareRead      *pendingRead    // a complete one whose memory the next read uses, or nil
 	singles        []singleProduce // preallocated requests
 	count          counters
 	trash          trashMeter

@@ -245,8 +245,7 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 	default:
 		out.Hit("shard/remote-read")
 		result.Records = found.Batches
-		w.data.Held = append(w.data.Held, found.Held...)
-		s.responseMemory.pin(found.Held)
+		w.hold(s, found.Held, out)
 	}
 
 	if grant.Item.ReadCommitted {

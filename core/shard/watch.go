@@ -57,6 +57,7 @@ type watchItem struct {
 
 // onWatch reports the current state of the requested partitions and registers for changes.
 func (s *Shard) onWatch(ev *event.Event, m *event.ShardWatch, out *event.Buf) {
+	checkLease(&m.Lease, ev.RequestID)
 	s.unwatch(ev.RequestID)
 	key := sessionKey{ev.From, m.Session}
 	w := s.watches.bySession[key]
@@ -86,7 +87,8 @@ func (s *Shard) onWatch(ev *event.Event, m *event.ShardWatch, out *event.Buf) {
 		x.state, x.changed, x.measured = s.fetchState(x.part, &x.item, nil), true, measured{}
 	}
 	w.measure(s, out)
-	s.reportWatch(w, out)
+	m.State.Watch = m
+	w.report(&m.State, out)
 }
 
 // put adds or replaces items, and lists them as current.
@@ -109,7 +111,9 @@ func (w *watch) put(s *Shard, items []event.ShardFetchItem) {
 			w.items = append(w.items, x)
 		}
 		x.item = items[i]
-		x.follow(s.partitions[x.item.TP])
+		if x.part == nil || x.part.TP() != x.item.TP { // detachWatches clears a partition that is removed.
+			x.follow(s.partitions[x.item.TP])
+		}
 		x.makeCurrent()
 	}
 }
@@ -252,16 +256,22 @@ func (s *Shard) reportChangedWatches(out *event.Buf) {
 		w.measure(s, out)
 		w.listed = false
 		if w.due {
-			s.reportWatch(w, out)
+			w.report(&event.ShardState{}, out)
 		}
 	}
 	clear(s.watches.changed)
 	s.watches.changed = s.watches.changed[:0]
 }
 
-// reportWatch sends the items that changed since the last report. The first report has all current items.
-func (s *Shard) reportWatch(w *watch, out *event.Buf) {
-	m := &event.ShardState{}
+// report sends m with the items that changed since the last report. The first report has all current items.
+func (w *watch) report(m *event.ShardState, out *event.Buf) {
+	changed := 0
+	for _, x := range w.current {
+		if x.changed {
+			changed++
+		}
+	}
+	m.Items = slices.Grow(m.Items[:0], changed)
 	for _, x := range w.current {
 		if x.changed {
 			m.Items = append(m.Items, x.state)

@@ -5,8 +5,9 @@
 //	frame --ReadHeader--> Header + body --+--Check--> kmsg ReadFrom --> request, for server/api
 //	           |                          |  (counts, lengths, tags and memory, before any allocation)
 //	     version table                    +--ProduceRequest.Decode--> event.Produce, in one pass
+//	                                      +--FetchRequest.Decode--> event.Fetch, in memory that is used again
 //
-//	responses:     Encode (any kmsg response), EncodeFetch (no copy of batches), AppendProduceResponse
+//	responses:     Encode (any kmsg response), FetchEncoder (no copy of batches), AppendProduceResponse
 //	inter-broker:  EncodeRequest, ReadResponse, CheckResponse
 //	replication:   EncodeReplicaFetch, DecodeReplicaFetchResponse, and their counterparts on the leader
 //

@@ -2,8 +2,7 @@ package kafka
 
 import (
 	"encoding/binary"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -18,28 +17,30 @@ const (
 // endpointsVersion is the first Fetch version with NodeEndpoints (KIP-951).
 const endpointsVersion = 16
 
-// EncodeFetch encodes the response to req, including the length prefix, as buffers to send in order. The buffers
-// alias the record batches in reply.
+// FetchEncoder encodes Fetch responses, and uses its memory again for each. The zero value is ready to use.
+type FetchEncoder struct{ fetchEncoder }
+
+// Encode encodes the response to req, including the length prefix, as buffers to send in order. They alias the record
+// batches in reply, and are valid until the next call of Encode or Reset.
 //
 // A partition without records gets empty bytes, because librdkafka cannot read null. In a fetch session the response
 // lists only changed partitions (KIP-227). The current leader is included only with a wrong-leader error (KIP-951);
 // otherwise it keeps its default of -1, since 0 is a valid broker ID.
-func EncodeFetch(h Header, req *kmsg.FetchRequest, reply *event.FetchReply) [][]byte {
-	topics := req.Topics
-	if reply.Named != nil {
-		topics = groupByTopic(reply.Named)
+func (e *FetchEncoder) Encode(h Header, req *FetchRequest, reply *event.FetchReply) [][]byte {
+	parts, results := reply.Named, reply.Partitions
+	if parts == nil {
+		parts = req.Partitions
 	}
-	e := newFetchEncoder(h, req, topics, reply)
-	e.top(reply, len(topics), h.ThrottleMs)
-	results := reply.Partitions
-	for i := range topics {
-		topic := &topics[i]
-		e.topic(topic)
-		for j := range topic.Partitions {
-			e.partition(topic.Partitions[j].Partition, &results[0])
-			results = results[1:]
+	topics := e.begin(h, req, parts, reply)
+	e.top(reply, topics, h.ThrottleMs)
+	for len(parts) > 0 {
+		n := topicRun(parts)
+		e.topic(&parts[0], n)
+		for i := range n {
+			e.partition(parts[i].Partition, &results[i])
 		}
 		e.tagsEnd()
+		parts, results = parts[n:], results[n:]
 	}
 	if h.Version >= endpointsVersion {
 		e.endpoints(reply.Leaders)
@@ -49,19 +50,21 @@ func EncodeFetch(h Header, req *kmsg.FetchRequest, reply *event.FetchReply) [][]
 	return e.finish()
 }
 
-// groupByTopic groups consecutive partitions of the same topic.
-func groupByTopic(parts []event.FetchPartition) []kmsg.FetchRequestTopic {
-	var topics []kmsg.FetchRequestTopic
-	for i := range parts {
-		p := &parts[i]
-		n := len(topics) - 1
-		if n < 0 || topics[n].Topic != p.Name || topics[n].TopicID != p.ID {
-			topics = append(topics, kmsg.FetchRequestTopic{Topic: p.Name, TopicID: p.ID})
-			n++
-		}
-		topics[n].Partitions = append(topics[n].Partitions, kmsg.FetchRequestTopicPartition{Partition: p.Partition})
+// Reset drops the references to the records of the last response.
+func (e *FetchEncoder) Reset() {
+	e.fetchEncoder = fetchEncoder{encoder: encoder{buf: e.buf[:0]}, out: event.Emptied(e.out)}
+}
+
+// Size returns the bytes of memory that e keeps.
+func (e *FetchEncoder) Size() int { return cap(e.buf) + 24*cap(e.out) }
+
+// topicRun returns how many consecutive partitions have the topic of the first. As in Kafka, they form one entry.
+func topicRun(parts []event.FetchPartition) int {
+	n := 1
+	for n < len(parts) && parts[n].ID == parts[0].ID && parts[n].Name == parts[0].Name {
+		n++
 	}
-	return topics
+	return n
 }
 
 // fetchEncoder writes all fields to one buffer, and splits it wherever record batches are spliced in.
@@ -74,13 +77,15 @@ type fetchEncoder struct {
 	size      int // total bytes in out
 }
 
-// newFetchEncoder allocates the maximum size up front, so the buffer is never reallocated.
-func newFetchEncoder(
-	h Header, req *kmsg.FetchRequest, topics []kmsg.FetchRequestTopic, reply *event.FetchReply,
-) *fetchEncoder {
-	size, pieces := fetchTop+endpointsSize(reply.Leaders), 1
-	for i := range topics {
-		size += fetchTopic + len(topics[i].Topic) + fetchPartition*len(topics[i].Partitions)
+// begin reserves the maximum size, so that the buffer is never reallocated, and writes the header. It returns the
+// number of topic entries.
+func (e *FetchEncoder) begin(
+	h Header, req *FetchRequest, parts []event.FetchPartition, reply *event.FetchReply,
+) (topics int) {
+	size, pieces := fetchTop+endpointsSize(reply.Leaders)+fetchPartition*len(parts), 1
+	for rest := parts; len(rest) > 0; rest = rest[topicRun(rest):] {
+		size += fetchTopic + len(rest[0].Name)
+		topics++
 	}
 	for i := range reply.Partitions {
 		size += (2*8 + 1) * len(reply.Partitions[i].Aborted)
@@ -88,11 +93,11 @@ func newFetchEncoder(
 			pieces += n + 1
 		}
 	}
-	e := &fetchEncoder{encoder: encoder{version: h.Version, flexible: h.Flexible}, committed: req.IsolationLevel == 1}
-	_, e.copying = Tag(&req.UnknownTags, TagCompaction)
-	e.buf = h.appendHeader(make([]byte, 0, size))
-	e.out = make([][]byte, 0, pieces)
-	return e
+	e.Reset()
+	e.version, e.flexible, e.committed, e.copying = h.Version, h.Flexible, req.ReadCommitted, req.Copying
+	e.buf = h.appendHeader(slices.Grow(e.buf, size))
+	e.out = slices.Grow(e.out, pieces)
+	return topics
 }
 
 func (e *fetchEncoder) top(reply *event.FetchReply, topics int, throttleMs int32) {
@@ -104,18 +109,18 @@ func (e *fetchEncoder) top(reply *event.FetchReply, topics int, throttleMs int32
 	e.length(topics)
 }
 
-func (e *fetchEncoder) topic(t *kmsg.FetchRequestTopic) {
+func (e *fetchEncoder) topic(t *event.FetchPartition, partitions int) {
 	switch {
 	case e.version >= 13:
-		e.buf = append(e.buf, t.TopicID[:]...)
+		e.buf = append(e.buf, t.ID[:]...)
 	case e.flexible:
-		e.length(len(t.Topic))
-		e.buf = append(e.buf, t.Topic...)
+		e.length(len(t.Name))
+		e.buf = append(e.buf, t.Name...)
 	default:
-		e.int16(int16(len(t.Topic)))
-		e.buf = append(e.buf, t.Topic...)
+		e.int16(int16(len(t.Name)))
+		e.buf = append(e.buf, t.Name...)
 	}
-	e.length(len(t.Partitions))
+	e.length(partitions)
 }
 
 func (e *fetchEncoder) partition(number int32, p *event.FetchPartitionReply) {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"reflect"
 	"testing"
 	"unsafe"
 
@@ -18,11 +19,11 @@ func drawFetch(t *rapid.T) (*kmsg.FetchRequest, *event.FetchReply) {
 	reply := &event.FetchReply{
 		Code: event.Code(rapid.SampledFrom([]int16{0, 0, 70}).Draw(t, "code")), Leaders: drawLeaders(t),
 	}
-	for range rapid.IntRange(0, 3).Draw(t, "topics") {
+	for i := range rapid.IntRange(0, 3).Draw(t, "topics") {
 		topic := kmsg.NewFetchRequestTopic()
 		topic.Topic = rapid.StringMatching("[a-z]{0,200}").Draw(t, "name")
-		topic.TopicID = [16]byte{rapid.Byte().Draw(t, "id")}
-		for range rapid.IntRange(0, 4).Draw(t, "partitions") {
+		topic.TopicID = [16]byte{rapid.Byte().Draw(t, "id"), byte(i)}
+		for range rapid.IntRange(1, 4).Draw(t, "partitions") {
 			p := kmsg.NewFetchRequestTopicPartition()
 			p.Partition = rapid.Int32().Draw(t, "partition")
 			topic.Partitions = append(topic.Partitions, p)
@@ -101,12 +102,13 @@ func fetchByKmsg(version int16, req *kmsg.FetchRequest, reply *event.FetchReply)
 
 // X-3 for consumer Fetch responses.
 func TestEncodeFetchMatchesKmsg(t *testing.T) {
+	var e FetchEncoder
 	for version := int16(4); version <= 18; version++ {
 		rapid.Check(t, func(t *rapid.T) {
 			req, reply := drawFetch(t)
 			h := Header{Key: KeyFetch, Version: version, Correlation: 5, Flexible: version >= 12}
 			want := Encode(h, fetchByKmsg(version, req, reply), 0)
-			if got := bytes.Join(EncodeFetch(h, req, reply), nil); !bytes.Equal(got, want) {
+			if got := bytes.Join(e.Encode(h, fetchOf(req), reply), nil); !bytes.Equal(got, want) {
 				t.Fatalf("version %d:\ngot  %x\nwant %x", version, got, want)
 			}
 		})
@@ -116,7 +118,7 @@ func TestEncodeFetchMatchesKmsg(t *testing.T) {
 func TestFetchSplicesRecords(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		req, reply := drawFetch(t)
-		bufs := EncodeFetch(Header{Key: KeyFetch, Version: 16, Flexible: true}, req, reply)
+		bufs := new(FetchEncoder).Encode(Header{Key: KeyFetch, Version: 16, Flexible: true}, fetchOf(req), reply)
 		for _, p := range reply.Partitions {
 			for _, piece := range p.Records {
 				for len(bufs) > 0 && len(piece) > 0 && unsafe.SliceData(bufs[0]) != unsafe.SliceData(piece) {
@@ -130,6 +132,69 @@ func TestFetchSplicesRecords(t *testing.T) {
 	})
 }
 
+// fetchOf converts a request that kmsg has decoded.
+func fetchOf(req *kmsg.FetchRequest) *FetchRequest {
+	r := &FetchRequest{Fetch: event.Fetch{
+		ReplicaID: -1, MaxWaitMs: max(req.MaxWaitMillis, 0), MinBytes: max(req.MinBytes, 0),
+		MaxBytes: max(req.MaxBytes, 0), Session: fetchSession(req.SessionID, req.SessionEpoch),
+		ByID: req.Version >= 13, Rack: req.Rack, ReadCommitted: req.IsolationLevel == 1,
+	}}
+	_, r.Copying = Tag(&req.UnknownTags, TagCompaction)
+	for _, topic := range req.Topics {
+		for _, p := range topic.Partitions {
+			r.Partitions = append(r.Partitions, event.FetchPartition{
+				Name: topic.Topic, ID: topic.TopicID, Partition: p.Partition, CurrentEpoch: p.CurrentLeaderEpoch,
+				LastFetchedEpoch: p.LastFetchedEpoch, Offset: p.FetchOffset, MaxBytes: max(p.PartitionMaxBytes, 0),
+			})
+		}
+	}
+	if r.Session.Step == event.SessionNext {
+		for _, topic := range req.ForgottenTopics {
+			r.Forgotten = append(r.Forgotten, event.FetchForgotten{
+				Name: topic.Topic, ID: topic.TopicID, Partitions: append([]int32{}, topic.Partitions...),
+			})
+		}
+	}
+	return r
+}
+
+// one FetchRequest decodes every body, intact or damaged, like Check and kmsg.
+func TestFetchDecodesAsKmsgDoes(t *testing.T) {
+	var names Interner
+	var reused FetchRequest
+	for version := int16(4); version <= 18; version++ {
+		h := Header{Key: KeyFetch, Version: version, Flexible: version >= 12}
+		rapid.Check(t, func(t *rapid.T) {
+			req := kmsg.NewPtrFetchRequest()
+			fill(t, reflect.ValueOf(req).Elem())
+			req.Version, req.IsolationLevel = version, int8(rapid.IntRange(0, 2).Draw(t, "isolation"))
+			if rapid.Bool().Draw(t, "copying") {
+				req.UnknownTags.Set(TagCompaction, nil)
+			}
+			body := req.AppendTo(nil)
+			if rapid.Bool().Draw(t, "damaged") {
+				body[rapid.IntRange(0, len(body)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
+			}
+
+			req = kmsg.NewPtrFetchRequest()
+			req.Version = version
+			wantErr := Check(h, body)
+			if wantErr == nil {
+				wantErr = req.ReadFrom(body)
+			}
+			err := reused.Decode(h, body, &names)
+			if (err == nil) != (wantErr == nil) {
+				t.Fatalf("version %d: got error %v, want %v", version, err, wantErr)
+			}
+			got := reused
+			got.Partitions = append([]event.FetchPartition(nil), got.Partitions...)
+			if want := fetchOf(req); err == nil && !reflect.DeepEqual(&got, want) {
+				t.Fatalf("version %d:\ngot  %+v\nwant %+v", version, &got, want)
+			}
+		})
+	}
+}
+
 func BenchmarkEncodeFetch(b *testing.B) {
 	req := kmsg.NewPtrFetchRequest()
 	topic := kmsg.NewFetchRequestTopic()
@@ -138,8 +203,9 @@ func BenchmarkEncodeFetch(b *testing.B) {
 	req.Topics = append(req.Topics, topic)
 	reply := &event.FetchReply{Partitions: []event.FetchPartitionReply{{Records: [][]byte{make([]byte, 1<<20)}}}}
 	h := Header{Key: KeyFetch, Version: 12, Flexible: true}
+	e, decoded := new(FetchEncoder), fetchOf(req)
 	b.ReportAllocs()
 	for b.Loop() {
-		EncodeFetch(h, req, reply)
+		e.Encode(h, decoded, reply)
 	}
 }

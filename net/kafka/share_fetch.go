@@ -2,8 +2,8 @@ package kafka
 
 import "github.com/highwater-log/highwater/core/event"
 
-// EncodeShareFetch encodes a ShareFetch or ShareAcknowledge response like EncodeFetch. The second has a subset of the
-// fields of the first.
+// EncodeShareFetch encodes a ShareFetch or ShareAcknowledge response like a FetchEncoder. The second has a subset of
+// the fields of the first.
 func EncodeShareFetch(h Header, reply *event.ShareFetchReply) [][]byte {
 	e := &fetchEncoder{encoder: encoder{version: h.Version, flexible: true}}
 	e.buf = h.appendHeader(make([]byte, 0, 64+96*len(reply.Partitions)))

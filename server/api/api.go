@@ -22,6 +22,8 @@ type Config struct {
 	Codecs *CodecPool
 	// CheckedCodecs replaces Codecs for batches whose records are checked, because a check may wait for a schema.
 	CheckedCodecs *CodecPool
+	// Fetches lets Fetch requests use the memory of earlier ones, unless it is nil. See Pending.Release.
+	Fetches *FetchPool
 	// Host is nil if the API does not belong to a broker process.
 	Host Host
 	// Conditions holds the local problems of the broker. It may be nil.
@@ -52,6 +54,7 @@ type API struct {
 	handlers     handlerTable
 
 	names   kafka.Interner
+	fetches *FetchPool
 	calls   []produceCall // unused part of the current slab
 	replies arena
 }
@@ -162,7 +165,7 @@ func New(config Config) *API {
 	return &API{
 		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
 		host: config.Host, lease: codecLease{pool: config.Codecs}, checkedLease: codecLease{pool: config.CheckedCodecs},
-		conditions: config.Conditions,
+		conditions: config.Conditions, fetches: config.Fetches,
 	}
 }
 
@@ -220,6 +223,7 @@ type Pending struct {
 	header  kafka.Header
 	request kmsg.Request // nil if decoded by handler.direct
 	produce *produceCall // Produce only
+	fetch   *fetchCall   // a client's Fetch only
 	replica bool         // inter-broker Fetch only: a replica fetch rather than a quorum fetch
 	message event.Body   // Message only: the request
 	// coreIndexes maps each item of the wire request to its index in the core's request, or to -1 if it was rejected

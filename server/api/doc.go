@@ -30,6 +30,7 @@
 //	     the configuration run at append time. (by construction)
 //	A-6  Inter-broker requests and responses survive encoding and decoding unchanged. Brokers send only requests
 //	     that a handler declares.
+//	A-7  The memory of a request is released for another at most once, and only after its response is encoded.
 //
 // # Adding an API
 //

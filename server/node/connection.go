@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/net/peer"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/quota"
@@ -84,9 +85,10 @@ type connection struct {
 	// Guarded by writeMu.
 	writeMu       sync.Mutex
 	out           output
-	encoding      []reply   // scratch
-	matched       []request // scratch
-	writeDeadline time.Time // currently set on the socket
+	encoding      []reply      // scratch
+	matched       []request    // scratch
+	reusable      *api.Pending // the latest whose response is encoded but not in out, or nil
+	writeDeadline time.Time    // currently set on the socket
 
 	batch []reply // replies of the current turn; loop owner only
 }

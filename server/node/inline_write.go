@@ -48,7 +48,6 @@ func (c *connection) trySend() bool {
 			return false
 		}
 	}
-	c.server.returnBuffers(l.held)
-	*l = output{}
+	c.endOutput()
 	return true
 }

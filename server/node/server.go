@@ -204,6 +204,7 @@ func newServer(c config.Config, o Options) *Server {
 	s.listingBudget.Pool.Limit, s.listingBudget.Share = requestBytes, s.PrincipalShare
 	s.conditions = &condition.Table{}
 	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
+	s.apiConfig.Fetches = new(api.FetchPool)
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -22,8 +22,7 @@ func (c *connection) writeLoop() {
 	}
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
-	c.server.returnBuffers(c.out.held) // a closed connection produces no more output
-	c.out = output{}
+	c.endOutput() // a closed connection produces no more output
 }
 
 // writeAll encodes and sends replies until none are ready.
@@ -62,6 +61,9 @@ func (c *connection) encode(mayBlock bool) error {
 		r.bufs, closing = c.encodeMetered(a, &req, r.body)
 		c.counters.Served(req.pending.Key(), now-req.since, r.body)
 		topics.Count(req.body, r.body)
+		if req.pending.IsReusable() {
+			c.reusable = req.pending
+		}
 	}
 	topics.Flush()
 	clear(matched)
@@ -133,6 +135,17 @@ type output struct {
 	bufs [][]byte
 	size int
 	held []*event.Buffer // backing memory of bufs
+	// reusable is nil, or a request whose response is in bufs or has been sent before.
+	reusable *api.Pending
+}
+
+// endOutput gives up the memory of the output, which has been written or never will be.
+func (c *connection) endOutput() {
+	c.server.returnBuffers(c.out.held)
+	if c.out.reusable != nil {
+		c.out.reusable.Release()
+	}
+	c.out = output{}
 }
 
 // advance drops the first n bytes, which have been written.
@@ -157,6 +170,9 @@ func (c *connection) nextOutput() *output {
 	c.reserveListings()
 	bufs := c.frames.Output()
 	c.out.held = c.frames.Sent()
+	if c.frames.HeldOutput() == 0 { // Otherwise its response may wait for an earlier one.
+		c.out.reusable, c.reusable = c.reusable, nil
+	}
 	c.canRead.Signal()
 	c.mu.Unlock()
 	c.out.bufs, c.out.size = coalesce(bufs)
@@ -166,10 +182,7 @@ func (c *connection) nextOutput() *output {
 // send writes the output that is ready and returns the number of bytes written.
 func (c *connection) send() (int64, error) {
 	l := c.nextOutput()
-	defer func() {
-		c.server.returnBuffers(l.held)
-		*l = output{}
-	}()
+	defer c.endOutput()
 	if l.size == 0 {
 		return 0, nil
 	}
