@@ -23,8 +23,8 @@ const (
 	forgetAfter = 10 * Interval
 )
 
-// NewDiskReads returns a DiskReads that limits nothing until reads have delayed flushes. Unlike bytes in a socket, reads
-// that wait for a disk can be held back at once.
+// NewDiskReads returns a DiskReads that limits nothing until reads have delayed flushes. Unlike bytes in a socket,
+// reads that wait for a disk can be held back at once.
 func NewDiskReads(unit int64) *DiskReads {
 	return &DiskReads{limiter: Limiter{unit: unit, rate: maxRate}}
 }

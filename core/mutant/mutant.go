@@ -171,8 +171,8 @@ const (
 	TrimKeepsChunks            // a trim gives no deadline to the retained chunks that hold its records
 	RemovalInRingForgotten     // chunks are retained without a deadline, although records in them were removed before
 	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
-	ReplacementForgetsFrames   // a segment does not inherit the copies that its predecessors left without a deadline
-	PreallocationKept          // space that was preallocated for direct writes is filled with copies before chunks are retained
+	ReplacementForgetsFrames   // a compacted segment forgets the copies that still need a deadline
+	PreallocationKept          // preallocated space is filled with copies before chunks are retained
 	WindowsConfused            // a shared read of one chunk is taken for that of another
 	RetryUsesWindow            // a read that has found a bad batch is repeated from the same shared read
 	DeletedGroupNotErased      // compaction gives no deadline to the copies of offsets that a user has deleted

@@ -52,8 +52,9 @@ func (c *cleaner) beginErasure(p *partition, now event.Time, wall int64, out *ev
 // erases reports whether beginErasure started the pass.
 func (job *cleaning) erases() bool { return job.copyTo > 0 }
 
-// needsDeadline reports whether the copies of the records that the pass removes must be erased in time. The coordinators
-// supersede their own records all the time, and erasing those would make a shard copy the data of all its topics.
+// needsDeadline reports whether the copies of the records that the pass removes must be erased in time. The
+// coordinators supersede their own records all the time, and erasing those would make a shard copy the data of all its
+// topics.
 func (job *cleaning) needsDeadline() bool {
 	a := job.p.Replica().Assignment()
 	if a.Name != event.OffsetsTopic && a.Name != event.TransactionsTopic {

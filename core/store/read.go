@@ -66,6 +66,9 @@ func (lr *logReader) read(r Read, out *event.Buf) (done ReadDone, now bool) {
 	return x.result, x.finished
 }
 
+// typicalTailRead is the most batches for which readTail makes room in advance.
+const typicalTailRead = 16
+
 // readTail serves r from batches, which begin with the one at r.From. Followers and consumers that keep up read this
 // way, and a cursor would cost more than the few batches that they get.
 func (lr *logReader) readTail(p *Partition, r Read, batches []tailBatch, out *event.Buf) ReadDone {
@@ -73,6 +76,9 @@ func (lr *logReader) readTail(p *Partition, r Read, batches []tailBatch, out *ev
 		p.cacheUntil = lr.now + lr.cfg.CacheReadAge
 	}
 	x := readOp{request: r, result: ReadDone{Pos: batches[0].pos}}
+	if n := min(len(batches), typicalTailRead); n > 1 {
+		x.result.Batches, x.result.Held = make([][]byte, 0, n), make([]*event.Buffer, 0, n)
+	}
 	for i := range batches {
 		more := x.visit(batches[i].batch, batches[i].memory)
 		if !more {
@@ -309,14 +315,13 @@ func (x *readOp) copyIfSparse(s *logReader, out *event.Buf) {
 
 // Position bounds the byte position of the batch that contains offset, without I/O. It is exact for batches in memory.
 func (p *Partition) Position(offset int64) log.Position {
-	at := p.log.Position(offset)
-	if at.IsExact() {
-		return at
+	offset = min(max(offset, p.log.Start()), p.log.End())
+	if offset < p.log.End() {
+		if b := p.tail.containing(offset); b != nil {
+			return log.Position{Offset: offset, Min: b.pos, Max: b.pos}
+		}
 	}
-	if b := p.tail.containing(at.Offset); b != nil {
-		at.Min, at.Max = b.pos, b.pos
-	}
-	return at
+	return p.log.Position(offset)
 }
 
 // isSaturated reports whether a new file read must wait.

@@ -245,7 +245,8 @@ func TestReadCache_StaysWithinItsLimitWhilePreparingAnOversizedBatch(t *testing.
 	f.wantsDirect = true
 	before := f.Submitted()
 	if a := w.store.PrepareAppend(w.now, p, 1<<20, 0, &w.out); a != AwaitSegment || f.Submitted() == before {
-		t.Fatalf("got admission %d and %d submitted bytes, want a roll that writes the segment", a, f.Submitted()-before)
+		t.Fatalf("got admission %d and %d submitted bytes, want a roll that writes the segment",
+			a, f.Submitted()-before)
 	}
 	if size := w.store.CacheStats().Bytes; size > cacheBytes {
 		t.Errorf("the cache holds %d bytes, want at most %d", size, cacheBytes)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -101,8 +102,8 @@ func TestReplay_ReadsLittleMoreThanItNeeds(t *testing.T) {
 	}
 }
 
-// checkBadWindows returns an error unless a replay survives a corrupt read of each chunk, and a block that cannot be read
-// and holds no batch.
+// checkBadWindows returns an error unless a replay survives a corrupt read of each chunk, and a block that cannot be
+// read and holds no batch.
 func checkBadWindows(t testing.TB) error {
 	w := newReplayWorld(t, 16<<20)
 	w.disk.corruptReads, w.disk.unreadable = map[event.File]int{}, map[blockAddr]bool{}
@@ -117,7 +118,7 @@ func checkBadWindows(t testing.TB) error {
 		err = fmt.Errorf("the faults were not met: %d bad reads, probes %v", w.store.Stats().BadReads, w.disk.probes)
 	}
 	if err == nil && w.store.DamageChanges() > 0 {
-		err = fmt.Errorf("intact batches were reported as damage")
+		err = errors.New("intact batches were reported as damage")
 	}
 	return err
 }

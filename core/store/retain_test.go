@@ -120,7 +120,8 @@ func TestRetain_WritesBatchesOnceAndOnlyIfAllowed(t *testing.T) {
 	}
 }
 
-// checkCostAfterLargeBatches returns an error if small batches are copied because their partitions had large ones before.
+// checkCostAfterLargeBatches returns an error if small batches are copied because their partitions had large ones
+// before.
 func checkCostAfterLargeBatches(t testing.TB) error {
 	w := retainingWorld(t, 1)
 	c := &w.cfg
@@ -132,7 +133,8 @@ func checkCostAfterLargeBatches(t testing.TB) error {
 		for w.store.AppendCapacity() < 61_000 {
 			w.step()
 		}
-		w.do(op{kind: "append", tp: p.tp, batch: w.batch(&modelLog{base: p.Log().End(), epochs: p.Log().Epochs()}, 60_000)})
+		b := w.batch(&modelLog{base: p.Log().End(), epochs: p.Log().Epochs()}, 60_000)
+		w.do(op{kind: "append", tp: p.tp, batch: b})
 		for w.turn(); !p.Settled(); {
 			w.step()
 		}

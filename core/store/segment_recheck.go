@@ -148,7 +148,8 @@ func (rc *rechecker) checkSegment(p *Partition, f *segmentFile, out *event.Buf) 
 	rc.reading = true
 	generation, written, size := p.log.Generation(), f.Written(), f.Size()
 	unchanged := func() bool {
-		return p.recheckableFile() == f && p.log.Generation() == generation && f.Written() == written && f.Size() == size
+		return p.recheckableFile() == f && p.log.Generation() == generation &&
+			f.Written() == written && f.Size() == size
 	}
 	if len(f.Head()) == 0 || !format.AllZero(f.Head()) || f.HeadSuspect() {
 		rc.scan(p, f, nil, unchanged, out)

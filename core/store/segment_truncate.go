@@ -45,7 +45,8 @@ func (sw *segmentWriter) prepareExactTruncate(p *Partition, f *segmentFile, out 
 // stagePartialBlock journals f.Head(), and has the segment writer revisit f once the entry is proven.
 func (lw *logWriter) stagePartialBlock(p *Partition, f *segmentFile, out *event.Buf) {
 	lw.direct.closeRun(p, out)
-	seq, _, _ := lw.stage(p, journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.Size())}, f.Head())
+	e := journal.Entry{Kind: journal.EntryPrefix, Base: f.base, Pos: floorBlock(f.Size())}
+	seq, _, _ := lw.stage(p, e, f.Head())
 	f.prefixSeq, f.guardSeq = seq, seq
 	lw.unproven = append(lw.unproven, frameWaiter{seq: seq, p: p})
 }

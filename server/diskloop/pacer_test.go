@@ -158,8 +158,8 @@ func TestPacer_ReadsTakeTurnsUnlessOneHangs(t *testing.T) {
 	})
 }
 
-// readBesideFlushes keeps reads waiting for 3 s beside one flush after the other, and returns the bytes read in the last
-// second. A read takes 1 ms, and so does a flush, plus delay if it meets a read.
+// readBesideFlushes keeps reads waiting for 3 s beside one flush after the other, and returns the bytes read in the
+// last second. A read takes 1 ms, and so does a flush, plus delay if it meets a read.
 func readBesideFlushes(t *testing.T, delay time.Duration) (read int64) {
 	runPacer(t, func(_ *testing.T, r *pacerRig) {
 		take := func() []event.Effect {

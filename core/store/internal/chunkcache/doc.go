@@ -6,8 +6,8 @@
 //	readers      ^ c, d          ^ a, b
 //
 // A window is an aligned part of a chunk. It is read as a whole if the readers that will soon reach it want a large
-// enough share of it, and is dropped when they have all passed it. Otherwise, or if the cache is full, each reader reads
-// its own batches. That slows the readers that are ahead, and so keeps them together.
+// enough share of it, and is dropped when they have all passed it. Otherwise, or if the cache is full, each reader
+// reads its own batches. That slows the readers that are ahead, and so keeps them together.
 //
 // The cache verifies nothing. A reader that finds a bad batch must read it again without the cache.
 //

@@ -23,7 +23,7 @@ const (
 	// readerTimeout is how long after its last read a reader is expected to continue.
 	readerTimeout = 5 * event.Second
 	// reorderWindows is by how many windows the reads of one reader can overtake each other, as when it reads ahead.
-	reorderWindows = 16
+	reorderWindows = 8
 )
 
 // reach returns how many sets a reader may be behind a window that is kept for it.
@@ -74,7 +74,8 @@ func (c *Cache) noteProgress(now event.Time, r *Reader) {
 			continue
 		}
 		behind := known.Pos - r.Pos
-		if overtaken := known.Segment == r.Segment && behind > 0 && behind < reorderWindows*c.cfg.WindowBytes; !overtaken {
+		overtaken := known.Segment == r.Segment && behind > 0 && behind < reorderWindows*c.cfg.WindowBytes
+		if !overtaken {
 			*known = *r
 		}
 		return

@@ -93,7 +93,8 @@ func (m *Map) MarkDurable(end int64) {
 	m.check()
 }
 
-// CopyBytes fills dst with the segment's bytes from pos on, out of the head and the tail. pos must not precede the head.
+// CopyBytes fills dst with the segment's bytes from pos on, out of the head and the tail. pos must not precede the
+// head.
 func (m *Map) CopyBytes(dst []byte, pos int64, tail Tail) {
 	n := 0
 	if pos < m.written {

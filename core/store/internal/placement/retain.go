@@ -16,7 +16,8 @@ func (m *Map) Regroup(yield func(*retained.Ranges) bool) (more bool) {
 // Retain records that unwritten blocks stay in the chunks of a set. Write-behind skips them, as it does a direct write.
 func (m *Map) Retain(r retained.Range) {
 	if r.From < m.length || r.To > m.size || m.unresolved {
-		invariant.Violated("S-1: the range [%d, %d) is not a hole in a file of %d bytes: %s", r.From, r.To, m.length, m.describe())
+		invariant.Violated("S-1: the range [%d, %d) is not a hole in a file of %d bytes: %s",
+			r.From, r.To, m.length, m.describe())
 	}
 	m.ranges.Add(r)
 	m.AddExtent(r.From, r.To).done = true

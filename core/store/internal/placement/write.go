@@ -47,7 +47,8 @@ func (m *Map) NextWrite(threshold int64) (from, to int64, ok bool) {
 // BeginWrite records that write-behind has submitted the bytes below to.
 func (m *Map) BeginWrite(to int64) {
 	if m.HasExtents() && to > m.extents[0].from {
-		invariant.Violated("S-2: write-behind to byte %d overlaps the extent from byte %d: %s", to, m.extents[0].from, m.describe())
+		invariant.Violated("S-2: write-behind to byte %d overlaps the extent from byte %d: %s",
+			to, m.extents[0].from, m.describe())
 	}
 	if to > max(m.durable, m.written) || m.unresolved {
 		invariant.Violated("S-26: write-behind to byte %d is premature: %s", to, m.describe())

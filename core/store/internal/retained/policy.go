@@ -11,7 +11,8 @@ import "github.com/highwater-log/highwater/core/event"
 //	                1/2  1    rate                Percent    density
 //
 // A rate of 1 fills Threshold in Age. A lighter load is cheap to copy, and that keeps the journal on written blocks,
-// where a flush is fastest. Below a density of Percent, the chunks retained waste as much space as all would at Percent.
+// where a flush is fastest. Below a density of Percent, the chunks retained waste as much space as all would at
+// Percent.
 type Policy struct {
 	Threshold int64      // journal bytes that make a checkpoint due
 	Age       event.Time // time that makes one due
