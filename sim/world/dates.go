@@ -9,7 +9,7 @@ type Dates struct {
 	wall    int64
 	steps   int   // of the wall clock, by more than a second
 	highest int64 // of the wall clock minus the monotonic clock, in milliseconds
-	steady  int64 // the lowest such difference before the first step
+	steady  int64 // the lowest such difference before the first step, or at a start
 	began   event.Time
 }
 
@@ -26,6 +26,10 @@ func (d *Dates) Observe(ev *event.Event) {
 	case max(difference-last, last-difference) > 1000:
 		d.steps++
 	case d.steps == 0:
+		d.steady = min(d.steady, difference)
+	}
+	// A process starts its broker again after a reshard, and that broker has seen no earlier clock.
+	if ev.Kind == event.KindStart {
 		d.steady = min(d.steady, difference)
 	}
 	d.highest = max(d.highest, difference)
