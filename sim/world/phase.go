@@ -93,8 +93,7 @@ func (w *World) advancePhase() {
 		// background work the brokers do meanwhile.
 		w.restartEventLimit()
 	}
-	if w.phase != phaseChaos && w.phase != phaseEnd &&
-		(w.isOverdue(w.phaseAt+settleTime) || w.work() > w.phaseWork+w.settleLimit()) {
+	if w.phase != phaseChaos && w.phase != phaseEnd && (w.isOverdue(w.phaseAt+settleTime) || w.exceedsEventLimit()) {
 		w.Fail(property.Liveness,
 			"phase "+w.phase.String()+" did not finish within its time and event limits: "+w.describePending())
 	}
@@ -103,6 +102,14 @@ func (w *World) advancePhase() {
 // isOverdue reports whether deadline has passed by more than the replication throttles can delay the copies.
 func (w *World) isOverdue(deadline event.Time) bool {
 	return w.now > deadline && w.now > deadline+w.throttledTime()
+}
+
+// exceedsEventLimit reports whether the phase has had too many events. The brokers' background work continues while
+// the throttles delay the copies, so the limit grows with that time.
+func (w *World) exceedsEventLimit() bool {
+	limit := w.settleLimit()
+	end := w.phaseWork + limit
+	return w.work() > end && w.work() > end+limit*uint64(w.throttledTime()/event.Second)/uint64(settleTime/event.Second)
 }
 
 // throttledTime returns how long the throttles take to copy each throttled partition to all its followers, if one
