@@ -8,13 +8,13 @@ type DiskReads struct {
 	intervalStart event.Time
 	usual         event.Time // moving average of the flushes that shared the disk with no read; 0 before the first
 
-	// These cover the flushes of the current interval that shared the disk with a read.
+	// These cover the current interval.
 	flushes int64
-	took    event.Time
+	delay   event.Time // by which those that shared the disk with a read have exceeded usual, in all
 }
 
 const (
-	// tolerableFlushDelay is how much longer than usual a flush may take, unless it usually takes longer still.
+	// tolerableFlushDelay is how much longer than usual the mean flush may take, unless it usually takes longer still.
 	tolerableFlushDelay = 2 * event.Millisecond
 	// reservedReads is how many bytes may be read for each byte that is flushed even if flushes are delayed, so that a
 	// lagging reader catches up.
@@ -33,10 +33,10 @@ func NewDiskReads(unit int64) *DiskReads {
 func (d *DiskReads) OnFlushed(now, took event.Time, bytes int64, besideReads bool) {
 	d.advance(now)
 	d.limiter.reserved += reservedReads * bytes
+	d.flushes++
 	switch {
 	case besideReads:
-		d.flushes++
-		d.took += took
+		d.delay += took - d.usual
 	case d.usual == 0:
 		d.usual = took
 	default:
@@ -62,8 +62,9 @@ func (d *DiskReads) advance(now event.Time) {
 	if elapsed >= forgetAfter {
 		d.limiter = NewDiskReads(d.limiter.unit).limiter
 	} else {
-		d.limiter.delayed = d.took > event.Time(d.flushes)*(d.usual+max(d.usual, tolerableFlushDelay))
+		// The mean is over all flushes, or no rate would be low enough on a disk where one read causes that delay.
+		d.limiter.delayed = d.delay > event.Time(d.flushes)*max(d.usual, tolerableFlushDelay)
 		d.limiter.endInterval(now, elapsed)
 	}
-	d.intervalStart, d.flushes, d.took = now, 0, 0
+	d.intervalStart, d.flushes, d.delay = now, 0, 0
 }

@@ -205,9 +205,9 @@ func TestPacer_ReadsYieldByTheDelayThatTheyCause(t *testing.T) {
 	if got, want := readBesideFlushes(t, 0), int64(900*readQuantum); got < want {
 		t.Errorf("reads that delay no flush got %d bytes in a second, want at least %d", got, want)
 	}
-	// Without a limit, these would get 90 times readQuantum.
-	if got := readBesideFlushes(t, 10*time.Millisecond); got == 0 || got > 25*readQuantum {
-		t.Errorf("reads that delay flushes got %d bytes in a second, want some and at most %d", got, 25*readQuantum)
+	// Without a limit, every flush would meet a read, and 90 would fit. For a mean delay of 2 ms, one in five may.
+	if got := readBesideFlushes(t, 10*time.Millisecond) / readQuantum; got < 45 || got > 75 {
+		t.Errorf("reads that delay flushes got %d turns in a second, want 45 to 75", got)
 	}
 }
 

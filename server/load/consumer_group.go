@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -60,12 +61,18 @@ func JoinGroups(ctx context.Context, plan *Plan, n int, poll time.Duration) (*Ru
 	}
 	ctx, cancel := context.WithTimeout(ctx, plan.Timeout)
 	defer cancel()
+	var err error
 	for _, w := range r.workers {
 		c := w.(*groupConsumer)
-		if err := c.awaitAssignment(ctx); err != nil {
-			return nil, errors.Join(err, r.Close())
+		if err == nil {
+			err = c.awaitAssignment(ctx)
 		}
-		plan.Groups = append(plan.Groups, c.result.Name)
+		if !errors.Is(err, kerr.GroupAuthorizationFailed) { // A group that was too slow to join may exist.
+			plan.Groups = append(plan.Groups, c.result.Name)
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
 	}
 	return r, nil
 }

@@ -54,7 +54,7 @@ func (g *group) expire() (examined int) {
 	image := g.runtime.Image()
 	// As in Kafka, a share group lasts until it is deleted.
 	if share, ok := g.membership.(*shareGroup); ok {
-		share.deleteStatesIf(func(tp event.TP) bool { return image.StoredTopic(tp.Topic) == nil })
+		share.eraseStatesIf(func(tp event.TP) bool { return image.StoredTopic(tp.Topic) == nil })
 		return len(share.states)
 	}
 
@@ -71,6 +71,7 @@ func (g *group) expire() (examined int) {
 		}
 	}
 
+	purged := false
 	g.deleteOffsetsIf(func(topic string, o *offset) bool {
 		examined++
 		if mutant.Enabled(mutant.GroupExpiresEarly) {
@@ -80,7 +81,9 @@ func (g *group) expire() (examined int) {
 		case g.staged.has(topic, o.partition): // a tombstone would delete the staged offset too
 			return false
 		case !o.belongsTo(image.TopicNamed(topic)):
-			return !o.isInTrash(image)
+			gone := !o.isInTrash(image)
+			purged = purged || gone
+			return gone
 		case !known || subscribed[topic]:
 			return false
 		case o.attrs.expiresAt >= 0:
@@ -92,6 +95,9 @@ func (g *group) expire() (examined int) {
 
 	if !g.hasOffsets() && g.membership.empty() && !joining {
 		g.delete()
+	}
+	if purged { // A user has deleted the topic.
+		g.runtime.RequestErasure()
 	}
 	return examined
 }

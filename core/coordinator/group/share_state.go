@@ -129,6 +129,15 @@ func (g *shareGroup) deleteStatesIf(match func(event.TP) bool) {
 	}
 }
 
+// eraseStatesIf is deleteStatesIf for the states that a user has deleted, also by deleting their topic.
+func (g *shareGroup) eraseStatesIf(match func(event.TP) bool) {
+	before := len(g.states)
+	g.deleteStatesIf(match)
+	if len(g.states) < before {
+		g.runtime.RequestErasure()
+	}
+}
+
 // serveShareOffsets describes, alters or deletes the start offsets of a share group.
 func (c *Coordinator) serveShareOffsets(call *coordinator.Call, req *event.ShareOffsets) {
 	describing := req.Action == event.DescribeOffsets
@@ -186,11 +195,7 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 		}
 	}
 
-	before := len(g.states)
-	g.deleteStatesIf(func(tp event.TP) bool { return deleted[tp.Topic] })
-	if len(g.states) < before {
-		g.group.runtime.RequestErasure()
-	}
+	g.eraseStatesIf(func(tp event.TP) bool { return deleted[tp.Topic] })
 	return reply
 }
 

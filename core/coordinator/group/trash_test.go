@@ -66,6 +66,33 @@ func TestTrash_PurgeDeletesOffsets(t *testing.T) {
 	h.is("groups after the purge", h.c.IDs(), "[]")
 }
 
+func TestDeletions_RequestErasureOnlyForUsers(t *testing.T) {
+	for name, c := range map[string]struct {
+		remove func(*harness)
+		want   bool
+	}{
+		"DeleteGroups": {func(h *harness) { h.Call(&event.DeleteGroup{GroupID: "g"}) }, true},
+		"OffsetDelete": {func(h *harness) {
+			h.Call(&event.OffsetDelete{GroupID: "g", Topics: firstPartition("t")})
+		}, true},
+		"a purge": {func(h *harness) {
+			h.Apply(&metadata.RemoveTopicRecord{Topic: h.Image.TopicNamed("t").ID})
+		}, true},
+		"expiry": {func(*harness) {}, false},
+	} {
+		h := newHarness(t)
+		h.Call(adminCommit("t", 1))
+		c.remove(h)
+		h.Advance(event.Time(h.c.cfg.RetentionMs)*event.Millisecond + 3600*event.Second)
+		h.is("groups after "+name, h.c.IDs(), "[]")
+		requested := false
+		for _, r := range h.Records() {
+			requested = requested || string(r.Key) == event.ErasureKey
+		}
+		h.is("erasure requested after "+name, requested, c.want)
+	}
+}
+
 // publicOffsets returns the topics that have offsets in the view of a tool that knows only Kafka's record types.
 func (h *harness) publicOffsets() map[string]bool {
 	topics := map[string]bool{}

@@ -42,7 +42,8 @@ Each group verifies the hash chain in the records. Lost, duplicated, reordered o
 are reported with exit code 11. If a group has not reached the end of the topic within --timeout of
 the last acknowledgement, the report omits the end-to-end latency, and the exit code is 15.
 
-The groups are named highwater-bench-TOPIC-N, and are deleted with the topic.`,
+The groups are named highwater-bench-TOPIC-N, and are deleted with the topic. Like any deletion of
+a group, that later makes some shards copy their retained journal chunks.`,
 		Example: `  highwater bench everyday
   highwater bench everyday --rate 5MB --poll 10ms --output json
   highwater bench everyday -b 127.0.0.1:9092 -r 3 --server-pid 4711,4712,4713`,

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -318,6 +319,9 @@ func (o *options) print(w io.Writer, r *report) {
 	} else {
 		cli.Linef(w, "Copy each directory to its host, and start the broker there. For example:")
 		cli.Linef(w, "  rsync -a --chown=highwater:highwater %s %s", source, target)
+		if len(o.logDirs) > 0 {
+			cli.Linef(w, "  ssh root@%s install -d -o highwater %s", first.Host, strings.Join(o.logDirs, " "))
+		}
 		cli.Linef(w, "  ssh root@%s systemctl enable --now --no-block highwater", first.Host)
 	}
 	if !o.renew && !o.add {

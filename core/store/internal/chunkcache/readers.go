@@ -58,6 +58,7 @@ func (c *Cache) isWanted(r *Reader, k key) bool {
 func (c *Cache) isAwaited(k key) bool {
 	for i := range c.readers {
 		if c.willRead(&c.readers[i], k) {
+			c.readers[0], c.readers[i] = c.readers[i], c.readers[0] // It is likely to await the later windows too.
 			return true
 		}
 	}
