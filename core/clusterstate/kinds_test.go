@@ -19,6 +19,7 @@ func findStorage(t *testing.T) []string {
 		{"metadata/", "metadata/*.go", `(\w+)\) apiKey\(\)`},
 		{"config/", "event/*.go", `\b(Resource\w+) +int8 += `},
 		{"topic/", "metadata/*.go", `(\w+) += "__[\w-]+"`},
+		{"topic/", "event/*.go", `(\w+) += "__[\w-]+"`},
 		{"group/", "coordinator/group/*.go", `\b(key[A-Z]\w*) +(?:int16 +)?= `},
 		{"txn/", "coordinator/txn/*.go", `\b(key[A-Z]\w*) +(?:int16 +)?= `},
 	} {
