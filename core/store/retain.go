@@ -84,8 +84,9 @@ func (rt *retainer) notePayload(p *Partition, e *journal.Entry, seq uint64) {
 		f = p.file(e.Base)
 	}
 	f.journaled = f.journaled.Union(retained.Frames{First: seq, End: seq + 1})
-	// The partial block that holds the start of the log may also hold removed batches.
-	if start := p.StagedStart(); e.Kind == journal.EntryPrefix && f.base < start && e.Pos < p.Position(start).Max {
+	// A partial block holds removed batches if the log starts in it, or after its segment.
+	start := p.StagedStart()
+	if e.Kind == journal.EntryPrefix && f.base < start && (p.segment(f).End <= start || e.Pos < p.Position(start).Max) {
 		rt.noteRemoval(f)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
 // newMergingWorld returns a running world whose store has merged sets at several levels.
@@ -161,6 +162,21 @@ func eraseAfterReplacement(t testing.TB) error {
 func TestConsolidate_ReplacementLeavesTheDeadlineToALaterRemoval(t *testing.T) {
 	if err := eraseAfterReplacement(t); err != nil {
 		t.Error(err)
+	}
+}
+
+// The last block of a segment can be journaled while a trim that removes all of the segment is not yet applied.
+func TestRetain_BlockOfATrimmedSegmentGetsADeadline(t *testing.T) {
+	w := newFilledWorld(t, 3, 200)
+	p := w.store.Get(testTP(0))
+	w.checkpoint()
+	f := p.active()
+	w.store.Trim(p, p.Log().End(), &w.out)
+	w.store.writer.stagePartialBlock(p, f, &w.out)
+	set := &retained.Set{Frames: retained.Frames{First: f.prefixSeq, End: f.prefixSeq + 1}}
+	w.store.retain.sets.AddRetained(set, w.now)
+	if !set.HoldsRemoved() {
+		t.Errorf("a set with frame %d has no deadline, want one", f.prefixSeq)
 	}
 }
 
