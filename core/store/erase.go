@@ -101,6 +101,9 @@ func (e *eraser) eraseAfterEnd(p *Partition, out *event.Buf) {
 		}
 		return
 	}
+	if p.hasUnresolvedTruncation() { // The journal may have no space for its last block when the position is known.
+		e.noteRemoval()
+	}
 	if slices.ContainsFunc(p.busy, e.segments.needsExactTruncate) { // The journal had no space for that before.
 		e.segments.enqueue(p)
 		e.noteRemoval()
