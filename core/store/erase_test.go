@@ -33,6 +33,27 @@ func TestEraser_RewritesNoEmptyBlock(t *testing.T) {
 	w.runFor(2 * w.cfg.EraseAfter)
 }
 
+// The journal may be full when the scan for a truncation ends, and only a later round cuts the last block then.
+func TestEraser_ContinuesWhileATruncationIsUnresolved(t *testing.T) {
+	w, tp := newIndexedWorld(t, 50, 100), testTP(0)
+	w.stop()
+	w.cfg.EraseAfter = event.Second
+	w.reopen()
+	w.runFor(10 * w.cfg.EraseAfter)
+	p, batch := w.store.Get(tp), w.model()[tp].batches[1] // It is neither in memory nor in the index.
+	var held event.Buf // The reads of the scan never complete.
+	w.store.Truncate(p, batch.BaseOffset(), batch.LeaderEpoch(), &held)
+	w.store.EndTurn(w.now, &held)
+	if !p.hasUnresolvedTruncation() {
+		t.Fatal("the position of the truncation is known, want a scan for it")
+	}
+	eraser := w.store.ckpt.eraser
+	eraser.beginRound(&held)
+	if eraser.dueAt == 0 {
+		t.Error("no round follows the one that has met the truncation, want one")
+	}
+}
+
 // isRemoved reports whether the batch of an append is outside the segments of its log.
 func (w *world) isRemoved(o op) bool {
 	p := w.store.Get(o.tp)

@@ -198,10 +198,10 @@ func (rt *retainer) setDeferring(deferring bool) {
 func (rt *retainer) reviewDirectWrites() {
 	for _, p := range rt.parts.live {
 		p.rate.largeLead /= 2
-		f := p.active()
-		if !rt.deferring || p.rate.largeLead > 0 || f.neededLength > 0 {
+		if !rt.deferring || p.rate.largeLead > 0 || p.active().neededLength > 0 {
 			continue
 		}
+		f := p.active()
 		f.wantsDirect = false
 		if mutant.Enabled(mutant.PreallocationKept) {
 			continue

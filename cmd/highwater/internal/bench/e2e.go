@@ -76,26 +76,12 @@ func (b *e2eBench) run(ctx context.Context) (*load.Report, *load.Verifier, error
 		return nil, nil, errors.Join(b.explain(err), readers.Close())
 	}
 	window := b.window()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var read *load.Result
-	var readErr error
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		read, readErr = readers.Do(ctx, window)
-		if readErr != nil {
-			cancel(readErr)
-		}
-	}()
-	wrote, cost, err := b.runLoad(ctx, writers, "acknowledged", window)
-	if err != nil {
-		cancel(err)
-	}
-	<-done
-	if err == nil && readErr != nil {
-		err = b.explain(readErr)
-	}
+	var wrote *load.Result
+	var cost load.Cost
+	read, err := b.readDuring(ctx, readers, window, func(ctx context.Context) (err error) {
+		wrote, cost, err = b.runLoad(ctx, writers, "acknowledged", window)
+		return err
+	})
 	if err == nil {
 		if err = writers.End(ctx, b.verify || b.keep); err != nil {
 			err = b.explain(err)

@@ -135,34 +135,21 @@ func (b *everydayBench) exchange(
 	ctx context.Context, writers, readers *load.Run,
 ) (wrote, read *load.Result, cost load.Cost, err error) {
 	window := b.window()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var readErr error
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		read, readErr = readers.Do(ctx, window)
-		if readErr != nil {
-			cancel(readErr)
+	read, err = b.readDuring(ctx, readers, window, func(ctx context.Context) (err error) {
+		writing, stop := context.WithTimeoutCause(ctx, b.warmup+b.duration+b.timeout, fmt.Errorf(
+			"the producers are %s behind their schedule; lower --rate: %w", b.timeout, os.ErrDeadlineExceeded))
+		defer stop()
+		wrote, cost, err = b.runLoad(writing, writers, "acknowledged", window)
+		if err != nil {
+			return err
 		}
-	}()
-	writing, stop := context.WithTimeoutCause(ctx, b.warmup+b.duration+b.timeout,
-		fmt.Errorf("the producers are %s behind their schedule; lower --rate: %w", b.timeout, os.ErrDeadlineExceeded))
-	defer stop()
-	wrote, cost, err = b.runLoad(writing, writers, "acknowledged", window)
-	if err == nil {
-		if err = writers.End(ctx, true); err != nil {
-			err = b.explain(errors.Join(err, context.Cause(ctx)))
+		if err := writers.End(ctx, true); err != nil {
+			return b.explain(errors.Join(err, context.Cause(ctx)))
 		}
-	}
-	if err != nil {
-		cancel(err)
-	}
-	defer time.AfterFunc(b.timeout, readers.StopReading).Stop()
-	<-done
-	if err == nil && readErr != nil {
-		err = b.explain(readErr)
-	}
+		deadline := time.AfterFunc(b.timeout, readers.StopReading)
+		context.AfterFunc(ctx, func() { deadline.Stop() })
+		return nil
+	})
 	return wrote, read, cost, err
 }
 

@@ -394,6 +394,32 @@ func (r *runner) window() load.Window {
 	return load.Window{Begin: begin, End: begin + int64(r.duration)}
 }
 
+// readDuring runs the readers while it calls write, and waits for both. A failure of either cancels the other.
+func (r *runner) readDuring(
+	ctx context.Context, readers *load.Run, window load.Window, write func(context.Context) error,
+) (read *load.Result, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var readErr error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		read, readErr = readers.Do(ctx, window)
+		if readErr != nil {
+			cancel(readErr)
+		}
+	}()
+	err = write(ctx)
+	if err != nil {
+		cancel(err)
+	}
+	<-done
+	if err == nil && readErr != nil {
+		err = r.explain(readErr)
+	}
+	return read, err
+}
+
 // pids returns the process IDs of the brokers, as far as they are known.
 func (r *runner) pids() []int {
 	if r.server != nil {

@@ -32,7 +32,7 @@ const whole = 1000
 func (p *Policy) NoteLarge(bytes int64) { p.largeBytes += bytes }
 
 // Measure records that the journal has written frames of that many bytes between two checkpoints. since is the time of
-// the first entry, or event.Never. A period that is too short to judge is added to the next one.
+// the first entry, or event.Never. A period that is too short for a rate is added to the next one.
 func (p *Policy) Measure(since, now event.Time, bytes int64) {
 	if p.bytes == 0 {
 		p.since = min(since, now)
