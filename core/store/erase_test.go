@@ -41,7 +41,7 @@ func TestEraser_ContinuesWhileATruncationIsUnresolved(t *testing.T) {
 	w.reopen()
 	w.runFor(10 * w.cfg.EraseAfter)
 	p, batch := w.store.Get(tp), w.model()[tp].batches[1] // It is neither in memory nor in the index.
-	var held event.Buf // The reads of the scan never complete.
+	var held event.Buf                                    // The reads of the scan never complete.
 	w.store.Truncate(p, batch.BaseOffset(), batch.LeaderEpoch(), &held)
 	w.store.EndTurn(w.now, &held)
 	if !p.hasUnresolvedTruncation() {
