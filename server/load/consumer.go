@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -53,6 +54,7 @@ type consumer struct {
 type cursor struct {
 	partition int32
 	next, end int64
+	servedBy  int32 // correlation ID of the latest response with records of the partition
 }
 
 // Fetch size limits, in bytes.
@@ -190,13 +192,24 @@ func (c *consumer) fetch() error {
 	}
 	c.bytes.Store(c.total.Bytes)
 	c.records.Store(c.total.Records)
-	if n := len(c.cursors); !c.opts.Follow {
-		c.cursors = slices.DeleteFunc(c.cursors, func(p *cursor) bool { return p.next >= p.end })
-		if len(c.cursors) < n {
-			c.encodeRequest()
-		}
-	}
+	c.updateRequest(size)
 	return nil
+}
+
+// updateRequest prepares the request that follows a response of the given size. A broker fills a response in the order
+// of the request, so after a full one, the partitions that have waited longest go first (KIP-74).
+func (c *consumer) updateRequest(responseBytes int) {
+	before := len(c.cursors)
+	if !c.opts.Follow {
+		c.cursors = slices.DeleteFunc(c.cursors, func(p *cursor) bool { return p.next >= p.end })
+	}
+	isFull := responseBytes > fetchBytes-partitionBytes
+	if isFull {
+		slices.SortStableFunc(c.cursors, func(a, b *cursor) int { return cmp.Compare(a.servedBy, b.servedBy) })
+	}
+	if isFull || len(c.cursors) < before {
+		c.encodeRequest()
+	}
 }
 
 // handleResponse processes a Fetch v11 response.
@@ -233,6 +246,7 @@ func (c *consumer) handleResponse(p []byte, now int64) error {
 			if at == nil {
 				return fmt.Errorf("response contains unrequested partition %d", partition)
 			}
+			at.servedBy = c.correlation
 			if err := c.handleBatches(at, records, now); err != nil {
 				return fmt.Errorf("partition %d: %w", partition, err)
 			}
