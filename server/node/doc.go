@@ -19,6 +19,8 @@
 // and periodically publishes stats. An idle loop still turns once a second, so that health checks can tell idle from
 // stalled.
 //
+// Completed reads go last, in short turns between the others, because a replay would otherwise delay every write.
+//
 // If a single event arrives while the loop sleeps, the goroutine that delivers it runs the turn inline and sends the
 // reply, which saves a wake-up (inline_turn.go). The goroutine that holds a loop's ownership lock is the loop owner.
 //

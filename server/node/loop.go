@@ -18,6 +18,10 @@ import (
 // first requests.
 const maxTurnEvents = 128
 
+// minReadTurn is how long the loop may process completed reads before it looks for other events. A replay completes
+// dozens of reads at once, and a write waits for such a turn at each of its steps.
+const minReadTurn = 250 * event.Microsecond
+
 // stateMachine is what a loop drives, normally a broker worker.
 type stateMachine interface {
 	Step(ev *event.Event, out *event.Buf)
@@ -69,6 +73,7 @@ type loop struct {
 	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
 
 	done    []event.Event // disk completions being processed
+	reads   []event.Event // completed reads being processed
 	taken   []event.Event // other events being processed
 	wakeAt  event.Time    // when the timer fires
 	inline  inlineTurn
@@ -96,13 +101,28 @@ func (l *loop) run() {
 
 // drainQueue processes the queued events and reports whether there were any.
 func (l *loop) drainQueue() bool {
+	began, _ := l.clock.read()
 	any := l.drainCompletions()
 	l.taken = l.queue.take(l.taken)
 	for turn := range slices.Chunk(l.taken, maxTurnEvents) {
 		l.turn(turn)
 		l.drainCompletions()
 	}
-	return any || len(l.taken) > 0
+	anyReads := l.processReads(began)
+	return any || anyReads || len(l.taken) > 0
+}
+
+// processReads runs one turn of completed reads, and reports whether there were any. They get as much time as the other
+// events have taken since began, so that neither can starve the other.
+func (l *loop) processReads(began event.Time) bool {
+	l.reads = l.queue.takeReads(l.reads)
+	if len(l.reads) == 0 {
+		return false
+	}
+	now, _ := l.clock.read()
+	stepped := l.turnUntil(l.reads, now+max(now-began, minReadTurn))
+	l.queue.putBackReads(l.reads[stepped:])
+	return true
 }
 
 // drainCompletions processes queued disk completions in their own turn, ahead of queued requests, and reports whether
@@ -159,13 +179,20 @@ func (l *loop) sleep() (woken bool) {
 }
 
 // turn steps the state machine through events, followed by a Tick if one is due.
-func (l *loop) turn(events []event.Event) {
+func (l *loop) turn(events []event.Event) { l.turnUntil(events, event.Never) }
+
+// turnUntil is like turn, but the first event that begins after deadline is the last. It returns how many events it has
+// consumed.
+func (l *loop) turnUntil(events []event.Event, deadline event.Time) int {
 	if l.state.isHalted() {
-		return
+		return len(events)
 	}
 	now, wall := l.clock.read()
 	tick := l.machine.NextDeadline() <= now
-	for i := range events {
+	for i := 0; i < len(events); i++ {
+		if l.hasPassed(deadline) {
+			events = events[:i+1]
+		}
 		ev := &events[i]
 		ev.Now, ev.Wall, ev.More = now, wall, tick || i+1 < len(events)
 		if ev.Kind == event.KindIODone {
@@ -190,6 +217,15 @@ func (l *loop) turn(events []event.Event) {
 		l.state.markReady()
 	}
 	l.stats.recordTurn(now, len(events))
+	return len(events)
+}
+
+func (l *loop) hasPassed(deadline event.Time) bool {
+	if deadline == event.Never {
+		return false
+	}
+	now, _ := l.clock.read()
+	return now >= deadline
 }
 
 // publishImage shares the worker's image. It precedes the turn's messages and replies, so that a changed password is

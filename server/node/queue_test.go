@@ -1,7 +1,9 @@
 package node
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -64,5 +66,63 @@ func TestQueue_WakesOncePerBatch(t *testing.T) {
 	q.push(event.Event{Kind: event.KindRequest})
 	if !woken() {
 		t.Error("push to an empty queue did not wake the loop")
+	}
+}
+
+// A request and the completion of a write overtake a backlog of slow reads, which all complete, in their order.
+func TestLoop_ReadsYieldToOtherEvents(t *testing.T) {
+	const reads, write = 20, event.IOID(100)
+	l := newLoop(nil, &fakeDisk{})
+	m := haltingMachine(func(ev *event.Event) bool { return ev.IO == reads })
+	step := m.step
+	m.step = func(ev *event.Event, out *event.Buf) {
+		if ev.IO == 1 {
+			l.queue.push(event.Event{Kind: event.KindConnClosed})
+			l.queue.push(event.Event{Kind: event.KindIODone, IO: write})
+		}
+		if len(ev.Data) > 0 {
+			l.clock.start = l.clock.start.Add(-time.Hour) // Each read takes an hour.
+		}
+		step(ev, out)
+	}
+	l.machine = m
+	for io := range event.IOID(reads) {
+		l.queue.push(event.Event{Kind: event.KindIODone, IO: io + 1, Data: []byte{0}})
+	}
+	l.run()
+
+	var order []event.IOID
+	for i, ev := range m.seen {
+		switch {
+		case len(ev.Data) > 0:
+			order = append(order, ev.IO)
+		case ev.Kind == event.KindTick || ev.Kind == event.KindStart:
+		case len(order) > 2 || m.seen[i-1].More:
+			t.Errorf("%s followed %d reads (previous More %t), want at most 2, and a new turn",
+				ev.Kind, len(order), m.seen[i-1].More)
+		}
+	}
+	if len(order) != reads || !slices.IsSorted(order) {
+		t.Errorf("got the reads %v, want 1 to %d", order, reads)
+	}
+}
+
+// Reads complete although other events never cease.
+func TestLoop_ReadsAreNotStarved(t *testing.T) {
+	const limit = 100
+	l := newLoop(nil, &fakeDisk{})
+	requests := 0
+	m := haltingMachine(func(ev *event.Event) bool { return len(ev.Data) > 0 || requests == limit })
+	step := m.step
+	m.step = func(ev *event.Event, out *event.Buf) {
+		requests++
+		l.queue.push(event.Event{Kind: event.KindConnClosed})
+		step(ev, out)
+	}
+	l.machine = m
+	l.queue.push(event.Event{Kind: event.KindIODone, Data: []byte{0}})
+	l.run()
+	if requests >= limit {
+		t.Errorf("the read had not completed after %d other events, want it after the first few", requests)
 	}
 }
