@@ -109,8 +109,8 @@ func (lr *logReader) readAhead(c *cursor, size int64, out *event.Buf) {
 	size = min(size, lr.cfg.MaxReadBytes)
 	limit := min(f.readableEnd(), c.p.tail.firstPos(f, f.Size()))
 	depth := int64(readAheadDepth)
-	if len(f.Ranges().Overlapping(c.pos, c.pos+size)) > 0 {
-		depth = 1 // Each such read spans far more of the chunks than its size.
+	if rc.chunks.Bytes() > 0 && len(f.Ranges().Overlapping(c.pos, c.pos+size)) > 0 {
+		depth = 1 // Each such read spans windows of many times its size, which the other readers then keep in memory.
 	}
 	for pos := c.pos; pos < min(c.pos+depth*size, limit); {
 		if x := f.cached.at(pos); x != nil {
