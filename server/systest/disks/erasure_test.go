@@ -63,6 +63,43 @@ func TestErasure(t *testing.T) {
 	c.Run(t, 0, "consume trimmed", "kept")
 }
 
+// The offsets of a deleted group have the deadline, although the commits that a coordinator supersedes do not.
+func TestErasure_DeletedGroup(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "waits for the deadline of erasure")
+	c := target.Start(t, highwater, target.Options{
+		Data: process.DataDirs(t, 3), Args: []string{"--shards", "2"},
+		Properties: []string{"journal.retain.ms=0", "log.cleaner.backoff.ms=500", "log.reserve.bytes=0"},
+	})
+	c.CreateTopic(t, "orders", 1)
+	admin := c.Admin(t)
+	commit := func(group, metadata string) {
+		var offsets kadm.Offsets
+		offsets.Add(kadm.Offset{Topic: "orders", LeaderEpoch: -1, Metadata: metadata})
+		target.Must(t, admin.CommitAllOffsets(t.Context(), group, offsets))
+	}
+	commit("deleted", "SECRET-superseded")
+	commit("deleted", "SECRET-current")
+	commit("kept", "kept")
+	if len(filesWith(c, "SECRET-")) == 0 {
+		t.Fatal("no file has the offsets before their deletion")
+	}
+
+	target.Must(t, target.Value(admin.DeleteGroup(t.Context(), "deleted")).Err)
+	c.Brokers[2].Kill(t)
+	c.Brokers[2].Start(t)
+	c.Run(t, 0, "topic alter __consumer_offsets --set segment.ms=1000 --set min.cleanable.dirty.ratio=0")
+	target.Eventually(t, 3*time.Minute, func() error {
+		commit("deleted", "recreated") // A segment ends at an append, and only then is it compacted.
+		time.Sleep(5 * time.Second)
+		found := filesWith(c, "SECRET-")
+		return target.Expect(len(found) == 0, "deleted offsets are in %v", found)
+	})
+	kept, _ := target.Value(admin.FetchOffsets(t.Context(), "kept")).Lookup("orders", 0)
+	if kept.Metadata != "kept" {
+		t.Errorf("the other group has the offset %+v, want the metadata \"kept\"", kept)
+	}
+}
+
 // filesWith returns the files of the brokers that contain text.
 func filesWith(c *target.Cluster, text string) (paths []string) {
 	for _, b := range c.Brokers {
