@@ -104,9 +104,12 @@ func (c *txnChecker) checkRead(l *txnLog, op *history.Op) {
 		case w == nil || w.Topic != op.Topic || w.Partition != op.Partition:
 			c.violated(property.CommittedReads, l.name, op, "offset %d has %s, which no transaction wrote there",
 				r.Offset, r.Value)
-		case r.Offset < next || r.Offset >= op.End:
-			c.violated(property.CommittedReads, l.name, op, "read returned offset %d, expected one in [%d, %d)",
-				r.Offset, next, op.End)
+		case r.Offset < next:
+			c.violated(property.CommittedReads, l.name, op, "read returned offset %d, expected at least %d",
+				r.Offset, next)
+		case r.Offset >= op.End:
+			c.violated(property.CommittedReads, l.name, op, "read returned offset %d, expected less than its end %d",
+				r.Offset, op.End)
 		case w.txn.Outcome == history.Fail:
 			c.violated(property.AbortedRead, l.name, op, "aborted read: offset %d has %s of %s", r.Offset, r.Value,
 				txnName(w.txn))
@@ -168,7 +171,7 @@ func (c *txnChecker) checkComplete(l *txnLog) {
 	}
 	for _, w := range list {
 		if finalEnd >= 0 && w.Offset >= finalEnd || finalStart == 0 && w.Offset < 0 {
-			c.missing(l, w, nil, fmt.Sprintf("the final read of [%d, %d)", finalStart, finalEnd))
+			c.missing(l, w, nil, fmt.Sprintf("the final read up to offset %d", finalEnd))
 		}
 	}
 }

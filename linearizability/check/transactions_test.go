@@ -1,6 +1,8 @@
 package check
 
 import (
+	"fmt"
+	"regexp"
 	"testing"
 
 	"github.com/highwater-log/highwater/linearizability/history"
@@ -39,6 +41,7 @@ func TestCheck_FindsTransactionAnomalies(t *testing.T) {
 		{"input consumed twice", property.ExactlyOnce, func(h run) { h.second.Consumed[0].From = 0 }},
 		{"aborted offsets took effect", property.ExactlyOnce, func(h run) { h.second.Consumed[0].From = 7 }},
 		{"foreign value", property.CommittedReads, func(h run) { h.b.Records[0].Value = 9 }},
+		{"read beyond its end", property.CommittedReads, func(h run) { h.a.Offset, h.a.End = 7, 3 }},
 	} {
 		txn := func(outcome history.Outcome, from, to, offset int64, v history.Value) *history.Op {
 			return &history.Op{
@@ -62,6 +65,11 @@ func TestCheck_FindsTransactionAnomalies(t *testing.T) {
 		got := append(Check([]*history.Op{h.first, h.aborted, h.second, h.a, h.b}, Options{}).Violations, Violation{})
 		if got[0].Invariant != tt.want {
 			t.Errorf("%s: got %v, want %q", tt.name, got, tt.want)
+		}
+		for _, m := range regexp.MustCompile(`\[(\d), (\d)\)`).FindAllStringSubmatch(fmt.Sprint(got), -1) {
+			if m[1] > m[2] {
+				t.Errorf("%s: got %v, want no inverted range", tt.name, got)
+			}
 		}
 	}
 }

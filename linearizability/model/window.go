@@ -214,6 +214,10 @@ func (l *resolved) window(first int, opt Options) Window {
 	} else {
 		w.To = l.end()
 	}
+	appended := w.From
+	for _, op := range ops {
+		appended = max(appended, op.Output.(output).offset+int64(len(op.Input.(input).values)))
+	}
 	for _, op := range l.ops[l.appends:] {
 		if tail := op.Output.(output).offset; tail >= w.From && tail <= w.To && len(ops) < opt.MaxOps {
 			ops = append(ops, op)
@@ -222,6 +226,10 @@ func (l *resolved) window(first int, opt Options) Window {
 	w.Ops = len(ops)
 	if w.From > l.end() {
 		w.Verdict = Illegal // an acknowledged append beyond the end of the final log
+		w.To = appended
+		if w.From == w.To { // That append begins below the log start offset.
+			w.From = l.end()
+		}
 		return w
 	}
 	w.start = state{tail: l.start}.append(l.values[:w.From-l.start])
@@ -232,6 +240,7 @@ func (l *resolved) window(first int, opt Options) Window {
 			Call: l.over, Return: l.over + 1,
 		})
 	}
+	w.To = max(w.To, appended) // The window includes the appends that the final log lacks.
 	renumber(ops)
 	w.searched = ops
 	w.Verdict = verdictOf(porcupine.CheckOperationsTimeout(logModel(w.start), ops, opt.Timeout))

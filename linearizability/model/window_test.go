@@ -154,3 +154,20 @@ func TestCheck_FinalReadMustHoldTheAppendedValues(t *testing.T) {
 		t.Errorf("got %+v, want one illegal window", got)
 	}
 }
+
+func TestCheck_WindowsCoverTheAppendsThatTheFinalLogLacks(t *testing.T) {
+	for _, c := range []struct{ offset, records, from, to int64 }{{7, 2, 7, 9}, {5, 1, 5, 6}, {3, 4, 5, 7}} {
+		lost := &history.Op{Kind: history.Produce, Topic: "t", Invoke: 1, Return: 2, Outcome: history.OK, Acks: -1,
+			Offset: c.offset}
+		for i := range uint64(c.records) {
+			lost.Values = append(lost.Values, history.NewValue(0, i))
+		}
+		read := &history.Op{Kind: history.Fetch, Topic: "t", Invoke: 3, Return: 4, Outcome: history.OK, Final: true,
+			LogStart: 5, HighWatermark: 5}
+		w := Check([]*history.Op{lost, read}, Options{})[0]
+		if w.Verdict != Illegal || w.From != c.from || w.To != c.to {
+			t.Errorf("append at %d: got the %s window [%d, %d), want the illegal window [%d, %d)",
+				c.offset, w.Verdict, w.From, w.To, c.from, c.to)
+		}
+	}
+}
