@@ -30,8 +30,12 @@ func listConsumers(r *gateway.Request) (any, error) {
 	defer cancel()
 	list, listErr := groups.List(listCtx, r.Kafka(), groups.Pattern{})
 	// DESCRIBE on the cluster lists all groups. A denial for each of them would be written to the audit log.
-	names := slices.DeleteFunc(groups.Names(list),
+	names := groups.Names(list)
+	listed := len(names)
+	names = slices.DeleteFunc(names,
 		func(name string) bool { return !r.Allowed(event.ACLGroup, name, event.ACLDescribe) })
+	// Without that permission the flag is always set, so that it does not tell whether a hidden group exists.
+	restricted := len(names) < listed || !r.Allowed(event.ACLCluster, event.ACLClusterName, event.ACLDescribe)
 	examined := filterRows(r, names, examinedGroups, func(name string) string { return name })
 
 	findCtx, cancel := context.WithTimeout(r.Context(), pageTimeout)
@@ -53,6 +57,6 @@ func listConsumers(r *gateway.Request) (any, error) {
 	}
 	return map[string]any{
 		"rows": rows, "total": len(found), "incomplete": listErr != nil || failed > 0,
-		"unexamined": examined.Total - len(examined.Rows),
+		"unexamined": examined.Total - len(examined.Rows), "restricted": restricted,
 	}, nil
 }

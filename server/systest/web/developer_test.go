@@ -144,14 +144,17 @@ func TestConsole_DeveloperViewsApplyPermissions(t *testing.T) {
 		bob.await(403, "AUTHORIZATION_FAILED", request)
 	}
 
-	allow("DESCRIBE", "CLUSTER", "kafka-cluster")
 	allow("DESCRIBE", "TOPIC", "t")
+	bob.await(200, `"restricted":true`, consumers) // The broker lists no group for this user.
+	allow("DESCRIBE", "CLUSTER", "kafka-cluster")
 	allow("DESCRIBE", "GROUP", "seen")
 	root.want(200, "hidden", consumers)
+	root.want(200, `"restricted":false`, consumers)
 	if body := bob.await(200, `"lag":1,"lag_seconds":null`, consumers); strings.Contains(body, "hidden") ||
 		!strings.Contains(body, `"incomplete":false`) {
 		t.Errorf("got %s, want a complete list without the group that the caller may not describe", body)
 	}
+	bob.want(200, `"restricted":true`, consumers)
 	bob.want(403, "TOPIC_AUTHORIZATION_FAILED", browse)
 	bob.want(403, "DESCRIBE_CONFIGS", configs)
 

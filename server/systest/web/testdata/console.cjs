@@ -279,6 +279,8 @@ const steps = {
     await fits('field-filter');
     await search('value.cents = 7');
     await see('invalid filter at column 13');
+    await see('The search has failed');
+    assert.equal(await page.getByText('No messages so far').count(), 0);
     await fits('field-filter-error');
     await click('Examples');
     await fits('field-filter-examples');
@@ -301,6 +303,7 @@ const steps = {
     await row(/^fulfilment.*6 of 6\d/).waitFor();
     await row(/^no-commits.*No commits––$/).waitFor();
     assert.equal(await row('receipts').count(), 0);
+    assert.equal(await page.getByText('Other groups may read this topic').count(), 0);
     await fits('consumers');
     await row('fulfilment').getByRole('link').click();
     await see('Lag over time');
@@ -308,6 +311,20 @@ const steps = {
     await row(/^receiptsshare/).waitFor();
     await go('topics/customers/consumers');
     await see('No group that you may see');
+
+    const asAdmin = async (path, body) => assert((await fetch(`${secureBroker}/console/api/${path}`, {
+      method: 'POST', body: JSON.stringify(body),
+      headers: {'Content-Type': 'application/json', 'Authorization': `Basic ${encode('admin:secret')}`},
+    })).ok, path);
+    await asAdmin('users', {name: 'owner', password: 'one'});
+    await asAdmin('topics', {name: 'owned', partitions: 1});
+    await asAdmin('acls', [{principal: 'User:owner', host: '*', permission: 'ALLOW', operation: 'DESCRIBE',
+      resource_type: 'TOPIC', pattern_type: 'LITERAL', name: 'owned'}]);
+    await page.goto(`${secureBroker}/console/#/topics/owned/consumers`);
+    await signIn('owner', 'one');
+    await see('Other groups may read this topic');
+    await fits('restricted-consumers');
+    await click('Sign out');
   },
 
   async schemaDifferences() {

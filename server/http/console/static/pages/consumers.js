@@ -20,6 +20,8 @@ export function consumers(view, topic) {
   ], async filter => {
     const result = await view.api(path`api/topics/${topic}/consumers?filter=${filter}`);
     fill(notices, result.incomplete && notice('warn', 'Some groups may be missing', 'A coordinator is unavailable.'),
+      result.restricted && notice('info', 'Other groups may read this topic',
+        'Only the groups that you may describe are listed. Ask an administrator about the others.'),
       result.unexamined > 0 && notice('warn', `${count(result.unexamined)} groups were not examined`,
         'The cluster has too many for one search. Filter by name to examine them.'));
     return result;

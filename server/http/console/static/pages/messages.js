@@ -68,6 +68,7 @@ export function messages(view, topic, partition, offset) {
   const notices = h('.stack'), progress = h('.row.pager.muted', {hidden: true});
   const status = h('span.muted', {role: 'status'}), more = button('Load more', () => view.attempt(load));
   const pause = button('Pause', () => { search.paused = !search.paused; describe(); });
+  const empty = h('span');
   const list = table('Messages', [
     column('Time', m => m.timestamp, (ms, m) => button(time(ms), () => inspect(view, topic, m), 'link')),
     column('Partition', m => m.partition, String, 'number'),
@@ -75,7 +76,7 @@ export function messages(view, topic, partition, offset) {
     column('Key', m => m.key.text ?? '', (_, m) => code(m.key.text?.slice(0, 100)), 'narrow'),
     column('Value', m => m.value.text ?? '',
       (_, m) => [schema(m.value), code(m.value.text?.slice(0, 300), 'tombstone')], 'wide'),
-  ], {tools: [status, more, pause], empty: 'No messages so far.'});
+  ], {tools: [status, more, pause], empty});
   list.firstChild.after(progress);
 
   function describe() {
@@ -84,6 +85,7 @@ export function messages(view, topic, partition, offset) {
       s.unavailable > 0 && badge(`${count(s.unavailable)} partitions unavailable`, 'warn'),
       s.busy && !s.live && 'Searching… ', `${count(s.rows.length)} shown, ${count(s.scanned)} read`,
       s.skipped > 0 && `, ${count(s.skipped)} skipped to keep up`);
+    fill(empty, s.failed ? 'The search has failed.' : s.body.cursor ? 'No messages so far.' : 'Searching…');
     more.hidden = s.live || s.busy || !s.more;
     const filtered = s.body.filter || s.body.where;
     fill(progress, s.more ? `${count(s.remaining)} offsets have not been searched yet. Load more continues from here.` :
@@ -99,6 +101,7 @@ export function messages(view, topic, partition, offset) {
     const order = s.live || s.body.from === 'newest' ? -1 : 1, merged = s.body.partition == null;
     s.rows = [...s.rows, ...page.messages].slice(-maxKept);
     s.body.cursor = page.cursor;
+    s.failed = false;
     s.scanned += page.scanned;
     s.skipped += page.skipped;
     s.opaque += page.opaque;
@@ -119,6 +122,9 @@ export function messages(view, topic, partition, offset) {
         found += page.messages.length;
         if (s.live || !s.more) return;
       }
+    } catch (error) {
+      s.failed = true;
+      throw error;
     } finally {
       s.busy = false;
       describe();
