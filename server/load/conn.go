@@ -53,6 +53,11 @@ func (p *Plan) dial(ctx context.Context, address string) (*brokerConn, error) {
 	return w, nil
 }
 
+// interruptAfter makes the reads and writes of w fail once ctx is done.
+func (w *brokerConn) interruptAfter(ctx context.Context) {
+	context.AfterFunc(ctx, func() { _ = w.SetDeadline(time.Unix(1, 0)) }) // It may be closed by then.
+}
+
 func (w *brokerConn) authenticate(ctx context.Context, address string, mechanism sasl.Mechanism) error {
 	resp, err := w.roundTrip(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism.Name()})
 	if err != nil {
@@ -129,5 +134,9 @@ func (e *PartitionError) Error() string { return fmt.Sprintf("partition %d: %v",
 func (e *PartitionError) Unwrap() error { return e.Err }
 
 func writeError(partition int32, code int16) error {
-	return &PartitionError{Partition: partition, Err: kerr.ErrorForCode(code)}
+	err := &PartitionError{Partition: partition, Err: kerr.ErrorForCode(code)}
+	if kerr.IsRetriable(err.Err) { // The requests behind this one are already sent, so a retry would reorder them.
+		return fmt.Errorf("%w\nThe raw client does not send a batch again: repeat the run, or use --client kgo", err)
+	}
+	return err
 }

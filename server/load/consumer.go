@@ -9,8 +9,8 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
-	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/core/record"
@@ -31,9 +31,9 @@ type ConsumeOptions struct {
 type consumer struct {
 	plan        *Plan
 	opts        *ConsumeOptions
-	conn        *brokerConn
+	conn        *brokerConn // nil if the assigned leader was down
 	window      Window
-	cursors     []*cursor // partitions still being read
+	cursors     []*cursor // partitions still being read from conn
 	all         []*cursor
 	frame       *fetchFrame
 	buf         []byte
@@ -94,14 +94,18 @@ func newConsumer(ctx context.Context, plan *Plan, opts *ConsumeOptions, number i
 	}
 	c.beginPass()
 	c.conn, err = plan.dial(ctx, address)
+	if isRetriable(err) { // run looks for the new leader.
+		return c, nil
+	}
 	return c, err
 }
 
+// hasRecordsLeft reports whether this pass has yet to read from p.
+func (c *consumer) hasRecordsLeft(p *cursor) bool { return c.opts.Follow || p.next < p.end }
+
 // beginPass selects the partitions that have records left to read.
 func (c *consumer) beginPass() {
-	c.cursors = slices.DeleteFunc(slices.Clone(c.all), func(p *cursor) bool {
-		return !c.opts.Follow && p.next >= p.end
-	})
+	c.cursors = slices.DeleteFunc(slices.Clone(c.all), func(p *cursor) bool { return !c.hasRecordsLeft(p) })
 	c.encodeRequest()
 }
 
@@ -119,7 +123,14 @@ func (c *consumer) progress() (bytes, records int64) { return c.bytes.Load(), c.
 func (c *consumer) pollState() (awaited bool, done int64) {
 	return c.requests.Load() > c.responses.Load(), c.responses.Load()
 }
-func (c *consumer) close() error { return c.conn.Close() }
+
+func (c *consumer) close() error {
+	if c.conn == nil {
+		return nil
+	}
+	return c.conn.Close()
+}
+
 func (c *consumer) collect(r *Result) {
 	r.Add(c.counts)
 	r.Total.Add(c.total)
@@ -131,10 +142,11 @@ func (c *consumer) collect(r *Result) {
 
 // run fetches up to the end offsets or, with Follow or Repeat, until the window ends.
 func (c *consumer) run(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, func() { _ = c.conn.SetDeadline(time.Unix(1, 0)) })
-	defer stop()
+	if c.conn != nil {
+		c.conn.interruptAfter(ctx)
+	}
 	for passes := 0; Now() < c.window.End || !c.opts.Follow && (!c.opts.Repeat || passes == 0); {
-		if len(c.cursors) == 0 {
+		if !slices.ContainsFunc(c.all, c.hasRecordsLeft) {
 			if !c.opts.Repeat {
 				return nil
 			}
@@ -148,11 +160,51 @@ func (c *consumer) run(ctx context.Context) error {
 				return errors.New("the assigned partitions are empty")
 			}
 		}
-		if err := c.fetch(); err != nil {
+		var err error
+		isConnected := c.conn != nil && len(c.cursors) > 0
+		if isConnected {
+			err = c.fetch()
+		}
+		if !isConnected || isRetriable(err) {
+			err = c.followLeader(ctx)
+		}
+		if err != nil {
 			return firstError(context.Cause(ctx), err)
 		}
 	}
 	return nil
+}
+
+// followLeader connects to the present leader of a partition with records left, and fetches the partitions that it
+// leads once. The consumer reads those of other leaders when it has finished these.
+func (c *consumer) followLeader(run context.Context) error {
+	return c.plan.administer(run, func(ctx context.Context, admin *kadm.Client) error {
+		first := slices.IndexFunc(c.all, c.hasRecordsLeft)
+		if first < 0 {
+			return nil
+		}
+		leaders, err := c.plan.findLeaders(ctx, admin)
+		if err != nil {
+			return err
+		}
+		address := leaders[c.all[first].partition]
+		isElsewhere := func(p *cursor) bool { return leaders[p.partition] != address }
+		if (c.opts.Follow || c.opts.Repeat) && slices.ContainsFunc(c.all, isElsewhere) {
+			return errors.New("the partitions of a raw consumer have moved to several leaders, which its one " +
+				"connection cannot read at once: repeat the run, or use --client kgo")
+		}
+		conn, err := c.plan.dial(ctx, address)
+		if err != nil {
+			return err
+		}
+		_ = c.close() // That connection may have failed.
+		c.conn = conn
+		conn.interruptAfter(run)
+		c.cursors = slices.DeleteFunc(slices.Clone(c.all),
+			func(p *cursor) bool { return !c.hasRecordsLeft(p) || isElsewhere(p) })
+		c.encodeRequest()
+		return c.fetch()
+	})
 }
 
 // fetch sends one request and processes the response.
@@ -179,7 +231,7 @@ func (c *consumer) fetch() error {
 	if _, err := io.ReadFull(c.conn, c.buf[:size]); err != nil {
 		return fmt.Errorf("fetch: %w", err)
 	}
-	c.responses.Add(1)
+	c.responses.Store(c.requests.Load()) // A lost connection leaves a request without a response.
 	before := c.total
 	now := Now()
 	if err := c.handleResponse(c.buf[:size], now); err != nil {

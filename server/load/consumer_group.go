@@ -158,9 +158,7 @@ func (c *groupConsumer) run(ctx context.Context) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.plan.Timeout)
-	defer cancel()
-	if err := c.cl.CommitUncommittedOffsets(ctx); err != nil {
+	if err := c.plan.retry(ctx, c.cl.CommitUncommittedOffsets); err != nil {
 		return &GroupError{c.result.Name, fmt.Errorf("commit offsets: %w", err)}
 	}
 	c.result.Finished = true
@@ -174,6 +172,7 @@ func (c *groupConsumer) pollOnce(ctx context.Context) error {
 	for _, failed := range fetches.Errors() {
 		switch {
 		case errors.Is(failed.Err, ctx.Err()):
+		case isRetriable(failed.Err): // franz-go retries, or joins the group again.
 		case failed.Topic == "":
 			return &GroupError{c.result.Name, failed.Err}
 		default:

@@ -106,7 +106,12 @@ func (c *kgoConsumer) run(ctx context.Context) error {
 			return ctx.Err() // the end of the window is not an error
 		}
 		for _, failed := range fetches.Errors() {
-			return &PartitionError{Partition: failed.Partition, Reading: true, Err: failed.Err}
+			if !isRetriable(failed.Err) { // franz-go retries the others, although it reports some.
+				return &PartitionError{Partition: failed.Partition, Reading: true, Err: failed.Err}
+			}
+		}
+		if fetches.Empty() { // An error is no progress.
+			continue
 		}
 		if err := c.handleFetches(&fetches); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -54,97 +55,96 @@ func (p *Plan) adminClient(ctx context.Context) (*kgo.Client, error) {
 		kgo.SASL(p.SASL...), kgo.RetryTimeout(p.Timeout), kgo.MetadataMinAge(10*time.Millisecond))
 }
 
-// Prepare creates the topic if create is set, and discovers the partition leaders. Call it before creating a Run.
-func (p *Plan) Prepare(ctx context.Context, create bool) error {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
-	cl, err := p.adminClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	admin := kadm.NewClient(cl)
-	if create {
-		if err := p.create(ctx, admin); err != nil {
-			return errors.Join(err, ctx.Err())
+// administer calls attempt until it succeeds, as retry does. Each call gets a new client, which has no stale metadata.
+func (p *Plan) administer(ctx context.Context, attempt func(context.Context, *kadm.Client) error) error {
+	return p.retry(ctx, func(ctx context.Context) error {
+		cl, err := p.adminClient(ctx)
+		if err != nil {
+			return err
 		}
-	}
-	return p.awaitLeaders(ctx, admin)
+		defer cl.Close()
+		return attempt(ctx, kadm.NewClient(cl))
+	})
 }
 
-func (p *Plan) create(ctx context.Context, admin *kadm.Client) error {
+// Prepare creates the topic if create is set, and discovers the partition leaders. Call it before creating a Run.
+func (p *Plan) Prepare(ctx context.Context, create bool) error {
+	if create {
+		if err := p.create(ctx); err != nil {
+			return err
+		}
+	}
+	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) (err error) {
+		p.Leaders, err = p.findLeaders(ctx, admin)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("find the leaders of topic %s: %w", p.Topic, err)
+	}
+	p.Partitions = len(p.Leaders)
+	return nil
+}
+
+func (p *Plan) create(ctx context.Context) error {
 	configs := map[string]*string{}
 	// A single-record batch can exceed BatchSize, and compression can expand a batch.
 	if limit := max(p.BatchSize, p.RecordSize+100); limit > 1<<20 || p.Compressed && limit > 1<<20-64<<10 {
 		configs["max.message.bytes"] = kadm.StringPtr(fmt.Sprint(limit + limit/64))
 	}
-	resp, err := admin.CreateTopic(ctx, int32(p.Partitions), p.Replicas, configs, p.Topic)
-	if err == nil {
-		err = resp.Err
-	}
-	if err != nil {
-		if resp.ErrMessage != "" {
-			err = fmt.Errorf("%w (%s)", err, resp.ErrMessage)
+	attempts := 0
+	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) error {
+		attempts++
+		resp, err := admin.CreateTopic(ctx, int32(p.Partitions), p.Replicas, configs, p.Topic)
+		err = firstError(err, resp.Err)
+		if attempts > 1 && errors.Is(err, kerr.TopicAlreadyExists) { // It is not provably the benchmark's to delete.
+			return errors.New("it exists, possibly from an attempt that timed out: delete it, and repeat the run")
 		}
+		if err != nil && resp.ErrMessage != "" {
+			return fmt.Errorf("%w (%s)", err, resp.ErrMessage)
+		}
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("create topic %s with %d partitions: %w", p.Topic, p.Partitions, err)
 	}
 	return nil
 }
 
-// awaitLeaders waits until every partition has a leader.
-func (p *Plan) awaitLeaders(ctx context.Context, admin *kadm.Client) error {
-	for {
-		m, err := admin.Metadata(ctx, p.Topic)
-		if err != nil {
-			return errors.Join(err, ctx.Err())
-		}
-		brokers := map[int32]string{}
-		for _, b := range m.Brokers {
-			brokers[b.NodeID] = fmt.Sprintf("%s:%d", b.Host, b.Port)
-		}
-		topic := m.Topics[p.Topic]
-		p.Leaders = map[int32]string{}
-		for _, d := range topic.Partitions {
-			if address, ok := brokers[d.Leader]; ok && d.Err == nil {
-				p.Leaders[d.Partition] = address
-			}
-		}
-		if topic.Err == nil && len(p.Leaders) > 0 && len(p.Leaders) == len(topic.Partitions) {
-			// Metadata can name a leader before it has taken over. ListOffsets confirms that it is serving.
-			listed, err := admin.ListEndOffsets(ctx, p.Topic)
-			if err == nil {
-				err = listed.Error()
-			}
-			if err == nil {
-				p.Partitions = len(p.Leaders)
-				return nil
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("topic %s: %d of %d partitions have a leader",
-				p.Topic, len(p.Leaders), len(topic.Partitions)),
-				topic.Err, ctx.Err())
-		case <-time.After(20 * time.Millisecond):
+// findLeaders returns the address of each partition's leader. It fails unless all of them serve their partitions, and
+// then still returns those that it has found.
+func (p *Plan) findLeaders(ctx context.Context, admin *kadm.Client) (map[int32]string, error) {
+	m, err := admin.Metadata(ctx, p.Topic)
+	if err != nil {
+		return p.Leaders, err
+	}
+	brokers := map[int32]string{}
+	for _, b := range m.Brokers {
+		brokers[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	}
+	topic, leaders := m.Topics[p.Topic], map[int32]string{}
+	for _, d := range topic.Partitions {
+		if address, ok := brokers[d.Leader]; ok && d.Err == nil {
+			leaders[d.Partition] = address
 		}
 	}
+	if topic.Err != nil || len(leaders) == 0 || len(leaders) < len(topic.Partitions) {
+		return leaders, fmt.Errorf("%d of %d partitions have a leader: %w", len(leaders), len(topic.Partitions),
+			firstError(topic.Err, kerr.LeaderNotAvailable))
+	}
+	// Metadata can name a leader before it has taken over. ListOffsets confirms that it is serving.
+	listed, err := admin.ListEndOffsets(ctx, p.Topic)
+	return leaders, firstError(err, listed.Error())
 }
 
 // EndOffsets returns the end offset of each partition.
 func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
-	cl, err := p.adminClient(ctx)
+	var listed kadm.ListedOffsets
+	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) (err error) {
+		listed, err = admin.ListEndOffsets(ctx, p.Topic)
+		return firstError(err, listed.Error())
+	})
 	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	listed, err := kadm.NewClient(cl).ListEndOffsets(ctx, p.Topic)
-	if err == nil {
-		err = listed.Error()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
+		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, err)
 	}
 	ends := map[int32]int64{}
 	listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
@@ -153,40 +153,39 @@ func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
 
 // Delete removes the consumer groups and the topic.
 func (p *Plan) Delete(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
-	cl, err := p.adminClient(ctx)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	admin := kadm.NewClient(cl)
-	return errors.Join(p.deleteGroups(ctx, admin), p.deleteTopic(ctx, admin))
+	return errors.Join(p.deleteGroups(ctx), p.deleteTopic(ctx))
 }
 
-func (p *Plan) deleteGroups(ctx context.Context, admin *kadm.Client) error {
+func (p *Plan) deleteGroups(ctx context.Context) error {
 	if len(p.Groups) == 0 {
 		return nil
 	}
-	deleted, err := admin.DeleteGroups(ctx, p.Groups...)
-	for _, g := range deleted.Sorted() {
-		if !errors.Is(g.Err, kerr.GroupIDNotFound) { // A broker may drop an empty group without offsets.
-			err = firstError(err, g.Err)
+	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) error {
+		deleted, err := admin.DeleteGroups(ctx, p.Groups...)
+		for _, g := range deleted.Sorted() {
+			if !errors.Is(g.Err, kerr.GroupIDNotFound) { // A broker may drop an empty group without offsets.
+				err = firstError(err, g.Err)
+			}
 		}
-	}
+		return err
+	})
 	if err != nil {
-		return fmt.Errorf("delete the consumer groups of topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
+		return fmt.Errorf("delete the consumer groups of topic %s: %w", p.Topic, err)
 	}
 	return nil
 }
 
-func (p *Plan) deleteTopic(ctx context.Context, admin *kadm.Client) error {
-	resp, err := admin.DeleteTopic(ctx, p.Topic)
-	if err == nil {
-		err = resp.Err
-	}
+func (p *Plan) deleteTopic(ctx context.Context) error {
+	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) error {
+		resp, err := admin.DeleteTopic(ctx, p.Topic)
+		err = firstError(err, resp.Err)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) { // An attempt that timed out may have deleted it.
+			return nil
+		}
+		return err
+	})
 	if err != nil {
-		return fmt.Errorf("delete topic %s: %w", p.Topic, errors.Join(err, ctx.Err()))
+		return fmt.Errorf("delete topic %s: %w", p.Topic, err)
 	}
 	return nil
 }

@@ -77,7 +77,8 @@ func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ 
 		}
 	}()
 	if plan.Idempotent {
-		if err := p.initProducerID(); err != nil {
+		initialize := func(context.Context) error { return p.initProducerID() }
+		if err := plan.retry(ctx, initialize); err != nil {
 			return nil, err
 		}
 	}

@@ -40,6 +40,7 @@ func NewKgoProducers(plan *Plan) (*Run, error) {
 			kgo.ProducerBatchMaxBytes(int32(max(plan.BatchSize, plan.RecordSize+256))),
 			kgo.Dialer(plan.Dial),
 			kgo.SASL(plan.SASL...),
+			kgo.UnknownTopicRetries(-1), // A broker may not know the new topic yet.
 			// the 10,000-record default also applies
 			kgo.RecordDeliveryTimeout(plan.Timeout), kgo.MaxBufferedBytes(64 << 20),
 			kgo.RequiredAcks(map[int16]kgo.Acks{-1: kgo.AllISRAcks(), 1: kgo.LeaderAck(), 0: kgo.NoAck()}[plan.Acks]),

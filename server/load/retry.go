@@ -1,0 +1,44 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"io"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+const retryPause = 50 * time.Millisecond
+
+// isRetriable reports whether a request that has failed with err may succeed later, or on another broker.
+func isRetriable(err error) bool {
+	for _, lost := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE} {
+		if errors.Is(err, lost) {
+			return true
+		}
+	}
+	return kerr.IsRetriable(err)
+}
+
+// retry repeats attempt while its error is retriable, for up to Timeout. If the context ends first, retry returns its
+// error together with the last retriable one.
+func (p *Plan) retry(ctx context.Context, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	var last error
+	for ctx.Err() == nil {
+		switch err := attempt(ctx); {
+		case isRetriable(err):
+			last = err
+		case err == nil || ctx.Err() == nil:
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(retryPause):
+		}
+	}
+	return errors.Join(last, ctx.Err())
+}
