@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -79,6 +80,38 @@ func (a *Authority) PEM() []byte { return encodeCertificates(a.cert.Raw) }
 
 // ChainPEM returns that certificate and its issuers. OpenSSL needs all of them in a truststore.
 func (a *Authority) ChainPEM() []byte { return append(a.PEM(), encodeCertificates(a.issuers...)...) }
+
+// Check returns why a client or a broker that trusts a would reject the certificate of a broker's keystore, as it would
+// if the authority is restricted to other names or purposes.
+func (a *Authority) Check(keystore []byte) error {
+	pair, err := tls.X509KeyPair(keystore, keystore)
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(a.cert)
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}})
+		if err != nil {
+			return fmt.Errorf("a certificate from %q would be rejected for %s: %w", Subject(a.cert), usage, err)
+		}
+	}
+	return nil
+}
+
+// MergeTruststores returns the certificates of fresh, and then those of old whose keys fresh lacks.
+func MergeTruststores(fresh, old []byte) []byte {
+	merged, present := slices.Clone(fresh), ParsePEM(fresh)
+	for _, cert := range ParsePEM(old) {
+		hasKey := func(c *x509.Certificate) bool {
+			return bytes.Equal(c.RawSubjectPublicKeyInfo, cert.RawSubjectPublicKeyInfo)
+		}
+		if !slices.ContainsFunc(present, hasKey) {
+			merged = append(merged, encodeCertificates(cert.Raw)...)
+		}
+	}
+	return merged
+}
 
 // KeyPEM returns the authority's key, unencrypted.
 func (a *Authority) KeyPEM() ([]byte, error) { return encodeKey(a.key) }

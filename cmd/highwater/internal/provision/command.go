@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/server/config"
 )
 
 const maxDays = 3650
@@ -37,6 +38,8 @@ type report struct {
 	ClientFile string    `json:"client_file"`
 	Expires    time.Time `json:"certificates_expire"`
 	Warnings   []string  `json:"warnings"`
+	// Omitted has the voters, as ID@HOST:PORT, whose certificates were not renewed for lack of a directory.
+	Omitted []string `json:"omitted,omitempty"`
 }
 
 // NewCommand returns the `cluster init` command.
@@ -131,7 +134,13 @@ func (o *options) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	return o.out.Print(cmd.OutOrStdout(), r, func(w io.Writer) { o.print(w, r) })
+	err = o.out.Print(cmd.OutOrStdout(), r, func(w io.Writer) { o.print(w, r) })
+	if err == nil && len(r.Omitted) > 0 {
+		return cli.WithCode(cli.ExitPartial, "the certificate of the voter(s) %s was not renewed, because %s has no "+
+			"directory for them: copy it back from the host and renew again. Remove a voter that has left from %s in "+
+			"each %s", strings.Join(r.Omitted, ","), d.host(""), config.Quorum, serverFile)
+	}
+	return err
 }
 
 func (o *options) create(d directory, args []string, r *report) error {
@@ -227,14 +236,27 @@ func (o *options) addHosts(d directory, args []string, r *report) error {
 		if err != nil {
 			return err
 		}
-		if err := d.add(n, like, o.logDirs, ca); err != nil {
+		warnings, err := d.add(n, like, o.logDirs, ca)
+		if err != nil {
 			return err
 		}
+		r.Warnings = append(r.Warnings, warnings...)
 		nodes = append(nodes, n)
 		r.Nodes = append(r.Nodes, n)
 	}
 	r.Warnings = append(r.Warnings, findRisks(nodes)...)
+	o.adoptPaths(like)
 	return nil
+}
+
+// adoptPaths makes the printed commands use the directories that the configuration of n names.
+func (o *options) adoptPaths(n node) {
+	if keystore := n.setting(config.Keystore); keystore != "" {
+		o.etc = filepath.Dir(keystore)
+	}
+	if o.logDirs == nil {
+		o.logDirs = splitList(n.setting(config.LogDirs))
+	}
 }
 
 func (o *options) renewAll(d directory, r *report) error {
@@ -252,7 +274,8 @@ func (o *options) renewAll(d directory, r *report) error {
 	if err := o.setExpiry(ca, r); err != nil {
 		return err
 	}
-	r.Nodes = nodes
+	r.Nodes, r.Omitted = nodes, findMissingVoters(nodes)
+	o.adoptPaths(nodes[0])
 	return d.renew(nodes, ca)
 }
 

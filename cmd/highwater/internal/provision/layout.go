@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/server/config"
 )
 
 // node is one host of a cluster.
@@ -25,12 +26,20 @@ type node struct {
 
 	disks   int               // from a cluster file, or else 0
 	configs map[string]string // from a cluster file
+
+	settings []config.Setting // from the directory of an existing node
 }
 
 // defaultVoters is the size of a quorum that survives one failure.
 const defaultVoters = 3
 
-var dnsName = regexp.MustCompile(`^[a-z0-9]([a-z0-9_.-]{0,251}[a-z0-9])?$`)
+var (
+	dnsName = regexp.MustCompile(`^[a-z0-9]([a-z0-9_.-]{0,251}[a-z0-9])?$`)
+	// mistypedName matches an empty label, and what was meant as an IPv4 address.
+	mistypedName = regexp.MustCompile(`\.\.|^[0-9.]+$`)
+)
+
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 // parseHosts returns a node without an ID for each HOST or HOST@RACK. An argument may list several.
 func parseHosts(args []string) (nodes []node, err error) {
@@ -38,7 +47,7 @@ func parseHosts(args []string) (nodes []node, err error) {
 		host, rack, hasRack := strings.Cut(text, "@")
 		host = strings.ToLower(host)
 		switch {
-		case net.ParseIP(host) == nil && !dnsName.MatchString(host):
+		case net.ParseIP(host) == nil && (!dnsName.MatchString(host) || mistypedName.MatchString(host)):
 			return nil, cli.Usagef("%q is no host name or IP address: write HOST or HOST@RACK, without a port", text)
 		case net.ParseIP(host).IsUnspecified():
 			return nil, cli.Usagef("other hosts cannot dial %s: name the host", host)
@@ -110,7 +119,7 @@ func layOutFile(f *clusterfile.File, args []string) ([]node, error) {
 
 // findRisks describes the single failures that the cluster would not survive.
 func findRisks(nodes []node) (risks []string) {
-	voters, brokers, unracked := 0, 0, 0
+	voters, brokers, unracked, local := 0, 0, 0, 0
 	votersIn, brokersIn := map[string]int{}, map[string]int{}
 	for _, n := range nodes {
 		if n.Voter {
@@ -124,6 +133,13 @@ func findRisks(nodes []node) (risks []string) {
 		if n.Rack == "" {
 			unracked++
 		}
+		if isLoopback(n.Host) {
+			local++
+		}
+	}
+	if local > 0 && local < len(nodes) {
+		risks = append(risks, fmt.Sprintf("%d of %d hosts are named by a loopback address, which the others cannot "+
+			"dial: use their network names", local, len(nodes)))
 	}
 	if voters < defaultVoters {
 		risks = append(risks, fmt.Sprintf("the quorum has %d voter(s), so no leader can change while one is down: use "+
