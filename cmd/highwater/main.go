@@ -88,6 +88,6 @@ simulator.`,
 		simtool.NewCommand(), simtool.NewCheckCommand(), verifycmd.NewCommand(),
 	)
 	cli.AddProfiles(root)
-	cli.ExplainDenials(root)
+	cli.ExplainFailures(root)
 	return root
 }

@@ -3,14 +3,19 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"go/format"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -135,6 +140,8 @@ func TestClusterInit_WarnsAndRefuses(t *testing.T) {
 		{2, "--cluster c.yaml n{id}", "node 7 has 2 disks"},
 		{2, "--cluster c.yaml b1 b2 --log-dirs /a,/b", "6 nodes, but 2 hosts"},
 		{2, "b1:9092", "without a port"},
+		{0, "localhost b2 b3", "warning: 1 of 3 hosts are named by a loopback address"},
+		{2, "10.0.0.256", "no host name"},
 		{2, "../b1", "no host name"},
 		{2, "0.0.0.0", "cannot dial"},
 		{2, "b1 B1", "named twice"},
@@ -176,6 +183,125 @@ func TestClusterInit_UsesTheUsersAuthority(t *testing.T) {
 		expectCommand(t, 0, "", "cluster init --ca-cert own.pem --ca-key own.key "+action)
 	}
 	verifiedKeystore(t, "b4")
+}
+
+func TestClusterInit_RefusesAnAuthorityWhoseCertificatesWouldBeRejected(t *testing.T) {
+	enterHome(t)
+	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	private, _ := x509.MarshalPKCS8PrivateKey(key)
+	writeOrFail(t, "ca.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	for _, ca := range []*x509.Certificate{
+		{PermittedDNSDomains: []string{"example.com"}},
+		{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}},
+		{NotBefore: time.Now().Add(time.Hour)},
+	} {
+		ca.Subject.CommonName, ca.NotAfter = "restricted", time.Now().AddDate(2, 0, 0)
+		ca.IsCA, ca.BasicConstraintsValid = true, true
+		der, err := x509.CreateCertificate(rand.Reader, ca, ca, key.Public(), key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		writeOrFail(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+		expectCommand(t, cli.ExitUsage, "would be rejected", "cluster init b1 b2 b3 --ca-cert ca.pem --ca-key ca.key")
+	}
+}
+
+func TestClusterInit_FillsAnEmptyDirectoryInPlace(t *testing.T) {
+	enterHome(t)
+	expectCommand(t, cli.ExitUsage, "would be invalid", "cluster init b1 b2 b3 --dir . --port 9093")
+	expectCommand(t, 0, "", "cluster init b1 b2 b3 --dir .")
+	if got, _ := filepath.Glob("*"); !slices.Equal(got, []string{"admin", "hosts"}) {
+		t.Errorf("got %v in the working directory, want admin and hosts", got)
+	}
+}
+
+func TestClusterInit_KeepsTheOperatorsEdits(t *testing.T) {
+	enterHome(t)
+	const hosts = "highwater-cluster/hosts/"
+	expectCommand(t, 0, "", "cluster init b1 b2 b3 --config-dir /opt/hw --log-dirs /data")
+	other, _ := certs.NewAuthority(time.Now().Add(time.Hour))
+	for _, path := range []string{hosts + "b3/ca.pem", "highwater-cluster/admin/ca.pem"} {
+		writeOrFail(t, path, append(readOrFail(t, path), other.PEM()...))
+	}
+	properties := readOrFail(t, hosts+"b3/server.properties")
+	properties = bytes.Replace(properties, []byte("SASL_SSL://:"), []byte("SASL_SSL://10.0.0.3:"), 1)
+	writeOrFail(t, hosts+"b3/server.properties", bytes.Replace(properties, []byte("127.0.0.1:"), []byte("b3:"), 1))
+
+	out := expectCommand(t, 0, "warning: b4 has SASL_SSL://10.0.0.3:9092 of b3 in listeners", "cluster init --add b4")
+	out += string(readOrFail(t, hosts+"b4/server.properties"))
+	for _, want := range []string{"root@b4:/opt/hw/", "install -d -o highwater /data", "http.listener=b4:9644"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("got\n%s\nwant %q in it", out, want)
+		}
+	}
+	expectCommand(t, 0, "root@b1:/opt/hw/", "cluster init --renew --days 3650")
+	for path, want := range map[string]int{"b1": 1, "b3": 2, "b4": 2, "../admin": 2} {
+		if got := len(certs.ParsePEM(readOrFail(t, hosts+path+"/ca.pem"))); got != want {
+			t.Errorf("%s trusts %d authorities, want %d", path, got, want)
+		}
+	}
+}
+
+func TestClusterInit_ReportsADamagedDirectory(t *testing.T) {
+	enterHome(t)
+	const hosts = "highwater-cluster/hosts/"
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	expectCommand(t, 0, "", "cluster init b1 b2 b3")
+	must(os.Rename(hosts+"b2", "b2"))
+	expectCommand(t, cli.ExitPartial, "2@b2:9093 was not renewed", "cluster init --renew")
+	must(os.Symlink("../../b2", hosts+"b2"))
+	expectCommand(t, 0, "hosts/b2", "cluster init --renew")
+
+	must(os.CopyFS(hosts+"b3.old", os.DirFS(hosts+"b3")))
+	expectCommand(t, cli.ExitError, "are both node 3", "cluster init --add b4")
+	must(os.RemoveAll(hosts + "b3.old"))
+	writeOrFail(t, "highwater-cluster/admin/admin.password", nil)
+	expectCommand(t, cli.ExitError, "Restore it from", "cluster init --add b4")
+	writeOrFail(t, hosts+"b1/broker.pem", nil)
+	expectCommand(t, cli.ExitError, "Restore the file from b1", "cluster init --renew")
+}
+
+// The profile lacks a password, so a command that applies it fails before it connects.
+func TestProfiles_ApplyOnlyToTheirOwnAddresses(t *testing.T) {
+	enterHome(t)
+	const list, applied, skipped = "topic list --timeout 1s", "needs sasl.username", `profile "a" was not used`
+	expectCommand(t, 0, "", "profile create a --bootstrap 127.0.0.1:1 --set schema.registry.url=http://127.0.0.1:2")
+	expectCommand(t, 1, "broker at 127.0.0.1:1", list+" -b LocalHost:1")
+	path := filepath.Join(os.Getenv("XDG_CONFIG_HOME"), "highwater/profiles/a.properties")
+	writeOrFail(t, path, append(readOrFail(t, path), "security.protocol=SASL_PLAINTEXT\n"...))
+	expectCommand(t, cli.ExitUsage, applied, list+" -b localhost:1")
+	expectCommand(t, cli.ExitUsage, applied, "schema list --registry http://localhost:2/")
+	expectCommand(t, 1, skipped+", because 127.0.0.2:1 is not in its bootstrap.servers (127.0.0.1:1). If that "+
+		"address belongs to the same cluster, add --profile a", list+" -b 127.0.0.1:1,127.0.0.2:1")
+	expectCommand(t, 1, skipped, "schema list --registry http://127.0.0.1:3")
+	expectCommand(t, cli.ExitUsage, "does not list the schema registry", "consume t --registry http://127.0.0.1:3")
+
+	writeOrFail(t, path, []byte("bootstrap.servers=127.0.0.1:1\nsecurity.protocol=SASL_PLAINTEXT\n"))
+	expectCommand(t, cli.ExitUsage, "does not list the schema registry", "schema list")
+	t.Setenv("HIGHWATER_CLIENT_REGISTRY", "http://127.0.0.1:3")
+	expectCommand(t, 1, skipped, "schema list")
+	expectCommand(t, cli.ExitUsage, "does not list the schema registry", "consume t --decode")
+	t.Setenv("HIGHWATER_CLIENT_BOOTSTRAP_SERVERS", "127.0.0.1:3")
+	expectCommand(t, 1, skipped, list)
+	expectCommand(t, 1, "cluster: from the environment", "topic delete t --timeout 1s")
+	expectCommand(t, cli.ExitUsage, applied, list+" -b 127.0.0.1:1")
+	expectCommand(t, cli.ExitUsage, applied, list+" --profile a")
+}
+
+func TestProfiles_MustNameACluster(t *testing.T) {
+	enterHome(t)
+	expectCommand(t, 0, "", "profile create a --bootstrap 127.0.0.1:1")
+	path := filepath.Join(os.Getenv("XDG_CONFIG_HOME"), "highwater/profiles/a.properties")
+	writeOrFail(t, path, []byte("bootstrap.server=127.0.0.1:1\n"))
+	for _, line := range []string{"topic list --timeout 1s", "profile print java"} {
+		expectCommand(t, cli.ExitUsage, "is missing, so the profile names no cluster\nCorrect "+path, line)
+	}
+	expectCommand(t, cli.ExitPartial, "bootstrap.servers is missing", "profile list")
 }
 
 func TestProfiles_SelectTheCluster(t *testing.T) {
@@ -266,18 +392,32 @@ func TestClusterInit_StartsAClusterAndRenewsItUnderLoad(t *testing.T) {
 	}
 	expectCommand(t, 1, "", "topic list --profile none --timeout 2s -b "+fmt.Sprint(hosts[0], ":", port))
 
-	renewed := make(chan int, 1)
-	time.AfterFunc(2*time.Second, func() {
-		code, _, _ := runCommand("cluster", "init", "--renew")
-		renewed <- code
-	})
-	expectCommand(t, 0, "pass:", "verify --duration 4s")
-	if code := <-renewed; code != 0 {
-		t.Fatalf("the renewal exits with %d, want 0", code)
+	// The load runs from that line on, and cannot end before the hook returns.
+	output := &hookWriter{text: "inject faults now", hook: func() {
+		old := servedCertificate(t, fmt.Sprint(hosts[0], ":", port))
+		expectCommand(t, 0, "", "cluster init --renew")
+		for _, host := range hosts {
+			renewed := verifiedKeystore(t, host).Leaf
+			if !renewed.NotAfter.After(old.NotAfter) {
+				t.Errorf("%s has a certificate until %s, want a later date than before", host, renewed.NotAfter)
+			}
+			for listener := range 3 { // for clients, for other brokers and for HTTPS
+				awaitCertificate(t, fmt.Sprint(host, ":", port+listener), renewed)
+			}
+		}
+		expectCommand(t, 0, "", "cluster status --wait 1m")
+		expectCommand(t, 0, "", "schema list")
+	}}
+	verify := newRoot()
+	verify.SetArgs([]string{"verify", "--duration", "4s"})
+	verify.SetOut(output)
+	verify.SetErr(output)
+	err = verify.ExecuteContext(t.Context())
+	text := output.all.String()
+	if err != nil || !strings.Contains(text, output.text) || !strings.Contains(text, "pass:") {
+		t.Fatalf("verify: got %v and\n%s\nwant a pass", err, text)
 	}
-	for _, host := range hosts {
-		awaitCertificate(t, fmt.Sprint(host, ":", port), verifiedKeystore(t, host).Leaf)
-	}
+	t.Log(text)
 
 	// A broker that clients cannot verify still runs, and would not return from a restart.
 	expectCommand(t, 0, "safe to restart", "cluster status --restart 2 --wait 1m")
@@ -293,6 +433,20 @@ func TestClusterInit_StartsAClusterAndRenewsItUnderLoad(t *testing.T) {
 			t.Fatalf("got %q for a broker with a foreign certificate, want a refusal", stdout)
 		}
 	}
+}
+
+// hookWriter records output, and calls hook in each write that contains text.
+type hookWriter struct {
+	all  strings.Builder
+	text string
+	hook func()
+}
+
+func (w *hookWriter) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(w.text)) {
+		w.hook()
+	}
+	return w.all.Write(p)
 }
 
 func awaitCertificate(t *testing.T, address string, want *x509.Certificate) {

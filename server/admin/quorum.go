@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -46,6 +47,11 @@ type QuorumMember struct {
 // Voters returns the voting members.
 func (q *Quorum) Voters() []QuorumMember {
 	return slices.DeleteFunc(slices.Clone(q.Members), func(m QuorumMember) bool { return !m.Voter })
+}
+
+// NoLeaderError returns ErrNoController with the reason in Error, which may begin with the same words.
+func (q *Quorum) NoLeaderError() error {
+	return fmt.Errorf("%w: %s", ErrNoController, strings.TrimPrefix(q.Error, ErrNoController.Error()+": "))
 }
 
 // replaced reports whether a voter also runs as an observer, which means that it has a new data directory.
@@ -125,7 +131,7 @@ func (m *MemberID) resolveDirectory(ctx context.Context, cl Client, voter bool) 
 		role := map[bool]string{true: "voter", false: "observer"}[voter]
 		switch {
 		case q.Leader < 0:
-			return id, fmt.Errorf("%w: %s", ErrNoController, q.Error)
+			return id, q.NoLeaderError()
 		case len(found) == 0:
 			return id,
 				fmt.Errorf(

@@ -58,7 +58,7 @@ func Read(ctx context.Context, cl admin.Client, exclude []int32) (*Cluster, erro
 
 func checkReady(state *admin.Cluster, exclude []int32) error {
 	if state.Quorum.Leader < 0 {
-		return fmt.Errorf("%w: %s", admin.ErrNoController, state.Quorum.Error)
+		return state.Quorum.NoLeaderError()
 	}
 	for _, node := range exclude {
 		if !slices.ContainsFunc(state.Brokers, func(b admin.Broker) bool { return b.Node == node }) {

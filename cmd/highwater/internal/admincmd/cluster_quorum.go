@@ -31,7 +31,7 @@ func newClusterQuorum() *cobra.Command {
 				if err != nil || q.Leader >= 0 {
 					return err
 				}
-				return fmt.Errorf("%w: %s", admin.ErrNoController, q.Error)
+				return q.NoLeaderError()
 			})
 		},
 	}

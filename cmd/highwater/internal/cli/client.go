@@ -108,11 +108,11 @@ func (c *Client) Do(ctx context.Context, fn func(ctx context.Context, cl *kgo.Cl
 		return err
 	}
 	defer cl.Close()
-	return c.Explain(contextError(ctx, fn(ctx, cl)))
+	return c.Explain(ContextError(ctx, fn(ctx, cl)))
 }
 
-// contextError returns the error of ctx in place of the "client closed" or I/O error that its end caused.
-func contextError(ctx context.Context, err error) error {
+// ContextError returns the error of ctx in place of the "client closed" or I/O error that its end caused.
+func ContextError(ctx context.Context, err error) error {
 	if _, coded := errors.AsType[*CodedError](err); err == nil || coded || ctx.Err() == nil {
 		return err
 	}

@@ -54,10 +54,11 @@ func denialsOf(ctx context.Context) *denials {
 	return &denials{}
 }
 
-// ExplainDenials makes the errors of cmd and of all its subcommands name the permissions that brokers have denied.
-func ExplainDenials(cmd *cobra.Command) {
+// ExplainFailures makes the errors of cmd and of all its subcommands name the permissions that brokers have denied,
+// and the lack of an active controller.
+func ExplainFailures(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
-		ExplainDenials(sub)
+		ExplainFailures(sub)
 	}
 	run := cmd.RunE
 	if run == nil {
@@ -67,7 +68,9 @@ func ExplainDenials(cmd *cobra.Command) {
 		ds := &denials{}
 		ctx := context.WithValue(cmd.Context(), denialsKey{}, ds)
 		cmd.SetContext(ctx)
-		return ds.explain(ctx, run(cmd, args))
+		err := ds.explain(ctx, run(cmd, args))
+		dialer, address := ds.broker()
+		return explainTimeout(ctx, err, dialer, address)
 	}
 }
 
@@ -84,6 +87,13 @@ func (ds *denials) setBroker(d *Dialer, address string) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	ds.dialer, ds.address = d, address
+}
+
+// broker returns the arguments of the last call of setBroker, or nil if no broker has responded.
+func (ds *denials) broker() (d *Dialer, address string) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	return ds.dialer, ds.address
 }
 
 func (ds *denials) add(d denial) {

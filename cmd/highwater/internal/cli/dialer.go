@@ -69,7 +69,7 @@ func (d *Dialer) ping(address string) error {
 		return err
 	}
 	defer cl.Close()
-	return contextError(ctx, cl.Ping(ctx))
+	return ContextError(ctx, cl.Ping(ctx))
 }
 
 // firstResponder probes all addresses at once and returns the index of the first to respond. If none does, it returns

@@ -103,7 +103,7 @@ func (d Profiles) Use(name string) error {
 func ReplaceFile(path string, data []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot write %s: %w", path, err)
 	}
 	_, err = f.Write(data)
 	err = errors.Join(err, f.Sync(), f.Close())
@@ -112,8 +112,28 @@ func ReplaceFile(path string, data []byte) error {
 	}
 	if err != nil {
 		_ = os.Remove(f.Name()) // The first error is the one to report.
+		return fmt.Errorf("cannot write %s: %w", path, err)
 	}
-	return err
+	return SyncDir(filepath.Dir(path))
+}
+
+// SyncDir makes the entries of a directory durable.
+func SyncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// ReadProfile returns the settings in the file of a profile, without those of the environment.
+func ReadProfile(path string) (Settings, error) {
+	s := Settings{}
+	err := s.Read(path)
+	if err == nil && len(s.BootstrapServers()) == 0 { // The default address may be another cluster's.
+		err = fmt.Errorf("%s is missing, so the profile names no cluster", KeyBootstrap)
+	}
+	return s, err
 }
 
 // Target is the client file that a command uses.
@@ -122,11 +142,22 @@ type Target struct {
 	Profile string // "" unless File is a profile
 	// implicit means that only `profile use` has selected it.
 	implicit bool
+	// stored has the settings of a profile.
+	stored Settings
 }
 
 // ChooseTarget returns the file of the first of these that is set: the flags --command-config and --profile, whose
-// values the caller passes, their environment variables, and the current profile.
+// values the caller passes, their environment variables, and the current profile. It does not return the current
+// profile if the environment names brokers that the profile lacks.
 func ChooseTarget(file, profile string) (Target, error) {
+	t, err := findTarget(file, profile)
+	if err == nil && t.implicit && t.findForeignInEnvironment() != "" {
+		return Target{}, nil
+	}
+	return t, err
+}
+
+func findTarget(file, profile string) (Target, error) {
 	if file != "" && profile != "" {
 		return Target{}, Usagef("use either --command-config or --profile")
 	}
@@ -149,7 +180,14 @@ func ChooseTarget(file, profile string) (Target, error) {
 		return Target{}, err
 	}
 	t.File, err = profiles.Find(t.Profile)
-	return t, err
+	if err != nil {
+		return t, err
+	}
+	t.stored, err = ReadProfile(t.File)
+	if err != nil {
+		return t, settingsError(t.File, err)
+	}
+	return t, nil
 }
 
 // LoadsCluster marks a command that puts load on its cluster, so that it names the cluster as destructive ones do.
@@ -170,10 +208,15 @@ func AddProfiles(cmd *cobra.Command) {
 	profile := AddProfileFlag(cmd)
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := applyTarget(cmd, *profile); err != nil {
+		skipped, err := applyTarget(cmd, *profile)
+		if err != nil {
 			return err
 		}
-		return run(cmd, args)
+		err = run(cmd, args)
+		if skipped != "" && mayLackSettings(cmd.Context(), err) {
+			return fmt.Errorf("%w\n%s", err, skipped)
+		}
+		return err
 	}
 }
 
@@ -183,16 +226,30 @@ func AddProfileFlag(cmd *cobra.Command) *string {
 		"`NAME` of the profile to use, or "+NoProfile+" (default $"+ProfileEnv+", or the current one)")
 }
 
-func applyTarget(cmd *cobra.Command, profile string) error {
+// applyTarget sets the flags of cmd. If it leaves the current profile out, it says why.
+func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error) {
 	flags := cmd.Flags()
-	t, err := ChooseTarget(flags.Lookup(configFlag).Value.String(), profile)
+	t, err := findTarget(flags.Lookup(configFlag).Value.String(), profile)
 	if err != nil {
-		return err
+		return "", err
 	}
-	local, loads := cmd.Annotations[loadsCluster]
-	if t.implicit && slices.ContainsFunc(strings.Fields(local), flags.Changed) {
-		return nil
+	if t.implicit && slices.ContainsFunc(strings.Fields(cmd.Annotations[loadsCluster]), flags.Changed) {
+		return "", nil
 	}
+	if t.implicit {
+		skipped, err = t.checkAddresses(flags)
+	}
+	if err != nil {
+		return "", err
+	}
+	if skipped != "" {
+		t = Target{}
+	}
+	return skipped, t.setFlags(cmd)
+}
+
+func (t Target) setFlags(cmd *cobra.Command) error {
+	flags := cmd.Flags()
 	s, err := LoadSettings(t.File)
 	if err != nil {
 		return err
@@ -202,17 +259,13 @@ func applyTarget(cmd *cobra.Command, profile string) error {
 	if flags.Lookup(addressFlag) == nil {
 		addressFlag = registryFlag
 	}
-	addressed := flags.Changed(addressFlag)
-	if t.implicit && addressed && !s.isAddressedBy(cmd) { // Its credentials must not reach another cluster.
-		return nil
-	}
 	if err := flags.Set(configFlag, t.File); err != nil {
 		return err
 	}
-	if addressed || len(servers) == 0 {
+	if flags.Changed(addressFlag) || len(servers) == 0 {
 		return nil
 	}
-	if loads || flags.Lookup(dryRunFlag) != nil {
+	if _, loads := cmd.Annotations[loadsCluster]; loads || flags.Lookup(dryRunFlag) != nil {
 		addresses := strings.Join(servers, ",")
 		if addressFlag == registryFlag {
 			addresses = cmp.Or(s.registryURL(), addresses)
@@ -223,14 +276,4 @@ func applyTarget(cmd *cobra.Command, profile string) error {
 		return nil
 	}
 	return flags.Set(bootstrapServerFlag, strings.Join(servers, ","))
-}
-
-// isAddressedBy reports whether the flags of cmd name only addresses that p lists.
-func (p Settings) isAddressedBy(cmd *cobra.Command) bool {
-	if !cmd.Flags().Changed(bootstrapServerFlag) {
-		return cmd.Flags().Lookup(registryFlag).Value.String() == p[KeyRegistry]
-	}
-	given, _ := cmd.Flags().GetStringSlice(bootstrapServerFlag) // The flag has this type.
-	isForeign := func(address string) bool { return !slices.Contains(p.BootstrapServers(), address) }
-	return !slices.ContainsFunc(given, isForeign)
 }

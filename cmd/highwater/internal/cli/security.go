@@ -35,6 +35,7 @@ const (
 	configFlag          = "command-config"
 	bootstrapServerFlag = "bootstrap-server"
 	registryFlag        = "registry"
+	decodeFlag          = "decode"
 	dryRunFlag          = "dry-run"
 )
 

@@ -24,7 +24,7 @@ func LoadSettings(file string) (Settings, error) {
 		}
 	}
 	for _, key := range clientKeys {
-		if value, set := os.LookupEnv(config.EnvName("client." + key)); set {
+		if value, set := os.LookupEnv(envName(key)); set {
 			p[key] = value
 		}
 	}
@@ -33,6 +33,9 @@ func LoadSettings(file string) (Settings, error) {
 	}
 	return p, nil
 }
+
+// envName returns the environment variable that overrides a key of a client file.
+func envName(key string) string { return config.EnvName("client." + key) }
 
 // settingsError returns a usage error for the settings from file, which may be "", and the environment.
 func settingsError(file string, err error) error {

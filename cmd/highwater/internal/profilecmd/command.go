@@ -112,6 +112,7 @@ func (o *createOptions) run(cmd *cobra.Command, profiles cli.Profiles, args []st
 		if err := profiles.Use(p.Name); err != nil {
 			return err
 		}
+		warnOfVariables(cmd)
 	}
 	return o.out.Print(cmd.OutOrStdout(), p, func(w io.Writer) {
 		cli.Linef(w, "created the profile %s in %s", p.Name, path)
@@ -192,17 +193,22 @@ func newUse() *cobra.Command {
 			if err := profiles.Use(name); err != nil {
 				return err
 			}
-			for _, variable := range []string{cli.ConfigEnv, cli.ProfileEnv} {
-				if os.Getenv(variable) != "" {
-					cli.Linef(cmd.ErrOrStderr(), "warning: $%s takes precedence in this shell: unset it", variable)
-				}
-			}
+			warnOfVariables(cmd)
 			return out.Print(cmd.OutOrStdout(), map[string]string{"current": name},
 				func(w io.Writer) { cli.Linef(w, "current profile: %s", name) })
 		}),
 	}
 	out.AddOutputFlag(cmd)
 	return cmd
+}
+
+// warnOfVariables names the environment variables that keep commands from using the current profile.
+func warnOfVariables(cmd *cobra.Command) {
+	for _, variable := range []string{cli.ConfigEnv, cli.ProfileEnv} {
+		if os.Getenv(variable) != "" {
+			cli.Linef(cmd.ErrOrStderr(), "warning: $%s takes precedence in this shell: unset it", variable)
+		}
+	}
 }
 
 func newList() *cobra.Command {
@@ -243,7 +249,7 @@ func describeAll(profiles cli.Profiles) ([]profile, error) {
 		s := cli.Settings{}
 		path, readErr := profiles.Path(name)
 		if readErr == nil {
-			readErr = s.Read(path)
+			s, readErr = cli.ReadProfile(path)
 		}
 		p := profile{Name: name, Current: name == current, Bootstrap: s.BootstrapServers(), User: s.User(), File: path}
 		if readErr != nil {

@@ -200,7 +200,7 @@ func (c *command) start(ctx context.Context, progress io.Writer) (*verify.Run, e
 	run, err := verify.Start(ctx, c.config)
 	if err != nil {
 		_ = os.Remove(c.config.Dir) // It is empty, so nothing depends on this.
-		return nil, c.client.Explain(err)
+		return nil, c.client.Explain(cli.ContextError(ctx, err))
 	}
 	return run, nil
 }
