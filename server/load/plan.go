@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -63,7 +64,11 @@ func (p *Plan) administer(ctx context.Context, attempt func(context.Context, *ka
 			return err
 		}
 		defer cl.Close()
-		return attempt(ctx, kadm.NewClient(cl))
+		err = attempt(ctx, kadm.NewClient(cl))
+		if errors.Is(err, syscall.ECONNREFUSED) && cl.Ping(ctx) != nil {
+			return fmt.Errorf("%w: %w", errNoBroker, err)
+		}
+		return err
 	})
 }
 

@@ -12,11 +12,14 @@ import (
 
 const retryPause = 50 * time.Millisecond
 
+// errNoBroker means that no other broker could take over from one that has refused a connection.
+var errNoBroker = errors.New("no broker responds")
+
 // isRetriable reports whether a request that has failed with err may succeed later, or on another broker.
 func isRetriable(err error) bool {
 	for _, lost := range []error{io.EOF, io.ErrUnexpectedEOF, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, lost) {
-			return true
+			return !errors.Is(err, errNoBroker)
 		}
 	}
 	return kerr.IsRetriable(err)
