@@ -87,7 +87,7 @@ func TestErasure_DeletedGroup(t *testing.T) {
 	target.Must(t, target.Value(admin.DeleteGroup(t.Context(), "deleted")).Err)
 	c.Brokers[2].Kill(t)
 	c.Brokers[2].Start(t)
-	c.Run(t, 0, "topic alter __consumer_offsets --set segment.ms=1000 --set min.cleanable.dirty.ratio=0")
+	c.Run(t, 0, "topic alter __consumer_offsets --config segment.ms=1000 --config min.cleanable.dirty.ratio=0")
 	target.Eventually(t, 3*time.Minute, func() error {
 		commit("deleted", "recreated") // A segment ends at an append, and only then is it compacted.
 		time.Sleep(5 * time.Second)
