@@ -40,6 +40,16 @@ func TestRecords_AreFrozen(t *testing.T) {
 	golden.Frozen(t, "testdata/frozen.txt", offsets.hexRecords()+streams.hexRecords()+share.hexRecords())
 }
 
+// These are the record types 20001 and 20003 of ADR 0155.
+func TestPrivateRecords_AreFrozen(t *testing.T) {
+	h := newHarness(t)
+	h.Call(adminCommit("t", 1))
+	h.rename(h.Image.TopicNamed("t").ID, "t", 1)
+	h.Advance(3600 * event.Second)
+	h.Call(&event.DeleteGroup{GroupID: "g"})
+	golden.Frozen(t, "testdata/frozen_private.txt", h.hexRecords())
+}
+
 // hexRecords returns the key and value of each record in the log, one record on a line.
 func (h *harness) hexRecords() string {
 	var text strings.Builder

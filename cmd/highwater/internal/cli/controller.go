@@ -14,7 +14,7 @@ import (
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
-// quorumTimeout limits the question for the active controller. A broker without one responds after 3 s.
+// quorumTimeout limits the request for the active controller. A broker without one responds after 3 s.
 const quorumTimeout = 5 * time.Second
 
 var controllerRemedy = finding.NoController.Remedy + " List them with: highwater cluster quorum"
