@@ -64,9 +64,14 @@ func (b *Bulk) NextDeadline() event.Time {
 // OnAppended records bytes that a leader has appended for the given numbers of followers that are in its ISR, and
 // that copy outside it. The latter keep their share of the link, or they would never catch up under load.
 func (b *Bulk) OnAppended(bytes int64, inSync, lagging int) {
-	b.Send.reserved += bytes*int64(inSync)/reservedShare + bytes*int64(lagging)
+	b.Send.reserved += bytes * int64(inSync) / reservedShare
+	b.Send.missed += bytes * int64(lagging)
 	b.OnCopied(bytes)
 }
+
+// OnMissed records bytes that a leader has committed while this shard's replica was catching up. The replica would
+// receive as much if it were in the ISR.
+func (b *Bulk) OnMissed(bytes int64) { b.Receive.missed += bytes }
 
 // OnCopied records bytes that a follower has appended as a member of the ISR.
 func (b *Bulk) OnCopied(bytes int64) {

@@ -136,6 +136,33 @@ func TestBulk_YieldsButDoesNotStarve(t *testing.T) {
 	}
 }
 
+func TestBulk_CopiesGainOnTheirLeadersBesideOtherClasses(t *testing.T) {
+	const appended = 8e6 // bytes per second
+	for _, batch := range []int64{1, 2e6} {
+		b, now := NewBulk(1000), event.Second
+		b.Start(now)
+		var sent [classes]int64
+		for end := now + 30*event.Second; now < end; now += event.Millisecond {
+			b.Advance(now)
+			b.OnAppended(appended/1000, 1, 1)
+			b.OnDelay(true, false)
+			for _, c := range []Class{History, Copies, Uploads} {
+				if now >= b.Send.ReadyAt(c) {
+					bytes := max(b.Send.Portion(math.MaxInt32), batch)
+					b.Send.Charge(now, c, bytes)
+					sent[c] += bytes
+				}
+			}
+		}
+		if rate := sent[Copies] / 30; rate <= appended || rate > appended*9/8 {
+			t.Errorf("batches of %d bytes: copied %d bytes per second, want a little over 8 MB", batch, rate)
+		}
+		if rate := (sent[History] + sent[Uploads]) / 30; rate > appended/8 {
+			t.Errorf("batches of %d bytes: the others sent %d bytes per second, want at most 1 MB", batch, rate)
+		}
+	}
+}
+
 func TestBulk_ForgetsABurstOfWrites(t *testing.T) {
 	b, now := NewBulk(1000), event.Second
 	b.Start(now)

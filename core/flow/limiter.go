@@ -1,6 +1,8 @@
 package flow
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -18,7 +20,8 @@ const (
 )
 
 // Limiter paces bulk traffic in one direction. Its rate rises while it is used, and falls while commits are delayed,
-// like the window of LEDBAT (RFC 6817). A nil Limiter limits nothing.
+// like the window of LEDBAT (RFC 6817). Beyond their share of that rate, Copies get as much as their leaders' logs grow,
+// so that they always gain on them. A nil Limiter limits nothing.
 type Limiter struct {
 	unit   int64
 	rate   int64          // bytes per second; 0 until Bulk.Start
@@ -27,6 +30,7 @@ type Limiter struct {
 	// These cover the current interval.
 	used     int64
 	reserved int64 // bytes that bulk traffic gets even if commits are delayed
+	missed   int64 // bytes that were committed without a replica that is catching up
 	delayed  bool
 
 	usedRate    int64 // moving average
@@ -34,6 +38,7 @@ type Limiter struct {
 	calmFor     int   // intervals since the latest delay
 	delayedFor  int   // intervals in a row with a delay
 	reserveRate int64 // moving average
+	missedRate  int64 // moving average
 }
 
 const (
@@ -69,7 +74,7 @@ func (l *Limiter) Portion(size int64) int64 {
 	if l.Rate() == 0 {
 		return size
 	}
-	return min(size, max(MulDiv(l.rate, int64(portionTime), int64(event.Second)), l.unit/4, 1))
+	return min(size, max(MulDiv(l.rate+l.missedRate, int64(portionTime), int64(event.Second)), l.unit/4, 1))
 }
 
 // Charge accounts for a transfer of class c. Negative bytes correct an earlier estimate.
@@ -84,7 +89,19 @@ func (l *Limiter) Charge(now event.Time, c Class, bytes int64) {
 			sharers++
 		}
 	}
-	l.pacers[c].Charge(now-portionTime, bytes*sharers) // A late timer costs no throughput.
+	cost := bytes * sharers
+	if extra := l.extraRate(c); extra > 0 { // Only the common rate is shared.
+		cost = MulDiv(max(bytes, -bytes), l.rate+extra, l.rate/sharers+extra) * int64(cmp.Compare(bytes, 0))
+	}
+	l.pacers[c].Charge(now-portionTime, cost) // A late timer costs no throughput.
+}
+
+// extraRate returns the bytes per second that class c gets beyond its share.
+func (l *Limiter) extraRate(c Class) int64 {
+	if c != Copies {
+		return 0
+	}
+	return l.missedRate
 }
 
 // isPausing reports whether a class must wait beyond the time at.
@@ -107,6 +124,7 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 	l.usedRate = (l.usedRate + usedRate) / 2
 	followsReserve := l.rate == l.reserveRate
 	l.reserveRate = (3*l.reserveRate + perSecond(l.reserved)) / 4
+	l.missedRate = min((3*l.missedRate+perSecond(l.missed))/4, maxRate)
 	if mutant.Enabled(mutant.BulkNeverYields) {
 		l.delayed = false
 	}
@@ -126,6 +144,7 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 	l.setRate(now, min(max(rate, l.reserveRate, l.unit), maxRate))
 	l.used = 0
 	l.reserved = 0
+	l.missed = 0
 	l.delayed = false
 }
 
@@ -153,7 +172,7 @@ func (l *Limiter) raised() int64 {
 
 func (l *Limiter) setRate(now event.Time, rate int64) {
 	for c := range l.pacers {
-		l.pacers[c].SetRate(now, rate)
+		l.pacers[c].SetRate(now, rate+l.extraRate(Class(c)))
 	}
 	l.rate = rate
 }

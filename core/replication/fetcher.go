@@ -47,6 +47,7 @@ type followerState struct {
 	reported         event.ReplicaState // last position sent to the leader
 	stream           int32              // responses of any other stream are ignored; 0 if the next report begins one
 	streamEnd        int64              // the log end offset after the appended responses of the stream
+	leaderCommitted  int64              // the high watermark in the latest catch-up response with records, or 0
 	held             []heldResponse     // oldest first
 	awaitingResponse bool               // the leader has not yet responded to that position
 	changed          bool               // listed in fetcher.changed
@@ -394,6 +395,7 @@ func (s *Set) OnFetchResponse(ev *event.Event, out *event.Buf) {
 	for i := range m.Partitions {
 		a := &m.Partitions[i]
 		if p := s.partitions[a.TP]; p != nil && p.fetcher == f && a.Stream == p.stream {
+			s.noteMissed(p, a)
 			s.onPartitionResponse(p, m.BrokerEpoch, a, out)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // Replicas that are far behind use a separate catch-up fetcher, so that they do not delay commits:
@@ -50,6 +52,25 @@ func (s *Set) copyingFollowers(p *Partition) (n int) {
 	}
 	return n
 }
+
+// noteMissed estimates how many bytes the leader of p has committed since its previous catch-up response. It assumes
+// that those offsets are as large as the ones in a.
+func (s *Set) noteMissed(p *Partition, a *event.ReplicaResponse) {
+	if !p.catchUp || len(a.Records) == 0 {
+		return
+	}
+	end := a.Offset
+	for b := range record.Batches(a.Records[len(a.Records)-1:]) {
+		end = b.NextOffset()
+	}
+	if committed := a.HighWatermark - p.leaderCommitted; p.leaderCommitted > 0 && committed > 0 && end > a.Offset {
+		s.bulk.OnMissed(min(flow.MulDiv(committed, recordBytes(a), end-a.Offset), maxMissedBytes))
+	}
+	p.leaderCommitted = a.HighWatermark
+}
+
+// maxMissedBytes limits one estimate, which a gap in the offsets or a long interruption can make far too large.
+const maxMissedBytes = 4 * fetchMaxBytes
 
 // chooseFetcher moves p to the fetcher that the leader's response asks for.
 func (s *Set) chooseFetcher(p *Partition, resp *event.ReplicaResponse, out *event.Buf) {

@@ -20,6 +20,7 @@ func TestBulk(t *testing.T) {
 		{"reassignment", testsize.Nightly, setup{brokers: 5}, beside(reassignment, 100*mB, 10*second)},
 		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 10*second)},
 		{"consumers-at-the-end", testsize.Short, setup{}, beside(fanOut, 0, 10*second)},
+		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 300*mB, 2*second)},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, beside(history(16), 80*mB, 15*second)},
 	})
@@ -78,6 +79,31 @@ func catchUp(c *cluster, bytes int64) func() {
 		c.Boot(3)
 		c.Boot(4)
 	}
+}
+
+// catchUpOnSlowDisks delays all commits for a reason that bulk traffic has no part in. A replica that has fallen behind
+// must still gain on its leader.
+func catchUpOnSlowDisks(c *cluster) {
+	c.topic("orders", on(1, c.b, c.c, c.a))
+	quiet := c.writeQuietly(on(4, c.b, c.c, c.a))
+	writes := c.write(load.Writes{Rate: 600 * kB, Record: 20 * kB})
+	c.measure("before", 2*second)
+	c.Crash(c.a, false, 0)
+	c.measure("down", 15*second)
+	c.Boot(c.a)
+	c.advance(second)
+	inSync := c.inSync("orders")
+	took := c.measureUntil("catching up", 150*second, func() bool {
+		for node := range 3 {
+			if disk := &c.Host(node).Disks[0]; c.Now() > disk.StalledUntil {
+				disk.StalledUntil = c.Now() + 180*ms
+			}
+		}
+		return inSync()
+	})
+	c.wantUnder("the time until the ISR is whole", took, 150*second)
+	c.wantRate("goodput", writes.Figures().Rate, 90, 600*kB)
+	c.wantUnder("the quiet topic's p99", quiet.Figures().P99, 2*second)
 }
 
 func reassignment(c *cluster, bytes int64) func() {
