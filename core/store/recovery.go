@@ -57,8 +57,10 @@ type recovery struct {
 	recovered     *journal.Recovery
 	hasDirect     bool          // there are direct entries after the checkpoint
 	directEntries []directEntry // those entries, until they are validated
-	holes         []hole        // segments that are too short
-	gapped        []*Partition  // partitions whose batches the replay found missing
+	// lastDirect has the frame of each partition's last such entry. It is never iterated.
+	lastDirect map[event.TP]uint64
+	holes      []hole       // segments that are too short
+	gapped     []*Partition // partitions whose batches the replay found missing
 }
 
 // Open starts recovery, formatting the directory if it is empty. Recovery has ended when State is no longer Opening.

@@ -123,9 +123,11 @@ func (r *recovery) readDirectBlocks(a *directEntry, tp event.TP, try int, out *e
 //   - Anything else is damage.
 func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEntry, out *event.Buf) {
 	bad := list[:0:0]
+	r.lastDirect = map[event.TP]uint64{}
 	for i := range list {
 		a := &list[i]
 		f := &rec.Frames[a.frame]
+		r.lastDirect[f.Entries[a.entry].TP] = f.Seq
 		var batches []byte
 		if ok := false; a.reason == "" {
 			batches, ok = a.d.Assemble(a.head, a.middle, a.tail)
@@ -246,14 +248,22 @@ func matchesHeader(b, header record.Batch) bool {
 	return len(b) == header.Size() && bytes.Equal(b[:record.HeaderSize], header) && b.ComputeCRC() == b.CRC()
 }
 
+// finishDeletionsBeforeDirectWrites keeps the directory of a partition that was deleted, created again and written
+// directly. The old directory was gone before that write, even if it is torn. Without the new one, a second recovery
+// would take the write for an acknowledged one whose segment is lost.
+func (r *recovery) finishDeletionsBeforeDirectWrites() {
+	for _, g := range r.parts.deleted {
+		// A checkpoint lists a deletion from an earlier frame at the start of its own.
+		seq, written := r.lastDirect[g.p.tp]
+		if written && (g.applied.Seq < seq || g.applied == journalPosition{Seq: seq}) {
+			g.finish()
+		}
+	}
+}
+
 // replayDirect appends the batches of a direct entry, and marks their blocks as already written. A torn rewrite
 // before recovery's checkpoint is durable would destroy the only copy.
 func (r *recovery) replayDirect(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
-	for _, g := range r.parts.deleted {
-		if g.p.tp == p.tp {
-			g.finish() // the old directory was removed before this write; keep the current one
-		}
-	}
 	var d format.Descriptor
 	d.Decode(e.Pos, &format.Decoder{Rest: payload})
 	end := p.log.End()

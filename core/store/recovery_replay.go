@@ -28,6 +28,7 @@ func (r *recovery) replay(rec *journal.Recovery, out *event.Buf) (reason string)
 	for _, d := range damage {
 		r.replayDamage(d, out)
 	}
+	r.finishDeletionsBeforeDirectWrites()
 	return ""
 }
 

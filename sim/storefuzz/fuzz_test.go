@@ -39,6 +39,19 @@ func TestFuzzStore(t *testing.T) {
 	}
 }
 
+// These seeds have found bugs that the fixed ones do not reach.
+func TestFuzzStore_Regressions(t *testing.T) {
+	m := newMemory()
+	for seed, bug := range map[uint64]string{
+		270103921: "recovery removes the directory of a recreated partition with a torn direct write",
+		270406535: "removed records stay in a journaled block past their deadline",
+	} {
+		if text := runSeed(seed, m, map[string]int{}); text != "" {
+			t.Errorf("seed %d (%s): %s", seed, bug, text)
+		}
+	}
+}
+
 // runSeed describes the failure of a seed, or returns "". It adds to the counts in probes.
 func runSeed(seed uint64, m *memory, probes map[string]int) (text string) {
 	defer func() {
