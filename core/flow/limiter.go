@@ -20,7 +20,7 @@ const (
 )
 
 // Limiter paces bulk traffic in one direction. Its rate rises while it is used, and falls while commits are delayed,
-// like the window of LEDBAT (RFC 6817). Beyond their share of that rate, Copies get as much as their leaders' logs grow,
+// like the window of LEDBAT (RFC 6817). Beyond their share of it, Copies get as much as their leaders' logs grow,
 // so that they always gain on them. A nil Limiter limits nothing.
 type Limiter struct {
 	unit   int64
