@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
@@ -30,8 +29,7 @@ func explainTimeout(ctx context.Context, err error, d *Dialer, address string) e
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	cl, invalid := admin.NewClient(ctx, clientID,
-		kgo.SeedBrokers(address), kgo.Dialer(d.connect), kgo.SASL(d.SASL()...))
+	cl, invalid := d.clientFor(ctx, address)
 	if invalid != nil {
 		return err
 	}

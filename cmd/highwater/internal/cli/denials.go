@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/acl"
@@ -139,8 +138,7 @@ func (ds *denials) explain(ctx context.Context, err error) error {
 
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	cl, invalid := admin.NewClient(ctx, clientID,
-		kgo.SeedBrokers(address), kgo.Dialer(dialer.connect), kgo.SASL(dialer.SASL()...))
+	cl, invalid := dialer.clientFor(ctx, address)
 	if invalid != nil {
 		return err
 	}

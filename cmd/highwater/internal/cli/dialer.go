@@ -58,13 +58,18 @@ func (d *Dialer) probe(address string) *probe {
 	return p
 }
 
+// clientFor returns a client whose only seed is address, and that does not probe it. The caller closes the client.
+func (d *Dialer) clientFor(ctx context.Context, address string, extra ...kgo.Opt) (*kgo.Client, error) {
+	opts := []kgo.Opt{kgo.SeedBrokers(address), kgo.Dialer(d.connect), kgo.SASL(d.SASL()...)}
+	return admin.NewClient(ctx, clientID, append(opts, extra...)...)
+}
+
 // ping waits up to the timeout for a Metadata response from address.
 func (d *Dialer) ping(address string) error {
 	ctx, cancel := context.WithTimeout(d.ctx, d.timeout)
 	defer cancel()
 	const longest = 15 * time.Minute // the most that franz-go accepts; ctx is the real limit
-	cl, err := admin.NewClient(ctx, clientID, kgo.SeedBrokers(address),
-		kgo.RequestTimeoutOverhead(longest), kgo.Dialer(d.connect), kgo.SASL(d.SASL()...))
+	cl, err := d.clientFor(ctx, address, kgo.RequestTimeoutOverhead(longest))
 	if err != nil {
 		return err
 	}
