@@ -180,6 +180,8 @@ const (
 	WritesUnpaced              // a leader appends however far its followers are behind
 	OneFetchInFlight           // a distant follower waits for each response before it asks for the next
 	BulkNeverYields            // bulk traffic keeps its rate while commits are delayed
+	CopiesNeverGain            // a follower copies more slowly than its leader appends while commits are delayed
+	DemotedCopiesCompete       // a demoted follower copies at the rate of the writes, whatever that delays
 	OverloadShrinksISR         // a leader removes followers that work, although no commit gains by it
 	StreamNeverRewinds         // a follower that has dropped records does not ask for them again
 	ReportRewindsStream        // an acknowledgement makes the leader repeat the records in flight
@@ -447,6 +449,7 @@ const (
 	PausesForgotten         // a broker that keeps pausing regains its leaderships each time
 	SlowLinksIgnored        // a broker with slow links stays in the ISRs
 	BusyBrokerBlamed        // a broker is demoted although it does more work than its peers
+	PeakWorkForgotten       // the busiest broker is not demoted, however far its throughput has fallen
 	LaggingBrokerRestored   // a demoted broker is restored although it cannot keep up
 	SlowControllerStays     // a degraded broker remains the active controller
 

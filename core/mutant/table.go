@@ -14,6 +14,7 @@ const (
 	ProgressTests                    // sim/world
 	BackupTests                      // core/backup
 	DemotionTests                    // sim/capacity
+	CapacityTests                    // sim/capacity
 	HealTests                        // core/controller/heal
 	ControllerTests                  // core/controller
 	BrokerTests                      // core/broker
@@ -214,6 +215,8 @@ func All() []Info {
 		{WritesUnpaced, "writes-unpaced", ReplicationTests, ""},
 		{OneFetchInFlight, "one-fetch-in-flight", ReplicationTests, ""},
 		{BulkNeverYields, "bulk-never-yields", ReplicationTests, ""},
+		{CopiesNeverGain, "copies-never-gain", CapacityTests, ""},
+		{DemotedCopiesCompete, "demoted-copies-compete", CapacityTests, ""},
 		{OverloadShrinksISR, "overload-shrinks-isr", ReplicationTests, ""},
 		{StreamNeverRewinds, "stream-never-rewinds", ReplicationTests, ""},
 		{ReportRewindsStream, "report-rewinds-stream", ReplicationTests, ""},
@@ -435,6 +438,7 @@ func All() []Info {
 		{DivergedReplicaDropped, "diverged-replica-dropped", ControllerTests, "healing"},
 		{CancelDropsLastCopy, "cancel-drops-last-copy", ControllerTests, "healing"},
 		{SparesOutrankTrash, "spares-outrank-trash", BrokerTests, "mixed"},
+		{PeakWorkForgotten, "peak-work-forgotten", CapacityTests, "healing"},
 		{LaggingBrokerRestored, "lagging-broker-restored", DemotionTests, "healing"},
 		{SlowControllerStays, "slow-controller-stays", DemotionTests, "healing"},
 		{AnnouncementIsContact, "announcement-is-contact", Simulator, "mixed"},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -54,19 +55,26 @@ func (s *Set) copyingFollowers(p *Partition) (n int) {
 }
 
 // noteMissed estimates how many bytes the leader of p has committed since its previous catch-up response. It assumes
-// that those offsets are as large as the ones in a.
+// that those offsets are as large as the ones in a. A demoted broker counts nothing: it delays the commits itself, so
+// copying at the rate of the writes would starve the partitions that still need it.
 func (s *Set) noteMissed(p *Partition, a *event.ReplicaResponse) {
 	if !p.catchUp || len(a.Records) == 0 {
+		return
+	}
+	previous := p.leaderCommitted
+	p.leaderCommitted = a.HighWatermark
+	demoted := slices.Contains(p.replica.Assignment().Slow, s.cfg.Node)
+	if demoted && !mutant.Enabled(mutant.DemotedCopiesCompete) || mutant.Enabled(mutant.CopiesNeverGain) {
 		return
 	}
 	end := a.Offset
 	for b := range record.Batches(a.Records[len(a.Records)-1:]) {
 		end = b.NextOffset()
 	}
-	if committed := a.HighWatermark - p.leaderCommitted; p.leaderCommitted > 0 && committed > 0 && end > a.Offset {
-		s.bulk.OnMissed(min(flow.MulDiv(committed, recordBytes(a), end-a.Offset), maxMissedBytes))
+	committed, copied := a.HighWatermark-previous, end-a.Offset
+	if previous > 0 && committed > 0 && copied > 0 {
+		s.bulk.OnMissed(min(flow.MulDiv(committed, recordBytes(a), copied), maxMissedBytes))
 	}
-	p.leaderCommitted = a.HighWatermark
 }
 
 // maxMissedBytes limits one estimate, which a gap in the offsets or a long interruption can make far too large.

@@ -21,6 +21,7 @@ func TestBulk(t *testing.T) {
 		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 10*second)},
 		{"consumers-at-the-end", testsize.Short, setup{}, beside(fanOut, 0, 10*second)},
 		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
+		{"catch-up-on-a-slow-link", testsize.Short, setup{}, catchUpOnASlowLink},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 300*mB, 2*second)},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, beside(history(16), 80*mB, 15*second)},
 	})
@@ -104,6 +105,24 @@ func catchUpOnSlowDisks(c *cluster) {
 	c.wantUnder("the time until the ISR is whole", took, 150*second)
 	c.wantRate("goodput", writes.Figures().Rate, 90, 600*kB)
 	c.wantUnder("the quiet topic's p99", quiet.Figures().P99, 2*second)
+}
+
+// catchUpOnASlowLink has a replica that can never catch up, because its partition grows faster than its link carries.
+// Its broker must be demoted although it has the most work, and its copies must then yield to the partitions that need
+// it for their minimum ISR.
+func catchUpOnASlowLink(c *cluster) {
+	c.topic("orders", append(on(2, c.b, c.c, c.a), on(2, c.c, c.b, c.a)...))
+	c.topic("pair", append(on(2, c.b, c.a), on(2, c.c, c.a)...), "min.insync.replicas=2")
+	writes := c.write(load.Writes{Rate: 3 * mB, Buffer: 8 * mB})
+	pair := c.write(load.Writes{Topic: "pair", Rate: 600 * kB, Record: 10 * kB})
+	c.measure("before", 20*second)
+	c.slowDown(c.a)
+	c.measure("fault", 70*second)
+	c.measure("later", 20*second)
+	c.wantRate("goodput", writes.Figures().Rate, 90, 3*mB)
+	c.wantRate("the pair's goodput", pair.Figures().Rate, 95, 600*kB)
+	c.wantUnder("the pair's p99", pair.Figures().P99, 500*ms)
+	c.wantStable(pair)
 }
 
 func reassignment(c *cluster, bytes int64) func() {

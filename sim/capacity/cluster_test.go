@@ -68,6 +68,8 @@ type cluster struct {
 	t      *testing.T
 	load   *load.Load
 	meters []namedMeter
+	// missed reports a figure that misses its target. It is t.Errorf, except in the tests of mutants.
+	missed func(format string, args ...any)
 	// c is the first active controller, and a and b are the other voters.
 	a, b, c int
 }
@@ -92,7 +94,7 @@ func newCluster(t *testing.T, s setup) *cluster {
 	if *steps {
 		config.Trace = os.Stdout
 	}
-	c := &cluster{External: world.NewExternal(config), t: t}
+	c := &cluster{External: world.NewExternal(config), t: t, missed: t.Errorf}
 	c.load = c.NewLoad()
 	for node := range config.Header.Nodes {
 		if _, leads := c.Leads(node); leads {
@@ -309,7 +311,7 @@ func (c *cluster) wantRate(what string, got, percent, of int64) {
 	c.t.Helper()
 	report := c.t.Logf
 	if got*100 < percent*of {
-		report, what = c.t.Errorf, "MISSED: "+what
+		report, what = c.missed, "MISSED: "+what
 	}
 	report("%s is %.2f of %.2f MB/s, want at least %.2f", what, float64(got)/float64(of), float64(of)/mB,
 		float64(percent)/100)
@@ -318,7 +320,7 @@ func (c *cluster) wantRate(what string, got, percent, of int64) {
 func (c *cluster) wantUnder(what string, got, limit event.Time) {
 	c.t.Helper()
 	if got >= limit {
-		c.t.Errorf("MISSED: %s is %d ms, want under %d ms", what, got/ms, limit/ms)
+		c.missed("MISSED: %s is %d ms, want under %d ms", what, got/ms, limit/ms)
 	}
 }
 
@@ -327,7 +329,7 @@ func (c *cluster) wantStable(writes ...*load.Producers) {
 	c.t.Helper()
 	for _, w := range writes {
 		if f := w.Figures(); f.Shrinks+f.LeaderMoves+f.Fencings+f.Rejected > 0 || f.BelowMinISR > 0 {
-			c.t.Errorf("MISSED: got %d ISR shrinks, %d ms below the minimum, %d leader moves, %d fencings and %d "+
+			c.missed("MISSED: got %d ISR shrinks, %d ms below the minimum, %d leader moves, %d fencings and %d "+
 				"rejected batches, want none", f.Shrinks, f.BelowMinISR/ms, f.LeaderMoves, f.Fencings, f.Rejected)
 		}
 	}

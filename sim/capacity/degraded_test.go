@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
@@ -23,6 +24,8 @@ func TestDegraded(t *testing.T) {
 		{"loss-of-2-percent", testsize.Nightly, setup{}, degraded(lossy(2))},
 		{"loss-of-15-percent", testsize.Nightly, setup{}, degraded(lossy(15))},
 		{"all-slow", testsize.CI, setup{}, allSlow},
+		{"busiest-leader-is-slow", testsize.CI, setup{}, unevenLoad(false)},
+		{"all-slow-under-uneven-load", testsize.CI, setup{}, unevenLoad(true)},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, degraded(func(c *cluster) { c.slowDown(7) })},
 	})
 }
@@ -71,6 +74,27 @@ func allSlow(c *cluster) {
 	c.measure("slow", 40*second)
 	c.wantRate("goodput", writes.Figures().Rate, 80, link/10)
 	c.wantStable(writes)
+}
+
+// unevenLoad slows down the leader of two thirds of the writes, or all brokers. That leader stays the busiest in both
+// cases, but is to blame only in the first.
+func unevenLoad(all bool) func(*cluster) {
+	return func(c *cluster) {
+		c.topic("orders", slices.Concat(on(4, c.a, c.b, c.c), on(1, c.b, c.c, c.a), on(1, c.c, c.b, c.a)))
+		writes := c.write(load.Writes{Rate: 3 * mB, Buffer: 8 * mB})
+		c.measure("before", 20*second)
+		c.slowDown(c.a)
+		if all {
+			c.slowDown(c.b)
+			c.slowDown(c.c)
+			c.measure("slow", 60*second)
+			c.wantStable(writes)
+			return
+		}
+		c.measure("fault", 35*second)
+		c.measure("later", 10*second)
+		c.wantRate("goodput", writes.Figures().Rate, 90, 3*mB)
+	}
 }
 
 func blackHole(c *cluster) {

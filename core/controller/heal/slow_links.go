@@ -16,10 +16,14 @@ import (
 //	B --fast--> C
 //
 // The same holds with the arrows reversed. If all links are slow, none has a fast one to be compared with.
+//
+// Writes wait for a slow broker, so it lowers the traffic with which it is compared, and may remain the busiest. Such a
+// broker differs from an overloaded one in that its throughput has fallen, and from one of many slow brokers in that
+// the other links have hardly any delay.
 
 // brokerWork has the moving averages of a broker's reports. Amounts are in bytes per report.
 type brokerWork struct {
-	received, sent int64
+	received, sent throughput
 	followers      []link
 	// slowFor grows while the broker's links are slow, and shrinks while they are not. Packet loss comes in bursts, so
 	// one good report must not start the count over.
@@ -28,11 +32,20 @@ type brokerWork struct {
 	delays     linkDelays // the last ones that were slow
 }
 
+// throughput is a moving average of bytes per report, and its largest recent value.
+type throughput struct{ bytes, peak int64 }
+
+func (t *throughput) set(bytes int64) {
+	t.bytes = bytes
+	t.peak = max(t.peak-t.peak/peakReports, bytes)
+}
+
+func (t throughput) hasFallen() bool { return 3*t.bytes < 2*t.peak }
+
 // link describes the replication between a broker and one peer, in one direction.
 type link struct {
+	throughput
 	peer       event.NodeID
-	bytes      int64
-	peakBytes  int64      // the largest recent value of bytes
 	delay      event.Time // the part of a write's time that the distance does not explain
 	roundTrip  event.Time
 	measuredAt event.Time
@@ -54,6 +67,8 @@ const (
 	maxLinkDelay = 2 * event.Second
 	// slowLinkFactor is how many times longer a slow link takes than those that it is compared with.
 	slowLinkFactor = 5
+	// verySlowLinkFactor replaces slowLinkFactor if the other links carry far fewer bytes.
+	verySlowLinkFactor = 20
 	// slowRoundTrips is the least delay of a slow link in round trips. TCP takes several to send a burst.
 	slowRoundTrips = 3
 	// The least delays of slow links are these multiples of self.healing.slow.disk.flush.ms, since they include a
@@ -77,19 +92,23 @@ func (w *brokerWork) observe(now event.Time, work *event.Work) {
 			w.followers = append(w.followers, link{peer: f.Node, delay: delay})
 		}
 		l := &w.followers[i]
-		l.bytes += f.Bytes / linkReports
-		l.peakBytes = max(l.peakBytes-l.peakBytes/peakReports, l.bytes)
+		l.set(l.bytes + f.Bytes/linkReports)
 		l.delay += (delay - l.delay) / linkReports
 		l.roundTrip = f.RoundTrip
 		l.measuredAt = now
 		sent += f.Bytes
 	}
-	w.received += (work.Written - w.received) / workReports
-	w.sent += (sent - w.sent) / workReports
+	w.received.set(w.received.bytes + (work.Written-w.received.bytes)/workReports)
+	w.sent.set(w.sent.bytes + (sent-w.sent.bytes)/workReports)
 }
 
 // linkDelays compares the slow links of a broker with other links. The zero value means that they are not slow.
 type linkDelays struct{ own, others event.Time }
+
+// isVerySlow reports whether the other links have hardly any delay in comparison.
+func (d linkDelays) isVerySlow() bool {
+	return d.own >= verySlowLinkFactor*d.others && !mutant.Enabled(mutant.PeakWorkForgotten)
+}
 
 // compareLinks sets the links and the linkDelays of every node.
 func (v *Pass) compareLinks() {
@@ -128,12 +147,14 @@ func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays lin
 			continue
 		}
 		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)
-		if 2*bytes >= l.bytes && l.delay >= slowLinkFactor*others {
+		compared := linkDelays{own: l.delay, others: others}
+		isComparable := 2*bytes >= l.bytes || 8*bytes >= l.bytes && l.hasFallen() && compared.isVerySlow()
+		if isComparable && l.delay >= slowLinkFactor*others {
 			// The backlog of an overloaded peer can gather on any one of its links. So one slow link is not enough,
 			// unless it is very slow and has carried much more before.
-			confirmed = slow > 0 || l.delay >= 2*slowLinkFactor*others && 3*l.bytes < 2*l.peakBytes
+			confirmed = slow > 0 || l.delay >= 2*slowLinkFactor*others && l.hasFallen()
 			slow += l.bytes
-			delays = linkDelays{own: l.delay, others: others}
+			delays = compared
 		}
 	}
 	if !confirmed || 3*slow < 2*total {
@@ -161,7 +182,7 @@ func medianDelay(links []link, omitted event.NodeID) (delay event.Time, total in
 }
 
 // isBusiest reports whether n receives or sends an eighth more than each broker whose links are fast. Nothing shows
-// then that another broker would do its work any faster.
+// then that another broker would do its work any faster. An amount that has fallen does not excuse very slow links.
 func (v *Pass) isBusiest(n *node) bool {
 	if mutant.Enabled(mutant.BusyBrokerBlamed) {
 		return false
@@ -169,11 +190,15 @@ func (v *Pass) isBusiest(n *node) bool {
 	var received, sent int64
 	for _, o := range v.nodes {
 		if o != n && o.isActive() && v.hasReported(o) && o.delays.own == 0 {
-			received = max(received, o.report.work.received)
-			sent = max(sent, o.report.work.sent)
+			received = max(received, o.report.work.received.bytes)
+			sent = max(sent, o.report.work.sent.bytes)
 		}
 	}
-	return n.report.work.received > received+received/8 || n.report.work.sent > sent+sent/8
+	w := &n.report.work
+	exceeds := func(own throughput, others int64) bool {
+		return own.bytes > others+others/8 && !(own.hasFallen() && w.delays.isVerySlow())
+	}
+	return exceeds(w.received, received) || exceeds(w.sent, sent)
 }
 
 // linkSymptom advances the time for which the links of n have been slow.

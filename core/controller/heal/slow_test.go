@@ -98,6 +98,33 @@ func TestSlowLinks(t *testing.T) {
 	}
 }
 
+// Broker 1 sends four times as much as each of its peers, whose links have a delay of 10 ms.
+func TestSlowLinks_BusiestBroker(t *testing.T) {
+	for name, c := range map[string]struct {
+		before int64 // bytes per second on each of its links
+		idle   int   // seconds between that load and the delays
+		delay  event.Time
+		read   int64
+		want   []event.NodeID
+	}{
+		"throughput has fallen":   {before: 1e7, delay: 500, want: on(1)},
+		"throughput has risen":    {before: 3e6, delay: 500},
+		"the peak was long ago":   {before: 1e7, idle: 600, delay: 500},
+		"consumers take its link": {before: 1e7, delay: 500, read: 12e6},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, "aaa", on(1, 2, 3))
+			x.replicate(linksOf("12 13", c.before, 10, 2), 0)
+			x.run(30)
+			x.replicate(linksOf("", 0, 0, 0), 0)
+			x.run(c.idle)
+			x.replicate(linksOf("12 13", 4e6, c.delay, 2), c.read)
+			x.run(60)
+			x.expectDegraded(c.want...)
+		})
+	}
+}
+
 func TestSlowLinks_OneLeader(t *testing.T) {
 	for bytes, want := range map[int64][]event.NodeID{1e6: on(3), 6e6: nil} {
 		x := newCluster(t, "aaa", on(1, 2, 3))

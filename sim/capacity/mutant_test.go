@@ -36,3 +36,26 @@ func TestMutants_AreFoundByDemotions(t *testing.T) {
 		})
 	}
 }
+
+func TestMutants_MissTargets(t *testing.T) {
+	scenarios := map[mutant.ID]func(*cluster){
+		mutant.CopiesNeverGain:      catchUpOnSlowDisks,
+		mutant.DemotedCopiesCompete: catchUpOnASlowLink,
+		mutant.PeakWorkForgotten:    unevenLoad(false),
+	}
+	for _, m := range mutant.DetectedBy(mutant.CapacityTests) {
+		t.Run(m.String(), func(t *testing.T) {
+			defer mutant.Enable(mutant.None)
+			mutant.Enable(m)
+			c, found := newCluster(t, setup{}), false
+			c.missed = func(format string, args ...any) {
+				t.Logf(format, args...)
+				found = true
+			}
+			scenarios[m](c)
+			if !found {
+				t.Error("the scenario meets every target, want the mutant to miss one")
+			}
+		})
+	}
+}
