@@ -87,6 +87,7 @@ func addWork(sum, shard *event.Work) {
 		total.Bytes += f.Bytes
 		permille := event.Time(1000 * f.Bytes / max(total.Bytes, 1))
 		total.Delay += (f.Delay - total.Delay) * permille / 1000
+		total.LeastDelay += (f.LeastDelay - total.LeastDelay) * permille / 1000
 		total.RoundTrip = min(total.RoundTrip, f.RoundTrip)
 	}
 }

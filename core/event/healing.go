@@ -60,10 +60,11 @@ type Work struct {
 
 // FollowerWork is what one broker has copied from the reporting one, as a member of ISRs.
 type FollowerWork struct {
-	Node      NodeID `wire:"1"`
-	Bytes     int64  `wire:"2"`
-	Delay     Time   `wire:"3"` // the mean time from the leader's append to the follower's report of the flush
-	RoundTrip Time   `wire:"4"` // the shortest one of the network
+	Node       NodeID `wire:"1"`
+	Bytes      int64  `wire:"2"`
+	Delay      Time   `wire:"3"` // the mean time from the leader's append to the follower's report of the flush
+	RoundTrip  Time   `wire:"4"` // the shortest one of the network
+	LeastDelay Time   `wire:"5"` // the shortest of the times in Delay, which is long only if the backlog never ended
 }
 
 // HungStore is a shard that waits for a write which its disk neither completes nor fails.

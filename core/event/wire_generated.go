@@ -808,6 +808,7 @@ func (m *FollowerWork) WireFields(c *wire.Codec) {
 	wire.Field(c, 2, &m.Bytes, wire.Int)
 	wire.Field(c, 3, &m.Delay, wire.Int)
 	wire.Field(c, 4, &m.RoundTrip, wire.Int)
+	wire.Field(c, 5, &m.LeastDelay, wire.Int)
 }
 
 func (m *ForceLeader) WireFields(c *wire.Codec) {

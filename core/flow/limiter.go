@@ -69,12 +69,12 @@ func (l *Limiter) ReadyAt(c Class) event.Time {
 	return l.pacers[c].readyAt
 }
 
-// Portion lowers the size of a transfer to one that delays no commit for long.
-func (l *Limiter) Portion(size int64) int64 {
+// Portion lowers the size of a transfer of class c to one that delays no commit for long.
+func (l *Limiter) Portion(c Class, size int64) int64 {
 	if l.Rate() == 0 {
 		return size
 	}
-	return min(size, max(MulDiv(l.rate+l.missedRate, int64(portionTime), int64(event.Second)), l.unit/4, 1))
+	return min(size, max(MulDiv(l.rate+l.extraRate(c), int64(portionTime), int64(event.Second)), l.unit/4, 1))
 }
 
 // Charge accounts for a transfer of class c. Negative bytes correct an earlier estimate.

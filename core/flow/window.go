@@ -32,10 +32,11 @@ type Window struct {
 
 // Work is what a follower has flushed for one leader shard in some time, as a member of its ISRs.
 type Work struct {
-	Node      event.NodeID
-	Bytes     int64
-	Delay     event.Time // mean time from an append until the follower reports its flush
-	RoundTrip event.Time // of the network without queues
+	Node       event.NodeID
+	Bytes      int64
+	Delay      event.Time // mean time from an append until the follower reports its flush
+	RoundTrip  event.Time // of the network without queues
+	LeastDelay event.Time // the shortest of the times in Delay
 }
 
 const (
@@ -158,6 +159,9 @@ func (w *Window) timeLastByte() {
 func (w *Window) observeDelay(now, delay event.Time) {
 	w.usual.observe(now, delay)
 	w.least = min(w.least, delay)
+	if w.workDelays == 0 || delay < w.work.LeastDelay {
+		w.work.LeastDelay = delay
+	}
 	w.work.Delay += delay
 	w.workDelays++
 }
@@ -188,9 +192,11 @@ func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
 func (w *Window) TakeWork(now event.Time) Work {
 	work := w.work
 	work.RoundTrip = w.RoundTrip()
-	work.Delay = w.age(now)
 	if w.workDelays > 0 {
-		work.Delay = w.work.Delay / event.Time(w.workDelays)
+		work.Delay /= event.Time(w.workDelays)
+	} else {
+		work.Delay = w.age(now)
+		work.LeastDelay = work.Delay
 	}
 	w.work = Work{}
 	w.workDelays = 0

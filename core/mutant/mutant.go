@@ -450,6 +450,7 @@ const (
 	SlowLinksIgnored        // a broker with slow links stays in the ISRs
 	BusyBrokerBlamed        // a broker is demoted although it does more work than its peers
 	PeakWorkForgotten       // the busiest broker is not demoted, however far its throughput has fallen
+	BurstsLookSlow          // a broker is demoted because its producers pause between bursts
 	LaggingBrokerRestored   // a demoted broker is restored although it cannot keep up
 	SlowControllerStays     // a degraded broker remains the active controller
 

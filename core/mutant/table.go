@@ -439,6 +439,7 @@ func All() []Info {
 		{CancelDropsLastCopy, "cancel-drops-last-copy", ControllerTests, "healing"},
 		{SparesOutrankTrash, "spares-outrank-trash", BrokerTests, "mixed"},
 		{PeakWorkForgotten, "peak-work-forgotten", CapacityTests, "healing"},
+		{BurstsLookSlow, "bursts-look-slow", CapacityTests, "healing"},
 		{LaggingBrokerRestored, "lagging-broker-restored", DemotionTests, "healing"},
 		{SlowControllerStays, "slow-controller-stays", DemotionTests, "healing"},
 		{AnnouncementIsContact, "announcement-is-contact", Simulator, "mixed"},

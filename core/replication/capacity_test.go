@@ -112,7 +112,7 @@ func checkBulkYields(*testing.T) error {
 	limiter, bulk := &leader.set.Bulk().Send, int64(0)
 	delays := leader.offer(20*event.Millisecond, 10*event.Second, func() {
 		if c.now >= limiter.ReadyAt(flow.History) {
-			bytes := limiter.Portion(1 << 20)
+			bytes := limiter.Portion(flow.History, 1<<20)
 			limiter.Charge(c.now, flow.History, bytes)
 			leader.transmit(bytes)
 			bulk += bytes
@@ -203,7 +203,7 @@ func TestBulk_ReservesNothingForAStoppedFollower(t *testing.T) {
 	limiter := &leader.set.Bulk().Send
 	delays := leader.offer(2*event.Millisecond, 5*event.Second, func() {
 		if c.now >= limiter.ReadyAt(flow.History) {
-			bytes := limiter.Portion(1 << 20)
+			bytes := limiter.Portion(flow.History, 1<<20)
 			limiter.Charge(c.now, flow.History, bytes)
 			leader.transmit(bytes)
 		}

@@ -199,7 +199,8 @@ func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
 	depth, size = f.pipeline.path.Depth(), f.pipeline.path.Size()
 	if f.catchUp {
 		depth = s.throttles.fetchDepth(depth)
-		size = s.bulk.Receive.Portion(portion(&s.throttles.follower, min(size, cmp.Or(s.cfg.CatchUpBytes, size))))
+		size = portion(&s.throttles.follower, min(size, cmp.Or(s.cfg.CatchUpBytes, size)))
+		size = s.bulk.Receive.Portion(flow.Copies, size)
 	}
 	if f.awaitsStore() {
 		return depth, 0

@@ -42,11 +42,14 @@ func (s *Set) keepsCatchingUp(p *Partition) bool {
 	return p.catchUp && !p.replica.InSync() && (p.replica.EnoughReplicas() || s.now >= s.throttles.pausedUntil)
 }
 
-// copyingFollowers returns the number of followers outside the ISR of p that have reported a flush within Config.Lag.
+// copyingFollowers returns the number of followers outside the ISR of p whose catch-up fetchers have reported a
+// flush within Config.Lag.
 func (s *Set) copyingFollowers(p *Partition) (n int) {
 	a := p.replica.Assignment()
 	for _, node := range a.Replicas {
-		copies := func(f *session) bool { return f.node == node && f.flushedAt != 0 && s.now < f.flushedAt+s.cfg.Lag }
+		copies := func(f *session) bool {
+			return f.node == node && f.catchUp && f.flushedAt != 0 && s.now < f.flushedAt+s.cfg.Lag
+		}
 		if !slices.Contains(a.ISR, node) && slices.ContainsFunc(s.sessions, copies) {
 			n++
 		}
@@ -64,7 +67,13 @@ func (s *Set) noteMissed(p *Partition, a *event.ReplicaResponse) {
 	previous := p.leaderCommitted
 	p.leaderCommitted = a.HighWatermark
 	demoted := slices.Contains(p.replica.Assignment().Slow, s.cfg.Node)
-	if demoted && !mutant.Enabled(mutant.DemotedCopiesCompete) || mutant.Enabled(mutant.CopiesNeverGain) {
+	if mutant.Enabled(mutant.DemotedCopiesCompete) {
+		demoted = false
+	}
+	if mutant.Enabled(mutant.CopiesNeverGain) {
+		return
+	}
+	if demoted {
 		return
 	}
 	end := a.Offset

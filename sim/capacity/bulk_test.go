@@ -123,6 +123,7 @@ func catchUpOnASlowLink(c *cluster) {
 	c.wantRate("the pair's goodput", pair.Figures().Rate, 95, 600*kB)
 	c.wantUnder("the pair's p99", pair.Figures().P99, 500*ms)
 	c.wantStable(pair)
+	c.wantBlamed(c.a)
 }
 
 func reassignment(c *cluster, bytes int64) func() {

@@ -26,6 +26,7 @@ func TestDegraded(t *testing.T) {
 		{"all-slow", testsize.CI, setup{}, allSlow},
 		{"busiest-leader-is-slow", testsize.CI, setup{}, unevenLoad(false)},
 		{"all-slow-under-uneven-load", testsize.CI, setup{}, unevenLoad(true)},
+		{"bursts-after-overload", testsize.CI, setup{}, burstsAfterOverload},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, degraded(func(c *cluster) { c.slowDown(7) })},
 	})
 }
@@ -89,12 +90,33 @@ func unevenLoad(all bool) func(*cluster) {
 			c.slowDown(c.c)
 			c.measure("slow", 60*second)
 			c.wantStable(writes)
+			c.wantBlamed()
 			return
 		}
 		c.measure("fault", 35*second)
 		c.measure("later", 10*second)
 		c.wantRate("goodput", writes.Figures().Rate, 90, 3*mB)
+		c.wantBlamed(c.a)
 	}
+}
+
+// burstsAfterOverload has a healthy leader whose throughput falls, although each burst still fills its link.
+func burstsAfterOverload(c *cluster) {
+	for node := range 3 {
+		c.Host(node).Link.Rate = link / 4 // A burst then takes as long as writes on a degraded link.
+	}
+	c.topic("orders", on(4, c.a, c.b, c.c))
+	c.topic("others", append(on(1, c.b, c.c, c.a), on(1, c.c, c.b, c.a)...))
+	c.write(load.Writes{Topic: "others", Rate: 300 * kB, Record: 2 * kB})
+	writes := c.write(load.Writes{Rate: link / 8, Buffer: 2 * mB})
+	c.measure("overload", 25*second)
+	for range 20 {
+		writes.SetRate(0)
+		c.advance(2900 * ms)
+		writes.SetRate(15 * mB)
+		c.advance(100 * ms)
+	}
+	c.wantBlamed()
 }
 
 func blackHole(c *cluster) {

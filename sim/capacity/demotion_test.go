@@ -166,6 +166,13 @@ func (c *cluster) checkBlamed(want ...int) error {
 	return nil
 }
 
+func (c *cluster) wantBlamed(want ...int) {
+	c.t.Helper()
+	if err := c.checkBlamed(want...); err != nil {
+		c.missed("MISSED: %v", err)
+	}
+}
+
 func TestDemotion_EndsAfterTheFault(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "simulates three minutes of load")
 	if err := runRecovery(t); err != nil {

@@ -42,6 +42,7 @@ func TestMutants_MissTargets(t *testing.T) {
 		mutant.CopiesNeverGain:      catchUpOnSlowDisks,
 		mutant.DemotedCopiesCompete: catchUpOnASlowLink,
 		mutant.PeakWorkForgotten:    unevenLoad(false),
+		mutant.BurstsLookSlow:       burstsAfterOverload,
 	}
 	for _, m := range mutant.DetectedBy(mutant.CapacityTests) {
 		t.Run(m.String(), func(t *testing.T) {

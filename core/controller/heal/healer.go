@@ -77,7 +77,7 @@ func (h *Healer) Report(now event.Time, b *metadata.Broker, load *event.LoadRepo
 	}
 	r.at, r.disks = now, load.Disks
 	r.hung, r.diverged = load.Hung, load.Diverged
-	r.work.observe(now, &load.Work)
+	r.work.observe(now, &load.Work, b.Slow)
 	if load.Flush > 0 {
 		r.speed.flush, r.speed.measuredAt = load.Flush, now
 	}

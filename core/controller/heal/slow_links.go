@@ -18,13 +18,13 @@ import (
 // The same holds with the arrows reversed. If all links are slow, none has a fast one to be compared with.
 //
 // Writes wait for a slow broker, so it lowers the traffic with which it is compared, and may remain the busiest. Such a
-// broker differs from an overloaded one in that its throughput has fallen, and from one of many slow brokers in that
-// the other links have hardly any delay.
+// broker differs from an overloaded one in that its throughput has fallen although its backlog never ends. It differs
+// from one of many slow brokers in that the other links have hardly any delay.
 
 // brokerWork has the moving averages of a broker's reports. Amounts are in bytes per report.
 type brokerWork struct {
-	received, sent throughput
-	followers      []link
+	amounts   [2]throughput // by direction
+	followers []link
 	// slowFor grows while the broker's links are slow, and shrinks while they are not. Packet loss comes in bursts, so
 	// one good report must not start the count over.
 	slowFor    event.Time
@@ -37,8 +37,10 @@ type throughput struct{ bytes, peak int64 }
 
 func (t *throughput) set(bytes int64) {
 	t.bytes = bytes
-	t.peak = max(t.peak-t.peak/peakReports, bytes)
+	t.peak = max(t.peak, bytes)
 }
+
+func (t *throughput) agePeak() { t.peak -= t.peak / peakReports }
 
 func (t throughput) hasFallen() bool { return 3*t.bytes < 2*t.peak }
 
@@ -49,6 +51,9 @@ type link struct {
 	delay      event.Time // the part of a write's time that the distance does not explain
 	roundTrip  event.Time
 	measuredAt event.Time
+	// backlogReports is the number of reports in a row in which no write was quick. In any other report, the producers
+	// may have limited the bytes.
+	backlogReports int
 }
 
 type direction uint8
@@ -67,7 +72,7 @@ const (
 	maxLinkDelay = 2 * event.Second
 	// slowLinkFactor is how many times longer a slow link takes than those that it is compared with.
 	slowLinkFactor = 5
-	// verySlowLinkFactor replaces slowLinkFactor if the other links carry far fewer bytes.
+	// verySlowLinkFactor replaces slowLinkFactor for a broker that has more work than its peers.
 	verySlowLinkFactor = 20
 	// slowRoundTrips is the least delay of a slow link in round trips. TCP takes several to send a burst.
 	slowRoundTrips = 3
@@ -77,11 +82,15 @@ const (
 	slowFollowerFactor, slowLeaderFactor = 2, 4
 )
 
-// observe includes a report in the averages.
-func (w *brokerWork) observe(now event.Time, work *event.Work) {
+// observe includes a report in the averages. A demoted broker keeps its peaks, by which its next trial is judged.
+func (w *brokerWork) observe(now event.Time, work *event.Work, demoted bool) {
 	w.followers = slices.DeleteFunc(w.followers, func(l link) bool { return now-l.measuredAt > reportLifetime })
 	for i := range w.followers {
-		w.followers[i].bytes -= w.followers[i].bytes / linkReports
+		l := &w.followers[i]
+		l.bytes -= l.bytes / linkReports
+		if !slices.ContainsFunc(work.Followers, func(f event.FollowerWork) bool { return f.Node == l.peer }) {
+			l.backlogReports = 0
+		}
 	}
 	sent := work.Read
 	for _, f := range work.Followers {
@@ -92,22 +101,41 @@ func (w *brokerWork) observe(now event.Time, work *event.Work) {
 			w.followers = append(w.followers, link{peer: f.Node, delay: delay})
 		}
 		l := &w.followers[i]
+		l.agePeak()
 		l.set(l.bytes + f.Bytes/linkReports)
 		l.delay += (delay - l.delay) / linkReports
 		l.roundTrip = f.RoundTrip
 		l.measuredAt = now
+		l.backlogReports++
+		if f.LeastDelay < f.Delay/4 {
+			l.backlogReports = 0
+		}
 		sent += f.Bytes
 	}
-	w.received.set(w.received.bytes + (work.Written-w.received.bytes)/workReports)
-	w.sent.set(w.sent.bytes + (sent-w.sent.bytes)/workReports)
+	for d, bytes := range [...]int64{incoming: work.Written, outgoing: sent} {
+		amount := &w.amounts[d]
+		if !demoted {
+			amount.agePeak()
+		}
+		amount.set(amount.bytes + (bytes-amount.bytes)/workReports)
+	}
 }
 
 // linkDelays compares the slow links of a broker with other links. The zero value means that they are not slow.
-type linkDelays struct{ own, others event.Time }
+type linkDelays struct {
+	own, others event.Time
+	verySlow    bool // The slow link has a lasting backlog, and the others have hardly any delay.
+}
 
-// isVerySlow reports whether the other links have hardly any delay in comparison.
-func (d linkDelays) isVerySlow() bool {
-	return d.own >= verySlowLinkFactor*d.others && !mutant.Enabled(mutant.PeakWorkForgotten)
+func compareDelays(slow link, others event.Time) linkDelays {
+	verySlow := slow.backlogReports >= linkReports && slow.delay >= verySlowLinkFactor*others
+	if mutant.Enabled(mutant.BurstsLookSlow) {
+		verySlow = slow.delay >= verySlowLinkFactor*others
+	}
+	if mutant.Enabled(mutant.PeakWorkForgotten) {
+		verySlow = false
+	}
+	return linkDelays{own: slow.delay, others: others, verySlow: verySlow}
 }
 
 // compareLinks sets the links and the linkDelays of every node.
@@ -147,8 +175,9 @@ func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays lin
 			continue
 		}
 		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)
-		compared := linkDelays{own: l.delay, others: others}
-		isComparable := 2*bytes >= l.bytes || 8*bytes >= l.bytes && l.hasFallen() && compared.isVerySlow()
+		compared := compareDelays(l, others)
+		hasSlowedDown := compared.verySlow && n.report.work.amounts[d].hasFallen()
+		isComparable := 2*bytes >= l.bytes || hasSlowedDown && 8*bytes >= l.bytes
 		if isComparable && l.delay >= slowLinkFactor*others {
 			// The backlog of an overloaded peer can gather on any one of its links. So one slow link is not enough,
 			// unless it is very slow and has carried much more before.
@@ -187,18 +216,19 @@ func (v *Pass) isBusiest(n *node) bool {
 	if mutant.Enabled(mutant.BusyBrokerBlamed) {
 		return false
 	}
-	var received, sent int64
-	for _, o := range v.nodes {
-		if o != n && o.isActive() && v.hasReported(o) && o.delays.own == 0 {
-			received = max(received, o.report.work.received.bytes)
-			sent = max(sent, o.report.work.sent.bytes)
+	w := &n.report.work
+	for d, own := range w.amounts {
+		var most int64
+		for _, o := range v.nodes {
+			if o != n && o.isActive() && v.hasReported(o) && o.delays.own == 0 {
+				most = max(most, o.report.work.amounts[d].bytes)
+			}
+		}
+		if own.bytes > most+most/8 && !(own.hasFallen() && w.delays.verySlow) {
+			return true
 		}
 	}
-	w := &n.report.work
-	exceeds := func(own throughput, others int64) bool {
-		return own.bytes > others+others/8 && !(own.hasFallen() && w.delays.isVerySlow())
-	}
-	return exceeds(w.received, received) || exceeds(w.sent, sent)
+	return false
 }
 
 // linkSymptom advances the time for which the links of n have been slow.

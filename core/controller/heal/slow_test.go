@@ -1,6 +1,7 @@
 package heal
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func (x *cluster) replicate(f linkFunc, read int64) {
 				produced = max(produced, bytes)
 				work.Followers = append(work.Followers, event.FollowerWork{
 					Node: other.Node, Bytes: bytes, Delay: delay * event.Millisecond,
-					RoundTrip: roundTrip * event.Millisecond,
+					RoundTrip: roundTrip * event.Millisecond, LeastDelay: delay * event.Millisecond,
 				})
 			}
 		}
@@ -98,19 +99,20 @@ func TestSlowLinks(t *testing.T) {
 	}
 }
 
-// Broker 1 sends four times as much as each of its peers, whose links have a delay of 10 ms.
+// Broker 1 sends four times as much as each of its peers, whose links have a delay of 10 ms unless a case sets it.
 func TestSlowLinks_BusiestBroker(t *testing.T) {
 	for name, c := range map[string]struct {
 		before int64 // bytes per second on each of its links
 		idle   int   // seconds between that load and the delays
-		delay  event.Time
+		others event.Time
 		read   int64
 		want   []event.NodeID
 	}{
-		"throughput has fallen":   {before: 1e7, delay: 500, want: on(1)},
-		"throughput has risen":    {before: 3e6, delay: 500},
-		"the peak was long ago":   {before: 1e7, idle: 600, delay: 500},
-		"consumers take its link": {before: 1e7, delay: 500, read: 12e6},
+		"the others are slow too": {before: 1e7, others: 50},
+		"throughput has fallen":   {before: 1e7, want: on(1)},
+		"throughput has risen":    {before: 3e6},
+		"the peak was long ago":   {before: 1e7, idle: 600},
+		"consumers take its link": {before: 1e7, read: 12e6},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newCluster(t, "aaa", on(1, 2, 3))
@@ -118,10 +120,42 @@ func TestSlowLinks_BusiestBroker(t *testing.T) {
 			x.run(30)
 			x.replicate(linksOf("", 0, 0, 0), 0)
 			x.run(c.idle)
-			x.replicate(linksOf("12 13", 4e6, c.delay, 2), c.read)
+			x.replicate(func(leader, _ event.NodeID) (int64, event.Time, event.Time) {
+				if leader == 1 {
+					return 4e6, 500, 2
+				}
+				return 1e6, cmp.Or(c.others, 10), 2
+			}, c.read)
 			x.run(60)
 			x.expectDegraded(c.want...)
 		})
+	}
+}
+
+// A broker that is slow only in sending has no symptom while it is demoted, so each trial must demote it again.
+func TestSlowLinks_BusiestBrokerFailsItsTrials(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	x.replicate(linksOf("12 13", 1e7, 10, 2), 0)
+	x.run(30)
+	x.replicate(func(leader, _ event.NodeID) (int64, event.Time, event.Time) {
+		switch {
+		case leader != 1:
+			return 1e6, 10, 2
+		case x.im.Broker(1).Slow:
+			return 0, 0, 0
+		}
+		return 4e6, 500, 2
+	}, 0)
+	demotions := 0
+	for range 600 {
+		wasSlow := x.im.Broker(1).Slow
+		x.run(1)
+		if !wasSlow && x.im.Broker(1).Slow {
+			demotions++
+		}
+	}
+	if demotions != 4 {
+		t.Errorf("broker 1 was demoted %d times in 10 minutes, want 4: for 1, 2, 4 and 8 minutes", demotions)
 	}
 }
 
