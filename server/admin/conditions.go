@@ -45,11 +45,7 @@ func convertConditions(reported []event.Condition) (list []Condition) {
 
 // checkConditions adds one finding or warning for each kind of condition that the nodes report.
 func (c *Cluster) checkConditions() {
-	var nodes []NodeReport
-	for _, b := range c.Brokers {
-		nodes = append(nodes, NodeReport{b.Node, b.Conditions})
-	}
-	for _, f := range findingsOf(append(nodes, c.Controllers...)) {
+	for _, f := range findingsOf(c.nodeReports()) {
 		kind := finding.Lookup(f.ID)
 		switch i := slices.IndexFunc(c.Findings, func(other Finding) bool { return other.ID == f.ID }); {
 		case i >= 0: // The metadata shows it too.
@@ -60,6 +56,14 @@ func (c *Cluster) checkConditions() {
 			c.Findings = append(c.Findings, f)
 		}
 	}
+}
+
+// nodeReports returns the conditions of the brokers, and of the nodes that are only controllers.
+func (c *Cluster) nodeReports() (nodes []NodeReport) {
+	for _, b := range c.Brokers {
+		nodes = append(nodes, NodeReport{b.Node, b.Conditions})
+	}
+	return append(nodes, c.Controllers...)
 }
 
 // findingsOf combines the conditions of each kind, including kinds that only a newer release declares.

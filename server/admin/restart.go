@@ -27,7 +27,7 @@ const maxVoterSilenceMs = 1500
 
 // CheckRestart reports whether node is safe to restart now. The caller must not stop another node meanwhile.
 func CheckRestart(ctx context.Context, cl *kgo.Client, node int32) (*Restart, error) {
-	c, topics, err := describeCluster(ctx, cl, false)
+	c, topics, err := describeCluster(ctx, cl, true)
 	if err != nil {
 		return nil, err
 	}
@@ -91,6 +91,15 @@ func (c *Cluster) checkRestart(node int32, topics []Topic, minISR map[string]int
 	for _, b := range c.Brokers {
 		down[b.Node] = down[b.Node] || b.Fenced || b.Error != ""
 	}
+	// A node whose files are gone still acknowledges writes, but would lose them in its next crash.
+	missing := slices.DeleteFunc(c.nodeReports(), func(n NodeReport) bool { return n.Node == node })
+	for i := range missing {
+		n := &missing[i]
+		n.Conditions = slices.DeleteFunc(slices.Clone(n.Conditions), func(one Condition) bool {
+			return one.Kind != finding.StoreMissing.ID
+		})
+		down[n.Node] = down[n.Node] || len(n.Conditions) > 0
+	}
 	var lagging, noSpare []string
 	for _, t := range topics {
 		for i := range t.Partitions {
@@ -117,6 +126,9 @@ func (c *Cluster) checkRestart(node int32, topics []Topic, minISR map[string]int
 			"these need all their replicas to commit; add one with 'cluster reassign': "+summarize(noSpare)))
 	}
 	r.Safe = len(r.Findings) == 0
+	if !r.Safe {
+		r.Findings = append(r.Findings, findingsOf(missing)...)
+	}
 	return r
 }
 

@@ -9,6 +9,7 @@ import (
 
 func TestCheckRestart(t *testing.T) {
 	quorum, minISR, noSpare := finding.RestartLosesQuorum.ID, finding.RestartUnderMinISR.ID, finding.RestartNoSpare.ID
+	missing := []Condition{{Kind: finding.StoreMissing.ID}}
 	for name, tc := range map[string]struct {
 		node   int32
 		change func(c *Cluster, p *Partition)
@@ -19,6 +20,11 @@ func TestCheckRestart(t *testing.T) {
 		"it lags itself": {1, func(_ *Cluster, p *Partition) { p.ISR = []int32{2} }, nil},
 		"another just died": {1, func(c *Cluster, _ *Partition) { c.Brokers[1].Error = "EOF" },
 			[]string{quorum, minISR}},
+		"another has lost its files": {1, func(c *Cluster, _ *Partition) { c.Brokers[1].Conditions = missing },
+			[]string{quorum, minISR, finding.StoreMissing.ID}},
+		"an unrelated broker has lost its files": {1, func(c *Cluster, _ *Partition) {
+			c.Brokers[3].Conditions = missing
+		}, nil},
 		"it is down": {2, func(c *Cluster, _ *Partition) { c.Brokers[1].Fenced = true }, nil},
 		"two replicas": {1, func(_ *Cluster, p *Partition) { p.Replicas, p.ISR = []int32{1, 2}, []int32{1, 2} },
 			[]string{noSpare}},

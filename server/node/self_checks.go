@@ -38,13 +38,16 @@ const (
 	restartCheckWait = 6 * time.Second
 )
 
+// dataDirectories is the subject of the problems that checkStoresInPlace finds.
+const dataDirectories = "data directories"
+
 // newSelfChecks returns the checks of what the broker needs for its next connection and its next start (ADR 0150).
 // loadConfig may be nil. core/log/tier checks the object store.
 func (s *Server) newSelfChecks(loadConfig func() (config.Config, error)) *selfcheck.Runner {
 	checks := []selfcheck.Check{
 		{Kind: finding.CertificateExpired, Subject: "certificates", Run: s.checkCertificates},
 		{Kind: finding.MirrorCredentialsExpired, Subject: "mirrors", Run: s.checkMirrorCredentials},
-		failsWith(finding.NextStartFailing, "data directories", s.checkStoresInPlace),
+		{Kind: finding.NextStartFailing, Subject: dataDirectories, Run: s.checkStoresInPlace},
 	}
 	if loadConfig != nil {
 		checks = append(checks, failsWith(finding.NextStartFailing, "configuration", func() error {
@@ -244,18 +247,19 @@ func (s *Server) workingStores() (stores []workingStore) {
 	return stores
 }
 
-// checkStoresInPlace returns an error if a path no longer leads to the store that the broker uses. Open files keep
+// checkStoresInPlace returns a problem if a path no longer leads to the store that the broker uses. Open files keep
 // working after their directory has been moved, unmounted or covered by another mount.
-func (s *Server) checkStoresInPlace() error {
+func (s *Server) checkStoresInPlace() []selfcheck.Problem {
 	for _, store := range s.workingStores() {
 		registered := registeredIn(s.Image(), event.NodeID(s.config.NodeID), store.machine)
 		ids, err := files.ReadStoreIDs(store.root, store.machine)
 		switch {
 		case errors.Is(err, fs.ErrPermission):
-			return err
+			return []selfcheck.Problem{{Kind: finding.NextStartFailing, Subject: dataDirectories, Detail: err.Error()}}
 		case err == nil && !registered.IsZero() && !slices.Contains(ids, registered):
-			return fmt.Errorf("%s no longer holds the store that this broker is using",
-				filepath.Join(store.root, storeDir(store.machine)))
+			detail := filepath.Join(store.root, storeDir(store.machine)) +
+				" no longer holds the store that this broker is using"
+			return []selfcheck.Problem{{Kind: finding.StoreMissing, Subject: dataDirectories, Detail: detail}}
 		}
 	}
 	return nil

@@ -390,13 +390,21 @@ groups:
           summary: "{{ $labels.instance }}: a store keeps failing, and the broker reopens it less and less often"
           description: "The broker keeps trying, at growing intervals. Check the error in its log. If the disk is faulty, stop the broker, mount a new disk, and run `highwater storage replace DIR`."
           finding: store-failed
+      - alert: HighwaterStoreMissing
+        expr: 'highwater_finding{finding="store-missing"} > 0'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: a data directory no longer holds the files that a running broker has open"
+          description: "Do not restart other brokers, because this copy may be gone. If the directory was moved, unmounted or covered by a mount, undo that. If it was deleted, stop the broker and replace the disk."
+          finding: store-missing
       - alert: HighwaterFileInaccessible
         expr: 'highwater_finding{finding="file-inaccessible"} > 0'
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: permissions, a mount or a lack of resources keep a broker from a file"
-          description: "This is no sign of damage, and the broker continues by itself. Its log has the system's error. Check owner and permissions, the mount, the open file limit and the free memory."
+          description: "Alone, this is no sign of damage: the broker continues by itself. Its log has the system's error. Check owner and permissions, the mount, the open file limit and the free memory."
           finding: file-inaccessible
       - alert: HighwaterRemoteStorageFailing
         expr: 'sum without (shard) (highwater_tier_problems) > 0'

@@ -264,10 +264,18 @@ var (
 		Page:  "disks.md#write-errors",
 		alert: Alert{Critical: true},
 	})
+	StoreMissing = declare(Kind{
+		ID: "store-missing", Scope: ScopeBroker, Blocks: BlocksRestart,
+		Meaning: "a data directory no longer holds the files that a running broker has open",
+		Remedy: "Do not restart other brokers, because this copy may be gone. If the directory was moved, " +
+			"unmounted or covered by a mount, undo that. If it was deleted, stop the broker and replace the disk.",
+		Page:  "disks.md#replace-a-disk",
+		alert: Alert{For: "1m", Critical: true},
+	})
 	FileInaccessible = declare(Kind{
 		ID: "file-inaccessible", Scope: ScopeBroker,
 		Meaning: "permissions, a mount or a lack of resources keep a broker from a file",
-		Remedy: "This is no sign of damage, and the broker continues by itself. Its log has the system's error. " +
+		Remedy: "Alone, this is no sign of damage: the broker continues by itself. Its log has the system's error. " +
 			"Check owner and permissions, the mount, the open file limit and the free memory.",
 		Page: "disks.md#inaccessible-files",
 	})

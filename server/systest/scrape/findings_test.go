@@ -298,9 +298,23 @@ func TestFindings_NextStart(t *testing.T) {
 
 	data := m.Brokers[0].Data
 	target.Must(t, os.Rename(data, data+".away"))
-	m.await(exitFinding, "cluster status --restart 1", "next-start-failing", "no longer holds the store")
+	m.await(exitFinding, "cluster status --restart 1", "store-missing", "no longer holds the store")
+	m.awaitAlert("StoreMissing", true)
 	target.Must(t, os.Rename(data+".away", data))
-	m.awaitRepaired(1, "NextStartFailing")
+	m.awaitRepaired(1, "StoreMissing")
+}
+
+// A broker keeps acknowledging writes to open files that have been deleted, so it must not count as a copy.
+func TestFindings_MissingStoreBlocksOtherRestarts(t *testing.T) {
+	requirePrometheus(t)
+	m := startMonitored(t, target.Options{Data: process.DataDirs(t, 3)})
+	m.Run(t, 0, "topic create t -p 3 -r 3")
+	m.await(0, "cluster status --restart 2")
+	data := m.Brokers[0].Data
+	target.Must(t, os.Rename(data, data+".away"))
+	m.Run(t, exitFinding, "cluster status --restart 2", "store-missing", "broker 1")
+	target.Must(t, os.Rename(data+".away", data))
+	m.await(0, "cluster status --restart 2")
 }
 
 // A controller without the broker role reports its own problems through a broker, and those of the cluster as metrics.
