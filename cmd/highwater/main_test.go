@@ -67,6 +67,9 @@ func TestUsageErrors_Exit2WithHint(t *testing.T) {
 		{"verify --config retention.ms=1", "--retain"},
 		{"verify --partitions 1", "between 2 and 256"},
 		{"verify --duration -1s", "negative"},
+		{"bench disk -Z", "unknown flag -Z"},
+		{"topic list --bootstrap x", `did you mean "--bootstrap-server"?`},
+		{"profile create p --bootstrap-server x", `did you mean "--bootstrap"?`},
 		{"bench disk --nope", "unknown flag --nope"},
 	} {
 		code, _, stderr := runCommand(strings.Fields(c.args)...)

@@ -141,6 +141,7 @@ func TestClusterInit_WarnsAndRefuses(t *testing.T) {
 		{2, "--cluster c.yaml b1 b2 --log-dirs /a,/b", "6 nodes, but 2 hosts"},
 		{2, "b1:9092", "without a port"},
 		{0, "localhost b2 b3", "warning: 1 of 3 hosts are named by a loopback address"},
+		{2, "1@b1 2@b2", "without a node ID"},
 		{2, "10.0.0.256", "no host name"},
 		{2, "../b1", "no host name"},
 		{2, "0.0.0.0", "cannot dial"},

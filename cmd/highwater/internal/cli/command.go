@@ -33,9 +33,17 @@ func OnlySubcommands(cmd *cobra.Command) {
 func FlagError(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if errors.As(err, &unknown) {
+		if unknown.GetSpecifiedShortnames() != "" {
+			return Usagef("%sunknown flag -%s", errorPrefix(cmd), unknown.GetSpecifiedName())
+		}
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
 		name := "--" + unknown.GetSpecifiedName()
+		for _, known := range names {
+			if strings.HasPrefix(known, name+"-") || strings.HasPrefix(name, known+"-") {
+				return Usagef("%sunknown flag %s: did you mean %q?", errorPrefix(cmd), name, known)
+			}
+		}
 		return Usagef("%sunknown flag %s%s", errorPrefix(cmd), name, config.DidYouMean(name, names))
 	}
 	return Usagef("%s%w", errorPrefix(cmd), err)

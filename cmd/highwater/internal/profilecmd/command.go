@@ -74,7 +74,7 @@ precedence. It refers to certificate files where they are, and stores a password
 	f := cmd.Flags()
 	f.StringVar(&o.from, "from", "", "copy the settings of this properties `FILE`")
 	f.StringVar(&o.like, "like", "", "copy the settings of this `PROFILE`")
-	f.StringSliceVar(&o.bootstrap, "bootstrap", nil, "bootstrap brokers, as `HOST:PORT`,...")
+	f.StringSliceVarP(&o.bootstrap, "bootstrap", "b", nil, "bootstrap brokers, as `HOST:PORT`,...")
 	f.StringVar(&o.user, "user", "", "`NAME` of the SASL user; needs --password-file")
 	f.StringVar(&o.passwordSrc, "password-file", "", "`FILE` with the password, or - for standard input")
 	f.StringArrayVar(&o.set, "set", nil, "a client setting, as `KEY=VALUE`; may be repeated")
@@ -283,9 +283,10 @@ func newPrint() *cobra.Command {
 		Use:   "print (java | librdkafka | franz-go)",
 		Short: "Print the settings of a profile for a client library, including its password",
 		Long: `Print a properties file for the Java client or for librdkafka, which kcat and the clients for Python
-and .NET use, or a Go file with the options for franz-go. Copy the certificate files that it names too.`,
+and .NET use, or a Go file with the options for franz-go. Copy the certificate files that it names too.
+librdkafka before 2.6.1 cannot log in with SCRAM: change sasl.mechanism to PLAIN for it.`,
 		Example: `  highwater profile print java --profile shop >client.properties
-  kcat -F <(highwater profile print librdkafka) -L`,
+  highwater profile print librdkafka --profile shop >librdkafka.properties`,
 		Args: cli.ExactArgs(1),
 	}
 	name := cli.AddProfileFlag(cmd)

@@ -22,6 +22,9 @@ import (
 
 const maxDays = 3650
 
+// packageConfigDir is where the service of the packages reads its configuration.
+const packageConfigDir = "/etc/highwater"
+
 // options holds the flags of `cluster init`.
 type options struct {
 	site
@@ -74,7 +77,7 @@ brokers and then for each of its controllers, or one pattern with {id}.`,
 	f.StringVar(&o.caKey, "ca-key", "", "PEM `FILE` with the key of that authority, which is not copied")
 	f.IntVar(&o.days, "days", 365, "validity of the brokers' certificates, in days")
 	f.StringSliceVar(&o.logDirs, "log-dirs", []string{"/var/lib/highwater"}, "data `DIRS` on each host, one per disk")
-	f.StringVar(&o.etc, "config-dir", "/etc/highwater", "`DIR` on each host to which you will copy its directory")
+	f.StringVar(&o.etc, "config-dir", packageConfigDir, "`DIR` on each host to which you will copy its directory")
 	f.Uint16Var(&o.port, "port", 9092, "port for clients")
 	f.Uint16Var(&o.controllerPort, "controller-port", 9093, "port for other brokers")
 	f.Uint16Var(&o.httpPort, "https-port", 0, "serve the console, the schema registry and the metrics, which need no "+
@@ -345,7 +348,11 @@ func (o *options) print(w io.Writer, r *report) {
 		if len(o.logDirs) > 0 {
 			cli.Linef(w, "  ssh root@%s install -d -o highwater %s", first.Host, strings.Join(o.logDirs, " "))
 		}
-		cli.Linef(w, "  ssh root@%s systemctl enable --now --no-block highwater", first.Host)
+		if o.etc == packageConfigDir {
+			cli.Linef(w, "  ssh root@%s systemctl enable --now --no-block highwater", first.Host)
+		} else {
+			cli.Linef(w, "  highwater serve --config %s/server.properties    # on %s", o.etc, first.Host)
+		}
 	}
 	if !o.renew && !o.add {
 		cli.Linef(w, "Then connect as the administrator:")

@@ -47,6 +47,8 @@ func parseHosts(args []string) (nodes []node, err error) {
 		host, rack, hasRack := strings.Cut(text, "@")
 		host = strings.ToLower(host)
 		switch {
+		case hasRack && strings.Trim(host, "0123456789") == "":
+			return nil, cli.Usagef("%q has no host before the @: write HOST or HOST@RACK, without a node ID", text)
 		case net.ParseIP(host) == nil && (!dnsName.MatchString(host) || mistypedName.MatchString(host)):
 			return nil, cli.Usagef("%q is no host name or IP address: write HOST or HOST@RACK, without a port", text)
 		case net.ParseIP(host).IsUnspecified():
@@ -54,7 +56,8 @@ func parseHosts(args []string) (nodes []node, err error) {
 		case hasRack && rack == "":
 			return nil, cli.Usagef("%q has no rack after the @", text)
 		case slices.ContainsFunc(nodes, func(n node) bool { return n.Host == host }):
-			return nil, cli.Usagef("the host %s is named twice: each host runs one broker", host)
+			return nil, cli.Usagef("the host %s is named twice: each host runs one broker, and is written HOST or "+
+				"HOST@RACK", host)
 		}
 		nodes = append(nodes, node{Host: host, Rack: rack})
 	}
