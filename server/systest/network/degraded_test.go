@@ -55,6 +55,23 @@ func TestDegraded_SlowLeader(t *testing.T) {
 	}
 }
 
+// The link of the leader of two thirds of the writes falls to a tenth of its rate. It remains the busiest broker.
+func TestDegraded_BusiestLeader(t *testing.T) {
+	c := startCluster(t, 100, near)
+	c.createTopic(orders,
+		append(partitions(4, c.a, c.b, c.controller), layout{{c.b, c.controller, c.a}, {c.controller, c.b, c.a}}...))
+	writes := c.write(load{buffer: 8e6}, phase{3, 20}, phase{3, 45}, phase{3, 15})
+	requireSetUp(t, writes.next().rate > 2.7, "over 2.7 MB/s")
+	c.network.SetLink(c.a, links.Shape{Mbit: 10})
+	writes.next()
+	if c.logStatus() == 0 {
+		t.Error("got a healthy status after 45s, want a finding")
+	}
+	if r := writes.next(); r.rate <= 2.7 {
+		t.Errorf("got %.1f MB/s after 45s, want over 2.7", r.rate)
+	}
+}
+
 // A broker without a vote has two disks. The one with its metadata hangs, and then a topic is created.
 func TestDegraded_StalledMetadataDisk(t *testing.T) {
 	const count = 4
