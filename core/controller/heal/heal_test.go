@@ -32,9 +32,10 @@ type cluster struct {
 	written  int64 // bytes per second to each partition
 	log      []string
 
-	amend func(b *metadata.Broker, report *event.LoadReport) // if not nil, changes each report
-	stuck event.NodeID                                       // a broker whose metadata log does not advance
-	ends  map[event.NodeID]int64                             // of the logs that hang, but still count as caught up
+	amend  func(b *metadata.Broker, report *event.LoadReport) // if not nil, changes each report
+	stuck  event.NodeID                                       // a broker whose metadata log does not advance
+	silent event.NodeID                                       // a broker that sends no reports
+	ends   map[event.NodeID]int64                             // of the logs that hang, but still count as caught up
 }
 
 // newCluster registers a broker for each letter in racks, from ID 1, and creates the topic "t".
@@ -143,7 +144,7 @@ func (x *cluster) run(seconds int) {
 			if x.amend != nil {
 				x.amend(b, report)
 			}
-			if !b.Fenced {
+			if !b.Fenced && b.Node != x.silent {
 				x.healer.Report(x.now, b, report)
 			}
 		}

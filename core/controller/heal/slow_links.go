@@ -176,7 +176,7 @@ func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays lin
 		}
 		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)
 		compared := compareDelays(l, others)
-		hasSlowedDown := compared.verySlow && n.report.work.amounts[d].hasFallen()
+		hasSlowedDown := compared.verySlow && v.hasReported(n) && n.report.work.amounts[d].hasFallen()
 		isComparable := 2*bytes >= l.bytes || hasSlowedDown && 8*bytes >= l.bytes
 		if isComparable && l.delay >= slowLinkFactor*others {
 			// The backlog of an overloaded peer can gather on any one of its links. So one slow link is not enough,

@@ -159,6 +159,14 @@ func TestSlowLinks_BusiestBrokerFailsItsTrials(t *testing.T) {
 	}
 }
 
+func TestSlowLinks_FollowerHasNotReported(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	x.silent = 1
+	x.replicate(linksOf("21 31", 4e6, 500, 2), 0)
+	x.run(20)
+	x.expectDegraded()
+}
+
 func TestSlowLinks_OneLeader(t *testing.T) {
 	for bytes, want := range map[int64][]event.NodeID{1e6: on(3), 6e6: nil} {
 		x := newCluster(t, "aaa", on(1, 2, 3))
