@@ -100,13 +100,18 @@ func Place(dirs []Dir, o Options) (Placement, error) {
 	if best < 0 {
 		best = o.Vacant
 	}
-	canRetry := o.HasShards && slices.ContainsFunc(p.dirs, func(d Dir) bool { return d.SetAside != nil })
+	// A store that had no cluster is no reason to wait for one. Otherwise the first start would never end.
+	isEarlierCopy := func(d Dir) bool { return d.SetAside != nil && (p.dirs[best].Marked || !hadNoCluster(d.SetAside)) }
+	canRetry := o.HasShards && slices.ContainsFunc(p.dirs, isEarlierCopy)
 	unconfirmed := canRetry || o.HasServed
 	if unconfirmed && !p.dirs[best].Marked {
 		p.add(Mark, best, "")
 	}
 	return p.result(best, Replacement{Unconfirmed: unconfirmed, CanRetry: canRetry}), nil
 }
+
+// hadNoCluster reports whether the control files of a store prove that it has neither created nor joined a cluster.
+func hadNoCluster(x *store.Examination) bool { return x.Refusal == nil && !x.Empty && x.Hard.Cluster.IsZero() }
 
 func (p *placer) result(dir int, r Replacement) Placement {
 	result := Placement{Steps: p.steps, Dir: dir, Replacement: r}

@@ -26,6 +26,9 @@ func TestPlace(t *testing.T) {
 	}{
 		{"first start", []Dir{{}}, false, "use 0"},
 		{"damaged", []Dir{{Current: refused}}, false, "aside 0, mark 0, use 0 unconfirmed"},
+		{"damaged before it had a cluster", []Dir{{SetAside: copyOf(1, 0, 5)}}, false, "use 0"},
+		{"damaged after it had a cluster", []Dir{{SetAside: first}}, false, "mark 0, use 0 unconfirmed"},
+		{"a replacement without a cluster", []Dir{{SetAside: copyOf(2, 0), Marked: true}}, false, "use 0 unconfirmed"},
 		{"waiting", []Dir{{Current: fetched, SetAside: first, Marked: true}}, false, "use 0 unconfirmed"},
 		{"no quorum", []Dir{{Current: fetched, SetAside: first, Marked: true}}, true, "delete 0, restore 0, use 0"},
 		{"still damaged", []Dir{{Current: fetched, SetAside: refused, Marked: true}}, true, "use 0 unconfirmed"},
