@@ -40,7 +40,7 @@ func lead(l *Ledger, p *Partition, node int, epoch int32, path Path) {
 func TestPath_SiblingsDoNotShareBatches(t *testing.T) {
 	root := grow(nil, 3)
 	a, b := grow(root, 2), grow(root, 1)
-	if a.HasPrefix(b) || !a.HasPrefix(root) || !b.HasPrefix(root) || a.common(b).End() != 3 || a[3] == b[3] {
+	if a.HasPrefix(b) || !a.HasPrefix(root) || !b.HasPrefix(root) || a.Common(b).End() != 3 || a[3] == b[3] {
 		t.Errorf("paths %v and %v do not fork after %v", a, b, root)
 	}
 }

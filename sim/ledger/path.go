@@ -55,8 +55,8 @@ func (p Path) Measure() (size, maxTimestamp int64) {
 	return size, maxTimestamp
 }
 
-// common returns the longest prefix of both paths.
-func (p Path) common(q Path) Path {
+// Common returns the longest prefix of both paths.
+func (p Path) Common(q Path) Path {
 	return p[:sort.Search(min(len(p), len(q)), func(i int) bool { return p[i] != q[i] })]
 }
 

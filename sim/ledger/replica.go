@@ -70,8 +70,8 @@ func (r *Replica) Abandoned() iter.Seq2[*Batch, int64] {
 		p := r.Partition
 		own := p.BranchAt(r.Epoch)
 		for _, earlier := range p.Branches[:slices.Index(p.Branches, own)] {
-			kept := earlier.Committed.common(own.Committed)
-			shared := max(kept.End(), earlier.Committed.common(r.Path).End())
+			kept := earlier.Committed.Common(own.Committed)
+			shared := max(kept.End(), earlier.Committed.Common(r.Path).End())
 			for _, b := range earlier.Committed[len(kept):] {
 				if !yield(b, min(shared, b.Base)) {
 					return
@@ -126,7 +126,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 	r.Path, r.Known = r.findPath(&prev)
 	if r.Known {
 		if !r.Path.HasPrefix(r.last) {
-			r.Truncated = append(r.Truncated, r.last[len(r.last.common(r.Path)):]...)
+			r.Truncated = append(r.Truncated, r.last[len(r.last.Common(r.Path)):]...)
 		}
 		r.last = r.Path
 	}
@@ -196,7 +196,7 @@ func (l *Ledger) observeLeader(r *Replica, prev *Progress, recovering bool) {
 	if held.HasPrefix(old.Committed) && (!elected || !recovering) {
 		return
 	}
-	shared := held.common(old.Committed)
+	shared := held.Common(old.Committed)
 	if !l.listener.Branching(p, shared.End()) {
 		return
 	}

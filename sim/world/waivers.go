@@ -192,6 +192,11 @@ func (w *World) waiveUnsavedProducers(c ledger.Change) {
 	manifest, err := tier.DecodeManifest(w.Object(tier.ManifestKey(tp, r.Tier.Manifest.ID)))
 	if err == nil && r.Limits.Tier.Enabled {
 		saved = manifest.End()
+		// A manifest from another branch says nothing about the batches of this log after the two diverge.
+		uploaded := r.Partition.BranchAt(r.Tier.Manifest.ID.Epoch).Committed.Below(saved)
+		if !r.Path.HasPrefix(uploaded) {
+			saved = r.Path.Common(uploaded).End()
+		}
 	}
 	if saved < end && w.waivers.Covers(waiver.Of(waiver.Records).In(tp).Offsets(0, end+1)) {
 		w.waive(waiver.UncleanElection, waiver.Of(waiver.Producers).In(tp).Offsets(saved, end))
