@@ -111,7 +111,9 @@ func Place(dirs []Dir, o Options) (Placement, error) {
 }
 
 // hadNoCluster reports whether the control files of a store prove that it has neither created nor joined a cluster.
-func hadNoCluster(x *store.Examination) bool { return x.Refusal == nil && !x.Empty && x.Hard.Cluster.IsZero() }
+func hadNoCluster(x *store.Examination) bool {
+	return x.Refusal == nil && !x.Empty && x.Hard.Cluster.IsZero()
+}
 
 func (p *placer) result(dir int, r Replacement) Placement {
 	result := Placement{Steps: p.steps, Dir: dir, Replacement: r}
