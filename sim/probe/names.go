@@ -530,6 +530,7 @@ var Names = []string{
 	"world/disk-error-halts",
 	"world/disk-wiped",
 	"world/disks-swapped",
+	"world/election-awaits-repair",
 	"world/file-cut",
 	"world/file-lost",
 	"world/final-read-awaits-damaged-leader",

@@ -12,8 +12,8 @@ import (
 )
 
 // startUncleanElections simulates an operator who forces a leader for each partition that was lost with wiped disks.
-// The cluster must then converge again. Only the first call has an effect, unless a bad disk has been replaced
-// since. It reports whether it started any election.
+// The cluster must then converge again. Only the first call has an effect, unless it left out a damaged partition or a
+// bad disk has been replaced since. It reports whether it started any election.
 func (w *World) startUncleanElections() bool {
 	if !w.electionsDue {
 		return false
@@ -22,15 +22,20 @@ func (w *World) startUncleanElections() bool {
 	var elections []workload.UncleanElection
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {
+			if p.Leader != metadata.NoLeader {
+				continue
+			}
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
 			// The waiver for damage outlasts the replacement of the disk, after which every replica can lead.
-			mayBeDamaged := w.isDamaged(tp) && w.hasDamagedDisk()
-			if p.Leader == metadata.NoLeader && !mayBeDamaged {
-				w.allowUncleanElection(tp)
-				elections = append(elections, workload.UncleanElection{
-					Topic: t.Name, Partition: p.Number, Leader: int32(w.pickUncleanLeader(p, tp)),
-				})
+			if w.isDamaged(tp) && w.hasDamagedDisk() {
+				w.hit("world/election-awaits-repair")
+				w.electionsDue = true // The damage may yet be repaired, and the partition then needs a leader.
+				continue
 			}
+			w.allowUncleanElection(tp)
+			elections = append(elections, workload.UncleanElection{
+				Topic: t.Name, Partition: p.Number, Leader: int32(w.pickUncleanLeader(p, tp)),
+			})
 		}
 	}
 	if len(elections) == 0 {
