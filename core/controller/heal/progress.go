@@ -94,7 +94,9 @@ func (v *Pass) trackPresence() {
 			if next.end == old.end && next.end <= h.lastOffset {
 				next.stalled = old.stalled + elapsed
 			}
-			if next.stalled < v.timeout && len(n.hung) == 0 {
+			// A broker may have been fenced and have returned since the last pass.
+			pauses, _ := v.Outages.countPauses(n.broker, h.lastPass)
+			if next.stalled < v.timeout && len(n.hung) == 0 && pauses == 0 {
 				next.steady = old.steady + elapsed
 			}
 		}

@@ -55,6 +55,17 @@ func TestRackReturns(t *testing.T) {
 	x.expect("[3 2 4][1 2 4]", "")
 }
 
+func TestRackReturns_PauseBetweenPassesRestartsTheWait(t *testing.T) {
+	x := loseRack(t)
+	x.fence(3, false)
+	x.run(timeout)
+	x.pause(3)
+	x.run(timeout - 1)
+	x.expectVoters(1, 2, 4)
+	x.run(1)
+	x.expectVoters(1, 2, 3, 4)
+}
+
 func TestRackReturns_AfterAReplacementHasAddedIt(t *testing.T) {
 	x := newCluster(t, "abca", on(1, 2))
 	x.voters = on(1, 2, 4)
