@@ -127,14 +127,28 @@ func (r *restoreCheck) existed(tp event.TP) bool {
 // during a backup may be left out of it (ADR 0152).
 func (r *restoreCheck) outlasted(tp event.TP) bool {
 	return slices.ContainsFunc(r.neighbors, func(at event.Time) bool {
-		end := max(at, r.at)
-		for _, cmd := range r.operator.Commands {
-			if cmd.Line.Do == fault.DoBackupCreate && cmd.Began <= at+event.Millisecond && at <= cmd.Ended {
-				end = max(end, cmd.Ended)
-			}
-		}
-		return r.existsDuring(tp, min(at, r.at), end)
+		return r.existsDuring(tp, min(at, r.at), max(r.backupEnd(at), r.at))
 	})
+}
+
+// backupEnd returns when the backup of the given time had finished.
+func (r *restoreCheck) backupEnd(at event.Time) event.Time {
+	end := at
+	for _, cmd := range r.operator.Commands {
+		if cmd.Line.Do == fault.DoBackupCreate && cmd.Began <= at+event.Millisecond && at <= cmd.Ended {
+			end = max(end, cmd.Ended)
+		}
+	}
+	return end
+}
+
+// floorOf returns the time before which all records of tp are promised, whatever their timestamps. A topic that has
+// been undeleted since the backup at floor is not in that backup.
+func (r *restoreCheck) floorOf(tp event.TP) event.Time {
+	if r.options.Until.IsZero() || r.existsDuring(tp, r.floor, r.backupEnd(r.floor)) {
+		return r.floor
+	}
+	return 0
 }
 
 func (r *restoreCheck) existsDuring(tp event.TP, from, to event.Time) bool {
@@ -262,22 +276,23 @@ func isDisplaced(log *committed.Log, i int, has map[int64]bool) bool {
 // isPromised reports whether record i of a log was committed in time, by the rules of the guide.
 func (r *restoreCheck) isPromised(log *committed.Log, i int) bool {
 	rec, untilMs := &log.Records[i], r.result.Time.UnixMilli()
+	floor := r.floorOf(log.Partition.TP)
 	if rec.Part != nil {
 		at := r.history.CommittedAt[rec.Part.Marker]
-		inTime := at < r.floor || at < r.at && rec.Part.Marker.Header.MaxTimestamp() <= untilMs
+		inTime := at < floor || at < r.at && rec.Part.Marker.Header.MaxTimestamp() <= untilMs
 		return inTime && !slices.ContainsFunc(r.result.Missing, func(o corebackup.Omission) bool {
 			return o.Topic == metadata.TransactionsTopic
 		})
 	}
-	if at := r.history.CommittedAt[rec.Batch]; at < r.floor || at >= r.at {
-		return at < r.floor
+	if at := r.history.CommittedAt[rec.Batch]; at < floor || at >= r.at {
+		return at < floor
 	}
 	// A later timestamp ends the log. That needs no warning if it is only a little ahead.
 	ownMs := rec.Batch.Header.MaxTimestamp()
 	latestMs := r.w.Plan().Header.WallMs + int64(r.cmd.Began/event.Millisecond) + aheadMs
 	return !slices.ContainsFunc(log.Records[:i+1], func(earlier committed.Record) bool {
 		ms := earlier.Batch.Header.MaxTimestamp()
-		return earlier.Part == nil && r.history.CommittedAt[earlier.Batch] >= r.floor && ms > untilMs &&
+		return earlier.Part == nil && r.history.CommittedAt[earlier.Batch] >= floor && ms > untilMs &&
 			ms <= latestMs && (ms < ownMs+disorderMs || ownMs > untilMs)
 	})
 }
