@@ -45,6 +45,15 @@ func TestPath_SiblingsDoNotShareBatches(t *testing.T) {
 	}
 }
 
+func TestPath_FirstGap(t *testing.T) {
+	p := Path{{Next: 5}, {Base: 5, Next: 8}, {Base: 51, Next: 53}}
+	for batches, want := range []int64{0, 5, 8, 8} {
+		if got := p[:batches].FirstGap(); got != want {
+			t.Errorf("the first %d batches have a gap at offset %d, want %d", batches, got, want)
+		}
+	}
+}
+
 func TestLedger_BranchesOnlyAfterUncleanElection(t *testing.T) {
 	for _, allowed := range []bool{false, true} {
 		l := New(2, nil, allowBranches(allowed))

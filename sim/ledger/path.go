@@ -32,6 +32,17 @@ func (p Path) End() int64 {
 	return p[len(p)-1].Next
 }
 
+// FirstGap returns the lowest offset that is in no batch of p.
+func (p Path) FirstGap() (offset int64) {
+	for _, b := range p {
+		if b.Base > offset {
+			break
+		}
+		offset = b.Next
+	}
+	return offset
+}
+
 // From returns the batches that end after offset.
 func (p Path) From(offset int64) Path {
 	return p[sort.Search(len(p), func(i int) bool { return p[i].Next > offset }):]

@@ -60,7 +60,8 @@ func (m *Model) sequenceVerdict(s *state, b record.Batch) (code event.Code, orig
 	}
 	run := runOf(s.Path, b.ProducerID())
 	if len(run) == 0 {
-		return event.CodeNone, nil, true
+		// A leader that has restarted its log after a gap may have loaded the producers of the records in that gap.
+		return event.CodeNone, nil, s.Path.FirstGap() >= s.Start
 	}
 	last, certain := run[0].Header, m.remembers(s, run[0])
 	switch {
