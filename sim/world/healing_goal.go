@@ -80,20 +80,33 @@ func targetsOf(p *metadata.Partition) []event.NodeID {
 	})
 }
 
-// spares returns the running brokers on each of whose disks a replica of p would leave at most percent in use.
+// spares returns the running brokers on each of whose disks a replica of p would leave at most percent in use, also
+// after the copies that are under way.
 func (f *healingFeature) spares(
 	w *World, im *metadata.Image, t *metadata.Topic, p *metadata.Partition, percent int64,
 ) (ids []int) {
 	limit := w.plan.Header.Healing.DiskBytes/100*percent - w.logBytes(int(p.Leader), t.TP(p.Number))
-	lacksRoom := func(d diskRef) bool { return f.used(d) > limit }
 	for _, n := range w.nodes {
 		id := event.NodeID(n.id)
+		lacksRoom := func(d diskRef) bool { return f.used(d)+w.uncopiedBytes(im, id) > limit }
 		if n.isBroker() && f.works(w, id) && !slices.Contains(p.Replicas, id) && !im.Broker(id).Slow &&
 			len(im.Broker(id).Offline) == 0 && !im.IsCordoned(id) && !slices.ContainsFunc(n.disks(), lacksRoom) {
 			ids = append(ids, n.id)
 		}
 	}
 	return ids
+}
+
+// uncopiedBytes returns what broker id has yet to copy of the replicas that are moving to it.
+func (w *World) uncopiedBytes(im *metadata.Image, id event.NodeID) (bytes int64) {
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			if tp := t.TP(p.Number); p.Leader != metadata.NoLeader && slices.Contains(p.Adding, id) {
+				bytes += max(w.logBytes(int(p.Leader), tp)-w.logBytes(int(id), tp), 0)
+			}
+		}
+	}
+	return bytes
 }
 
 func (f *healingFeature) describeLostReplica(
