@@ -2,6 +2,7 @@ package world
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/load"
@@ -113,6 +114,8 @@ func (f *capacityFeature) pending(w *World) string {
 		w.restartPhaseLimits()
 		w.resetSilentPeers()
 		w.startClient(workload.NewCanary(len(w.clients), h, &workload.Canary{Op: workload.CanaryOverloadSetup}))
+	case awaitsPreferredLeader(w.Ledger().Image().TopicNamed(workload.OverloadTopic)):
+		return "the preferred leader of " + workload.OverloadTopic + " must return before the overload"
 	default:
 		f.stage, f.stageEnd = overloadActive, w.now+overloadTime
 		f.load = (&External{World: w}).NewLoad()
@@ -123,6 +126,16 @@ func (f *capacityFeature) pending(w *World) string {
 		f.driveOverload(w)
 	}
 	return "the overload has not ended"
+}
+
+// awaitsPreferredLeader reports whether the leader of t will change without a cause in the overload. A broker may be
+// demoted for an earlier fault just after t is created.
+func awaitsPreferredLeader(t *metadata.Topic) bool {
+	if t == nil {
+		return false
+	}
+	p := t.Partition(0)
+	return p.Leader != p.Replicas[0]
 }
 
 func (f *capacityFeature) driveOverload(w *World) {
