@@ -107,7 +107,7 @@ func transfer(b *Bulk, now *event.Time, delayed bool, users ...Class) (sent [cla
 		b.OnDelay(delayed, false)
 		for _, c := range users {
 			if *now >= b.Send.ReadyAt(c) {
-				bytes := b.Send.Portion(Class(c), math.MaxInt32) / int64(1+c)
+				bytes := b.Send.Portion(c, math.MaxInt32) / int64(1+c)
 				b.Send.Charge(*now, c, bytes)
 				sent[c] += bytes
 			}

@@ -224,7 +224,8 @@ func (v *Pass) isBusiest(n *node) bool {
 				most = max(most, o.report.work.amounts[d].bytes)
 			}
 		}
-		if own.bytes > most+most/8 && !(own.hasFallen() && w.delays.verySlow) {
+		hasSlowedDown := own.hasFallen() && w.delays.verySlow
+		if own.bytes > most+most/8 && !hasSlowedDown {
 			return true
 		}
 	}
