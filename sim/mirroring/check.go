@@ -77,12 +77,16 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 		return got, property.MirrorSkips,
 			fmt.Sprintf("starts at offset %d, but the source has deleted only up to %d", got.start, l.deleted)
 	}
-	branches := l.branches()
+	branches, forced := l.branches(), limit < got.end
 	if a.isPromoted() && limit == math.MaxInt64 {
 		got = withoutPromotionAborts(got, branches)
+		// The operator has accepted that markers are missing, so the promotion ends the source's hanging transactions.
+		if a.mirror().SkipCompacted == at.topic && endsWithAbortsOf(got, branches[0]) {
+			got = a.copiedPart(got, t.TP(at.partition), int64(len(branches[0])))
+			forced = true
+		}
 	}
 	copied := a.copiedPart(got, t.TP(at.partition), limit)
-	forced := limit < got.end
 	// Only the records that follow can show a mirror that the source has replaced and deleted a transaction. The copy
 	// must then stop instead of being promoted, so the promotion is the deadline for this check.
 	mayStop := !a.isPromoted() && l.forked() && got.stable <= l.deleted
@@ -206,6 +210,24 @@ func withoutPromotionAborts(got *contents, branches [][]entry) *contents {
 		return got
 	}
 	return &rest
+}
+
+// endsWithAbortsOf reports whether got is longer than history by one abort marker for each transaction that is open at
+// the end of history, or for some of them.
+func endsWithAbortsOf(got *contents, history []entry) bool {
+	isOpen, open := make([]bool, len(history)), map[int64]bool{}
+	abortOpen(history, isOpen)
+	for at, e := range history {
+		open[e.producer] = open[e.producer] || isOpen[at]
+	}
+	end := int64(len(history))
+	for _, e := range got.records {
+		if e.offset == end && e.marker && !e.commit && open[e.producer] {
+			open[e.producer] = false
+			end++
+		}
+	}
+	return end == got.end && end > int64(len(history))
 }
 
 // isOpenFromReplaced reports whether a branch has replaced a transactional record of the producer below offset start,

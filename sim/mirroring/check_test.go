@@ -1,6 +1,7 @@
 package mirroring
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -56,6 +57,28 @@ func TestPromotion_MayAbortOnlyReplacedTransactions(t *testing.T) {
 }
 
 // The copy has skipped offsets 1 and 2 with an abort marker and a filler, and has not deleted them.
+func TestEndsWithAbortsOf_AcceptsOnlyOpenTransactions(t *testing.T) {
+	abort := func(offset, producer int64) entry { return entry{offset: offset, producer: producer, marker: true} }
+	history := []entry{{offset: 0, producer: 1}, {offset: 1, producer: 2}, abort(2, 2)}
+	for _, tc := range []struct {
+		name  string
+		added []entry
+		want  bool
+	}{
+		{"nothing", nil, false},
+		{"abort of an open transaction", []entry{abort(3, 1)}, true},
+		{"second abort", []entry{abort(3, 1), abort(4, 1)}, false},
+		{"abort of an ended transaction", []entry{abort(3, 2)}, false},
+		{"commit", []entry{{offset: 3, producer: 1, marker: true, commit: true}}, false},
+		{"record", []entry{{offset: 3, producer: 1}}, false},
+	} {
+		records := slices.Concat(history, tc.added)
+		if got := endsWithAbortsOf(&contents{end: int64(len(records)), records: records}, history); got != tc.want {
+			t.Errorf("%s: got %t, want %t", tc.name, got, tc.want)
+		}
+	}
+}
+
 func TestCopiedPart_OmitsOnlyTheSkip(t *testing.T) {
 	source := []entry{
 		{producer: 1}, {offset: 1, producer: 1, marker: true, commit: true}, {offset: 2, producer: -1},
