@@ -113,6 +113,7 @@ func TestKubernetes(t *testing.T) {
 
 	k.Run(t, install)
 	k.awaitPods(t, 3)
+	k.awaitHealthy(t) // The Service refuses connections until the proxy has learned that the pods are ready.
 	k.admin(t, "highwater topic create kept -p 1"+bootstrap+"; seq 1000 | highwater produce kept"+bootstrap)
 	for _, test := range []struct {
 		name string
