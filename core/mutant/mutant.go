@@ -179,6 +179,7 @@ const (
 	WatermarkWithheld          // a leader never sends a high watermark that was allowed to wait
 	WritesUnpaced              // a leader appends however far its followers are behind
 	OneFetchInFlight           // a distant follower waits for each response before it asks for the next
+	FetchesExceedDepth         // an idle follower keeps more requests in flight than it lets the leader hold
 	BulkNeverYields            // bulk traffic keeps its rate while commits are delayed
 	CopiesNeverGain            // a follower copies more slowly than its leader appends while commits are delayed
 	DemotedCopiesCompete       // a demoted follower copies at the rate of the writes, whatever that delays

@@ -214,6 +214,7 @@ func All() []Info {
 		{WatermarkWithheld, "watermark-withheld", ShardTests, ""},
 		{WritesUnpaced, "writes-unpaced", ReplicationTests, ""},
 		{OneFetchInFlight, "one-fetch-in-flight", ReplicationTests, ""},
+		{FetchesExceedDepth, "fetches-exceed-depth", ReplicationTests, ""},
 		{BulkNeverYields, "bulk-never-yields", ReplicationTests, ""},
 		{CopiesNeverGain, "copies-never-gain", CapacityTests, ""},
 		{DemotedCopiesCompete, "demoted-copies-compete", CapacityTests, ""},

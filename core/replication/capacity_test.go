@@ -15,6 +15,7 @@ func TestCapacity(t *testing.T) {
 		"Overload":             checkOverload,
 		"DistantFollowers":     checkDistantFollowers,
 		"DistantFollowerJoins": checkDistantFollowerJoins,
+		"IdleFollowers":        checkIdleFollowers,
 		"BulkYields":           checkBulkYields,
 		"BacklogKeepsISR":      checkBacklogKeepsISR,
 		"DroppedRecords":       checkDroppedRecords,
@@ -102,6 +103,27 @@ func checkDistantFollowerJoins(*testing.T) error {
 	leader.offer(10*event.Millisecond, 8*event.Second, nil)
 	if without != 2 || len(c.assignment.ISR) != 3 {
 		return fmt.Errorf("the ISR had %d and then %d members, want 2 and 3", without, len(c.assignment.ISR))
+	}
+	return nil
+}
+
+// The round trip changes before the last write, and with it the number of requests that the leader may hold.
+func checkIdleFollowers(*testing.T) error {
+	const idle = 5 * event.Second
+	for _, latency := range []event.Time{100 * event.Microsecond, 2 * event.Millisecond, 20 * event.Millisecond} {
+		c, leader := newTriple(5*event.Millisecond, 0)
+		leader.offer(event.Millisecond, event.Second/2, nil)
+		c.run(100 * event.Millisecond)
+		c.latency = latency
+		leader.append(batchOfSize(loadBatch))
+		c.run(idle)
+		follower := c.node(2).set
+		before := follower.fetchSeq
+		c.run(idle)
+		if got, want := follower.fetchSeq-before, uint64(idle/fetchMaxWait)+1; got > want {
+			return fmt.Errorf("at a latency of %v, an idle follower sent %d requests in %v, want at most %d",
+				latency, got, idle, want)
+		}
 	}
 	return nil
 }

@@ -23,7 +23,8 @@ type pipeline struct {
 	// depth is event.ReplicaFetch.Depth of the latest request. Twice as many may be in flight, because reports of
 	// progress are requests too.
 	depth int
-	// wanted is the number of requests to keep in flight. It falls to 1 while the partitions are idle.
+	// wanted is the number of requests to keep in flight. It falls to 1 while the partitions are idle. It is at most
+	// depth, or each request would make the leader respond to an earlier one, and that response would cause the next.
 	wanted  int
 	large   bool // the latest response with records was large
 	allowed bool // requests may be sent although writes are not durable
@@ -56,6 +57,11 @@ func (pl *pipeline) indexOf(seq uint64) int {
 func (pl *pipeline) onRequest(sent sentFetch, depth int) {
 	pl.inFlight = append(pl.inFlight, sent)
 	pl.depth = depth
+	limit := depth
+	if mutant.Enabled(mutant.FetchesExceedDepth) {
+		limit = flow.MaxDepth
+	}
+	pl.wanted = min(pl.wanted, limit)
 	pl.allowed = pl.allowed && len(pl.inFlight) < pl.wanted
 }
 

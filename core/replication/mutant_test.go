@@ -15,6 +15,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.WritesUnpaced:         checkOverload,
 		mutant.OneFetchInFlight:      checkDistantFollowers,
 		mutant.ReportRewindsStream:   checkDistantFollowers,
+		mutant.FetchesExceedDepth:    checkIdleFollowers,
 		mutant.BulkNeverYields:       checkBulkYields,
 		mutant.OverloadShrinksISR:    checkBacklogKeepsISR,
 		mutant.StreamNeverRewinds:    checkDroppedRecords,
