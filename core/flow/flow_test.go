@@ -107,7 +107,7 @@ func transfer(b *Bulk, now *event.Time, delayed bool, users ...Class) (sent [cla
 		b.OnDelay(delayed, false)
 		for _, c := range users {
 			if *now >= b.Send.ReadyAt(c) {
-				bytes := b.Send.Portion(c, math.MaxInt32) / int64(1+c)
+				bytes := b.Send.Portion(*now, c, math.MaxInt32) / int64(1+c)
 				b.Send.Charge(*now, c, bytes)
 				sent[c] += bytes
 			}
@@ -148,7 +148,7 @@ func TestBulk_CopiesGainOnTheirLeadersBesideOtherClasses(t *testing.T) {
 			b.OnDelay(true, false)
 			for _, c := range []Class{History, Copies, Uploads} {
 				if now >= b.Send.ReadyAt(c) {
-					bytes := max(b.Send.Portion(c, math.MaxInt32), batch)
+					bytes := max(b.Send.Portion(now, c, math.MaxInt32), batch)
 					b.Send.Charge(now, c, bytes)
 					sent[c] += bytes
 				}

@@ -69,12 +69,27 @@ func (l *Limiter) ReadyAt(c Class) event.Time {
 	return l.pacers[c].readyAt
 }
 
-// Portion lowers the size of a transfer of class c to one that delays no commit for long.
-func (l *Limiter) Portion(c Class, size int64) int64 {
+// Portion lowers the size of a transfer of class c to one that delays no commit for long. History also gets what it has
+// left unused in the last Interval. A consumer that is distant or slow could otherwise never use the rate, and so never
+// raise it.
+func (l *Limiter) Portion(now event.Time, c Class, size int64) int64 {
 	if l.Rate() == 0 {
 		return size
 	}
-	return min(size, max(MulDiv(l.rate+l.extraRate(c), int64(portionTime), int64(event.Second)), l.unit/4, 1))
+	d := min(max(now-l.pacers[c].readyAt, portionTime), maxCredit(c))
+	return min(size, max(MulDiv(l.rate+l.extraRate(c), int64(d), int64(event.Second)), l.unit/4, 1))
+}
+
+// maxCredit returns for how long class c can save up its rate. It is at least portionTime, so that a late timer costs
+// no throughput.
+func maxCredit(c Class) event.Time {
+	if mutant.Enabled(mutant.SlowReadersStarve) {
+		return portionTime
+	}
+	if c == History {
+		return Interval
+	}
+	return portionTime
 }
 
 // Charge accounts for a transfer of class c. Negative bytes correct an earlier estimate.
@@ -93,7 +108,7 @@ func (l *Limiter) Charge(now event.Time, c Class, bytes int64) {
 	if extra := l.extraRate(c); extra > 0 { // Only the common rate is shared.
 		cost = MulDiv(max(bytes, -bytes), l.rate+extra, l.rate/sharers+extra) * int64(cmp.Compare(bytes, 0))
 	}
-	l.pacers[c].Charge(now-portionTime, cost) // A late timer costs no throughput.
+	l.pacers[c].Charge(now-maxCredit(c), cost)
 }
 
 // extraRate returns the bytes per second that class c gets beyond its share.
@@ -135,7 +150,9 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 	} else {
 		l.delayedFor = 0
 		l.calmFor += int(min(elapsed/Interval, cautiousIntervals))
-		if usedRate >= l.rate-l.rate/6 {
+		// An idle shard ends the interval late, but all transfers have begun within its nominal length.
+		peakRate := MulDiv(max(l.used, 0), int64(event.Second), int64(Interval))
+		if max(usedRate, peakRate) >= l.rate-l.rate/6 {
 			rate = l.raised()
 		} else if followsReserve { // Only a burst of writes has raised the rate, which says nothing about what is left.
 			rate = min(rate, initialRate*l.unit)

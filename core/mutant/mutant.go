@@ -181,6 +181,7 @@ const (
 	OneFetchInFlight           // a distant follower waits for each response before it asks for the next
 	FetchesExceedDepth         // an idle follower keeps more requests in flight than it lets the leader hold
 	BulkNeverYields            // bulk traffic keeps its rate while commits are delayed
+	SlowReadersStarve          // a consumer that pauses between its fetches of history never raises their rate
 	CopiesNeverGain            // a follower copies more slowly than its leader appends while commits are delayed
 	DemotedCopiesCompete       // a demoted follower copies at the rate of the writes, whatever that delays
 	OverloadShrinksISR         // a leader removes followers that work, although no commit gains by it

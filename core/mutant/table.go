@@ -216,6 +216,7 @@ func All() []Info {
 		{OneFetchInFlight, "one-fetch-in-flight", ReplicationTests, ""},
 		{FetchesExceedDepth, "fetches-exceed-depth", ReplicationTests, ""},
 		{BulkNeverYields, "bulk-never-yields", ReplicationTests, ""},
+		{SlowReadersStarve, "slow-readers-starve", ReplicationTests, ""},
 		{CopiesNeverGain, "copies-never-gain", CapacityTests, ""},
 		{DemotedCopiesCompete, "demoted-copies-compete", CapacityTests, ""},
 		{OverloadShrinksISR, "overload-shrinks-isr", ReplicationTests, ""},

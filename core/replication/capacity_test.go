@@ -17,6 +17,7 @@ func TestCapacity(t *testing.T) {
 		"DistantFollowerJoins": checkDistantFollowerJoins,
 		"IdleFollowers":        checkIdleFollowers,
 		"BulkYields":           checkBulkYields,
+		"SlowReaders":          checkSlowReaders,
 		"BacklogKeepsISR":      checkBacklogKeepsISR,
 		"DroppedRecords":       checkDroppedRecords,
 	} {
@@ -134,7 +135,7 @@ func checkBulkYields(*testing.T) error {
 	limiter, bulk := &leader.set.Bulk().Send, int64(0)
 	delays := leader.offer(20*event.Millisecond, 10*event.Second, func() {
 		if c.now >= limiter.ReadyAt(flow.History) {
-			bytes := limiter.Portion(flow.History, 1<<20)
+			bytes := limiter.Portion(c.now, flow.History, 1<<20)
 			limiter.Charge(c.now, flow.History, bytes)
 			leader.transmit(bytes)
 			bulk += bytes
@@ -143,6 +144,47 @@ func checkBulkYields(*testing.T) error {
 	if len(delays) < 475 || slices.Max(delays) > event.Second/2 || bulk < 3*linkRate {
 		return fmt.Errorf("%d commits took up to %v, beside %d bulk bytes; want 475 within 500 ms, and %d bytes",
 			len(delays), slices.Max(delays), bulk, 3*linkRate)
+	}
+	return nil
+}
+
+// Consumers of history pause between their fetches, on a link that has room. They must soon get all that they ask for,
+// whether or not writes keep the shard busy.
+func checkSlowReaders(*testing.T) error {
+	const (
+		ms        = event.Millisecond
+		fetchSize = 8 * testUnit
+		rounds    = 20
+	)
+	for _, x := range []struct {
+		readers int
+		pause   event.Time
+		writes  bool
+	}{
+		{1, 40 * ms, true}, {1, 70 * ms, false}, {1, 300 * ms, true}, {1, 300 * ms, false}, {3, 200 * ms, false},
+	} {
+		c, leader := newTriple(ms, 0)
+		leader.offer(100*ms, 100*ms, nil)
+		limiter, least := &leader.set.Bulk().Send, int64(0)
+		for range rounds + event.Second/x.pause {
+			if x.writes {
+				leader.offer(x.pause, x.pause, nil)
+			} else {
+				c.run(x.pause)
+			}
+			least = fetchSize
+			for range x.readers {
+				c.run(max(limiter.ReadyAt(flow.History)-c.now, 0))
+				leader.step(func(*event.Buf) {
+					bytes := limiter.Portion(c.now, flow.History, fetchSize)
+					limiter.Charge(c.now, flow.History, bytes)
+					least = min(least, bytes)
+				})
+			}
+		}
+		if least < fetchSize {
+			return fmt.Errorf("%+v: a fetch of the last round got %d bytes, want %d", x, least, fetchSize)
+		}
 	}
 	return nil
 }
@@ -225,7 +267,7 @@ func TestBulk_ReservesNothingForAStoppedFollower(t *testing.T) {
 	limiter := &leader.set.Bulk().Send
 	delays := leader.offer(2*event.Millisecond, 5*event.Second, func() {
 		if c.now >= limiter.ReadyAt(flow.History) {
-			bytes := limiter.Portion(flow.History, 1<<20)
+			bytes := limiter.Portion(c.now, flow.History, 1<<20)
 			limiter.Charge(c.now, flow.History, bytes)
 			leader.transmit(bytes)
 		}

@@ -200,7 +200,7 @@ func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
 	if f.catchUp {
 		depth = s.throttles.fetchDepth(depth)
 		size = portion(&s.throttles.follower, min(size, cmp.Or(s.cfg.CatchUpBytes, size)))
-		size = s.bulk.Receive.Portion(flow.Copies, size)
+		size = s.bulk.Receive.Portion(s.now, flow.Copies, size)
 	}
 	if f.awaitsStore() {
 		return depth, 0

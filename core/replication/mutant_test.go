@@ -17,6 +17,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.ReportRewindsStream:   checkDistantFollowers,
 		mutant.FetchesExceedDepth:    checkIdleFollowers,
 		mutant.BulkNeverYields:       checkBulkYields,
+		mutant.SlowReadersStarve:     checkSlowReaders,
 		mutant.OverloadShrinksISR:    checkBacklogKeepsISR,
 		mutant.StreamNeverRewinds:    checkDroppedRecords,
 		mutant.JoinNeverAwaited:      checkDistantFollowerJoins,

@@ -109,7 +109,7 @@ func (b *bulkReads) resume(s *Shard, out *event.Buf) {
 		out.Touch(1)
 		next := b.take(s.now, &b.turns)
 		delete(b.passedOver, next.read.requestID.Conn)
-		next.begin(s, limiter.Portion(flow.History, math.MaxInt32), out)
+		next.begin(s, limiter.Portion(s.now, flow.History, math.MaxInt32), out)
 	}
 	for s.now >= b.deadlines.Next() {
 		out.Hit("shard/bulk-read-passed-over")

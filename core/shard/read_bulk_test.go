@@ -51,7 +51,9 @@ func TestBulkReads_PassedOverConnectionKeepsItsPlace(t *testing.T) {
 	}
 	r.read(2, 0, false)
 	r.read(1, 0, false)
-	limiter.Charge(r.now, flow.History, -1<<20)
+	// A larger refund would be saved up, and leave room for both reads.
+	pause := limiter.ReadyAt(flow.History) - r.now + event.Millisecond
+	limiter.Charge(r.now, flow.History, -flow.MulDiv(int64(pause), limiter.Rate(), int64(event.Second)))
 	r.wait(0)
 	r.expect("c1/0 data 0:4 [0,1)e0")
 }
