@@ -28,7 +28,7 @@ func newActiveController(cfg *Config, mm *metadataManager) *active.Controller {
 func (mm *metadataManager) controllerInput() active.Input {
 	local := active.LocalStatus{
 		Serving: mm.phase == serving, DiskFull: mm.store.Full(), Unreachable: mm.suspects.unreachable(&mm.times),
-		Outages: mm.load.outages, LeaderAcks: mm.heartbeats.leaderAcks,
+		Outages: mm.load.outages, LeaderAcks: mm.heartbeats.leaderAcks, Stop: mm.heartbeats.stop,
 	}
 	if local.Serving {
 		local.Offline = mm.offlineStores()

@@ -43,6 +43,9 @@ func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
 	case !leads && leader != event.NoNode:
 		b := mm.newHeartbeat()
 		b.WantShutdown = mm.image.Broker(mm.node).IsActive() // announceShutdown sends the second request
+		if b.WantShutdown {
+			b.Stop = mm.heartbeats.stop
+		}
 		mm.log.SendRequest(leader, b, out)
 	}
 	return false

@@ -248,3 +248,81 @@ func TestControlledShutdown_InSequenceKeepsLeaderAcks(t *testing.T) {
 		t.Errorf("got state %d after all brokers have returned, want %d", got, event.QuorumHasSpare)
 	}
 }
+
+// C-23: a partition waits for its stopped leader only if that may have the sole copy of an acknowledged record.
+func TestControlledShutdown_AwaitsOnlyUncommittedLeaderAcks(t *testing.T) {
+	for name, x := range map[string]struct {
+		prepare func(*cluster)
+		leader  event.NodeID
+	}{
+		"acks=1 in another topic": {func(c *cluster) { c.stop(2) }, 2},
+		"committed acks=1": {func(c *cluster) {
+			c.writeWithLeaderAck(3, "a")
+			c.write("a", "later")
+			c.stop(2)
+		}, 2},
+		"uncommitted acks=all": {func(c *cluster) {
+			c.kill(c.at(2), false)
+			c.at(3).send(produceTo("a", -1))
+			c.run(func() bool { return len(c.partition("a").ISR) == 1 })
+		}, 2},
+		"uncommitted acks=1":                  {ackBelowMinISR, event.NoNode},
+		"uncommitted acks=1 before a restart": {ackBeforeRestart, event.NoNode},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := leaderAfterStops(t, x.prepare); got != x.leader {
+				t.Errorf("got leader %d, want %d", got, x.leader)
+			}
+		})
+	}
+}
+
+func ackBelowMinISR(c *cluster) {
+	c.stop(2)
+	c.writeWithLeaderAck(3, "a")
+}
+
+func ackBeforeRestart(c *cluster) {
+	ackBelowMinISR(c)
+	c.kill(c.at(3), false)
+	c.at(3).boot()
+	c.run(func() bool { return c.ready() && c.partition("a").Leader == 3 })
+}
+
+// leaderAfterStops has broker 3 lead the topic "a", and calls prepare, which must take its follower 2 down. The leader
+// then takes a write with acks=1 for another topic, and stops. The result is the leader after the follower's return.
+func leaderAfterStops(t *testing.T, prepare func(*cluster)) event.NodeID {
+	c := startWithVoters(t, 3, 1)
+	c.createOn("a", 3, 2)
+	c.createOn("other", 3, 1)
+	c.write("a", "committed")
+	prepare(c)
+	c.writeWithLeaderAck(3, "other")
+	c.stop(3)
+	c.at(2).boot()
+	c.run(c.ready)
+	c.wait(5 * event.Second)
+	return c.partition("a").Leader
+}
+
+// stop stops broker n cleanly, and lets the others learn of that.
+func (c *cluster) stop(n event.NodeID) {
+	w := c.at(n)
+	w.step(event.Event{Kind: event.KindStop})
+	c.run(func() bool { return w.halted != nil })
+	w.down = true
+	c.wait(event.Second)
+}
+
+func (c *cluster) writeWithLeaderAck(leader event.NodeID, topic string) {
+	c.t.Helper()
+	c.run(func() bool {
+		return call[*event.ProduceReply](c.at(leader), produceTo(topic, 1)).Partitions[0].Code == event.CodeNone
+	})
+}
+
+func produceTo(topic string, acks int16) *event.Produce {
+	return &event.Produce{
+		Acks: acks, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: topic, Batch: batch("x")}},
+	}
+}

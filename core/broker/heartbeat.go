@@ -10,6 +10,9 @@ type heartbeatTimer struct {
 	resigned bool
 	// leaderAcks is set once a client has asked this process for acks=1, which a clean stop then has to protect.
 	leaderAcks bool
+	// stop is nil until all shards have responded to ShardPrepareStop. stopParts has their responses until then.
+	stop      *event.StopReport
+	stopParts [][]event.PartitionInEpoch
 }
 
 // noteLeaderAcks lets the active controller know at once that this broker takes writes with acks=1.

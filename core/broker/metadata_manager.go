@@ -203,6 +203,8 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.noteLeaderAcks()
 	case *event.PeerFailed:
 		mm.onPeerFailed(m.Peer)
+	case *event.ShardStopPrepared:
+		mm.onStopPrepared(m)
 	case *event.ShardStopped:
 		mm.stopped[ev.From.Index] = true
 	case *event.ShardAssigned, *event.ImageAdopted:

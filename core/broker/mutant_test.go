@@ -5,14 +5,23 @@ package broker
 import (
 	"testing"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-func TestMutants_PurgeTooMuch(t *testing.T) {
+func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
+	lostAcks := map[mutant.ID]func(*cluster){
+		mutant.LeaderAcksUnreported:    ackBelowMinISR,
+		mutant.InheritedAcksUnreported: ackBeforeRestart,
+	}
 	for _, m := range mutant.DetectedBy(mutant.BrokerTests) {
 		mutant.Enable(m)
-		if trashAfterPurge(t, 10, 70) == newestAndEmpty {
+		if prepare := lostAcks[m]; prepare != nil {
+			if leaderAfterStops(t, prepare) == event.NoNode {
+				t.Errorf("%v has survived: the partition still waits for its leader", m)
+			}
+		} else if trashAfterPurge(t, 10, 70) == newestAndEmpty {
 			t.Errorf("%v has survived: the newest deleted topic is still kept", m)
 		}
 	}

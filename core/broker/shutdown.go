@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -12,13 +14,30 @@ func (mm *metadataManager) beginShutdown(out *event.Buf) {
 	case mm.phase == stopping:
 	case mm.phase == serving && !mm.readOnly && mm.shutdownDeadline == 0 && !mm.standalone():
 		mm.shutdownDeadline, mm.heartbeats.next = mm.now+mm.times.shutdown, mm.now
+		report := mm.heartbeats.leaderAcks
+		if report { // The request waits for the shards' reports, but not so long that the session expires.
+			mm.heartbeats.next += mm.times.heartbeat / 2
+		}
 		for i := range mm.shards {
 			shard := event.Machine{Role: event.RoleShard, Index: uint8(i)}
-			out.SendMachine(shard, event.RequestID{}, &event.ShardPrepareStop{})
+			out.SendMachine(shard, event.RequestID{}, &event.ShardPrepareStop{Report: report})
 		}
 	default:
 		mm.stopShards(out)
 	}
+}
+
+// onStopPrepared collects the report of a shard. After the last one, the broker asks for its shutdown at once.
+func (mm *metadataManager) onStopPrepared(m *event.ShardStopPrepared) {
+	p := &mm.heartbeats
+	p.stopParts = append(p.stopParts, m.Replaceable)
+	if len(p.stopParts) < mm.shards {
+		return
+	}
+	all := slices.Concat(p.stopParts...)
+	p.stop = &event.StopReport{Replaceable: all[:min(len(all), event.MaxReplaceable)]}
+	p.stopParts = nil
+	p.next = min(p.next, mm.now)
 }
 
 // stopShards stops the shards and drops all local controller requests without a response, since their connections are

@@ -20,13 +20,20 @@ func (c *Controller) BeginControlledShutdown(im *metadata.Image, node event.Node
 	return deactivateBroker(Draft(im, []metadata.Record{change}), node, change)
 }
 
-// AwaitISRs keeps the ELR from replacing the brokers in stopping, which have acknowledged records with acks=1 and may
-// stop without a handover (C-23). It applies to the partitions that had one of those brokers in the ISR of the earlier
-// image since, and whose ELR still has a member from that time: that replica has not followed the leader.
-func (c *Controller) AwaitISRs(im, since *metadata.Image, stopping []event.NodeID) (records []metadata.Record) {
+// AckHolder is a broker that has taken writes with acks=1, and may stop without a handover.
+type AckHolder struct {
+	Node   event.NodeID
+	Report *event.StopReport // nil if it has sent none
+}
+
+// AwaitISRs keeps the ELR from replacing holders (C-23). It applies to the partitions that had one of them in the ISR
+// of the earlier image since, and whose ELR still has a member from that time: that replica has not followed the
+// leader. A holder does not count for the partitions that it has reported as replaceable.
+func (c *Controller) AwaitISRs(im, since *metadata.Image, holders []AckHolder) (records []metadata.Record) {
 	if mutant.Enabled(mutant.ShutdownLeavesELR) {
 		return nil
 	}
+	replaceable := indexReplaceable(holders)
 	for t := range im.StoredTopics() {
 		if metadata.InternalTopic(t.Name) { // Coordinators acknowledge only committed records.
 			continue
@@ -35,8 +42,19 @@ func (c *Controller) AwaitISRs(im, since *metadata.Image, stopping []event.NodeI
 			if len(p.ELR) == 0 || p.AwaitsISR {
 				continue
 			}
-			_, old := since.StoredPartition(t.TP(p.Number))
-			if old == nil || len(intersect(old.ISR, stopping)) == 0 || len(intersect(old.ELR, p.ELR)) == 0 {
+			tp := t.TP(p.Number)
+			_, old := since.StoredPartition(tp)
+			if old == nil || len(intersect(old.ELR, p.ELR)) == 0 {
+				continue
+			}
+			isNeeded := func(h AckHolder) bool {
+				reported := replaceable[reportedReplica{node: h.Node, tp: tp, leaderEpoch: old.LeaderEpoch}]
+				// The report says nothing of the records that the broker has since copied from another leader.
+				handedOver := old.Leader == h.Node && p.LeaderEpoch == old.LeaderEpoch+1
+				isCurrent := p.LeaderEpoch == old.LeaderEpoch || handedOver
+				return slices.Contains(old.ISR, h.Node) && (!reported || !isCurrent)
+			}
+			if !slices.ContainsFunc(holders, isNeeded) {
 				continue
 			}
 			r := newPartitionChange(im.MinISR(), t, p).buildRecord()
@@ -45,6 +63,27 @@ func (c *Controller) AwaitISRs(im, since *metadata.Image, stopping []event.NodeI
 		}
 	}
 	return records
+}
+
+// reportedReplica is an element of the event.StopReport of node.
+type reportedReplica struct {
+	node        event.NodeID
+	tp          event.TP
+	leaderEpoch int32
+}
+
+// indexReplaceable returns the set of replicas in the reports of holders. It must not be iterated.
+func indexReplaceable(holders []AckHolder) map[reportedReplica]bool {
+	set := map[reportedReplica]bool{}
+	for _, h := range holders {
+		if h.Report == nil {
+			continue
+		}
+		for _, x := range h.Report.Replaceable {
+			set[reportedReplica{node: h.Node, tp: x.TP, leaderEpoch: x.LeaderEpoch}] = true
+		}
+	}
+	return set
 }
 
 // awaitsISR reports whether the ELR must wait for the return of an ISR member. It need not if the broker of one runs,

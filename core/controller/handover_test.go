@@ -36,13 +36,13 @@ func TestAwaitISRs_KeepTheRecordsOfAStoppedLeader(t *testing.T) {
 	im = Draft(im, c.BeginControlledShutdown(im, 3))
 	withFollower := im
 	im = Draft(im, c.Fence(im, 2, true))
-	if got := c.AwaitISRs(im, withFollower, []event.NodeID{1}); len(got) > 0 {
+	if got := c.AwaitISRs(im, withFollower, []AckHolder{{Node: 1}}); len(got) > 0 {
 		t.Errorf("got %d records for a follower that has left during the handover, want none", len(got))
 	}
-	if got := c.AwaitISRs(im, im, []event.NodeID{3}); len(got) > 0 {
+	if got := c.AwaitISRs(im, im, []AckHolder{{Node: 3}}); len(got) > 0 {
 		t.Errorf("got %d records for a broker outside the ISR, want none", len(got))
 	}
-	im = Draft(im, c.AwaitISRs(im, im, []event.NodeID{1}))
+	im = Draft(im, c.AwaitISRs(im, im, []AckHolder{{Node: 1}}))
 	im = Draft(im, c.BeginControlledShutdown(im, 1))
 	im = Draft(im, c.Fence(im, 1, true))
 	im = Draft(im, c.Fence(im, 2, false))
@@ -78,6 +78,38 @@ func TestAwaitISRs_KeepTheRecordsOfAStoppedLeader(t *testing.T) {
 		if p.Leader != x.leader || p.UncleanEpoch != 0 {
 			t.Errorf("%s: got leader %d and unclean epoch %d, want leader %d after a clean election",
 				name, p.Leader, p.UncleanEpoch, x.leader)
+		}
+	}
+}
+
+// A report counts only for its broker, and for the leader epoch that it names.
+func TestAwaitISRs_SkipReplaceableReplicas(t *testing.T) {
+	c, im := controller(), replicatedCluster(t, "3")
+	im = Draft(im, c.BeginControlledShutdown(im, 3))
+	topic := im.TopicNamed("t")
+	holder := func(n event.NodeID, epochsAgo int32) AckHolder {
+		x := event.PartitionInEpoch{TP: topic.TP(0), LeaderEpoch: topic.Partition(0).LeaderEpoch - epochsAgo}
+		return AckHolder{Node: n, Report: &event.StopReport{Replaceable: []event.PartitionInEpoch{x}}}
+	}
+	handovers, _ := c.HandOverAll(im, []Stopping{{Node: 1, Since: im}}, 0)
+	handedOver := Draft(im, handovers)
+	handedOver = Draft(handedOver, confirmHandovers(handedOver))
+	for name, x := range map[string]struct {
+		im      *metadata.Image
+		holders []AckHolder
+		awaits  bool
+	}{
+		"leader":                         {im, []AckHolder{holder(1, 0)}, false},
+		"leader and follower":            {im, []AckHolder{holder(1, 0), holder(2, 0)}, false},
+		"leader that has handed over":    {handedOver, []AckHolder{holder(1, 0)}, false},
+		"follower that has come to lead": {handedOver, []AckHolder{holder(2, 0)}, true},
+		"earlier epoch":                  {im, []AckHolder{holder(1, 1)}, true},
+		"empty report":                   {im, []AckHolder{{Node: 1, Report: &event.StopReport{}}}, true},
+		"only the follower reports":      {im, []AckHolder{{Node: 1}, holder(2, 0)}, true},
+	} {
+		p := Draft(x.im, c.AwaitISRs(x.im, im, x.holders)).TopicNamed("t").Partition(0)
+		if p.AwaitsISR != x.awaits {
+			t.Errorf("%s: got AwaitsISR %t, want %t", name, p.AwaitsISR, x.awaits)
 		}
 	}
 }

@@ -366,9 +366,15 @@ type FoundLog struct {
 }
 
 // ShardPrepareStop tells a shard that its broker has begun a controlled shutdown.
-type ShardPrepareStop struct{}
+type ShardPrepareStop struct {
+	Report bool // The shard responds with ShardStopPrepared.
+}
 
-func (*ShardPrepareStop) body() {}
+// ShardStopPrepared is a shard's part of a StopReport. The shard acknowledges only committed records from then on.
+type ShardStopPrepared struct{ Replaceable []PartitionInEpoch }
+
+func (*ShardPrepareStop) body()  {}
+func (*ShardStopPrepared) body() {}
 
 // ShardStop requests a clean shutdown of a shard.
 type ShardStop struct{}

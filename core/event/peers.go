@@ -129,6 +129,24 @@ type BrokerHeartbeat struct {
 	Unreachable  []NodeID    `wire:"6"` // brokers that do not respond to this broker's requests
 	Load         *LoadReport `wire:"7"` // nil in most heartbeats
 	LeaderAcks   bool        `wire:"8"` // this process has received a write with acks=1
+	Stop         *StopReport `wire:"9"` // only with WantShutdown and LeaderAcks; older brokers send none
+}
+
+// StopReport tells the active controller which partitions need not wait for the return of a stopping broker (C-23).
+// Any that it omits are treated as if the broker alone had some of their acknowledged records.
+type StopReport struct {
+	// Replaceable has the broker's replicas that a member of the ELR can replace without the loss of an acknowledged
+	// record. It has at most MaxReplaceable elements.
+	Replaceable []PartitionInEpoch `wire:"1"`
+}
+
+// MaxReplaceable limits a StopReport to a few megabytes.
+const MaxReplaceable = 100_000
+
+// PartitionInEpoch identifies a partition during one leader epoch.
+type PartitionInEpoch struct {
+	TP          TP    `wire:"1"`
+	LeaderEpoch int32 `wire:"2"`
 }
 
 // Link is the direction between two brokers in which From opens connections and sends requests, and To responds.

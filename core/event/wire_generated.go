@@ -338,6 +338,7 @@ func (m *BrokerHeartbeat) WireFields(c *wire.Codec) {
 	wire.List(c, 6, &m.Unreachable, wire.Int)
 	wire.Optional(c, 7, &m.Load, wire.Nested)
 	wire.Field(c, 8, &m.LeaderAcks, wire.Bool)
+	wire.Optional(c, 9, &m.Stop, wire.Nested)
 }
 func (*BrokerHeartbeat) WireName() string { return "BrokerHeartbeat" }
 func (*BrokerHeartbeat) body()            {}
@@ -1088,6 +1089,11 @@ func (m *PartitionAssignment) WireFields(c *wire.Codec) {
 	wire.List(c, 2, &m.Replicas, wire.Int)
 }
 
+func (m *PartitionInEpoch) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TP, wire.Nested)
+	wire.Field(c, 2, &m.LeaderEpoch, wire.Int)
+}
+
 func (m *PartitionLoad) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.TP, wire.Nested)
 	wire.Field(c, 2, &m.Bytes, wire.Int)
@@ -1337,6 +1343,10 @@ func (m *SpreadGoal) WireFields(c *wire.Codec) {
 }
 func (*SpreadGoal) WireName() string { return "SpreadGoal" }
 func (*SpreadGoal) body()            {}
+
+func (m *StopReport) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Replaceable, wire.Nested)
+}
 
 func (m *TP) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Topic, wire.UUID)

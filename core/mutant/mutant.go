@@ -116,6 +116,8 @@ const (
 	CancelDropsLastCopy     // a canceled reassignment deletes the new copies of a partition without a leader
 	SparesOutrankTrash      // a nearly full disk purges deleted topics instead of freeing spare segments
 	ShutdownLeavesELR       // an ELR member replaces a stopped leader that has uncommitted acks=1 records
+	LeaderAcksUnreported    // a stopping leader reports that the ELR has the records that it alone has acknowledged
+	InheritedAcksUnreported // it does so for the records that an earlier leader has acknowledged
 	RemovalSkipsHandover    // a reassignment removes the leader at once
 	SwitchSkipsHandover     // the leader's replica switches to another shard without its uncommitted records
 	AckAtHandover           // pending produces are acknowledged on a leader change

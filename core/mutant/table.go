@@ -159,6 +159,8 @@ func All() []Info {
 		{HandoverUnconfirmed, "handover-unconfirmed", Simulator, "planned"},
 		{ShutdownSkipsHandover, "shutdown-skips-handover", Simulator, "planned"},
 		{ShutdownLeavesELR, "shutdown-leaves-elr", Simulator, "planned"},
+		{LeaderAcksUnreported, "leader-acks-unreported", BrokerTests, ""},
+		{InheritedAcksUnreported, "inherited-acks-unreported", BrokerTests, ""},
 		{RemovalSkipsHandover, "removal-skips-handover", Simulator, "planned"},
 		{SwitchSkipsHandover, "switch-skips-handover", Simulator, "planned"},
 		{AckAtHandover, "ack-at-handover", Simulator, "replicas"},

@@ -37,6 +37,42 @@ func (r *Replica) LeaderAckEnd() int64 {
 	return r.log.Flushed()
 }
 
+// OnLeaderAck records that the leader has acknowledged a write with acks=1 whose records end at the given offset.
+func (r *Replica) OnLeaderAck(end int64) {
+	if mutant.Enabled(mutant.LeaderAcksUnreported) {
+		return
+	}
+	r.ackedEnd = max(r.ackedEnd, end)
+}
+
+// inheritAcks sets ackedEnd for a replica that is about to lead. An earlier leader may have acknowledged any record of
+// its log. That matters unless the only other replica that can be elected is the predecessor, which has them too.
+func (r *Replica) inheritAcks(predecessor event.NodeID) {
+	if r.role == Leader {
+		return
+	}
+	r.ackedEnd = 0
+	if mutant.Enabled(mutant.InheritedAcksUnreported) {
+		return
+	}
+	mayLackRecords := func(n event.NodeID) bool { return n != r.cfg.Self && n != predecessor }
+	if slices.ContainsFunc(r.assignment.ISR, mayLackRecords) || slices.ContainsFunc(r.assignment.ELR, mayLackRecords) {
+		r.ackedEnd = r.log.End()
+	}
+}
+
+// IsReplaceable reports whether the members of the ELR have every record of this replica that may have been
+// acknowledged (C-23). They have the committed ones. A follower cannot tell which of the others were acknowledged.
+func (r *Replica) IsReplaceable() bool {
+	switch r.role {
+	case Leader:
+		return r.ackedEnd <= r.hw
+	case Follower:
+		return r.log.End() <= r.hw
+	}
+	return false
+}
+
 // IsHandoverDue reports whether a successor has caught up, so that the caller should call ProposeISRChange at once.
 func (r *Replica) IsHandoverDue(now event.Time) bool {
 	if !r.handover.active || r.pendingISR.inFlight {

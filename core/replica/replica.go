@@ -77,7 +77,8 @@ type Replica struct {
 	lag        lagTracker
 	pendingISR isrChange
 	handover   handover
-	stopping   bool // see PrepareStop
+	stopping   bool  // see PrepareStop
+	ackedEnd   int64 // see IsReplaceable
 
 	// Follower state.
 	divergedAt        int64 // see Divergence

@@ -33,10 +33,12 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 		r.updateAssignment(now, a)
 		return true
 	}
+	predecessor := r.assignment.Leader
 	r.brokerEpoch = brokerEpoch
 	r.assignment = cloneAssignment(a)
 	switch r.roleIn(a) {
 	case Leader:
+		r.inheritAcks(predecessor)
 		r.becomeLeader(now)
 	case Follower:
 		r.becomeFollower(now)

@@ -33,3 +33,19 @@ func (s *Set) PrepareStop(out *event.Buf) {
 		p.replica.PrepareStop()
 	}
 }
+
+// OnLeaderAck records that the leader p has acknowledged a write with acks=1 whose records end at the given offset.
+func (s *Set) OnLeaderAck(p *Partition, end int64) { p.replica.OnLeaderAck(end) }
+
+// ListReplaceable returns this shard's part of an event.StopReport. It omits the partitions without an ELR, which never
+// wait for a stopped broker.
+func (s *Set) ListReplaceable(out *event.Buf) (list []event.PartitionInEpoch) {
+	out.Touch(len(s.partitions))
+	for _, p := range s.inOrder() {
+		if a := p.replica.Assignment(); len(a.ELR) > 0 && !a.IsFuture && p.replica.IsReplaceable() {
+			out.Hit("shard/stopping-replica-replaceable")
+			list = append(list, event.PartitionInEpoch{TP: p.tp, LeaderEpoch: a.LeaderEpoch})
+		}
+	}
+	return list
+}

@@ -101,6 +101,7 @@ func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 		if !ok {
 			return
 		}
+		s.replicas.OnLeaderAck(p.Partition, x.end)
 		s.acknowledge(p, x, out)
 	}
 }

@@ -277,6 +277,10 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardPrepareStop:
 		s.stopExpected = true
 		s.replicas.PrepareStop(out)
+		if m.Report {
+			prepared := &event.ShardStopPrepared{Replaceable: s.replicas.ListReplaceable(out)}
+			out.SendMachine(ev.From, ev.RequestID, prepared)
+		}
 	case *event.ShardStop:
 		s.stop(out)
 	case *event.ReplicaFetch:

@@ -343,6 +343,7 @@ var Names = []string{
 	"shard/retention-held",
 	"shard/session-refused",
 	"shard/session-unknown",
+	"shard/stopping-replica-replaceable",
 	"shard/store-abandoned",
 	"shard/stray-deleted",
 	"shard/tombstones-missed",

@@ -43,6 +43,8 @@ type LocalStatus struct {
 	Offline     []event.UUID   // the IDs of its offline shards; nil unless Serving
 	Unreachable []event.NodeID // the brokers that do not respond to its probes
 	Outages     heal.Outages   // how long it has seen other brokers down, also before it was elected
+
+	Stop *event.StopReport // as in event.BrokerHeartbeat
 }
 
 // Quorum is the local replica of the metadata log. metalog.Log implements it.

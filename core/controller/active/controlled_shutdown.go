@@ -19,9 +19,10 @@ const ShutdownHandoverTimeout = 5 * event.Second
 type shutdownRequest struct {
 	node     event.NodeID
 	epoch    int64
-	deadline event.Time      // for its handovers
-	since    *metadata.Image // at its first request
-	checked  *metadata.Image // the last image that was searched for its leaderships
+	deadline event.Time        // for its handovers
+	since    *metadata.Image   // at its first request
+	checked  *metadata.Image   // the last image that was searched for its leaderships
+	report   *event.StopReport // nil if the broker has sent none
 }
 
 // BeginShutdown schedules the controlled shutdown of the local broker, which must lead and be registered. Other brokers
@@ -29,7 +30,7 @@ type shutdownRequest struct {
 func (c *Controller) BeginShutdown(in Input) {
 	c.setInput(in)
 	c.requireLeader("BeginShutdown")
-	c.queueShutdown(c.localBroker())
+	c.queueShutdown(c.localBroker(), in.Local.Stop)
 }
 
 // CanStop reports whether the local broker, which must lead, can stop without interrupting a round or the controlled
@@ -46,12 +47,13 @@ func (c *Controller) CanStop(in Input) bool {
 }
 
 // queueShutdown schedules the controlled shutdown of b for the next round.
-func (c *Controller) queueShutdown(b *metadata.Broker) {
+func (c *Controller) queueShutdown(b *metadata.Broker, report *event.StopReport) {
 	e := &c.epoch
 	isSame := func(q shutdownRequest) bool { return q.node == b.Node && q.epoch == b.Epoch }
 	if !slices.ContainsFunc(e.shutdowns, isSame) {
 		e.shutdowns = append(e.shutdowns, shutdownRequest{
 			node: b.Node, epoch: b.Epoch, deadline: c.in.Now + ShutdownHandoverTimeout, since: c.in.Image,
+			report: report,
 		})
 	}
 }
@@ -102,8 +104,9 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 }
 
 // findLeaderAckHolders returns the brokers that have taken writes with acks=1, and cannot hand over once the shutdown
-// of node is committed. That is only node, unless the quorum ends with it.
-func (c *Controller) findLeaderAckHolders(node event.NodeID) (holders []event.NodeID) {
+// of node is committed. That is only node, unless the quorum ends with it. One that has not asked to stop has no
+// report, because it may acknowledge more records before it learns that the quorum has ended.
+func (c *Controller) findLeaderAckHolders(node event.NodeID) (holders []controller.AckHolder) {
 	im := c.epoch.round.draft
 	spare := countSpareVoters(im, c.quorum.Voters())
 	if spare < 0 { // The shutdown that has ended the quorum has covered all brokers.
@@ -116,10 +119,20 @@ func (c *Controller) findLeaderAckHolders(node event.NodeID) (holders []event.No
 			leaderAcks = c.in.Local.LeaderAcks
 		}
 		if leaderAcks && b.IsActive() && (b.Node == node || endsQuorum) {
-			holders = append(holders, b.Node)
+			holders = append(holders, controller.AckHolder{Node: b.Node, Report: c.findStopReport(b)})
 		}
 	}
 	return holders
+}
+
+// findStopReport returns the report with which b has asked for its shutdown, or nil.
+func (c *Controller) findStopReport(b *metadata.Broker) *event.StopReport {
+	for _, q := range c.epoch.shutdowns {
+		if q.node == b.Node && q.epoch == b.Epoch {
+			return q.report
+		}
+	}
+	return nil
 }
 
 // countSpareVoters returns how many more voters can stop cleanly before no majority is left.

@@ -71,7 +71,7 @@ func (c *Controller) OnHeartbeat(in Input, conn event.ConnID, h *event.BrokerHea
 	}
 
 	if h.WantShutdown && b.IsActive() {
-		c.queueShutdown(b)
+		c.queueShutdown(b, h.Stop)
 	}
 	if h.Load != nil {
 		c.recordLoad(b, h.Load)
