@@ -197,6 +197,7 @@ const (
 	FullDiskFailsReads         // a store on a full disk serves no consumer
 	StaleBytesKept             // a reused segment keeps the removed records after its end
 	SparesKeptWhenFull         // spare segments stay on a full disk
+	PreallocatesWhenFull       // preallocation takes the space of the released reserve
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
 	JournalNeverErased         // removed records stay in the journal's ring until new frames overwrite them
 	NewestFramesErased         // the journal erases the frames that tell it from an older copy

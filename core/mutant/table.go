@@ -232,6 +232,7 @@ func All() []Info {
 		{FullDiskFailsReads, "full-disk-fails-reads", Simulator, "disk-full"},
 		{StaleBytesKept, "stale-bytes-kept", StoreTests, ""},
 		{SparesKeptWhenFull, "spares-kept-when-full", StoreTests, ""},
+		{PreallocatesWhenFull, "preallocates-when-full", StoreTests, ""},
 		{LeftoversRetained, "leftovers-retained", StoreTests, ""},
 		{JournalNeverErased, "journal-never-erased", Simulator, "mixed"},
 		{NewestFramesErased, "newest-frames-erased", Simulator, "mixed"},

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -100,6 +101,41 @@ func TestStore_FullAndFreedAgain(t *testing.T) {
 		if probes[name] == 0 {
 			t.Errorf("%s was never reached", name)
 		}
+	}
+}
+
+// trimOnFullDisk fills the disk with large batches, so that their segment has no preallocated space left, and then
+// trims the log. It returns an error if that takes space from the released reserve.
+func trimOnFullDisk(t testing.TB) error {
+	w := newWorld(t, 1)
+	w.cfg.DirectBytes, w.cfg.DirectWrites = event.BlockSize, 4
+	w.cfg.SegmentBytes, w.cfg.DiskReserve = 1<<20, 512<<10
+	w.start()
+	w.runUntil(Ready)
+	w.do(op{kind: "create", tp: testTP(0)})
+	for range 4 {
+		w.appendAndFlush(9000)
+		w.runFor(10 * event.Millisecond)
+	}
+	for w.disk.limit = w.disk.used(); !w.store.Full(); w.runFor(10 * event.Millisecond) {
+		w.appendAndFlush(9000)
+	}
+	w.runFor(2 * maxRetryBackoff)
+	w.do(op{kind: "trim", tp: testTP(0), to: 1})
+	w.turn()
+	w.runFor(10 * event.Millisecond)
+	if !w.store.Full() {
+		w.fatal("the store is no longer full")
+	}
+	if excess := w.spareBytes(); excess > event.BlockSize {
+		return fmt.Errorf("got %d preallocated bytes on a full disk, want none", excess)
+	}
+	return nil
+}
+
+func TestStore_PreallocatesNothingOnAFullDisk(t *testing.T) {
+	if err := trimOnFullDisk(t); err != nil {
+		t.Error(err)
 	}
 }
 

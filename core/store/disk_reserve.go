@@ -4,7 +4,7 @@ import "github.com/highwater-log/highwater/core/event"
 
 // reserveState tracks a preallocated file that holds no data. When the disk fills, the file is removed so that work
 // in progress can finish: direct writes, write-behind, a checkpoint, a deletion. The store stays Full until it has
-// recreated the file, so appends resume only when a useful amount of space is free.
+// recreated the file, so appends resume only when a useful amount of space is free. It preallocates nothing meanwhile.
 //
 //	exists ---- ENOSPC ----> released ---- no retries left, and the file fits ----> exists
 //	appends accepted         appends rejected; trims and deletions continue

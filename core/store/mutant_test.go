@@ -134,3 +134,11 @@ func TestMutants_KeptSparesAreFound(t *testing.T) {
 		t.Errorf("%s went unnoticed", mutant.SparesKeptWhenFull)
 	}
 }
+
+func TestMutant_PreallocationOnAFullDiskIsFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	mutant.Enable(mutant.PreallocatesWhenFull)
+	if trimOnFullDisk(t) == nil {
+		t.Errorf("%s went unnoticed", mutant.PreallocatesWhenFull)
+	}
+}

@@ -199,10 +199,15 @@ func (sw *segmentWriter) preallocationSize(f *segmentFile) int64 {
 	return ceilBlock(min(max(f.Size(), 8*int64(sw.cfg.DirectBytes)), maxPreallocation))
 }
 
-// needsPreallocation reports whether direct writes would soon have to extend the file.
+// needsPreallocation reports whether direct writes would soon have to extend the file. A full store accepts no batches,
+// and the free space is then that of its reserve, which write-behind and the next recovery need.
 func (sw *segmentWriter) needsPreallocation(f *segmentFile) bool {
+	full := sw.disk.isFull()
+	if mutant.Enabled(mutant.PreallocatesWhenFull) {
+		full = false
+	}
 	return f.wantsDirect && f.dirSynced && !f.sealed && !f.exact && sw.now >= f.preallocateAt && sw.state == Ready &&
-		(f.Length()-f.Submitted() < sw.preallocationSize(f)/2 || f.Length() < f.neededLength)
+		!full && (f.Length()-f.Submitted() < sw.preallocationSize(f)/2 || f.Length() < f.neededLength)
 }
 
 // preallocate extends the file ahead of direct writes. The excess is truncated when the segment is sealed or the
