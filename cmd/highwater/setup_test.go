@@ -294,6 +294,88 @@ func TestProfiles_ApplyOnlyToTheirOwnAddresses(t *testing.T) {
 	expectCommand(t, cli.ExitUsage, applied, list+" --profile a")
 }
 
+const brokersEnv = "HIGHWATER_CLIENT_BOOTSTRAP_SERVERS"
+
+func TestProfiles_AVariableNeverRedirectsADeletion(t *testing.T) {
+	prod, test := startServer(t).Address, startServer(t).Address
+	enterHome(t)
+	expectCommand(t, 0, "", "profile create prod --bootstrap "+prod)
+	expectCommand(t, 0, "", "profile create test --bootstrap "+test)
+	writeOrFail(t, "test.properties", []byte("bootstrap.servers="+test+"\n"))
+	expectCommand(t, 0, "", "topic create orders --profile prod")
+	t.Setenv(brokersEnv, prod)
+
+	const purge = "topic delete orders --purge"
+	for flag, name := range map[string]string{"--profile": "test", "--command-config": "test.properties"} {
+		expectCommand(t, 0, "", "topic create orders -b "+test)
+		expectCommand(t, 0, "cluster: "+name+" ("+test+")", purge+" "+flag+" "+name)
+		expectCommand(t, 1, "does not exist", "topic describe orders -b "+test)
+		expectCommand(t, 0, "$"+brokersEnv+" is ignored", "topic list "+flag+" "+name)
+		expectCommand(t, 0, "$"+brokersEnv+" is ignored", "topic list -b "+test)
+	}
+	for variable, name := range map[string]string{cli.ProfileEnv: "test", cli.ConfigEnv: "test.properties"} {
+		t.Setenv(variable, name)
+		expectCommand(t, cli.ExitUsage, "unset one of them", purge)
+		t.Setenv(variable, "")
+	}
+	for _, line := range []string{"profile use test", "profile list", "topic list"} {
+		expectCommand(t, 0, "$"+brokersEnv, line)
+	}
+	expectCommand(t, 0, "cluster: from the environment ("+prod+")", purge+" --dry-run")
+
+	// A file without brokers leaves them to the variable, so its name says nothing about the cluster.
+	writeOrFail(t, "empty.properties", nil)
+	expectCommand(t, 0, "cluster: from the environment ("+prod+")",
+		purge+" --dry-run --command-config empty.properties")
+	expectCommand(t, 0, "", "topic describe orders -b "+prod)
+
+	t.Setenv(brokersEnv, "")
+	expectCommand(t, 1, "cluster: test ("+test+")", purge)
+}
+
+func TestProfiles_OutrankVariablesIfAFlagNamesThem(t *testing.T) {
+	enterHome(t)
+	writeOrFail(t, "a.properties", []byte("bootstrap.servers=127.0.0.1:1\nsecurity.protocol=SASL_PLAINTEXT\n"+
+		`sasl.jaas.config=Module required username="alice" password="own";`+"\n"))
+	expectCommand(t, 0, "", "profile create a --from a.properties")
+	expectCommand(t, 0, "", "profile create plain --bootstrap 127.0.0.1:2")
+	t.Setenv("HIGHWATER_CLIENT_SECURITY_PROTOCOL", "SASL_SSL")
+	t.Setenv("HIGHWATER_CLIENT_SASL_USERNAME", "bob")
+	t.Setenv("HIGHWATER_CLIENT_SASL_PASSWORD", "other")
+	const show = "profile print librdkafka"
+	for _, name := range []string{"a", "plain"} {
+		got := expectCommand(t, 0, "$HIGHWATER_CLIENT_SASL_PASSWORD is ignored", show+" --profile "+name)
+		if strings.Contains(got, "bob") || strings.Contains(got, "other") || strings.Contains(got, "SASL_SSL") {
+			t.Errorf("--profile %s: got\n%s\nwant nothing from the variables", name, got)
+		}
+	}
+	expectCommand(t, 0, "sasl.username=bob", show)
+	expectCommand(t, 0, "$HIGHWATER_CLIENT_SASL_USERNAME overrides sasl.username of the profile a", show)
+	expectCommand(t, 0, "$HIGHWATER_CLIENT_SASL_PASSWORD takes precedence", "profile list")
+
+	// A variable may supply the password that a file leaves out.
+	writeOrFail(t, filepath.Join(os.Getenv("XDG_CONFIG_HOME"), "highwater/profiles/b.properties"),
+		[]byte("bootstrap.servers=127.0.0.1:1\nsecurity.protocol=SASL_PLAINTEXT\nsasl.username=bob\n"))
+	expectCommand(t, 0, "sasl.password=other", show+" --profile b")
+}
+
+func TestProfiles_SendNothingToAddressesFromElsewhere(t *testing.T) {
+	enterHome(t)
+	writeOrFail(t, "password", []byte("secret"))
+	expectCommand(t, 0, "", "profile create plain --bootstrap 127.0.0.1:1")
+	expectCommand(t, 0, "", "profile create a --like plain --user alice --password-file password "+
+		"--set security.protocol=SASL_PLAINTEXT")
+	const remove, refused = "schema delete s --timeout 1s --profile ", "does not say where its schema registry is"
+	expectCommand(t, cli.ExitUsage, refused, remove+"a")
+	for _, variable := range []string{"HIGHWATER_CLIENT_REGISTRY", "HIGHWATER_CLIENT_SCHEMA_REGISTRY_URL"} {
+		t.Setenv(variable, "http://127.0.0.1:3")
+		expectCommand(t, cli.ExitUsage, refused, remove+"plain")
+		t.Setenv(variable, "")
+	}
+	t.Setenv(cli.ProfileEnv, "a")
+	expectCommand(t, 1, `warning: The profile "a" was not used`, "topic list --timeout 1s -b 127.0.0.1:3")
+}
+
 func TestProfiles_MustNameACluster(t *testing.T) {
 	enterHome(t)
 	expectCommand(t, 0, "", "profile create a --bootstrap 127.0.0.1:1")

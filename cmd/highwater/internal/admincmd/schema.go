@@ -71,7 +71,8 @@ func newSchema() *cobra.Command {
 func (t *schemaCommand) command(
 	use, short, example string, args cobra.PositionalArgs, run func(ctx context.Context, subject string) error,
 ) *cobra.Command {
-	var address, config string
+	var address string
+	var config cli.Target
 	cmd := &cobra.Command{Use: use, Short: short, Example: "  highwater schema " + example, Args: args}
 	timeout := cmd.Flags().Duration("timeout", 30*time.Second, "how long to wait for a broker's response")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {

@@ -32,7 +32,7 @@ import (
 type runner struct {
 	cli.Output
 	bootstrap   []string
-	clientFile  string
+	clientFile  cli.Target
 	label       string
 	serverPIDs  []int
 	serverFile  string

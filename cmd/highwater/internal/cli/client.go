@@ -23,7 +23,7 @@ import (
 type Client struct {
 	Bootstrap []string
 	Timeout   time.Duration
-	Config    string // path of the file with TLS and SASL settings
+	Config    Target // the file with TLS and SASL settings
 
 	dialer *Dialer // from the first successful Reach
 }
@@ -160,10 +160,10 @@ func (c *Client) explain(err error) error {
 
 // describeOtherSource names the file from which the bootstrap addresses may have come, as a clause of a remedy.
 func (c *Client) describeOtherSource() string {
-	if c.Config == "" {
+	if c.Config.File == "" {
 		return ""
 	}
-	return " or as " + KeyBootstrap + " in " + c.Config
+	return " or as " + KeyBootstrap + " in " + c.Config.File
 }
 
 // ExplainTopic is like Explain, for an operation on one topic.

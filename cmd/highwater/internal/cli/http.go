@@ -8,13 +8,13 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 )
 
-// HTTPClient returns a client for a broker's HTTP listener, with the TLS settings in a --command-config file.
-// authorize adds the file's credentials to a request.
-func HTTPClient(file string, timeout time.Duration) (c *http.Client, authorize func(*http.Request) error, err error) {
+// HTTPClient returns a client for a broker's HTTP listener, with the TLS settings of t. authorize adds the
+// credentials of t to a request.
+func HTTPClient(t Target, timeout time.Duration) (c *http.Client, authorize func(*http.Request) error, err error) {
 	if timeout <= 0 {
 		return nil, nil, Usagef("--timeout must be positive, not %s", timeout)
 	}
-	s, err := loadSecurity(file)
+	s, err := loadSecurity(t)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -136,44 +137,82 @@ func ReadProfile(path string) (Settings, error) {
 	return s, err
 }
 
-// Target is the client file that a command uses.
+// Target is the client file that a command uses. With the zero value, all settings come from the environment.
 type Target struct {
 	File    string // "" for none
 	Profile string // "" unless File is a profile
-	// implicit means that only `profile use` has selected it.
-	implicit bool
-	// stored has the settings of a profile.
-	stored Settings
+	origin  origin
+	stored  Settings // the content of File
 }
 
-// ChooseTarget returns the file of the first of these that is set: the flags --command-config and --profile, whose
-// values the caller passes, their environment variables, and the current profile. It does not return the current
-// profile if the environment names brokers that the profile lacks.
-func ChooseTarget(file, profile string) (Target, error) {
-	t, err := findTarget(file, profile)
-	if err == nil && t.implicit && t.findForeignInEnvironment() != "" {
+// origin is what has selected a file.
+type origin uint8
+
+const (
+	fromNothing  origin = iota
+	fromCurrent         // `profile use`
+	fromVariable        // ConfigEnv or ProfileEnv
+	fromFlag            // --command-config or --profile
+)
+
+// describe names the file of t in a message.
+func (t Target) describe() string {
+	if t.Profile != "" {
+		return "the profile " + t.Profile
+	}
+	return t.File
+}
+
+// ChooseTarget returns the file of the first of these that is set: the flag --profile, whose value the caller passes,
+// the variables that select a file, and the current profile. It does not return the current profile if the environment
+// names brokers that the profile lacks. It reports conflicts with the environment to warnings.
+func ChooseTarget(profile string, warnings io.Writer) (Target, error) {
+	t, err := findTarget("", profile)
+	if err != nil {
+		return t, err
+	}
+	if err := t.checkVariables(); err != nil {
+		return t, err
+	}
+	if foreign := t.findForeignInEnvironment(); t.origin == fromCurrent && foreign != "" {
+		t.warnOfSkip(warnings, t.describeSkip(foreign, KeyBootstrap))
 		return Target{}, nil
 	}
-	return t, err
+	t.warnOfConflicts(warnings)
+	return t, nil
 }
 
-func findTarget(file, profile string) (Target, error) {
-	if file != "" && profile != "" {
-		return Target{}, Usagef("use either --command-config or --profile")
+// findTarget selects and reads a file, given the values of --command-config and --profile.
+func findTarget(file, profile string) (t Target, err error) {
+	switch {
+	case file != "" && profile != "":
+		return t, Usagef("use either --command-config or --profile")
+	case file != "" || profile != "":
+		t = Target{File: file, Profile: profile, origin: fromFlag}
+	case os.Getenv(ConfigEnv) != "":
+		t = Target{File: os.Getenv(ConfigEnv), origin: fromVariable}
+	case os.Getenv(ProfileEnv) != "":
+		t = Target{Profile: os.Getenv(ProfileEnv), origin: fromVariable}
+	default:
+		t.origin = fromCurrent
 	}
-	if profile == "" {
-		file = cmp.Or(file, os.Getenv(ConfigEnv))
-		profile = os.Getenv(ProfileEnv)
+	if t.File == "" {
+		return t.readProfile()
 	}
-	if file != "" || profile == NoProfile {
-		return Target{File: file}, nil
+	t.stored = Settings{}
+	if err := t.stored.Read(t.File); err != nil {
+		return t, settingsError(t.File, err)
 	}
-	t := Target{Profile: profile, implicit: profile == ""}
+	return t, nil
+}
+
+// readProfile returns t with the file and the settings of its profile, or the zero value if it has none.
+func (t Target) readProfile() (Target, error) {
 	profiles, err := UserProfiles()
-	if t.implicit && err != nil { // A user without a home directory has no current profile.
+	if t.Profile == NoProfile || t.origin == fromCurrent && err != nil { // No home directory means no current profile.
 		return Target{}, nil
 	}
-	if t.implicit {
+	if t.origin == fromCurrent {
 		t.Profile, err = profiles.Current()
 	}
 	if err != nil || t.Profile == NoProfile {
@@ -197,7 +236,7 @@ func LoadsCluster(cmd *cobra.Command, local ...string) {
 }
 
 // AddProfiles gives --profile to each command below cmd that has --command-config. Before such a command runs, the
-// chosen file and its bootstrap.servers become the values of its flags.
+// chosen file becomes its Target, and the file's bootstrap.servers become the value of its flag.
 func AddProfiles(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		AddProfiles(sub)
@@ -226,54 +265,75 @@ func AddProfileFlag(cmd *cobra.Command) *string {
 		"`NAME` of the profile to use, or "+NoProfile+" (default $"+ProfileEnv+", or the current one)")
 }
 
-// applyTarget sets the flags of cmd. If it leaves the current profile out, it says why.
+// applyTarget sets the flags of cmd. If the command line has made it leave the current profile out, it says why.
 func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error) {
-	flags := cmd.Flags()
-	t, err := findTarget(flags.Lookup(configFlag).Value.String(), profile)
+	flags, warnings := cmd.Flags(), cmd.ErrOrStderr()
+	value := flags.Lookup(configFlag).Value.(*configValue)
+	t, err := findTarget(value.file, profile)
 	if err != nil {
 		return "", err
 	}
-	if t.implicit && slices.ContainsFunc(strings.Fields(cmd.Annotations[loadsCluster]), flags.Changed) {
+	if t.origin == fromCurrent && slices.ContainsFunc(strings.Fields(cmd.Annotations[loadsCluster]), flags.Changed) {
 		return "", nil
 	}
-	if t.implicit {
+	hasAddress := flags.Changed(addressFlag(cmd))
+	if !hasAddress {
+		err = t.checkVariables()
+	}
+	if err == nil && t.Profile != "" && t.origin != fromFlag {
 		skipped, err = t.checkAddresses(flags)
 	}
 	if err != nil {
 		return "", err
 	}
 	if skipped != "" {
+		if t.origin == fromVariable || !hasAddress { // A variable is one side of the conflict.
+			t.warnOfSkip(warnings, skipped)
+			skipped = ""
+		}
 		t = Target{}
 	}
-	return skipped, t.setFlags(cmd)
+	t.warnOfConflicts(warnings)
+	*value.target = t
+	return skipped, t.setAddresses(cmd)
 }
 
-func (t Target) setFlags(cmd *cobra.Command) error {
+// addressFlag returns the flag that says which cluster cmd contacts.
+func addressFlag(cmd *cobra.Command) string {
+	if cmd.Flags().Lookup(bootstrapServerFlag) == nil {
+		return registryFlag
+	}
+	return bootstrapServerFlag
+}
+
+// setAddresses gives cmd the brokers of t unless a flag names others, and prints the cluster if cmd can harm it.
+func (t Target) setAddresses(cmd *cobra.Command) error {
 	flags := cmd.Flags()
-	s, err := LoadSettings(t.File)
+	s, err := t.Settings()
 	if err != nil {
 		return err
 	}
-	servers := s.BootstrapServers()
-	addressFlag := bootstrapServerFlag
-	if flags.Lookup(addressFlag) == nil {
-		addressFlag = registryFlag
+	flag := addressFlag(cmd)
+	if flags.Changed(flag) {
+		t.warnOfReplacedBrokers(cmd)
+		return nil
 	}
-	if err := flags.Set(configFlag, t.File); err != nil {
-		return err
+	addresses, listed := strings.Join(s.BootstrapServers(), ","), t.stored.BootstrapServers()
+	if flag == registryFlag {
+		addresses, listed = t.registryURL(s), strings.Split(t.stored[KeyRegistry], ",")
 	}
-	if flags.Changed(addressFlag) || len(servers) == 0 {
+	if addresses == "" {
 		return nil
 	}
 	if _, loads := cmd.Annotations[loadsCluster]; loads || flags.Lookup(dryRunFlag) != nil {
-		addresses := strings.Join(servers, ",")
-		if addressFlag == registryFlag {
-			addresses = cmp.Or(s.registryURL(), addresses)
+		name := cmp.Or(t.Profile, t.File)
+		if _, foreign := matchAddresses(strings.Split(addresses, ","), listed); foreign != "" {
+			name = "from the environment"
 		}
-		Linef(cmd.ErrOrStderr(), "cluster: %s (%s)", cmp.Or(t.Profile, t.File, "from the environment"), addresses)
+		Linef(cmd.ErrOrStderr(), "cluster: %s (%s)", name, addresses)
 	}
-	if addressFlag != bootstrapServerFlag {
+	if flag == registryFlag {
 		return nil
 	}
-	return flags.Set(bootstrapServerFlag, strings.Join(servers, ","))
+	return flags.Set(bootstrapServerFlag, addresses)
 }

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// The user has not chosen the current profile for this command, so its credentials go only to the addresses that its
-// file lists, wherever the command's addresses come from.
+// Unless --profile names it, the user has not chosen a profile for this command. Its credentials then go only to the
+// addresses that its file lists, wherever the command's addresses come from.
 
-// checkAddresses says why the command must run without the current profile t, or returns "". It gives the addresses in
+// checkAddresses says why the command must run without the profile t, or returns "". It gives the addresses in
 // flags the spelling of the profile.
 func (t Target) checkAddresses(flags *pflag.FlagSet) (skipped string, err error) {
 	brokers, foreign := flags.Lookup(bootstrapServerFlag), t.findForeignInEnvironment()
@@ -37,7 +37,7 @@ func (t Target) checkAddresses(flags *pflag.FlagSet) (skipped string, err error)
 	}
 
 	registry := cmp.Or(flags.Lookup(registryFlag).Value.String(), os.Getenv(envName(KeyRegistry)),
-		t.stored.registryURL())
+		t.registryURL(t.stored))
 	own, foreign := matchAddresses(strings.Split(cmp.Or(registry, defaultRegistry), ","),
 		strings.Split(t.stored[KeyRegistry], ","))
 	switch {
@@ -48,14 +48,14 @@ func (t Target) checkAddresses(flags *pflag.FlagSet) (skipped string, err error)
 	case brokers == nil && registry != "":
 		return t.describeSkip(registry, KeyRegistry), nil
 	case t.stored.protocol().SASL():
-		return "", Usagef("the current profile %q does not list the schema registry %s, which therefore gets none "+
+		return "", Usagef("the profile %q does not list the schema registry %s, which therefore gets none "+
 			"of its credentials: set %s in %s, or add --profile %[1]s", t.Profile, cmp.Or(registry, "of its cluster"),
 			KeyRegistry, t.File)
 	}
 	return "", nil
 }
 
-// findForeignInEnvironment returns a broker that the environment names and the profile t does not, or "".
+// findForeignInEnvironment returns a broker that the environment names and the file of t does not, or "".
 func (t Target) findForeignInEnvironment() string {
 	for _, address := range (Settings{KeyBootstrap: os.Getenv(envName(KeyBootstrap))}).BootstrapServers() {
 		if !slices.Contains(t.stored.BootstrapServers(), address) {
@@ -84,7 +84,7 @@ func matchAddresses(given, listed []string) (own []string, foreign string) {
 }
 
 func (t Target) describeSkip(address, key string) string {
-	return fmt.Sprintf("The current profile %q was not used, because %s is not in its %s (%s). If that address "+
+	return fmt.Sprintf("The profile %q was not used, because %s is not in its %s (%s). If that address "+
 		"belongs to the same cluster, add --profile %[1]s", t.Profile, address, key, cmp.Or(t.stored[key], "not set"))
 }
 

@@ -24,7 +24,7 @@ func bootstrapFlag(address string) string {
 		host = "127.0.0.1"
 	}
 	address = net.JoinHostPort(host, port)
-	if t, err := ChooseTarget("", ""); address == "127.0.0.1:9092" && err == nil && t.Profile == "" {
+	if t, err := ChooseTarget("", io.Discard); address == "127.0.0.1:9092" && err == nil && t.Profile == "" {
 		return ""
 	}
 	return " -b " + address

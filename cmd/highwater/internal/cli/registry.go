@@ -28,32 +28,35 @@ func AddRegistryFlag(cmd *cobra.Command, address *string) {
 			registryEnv+" or "+defaultRegistry+")")
 }
 
-// RegistryClient returns a client of the schema registry. address is the value of --registry, and config that of
-// --command-config.
-func RegistryClient(address, config string, timeout time.Duration) (*sr.Client, error) {
-	client, authorize, err := HTTPClient(config, timeout)
+// RegistryClient returns a client of the schema registry. address is the value of --registry.
+func RegistryClient(address string, t Target, timeout time.Duration) (*sr.Client, error) {
+	client, authorize, err := HTTPClient(t, timeout)
 	if err != nil {
 		return nil, err
 	}
-	settings, err := LoadSettings(config)
+	settings, err := t.Settings()
 	if err != nil {
 		return nil, err
 	}
-	address = cmp.Or(address, settings.registryURL())
-	if address == "" && slices.ContainsFunc(settings.BootstrapServers(), isRemote) {
-		// A broker on this host would be another cluster than the one that the command has named.
+	address = cmp.Or(address, t.registryURL(settings))
+	if address == "" && !t.mayUseDefaultRegistry(settings) {
 		return nil, Usagef("%s does not say where its schema registry is: set %s there, or use --registry",
-			cmp.Or(config, "the environment"), KeyRegistry)
+			cmp.Or(t.File, "the environment"), KeyRegistry)
 	}
 	address = cmp.Or(address, defaultRegistry)
 	return sr.NewClient(sr.URLs(strings.Split(address, ",")...), sr.HTTPClient(client), sr.PreReq(authorize))
 }
 
-// registryURL returns the registry of p, or "". The variable comes last, because it may be meant for another cluster.
-func (p Settings) registryURL() string { return cmp.Or(p[KeyRegistry], os.Getenv(registryEnv)) }
+// mayUseDefaultRegistry reports whether a broker on this host may stand in for the registry that p, the settings of t,
+// lack. It can belong to another cluster than the one that the command has named.
+func (t Target) mayUseDefaultRegistry(p Settings) bool {
+	ignoresVariable := cmp.Or(os.Getenv(envName(KeyRegistry)), os.Getenv(registryEnv)) != ""
+	hasProfileLogin := t.Profile != "" && p.protocol().SASL()
+	return !ignoresVariable && !hasProfileLogin && !slices.ContainsFunc(p.BootstrapServers(), isRemote)
+}
 
 func isRemote(address string) bool {
-	host, _, _ := net.SplitHostPort(address) // LoadSettings has checked the address.
+	host, _, _ := net.SplitHostPort(address) // Target.Settings has checked the address.
 	return host != "localhost" && !net.ParseIP(host).IsLoopback()
 }
 

@@ -80,10 +80,24 @@ var (
 	jaasEscapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
 )
 
-// AddConfigFlag registers --command-config.
-func AddConfigFlag(cmd *cobra.Command, file *string) {
-	cmd.Flags().StringVar(file, configFlag, "",
+// AddConfigFlag registers --command-config. AddProfiles sets t before the command runs.
+func AddConfigFlag(cmd *cobra.Command, t *Target) {
+	cmd.Flags().Var(&configValue{target: t}, configFlag,
 		"properties `FILE` with bootstrap.servers, TLS and SASL settings (default $"+ConfigEnv+")")
+}
+
+// configValue is the pflag.Value of --command-config.
+type configValue struct {
+	file   string
+	target *Target // where the command expects the file that is chosen in the end
+}
+
+func (v *configValue) String() string { return v.file }
+func (v *configValue) Type() string   { return "string" }
+
+func (v *configValue) Set(file string) error {
+	v.file = file
+	return nil
 }
 
 // security is how a client protects and authenticates its connections.
@@ -95,17 +109,17 @@ type security struct {
 	file       string // from which they were read, if any
 }
 
-// loadSecurity reads the file, if any, and then the environment. Its errors are usage errors.
-func loadSecurity(file string) (security, error) {
-	p, err := LoadSettings(file)
+// loadSecurity opens the files that the settings of t name. Its errors are usage errors.
+func loadSecurity(t Target) (security, error) {
+	p, err := t.Settings()
 	if err != nil {
 		return security{}, err
 	}
 	s, err := p.security()
 	if err != nil {
-		return s, settingsError(file, err)
+		return s, settingsError(t.File, err)
 	}
-	s.file = file
+	s.file = t.File
 	return s, nil
 }
 

@@ -15,28 +15,6 @@ import (
 // Settings holds the settings of a client by Kafka's names.
 type Settings map[string]string
 
-// LoadSettings reads a client file, if any, and then the environment. It does not open the files that they name.
-func LoadSettings(file string) (Settings, error) {
-	p := Settings{}
-	if file != "" {
-		if err := p.Read(file); err != nil {
-			return nil, settingsError(file, err)
-		}
-	}
-	for _, key := range clientKeys {
-		if value, set := os.LookupEnv(envName(key)); set {
-			p[key] = value
-		}
-	}
-	if err := p.checkAddresses(); err != nil {
-		return nil, settingsError(file, err)
-	}
-	return p, nil
-}
-
-// envName returns the environment variable that overrides a key of a client file.
-func envName(key string) string { return config.EnvName("client." + key) }
-
 // settingsError returns a usage error for the settings from file, which may be "", and the environment.
 func settingsError(file string, err error) error {
 	if file == "" {
@@ -97,6 +75,17 @@ func (p Settings) login() (user, password string) {
 		options[m[1]] = cmp.Or(options[m[1]], jaasEscapes.Replace(m[2]), m[3], m[4])
 	}
 	return cmp.Or(p[keyUser], options["username"]), cmp.Or(p[keyPassword], options["password"])
+}
+
+// effective returns the value of a key. A login counts in either of its forms.
+func (p Settings) effective(key string) string {
+	switch user, password := p.login(); key {
+	case keyUser:
+		return user
+	case keyPassword:
+		return password
+	}
+	return p[key]
 }
 
 func (p Settings) mechanismName() string {

@@ -79,7 +79,7 @@ func (d *doctorCommand) run(cmd *cobra.Command) error {
 		return cli.Usagef("%w", err)
 	}
 	r := &doctorReport{Checks: doctor.Run(cmd.Context(), &c, d.timeout)}
-	r.Checks = slices.Concat(d.checkProfile(cmd.Context()), r.Checks)
+	r.Checks = slices.Concat(d.checkProfile(cmd.Context(), cmd.ErrOrStderr()), r.Checks)
 	if err := cmd.Context().Err(); err != nil {
 		return err
 	}
@@ -101,13 +101,13 @@ func (d *doctorCommand) run(cmd *cobra.Command) error {
 }
 
 // checkProfile tests the login to the cluster of the profile. It returns nothing if the profile names none.
-func (d *doctorCommand) checkProfile(ctx context.Context) []doctor.Result {
-	t, err := cli.ChooseTarget("", *d.profile)
+func (d *doctorCommand) checkProfile(ctx context.Context, warnings io.Writer) []doctor.Result {
+	t, err := cli.ChooseTarget(*d.profile, warnings)
 	var settings cli.Settings
 	if err == nil {
-		settings, err = cli.LoadSettings(t.File)
+		settings, err = t.Settings()
 	}
-	client := cli.Client{Bootstrap: settings.BootstrapServers(), Timeout: d.timeout, Config: t.File}
+	client := cli.Client{Bootstrap: settings.BootstrapServers(), Timeout: d.timeout, Config: t}
 	if err == nil && len(client.Bootstrap) == 0 {
 		return nil
 	}

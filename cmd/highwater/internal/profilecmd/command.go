@@ -22,7 +22,8 @@ func NewCommand() *cobra.Command {
 		newCreate(), newUse(), newList(), newPrint(), newDelete())
 	cmd.Long = `A profile holds the addresses of a cluster and the settings to connect to it. Commands use the
 current profile, unless --profile, --command-config, $` + cli.ProfileEnv + ` or
-$` + cli.ConfigEnv + ` names another, or --bootstrap-server names another cluster.
+$` + cli.ConfigEnv + ` names another, or --bootstrap-server names another cluster. No variable
+overrides a profile that --profile names.
 
 Each profile is a properties file in $XDG_CONFIG_HOME/highwater/profiles, which you may edit.`
 	return cmd
@@ -112,7 +113,7 @@ func (o *createOptions) run(cmd *cobra.Command, profiles cli.Profiles, args []st
 		if err := profiles.Use(p.Name); err != nil {
 			return err
 		}
-		warnOfVariables(cmd)
+		warnOfVariables(cmd, profiles)
 	}
 	return o.out.Print(cmd.OutOrStdout(), p, func(w io.Writer) {
 		cli.Linef(w, "created the profile %s in %s", p.Name, path)
@@ -193,7 +194,7 @@ func newUse() *cobra.Command {
 			if err := profiles.Use(name); err != nil {
 				return err
 			}
-			warnOfVariables(cmd)
+			warnOfVariables(cmd, profiles)
 			return out.Print(cmd.OutOrStdout(), map[string]string{"current": name},
 				func(w io.Writer) { cli.Linef(w, "current profile: %s", name) })
 		}),
@@ -202,12 +203,15 @@ func newUse() *cobra.Command {
 	return cmd
 }
 
-// warnOfVariables names the environment variables that keep commands from using the current profile.
-func warnOfVariables(cmd *cobra.Command) {
-	for _, variable := range []string{cli.ConfigEnv, cli.ProfileEnv} {
-		if os.Getenv(variable) != "" {
-			cli.Linef(cmd.ErrOrStderr(), "warning: $%s takes precedence in this shell: unset it", variable)
-		}
+// warnOfVariables names the environment variables that keep commands from using the current profile as it is stored.
+func warnOfVariables(cmd *cobra.Command, profiles cli.Profiles) {
+	var current cli.Settings
+	name, _ := profiles.Current() // Without a readable profile, every variable that is set is named.
+	if path, err := profiles.Find(name); err == nil {
+		current, _ = cli.ReadProfile(path)
+	}
+	for _, variable := range current.OverridingVariables() {
+		cli.Linef(cmd.ErrOrStderr(), "warning: $%s takes precedence in this shell: unset it", variable)
 	}
 }
 
@@ -223,6 +227,7 @@ func newList() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnOfVariables(cmd, profiles)
 			if err := out.Print(cmd.OutOrStdout(), list, func(w io.Writer) { printList(w, list) }); err != nil {
 				return err
 			}
@@ -295,14 +300,14 @@ librdkafka before 2.6.1 cannot log in with SCRAM: change sasl.mechanism to PLAIN
 		if format == nil {
 			return cli.Usagef("profile print: the client must be java, librdkafka or franz-go, not %q", args[0])
 		}
-		t, err := cli.ChooseTarget("", *name)
+		t, err := cli.ChooseTarget(*name, cmd.ErrOrStderr())
 		if err != nil {
 			return err
 		}
 		if t.File == "" {
 			return cli.Usagef("no profile is current: name one with --profile, or run 'highwater profile create'")
 		}
-		s, err := cli.LoadSettings(t.File)
+		s, err := t.Settings()
 		if err != nil {
 			return err
 		}
