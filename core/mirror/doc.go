@@ -57,7 +57,8 @@
 //	      leader epoch of the batch before it. The queue has no gaps, so the log is a prefix of the source's.
 //	MI-2  Offsets are skipped only before the first copied record, if compaction at the source cannot have removed a
 //	      tombstone or marker among them, or if the operator allows it for deleted ones.
-//	MI-3  A copied group offset is not above the committed end of its partition. (by construction)
+//	MI-3  A copied group offset is not above the committed end of its partition, and has the source's metadata only
+//	      if it equals the source's offset. (by construction)
 //	MI-4  A mirror promotes itself only after a complete round without problems, and only if the source's logs and
 //	      offsets stayed the same for its quiet period, and the target has all of them.
 //	MI-5  The Manager sends only requests that the I/O layer can execute. A stream has at most one fetch in flight,

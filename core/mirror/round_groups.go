@@ -180,10 +180,13 @@ func (s *groupSync) buildCommit(id event.GroupID, topics []event.TopicOffsets) (
 				continue
 			}
 			checkpoint := r.checkpoints[event.TP{Topic: local.ID, Partition: source.Partition}]
-			if offset, ok := offsetToCopy(source.Offset, &checkpoint); ok {
-				addOffset(commit, local.Name, source.Partition, offset, source.Metadata)
-				sum += digest(local.ID, source.Partition, offset, source.Metadata)
+			offset, ok := offsetToCopy(source.Offset, &checkpoint)
+			if !ok {
+				continue
 			}
+			text := metadataToCopy(&source, offset)
+			addOffset(commit, local.Name, source.Partition, offset, text)
+			sum += digest(local.ID, source.Partition, offset, text)
 		}
 	}
 	return commit, sum
@@ -198,6 +201,18 @@ func offsetToCopy(source int64, c *Checkpoint) (offset int64, ok bool) {
 	// Until the first offset of the copy is fixed, c.End is not a position in the source's log.
 	hasPosition := source == 0 || source > 0 && c.Started
 	return offset, hasPosition && c.State != Stopped
+}
+
+// metadataToCopy returns the metadata to commit with offset, the copy of source (MI-3). Metadata can be relative to its
+// offset: a consumer that lists there which later records it has finished would skip others after a change.
+func metadataToCopy(source *event.PartitionOffset, offset int64) string {
+	if mutant.Enabled(mutant.MirrorKeepsMetadata) {
+		return source.Metadata
+	}
+	if offset != source.Offset {
+		return ""
+	}
+	return source.Metadata
 }
 
 func (r *round) onGroupCommitted(id event.GroupID, reply *event.GroupReply, failure string) {

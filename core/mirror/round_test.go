@@ -54,3 +54,19 @@ func TestSyncGroups_DelaysAPromotionIfAGroupMayBeMissing(t *testing.T) {
 		}
 	}
 }
+
+func TestBuildCommit_KeepsMetadataOnlyWithItsOffset(t *testing.T) {
+	topic := &metadata.Topic{Name: "t", ID: event.UUID{1}}
+	r := newRound(&link{manager: &Manager{out: &event.Buf{}}})
+	r.checkpoints = map[event.TP]Checkpoint{{Topic: topic.ID}: {End: 4, Started: true}}
+	step := &groupSync{round: r, copies: map[string]*metadata.Topic{"t": topic}}
+	for offset, want := range map[int64]string{3: "finished", 4: "finished", 5: ""} {
+		commit, _ := step.buildCommit("g", []event.TopicOffsets{{
+			MetadataTopic: event.MetadataTopic{Name: "t"},
+			Partitions:    []event.PartitionOffset{{Offset: offset, Metadata: "finished"}},
+		}})
+		if got := commit.Topics[0].Partitions[0]; got.Metadata != want {
+			t.Errorf("got %+v for offset %d in a copy that ends at 4, want the metadata %q", got, offset, want)
+		}
+	}
+}

@@ -357,6 +357,7 @@ const (
 	MirrorSkipsDeleted      // a mirror skips records that the source has deleted
 	MirrorMissesTombstones  // a mirror continues although the source may have removed tombstones
 	MirrorOffsetsUnclamped  // a group offset is copied before the records that it follows
+	MirrorKeepsMetadata     // a lowered group offset keeps the metadata of the source's
 	MirrorRewindsLocal      // a copied offset replaces a local consumer's later one
 	MirrorPromotesEarly     // a promotion does not wait for the records
 	MirrorLeavesOpen        // a forced promotion leaves transactions open

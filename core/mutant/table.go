@@ -361,6 +361,7 @@ func All() []Info {
 		{MirrorSkipsDeleted, "mirror-skips-deleted", Simulator, "mirror"},
 		{MirrorMissesTombstones, "mirror-misses-tombstones", Simulator, "mirror"},
 		{MirrorOffsetsUnclamped, "mirror-offsets-unclamped", Simulator, "mirror"},
+		{MirrorKeepsMetadata, "mirror-keeps-metadata", Simulator, "mirror"},
 		{MirrorRewindsLocal, "mirror-rewinds-local", Simulator, "mirror"},
 		{MirrorPromotesEarly, "mirror-promotes-early", Simulator, "mirror"},
 		{MirrorLeavesOpen, "mirror-leaves-open", Simulator, "mirror"},

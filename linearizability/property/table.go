@@ -625,8 +625,9 @@ var table = []Property{
 	{Name: MirrorReadOnly, KillsMutants: true,
 		Statement: "A mirrored topic, its origin and the group of its mirror reject clients' changes."},
 	{Name: MirrorOffsets, KillsMutants: true,
-		Statement: "A copied group offset is not beyond the copy. It is stored unless it would move a local " +
-			"consumer back, a member subscribes to the topic, or the mirror has changed since it was read."},
+		Statement: "A copied group offset is not beyond the copy, and never has the metadata of another offset. " +
+			"It is stored unless it would move a local consumer back, a member subscribes to the topic, or the " +
+			"mirror has changed since it was read."},
 	{Name: PromotionComplete, KillsMutants: true,
 		Statement: "After a promotion without force, the target has the source's records, offsets, partitions and " +
 			"configs, and has deleted the records that the source has."},

@@ -341,9 +341,12 @@ func (x *restoration) commitOffsets(ctx context.Context, mirror *restoreMirror) 
 			len(topic.Partitions) < offsetsPerRequest {
 			o := offsets[0]
 			offsets = offsets[1:]
+			offset := t.replays[o.Partition].Clamp(o.Offset)
+			if offset != o.Offset { // Metadata can be relative to its offset.
+				o.Metadata = nil
+			}
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{
-				Partition: o.Partition, Offset: t.replays[o.Partition].Clamp(o.Offset), LeaderEpoch: -1,
-				Metadata: new(string(o.Metadata)),
+				Partition: o.Partition, Offset: offset, LeaderEpoch: -1, Metadata: new(string(o.Metadata)),
 			})
 		}
 		req := kmsg.NewPtrOffsetCommitRequest()

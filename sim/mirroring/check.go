@@ -314,6 +314,10 @@ func (a *actor) checkOffsets() {
 		if !found {
 			continue
 		}
+		if hasForeignMetadata(o) {
+			a.fail(property.MirrorOffsets, "%s: the group's offset %d has the metadata of offset %s", at, o.Offset,
+				o.Metadata)
+		}
 		latest := ask[*event.ListOffsetsReply](a, a.target, a.target.leader(at.topic, at.partition), &event.ListOffsets{
 			Partitions: []event.ListOffsetsPartition{
 				{Name: at.topic, Partition: at.partition, CurrentEpoch: -1, Timestamp: event.TimestampLatest},

@@ -3,6 +3,7 @@ package mirroring
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -75,9 +76,17 @@ func ask[R event.Body](a *actor, c *cluster, node int, req event.Body) (reply R)
 	return reply
 }
 
-// commit commits an offset of a group without members, and reports whether that was acknowledged.
+// commit commits an offset of a group without members, and reports whether that was acknowledged. The metadata names
+// the offset.
 func (a *actor) commit(c *cluster, group string, at place, offset int64) bool {
-	return a.commitOffset(c, group, at.topic, event.PartitionOffset{Partition: at.partition, Offset: offset})
+	return a.commitOffset(c, group, at.topic, event.PartitionOffset{
+		Partition: at.partition, Offset: offset, Metadata: strconv.FormatInt(offset, 10),
+	})
+}
+
+// hasForeignMetadata reports whether o, which stems from commit, has the metadata of another offset.
+func hasForeignMetadata(o event.PartitionOffset) bool {
+	return o.Metadata != "" && o.Metadata != strconv.FormatInt(o.Offset, 10)
 }
 
 func (a *actor) commitOffset(c *cluster, group, topic string, offset event.PartitionOffset) bool {

@@ -384,6 +384,8 @@ func (s *standby) checkConverged(a *actor, at place, divergence int64) {
 			return at.String() + " cannot be read"
 		case offsets[at].Offset > divergence:
 			return fmt.Sprintf("%s diverges at offset %d, but a group is at %d", at, divergence, offsets[at].Offset)
+		case hasForeignMetadata(offsets[at]):
+			return fmt.Sprintf("%s: a group has the metadata of another offset: %+v", at, offsets[at])
 		case got.end != want.end || got.stable != got.end:
 			return fmt.Sprintf("%s ends at offset %d and is stable up to %d, but the standby's ends at %d: %+v", at,
 				got.end, got.stable, want.end, a.offsets(a.target, metadata.MirrorGroupPrefix+failbackName)[at])

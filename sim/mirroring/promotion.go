@@ -201,6 +201,9 @@ func (o *operator) checkGroups() {
 			ends := o.sourceEnds() // a copy also has what was appended during the promotion, such as a marker
 			for _, at := range o.places(o.source) {
 				source, committed := want[at]
+				if got[at].Offset != source.Offset {
+					source.Metadata = "" // It belongs to the source's offset.
+				}
 				if end := o.reached[at]; committed && id != movedGroup && id != lateGroup && end > 0 &&
 					(got[at].Offset < min(source.Offset, end) ||
 						got[at].Offset > min(source.Offset, max(end, ends[at])) ||

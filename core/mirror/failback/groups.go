@@ -15,6 +15,9 @@ import (
 // Rewind moves a group's offset back to the point of divergence, or to its offset at the source if that is lower.
 // Otherwise the group would skip the records that replace those that it has read, or those whose results are discarded,
 // because a mirror never lowers an offset that was committed locally.
+//
+// It also removes the offset's metadata, in which a consumer can list the later records that it has finished. To equals
+// From if only that is needed, because the metadata may describe discarded records.
 type Rewind struct {
 	Group string `json:"group"`
 	// Share is set for a share group. Its offset is the start offset, and it also forgets the acknowledgements and
@@ -25,7 +28,7 @@ type Rewind struct {
 	From      int64  `json:"from"`
 	To        int64  `json:"to"`
 
-	metadata string
+	metadata string // only a recommit keeps it
 }
 
 // findRewinds adds the local groups whose progress depends on discarded records to the plan.
@@ -194,12 +197,11 @@ func (x *examination) examineGroup(id string) error {
 			if found {
 				to = min(to, offset)
 			}
-			r := Rewind{
-				Group: id, Topic: t.Name, Partition: o.Partition, From: o.Offset, To: to, metadata: o.Metadata,
-			}
-			if to < o.Offset {
+			r := Rewind{Group: id, Topic: t.Name, Partition: o.Partition, From: o.Offset, To: to}
+			if to < o.Offset || o.Metadata != "" && p.End > p.Divergence {
 				x.plan.Rewinds = append(x.plan.Rewinds, r)
 			} else if !found && to > 0 && x.request.SelectsGroup(id) {
+				r.metadata = o.Metadata
 				x.plan.recommits = append(x.plan.recommits, r)
 			}
 		}

@@ -122,3 +122,40 @@ func TestExamineGroup_CommitsEveryOffsetThatTheSourceLacks(t *testing.T) {
 		}
 	}
 }
+
+// groupCluster has one offset of a group in partition t-0, which a commit replaces.
+type groupCluster struct{ offset event.PartitionOffset }
+
+func (c *groupCluster) Call(_ event.NodeID, req event.Body) event.MirrorResult {
+	switch req := req.(type) {
+	case *event.OffsetCommit:
+		c.offset = req.Topics[0].Partitions[0]
+		return event.MirrorResult{Reply: &event.GroupReply{Items: []event.Code{event.CodeNone}}}
+	default:
+		return event.MirrorResult{Reply: &event.OffsetFetchReply{Topics: []event.TopicOffsets{{
+			MetadataTopic: event.MetadataTopic{Name: "t"}, Partitions: []event.PartitionOffset{c.offset},
+		}}}}
+	}
+}
+
+func TestRewind_KeepsMetadataOnlyIfOffsetAndRecordsStay(t *testing.T) {
+	for _, tc := range []struct {
+		local, source, end int64
+		want               string
+	}{{8, -1, 9, ""}, {4, 3, 5, ""}, {4, 4, 9, ""}, {4, -1, 9, ""}, {4, 4, 5, "finished"}, {4, -1, 5, "finished"}} {
+		local := &groupCluster{event.PartitionOffset{Offset: tc.local, Metadata: "finished"}}
+		x := &examination{
+			request: &Request{
+				Local: local, Source: offsetCluster(tc.source), SelectsGroup: func(string) bool { return true },
+			},
+			topics: map[string]*Topic{"t": {Partitions: []Partition{{Divergence: 5, End: tc.end}}}},
+		}
+		err := x.examineGroup("g")
+		for _, r := range append(x.plan.Rewinds, x.plan.recommits...) {
+			err = errors.Join(err, r.apply(local))
+		}
+		if err != nil || local.offset.Metadata != tc.want {
+			t.Errorf("%+v: got %+v and the error %v", tc, local.offset, err)
+		}
+	}
+}

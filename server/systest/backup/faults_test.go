@@ -199,6 +199,23 @@ func TestUntil(t *testing.T) {
 	c.wantOffset("billing", "orders", 6)
 }
 
+// Metadata can be relative to its offset, so an offset that the restore lowers loses it.
+func TestRestore_DropsTheMetadataOfALoweredOffset(t *testing.T) {
+	t.Parallel()
+	dir, c := t.TempDir(), start(t, 1)
+	c.CreateTopic(t, "orders", 1)
+	c.write(&kgo.Record{Topic: "orders"})
+	c.commit("within", "orders", 1)
+	c.commit("beyond", "orders", 5)
+	c.run(0, "backup create --to file://"+dir)
+	c.run(0, "backup restore orders --from file://"+dir+" --as copy")
+	c.wantOffset("within", "copy", 1)
+	got, _ := target.Value(c.admin.FetchOffsets(target.Deadline(t, timeout), "beyond")).Lookup("copy", 0)
+	if got.At != 1 || got.Metadata != "" {
+		t.Errorf("got %+v, want offset 1 without metadata", got.Offset)
+	}
+}
+
 // Interruptions, a second backup at once, damage and a newer format give precise errors, and leave the rest valid.
 func TestFaults(t *testing.T) {
 	t.Parallel()

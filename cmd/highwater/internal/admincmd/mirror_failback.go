@@ -202,6 +202,8 @@ func printFailback(w io.Writer, plan *failback.Plan) {
 		format := "rewind group %s in %s-%d from offset %d to %d"
 		if r.Share {
 			format = "rewind share group %s in %s-%d from offset %d to %d, and forget its later acknowledgements"
+		} else if r.To == r.From {
+			format = "remove the metadata of group %s in %s-%d, which stays at offset %[5]d"
 		}
 		notes = append(notes, fmt.Sprintf(format, r.Group, r.Topic, r.Partition, r.From, r.To))
 	}
