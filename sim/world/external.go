@@ -45,7 +45,6 @@ type External struct {
 	*World
 	cfg      ExternalConfig
 	conns    []*Conn
-	dials    uint64
 	minISR   map[event.TP]int // see lowestMinISR; never iterated
 	keys     map[string]bool  // see KeyUsed; never iterated
 	topics   map[string]int32 // see HadPartition; never iterated
@@ -62,7 +61,7 @@ func NewExternal(cfg ExternalConfig) *External {
 	network := fault.NetTime{Min: 100 * us, Tail: 100 * us, Buffer: connBuffer}
 	plan := &fault.Plan{Header: fault.Header{
 		Seed: cfg.Seed, Label: fault.LabelSurvive, Nodes: len(cfg.Addrs), Turn: 64, Net: network, PeerNet: network,
-		WallMs: cfg.WallMs - int64(settleTime/event.Millisecond), // so that SetWall moves the clock forward
+		WallMs: max(0, cfg.WallMs-int64(settleTime/event.Millisecond)), // so that SetWall moves the clock forward
 		Disk:   fault.DiskTime{Read: 50 * us, Write: 50 * us, Flush: 300 * us, TailRatio: 50},
 		Store:  fault.Store{IndexInterval: externalIndexInterval},
 		Topics: []fault.Topic{{Replicas: int16(len(cfg.Addrs))}}, // stands for the topics that clients create
@@ -70,7 +69,7 @@ func NewExternal(cfg ExternalConfig) *External {
 	if cfg.Header != nil {
 		wallMs := plan.Header.WallMs
 		plan.Header = *cfg.Header
-		plan.Header.WallMs = max(0, wallMs)
+		plan.Header.WallMs = wallMs
 	}
 	if cfg.Shape != nil {
 		cfg.Shape.describe(&plan.Header)

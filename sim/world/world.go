@@ -60,6 +60,8 @@ type Options struct {
 
 // World is the state of a running simulation.
 type World struct {
+	dials uint64 // the connections that External.Dial has opened
+
 	plan   *fault.Plan
 	hooks  Hooks
 	trace  trace.Trace
