@@ -226,8 +226,8 @@ func (b *catalog) findChecks(path string, f *ast.File) {
 }
 
 // checkerPackages matches the packages that report violated properties.
-const checkerPackages = "cmd/highwater/internal/simtool linearizability/check sim/check sim/coordinators " +
-	"sim/mirroring sim/mirroring/model sim/operator sim/reference sim/world"
+const checkerPackages = "cmd/highwater/internal/simtool linearizability/check sim/check sim/check/* sim/cluster " +
+	"sim/scenario sim/scenario/* sim/world"
 
 // findReporters records the properties that a file of a checker refers to.
 func (b *catalog) findReporters(path string, f *ast.File) {

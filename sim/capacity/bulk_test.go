@@ -28,11 +28,11 @@ func TestBulk(t *testing.T) {
 }
 
 // bulk prepares the given amount of data on broker a. start makes the broker send it.
-type bulk func(c *cluster, bytes int64) (start func())
+type bulk func(c *testCluster, bytes int64) (start func())
 
 // beside measures writes for d, once the bulk traffic has run for half as long.
-func beside(prepare bulk, bytes int64, d event.Time) func(*cluster) {
-	return func(c *cluster) {
+func beside(prepare bulk, bytes int64, d event.Time) func(*testCluster) {
+	return func(c *testCluster) {
 		start, leader := prepare(c, bytes), &c.Host(c.a).Link
 		c.topic("orders", on(2, c.a, c.b, c.c))
 		w := load.Writes{Rate: leader.Rate / 4, Clients: 6}
@@ -58,7 +58,7 @@ func beside(prepare bulk, bytes int64, d event.Time) func(*cluster) {
 }
 
 func history(consumers int) bulk {
-	return func(c *cluster, bytes int64) func() {
+	return func(c *testCluster, bytes int64) func() {
 		c.topic("old", on(2, c.a, c.b, c.c))
 		c.fill("old", bytes)
 		return func() { c.read(load.Reads{Topic: "old", Clients: consumers, History: true}) }
@@ -66,11 +66,11 @@ func history(consumers int) bulk {
 }
 
 // fanOut has consumers at the end of the log that ask for four times the link.
-func fanOut(c *cluster, _ int64) func() {
+func fanOut(c *testCluster, _ int64) func() {
 	return func() { c.read(load.Reads{Topic: "orders", Clients: 16}) }
 }
 
-func catchUp(c *cluster, bytes int64) func() {
+func catchUp(c *testCluster, bytes int64) func() {
 	c.topic("old", on(4, c.a, 3, 4), "min.insync.replicas=1")
 	c.Crash(3, false, 0)
 	c.Crash(4, false, 0)
@@ -84,7 +84,7 @@ func catchUp(c *cluster, bytes int64) func() {
 
 // catchUpOnSlowDisks delays all commits for a reason that bulk traffic has no part in. A replica that has fallen behind
 // must still gain on its leader.
-func catchUpOnSlowDisks(c *cluster) {
+func catchUpOnSlowDisks(c *testCluster) {
 	c.topic("orders", on(1, c.b, c.c, c.a))
 	quiet := c.writeQuietly(on(4, c.b, c.c, c.a))
 	writes := c.write(load.Writes{Rate: 600 * kB, Record: 20 * kB})
@@ -110,7 +110,7 @@ func catchUpOnSlowDisks(c *cluster) {
 // catchUpOnASlowLink has a replica that can never catch up, because its partition grows faster than its link carries.
 // Its broker must be demoted although it has the most work, and its copies must then yield to the partitions that need
 // it for their minimum ISR.
-func catchUpOnASlowLink(c *cluster) {
+func catchUpOnASlowLink(c *testCluster) {
 	c.topic("orders", append(on(2, c.b, c.c, c.a), on(2, c.c, c.b, c.a)...))
 	c.topic("pair", append(on(2, c.b, c.a), on(2, c.c, c.a)...), "min.insync.replicas=2")
 	writes := c.write(load.Writes{Rate: 3 * mB, Buffer: 8 * mB})
@@ -126,7 +126,7 @@ func catchUpOnASlowLink(c *cluster) {
 	c.wantBlamed(c.a)
 }
 
-func reassignment(c *cluster, bytes int64) func() {
+func reassignment(c *testCluster, bytes int64) func() {
 	c.topic("old", on(4, c.a, c.b, c.c))
 	c.fill("old", bytes)
 	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: "old"}
@@ -142,7 +142,7 @@ func reassignment(c *cluster, bytes int64) func() {
 	}
 }
 
-func uploads(c *cluster, bytes int64) func() {
+func uploads(c *testCluster, bytes int64) func() {
 	c.topic("old", on(4, c.a, c.b, c.c), "segment.bytes=8388608")
 	c.fill("old", bytes)
 	return func() {

@@ -18,10 +18,11 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/net/admission"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/load"
 	"github.com/highwater-log/highwater/sim/resource"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 var (
@@ -48,7 +49,7 @@ type scenario struct {
 	name  string
 	size  testsize.Size
 	setup setup
-	run   func(c *cluster)
+	run   func(c *testCluster)
 }
 
 // setup describes a cluster. Each broker has two shards, and the first three vote.
@@ -62,9 +63,9 @@ type setup struct {
 	tiered   bool
 }
 
-// cluster is a running scenario.
-type cluster struct {
-	*world.External
+// testCluster is a running scenario.
+type testCluster struct {
+	*cluster.Cluster
 	t      *testing.T
 	load   *load.Load
 	meters []namedMeter
@@ -89,18 +90,20 @@ func runScenarios(t *testing.T, scenarios []scenario) {
 	}
 }
 
-func newCluster(t *testing.T, s setup) *cluster {
-	config := world.ExternalConfig{Header: s.header(), WallMs: 1_700_000_000_000, Benchmark: s.brokerConfig}
+func newCluster(t *testing.T, s setup) *testCluster {
+	config := s.clusterConfig()
 	if *steps {
 		config.Trace = os.Stdout
 	}
-	c := &cluster{External: world.NewExternal(config), t: t, missed: t.Errorf}
-	c.load = c.NewLoad()
-	for node := range config.Header.Nodes {
+	c := &testCluster{Cluster: cluster.New(config), t: t, missed: t.Errorf}
+	c.Attach(check.Budgets(config.Budgets, c.NodeCount()))
+	c.Launch()
+	c.load = load.New(c.Cluster)
+	for node := range c.NodeCount() {
 		if _, leads := c.Leads(node); leads {
 			c.a, c.b, c.c = (node+1)%3, (node+2)%3, node
 		}
-		for other := range config.Header.Nodes {
+		for other := range c.NodeCount() {
 			if s.zones > 0 && node%s.zones == other%s.zones {
 				c.Host(node).Paths[other].Delay = 0
 			}
@@ -111,13 +114,15 @@ func newCluster(t *testing.T, s setup) *cluster {
 	return c
 }
 
-func (s setup) header() *fault.Header {
+// clusterConfig returns a cluster for a load of empty records. Its disks are sparse, and it has no digest.
+func (s setup) clusterConfig() cluster.Config {
 	nodes, network := cmp.Or(s.brokers, 3), fault.NetTime{Min: 20 * us, Tail: 20 * us}
-	return &fault.Header{
-		Seed: *seed, Label: fault.LabelSurvive, Nodes: nodes, Voters: 3, Racks: s.zones, Shards: 2, LogDirs: s.twoDisks,
-		Turn: 64, MessageDelay: 20 * us, Net: network, PeerNet: network, Topics: []fault.Topic{{Replicas: 3}},
-		Disk: fault.DiskTime{Read: 50 * us, Write: 50 * us, Flush: 200 * us},
-		Tier: &fault.TierLimits{Latency: 10 * ms},
+	config := cluster.Config{
+		Seed: *seed, Broker: s.brokerConfig, WallMs: cluster.WallBefore(1_700_000_000_000), LogDirs: s.twoDisks,
+		Turn: 64, MessageDelay: 20 * us, Net: network, PeerNet: network, SparseDisks: true, NoDigest: true,
+		Faults: cluster.Expectations{ForceElections: true, Replicated: true}, DialPrincipal: event.UserPrefix + "load",
+		Disk:        fault.DiskTime{Read: 50 * us, Write: 50 * us, Flush: 200 * us},
+		ObjectStore: &fault.TierLimits{Latency: 10 * ms},
 		Budgets: &fault.Budgets{
 			Free: admission.UnreservedBytes, Receive: memory / 20, Requests: memory / 20, Responses: memory / 10,
 		},
@@ -127,15 +132,26 @@ func (s setup) header() *fault.Header {
 			Delays: slices.Repeat([]event.Time{cmp.Or(s.rtt, 2*ms) / 2}, nodes),
 		},
 	}
+	for node := range nodes {
+		n := cluster.NodeConfig{Voter: node < 3, Shards: []int{2}}
+		if s.zones > 0 {
+			n.Rack = fmt.Sprint("rack-", node%s.zones)
+		}
+		if s.twoDisks {
+			n.Devices = 2
+		}
+		config.Nodes = append(config.Nodes, n)
+	}
+	return config
 }
 
 // brokerConfig returns what the server derives from its memory budget, with a smaller read cache.
-func (s setup) brokerConfig(seed uint64) broker.Config {
-	source := rand.New(seed)
+func (s setup) brokerConfig(start cluster.Start) broker.Config {
+	source := rand.New(start.Seed)
 	c := broker.Production(source)
 	c.Replicas, c.MaxResponseBytes, c.TierBytes = 3, memory/10, memory/100*6
 	c.Shards[0].TailBytes, c.Shards[0].CacheBytes = memory/50, 8<<20
-	c.SetShards(2, source)
+	c.SetShards(start.Shards, source)
 	c.SetJournalBytes(memory / 8)
 	c.SetRetainAge(broker.RetainAge)
 	if s.tiered {
@@ -147,14 +163,14 @@ func (s setup) brokerConfig(seed uint64) broker.Config {
 }
 
 // advance runs the cluster and its load for d.
-func (c *cluster) advance(d event.Time) {
+func (c *testCluster) advance(d event.Time) {
 	c.t.Helper()
 	for end := c.Now() + d; c.Now() < end; {
 		before := c.Now()
 		c.AdvanceTo(min(c.Next(), c.load.Next(), end))
 		c.load.Step()
 		if before/event.LoadInterval != c.Now()/event.LoadInterval {
-			c.ReportDiskSpace()
+			c.ReportAmpleSpace()
 		}
 		if checker, text := c.Failure(); checker != "" {
 			c.t.Fatalf("%s: %s", checker, text)
@@ -166,10 +182,10 @@ func (c *cluster) advance(d event.Time) {
 }
 
 // describe returns the traffic of each link so far, and each partition's leader and ISR.
-func (c *cluster) describe() string {
+func (c *testCluster) describe() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d s: MB out/in", c.Now()/second)
-	for node := range c.Plan().Header.Nodes {
+	for node := range c.NodeCount() {
 		l := &c.Host(node).Link
 		fmt.Fprintf(&text, " %.1f/%.1f", float64(l.Sent())/mB, float64(l.Received())/mB)
 	}
@@ -183,13 +199,13 @@ func (c *cluster) describe() string {
 }
 
 // measure runs for d, and prints the figures of that period. The meters keep them until the cluster runs again.
-func (c *cluster) measure(period string, d event.Time) {
+func (c *testCluster) measure(period string, d event.Time) {
 	c.t.Helper()
 	c.measureUntil(period, d, func() bool { return false })
 }
 
 // measureUntil is like measure, but ends early once done returns true. It returns the time taken.
-func (c *cluster) measureUntil(period string, limit event.Time, done func() bool) (took event.Time) {
+func (c *testCluster) measureUntil(period string, limit event.Time, done func() bool) (took event.Time) {
 	c.t.Helper()
 	c.load.ResetMeters()
 	for ; took < limit && !done(); took += 100 * ms {
@@ -202,13 +218,13 @@ func (c *cluster) measureUntil(period string, limit event.Time, done func() bool
 }
 
 // request sends req to the first controller while the load continues.
-func (c *cluster) request(req kmsg.Request) kmsg.Response {
+func (c *testCluster) request(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
 	exchange := c.Begin(c.c, "", req)
 	for end := c.Now() + 30*second; !exchange.Done() && c.Now() < end; {
 		c.advance(ms)
 	}
-	response := exchange.Response(req)
+	response := exchange.Response()
 	if response == nil {
 		c.t.Fatalf("%T got no response", req)
 	}
@@ -230,7 +246,7 @@ func spread(count int) [][]int32 {
 }
 
 // topic creates a topic. Each config is KEY=VALUE.
-func (c *cluster) topic(name string, partitions [][]int32, configs ...string) {
+func (c *testCluster) topic(name string, partitions [][]int32, configs ...string) {
 	c.t.Helper()
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for i, replicas := range partitions {
@@ -248,7 +264,7 @@ func (c *cluster) topic(name string, partitions [][]int32, configs ...string) {
 	c.advance(second)
 }
 
-func (c *cluster) requireSuccess(what string, code int16) {
+func (c *testCluster) requireSuccess(what string, code int16) {
 	c.t.Helper()
 	if code != 0 {
 		c.t.Fatalf("%s failed with %v", what, event.Code(code))
@@ -256,14 +272,14 @@ func (c *cluster) requireSuccess(what string, code int16) {
 }
 
 // write starts producers, by default of the topic "orders".
-func (c *cluster) write(w load.Writes) *load.Producers {
+func (c *testCluster) write(w load.Writes) *load.Producers {
 	w.Topic = cmp.Or(w.Topic, "orders")
 	p := c.load.Produce(w)
 	c.meters = append(c.meters, namedMeter{"writes to " + w.Topic, p.Meter})
 	return p
 }
 
-func (c *cluster) read(r load.Reads) *load.Consumers {
+func (c *testCluster) read(r load.Reads) *load.Consumers {
 	consumers := c.load.Consume(r)
 	c.meters = append(c.meters, namedMeter{"reads of " + r.Topic, consumers.Meter})
 	return consumers
@@ -271,7 +287,7 @@ func (c *cluster) read(r load.Reads) *load.Consumers {
 
 // fill writes to a topic at a rate that one leader can replicate. Faster links for this purpose would mislead brokers
 // that estimate their bandwidth.
-func (c *cluster) fill(topic string, bytes int64) {
+func (c *testCluster) fill(topic string, bytes int64) {
 	c.t.Helper()
 	rate := c.Host(c.a).Link.Rate * 4 / 10
 	p := c.load.Produce(load.Writes{Topic: topic, Rate: rate, Record: 100 * kB, Buffer: int(bytes)})
@@ -285,8 +301,8 @@ func (c *cluster) fill(topic string, bytes int64) {
 }
 
 // changePaths changes both directions between a broker and all others.
-func (c *cluster) changePaths(node int, change func(*resource.Path)) {
-	for other := range c.Plan().Header.Nodes {
+func (c *testCluster) changePaths(node int, change func(*resource.Path)) {
+	for other := range c.NodeCount() {
 		if other != node {
 			change(&c.Host(node).Paths[other])
 			change(&c.Host(other).Paths[node])
@@ -295,7 +311,7 @@ func (c *cluster) changePaths(node int, change func(*resource.Path)) {
 }
 
 // inSync returns a function that reports whether all replicas of a topic are in the ISR.
-func (c *cluster) inSync(topic string) func() bool {
+func (c *testCluster) inSync(topic string) func() bool {
 	return func() bool {
 		for p := range c.Ledger().Image().TopicNamed(topic).Partitions() {
 			if len(p.ISR) < len(p.Replicas) {
@@ -307,7 +323,7 @@ func (c *cluster) inSync(topic string) func() bool {
 }
 
 // wantRate requires at least the given percentage of a rate.
-func (c *cluster) wantRate(what string, got, percent, of int64) {
+func (c *testCluster) wantRate(what string, got, percent, of int64) {
 	c.t.Helper()
 	report := c.t.Logf
 	if got*100 < percent*of {
@@ -317,7 +333,7 @@ func (c *cluster) wantRate(what string, got, percent, of int64) {
 		float64(percent)/100)
 }
 
-func (c *cluster) wantUnder(what string, got, limit event.Time) {
+func (c *testCluster) wantUnder(what string, got, limit event.Time) {
 	c.t.Helper()
 	if got >= limit {
 		c.missed("MISSED: %s is %d ms, want under %d ms", what, got/ms, limit/ms)
@@ -325,7 +341,7 @@ func (c *cluster) wantUnder(what string, got, limit event.Time) {
 }
 
 // wantStable requires that the last period has shown no sign of a failure.
-func (c *cluster) wantStable(writes ...*load.Producers) {
+func (c *testCluster) wantStable(writes ...*load.Producers) {
 	c.t.Helper()
 	for _, w := range writes {
 		if f := w.Figures(); f.Shrinks+f.LeaderMoves+f.Fencings+f.Rejected > 0 || f.BelowMinISR > 0 {

@@ -15,31 +15,32 @@ func TestDegraded(t *testing.T) {
 	runScenarios(t, []scenario{
 		{"mtu-black-hole", testsize.Short, setup{}, blackHole},
 		{"slow-follower-sets-the-pace", testsize.Short, setup{}, slowFollower},
-		{"slow-leader-keeps-leading", testsize.Short, setup{}, degraded(func(c *cluster) { c.slowDown(c.a) })},
+		{"slow-leader-keeps-leading", testsize.Short, setup{}, degraded(func(c *testCluster) { c.slowDown(c.a) })},
 		{"stalled-disk-stops-heartbeats", testsize.Short, setup{brokers: 4, twoDisks: true}, stalledDisk},
 		{"pausing-broker-regains-leadership", testsize.Short, setup{}, recurringPause},
-		{"slow-controller", testsize.Nightly, setup{}, degraded(func(c *cluster) { c.slowDown(c.c) })},
-		{"slow-disk", testsize.Nightly, setup{}, degraded(func(c *cluster) { c.Host(c.a).Disks[0].Rate = 1500 * kB })},
-		{"slow-processor", testsize.Nightly, setup{}, degraded(func(c *cluster) { c.Host(c.a).StepTime = 3 * ms })},
+		{"slow-controller", testsize.Nightly, setup{}, degraded(func(c *testCluster) { c.slowDown(c.c) })},
+		{"slow-disk", testsize.Nightly, setup{},
+			degraded(func(c *testCluster) { c.Host(c.a).Disks[0].Rate = 1500 * kB })},
+		{"slow-processor", testsize.Nightly, setup{}, degraded(func(c *testCluster) { c.Host(c.a).StepTime = 3 * ms })},
 		{"loss-of-2-percent", testsize.Nightly, setup{}, degraded(lossy(2))},
 		{"loss-of-15-percent", testsize.Nightly, setup{}, degraded(lossy(15))},
 		{"all-slow", testsize.CI, setup{}, allSlow},
 		{"busiest-leader-is-slow", testsize.CI, setup{}, unevenLoad(false)},
 		{"all-slow-under-uneven-load", testsize.CI, setup{}, unevenLoad(true)},
 		{"bursts-after-overload", testsize.CI, setup{}, burstsAfterOverload},
-		{"30-brokers", testsize.Nightly, thirtyBrokers, degraded(func(c *cluster) { c.slowDown(7) })},
+		{"30-brokers", testsize.Nightly, thirtyBrokers, degraded(func(c *testCluster) { c.slowDown(7) })},
 	})
 }
 
-func (c *cluster) slowDown(node int) { c.Host(node).Link.Rate /= 10 }
+func (c *testCluster) slowDown(node int) { c.Host(node).Link.Rate /= 10 }
 
-func lossy(percent int) func(*cluster) {
-	return func(c *cluster) { c.changePaths(c.a, func(p *resource.Path) { p.Loss = percent * 10_000 }) }
+func lossy(percent int) func(*testCluster) {
+	return func(c *testCluster) { c.changePaths(c.a, func(p *resource.Path) { p.Loss = percent * 10_000 }) }
 }
 
 // degraded injects a lasting fault under a quarter of the load that the cluster can carry.
-func degraded(inject func(*cluster)) func(*cluster) {
-	return func(c *cluster) {
+func degraded(inject func(*testCluster)) func(*testCluster) {
+	return func(c *testCluster) {
 		partitions, limit := c.everywhere(4)
 		c.topic("orders", partitions)
 		writes := c.write(load.Writes{Rate: limit / 4, Clients: 2})
@@ -54,7 +55,7 @@ func degraded(inject func(*cluster)) func(*cluster) {
 	}
 }
 
-func slowFollower(c *cluster) {
+func slowFollower(c *testCluster) {
 	c.topic("orders", append(on(1, c.b, c.c, c.a), on(1, c.c, c.b, c.a)...))
 	writes := c.write(load.Writes{Rate: 3 * mB, Buffer: 8 * mB})
 	c.measure("before", 4*second)
@@ -65,7 +66,7 @@ func slowFollower(c *cluster) {
 }
 
 // allSlow leaves no broker to blame.
-func allSlow(c *cluster) {
+func allSlow(c *testCluster) {
 	c.topic("orders", spread(2))
 	writes := c.write(load.Writes{Rate: 3 * mB, Clients: 2})
 	c.measure("before", 4*second)
@@ -79,8 +80,8 @@ func allSlow(c *cluster) {
 
 // unevenLoad slows down the leader of two thirds of the writes, or all brokers. That leader stays the busiest in both
 // cases, but is to blame only in the first.
-func unevenLoad(all bool) func(*cluster) {
-	return func(c *cluster) {
+func unevenLoad(all bool) func(*testCluster) {
+	return func(c *testCluster) {
 		c.topic("orders", slices.Concat(on(4, c.a, c.b, c.c), on(1, c.b, c.c, c.a), on(1, c.c, c.b, c.a)))
 		writes := c.write(load.Writes{Rate: 3 * mB, Buffer: 8 * mB})
 		c.measure("before", 20*second)
@@ -101,7 +102,7 @@ func unevenLoad(all bool) func(*cluster) {
 }
 
 // burstsAfterOverload has a healthy leader whose throughput falls, although each burst still fills its link.
-func burstsAfterOverload(c *cluster) {
+func burstsAfterOverload(c *testCluster) {
 	for node := range 3 {
 		c.Host(node).Link.Rate = link / 4 // A burst then takes as long as writes on a degraded link.
 	}
@@ -119,7 +120,7 @@ func burstsAfterOverload(c *cluster) {
 	c.wantBlamed()
 }
 
-func blackHole(c *cluster) {
+func blackHole(c *testCluster) {
 	c.topic("orders", spread(1))
 	writes := c.write(load.Writes{Rate: 500 * kB})
 	c.measure("before", 4*second)
@@ -129,7 +130,7 @@ func blackHole(c *cluster) {
 }
 
 // stalledDisk stalls the metadata disk of a broker without a vote, and writes to a partition on its other disk.
-func stalledDisk(c *cluster) {
+func stalledDisk(c *testCluster) {
 	const victim = 3
 	var healthy string
 	for i := 0; i < 16 && healthy == ""; i++ {
@@ -154,7 +155,7 @@ func stalledDisk(c *cluster) {
 	c.wantUnder("the longest stall of a new producer", late.Figures().Stall, 2*second)
 }
 
-func recurringPause(c *cluster) {
+func recurringPause(c *testCluster) {
 	c.topic("orders", spread(1))
 	writes := c.write(load.Writes{Rate: 4 * kB, Record: 200})
 	c.measure("before", 4*second)

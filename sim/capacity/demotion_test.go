@@ -17,41 +17,41 @@ type demotionCase struct {
 	size  testsize.Size
 	setup setup
 	// strike injects the fault, and runs until the verdict is due.
-	strike func(c *cluster, victim int)
+	strike func(c *testCluster, victim int)
 	blamed bool
 }
 
 var demotionCases = []demotionCase{
-	{"slow-link", testsize.Short, setup{}, func(c *cluster, victim int) {
+	{"slow-link", testsize.Short, setup{}, func(c *testCluster, victim int) {
 		c.slowDown(victim)
 		c.measure("fault", 30*second)
 	}, true},
-	{"slow-since-start", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+	{"slow-since-start", testsize.Nightly, setup{}, func(c *testCluster, victim int) {
 		c.Restart(victim, second)
 		c.measure("restart", 2*second)
 		c.slowDown(victim)
 		c.measure("fault", 35*second)
 	}, true},
-	{"lossy-link", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+	{"lossy-link", testsize.Nightly, setup{}, func(c *testCluster, victim int) {
 		c.changePaths(victim, func(p *resource.Path) { p.Loss = 150_000 })
 		c.measure("fault", 35*second)
 	}, true},
-	{"black-hole", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+	{"black-hole", testsize.Nightly, setup{}, func(c *testCluster, victim int) {
 		c.changePaths(victim, func(p *resource.Path) { p.MTU = 1400 })
 		c.measure("fault", 9*second)
 	}, true},
-	{"pauses", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+	{"pauses", testsize.Nightly, setup{}, func(c *testCluster, victim int) {
 		for range 3 {
 			c.Pause(victim, 3*second)
 			c.measure("pause", 15*second)
 		}
 	}, true},
-	{"stalled-observer", testsize.Nightly, setup{brokers: 4, twoDisks: true}, func(c *cluster, victim int) {
+	{"stalled-observer", testsize.Nightly, setup{brokers: 4, twoDisks: true}, func(c *testCluster, victim int) {
 		c.Host(victim).Disks[0].StalledUntil = c.Now() + 3600*second
 		c.topic("other", on(1, c.a, c.b))
 		c.measure("fault", 10*second)
 	}, true},
-	{"busy-leader", testsize.Nightly, setup{brokers: 4}, func(c *cluster, victim int) {
+	{"busy-leader", testsize.Nightly, setup{brokers: 4}, func(c *testCluster, victim int) {
 		c.topic("all", spread(2))
 		c.write(load.Writes{Topic: "all", Rate: 2 * mB})
 		for follower := range 3 {
@@ -61,22 +61,22 @@ var demotionCases = []demotionCase{
 		}
 		c.measure("overload", 25*second)
 	}, false},
-	{"backlog-on-one-link", testsize.Nightly, setup{brokers: 4}, func(c *cluster, victim int) {
+	{"backlog-on-one-link", testsize.Nightly, setup{brokers: 4}, func(c *testCluster, victim int) {
 		c.topic("busy", slices.Concat(on(1, victim, 0, 1), on(1, victim, 1, 2), on(1, victim, 2, 0)))
 		c.write(load.Writes{Topic: "busy", Rate: 9 * mB, AcksOne: true})
 		c.measure("overload", 25*second)
 	}, false},
-	{"distance", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+	{"distance", testsize.Nightly, setup{}, func(c *testCluster, victim int) {
 		c.changePaths(victim, func(p *resource.Path) { p.Delay = 35 * ms })
 		c.measure("distant", 40*second)
 	}, false},
-	{"all-slow", testsize.Nightly, setup{}, func(c *cluster, _ int) {
+	{"all-slow", testsize.Nightly, setup{}, func(c *testCluster, _ int) {
 		for node := range 3 {
 			c.slowDown(node)
 		}
 		c.measure("fault", 60*second)
 	}, false},
-	{"restarts", testsize.Nightly, setup{}, func(c *cluster, victim int) {
+	{"restarts", testsize.Nightly, setup{}, func(c *testCluster, victim int) {
 		for range 4 {
 			c.Restart(victim, 2*second)
 			c.measure("restart", 8*second)
@@ -126,7 +126,7 @@ func (d demotionCase) run(t *testing.T, controller bool) error {
 
 const demotionLoad = 2 * mB
 
-func newLoadedCluster(t *testing.T, s setup) (*cluster, *load.Producers) {
+func newLoadedCluster(t *testing.T, s setup) (*testCluster, *load.Producers) {
 	c := newCluster(t, s)
 	c.topic("orders", spread(2))
 	writes := c.write(load.Writes{Rate: demotionLoad, Clients: 2})
@@ -135,9 +135,9 @@ func newLoadedCluster(t *testing.T, s setup) (*cluster, *load.Producers) {
 }
 
 // checkBlamed returns an error unless the status names exactly the given brokers, and they lead nothing.
-func (c *cluster) checkBlamed(want ...int) error {
+func (c *testCluster) checkBlamed(want ...int) error {
 	var named []int
-	for node := range c.Plan().Header.Nodes {
+	for node := range c.NodeCount() {
 		if _, leads := c.Leads(node); !leads {
 			continue
 		}
@@ -166,7 +166,7 @@ func (c *cluster) checkBlamed(want ...int) error {
 	return nil
 }
 
-func (c *cluster) wantBlamed(want ...int) {
+func (c *testCluster) wantBlamed(want ...int) {
 	c.t.Helper()
 	if err := c.checkBlamed(want...); err != nil {
 		c.missed("MISSED: %v", err)

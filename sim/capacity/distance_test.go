@@ -27,7 +27,7 @@ func TestDistance(t *testing.T) {
 	})
 }
 
-func distantFollower(c *cluster) {
+func distantFollower(c *testCluster) {
 	c.changePaths(c.a, func(p *resource.Path) { p.Delay = 35 * ms })
 	c.topic("orders", on(1, c.b, c.c, c.a))
 	writes := c.write(load.Writes{Rate: 40 * kB, Record: 200, Clients: 10})
@@ -38,7 +38,7 @@ func distantFollower(c *cluster) {
 	c.wantRejoin(20 * second)
 }
 
-func catchUpUnderLoad(c *cluster) {
+func catchUpUnderLoad(c *testCluster) {
 	c.topic("orders", on(1, c.b, c.c, c.a))
 	writes := c.write(load.Writes{Rate: 16 * mB, Record: 250 * kB, Batch: 1040 * kB, Clients: 4})
 	c.measure("before", 4*second)
@@ -48,7 +48,7 @@ func catchUpUnderLoad(c *cluster) {
 	c.wantRejoin(25 * second)
 }
 
-func catchUpRate(c *cluster) {
+func catchUpRate(c *testCluster) {
 	c.topic("orders", on(1, c.b, c.c, c.a))
 	c.Crash(c.a, false, 0)
 	c.advance(3 * second)
@@ -61,7 +61,7 @@ func catchUpRate(c *cluster) {
 }
 
 // copyRate runs until "orders" is in sync or the limit has passed, and returns the bytes per second that broker a got.
-func (c *cluster) copyRate(limit event.Time) int64 {
+func (c *testCluster) copyRate(limit event.Time) int64 {
 	c.t.Helper()
 	before := c.Host(c.a).Link.Received()
 	took := c.measureUntil("catch-up", limit, c.inSync("orders"))
@@ -71,7 +71,7 @@ func (c *cluster) copyRate(limit event.Time) int64 {
 	return (c.Host(c.a).Link.Received() - before) * 1000 / int64(took/ms)
 }
 
-func (c *cluster) wantRejoin(limit event.Time) {
+func (c *testCluster) wantRejoin(limit event.Time) {
 	c.t.Helper()
 	c.t.Logf("the follower copies %.2f MB/s", float64(c.copyRate(limit))/mB)
 	if !c.inSync("orders")() {
@@ -79,8 +79,8 @@ func (c *cluster) wantRejoin(limit event.Time) {
 	}
 }
 
-func steadyWrites(rtt event.Time) func(*cluster) {
-	return func(c *cluster) {
+func steadyWrites(rtt event.Time) func(*testCluster) {
+	return func(c *testCluster) {
 		c.topic("orders", on(1, c.a, c.b, c.c))
 		writes := c.write(load.Writes{Rate: 20 * kB, Record: 200, Clients: 20})
 		c.advance(3 * second)
@@ -89,11 +89,11 @@ func steadyWrites(rtt event.Time) func(*cluster) {
 	}
 }
 
-func onePartition(c *cluster)     { c.wantFullLink(on(1, c.a, c.b, c.c), link/2) }
-func twelvePartitions(c *cluster) { c.wantFullLink(spread(2), link) }
+func onePartition(c *testCluster)     { c.wantFullLink(on(1, c.a, c.b, c.c), link/2) }
+func twelvePartitions(c *testCluster) { c.wantFullLink(spread(2), link) }
 
 // wantFullLink keeps one second of data in flight.
-func (c *cluster) wantFullLink(partitions [][]int32, limit int64) {
+func (c *testCluster) wantFullLink(partitions [][]int32, limit int64) {
 	c.topic("orders", partitions)
 	writes := c.write(load.Writes{Rate: 2 * limit, Clients: 12, Buffer: int(limit / 12)})
 	c.advance(3 * second)

@@ -1,6 +1,6 @@
 // Package capacity tests goodput, delay and ISRs on simulated brokers whose links, disks and processors are finite.
 //
-//	scenario --> package load --> package world, with the server's sizes and timeouts --> package resource
+//	scenario --> package load --> package cluster, with the server's sizes and timeouts --> package resource
 //
 // It has only tests. Each scenario prints its figures, which are simulated and the same on every machine:
 //

@@ -38,7 +38,7 @@ func TestMutants_AreFoundByDemotions(t *testing.T) {
 }
 
 func TestMutants_MissTargets(t *testing.T) {
-	scenarios := map[mutant.ID]func(*cluster){
+	scenarios := map[mutant.ID]func(*testCluster){
 		mutant.CopiesNeverGain:      catchUpOnSlowDisks,
 		mutant.DemotedCopiesCompete: catchUpOnASlowLink,
 		mutant.PeakWorkForgotten:    unevenLoad(false),

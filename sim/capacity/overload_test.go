@@ -31,8 +31,8 @@ var thirtyBrokers = setup{brokers: 30, zones: 3, link: 40 * mbit}
 
 // everywhere returns count partitions for each broker to lead, with a replica in each of three zones, and the most that
 // they can commit in bytes per second.
-func (c *cluster) everywhere(count int) (partitions [][]int32, limit int64) {
-	n := c.Plan().Header.Nodes
+func (c *testCluster) everywhere(count int) (partitions [][]int32, limit int64) {
+	n := c.NodeCount()
 	for round := range count {
 		for leader := range n {
 			next, last := (leader+1+3*round)%n, (leader+2+6*round)%n
@@ -54,12 +54,12 @@ func librdkafka(clients int, rate int64) load.Writes {
 }
 
 // writeQuietly makes ten small writes a second to a topic of its own.
-func (c *cluster) writeQuietly(partitions [][]int32) *load.Producers {
+func (c *testCluster) writeQuietly(partitions [][]int32) *load.Producers {
 	c.topic("quiet", partitions)
 	return c.write(load.Writes{Topic: "quiet", Record: 200, Rate: 2 * kB})
 }
 
-func (c *cluster) wantOnlySlower(writes, quiet *load.Producers, limit int64) {
+func (c *testCluster) wantOnlySlower(writes, quiet *load.Producers, limit int64) {
 	c.t.Helper()
 	c.wantRate("goodput", writes.Figures().Rate, 80, limit)
 	c.wantUnder("the quiet topic's p99", quiet.Figures().P99, 2*second)
@@ -67,8 +67,8 @@ func (c *cluster) wantOnlySlower(writes, quiet *load.Producers, limit int64) {
 }
 
 // burst offers twice the limit for d, and then half of it.
-func burst(d event.Time) func(*cluster) {
-	return func(c *cluster) {
+func burst(d event.Time) func(*testCluster) {
+	return func(c *testCluster) {
 		c.topic("orders", spread(2))
 		quiet, writes := c.writeQuietly(spread(1)), c.write(librdkafka(6, 6*mB))
 		c.measure("before", 2*second)
@@ -83,8 +83,8 @@ func burst(d event.Time) func(*cluster) {
 }
 
 // overload offers all brokers twice their limit, and measures for d.
-func overload(d event.Time, w load.Writes) func(*cluster) {
-	return func(c *cluster) {
+func overload(d event.Time, w load.Writes) func(*testCluster) {
+	return func(c *testCluster) {
 		partitions, limit := c.everywhere(4)
 		c.topic("orders", partitions)
 		w.Rate = 2 * limit
@@ -98,7 +98,7 @@ func overload(d event.Time, w load.Writes) func(*cluster) {
 
 // manyProducers has so many connections that one request of each is several seconds of a leader's limit. The quiet
 // topic's p99 then misses its target of 2 s, so it is only printed.
-func manyProducers(c *cluster) {
+func manyProducers(c *testCluster) {
 	partitions, limit := c.everywhere(4)
 	c.topic("orders", partitions)
 	quiet, writes := c.writeQuietly(partitions[:6]), c.write(load.Writes{Clients: 20, Rate: 2 * limit})
@@ -109,7 +109,7 @@ func manyProducers(c *cluster) {
 	c.wantStable(writes, quiet)
 }
 
-func busyDisks(c *cluster) {
+func busyDisks(c *testCluster) {
 	c.topic("orders", spread(2))
 	writes := c.write(load.Writes{Rate: 3 * mB, Record: 100 * kB, Clients: 8, Buffer: 12 * mB})
 	c.measure("before", 4*second)
@@ -119,7 +119,7 @@ func busyDisks(c *cluster) {
 	c.wantStable(writes)
 }
 
-func acksOneBurst(c *cluster) {
+func acksOneBurst(c *testCluster) {
 	c.topic("orders", on(2, c.a, c.b, c.c))
 	writes := c.write(load.Writes{Rate: 2 * mB, Record: 100 * kB, AcksOne: true})
 	reads := c.read(load.Reads{Topic: "orders"})
@@ -133,7 +133,7 @@ func acksOneBurst(c *cluster) {
 }
 
 // greedyAndModest has two connections to the same partitions, of which one asks for less than half of the limit.
-func greedyAndModest(c *cluster) {
+func greedyAndModest(c *testCluster) {
 	c.topic("orders", on(2, c.a, c.b, c.c))
 	greedy, modest := c.write(librdkafka(1, link)), c.write(load.Writes{Rate: mB})
 	c.measure("start", 4*second)
@@ -145,7 +145,7 @@ func greedyAndModest(c *cluster) {
 }
 
 // historyUnderOverload has consumers of history on a leader that is offered twice its limit.
-func historyUnderOverload(c *cluster) {
+func historyUnderOverload(c *testCluster) {
 	c.topic("old", on(2, c.a, c.b, c.c))
 	c.fill("old", 10*mB)
 	c.topic("orders", on(2, c.a, c.b, c.c))

@@ -2,29 +2,31 @@ package check
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // This file connects hooks to the checkers whose methods take only the values they need, and so can be tested without
-// a world. The other checkers have their attach function in their own file.
+// a cluster. The other checkers have their attach function in their own file.
 
-func attachResources(r *run) world.Hooks {
+func attachResources(r *run) cluster.Hooks {
 	c := &resourceChecker{}
-	return world.Hooks{
+	return cluster.Hooks{
 		Observer: internalWrites{onBatch: func(batch []byte) {
 			c.largestBatch = max(c.largestBatch, int64(len(batch)))
 		}},
-		OnEvent: func(w *world.World, node int, ev *event.Event) {
-			report(w, c.onEvent(w, &r.plan.Header.Store, node, ev))
+		OnEvent: func(cl *cluster.Cluster, node int, ev *event.Event) {
+			report(cl, c.onEvent(cl, &r.header.Store, node, ev))
 		},
-		OnEffect: func(_ *world.World, node int, e *event.Effect) { c.onEffect(node, e) },
+		OnEffect: func(_ *cluster.Cluster, node int, e *event.Effect) { c.onEffect(node, e) },
 	}
 }
 
 // internalWrites is an Observer of the batches that coordinators and the relay send to shards.
 type internalWrites struct {
-	world.NopObserver
+	cluster.NopObserver
 	onBatch func(batch []byte)
 }
 
@@ -41,51 +43,51 @@ func (o internalWrites) Stepped(ev *event.Event, _ []event.Effect) {
 	}
 }
 
-func attachTimeouts(r *run) world.Hooks {
-	nodes := make([]timeoutChecker, r.plan.Header.NodeCount())
-	return world.Hooks{
-		OnEvent: func(_ *world.World, node int, ev *event.Event) { nodes[node].onEvent(ev) },
-		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
-			report(w, nodes[node].onReply(id, req, reply))
+func attachTimeouts(r *run) cluster.Hooks {
+	nodes := make([]timeoutChecker, r.header.NodeCount())
+	return cluster.Hooks{
+		OnEvent: func(_ *cluster.Cluster, node int, ev *event.Event) { nodes[node].onEvent(ev) },
+		OnReply: func(cl *cluster.Cluster, node int, id event.RequestID, req, reply event.Body) {
+			report(cl, nodes[node].onReply(id, req, reply))
 		},
 	}
 }
 
-func attachGroups(*run) world.Hooks {
-	c := newGroupChecker()
-	return world.Hooks{
+func attachGroups(r *run) cluster.Hooks {
+	c := newGroupChecker(r.header)
+	return cluster.Hooks{
 		Observer: c, OnEvent: c.onEvent,
-		OnReply: func(w *world.World, node int, _ event.RequestID, req, reply event.Body) {
-			c.onReply(w, node, req, reply)
+		OnReply: func(cl *cluster.Cluster, node int, _ event.RequestID, req, reply event.Body) {
+			c.onReply(cl, node, req, reply)
 		},
-		OnEnd: func(w *world.World, _ *world.Result) { c.onEnd(w) },
+		OnEnd: func(cl *cluster.Cluster) { c.onEnd(cl, r.clients.Groups) },
 	}
 }
 
 // attachConfigs uses one checker per node, because metadata reaches nodes at different times.
-func attachConfigs(r *run) world.Hooks {
-	nodes := make([]configChecker, r.plan.Header.NodeCount())
+func attachConfigs(r *run) cluster.Hooks {
+	nodes := make([]configChecker, r.header.NodeCount())
 	var names topicNames
 	for at := range nodes {
 		nodes[at].names = &names
 	}
-	return world.Hooks{
-		OnStepped: func(w *world.World, _ int) {
-			for _, name := range names.vacated(w.Ledger().Image()) {
+	return cluster.Hooks{
+		OnStepped: func(cl *cluster.Cluster, _ int) {
+			for _, name := range names.vacated(cl.Ledger().Image()) {
 				for at := range nodes {
 					nodes[at].onVacated(name)
 				}
 			}
 		},
-		OnBoot: func(_ *world.World, node int) { nodes[node].onBoot() },
-		OnEffect: func(_ *world.World, node int, e *event.Effect) {
+		OnBoot: func(_ *cluster.Cluster, node int) { nodes[node].onBoot() },
+		OnEffect: func(_ *cluster.Cluster, node int, e *event.Effect) {
 			if forward, ok := e.Body.(*event.Forward); ok {
 				if req, ok := forward.Request.(*event.AlterConfigs); ok {
 					nodes[node].onForward(req)
 				}
 			}
 		},
-		OnEvent: func(_ *world.World, node int, ev *event.Event) {
+		OnEvent: func(_ *cluster.Cluster, node int, ev *event.Event) {
 			switch ev.Kind {
 			case event.KindConnClosed:
 				nodes[node].onConnClosed(ev.RequestID.Conn)
@@ -93,8 +95,8 @@ func attachConfigs(r *run) world.Hooks {
 				announceRequest(nodes, request{node, ev.RequestID}, ev.Body)
 			}
 		},
-		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
-			report(w, nodes[node].onReply(id, req, reply))
+		OnReply: func(cl *cluster.Cluster, node int, id event.RequestID, req, reply event.Body) {
+			report(cl, nodes[node].onReply(id, req, reply))
 			if altered, ok := reply.(*event.AlterConfigsReply); ok {
 				for at := range nodes {
 					nodes[at].onRemoteReply(request{node, id}, altered)
@@ -124,23 +126,23 @@ func announceRequest(nodes []configChecker, to request, body event.Body) {
 }
 
 // attachTopics uses one checker per node, because metadata reaches nodes at different times.
-func attachTopics(r *run) world.Hooks {
-	nodes := make([]topicChecker, r.plan.Header.NodeCount())
-	return world.Hooks{
-		OnBoot: func(w *world.World, node int) { nodes[node].onBoot(w.Ledger(), w.Shards(node)) },
-		OnRequest: func(w *world.World, node int, ev *event.Event) {
-			nodes[node].onRequest(w.Event(), ev.RequestID, ev.Body)
+func attachTopics(r *run) cluster.Hooks {
+	nodes := make([]topicChecker, r.header.NodeCount())
+	return cluster.Hooks{
+		OnBoot: func(cl *cluster.Cluster, node int) { nodes[node].onBoot(cl.Ledger(), cl.Shards(node)) },
+		OnRequest: func(cl *cluster.Cluster, node int, ev *event.Event) {
+			nodes[node].onRequest(cl.Event(), ev.RequestID, ev.Body)
 		},
-		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
-			report(w, nodes[node].onReply(w.Event(), id, req, reply), waiver.Of(waiver.Metadata))
+		OnReply: func(cl *cluster.Cluster, node int, id event.RequestID, req, reply event.Body) {
+			report(cl, nodes[node].onReply(cl.Event(), id, req, reply), waiver.Of(waiver.Metadata))
 		},
 	}
 }
 
-func attachIdempotence(*run) world.Hooks {
+func attachIdempotence(*run) cluster.Hooks {
 	c := &idempotenceChecker{}
-	return world.Hooks{
-		OnRequest: func(_ *world.World, _ int, ev *event.Event) {
+	return cluster.Hooks{
+		OnRequest: func(_ *cluster.Cluster, _ int, ev *event.Event) {
 			switch req := ev.Body.(type) {
 			case *event.Produce:
 				c.onProduce(req)
@@ -148,17 +150,17 @@ func attachIdempotence(*run) world.Hooks {
 				c.onDeleteTopics(req)
 			}
 		},
-		OnReply: onReplyTo(func(w *world.World, node int, req *event.Produce, reply *event.ProduceReply) violation {
-			c.now = w.Event()
-			return c.onReply(req, reply, func(p *event.ProducePartition, f violation, lost []waiver.Scope) bool {
-				t := topicOn(w, node, p.Name, p.ID)
+		OnReply: onReplyTo(func(cl *cluster.Cluster, node int, req *event.Produce, r *event.ProduceReply) violation {
+			c.now = cl.Event()
+			return c.onReply(req, r, func(p *event.ProducePartition, f violation, lost []waiver.Scope) bool {
+				t := external.TopicOn(cl, node, p.Name, p.ID)
 				if t == nil {
 					return false
 				}
 				for i := range lost {
 					lost[i] = lost[i].In(t.TP(p.Partition))
 				}
-				return report(w, f, lost...)
+				return report(cl, f, lost...)
 			})
 		}),
 	}
@@ -166,102 +168,105 @@ func attachIdempotence(*run) world.Hooks {
 
 // onReplyTo returns an OnReply hook that applies check to the requests and responses of its types.
 func onReplyTo[Request, Reply event.Body](
-	check func(w *world.World, node int, req Request, reply Reply) violation,
-) func(*world.World, int, event.RequestID, event.Body, event.Body) {
-	return func(w *world.World, node int, _ event.RequestID, anyRequest, anyReply event.Body) {
+	check func(cl *cluster.Cluster, node int, req Request, reply Reply) violation,
+) func(*cluster.Cluster, int, event.RequestID, event.Body, event.Body) {
+	return func(cl *cluster.Cluster, node int, _ event.RequestID, anyRequest, anyReply event.Body) {
 		req, isRequest := anyRequest.(Request)
 		reply, isReply := anyReply.(Reply)
 		if isRequest && isReply {
-			report(w, check(w, node, req, reply))
+			report(cl, check(cl, node, req, reply))
 		}
 	}
 }
 
-func attachQuorum(r *run) world.Hooks {
-	return world.Hooks{
-		OnStepped: func(w *world.World, node int) { report(w, r.quorum.onStepped(w, node)) },
-		OnStopped: r.quorum.onStopped,
-	}
+func attachQuorum(*run) cluster.Hooks { return new(external.Quorum).Hooks() }
+
+func attachReplicas(r *run) cluster.Hooks {
+	return external.NewReplicas().Hooks().Then(r.convergence.Hooks())
 }
 
-func attachReplicas(r *run) world.Hooks {
-	return newReplicaChecker().hooks().Then(world.Hooks{
-		OnHealed: r.convergence.onHealed, OnStopped: r.convergence.onStopped,
-	})
+func attachPlannedChanges(r *run) cluster.Hooks {
+	h := r.header
+	degrades := h.Capacity != nil && h.Capacity.Degradation != nil
+	// These scenarios disturb the brokers at times of their own.
+	return r.planned.Attach(h.Outage != nil || h.Healing != nil || h.Mirror != nil || degrades)
 }
 
-func attachFetchSize(*run) world.Hooks {
-	return world.Hooks{
-		OnReply: onReplyTo(func(_ *world.World, _ int, req *event.Fetch, reply *event.FetchReply) violation {
-			return checkFetchSize(req, reply)
+func attachBudgets(r *run) cluster.Hooks { return Budgets(r.header.Budgets, r.header.NodeCount()) }
+
+func attachFetchSize(*run) cluster.Hooks {
+	return cluster.Hooks{
+		OnReply: onReplyTo(func(_ *cluster.Cluster, _ int, req *event.Fetch, reply *event.FetchReply) violation {
+			return external.CheckFetchSize(req, reply)
 		}),
 	}
 }
 
-func attachProducerState(*run) world.Hooks {
-	return world.Hooks{OnStepped: onTouched(producerStateChecker{}.check)}
+func attachProducerState(r *run) cluster.Hooks {
+	c := producerStateChecker{expiryMs: r.header.ProducerExpiryMs, compared: map[*ledger.Replica]comparedLog{}}
+	return cluster.Hooks{OnStepped: external.OnTouched(c.check)}
 }
 
-func attachCompaction(r *run) world.Hooks {
+func attachCompaction(r *run) cluster.Hooks {
 	c := r.compaction
-	return world.Hooks{OnAppend: c.onAppend, OnReply: onReplyTo(c.onFetch), OnStopped: c.onStopped}
+	return cluster.Hooks{OnAppend: c.onAppend, OnReply: onReplyTo(c.onFetch), OnStopped: c.onStopped}
 }
 
 // attachRecovery recovers copies of the disk at every boot, and compares what successive boots find.
-func attachRecovery(r *run) world.Hooks {
-	if !r.opt.Recovery {
-		return world.Hooks{}
+func attachRecovery(r *run) cluster.Hooks {
+	if r.opt.NoRecovery {
+		return cluster.Hooks{}
 	}
-	recovery, restarts := &recoveryChecker{}, &restartChecker{}
-	return world.Hooks{
+	recovery, restarts := &recoveryChecker{wallMs: r.header.WallMs}, &restartChecker{}
+	return cluster.Hooks{
 		Observer: internalWrites{onBatch: func(batch []byte) {
 			if restarts.current != nil {
 				restarts.onBatch(restarts.current.bootEvent, batch) // only the incarnation matters
 			}
 		}},
-		OnEvent: func(w *world.World, _ int, ev *event.Event) {
+		OnEvent: func(cl *cluster.Cluster, _ int, ev *event.Event) {
 			if req, ok := ev.Body.(*event.Produce); ok && ev.Kind == event.KindRequest {
-				restarts.onProduce(w.Event(), req)
+				restarts.onProduce(cl.Event(), req)
 			}
 			if req, ok := ev.Body.(*event.DeleteTopics); ok {
 				restarts.deleting = append(restarts.deleting, req.Topics...)
 			}
 		},
-		OnBoot: func(w *world.World, node int) {
-			restarts.ledger = deletionsIn(w.Ledger())
-			found, failure := recovery.check(w, node)
+		OnBoot: func(cl *cluster.Cluster, node int) {
+			restarts.ledger = deletionsIn(cl.Ledger())
+			found, failure := recovery.check(cl, node)
 			if failure == (violation{}) {
-				failure = restarts.onBoot(w.Event(), found)
+				failure = restarts.onBoot(cl.Event(), found)
 			}
-			report(w, failure, staleFiles(w, node))
+			report(cl, failure, staleFiles(cl, node))
 		},
-		OnRecovered: func(*world.World, int) { restarts.onRecovered() },
+		OnRecovered: func(*cluster.Cluster, int) { restarts.onRecovered() },
 	}
 }
 
-func attachHistory(r *run) world.Hooks {
+func attachHistory(r *run) cluster.Hooks {
 	r.terms = leaderTerms{}
-	return world.Hooks{OnChange: r.terms.onChange, OnEnd: r.checkClients}
+	return cluster.Hooks{OnChange: r.terms.onChange, OnEnd: r.checkClients}
 }
 
 // checkClients checks the history of the plain producers, consumers and admins.
-func (r *run) checkClients(w *world.World, result *world.Result) {
-	h := &r.plan.Header
-	ops := withoutTransactions(h, result.History)
+func (r *run) checkClients(cl *cluster.Cluster) {
+	h := r.header
+	ops := withoutTransactions(h, r.clients.History)
 	r.compaction.fillGaps(ops)
 	c := historyChecker{
-		header: h, partitions: w.Ledger().Partitions(), report: reporterOf(w), halted: result.HaltReason != "",
-		search: r.opt.SearchWindows, stable: r.convergence.stable, compacted: r.compaction.partitions,
+		header: h, partitions: cl.Ledger().Partitions(), report: reporterOf(cl), halted: cl.HaltReason() != "",
+		search: !r.opt.NoSearch, stable: r.convergence.KeptFirstLeader, compacted: r.compaction.partitions,
 		terms: r.terms, planned: r.planned,
 	}
 	healed := h.NodeCount() > 1 && !c.halted
 	if healed {
-		c.leaderless = checkLeaders(w)
+		c.leaderless = checkLeaders(cl)
 	}
 	c.check(ops)
-	result.Text += c.note
-	result.Reads, result.SearchedReads = countReads(ops), c.searchedReads
+	r.findings.Notes += c.note
+	r.findings.Reads, r.findings.SearchedReads = countReads(ops), c.searchedReads
 	if healed {
-		report(w, r.quorum.checkTopicOps(w, result))
+		report(cl, checkTopicOps(cl, r.clients.History, &r.findings.Notes))
 	}
 }

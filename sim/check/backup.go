@@ -12,34 +12,35 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/committed"
+	"github.com/highwater-log/highwater/sim/check/committed"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // untilsPerBackup is the number of earlier times to which each backup is also restored.
 const untilsPerBackup = 4
 
 // attachBackups replays every backup, whole and up to earlier times, and compares the result with the ledger.
-func attachBackups(r *run) world.Hooks {
+func attachBackups(r *run) cluster.Hooks {
 	h := committed.New()
-	return h.Hooks().Then(world.Hooks{
-		OnEnd: func(w *world.World, _ *world.Result) {
-			h.Build(w.Ledger())
+	return h.Hooks().Then(cluster.Hooks{
+		OnEnd: func(cl *cluster.Cluster) {
+			h.Build(cl.Ledger())
 			var earlier []*restore
-			for _, b := range w.Backups() {
-				earlier = append(earlier, checkBackup(w, h, b, earlier))
+			for _, b := range r.clients.Backups {
+				earlier = append(earlier, checkBackup(cl, h, b, earlier))
 			}
 		},
 	})
 }
 
 // checkBackup checks a backup, given the restores of those before it, and returns its own.
-func checkBackup(w *world.World, h *committed.History, b workload.Backup, earlier []*restore) *restore {
+func checkBackup(cl *cluster.Cluster, h *committed.History, b workload.Backup, earlier []*restore) *restore {
 	number := len(earlier) + 1
-	whole := &restore{w: w, history: h, backup: b, snapshot: b.Snapshot, name: fmt.Sprint("backup ", number)}
+	whole := &restore{cl: cl, history: h, backup: b, snapshot: b.Snapshot, name: fmt.Sprint("backup ", number)}
 	whole.check()
 	archive := backupArchive(append(slices.Clip(earlier), whole))
 	times := []int64{b.Snapshot.TimeMs - 1}
@@ -53,14 +54,14 @@ func checkBackup(w *world.World, h *committed.History, b workload.Backup, earlie
 		req := backup.Request{Backup: whole.name, UntilMs: &ms, Selects: func(string) bool { return true }}
 		chosen, err := backup.PlanRestore(archive, archive.headers(), req)
 		if err != nil {
-			w.Fail(property.BackupContent, whole.name+": "+err.Error())
+			cl.Fail(property.BackupContent, whole.name+": "+err.Error())
 			break
 		}
 		if chosen.Backups[0] != whole.name { // It is the time of an earlier backup, which has been checked.
 			continue
 		}
 		part := &restore{
-			w: w, history: h, backup: b, snapshot: chosen.Snapshot, whole: whole,
+			cl: cl, history: h, backup: b, snapshot: chosen.Snapshot, whole: whole,
 			name: fmt.Sprint(whole.name, " until ", ms),
 		}
 		part.check()
@@ -104,7 +105,7 @@ func (r *restore) checkIncludes(before *restore) {
 				continue
 			}
 			if has == nil {
-				r.w.Failf(property.BackupContent, "%s lacks %s, which %s has", r.name, log.Partition, before.name)
+				r.cl.Failf(property.BackupContent, "%s lacks %s, which %s has", r.name, log.Partition, before.name)
 				return
 			}
 			restored := map[int64]bool{}
@@ -113,7 +114,7 @@ func (r *restore) checkIncludes(before *restore) {
 			}
 			for _, rec := range had.visible {
 				if rec.Offset >= had.Start && !restored[rec.Offset] {
-					r.w.Failf(property.BackupContent, "%s lacks offset %d of %s, which %s has",
+					r.cl.Failf(property.BackupContent, "%s lacks offset %d of %s, which %s has",
 						r.name, rec.Offset, log.Partition, before.name)
 					return
 				}
@@ -124,7 +125,7 @@ func (r *restore) checkIncludes(before *restore) {
 
 // restore is the result of restoring one snapshot.
 type restore struct {
-	w        *world.World
+	cl       *cluster.Cluster
 	history  *committed.History
 	backup   workload.Backup
 	snapshot *backup.Snapshot
@@ -153,11 +154,11 @@ func (r *restore) read(c *backup.Chunk) ([]record.Batch, error) {
 // report reports a violation, which a loss in one of the logs or in the internal topics would explain.
 func (r *restore) report(name property.Name, logs []*committed.Log, format string, args ...any) {
 	const loss = waiver.Records | waiver.Damage
-	scopes := lossIn(r.w, loss, 0, metadata.OffsetsTopic, metadata.TransactionsTopic)
+	scopes := external.LossIn(r.cl, loss, 0, metadata.OffsetsTopic, metadata.TransactionsTopic)
 	for _, l := range logs {
 		scopes = append(scopes, waiver.Of(loss).In(l.Partition.TP))
 	}
-	report(r.w, violated(name, "%s: %s", r.name, fmt.Sprintf(format, args...)), scopes...)
+	report(r.cl, violated(name, "%s: %s", r.name, fmt.Sprintf(format, args...)), scopes...)
 }
 
 func (r *restore) check() {
@@ -208,7 +209,7 @@ func (r *restore) replay(log *committed.Log, l *backup.Log) *restoredLog {
 	for i := range l.Chunks {
 		stored, err := r.read(&l.Chunks[i])
 		if err != nil {
-			r.w.Fail(property.BackupContent, r.name+": "+err.Error())
+			r.cl.Fail(property.BackupContent, r.name+": "+err.Error())
 		}
 		for _, b := range stored {
 			to.stored[b.BaseOffset()] = true
@@ -218,7 +219,7 @@ func (r *restore) replay(log *committed.Log, l *backup.Log) *restoredLog {
 	end, open := int64(0), map[int64][]committed.Record{}
 	for _, b := range append(batches, to.replay.Finish()...) {
 		if b.BaseOffset() != end {
-			r.w.Failf(property.BackupContent, "%s: %s continues at %d after %d",
+			r.cl.Failf(property.BackupContent, "%s: %s continues at %d after %d",
 				r.name, log.Partition, b.BaseOffset(), end)
 		}
 		end = b.NextOffset()

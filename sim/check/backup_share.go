@@ -5,7 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/committed"
+	"github.com/highwater-log/highwater/sim/check/committed"
 )
 
 // checkShareOffsets checks that each share group is restored with a start offset that it had in the cut, and with none

@@ -6,8 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // The promise of docs/operating/scaling.md holds from this many partitions per shard, with this excess in percent.
@@ -19,17 +18,17 @@ const (
 // balanceChecker checks the shares of the shards of a large cluster (shard-balance). It checks the assignment at the
 // end of the run, and the leaders once the first broker to fail has passed on its partitions.
 type balanceChecker struct {
-	header   *fault.Header
+	*run
 	image    *metadata.Image
 	failover bool // a broker with partitions has been inactive
 	ended    bool
 }
 
-func (c *balanceChecker) onStepped(w *world.World, _ int) {
-	im := w.Ledger().Image()
-	if im != nil && !c.ended && w.Phase() == "stop" {
+func (c *balanceChecker) onStepped(cl *cluster.Cluster, _ int) {
+	im := cl.Ledger().Image()
+	if im != nil && !c.ended && cl.Phase() == cluster.PhaseStop {
 		c.ended = true
-		c.checkAssignment(w, im)
+		c.checkAssignment(cl, im)
 	}
 	if im == c.image || im == nil || c.failover || im.TopicCount() == 0 {
 		return
@@ -42,25 +41,25 @@ func (c *balanceChecker) onStepped(w *world.World, _ int) {
 		}
 	}
 	c.failover = inactive > 0
-	if inactive == 1 && c.check(w, im, "leads", 1, func(p *metadata.Partition) []event.NodeID {
+	if inactive == 1 && c.check(cl, im, "leads", 1, func(p *metadata.Partition) []event.NodeID {
 		return []event.NodeID{p.Leader}
 	}) {
-		w.Hit("check/large-failover-balanced")
+		cl.Hit("check/large-failover-balanced")
 	}
 }
 
-func (c *balanceChecker) checkAssignment(w *world.World, im *metadata.Image) {
+func (c *balanceChecker) checkAssignment(cl *cluster.Cluster, im *metadata.Image) {
 	preferred := func(p *metadata.Partition) []event.NodeID { return p.Replicas[:1] }
-	c.check(w, im, "is the preferred leader of", 0, preferred)
+	c.check(cl, im, "is the preferred leader of", 0, preferred)
 	if c.header.NodeCount()%c.header.Racks == 0 { // Otherwise the brokers of the smaller racks store more.
-		c.check(w, im, "stores", 0, func(p *metadata.Partition) []event.NodeID { return p.Replicas })
+		c.check(cl, im, "stores", 0, func(p *metadata.Partition) []event.NodeID { return p.Replicas })
 	}
 }
 
 // check counts the partitions for which nodesOf returns a shard's broker, while some brokers are down. It reports
 // whether there were enough for the promise to apply.
 func (c *balanceChecker) check(
-	w *world.World, im *metadata.Image, verb string, down int, nodesOf func(*metadata.Partition) []event.NodeID,
+	cl *cluster.Cluster, im *metadata.Image, verb string, down int, nodesOf func(*metadata.Partition) []event.NodeID,
 ) bool {
 	shards := c.header.WorkerCount()
 	counts, partitions, total := make([]int, c.header.NodeCount()*shards), 0, 0
@@ -79,9 +78,9 @@ func (c *balanceChecker) check(
 		return false
 	}
 	most, limit := slices.Max(counts), total*(100+balanceExcess)/100/(len(counts)-down*shards)
-	w.NotePeak("partitions-per-shard", int64(most), int64(limit))
+	c.notePeak("partitions-per-shard", int64(most), int64(limit))
 	if at := slices.Index(counts, most); most > limit {
-		w.Failf(property.ShardBalance, "shard %d of broker %d %s %d partitions, expected at most %d of %d", at%shards,
+		cl.Failf(property.ShardBalance, "shard %d of broker %d %s %d partitions, expected at most %d of %d", at%shards,
 			at/shards, verb, most, limit, total)
 	}
 	return true

@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"syscall"
@@ -6,34 +6,31 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mutation"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// BenchmarkSeed measures the cost of one seed: with only the world's built-in checks, with the default checkers, and
-// with each expensive checker.
+// BenchmarkSeed measures the cost of one seed: without checkers, with the cheap ones, and with each expensive one.
 func BenchmarkSeed(b *testing.B) {
-	run := func(name string, checked bool, checkOpt Options) {
+	run := func(name string, opt world.Options) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			began := cpuTime()
 			for i := range b.N {
-				p := plan(b, uint64(i%100), "crash")
-				if checked {
-					Run(p, world.Options{}, checkOpt)
-				} else {
-					world.Run(p, world.Options{})
-				}
+				world.Run(plan(b, uint64(i%100), "crash"), opt)
 			}
 			b.ReportMetric(float64(cpuTime()-began)/float64(b.N)/1e6, "cpu-ms/seed")
 		})
 	}
-	run("world", false, Options{})
-	run("direct", true, Options{})
-	run("search", true, Options{SearchWindows: true})
-	run("recovery", true, Options{Recovery: true})
+	run("world", world.Options{NoCheckers: true})
+	run("direct", world.Options{Checks: check.Options{NoSearch: true, NoRecovery: true}})
+	run("search", world.Options{Checks: check.Options{NoRecovery: true}})
+	run("recovery", world.Options{Checks: check.Options{NoSearch: true}})
 }
 
 // cpuTime returns the CPU time of the process. Wall time is unreliable on a shared machine.
@@ -52,7 +49,7 @@ func BenchmarkCluster(b *testing.B) {
 			b.ReportAllocs()
 			began, events := cpuTime(), uint64(0)
 			for i := range b.N {
-				events += Sampled(plan(b, uint64(i), profile)).Events
+				events += mutation.Sampled(plan(b, uint64(i), profile)).Events
 			}
 			b.ReportMetric(float64(cpuTime()-began)/float64(b.N)/1e6, "cpu-ms/seed")
 			b.ReportMetric(float64(events)/float64(b.N), "events/seed")
@@ -74,7 +71,7 @@ func BenchmarkThreeBrokers(b *testing.B) {
 		}
 		p.Ops = workload.Generate(h, workload.Size{Produce: 300, Fetch: 180})
 		p.Faults = fault.Faults(h, profile, fault.Expected{Events: 8000, Writes: 60, Replies: 100, Messages: 300})
-		r := Sampled(p)
+		r := mutation.Sampled(p)
 		if r.Verdict != world.VerdictOK {
 			b.Fatal(r.Line(), r.Text)
 		}
@@ -91,8 +88,8 @@ func BenchmarkMixed(b *testing.B) {
 	began, arena := cpuTime(), disk.NewArena(256<<20)
 	for i := range b.N {
 		arena.Reset()
-		opt := world.Options{Probes: true, NoDigest: true, Arena: arena}
-		Run(plan(b, uint64(i), fault.Mixed), opt, Options{SearchWindows: true, Recovery: true})
+		p := plan(b, uint64(i), fault.Mixed)
+		world.Run(p, world.Options{Probes: true, NoDigest: true, Arena: arena, Scenarios: operator.For(p)})
 	}
 	b.ReportMetric(float64(cpuTime()-began)/float64(b.N)/1e6, "cpu-ms/seed")
 }

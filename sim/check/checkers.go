@@ -1,24 +1,20 @@
 package check
 
 import (
-	"fmt"
-	"slices"
-
-	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/coordinators"
+	"github.com/highwater-log/highwater/sim/check/coordinators"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/check/reference"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/reference"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // checkers lists every checker. Their hooks run in this order, which decides the verdict if one step violates several
 // properties.
 var checkers = []struct {
 	applies func(h *fault.Header) bool
-	attach  func(r *run) world.Hooks // creates the checker's state for one run
+	attach  func(r *run) cluster.Hooks // creates the checker's state for one run
 }{
 	{always, attachResources},
 	{always, attachTimeouts},
@@ -29,7 +25,7 @@ var checkers = []struct {
 	{always, attachIdempotence},
 	{func(h *fault.Header) bool { return h.NodeCount() > 1 }, attachQuorum},
 	{(*fault.Header).Replicated, attachReplicas},
-	{(*fault.Header).Replicated, func(r *run) world.Hooks { return r.planned.Attach(&r.plan.Header) }},
+	{(*fault.Header).Replicated, attachPlannedChanges},
 	{always, attachFetchSize},
 	{always, attachProducerState},
 	{always, attachCompaction},
@@ -41,7 +37,7 @@ var checkers = []struct {
 	// These two visit every file of a store.
 	{func(h *fault.Header) bool { return h.Large == nil }, attachPowerCuts},
 	{func(h *fault.Header) bool { return h.Large == nil }, attachObsoleteFiles},
-	{always, func(r *run) world.Hooks { return reference.New(r.plan.Header.NodeCount()).Hooks() }},
+	{always, func(r *run) cluster.Hooks { return reference.New(r.header).Hooks() }},
 	{func(h *fault.Header) bool { return h.Share != nil }, attachShare},
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTier},
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTierOwner},
@@ -53,76 +49,62 @@ var checkers = []struct {
 	{func(h *fault.Header) bool { return h.Large != nil }, attachLarge},
 	{func(h *fault.Header) bool { return h.Aged != nil }, attachLifetimes},
 	{func(h *fault.Header) bool { return h.Aged != nil }, attachGrowth},
-	{(*fault.Header).UsesCoordinators, func(r *run) world.Hooks { return coordinators.Hooks(&r.plan.Header) }},
+	{(*fault.Header).UsesCoordinators, func(r *run) cluster.Hooks { return coordinators.Hooks(r.header) }},
+	{func(h *fault.Header) bool { return h.Budgets != nil }, attachBudgets},
+	{always, func(r *run) cluster.Hooks { return external.Durability(r.minISR) }},
 }
 
 func always(*fault.Header) bool { return true }
 
 // run is what the checkers of one run share.
 type run struct {
-	plan *fault.Plan
-	opt  Options
+	header   *fault.Header
+	opt      Options
+	minISR   func(topic string) int // see external.Durability
+	clients  Clients                // set before the hooks OnEnd
+	findings Findings
+	notePeak func(kind string, value, limit int64)
 
 	// The check of the history needs the findings of these.
 	terms       leaderTerms
-	planned     world.PlannedChanges
-	quorum      quorumChecker
-	convergence convergenceChecker
+	planned     cluster.PlannedChanges
+	convergence external.Convergence
 	compaction  *compactionChecker
 }
 
-// attachCheckers returns the hooks of all checkers that apply to p. They serve one run.
-func attachCheckers(p *fault.Plan, opt Options) world.Hooks {
-	r := &run{plan: p, opt: opt, compaction: newCompactionChecker(p)}
-	var all []world.Hooks
+func newRun(p *fault.Plan, opt Options) *run {
+	r := &run{header: &p.Header, opt: opt, minISR: p.LowestMinInsync, compaction: newCompactionChecker(p)}
+	if !p.Header.Replicated() { // The run does not wait for the replicas that its clients add.
+		r.minISR = func(string) int { return 1 }
+	}
+	return r
+}
+
+// hooks returns the hooks of all checkers that apply.
+func (r *run) hooks() cluster.Hooks {
+	var all []cluster.Hooks
 	for _, c := range checkers {
-		if c.applies(&p.Header) {
+		if c.applies(r.header) {
 			all = append(all, c.attach(r))
 		}
 	}
-	return world.Combine(all...)
+	return cluster.Combine(all...)
 }
 
-// violation is the name of a property and a description of how it was violated. The zero value means no violation.
-type violation struct {
-	invariant property.Name
-	text      string
-}
+// violation, violated and report are the names under which this package uses those of package external.
+type violation = external.Violation
 
 func violated(name property.Name, format string, args ...any) violation {
-	return violation{name, fmt.Sprintf(format, args...)}
+	return external.Violated(name, format, args...)
 }
 
-// report reports f, if it is a violation, with the scopes in which a loss would explain it. It returns whether f was
-// waived.
-func report(w *world.World, f violation, scopes ...waiver.Scope) (waived bool) {
-	return f != (violation{}) && w.Report(f.invariant, f.text, scopes...)
+func report(cl *cluster.Cluster, f violation, scopes ...waiver.Scope) (waived bool) {
+	return external.Report(cl, f, scopes...)
 }
 
-// reporter is report for one world. Checkers take it so that they can be tested without one.
+// reporter is report for one cluster. Checkers take it so that they can be tested without one.
 type reporter func(f violation, scopes ...waiver.Scope) (waived bool)
 
-func reporterOf(w *world.World) reporter {
-	return func(f violation, scopes ...waiver.Scope) bool { return report(w, f, scopes...) }
-}
-
-// lossIn returns the scope of a loss in each partition of the named topics, from event number since until now.
-func lossIn(w *world.World, loss waiver.Loss, since uint64, topics ...string) (scopes []waiver.Scope) {
-	for _, p := range w.Ledger().Partitions() {
-		if slices.Contains(topics, p.Name) {
-			scopes = append(scopes, waiver.Of(loss).In(p.TP).During(since, w.Event()))
-		}
-	}
-	return scopes
-}
-
-// onTouched returns an OnStepped hook that calls check for each replica that the step has changed.
-func onTouched(check func(w *world.World, r *ledger.Replica, held *shard.ReplicaView)) func(*world.World, int) {
-	var held shard.ReplicaView
-	return func(w *world.World, _ int) {
-		for _, r := range w.Ledger().Touched() {
-			held, _ = w.Replica(r.Node, r.Partition.TP)
-			check(w, r, &held)
-		}
-	}
+func reporterOf(cl *cluster.Cluster) reporter {
+	return func(f violation, scopes ...waiver.Scope) bool { return report(cl, f, scopes...) }
 }

@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"cmp"
@@ -7,7 +7,12 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -51,11 +56,67 @@ func TestRun_EveryProfilePasses(t *testing.T) {
 			}
 			for n := range seeds {
 				seed := uint64(i)*seeds + n // equal seeds would give all profiles the same topics and sizes
-				r := Run(plan(t, seed, profile), world.Options{}, Options{SearchWindows: true, Recovery: true})
+				p := plan(t, seed, profile)
+				r := world.Run(p, world.Options{Scenarios: operator.For(p)})
 				if r.Verdict != world.VerdictOK || r.Text != "" {
 					t.Errorf("%s: %s", r.Line(), r.Text)
 				}
 			}
 		})
+	}
+}
+
+// Waivers must not make damage runs vacuous: at least a third of them must leave data to check.
+func TestDamageRuns_LeaveDataToCheck(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates at least 30 runs")
+	damaged, vacuous := 0, 0
+	for seed := uint64(1); damaged < 30; seed++ {
+		p, err := world.Generate(seed, "corruption")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := world.Run(p, world.Options{})
+		if !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
+			return f.DestroysData() && !slices.Contains(r.Stale, f.ID)
+		}) {
+			continue
+		}
+		damaged++
+		if !slices.ContainsFunc(r.History, func(op *history.Op) bool { return op.Final && len(op.Records) > 0 }) {
+			vacuous++
+		}
+	}
+	if vacuous > damaged*2/3 {
+		t.Errorf("%d of %d runs left no data to check, want at most two thirds", vacuous, damaged)
+	}
+}
+
+func TestRun_PreservesDigestAndCallerHooks(t *testing.T) {
+	var events, replies, boots, recovered, ends int
+	opt := world.Options{Hooks: cluster.Hooks{
+		OnEvent:     func(*cluster.Cluster, int, *event.Event) { events++ },
+		OnReply:     func(*cluster.Cluster, int, event.RequestID, event.Body, event.Body) { replies++ },
+		OnBoot:      func(*cluster.Cluster, int) { boots++ },
+		OnRecovered: func(*cluster.Cluster, int) { recovered++ },
+		OnEnd:       func(*cluster.Cluster) { ends++ },
+	}}
+	p := plan(t, 3, "")
+	plain := world.Run(p, world.Options{NoCheckers: true})
+	checked := world.Run(p, opt)
+	if plain.Digest != checked.Digest {
+		t.Fatalf("got digest %016x, want %016x as without checkers", checked.Digest, plain.Digest)
+	}
+	if events == 0 || replies == 0 || boots == 0 || recovered == 0 || ends != 1 {
+		t.Fatal("want all of the caller's hooks to run, got call counts", events, replies, boots, recovered, ends)
+	}
+}
+
+// The tests of package check cannot import package world, so they run their plans through these.
+func init() {
+	check.Generate = world.Generate
+	check.GenerateLarge = world.GenerateLarge
+	check.RunUnchecked = func(p *fault.Plan, hooks cluster.Hooks) (digest uint64, failure cluster.Violation) {
+		r := world.Run(p, world.Options{NoCheckers: true, Hooks: hooks})
+		return r.Digest, cluster.Violation{Checker: r.Checker, Text: r.Text}
 	}
 }

@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"slices"
@@ -7,7 +7,9 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -18,13 +20,29 @@ type activity map[string]bool
 // observe runs p, which must pass, and adds to a.
 func (a activity) observe(t *testing.T, p *fault.Plan) {
 	t.Helper()
-	r := Run(p, world.Options{Hooks: world.Hooks{OnReply: a.onReply, OnEnd: a.onEnd}}, Options{})
+	holder := &runHolder{}
+	r := world.Run(p, world.Options{Hooks: cluster.Hooks{OnReply: a.onReply}, Scenarios: []scenario.Scenario{holder}})
 	if r.Verdict != world.VerdictOK {
 		t.Fatalf("%s: %s", r.Line(), r.Text)
 	}
+	for _, c := range holder.run.Clients() {
+		a.noteGroups(c.GroupHistory())
+	}
+	a.noteTransactions(r.History)
 }
 
-func (a activity) onReply(_ *world.World, _ int, _ event.RequestID, _, reply event.Body) {
+// runHolder is a scenario that keeps its run.
+type runHolder struct {
+	scenario.Base
+	run *scenario.Run
+}
+
+func (h *runHolder) Attach(r *scenario.Run) cluster.Hooks {
+	h.run = r
+	return cluster.Hooks{}
+}
+
+func (a activity) onReply(_ *cluster.Cluster, _ int, _ event.RequestID, _, reply event.Body) {
 	if r, ok := reply.(*event.ShareFetchReply); ok {
 		for _, p := range r.Partitions {
 			if len(p.Acquired) > 0 {
@@ -34,13 +52,16 @@ func (a activity) onReply(_ *world.World, _ int, _ event.RequestID, _, reply eve
 	}
 }
 
-func (a activity) onEnd(w *world.World, r *world.Result) {
-	for _, op := range w.GroupHistory() {
+func (a activity) noteGroups(ops []workload.GroupOp) {
+	for _, op := range ops {
 		if op.Do == workload.DoCommit && op.Generation >= 0 && op.Return != 0 && !op.Rejected {
 			a["member commit"] = true
 		}
 	}
-	for _, op := range r.History {
+}
+
+func (a activity) noteTransactions(ops []*history.Op) {
+	for _, op := range ops {
 		if op.Final || len(op.Consumed) == 0 || op.Consumed[0].From == op.Consumed[0].To {
 			continue
 		}

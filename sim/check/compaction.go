@@ -7,16 +7,16 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/workload"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // compactionChecker checks compacted partitions against everything that their leaders appended.
@@ -129,7 +129,7 @@ func (c *compactionChecker) decode(b record.Batch) (list []keyedRecord, err erro
 }
 
 // onAppend records the keys of a batch that a leader appends.
-func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
+func (c *compactionChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
 	p, b, compacted := a.Replica.Partition, a.Data, a.Replica.Limits.Compacted
 	compactedLater := c.compactsScratch && p.Name == workload.ScratchTopic
 	if a.Replica.Role != replica.Leader || !compacted && !compactedLater {
@@ -147,7 +147,7 @@ func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
 	}
 	list, err := c.decode(b)
 	if err != nil {
-		w.Failf(property.CompactionSubsequence, "%s: appended an invalid batch at %d: %v", p, b.BaseOffset(), err)
+		cl.Failf(property.CompactionSubsequence, "%s: appended an invalid batch at %d: %v", p, b.BaseOffset(), err)
 	}
 	previous := h.last(a.Replica.Path)
 	for i := range list {
@@ -157,7 +157,7 @@ func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
 		h.byOffset[r.offset] = append(h.byOffset[r.offset], r)
 		h.latest[r.key] = max(h.latest[r.key], r.offset)
 		if r.keyless && compacted {
-			w.Failf(property.ProduceResponse, "%s is compacted, but its leader appends a record without a key at "+
+			cl.Failf(property.ProduceResponse, "%s is compacted, but its leader appends a record without a key at "+
 				"offset %d", p, r.offset)
 		}
 	}
@@ -240,7 +240,7 @@ func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 }
 
 // onFetch checks that a response skips only tombstones, markers and obsolete records (compacted-reads).
-func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, resp *event.FetchReply) violation {
+func (c *compactionChecker) onFetch(cl *cluster.Cluster, node int, req *event.Fetch, resp *event.FetchReply) violation {
 	about := resp.Named
 	if about == nil {
 		about = req.Partitions
@@ -250,7 +250,7 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 			continue
 		}
 		tp := event.TP{Topic: about[i].ID, Partition: about[i].Partition}
-		if t := w.Image(node).TopicNamed(about[i].Name); tp.Topic.IsZero() && t != nil {
+		if t := cl.Image(node).TopicNamed(about[i].Name); tp.Topic.IsZero() && t != nil {
 			tp.Topic = t.ID
 		} else if tp.Topic.IsZero() { // the topic was deleted after the records were read
 			tp.Topic = c.topicIDs[about[i].Name]
@@ -258,8 +258,8 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 		if h := c.partitions[tp]; h != nil {
 			data := slices.Concat(resp.Partitions[i].Records...)
 			end := resp.Partitions[i].HighWatermark
-			if f := c.checkResponse(h, data, about[i].Offset, end, w.Event()); f.text != "" {
-				f.text = fmt.Sprintf("fetch of %s from offset %d on node %d %s", tp, about[i].Offset, node, f.text)
+			if f := c.checkResponse(h, data, about[i].Offset, end, cl.Event()); f.Text != "" {
+				f.Text = fmt.Sprintf("fetch of %s from offset %d on node %d %s", tp, about[i].Offset, node, f.Text)
 				return f
 			}
 		}
@@ -271,7 +271,7 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from, end int64, now uint64) violation {
 	present, last, err := c.match(h, data, from)
 	if err != nil {
-		return violation{property.CompactionSubsequence, err.Error()}
+		return violation{Property: property.CompactionSubsequence, Text: err.Error()}
 	}
 	for b := record.Batch(data); len(b) > 0; b = b[b.Size():] {
 		if b.Count() == 0 && !h.endsCutLog(b) && !h.endsCopy(b, end) {
@@ -292,28 +292,16 @@ func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from, en
 }
 
 // onStopped checks the files of every complete replica that reports no damage.
-func (c *compactionChecker) onStopped(w *world.World) {
-	for _, p := range w.Ledger().Partitions() {
+func (c *compactionChecker) onStopped(cl *cluster.Cluster) {
+	for _, p := range cl.Ledger().Partitions() {
 		for _, r := range p.Replicas() {
 			h, node := c.partitions[p.TP], int(r.Node)
 			if h == nil || r.Log == nil || r.Damaged || r.Rewritten > r.End {
 				continue
 			}
-			reportLog(w, r, c.checkReplica(h, r, readLogFiles(w, node, p.TP, r.Log)))
+			reportLog(cl, r, c.checkReplica(h, r, external.ReadLogFiles(cl, node, p.TP, r.Log)))
 		}
 	}
-}
-
-// readLogFiles returns the contents of a partition's segment files, without most records below the log start offset,
-// which may be corrupt. A file that a clean stop should have removed shows up as repeated offsets.
-func readLogFiles(w *world.World, node int, tp event.TP, l *log.Log) (data []byte) {
-	for _, info := range w.Disk(node).Files() {
-		if f := info.File; f.Kind == event.FileSegment && f.TP() == tp {
-			data = append(data, world.SegmentImage(w.Disk(node), f)...)
-		}
-	}
-	_, pos := l.Locate(l.Start())
-	return data[min(pos, int64(len(data))):]
 }
 
 // checkReplica checks that replaying data gives each key the same value as replaying the history of r (latest-value),
@@ -321,13 +309,13 @@ func readLogFiles(w *world.World, node int, tp event.TP, l *log.Log) (data []byt
 func (c *compactionChecker) checkReplica(h *keyedHistory, r *ledger.Replica, data []byte) violation {
 	present, _, err := c.match(h, data, r.Start)
 	if err != nil {
-		return violation{property.CompactionSubsequence, err.Error()}
+		return violation{Property: property.CompactionSubsequence, Text: err.Error()}
 	}
 	if !r.Known || r.Start == r.End {
 		return violation{}
 	}
 	scan := c.newScan(r)
-	if f := scan.addAll(data); f.text != "" {
+	if f := scan.addAll(data); f.Text != "" {
 		return f
 	}
 	if first := record.Batch(data); len(first) == 0 || first.BaseOffset() > r.Start {

@@ -172,7 +172,7 @@ func (s *logScan) addAll(data []byte) violation {
 			return violated(property.CompactionSubsequence, "has a batch [%d, %d) of leader epoch %d after offset %d, "+
 				"which is not in its history", b.BaseOffset(), b.NextOffset(), b.LeaderEpoch(), s.next)
 		}
-		if f := s.add(b, last); f.text != "" {
+		if f := s.add(b, last); f.Text != "" {
 			return f
 		}
 	}
@@ -198,12 +198,12 @@ func (s *logScan) add(b record.Batch, last *ledger.Batch) violation {
 		if appended == nil {
 			continue
 		}
-		if f := s.checkHeader(b, original, appended); f.text != "" {
+		if f := s.checkHeader(b, original, appended); f.Text != "" {
 			return f
 		}
 		remaining, err := s.remainingOffsets(b, appended)
 		if err != nil {
-			return violation{property.CompactionSubsequence, err.Error()}
+			return violation{Property: property.CompactionSubsequence, Text: err.Error()}
 		}
 		for i := range appended.records {
 			r := &appended.records[i]
@@ -212,7 +212,7 @@ func (s *logScan) add(b record.Batch, last *ledger.Batch) violation {
 			}
 			if b.Count() == appended.header.Count() || slices.Contains(remaining, r.offset) {
 				s.addRemaining(r)
-			} else if f := s.addMissing(r, appended); f.text != "" {
+			} else if f := s.addMissing(r, appended); f.Text != "" {
 				return f
 			}
 		}

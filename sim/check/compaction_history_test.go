@@ -46,11 +46,11 @@ func TestLogScan_CleanOffsetDescribesTheWholeFirstBatch(t *testing.T) {
 		}
 
 		scan := c.newScan(r)
-		if f := scan.add(b, original); f.text != "" {
-			t.Fatal(f.text)
+		if f := scan.add(b, original); f.Text != "" {
+			t.Fatal(f.Text)
 		}
 		r.Start = tt.start
-		if got := scan.checkBounds(); got.invariant != tt.want {
+		if got := scan.checkBounds(); got.Property != tt.want {
 			t.Errorf("log start offset %d, clean offset %d: got %v, want %q", tt.start, tt.clean, got, tt.want)
 		}
 	}

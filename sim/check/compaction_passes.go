@@ -8,14 +8,15 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // passChecker reads each segment that compaction writes, in the step that adds it to the log. A later pass or a later
 // record of the same key would hide most mistakes.
 type passChecker struct {
+	erases    bool // the brokers erase removed records
 	histories *compactionChecker
 	clocks    []wallClock                         // by node
 	replicas  map[*ledger.Replica]*cleanedReplica // never iterated
@@ -54,15 +55,15 @@ type removal struct {
 }
 
 // reportLog reports a violation in the log of r.
-func reportLog(w *world.World, r *ledger.Replica, f violation, scopes ...waiver.Scope) {
-	if f.text == "" {
+func reportLog(cl *cluster.Cluster, r *ledger.Replica, f violation, scopes ...waiver.Scope) {
+	if f.Text == "" {
 		return
 	}
-	f.text = fmt.Sprintf("%s on node %d %s", r.Partition, r.Node, f.text)
-	report(w, f, append(scopes, waiver.Of(waiver.Damage).In(r.Partition.TP))...)
+	f.Text = fmt.Sprintf("%s on node %d %s", r.Partition, r.Node, f.Text)
+	report(cl, f, append(scopes, waiver.Of(waiver.Damage).In(r.Partition.TP))...)
 }
 
-func (c *passChecker) onChange(w *world.World, change ledger.Change) {
+func (c *passChecker) onChange(cl *cluster.Cluster, change ledger.Change) {
 	r := change.Replica
 	last := c.replicas[r]
 	if change.View == nil && last != nil {
@@ -79,10 +80,10 @@ func (c *passChecker) onChange(w *world.World, change ledger.Change) {
 
 	switch {
 	case last.Log != r.Log:
-		reportLog(w, r, last.checkRecovered(r), waiver.Of(waiver.Files|waiver.StaleFiles).On(r.Node))
+		reportLog(cl, r, last.checkRecovered(r), waiver.Of(waiver.Files|waiver.StaleFiles).On(r.Node))
 		*last = cleanedReplica{removals: last.removals}
 	case last.Generation != r.Generation:
-		c.onNewGeneration(w, r, last)
+		c.onNewGeneration(cl, r, last)
 	}
 
 	if last.Log != r.Log || last.Generation != r.Generation || last.Start != r.Start ||
@@ -93,7 +94,7 @@ func (c *passChecker) onChange(w *world.World, change ledger.Change) {
 }
 
 // onNewGeneration handles a truncation or a replacement of segments.
-func (c *passChecker) onNewGeneration(w *world.World, r *ledger.Replica, last *cleanedReplica) {
+func (c *passChecker) onNewGeneration(cl *cluster.Cluster, r *ledger.Replica, last *cleanedReplica) {
 	segments := r.Log.Segments()
 	i := slices.IndexFunc(segments, func(g log.Segment) bool {
 		return g.Revision > 0 && !hasRevision(last.segments, g.Base, g.Revision)
@@ -105,12 +106,12 @@ func (c *passChecker) onNewGeneration(w *world.World, r *ledger.Replica, last *c
 		})
 		return
 	}
-	f := c.checkReplacement(w, r, last, &segments[i])
-	if f.text != "" {
+	f := c.checkReplacement(cl, r, last, &segments[i])
+	if f.Text != "" {
 		last.pass, last.markers = nil, nil
 	}
 	unreadable := waiver.Of(waiver.Files | waiver.Unsynced).On(r.Node).In(r.Partition.TP)
-	reportLog(w, r, f, unreadable.During(w.Event(), w.Event()))
+	reportLog(cl, r, f, unreadable.During(cl.Event(), cl.Event()))
 }
 
 func hasRevision(segments []log.Segment, base int64, revision uint32) bool {
@@ -118,13 +119,13 @@ func hasRevision(segments []log.Segment, base int64, revision uint32) bool {
 }
 
 // readSegment returns the contents of a segment that compaction has written.
-func readSegment(w *world.World, r *ledger.Replica, g *log.Segment) []byte {
+func readSegment(cl *cluster.Cluster, r *ledger.Replica, g *log.Segment) []byte {
 	node, tp := int(r.Node), r.Partition.TP
 	file := event.File{Kind: event.FileSegment, Topic: tp.Topic, Partition: tp.Partition, Base: g.Base}
 	file.Revision, file.Store.Role = g.Revision, event.RoleShard
-	for i := range w.Shards(node) {
-		if held, ok := w.Broker(node).Shard(i).Replica(tp); ok && held.Log == r.Log {
-			return w.Disk(node).View(file)
+	for i := range cl.Shards(node) {
+		if held, ok := cl.Broker(node).Shard(i).Replica(tp); ok && held.Log == r.Log {
+			return cl.Disk(node).View(file)
 		}
 		file.Store.Index++
 	}
@@ -145,7 +146,7 @@ func (c *cleanedReplica) omitsOnlyDeleted(r *ledger.Replica, g *log.Segment) boo
 
 // checkReplacement checks the new segment g.
 func (c *passChecker) checkReplacement(
-	w *world.World, r *ledger.Replica, last *cleanedReplica, g *log.Segment,
+	cl *cluster.Cluster, r *ledger.Replica, last *cleanedReplica, g *log.Segment,
 ) violation {
 	if last.pass == nil || last.pass.next != g.Base {
 		last.pass = &observedPass{logScan: c.histories.newScan(r), before: last.state}
@@ -153,10 +154,10 @@ func (c *passChecker) checkReplacement(
 		last.pass.uncertain = true
 	}
 	pass, state := last.pass, r.Log.Compaction()
-	if f := pass.addAll(readSegment(w, r, g)); f.text != "" {
+	if f := pass.addAll(readSegment(cl, r, g)); f.Text != "" {
 		return f
 	}
-	erasure := w.Plan().Header.Store.EraseAfter > 0 && last.omitsOnlyDeleted(r, g)
+	erasure := c.erases && last.omitsOnlyDeleted(r, g)
 	switch {
 	case pass.next != g.End:
 		return violated(property.CompactionSubsequence, "has a segment [%d, %d) whose batches end at offset %d", g.Base,
@@ -172,7 +173,7 @@ func (c *passChecker) checkReplacement(
 	case state.Clean > max(g.End, last.state.Clean) || state.Tombstones > max(g.End, last.state.Tombstones):
 		return violated(property.CompactionBounds, "has the state %+v after a pass up to offset %d", state, g.End)
 	}
-	if f := pass.checkBounds(); f.text != "" {
+	if f := pass.checkBounds(); f.Text != "" {
 		return f
 	}
 
@@ -184,7 +185,7 @@ func (c *passChecker) checkReplacement(
 		pass.uncertain = true // It may also be the start of a compaction that has removed nothing so far.
 		return violation{}
 	}
-	if f := last.checkGroup(r, g); f.text != "" {
+	if f := last.checkGroup(r, g); f.Text != "" {
 		return f
 	}
 	waitChanged := state.Tombstones != last.state.Tombstones || state.TombstonesSince != last.state.TombstonesSince
@@ -195,7 +196,7 @@ func (c *passChecker) checkReplacement(
 	// The pass is complete.
 	f := last.checkExpiry(r, waitChanged)
 	endedWait := waitChanged && last.state.Tombstones > 0
-	if f.text == "" && !last.reconfigured && !pass.uncertain && !endedWait {
+	if f.Text == "" && !last.reconfigured && !pass.uncertain && !endedWait {
 		f = pass.checkDue(r, c.clocks[r.Node].highest)
 	}
 	last.pass, last.markers, last.reconfigured = nil, pass.markers, false
@@ -262,7 +263,7 @@ func (c *cleanedReplica) checkExpiry(r *ledger.Replica, waitChanged bool) violat
 		return violation{}
 	}
 	for _, offset := range pass.tombstones {
-		if f := check("tombstone", offset, true, true); f.text != "" {
+		if f := check("tombstone", offset, true, true); f.Text != "" {
 			return f
 		}
 	}
@@ -270,7 +271,7 @@ func (c *cleanedReplica) checkExpiry(r *ledger.Replica, waitChanged bool) violat
 	raisesPurged := c.state.Tombstones > pass.before.Purged && !pass.uncertain
 	for _, offset := range pass.markers {
 		removable := raisesPurged && slices.Contains(c.markers, offset)
-		if f := check("marker", offset, removable, end > state.Purged); f.text != "" {
+		if f := check("marker", offset, removable, end > state.Purged); f.Text != "" {
 			return f
 		}
 	}
@@ -300,7 +301,7 @@ func (p *observedPass) checkDue(r *ledger.Replica, wall int64) violation {
 }
 
 // onAppend checks that a follower's compaction state describes each compacted batch that it copies.
-func (c *passChecker) onAppend(w *world.World, a ledger.Append) {
+func (c *passChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
 	r, b := a.Replica, a.Data
 	if r.Role == replica.Leader || a.Batch == nil || b.Count() == a.Batch.Header.Count() {
 		return
@@ -311,12 +312,12 @@ func (c *passChecker) onAppend(w *world.World, a ledger.Append) {
 	}
 	scan := c.histories.newScan(r)
 	f := scan.add(b, a.Batch)
-	if f.text == "" {
+	if f.Text == "" {
 		x := removal{base: b.BaseOffset(), end: b.NextOffset(), purged: scan.purged}
 		last.removals = append(last.removals, x)
 		f = x.check(r.Log.Compaction())
 	}
-	reportLog(w, r, f)
+	reportLog(cl, r, f)
 }
 
 func (x *removal) check(state log.Compaction) violation {
@@ -344,8 +345,8 @@ func (c *cleanedReplica) checkRecovered(r *ledger.Replica) violation {
 		if !survives {
 			continue
 		}
-		if f := x.check(state); f.text != "" {
-			f.text = "is recovered, and " + f.text
+		if f := x.check(state); f.Text != "" {
+			f.Text = "is recovered, and " + f.Text
 			return f
 		}
 		x.state = state

@@ -6,8 +6,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // compactionTimeChecker checks that compaction waits for min.compaction.lag.ms and delete.retention.ms. It checks the
@@ -40,20 +40,23 @@ type compactedReplica struct {
 	minLagMs, deleteRetentionMs int64
 }
 
-func attachCompactionPasses(r *run) world.Hooks {
+func attachCompactionPasses(r *run) cluster.Hooks {
 	c := &compactionTimeChecker{
 		replicas: map[*ledger.Replica]*compactedReplica{}, furthest: map[event.TP]event.Compaction{},
 		waits: map[tombstoneWait]bool{},
 	}
-	for range r.plan.Header.NodeCount() {
+	for range r.header.NodeCount() {
 		c.clocks = append(c.clocks, wallClock{now: math.MinInt64, highest: math.MinInt64})
 	}
-	passes := &passChecker{histories: r.compaction, clocks: c.clocks, replicas: map[*ledger.Replica]*cleanedReplica{}}
-	return world.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}.Then(
-		world.Hooks{OnChange: passes.onChange, OnAppend: passes.onAppend})
+	passes := &passChecker{
+		erases: r.header.Store.EraseAfter > 0, histories: r.compaction, clocks: c.clocks,
+		replicas: map[*ledger.Replica]*cleanedReplica{},
+	}
+	return cluster.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}.Then(
+		cluster.Hooks{OnChange: passes.onChange, OnAppend: passes.onAppend})
 }
 
-func (c *compactionTimeChecker) onEvent(_ *world.World, node int, ev *event.Event) {
+func (c *compactionTimeChecker) onEvent(_ *cluster.Cluster, node int, ev *event.Event) {
 	clock := &c.clocks[node]
 	if ev.Wall < clock.now {
 		clock.setBack += clock.now - ev.Wall
@@ -61,7 +64,7 @@ func (c *compactionTimeChecker) onEvent(_ *world.World, node int, ev *event.Even
 	clock.now, clock.highest = ev.Wall, max(clock.highest, ev.Wall)
 }
 
-func (c *compactionTimeChecker) onChange(w *world.World, change ledger.Change) {
+func (c *compactionTimeChecker) onChange(cl *cluster.Cluster, change ledger.Change) {
 	r := change.Replica
 	if change.View == nil || !r.Limits.Compacted && c.replicas[r] == nil {
 		return
@@ -80,10 +83,10 @@ func (c *compactionTimeChecker) onChange(w *world.World, change ledger.Change) {
 	}
 	wait := tombstoneWait{r.Partition.TP, state.Tombstones, state.TombstonesSince}
 	if last.log == r.Log {
-		report(w, c.checkPass(r, last, state))
+		report(cl, c.checkPass(r, last, state))
 		c.waits[wait] = true
 	} else if wait.below > 0 && !c.waits[wait] {
-		w.Failf(property.CompactionDelay, "node %d recovers %s with tombstones below offset %d that have waited "+
+		cl.Failf(property.CompactionDelay, "node %d recovers %s with tombstones below offset %d that have waited "+
 			"since %d, but no pass has covered them at that time", r.Node, r.Partition, wait.below, wait.since)
 	}
 	last.log, last.state, last.clock = r.Log, state, c.clocks[r.Node]

@@ -48,7 +48,7 @@ func (s *script) describe(value string) property.Name {
 	req := &event.DescribeConfigs{Resources: []event.ConfigResource{{Type: event.ResourceTopic, Name: "t", All: true}}}
 	return s.onReply(event.RequestID{}, req, &event.DescribeConfigsReply{
 		Resources: []event.ConfigResourceReply{r},
-	}).invariant
+	}).Property
 }
 
 func (s *script) expect(t *testing.T, what string, values map[string]property.Name) {
@@ -120,7 +120,7 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 		reply := event.MetadataTopicReply{Name: "t", Code: code, Partitions: make([]event.MetadataPartition, n)}
 		return s.onReply(event.RequestID{}, &event.Metadata{}, &event.MetadataReply{
 			Topics: []event.MetadataTopicReply{reply},
-		}).invariant
+		}).Property
 	}
 	grow := &event.CreatePartitions{Topics: []event.CreatePartitionsTopic{{Name: "t", Count: 5}}}
 	s.onRequest(event.RequestID{}, &event.CreateTopics{Topics: []event.CreateTopic{{Name: "t", Partitions: 2}}})
@@ -161,7 +161,7 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 		reply := event.MetadataTopicReply{Name: "t", Partitions: make([]event.MetadataPartition, n)}
 		return s.onReply(event.RequestID{Conn: 7}, &event.Metadata{}, &event.MetadataReply{
 			Topics: []event.MetadataTopicReply{reply},
-		}).invariant
+		}).Property
 	}
 	if reports(9, event.CodeNone) != "" || other(7) != "" {
 		t.Error("got a violation, want none: routers may learn of a change at different times")
@@ -192,7 +192,7 @@ func TestConfigChecker_MessageSize(t *testing.T) {
 	resp := func(requestID event.RequestID, p *event.Produce, code event.Code) property.Name {
 		return s.onReply(requestID, p, &event.ProduceReply{
 			Partitions: []event.ProducePartitionReply{{Code: code}},
-		}).invariant
+		}).Property
 	}
 	limit := func(value string) (event.RequestID, *event.AlterConfigs) {
 		a := alteration(value)

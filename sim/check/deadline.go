@@ -5,7 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // deadlineSlack covers late timers and the messages between the workers of a broker.
@@ -26,27 +26,27 @@ type openRequest struct {
 	due     event.Time // in counted time
 }
 
-func attachDeadlines(r *run) world.Hooks {
-	nodes := make([]deadlineChecker, r.plan.Header.NodeCount())
-	return world.Hooks{
-		OnBoot:      func(_ *world.World, node int) { nodes[node] = deadlineChecker{} },
-		OnRecovered: func(_ *world.World, node int) { nodes[node].ready = true },
-		OnEvent: func(w *world.World, node int, ev *event.Event) {
+func attachDeadlines(r *run) cluster.Hooks {
+	nodes := make([]deadlineChecker, r.header.NodeCount())
+	return cluster.Hooks{
+		OnBoot:      func(_ *cluster.Cluster, node int) { nodes[node] = deadlineChecker{} },
+		OnRecovered: func(_ *cluster.Cluster, node int) { nodes[node].ready = true },
+		OnEvent: func(cl *cluster.Cluster, node int, ev *event.Event) {
 			c := &nodes[node]
 			elapsed := ev.Now - c.now
-			if len(c.open) > 0 && elapsed > 0 && c.ready && wasRunning(w, node, elapsed) {
-				report(w, c.advance(node, elapsed))
+			if len(c.open) > 0 && elapsed > 0 && c.ready && wasRunning(cl, node, elapsed) {
+				report(cl, c.advance(node, elapsed))
 			}
 			c.onEvent(ev)
 		},
-		OnReply: func(_ *world.World, node int, id event.RequestID, _, _ event.Body) { nodes[node].onReply(id) },
+		OnReply: func(_ *cluster.Cluster, node int, id event.RequestID, _, _ event.Body) { nodes[node].onReply(id) },
 	}
 }
 
 // wasRunning reports whether a node was not paused in the time that has just elapsed. The factor of two allows for the
 // drift of its clock.
-func wasRunning(w *world.World, node int, elapsed event.Time) bool {
-	return w.Now()-2*elapsed > w.PausedUntil(node)
+func wasRunning(cl *cluster.Cluster, node int, elapsed event.Time) bool {
+	return cl.Now()-2*elapsed > cl.PausedUntil(node)
 }
 
 // advance adds to the counted time, and returns a violation if a request is then overdue.

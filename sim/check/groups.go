@@ -9,11 +9,11 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // offsetsRetentionMs is the default of offsets.retention.minutes. Only a skewed clock reaches it.
@@ -21,8 +21,9 @@ const offsetsRetentionMs = 7 * 86_400_000
 
 // groupChecker checks consumer groups.
 type groupChecker struct {
-	world.NopObserver
-	w      *world.World
+	header *fault.Header
+	cluster.NopObserver
+	cl     *cluster.Cluster
 	node   int                       // the one being stepped
 	groups map[string]*observedGroup // never iterated
 	walls  []wallReading             // each change of a node's wall clock, if offsets can expire
@@ -43,28 +44,28 @@ type observedGroup struct {
 	// drops the assignments of unknown topics when it converts the group between the two protocols.
 	unresolvedAt uint64
 	// latest holds the member ID of each instance, unless a later request may have replaced it.
-	latest map[string]admission
+	latest map[string]admittedMember
 	joins  map[string]event.Body // by instance: the last request that may give it a new member ID
 	// Event numbers: the last step of a coordinator that did not have the group, and the last join of each member ID.
 	absentAt uint64
 	joinedAt map[string]uint64
-	returns  []admission // the first joins of known member IDs after a deletion, under the name in GroupOp.Member
+	returns  []admittedMember // the first joins of known member IDs after a deletion, under the name in GroupOp.Member
 }
 
 // staleResponse is a response of a coordinator that had been replaced. Both fields are event numbers.
 type staleResponse struct{ sent, replacedAt uint64 }
 
-// admission is a member ID, and the event number at which the current coordinator gave it to a process.
-type admission struct {
+// admittedMember is a member ID, and the event number at which the current coordinator gave it to a process.
+type admittedMember struct {
 	memberID string
 	at       uint64
 }
 
-func newGroupChecker() *groupChecker {
-	c := &groupChecker{groups: map[string]*observedGroup{}, wall: map[int]int64{}}
+func newGroupChecker(h *fault.Header) *groupChecker {
+	c := &groupChecker{header: h, groups: map[string]*observedGroup{}, wall: map[int]int64{}}
 	for _, id := range workload.Groups() {
 		c.groups[id] = &observedGroup{
-			deposed: map[int][]staleResponse{}, latest: map[string]admission{}, joins: map[string]event.Body{},
+			deposed: map[int][]staleResponse{}, latest: map[string]admittedMember{}, joins: map[string]event.Body{},
 			joinedAt: map[string]uint64{},
 		}
 	}
@@ -112,10 +113,10 @@ func membershipResult(reply event.Body) (code event.Code, memberID string) {
 	return code, ""
 }
 
-func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
-	c.w, c.node = w, node
-	if w.Plan().Header.GroupExpiry && (ev.Wall != c.wall[node] || ev.Kind == event.KindRequest) {
-		c.wall[node], c.walls = ev.Wall, append(c.walls, wallReading{w.Event(), node, ev.Wall})
+func (c *groupChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
+	c.cl, c.node = cl, node
+	if c.header.GroupExpiry && (ev.Wall != c.wall[node] || ev.Kind == event.KindRequest) {
+		c.wall[node], c.walls = ev.Wall, append(c.walls, wallReading{cl.Event(), node, ev.Wall})
 	}
 	req := ev.Body
 	if call, ok := req.(*event.CoordinatorCall); ok {
@@ -128,7 +129,7 @@ func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
 		}
 	}
 	if _, g := c.groupOf(req); g != nil {
-		g.noteJoin(req, w.Event())
+		g.noteJoin(req, cl.Event())
 	}
 }
 
@@ -139,7 +140,7 @@ func (g *observedGroup) noteJoin(req event.Body, now uint64) {
 		return
 	}
 	if last := g.joinedAt[m.MemberID]; last != 0 && last < g.absentAt {
-		g.returns = append(g.returns, admission{cmp.Or(m.InstanceID, m.MemberID), now})
+		g.returns = append(g.returns, admittedMember{cmp.Or(m.InstanceID, m.MemberID), now})
 	}
 	g.joinedAt[m.MemberID] = now
 }
@@ -147,7 +148,7 @@ func (g *observedGroup) noteJoin(req event.Body, now uint64) {
 // mayBeCurrent reports whether the sender of a commit has since joined a new group with the same member ID. That group
 // counts its epochs from the start, so the commit may be the same request as one of the new membership.
 func (g *observedGroup) mayBeCurrent(commit *workload.GroupOp) bool {
-	return slices.ContainsFunc(g.returns, func(r admission) bool {
+	return slices.ContainsFunc(g.returns, func(r admittedMember) bool {
 		return r.memberID == commit.Member && commit.Assigned < r.at && r.at < commit.Return
 	})
 }
@@ -157,48 +158,49 @@ func (c *groupChecker) Stepped(ev *event.Event, _ []event.Effect) {
 	if ev.To.Role != event.RoleGroups {
 		return
 	}
-	runtime, _, _ := c.w.Broker(c.node).Coordinators(int(ev.To.Index))
+	runtime, _, _ := c.cl.Broker(c.node).Coordinators(int(ev.To.Index))
 	for p := range runtime.Loaded() {
 		for _, id := range []string{workload.ConsumerGroup, workload.MigratingGroup} {
 			g := c.groups[id]
 			if g.partition != nil && g.partition.TP == p.TP() && !p.State().(*group.Coordinator).Has(id) {
-				g.absentAt = c.w.Event()
+				g.absentAt = c.cl.Event()
 			}
 		}
-		if p.Image().TopicNamed(c.w.Plan().Header.Topics[0].Name) != nil {
+		if p.Image().TopicNamed(c.header.Topics[0].Name) != nil {
 			continue
 		}
-		if tp, _ := world.GroupPartition(p.Image(), workload.MigratingGroup); tp == p.TP() {
-			c.groups[workload.MigratingGroup].unresolvedAt = c.w.Event()
+		if tp, _ := cluster.GroupPartition(p.Image(), workload.MigratingGroup); tp == p.TP() {
+			c.groups[workload.MigratingGroup].unresolvedAt = c.cl.Event()
 		}
 	}
 }
 
 // onReply notes whether the coordinator is current, and checks that it does not fence a static member's latest
 // process (static-fencing).
-func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) {
+func (c *groupChecker) onReply(cl *cluster.Cluster, node int, req, reply event.Body) {
 	id, g := c.groupOf(req)
 	if g == nil {
 		return
 	}
-	tp, p := world.GroupPartition(w.Image(node), id)
+	tp, p := cluster.GroupPartition(cl.Image(node), id)
 	if p == nil {
 		return
 	}
-	g.partition = w.Ledger().Partition(tp)
+	g.partition = cl.Ledger().Partition(tp)
 	replacedAt, replaced := g.partition.ReplacedAt(event.NodeID(node))
 	if replaced {
-		g.deposed[node] = append(g.deposed[node], staleResponse{w.Event(), replacedAt})
+		g.deposed[node] = append(g.deposed[node], staleResponse{cl.Event(), replacedAt})
 	}
 	m, isNew := senderOf(req)
 	latest := g.latest[m.InstanceID]
 	switch code, memberID := membershipResult(reply); {
 	case code == event.CodeNone && g.joins[m.InstanceID] == req && !replaced:
-		g.latest[m.InstanceID] = admission{memberID, w.Event()}
+		g.latest[m.InstanceID] = admittedMember{memberID, cl.Event()}
 	case code == event.CodeFencedInstanceID && !isNew && latest.memberID == m.MemberID &&
 		(!replaced || latest.at < replacedAt): // A coordinator knows every admission before its replacement.
-		report(w, violated(property.StaticFencing, "group %s fenced %+v, but no other process has joined since", id, m),
-			g.lostSince(latest.at, w.Event()))
+		report(cl, violated(property.StaticFencing,
+			"group %s fenced %+v, but no other process has joined since", id, m),
+			g.lostSince(latest.at, cl.Event()))
 	}
 }
 
@@ -208,16 +210,15 @@ func (g *observedGroup) lostSince(first, last uint64) waiver.Scope {
 }
 
 // onEnd checks what the clients saw of each group and partition.
-func (c *groupChecker) onEnd(w *world.World) {
-	all := w.GroupHistory()
+func (c *groupChecker) onEnd(cl *cluster.Cluster, all []workload.GroupOp) {
 	for _, id := range workload.Groups() {
 		g := c.groups[id]
 		for p := int32(0); p < fault.GroupPartitions && g.partition != nil; p++ {
 			ops := g.selectOps(all, id, p)
 			// Generations start again when a group is deleted. A conversion gives all members the same one.
-			g.checkOwners(w, ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
+			g.checkOwners(cl, ops, id != workload.MigratingGroup && !c.header.GroupExpiry)
 			for i := range g.partition.Branches {
-				report(w, c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:])))
+				report(cl, c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:])))
 			}
 		}
 	}
@@ -258,7 +259,7 @@ func offsetsOnBranch(ops []workload.GroupOp, branches []*ledger.Branch) (kept []
 	return kept
 }
 
-func (g *observedGroup) checkOwners(w *world.World, ops []workload.GroupOp, generationsIncrease bool) {
+func (g *observedGroup) checkOwners(cl *cluster.Cluster, ops []workload.GroupOp, generationsIncrease bool) {
 	for _, a := range ops {
 		if a.Do != workload.DoHeartbeat {
 			continue
@@ -272,11 +273,11 @@ func (g *observedGroup) checkOwners(w *world.World, ops []workload.GroupOp, gene
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
 				f = violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
 			case laterCommit && b.Assigned < a.Invoke && g.mayHaveDropped(ops, b.Assigned):
-				w.Hit("check/assigned-before-topic")
+				cl.Hit("check/assigned-before-topic")
 			case laterCommit && b.Assigned < a.Invoke && !g.mayBeCurrent(&b):
 				f = violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b, a)
 			}
-			if f.text != "" && !report(w, f, g.lostSince(min(a.Invoke, b.Invoke), max(a.Return, b.Return))) {
+			if f.Text != "" && !report(cl, f, g.lostSince(min(a.Invoke, b.Invoke), max(a.Return, b.Return))) {
 				return
 			}
 		}

@@ -12,43 +12,43 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/footprint"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // attachGrowth measures the brokers of an aged run at the end of each day (memory-growth, disk-growth). It checks their
 // sum, because replicas and leaderships move between them. A restart hides a leak, so it also checks the memory of each
 // broker that has had none.
-func attachGrowth(r *run) world.Hooks {
+func attachGrowth(r *run) cluster.Hooks {
 	var memory, files dailySizes
-	brokers := make([]dailySizes, r.plan.Header.NodeCount())
-	return world.Hooks{OnStepped: onAudit(func(w *world.World) {
-		if w.Now() < event.Time(len(memory))*fault.Day+fault.AgedSampleAt {
+	brokers := make([]dailySizes, r.header.NodeCount())
+	return cluster.Hooks{OnStepped: onAudit(func(cl *cluster.Cluster) {
+		if cl.Now() < event.Time(len(memory))*fault.Day+fault.AgedSampleAt {
 			return
 		}
 		memory = append(memory, footprint.Sizes{})
 		files = append(files, footprint.Sizes{})
 		for node := range brokers {
-			sizes := measureMemory(w, node)
+			sizes := measureMemory(cl, node)
 			brokers[node] = append(brokers[node], sizes)
 			for part, bytes := range sizes {
 				memory.last()[part] += bytes
 			}
-			if w.Process(node).Incarnation == 1 {
-				report(w, brokers[node].checkParts(property.MemoryGrowth, fmt.Sprint("broker ", node)))
+			if cl.Process(node).Incarnation == 1 {
+				report(cl, brokers[node].checkParts(property.MemoryGrowth, fmt.Sprint("broker ", node)))
 			}
-			addFiles(files.last(), w, node)
+			addFiles(files.last(), cl, node, r.header.Store.MaxChunks)
 		}
-		report(w, memory.checkParts(property.MemoryGrowth, "all brokers"))
-		report(w, memory.checkTotal(property.MemoryGrowth))
-		report(w, files.checkParts(property.DiskGrowth, "all brokers"))
-		report(w, files.checkTotal(property.DiskGrowth))
+		report(cl, memory.checkParts(property.MemoryGrowth, "all brokers"))
+		report(cl, memory.checkTotal(property.MemoryGrowth))
+		report(cl, files.checkParts(property.DiskGrowth, "all brokers"))
+		report(cl, files.checkTotal(property.DiskGrowth))
 		switch len(memory) {
 		case fault.AgedLoadDays:
-			w.Hit("check/growth-ended")
+			cl.Hit("check/growth-ended")
 		case fault.AgedDays:
-			w.Hit("check/growth-undone")
+			cl.Hit("check/growth-undone")
 		}
 	})}
 }
@@ -56,17 +56,17 @@ func attachGrowth(r *run) world.Hooks {
 // measureMemory returns what a broker keeps alive, apart from one entry for each leader epoch that has batches in a log
 // (KIP-101). A compacted log must keep those for good, so they grow with the number of elections. The same goes for
 // the filter of removed topic IDs in the broker's image, as long as that is within its own bound.
-func measureMemory(w *world.World, node int) footprint.Sizes {
+func measureMemory(cl *cluster.Cluster, node int) footprint.Sizes {
 	sizes := footprint.Sizes{}
-	sizes.Add(w.Broker(node), "github.com/highwater-log/highwater/sim/")
-	if im := w.Image(node); im != nil {
+	sizes.Add(cl.Broker(node), "github.com/highwater-log/highwater/sim/")
+	if im := cl.Image(node); im != nil {
 		filter := measureFilter(im)
-		report(w, checkFilter(node, filter.Total()-filter[footprint.Spare], countRemovedTopics(w)))
+		report(cl, checkFilter(node, filter.Total()-filter[footprint.Spare], countRemovedTopics(cl)))
 		for part, bytes := range filter {
 			sizes[part] -= bytes
 		}
 	}
-	for _, p := range w.Ledger().Partitions() {
+	for _, p := range cl.Ledger().Partitions() {
 		r, epoch := p.On(event.NodeID(node)), int32(-1)
 		for _, b := range r.Path.From(r.Start) {
 			if b.Epoch != epoch {
@@ -104,9 +104,9 @@ func measureFilter(im *metadata.Image) footprint.Sizes {
 	return with
 }
 
-func countRemovedTopics(w *world.World) (n int) {
-	for _, p := range w.Ledger().Partitions() {
-		if p.TP.Partition == 0 && w.Ledger().Image().StoredTopic(p.TP.Topic) == nil {
+func countRemovedTopics(cl *cluster.Cluster) (n int) {
+	for _, p := range cl.Ledger().Partitions() {
+		if p.TP.Partition == 0 && cl.Ledger().Image().StoredTopic(p.TP.Topic) == nil {
 			n++
 		}
 	}
@@ -124,13 +124,13 @@ func checkFilter(node int, bytes int64, removed int) violation {
 
 // addFiles adds the files of a node to sizes: the segments of partitions by the first word of their topic, and the
 // others by their kind. It leaves out as many chunks as the ring of each journal may have.
-func addFiles(sizes footprint.Sizes, w *world.World, node int) {
+func addFiles(sizes footprint.Sizes, cl *cluster.Cluster, node, maxChunks int) {
 	chunks := map[event.Machine]int{} // never iterated
-	for _, info := range w.Disk(node).Files() {
-		switch f, p := info.File, w.Ledger().Partition(info.File.TP()); {
+	for _, info := range cl.Disk(node).Files() {
+		switch f, p := info.File, cl.Ledger().Partition(info.File.TP()); {
 		case f.Kind == event.FileChunk:
 			chunks[f.Store]++
-			if chunks[f.Store] > w.Plan().Header.Store.MaxChunks {
+			if chunks[f.Store] > maxChunks {
 				sizes["retained chunks"] += info.Size
 			}
 		case f.Store.Role != event.RoleShard:

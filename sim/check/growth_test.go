@@ -30,7 +30,7 @@ func TestDailySizes_Check(t *testing.T) {
 		got := ""
 		for day := int64(0); day < fault.AgedDays && got == ""; day++ {
 			sizes = append(sizes, footprint.Sizes{"part": tt.kib(day) << 10, "others": 1 << 20})
-			got = sizes.checkParts(property.MemoryGrowth, "").text + sizes.checkTotal(property.MemoryGrowth).text
+			got = sizes.checkParts(property.MemoryGrowth, "").Text + sizes.checkTotal(property.MemoryGrowth).Text
 		}
 		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)

@@ -7,12 +7,14 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // healingChecker checks each change of a partition that the controller makes on its own. The controller decides on a
 // committed image, which is the one that the ledger had before the change.
 type healingChecker struct {
+	setup    *fault.HealingSetup
 	image    *metadata.Image
 	outages  []firstOutage                 // by node
 	activeAt map[event.NodeID]event.Time   // when each registration was unfenced; never iterated
@@ -47,31 +49,32 @@ type firstOutage struct {
 	at    event.Time
 }
 
-func attachHealing(r *run) world.Hooks {
-	nodes := r.plan.Header.NodeCount()
+func attachHealing(r *run) cluster.Hooks {
+	nodes := r.header.NodeCount()
 	c := &healingChecker{
+		setup:   r.header.Healing,
 		outages: make([]firstOutage, nodes), hadRoom: make([]bool, nodes), disks: make([]diskWait, nodes),
 		byHand: map[event.TP]bool{}, activeAt: map[event.NodeID]event.Time{},
 	}
-	return world.Hooks{OnEvent: c.onEvent, OnRequest: c.onRequest, OnStepped: c.onStepped}
+	return cluster.Hooks{OnEvent: c.onEvent, OnRequest: c.onRequest, OnStepped: c.onStepped}
 }
 
-func (c *healingChecker) onEvent(w *world.World, node int, ev *event.Event) {
+func (c *healingChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
 	if space, ok := ev.Body.(*event.DiskSpace); ok {
 		c.hadRoom[node] = c.hadRoom[node] ||
 			slices.ContainsFunc(space.Dirs, func(d event.DirSpace) bool { return d.Free >= d.Size/100*15 })
 		switch d := &c.disks[node]; {
-		case !w.WaitsForDisk(node):
+		case !cl.WaitsForDisk(node):
 			d.since = 0
 		case d.since == 0:
-			d.since = w.Now()
-		case timeoutHasPassed(w, d.since):
+			d.since = cl.Now()
+		case c.timeoutHasPassed(cl, d.since):
 			d.hung = true
 		}
 	}
 }
 
-func (c *healingChecker) onRequest(w *world.World, _ int, ev *event.Event) {
+func (c *healingChecker) onRequest(cl *cluster.Cluster, _ int, ev *event.Event) {
 	fetch, ok := ev.Body.(*event.ReplicaFetch)
 	if !ok || len(c.lagging) == 0 {
 		return
@@ -81,13 +84,13 @@ func (c *healingChecker) onRequest(w *world.World, _ int, ev *event.Event) {
 		// A leader takes no progress from a follower that has yet to match its log or inherit its producers.
 		matches := p.Offset >= 0 && p.ProducersCursor == 0
 		if l := c.lagging[placedReplica{p.TP, fetch.Node}]; l != nil && matches && p.Flushed > l.flushed {
-			*l = replicaLag{flushed: p.Flushed, since: w.Now(), stalled: l.stalled || timeoutHasPassed(w, l.since)}
+			*l = replicaLag{flushed: p.Flushed, since: cl.Now(), stalled: l.stalled || c.timeoutHasPassed(cl, l.since)}
 		}
 	}
 }
 
-func (c *healingChecker) onStepped(w *world.World, _ int) {
-	before, im := c.image, w.Ledger().Image()
+func (c *healingChecker) onStepped(cl *cluster.Cluster, _ int) {
+	before, im := c.image, cl.Ledger().Image()
 	if im == before {
 		return
 	}
@@ -100,33 +103,33 @@ func (c *healingChecker) onStepped(w *world.World, _ int) {
 			// Several changes in one batch may include an operator's.
 			_, old := before.StoredPartition(t.TP(p.Number))
 			if old != nil && p.PartitionEpoch == old.PartitionEpoch+1 {
-				report(w, checkCopies(t, old, p))
-				report(w, c.checkCause(w, before, t, old, p))
+				report(cl, checkCopies(t, old, p))
+				report(cl, c.checkCause(cl, before, t, old, p))
 			}
 		}
 	}
-	c.trackReplicas(w, im)
+	c.trackReplicas(cl, im)
 	for b := range im.Brokers() {
 		if before != nil && before.Broker(b.Node) != nil && before.Broker(b.Node).Epoch != b.Epoch {
 			delete(c.activeAt, b.Node)
 		}
 		if !b.Fenced {
-			c.activeAt[b.Node] = cmp.Or(c.activeAt[b.Node], w.Now())
+			c.activeAt[b.Node] = cmp.Or(c.activeAt[b.Node], cl.Now())
 		}
 		if o := &c.outages[b.Node]; (b.Fenced || len(b.Offline) > 0) && (o.at == 0 || o.epoch != b.Epoch) {
-			*o = firstOutage{b.Epoch, w.Now()}
+			*o = firstOutage{b.Epoch, cl.Now()}
 		}
 	}
 }
 
 // trackReplicas notes which replicas are out of sync in im, and who has placed them.
-func (c *healingChecker) trackReplicas(w *world.World, im *metadata.Image) {
+func (c *healingChecker) trackReplicas(cl *cluster.Cluster, im *metadata.Image) {
 	lagging := map[placedReplica]*replicaLag{}
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			tp := t.TP(p.Number)
 			for _, id := range without(p.Replicas, p.ISR) {
-				lagging[placedReplica{tp, id}] = cmp.Or(c.lagging[placedReplica{tp, id}], &replicaLag{since: w.Now()})
+				lagging[placedReplica{tp, id}] = cmp.Or(c.lagging[placedReplica{tp, id}], &replicaLag{since: cl.Now()})
 			}
 			switch {
 			case p.Cause == event.MoveLostReplica:
@@ -164,9 +167,9 @@ func checkCopies(t *metadata.Topic, old, p *metadata.Partition) violation {
 
 // checkCause checks that the controller was entitled to add replicas to p (healing-cautious).
 func (c *healingChecker) checkCause(
-	w *world.World, before *metadata.Image, t *metadata.Topic, old, p *metadata.Partition,
+	cl *cluster.Cluster, before *metadata.Image, t *metadata.Topic, old, p *metadata.Partition,
 ) violation {
-	added, setup := without(p.Adding, old.Adding), w.Plan().Header.Healing
+	added, setup := without(p.Adding, old.Adding), c.setup
 	if !p.IsHealing() || len(added) == 0 {
 		return violation{}
 	}
@@ -176,7 +179,7 @@ func (c *healingChecker) checkCause(
 		problem = "during maintenance"
 	case old.IsReassigning() && !old.IsHealing():
 		problem = "during another reassignment"
-	case world.TooManyDown(before, setup.LostPercent):
+	case cluster.TooManyDown(before, setup.LostPercent):
 		problem = "while too many brokers are down"
 	case slices.ContainsFunc(added, func(n event.NodeID) bool { return !c.hadRoom[n] }):
 		problem = "although a target has never had room"
@@ -188,10 +191,10 @@ func (c *healingChecker) checkCause(
 	case p.Cause == event.MoveRacks && c.byHand[t.TP(p.Number)]:
 		problem = "although an operator has chosen its racks"
 	case p.Cause == event.MoveRacks && !old.IsReassigning() &&
-		!hasPassed(w, c.activeAt[added[0]], min(60_000, setup.TimeoutMs)):
+		!hasPassed(cl, c.activeAt[added[0]], min(60_000, setup.TimeoutMs)):
 		problem = "before the target has worked for a minute or for the timeout"
 	case p.Cause == event.MoveLostReplica && slices.ContainsFunc(without(p.Removing, old.Removing),
-		func(n event.NodeID) bool { return !c.isOverdue(w, before.Broker(n), t.TP(p.Number)) }):
+		func(n event.NodeID) bool { return !c.isOverdue(cl, before.Broker(n), t.TP(p.Number)) }):
 		problem = "before the former have been down or stalled for the timeout"
 	default:
 		return violation{}
@@ -214,22 +217,22 @@ func mostInOneRack(im *metadata.Image, nodes []event.NodeID) (most int) {
 
 // isOverdue reports whether b is unregistered, or could have been down for the timeout. If b runs, it is enough that
 // it has waited for its disk, or that its replica of tp has been out of sync without advancing, for so long.
-func (c *healingChecker) isOverdue(w *world.World, b *metadata.Broker, tp event.TP) bool {
+func (c *healingChecker) isOverdue(cl *cluster.Cluster, b *metadata.Broker, tp event.TP) bool {
 	if b == nil {
 		return true
 	}
 	o, lag := c.outages[b.Node], c.lagging[placedReplica{tp, b.Node}]
-	return o.epoch == b.Epoch && timeoutHasPassed(w, o.at) ||
-		!b.Fenced && (c.disks[b.Node].hung || lag != nil && (lag.stalled || timeoutHasPassed(w, lag.since)))
+	return o.epoch == b.Epoch && c.timeoutHasPassed(cl, o.at) ||
+		!b.Fenced && (c.disks[b.Node].hung || lag != nil && (lag.stalled || c.timeoutHasPassed(cl, lag.since)))
 }
 
 // timeoutHasPassed reports whether since, which is 0 for never, is a replacement timeout ago by any broker's clock.
-func timeoutHasPassed(w *world.World, since event.Time) bool {
-	return hasPassed(w, since, w.Plan().Header.Healing.TimeoutMs)
+func (c *healingChecker) timeoutHasPassed(cl *cluster.Cluster, since event.Time) bool {
+	return hasPassed(cl, since, c.setup.TimeoutMs)
 }
 
-func hasPassed(w *world.World, since event.Time, ms int64) bool {
-	elapsed := w.Now() - since
-	elapsed += elapsed * event.Time(w.MaxDrift()) / 1_000_000
+func hasPassed(cl *cluster.Cluster, since event.Time, ms int64) bool {
+	elapsed := cl.Now() - since
+	elapsed += elapsed * event.Time(cl.MaxDrift()) / 1_000_000
 	return since != 0 && elapsed >= event.Time(ms)*event.Millisecond
 }

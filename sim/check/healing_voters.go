@@ -7,11 +7,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // voterWaits checks that the controller waits before it moves a vote on its own (healing-cautious).
 type voterWaits struct {
+	timeoutMs int64 // for the replacement of a broker
 	nodes     []voterNode
 	requested map[event.NodeID]bool // an operator has asked to change this node's vote; never iterated
 	steppedAt event.Time
@@ -33,12 +34,15 @@ type ledQuorum struct {
 	lags      map[event.VoterID]replicaLag // since is 0 while the member has all committed records; never iterated
 }
 
-func attachVoterWaits(r *run) world.Hooks {
-	c := &voterWaits{nodes: make([]voterNode, r.plan.Header.NodeCount()), requested: map[event.NodeID]bool{}}
-	return world.Hooks{OnRequest: c.onRequest, OnStepped: c.onStepped}
+func attachVoterWaits(r *run) cluster.Hooks {
+	c := &voterWaits{
+		timeoutMs: r.header.Healing.TimeoutMs, nodes: make([]voterNode, r.header.NodeCount()),
+		requested: map[event.NodeID]bool{},
+	}
+	return cluster.Hooks{OnRequest: c.onRequest, OnStepped: c.onStepped}
 }
 
-func (c *voterWaits) onRequest(_ *world.World, _ int, ev *event.Event) {
+func (c *voterWaits) onRequest(_ *cluster.Cluster, _ int, ev *event.Event) {
 	switch req := ev.Body.(type) {
 	case *event.AddVoter:
 		c.requested[req.Voter.Node] = true
@@ -62,12 +66,12 @@ func (c *voterWaits) trackOutages(now event.Time, im *metadata.Image) {
 	c.steppedAt = now
 }
 
-func (c *voterWaits) onStepped(w *world.World, node int) {
-	im, b := w.Ledger().Image(), w.Broker(node)
+func (c *voterWaits) onStepped(cl *cluster.Cluster, node int) {
+	im, b := cl.Ledger().Image(), cl.Broker(node)
 	if im == nil || b == nil {
 		return
 	}
-	c.trackOutages(w.Now(), im)
+	c.trackOutages(cl.Now(), im)
 	l, _ := b.Quorum()
 	if l == nil {
 		return
@@ -86,40 +90,40 @@ func (c *voterWaits) onStepped(w *world.World, node int) {
 			voters = append(voters, r.ID.Node)
 		}
 		lag := led.lags[r.ID]
-		if timeoutHasPassed(w, lag.since) {
+		if hasPassed(cl, lag.since, c.timeoutMs) {
 			c.nodes[r.ID.Node].stalled = true
 		}
 		if lag.flushed != r.End {
 			lag = replicaLag{flushed: r.End}
 		}
 		if r.End < l.HighWatermark() {
-			lag.since = cmp.Or(lag.since, w.Now())
+			lag.since = cmp.Or(lag.since, cl.Now())
 		}
 		led.lags[r.ID] = lag
 	}
 	// A voter that has returned with a new directory is replaced at once.
 	rejoining := len(l.RejoiningVoters()) > 0
 	if led.voters != nil && len(voters) != len(led.voters) && !rejoining && !led.rejoining {
-		report(w, c.checkChange(w, im, led.voters, voters))
+		report(cl, c.checkChange(cl, im, led.voters, voters))
 	}
 	led.voters, led.rejoining = voters, rejoining
 }
 
 // checkChange checks that a voter has been lost for the timeout, or else that all nodes involved have worked for a
 // while.
-func (c *voterWaits) checkChange(w *world.World, im *metadata.Image, old, next []event.NodeID) violation {
+func (c *voterWaits) checkChange(cl *cluster.Cluster, im *metadata.Image, old, next []event.NodeID) violation {
 	isLost := func(id event.NodeID) bool {
 		n := &c.nodes[id]
-		return n.stalled || im.Broker(id) == nil || n.isDown && timeoutHasPassed(w, w.Now()-n.downFor)
+		return n.stalled || im.Broker(id) == nil || n.isDown && hasPassed(cl, cl.Now()-n.downFor, c.timeoutMs)
 	}
 	isUnsteady := func(id event.NodeID) bool {
-		return !hasPassed(w, c.nodes[id].activeAt, min(60_000, w.Plan().Header.Healing.TimeoutMs))
+		return !hasPassed(cl, c.nodes[id].activeAt, min(60_000, c.timeoutMs))
 	}
 	added, removed := without(next, old), without(old, next)
 	switch {
 	case c.requested[slices.Concat(added, removed)[0]]:
 	case slices.ContainsFunc(removed, isLost), len(added) > 0 && slices.ContainsFunc(old, isLost):
-		w.Hit("check/lost-voter-timed")
+		cl.Hit("check/lost-voter-timed")
 	case slices.ContainsFunc(slices.Concat(old, added), isUnsteady):
 		return violated(property.HealingCautious, "the controller changes the voters from %v to %v before one has "+
 			"been down or stalled for the timeout, or all have worked for a minute or for the timeout", old, next)

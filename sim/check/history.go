@@ -7,14 +7,15 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // partitionKey identifies a partition by topic name, as clients do.
@@ -42,13 +43,13 @@ type historyChecker struct {
 	header     *fault.Header
 	partitions []*ledger.Partition
 	report     reporter
-	halted     bool // a broker halted, so there were no final reads
-	search     bool // see Options.SearchWindows
-	stable     map[partitionKey]bool
+	halted     bool                                     // a broker halted, so there were no final reads
+	search     bool                                     // see Options.SearchWindows
+	stable     func(topic string, partition int32) bool // see external.Convergence.KeptFirstLeader
 	leaderless map[event.TP]bool
 	compacted  map[event.TP]*keyedHistory
 	terms      leaderTerms
-	planned    world.PlannedChanges
+	planned    cluster.PlannedChanges
 	note       string // about searches that timed out
 
 	searchedReads int
@@ -106,7 +107,7 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	}
 	lossReported := final.storageError || c.leaderless[p.TP]
 	// The name of a deleted topic may now belong to a new one, whose leader epoch says nothing about the old.
-	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.stable[at])
+	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.isStable(at))
 	failedOver := leaderChanged && (topic.ToDelete || len(p.Branches) > 1 || !c.planned.KeepsLeaderAcks(p.TP))
 	opt := direct.Options{
 		ReportedLoss:  func(string, int32) (int64, bool) { return final.end, lossReported },
@@ -117,7 +118,7 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 		on := onBranch(ops, p.Branches, i)
 		if failedOver {
 			on = c.relaxLeaderAcks(on)
-		} else if !leaderChanged && c.header.NodeCount() > 1 && !c.stable[at] {
+		} else if !leaderChanged && c.header.NodeCount() > 1 && !c.isStable(at) {
 			on = c.markFollowerReads(on)
 		}
 		lost := lostOnlyCopy(p, &topic, c.header.NodeCount())
@@ -134,7 +135,7 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 			case slices.Contains(staleReads, v.Invariant):
 				scopes = lost
 			}
-			c.report(violation{v.Invariant, v.Detail()}, scopes...)
+			c.report(violation{Property: v.Invariant, Text: v.Detail()}, scopes...)
 		}
 		if c.search && !lossReported {
 			c.checkLinearizable(p.TP, on, slices.Concat(lost, destroyed)...)
@@ -299,4 +300,40 @@ func checkWindows(windows []model.Window) (f violation, note string) {
 		note = fmt.Sprintf("linearizability search timed out in %d of %d windows", unknown, len(windows))
 	}
 	return f, note
+}
+
+// checkLeaders checks that every partition has a leader after the run, and returns those that have none.
+func checkLeaders(cl *cluster.Cluster) map[event.TP]bool {
+	leaderless := map[event.TP]bool{}
+	for t := range cl.Image(0).Topics() {
+		for p := range t.Partitions() {
+			if tp := t.TP(p.Number); p.Leader == metadata.NoLeader {
+				leaderless[tp] = true
+				report(cl, violated(property.LostRecord, "%s-%d has no leader after the run, expected one of %v",
+					t.Name, p.Number, p.Replicas), cl.CurrentDamage(tp))
+			}
+		}
+	}
+	return leaderless
+}
+
+// checkTopicOps searches for an order of topic creations and deletions that explains their responses and the final
+// set of topics (topic-linearizability).
+func checkTopicOps(cl *cluster.Cluster, ops []*history.Op, notes *string) violation {
+	exists := func(name string) bool { return cl.Image(0).TopicNamed(name) != nil }
+	for _, n := range model.CheckTopics(ops, exists, 0) {
+		switch n.Verdict {
+		case model.Illegal:
+			return violated(property.TopicLinearizability,
+				"history is not linearizable: no order of the %d creations and deletions of topic %s explains the "+
+					"responses", n.Ops, n.Topic)
+		case model.Unknown:
+			*notes += "linearizability search timed out for topic " + n.Topic
+		}
+	}
+	return violation{}
+}
+
+func (c *historyChecker) isStable(at partitionKey) bool {
+	return c.stable != nil && c.stable(at.topic, at.partition)
 }

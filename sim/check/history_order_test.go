@@ -17,7 +17,7 @@ func TestCheckHistory_ReportsFirstDamagedPartition(t *testing.T) {
 	}
 	var got violation
 	newHistoryChecker(recordFirst(&got)).check(ops)
-	if !strings.HasPrefix(got.text, "a/0 ") {
+	if !strings.HasPrefix(got.Text, "a/0 ") {
 		t.Errorf("got %+v, want a violation for a/0", got)
 	}
 }

@@ -100,7 +100,7 @@ func (w *idempotenceChecker) onReply(
 			if f == (violation{}) {
 				continue
 			}
-			f.text = fmt.Sprintf("%s/%d, producer %d epoch %d: ", key.topic, key.partition, key.pid, key.epoch) + f.text
+			f.Text = fmt.Sprintf("%s/%d, producer %d epoch %d: ", key.topic, key.partition, key.pid, key.epoch) + f.Text
 			if prev == nil {
 				return f
 			}

@@ -60,8 +60,8 @@ func TestIdempotenceChecker(t *testing.T) {
 				req := produce(batch(s.pid, s.sequence, "x"))
 				w.onProduce(req)
 				f := w.onReply(req, produceReply(s.code, s.base), nil)
-				if want := tt.broken && i == len(tt.steps)-1; (f.invariant == property.Idempotence) != want ||
-					f.invariant == "" != !want {
+				if want := tt.broken && i == len(tt.steps)-1; (f.Property == property.Idempotence) != want ||
+					f.Property == "" != !want {
 					t.Fatalf("step %d: unexpected result %v", i, f)
 				}
 			}

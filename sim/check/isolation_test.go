@@ -11,10 +11,10 @@ import (
 )
 
 // A checker may read the configuration in a plan's header, but nothing that says which faults a run has. It reports a
-// violation with its scope, and only the world issues and matches waivers.
+// violation with its scope, and only the cluster issues and matches waivers.
 func TestCheckers_DoNotKnowTheFaults(t *testing.T) {
 	var files []string
-	for _, dir := range []string{".", "../reference", "../coordinators", "../mirroring/model"} {
+	for _, dir := range []string{".", "external", "reference", "coordinators", "../scenario/mirror/model"} {
 		found, _ := filepath.Glob(filepath.Join(dir, "*.go"))
 		if len(found) == 0 {
 			t.Fatalf("found no source files in %s", dir)
@@ -38,8 +38,8 @@ func TestCheckers_DoNotKnowTheFaults(t *testing.T) {
 // faultKnowledge returns the places where a file selects something that reveals the faults.
 func faultKnowledge(t *testing.T, name string, source any) (uses []string) {
 	forbidden := []string{
-		"Faults", "FaultsUntil", "Label", "Skews", "BadDisk", "HasBadDisk", "MayLose", "Injected", "Excused", "Stale",
-		"OnFault", "fault.Fault", "waiver.Set", "waiver.Waiver",
+		"Faults", "FaultsUntil", "Label", "Skews", "BadDisk", "HasBadDisk", "Inject", "OnPoint", "Injected", "Excused",
+		"Stale", "OnFault", "fault.Fault", "waiver.Set", "waiver.Waiver",
 	}
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)

@@ -9,19 +9,21 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/store/journal"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // journalChecker follows the frames that stores write. It checks the reuse of chunks (journal-reuse) and picks the
 // moments for store trials (store-recovery).
 type journalChecker struct {
+	header *fault.Header
 	seed   uint64
 	stores []nodeJournals            // by node
 	trials map[journal.EntryKind]int // by the kind of entry that prompted them; never iterated
 }
 
-// nodeJournals holds the journals of a node by world.StoreNumber. Resharding may use any shard index.
+// nodeJournals holds the journals of a node by cluster.StoreNumber. Resharding may use any shard index.
 type nodeJournals [2 + math.MaxUint8]*journalWrites
 
 // journalWrites is the state of one journal in one process.
@@ -43,34 +45,34 @@ var trialRates = map[journal.EntryKind]struct {
 	journal.EntryDelete: {30, 1}, journal.EntryTruncate: {1, 3}, journal.EntryProducerSnapshot: {1, 2},
 }
 
-func attachJournal(r *run) world.Hooks {
-	h := &r.plan.Header
+func attachJournal(r *run) cluster.Hooks {
+	h := r.header
 	c := &journalChecker{
-		seed: h.Seed, stores: make([]nodeJournals, h.NodeCount()),
+		header: h, seed: h.Seed, stores: make([]nodeJournals, h.NodeCount()),
 		trials: map[journal.EntryKind]int{},
 	}
-	return world.Hooks{
-		OnBoot:   func(_ *world.World, node int) { c.stores[node] = nodeJournals{} },
+	return cluster.Hooks{
+		OnBoot:   func(_ *cluster.Cluster, node int) { c.stores[node] = nodeJournals{} },
 		OnEffect: c.onEffect, OnComplete: c.onComplete,
 	}
 }
 
 // onEffect reads frame headers as docs/internals/formats describes them.
-func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
+func (c *journalChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) {
 	if e.Op != event.OpWriteFile || e.File.Kind != event.FileChunk || string(e.Data[:4]) != "HWJF" {
 		return
 	}
-	j := c.stores[node][world.StoreNumber(e.File.Store)]
+	j := c.stores[node][cluster.StoreNumber(e.File.Store)]
 	// A frame without a predecessor starts an incarnation. Resharding starts several in one process.
 	if previousCRC := binary.BigEndian.Uint32(e.Data[52:]); j == nil || previousCRC == 0 {
 		j = &journalWrites{last: map[int64]uint64{}}
-		c.stores[node][world.StoreNumber(e.File.Store)] = j
+		c.stores[node][cluster.StoreNumber(e.File.Store)] = j
 	}
 	if last, used := j.last[e.File.Base]; used && e.Offset == 0 && last >= j.covered {
-		x := world.Examine(w.Disk(node), e.File.Store)
+		x := cluster.Examine(cl.Disk(node), e.File.Store)
 		j.covered = x.ReplayFrom
 		if last >= j.covered && x.Refusal == nil {
-			report(w, violated(property.JournalReuse,
+			report(cl, violated(property.JournalReuse,
 				"broker %d overwrites %s, which holds frame %d, but recovery needs the frames from %d on", node,
 				e.File.Path(), last, j.covered), changedFiles(node))
 		}
@@ -80,11 +82,11 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 		return
 	}
 	for i := range uint64(binary.BigEndian.Uint32(e.Data[12:])) {
-		kind, draw := journal.EntryKind(e.Data[64+64*i]), rand.Mix3(c.seed, w.Event(), i)
+		kind, draw := journal.EntryKind(e.Data[64+64*i]), rand.Mix3(c.seed, cl.Event(), i)
 		if kind == journal.EntryTest {
-			w.Hit("check/test-level-journaled")
-			if min(w.Release(node), w.Ledger().Image().Level()) < event.TestLevel {
-				report(w, violated(property.FeatureLevel, "broker %d journals an entry of a level that is not final",
+			cl.Hit("check/test-level-journaled")
+			if min(cl.Release(node), cl.Ledger().Image().Level()) < event.TestLevel {
+				report(cl, violated(property.FeatureLevel, "broker %d journals an entry of a level that is not final",
 					node), changedFiles(node))
 			}
 		}
@@ -101,19 +103,19 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 	}
 }
 
-func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
+func (c *journalChecker) onComplete(cl *cluster.Cluster, node int, ev *event.Event) {
 	m := ev.IO.Machine()
-	j := c.stores[node][world.StoreNumber(m)]
+	j := c.stores[node][cluster.StoreNumber(m)]
 	if j == nil {
 		return
 	}
 	j.failed = j.failed || ev.Status == event.StatusIOError || ev.Status == event.StatusInaccessible
-	if j.trialAt != ev.IO || j.failed || w.Broker(node) == nil || !w.Broker(node).Ready() {
+	if j.trialAt != ev.IO || j.failed || cl.Broker(node) == nil || !cl.Broker(node).Ready() {
 		return
 	}
-	if live := w.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
-		if text := newStoreTrial(w, node, m).run(live); text != "" {
-			report(w, violated(property.StoreRecovery, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
+	if live := cl.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
+		if text := newStoreTrial(cl, node, m, c.header).run(live); text != "" {
+			report(cl, violated(property.StoreRecovery, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
 		}
 	}
 }

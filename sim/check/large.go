@@ -7,20 +7,19 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // This file checks the bounds on the costs of a large cluster, which docs/internals/sweep-coverage.md derives.
 
-func attachLarge(r *run) world.Hooks {
-	h := &r.plan.Header
-	return world.Combine(
-		newFailoverChecker(h.NodeCount()).hooks(),
-		world.Hooks{OnStepped: newCostChecker(h).onStepped},
-		world.Hooks{OnStepped: (&connectionChecker{header: h}).onStepped},
-		newIdleChecker(h).hooks(),
-		world.Hooks{OnStepped: (&balanceChecker{header: h}).onStepped},
+func attachLarge(r *run) cluster.Hooks {
+	return cluster.Combine(
+		newFailoverChecker(r).hooks(),
+		cluster.Hooks{OnStepped: newCostChecker(r).onStepped},
+		cluster.Hooks{OnStepped: (&connectionChecker{run: r}).onStepped},
+		newIdleChecker(r).hooks(),
+		cluster.Hooks{OnStepped: (&balanceChecker{run: r}).onStepped},
 	)
 }
 
@@ -35,23 +34,24 @@ const (
 
 // costChecker checks the cost of each step (step-cost).
 type costChecker struct {
-	header *fault.Header
+	*run
 	// replicas is the most that each shard has had, by broker and shard. A store has none until it has recovered.
 	replicas []int
 }
 
-func newCostChecker(h *fault.Header) *costChecker {
-	return &costChecker{header: h, replicas: make([]int, h.NodeCount()*h.WorkerCount())}
+func newCostChecker(r *run) *costChecker {
+	h := r.header
+	return &costChecker{run: r, replicas: make([]int, h.NodeCount()*h.WorkerCount())}
 }
 
-func (c *costChecker) onStepped(w *world.World, node int) {
-	cost, worker := w.StepCost()
-	c.check(w, node, worker, cost)
+func (c *costChecker) onStepped(cl *cluster.Cluster, node int) {
+	cost, worker := cl.StepCost()
+	c.check(cl, node, worker, cost)
 }
 
-func (c *costChecker) check(w *world.World, node, worker, cost int) {
+func (c *costChecker) check(cl *cluster.Cluster, node, worker, cost int) {
 	at := node*c.header.WorkerCount() + worker
-	c.replicas[at] = max(c.replicas[at], len(w.Broker(node).Shard(worker).Store().Partitions()))
+	c.replicas[at] = max(c.replicas[at], len(cl.Broker(node).Shard(worker).Store().Partitions()))
 	if cost <= fixedStepCost/8 { // Most steps are far from any bound.
 		return
 	}
@@ -62,9 +62,9 @@ func (c *costChecker) check(w *world.World, node, worker, cost int) {
 		limit += costPerChange*cmp.Or(c.header.ChangesPerStep, changesPerStep) +
 			int(c.header.Store.MaxReadBytes/minRecordBytes)
 	}
-	w.NotePeak(kind, int64(cost), int64(limit))
+	c.notePeak(kind, int64(cost), int64(limit))
 	if cost > limit {
-		w.Failf(property.StepCost,
+		cl.Failf(property.StepCost,
 			"broker %d: a step of worker %d cost %d, expected at most %d for a shard with %d replicas",
 			node, worker, cost, limit, replicas)
 	}
@@ -80,30 +80,30 @@ const (
 
 // connectionChecker counts the connections between brokers (peer-connections).
 type connectionChecker struct {
-	header *fault.Header
-	next   event.Time
+	*run
+	next event.Time
 }
 
-func (c *connectionChecker) onStepped(w *world.World, _ int) {
-	if w.Now() < c.next {
+func (c *connectionChecker) onStepped(cl *cluster.Cluster, _ int) {
+	if cl.Now() < c.next {
 		return
 	}
-	c.next = w.Now() + connectionInterval
+	c.next = cl.Now() + connectionInterval
 	brokers, limit := c.header.NodeCount(), fixedConnections+connectionsPerShard*c.header.WorkerCount()
 	ends, most := make([]int, brokers), 0
 	for from := range brokers {
-		for to, n := range w.Connections(from) {
+		for to, n := range cl.Connections(from) {
 			ends[from] += n
 			ends[to] += n
 			most = max(most, n)
 			if n > limit {
-				w.Failf(property.PeerConnections, "broker %d has %d connections to broker %d, expected at most %d",
+				cl.Failf(property.PeerConnections, "broker %d has %d connections to broker %d, expected at most %d",
 					from, n, to, limit)
 			}
 		}
 	}
-	w.NotePeak("connections-per-peer", int64(most), int64(limit))
-	w.NotePeak("connections-per-broker", int64(slices.Max(ends)), int64(2*(brokers-1)*limit))
+	c.notePeak("connections-per-peer", int64(most), int64(limit))
+	c.notePeak("connections-per-broker", int64(slices.Max(ends)), int64(2*(brokers-1)*limit))
 }
 
 // The measurement of an idle cluster.
@@ -119,25 +119,26 @@ const (
 // and all brokers work (idle-messages). Each request has one response. A fetch also counts once for each partition
 // that it lists.
 type idleChecker struct {
-	header   *fault.Header
+	*run
 	from     event.Time // when the count begins
 	image    *metadata.Image
 	starting []bool // by broker: it has booted and is not ready yet
 	sent     []int  // by broker
 }
 
-func newIdleChecker(h *fault.Header) *idleChecker {
-	return &idleChecker{header: h, starting: make([]bool, h.NodeCount()), sent: make([]int, h.NodeCount())}
+func newIdleChecker(r *run) *idleChecker {
+	h := r.header
+	return &idleChecker{run: r, starting: make([]bool, h.NodeCount()), sent: make([]int, h.NodeCount())}
 }
 
-func (c *idleChecker) hooks() world.Hooks {
-	return world.Hooks{
-		OnBoot:        func(_ *world.World, node int) { c.starting[node] = true },
-		OnRecovered:   func(_ *world.World, node int) { c.starting[node] = false },
-		OnInterrupted: func(w *world.World, _ int, i world.Interruption) { c.postpone(w.Now() + i.For) },
-		OnRequest: func(w *world.World, _ int, ev *event.Event) {
+func (c *idleChecker) hooks() cluster.Hooks {
+	return cluster.Hooks{
+		OnBoot:        func(_ *cluster.Cluster, node int) { c.starting[node] = true },
+		OnRecovered:   func(_ *cluster.Cluster, node int) { c.starting[node] = false },
+		OnInterrupted: func(cl *cluster.Cluster, _ int, i cluster.Interruption) { c.postpone(cl.Now() + i.For) },
+		OnRequest: func(cl *cluster.Cluster, _ int, ev *event.Event) {
 			if ev.Client != nil {
-				c.postpone(w.Now())
+				c.postpone(cl.Now())
 			}
 		},
 		OnEffect: c.onEffect,
@@ -150,20 +151,20 @@ func (c *idleChecker) postpone(active event.Time) {
 	clear(c.sent)
 }
 
-func (c *idleChecker) onEffect(w *world.World, node int, e *event.Effect) {
+func (c *idleChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) {
 	if e.Op != event.OpSendRequest {
 		return
 	}
-	im := w.Ledger().Image()
-	if im != c.image || im == nil || slices.Contains(c.starting, true) || w.Phase() == "stop" {
+	im := cl.Ledger().Image()
+	if im != c.image || im == nil || slices.Contains(c.starting, true) || cl.Phase() == cluster.PhaseStop {
 		c.image = im
-		c.postpone(w.Now())
+		c.postpone(cl.Now())
 	}
-	if w.Now() >= c.from+idleWindow {
-		c.check(w)
-		c.postpone(w.Now() - idleSettling)
+	if cl.Now() >= c.from+idleWindow {
+		c.check(cl)
+		c.postpone(cl.Now() - idleSettling)
 	}
-	if w.Now() < c.from {
+	if cl.Now() < c.from {
 		return
 	}
 	c.sent[node]++
@@ -172,17 +173,17 @@ func (c *idleChecker) onEffect(w *world.World, node int, e *event.Effect) {
 	}
 }
 
-func (c *idleChecker) check(w *world.World) {
+func (c *idleChecker) check(cl *cluster.Cluster) {
 	if c.image.TopicCount() == 0 {
 		return
 	}
-	w.Hit("check/large-idle-measured")
+	cl.Hit("check/large-idle-measured")
 	for node, sessions := range countFetchSessions(c.image, c.header) {
 		// Polls are at least longPoll apart, so the window holds at most this many of each session.
 		limit := sessions*int(idleWindow/longPoll) + quorumRate*int(idleWindow/event.Second)
-		w.NotePeak("idle-requests-in-2s", int64(c.sent[node]), int64(limit))
+		c.notePeak("idle-requests-in-2s", int64(c.sent[node]), int64(limit))
 		if c.sent[node] > limit {
-			w.Failf(property.IdleMessages,
+			cl.Failf(property.IdleMessages,
 				"broker %d sent %d requests and fetch positions in %d idle seconds, expected at most %d for the %d "+
 					"shards that it follows", node, c.sent[node], idleWindow/event.Second, limit, sessions)
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // leaderTerm is the time in which a broker led a partition and no later leader had taken over, in event numbers.
@@ -23,7 +23,9 @@ type leaderTerm struct {
 // leaderTerms holds the terms of each partition, oldest first. It is never iterated.
 type leaderTerms map[event.TP][]leaderTerm
 
-func (all leaderTerms) onChange(w *world.World, c ledger.Change) { all.observe(c.Replica, w.Event()) }
+func (all leaderTerms) onChange(cl *cluster.Cluster, c ledger.Change) {
+	all.observe(c.Replica, cl.Event())
+}
 
 func (all leaderTerms) observe(r *ledger.Replica, now uint64) {
 	tp, leads := r.Partition.TP, r.Role == replica.Leader

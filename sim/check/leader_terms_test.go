@@ -46,7 +46,7 @@ func TestCheckLinearizable_KeepsTheReadsOfEachLeader(t *testing.T) {
 		c := newHistoryChecker(recordFirst(&f))
 		c.terms = terms
 		c.checkLinearizable(testTP, []*history.Op{write, read, finalRead(1, history.NewValue(0, 0))})
-		if got := f.invariant != property.Linearizability; got != tt.legal {
+		if got := f.Property != property.Linearizability; got != tt.legal {
 			t.Errorf("%s: legal is %t, want %t", tt.name, got, tt.legal)
 		}
 	}

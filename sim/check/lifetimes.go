@@ -14,9 +14,9 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // The defaults that docs/testing/time-limits.md quotes from the guides, as far as the header does not have them.
@@ -32,7 +32,7 @@ const (
 // lifetimeChecker checks that nothing in an aged run outlasts its documented lifetime. Other checkers check that
 // nothing ends early, in every run. Its maps are never iterated.
 type lifetimeChecker struct {
-	w      *world.World
+	cl     *cluster.Cluster
 	header *fault.Header
 	timers overdueTimers
 
@@ -52,40 +52,40 @@ type retainedSet struct {
 
 // processItem is something that one process must remove or renew. A restart gives it a new lifetime.
 type processItem struct {
-	world.Process
+	cluster.Process
 	property property.Name
 	file     event.File
 	tp       event.TP
 	id, at   int64
 }
 
-func attachLifetimes(r *run) world.Hooks {
-	h := &r.plan.Header
+func attachLifetimes(r *run) cluster.Hooks {
+	h := r.header
 	c := &lifetimeChecker{
 		header: h, tombstones: map[event.TP][]tombstone{}, down: map[event.NodeID]event.Time{},
 		scrubs: make([]map[event.File]int, h.NodeCount()), erased: map[processItem]int64{},
 		retained: make([]retainedSet, h.NodeCount()),
 	}
-	return world.Hooks{
+	return cluster.Hooks{
 		OnAppend: c.onAppend, OnEffect: c.onEffect, OnStepped: onAudit(c.audit),
-		OnBoot:      func(_ *world.World, node int) { c.scrubs[node] = nil },
+		OnBoot:      func(_ *cluster.Cluster, node int) { c.scrubs[node] = nil },
 		OnRecovered: c.onRecovered,
 	}
 }
 
 // onRecovered notes the segments that the first pass of the scrubber must read.
-func (c *lifetimeChecker) onRecovered(w *world.World, node int) {
+func (c *lifetimeChecker) onRecovered(cl *cluster.Cluster, node int) {
 	c.scrubs[node] = map[event.File]int{}
-	for _, info := range w.Disk(node).Files() {
-		if isArchived(w, info.File) {
+	for _, info := range cl.Disk(node).Files() {
+		if isArchived(cl, info.File) {
 			c.scrubs[node][info.File] = 0
 		}
 	}
 }
 
 // isArchived reports whether f is a segment that no client reads.
-func isArchived(w *world.World, f event.File) bool {
-	p := w.Ledger().Partition(f.TP())
+func isArchived(cl *cluster.Cluster, f event.File) bool {
+	p := cl.Ledger().Partition(f.TP())
 	return f.Kind == event.FileSegment && p != nil && p.Name == fault.ArchiveTopic
 }
 
@@ -109,7 +109,7 @@ func (t *tombstone) awaitsPurge(r *ledger.Replica) bool {
 	})
 }
 
-func (c *lifetimeChecker) onAppend(_ *world.World, a ledger.Append) {
+func (c *lifetimeChecker) onAppend(_ *cluster.Cluster, a ledger.Append) {
 	if r := a.Replica; r.Role == replica.Leader && r.Limits.Compacted && !a.Data.Control() {
 		// The compaction checker reports a batch that cannot be decoded.
 		_ = a.Data.WalkStored(a.Data[record.HeaderSize:], func(x *record.Record) error {
@@ -131,29 +131,29 @@ func (c *lifetimeChecker) noteRecord(tp event.TP, b *ledger.Batch, x *record.Rec
 	}
 }
 
-func (c *lifetimeChecker) onEffect(w *world.World, node int, e *event.Effect) {
-	if e.Op == event.OpReadFile && e.Offset == 0 && c.scrubs[node] != nil && isArchived(w, e.File) {
+func (c *lifetimeChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) {
+	if e.Op == event.OpReadFile && e.Offset == 0 && c.scrubs[node] != nil && isArchived(cl, e.File) {
 		c.scrubs[node][e.File]++
 	}
 }
 
-func (c *lifetimeChecker) audit(w *world.World) {
-	im := w.Ledger().Image()
+func (c *lifetimeChecker) audit(cl *cluster.Cluster) {
+	im := cl.Ledger().Image()
 	if im == nil {
 		return
 	}
-	c.w = w
-	c.timers.begin(w.Now())
+	c.cl = cl
+	c.timers.begin(cl.Now())
 	c.auditTrash(im)
 	c.auditOutages(im)
 	for node := range c.scrubs {
-		if w.Image(node) == nil || c.scrubs[node] == nil {
+		if cl.Image(node) == nil || c.scrubs[node] == nil {
 			continue
 		}
 		c.auditOffsets(node)
 		c.auditTransactionalIDs(node)
 		c.auditFiles(im, node)
-		for _, p := range w.Ledger().Partitions() {
+		for _, p := range cl.Ledger().Partitions() {
 			c.auditErasure(im, node, p)
 			if r := p.On(event.NodeID(node)); r.Log != nil {
 				c.auditRetention(r)
@@ -168,7 +168,7 @@ func (c *lifetimeChecker) audit(w *world.World) {
 func (c *lifetimeChecker) auditTrash(im *metadata.Image) {
 	for _, id := range c.trashed {
 		if im.StoredTopic(id) == nil {
-			c.w.Hit("lifetime/trash")
+			c.cl.Hit("lifetime/trash")
 		}
 	}
 	c.trashed = c.trashed[:0]
@@ -176,7 +176,7 @@ func (c *lifetimeChecker) auditTrash(im *metadata.Image) {
 	for _, t := range im.Trash() {
 		c.trashed = append(c.trashed, t.ID)
 		if c.timers.isOverdue(t.ID, event.Time(limit)*event.Millisecond) {
-			c.w.Failf(property.TrashLifetime, "deleted topic %s is still in the trash after %d ms", t.Name, limit)
+			c.cl.Failf(property.TrashLifetime, "deleted topic %s is still in the trash after %d ms", t.Name, limit)
 		}
 	}
 }
@@ -189,17 +189,17 @@ func (c *lifetimeChecker) auditOutages(im *metadata.Image) {
 		held := topicHostedBy(im, b.Node)
 		switch {
 		case !b.Fenced:
-			if wasDown && c.w.Now()-since > timeout-2*fault.Minute && held != "" {
-				c.w.Hit("lifetime/broker-returned-in-time")
+			if wasDown && c.cl.Now()-since > timeout-2*fault.Minute && held != "" {
+				c.cl.Hit("lifetime/broker-returned-in-time")
 			}
 			delete(c.down, b.Node)
 		case !wasDown:
-			c.down[b.Node] = c.w.Now()
-		case held == "" && c.w.Now()-since > timeout-auditInterval:
-			c.w.Hit("lifetime/broker-replaced")
-		case held != "" && c.w.Now()-since > timeout+2*actionTime:
-			c.w.Failf(property.HealingConverges, "broker %d has been down for %d s, and still has a replica of %s",
-				b.Node, (c.w.Now()-since)/event.Second, held)
+			c.down[b.Node] = c.cl.Now()
+		case held == "" && c.cl.Now()-since > timeout-auditInterval:
+			c.cl.Hit("lifetime/broker-replaced")
+		case held != "" && c.cl.Now()-since > timeout+2*actionTime:
+			c.cl.Failf(property.HealingConverges, "broker %d has been down for %d s, and still has a replica of %s",
+				b.Node, (c.cl.Now()-since)/event.Second, held)
 		}
 	}
 }
@@ -223,8 +223,8 @@ func (c *lifetimeChecker) auditOffsets(node int) {
 		group       string
 		committedAt int64
 	}
-	for i := range c.w.Shards(node) {
-		groups, _, _ := c.w.Broker(node).Coordinators(i)
+	for i := range c.cl.Shards(node) {
+		groups, _, _ := c.cl.Broker(node).Coordinators(i)
 		for p := range groups.Loaded() {
 			state := p.State().(*group.Coordinator)
 			for _, id := range state.IDs() {
@@ -233,7 +233,7 @@ func (c *lifetimeChecker) auditOffsets(node int) {
 					idle := c.wallMs() - max(o.CommittedAt, v.StateChangedAt)
 					if len(v.Members) == 0 && idle > c.header.OffsetsRetention() &&
 						c.timers.isOverdue(idleOffset{state, id, o.CommittedAt}, expiryCheck) {
-						c.w.Failf(property.OffsetLifetime, "broker %d keeps the offset of group %s for %s-%d, which "+
+						c.cl.Failf(property.OffsetLifetime, "broker %d keeps the offset of group %s for %s-%d, which "+
 							"has been idle for %d ms", node, id, o.Topic, o.Partition, idle)
 					}
 				}
@@ -242,7 +242,9 @@ func (c *lifetimeChecker) auditOffsets(node int) {
 	}
 }
 
-func (c *lifetimeChecker) wallMs() int64 { return c.header.WallMs + int64(c.w.Now()/event.Millisecond) }
+func (c *lifetimeChecker) wallMs() int64 {
+	return c.header.WallMs + int64(c.cl.Now()/event.Millisecond)
+}
 
 // auditTransactionalIDs checks that idle IDs expire. Package coordinators does so only in the steps of a coordinator,
 // and one that waits for too long has none.
@@ -251,15 +253,16 @@ func (c *lifetimeChecker) auditTransactionalIDs(node int) {
 		coordinator *txn.Coordinator
 		id          string
 	}
-	for i := range c.w.Shards(node) {
-		_, txns, _ := c.w.Broker(node).Coordinators(i)
+	for i := range c.cl.Shards(node) {
+		_, txns, _ := c.cl.Broker(node).Coordinators(i)
 		for p := range txns.Loaded() {
 			state := p.State().(*txn.Coordinator)
 			for _, id := range state.IDs() {
 				idle := c.wallMs() - state.View(id).UpdatedAt
 				if idle > c.header.TransactionalIDExpiration() && c.timers.isOverdue(idleID{state, id}, actionTime) {
-					c.w.Failf(property.TransactionLifetime, "broker %d keeps transactional ID %s, which has been idle "+
-						"for %d ms", node, id, idle)
+					c.cl.Failf(property.TransactionLifetime,
+						"broker %d keeps transactional ID %s, which has been idle "+
+							"for %d ms", node, id, idle)
 				}
 			}
 		}
@@ -274,12 +277,12 @@ func (c *lifetimeChecker) auditRetention(r *ledger.Replica) {
 		return
 	}
 	item := processItem{
-		Process: c.w.Process(int(r.Node)), property: property.Retention, tp: r.Partition.TP, id: int64(r.Epoch),
+		Process: c.cl.Process(int(r.Node)), property: property.Retention, tp: r.Partition.TP, id: int64(r.Epoch),
 		at: oldest.Base,
 	}
 	age := event.Time(c.wallMs()-oldest.MaxTimestamp) * event.Millisecond
 	if age > retention && c.timers.isOverdue(item, event.Time(c.header.RetentionCheckMs)*event.Millisecond) {
-		c.w.Failf(property.Retention, "broker %d keeps segment %d of %s, whose newest record is %d s old", r.Node,
+		c.cl.Failf(property.Retention, "broker %d keeps segment %d of %s, whose newest record is %d s old", r.Node,
 			oldest.Base, r.Partition, age/event.Second)
 	}
 }
@@ -288,24 +291,24 @@ func (c *lifetimeChecker) auditRetention(r *ledger.Replica) {
 // also notes whether retained chunks last long enough for auditErasure to test their deadline.
 func (c *lifetimeChecker) auditFiles(im *metadata.Image, node int) {
 	set := &c.retained[node]
-	if _, exists := c.w.Disk(node).Size(set.index); set.since > 0 && !exists {
-		if c.w.Now()-set.since > c.header.Store.EraseAfter-fault.Minute {
-			c.w.Hit("lifetime/retained-chunks")
+	if _, exists := c.cl.Disk(node).Size(set.index); set.since > 0 && !exists {
+		if c.cl.Now()-set.since > c.header.Store.EraseAfter-fault.Minute {
+			c.cl.Hit("lifetime/retained-chunks")
 		}
 		*set = retainedSet{}
 	}
-	for _, info := range c.w.Disk(node).Files() {
+	for _, info := range c.cl.Disk(node).Files() {
 		f := info.File
-		item := processItem{Process: c.w.Process(node), file: f}
+		item := processItem{Process: c.cl.Process(node), file: f}
 		_, assigned := im.StoredPartition(f.TP())
-		switch p := c.w.Ledger().Partition(f.TP()); {
+		switch p := c.cl.Ledger().Partition(f.TP()); {
 		case p != nil && (assigned == nil || !slices.Contains(assigned.Replicas, event.NodeID(node))):
 			if c.timers.isOverdue(item, 2*actionTime) {
-				c.w.Failf(property.Erasure, "%s still has %s, but no replica of %s", item.Process, f.Path(), p)
+				c.cl.Failf(property.Erasure, "%s still has %s, but no replica of %s", item.Process, f.Path(), p)
 			}
 		case f.Kind == event.FileChunkIndex:
-			*set = cmp.Or(*set, retainedSet{f, c.w.Now()})
-		case isArchived(c.w, f) && info.Size > 0:
+			*set = cmp.Or(*set, retainedSet{f, c.cl.Now()})
+		case isArchived(c.cl, f) && info.Size > 0:
 			c.auditScrub(item)
 		}
 	}
@@ -317,12 +320,12 @@ func (c *lifetimeChecker) auditScrub(segment processItem) {
 	if recovered && reads == 0 {
 		limit = scrubPeriod / 1000
 	}
-	if reads > 1 && c.w.Now() > scrubPeriod && segment.Incarnation == 1 {
-		c.w.Hit("lifetime/scrub-period")
+	if reads > 1 && c.cl.Now() > scrubPeriod && segment.Incarnation == 1 {
+		c.cl.Hit("lifetime/scrub-period")
 	}
 	segment.id = int64(reads)
 	if c.timers.isOverdue(segment, limit, actionTime) {
-		c.w.Failf(property.ScrubPeriod, "%s has not read %s for more than %d s", segment.Process, segment.file.Path(),
+		c.cl.Failf(property.ScrubPeriod, "%s has not read %s for more than %d s", segment.Process, segment.file.Path(),
 			limit/event.Second)
 	}
 }
@@ -330,7 +333,7 @@ func (c *lifetimeChecker) auditScrub(segment processItem) {
 // auditProducers checks that an idle producer is forgotten. It may take one check to find it idle, and one to find it
 // expired.
 func (c *lifetimeChecker) auditProducers(r *ledger.Replica) {
-	held, _ := c.w.Replica(r.Node, r.Partition.TP)
+	held, _ := c.cl.Replica(r.Node, r.Partition.TP)
 	expiration := event.Time(c.header.ProducerExpiryMs) * event.Millisecond
 	type idleProducer struct {
 		log        *log.Log
@@ -340,7 +343,7 @@ func (c *lifetimeChecker) auditProducers(r *ledger.Replica) {
 	for p := range held.Producers().Describe() {
 		if _, open := held.Producers().OpenOf(p.ID); !open &&
 			c.timers.isOverdue(idleProducer{r.Log, r.Generation, p}, expiryCheck, expiration, expiryCheck) {
-			c.w.Failf(property.ProducerLifetime, "broker %d still knows producer %d in %s, whose last batch has the "+
+			c.cl.Failf(property.ProducerLifetime, "broker %d still knows producer %d in %s, whose last batch has the "+
 				"timestamp %d", r.Node, p.ID, r.Partition, p.LastTimestamp)
 		}
 	}
@@ -353,21 +356,22 @@ func (c *lifetimeChecker) auditTombstones(r *ledger.Replica) {
 		return
 	}
 	if got := r.Limits.Compaction.DeleteRetentionMs; event.Time(got)*event.Millisecond != tombstoneRetention {
-		c.w.Failf(property.CompactionDelay, "broker %d keeps the tombstones of %s for %d ms, expected the default of "+
+		c.cl.Failf(property.CompactionDelay, "broker %d keeps the tombstones of %s for %d ms, expected the default of "+
 			"%d", r.Node, r.Partition, got, tombstoneRetention/event.Millisecond)
 	}
 	state := r.Log.Compaction()
 	for _, t := range c.tombstones[r.Partition.TP] {
 		offset := t.offset
-		item := processItem{Process: c.w.Process(int(r.Node)), property: property.CompactionProgress, at: offset}
+		item := processItem{Process: c.cl.Process(int(r.Node)), property: property.CompactionProgress, at: offset}
 		item.tp = r.Partition.TP
 		switch {
 		case offset < state.Purged:
-			c.w.Hit("lifetime/tombstone")
+			c.cl.Hit("lifetime/tombstone")
 		case !t.awaitsPurge(r):
 		case offset+1 < state.Clean && c.timers.isOverdue(item, tombstoneRetention, tombstoneRetention, actionTime):
-			c.w.Failf(property.CompactionProgress, "broker %d has kept the tombstone at offset %d of %s for more than "+
-				"twice delete.retention.ms since a pass covered it: %+v", r.Node, offset, r.Partition, state)
+			c.cl.Failf(property.CompactionProgress,
+				"broker %d has kept the tombstone at offset %d of %s for more than "+
+					"twice delete.retention.ms since a pass covered it: %+v", r.Node, offset, r.Partition, state)
 		}
 	}
 }
@@ -375,14 +379,14 @@ func (c *lifetimeChecker) auditTombstones(r *ledger.Replica) {
 // noteWitnesses records the probes of what package reference checks.
 func (c *lifetimeChecker) noteWitnesses(r *ledger.Replica) {
 	if r.End > math.MaxUint32 && r.Epoch > 1<<30 {
-		c.w.Hit("check/offset-beyond-32-bits")
+		c.cl.Hit("check/offset-beyond-32-bits")
 	}
 	t := c.header.TopicNamed(r.Partition.Name)
 	if t.DefaultRetention && r.Start > 0 {
-		c.w.Hit("lifetime/retention")
+		c.cl.Hit("lifetime/retention")
 	}
 	if t.DefaultRetention && t.Segment == 0 && r.Start == 0 && len(r.Log.Segments()) > 1 {
-		c.w.Hit("lifetime/segment")
+		c.cl.Hit("lifetime/segment")
 	}
 }
 
@@ -393,7 +397,7 @@ func (c *lifetimeChecker) auditErasure(im *metadata.Image, node int, p *ledger.P
 	if im.StoredTopic(p.TP.Topic) != nil {
 		removed = removed.Below(p.Trimmed)
 	}
-	process := processItem{Process: c.w.Process(node), property: property.Erasure, tp: p.TP}
+	process := processItem{Process: c.cl.Process(node), property: property.Erasure, tp: p.TP}
 	var due ledger.Path
 	for _, b := range removed.From(c.erased[process]) {
 		item := process
@@ -407,13 +411,13 @@ func (c *lifetimeChecker) auditErasure(im *metadata.Image, node int, p *ledger.P
 	if len(due) == 0 {
 		return
 	}
-	c.w.Hit("lifetime/erasure")
+	c.cl.Hit("lifetime/erasure")
 	c.erased[process] = due.End()
-	for _, info := range c.w.Disk(node).Files() {
-		data := c.w.Disk(node).View(info.File)
+	for _, info := range c.cl.Disk(node).Files() {
+		data := c.cl.Disk(node).View(info.File)
 		for _, b := range []*ledger.Batch{due[0], due[len(due)/2], due[len(due)-1]} {
 			if bytes.Contains(data, b.Header[positionBytes:]) {
-				c.w.Failf(property.Erasure, "%s on node %d still holds the removed offsets [%d, %d) of %s",
+				c.cl.Failf(property.Erasure, "%s on node %d still holds the removed offsets [%d, %d) of %s",
 					info.File.Path(), node, b.Base, b.Next, p)
 			}
 		}

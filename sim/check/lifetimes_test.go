@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -37,6 +38,18 @@ func shortAgedPlan(t *testing.T, bursts int, wakes ...event.Time) *fault.Plan {
 	return p
 }
 
+// misconfiguration is a scenario that changes the configuration of each broker.
+type misconfiguration struct {
+	scenario.Base
+	edit func(*broker.Config)
+}
+
+func (m misconfiguration) Configure(c *scenario.BrokerConfig) { m.edit(c.Config) }
+
+func misconfigured(edit func(*broker.Config)) world.Options {
+	return world.Options{Scenarios: []scenario.Scenario{misconfiguration{edit: edit}}}
+}
+
 func setConfig(key, value string) func(*broker.Config) {
 	return func(c *broker.Config) { c.Configs = append(c.Configs, event.ConfigEntry{Key: key, Value: value}) }
 }
@@ -51,7 +64,7 @@ func TestLifetimes_DetectOtherDefaults(t *testing.T) {
 		wakes  days
 		want   property.Name
 	}{
-		{"defaults", nil, 1, days{0, 1}, ""},
+		{"defaults", func(*broker.Config) {}, 1, days{0, 1}, ""},
 		{"late trash", setConfig("topic.trash.retention.ms", weeks), 1, days{1}, property.TrashLifetime},
 		{"early trash", setConfig("topic.trash.retention.ms", hour), 1, days{0}, property.TrashLifetime},
 		{"late producer", setConfig("producer.id.expiration.ms", weeks), 1, days{0, 1}, property.ProducerLifetime},
@@ -79,7 +92,7 @@ func TestLifetimes_DetectOtherDefaults(t *testing.T) {
 				testsize.Require(t, testsize.CI, "simulates days")
 			}
 			t.Parallel()
-			r := Run(shortAgedPlan(t, tt.bursts, tt.wakes...), world.Options{Misconfigure: tt.edit}, Options{})
+			r := world.Run(shortAgedPlan(t, tt.bursts, tt.wakes...), misconfigured(tt.edit))
 			if r.Checker != tt.want {
 				t.Errorf("got the violation %q, want %q: %s", r.Checker, tt.want, r.Text)
 			}
@@ -98,7 +111,7 @@ func TestLifetimes_DetectOtherReplacementTimeouts(t *testing.T) {
 			ID: 1, Do: fault.DoKill, For: fault.Hour,
 			On: fault.Trigger{Point: fault.AtEvent, Nth: 1, NotBefore: 30 * event.Second},
 		}}
-		r := Run(p, world.Options{Misconfigure: setConfig("replica.replacement.timeout.ms", timeoutMs)}, Options{})
+		r := world.Run(p, misconfigured(setConfig("replica.replacement.timeout.ms", timeoutMs)))
 		if r.Checker != want {
 			t.Errorf("timeout of %s ms: got the violation %q, want %q: %s", timeoutMs, r.Checker, want, r.Text)
 		}

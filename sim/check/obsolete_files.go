@@ -4,7 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // obsoleteFiles checks that one process removes the file of a trimmed, truncated, replaced or deleted segment in time
@@ -15,33 +15,33 @@ type obsoleteFiles struct {
 	waited map[event.File]event.Time // never iterated
 }
 
-func attachObsoleteFiles(r *run) world.Hooks {
-	h := &r.plan.Header
+func attachObsoleteFiles(r *run) cluster.Hooks {
+	h := r.header
 	nodes := make([]obsoleteFiles, h.NodeCount())
 	// A removal waits for a seal, and then for two rounds of the eraser or for two checkpoints after the current one.
 	limit := h.Store.SealAfter + 2*h.Store.EraseAfter + 3*h.Store.CheckpointAge + event.Second
-	return world.Hooks{
-		OnBoot: func(_ *world.World, node int) { nodes[node] = obsoleteFiles{} },
-		OnStepped: func(w *world.World, node int) {
+	return cluster.Hooks{
+		OnBoot: func(_ *cluster.Cluster, node int) { nodes[node] = obsoleteFiles{} },
+		OnStepped: func(cl *cluster.Cluster, node int) {
 			// Each check counts as one interval, so that a pause or a slow disk uses up little of the limit.
 			c, interval := &nodes[node], limit/8
-			if w.Now() >= c.checkedAt+interval && w.Disk(node).Pending() == 0 {
-				c.checkedAt = w.Now()
-				report(w, c.check(w, node, interval, limit))
+			if cl.Now() >= c.checkedAt+interval && cl.Disk(node).Pending() == 0 {
+				c.checkedAt = cl.Now()
+				report(cl, c.check(cl, node, interval, limit))
 			}
 		},
 	}
 }
 
-func (c *obsoleteFiles) check(w *world.World, node int, interval, limit event.Time) violation {
+func (c *obsoleteFiles) check(cl *cluster.Cluster, node int, interval, limit event.Time) violation {
 	before := c.waited
 	c.waited = make(map[event.File]event.Time, len(before))
-	for _, info := range w.Disk(node).Files() {
+	for _, info := range cl.Disk(node).Files() {
 		f := info.File
 		if f.Kind != event.FileSegment {
 			continue
 		}
-		s := w.Store(node, f.Store)
+		s := cl.Store(node, f.Store)
 		if s == nil || s.State() != store.Ready || s.Full() {
 			continue
 		}
@@ -53,7 +53,7 @@ func (c *obsoleteFiles) check(w *world.World, node int, interval, limit event.Ti
 		if !wasInLog { // The cleaner may be writing it.
 			continue
 		}
-		w.Hit("check/obsolete-file-timed")
+		cl.Hit("check/obsolete-file-timed")
 		if waited > limit {
 			return violated(property.Erasure, "broker %d keeps %s for %d ms after its segment has left the log, "+
 				"expected at most %d", node, f.Path(), waited/event.Millisecond, limit/event.Millisecond)

@@ -2,7 +2,7 @@ package check
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // auditInterval is the time between the audits of an aged run, and how long all hosts must have run before one.
@@ -10,18 +10,18 @@ const auditInterval = 15 * event.Second
 
 // onAudit returns an OnStepped hook that calls audit now and then, when the brokers have had time for the work that a
 // suspension has delayed.
-func onAudit(audit func(w *world.World)) func(*world.World, int) {
+func onAudit(audit func(cl *cluster.Cluster)) func(*cluster.Cluster, int) {
 	var next event.Time
-	return func(w *world.World, _ int) {
-		if w.Now() < next {
+	return func(cl *cluster.Cluster, _ int) {
+		if cl.Now() < next {
 			return
 		}
-		for node := range w.Plan().Header.NodeCount() {
-			next = max(next, w.PausedUntil(node)+auditInterval)
+		for node := range cl.NodeCount() {
+			next = max(next, cl.PausedUntil(node)+auditInterval)
 		}
-		if w.Now() >= next {
-			next = w.Now() + auditInterval
-			audit(w)
+		if cl.Now() >= next {
+			next = cl.Now() + auditInterval
+			audit(cl)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mutation"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -29,7 +30,7 @@ func TestUncleanElection_FollowsTopicConfig(t *testing.T) {
 				On: fault.Trigger{Role: fault.RoleLastInSync, Point: fault.AtReplied, Nth: 5, After: 1},
 			},
 		)
-		r := Sampled(p)
+		r := mutation.Sampled(p)
 		if r.Verdict != world.VerdictOK {
 			t.Fatal(r.Line(), r.Text)
 		}

@@ -9,11 +9,11 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // powerCutChecker cuts the power on copies of the running stores, and recovers them (power-cut). The run itself has
@@ -51,17 +51,17 @@ func isCutAt(n int) bool { return n == 1 || n == 16 }
 // maxVerifiedBytes limits how much of a recovered log is read. Its older segments were synced long ago.
 const maxVerifiedBytes = 32 << 10
 
-func attachPowerCuts(r *run) world.Hooks {
+func attachPowerCuts(r *run) cluster.Hooks {
 	if r.opt.NoPowerCuts {
-		return world.Hooks{}
+		return cluster.Hooks{}
 	}
 	c := &powerCutChecker{submitted: map[storeOnNode]ioKind{}, pairs: map[ioPair]int{}, arena: disk.NewArena(2 << 20)}
-	return world.Hooks{
-		OnEffect: c.onEffect, OnEnd: func(_ *world.World, result *world.Result) { result.PowerCuts = c.cuts },
+	return cluster.Hooks{
+		OnEffect: c.onEffect, OnEnd: func(*cluster.Cluster) { r.findings.PowerCuts = c.cuts },
 	}
 }
 
-func (c *powerCutChecker) onEffect(w *world.World, node int, e *event.Effect) {
+func (c *powerCutChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) {
 	switch e.Op {
 	case event.OpCreateFile, event.OpAllocateFile, event.OpWriteFile, event.OpTruncateFile, event.OpRenameFile,
 		event.OpRemoveFile, event.OpSyncFile, event.OpSyncDir, event.OpSyncFs:
@@ -69,7 +69,7 @@ func (c *powerCutChecker) onEffect(w *world.World, node int, e *event.Effect) {
 		return
 	}
 	at := storeOnNode{node, e.IO.Machine()}
-	live := w.Store(node, at.store)
+	live := cl.Store(node, at.store)
 	if live == nil {
 		return
 	}
@@ -83,29 +83,29 @@ func (c *powerCutChecker) onEffect(w *world.World, node int, e *event.Effect) {
 	}
 	// What damaged files recover to is unknown, so the cut waits for the pair's next occurrence.
 	const damage = waiver.Files | waiver.StaleFiles | waiver.Unsynced | waiver.Halt | waiver.MetadataLog
-	if w.MayHaveLost(waiver.Of(damage).On(event.NodeID(node))) ||
-		w.MayHaveLost(waiver.Of(damage).On(event.NodeID(w.DiskOwner(node)))) {
+	if cl.MayHaveLost(waiver.Of(damage).On(event.NodeID(node))) ||
+		cl.MayHaveLost(waiver.Of(damage).On(event.NodeID(cl.DiskOwner(node)))) {
 		return
 	}
 	c.pairs[pair] = n
 	c.cuts++
-	if text := c.cut(w, node, live, e); text != "" {
-		report(w, violated(property.PowerCut, "broker %d, after a power cut on a copy of %s during %s: %s",
+	if text := c.cut(cl, node, live, e); text != "" {
+		report(cl, violated(property.PowerCut, "broker %d, after a power cut on a copy of %s during %s: %s",
 			node, at.store, e, text))
 	}
 }
 
 // cut describes what a power loss during e would take from the store live, or returns "".
-func (c *powerCutChecker) cut(w *world.World, node int, live *store.Store, e *event.Effect) string {
-	seed, m := w.Plan().Header.Seed, e.IO.Machine()
-	r := fault.NewRand(seed, fault.StreamJournalDamage, w.Event()<<16+uint64(c.cuts)).Seq()
+func (c *powerCutChecker) cut(cl *cluster.Cluster, node int, live *store.Store, e *event.Effect) string {
+	seed, m := cl.Seed(), e.IO.Machine()
+	r := fault.NewRand(seed, fault.StreamJournalDamage, cl.Event()<<16+uint64(c.cuts)).Seq()
 	keep := func() disk.Keep { return fault.Pick(r, disk.KeepNone, disk.KeepSome, disk.KeepSome, disk.KeepAll) }
 	c.arena.Reset()
-	d := w.Disk(node).CloneStore(m, c.arena)
+	d := cl.Disk(node).CloneStore(m, c.arena)
 	d.Submit(e)
 	d.LosePower(disk.Crash{Seed: r.Next(), InFlight: keep(), Data: keep(), Meta: keep(), Shorn: true})
 
-	all := w.Config(node, seed)
+	all := cl.TrialConfig(node, seed)
 	cfg := all.Metadata
 	if m.Role == event.RoleShard {
 		cfg = all.Shards[m.Index]
@@ -127,7 +127,7 @@ func (c *powerCutChecker) cut(w *world.World, node int, live *store.Store, e *ev
 		}
 	}
 	for _, p := range s.Partitions() {
-		if text := s.verifyEnd(p, w.Ledger().Partition(p.TP())); text != "" {
+		if text := s.verifyEnd(p, cl.Ledger().Partition(p.TP())); text != "" {
 			return fmt.Sprintf("partition %v: %s", p.TP(), text)
 		}
 	}

@@ -1,18 +1,20 @@
-package check
+package check_test
 
 import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 func TestPowerCuts_LeaveTheRunUnchanged(t *testing.T) {
 	for _, profile := range []string{"crash", "replicas"} {
-		with := Run(plan(t, 1, profile), world.Options{}, Options{})
-		without := Run(plan(t, 1, profile), world.Options{}, Options{NoPowerCuts: true})
+		with := world.Run(plan(t, 1, profile), world.Options{})
+		without := world.Run(plan(t, 1, profile), world.Options{Checks: check.Options{NoPowerCuts: true}})
 		if with.PowerCuts < 50 || with.Digest != without.Digest {
 			t.Errorf("%s: got %d power cuts and %s, want at least 50 and %s", profile, with.PowerCuts, with.Line(),
 				without.Line())
@@ -27,10 +29,12 @@ func BenchmarkPowerCuts(b *testing.B) {
 	for seed := range uint64(b.N) {
 		for _, omit := range []bool{seed%2 == 0, seed%2 == 1} {
 			arena.Reset()
-			p, opt := plan(b, seed, fault.Mixed), SampledOptions(seed)
+			p, opt := plan(b, seed, fault.Mixed), check.SampledOptions(seed)
 			opt.NoPowerCuts = omit
 			began := cpuTime()
-			cuts += Run(p, world.Options{Probes: true, NoDigest: true, Arena: arena}, opt).PowerCuts
+			cuts += world.Run(p, world.Options{
+				Probes: true, NoDigest: true, Arena: arena, Checks: opt, Scenarios: operator.For(p),
+			}).PowerCuts
 			took[omit] += cpuTime() - began
 		}
 	}

@@ -11,13 +11,16 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // producerStateChecker checks that each replica's producer state equals a replay of its log. It compares them after
 // every recovery, reset and truncation, and whenever the number of producers changes.
-type producerStateChecker map[*ledger.Replica]comparedLog // never iterated
+type producerStateChecker struct {
+	expiryMs int64                           // producer.id.expiration.ms; 0 if no run reaches it
+	compared map[*ledger.Replica]comparedLog // never iterated
+}
 
 // comparedLog is the state of one replica when it was last compared.
 type comparedLog struct {
@@ -31,7 +34,7 @@ type appendedBatch struct {
 	at event.Time
 }
 
-func (c producerStateChecker) check(w *world.World, r *ledger.Replica, held *shard.ReplicaView) {
+func (c producerStateChecker) check(cl *cluster.Cluster, r *ledger.Replica, held *shard.ReplicaView) {
 	// Clients must detect these two mutants (idempotence), and this checker would end the run before they can.
 	if mutant.Enabled(mutant.DedupWindow) {
 		return
@@ -43,13 +46,13 @@ func (c producerStateChecker) check(w *world.World, r *ledger.Replica, held *sha
 	// an unclean election makes such a replica the leader, and those batches are then abandoned.
 	copying := r.Rewritten > 0 && r.End < r.Partition.BranchAt(r.Epoch).Committed.End()
 	now := comparedLog{r.Log, r.Generation, r.Producers}
-	if !r.Known || r.Rebuilding || r.Damaged || copying || c[r] == now {
+	if !r.Known || r.Rebuilding || r.Damaged || copying || c.compared[r] == now {
 		return
 	}
-	c[r] = now
+	c.compared[r] = now
 	abandoned := abandonedProducers(r, r.Rewritten)
-	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(w), abandoned); text != "" {
-		w.Failf(property.ProducerState, "%s, partition %s, offsets [%d, %d): %s", w.Process(int(r.Node)), r.Partition,
+	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(cl, c.expiryMs), abandoned); text != "" {
+		cl.Failf(property.ProducerState, "%s, partition %s, offsets [%d, %d): %s", cl.Process(int(r.Node)), r.Partition,
 			r.Start, r.End, text)
 	}
 }
@@ -70,12 +73,11 @@ func abandonedProducers(r *ledger.Replica, limit int64) map[int64]int64 {
 
 // expirableBefore returns the time before which a batch must have been appended for its producer to have expired. It
 // allows for the fastest clock so far.
-func expirableBefore(w *world.World) event.Time {
-	ms, ppm := w.Plan().Header.ProducerExpiryMs, w.MaxDrift()
+func expirableBefore(cl *cluster.Cluster, ms int64) event.Time {
 	if ms == 0 {
 		return 0
 	}
-	return w.Now() - event.Time(ms*1e6/(1e6+ppm))*event.Millisecond
+	return cl.Now() - event.Time(ms*1e6/(1e6+cl.MaxDrift()))*event.Millisecond
 }
 
 func producerBatch(b *ledger.Batch) producer.Batch {

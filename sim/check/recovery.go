@@ -7,9 +7,9 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // recoveryChecker checks that recovery is idempotent and crash-safe (repeatable-recovery), using copies of the disk
@@ -21,22 +21,24 @@ import (
 //	kill during recovery, recover         -> same as first (WAL9)
 //	power loss, recover                   -> lower
 //	power loss during recovery, recover   -> between lower and first
-type recoveryChecker struct{ boots uint64 }
+type recoveryChecker struct {
+	wallMs int64 // for the recoveries
+	boots  uint64
+}
 
 // check runs the scenarios on copies of a node's disk and returns the recovered content.
-func (r *recoveryChecker) check(w *world.World, node int) (*content, violation) {
+func (r *recoveryChecker) check(cl *cluster.Cluster, node int) (*content, violation) {
 	r.boots++
-	h := &w.Plan().Header
-	clone := w.Disk(node).Clone() // unlimited capacity: a full disk could halt one recovery but not the next
+	clone := cl.Disk(node).Clone() // unlimited capacity: a full disk could halt one recovery but not the next
 	clone.SetCapacity(0)
 	b := &recoveryHarness{
-		disk: clone, config: func(seed uint64) broker.Config { return w.Config(node, seed) },
-		wall: h.WallMs, report: reporterOf(w), stale: staleFiles(w, node),
-		seed: rand.Mix3(h.Seed, rand.Label("recovery"), r.boots),
+		disk: clone, config: func(seed uint64) broker.Config { return cl.TrialConfig(node, seed) },
+		wall: r.wallMs, report: reporterOf(cl), stale: staleFiles(cl, node),
+		seed: rand.Mix3(cl.Seed(), rand.Label("recovery"), r.boots),
 	}
 	c, v := b.check()
 	if b.haltCleared {
-		w.Hit("check/halt-cleared-by-power-loss")
+		cl.Hit("check/halt-cleared-by-power-loss")
 	}
 	return c, v
 }
@@ -140,19 +142,19 @@ func (b *recoveryHarness) checkInterrupted(first *content, operations int) viola
 
 // evaluate returns a violation if a recovery failed an assertion or differed from its reference. It reports a halt or
 // a damaged log itself, because the scenarios continue if a fault explains that.
-func (b *recoveryHarness) evaluate(what string, c *content, violated violation, difference string) violation {
+func (b *recoveryHarness) evaluate(what string, c *content, failure violation, difference string) violation {
 	switch {
-	case violated != (violation{}):
-		return violation{violated.invariant, what + ": " + violated.text}
+	case failure != (violation{}):
+		return violation{Property: failure.Property, Text: what + ": " + failure.Text}
 	case difference != "":
-		return violation{property.RepeatableRecovery, what + " changed the result of the next recovery: " + difference}
+		return violated(property.RepeatableRecovery, "%s changed the result of the next recovery: %s", what, difference)
 	case c.halted != "":
-		b.report(violation{property.UnexpectedHalt, what + ": the broker halted unexpectedly: " + c.halted},
+		b.report(violated(property.UnexpectedHalt, "%s: the broker halted unexpectedly: %s", what, c.halted),
 			waiver.Of(waiver.Halt), b.stale)
 	}
 	for i := range c.logs {
 		if l := &c.logs[i]; l.damaged() {
-			b.report(violation{property.LostRecord, what + ": " + l.label() +
+			b.report(violation{Property: property.LostRecord, Text: what + ": " + l.label() +
 				" returned a storage error, expected it to be readable: no fault damaged it beyond repair"},
 				waiver.Of(waiver.Damage).In(l.tp), b.stale)
 		}
@@ -161,6 +163,6 @@ func (b *recoveryHarness) evaluate(what string, c *content, violated violation, 
 }
 
 // staleFiles returns the scope of files from a backup that a node has yet to accept or reject.
-func staleFiles(w *world.World, node int) waiver.Scope {
-	return waiver.Of(waiver.StaleFiles).On(event.NodeID(node)).During(w.Event(), w.Event())
+func staleFiles(cl *cluster.Cluster, node int) waiver.Scope {
+	return waiver.Of(waiver.StaleFiles).On(event.NodeID(node)).During(cl.Event(), cl.Event())
 }

@@ -10,31 +10,31 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // After any crash, the disk copies recover to readable logs, and checking them does not affect the run.
 func TestRecovery_ReadsLogsWithoutAffectingRun(t *testing.T) {
 	p := plan(t, 3, "crash")
-	var r recoveryChecker
+	r := recoveryChecker{wallMs: p.Header.WallMs}
 	boots, batches := 0, 0
-	checked := world.Run(p, world.Options{Hooks: world.Hooks{OnBoot: func(w *world.World, node int) {
-		before := w.Disk(node).Digest()
-		c, f := r.check(w, node)
+	checked, _ := RunUnchecked(p, cluster.Hooks{OnBoot: func(cl *cluster.Cluster, node int) {
+		before := cl.Disk(node).Digest()
+		c, f := r.check(cl, node)
 		if f != (violation{}) {
 			t.Fatal(f)
 		}
-		if w.Disk(node).Digest() != before {
+		if cl.Disk(node).Digest() != before {
 			t.Fatal("the checker modified the node's disk")
 		}
 		boots++
 		for i := range c.logs {
 			batches += len(c.logs[i].batches)
 		}
-	}}})
-	if plain := world.Run(p, world.Options{}); checked.Digest != plain.Digest {
-		t.Fatalf("got digest %016x, want %016x as without the checker", checked.Digest, plain.Digest)
+	}})
+	if plain, _ := RunUnchecked(p, cluster.Hooks{}); checked != plain {
+		t.Fatalf("got digest %016x, want %016x as without the checker", checked, plain)
 	}
 	if boots < 3 || batches == 0 {
 		t.Fatalf("got %d boots and %d batches, want at least 3 and 1", boots, batches)
@@ -42,18 +42,19 @@ func TestRecovery_ReadsLogsWithoutAffectingRun(t *testing.T) {
 }
 
 // atLastBoot calls f at the boot after the clean shutdown of a fault-free run, when all data is on disk.
-func atLastBoot(t *testing.T, f func(w *world.World, b *recoveryHarness)) {
+func atLastBoot(t *testing.T, f func(cl *cluster.Cluster, b *recoveryHarness)) {
 	t.Helper()
 	boots := 0
-	world.Run(plan(t, 1, "calm"), world.Options{Hooks: world.Hooks{OnBoot: func(w *world.World, node int) {
+	RunUnchecked(plan(t, 1, "calm"), cluster.Hooks{OnBoot: func(cl *cluster.Cluster, node int) {
 		boots++
 		if boots == 2 {
-			f(w, &recoveryHarness{
-				disk: w.Disk(node), config: func(seed uint64) broker.Config { return w.Config(node, seed) }, seed: 1,
-				report: reporterOf(w),
+			f(cl, &recoveryHarness{
+				disk: cl.Disk(node), config: func(seed uint64) broker.Config { return cl.TrialConfig(node, seed) },
+				seed:   1,
+				report: reporterOf(cl),
 			})
 		}
-	}}})
+	}})
 	if boots != 2 {
 		t.Fatalf("got %d boots in a fault-free run, want 2", boots)
 	}
@@ -61,7 +62,7 @@ func atLastBoot(t *testing.T, f func(w *world.World, b *recoveryHarness)) {
 
 // The test makes recoveries differ by changing the node ID after the first one.
 func TestRecovery_DetectsDifference(t *testing.T) {
-	atLastBoot(t, func(_ *world.World, b *recoveryHarness) {
+	atLastBoot(t, func(_ *cluster.Cluster, b *recoveryHarness) {
 		good := b.config
 		b.config = func(seed uint64) broker.Config {
 			c := good(seed)
@@ -70,7 +71,7 @@ func TestRecovery_DetectsDifference(t *testing.T) {
 			}
 			return c
 		}
-		if _, f := b.check(); f.invariant != property.RepeatableRecovery || !strings.Contains(f.text,
+		if _, f := b.check(); f.Property != property.RepeatableRecovery || !strings.Contains(f.Text,
 			"belongs to broker 0") {
 			t.Errorf("%v", f)
 		}
@@ -79,7 +80,7 @@ func TestRecovery_DetectsDifference(t *testing.T) {
 
 func TestRecovery_SurvivesInterruption(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates many runs")
-	atLastBoot(t, func(_ *world.World, b *recoveryHarness) {
+	atLastBoot(t, func(_ *cluster.Cluster, b *recoveryHarness) {
 		for seed := range uint64(20) {
 			b.seed, b.trials = seed, 0
 			if _, f := b.check(); f != (violation{}) {
@@ -99,23 +100,23 @@ func TestRecovery_DetectsUnexplainedDamage(t *testing.T) {
 		for scope, want := range map[waiver.Scope]property.Name{{}: want, other: want, anything: ""} {
 			var f violation
 			(&recoveryHarness{report: recordFirst(&f, scope)}).evaluate("it", c, violation{}, "")
-			if f.invariant != want {
+			if f.Property != want {
 				t.Errorf("with a waiver for %+v: want violation %q, got %v", scope, want, f)
 			}
 		}
 	}
 	b := &recoveryHarness{report: recordFirst(new(violation), anything)}
-	if f := b.evaluate("it", damaged, violation{"J-1", "x"}, ""); f.invariant != "J-1" {
+	if f := b.evaluate("it", damaged, violation{Property: "J-1", Text: "x"}, ""); f.Property != "J-1" {
 		t.Error(f)
 	}
 }
 
 func TestViolationFromPanic(t *testing.T) {
-	want := violation{property.Assertion("J-4"), "J-4: two writes"}
+	want := violation{Property: property.Assertion("J-4"), Text: "J-4: two writes"}
 	if f := violationFromPanic(invariant.Violation{Text: "J-4: two writes"}); f != want {
 		t.Error(f)
 	}
-	if f := violationFromPanic("index out of range"); f.invariant != property.Panic {
+	if f := violationFromPanic("index out of range"); f.Property != property.Panic {
 		t.Error(f)
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // maxTrialSteps is the number of steps after which a trial is considered stuck.
 const maxTrialSteps = 100_000
 
-// trial runs a broker on a disk copy, outside the world. Disk operations take no time, and timers fire only when the
+// trial runs a broker on a disk copy, outside the cluster. Disk operations take no time, and timers fire only when the
 // broker is otherwise idle. Messages between workers are delivered before anything else: in order for each pair of
 // workers, and in random order across pairs.
 type trial struct {
@@ -55,7 +55,7 @@ func newTrial(d *disk.Disk, cfg broker.Config, wall int64, order uint64) *trial 
 // whether the broker can be started.
 func (t *trial) runReshard(operations int) bool {
 	for t.running() {
-		hard := world.MetadataHardState(t.disk)
+		hard := cluster.MetadataHardState(t.disk)
 		if !broker.NeedsReshard(hard, len(t.cfg.Shards)) {
 			return true
 		}
@@ -215,7 +215,7 @@ func (t *trial) execute(e *event.Effect) {
 func violationFromPanic(r any) violation {
 	if v, ok := r.(invariant.Violation); ok {
 		number, _, _ := strings.Cut(v.Text, ":")
-		return violation{property.Assertion(number), v.Text}
+		return violation{Property: property.Assertion(number), Text: v.Text}
 	}
-	return violation{property.Panic, world.DescribePanic(r)}
+	return violation{Property: property.Panic, Text: cluster.DescribePanic(r)}
 }

@@ -5,8 +5,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // resourceChecker checks the memory that caches keep alive (cache-memory) and the bytes read per operation
@@ -30,16 +30,16 @@ type fetchCost struct {
 // every 64 partitions.
 const usageInterval = 61
 
-func (c *resourceChecker) onEvent(w *world.World, k *fault.Store, node int, ev *event.Event) violation {
+func (c *resourceChecker) onEvent(cl *cluster.Cluster, k *fault.Store, node int, ev *event.Event) violation {
 	c.events++
 	// A store evicts at the end of a turn. Until then, its cache may hold the buffers of the turn's direct writes.
-	due := c.events >= usageInterval+len(w.Ledger().Partitions())/64 && !c.midTurn
+	due := c.events >= usageInterval+len(cl.Ledger().Partitions())/64 && !c.midTurn
 	c.midTurn = ev.More
 	if due {
 		c.events = 0
-		for shard, u := range w.Usage(node) {
+		for shard, u := range cl.Usage(node) {
 			if v := c.checkUsage(k, u); v != (violation{}) {
-				w.Failf(v.invariant, "shard %d of node %d: %s", shard, node, v.text)
+				cl.Failf(v.Property, "shard %d of node %d: %s", shard, node, v.Text)
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // restartChecker compares what successive incarnations of a node recover. Data that one recovery found must survive
@@ -43,7 +42,7 @@ type fingerprint struct {
 
 func fingerprintOf(b []byte) fingerprint {
 	if len(b) > record.HeaderSize && record.Batch(b).Codec() != record.CodecNone { // the broker may change the codec
-		b = slices.Concat(b[:record.HeaderSize], workload.RecordsOf(b))
+		b = slices.Concat(b[:record.HeaderSize], ledger.RecordsOf(b))
 	}
 	return fingerprint{uint64(record.Checksum(b[stampedBytes:])), len(b)}
 }
@@ -119,7 +118,7 @@ func (l *restartChecker) onBoot(eventNum uint64, now *content) violation {
 			}
 		}
 		if gap := got.findGap(); gap != "" && got.code == event.CodeNone {
-			return violation{property.NoGaps, gap}
+			return violation{Property: property.NoGaps, Text: gap}
 		}
 		l.current.logs = append(l.current.logs, keep)
 	}
@@ -143,7 +142,7 @@ func (l *restartChecker) keepDeleted(now *content) {
 func (l *restartChecker) checkLog(got *logContent, prev *recoveredLog) violation {
 	if prev.code == event.CodeNone && got.code == event.CodeNone {
 		if d := got.diffExtension(&prev.logContent); d != "" {
-			return violation{property.RepeatableRecovery, "log changed across a restart: " + d}
+			return violation{Property: property.RepeatableRecovery, Text: "log changed across a restart: " + d}
 		}
 	}
 	for _, b := range got.batches {
@@ -167,8 +166,8 @@ func (l *restartChecker) checkMissingLogs(now *content) violation {
 	for i := range l.last.logs {
 		prev := &l.last.logs[i]
 		if _, ok := now.find(prev.tp); !ok && !l.mayBeDeleted(&prev.logContent) {
-			return violation{property.RepeatableRecovery,
-				"log lost across a restart: " + prev.label() + " is missing, but its topic is not deleted"}
+			return violated(property.RepeatableRecovery,
+				"log lost across a restart: %s is missing, but its topic is not deleted", prev.label())
 		}
 	}
 	return violation{}

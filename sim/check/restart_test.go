@@ -67,7 +67,7 @@ func TestRestartChecker(t *testing.T) {
 			l.onRecovered()
 			l.onProduce(30, produce(c))
 			l.deleting = append(l.deleting, event.MetadataTopic{Name: "requested"})
-			if f := l.onBoot(40, tt.then); f.invariant != tt.want {
+			if f := l.onBoot(40, tt.then); f.Property != tt.want {
 				t.Fatalf("want violation %q, got %v", tt.want, f)
 			}
 		})
@@ -106,7 +106,7 @@ func TestRestartChecker_RepairedLogMustBeComplete(t *testing.T) {
 			}
 			l.onRecovered()
 		}
-		if f := l.onBoot(40, tt.then); f.invariant != tt.want {
+		if f := l.onBoot(40, tt.then); f.Property != tt.want {
 			t.Errorf("want violation %q, got %v", tt.want, f)
 		}
 	}

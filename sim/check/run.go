@@ -1,32 +1,57 @@
 package check
 
 import (
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/mirroring"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// Options enables the checkers that cost more than the run itself. All others always run.
+// Options leaves out checkers that cost more than the run itself. The zero value leaves out none.
 type Options struct {
-	SearchWindows bool // search windows of the history for a linearization
-	Recovery      bool // recover disk copies at every boot and compare restarts (no-resurrection, repeatable-recovery)
-	NoPowerCuts   bool // omit power-cut, to measure what it costs and finds
+	NoSearch    bool // omit the search of windows of the history for a linearization
+	NoRecovery  bool // omit the recoveries of disk copies at every boot (no-resurrection, repeatable-recovery)
+	NoPowerCuts bool // omit power-cut, to measure what it costs and finds
 }
 
-// Run is world.Run with the checkers attached. The hooks in opt run after the checkers. A plan with an operator
-// needs operator.Run, which sets opt.Operator.
-func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
-	opt.Hooks = attachCheckers(p, checkOpt).Then(opt.Hooks)
-	if p.IsMirror() {
-		return mirroring.Run(p, opt, NewExternal(event.Never).Hooks())
-	}
-	return world.Run(p, opt)
-}
-
-// SampledOptions enables Recovery for one seed in 4 and SearchWindows for one in 16. A hash chooses the seeds.
+// SampledOptions keeps the recoveries for one seed in 4, and the search for one in 16. A hash chooses the seeds.
 func SampledOptions(seed uint64) Options {
 	n := rand.Mix2(seed, rand.Label("expensive checkers"))
-	return Options{SearchWindows: n%16 == 0, Recovery: n%4 == 0}
+	return Options{NoSearch: n%16 != 0, NoRecovery: n%4 != 0}
+}
+
+// Clients is what the clients of a run have seen.
+type Clients struct {
+	History      []*history.Op // ordered by client, then by operation number
+	Groups       []workload.GroupOp
+	Backups      []workload.Backup // that have been completed, oldest first
+	ShareDrained bool              // a final consumer has drained the share group
+}
+
+// Findings is what the checkers have measured. They report violations to the cluster instead.
+type Findings struct {
+	Notes     string // about searches that have timed out
+	PowerCuts int    // on copies of the stores
+
+	Reads, SearchedReads int // successful reads of end offsets, and those of them that a linearization had to explain
+}
+
+// Checkers is all checkers of one run.
+type Checkers struct{ run *run }
+
+// Attach attaches the checkers that apply to p to its cluster, before the first boot. In a large cluster, they pass
+// their measurements and the bounds on those to notePeak.
+func Attach(cl *cluster.Cluster, p *fault.Plan, opt Options, notePeak func(kind string, value, limit int64)) *Checkers {
+	r := newRun(p, opt)
+	r.notePeak = notePeak
+	cl.Attach(r.hooks())
+	return &Checkers{r}
+}
+
+// End ends the cluster, checks what its clients have seen unless it has failed, and returns the findings.
+func (c *Checkers) End(cl *cluster.Cluster, seen Clients) Findings {
+	c.run.clients = seen
+	cl.End()
+	return c.run.findings
 }

@@ -1,33 +1,31 @@
-package check
+package check_test
 
 import (
 	"reflect"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 type stepCounter struct {
-	world.NopObserver
+	cluster.NopObserver
 	steps int
 }
 
 func (c *stepCounter) Stepped(*event.Event, []event.Effect) { c.steps++ }
 
 // briefOperator reports one command.
-type briefOperator struct{}
+type briefOperator struct{ scenario.Base }
 
-func (briefOperator) Start(cluster *world.External, _ func()) {
-	cluster.NoteCommand("a command begins")
-}
-func (briefOperator) Step() event.Time { return event.Never }
-func (briefOperator) Settle() bool     { return true }
+func (briefOperator) StartFinalClients(r *scenario.Run) { r.NoteCommand("a command begins") }
 
 // Reflection makes the test cover hooks that are added later.
 func TestRun_CallsEveryHookOfTheCaller(t *testing.T) {
-	var hooks world.Hooks
+	var hooks cluster.Hooks
 	calls := map[string]int{}
 	for field, v := range reflect.ValueOf(&hooks).Elem().Fields() {
 		if v.Kind() == reflect.Func {
@@ -44,7 +42,9 @@ func TestRun_CallsEveryHookOfTheCaller(t *testing.T) {
 	fault.DrawTiering(&p.Header)                              // for OnObject
 	p.Ops = []fault.Op{{Do: "produce", Acks: -1, Records: 1}} // for OnAppend
 	p.AddFaults(fault.Fault{Do: fault.DoKill, On: fault.Trigger{Point: fault.AtEvent, Nth: 5}})
-	if r := Run(p, world.Options{Hooks: hooks, Operator: briefOperator{}}, Options{}); r.Verdict != world.VerdictOK {
+	p.Header.Budgets = &fault.Budgets{Free: 1 << 10, Receive: 1 << 20, Requests: 1 << 20, Responses: 1 << 20}
+	r := world.Run(p, world.Options{Hooks: hooks, Scenarios: []scenario.Scenario{briefOperator{}}})
+	if r.Verdict != world.VerdictOK {
 		t.Fatal(r.Text)
 	}
 	calls["Observer"] = observer.steps

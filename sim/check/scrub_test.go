@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"slices"
@@ -26,7 +26,7 @@ func writeOnlyPlan(t *testing.T, seed uint64, period event.Time) *fault.Plan {
 func TestScrub_FindsUnreadCorruption(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates many runs")
 	for seed := range uint64(60) { // about one seed in four corrupts a fully written part of a segment
-		r := Run(writeOnlyPlan(t, seed, 50*event.Millisecond), world.Options{Probes: true}, Options{})
+		r := world.Run(writeOnlyPlan(t, seed, 50*event.Millisecond), world.Options{Probes: true})
 		if r.Verdict != world.VerdictOK {
 			t.Fatalf("%s: %s", r.Line(), r.Text)
 		}

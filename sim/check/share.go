@@ -12,18 +12,21 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // shareChecker checks the share group. It takes requests and responses at the share managers, whose order and clock
 // decide who holds a lock.
 type shareChecker struct {
-	world.NopObserver
-	w    *world.World
-	node int
+	cluster.NopObserver
+	cl     *cluster.Cluster
+	header *fault.Header
+	node   int
 
 	requests map[request]shareRequest // in progress
 	conns    map[shareMember]map[event.ConnID]bool
@@ -64,22 +67,23 @@ type shareRecord struct {
 	copied             *history.Value
 }
 
-func attachShare(*run) world.Hooks {
+func attachShare(r *run) cluster.Hooks {
 	c := &shareChecker{
+		header:   r.header,
 		requests: map[request]shareRequest{}, conns: map[shareMember]map[event.ConnID]bool{},
 		locks: map[shareLockKey]shareLock{}, records: map[shareOffset]*shareRecord{},
 	}
-	return world.Hooks{
+	return cluster.Hooks{
 		Observer: c,
-		OnEvent:  func(w *world.World, node int, _ *event.Event) { c.w, c.node = w, node },
-		OnReply:  c.onReply, OnEnd: c.onEnd,
+		OnEvent:  func(cl *cluster.Cluster, node int, _ *event.Event) { c.cl, c.node = cl, node },
+		OnReply:  c.onReply, OnEnd: func(cl *cluster.Cluster) { c.onEnd(cl, &r.clients) },
 	}
 }
 
 // failf reports a violation about a record. Only the loss of the record, of the group's state or of a dead letter
 // explains it, at or after event number since.
 func (c *shareChecker) failf(name property.Name, at shareOffset, since uint64, format string, args ...any) {
-	report(c.w, at.violated(name, fmt.Sprintf(format, args...)), c.losses(at, since)...)
+	report(c.cl, at.violated(name, fmt.Sprintf(format, args...)), c.losses(at, since)...)
 }
 
 func (at shareOffset) violated(name property.Name, text string) violation {
@@ -88,11 +92,11 @@ func (at shareOffset) violated(name property.Name, text string) violation {
 
 func (c *shareChecker) losses(at shareOffset, since uint64) []waiver.Scope {
 	const loss = waiver.Records | waiver.Damage
-	scopes := lossIn(c.w, loss, since, workload.DeadLetterTopic)
-	if tp, p := world.GroupPartition(c.w.Ledger().Image(), workload.ShareGroup); p != nil {
-		scopes = append(scopes, waiver.Of(loss).In(tp).During(since, c.w.Event()))
+	scopes := external.LossIn(c.cl, loss, since, workload.DeadLetterTopic)
+	if tp, p := cluster.GroupPartition(c.cl.Ledger().Image(), workload.ShareGroup); p != nil {
+		scopes = append(scopes, waiver.Of(loss).In(tp).During(since, c.cl.Event()))
 	}
-	if t := c.w.Ledger().Image().TopicNamed(c.w.Plan().Header.Topics[0].Name); t != nil {
+	if t := c.cl.Ledger().Image().TopicNamed(c.header.Topics[0].Name); t != nil {
 		scopes = append(scopes, waiver.Of(loss).In(t.TP(at.partition)).Offsets(at.offset, at.offset+1))
 	}
 	return scopes
@@ -173,7 +177,7 @@ func (c *shareChecker) Stepped(ev *event.Event, effects []event.Effect) {
 
 func (c *shareChecker) onRequest(id event.RequestID, req *event.ShareFetch) {
 	member := shareMember{c.node, req.Member}
-	c.requests[request{c.node, id}] = (shareRequest{req, c.w.Event()})
+	c.requests[request{c.node, id}] = (shareRequest{req, c.cl.Event()})
 	if c.conns[member] == nil {
 		c.conns[member] = map[event.ConnID]bool{}
 	}
@@ -196,7 +200,7 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 		for at, kind := range acknowledged(req.ShareFetch) {
 			if at.partition == p.TP.Partition && p.Ack.Code == event.CodeNone &&
 				(kind == event.AckAccept || kind == event.AckReject) {
-				c.record(at).settledAt = cmp.Or(c.record(at).settledAt, c.w.Event())
+				c.record(at).settledAt = cmp.Or(c.record(at).settledAt, c.cl.Event())
 			}
 		}
 		sent := map[int64]int{}
@@ -209,8 +213,8 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 			for at := (shareOffset{p.TP.Partition, a.First}); at.offset <= a.Last; at.offset++ {
 				acquired++
 				if sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
-					a.Deliveries < 1 || int(a.Deliveries) > c.w.Plan().Header.Share.Deliveries {
-					c.failf(property.ShareResponse, at, c.w.Event(),
+					a.Deliveries < 1 || int(a.Deliveries) > c.header.Share.Deliveries {
+					c.failf(property.ShareResponse, at, c.cl.Event(),
 						"delivery %d is record %d of at most %d, and is in %d batches of the response", a.Deliveries,
 						acquired, req.MaxRecords, sent[at.offset])
 				}
@@ -228,27 +232,27 @@ func (c *shareChecker) onDelivery(now event.Time, req shareRequest, at shareOffs
 			"delivered again, although its acknowledgement was confirmed at event %d", r.settledAt)
 	}
 	if l, locked := c.locks[key]; locked && now < l.until {
-		c.failf(property.ShareLock, at, c.w.Event(),
+		c.failf(property.ShareLock, at, c.cl.Event(),
 			"delivered to %s while it is locked for %s", req.Member, l.member.id)
 	}
 	c.locks[key] = shareLock{shareMember{c.node, req.Member}, now + workload.ShareLockMs*event.Millisecond}
 }
 
 // onReply checks the dead letters that the final consumer reads.
-func (c *shareChecker) onReply(w *world.World, _ int, _ event.RequestID, request, reply event.Body) {
+func (c *shareChecker) onReply(cl *cluster.Cluster, _ int, _ event.RequestID, request, reply event.Body) {
 	req, ok := request.(*event.Fetch)
 	if !ok || len(req.Partitions) != 1 || req.Partitions[0].Name != workload.DeadLetterTopic {
 		return
 	}
 	for b := range record.Batches(reply.(*event.FetchReply).Partitions[0].Records) {
 		if err := b.WalkStored(b.Records(), c.onLetter); err != nil {
-			w.Fail(property.DeadLetter, "malformed dead letter: "+err.Error())
+			cl.Fail(property.DeadLetter, "malformed dead letter: "+err.Error())
 		}
 	}
 }
 
 func (c *shareChecker) onLetter(letter *record.Record) error {
-	h, limits := map[string]string{}, c.w.Plan().Header.Share
+	h, limits := map[string]string{}, c.header.Share
 	for key, value := range letter.Headers() {
 		h[string(key)] = string(value)
 	}
@@ -267,12 +271,12 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 }
 
 // onEnd compares the outcomes with the final reads of the topic. Outcomes are due once the group has no lag.
-func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
-	if result.HaltReason != "" {
+func (c *shareChecker) onEnd(cl *cluster.Cluster, seen *Clients) {
+	if cl.HaltReason() != "" {
 		return
 	}
-	t := &w.Plan().Header.Topics[0]
-	for _, op := range result.History {
+	t := &c.header.Topics[0]
+	for _, op := range seen.History {
 		if !op.Final || op.Topic != t.Name || op.Partition >= t.Partitions || op.Outcome != history.OK {
 			continue
 		}
@@ -280,7 +284,7 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 		for _, stored := range op.Records {
 			at := shareOffset{op.Partition, stored.Offset}
 			visible[at.offset] = true
-			if r := c.record(at); w.ShareDrained() && !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
+			if r := c.record(at); seen.ShareDrained && !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
 				c.failf(property.ShareOutcome, at, 0,
 					"was neither accepted nor dead-lettered, but the group reports no lag: %+v", *r)
 			} else if r.copied != nil && *r.copied != stored.Value && t.Compacted == nil {
@@ -292,10 +296,10 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 			if r := c.record(at); r.fetchedAt != 0 && !visible[at.offset] {
 				f := at.violated(property.ShareResponse, "was delivered, but a read_committed consumer does not see it")
 				scopes := c.losses(at, 0)
-				if p := w.Ledger().Partition(tpOf(op)); p != nil {
+				if p := cl.Ledger().Partition(tpOf(op)); p != nil {
 					scopes = append(scopes, replacedMarkers(p, at.offset, r.fetchedAt)...)
 				}
-				report(w, f, scopes...)
+				report(cl, f, scopes...)
 			}
 		}
 	}
@@ -303,8 +307,8 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 
 // deleted reports whether retention or compaction may have removed a record before the group could receive it.
 func (c *shareChecker) deleted(topic string, at shareOffset) bool {
-	t := c.w.Image(0).TopicNamed(topic)
+	t := c.cl.Image(0).TopicNamed(topic)
 	tp := event.TP{Topic: t.ID, Partition: at.partition}
-	p := c.w.Ledger().Partition(tp)
+	p := c.cl.Ledger().Partition(tp)
 	return p != nil && at.offset < max(p.Visible, p.Rewritten)
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/store/journal"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // storeTrial recovers copies of a running shard's store, first intact and then with one bad block each
@@ -36,16 +36,15 @@ type storeTrial struct {
 
 const damagedCopies = 2
 
-func newStoreTrial(w *world.World, node int, m event.Machine) *storeTrial {
-	h := &w.Plan().Header
+func newStoreTrial(cl *cluster.Cluster, node int, m event.Machine, h *fault.Header) *storeTrial {
 	t := &storeTrial{
-		Seq: fault.NewRand(h.Seed, fault.StreamJournalDamage, w.Event()).Seq(), disk: w.Disk(node).Clone(),
-		cfg: w.Config(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0, hit: w.Hit,
+		Seq: fault.NewRand(h.Seed, fault.StreamJournalDamage, cl.Event()).Seq(), disk: cl.Disk(node).Clone(),
+		cfg: cl.TrialConfig(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0, hit: cl.Hit,
 	}
 	t.mispredicted = func(text string) {
-		report(w, violated(property.RecoveryDecision, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
+		report(cl, violated(property.RecoveryDecision, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
 	}
-	t.replica = func(tp event.TP) *ledger.Replica { return w.Ledger().Declare(tp, "").On(event.NodeID(node)) }
+	t.replica = func(tp event.TP) *ledger.Replica { return cl.Ledger().Declare(tp, "").On(event.NodeID(node)) }
 	t.cfg.Machine, t.cfg.NewDerived = m, func(event.TP) store.Derived { return producer.New(1 << 20) }
 	t.cfg.KeepUnread = t.cfg.KeepUnread || h.Seed%2 == 0
 	t.disk.SetCapacity(0)
@@ -175,7 +174,7 @@ func (t *storeTrial) diffLive(got, live *store.Partition) string {
 // neededFrames returns the consecutive frames that recovery replays, and the bound below which they are known to have
 // been durable. It returns none if a frame is missing because writes completed out of order.
 func (t *storeTrial) neededFrames() (frames []journal.ScannedFrame, durable uint64) {
-	x := world.Examine(t.disk, t.cfg.Machine)
+	x := cluster.Examine(t.disk, t.cfg.Machine)
 	var chunks []journal.ChunkImage
 	for n := range x.Hard.Super.Chunks {
 		if !x.Ring.Contains(n) {
@@ -365,7 +364,7 @@ func (t *storeTrial) checkSegments(d *disk.Disk, p *store.Partition) string {
 	segments := p.Log().Segments()
 	for i := max(0, len(segments)-2); i < len(segments); i++ {
 		g := &segments[i]
-		data := world.SegmentImage(d, t.segmentFile(p.TP(), g.Base))
+		data := cluster.SegmentImage(d, t.segmentFile(p.TP(), g.Base))
 		for next := g.Base; next < g.End && g.Revision == 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || b.BaseOffset() != next || b.ComputeCRC() != b.CRC() {

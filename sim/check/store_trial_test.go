@@ -8,19 +8,20 @@ import (
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // A full window of batches displaces a producer's first batch and is then truncated. The running store restores the
 // first batch from the log before it is deleted. Recovery comes after the deletion, so it cannot (ADR 0029).
 func TestStoreTrial_TruncatedBatchesDisplaceDeletedOnes(t *testing.T) {
 	var trial *storeTrial
-	world.Run(&fault.Plan{Header: plan(t, 1, "crash").Header}, world.Options{Hooks: world.Hooks{
-		OnStopped: func(w *world.World) { trial = newStoreTrial(w, 0, event.Machine{Role: event.RoleShard}) },
-	}})
+	idle, shard := &fault.Plan{Header: plan(t, 1, "crash").Header}, event.Machine{Role: event.RoleShard}
+	RunUnchecked(idle, cluster.Hooks{
+		OnStopped: func(cl *cluster.Cluster) { trial = newStoreTrial(cl, 0, shard, &idle.Header) },
+	})
 	if trial == nil {
 		t.Fatal("the run that supplies the store's configuration did not stop cleanly")
 	}

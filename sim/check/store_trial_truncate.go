@@ -7,8 +7,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // checkTruncation truncates a log of the intact copy, appends the first removed batch again, loses power and recovers.
@@ -63,8 +63,8 @@ func (t *storeTrial) checkTruncation() string {
 func (t *storeTrial) pickBatch(p *store.Partition) (picked record.Batch, corruption string) {
 	l := p.Log()
 	g := &l.Segments()[max(0, len(l.Segments())-t.Between(1, 3))]
-	data := world.SegmentImage(t.intact.disk, t.segmentFile(p.TP(), g.Base))
-	batches, sum, _ := world.ValidBatches(data[:min(len(data), int(g.Size))])
+	data := cluster.SegmentImage(t.intact.disk, t.segmentFile(p.TP(), g.Base))
+	batches, sum, _ := cluster.ValidBatches(data[:min(len(data), int(g.Size))])
 	batches = slices.DeleteFunc(batches, func(b record.Batch) bool {
 		return b.BaseOffset() <= max(l.Start(), l.Compaction().Rewritten)
 	})

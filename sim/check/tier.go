@@ -14,16 +14,19 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // tierChecker compares the object store with the metadata log and with what leaders appended. Its maps are never
 // iterated.
 type tierChecker struct {
-	world.NopObserver
-	w          *world.World
+	cluster.NopObserver
+	cl         *cluster.Cluster
+	header     *fault.Header
 	node       int
 	wall       int64
 	image      *metadata.Image // the newest that has been checked
@@ -44,20 +47,21 @@ type tieredLog struct {
 	remote   []tier.Segment // of all committed manifests
 }
 
-func attachTier(*run) world.Hooks {
+func attachTier(r *run) cluster.Hooks {
 	c := &tierChecker{
+		header:     r.header,
 		partitions: map[event.TP]*tieredLog{}, deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{},
 		policies: map[*ledger.Replica]*uploadPolicy{}, purging: map[event.UUID]event.Time{},
 		sent: map[string][sha256.Size]byte{},
 	}
-	return world.Hooks{
+	return cluster.Hooks{
 		Observer: c, OnEvent: c.onEvent, OnChange: c.onChange, OnAppend: c.onAppend, OnObject: c.onObject,
 		OnReply: c.onReply,
 	}
 }
 
 func (c *tierChecker) failf(name property.Name, tp event.TP, format string, args ...any) {
-	c.w.Fail(name, fmt.Sprintf("%s, broker %d: ", tp, c.node)+fmt.Sprintf(format, args...))
+	c.cl.Fail(name, fmt.Sprintf("%s, broker %d: ", tp, c.node)+fmt.Sprintf(format, args...))
 }
 
 func (c *tierChecker) log(tp event.TP) *tieredLog {
@@ -67,8 +71,8 @@ func (c *tierChecker) log(tp event.TP) *tieredLog {
 	return c.partitions[tp]
 }
 
-func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
-	c.w, c.node, c.wall = w, node, ev.Wall
+func (c *tierChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
+	c.cl, c.node, c.wall = cl, node, ev.Wall
 	if req, ok := ev.Body.(*event.DeleteRecords); ok {
 		for _, p := range req.Partitions {
 			key := partitionKey{p.Name, p.Partition}
@@ -80,7 +84,7 @@ func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 	}
 }
 
-func (c *tierChecker) onAppend(_ *world.World, a ledger.Append) {
+func (c *tierChecker) onAppend(_ *cluster.Cluster, a ledger.Append) {
 	r := a.Replica
 	if r.Role != replica.Leader || !r.Tier.Active {
 		return
@@ -98,7 +102,7 @@ func (c *tierChecker) onAppend(_ *world.World, a ledger.Append) {
 
 // Trimming implements event.Observer.
 func (c *tierChecker) Trimming(tp event.TP, start int64) {
-	held, ok := c.w.Replica(event.NodeID(c.node), tp)
+	held, ok := c.cl.Replica(event.NodeID(c.node), tp)
 	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && start > held.Tier.End {
 		c.failf(property.LocalRetention, tp,
 			"the leader deletes its records below offset %d, but remote storage ends at %d", start, held.Tier.End)
@@ -110,7 +114,7 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 	for i := range effects {
 		if req, ok := effects[i].Body.(*event.CommitTier); ok && ev.To.Role == event.RoleShard {
 			for _, q := range req.Commits {
-				if held, ok := c.w.Replica(event.NodeID(c.node), q.TP); ok && q.State.Active && held.Tier.Active {
+				if held, ok := c.cl.Replica(event.NodeID(c.node), q.TP); ok && q.State.Active && held.Tier.Active {
 					c.checkProposal(&held, &q.State)
 				}
 			}
@@ -119,11 +123,11 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 			}
 		}
 	}
-	if im := c.w.Ledger().Image(); im != c.image {
+	if im := c.cl.Ledger().Image(); im != c.image {
 		c.checkEndedPurges(im)
 		c.image = im
 		for topic := range im.Purges() {
-			c.purging[topic] = cmp.Or(c.purging[topic], c.w.Now())
+			c.purging[topic] = cmp.Or(c.purging[topic], c.cl.Now())
 		}
 		for t := range im.StoredTopics() {
 			for p := range t.Partitions() {
@@ -138,7 +142,7 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 // checkProposal checks that a leader uploads only stable records (uploaded-records), and deletes only what a request
 // or its retention has chosen (tiered-retention).
 func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierState) {
-	p := c.w.Ledger().Partition(held.TP)
+	p := c.cl.Ledger().Partition(held.TP)
 	stable := max(held.Producers().LastStable(held.Replica.HighWatermark()), held.Log.Start())
 	if next.End > max(held.Tier.End, next.Start, stable) {
 		c.failUnlessDamaged(property.UploadedRecords, p,
@@ -158,14 +162,14 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 }
 
 func (c *tierChecker) failUnlessDamaged(name property.Name, p *ledger.Partition, format string, args ...any) {
-	report(c.w, violated(name, "%s, broker %d: %s", p, c.node, fmt.Sprintf(format, args...)),
+	report(c.cl, violated(name, "%s, broker %d: %s", p, c.node, fmt.Sprintf(format, args...)),
 		waiver.Of(waiver.Damage).In(p.TP))
 }
 
 // Expiring implements event.Observer. It checks the leader's decision when it is made, and by the same clock
 // (tiered-retention).
 func (c *tierChecker) Expiring(tp event.TP, start int64) {
-	r := c.w.Ledger().Partition(tp).On(event.NodeID(c.node))
+	r := c.cl.Ledger().Partition(tp).On(event.NodeID(c.node))
 	kept, limits := int64(0), &r.Limits
 	for _, b := range slices.Backward(r.Path.From(max(r.Visible, r.Tier.Start))) {
 		surplus := limits.RetentionBytes >= 0 && kept >= limits.RetentionBytes
@@ -188,12 +192,12 @@ func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
 		if base < b.Next && b.Next <= end && (newest < 0 || newest > c.wall) {
 			since = min(since, fallback)
 			if newest > c.wall && base < r.Visible && b.Header.MaxTimestamp() <= c.wall {
-				c.w.Hit("check/future-timestamp-deleted")
+				c.cl.Hit("check/future-timestamp-deleted")
 			}
 		}
 	}
-	idleMs := int64((c.w.Now() - b.AppendedAt) / event.Millisecond)
-	appended := c.wall - idleMs - idleMs*c.w.MaxDrift()/1_000_000 - 2 // Both terms are rounded down.
+	idleMs := int64((c.cl.Now() - b.AppendedAt) / event.Millisecond)
+	appended := c.wall - idleMs - idleMs*c.cl.MaxDrift()/1_000_000 - 2 // Both terms are rounded down.
 	for _, s := range r.Log.Segments() {
 		visit(s.Base, s.End, s.MaxTimestamp, appended)
 	}
@@ -217,13 +221,13 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 		return
 	}
 	key := tier.ManifestKey(tp, state.Manifest.ID)
-	m, err := tier.DecodeManifest(c.w.Object(key))
-	if err != nil || tier.RefTo(state.Manifest.ID, c.w.Object(key)) != state.Manifest {
+	m, err := tier.DecodeManifest(c.cl.Object(key))
+	if err != nil || tier.RefTo(state.Manifest.ID, c.cl.Object(key)) != state.Manifest {
 		c.failf(property.UploadedRecords, tp, "the committed manifest %s is missing or differs: %v", key, err)
 		return
 	}
 	l.keys = append(l.keys, key)
-	if producers := tier.ProducersKey(tp, state.Manifest.ID); c.w.Object(producers) != nil {
+	if producers := tier.ProducersKey(tp, state.Manifest.ID); c.cl.Object(producers) != nil {
 		l.keys = append(l.keys, producers)
 	}
 	if state.Start < state.End && (m.Start > state.Start || m.End() != state.End) {
@@ -237,14 +241,14 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 		}
 		l.keys = append(l.keys, l.segments[s.Index.ID]...)
 	}
-	last, p := l.uploaded[state.End], c.w.Ledger().Partition(tp)
+	last, p := l.uploaded[state.End], c.cl.Ledger().Partition(tp)
 	if state.Start < state.End && last != nil && last.Epoch != state.LastEpoch {
 		c.failUnlessDamaged(property.UploadedRecords, p, "the last remote record, at offset %d, has leader epoch %d, "+
 			"but the committed state says %d", state.End-1, last.Epoch, state.LastEpoch)
 	}
 	for _, key := range l.keys {
 		c.referenced[key] = tp
-		if c.w.Object(key) == nil {
+		if c.cl.Object(key) == nil {
 			c.failf(property.UploadedRecords, tp, "the committed manifest names the missing object %s", key)
 		}
 	}
@@ -253,7 +257,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 // checkSegment reads a segment and returns its keys.
 func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segment) (keys []string) {
 	keys = []string{tier.IndexKey(tp, s.Index.ID)}
-	blocks, err := s.DecodeIndex(c.w.Object(keys[0]))
+	blocks, err := s.DecodeIndex(c.cl.Object(keys[0]))
 	if err != nil {
 		c.failf(property.UploadedRecords, tp, "the committed index %s is missing or invalid: %v", keys[0], err)
 	}
@@ -261,7 +265,7 @@ func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segmen
 	for _, block := range blocks {
 		size, newest = size+int64(block.Size), max(newest, block.MaxTimestamp)
 		key := tier.DataKey(tp, s.Index.ID, block.Part)
-		data := c.w.Object(key)
+		data := c.cl.Object(key)
 		keys, data = append(keys, key), data[min(int(block.Pos), len(data)):]
 		if !block.Verify(data) {
 			c.failf(property.UploadedRecords, tp, "the committed object %s is missing or invalid", key)
@@ -282,8 +286,9 @@ func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segmen
 		c.failf(property.UploadedRecords, tp, "the manifest lists %+v, but the segment ends at offset %d, and has %d "+
 			"bytes and the largest timestamp %d", *s, next, size, newest)
 	}
-	if h := &c.w.Plan().Header; s.Uploaded < h.WallMs-h.ClockSpreadMs() || s.Uploaded > m.Written {
-		report(c.w, violated(property.UploadedRecords, "%s: the manifest of time %d lists %+v, but the run began at %d",
+	if h := c.header; s.Uploaded < h.WallMs-h.ClockSpreadMs() || s.Uploaded > m.Written {
+		report(c.cl, violated(property.UploadedRecords,
+			"%s: the manifest of time %d lists %+v, but the run began at %d",
 			tp, m.Written, *s, h.WallMs), waiver.Of(waiver.Clock))
 	}
 	return keys
@@ -292,7 +297,7 @@ func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segmen
 // checkBlock checks what the manifest and the index say about the batches of a block. Retention and the lookups by
 // time and by leader epoch use that instead of the batches (uploaded-records).
 func (c *tierChecker) checkBlock(tp event.TP, m *tier.Manifest, s *tier.Segment, block *tier.Block, batches []byte) {
-	p, newest := c.w.Ledger().Partition(tp), int64(-1)
+	p, newest := c.cl.Ledger().Partition(tp), int64(-1)
 	for b := range record.Batches([][]byte{batches}) {
 		newest = max(newest, b.MaxTimestamp())
 		last := b.NextOffset() - 1
@@ -309,7 +314,7 @@ func (c *tierChecker) checkBlock(tp event.TP, m *tier.Manifest, s *tier.Segment,
 
 // appended returns the batch of the ledger that has the same bytes as b, or nil.
 func (c *tierChecker) appended(tp event.TP, b record.Batch) *ledger.Batch {
-	if x := c.w.Ledger().Partition(tp).Batch(b.LeaderEpoch(), b.NextOffset()); x != nil &&
+	if x := c.cl.Ledger().Partition(tp).Batch(b.LeaderEpoch(), b.NextOffset()); x != nil &&
 		x.Checksum == record.Checksum(b) {
 		return x
 	}
@@ -317,12 +322,12 @@ func (c *tierChecker) appended(tp event.TP, b record.Batch) *ledger.Batch {
 }
 
 // onObject checks that objects are immutable, and that referenced ones are not deleted (referenced-objects).
-func (c *tierChecker) onObject(w *world.World, node int, r *event.ObjectRequest) {
-	c.w, c.node = w, node
+func (c *tierChecker) onObject(cl *cluster.Cluster, node int, r *event.ObjectRequest) {
+	c.cl, c.node = cl, node
 	if r.Op == event.ObjectPut { // The store may have kept only a part of an earlier put, so this compares the puts.
 		sum := sha256.Sum256(r.Data)
-		if w.Object(r.Key) != nil && c.sent[r.Key] != sum {
-			w.Failf(property.ReferencedObjects, "broker %d overwrites the object %s", node, r.Key)
+		if cl.Object(r.Key) != nil && c.sent[r.Key] != sum {
+			cl.Failf(property.ReferencedObjects, "broker %d overwrites the object %s", node, r.Key)
 		}
 		c.sent[r.Key] = sum
 	}
@@ -336,7 +341,7 @@ func (c *tierChecker) onObject(w *world.World, node int, r *event.ObjectRequest)
 
 // onReply checks that a fetch returns the bytes that were appended and, once they are uploaded, no others
 // (tiered-reads).
-func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, request, reply event.Body) {
+func (c *tierChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, request, reply event.Body) {
 	req, ok := request.(*event.Fetch)
 	if !ok {
 		return
@@ -347,12 +352,12 @@ func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, reque
 		named = req.Partitions
 	}
 	for i, got := range resp.Partitions {
-		t := topicOn(w, node, named[i].Name, named[i].ID)
-		if t == nil || w.Plan().Header.TopicNamed(t.Name).Tiered == nil || w.Plan().Header.TopicNamed(t.Name).ToDelete {
+		t := external.TopicOn(cl, node, named[i].Name, named[i].ID)
+		if t == nil || c.header.TopicNamed(t.Name).Tiered == nil || c.header.TopicNamed(t.Name).ToDelete {
 			continue
 		}
 		tp, size := event.TP{Topic: t.ID, Partition: named[i].Partition}, 0
-		held, _ := w.Replica(event.NodeID(node), tp)
+		held, _ := cl.Replica(event.NodeID(node), tp)
 		for b := range record.Batches(got.Records) {
 			// A deposed leader can still serve what an unclean election has replaced.
 			current := held.Replica != nil && *held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader

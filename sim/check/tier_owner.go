@@ -8,15 +8,15 @@ import (
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // ownerChecker checks that a shard relies on the object store only while it has last seen that its cluster owns the
 // prefix (prefix-owner).
 type ownerChecker struct {
-	world.NopObserver
-	w      *world.World
+	cluster.NopObserver
+	cl     *cluster.Cluster
 	shards [][]ownerView // by node and shard
 	node   int
 }
@@ -27,11 +27,11 @@ type ownerView struct {
 	owned, wasOwned bool
 }
 
-func attachTierOwner(r *run) world.Hooks {
-	c := &ownerChecker{shards: make([][]ownerView, r.plan.Header.NodeCount())}
-	return world.Hooks{
+func attachTierOwner(r *run) cluster.Hooks {
+	c := &ownerChecker{shards: make([][]ownerView, r.header.NodeCount())}
+	return cluster.Hooks{
 		Observer: c, OnEvent: c.onEvent,
-		OnBoot: func(_ *world.World, node int) { c.shards[node] = nil },
+		OnBoot: func(_ *cluster.Cluster, node int) { c.shards[node] = nil },
 	}
 }
 
@@ -43,15 +43,15 @@ func (c *ownerChecker) view(shard int) *ownerView {
 	return &c.shards[c.node][shard]
 }
 
-func (c *ownerChecker) onEvent(w *world.World, node int, ev *event.Event) {
-	c.w, c.node = w, node
+func (c *ownerChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
+	c.cl, c.node = cl, node
 	result, ok := ev.Body.(*event.ObjectResult)
 	if !ok {
 		return
 	}
 	if v := c.view(broker.WorkerOf(ev.To)); v.read != nil && v.read.ID == result.ID {
 		owner := strings.TrimSpace(string(v.read.Data[:result.N]))
-		v.owned = result.Error == "" && owner == w.Image(node).ClusterID()
+		v.owned = result.Error == "" && owner == cl.Image(node).ClusterID()
 		v.wasOwned = v.wasOwned || v.owned
 		v.read = nil
 	}
@@ -67,24 +67,25 @@ func (c *ownerChecker) Stepped(ev *event.Event, effects []event.Effect) {
 		switch modifies := req.Op == event.ObjectPut || req.Op == event.ObjectDelete; {
 		case req.Key != tier.OwnerKey:
 			if modifies && !v.owned {
-				c.w.Failf(property.PrefixOwner, "broker %d sends a %s of %q %q, although it has not found its cluster "+
-					"to own the prefix", c.node, req.Op, req.Key, req.Keys)
+				c.cl.Failf(property.PrefixOwner,
+					"broker %d sends a %s of %q %q, although it has not found its cluster "+
+						"to own the prefix", c.node, req.Op, req.Key, req.Keys)
 			}
 		case !modifies:
 			v.read = req
 		case v.wasOwned || !req.IfAbsent:
-			c.w.Failf(property.PrefixOwner, "broker %d claims a prefix that has had an owner", c.node)
+			c.cl.Failf(property.PrefixOwner, "broker %d claims a prefix that has had an owner", c.node)
 		}
 	}
 }
 
 // Trimming implements event.Observer.
 func (c *ownerChecker) Trimming(tp event.TP, start int64) {
-	for i := range c.w.Broker(c.node).Workers() {
-		held, ok := c.w.Broker(c.node).Shard(i).Replica(tp)
+	for i := range c.cl.Broker(c.node).Workers() {
+		held, ok := c.cl.Broker(c.node).Shard(i).Replica(tp)
 		if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && start > held.Tier.Start &&
 			!c.view(i).owned {
-			report(c.w, violated(property.PrefixOwner, "broker %d deletes its local records of %s below offset %d, "+
+			report(c.cl, violated(property.PrefixOwner, "broker %d deletes its local records of %s below offset %d, "+
 				"although it has not found its cluster to own the prefix", c.node, tp, start),
 				waiver.Of(waiver.Damage).In(tp))
 		}

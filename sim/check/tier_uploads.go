@@ -5,9 +5,9 @@ import (
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // uploadPolicy is the tier configs of a replica.
@@ -17,7 +17,7 @@ type uploadPolicy struct {
 	begun int64
 }
 
-func (c *tierChecker) onChange(_ *world.World, change ledger.Change) {
+func (c *tierChecker) onChange(_ *cluster.Cluster, change ledger.Change) {
 	r := change.Replica
 	policy := c.policies[r]
 	switch {
@@ -43,7 +43,7 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 	following, _ := r.Path.From(end).Measure()
 	exceeds := func(bytes, ms int64) bool {
 		// A segment whose timestamps are missing or in the future ages from its last append.
-		idle := int64((c.w.Now()-last.AppendedAt)/event.Millisecond) + 1
+		idle := int64((c.cl.Now()-last.AppendedAt)/event.Millisecond) + 1
 		return bytes >= 0 && following >= bytes || ms >= 0 && max(c.wall-last.Header.MaxTimestamp(), idle) >= ms
 	}
 	sealed := end <= r.ActiveBase
@@ -53,7 +53,7 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 		if !limits.CopyDisabled {
 			scopes = append(scopes, waiver.Of(waiver.Clock).On(r.Node))
 		}
-		report(c.w, violated(property.UploadPolicy, "%s, broker %d: offsets up to %d are uploaded at time %d, but "+
+		report(c.cl, violated(property.UploadPolicy, "%s, broker %d: offsets up to %d are uploaded at time %d, but "+
 			"the last has timestamp %d, %d bytes follow it, the active segment begins at %d, and the limits are %+v",
 			r.Partition, r.Node, end, c.wall, last.Header.MaxTimestamp(), following, r.ActiveBase, limits), scopes...)
 	}
@@ -78,11 +78,11 @@ func (c *tierChecker) checkEndedPurges(next *metadata.Image) {
 // after that wait (tier-convergence).
 func (c *tierChecker) checkPurged(topic event.UUID) {
 	since, known := c.purging[topic]
-	waited := max(0, c.w.FoundEmptyAt(tier.TopicPrefix(topic))-since)
-	waited += waited*event.Time(c.w.MaxDrift())/1_000_000 + event.Millisecond
-	if interval := event.Time(c.w.Plan().Header.Tier.IntervalMs) * event.Millisecond; known &&
+	waited := max(0, c.cl.FoundEmptyAt(tier.TopicPrefix(topic))-since)
+	waited += waited*event.Time(c.cl.MaxDrift())/1_000_000 + event.Millisecond
+	if interval := event.Time(c.header.Tier.IntervalMs) * event.Millisecond; known &&
 		waited < purgeIntervals*interval {
-		c.w.Failf(property.TierConvergence, "the purge of topic %s ends, but no listing found it empty "+
+		c.cl.Failf(property.TierConvergence, "the purge of topic %s ends, but no listing found it empty "+
 			"more than %d ms after its deletion, expected %d intervals",
 			topic, waited/event.Millisecond, purgeIntervals)
 	}

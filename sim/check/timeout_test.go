@@ -39,7 +39,7 @@ func TestTimeoutChecker(t *testing.T) {
 		p, requestID := &timeoutChecker{}, event.RequestID{Conn: 1, Seq: 7}
 		p.onEvent(&event.Event{Kind: event.KindRequest, Now: event.Second, RequestID: requestID, Body: tt.request})
 		p.onEvent(&event.Event{Kind: event.KindTick, Now: event.Second + tt.after})
-		if got := p.onReply(requestID, tt.request, tt.reply).invariant; got != tt.want {
+		if got := p.onReply(requestID, tt.request, tt.reply).Property; got != tt.want {
 			t.Errorf("%s: got violation %q, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -10,17 +10,18 @@ import (
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // orphanChecker checks that a leader ends a transaction by itself only after a loss. Otherwise the transaction was
 // hanging because of a bug, or its coordinator was still going to end it.
 type orphanChecker struct {
-	world.NopObserver
-	w       *world.World
+	cluster.NopObserver
+	cl      *cluster.Cluster
 	aborted abortedOrphans
 }
 
@@ -41,8 +42,8 @@ func (c *orphanChecker) Stepped(ev *event.Event, effects []event.Effect) {
 			c.aborted[event.Producer{ID: m.Producer.ID, Epoch: m.Producer.Epoch - 1}] = true
 		}
 		if !c.followsElection(m.TP) {
-			scopes := lossIn(c.w, waiver.Damage, 0, metadata.TransactionsTopic)
-			report(c.w, violated(property.HangingTransaction,
+			scopes := external.LossIn(c.cl, waiver.Damage, 0, metadata.TransactionsTopic)
+			report(c.cl, violated(property.HangingTransaction,
 				"the leader of %s ends a transaction of producer %d by itself, although no record was lost", m.TP,
 				m.Producer.ID), append(scopes, waiver.Of(waiver.Damage).In(m.TP), waiver.Of(waiver.Metadata))...)
 		}
@@ -51,7 +52,7 @@ func (c *orphanChecker) Stepped(ev *event.Event, effects []event.Effect) {
 
 // followsElection reports whether tp or a transaction coordinator has had an unclean election.
 func (c *orphanChecker) followsElection(tp event.TP) bool {
-	im := c.w.Ledger().Image()
+	im := c.cl.Ledger().Image()
 	if t := im.TopicNamed(metadata.TransactionsTopic); t != nil {
 		for p := range t.Partitions() {
 			if p.UncleanEpoch > 0 {
@@ -65,12 +66,12 @@ func (c *orphanChecker) followsElection(tp event.TP) bool {
 
 // checkOpenAtElection checks that a leader adds no batch to a transaction that was open at an unclean election, and
 // commits it only with the epoch that follows its own. Consumers would otherwise take it for part of a later one.
-func checkOpenAtElection(w *world.World, a ledger.Append) {
+func checkOpenAtElection(cl *cluster.Cluster, a ledger.Append) {
 	r := a.Replica
 	if r.Role != replica.Leader || len(r.Partition.Branches) == 1 || a.Batch == nil || !a.Data.Transactional() {
 		return
 	}
-	held, ok := w.Replica(r.Node, r.Partition.TP)
+	held, ok := cl.Replica(r.Node, r.Partition.TP)
 	if !ok || held.Mirror == event.Mirrored {
 		return
 	}
@@ -85,7 +86,7 @@ func checkOpenAtElection(w *world.World, a ledger.Append) {
 		return
 	}
 	if m, isMarker := a.Data.Marker(); !isMarker || m.Commit && m.Producer.Epoch != last.Header.ProducerEpoch()+1 {
-		report(w, violated(property.TransactionFencing,
+		report(cl, violated(property.TransactionFencing,
 			"%s: offset %d continues the transaction of offset %d, which was open at an unclean election", r.Partition,
 			a.Batch.Base, last.Base), waiver.Of(waiver.Damage).In(r.Partition.TP))
 	}

@@ -14,9 +14,10 @@ import (
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // txnChecker derives each partition's transactions from its committed batches, and compares every replica's last
@@ -36,7 +37,7 @@ type loggedTxn struct {
 	marker  int64 // math.MaxInt64 until it is committed
 }
 
-func (c txnChecker) checkReplica(w *world.World, r *ledger.Replica, held *shard.ReplicaView) {
+func (c txnChecker) checkReplica(cl *cluster.Cluster, r *ledger.Replica, held *shard.ReplicaView) {
 	if r.Rebuilding || r.Damaged || leftToClients() {
 		return
 	}
@@ -47,7 +48,7 @@ func (c txnChecker) checkReplica(w *world.World, r *ledger.Replica, held *shard.
 			end)
 	}
 	if text != "" {
-		report(w, violated(property.StableOffsetState, "%s on node %d: %s", r.Role, r.Node, text),
+		report(cl, violated(property.StableOffsetState, "%s on node %d: %s", r.Role, r.Node, text),
 			waiver.Of(waiver.Damage).In(r.Partition.TP))
 	}
 }
@@ -118,12 +119,12 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 	return ""
 }
 
-func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request, reply event.Body) {
+func (c txnChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, request, reply event.Body) {
 	check := func(r *ledger.Replica, stable, start, hw int64) {
 		if text := c.diffStable(r, stable, start, hw); text != "" {
 			// The replica may have left its branch since the read.
-			report(w, violation{property.StableOffsetResponse, text},
-				waiver.Of(waiver.Damage|waiver.Records).In(r.Partition.TP).During(w.Event(), w.Event()))
+			report(cl, violation{Property: property.StableOffsetResponse, Text: text},
+				waiver.Of(waiver.Damage|waiver.Records).In(r.Partition.TP).During(cl.Event(), cl.Event()))
 		}
 	}
 	switch req := request.(type) {
@@ -134,7 +135,7 @@ func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request
 			about = req.Partitions
 		}
 		for i, got := range resp.Partitions {
-			r := replicaOn(w, node, about[i].Name, about[i].ID, about[i].Partition)
+			r := external.ReplicaOn(cl, node, about[i].Name, about[i].ID, about[i].Partition)
 			if r != nil && req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {
 				for b := range record.Batches(got.Records) {
 					got.LastStable = max(got.LastStable, b.NextOffset())
@@ -151,7 +152,7 @@ func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request
 				if got.Batch != nil {
 					got.Offset = record.Batch(got.Batch).NextOffset()
 				}
-				if r := replicaOn(w, node, p.Name, p.ID, p.Partition); r != nil && r.Log != nil {
+				if r := external.ReplicaOn(cl, node, p.Name, p.ID, p.Partition); r != nil && r.Log != nil {
 					check(r, got.Offset, r.Start, got.Offset)
 				}
 			}
@@ -161,24 +162,24 @@ func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request
 
 // checkTxnHistory checks the history of the transactional clients. A partition may stop early if it is damaged, but
 // what it serves up to there must be right.
-func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections, aborted abortedOrphans) {
+func (r *run) checkTxnHistory(cl *cluster.Cluster, stale staleRejections, aborted abortedOrphans) {
 	stopped := map[partitionKey]bool{} // never iterated
-	for _, op := range r.History {
-		if op.Kind != history.Transaction && op.Kind != history.ReadCommitted || op.Final && r.HaltReason != "" {
+	for _, op := range r.clients.History {
+		if op.Kind != history.Transaction && op.Kind != history.ReadCommitted || op.Final && cl.HaltReason() != "" {
 			continue
 		}
 		if f := checkProgress(op, stale); f != (violation{}) {
 			if op.Kind != history.Transaction {
 				stopped[partitionKey{op.Topic, op.Partition}] = true
 			}
-			if !report(w, f, progressLoss(w.Ledger().Partitions(), &w.Plan().Header, op)...) {
+			if !report(cl, f, progressLoss(cl.Ledger().Partitions(), r.header, op)...) {
 				return
 			}
 		}
 	}
 	var ops []*history.Op
-	for _, op := range r.History {
-		if op.Final && (r.HaltReason != "" || stopped[partitionKey{op.Topic, op.Partition}]) {
+	for _, op := range r.clients.History {
+		if op.Final && (cl.HaltReason() != "" || stopped[partitionKey{op.Topic, op.Partition}]) {
 			op = new(*op)
 			op.Final = false
 		}
@@ -189,7 +190,8 @@ func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections, abo
 	// Of two reads that contradict each other, the later one is reported.
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
 	direct.Check(ops, direct.Options{OnTxnViolation: func(v direct.Violation) {
-		report(w, violation{v.Invariant, v.Detail()}, txnLoss(w.Ledger().Partitions(), ops, aborted, &v)...)
+		report(cl, violation{Property: v.Invariant, Text: v.Detail()},
+			txnLoss(cl.Ledger().Partitions(), ops, aborted, &v)...)
 	}})
 }
 
@@ -202,7 +204,7 @@ type staleRejection struct {
 	event    uint64
 }
 
-func (s *staleRejections) onReply(w *world.World, node int, request, reply event.Body) {
+func (s *staleRejections) onReply(cl *cluster.Cluster, node int, request, reply event.Body) {
 	req, ok := request.(*event.Produce)
 	resp, answered := reply.(*event.ProduceReply)
 	if !ok || !answered {
@@ -213,8 +215,8 @@ func (s *staleRejections) onReply(w *world.World, node int, request, reply event
 			continue
 		}
 		p := &req.Partitions[i]
-		if r := replicaOn(w, node, p.Name, p.ID, p.Partition); r != nil && r.Epoch < r.Partition.LeaderEpoch {
-			*s = append(*s, staleRejection{record.Batch(p.Batch).ProducerID(), w.Event()})
+		if r := external.ReplicaOn(cl, node, p.Name, p.ID, p.Partition); r != nil && r.Epoch < r.Partition.LeaderEpoch {
+			*s = append(*s, staleRejection{record.Batch(p.Batch).ProducerID(), cl.Event()})
 		}
 	}
 }
@@ -246,18 +248,18 @@ func checkProgress(op *history.Op, stale staleRejections) violation {
 		op.Partition, op.Offset, event.Code(op.Code))
 }
 
-func attachTransactions(*run) world.Hooks {
+func attachTransactions(r *run) cluster.Hooks {
 	c, stale := txnChecker{}, &staleRejections{}
 	orphans := &orphanChecker{aborted: abortedOrphans{}}
-	return world.Hooks{
+	return cluster.Hooks{
 		OnAppend:  checkOpenAtElection,
 		Observer:  orphans,
-		OnBoot:    func(w *world.World, _ int) { orphans.w = w },
-		OnStepped: onTouched(c.checkReplica),
-		OnReply: func(w *world.World, node int, id event.RequestID, request, reply event.Body) {
-			c.onReply(w, node, id, request, reply)
-			stale.onReply(w, node, request, reply)
+		OnBoot:    func(cl *cluster.Cluster, _ int) { orphans.cl = cl },
+		OnStepped: external.OnTouched(c.checkReplica),
+		OnReply: func(cl *cluster.Cluster, node int, id event.RequestID, request, reply event.Body) {
+			c.onReply(cl, node, id, request, reply)
+			stale.onReply(cl, node, request, reply)
 		},
-		OnEnd: func(w *world.World, r *world.Result) { checkTxnHistory(w, r, *stale, orphans.aborted) },
+		OnEnd: func(cl *cluster.Cluster) { r.checkTxnHistory(cl, *stale, orphans.aborted) },
 	}
 }

@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mutation"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -17,7 +18,7 @@ func TestTransactions_ProfilesProcessInput(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.Faults = nil
-		r := Sampled(p)
+		r := mutation.Sampled(p)
 		if r.Verdict != world.VerdictOK || !slices.ContainsFunc(r.History, func(op *history.Op) bool {
 			return op.Final && len(op.Consumed) > 0 && op.Consumed[0].From > 0
 		}) {

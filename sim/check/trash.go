@@ -6,10 +6,11 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // trashChecker checks the logs of topics that are deleted and undeleted. Package reference checks their metadata, and
@@ -18,31 +19,31 @@ type trashChecker struct {
 	deleted map[event.TP]bool // partitions that have been in the trash; never iterated
 }
 
-func attachTrash(*run) world.Hooks {
+func attachTrash(*run) cluster.Hooks {
 	c := &trashChecker{deleted: map[event.TP]bool{}}
-	return world.Hooks{OnChange: c.onChange, OnAppend: c.onAppend, OnReply: c.onReply, OnEnd: c.onEnd}
+	return cluster.Hooks{OnChange: c.onChange, OnAppend: c.onAppend, OnReply: c.onReply, OnEnd: c.onEnd}
 }
 
-func (c *trashChecker) onChange(_ *world.World, change ledger.Change) {
+func (c *trashChecker) onChange(_ *cluster.Cluster, change ledger.Change) {
 	if r := change.Replica; r.Deleted {
 		c.deleted[r.Partition.TP] = true
 	}
 }
 
 // onAppend checks that a leader appends only markers in the trash (trash-records).
-func (c *trashChecker) onAppend(w *world.World, a ledger.Append) {
+func (c *trashChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
 	if a.Replica.Role != replica.Leader || !a.Replica.Deleted {
 		return
 	}
 	if !a.Data.Control() {
-		w.Failf(property.TrashRecords, "broker %d appends records to %s in the trash", a.Replica.Node,
+		cl.Failf(property.TrashRecords, "broker %d appends records to %s in the trash", a.Replica.Node,
 			a.Replica.Partition)
 	}
-	w.Hit("trash/marker-appended")
+	cl.Hit("trash/marker-appended")
 }
 
 // onReply checks that no earlier transaction of a producer is open once it has a new epoch (trash-transactions).
-func (c *trashChecker) onReply(w *world.World, _ int, _ event.RequestID, request, reply event.Body) {
+func (c *trashChecker) onReply(cl *cluster.Cluster, _ int, _ event.RequestID, request, reply event.Body) {
 	if _, ok := request.(*event.InitProducerID); !ok {
 		return
 	}
@@ -50,14 +51,14 @@ func (c *trashChecker) onReply(w *world.World, _ int, _ event.RequestID, request
 	if r.Code != event.CodeNone {
 		return
 	}
-	for _, p := range w.Ledger().Partitions() {
-		if !fault.IsUndoTopic(p.Name) || w.Ledger().Image().StoredTopic(p.TP.Topic) == nil {
+	for _, p := range cl.Ledger().Partitions() {
+		if !fault.IsUndoTopic(p.Name) || cl.Ledger().Image().StoredTopic(p.TP.Topic) == nil {
 			continue
 		}
 		last := lastBatchOf(p, r.ProducerID)
 		if last != nil && last.Transactional() && !last.Control() && last.ProducerEpoch() < r.ProducerEpoch {
-			scopes := lossIn(w, waiver.Damage, 0, metadata.TransactionsTopic)
-			report(w, violated(property.TrashTransactions,
+			scopes := external.LossIn(cl, waiver.Damage, 0, metadata.TransactionsTopic)
+			report(cl, violated(property.TrashTransactions,
 				"producer %d has reached epoch %d, but its transaction of epoch %d has no marker in %s", r.ProducerID,
 				r.ProducerEpoch, last.ProducerEpoch(), p), append(scopes, lossOf(p))...)
 		}
@@ -81,15 +82,15 @@ func lossOf(p *ledger.Partition) waiver.Scope {
 
 // onEnd checks that the leader of each partition that has been in the trash has every committed batch, unless
 // retention may have deleted it (trash-records).
-func (c *trashChecker) onEnd(w *world.World, _ *world.Result) {
-	for _, p := range w.Ledger().Partitions() {
-		_, meta := w.Ledger().Image().StoredPartition(p.TP)
+func (c *trashChecker) onEnd(cl *cluster.Cluster) {
+	for _, p := range cl.Ledger().Partitions() {
+		_, meta := cl.Ledger().Image().StoredPartition(p.TP)
 		if !c.deleted[p.TP] || meta == nil || meta.Leader == metadata.NoLeader {
 			continue
 		}
 		leader, committed := p.On(meta.Leader), p.Branches[len(p.Branches)-1].Committed
 		if leader.Known && !leader.Path.HasPrefix(committed) {
-			report(w, violated(property.TrashRecords, "%s was committed up to offset %d, but its leader %d ends at %d",
+			report(cl, violated(property.TrashRecords, "%s was committed up to offset %d, but its leader %d ends at %d",
 				p, committed.End(), meta.Leader, leader.End), lossOf(p))
 		}
 	}

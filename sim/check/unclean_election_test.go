@@ -1,4 +1,4 @@
-package check
+package check_test
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mutation"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -34,7 +35,7 @@ func TestUncleanElection_FollowerDiscardsCommittedRecords(t *testing.T) {
 			},
 			fault.Fault{Do: fault.DoWipe, On: fault.Trigger{Node: seed % 3, Point: fault.AtBoot, Nth: 1, After: 2}},
 		)
-		r := Sampled(p)
+		r := mutation.Sampled(p)
 		if r.Verdict != world.VerdictOK {
 			t.Fatal(r.Line(), r.Text)
 		}

@@ -215,12 +215,8 @@ func TestScheduler_FiresOnceAtNthOccurrence(t *testing.T) {
 			t.Fatalf("step %d: got fault %d, want %d", i, got, step.want)
 		}
 	}
-	if stale := w.Stale(); !reflect.DeepEqual(stale, []int{5}) || w.Fired() != 5 {
-		t.Fatalf("got stale %v and %d fired, want [5] and 5", stale, w.Fired())
-	}
-	w.Stop()
-	if w.Observe(&Occurrence{Point: AtBoot}) != nil {
-		t.Fatal("a fault fired after Stop")
+	if stale := w.Stale(); !reflect.DeepEqual(stale, []int{5}) {
+		t.Fatalf("got stale %v, want [5]", stale)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // MirrorSetup configures a second cluster, the target, which mirrors topics of the plan's cluster. The lines of a plan
-// that concern the target have Target set, and are due at their NotBefore. Package mirroring runs them.
+// that concern the target have Target set, and are due at their NotBefore. Package mirror runs them.
 type MirrorSetup struct {
 	Nodes  int    `json:"nodes"`
 	Topics string `json:"topics"`           // a regular expression for the names of the mirrored topics

@@ -141,9 +141,6 @@ type Header struct {
 	// configured voters.
 	Controllers int `json:"controllers,omitempty"`
 
-	// UserNodes describes each node of a user's cluster, in place of Voters, Racks and Shards. No plan file has it.
-	UserNodes []UserNode `json:"-"`
-
 	Nodes  int `json:"nodes,omitempty"`  // brokers and dedicated controllers; 0 means 1
 	Voters int `json:"voters,omitempty"` // how many of them are configured as voters; 0 means all
 	Racks  int `json:"racks,omitempty"`  // racks, assigned round-robin; 0 for none
@@ -152,13 +149,6 @@ type Header struct {
 	// count changes reshards its data directory at boot.
 	ShardCounts  []int      `json:"shard_counts,omitempty"`
 	MessageDelay event.Time `json:"message_delay_ns,omitempty"` // maximum delay of a message between workers
-}
-
-// UserNode is one node of a user's cluster.
-type UserNode struct {
-	Rack  string
-	Voter bool
-	Disks int // Each has one shard, and the first also has the metadata store.
 }
 
 // NodeCount returns the number of brokers and dedicated controllers.
@@ -174,23 +164,11 @@ func (h *Header) HasLargeSkew() bool {
 
 // VoterCount returns the number of configured voters.
 func (h *Header) VoterCount() int {
-	if h.UserNodes != nil {
-		voters := 0
-		for _, m := range h.UserNodes {
-			if m.Voter {
-				voters++
-			}
-		}
-		return voters
-	}
 	return min(cmp.Or(h.Controllers, h.Voters, h.NodeCount()), h.NodeCount())
 }
 
 // IsVoter reports whether node is a configured voter. Without dedicated controllers, those have the lowest IDs.
 func (h *Header) IsVoter(node int) bool {
-	if h.UserNodes != nil {
-		return h.UserNodes[node].Voter
-	}
 	if h.Controllers > 0 {
 		return node >= h.BrokerCount()
 	}
@@ -199,9 +177,6 @@ func (h *Header) IsVoter(node int) bool {
 
 // RackOf returns a broker's rack, or "" if there are no racks.
 func (h *Header) RackOf(node int) string {
-	if h.UserNodes != nil {
-		return h.UserNodes[node].Rack
-	}
 	if h.Racks == 0 {
 		return ""
 	}
@@ -417,7 +392,7 @@ type Fault struct {
 	Other     []int      `json:"other,omitempty"`      // same actions: nodes on the other side
 	OneWay    bool       `json:"one_way,omitempty"`    // partition, block: Other still reaches Side
 	Isolate   bool       `json:"isolate,omitempty"`    // partition: separate the triggering node from the rest
-	// KeepController exempts the active controller from Isolate, so that the node is not fenced.
+	// KeepController keeps the active controller out of Isolate, so that the node is not fenced.
 	KeepController bool `json:"keep_controller,omitempty"`
 	All            bool `json:"all,omitempty"`    // crashes: crash all running nodes at once
 	Refuse         bool `json:"refuse,omitempty"` // block: connections are reset and refused instead of timing out

@@ -116,15 +116,3 @@ func (p *Plan) LowestMinInsync(topic string) int {
 	}
 	return least
 }
-
-// MayLose reports whether a partition may have lost acks=all writes, and so may have no leader. That requires at
-// least min.insync.replicas wiped disks. Kills, power losses and network faults never justify a loss.
-func (p *Plan) MayLose(topic string, replicas []event.NodeID, wiped func(node int) bool) bool {
-	gone := 0
-	for _, n := range replicas {
-		if wiped(int(n)) {
-			gone++
-		}
-	}
-	return gone >= min(p.LowestMinInsync(topic), len(replicas))
-}

@@ -1,11 +1,6 @@
 package fault
 
-import (
-	"slices"
-	"testing"
-
-	"github.com/highwater-log/highwater/core/event"
-)
+import "testing"
 
 func TestDrawReplication_FitsClusterSize(t *testing.T) {
 	replicas, least, topics := map[int16]int{}, map[int32]int{}, 0
@@ -37,7 +32,7 @@ func TestDrawReplication_FitsClusterSize(t *testing.T) {
 	}
 }
 
-func TestPlan_MayLose(t *testing.T) {
+func TestPlan_LowestMinInsync(t *testing.T) {
 	p := &Plan{Header: Header{Topics: []Topic{
 		{Name: "one"}, {Name: "two", Replicas: 3, MinInsync: 2}, {Name: "weak", Replicas: 3, MinInsync: 1},
 		{Name: "lowered", Replicas: 3, MinInsync: 3},
@@ -50,30 +45,11 @@ func TestPlan_MayLose(t *testing.T) {
 			Do: "alter-config", Topic: 5, Key: "min.insync.replicas",
 		},
 	}}
-	for _, tc := range []struct {
-		topic    string
-		replicas []event.NodeID
-		wiped    []int
-		want     bool
-	}{
-		{"one", []event.NodeID{1}, []int{0, 2}, false},
-		{"one", []event.NodeID{1}, []int{1}, true},
-		{"two", []event.NodeID{0, 1, 2}, []int{1}, false},
-		{"two", []event.NodeID{0, 1, 2}, []int{1, 3}, false},
-		{"two", []event.NodeID{0, 1, 2}, []int{1, 2}, true},
-		{"weak", []event.NodeID{0, 1, 2}, nil, false},
-		{"weak", []event.NodeID{0, 1, 2}, []int{1}, true},
-		{"lowered", []event.NodeID{0, 1, 2}, []int{1}, false},
-		{"lowered", []event.NodeID{0, 1, 2}, []int{1, 0}, true},
-		{"beyond", []event.NodeID{0, 1}, []int{1}, false},
-		{"beyond", []event.NodeID{0, 1}, []int{1, 0}, true},
-		{"reset", []event.NodeID{0, 1, 2}, []int{1}, true},
-		{"unknown", []event.NodeID{0, 1, 2}, []int{1}, true},
+	for topic, want := range map[string]int{
+		"one": 1, "two": 2, "weak": 1, "lowered": 2, "beyond": 3, "reset": 1, "unknown": 1,
 	} {
-		if got := p.MayLose(tc.topic, tc.replicas, func(node int) bool {
-			return slices.Contains(tc.wiped, node)
-		}); got != tc.want {
-			t.Errorf("MayLose(%s, %v) with %v wiped = %t, want the opposite", tc.topic, tc.replicas, tc.wiped, got)
+		if got := p.LowestMinInsync(topic); got != want {
+			t.Errorf("%s: got %d, want %d", topic, got, want)
 		}
 	}
 }

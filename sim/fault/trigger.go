@@ -100,8 +100,9 @@ type Trigger struct {
 type Occurrence struct {
 	Node    int
 	Point   Point
-	Op      event.Op // the effect being executed or completed
-	Probes  []string // hit by the step, at AtDelivered
+	Op      event.Op   // the effect being executed or completed
+	IO      event.IOID // of a disk operation that is being submitted
+	Probes  []string   // hit by the step, at AtDelivered
 	Durable bool
 	Segment bool // the effect targets a segment
 	Control bool // the effect targets the hard state, identity file or a checkpoint
@@ -316,17 +317,6 @@ const DirectWrite = "direct-write"
 // ControlWrite is the Trigger.Op for a write of the hard state, identity file or a checkpoint. It matches only at
 // AtSubmit and AtSubmitted.
 const ControlWrite = "control-write"
-
-// Stop disables all faults that have not fired.
-func (s *Scheduler) Stop() {
-	for i := range s.faults {
-		s.faults[i].done = true
-	}
-	clear(s.armed[:])
-}
-
-// Fired returns the number of faults that have fired.
-func (s *Scheduler) Fired() int { return len(s.fired) }
 
 // Stale returns the IDs of the faults that have not fired.
 func (s *Scheduler) Stale() []int {

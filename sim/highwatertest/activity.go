@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // maxActivityBrokers bounds Activity.Brokers.
@@ -53,7 +53,7 @@ type clientAPI struct {
 func isFetch(api kmsg.Key) bool { return api == kmsg.Fetch || api == kmsg.ShareFetch }
 
 // countCall adds a call to the activity of k's client. reply is nil unless the call is a fetch.
-func (h *history) countCall(k *conn, call world.Call, reply event.Body) {
+func (h *history) countCall(k *conn, call cluster.Call, reply event.Body) {
 	key := clientAPI{k.client, kmsg.Key(call.API)}
 	a := h.activity[key]
 	if a == nil {
@@ -101,7 +101,7 @@ func (h *history) addBrokers(a *Activity, request, reply event.Body) {
 }
 
 func (h *history) addLeader(a *Activity, p partition) {
-	if t := Leader(p.topic, int(p.number)); p.number >= 0 && t.existed(h.cluster.world) {
+	if t := Leader(p.topic, int(p.number)); p.number >= 0 && t.existed(h.cluster.sim) {
 		a.addBroker(t)
 	}
 }

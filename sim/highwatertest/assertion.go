@@ -242,7 +242,7 @@ type evaluation struct {
 
 // isCurrent reports whether nothing has happened that could change the result.
 func (r *evaluation) isCurrent(c *Cluster) bool {
-	expired := r.failure != nil && r.failure.expires != 0 && c.world.Now() >= r.failure.expires
+	expired := r.failure != nil && r.failure.expires != 0 && c.sim.Now() >= r.failure.expires
 	return r.valid && r.version == c.records.version && r.lastFault == c.faults.lastEnd && !expired
 }
 

@@ -24,7 +24,7 @@ func onRecords(check func(in, out *identified) *AssertionError) func(*Cluster, A
 	return func(c *Cluster, a Assertion) (*AssertionError, error) {
 		var topics []*identified
 		for _, name := range a.names {
-			records, err := c.records.ofTopic(c.world.Ledger(), name)
+			records, err := c.records.ofTopic(c.sim.Ledger(), name)
 			if err != nil {
 				return nil, err
 			}
@@ -304,10 +304,10 @@ func checkNoDuplicatesAndCommits(c *Cluster, a Assertion) (*AssertionError, erro
 // checkCommitted fails while one of the groups may read records again.
 func checkCommitted(c *Cluster, readers []subscription) (*AssertionError, error) {
 	for _, r := range readers {
-		if c.world.Ledger().Image().TopicNamed(r.topic) == nil {
+		if c.sim.Ledger().Image().TopicNamed(r.topic) == nil {
 			continue
 		}
-		if records, err := c.records.ofTopic(c.world.Ledger(), r.topic); err == nil && len(records) == 0 {
+		if records, err := c.records.ofTopic(c.sim.Ledger(), r.topic); err == nil && len(records) == 0 {
 			continue
 		}
 		failure, err := checkCaughtUp(c, CaughtUp(r.group, r.topic))
@@ -322,7 +322,7 @@ func checkCommitted(c *Cluster, readers []subscription) (*AssertionError, error)
 }
 
 func (c *Cluster) mayRedeliver() bool {
-	return c.faults.lastEnd != 0 && c.world.Now() < c.faults.lastEnd+redeliveryTime
+	return c.faults.lastEnd != 0 && c.sim.Now() < c.faults.lastEnd+redeliveryTime
 }
 
 // awaitRedelivery returns a failure that ends when mayRedeliver does.
@@ -335,7 +335,7 @@ func (c *Cluster) awaitRedelivery(reason string) *AssertionError {
 }
 
 func checkNoOpenTransactions(c *Cluster, _ Assertion) (*AssertionError, error) {
-	l, found := c.world.Ledger(), false
+	l, found := c.sim.Ledger(), false
 	for _, p := range l.Partitions() {
 		var first *ledger.Batch
 		walk(p, func(b, marker *ledger.Batch) {
@@ -363,14 +363,14 @@ func checkNoOpenTransactions(c *Cluster, _ Assertion) (*AssertionError, error) {
 
 func checkCaughtUp(c *Cluster, a Assertion) (*AssertionError, error) {
 	group := a.names[0]
-	offsets, err := c.records.committedOffsets(c.world.Ledger(), group)
+	offsets, err := c.records.committedOffsets(c.sim.Ledger(), group)
 	if err != nil {
 		return nil, err
 	}
 	var behind []Record
 	total := 0
 	for _, topic := range a.names[1:] {
-		records, err := c.records.ofTopic(c.world.Ledger(), topic)
+		records, err := c.records.ofTopic(c.sim.Ledger(), topic)
 		if err != nil {
 			return nil, err
 		}
@@ -398,7 +398,7 @@ func checkCaughtUp(c *Cluster, a Assertion) (*AssertionError, error) {
 const quietTime = 2 * event.Second
 
 func checkFaultsEnded(c *Cluster, _ Assertion) (*AssertionError, error) {
-	in, now := &c.faults, c.world.Now()
+	in, now := &c.faults, c.sim.Now()
 	for _, j := range in.pending {
 		if now < j.due && j.follows == nil {
 			return &AssertionError{Detail: fmt.Sprintf("fault %q is not due yet", j.Fault)}, nil

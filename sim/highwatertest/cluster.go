@@ -14,10 +14,10 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/shape"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // ErrNotFired is wrapped by the error of [Cluster.Close] for each fault that never fired.
@@ -38,7 +38,7 @@ type Cluster struct {
 	cfg        Config
 	addrs      []string
 	began      time.Time  // when the cluster became ready
-	origin     event.Time // the world's time then
+	origin     event.Time // the simulation's time then
 	done       chan struct{}
 	goroutines sync.WaitGroup
 	closing    atomic.Bool
@@ -47,8 +47,8 @@ type Cluster struct {
 	watchdog   watchdog
 
 	mu        sync.Mutex
-	world     *world.External
-	checkers  *check.External
+	sim       *simulation
+	checkers  *external.Checkers
 	faults    injector
 	network   network
 	instances []*Instance
@@ -71,8 +71,8 @@ func start(cfg Config, run searchRun) (*Cluster, error) {
 		c.closeListeners()
 		return nil, err
 	}
-	c.began, c.origin, c.timer = time.Now(), c.world.Now(), time.NewTimer(0)
-	c.world.SetWall(c.began.UnixMilli())
+	c.began, c.origin, c.timer = time.Now(), c.sim.Now(), time.NewTimer(0)
+	c.sim.SetWall(c.began.UnixMilli())
 	c.history.recording = true
 	c.history.down = make([]bool, len(c.addrs))
 	c.watchdog.start(run)
@@ -92,10 +92,6 @@ func (c *Cluster) boot() (err error) {
 	if err != nil {
 		return err
 	}
-	var nodes *world.Shape
-	if file != nil {
-		nodes = shape.Nodes(file)
-	}
 	configs := c.cfg.entries(file)
 	settings, err := metadata.NewSettings(configs, broker.LargestBatch())
 	if err != nil {
@@ -103,30 +99,33 @@ func (c *Cluster) boot() (err error) {
 	}
 	const century = 100 * 365 * 24 * 60 // in minutes; avoids overflow
 	retention := min(settings.Int64(metadata.OffsetsRetention), century)
-	c.checkers = check.NewExternal(event.Time(retention) * 60 * event.Second)
+	c.checkers = external.New(event.Time(retention) * 60 * event.Second)
 	c.network.cluster, c.history.cluster = c, c
-	c.world = world.NewExternal(world.ExternalConfig{
-		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs, Shape: nodes,
-		Hooks: c.checkers.Hooks().Then(world.Hooks{OnAppend: c.onAppend, OnChange: c.onChange}),
-	})
-	if checker, text := c.world.Failure(); checker == property.InvalidPlan {
+	cfg := cluster.Production(c.cfg.Seed, time.Now().UnixMilli(), c.addrs, configs)
+	if file != nil {
+		shape.Apply(&cfg, file)
+	}
+	c.sim = newSimulation(cfg)
+	c.sim.Attach(c.checkers.Hooks(), cluster.Hooks{OnAppend: c.onAppend, OnChange: c.onChange})
+	c.sim.Launch()
+	if checker, text := c.sim.Failure(); checker == property.InvalidPlan {
 		return errors.New(text)
 	}
-	c.faults = injector{cluster: c, world: c.world, seed: c.cfg.Seed, next: event.Never}
+	c.faults = injector{cluster: c, sim: c.sim, seed: c.cfg.Seed, next: event.Never}
 	if file != nil {
-		err = shape.CreateTopics(c.world, file)
+		err = shape.CreateTopics(c.sim.Cluster, file)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.cfg.Topics)) {
-		err = errors.Join(err, createTopic(c.world, name, c.cfg.Topics[name]))
+		err = errors.Join(err, createTopic(c.sim, name, c.cfg.Topics[name]))
 	}
-	c.world.Converge()
+	c.sim.Converge()
 	c.noteViolation()
 	return errors.Join(c.violation, err)
 }
 
 // Addrs returns the HOST:PORT of each broker, by ID. Without Config.Listeners, only Dial can reach them.
 func (c *Cluster) Addrs() []string {
-	return slices.Clone(c.addrs[:c.world.Plan().Header.BrokerCount()])
+	return slices.Clone(c.addrs[:c.sim.BrokerCount()])
 }
 
 // Find returns the IDs of the brokers that target currently refers to, or why there are none. A broker that has failed
@@ -134,7 +133,7 @@ func (c *Cluster) Addrs() []string {
 func (c *Cluster) Find(target Target) ([]int, error) {
 	c.lock()
 	defer c.unlock()
-	return target.resolve(c.world)
+	return target.resolve(c.sim)
 }
 
 // Inject schedules faults and returns without waiting. Those without a delay fire at once, in order, if they can. A
@@ -232,16 +231,16 @@ func (c *Cluster) shutDown(finalChecks bool) error {
 	err := c.faults.stop()
 	c.network.close()
 	if finalChecks || err != nil {
-		c.world.Settle()
+		c.sim.Settle()
 		for _, group := range c.checkers.Groups() {
-			fetchOffsets(c.world, group)
+			fetchOffsets(c.sim, group)
 		}
 	}
 	c.noteViolation()
 	return errors.Join(c.violation, err)
 }
 
-// run advances the world while no caller does.
+// run advances the simulation while no caller does.
 func (c *Cluster) run() {
 	for {
 		select {
@@ -256,7 +255,7 @@ func (c *Cluster) run() {
 	}
 }
 
-// lock acquires the world and brings it up to the current time.
+// lock acquires the simulation and brings it up to the current time.
 func (c *Cluster) lock() {
 	c.mu.Lock()
 	if c.closed {
@@ -265,19 +264,19 @@ func (c *Cluster) lock() {
 	now := c.now()
 	c.network.flush(now)
 	for next := c.next(); next <= now; next = c.next() {
-		c.world.AdvanceTo(next)
+		c.sim.AdvanceTo(next)
 		c.history.noteBrokers()
 		if c.faults.next <= next {
 			c.faults.poll()
 		}
 	}
-	c.world.AdvanceTo(now)
+	c.sim.AdvanceTo(now)
 	c.network.wakeReader(now)
 	c.noteViolation()
 }
 
-// next returns the time of the next event of the world or the injector.
-func (c *Cluster) next() event.Time { return min(c.world.Next(), c.faults.next) }
+// next returns the time of the next event of the simulation or the injector.
+func (c *Cluster) next() event.Time { return min(c.sim.Next(), c.faults.next) }
 
 // Each wake-up is delayed, so that it handles many events. The delay is a quarter of the time for which the clients
 // have been silent, within these bounds. Only a response that has waited, such as an empty fetch, is that late.
@@ -286,7 +285,7 @@ const (
 	maxSlack = 250 * event.Millisecond
 )
 
-// unlock sets the timer for the next event and releases the world.
+// unlock sets the timer for the next event and releases the simulation.
 func (c *Cluster) unlock() {
 	at := c.faults.nextAtClient()
 	if next := c.next(); next != event.Never {
@@ -297,7 +296,7 @@ func (c *Cluster) unlock() {
 		at = min(at, c.network.writtenAt+minSlack)
 	}
 	if len(c.network.arrived) > 0 {
-		at = min(at, c.world.Now()+event.Microsecond)
+		at = min(at, c.sim.Now()+event.Microsecond)
 	}
 	if at < c.wakeAt && !c.closed {
 		c.wakeAt = at
@@ -308,16 +307,16 @@ func (c *Cluster) unlock() {
 
 func (c *Cluster) now() event.Time { return c.origin + event.Time(time.Since(c.began)) }
 
-// elapsed returns the world's time since the cluster became ready.
-func (c *Cluster) elapsed() time.Duration { return time.Duration(c.world.Now() - c.origin) }
+// elapsed returns the simulation's time since the cluster became ready.
+func (c *Cluster) elapsed() time.Duration { return time.Duration(c.sim.Now() - c.origin) }
 
-func (c *Cluster) onAppend(_ *world.World, a ledger.Append) {
+func (c *Cluster) onAppend(_ *cluster.Cluster, a ledger.Append) {
 	if a.Replica.Role == replica.Leader {
 		c.records.add(a, c.history.onAppend(a))
 	}
 }
 
-func (c *Cluster) onChange(_ *world.World, change ledger.Change) {
+func (c *Cluster) onChange(_ *cluster.Cluster, change ledger.Change) {
 	if change.Commits {
 		c.records.version++
 	}
@@ -325,7 +324,7 @@ func (c *Cluster) onChange(_ *world.World, change ledger.Change) {
 }
 
 func (c *Cluster) noteViolation() {
-	if checker, text := c.world.Failure(); checker != "" && c.violation == nil {
+	if checker, text := c.sim.Failure(); checker != "" && c.violation == nil {
 		c.violation = &Violation{checker, text}
 		c.emit(Event{Kind: Violated, Reason: c.violation.Error()})
 	}

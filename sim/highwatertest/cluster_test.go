@@ -50,8 +50,8 @@ func bubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }
 
-// probe reports how a broker responds to an ApiVersions request.
-func probe(c *ht.Cluster, id int) error {
+// ping reports how a broker responds to an ApiVersions request.
+func ping(c *ht.Cluster, id int) error {
 	conn, err := c.Dial(context.Background(), "tcp", c.Addrs()[id])
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func probe(c *ht.Cluster, id int) error {
 func TestFaults_TakeEffectAndHeal(t *testing.T) {
 	for _, tc := range []struct {
 		fault ht.Fault
-		probe error
+		ping  error
 		moves bool
 	}{
 		{ht.Kill(leader), syscall.ECONNREFUSED, true},
@@ -85,14 +85,14 @@ func TestFaults_TakeEffectAndHeal(t *testing.T) {
 			produce(client, 20_000)
 			c.Inject(tc.fault)
 			time.Sleep(11 * time.Second)
-			if err := probe(c, before[0]); !errors.Is(err, tc.probe) {
-				t.Errorf("during the fault, a request got %v, want %v", err, tc.probe)
+			if err := ping(c, before[0]); !errors.Is(err, tc.ping) {
+				t.Errorf("during the fault, a request got %v, want %v", err, tc.ping)
 			}
 			if after, _ := c.Find(leader); slices.Equal(before, after) == tc.moves {
 				t.Errorf("the leader went from %v to %v", before, after)
 			}
 			c.Inject(ht.Heal())
-			if err := probe(c, before[0]); err != nil {
+			if err := ping(c, before[0]); err != nil {
 				t.Errorf("after Heal, a request got %v", err)
 			}
 			if offset := produce(client, 1); offset != 1 {

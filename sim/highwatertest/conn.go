@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // Dial connects to the broker at addr, which must be one of Addrs. It has the signature of net.Dialer.DialContext, as
@@ -41,7 +41,7 @@ func (c *Cluster) dial(ctx context.Context, network, addr string, p *Process) (n
 	if p != nil && p.ended {
 		return nil, errProcessEnded // not a network error, so that the client does not retry
 	}
-	if c.closed || !c.world.Up(id) {
+	if c.closed || !c.sim.Up(id) {
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
 	k := &conn{cluster: c, broker: id, process: p, changed: sync.NewCond((*worldLock)(c))}
@@ -72,11 +72,11 @@ type conn struct {
 	broker  int
 	process *Process // nil unless an instance dialed
 	client  string
-	named   bool        // client is known
-	end     *world.Conn // nil until the network has passed on the first bytes
+	named   bool          // client is known
+	end     *cluster.Conn // nil until the network has passed on the first bytes
 	changed *sync.Cond
 
-	out      []byte // written, and not yet passed to the world
+	out      []byte // written, and not yet passed to the simulation
 	scanned  int    // bytes of out that requests has seen
 	requests requestScanner
 
@@ -97,7 +97,7 @@ const sendBuffer = 256 << 10
 
 func (k *conn) isEnded() bool { return k.cut || k.end != nil && k.end.Ended() }
 
-// disconnect ends the connection. Bytes that the world already has still arrive.
+// disconnect ends the connection. Bytes that the simulation already has still arrive.
 func (k *conn) disconnect() {
 	k.cut, k.out, k.scanned = true, nil, 0
 	if k.end != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // ErrorCode is an error that [ReturnError] can inject.
@@ -37,7 +37,7 @@ func ErrorCodes(api kmsg.Key) (codes []ErrorCode) {
 type injectableError struct {
 	code        event.Code
 	takesEffect bool
-	applies     func(world.Call) bool // nil if any request can get the error
+	applies     func(cluster.Call) bool // nil if any request can get the error
 	apis        []kmsg.Key
 }
 
@@ -83,17 +83,17 @@ var finalErrors = []event.Code{
 	event.CodeTxnIDAuthorizationFailed,
 }
 
-func waitsForReplicas(call world.Call) bool { return call.Request.(*event.Produce).Acks == -1 }
+func waitsForReplicas(call cluster.Call) bool { return call.Request.(*event.Produce).Acks == -1 }
 
-func knowsStorageError(call world.Call) bool {
+func knowsStorageError(call cluster.Call) bool {
 	return call.Version >= 6 || call.Version >= 4 && kmsg.Key(call.API) == kmsg.Produce
 }
 
-func knowsLoading(call world.Call) bool {
+func knowsLoading(call cluster.Call) bool {
 	return kmsg.Key(call.API) != kmsg.TxnOffsetCommit || call.Version >= 2
 }
 
-func hasCoordinator(call world.Call) bool {
+func hasCoordinator(call cluster.Call) bool {
 	req, ok := call.Request.(*event.InitProducerID)
 	return !ok || req.Transactional
 }
@@ -120,7 +120,7 @@ func findErrorCode(api kmsg.Key, name string) (*injectableError, error) {
 }
 
 // allows reports whether a broker can answer call with e.
-func (e *injectableError) allows(call world.Call) bool {
+func (e *injectableError) allows(call cluster.Call) bool {
 	if req, ok := call.Request.(*event.Produce); ok && req.Acks == 0 {
 		return false // it has no response
 	}
@@ -135,7 +135,7 @@ func (e *injectableError) replacesResponse(api kmsg.Key) bool {
 }
 
 // response returns the response that reports e. executed is the broker's own response, or nil.
-func (e *injectableError) response(call world.Call, executed event.Body) event.Body {
+func (e *injectableError) response(call cluster.Call, executed event.Body) event.Body {
 	if fetched, ok := executed.(*event.FetchReply); ok {
 		reply := event.NewFetchReply(len(fetched.Partitions), e.code)
 		reply.Session, reply.Named = fetched.Session, fetched.Named

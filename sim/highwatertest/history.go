@@ -12,9 +12,9 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/timeline"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 const (
@@ -156,7 +156,7 @@ func (h *history) onFailure(failure *AssertionError) {
 	h.add(e)
 }
 
-func (h *history) onInjectedError(k *conn, call world.Call, e *injectableError) {
+func (h *history) onInjectedError(k *conn, call cluster.Call, e *injectableError) {
 	effect := "the request had no effect"
 	if e.takesEffect {
 		effect = "the request took effect"
@@ -172,14 +172,14 @@ func (h *history) onDropped(k *conn, api kmsg.Key) {
 
 // partition names a partition that a request identifies by topic name or ID.
 func (h *history) partition(topic string, id event.UUID, number int32) partition {
-	if t := h.cluster.world.Ledger().Image().Topic(id); t != nil {
+	if t := h.cluster.sim.Ledger().Image().Topic(id); t != nil {
 		topic = t.Name
 	}
 	return partition{cmp.Or(topic, id.String()), number}
 }
 
 // onRequest sees a request that a broker is about to execute.
-func (h *history) onRequest(k *conn, call world.Call, e *exchange) {
+func (h *history) onRequest(k *conn, call cluster.Call, e *exchange) {
 	switch req := call.Request.(type) {
 	case *event.EndTxn:
 		h.endings.set(req.Producer.ID, e)
@@ -218,10 +218,10 @@ func (h *history) onRebalance(k *conn, group string) {
 }
 
 // onResponse sees a broker's own response.
-func (h *history) onResponse(k *conn, call world.Call, reply event.Body) {
+func (h *history) onResponse(k *conn, call cluster.Call, reply event.Body) {
 	if req, ok := call.Request.(*event.GroupBatch); ok {
 		for i, item := range reply.(*event.GroupBatchReply).Items {
-			h.onResponse(k, world.Call{API: call.API, Request: req.Items[i]}, item)
+			h.onResponse(k, cluster.Call{API: call.API, Request: req.Items[i]}, item)
 		}
 		return
 	}

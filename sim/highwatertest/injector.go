@@ -9,14 +9,13 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 const (
 	// pollInterval is how often waiting faults are tried.
 	pollInterval = 20 * event.Millisecond
-	// maxExtension is the longest step in which a broker's pause or partition is extended. The world cannot shorten
-	// those, so this is also the longest time that Heal takes.
+	// maxExtension is the longest step in which a broker's pause or partition is extended. The simulation cannot
+	// shorten those, so this is also the longest time that Heal takes.
 	maxExtension = 250 * event.Millisecond
 	// optionalWait is how long an optional fault waits to fire.
 	optionalWait = 10 * event.Second
@@ -36,7 +35,7 @@ type FaultStatus struct {
 // injector fires and ends faults.
 type injector struct {
 	cluster *Cluster
-	world   *world.External
+	sim     *simulation
 	seed    uint64
 	all     []*injection // in the order of Inject
 	pending []*injection
@@ -80,7 +79,7 @@ func (in *injector) add(faults []Fault) {
 	chainErrors, named, first := in.chainErrors(faults), in.named(), len(in.pending)
 	for i, f := range faults {
 		in.seed = rand.Mix2(in.seed, 1)
-		j := &injection{Fault: f, seed: in.seed, state: Pending, due: in.world.Now() + event.Time(f.delay)}
+		j := &injection{Fault: f, seed: in.seed, state: Pending, due: in.sim.Now() + event.Time(f.delay)}
 		in.remember(j)
 		named[f.name] = j
 		j.obstacle = cmp.Or(in.admit(f, 0), chainErrors[i])
@@ -118,7 +117,7 @@ func (in *injector) remember(j *injection) {
 	in.all = append(in.all, j)
 }
 
-// poll does all that is due at the world's time.
+// poll does all that is due at the simulation's time.
 func (in *injector) poll() {
 	in.pollOnce()
 	for slices.ContainsFunc(in.pending, (*injection).isReleased) {
@@ -127,7 +126,7 @@ func (in *injector) poll() {
 }
 
 func (in *injector) pollOnce() {
-	now := in.world.Now()
+	now := in.sim.Now()
 	in.next = event.Never
 	in.endBy(now)
 	var waiting []*injection
@@ -147,7 +146,7 @@ func (in *injector) pollOnce() {
 func (in *injector) nextAtClient() event.Time {
 	next := event.Never
 	for _, j := range in.pending {
-		if j.target.isClient() && j.due > in.world.Now() {
+		if j.target.isClient() && j.due > in.sim.Now() {
 			next = min(next, j.due)
 		}
 	}
@@ -196,28 +195,28 @@ func (in *injector) fire(j *injection) (err error) {
 	case j.target.isClient():
 		return in.fireAtClient(j)
 	case j.kind == kindMoveLeader:
-		return j.moveLeader(in.world)
+		return j.moveLeader(in.sim)
 	case j.kind == kindRebalance:
-		return j.joinGroup(in.world)
+		return j.joinGroup(in.sim)
 	case j.kind == kindRestart:
-		if err := in.world.CheckRedundant(); err != nil {
+		if err := in.sim.CheckRedundant(); err != nil {
 			return err
 		}
 	}
-	j.brokers, err = j.target.resolve(in.world)
+	j.brokers, err = j.target.resolve(in.sim)
 	if err != nil {
 		return err
 	}
 	for _, id := range j.brokers {
 		switch t := j.target; {
-		case !in.world.Up(id):
+		case !in.sim.Up(id):
 			return fmt.Errorf("broker %d is down", id)
 		case j.kind == kindKill, j.kind == kindPowerLoss:
-			in.world.Crash(id, j.kind == kindPowerLoss, rand.Mix2(j.seed, uint64(id)))
+			in.sim.Crash(id, j.kind == kindPowerLoss, rand.Mix2(j.seed, uint64(id)))
 		case j.kind == kindWipe:
-			return in.world.Wipe(id)
+			return in.sim.Wipe(id)
 		case j.kind == kindCorrupt:
-			return in.world.Corrupt(id, j.seed, func(topic string, partition int32) bool {
+			return in.sim.Corrupt(id, j.seed, func(topic string, partition int32) bool {
 				return !t.isReplica() || topic == t.name && int(partition) == t.number
 			})
 		}
@@ -248,7 +247,7 @@ func (j *injection) affects(k *conn) bool {
 
 // begin records that j has fired.
 func (in *injector) begin(j *injection) {
-	now, duration := in.world.Now(), j.duration
+	now, duration := in.sim.Now(), j.duration
 	j.state, j.firedAt, in.lastEnd = Fired, now, now
 	in.emit(j, "")
 	if j.kind == kindRebalance {
@@ -272,18 +271,18 @@ func (in *injector) extend(j *injection) event.Time {
 	var apply func(int, event.Time)
 	switch {
 	case j.kind == kindRestart:
-		if done := j.continueRestart(in.world); done {
-			j.until = in.world.Now()
+		if done := j.continueRestart(in.sim); done {
+			j.until = in.sim.Now()
 		}
-		return min(j.until, in.world.Now()+pollInterval)
+		return min(j.until, in.sim.Now()+pollInterval)
 	case j.kind == kindPause && !j.target.isClient():
-		apply = in.world.Pause
+		apply = in.sim.Pause
 	case j.kind == kindPartition:
-		apply = in.world.PartitionBrokers
+		apply = in.sim.PartitionBrokers
 	default:
 		return j.until
 	}
-	now := in.world.Now()
+	now := in.sim.Now()
 	d := min(max((now-j.firedAt)/4, pollInterval), maxExtension, j.until-now)
 	for _, id := range j.brokers {
 		apply(id, d+1) // outlasts the next poll
@@ -300,7 +299,7 @@ func (in *injector) endBy(t event.Time) {
 		}
 		j := in.active[i]
 		in.active = slices.Delete(in.active, i, i+1)
-		j.state, in.lastEnd = Ended, in.world.Now()
+		j.state, in.lastEnd = Ended, in.sim.Now()
 		j.endedAt = in.lastEnd
 		in.emit(j, "")
 		in.undo(j)
@@ -312,13 +311,13 @@ func (in *injector) undo(j *injection) {
 	switch j.kind {
 	case kindKill, kindPowerLoss, kindWipe:
 		for _, id := range j.brokers {
-			in.world.Boot(id)
+			in.sim.Boot(id)
 		}
 		for _, instance := range j.instances {
 			instance.start()
 		}
 	case kindRebalance:
-		j.leaveGroup(in.world)
+		j.leaveGroup(in.sim)
 	}
 }
 
@@ -339,9 +338,9 @@ func (in *injector) explain(j *injection) error {
 		return fmt.Errorf("it follows the fault %q, which was skipped", j.when.name)
 	case j.follows != nil && !j.isReleased():
 		return fmt.Errorf("it waits until the fault %q has %s", j.when.name, j.when.event)
-	case in.world.Now() < j.due && in.cluster.closed:
+	case in.sim.Now() < j.due && in.cluster.closed:
 		return errors.New("the cluster was closed before it was due")
-	case in.world.Now() < j.due:
+	case in.sim.Now() < j.due:
 		return errors.New("it is not due yet")
 	}
 	if err := in.checkNames(j.Fault); err != nil {
@@ -367,7 +366,7 @@ func (in *injector) explain(j *injection) error {
 
 // checkNames returns an error if f names a client, partition, group or transactional ID that has never existed.
 func (in *injector) checkNames(f Fault) error {
-	if !f.target.existed(in.world) || !GroupCoordinator(f.trigger.group).existed(in.world) {
+	if !f.target.existed(in.sim) || !GroupCoordinator(f.trigger.group).existed(in.sim) {
 		return errors.New("its target or group never existed: check the name")
 	}
 	return in.cluster.network.checkClientsOf(f)
@@ -416,9 +415,9 @@ func (in *injector) statuses() (list []FaultStatus) {
 }
 
 // occurred counts an occurrence of a trigger, and makes the faults that waited for it due. They fire at the next poll,
-// because the world may be in the middle of a step. k is nil for a rebalance.
+// because the simulation may be in the middle of a step. k is nil for a rebalance.
 func (in *injector) occurred(t Trigger, k *conn) {
-	now := in.world.Now()
+	now := in.sim.Now()
 	for _, j := range in.pending {
 		if j.trigger != t || now < j.due || !j.awaitsOccurrence() || k != nil && !matchesClient(j.sender(), k.client) {
 			continue
@@ -433,7 +432,7 @@ func (in *injector) occurred(t Trigger, k *conn) {
 // claim counts a request of k for the request faults that accept it, and returns one that acts on it, or nil.
 func (in *injector) claim(k *conn, accepts func(*injection) bool) *injection {
 	matches := func(j *injection) bool {
-		return j.isRequestFault() && j.due <= in.world.Now() && matchesClient(j.from, k.client) && accepts(j)
+		return j.isRequestFault() && j.due <= in.sim.Now() && matchesClient(j.from, k.client) && accepts(j)
 	}
 	for _, j := range in.pending {
 		if matches(j) {
@@ -451,7 +450,7 @@ func (in *injector) claim(k *conn, accepts func(*injection) bool) *injection {
 		}
 		in.begin(j)
 		if j.name != "" {
-			in.next = in.world.Now() // for the faults that follow it
+			in.next = in.sim.Now() // for the faults that follow it
 		}
 		return j
 	}

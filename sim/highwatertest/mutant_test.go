@@ -43,7 +43,7 @@ func TestMutants_FailClose(t *testing.T) {
 			deposed(t, c)
 			send(t, c)
 		}},
-		// An unclean election in another topic excuses nothing in this one.
+		// An unclean election in another topic waives nothing in this one.
 		{mutant.AckAtHandover, property.LostRecord, "1", 3, func(t *testing.T, c *ht.Cluster) {
 			electUnclean(t, c, "other")
 			c.Inject(ht.Heal())

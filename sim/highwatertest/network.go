@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // ErrUnknownClient is wrapped by the error of [Cluster.Validate] for a client that has not connected yet.
@@ -25,7 +25,7 @@ const (
 	maxLingering = 1000
 )
 
-// network connects the clients to the world, in an order that does not depend on the Go scheduler.
+// network connects the clients to the simulation, in an order that does not depend on the Go scheduler.
 //
 // Goroutines that write at the same instant of virtual time do so in any order. So the network collects what they
 // write, and passes it on sorted when time has advanced, which in a bubble means that all of them have blocked. In the
@@ -35,7 +35,7 @@ type network struct {
 	clients []string // sorted
 	conns   []*conn  // those that are open, or still have bytes to deliver
 
-	written   []*conn    // have bytes or a close for the world
+	written   []*conn    // have bytes or a close for the simulation
 	writtenAt event.Time // of the first of those
 	arrived   []*conn    // have bytes or an end for their readers, in order of arrival
 	wokenAt   event.Time // when a reader was last woken
@@ -74,7 +74,7 @@ func (n *network) checkClientsOf(f Fault) error {
 // noteWritten schedules a flush of k.
 func (n *network) noteWritten(k *conn) {
 	if len(n.written) == 0 {
-		n.writtenAt = n.cluster.world.Now()
+		n.writtenAt = n.cluster.sim.Now()
 	}
 	if !k.written {
 		k.written = true
@@ -82,7 +82,7 @@ func (n *network) noteWritten(k *conn) {
 	}
 }
 
-// flush passes to the world what the clients wrote before now.
+// flush passes to the simulation what the clients wrote before now.
 func (n *network) flush(now event.Time) {
 	if len(n.written) == 0 || now <= n.writtenAt {
 		return
@@ -112,7 +112,7 @@ func (n *network) transmit(k *conn) {
 		c.faults.occurred(Request(api), k)
 	})
 	k.scanned = len(k.out)
-	if c.faults.next <= c.world.Now() {
+	if c.faults.next <= c.sim.Now() {
 		c.faults.poll()
 	}
 	if k.end == nil && len(k.out) > 0 && !k.cut {
@@ -143,13 +143,13 @@ func (n *network) transmit(k *conn) {
 func (n *network) connect(k *conn) {
 	k.conditions = n.cluster.faults.conditionsOf(k)
 	if !k.conditions.refused {
-		k.end = n.cluster.world.Dial(k.broker, func() { n.noteArrived(k) })
+		k.end = n.cluster.sim.Dial(k.broker, func() { n.noteArrived(k) })
 	}
 	if k.end == nil {
 		k.disconnect()
 		return
 	}
-	k.end.Interceptor = (*interceptor)(k)
+	k.end.Intercept((*interceptor)(k))
 	k.shape()
 }
 
@@ -262,11 +262,11 @@ func (s *requestScanner) headerSize() int {
 	return fixedHeader + max(0, int(int16(binary.BigEndian.Uint16(s.header[fixedHeader-2:]))))
 }
 
-// interceptor is a conn as a world.Interceptor. It applies the faults that act on requests, and fills the timeline.
+// interceptor is a conn as a cluster.Interceptor. It applies the faults that act on requests, and fills the timeline.
 type interceptor conn
 
-// OnRequest implements world.Interceptor.
-func (i *interceptor) OnRequest(call world.Call) event.Body {
+// OnRequest implements cluster.Interceptor.
+func (i *interceptor) OnRequest(call cluster.Call) event.Body {
 	k, api := (*conn)(i), kmsg.Key(call.API)
 	c, e := k.cluster, k.exchanges.advance(api, stageWritten)
 	if !isFetch(api) {
@@ -288,8 +288,8 @@ func (i *interceptor) OnRequest(call world.Call) event.Body {
 	return j.failure.response(call, nil)
 }
 
-// OnResponse implements world.Interceptor.
-func (i *interceptor) OnResponse(call world.Call, reply event.Body) (_ event.Body, throttleMs int32) {
+// OnResponse implements cluster.Interceptor.
+func (i *interceptor) OnResponse(call cluster.Call, reply event.Body) (_ event.Body, throttleMs int32) {
 	k, api := (*conn)(i), kmsg.Key(call.API)
 	c, empty := k.cluster, api != kmsg.ShareAcknowledge && isEmptyFetch(reply)
 	k.answering = k.exchanges.advance(api, stageExecuting)
@@ -317,7 +317,7 @@ func (i *interceptor) OnResponse(call world.Call, reply event.Body) (_ event.Bod
 		reply = j.failure.response(call, reply)
 	}
 	if d := k.conditions.throttle; d > 0 && (api == kmsg.Produce || api == kmsg.Fetch) {
-		k.mutedUntil = c.world.Now() + d
+		k.mutedUntil = c.sim.Now() + d
 		k.shape()
 		return reply, int32(d / event.Millisecond)
 	}

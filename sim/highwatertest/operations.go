@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // This file has the faults that an operator causes in several steps. Each poll of the injector compares the cluster
@@ -20,7 +20,7 @@ const (
 
 // operation is the progress of such a fault.
 type operation struct {
-	exchange *world.Exchange // the last request; nil if there is none
+	exchange *cluster.Exchange // the last request; nil if there is none
 	sentAt   event.Time
 
 	leader      []int        // MoveLeader: the first leader that it saw
@@ -30,7 +30,7 @@ type operation struct {
 }
 
 // send sends a request, unless the previous one may still be answered.
-func (o *operation) send(w *world.External, broker int, clientID string, req kmsg.Request) {
+func (o *operation) send(w *simulation, broker int, clientID string, req kmsg.Request) {
 	if o.exchange != nil && !o.exchange.Done() && w.Now() < o.sentAt+requestTimeout {
 		return
 	}
@@ -46,7 +46,7 @@ func (o *operation) abandon() {
 }
 
 // continueRestart stops the next broker if the cluster has recovered from the last. It reports whether all are done.
-func (j *injection) continueRestart(w *world.External) (done bool) {
+func (j *injection) continueRestart(w *simulation) (done bool) {
 	o := &j.operation
 	if o.restarted > 0 && w.Process(j.brokers[o.restarted-1]).Incarnation == o.incarnation {
 		return false
@@ -65,7 +65,7 @@ func (j *injection) continueRestart(w *world.External) (done bool) {
 }
 
 // moveLeader returns nil once the leader has changed.
-func (j *injection) moveLeader(w *world.External) error {
+func (j *injection) moveLeader(w *simulation) error {
 	o := &j.operation
 	leader, err := j.target.resolve(w)
 	if err != nil {

@@ -11,14 +11,13 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // rebalanceTime exceeds the default heartbeat intervals of all group protocols, so that all members notice.
 const rebalanceTime = 6 * time.Second
 
 // viewGroup returns the coordinator of the group that t names, and the group's state there.
-func viewGroup(w *world.External, t Target) (broker int, _ group.View, _ error) {
+func viewGroup(w *simulation, t Target) (broker int, _ group.View, _ error) {
 	coordinator, err := t.resolve(w)
 	if err != nil {
 		return 0, group.View{}, err
@@ -35,7 +34,7 @@ func viewGroup(w *world.External, t Target) (broker int, _ group.View, _ error) 
 }
 
 // joinGroup returns nil once the fault's consumer is a member of the group.
-func (j *injection) joinGroup(w *world.External) error {
+func (j *injection) joinGroup(w *simulation) error {
 	broker, view, err := viewGroup(w, j.target)
 	if err != nil {
 		return err
@@ -101,7 +100,7 @@ func joinRequest(view *group.View, name string) (kmsg.Request, error) {
 }
 
 // leaveGroup removes the fault's consumer. If the coordinator is unavailable, the consumer's session expires instead.
-func (j *injection) leaveGroup(w *world.External) {
+func (j *injection) leaveGroup(w *simulation) {
 	j.operation.abandon()
 	if broker, _, err := viewGroup(w, j.target); err == nil {
 		j.operation.send(w, broker, "", j.operation.leave)

@@ -33,7 +33,7 @@ type Record struct {
 func (c *Cluster) Records(topic string) ([]Record, error) {
 	c.lock()
 	defer c.unlock()
-	return c.records.ofTopic(c.world.Ledger(), topic)
+	return c.records.ofTopic(c.sim.Ledger(), topic)
 }
 
 // recordStore keeps the contents of the batches in the ledger, which knows which of them are committed.

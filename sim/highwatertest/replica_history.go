@@ -67,7 +67,7 @@ func (h *history) onChange(c ledger.Change) {
 // noteBrokers records the brokers that have stopped or started since the last call.
 func (h *history) noteBrokers() {
 	for id, wasDown := range h.down {
-		h.down[id] = !h.cluster.world.Up(id)
+		h.down[id] = !h.cluster.sim.Up(id)
 		switch {
 		case h.down[id] == wasDown, !h.recording:
 		case wasDown:

@@ -8,10 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
-func createTopic(w *world.External, name string, partitions int) error {
+func createTopic(w *simulation, name string, partitions int) error {
 	if partitions < 1 || partitions > math.MaxInt32 {
 		return fmt.Errorf("topic %q has %d partitions, expected a positive 32-bit number", name, partitions)
 	}
@@ -30,7 +29,7 @@ func createTopic(w *world.External, name string, partitions int) error {
 }
 
 // fetchOffsets requests a group's offsets for all partitions, so that the checkers see them.
-func fetchOffsets(w *world.External, group string) {
+func fetchOffsets(w *simulation, group string) {
 	w.RunUntil("the offsets of group "+group, func() bool {
 		coordinator, err := GroupCoordinator(group).resolve(w)
 		if err != nil {

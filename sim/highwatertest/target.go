@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Target selects the brokers or clients that a fault affects. It is resolved when the fault fires.
@@ -125,16 +124,16 @@ func (t Target) validate(brokers int) error {
 }
 
 // existed reports whether the partition, group or transactional ID that t names, if any, has ever existed.
-func (t Target) existed(w *world.External) bool {
+func (t Target) existed(w *simulation) bool {
 	if t.isReplica() {
-		return w.HadPartition(t.name, t.number)
+		return w.hadPartition(t.name, t.number)
 	}
-	return t.name == "" || t.isClient() || w.KeyUsed(t.name)
+	return t.name == "" || t.isClient() || w.keyUsed(t.name)
 }
 
 // resolve returns at least one broker ID, or an error.
-func (t Target) resolve(w *world.External) (ids []int, err error) {
-	brokers := w.Plan().Header.NodeCount()
+func (t Target) resolve(w *simulation) (ids []int, err error) {
+	brokers := w.NodeCount()
 	if err := t.validate(brokers); err != nil {
 		return nil, err
 	}
@@ -157,7 +156,7 @@ func (t Target) resolve(w *world.External) (ids []int, err error) {
 			}
 		}
 	default:
-		if !t.isReplica() && !w.KeyUsed(t.name) {
+		if !t.isReplica() && !w.keyUsed(t.name) {
 			return nil, fmt.Errorf("no client has used the ID %q", t.name)
 		}
 		_, p, err := t.partition(w.LatestImage())

@@ -10,7 +10,7 @@
 // partition therefore form a tree, and the log of any replica is a path in it. A branch is what the leaders from one
 // unclean election to the next have committed.
 //
-// The world gives the ledger each append and trim, each new metadata image, and a shard after each of its steps. From
+// The cluster gives the ledger each append and trim, each new metadata image, and a shard after each of its steps. From
 // those it derives commits, truncations and elections, and tells its Listener which replicas changed.
 //
 // The ledger checks no property and knows no faults. Start with ledger.go.

@@ -18,8 +18,8 @@ type State struct {
 	Tier   event.TierState
 	Limits event.TopicLimits
 	Path   Path // what the log holds or has deleted; nil unless Known
-	// Known reports whether a leader appended the log's last batch. sim/reference fails the run if an undamaged log
-	// lacks that, so other checkers may skip such a replica.
+	// Known reports whether a leader appended the log's last batch. sim/check/reference fails the run if an undamaged
+	// log lacks that, so other checkers may skip such a replica.
 	Known bool
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 const (
@@ -28,10 +29,10 @@ type client struct {
 type conn struct {
 	task       *task
 	node       event.NodeID
-	socket     Socket // nil while disconnected
-	calls      []call // in flight, oldest first
-	in         []byte // the part of a response that has arrived
-	turn       int    // the partition that comes first in the next request
+	socket     *cluster.Conn // nil while disconnected
+	calls      []call        // in flight, oldest first
+	in         []byte        // the part of a response that has arrived
+	turn       int           // the partition that comes first in the next request
 	mutedUntil event.Time
 }
 
@@ -94,7 +95,7 @@ func (k *conn) canSend(now event.Time, limit int) bool {
 	if len(k.calls) >= limit || !k.task.reached(k.mutedUntil) {
 		return false
 	}
-	if k.socket != nil && k.socket.Full() {
+	if k.socket != nil && k.socket.Unsent() > 0 {
 		k.task.wakeAt(now + socketPoll)
 		return false
 	}
@@ -106,7 +107,7 @@ func (k *conn) canSend(now event.Time, limit int) bool {
 func (k *conn) send(now event.Time, request kmsg.Request, response kmsg.Response, done func(ok bool)) {
 	l := k.task.load
 	if k.socket == nil {
-		k.socket = l.cluster.Dial(k.node, k.task.wake)
+		k.socket = l.cluster.Dial(int(k.node), k.task.wake)
 	}
 	if k.socket == nil {
 		done(false)
@@ -114,7 +115,7 @@ func (k *conn) send(now event.Time, request kmsg.Request, response kmsg.Response
 		return
 	}
 	l.scratch = new(kmsg.RequestFormatter).AppendRequest(l.scratch[:0], request, 0)
-	k.socket.Write(l.scratch)
+	k.socket.SendAll(l.scratch)
 	response.SetVersion(request.GetVersion())
 	k.calls = append(k.calls, call{response, now + clientTimeout, done})
 	k.task.wakeAt(now + clientTimeout)
@@ -126,7 +127,7 @@ func (k *conn) receive(now event.Time) {
 	if k.socket == nil {
 		return
 	}
-	k.in = append(k.in, k.socket.Read()...)
+	k.in = append(k.in, k.socket.ReceiveAll()...)
 	for len(k.in) >= prefix {
 		size := prefix + int(binary.BigEndian.Uint32(k.in))
 		if len(k.in) < size {

@@ -3,33 +3,12 @@ package load
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
-
-// Cluster is the simulated brokers.
-type Cluster interface {
-	Now() event.Time
-	// WallMs returns the time in Unix milliseconds.
-	WallMs() int64
-	// Image returns the newest metadata that any broker has applied.
-	Image() *metadata.Image
-	// Dial returns nil if the broker is down. notify is called when bytes arrive or the connection ends.
-	Dial(node event.NodeID, notify func()) Socket
-}
-
-// Socket is a client's end of a connection. Its methods never block.
-type Socket interface {
-	// Write sends a copy of p. Full reports whether a blocking write would have yet to return.
-	Write(p []byte)
-	Full() bool
-	// Read returns the bytes that have arrived, which are valid until the cluster runs again.
-	Read() []byte
-	Ended() bool
-	Close()
-}
 
 // Load is all the clients of a cluster. It is not safe for concurrent use.
 type Load struct {
-	cluster Cluster
+	cluster *cluster.Cluster
 	tasks   []*task
 	next    event.Time
 	meters  []*Meter
@@ -46,7 +25,7 @@ type task struct {
 }
 
 // New returns a load without clients.
-func New(c Cluster) *Load { return &Load{cluster: c, next: event.Never} }
+func New(c *cluster.Cluster) *Load { return &Load{cluster: c, next: event.Never} }
 
 // Next returns the latest time for the next call of Step, or event.Never.
 func (l *Load) Next() event.Time { return l.next }
@@ -54,7 +33,7 @@ func (l *Load) Next() event.Time { return l.next }
 // Step lets the clients act. Call it after each event of the cluster.
 func (l *Load) Step() {
 	now := l.cluster.Now()
-	if im := l.cluster.Image(); im != l.image {
+	if im := l.cluster.Ledger().Image(); im != l.image {
 		l.image = im
 		for _, m := range l.meters {
 			m.observe(now, im)

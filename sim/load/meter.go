@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // codeDisconnected is NETWORK_EXCEPTION, which clients report for a request that got no response.
@@ -42,7 +43,7 @@ func (f Figures) String() string {
 
 // Meter measures from its creation or the last Load.ResetMeters.
 type Meter struct {
-	cluster     Cluster
+	cluster     *cluster.Cluster
 	topic       string
 	image       *metadata.Image
 	observedAt  event.Time
@@ -55,7 +56,7 @@ type Meter struct {
 }
 
 func (l *Load) newMeter(topic string) *Meter {
-	m := &Meter{cluster: l.cluster, topic: topic, image: l.cluster.Image()}
+	m := &Meter{cluster: l.cluster, topic: topic, image: l.cluster.Ledger().Image()}
 	m.lastSuccess = slices.Repeat([]event.Time{l.cluster.Now()}, int(m.image.TopicNamed(topic).Count()))
 	m.reset()
 	l.meters = append(l.meters, m)
@@ -70,7 +71,7 @@ func (m *Meter) reset() {
 // Figures returns the figures of the period so far.
 func (m *Meter) Figures() Figures {
 	now := m.cluster.Now()
-	m.observe(now, m.cluster.Image())
+	m.observe(now, m.cluster.Ledger().Image())
 	f := m.counts
 	f.Rate = m.bytes * 1000 / max(1, int64((now-m.began)/event.Millisecond))
 	f.Stall = max(f.Stall, now-slices.Min(m.lastSuccess))

@@ -8,7 +8,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/sweep"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
@@ -205,4 +207,16 @@ func (o *Outcome) String() string {
 		s += " first detected internally by " + string(o.Internal)
 	}
 	return s
+}
+
+// Sampled is a Config.Run that collects probes, and has the options of check.SampledOptions.
+func Sampled(p *fault.Plan) *world.Result { return runWith(p, check.SampledOptions(p.Header.Seed)) }
+
+// Replay is Sampled with all or none of the expensive checkers, whatever the seed.
+func Replay(p *fault.Plan, expensive bool) *world.Result {
+	return runWith(p, check.Options{NoSearch: !expensive, NoRecovery: !expensive})
+}
+
+func runWith(p *fault.Plan, checks check.Options) *world.Result {
+	return world.Run(p, world.Options{Probes: true, Checks: checks, Scenarios: operator.For(p)})
 }

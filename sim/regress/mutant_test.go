@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"
-	"github.com/highwater-log/highwater/sim/operator"
 	"github.com/highwater-log/highwater/sim/shrink"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -27,8 +26,8 @@ func TestMutants_AreKilledByTheirPlans(t *testing.T) {
 	plans := readPlans(t, "mutants")
 	for _, bug := range mutant.DetectedBy(mutant.Simulator) {
 		c := mutation.Config{
-			From: 1, Jobs: runtime.GOMAXPROCS(0), Run: operator.Sampled, Enable: mutant.Enable,
-			Saved: plans[bug.String()], Replay: operator.Replay,
+			From: 1, Jobs: runtime.GOMAXPROCS(0), Run: mutation.Sampled, Enable: mutant.Enable,
+			Saved: plans[bug.String()], Replay: mutation.Replay,
 		}
 		if *refresh {
 			c.Seeds = refreshSeeds
@@ -62,7 +61,7 @@ func shrinkKiller(t *testing.T, bug mutant.ID, p *fault.Plan) *fault.Plan {
 	small, _, err := shrink.Shrink(p, shrink.Config{
 		Run: func(q *fault.Plan) fault.Verdict {
 			runs++
-			return *operator.Sampled(q).PlanWithVerdict(q).Verdict
+			return *mutation.Sampled(q).PlanWithVerdict(q).Verdict
 		},
 		Continue: func() bool { return runs < shrinkRuns },
 	})

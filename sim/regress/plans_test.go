@@ -11,10 +11,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/operator"
 	"github.com/highwater-log/highwater/sim/probe"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -50,7 +49,7 @@ func readPlans(t *testing.T, dir string) map[string]*fault.Plan {
 }
 
 func run(p *fault.Plan) *world.Result {
-	return operator.Run(p, world.Options{Probes: true}, check.Options{SearchWindows: true, Recovery: true})
+	return world.Run(p, world.Options{Probes: true, Scenarios: operator.For(p)})
 }
 
 // Plans of open bugs must keep failing the same checker, so that the list stays accurate.
@@ -127,7 +126,8 @@ func TestPlans_ReachTheirBugs(t *testing.T) {
 // A probe that an idle broker hits says nothing about a bug.
 func TestPlans_IdleRunsMissTheWitness(t *testing.T) {
 	for name, p := range readPlans(t, "bugs") {
-		r := world.Run(&fault.Plan{Header: p.Header}, world.Options{Probes: true})
+		idle := &fault.Plan{Header: p.Header}
+		r := world.Run(idle, world.Options{Probes: true, NoCheckers: true, Scenarios: operator.For(idle)})
 		if slices.Contains(r.Probes, p.Header.Witness) {
 			t.Errorf("%s: %s is hit without any operation or fault; use a more specific probe", name, p.Header.Witness)
 		}

@@ -1,9 +1,9 @@
 // Package shape gives a simulated cluster the nodes, configs and topics of a cluster file.
 //
-//	clusterfile.File --Nodes--> world.Shape --> world.External <--CreateTopics
+//	clusterfile.File --Apply--> cluster.Config --> cluster.Cluster <--CreateTopics
 //
 // The simulator numbers its nodes from 0, so a node's ID there is its index in clusterfile.File.Nodes. Package trial
-// injects failures into such a cluster, and highwatertest serves it to applications. Start reading at Nodes.
+// injects failures into such a cluster, and highwatertest serves it to applications. Start reading at Apply.
 package shape
 
 import (
@@ -22,8 +22,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/clusterfile"
-	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // MaxDisks is the most disks that a simulated node has. Each has one shard.
@@ -50,13 +49,14 @@ func Simulates(key string) bool {
 	return !slices.ContainsFunc(unsimulatedPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// Nodes returns the nodes of f for world.ExternalConfig, whose Configs take precedence over those of f. For that,
-// the nodes get the dynamic configs of f as static ones.
-func Nodes(f *clusterfile.File) *world.Shape {
-	s := &world.Shape{Controllers: len(f.Nodes) - len(f.Brokers())}
+// Apply gives cfg, a result of cluster.Production with an address for each node of f, the nodes and configs of f. The
+// static configs that cfg already has take precedence. For that, the nodes get the dynamic configs of f as static ones.
+func Apply(cfg *cluster.Config, f *clusterfile.File) {
 	for i := range f.Nodes {
-		n := &f.Nodes[i]
-		s.Nodes = append(s.Nodes, fault.UserNode{Rack: n.Rack, Voter: n.Voter, Disks: Disks(n)})
+		n, simulated := &f.Nodes[i], &cfg.Nodes[i]
+		simulated.Rack, simulated.Voter, simulated.Dedicated = n.Rack, n.Voter, n.Dedicated
+		simulated.Shards = []int{Disks(n)}
+		cfg.LogDirs = cfg.LogDirs || Disks(n) > 1
 	}
 	byDefault := slices.ContainsFunc(f.Settings(), func(s *metadata.Settings) bool {
 		return s.Bool(metadata.UncleanElection)
@@ -65,13 +65,13 @@ func Nodes(f *clusterfile.File) *world.Shape {
 	for _, t := range f.Topics {
 		own, set := t.Configs[metadata.UncleanElection]
 		if strings.EqualFold(own, "true") || !set && byDefault && !metadata.InternalTopic(t.Name) {
-			s.Unclean = append(s.Unclean, t.Name)
+			cfg.Faults.Topics = append(cfg.Faults.Topics, cluster.TopicPolicy{Name: t.Name, Unclean: true})
 		}
 		widest = max(widest, t.Partitions)
 	}
-	replicas := f.DefaultReplicas()
-	s.Configure = func(node int, c *broker.Config) {
-		n := &f.Nodes[node]
+	replicas, base := f.DefaultReplicas(), cfg.Broker
+	cfg.Broker = func(s cluster.Start) broker.Config {
+		c, n := base(s), &f.Nodes[s.Node]
 		c.Replicas, c.Lag = replicas, event.Time(n.ReplicaLag)
 		c.Configs = slices.Clone(c.Configs)
 		for _, e := range slices.Concat(entries(n.Dynamic), entries(f.Dynamic), n.Core) {
@@ -83,8 +83,8 @@ func Nodes(f *clusterfile.File) *world.Shape {
 		if widest > partitionsPerRequest { // The topic must fit in one metadata batch, as it does in production.
 			c.Metadata.ChunkSize, c.Metadata.MaxFrame, c.Metadata.MaxChunks = 4<<20, 4<<20, 4
 		}
+		return c
 	}
-	return s
 }
 
 // entries returns the dynamic configs that a simulated broker has, sorted by key.
@@ -97,11 +97,11 @@ func entries(configs map[string]string) (list []event.ConfigEntry) {
 	return list
 }
 
-// partitionsPerRequest is how many partitions fit in a metadata batch of a world.External, even as separate topics.
+// partitionsPerRequest is how many partitions fit in a metadata batch of a cluster.Cluster, even as separate topics.
 const partitionsPerRequest = 400
 
 // StoreConfigs stores the dynamic configs of f in a cluster that has its nodes.
-func StoreConfigs(x *world.External, f *clusterfile.File) error {
+func StoreConfigs(cl *cluster.Cluster, f *clusterfile.File) error {
 	req := &kmsg.IncrementalAlterConfigsRequest{}
 	add := func(name string, configs map[string]string) {
 		r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker}
@@ -121,7 +121,7 @@ func StoreConfigs(x *world.External, f *clusterfile.File) error {
 	if req.Resources == nil {
 		return nil
 	}
-	resp, ok := x.Request(0, req).(*kmsg.IncrementalAlterConfigsResponse)
+	resp, ok := cl.Request(0, req).(*kmsg.IncrementalAlterConfigsResponse)
 	if !ok {
 		return errors.New("the broker closed the connection")
 	}
@@ -135,7 +135,7 @@ func StoreConfigs(x *world.External, f *clusterfile.File) error {
 
 // CreateTopics creates the topics of f in a cluster that has its nodes. Their placement is complete once the
 // cluster has converged.
-func CreateTopics(x *world.External, f *clusterfile.File) error {
+func CreateTopics(cl *cluster.Cluster, f *clusterfile.File) error {
 	for rest := f.Topics; len(rest) > 0; {
 		req := &kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: 30_000}
 		for size := 0; len(rest) > 0 && (size == 0 || size+rest[0].Partitions <= partitionsPerRequest); {
@@ -143,7 +143,7 @@ func CreateTopics(x *world.External, f *clusterfile.File) error {
 			size += rest[0].Partitions
 			rest = rest[1:]
 		}
-		resp, ok := x.Request(0, req).(*kmsg.CreateTopicsResponse)
+		resp, ok := cl.Request(0, req).(*kmsg.CreateTopicsResponse)
 		if !ok {
 			return fmt.Errorf("create topic %q: the broker closed the connection", req.Topics[0].Topic)
 		}
@@ -154,7 +154,7 @@ func CreateTopics(x *world.External, f *clusterfile.File) error {
 		}
 	}
 	for i := range f.Topics {
-		if err := addReplicas(x, f, &f.Topics[i]); err != nil {
+		if err := addReplicas(cl, f, &f.Topics[i]); err != nil {
 			return fmt.Errorf("place topic %q: %w", f.Topics[i].Name, err)
 		}
 	}
@@ -171,7 +171,7 @@ func fewestReplicas(t *clusterfile.Topic) int {
 }
 
 // addReplicas starts to reassign the partitions of t that have more replicas than the others.
-func addReplicas(x *world.External, f *clusterfile.File, t *clusterfile.Topic) error {
+func addReplicas(cl *cluster.Cluster, f *clusterfile.File, t *clusterfile.Topic) error {
 	moves, fewest := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.Name}, fewestReplicas(t)
 	for number, ids := range t.Placement {
 		if len(ids) > fewest {
@@ -183,7 +183,7 @@ func addReplicas(x *world.External, f *clusterfile.File, t *clusterfile.Topic) e
 	if moves.Partitions == nil {
 		return nil
 	}
-	resp, ok := x.Request(0, &kmsg.AlterPartitionAssignmentsRequest{
+	resp, ok := cl.Request(0, &kmsg.AlterPartitionAssignmentsRequest{
 		TimeoutMillis: 30_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{moves},
 	}).(*kmsg.AlterPartitionAssignmentsResponse)
 	if !ok {

@@ -13,9 +13,8 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/clusterfile"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/operator"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/shape/analysis"
 	"github.com/highwater-log/highwater/sim/shape/report"
 	"github.com/highwater-log/highwater/sim/shape/trial"
@@ -412,8 +411,7 @@ func BenchmarkSeedCost(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			operator.Run(plan, world.Options{Probes: true, NoDigest: true},
-				check.Options{SearchWindows: true, Recovery: true})
+			world.Run(plan, world.Options{Probes: true, NoDigest: true, Scenarios: operator.For(plan)})
 			standard += time.Since(began)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -13,7 +12,7 @@ func TestSmall_CoversRollsDirectWritesAndCheckpoints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := check.Run(p, world.Options{Probes: true}, check.Options{})
+	r := world.Run(p, world.Options{Probes: true})
 	if r.Verdict != world.VerdictOK {
 		t.Fatalf("%s: %s", r.Line(), r.Text)
 	}

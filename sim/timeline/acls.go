@@ -41,14 +41,14 @@ func (r *Recorder) sampleACLs(old, im *metadata.Image) {
 // aclsInForce returns an entry for each ACL of the broker that ran last, if it applies to the principal that the
 // verdict names or the verdict names none.
 func (r *Recorder) aclsInForce(verdict string) (entries []Entry) {
-	im := r.w.Image(r.node)
+	im := r.cl.Image(r.node)
 	if im == nil {
 		return nil
 	}
 	for a := range im.ACLs() {
 		if text := describeACL(&a.ACL); concernsPrincipal(text, verdict) {
 			entries = append(entries, Entry{
-				Time: r.w.Now(), Event: r.w.Event(), Broker: r.node, Kind: KindAudit, Involved: true,
+				Time: r.cl.Now(), Event: r.cl.Event(), Broker: r.node, Kind: KindAudit, Involved: true,
 				Text: fmt.Sprintf("has at metadata offset %d the ACL %s", im.Offset(), text),
 			})
 		}

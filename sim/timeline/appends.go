@@ -15,7 +15,7 @@ import (
 // onAppend records what a leader appends, unless the replica's offsets say it all: markers, the batches of
 // transactions, the keys of compacted topics and the state of coordinators.
 func (r *Recorder) onAppend(tp event.TP, b record.Batch) {
-	held, ok := r.w.Broker(r.node).Replica(tp)
+	held, ok := r.cl.Broker(r.node).Replica(tp)
 	if !ok || held.Replica.Role() != replica.Leader {
 		return
 	}

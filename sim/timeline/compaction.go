@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // keyedRecord is a record of a compacted topic.
@@ -96,7 +96,7 @@ func (r *Recorder) sampleCompaction(node int, partition string, v *shard.Replica
 
 // removedRecords returns the records that a segment lacks, unless an earlier call has returned them.
 func (r *Recorder) removedRecords(node int, tp event.TP, g *log.Segment) (removed []keyedRecord) {
-	files := r.w.Disk(node).Files()
+	files := r.cl.Disk(node).Files()
 	i := slices.IndexFunc(files, func(info event.FileInfo) bool {
 		f := info.File
 		return f.Kind == event.FileSegment && f.TP() == tp && f.Base == g.Base && f.Revision == g.Revision
@@ -104,7 +104,7 @@ func (r *Recorder) removedRecords(node int, tp event.TP, g *log.Segment) (remove
 	if i < 0 {
 		return nil
 	}
-	data := world.SegmentImage(r.w.Disk(node), files[i].File)
+	data := cluster.SegmentImage(r.cl.Disk(node), files[i].File)
 	kept := map[int64]bool{}
 	for data = data[:min(len(data), int(g.Size))]; len(data) > 0; {
 		b, rest, err := record.Parse(data)

@@ -39,7 +39,7 @@ func (r *Recorder) configsInForce(partition string) []Entry {
 		return nil
 	}
 	return []Entry{{
-		Time: r.w.Now(), Event: r.w.Event(), Broker: allBrokers, Partition: partition, Kind: KindCluster,
+		Time: r.cl.Now(), Event: r.cl.Event(), Broker: allBrokers, Partition: partition, Kind: KindCluster,
 		Involved: true, Text: "the topic has the configs: " + describeConfigs(r.image, topic), final: r.final,
 	}}
 }

@@ -45,7 +45,7 @@ var coordinatorTopics = map[event.Role]string{
 
 // noteServing remembers a request for the case that its step fails, and it gets no response.
 func (r *Recorder) noteServing(request event.Body) {
-	e := Entry{Time: r.w.Now(), Event: r.w.Event(), Broker: r.node, Kind: KindClient, Key: coordinatorKey(request)}
+	e := Entry{Time: r.cl.Now(), Event: r.cl.Event(), Broker: r.node, Kind: KindClient, Key: coordinatorKey(request)}
 	asked, _, _ := r.describeRequest(request)
 	if fetch, ok := request.(*event.ShareFetch); ok {
 		e.Key, e.share, asked = groupPrefix+fetch.Group, true, "member="+shortID(fetch.Member)

@@ -1,7 +1,7 @@
 // Package timeline explains a simulated run: what the brokers did with the partitions, groups and transactions that
 // the verdict names, in order, beside the faults and the client requests.
 //
-//	world.Hooks --> Recorder --all entries--> focus (from the verdict) --> Timeline --> text or HTML
+//	cluster.Hooks --> Recorder --all entries--> focus (from the verdict) --> Timeline --> text or HTML
 //
 // A Recorder observes a run and does not affect it. It records replicas (record.go), requests (requests.go), markers
 // and the records of coordinators (appends.go), their loads and responses (coordinators.go), compaction

@@ -11,7 +11,6 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // span is the offsets or event numbers from its first value up to, but not including, its second.
@@ -60,15 +59,15 @@ var (
 
 // newFocus interprets a verdict. known lists the partitions of the run, the most recently active first. partition is
 // the user's choice, or "".
-func (r *Recorder) newFocus(result *world.Result, known []string, partition string) *focus {
+func (r *Recorder) newFocus(run *Run, known []string, partition string) *focus {
 	f := &focus{horizon: math.MaxInt64}
-	if result.Verdict != world.VerdictOK {
-		f.verdict = result.Text
+	if run.Checker != "" {
+		f.verdict = run.Text
 	}
 	// The cause of a stall lies in leadership and replication, whichever operation it delays.
-	f.stalled = result.Checker == property.BoundedStall
+	f.stalled = run.Checker == property.BoundedStall
 	if !f.stalled {
-		f.subject = subjectOf(result.Checker.Describe().Statement + " " + f.verdict)
+		f.subject = subjectOf(run.Checker.Describe().Statement + " " + f.verdict)
 	}
 	claim, _, _ := strings.Cut(f.verdict, "; it ") // the rest lists all that a step has changed
 	for _, m := range offsetPattern.FindAllStringSubmatch(f.verdict, -1) {
@@ -79,7 +78,7 @@ func (r *Recorder) newFocus(result *world.Result, known []string, partition stri
 			f.events = append(f.events, span{from, max(from, parseNumber(m[2])) + 1})
 		}
 	}
-	for _, op := range result.History {
+	for _, op := range run.History {
 		if namesOp(f.verdict, op) {
 			f.ops = append(f.ops, op)
 			f.events = append(f.events, span{int64(op.Invoke), int64(max(op.Invoke, op.Return)) + 1})

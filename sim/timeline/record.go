@@ -8,8 +8,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // MetadataLog is the partition name of the metadata log. Its ISR is the voter set.
@@ -89,10 +89,10 @@ func (s *State) Offsets() string {
 
 // Recorder collects the entries of one run. The zero value is ready to use.
 type Recorder struct {
-	w       *world.World
+	cl      *cluster.Cluster
 	entries []Entry
 	nodes   map[int]*nodeState
-	phase   string
+	phase   cluster.Phase
 	final   bool                         // the final shutdown has begun
 	image   *metadata.Image              // the newest that any broker has applied
 	node    int                          // whose step is running
@@ -113,25 +113,28 @@ type nodeState struct {
 }
 
 // Hooks returns the hooks that attach r to a run.
-func (r *Recorder) Hooks() world.Hooks {
-	r.nodes, r.phase = map[int]*nodeState{}, "chaos"
+func (r *Recorder) Hooks() cluster.Hooks {
+	r.nodes = map[int]*nodeState{}
 	r.topics, r.tiers = map[string]string{}, map[event.TP]event.TierState{}
 	r.coordinators = coordinatorState{
 		homes: map[string]string{}, transactionalIDs: map[int64]string{}, heartbeats: map[string]string{},
 		open: map[openTransaction][]Entry{},
 	}
 	r.compaction = newCompactionState()
-	return world.Hooks{
-		Observer:   observer{r: r},
-		OnObject:   r.onObject,
-		OnBoot:     r.onBoot,
-		OnStepped:  r.onStepped,
-		OnEvent:    r.onEvent,
-		OnReply:    r.onReply,
-		OnFault:    func(_ *world.World, node int, f *fault.Fault) { r.add(node, "", KindFault, "%s", f.Describe()) },
-		OnOperator: func(_ *world.World, text string) { r.add(allBrokers, "", KindOperator, "%s", text) },
-		OnCrash:    func(_ *world.World, node int, _ bool) { r.add(node, "", KindDown, "is down") },
-		OnEffect: func(_ *world.World, node int, e *event.Effect) {
+	return cluster.Hooks{
+		Observer:  observer{r: r},
+		OnObject:  r.onObject,
+		OnBoot:    r.onBoot,
+		OnStepped: r.onStepped,
+		OnEvent:   r.onEvent,
+		OnReply:   r.onReply,
+		OnFault: func(_ *cluster.Cluster, node int, f *fault.Fault) {
+			r.add(node, "", KindFault, "%s",
+				f.Describe())
+		},
+		OnOperator: func(_ *cluster.Cluster, text string) { r.add(allBrokers, "", KindOperator, "%s", text) },
+		OnCrash:    func(_ *cluster.Cluster, node int, _ bool) { r.add(node, "", KindDown, "is down") },
+		OnEffect: func(_ *cluster.Cluster, node int, e *event.Effect) {
 			if e.Op == event.OpHalt {
 				r.add(node, "", KindDown, "exits (%s) %s", e.Halt, e.Text)
 			}
@@ -141,7 +144,7 @@ func (r *Recorder) Hooks() world.Hooks {
 
 // observer passes the inside of steps to a Recorder.
 type observer struct {
-	world.NopObserver
+	cluster.NopObserver
 	r *Recorder
 }
 
@@ -158,8 +161,8 @@ func (o observer) Stepped(ev *event.Event, effects []event.Effect) {
 	}
 }
 
-func (r *Recorder) onStepped(w *world.World, node int) {
-	for _, a := range w.Audits() {
+func (r *Recorder) onStepped(cl *cluster.Cluster, node int) {
+	for _, a := range cl.Audits() {
 		switch {
 		case isACLChange(&a): // sampleACLs records its effect
 		case a.Client == nil:
@@ -176,41 +179,41 @@ func (r *Recorder) onStepped(w *world.World, node int) {
 // add appends an entry. The result is valid until the next call.
 func (r *Recorder) add(node int, partition string, kind Kind, format string, args ...any) *Entry {
 	r.entries = append(r.entries, Entry{
-		Time: r.w.Now(), Event: r.w.Event(), Broker: node, Partition: partition, Kind: kind,
+		Time: r.cl.Now(), Event: r.cl.Event(), Broker: node, Partition: partition, Kind: kind,
 		Text: strings.TrimSpace(fmt.Sprintf(format, args...)), final: r.final,
 	})
 	return &r.entries[len(r.entries)-1]
 }
 
-func (r *Recorder) onBoot(w *world.World, node int) {
-	r.w = w
+func (r *Recorder) onBoot(cl *cluster.Cluster, node int) {
+	r.cl = cl
 	r.nodes[node] = &nodeState{replicas: map[string]*State{}, loads: map[string]*load{}, calls: map[call]Entry{}}
-	if n := w.Process(node).Incarnation; n > 1 {
+	if n := cl.Process(node).Incarnation; n > 1 {
 		r.add(node, "", KindUp, "restarts (incarnation %d)", n)
 	}
 }
 
-var phaseTexts = map[string]string{
-	"liveness": "a minority of the brokers breaks, and clients must still progress",
-	"heal":     "all faults end",
-	"stop":     "final shutdown and restart of all brokers",
-	"read":     "final read of every log",
+var phaseTexts = map[cluster.Phase]string{
+	cluster.PhaseLiveness: "a minority of the brokers breaks, and clients must still progress",
+	cluster.PhaseHeal:     "all faults end",
+	cluster.PhaseStop:     "final shutdown and restart of all brokers",
+	cluster.PhaseRead:     "final read of every log",
 }
 
 // sample records what has changed on a node since the last call.
 func (r *Recorder) sample(node int) {
-	if phase := r.w.Phase(); phase != r.phase && phaseTexts[phase] != "" {
+	if phase := r.cl.Phase(); phase != r.phase && phaseTexts[phase] != "" {
 		r.phase = phase
-		r.final = r.final || phase == "stop" || phase == "read"
+		r.final = r.final || phase == cluster.PhaseStop || phase == cluster.PhaseRead
 		r.add(allBrokers, "", KindCluster, "%s", phaseTexts[phase])
 	}
-	if r.w.Broker(node) == nil {
+	if r.cl.Broker(node) == nil {
 		return
 	}
 	r.sampleQuorum(node)
-	r.sampleImage(r.w.Image(node))
+	r.sampleImage(r.cl.Image(node))
 	hosted := map[string]bool{MetadataLog: true}
-	for v := range r.w.Replicas(node) {
+	for v := range r.cl.Replicas(node) {
 		a := v.Replica.Assignment()
 		if a.Name == "" {
 			continue // recovered, but not yet assigned
@@ -240,7 +243,7 @@ func (r *Recorder) sample(node int) {
 }
 
 func (r *Recorder) sampleQuorum(node int) {
-	l, _ := r.w.Broker(node).Quorum()
+	l, _ := r.cl.Broker(node).Quorum()
 	if l == nil {
 		return
 	}

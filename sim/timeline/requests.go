@@ -8,12 +8,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // onEvent records the arrival of Produce requests. Other requests appear with their responses.
-func (r *Recorder) onEvent(_ *world.World, node int, ev *event.Event) {
-	r.node, r.step = node, r.w.Event()
+func (r *Recorder) onEvent(_ *cluster.Cluster, node int, ev *event.Event) {
+	r.node, r.step = node, r.cl.Event()
 	req, ok := ev.Body.(*event.Produce)
 	if !ok || ev.Kind != event.KindRequest {
 		return
@@ -25,7 +25,7 @@ func (r *Recorder) onEvent(_ *world.World, node int, ev *event.Event) {
 	}
 }
 
-func (r *Recorder) onReply(_ *world.World, node int, _ event.RequestID, request, reply event.Body) {
+func (r *Recorder) onReply(_ *cluster.Cluster, node int, _ event.RequestID, request, reply event.Body) {
 	if key := coordinatorKey(request); key != "" {
 		r.onCoordinatorReply(node, key, request, reply)
 		return

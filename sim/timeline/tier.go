@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // onObject records the uploads and deletions that take effect in the object store.
-func (r *Recorder) onObject(_ *world.World, node int, req *event.ObjectRequest) {
+func (r *Recorder) onObject(_ *cluster.Cluster, node int, req *event.ObjectRequest) {
 	if req.Op == event.ObjectPut {
 		partition, name := r.splitObjectKey(req.Key)
 		r.add(node, partition, KindStorage, "uploads %s, %d bytes", name, len(req.Data))

@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Timeline is the history of one partition in a finished run, with that of related partitions, groups and
@@ -41,35 +40,46 @@ type Checker struct {
 	Property string        `json:"property"` // what a correct run satisfies
 }
 
+// Run is a plan and what running it has shown.
+type Run struct {
+	Plan    *fault.Plan
+	Checker property.Name // the violated property; "" if the run has passed
+	Text    string        // of the verdict
+	Stale   []int         // the IDs of the faults that never fired
+	History []*history.Op
+}
+
 // Empty returns a timeline without entries, which has only the size of a plan and the verdict of its run.
-func Empty(plan *fault.Plan, result *world.Result) *Timeline {
+func Empty(run *Run) *Timeline {
+	plan := run.Plan
 	t := &Timeline{
 		Profile: plan.Header.Profile, Brokers: plan.Header.NodeCount(), Operations: len(plan.Ops),
-		Faults: len(plan.Faults), NotFired: result.Stale,
+		Faults: len(plan.Faults), NotFired: run.Stale,
 	}
-	if result.Verdict != world.VerdictOK {
-		name := result.Checker
+	if run.Checker != "" {
+		name := run.Checker
 		t.Checker = &Checker{Name: name, Property: name.Describe().Statement}
-		t.Verdict = result.Text
+		t.Verdict = run.Text
 	}
 	return t
 }
 
-// Timeline returns the timeline of a partition, such as "orders-0", in the run that gave result. An empty name
+// Timeline returns the timeline of a partition, such as "orders-0", in a run. An empty name
 // selects the partition that the verdict names. It is an error if no broker had the partition.
-func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, error) {
-	if r.w == nil {
-		return nil, fmt.Errorf("no broker was started: %s", result.Text)
+func (r *Recorder) Timeline(run *Run, partition string) (*Timeline, error) {
+	if r.cl == nil {
+		return nil, fmt.Errorf("no broker was started: %s", run.Text)
 	}
 	for node := range len(r.nodes) {
 		r.sample(node) // a failed assertion ends a step before OnStepped
 	}
-	t := Empty(r.w.Plan(), result)
+	t := Empty(run)
+	t.Brokers = r.cl.NodeCount()
 	known := r.partitions()
 	if partition != "" && !slices.Contains(known, partition) {
 		return nil, fmt.Errorf("the run has no partition %q: use one of %s", partition, strings.Join(known, ", "))
 	}
-	f := r.newFocus(result, known, partition)
+	f := r.newFocus(run, known, partition)
 	t.Partition, t.Related, t.Keys = f.partitions[0], slices.Concat(f.partitions[1:], f.related), f.keys
 	for _, e := range r.entries {
 		if !f.shows(&e) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -42,7 +44,7 @@ func TestRecorder_DescribesEachFeature(t *testing.T) {
 					t.Fatal(err)
 				}
 				var r Recorder
-				line, err := r.Timeline(world.Run(p, world.Options{Hooks: r.Hooks()}), "")
+				line, err := r.Timeline(recordRun(p, &r), "")
 				if err != nil || line.WriteHTML(io.Discard) != nil {
 					t.Fatalf("seed %d has no page: %v", seed, err)
 				}
@@ -81,9 +83,9 @@ func TestFocus_KeepsWhatTheVerdictNames(t *testing.T) {
 	add(99, commit("later offset", "g", "t-0", 7))
 	add(99, Entry{Text: "final read", Kind: KindClient, Partition: "t-0", final: true})
 
-	f := r.newFocus(&world.Result{
-		Verdict: world.VerdictFail, Checker: property.ExactlyOnce,
-		Text: "t-0 in group g starts at offset 81 (event 100)",
+	f := r.newFocus(&Run{
+		Checker: property.ExactlyOnce,
+		Text:    "t-0 in group g starts at offset 81 (event 100)",
 	}, []string{"t-1", "t-0", home}, "")
 	line := Timeline{Entries: slices.DeleteFunc(r.entries, func(e Entry) bool { return !f.shows(&e) })}
 	f.prioritize(line.Entries)
@@ -104,8 +106,8 @@ func TestFocus_StallShowsTheController(t *testing.T) {
 	step := Entry{Text: "is Ongoing", Kind: KindRecord, Partition: "t-0"}
 	line := Timeline{Entries: []Entry{{Text: controllerElected, Kind: KindCluster}}}
 	line.Entries = append(line.Entries, slices.Repeat([]Entry{step}, 99)...)
-	f := new(Recorder).newFocus(&world.Result{
-		Verdict: world.VerdictFail, Checker: property.BoundedStall, Text: "the transaction needs t-0",
+	f := new(Recorder).newFocus(&Run{
+		Checker: property.BoundedStall, Text: "the transaction needs t-0",
 	}, []string{"t-0"}, "")
 	f.prioritize(line.Entries)
 	if text := line.Text(5); !strings.Contains(text, controllerElected) {
@@ -144,7 +146,7 @@ func TestFocus_RetriesDoNotDisplaceTheCause(t *testing.T) {
 	retry := Entry{Text: "retry", Kind: KindClient, Partition: "t-0", Key: groupPrefix + "g"}
 	r := Recorder{entries: []Entry{{Text: "cause", Kind: KindChange, Partition: "t-0"}}}
 	r.entries = append(r.entries, slices.Repeat([]Entry{retry}, 99)...)
-	result := &world.Result{Verdict: world.VerdictFail, Checker: property.ReplicaConvergence, Text: "t-0 has no leader"}
+	result := &Run{Checker: property.ReplicaConvergence, Text: "t-0 has no leader"}
 	r.newFocus(result, []string{"t-0"}, "").prioritize(r.entries)
 	line := Timeline{Entries: r.entries}
 	if text := line.Text(10); !strings.Contains(text, "cause") || !strings.Contains(text, "retry") {
@@ -170,10 +172,10 @@ func TestSummary_FollowsTheNamedRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		var r Recorder
-		result := world.Run(p, world.Options{Hooks: r.Hooks()})
+		result := recordRun(p, &r)
 		first := regexp.MustCompile(c.first)
 		e := r.entries[slices.IndexFunc(r.entries, func(e Entry) bool { return first.MatchString(e.Text) })]
-		result.Verdict, result.Checker = world.VerdictFail, c.checker
+		result.Checker = c.checker
 		result.Text = fmt.Sprintf("%s: offset %d is wrong", e.Partition, e.offsets[0].from)
 		line, err := r.Timeline(result, "")
 		if err != nil {
@@ -194,11 +196,16 @@ func TestFocus_KeepsTheMembershipOfASender(t *testing.T) {
 	for _, text := range texts {
 		r.entries = append(r.entries, Entry{Text: text, Kind: KindRecord, Partition: home, Key: key})
 	}
-	f := r.newFocus(&world.Result{
-		Verdict: world.VerdictFail, Checker: property.GroupFencing,
-		Text: `group "g": Heartbeat{MemberID:"m1"} must fail`,
+	f := r.newFocus(&Run{
+		Checker: property.GroupFencing,
+		Text:    `group "g": Heartbeat{MemberID:"m1"} must fail`,
 	}, []string{home}, "")
 	if got := f.essentials(r.entries)[:2]; !slices.Equal(got, []bool{true, false}) {
 		t.Errorf("the entries %q are essential: %v, want only the first", texts[:2], got)
 	}
+}
+
+func recordRun(p *fault.Plan, r *Recorder) *Run {
+	result := world.Run(p, world.Options{NoCheckers: true, Hooks: r.Hooks(), Scenarios: operator.For(p)})
+	return &Run{Plan: p, Checker: result.Checker, Text: result.Text, Stale: result.Stale, History: result.History}
 }

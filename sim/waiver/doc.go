@@ -1,6 +1,6 @@
 // Package waiver records what the faults of a simulated run may have destroyed (ADR 0069).
 //
-//	fault takes effect --Issue--> Set <--Match-- world.Report <--violation and scopes-- checker
+//	fault takes effect --Issue--> Set <--Match-- cluster.Report <--violation and scopes-- checker
 //	                               |
 //	                               +--> counts by Kind
 //

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // identity holds the idempotence fields of a batch. All are -1 for a non-idempotent producer.
@@ -80,7 +81,7 @@ func parseBatches(dst []history.Record, p []byte, from int64) []history.Record {
 
 // parseRecords appends the records of a batch whose checksum is valid.
 func parseRecords(dst []history.Record, b record.Batch, from int64) []history.Record {
-	r := reader{p: RecordsOf(b)}
+	r := reader{p: ledger.RecordsOf(b)}
 	for range b.Count() {
 		end := r.varint()
 		end = int64(len(r.p)) - end

@@ -4,7 +4,7 @@
 //	plan's ops --> producer | consumer | admin --requests--> Client --bytes--> sim/netsim --> node
 //	                        |                                  ^
 //	                        v                                  |  bytes, disconnects, time
-//	                   history.Op                            sim/world
+//	                   history.Op                            sim/scenario
 //
 // A Client does no I/O. The simulator feeds it bytes, disconnects and ticks, and collects the bytes to send. A client
 // keeps one connection per broker and finds partition leaders with Metadata. A request that times out or loses its

@@ -1,10 +1,8 @@
 package workload
 
 import (
-	"errors"
-	"iter"
-
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/actor"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -30,8 +28,7 @@ type script struct {
 	brokers map[destination]int // the results of lookups; never iterated
 	topicID [16]byte            // from the last lookup of a leader
 
-	next  func() (struct{}, bool) // nil until the first operation
-	yield func(struct{}) bool
+	coroutine *actor.Coroutine // nil until the first operation
 }
 
 func newScript(c *Client, operation func()) *script {
@@ -72,27 +69,17 @@ func (s *script) pump(c *Client, m Moment) {
 	}
 }
 
-// errClosed unwinds the stack of a coroutine when its client is closed.
-var errClosed = errors.New("the client is closed")
-
 // resume runs the coroutine until it waits again.
 func (s *script) resume(m Moment) {
-	if s.next == nil {
-		var stop func()
-		s.next, stop = iter.Pull(s.loop)
-		s.c.stops = append(s.c.stops, stop)
+	if s.coroutine == nil {
+		s.coroutine = actor.New(s.loop, func(p any) { s.c.OnPanic(p) })
+		s.c.stops = append(s.c.stops, s.coroutine.Stop)
 	}
 	s.now = m
-	s.next()
+	s.coroutine.Resume()
 }
 
-func (s *script) loop(yield func(struct{}) bool) {
-	defer func() {
-		if p := recover(); p != nil && p != any(errClosed) {
-			s.c.OnPanic(p)
-		}
-	}()
-	s.yield = yield
+func (s *script) loop() {
 	for {
 		s.active = true
 		s.operation()
@@ -102,11 +89,7 @@ func (s *script) loop(yield func(struct{}) bool) {
 }
 
 // wait blocks until the request in flight ends or, without one, until the next step.
-func (s *script) wait() {
-	if !s.yield(struct{}{}) {
-		panic(errClosed)
-	}
-}
+func (s *script) wait() { s.coroutine.Yield() }
 
 // awaitStep waits for the next step, unless the current one is still unused.
 func (s *script) awaitStep() {

@@ -3,11 +3,13 @@ package workload
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // poll reads a partition, sometimes from an earlier position. The final reader continues to the high watermark.
@@ -98,7 +100,7 @@ func deliverCommitted(op *history.Op, got *kmsg.FetchResponseTopicPartition) err
 		if b.Control() || b.Transactional() && aborting[b.ProducerID()] {
 			continue
 		}
-		if err := b.WalkStored(RecordsOf(b), func(r *record.Record) error {
+		if err := b.WalkStored(ledger.RecordsOf(b), func(r *record.Record) error {
 			if offset := b.BaseOffset() + int64(r.Index); offset >= op.Offset {
 				op.Records = append(op.Records, history.Record{Offset: offset, Value: history.ParseValue(r.Value)})
 			}

@@ -190,19 +190,3 @@ func compress(b record.Batch, codec int8) record.Batch {
 	b.Seal()
 	return b
 }
-
-var codecs = sync.Pool{New: func() any { return kafka.NewCodec(kafka.StoredLimits()) }}
-
-// RecordsOf returns the uncompressed records of b, or nil if they cannot be decompressed.
-func RecordsOf(b record.Batch) []byte {
-	if b.Codec() == record.CodecNone {
-		return b.Records()
-	}
-	codec := codecs.Get().(*kafka.Codec)
-	defer codecs.Put(codec)
-	p, err := codec.Inflate(b, nil)
-	if err != nil {
-		return nil
-	}
-	return p
-}

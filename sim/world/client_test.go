@@ -7,8 +7,24 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/workload"
 )
+
+// atProduce is a scenario that acts inside each step with a Produce request.
+type atProduce struct {
+	scenario.Base
+	do func(*scenario.Run)
+}
+
+func (s atProduce) Attach(r *scenario.Run) cluster.Hooks {
+	return cluster.Hooks{OnRequest: func(_ *cluster.Cluster, _ int, ev *event.Event) {
+		if _, ok := ev.Body.(*event.Produce); ok {
+			s.do(r)
+		}
+	}}
+}
 
 func TestRun_ReleasesClientCoroutines(t *testing.T) {
 	hasCoroutines := func(t *testing.T) bool {
@@ -20,30 +36,31 @@ func TestRun_ReleasesClientCoroutines(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		name      string
-		interrupt func(*World)
+		interrupt func(*scenario.Run)
 		checker   property.Name
 		text      string
 	}{
-		{"success", func(*World) {}, "", ""},
-		{"failure", func(w *World) { w.Fail(property.Protocol, "injected") }, property.Protocol, "injected"},
-		{"panic in a broker", func(*World) { panic("injected") }, property.Panic, "injected"},
-		{"panic in a client", func(w *World) {
+		{"success", func(*scenario.Run) {}, "", ""},
+		{"failure", func(r *scenario.Run) { r.Fail(property.Protocol, "injected") }, property.Protocol, "injected"},
+		{"panic in a broker", func(*scenario.Run) { panic("injected") }, property.Panic, "injected"},
+		{"panic in a client", func(r *scenario.Run) {
 			k := &workload.Canary{Op: workload.CanaryTopicSetup}
-			w.startClient(workload.NewCanary(len(w.clients), &w.plan.Header, k))
+			r.StartClient(workload.NewCanary(r.NextClientID(), r.Header(), k))
 			k.Op = workload.CanaryProduce // It has no partition to write to.
-			k.Repeat(w.now, 0)
+			k.Repeat(r.Now(), 0)
 		}, property.Panic, "canary.go"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			seen := false
-			r := Run(plan(t, 1, "calm"), Options{Hooks: Hooks{OnEvent: func(w *World, _ int, ev *event.Event) {
-				if _, ok := ev.Body.(*event.Produce); ok && !seen {
+			s := atProduce{do: func(r *scenario.Run) {
+				if !seen {
 					seen = hasCoroutines(t)
-					tc.interrupt(w)
+					tc.interrupt(r)
 				}
-			}}})
-			if r.Checker != tc.checker || !strings.Contains(r.Text, tc.text) {
-				t.Errorf("got %q: %s, want %q with %q", r.Checker, r.Text, tc.checker, tc.text)
+			}}
+			got := Run(plan(t, 1, "calm"), Options{Scenarios: []scenario.Scenario{s}})
+			if got.Checker != tc.checker || !strings.Contains(got.Text, tc.text) {
+				t.Errorf("got %q: %s, want %q with %q", got.Checker, got.Text, tc.checker, tc.text)
 			}
 			if left := hasCoroutines(t); !seen || left {
 				t.Errorf("got coroutines during the run: %t, and afterwards: %t, want true and false", seen, left)

@@ -21,7 +21,7 @@ var expected = fault.Expected{Events: 8000, Writes: 220, Replies: 420, Messages:
 var expectedCluster = fault.Expected{Events: 8000, Writes: 60, Replies: 100, Messages: 300}
 
 // Generate returns the plan for a seed. If profile is empty, the seed selects a single-broker profile. An unknown
-// profile is an error. A plan with a mirror or an operator needs operator.Run.
+// profile is an error. A plan with an operator needs Options.Scenarios.
 func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	p, ok := fault.ProfileOf(seed, profile)
 	if !ok {
@@ -137,4 +137,11 @@ func addCoordinatedClients(plan *fault.Plan, f fault.Features) {
 	if len(targets) > 0 {
 		fault.Pick(fault.NewRand(plan.Header.Seed, fault.StreamKnobs, 42).Seq(), targets...)()
 	}
+}
+
+// GenerateLarge returns the plan of the profile fault.Large for a seed, with a cluster of the given size.
+func GenerateLarge(seed uint64, size fault.LargeSize) *fault.Plan {
+	plan, bursts := fault.NewLargePlan(seed, size)
+	plan.Ops = workload.GenerateLarge(&plan.Header, size.Partitions, bursts)
+	return plan
 }

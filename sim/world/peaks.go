@@ -30,7 +30,6 @@ func (ps *Peaks) Merge(other Peaks) {
 	}
 }
 
-// NotePeak adds a measurement to Result.Peaks on behalf of a checker.
-func (w *World) NotePeak(kind string, value, limit int64) {
-	w.result.Peaks.Note(kind, Peak{Value: value, Limit: limit, Seed: w.plan.Header.Seed})
+func (r *Result) notePeak(kind string, value, limit int64) {
+	r.Peaks.Note(kind, Peak{Value: value, Limit: limit, Seed: r.Seed})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
@@ -71,7 +72,7 @@ func TestCuts_ClientsProgressDuringTheFault(t *testing.T) {
 	}
 }
 
-// A shard that does not respond lets fetches time out, but its broker responds to probes and is not demoted.
+// A shard that does not respond lets fetches time out, but its broker responds to pings and is not demoted.
 func TestCuts_ABusyShardIsNotABrokenLink(t *testing.T) {
 	plan := fault.Cluster(3)
 	plan.Header.Shards, plan.Header.Topics[0].Partitions, plan.Header.FaultsUntil = 2, 12, 12*event.Second
@@ -79,21 +80,22 @@ func TestCuts_ABusyShardIsNotABrokenLink(t *testing.T) {
 		Do: fault.DoPause, Worker: 2, For: 8 * event.Second,
 		On: fault.Trigger{Point: fault.AtEvent, Nth: 1, NotBefore: 4 * event.Second},
 	})
-	probes := 0
-	r := world.Run(plan, world.Options{Hooks: world.Hooks{OnEffect: func(w *world.World, _ int, e *event.Effect) {
+	pings := 0
+	onEffect := func(cl *cluster.Cluster, _ int, e *event.Effect) {
 		switch body := e.Body.(type) {
 		case *event.Introduce:
-			if w.Phase() == "chaos" && w.Now() > 4*event.Second {
-				probes++
+			if cl.Phase() == cluster.PhaseChaos && cl.Now() > 4*event.Second {
+				pings++
 			}
 		case *event.BrokerHeartbeat:
-			if len(body.Unreachable) > 0 && w.Phase() == "chaos" {
+			if len(body.Unreachable) > 0 && cl.Phase() == cluster.PhaseChaos {
 				t.Errorf("broker %d reports %v as unreachable", body.Broker, body.Unreachable)
 			}
 		}
-	}}})
-	if r.Verdict != world.VerdictOK || probes == 0 {
-		t.Errorf("%s, after %d probes: %s", r.Verdict, probes, r.Text)
+	}
+	r := world.Run(plan, world.Options{Hooks: cluster.Hooks{OnEffect: onEffect}})
+	if r.Verdict != world.VerdictOK || pings == 0 {
+		t.Errorf("%s, after %d pings: %s", r.Verdict, pings, r.Text)
 	}
 }
 
@@ -101,7 +103,7 @@ func TestCuts_ABusyShardIsNotABrokenLink(t *testing.T) {
 func runCut(t *testing.T, c cut, refuse bool) error {
 	t.Helper()
 	p := progress{last: map[string]event.Time{}, elections: map[string]int32{}, fenced: map[event.NodeID]bool{}}
-	r := world.Run(cutPlan(c, refuse), world.Options{Hooks: world.Hooks{OnReply: p.onReply, OnStepped: p.onStep}})
+	r := world.Run(cutPlan(c, refuse), world.Options{Hooks: cluster.Hooks{OnReply: p.onReply, OnStepped: p.onStep}})
 	if r.Verdict != world.VerdictOK || len(r.Stale) > 0 {
 		t.Fatalf("%s: %s; faults that never fired: %v", r.Checker, r.Text, r.Stale)
 	}
@@ -191,22 +193,22 @@ func (p *progress) record(client string, now event.Time) {
 	p.last[client] = now
 }
 
-func (p *progress) onStep(w *world.World, node int) {
-	if w.Now() < cutBegins || w.Phase() != "chaos" && w.Phase() != "heal" {
+func (p *progress) onStep(cl *cluster.Cluster, node int) {
+	if cl.Now() < cutBegins || cl.Phase() != cluster.PhaseChaos && cl.Phase() != cluster.PhaseHeal {
 		return
 	}
-	for b := range w.Image(node).Brokers() {
+	for b := range cl.Image(node).Brokers() {
 		if b.Fenced {
 			p.fenced[b.Node] = true
 		}
 	}
 }
 
-func (p *progress) onReply(w *world.World, node int, _ event.RequestID, request, reply event.Body) {
-	if w.Now() > cutBegins+cutLasts {
+func (p *progress) onReply(cl *cluster.Cluster, node int, _ event.RequestID, request, reply event.Body) {
+	if cl.Now() > cutBegins+cutLasts {
 		return
 	}
-	for topic := range w.Image(node).Topics() {
+	for topic := range cl.Image(node).Topics() {
 		for partition := range topic.Partitions() {
 			name := fmt.Sprint(topic.Name, "-", partition.Number)
 			p.elections[name] = max(p.elections[name], partition.LeaderEpoch)
@@ -224,17 +226,17 @@ func (p *progress) onReply(w *world.World, node int, _ event.RequestID, request,
 	switch req := request.(type) {
 	case *event.Produce:
 		if req.Txn == nil {
-			p.record(fmt.Sprint("the producer of partition ", req.Partitions[0].Partition), w.Now())
+			p.record(fmt.Sprint("the producer of partition ", req.Partitions[0].Partition), cl.Now())
 		}
 	case *event.Fetch:
 		if len(reply.(*event.FetchReply).Partitions[0].Records) > 0 {
-			p.record(fmt.Sprint("the consumer of partition ", req.Partitions[0].Partition), w.Now())
+			p.record(fmt.Sprint("the consumer of partition ", req.Partitions[0].Partition), cl.Now())
 		}
 	case *event.OffsetCommit:
-		p.record(fmt.Sprint("group ", req.GroupID), w.Now())
+		p.record(fmt.Sprint("group ", req.GroupID), cl.Now())
 	case *event.EndTxn:
 		if req.Commit {
-			p.record(fmt.Sprint("transactional ID ", req.TransactionalID), w.Now())
+			p.record(fmt.Sprint("transactional ID ", req.TransactionalID), cl.Now())
 		}
 	}
 }

@@ -2,12 +2,17 @@ package world
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/trace"
 )
 
@@ -29,7 +34,7 @@ type Result struct {
 	Points    []trace.Checkpoint // intermediate digests
 	Events    uint64
 	Simulated event.Time
-	PowerCuts int // on copies of the stores; set by package check
+	PowerCuts int // on copies of the stores
 
 	Verdict string
 	Checker property.Name // the violated property or assertion; "" if none
@@ -45,7 +50,7 @@ type Result struct {
 	LoadedFaults int             // those of them that fired after fault.LoadedAcks acknowledged batches
 	Stale        []int           // IDs of the faults that never fired: not triggered, or not applicable then
 	Injected     map[string]int  // faults that fired, by action
-	Excused      map[string]int  // waived violations by waiver.Kind, tolerated halts by Excuse constant, skipped goals
+	Excused      map[string]int  // waived violations by waiver.Kind, skipped goals, and interventions
 	Waived       []property.Name // the properties with a waived violation
 	HaltReason   string          // set if the run ended early with a halt that the plan's label allows
 
@@ -60,15 +65,80 @@ type Result struct {
 	Pinned *fault.Plan
 }
 
-// An excuse is a halt that a fault explains, and after which the simulated operator acts.
-const (
-	ExcuseOnlyCopy     = "only-copy"     // a damaged shard had a partition without another leader, and was given up
-	ExcuseFull         = "full"          // a full disk prevented a clean shutdown and the broker was restarted
-	ExcuseStaleRestore = "stale-restore" // a broker rejected stale files and the current ones were restored
-	ExcuseReplaced     = "replaced"      // a broker halted on its bad disk and got an empty one; no loss is allowed
-)
+// Warning is the first violation of a prediction in a lenient run. A strict run fails at its first warning.
+type Warning struct {
+	Checker property.Name `json:"checker"`
+	Text    string        `json:"text"`
+	Event   uint64        `json:"event"`
+}
 
-// AddFault counts a fault that has fired outside the world, which had acknowledged the given number of batches.
+// addClients adds the operations of the clients.
+func (r *Result) addClients(cl *cluster.Cluster, ops []*history.Op) {
+	r.History = ops
+	for _, op := range ops {
+		committed := op.Commit != 0 && op.Outcome == history.OK
+		if op.Acked() || committed {
+			r.Acked++
+		}
+		switch {
+		case committed:
+			cl.Hit("world/transaction-committed")
+		case op.Kind == history.Fetch && !op.Final && len(op.Records) > 0:
+			cl.Hit("world/records-fetched")
+		}
+	}
+}
+
+// addCluster closes the plan's cluster, and adds its verdict and the findings of its checkers.
+func (r *Result) addCluster(cl *cluster.Cluster, found check.Findings) {
+	o := cl.Close()
+	if cl.Failed() {
+		r.Verdict = VerdictFail
+	}
+	r.Checker, r.Text, r.Event = o.Failure.Checker, o.Failure.Text+found.Notes, o.Failure.Event
+	r.Excused, r.Waived, r.HaltReason = o.Excused, o.Waived, o.HaltReason
+	r.Digest, r.Points, r.Events, r.Simulated = o.Digest, o.Points, cl.Event(), cl.Now()
+	r.PowerCuts, r.Reads, r.SearchedReads = found.PowerCuts, found.Reads, found.SearchedReads
+	r.addCoverage(&o)
+}
+
+// addSummary closes the clusters of a scenario, and adds them and their faults.
+func (r *Result) addSummary(s scenario.Summary) {
+	for _, cl := range s.Clusters {
+		o := cl.Close()
+		r.Digest = rand.Mix2(r.Digest, o.Digest)
+		r.Events += cl.Event()
+		r.addCoverage(&o)
+	}
+	for _, fired := range s.Fired {
+		r.AddFault(fired.Fault, fired.Acks)
+	}
+	r.Stale = append(r.Stale, s.Stale...)
+}
+
+// addCoverage adds the step costs, warnings and probes of a cluster.
+func (r *Result) addCoverage(o *cluster.Outcome) {
+	for kind, cost := range o.Costs {
+		if kind == len(r.Costs) {
+			r.Costs = append(r.Costs, 0)
+		}
+		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	for _, warning := range o.Warnings {
+		if !slices.ContainsFunc(r.Warnings, func(old Warning) bool { return old.Checker == warning.Checker }) {
+			r.Warnings = append(r.Warnings, Warning(warning))
+		}
+	}
+	known := len(r.Probes)
+	for _, name := range o.Probes {
+		if !slices.Contains(r.Probes[:known], name) {
+			r.Probes = append(r.Probes, name)
+		}
+	}
+}
+
+// AddFault counts a fault that has fired outside the plan's cluster, which had acknowledged the given number of
+// batches.
 func (r *Result) AddFault(f *fault.Fault, acks int) {
 	r.Faults++
 	if acks >= fault.LoadedAcks {
@@ -80,15 +150,11 @@ func (r *Result) AddFault(f *fault.Fault, acks int) {
 	}
 }
 
-func (r *Result) countInjected(do string) { count(&r.Injected, do, 1) }
-
-func (r *Result) excuse(kind string) { count(&r.Excused, kind, 1) }
-
-func count(m *map[string]int, name string, n int) {
-	if *m == nil {
-		*m = map[string]int{}
+func (r *Result) countInjected(do string) {
+	if r.Injected == nil {
+		r.Injected = map[string]int{}
 	}
-	(*m)[name] += n
+	r.Injected[do]++
 }
 
 // Line returns the one-line summary that the sim command prints, without the wall time.
@@ -120,4 +186,17 @@ func CostText(costs []int) string {
 		}
 	}
 	return strings.Join(out, " ")
+}
+
+// SortHistory sorts operations by invocation, the order used in history files.
+func SortHistory(ops []*history.Op) {
+	slices.SortStableFunc(ops, func(a, b *history.Op) int {
+		switch {
+		case a.Invoke < b.Invoke:
+			return -1
+		case a.Invoke > b.Invoke:
+			return 1
+		}
+		return a.Client - b.Client
+	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
@@ -43,18 +44,19 @@ func runBursts(t *testing.T, seed uint64, brokers int) error {
 
 	var tieredAt event.Time
 	sent := 0
-	r := world.Run(plan, world.Options{Hooks: world.Hooks{OnEffect: func(w *world.World, _ int, e *event.Effect) {
+	onEffect := func(cl *cluster.Cluster, _ int, e *event.Effect) {
 		if put, ok := e.Body.(*event.ObjectRequest); ok && put.Op == event.ObjectPut && tieredAt == 0 {
 			sent += len(put.Data)
 		}
-		im := w.Ledger().Image()
+		im := cl.Ledger().Image()
 		if im == nil || tieredAt > 0 {
 			return
 		}
 		if topic := im.TopicNamed(h.Topics[0].Name); topic != nil && topic.Partition(0).Tier.End > 0 {
-			tieredAt = w.Now()
+			tieredAt = cl.Now()
 		}
-	}}})
+	}
+	r := world.Run(plan, world.Options{Hooks: cluster.Hooks{OnEffect: onEffect}})
 	if r.Verdict != world.VerdictOK {
 		t.Fatalf("%s: %s", r.Checker, r.Text)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -55,21 +56,6 @@ func TestRun_RejectsMistakes(t *testing.T) {
 	}
 }
 
-func TestPinned_RepeatsTheRun(t *testing.T) {
-	testsize.Require(t, testsize.CI, "simulates each run twice")
-	for seed := range uint64(6) {
-		p, _ := Generate(seed, fault.Mixed)
-		if p.IsMirror() {
-			continue
-		}
-		first := Run(p, Options{Pin: true})
-		if again := Run(first.Pinned, Options{}); again.Digest != first.Digest ||
-			again.Faults != first.Faults {
-			t.Errorf("the pinned plan gave %s with stale faults %v, want %s", again.Line(), again.Stale, first.Line())
-		}
-	}
-}
-
 func TestRun_ReportsFaultsWithoutEffectAsStale(t *testing.T) {
 	// At the first boot of a single broker, there is nothing to damage and no replica to recover from.
 	for _, do := range []string{
@@ -77,7 +63,10 @@ func TestRun_ReportsFaultsWithoutEffectAsStale(t *testing.T) {
 	} {
 		p := fault.Cluster(1)
 		p.AddFaults(fault.Fault{Do: do, On: fault.Trigger{Point: fault.AtBoot}})
-		r := Run(p, Options{Hooks: Hooks{OnFault: func(*World, int, *fault.Fault) { t.Errorf("OnFault for %s", do) }}})
+		r := Run(p, Options{Hooks: cluster.Hooks{OnFault: func(*cluster.Cluster, int,
+			*fault.Fault) {
+			t.Errorf("OnFault for %s", do)
+		}}})
 		if r.Verdict != VerdictOK || r.Faults != 0 || len(r.Injected) != 0 || len(r.Stale) != 1 {
 			t.Errorf("%s: %s %s, injected %v, stale %v", do, r.Line(), r.Text, r.Injected, r.Stale)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -23,7 +24,7 @@ func TestFail_OnlyPredictionsOfLenientRunsAreWarnings(t *testing.T) {
 		{property.LostRecord, true, true},
 		{property.SingleLeader, true, true},
 	} {
-		hooks := Hooks{OnStepped: func(w *World, _ int) { w.Fail(c.name, "violated") }}
+		hooks := cluster.Hooks{OnStepped: func(cl *cluster.Cluster, _ int) { cl.Fail(c.name, "violated") }}
 		r := Run(idle, Options{Lenient: c.lenient, Hooks: hooks})
 		if failed := r.Verdict != VerdictOK; failed != c.fails {
 			t.Errorf("%+v: got %s", c, r.Line())

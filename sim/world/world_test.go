@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
@@ -45,7 +46,7 @@ func TestRun_IsDeterministic(t *testing.T) {
 		}
 		var lines bytes.Buffer
 		if got := Run(p, Options{Trace: &lines, Probes: true,
-			Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {}}}).Digest; got != want {
+			Hooks: cluster.Hooks{OnEvent: func(*cluster.Cluster, int, *event.Event) {}}}).Digest; got != want {
 			t.Fatalf("seed %d, traced: got digest %016x, want %016x", seed, got, want)
 		}
 		var text bytes.Buffer
@@ -83,9 +84,9 @@ func TestRun_ToleratesDeletedPlanLines(t *testing.T) {
 func TestRun_NodesFormCluster(t *testing.T) {
 	for seed := range seedCount(12) {
 		p := plan(t, seed, "quorum-calm")
-		r := Run(p, Options{Hooks: Hooks{OnStopped: func(w *World) {
+		r := Run(p, Options{Hooks: cluster.Hooks{OnStopped: func(cl *cluster.Cluster) {
 			for node := range p.Header.NodeCount() {
-				if w.Image(node).TopicNamed("alpha") == nil {
+				if cl.Image(node).TopicNamed("alpha") == nil {
 					t.Errorf("seed %d: topic alpha is missing from the metadata of node %d", seed, node)
 				}
 			}
@@ -98,15 +99,15 @@ func TestRun_NodesFormCluster(t *testing.T) {
 
 func TestHooks_AreCalled(t *testing.T) {
 	var events, effects, completions, replies, crashes, boots, recovered, ends int
-	h := Hooks{
-		OnEvent:     func(*World, int, *event.Event) { events++ },
-		OnEffect:    func(*World, int, *event.Effect) { effects++ },
-		OnComplete:  func(*World, int, *event.Event) { completions++ },
-		OnReply:     func(*World, int, event.RequestID, event.Body, event.Body) { replies++ },
-		OnCrash:     func(*World, int, bool) { crashes++ },
-		OnBoot:      func(*World, int) { boots++ },
-		OnRecovered: func(*World, int) { recovered++ },
-		OnEnd:       func(*World, *Result) { ends++ },
+	h := cluster.Hooks{
+		OnEvent:     func(*cluster.Cluster, int, *event.Event) { events++ },
+		OnEffect:    func(*cluster.Cluster, int, *event.Effect) { effects++ },
+		OnComplete:  func(*cluster.Cluster, int, *event.Event) { completions++ },
+		OnReply:     func(*cluster.Cluster, int, event.RequestID, event.Body, event.Body) { replies++ },
+		OnCrash:     func(*cluster.Cluster, int, bool) { crashes++ },
+		OnBoot:      func(*cluster.Cluster, int) { boots++ },
+		OnRecovered: func(*cluster.Cluster, int) { recovered++ },
+		OnEnd:       func(*cluster.Cluster) { ends++ },
 	}
 	r := Run(plan(t, 3, "crash"), Options{Hooks: h})
 	if events == 0 || effects == 0 || completions == 0 || replies < r.Acked || crashes != r.Crashes ||
@@ -115,7 +116,7 @@ func TestHooks_AreCalled(t *testing.T) {
 		t.Fatal(events, effects, completions, replies, crashes, boots, recovered, ends)
 	}
 	r = Run(plan(t, 3, "crash"), Options{
-		Hooks: Hooks{OnCrash: func(w *World, _ int, _ bool) { w.Fail("mine", "failed by a hook") }},
+		Hooks: cluster.Hooks{OnCrash: func(cl *cluster.Cluster, _ int, _ bool) { cl.Fail("mine", "failed by a hook") }},
 	})
 	if r.Verdict != VerdictFail || r.Checker != "mine" {
 		t.Fatal(r.Line())
@@ -125,7 +126,7 @@ func TestHooks_AreCalled(t *testing.T) {
 // The panicking hook stands in for a panic in the core.
 func TestRun_PanicFailsRun(t *testing.T) {
 	var m map[string]int
-	r := Run(plan(t, 1, "calm"), Options{Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {
+	r := Run(plan(t, 1, "calm"), Options{Hooks: cluster.Hooks{OnEvent: func(*cluster.Cluster, int, *event.Event) {
 		m["x"] = 1
 	}}})
 	if r.Verdict != VerdictFail || r.Checker != property.Panic {
@@ -170,9 +171,9 @@ func BenchmarkSeed(b *testing.B) {
 func TestDense_FaultsWaitForRecords(t *testing.T) {
 	appended, fired := false, 0
 	p := plan(t, 1, fault.Dense)
-	r := Run(p, Options{Hooks: Hooks{
-		OnAppend: func(*World, ledger.Append) { appended = true },
-		OnFault: func(_ *World, _ int, f *fault.Fault) {
+	r := Run(p, Options{Hooks: cluster.Hooks{
+		OnAppend: func(*cluster.Cluster, ledger.Append) { appended = true },
+		OnFault: func(_ *cluster.Cluster, _ int, f *fault.Fault) {
 			fired++
 			if !appended {
 				t.Errorf("fault %d fired before the first append", f.ID)

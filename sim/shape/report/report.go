@@ -78,7 +78,7 @@ type Topic struct {
 	Outcome
 	NoLoss   bool    `json:"expects_no_loss"`
 	MaxStall float64 `json:"max_stall_s,omitempty"` // 0 if the file sets no limit
-	Probed   bool    `json:"probed"`
+	Observed bool    `json:"observed"`
 	// LosesIfLagging means that records are lost if all replicas outside the failed rack lag.
 	LosesIfLagging bool `json:"loses_if_replicas_lag"`
 }
@@ -236,7 +236,7 @@ func (r *Report) Add(result *trial.Result) (failed bool) {
 	return failed
 }
 
-// addEffect adds what a probe has observed to the topics of its class, and reports whether one misses an expectation.
+// addEffect adds what a canary has observed to the topics of its class, and reports whether one misses an expectation.
 func (r *Report) addEffect(seed uint64, c *analysis.Case, e *trial.Effect, members []analysis.Partition) (missed bool) {
 	k, worst, observed := r.kind(c.Failure), analysis.Predict(c, e.Class), analysis.Predict(c, e.Observed)
 	loss := Outcome{Loses: e.Lost > 0, Lost: e.Lost}
@@ -253,7 +253,7 @@ func (r *Report) addEffect(seed uint64, c *analysis.Case, e *trial.Effect, membe
 		}
 		seen[m.Topic] = true
 		t := k.topic(m.Topic.Name)
-		t.Probed = true
+		t.Observed = true
 		t.merge(loss)
 		t.merge(stall)
 		for _, cause := range worst.Loss {
@@ -274,7 +274,7 @@ func (r *Report) addEffect(seed uint64, c *analysis.Case, e *trial.Effect, membe
 	return missed
 }
 
-// showsLoss reports whether the loss of a probe is an example of a cause. No probe reads the metadata back.
+// showsLoss reports whether the loss of a canary is an example of a cause. No canary reads the metadata back.
 func showsLoss(e *trial.Effect, cause analysis.Cause) bool {
 	concernsAcks := cause.ID == analysis.LeaderAcks || cause.ID == analysis.NoAcks
 	return !cause.ConcernsQuorum() && concernsAcks == (e.Observed.Acks != clusterfile.AcksAll)
@@ -331,7 +331,7 @@ func (r *Report) Finish() {
 				t.Verdict = Missed
 			case !t.NoLoss && t.MaxStall == 0:
 				t.Verdict = NotRequired
-			case hasGaps || !t.Probed || r.needsKafkaTiming(t) || r.needsShorterSession(t):
+			case hasGaps || !t.Observed || r.needsKafkaTiming(t) || r.needsShorterSession(t):
 				t.Verdict = Unknown
 			default:
 				t.Verdict = Met

@@ -23,7 +23,7 @@ func (k *Kind) Worst() string {
 	var worst Topic
 	for _, t := range k.Topics {
 		worst.merge(t.Outcome)
-		worst.Probed = worst.Probed || t.Probed
+		worst.Observed = worst.Observed || t.Observed
 		worst.LosesIfLagging = worst.LosesIfLagging || t.LosesIfLagging
 	}
 	return worst.Loss() + ", " + worst.Pause()
@@ -34,7 +34,7 @@ func (t *Topic) Loss() string {
 	switch {
 	case t.Loses:
 		return "loses records"
-	case !t.Probed:
+	case !t.Observed:
 		return "loss unknown"
 	case t.LosesIfLagging:
 		return "no loss unless replicas lag"
@@ -47,7 +47,7 @@ func (t *Topic) Pause() string {
 	switch {
 	case t.Lasting:
 		return "stalls until repair"
-	case !t.Probed:
+	case !t.Observed:
 		return "stall unknown"
 	}
 	return fmt.Sprintf("stalls %.1f s", t.Stall)

@@ -21,7 +21,7 @@ const (
 // fail injects the failure, holds it until its effect is known, and repairs it.
 func (t *trial) fail() {
 	t.noteFault("%s", t.c.Text)
-	for _, p := range t.probes {
+	for _, p := range t.canaries {
 		p.begin()
 	}
 	if t.c.Lagging != nil {
@@ -42,11 +42,11 @@ func (t *trial) fail() {
 		t.destroyDisk(t.c.Nodes[0])
 	case clusterfile.Split:
 		t.cutOff = t.c.Nodes
-		t.world.Split(t.cutOff, forever)
+		t.cluster.Split(t.cutOff, forever)
 		t.hold(t.between(4*event.Second, 6*event.Second))
 		t.noteFault("the network is repaired")
 		t.cutOff = nil
-		t.world.HealNetwork()
+		t.cluster.HealNetwork()
 	case clusterfile.Power:
 		t.cutPower(t.c.Nodes[0])
 	case clusterfile.Restart:
@@ -64,12 +64,12 @@ func (t *trial) fail() {
 	}
 }
 
-// stopOtherReplicas shuts down the replicas that the failure will spare, and lets the probes write without them. It
+// stopOtherReplicas shuts down the replicas that the failure will spare, and lets the canaries write without them. It
 // ends early if the controller could not take another out of the ISR.
 func (t *trial) stopOtherReplicas() {
 	running := t.c.Voters
 	for _, votes := range []bool{false, true} {
-		for _, id := range t.probes[0].partition().Replicas {
+		for _, id := range t.canaries[0].partition().Replicas {
 			node := int(id)
 			if t.file.Nodes[node].Voter != votes || slices.Contains(t.c.Nodes, node) || 2*running <= t.c.Voters {
 				continue
@@ -87,17 +87,17 @@ func (t *trial) stopOtherReplicas() {
 // crash ends the processes of nodes. With powerLoss, their hosts go silent and lose their unflushed writes.
 func (t *trial) crash(powerLoss bool, nodes ...int) {
 	if powerLoss {
-		t.world.Split(nodes, forever)
+		t.cluster.Split(nodes, forever)
 		t.runFor(linkFailsEarly)
 	}
 	if t.c.Destroys() {
-		for _, p := range t.probes {
+		for _, p := range t.canaries {
 			p.noteDestroyed()
 		}
 	}
 	for _, node := range nodes {
 		if t.isRunning() {
-			t.world.Crash(node, powerLoss, t.rand.Uint64())
+			t.cluster.Crash(node, powerLoss, t.rand.Uint64())
 			t.silent[node] = powerLoss
 		}
 	}
@@ -110,15 +110,15 @@ func (t *trial) crash(powerLoss bool, nodes ...int) {
 
 func (t *trial) shutDown(node int) {
 	t.noteFault("%s begins to shut down", analysis.NameNodes(t.file, node))
-	t.world.Restart(node, forever)
+	t.cluster.Restart(node, forever)
 	if t.c.Failure == clusterfile.Restart {
 		t.writeDuringHandover(node)
 	}
 	isDown := func() bool {
-		for _, p := range t.probes {
+		for _, p := range t.canaries {
 			p.noteEnds()
 		}
-		return !t.world.Up(node)
+		return !t.cluster.Up(node)
 	}
 	if !t.runUntil(recoveryLimit, isDown) && t.isRunning() {
 		t.unknown = analysis.NameNodes(t.file, node) + " did not shut down"
@@ -135,29 +135,29 @@ const (
 // writeDuringHandover sends acks=1 writes to a leader that is shutting down, just when the controller has replaced it.
 // A busy producer always meets that moment, which the regular writes would miss.
 func (t *trial) writeDuringHandover(node int) {
-	x := t.world
-	probes := slices.DeleteFunc(slices.Clone(t.probes), func(p *probe) bool {
+	cl := t.cluster
+	canaries := slices.DeleteFunc(slices.Clone(t.canaries), func(p *canary) bool {
 		return p.acks != clusterfile.AcksLeader || int(p.partition().Leader) != node || p.request != nil
 	})
-	isReplaced := func(p *probe) bool {
-		image := x.LatestImage()
+	isReplaced := func(p *canary) bool {
+		image := cl.LatestImage()
 		if image == nil {
 			return false
 		}
 		_, partition := image.StoredPartition(p.tp)
 		return int(partition.Leader) != node
 	}
-	for end := x.Now() + WriteInterval; len(probes) > 0 && x.Now() < end && x.Up(node); {
-		if slices.ContainsFunc(probes, isReplaced) {
+	for end := cl.Now() + WriteInterval; len(canaries) > 0 && cl.Now() < end && cl.Up(node); {
+		if slices.ContainsFunc(canaries, isReplaced) {
 			t.noteFault("messages between %s and the other nodes are delayed by %s", analysis.NameNodes(t.file, node),
 				time.Duration(handoverDelay))
-			x.Split([]int{node}, handoverDelay)
-			for _, p := range probes {
+			cl.Split([]int{node}, handoverDelay)
+			for _, p := range canaries {
 				p.send()
 			}
 			return
 		}
-		x.AdvanceTo(x.Now() + handoverStep)
+		cl.AdvanceTo(cl.Now() + handoverStep)
 	}
 }
 
@@ -168,12 +168,12 @@ func (t *trial) boot(nodes ...int) {
 	t.noteFault("starting %s", analysis.NameNodes(t.file, nodes...))
 	for _, node := range nodes {
 		t.silent[node] = false
-		t.world.Boot(node)
+		t.cluster.Boot(node)
 	}
-	t.world.HealNetwork()
+	t.cluster.HealNetwork()
 	for node, silent := range t.silent {
 		if silent {
-			t.world.Split([]int{node}, forever)
+			t.cluster.Split([]int{node}, forever)
 		}
 	}
 }
@@ -181,25 +181,25 @@ func (t *trial) boot(nodes ...int) {
 // stepDownLimit is longer than a controller stays active without a majority.
 const stepDownLimit = 6 * event.Second
 
-// hold keeps the failure for the time least, and then until each probe has either succeeded again or has waited for
+// hold keeps the failure for the time least, and then until each canary has either succeeded again or has waited for
 // longer than any expectation allows.
 func (t *trial) hold(least event.Time) {
 	for _, node := range t.lagging {
 		t.noteFault("starting %s", analysis.NameNodes(t.file, node))
-		t.world.Boot(node)
+		t.cluster.Boot(node)
 	}
 	if !t.c.HasQuorum() {
 		least = stepDownLimit
 	}
 	t.runFor(least)
-	since, limit := t.world.Now(), event.Time(t.plan.LongestStall)+event.Second
-	undecided := func(p *probe) bool { return p.ackedAt <= since && p.waited() < limit }
-	quorumStalls := func() bool { return t.world.Now()-t.quorum.activeAt >= limit }
+	since, limit := t.cluster.Now(), event.Time(t.plan.LongestStall)+event.Second
+	undecided := func(p *canary) bool { return p.ackedAt <= since && p.waited() < limit }
+	quorumStalls := func() bool { return t.cluster.Now()-t.quorum.activeAt >= limit }
 	t.runUntil(recoveryLimit+limit, func() bool {
-		return !slices.ContainsFunc(t.probes, undecided) && (t.quorum.activeAt >= since || quorumStalls())
+		return !slices.ContainsFunc(t.canaries, undecided) && (t.quorum.activeAt >= since || quorumStalls())
 	})
 	t.quorum.lasting = t.quorum.lasting || quorumStalls()
-	for _, p := range t.probes {
+	for _, p := range t.canaries {
 		p.lasting = p.lasting || p.waited() >= limit
 	}
 }
@@ -211,7 +211,7 @@ func (t *trial) destroyDisk(node int) {
 	if !t.isRunning() {
 		return
 	}
-	t.world.RemoveDisk(node, t.c.Disk)
+	t.cluster.RemoveDisk(node, t.c.Disk)
 	t.halted = !t.c.HasQuorum()
 	if hasOthers && !t.halted {
 		t.boot(node)
@@ -225,7 +225,7 @@ func (t *trial) destroyDisk(node int) {
 		t.shutDown(node)
 	}
 	t.noteFault("the disk is replaced with an empty one")
-	t.world.ReplaceDisks(node)
+	t.cluster.ReplaceDisks(node)
 	t.boot(node)
 }
 
@@ -254,8 +254,8 @@ func (t *trial) cutPower(first int) {
 		}
 		t.boot(node)
 	}
-	for _, p := range t.probes {
+	for _, p := range t.canaries {
 		p.resetStall()
 	}
-	t.quorum = quorumProbe{activeAt: t.world.Now()}
+	t.quorum = quorumCanary{activeAt: t.cluster.Now()}
 }

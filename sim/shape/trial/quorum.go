@@ -10,8 +10,8 @@ import (
 	"github.com/highwater-log/highwater/sim/shape/analysis"
 )
 
-// quorumProbe measures for how long the nodes that have not failed are without an active controller.
-type quorumProbe struct {
+// quorumCanary measures for how long the nodes that have not failed are without an active controller.
+type quorumCanary struct {
 	activeAt event.Time // when they last had one
 	stall    event.Time
 	lasting  bool
@@ -21,9 +21,9 @@ type quorumProbe struct {
 func (t *trial) observeQuorum() {
 	q := &t.quorum
 	if t.began == 0 || t.controller >= 0 && !slices.Contains(t.cutOff, t.controller) {
-		q.activeAt = t.world.Now()
+		q.activeAt = t.cluster.Now()
 	}
-	q.stall = max(q.stall, t.world.Now()-q.activeAt)
+	q.stall = max(q.stall, t.cluster.Now()-q.activeAt)
 }
 
 func (t *trial) collectQuorum() Effect {

@@ -22,12 +22,12 @@ func (t *trial) createCoordinatorTopics() {
 				t.unknown = "the brokers did not create " + target.Topic + ", so it acknowledged nothing"
 				return
 			}
-			t.world.Request(0,
-				&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: "probe", CoordinatorType: int8(kind)})
+			t.cluster.Request(0,
+				&kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: "canary", CoordinatorType: int8(kind)})
 			t.runUntil(event.Second, exists)
 		}
 	}
-	t.world.Converge()
+	t.cluster.Converge()
 	t.observe()
 }
 
@@ -37,8 +37,8 @@ func (t *trial) strikes(node event.NodeID, topic event.UUID, p *metadata.Partiti
 		int(t.image.ShardOf(node, shape.Disks(&t.file.Nodes[node]), topic, p)) == t.c.Disk)
 }
 
-// chooseProbes adds probes for one partition of a target for each way in which the failure strikes them.
-func (t *trial) chooseProbes(target *Target) {
+// chooseCanaries adds canaries for one partition of a target for each way in which the failure strikes them.
+func (t *trial) chooseCanaries(target *Target) {
 	type exposure struct {
 		struck       int
 		failedLeader event.NodeID
@@ -59,9 +59,9 @@ func (t *trial) chooseProbes(target *Target) {
 			continue
 		}
 		seen[e] = true
-		t.addProbe(target, topic, p.Number, clusterfile.AcksAll) // It shows for how long consumers get nothing.
-		if target.Class.Acks != clusterfile.AcksAll {            // acks=0 loses at least what acks=1 does.
-			t.addProbe(target, topic, p.Number, clusterfile.AcksLeader)
+		t.addCanary(target, topic, p.Number, clusterfile.AcksAll) // It shows for how long consumers get nothing.
+		if target.Class.Acks != clusterfile.AcksAll {             // acks=0 loses at least what acks=1 does.
+			t.addCanary(target, topic, p.Number, clusterfile.AcksLeader)
 		}
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/clusterfile"
-	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/shape"
 	"github.com/highwater-log/highwater/sim/shape/analysis"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Result is the outcome of one seed. At most one of Invalid, Unknown and Bug is set, and Effects is then incomplete.
@@ -34,11 +34,11 @@ type Bug struct {
 	Timeline []Entry       `json:"timeline,omitempty"`
 }
 
-// Effect is what one probe has observed.
+// Effect is what one canary has observed.
 type Effect struct {
-	Class     analysis.Class // for which the probe stands
+	Class     analysis.Class // for which the canary stands
 	Observed  analysis.Class // with the replicas and min.insync.replicas of the simulated brokers, and its own acks
-	Partition string         // the probed one, as TOPIC-NUMBER
+	Partition string         // the observed one, as TOPIC-NUMBER
 	Acked     int
 	Lost      int           // acknowledged writes that cannot be read after the repair
 	Stall     time.Duration // the longest wait for a commit
@@ -55,16 +55,16 @@ type Entry struct {
 
 // trial is a run in progress.
 type trial struct {
-	plan    *Plan
-	file    *clusterfile.File // of the plan
-	c       *analysis.Case    // likewise
-	rand    *rand.Source
-	world   *world.External
-	probes  []*probe
-	quorum  quorumProbe
-	cutOff  []int  // the nodes that a split separates from the others
-	lagging []int  // the nodes that are down until the failure, so that their replicas lag
-	silent  []bool // by node: it has no power, so a client's connection times out
+	plan     *Plan
+	file     *clusterfile.File // of the plan
+	c        *analysis.Case    // likewise
+	rand     *rand.Source
+	cluster  *cluster.Cluster
+	canaries []*canary
+	quorum   quorumCanary
+	cutOff   []int  // the nodes that a split separates from the others
+	lagging  []int  // the nodes that are down until the failure, so that their replicas lag
+	silent   []bool // by node: it has no power, so a client's connection times out
 
 	began      event.Time // when the failure began
 	timeline   []Entry    // what concerns all partitions
@@ -78,7 +78,7 @@ type trial struct {
 const (
 	wallMs       = 1_700_000_000_000
 	pollInterval = 20 * event.Millisecond // the resolution of measurements
-	// recoveryLimit is how long a run waits for a cluster without a failure to serve all probes.
+	// recoveryLimit is how long a run waits for a cluster without a failure to serve all canaries.
 	recoveryLimit = 120 * event.Second
 )
 
@@ -100,7 +100,7 @@ func Run(p *Plan) *Result {
 			r.Effects = t.collect()
 		}
 	}
-	switch name, text := t.world.Failure(); {
+	switch name, text := t.cluster.Failure(); {
 	case name == property.InvalidPlan:
 		r.Invalid = text
 	case name != "":
@@ -124,44 +124,44 @@ func (t *trial) numbering() string {
 	return fmt.Sprintf(" (the simulator numbers the nodes %v from 0)", ids)
 }
 
-// start boots the cluster, creates its topics and chooses the probes.
+// start boots the cluster, creates its topics and chooses the canaries.
 func (t *trial) start() error {
-	cfg := world.ExternalConfig{
-		Seed: t.plan.Seed, WallMs: wallMs, Shape: shape.Nodes(t.file), Hooks: check.NewExternal(event.Never).Hooks(),
-	}
+	var configs []event.ConfigEntry
 	for _, name := range analysis.CoordinatorTopics {
 		key := metadata.TopicConfigPrefix(name) + metadata.SuffixPartitions
-		cfg.Configs = append(cfg.Configs, event.ConfigEntry{Key: key, Value: strconv.Itoa(t.plan.spreadPartitions())})
+		configs = append(configs, event.ConfigEntry{Key: key, Value: strconv.Itoa(t.plan.spreadPartitions())})
 	}
-	configure := cfg.Shape.Configure
-	cfg.Shape.Configure = func(node int, c *broker.Config) {
+	cfg := cluster.Production(t.plan.Seed, wallMs, make([]string, len(t.file.Nodes)), configs)
+	production := cfg.Broker
+	cfg.Broker = func(s cluster.Start) broker.Config {
+		c := production(s)
 		// The static values stay, so that the brokers decide whether the stored ones replace them.
-		c.Configs = slices.Concat(c.Configs, t.file.Nodes[node].Core)
-		configure(node, c)
+		c.Configs = slices.Concat(c.Configs, t.file.Nodes[s.Node].Core)
 		c.SetScrub(0, broker.ScrubRate) // No failure corrupts a disk.
+		return c
 	}
-	for node := range t.file.Nodes {
-		cfg.Addrs = append(cfg.Addrs, fmt.Sprintf("node-%d:9092", node))
-	}
-	t.world = world.NewExternal(cfg)
+	shape.Apply(&cfg, t.file)
+	t.cluster = cluster.New(cfg)
+	t.cluster.Attach(external.New(event.Never).Hooks())
+	t.cluster.Launch()
 	if !t.isRunning() {
 		return nil
 	}
-	if err := shape.StoreConfigs(t.world, t.file); err != nil {
+	if err := shape.StoreConfigs(t.cluster, t.file); err != nil {
 		return fmt.Errorf("set dynamic_configs: %w", err)
 	}
-	if err := shape.CreateTopics(t.world, t.file); err != nil {
+	if err := shape.CreateTopics(t.cluster, t.file); err != nil {
 		return err
 	}
 	t.createCoordinatorTopics()
 	for i := 0; i < len(t.plan.Targets) && t.isRunning(); i++ {
-		t.chooseProbes(&t.plan.Targets[i])
+		t.chooseCanaries(&t.plan.Targets[i])
 	}
 	return nil
 }
 
 func (t *trial) isRunning() bool {
-	name, _ := t.world.Failure()
+	name, _ := t.cluster.Failure()
 	return name == "" && t.unknown == ""
 }
 
@@ -169,39 +169,39 @@ func (t *trial) between(lo, hi event.Time) event.Time {
 	return lo + event.Time(t.rand.Uint64N(uint64(hi-lo)))
 }
 
-// runUntil runs the cluster and the probes until done returns true, and reports whether it did so within limit.
+// runUntil runs the cluster and the canaries until done returns true, and reports whether it did so within limit.
 func (t *trial) runUntil(limit event.Time, done func() bool) bool {
-	for end := t.world.Now() + limit; t.isRunning(); {
+	for end := t.cluster.Now() + limit; t.isRunning(); {
 		t.observe()
-		for _, p := range t.probes {
+		for _, p := range t.canaries {
 			p.poll()
 		}
 		if done() {
 			return true
 		}
-		if t.world.Now() >= end {
+		if t.cluster.Now() >= end {
 			break
 		}
-		t.world.AdvanceTo(min(end, t.world.Now()+pollInterval))
+		t.cluster.AdvanceTo(min(end, t.cluster.Now()+pollInterval))
 	}
 	return false
 }
 
 func (t *trial) runFor(d event.Time) { t.runUntil(d, func() bool { return false }) }
 
-// awaitHealth waits until all replicas are in sync, and each probe has succeeded again or has no leader to wait for.
+// awaitHealth waits until all replicas are in sync, and each canary has succeeded again or has no leader to wait for.
 func (t *trial) awaitHealth(when string) bool {
-	since := t.world.Now()
-	failing := func(p *probe) bool {
+	since := t.cluster.Now()
+	failing := func(p *canary) bool {
 		return p.ackedAt <= since && (t.began == 0 || p.partition().Leader != metadata.NoLeader)
 	}
 	healthy := t.runUntil(recoveryLimit, func() bool {
-		return !slices.ContainsFunc(t.probes, failing) && t.world.Converged()
+		return !slices.ContainsFunc(t.canaries, failing) && t.cluster.Converged()
 	})
 	if !healthy && t.isRunning() {
 		what := "the replicas were not in sync"
-		if i := slices.IndexFunc(t.probes, failing); i >= 0 {
-			what = fmt.Sprintf("%s acknowledged nothing (%s)", t.probes[i].name, t.probes[i].lastError)
+		if i := slices.IndexFunc(t.canaries, failing); i >= 0 {
+			what = fmt.Sprintf("%s acknowledged nothing (%s)", t.canaries[i].name, t.canaries[i].lastError)
 		}
 		t.unknown = fmt.Sprintf("%s within %s %s", what, time.Duration(recoveryLimit), when)
 	}
@@ -209,25 +209,25 @@ func (t *trial) awaitHealth(when string) bool {
 }
 
 func (t *trial) entry(format string, args ...any) Entry {
-	ms := (t.world.Now() - t.began) / event.Millisecond
+	ms := (t.cluster.Now() - t.began) / event.Millisecond
 	return Entry{At: float64(ms) / 1000, Text: fmt.Sprintf(format, args...)}
 }
 
 // noteFault adds an action of the failure or its repair to the timeline.
 func (t *trial) noteFault(format string, args ...any) {
 	if t.began == 0 {
-		t.began = t.world.Now()
+		t.began = t.cluster.Now()
 	}
 	e := t.entry(format, args...)
 	e.Fault = true
 	t.timeline = append(t.timeline, e)
 }
 
-// observe notes changes of the controller, and of the leaders and in-sync replicas of the probed partitions.
+// observe notes changes of the controller, and of the leaders and in-sync replicas of the observed partitions.
 func (t *trial) observe() {
 	controller, newest := -1, int32(-1)
 	for node := range t.file.Nodes {
-		if epoch, leads := t.world.Leads(node); leads && epoch > newest {
+		if epoch, leads := t.cluster.Leads(node); leads && epoch > newest {
 			controller, newest = node, epoch
 		}
 	}
@@ -242,13 +242,13 @@ func (t *trial) observe() {
 	t.observeQuorum()
 	known := t.image
 	for node := range t.file.Brokers() { // No client can ask a dedicated controller, which may be cut off.
-		im := t.world.Image(node)
+		im := t.cluster.Image(node)
 		if im != nil && (t.image == nil || im.Offset() > t.image.Offset()) {
 			t.image = im
 		}
 	}
 	if t.image != known {
-		for _, p := range t.probes {
+		for _, p := range t.canaries {
 			p.observe()
 		}
 	}

@@ -51,7 +51,7 @@ func TestAwaitHealth_IsUnknownWithoutAcknowledgements(t *testing.T) {
 	if err := run.start(); err != nil {
 		t.Fatal(err)
 	}
-	run.world.Crash(0, false, 1)
+	run.cluster.Crash(0, false, 1)
 	if run.awaitHealth("before the failure") || !strings.Contains(run.unknown, "acknowledged nothing") {
 		t.Errorf("the run counts as healthy, or its reason is %q", run.unknown)
 	}

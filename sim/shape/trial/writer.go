@@ -14,7 +14,7 @@ import (
 
 // write is an acknowledged write.
 type write struct {
-	number int64 // It grows from one write of a probe to the next.
+	number int64 // It grows from one write of a canary to the next.
 	offset int64
 }
 
@@ -43,7 +43,7 @@ func newWriter(topic *metadata.Topic, partition int32, acks string) writer {
 // keyOf returns a group or transactional ID whose state is in the given partition.
 func keyOf(topic *metadata.Topic, partition int32) string {
 	for i := 0; ; i++ {
-		if key := fmt.Sprintf("probe-%d", i); topic.PartitionFor(key).Number == partition {
+		if key := fmt.Sprintf("canary-%d", i); topic.PartitionFor(key).Number == partition {
 			return key
 		}
 	}

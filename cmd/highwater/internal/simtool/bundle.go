@@ -77,7 +77,7 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 	}
 	t := r.Timeline
 	if t == nil {
-		t = timeline.Empty(small, r.Result)
+		t = timeline.Empty(timelineRun(small, r.Result))
 	}
 	if r.stacks != "" {
 		if err := os.WriteFile(in(stacksFile), []byte(r.stacks), 0o644); err != nil {

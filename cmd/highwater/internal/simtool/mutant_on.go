@@ -18,7 +18,6 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/sim/mutation"
-	"github.com/highwater-log/highwater/sim/operator"
 )
 
 // mutantCommands returns the commands that require the mutants build tag.
@@ -69,7 +68,7 @@ type mutationRun struct {
 
 func newSimMutants() *cobra.Command {
 	var from string
-	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: operator.Sampled, Enable: mutant.Enable}}
+	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: mutation.Sampled, Enable: mutant.Enable}}
 	cmd := &cobra.Command{
 		Use:   "mutants",
 		Short: "Check that the simulator detects each mutant (deliberate bug)",
@@ -144,7 +143,7 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 			return err
 		}
 		cfg.Saved = saved
-		cfg.Replay = operator.Replay
+		cfg.Replay = mutation.Replay
 	}
 	out, err := mutation.Run(bug, cfg)
 	if err != nil {

@@ -64,7 +64,7 @@ type sweepReport struct {
 	Probes       map[string]int `json:"probes"`
 	Labels       map[string]int `json:"labels"`
 	FaultsByKind map[string]int `json:"faults_by_kind"`
-	Exemptions   map[string]int `json:"exemptions"`
+	Excused      map[string]int `json:"excused"`
 	Cold         []string       `json:"cold_probes"`   // probes that were expected but not reached
 	Pairs        map[string]int `json:"feature_pairs"` // runs on a replicated cluster in which both did something
 	UnmetPairs   []string       `json:"unmet_pairs"`
@@ -130,7 +130,7 @@ func newSweepReport(commit, profile string, seeds sweep.List, shard sweep.Shard)
 		Commit: commit, Profile: profile, SeedList: seeds, Shard: shard, Failures: []failure{},
 		Groups: []failureGroup{}, Warnings: []warningGroup{},
 		Digests: map[uint64]string{}, Probes: map[string]int{}, Labels: map[string]int{},
-		FaultsByKind: map[string]int{}, Exemptions: map[string]int{}, Costs: map[string]int{},
+		FaultsByKind: map[string]int{}, Excused: map[string]int{}, Costs: map[string]int{},
 		Pairs: map[string]int{}, Waived: map[string]int{},
 	}
 }
@@ -191,7 +191,7 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	addCounts(r.Probes, o.Probes)
 	addCounts(r.Labels, o.Labels)
 	addCounts(r.FaultsByKind, o.FaultsByKind)
-	addCounts(r.Exemptions, o.Exemptions)
+	addCounts(r.Excused, o.Excused)
 	r.Peaks.Merge(o.Peaks)
 	for kind, cost := range o.Costs {
 		r.Costs[kind] = max(r.Costs[kind], cost)
@@ -298,7 +298,7 @@ func (r *sweepReport) printText(w io.Writer, probes bool) {
 		float64(r.Acked)/n, float64(r.Crashes)/n, float64(r.Faults)/n, float64(r.Stale)/n, r.CPU/n,
 		float64(r.Acked)/max(r.Simulated, 1e-9),
 		r.Detect, r.Ended, len(r.Probes), len(r.Cold))
-	cli.Linef(w, "labels: %s; exemptions: %s", formatCounts(r.Labels), formatCounts(r.Exemptions))
+	cli.Linef(w, "labels: %s; excused: %s", formatCounts(r.Labels), formatCounts(r.Excused))
 	cli.Linef(w, "%s", r.describeDepth())
 	cli.Linef(w, "seeds by waived property: %s", formatCounts(r.Waived))
 	cli.Linef(w, "faults by kind: %s", formatCounts(r.FaultsByKind))

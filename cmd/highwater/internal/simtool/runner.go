@@ -160,7 +160,7 @@ func (r *runner) run(j job) (*outcome, error) {
 			Checker: j.Stop.Checker, Text: j.Stop.Text,
 		}}
 		if j.Timeline {
-			out.Timeline = timeline.Empty(j.Plan, out.Result)
+			out.Timeline = timeline.Empty(timelineRun(j.Plan, out.Result))
 		}
 	}
 	out.stacks = death.Stderr

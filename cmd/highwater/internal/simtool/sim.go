@@ -14,9 +14,8 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simserve"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/operator"
+	"github.com/highwater-log/highwater/sim/scenario/operator"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -39,7 +38,8 @@ Exit codes: 0 passed, 1 incomplete, 2 invalid arguments, plan or bundle, 10 scen
 
 // runChecked runs a plan with all checkers enabled, in this process.
 func runChecked(p *fault.Plan, opt world.Options) *world.Result {
-	return operator.Run(p, opt, check.Options{SearchWindows: true, Recovery: true})
+	opt.Scenarios = operator.For(p)
+	return world.Run(p, opt)
 }
 
 // replayCommand returns the command line that repeats the run of a seed. arguments is from runner.arguments.
@@ -208,7 +208,7 @@ type runReport struct {
 	Warnings []world.Warning `json:"warnings,omitempty"`
 
 	FaultsByKind map[string]int `json:"faults_by_kind"`
-	Exemptions   map[string]int `json:"exemptions"`
+	Excused      map[string]int `json:"excused"`
 
 	Costs map[string]int `json:"step_costs"` // maximum step cost by event kind
 	Peaks world.Peaks    `json:"peaks,omitempty"`
@@ -225,7 +225,7 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 			Verdict: r.Verdict,
 			Checker: checker,
 			Text:    r.Text, Event: r.Event, Probes: r.Probes, Warnings: r.Warnings, Costs: costReport(r.Costs),
-			FaultsByKind: r.Injected, Exemptions: r.Excused, Peaks: r.Peaks,
+			FaultsByKind: r.Injected, Excused: r.Excused, Peaks: r.Peaks,
 		}
 		if err := out.Print(w, report, nil); err != nil {
 			return err
@@ -243,7 +243,7 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 		cli.Linef(w, "label=%s acked=%d crashes=%d faults=%d stale=%d probes=%d",
 			r.Label, r.Acked, r.Crashes, r.Faults, len(r.Stale),
 			len(r.Probes))
-		cli.Linef(w, "faults by kind: %s; exemptions: %s", formatCounts(r.Injected), formatCounts(r.Excused))
+		cli.Linef(w, "faults by kind: %s; excused: %s", formatCounts(r.Injected), formatCounts(r.Excused))
 		cli.Linef(w, "max step costs: %s", world.CostText(r.Costs))
 		printPeaks(w, r.Peaks)
 		line := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%.3f wall=%.3f verdict=%s",

@@ -62,7 +62,7 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 	}
 	writeList(w, "Warnings", items)
 	writeCounts(w, "Faults that fired", total.FaultsByKind)
-	writeCounts(w, "Waivers", total.Exemptions)
+	writeCounts(w, "Waivers", total.Excused)
 	writeCounts(w, "Seeds with a waived violation", total.Waived)
 	items = nil
 	for _, x := range probe.Witnesses[total.Profile] {

@@ -178,7 +178,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		Seeds: stats.Seeds, Acked: stats.Acked, Crashes: stats.Crashes, Faults: stats.Faults, Stale: stats.Stale,
 		Detect: stats.Detect, Ended: stats.Halted, Events: stats.Events, Simulated: float64(stats.Simulated) / 1e9,
 		CPU: (simproc.CPUTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Probes: stats.Probes,
-		Costs: costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected, Exemptions: stats.Excused,
+		Costs: costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected, Excused: stats.Excused,
 		Pairs: stats.Pairs, LoadedFaults: stats.Loaded, Reads: stats.Reads, SearchedReads: stats.SearchedReads,
 		WaivedPromise: stats.WaivedPromise, Waived: stats.Waived, Peaks: stats.Peaks,
 	})

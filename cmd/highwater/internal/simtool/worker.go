@@ -14,9 +14,10 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/mirroring"
+	"github.com/highwater-log/highwater/sim/scenario/mirror"
 	"github.com/highwater-log/highwater/sim/shape/trial"
 	"github.com/highwater-log/highwater/sim/timeline"
 	"github.com/highwater-log/highwater/sim/world"
@@ -79,12 +80,12 @@ func newSimWorker() *cobra.Command {
 		Short:  "Run simulations for a parent process",
 		Hidden: true,
 		Args:   cli.ExactArgs(0),
-		RunE:   func(*cobra.Command, []string) error { return serveJobs(world.Hooks{}) },
+		RunE:   func(*cobra.Command, []string) error { return serveJobs(cluster.Hooks{}) },
 	}
 }
 
 // serveJobs is the main function of a child process. hooks run after those of the checkers.
-func serveJobs(hooks world.Hooks) error {
+func serveJobs(hooks cluster.Hooks) error {
 	tuneGC()
 	arena := disk.NewArena(arenaBytes)
 	return simproc.Serve(func(j *job, call *simproc.Call) outcome {
@@ -94,7 +95,7 @@ func serveJobs(hooks world.Hooks) error {
 	})
 }
 
-func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out outcome) {
+func (j *job) run(call *simproc.Call, hooks cluster.Hooks, arena *disk.Arena) (out outcome) {
 	if j.Trial != nil {
 		enableMutant(j.Mutant)
 		return outcome{Trial: trial.Run(j.Trial)}
@@ -137,31 +138,34 @@ func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out
 func attachRecorders(opt *world.Options) map[string]*timeline.Recorder {
 	source, target, standby := new(timeline.Recorder), new(timeline.Recorder), new(timeline.Recorder)
 	opt.Hooks = source.Hooks()
-	opt.MirrorHooks = map[string]world.Hooks{mirroring.Target: target.Hooks(), mirroring.Standby: standby.Hooks()}
-	return map[string]*timeline.Recorder{mirroring.Source: source, mirroring.Target: target, mirroring.Standby: standby}
+	opt.MirrorHooks = map[string]cluster.Hooks{mirror.Target: target.Hooks(), mirror.Standby: standby.Hooks()}
+	return map[string]*timeline.Recorder{mirror.Source: source, mirror.Target: target, mirror.Standby: standby}
 }
 
 // timeline returns the timeline that j asks for.
 func (j *job) timeline(recorders map[string]*timeline.Recorder, result *world.Result) (*timeline.Timeline, error) {
-	clusters := mirroring.Clusters(j.Plan)
+	clusters := mirror.Clusters(j.Plan)
 	if j.Cluster != "" && !slices.Contains(clusters, j.Cluster) {
 		return nil, fmt.Errorf("the plan has no cluster %q to select: it has %s", j.Cluster,
 			cmp.Or(strings.Join(clusters, ", "), "no mirror"))
 	}
-	name := cmp.Or(j.Cluster, mirroring.FailedCluster(result.Text))
-	t, err := recorders[name].Timeline(result, j.Partition)
+	name := cmp.Or(j.Cluster, mirror.FailedCluster(result.Text))
+	t, err := recorders[name].Timeline(timelineRun(j.Plan, result), j.Partition)
 	if err != nil || clusters == nil {
 		return t, err
 	}
-	// Each cluster has seen only its own lines of the plan.
-	t.Cluster, t.Profile, t.Operations, t.Faults = name, j.Plan.Header.Profile, len(j.Plan.Ops), len(j.Plan.Faults)
+	t.Cluster = name
 	return t, nil
 }
 
+func timelineRun(p *fault.Plan, r *world.Result) *timeline.Run {
+	return &timeline.Run{Plan: p, Checker: r.Checker, Text: r.Text, Stale: r.Stale, History: r.History}
+}
+
 // countSteps returns hooks that tell the parent which step is running, and that carry out j.Stop.
-func (j *job) countSteps(call *simproc.Call) world.Hooks {
+func (j *job) countSteps(call *simproc.Call) cluster.Hooks {
 	var step uint64
-	return world.Hooks{OnEvent: func(w *world.World, node int, ev *event.Event) {
+	return cluster.Hooks{OnEvent: func(cl *cluster.Cluster, node int, ev *event.Event) {
 		step++
 		call.SetProgress(step)
 		if j.Stop == nil || step != j.Stop.Step {
@@ -171,8 +175,8 @@ func (j *job) countSteps(call *simproc.Call) world.Hooks {
 		if ev.Body != nil {
 			what += fmt.Sprintf(" %T", ev.Body)
 		}
-		w.Failf(j.Stop.Checker, "%s; the last step began at event %d, on broker %d: %s",
-			j.Stop.Text, w.Event(), node, what)
-		panic("the step must not run") // the world recovers, and keeps the first failure
+		cl.Failf(j.Stop.Checker, "%s; the last step began at event %d, on broker %d: %s",
+			j.Stop.Text, cl.Event(), node, what)
+		panic("the step must not run") // the run recovers, and keeps the first failure
 	}}
 }

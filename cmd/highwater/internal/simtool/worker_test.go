@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) {
 				panic(err)
 			}
 		}
-		panic(serveJobs(world.Hooks{OnEvent: triggerBug}))
+		panic(serveJobs(cluster.Hooks{OnEvent: triggerBug}))
 	}
 	os.Exit(m.Run())
 }
@@ -37,13 +38,13 @@ func TestMain(m *testing.M) {
 // leaked keeps the memory of the bug "leak" live.
 var leaked []byte
 
-func triggerBug(w *world.World, node int, ev *event.Event) {
-	if _, ok := ev.Body.(*event.Produce); !ok || w.Plan().Header.Seed != buggySeed {
+func triggerBug(cl *cluster.Cluster, node int, ev *event.Event) {
+	if _, ok := ev.Body.(*event.Produce); !ok || cl.Seed() != buggySeed {
 		return
 	}
 	switch os.Getenv(bugVariable) {
 	case "recursion":
-		triggerBug(w, node, ev)
+		triggerBug(cl, node, ev)
 	case "exit":
 		os.Exit(1)
 	case "kill":
@@ -53,10 +54,10 @@ func triggerBug(w *world.World, node int, ev *event.Event) {
 		fallthrough // The run must last until the watchdog looks.
 	case "loop":
 		for {
-			w.Hit("endless")
+			cl.Hit("endless")
 		}
 	case "prediction":
-		w.Fail(property.BytesRead, "a read was larger than predicted")
+		cl.Fail(property.BytesRead, "a read was larger than predicted")
 	}
 }
 

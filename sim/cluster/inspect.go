@@ -1,0 +1,178 @@
+package cluster
+
+import (
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+// Status is the state of a node's process.
+type Status struct {
+	Running   bool // It has booted and not been terminated, although it may have halted.
+	Halted    bool
+	Listening bool // It accepts connections.
+	Ready     bool // It has recovered.
+	Healthy   bool // No fault keeps it from taking part in the metadata quorum.
+	Workers   int
+	// PausedUntil is the end of the latest pause of the whole process, and ManagerPausedUntil that of the worker with
+	// the metadata manager.
+	PausedUntil, ManagerPausedUntil event.Time
+}
+
+// Status returns the state of a node's process.
+func (cl *Cluster) Status(node int) Status {
+	n := cl.nodes[node]
+	s := Status{
+		Running: n.up, Halted: n.halted != 0, Listening: n.listening(), Ready: n.ready, Healthy: n.healthy(),
+		Workers: len(n.workers), PausedUntil: n.pausedUntil,
+	}
+	if len(n.workers) > 0 {
+		s.ManagerPausedUntil = n.workers[0].pausedUntil
+	}
+	return s
+}
+
+// Up reports whether a node accepts connections. It may be paused or still recovering.
+func (cl *Cluster) Up(node int) bool { return !cl.panicked && cl.nodes[node].listening() }
+
+// Healthy reports whether Status.Healthy holds for every node.
+func (cl *Cluster) Healthy() bool { return cl.allNodes((*node).healthy) }
+
+// Writable reports whether every node is ready and accepts writes.
+func (cl *Cluster) Writable() bool {
+	return cl.allNodes(func(n *node) bool { return n.up && n.ready && !n.readOnly })
+}
+
+func (cl *Cluster) allNodes(holds func(*node) bool) bool {
+	for _, n := range cl.nodes {
+		if !holds(n) {
+			return false
+		}
+	}
+	return true
+}
+
+// Rack returns the rack of a node, or "".
+func (cl *Cluster) Rack(node int) string { return cl.nodes[node].cfg.Rack }
+
+// NodeTime reads the monotonic clock of a node.
+func (cl *Cluster) NodeTime(node int) event.Time { return cl.nodes[node].now() }
+
+// NodeWallMs reads the wall clock of a node, in Unix milliseconds.
+func (cl *Cluster) NodeWallMs(node int) int64 { return cl.nodes[node].clock.wall(cl.now, cl.WallMs()) }
+
+// HasDamagedDisk reports whether a fault has damaged the disk of any node.
+func (cl *Cluster) HasDamagedDisk() bool {
+	return !cl.allNodes(func(n *node) bool { return !n.damaged })
+}
+
+// Broker returns a node's broker, or nil if it is down. The caller must not modify it.
+func (cl *Cluster) Broker(node int) *broker.Broker { return cl.nodes[node].broker }
+
+// WaitsForDisk reports whether a node has a disk operation in flight, or a shard has appends that wait for free space.
+func (cl *Cluster) WaitsForDisk(node int) bool {
+	n := cl.nodes[node]
+	if n.disk.Pending() > 0 {
+		return true
+	}
+	for i := 0; n.ready && i < len(n.workers); i++ {
+		if s := n.broker.Shard(i).Store(); s.State() == store.Ready && s.Full() && s.StalledSince() != event.Never {
+			return true
+		}
+	}
+	return false
+}
+
+// MayEndTurn reports whether ev, which sh has just applied, is a tick or has left no work for one.
+func MayEndTurn(sh *shard.Shard, ev *event.Event) bool {
+	return ev.Kind == event.KindTick || !sh.NeedsEndTurn() && sh.NextDeadline() > ev.Now
+}
+
+// Examine validates the control files of one store on d.
+func Examine(d *disk.Disk, m event.Machine) store.Examination {
+	return store.Examine(readControlFiles(d, m))
+}
+
+// Audits returns the audit entries of the step that has just ended. It is for Hooks.OnStepped.
+func (cl *Cluster) Audits() []event.Audit { return cl.buf.Audits() }
+
+// StoreNumber returns a small number that identifies a store within its node: 0 for the metadata store, and one more
+// than its index for a shard.
+func StoreNumber(m event.Machine) int {
+	if m.Role == event.RoleMetadata {
+		return 0
+	}
+	return 1 + int(m.Index)
+}
+
+// Store returns a store of a node's broker, or nil if the node has no such store, is down or is resharding.
+func (cl *Cluster) Store(node int, m event.Machine) *store.Store {
+	n := cl.nodes[node]
+	switch {
+	case n.broker == nil || n.reshard != nil:
+	case m == event.MetadataManager:
+		_, s := n.broker.Quorum()
+		return s
+	case m.Role == event.RoleShard && int(m.Index) < len(n.workers):
+		return n.broker.Shard(int(m.Index)).Store()
+	}
+	return nil
+}
+
+// MayHaveLost reports whether a waiver overlaps scope. It is for a checker that chooses where to run a trial.
+func (cl *Cluster) MayHaveLost(scope waiver.Scope) bool { return cl.waivers.Covers(scope) }
+
+// StepCost returns the event.Buf.Cost of the step that Hooks.OnStepped reports, and the index of its worker.
+func (cl *Cluster) StepCost() (cost, worker int) { return cl.buf.Cost(), cl.recorder.worker }
+
+// Connections returns how many connections a node has opened to each other node and not closed, by node.
+func (cl *Cluster) Connections(node int) []int {
+	open := make([]int, len(cl.nodes))
+	for _, pc := range cl.nodes[node].peerConns {
+		if pc.link != nil {
+			open[pc.to]++
+		}
+	}
+	return open
+}
+
+// LogBytes returns the size of a node's replica of tp, or 0 if it has none.
+func (cl *Cluster) LogBytes(node int, tp event.TP) int64 {
+	if held, ok := cl.Replica(event.NodeID(node), tp); ok && held.Log != nil {
+		return SizeOf(&held)
+	}
+	return 0
+}
+
+// SizeOf returns the size in bytes of the segments of a replica.
+func SizeOf(held *shard.ReplicaView) (bytes int64) {
+	for _, s := range held.Log.Segments() {
+		bytes += s.Size
+	}
+	return bytes
+}
+
+// TooManyDown reports whether more brokers with replicas are down in im than percent of them, and than one.
+func TooManyDown(im *metadata.Image, percent int64) bool {
+	down := map[event.NodeID]bool{}
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			for _, id := range p.Replicas {
+				if b := im.Broker(id); b != nil && (b.Fenced || im.IsOffline(id, t.TP(p.Number))) {
+					down[id] = true
+				}
+			}
+		}
+	}
+	brokers := int64(0)
+	for b := range im.Brokers() {
+		if !b.Fenced && !b.ControllerOnly() || down[b.Node] {
+			brokers++
+		}
+	}
+	return len(down) > 1 && 100*int64(len(down)) > percent*brokers
+}
