@@ -8,6 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/load"
 )
 
@@ -72,8 +74,8 @@ func fanOut(c *testCluster, _ int64) func() {
 
 func catchUp(c *testCluster, bytes int64) func() {
 	c.topic("old", on(4, c.a, 3, 4), "min.insync.replicas=1")
-	c.Crash(3, false, 0)
-	c.Crash(4, false, 0)
+	c.Inject(fault.NewCrash(false, 0), cluster.On(3))
+	c.Inject(fault.NewCrash(false, 0), cluster.On(4))
 	c.advance(3 * second)
 	c.fill("old", bytes)
 	return func() {
@@ -89,7 +91,7 @@ func catchUpOnSlowDisks(c *testCluster) {
 	quiet := c.writeQuietly(on(4, c.b, c.c, c.a))
 	writes := c.write(load.Writes{Rate: 600 * kB, Record: 20 * kB})
 	c.measure("before", 2*second)
-	c.Crash(c.a, false, 0)
+	c.Inject(fault.NewCrash(false, 0), cluster.On(c.a))
 	c.measure("down", 15*second)
 	c.Boot(c.a)
 	c.advance(second)

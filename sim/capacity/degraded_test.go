@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/load"
 	"github.com/highwater-log/highwater/sim/resource"
 )
@@ -160,7 +162,7 @@ func recurringPause(c *testCluster) {
 	writes := c.write(load.Writes{Rate: 4 * kB, Record: 200})
 	c.measure("before", 4*second)
 	for pause := 1; pause <= 5; pause++ {
-		c.Pause(c.a, 3*second)
+		c.Inject(fault.NewPause(3*second), cluster.On(c.a))
 		c.measure(fmt.Sprint("pause ", pause), 15*second)
 		if pause > 3 {
 			c.wantUnder("the longest write", writes.Figures().Max, 2500*ms)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/load"
 	"github.com/highwater-log/highwater/sim/resource"
 )
@@ -42,7 +44,7 @@ var demotionCases = []demotionCase{
 	}, true},
 	{"pauses", testsize.Nightly, setup{}, func(c *testCluster, victim int) {
 		for range 3 {
-			c.Pause(victim, 3*second)
+			c.Inject(fault.NewPause(3*second), cluster.On(victim))
 			c.measure("pause", 15*second)
 		}
 	}, true},

@@ -5,6 +5,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/load"
 	"github.com/highwater-log/highwater/sim/resource"
 )
@@ -43,14 +45,14 @@ func catchUpUnderLoad(c *testCluster) {
 	writes := c.write(load.Writes{Rate: 16 * mB, Record: 250 * kB, Batch: 1040 * kB, Clients: 4})
 	c.measure("before", 4*second)
 	c.wantStable(writes)
-	c.Pause(c.a, 3*second)
+	c.Inject(fault.NewPause(3*second), cluster.On(c.a))
 	c.measure("pause", 3*second)
 	c.wantRejoin(25 * second)
 }
 
 func catchUpRate(c *testCluster) {
 	c.topic("orders", on(1, c.b, c.c, c.a))
-	c.Crash(c.a, false, 0)
+	c.Inject(fault.NewCrash(false, 0), cluster.On(c.a))
 	c.advance(3 * second)
 	writes := c.write(load.Writes{Rate: 20 * mB, Record: 250 * kB, Batch: 1040 * kB, Clients: 4})
 	c.measure("down", 18*second)

@@ -57,6 +57,15 @@ func (cl *Cluster) Inject(f *fault.Fault, at fault.Occurrence) (applied bool) {
 	return applied
 }
 
+// Extend makes a pause or a partition that Inject has applied to a node last until f.For from now. A pause cannot be
+// shortened, so a caller that does not know when it will end injects a short one and extends it.
+func (cl *Cluster) Extend(f *fault.Fault, node int) {
+	if f.Do != fault.DoPause && f.Do != fault.DoPartition {
+		panic("cluster: a fault with the action " + f.Do + " cannot be extended")
+	}
+	cl.nodes[node].applyFault(f, 0, 0)
+}
+
 // On returns the place at which Inject applies a fault to a node between two events.
 func On(node int) fault.Occurrence { return fault.Occurrence{Node: node, Point: fault.AtEvent} }
 
@@ -82,6 +91,10 @@ func (n *node) applyFault(f *fault.Fault, op event.Op, io event.IOID) (applied b
 		return n.wipe()
 	case fault.DoFailDisk, fault.DoUnmount, fault.DoNewDisk, fault.DoNewMetadata:
 		return n.applyDirFault(f)
+	case fault.DoRemoveDisk:
+		n.removeDisk(f.Place.Disk)
+	case fault.DoFlipRecord:
+		n.flipRecord(f)
 	case fault.DoAddDisk:
 		return n.addDisk(f)
 	case fault.DoLoseJournal:

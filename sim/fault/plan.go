@@ -400,6 +400,8 @@ type Fault struct {
 	Rack bool `json:"rack,omitempty"`
 	// Relative makes block count Side and Other from the node on which it fires, which is 0.
 	Relative bool `json:"relative,omitempty"`
+
+	Place Place `json:"-"` // flip-record, remove-disk: what the fault acts on
 }
 
 // Between reports whether from is in f.Side and to is in f.Other.

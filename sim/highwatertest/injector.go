@@ -9,6 +9,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 const (
@@ -56,6 +58,7 @@ type injection struct {
 	follows             *injection // until that has released it; due is event.Never meanwhile
 	seen                int        // occurrences of its trigger or API
 	brokers             []int
+	injected            bool        // its pause or partition has begun, and is extended from now on
 	instances           []*Instance // that it has killed
 	failure             *injectableError
 	operation           operation
@@ -208,18 +211,34 @@ func (in *injector) fire(j *injection) (err error) {
 		return err
 	}
 	for _, id := range j.brokers {
-		switch t := j.target; {
-		case !in.sim.Up(id):
-			return fmt.Errorf("broker %d is down", id)
-		case j.kind == kindKill, j.kind == kindPowerLoss:
-			in.sim.Crash(id, j.kind == kindPowerLoss, rand.Mix2(j.seed, uint64(id)))
-		case j.kind == kindWipe:
-			return in.sim.Wipe(id)
-		case j.kind == kindCorrupt:
-			return in.sim.Corrupt(id, j.seed, func(topic string, partition int32) bool {
-				return !t.isReplica() || topic == t.name && int(partition) == t.number
-			})
+		if err := in.fireAtBroker(j, id); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (in *injector) fireAtBroker(j *injection, id int) error {
+	if !in.sim.Up(id) {
+		return fmt.Errorf("broker %d is down", id)
+	}
+	switch t, at := j.target, cluster.On(id); j.kind {
+	case kindKill, kindPowerLoss:
+		in.sim.Inject(fault.NewCrash(j.kind == kindPowerLoss, rand.Mix2(j.seed, uint64(id))), at)
+	case kindWipe:
+		if err := in.sim.CheckWipe(id); err != nil {
+			return err
+		}
+		in.sim.Inject(fault.NewCrash(false, 0), at)
+		in.sim.Inject(&fault.Fault{Do: fault.DoWipe}, at)
+	case kindCorrupt:
+		f, err := in.sim.ChooseRecord(id, j.seed, func(topic string, partition int32) bool {
+			return !t.isReplica() || topic == t.name && int(partition) == t.number
+		})
+		if err != nil {
+			return err
+		}
+		in.sim.Inject(f, at)
 	}
 	return nil
 }
@@ -268,7 +287,7 @@ func (in *injector) begin(j *injection) {
 
 // extend keeps j in effect, and returns when it must next be extended or ended.
 func (in *injector) extend(j *injection) event.Time {
-	var apply func(int, event.Time)
+	var lasting func(event.Time) *fault.Fault
 	switch {
 	case j.kind == kindRestart:
 		if done := j.continueRestart(in.sim); done {
@@ -276,17 +295,23 @@ func (in *injector) extend(j *injection) event.Time {
 		}
 		return min(j.until, in.sim.Now()+pollInterval)
 	case j.kind == kindPause && !j.target.isClient():
-		apply = in.sim.Pause
+		lasting = fault.NewPause
 	case j.kind == kindPartition:
-		apply = in.sim.PartitionBrokers
+		lasting = fault.NewIsolation
 	default:
 		return j.until
 	}
 	now := in.sim.Now()
 	d := min(max((now-j.firedAt)/4, pollInterval), maxExtension, j.until-now)
 	for _, id := range j.brokers {
-		apply(id, d+1) // outlasts the next poll
+		f := lasting(d + 1) // It outlasts the next poll.
+		if j.injected {
+			in.sim.Extend(f, id)
+		} else {
+			in.sim.Inject(f, cluster.On(id))
+		}
 	}
+	j.injected = true
 	return now + d
 }
 

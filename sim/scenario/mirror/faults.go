@@ -48,9 +48,9 @@ func (in *injector) inject(a *client, f *fault.Fault) {
 		if !target.Up(f.On.Node) {
 			return
 		}
-		target.Pause(f.On.Node, f.For)
+		target.Inject(fault.NewPause(f.For), cluster.On(f.On.Node))
 	case fault.DoPartition:
-		target.PartitionBrokers(f.On.Node, f.For)
+		target.Inject(fault.NewIsolation(f.For), cluster.On(f.On.Node))
 	default:
 		in.crash(a, f)
 		return
@@ -63,7 +63,7 @@ func (in *injector) crash(a *client, f *fault.Fault) {
 	var down []int
 	for node := range a.target.brokers {
 		if (f.All || node == f.On.Node) && a.target.Up(node) {
-			a.target.Crash(node, f.Do == fault.DoPowerLoss, f.Seed)
+			a.target.Inject(fault.NewCrash(f.Do == fault.DoPowerLoss, f.Seed), cluster.On(node))
 			down = append(down, node)
 			in.fired[f.ID] = true
 		}

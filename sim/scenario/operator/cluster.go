@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // site is the plan's cluster, or one that the operator has created.
@@ -70,6 +71,6 @@ func (c *site) nextStep(now event.Time) event.Time {
 
 func (o *Operator) cutPower(c *site, seed uint64) {
 	o.source.Hit("operator/target-lost-power")
-	c.Crash(0, true, seed)
+	c.Inject(fault.NewCrash(true, seed), cluster.On(0))
 	c.Boot(0)
 }

@@ -339,7 +339,7 @@ func (sc *Scenario) inject(r *scenario.Run) {
 func (sc *Scenario) extendPause(r *scenario.Run) {
 	for _, id := range sc.broken {
 		if r.Header().Outage.Kind == fault.OutagePaused && r.Status(id).PausedUntil < r.Now()+pauseStep/2 {
-			r.Pause(id, pauseStep)
+			r.Extend(fault.NewPause(pauseStep), id)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (sc *Scenario) recur(r *scenario.Run, d *fault.Degradation) {
 		r.Note(d.Node, "degrade", uint64(d.For), func() string { return d.Kind })
 		degrade(r, d.Node, d.Kind)
 		if d.Kind == fault.DegradePause && r.Up(d.Node) {
-			r.Inject(&fault.Fault{Do: fault.DoPause, For: d.For}, cluster.On(d.Node))
+			r.Inject(fault.NewPause(d.For), cluster.On(d.Node))
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/shape"
 	"github.com/highwater-log/highwater/sim/shape/analysis"
 )
@@ -42,7 +44,7 @@ func (t *trial) fail() {
 		t.destroyDisk(t.c.Nodes[0])
 	case clusterfile.Split:
 		t.cutOff = t.c.Nodes
-		t.cluster.Split(t.cutOff, forever)
+		t.split(t.cutOff, forever)
 		t.hold(t.between(4*event.Second, 6*event.Second))
 		t.noteFault("the network is repaired")
 		t.cutOff = nil
@@ -84,10 +86,15 @@ func (t *trial) stopOtherReplicas() {
 	}
 }
 
+// split blocks the traffic between nodes and all others for d, or until the network is healed.
+func (t *trial) split(nodes []int, d event.Time) {
+	t.cluster.Inject(fault.NewSplit(nodes, t.cluster.NodeCount(), d), cluster.On(nodes[0]))
+}
+
 // crash ends the processes of nodes. With powerLoss, their hosts go silent and lose their unflushed writes.
 func (t *trial) crash(powerLoss bool, nodes ...int) {
 	if powerLoss {
-		t.cluster.Split(nodes, forever)
+		t.split(nodes, forever)
 		t.runFor(linkFailsEarly)
 	}
 	if t.c.Destroys() {
@@ -97,7 +104,7 @@ func (t *trial) crash(powerLoss bool, nodes ...int) {
 	}
 	for _, node := range nodes {
 		if t.isRunning() {
-			t.cluster.Crash(node, powerLoss, t.rand.Uint64())
+			t.cluster.Inject(fault.NewCrash(powerLoss, t.rand.Uint64()), cluster.On(node))
 			t.silent[node] = powerLoss
 		}
 	}
@@ -151,7 +158,7 @@ func (t *trial) writeDuringHandover(node int) {
 		if slices.ContainsFunc(canaries, isReplaced) {
 			t.noteFault("messages between %s and the other nodes are delayed by %s", analysis.NameNodes(t.file, node),
 				time.Duration(handoverDelay))
-			cl.Split([]int{node}, handoverDelay)
+			t.split([]int{node}, handoverDelay)
 			for _, p := range canaries {
 				p.send()
 			}
@@ -173,7 +180,7 @@ func (t *trial) boot(nodes ...int) {
 	t.cluster.HealNetwork()
 	for node, silent := range t.silent {
 		if silent {
-			t.cluster.Split([]int{node}, forever)
+			t.split([]int{node}, forever)
 		}
 	}
 }
@@ -211,7 +218,7 @@ func (t *trial) destroyDisk(node int) {
 	if !t.isRunning() {
 		return
 	}
-	t.cluster.RemoveDisk(node, t.c.Disk)
+	t.cluster.Inject(&fault.Fault{Do: fault.DoRemoveDisk, Place: fault.Place{Disk: t.c.Disk}}, cluster.On(node))
 	t.halted = !t.c.HasQuorum()
 	if hasOthers && !t.halted {
 		t.boot(node)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/shape/analysis"
 )
 
@@ -51,7 +53,7 @@ func TestAwaitHealth_IsUnknownWithoutAcknowledgements(t *testing.T) {
 	if err := run.start(); err != nil {
 		t.Fatal(err)
 	}
-	run.cluster.Crash(0, false, 1)
+	run.cluster.Inject(fault.NewCrash(false, 1), cluster.On(0))
 	if run.awaitHealth("before the failure") || !strings.Contains(run.unknown, "acknowledged nothing") {
 		t.Errorf("the run counts as healthy, or its reason is %q", run.unknown)
 	}

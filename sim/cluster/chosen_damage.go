@@ -8,24 +8,11 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// Crash kills a running node or cuts its power. It stays down until Boot. seed decides which unflushed writes survive.
-func (cl *Cluster) Crash(node int, powerLoss bool, seed uint64) {
-	keep := disk.Keep(seed % 3)
-	cl.nodes[node].terminate(disk.Crash{Seed: seed, InFlight: keep, Data: keep, Meta: keep}, powerLoss)
-}
-
-// Pause suspends a node for d. Like the partition below, it can be extended by another call.
-func (cl *Cluster) Pause(node int, d event.Time) { cl.nodes[node].pause(&fault.Fault{For: d}) }
-
-// PartitionBrokers blocks traffic between a node and all other nodes for d.
-func (cl *Cluster) PartitionBrokers(node int, d event.Time) {
-	cl.partitionNetwork(cl.nodes[node].resolveSides(&fault.Fault{Isolate: true, For: d}))
-}
+// This file has the disk faults of callers without a plan, which choose the place themselves.
 
 // CheckRedundant returns an error unless every replica is intact and in sync.
 func (cl *Cluster) CheckRedundant() error {
@@ -42,9 +29,8 @@ func (cl *Cluster) CheckRedundant() error {
 	return nil
 }
 
-// Wipe kills a node and gives it an empty disk. It stays down until Boot. If the cluster could lose data or its
-// quorum, Wipe does nothing and returns the reason.
-func (cl *Cluster) Wipe(node int) error {
+// CheckWipe returns an error if the cluster could lose data or its quorum with the disk of a node.
+func (cl *Cluster) CheckWipe(node int) error {
 	if err := cl.CheckRedundant(); err != nil {
 		return err
 	}
@@ -64,16 +50,19 @@ func (cl *Cluster) Wipe(node int) error {
 			}
 		}
 	}
-	n.terminate(disk.Crash{}, false)
-	n.wipe()
+	if !n.mayLoseDisk() {
+		return fmt.Errorf("the metadata quorum could lose its majority with the disk of broker %d", node)
+	}
 	return nil
 }
 
-// Corrupt flips a bit in a committed batch on a node's disk, in a partition for which match is true. If no such batch
-// is intact on another replica, it does nothing and returns the reason.
-func (cl *Cluster) Corrupt(node int, seed uint64, match func(topic string, partition int32) bool) error {
+// ChooseRecord returns a fault that flips a bit in a committed batch on a node's disk, in a partition for which match
+// is true. It returns an error if no such batch is intact on another replica. The fault is valid until the next event.
+func (cl *Cluster) ChooseRecord(
+	node int, seed uint64, match func(topic string, partition int32) bool,
+) (*fault.Fault, error) {
 	if err := cl.CheckRedundant(); err != nil {
-		return err
+		return nil, err
 	}
 	n := cl.nodes[node]
 	files := n.disk.Files()
@@ -93,15 +82,22 @@ func (cl *Cluster) Corrupt(node int, seed uint64, match func(topic string, parti
 		}
 		pos := positions[rand.Mix2(seed, 1)%uint64(len(positions))]
 		at := blockRef{f, pos &^ (event.BlockSize - 1)}
-		if lost := n.affectedOffsets(held.TP, at); cl.staysRepairable(held.TP, a.ISR, n, lost) {
-			d := n.newCorruption(held.TP, at, lost)
-			n.disk.FlipBit(f, pos, uint8(seed))
-			cl.waive(waiver.Corrupted, n.scope(waiver.Files).In(held.TP)) // the repair may replace the whole replica
-			n.addCorruption(d)
-			return nil
+		if cl.staysRepairable(held.TP, a.ISR, n, n.affectedOffsets(held.TP, at)) {
+			return &fault.Fault{Do: fault.DoFlipRecord, Seed: seed, Place: fault.Place{File: f, Pos: pos}}, nil
 		}
 	}
-	return fmt.Errorf("broker %d has not written 4 KiB of replicated, uncompacted records to a segment", node)
+	return nil, fmt.Errorf("broker %d has not written 4 KiB of replicated, uncompacted records to a segment", node)
+}
+
+// flipRecord applies a fault of ChooseRecord.
+func (n *node) flipRecord(f *fault.Fault) {
+	file, pos := f.Place.File, f.Place.Pos
+	held, _ := n.broker.Replica(file.TP())
+	at := blockRef{file, pos &^ (event.BlockSize - 1)}
+	d := n.newCorruption(held.TP, at, n.affectedOffsets(held.TP, at))
+	n.disk.FlipBit(file, pos, uint8(f.Seed))
+	n.cl.waive(waiver.Corrupted, n.scope(waiver.Files).In(held.TP)) // The repair may replace the whole replica.
+	n.addCorruption(d)
 }
 
 // recordPositions returns the position of the first record of each batch of a segment that lies within offsets. It
@@ -118,14 +114,13 @@ func (n *node) recordPositions(f event.File, offsets offsetRange) (positions []i
 	return slices.DeleteFunc(positions, func(pos int64) bool { return pos >= size&^(event.BlockSize-1) })
 }
 
-// RemoveDisk destroys one disk of a node that is down, whatever the cluster loses with it. A node that has other disks
-// can boot without it. The first disk takes the metadata store with it.
-func (cl *Cluster) RemoveDisk(node, index int) {
-	n := cl.nodes[node]
+// removeDisk destroys one disk of a node that is down. A node that has other disks can boot without it. The first disk
+// takes the metadata store with it.
+func (n *node) removeDisk(index int) {
 	n.wiped = true
 	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
 	if n.shards() == 1 {
-		n.disk, n.dirs = cl.newDisk(), dirFaults{}
+		n.disk, n.dirs = n.cl.newDisk(), dirFaults{}
 		return
 	}
 	n.dirs.removed |= 1 << index
@@ -141,15 +136,4 @@ func (cl *Cluster) ReplaceDisks(node int) {
 	n := cl.nodes[node]
 	n.dirs.replaced, n.dirs.removed = n.dirs.removed, 0
 	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
-}
-
-// Split blocks the traffic between some nodes and all others for d, or until HealNetwork.
-func (cl *Cluster) Split(side []int, d event.Time) {
-	f := &fault.Fault{Side: side, For: d}
-	for node := range cl.nodes {
-		if !slices.Contains(side, node) {
-			f.Other = append(f.Other, node)
-		}
-	}
-	cl.partitionNetwork(f)
 }
