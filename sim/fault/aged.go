@@ -74,7 +74,7 @@ func (x *AgedSetup) validate(h *Header) error {
 
 // NewAgedPlan returns the header and the faults of an aged run.
 func NewAgedPlan(seed uint64) *Plan {
-	s := NewRand(seed, StreamKnobs, 1090).Seq()
+	s := KnobAged.Rand(seed).Seq()
 	p := &Plan{Header: newAgedHeader(seed, s)}
 	c := &agedCalendar{Seq: s, plan: p, victims: []int{s.Below(4), s.Below(4)}}
 	c.addBursts()

@@ -28,7 +28,7 @@ var abuses = []string{"", AbuseSlowUpload, AbuseNoReading, AbuseLongPoll, AbuseF
 
 // DrawBudgets gives one run in four budgets that a few ordinary requests exhaust.
 func DrawBudgets(h *Header) {
-	s := NewRand(h.Seed, StreamKnobs, 74).Seq()
+	s := KnobBudgets.Rand(h.Seed).Seq()
 	if !s.OneIn(4) || h.HasOverload() {
 		return
 	}

@@ -14,7 +14,7 @@ const GroupPartitions = 3
 // before and after their responses. members are the IDs of the clients that belong to a group.
 func (p *Plan) AimAtGroups(members []int) {
 	h := &p.Header
-	g := &generator{Seq: NewRand(h.Seed, StreamKnobs, 39).Seq(), faults: p.Faults}
+	g := &generator{Seq: KnobGroupFaults.Rand(h.Seed).Seq(), faults: p.Faults}
 	group, redirect := h.Clients[Pick(g.Seq, members...)].Group, g.OneIn(2)
 	for i := range g.faults {
 		switch f := &g.faults[i]; {

@@ -6,7 +6,7 @@ import (
 
 // NewHeader generates the topics, clients, sizes and delays of a run from its seed.
 func NewHeader(seed uint64, p Profile) Header {
-	s := NewRand(seed, StreamKnobs, 0).Seq()
+	s := KnobHeader.Rand(seed).Seq()
 	h := Header{
 		Format: Format, Seed: seed, Profile: p.Name, Label: LabelSurvive,
 		Turn:   Pick(s, 1, 2, 4, 16),
@@ -21,12 +21,12 @@ func NewHeader(seed uint64, p Profile) Header {
 		h.MessageDelay = event.Time(workers.LogBetween(1, 2000)) * event.Microsecond
 		h.Store.scaleForShards(workers)
 	}
-	h.Store.DirectBytes, h.Store.DirectWrites = drawDirect(NewRand(seed, StreamKnobs, 1).Seq())
-	reads := NewRand(seed, StreamKnobs, 30).Seq()
+	h.Store.DirectBytes, h.Store.DirectWrites = drawDirect(KnobDirectWrites.Rand(seed).Seq())
+	reads := KnobReads.Rand(seed).Seq()
 	h.Store.IndexBytes, h.Store.MaxReads = Pick[int64](reads, 1, 256, 1024), Pick(reads, 1, 2, 32)
 	h.Store.CacheBytes = Pick[int64](reads, 0, 0, 1, 32<<10, 256<<10)
 	h.Store.CacheReadAge = Pick(reads, 0, 10*event.Millisecond, event.Second)
-	if direct := NewRand(seed, StreamKnobs, 2).Seq(); h.Store.DirectBytes > 0 {
+	if direct := KnobConcurrentWrites.Rand(seed).Seq(); h.Store.DirectBytes > 0 {
 		h.Store.Writing = direct.Between(1, h.Store.InFlight)
 	}
 	minTopics := 1
@@ -67,8 +67,8 @@ func NewHeader(seed uint64, p Profile) Header {
 	h.EarlyTicks = true
 	h.SessionIdle = 500 * event.Millisecond
 	if p.Cluster {
-		h.SnapshotPiece = Pick[int32](NewRand(seed, StreamKnobs, 36).Seq(), 0, 300, 1000)
-		h.ChangesPerStep = Pick(NewRand(seed, StreamKnobs, 191).Seq(), 0, 0, 2, 8)
+		h.SnapshotPiece = Pick[int32](KnobSnapshotPiece.Rand(seed).Seq(), 0, 300, 1000)
+		h.ChangesPerStep = Pick(KnobChangesPerStep.Rand(seed).Seq(), 0, 0, 2, 8)
 		drawCluster(&h, &p, NewRand(seed, StreamQuorum, 0).Seq())
 	}
 	if p.Replicated {
@@ -93,17 +93,17 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.LargeJournal || p.Enabled(seed, JournalDamage) {
 		h.Store.keepJournal()
 	}
-	if s := NewRand(seed, StreamKnobs, 105).Seq(); p.ServerDefaults && s.OneIn(2) {
+	if s := KnobErasure.Rand(seed).Seq(); p.ServerDefaults && s.OneIn(2) {
 		h.Store.EraseAfter = Pick[event.Time](s, 100, 500, 2000) * event.Millisecond
 	}
-	if s := NewRand(seed, StreamKnobs, 185).Seq(); p.Retained {
+	if s := KnobRetain.Rand(seed).Seq(); p.Retained {
 		h.Store.Retain = drawRetainLimits(s)
 		fitRetention(&h, s)
 	} else if p.ServerDefaults && !s.OneIn(4) {
 		h.Store.Retain = drawRetainLimits(s)
 	}
-	h.LazyWatermarks = !NewRand(seed, StreamKnobs, 212).Seq().OneIn(4)
-	h.Store.drawEconomies(NewRand(seed, StreamKnobs, 211).Seq())
+	h.LazyWatermarks = !KnobLazyWatermarks.Rand(seed).Seq().OneIn(4)
+	h.Store.drawEconomies(KnobEconomies.Rand(seed).Seq())
 	if p.Enabled(seed, Boundary) {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}
@@ -114,7 +114,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	}
 	drawProducerExpiry(&h, NewRand(seed, StreamRetention, 1).Seq())
 	if p.Transactions {
-		drawTransactions(&h, p.Plain, NewRand(seed, StreamKnobs, 40).Seq())
+		drawTransactions(&h, p.Plain, KnobTransactions.Rand(seed).Seq())
 	}
 	if p.Name == TransactionsUnclean {
 		h.Transactions.ForcedElections = 2
@@ -123,10 +123,10 @@ func NewHeader(seed uint64, p Profile) Header {
 		allowStaleLeader(&h)
 	}
 	if p.Compacted {
-		drawCompaction(&h, NewRand(seed, StreamKnobs, 35).Seq())
+		drawCompaction(&h, KnobCompaction.Rand(seed).Seq())
 	}
 	if p.Compacted && p.Tiered { // a compacted topic cannot be tiered
-		h.Topics[NewRand(seed, StreamKnobs, 133).Below(0, 2)].Compacted = nil
+		h.Topics[KnobTieredTopic.Rand(seed).Below(0, 2)].Compacted = nil
 	}
 	if p.Groups { // last, because other features change partition counts
 		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
@@ -134,8 +134,8 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Groups || p.Streams {
 		fitGroupSession(&h)
 	}
-	drawPools(&h, &p, NewRand(seed, StreamKnobs, 168).Seq())
-	drawBackup(&h, &p, NewRand(seed, StreamKnobs, 181).Seq())
+	drawPools(&h, &p, KnobPools.Rand(seed).Seq())
+	drawBackup(&h, &p, KnobBackup.Rand(seed).Seq())
 	return h
 }
 

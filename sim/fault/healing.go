@@ -71,7 +71,7 @@ func (p *Profile) drawHealingTopology(seed uint64) {
 
 // DrawHealing sets h.Healing.
 func DrawHealing(h *Header) {
-	s := NewRand(h.Seed, StreamKnobs, 186).Seq()
+	s := KnobHealing.Rand(h.Seed).Seq()
 	x := &HealingSetup{
 		TimeoutMs: int64(s.Between(1000, 3000)), Rate: int64(s.LogBetween(32, 4096)) << 10,
 		LostPercent: Pick[int64](s, 30, 30, 100), Balance: s.OneIn(5), Maintenance: s.OneIn(16),

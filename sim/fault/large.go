@@ -26,15 +26,12 @@ func (s LargeSize) isCostly() bool { return s.Brokers*s.Partitions > 40_000 }
 
 const largeRacks = 3
 
-// largeRand returns the random numbers for one part of a large plan.
-func largeRand(seed, part uint64) *Seq { return NewRand(seed, StreamKnobs, 1080+part).Seq() }
-
 // DrawLargeSize returns the size of the cluster that a seed of the profile Large simulates.
 func DrawLargeSize(seed uint64) LargeSize {
 	if seed%25 == 0 {
 		return LargestSize
 	}
-	s := largeRand(seed, 0)
+	s := KnobLargeSize.Rand(seed).Seq()
 	brokers := Pick(s, 6, 6, 7, 9, 9, 11, 12, 15, 18, 20, 24, 30)
 	return LargeSize{
 		Brokers: brokers, Shards: Pick(s, 2, 3, 4, 6, 7, 8, 12), Partitions: s.LogBetween(1000, 1000*brokers),
@@ -55,7 +52,7 @@ const (
 // their requests to meet the faults. The last client is an admin.
 func NewLargePlan(seed uint64, size LargeSize) (p *Plan, bursts []event.Time) {
 	p = &Plan{Header: newLargeHeader(seed, size)}
-	g := &lossGenerator{Seq: largeRand(seed, 2), plan: p, now: largeStart + event.Second}
+	g := &lossGenerator{Seq: KnobLargeFaults.Rand(seed).Seq(), plan: p, now: largeStart + event.Second}
 	g.addBurst(g.now)
 	g.now += BurstLength + largeQuiet
 	losses := g.Between(2, 3)
@@ -74,7 +71,7 @@ func NewLargePlan(seed uint64, size LargeSize) (p *Plan, bursts []event.Time) {
 }
 
 func newLargeHeader(seed uint64, size LargeSize) Header {
-	s := largeRand(seed, 1)
+	s := KnobLargeHeader.Rand(seed).Seq()
 	h := Header{
 		Format: Format, Seed: seed, Profile: Large, Label: LabelSurvive,
 		Nodes: size.Brokers, Voters: Pick(s, 3, 5), Racks: largeRacks, Shards: size.Shards,

@@ -108,7 +108,7 @@ func (h *Header) TargetHeader() Header {
 // the run, so that they overlap with those.
 func (p *Plan) AddMirror() {
 	h := &p.Header
-	g := &generator{Seq: NewRand(h.Seed, StreamKnobs, 140).Seq(), faults: p.Faults}
+	g := &generator{Seq: KnobMirror.Rand(h.Seed).Seq(), faults: p.Faults}
 	g.spec = &familySpec{family: MirrorFaults, base: 14_000}
 	var names []string
 	for i := range h.Topics {

@@ -116,7 +116,7 @@ func (op *Op) validateForOperator(h *Header) error {
 // DrawOperator gives a third of the default plans an operator, and all those of the profile Backup.
 func DrawOperator(p *Plan, profile *Profile) {
 	h := &p.Header
-	s := NewRand(h.Seed, StreamKnobs, 107).Seq()
+	s := KnobOperator.Rand(h.Seed).Seq()
 	if profile.Name != Backup && (!profile.drawsAllFeatures() || !s.OneIn(3)) {
 		return
 	}

@@ -48,7 +48,7 @@ var (
 
 // DrawOutage gives a liveness phase to half of the runs that have replicated topics and at least three brokers.
 func DrawOutage(h *Header) {
-	s := NewRand(h.Seed, StreamKnobs, 72).Seq()
+	s := KnobOutage.Rand(h.Seed).Seq()
 	if h.BrokerCount() < 3 || !h.Replicated() || s.OneIn(2) {
 		return
 	}

@@ -6,7 +6,7 @@ func varyPolicies(p *Profile, seed uint64) { p.Compacted = seed%8 == 0 }
 // DrawPolicies enables batches that exceed a journal frame, a replication throttle or both. It also gives some topics a
 // codec, and unclean elections.
 func DrawPolicies(h *Header) {
-	s := NewRand(h.Seed, StreamKnobs, 100).Seq()
+	s := KnobPolicies.Rand(h.Seed).Seq()
 	rate, throttled := Pick[int64](s, 40_000, 150_000), h.Replicated() && s.OneIn(2)
 	if !throttled || s.OneIn(3) {
 		h.Store.MaxFrame, h.Store.LargestBatch = 32<<10, 128<<10

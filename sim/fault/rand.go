@@ -9,7 +9,7 @@ type Stream uint64
 // The numeric values determine what each seed generates. Append new streams; never insert or reorder.
 const (
 	StreamFamilies Stream = iota + 1
-	StreamKnobs
+	streamKnobs           // see Knob
 	StreamWorkload
 	StreamCrash
 	StreamNetFault

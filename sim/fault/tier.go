@@ -62,7 +62,7 @@ func varyTier(p *Profile, seed uint64) {
 
 // DrawTiering makes all topics that are not compacted tiered, with sizes that give many objects in a short run.
 func DrawTiering(h *Header) {
-	s := NewRand(h.Seed, StreamKnobs, 130).Seq()
+	s := KnobTiering.Rand(h.Seed).Seq()
 	rate := func() int { return Pick(s, 0, 0, 12, 40) }
 	h.Tier = &TierLimits{
 		IntervalMs: Pick[int64](s, 10, 30), Memory: Pick[int64](s, 16, 64, 1024) << 10,
@@ -72,14 +72,14 @@ func DrawTiering(h *Header) {
 	}
 	h.Tier.Expires = true
 	h.Tier.LosesParts = true
-	limits := NewRand(h.Seed, StreamKnobs, 132).Seq()
+	limits := KnobTierManifest.Rand(h.Seed).Seq()
 	h.Tier.ManifestBytes = Pick[int64](limits, 0, 0, 64, 512)
 	if h.NodeCount() > 1 {
 		h.Tier.IntervalMs *= 8 // cluster runs last longer
 	}
 	if interval := event.Time(h.Tier.IntervalMs) * event.Millisecond; s.OneIn(4) {
 		h.Tier.OutageFrom, h.Tier.OutageFor = interval*event.Time(s.Below(20)), interval*event.Time(s.Between(1, 30))
-	} else if bursts := NewRand(h.Seed, StreamKnobs, 151).Seq(); bursts.OneIn(3) {
+	} else if bursts := KnobTierOutages.Rand(h.Seed).Seq(); bursts.OneIn(3) {
 		h.Tier.OutageEvery = h.Tier.Latency * event.Time(bursts.LogBetween(4, 200))
 		h.Tier.OutageFor = h.Tier.OutageEvery / event.Time(bursts.Between(2, 8))
 	}

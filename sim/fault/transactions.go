@@ -113,7 +113,7 @@ func (p *Plan) AimAtTransactions() {
 		}
 	}
 	p.AimAtGroups(producers)
-	redirect := !NewRand(p.Header.Seed, StreamKnobs, 41).Seq().OneIn(4)
+	redirect := !KnobTransactionFaults.Rand(p.Header.Seed).Seq().OneIn(4)
 	for i := range p.Faults {
 		p.Faults[i].On.Txn = redirect && p.Faults[i].On.Group != ""
 	}

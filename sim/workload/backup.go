@@ -70,7 +70,7 @@ func NewBackupClient(id int, h *fault.Header) *Client {
 	c := newClient(id, h, memberSpec(h, ""))
 	c.spec.Timeout = 2 * event.Second
 	b := &backupClient{
-		setup: *h.Backup, rand: fault.NewRand(h.Seed, fault.StreamKnobs, 182).Seq(),
+		setup: *h.Backup, rand: fault.KnobBackupClient.Rand(h.Seed).Seq(),
 		objects: map[string][]byte{}, saved: []byte("{}"),
 	}
 	b.script = newScript(c, b.run)

@@ -262,7 +262,7 @@ func (g *generator) addDeleteRecords(ops []fault.Op) []fault.Op {
 // PaceProduces makes the producers of most runs work in bursts, so that they are still writing when later faults fire.
 func PaceProduces(p *fault.Plan) {
 	const burst = 6 // the mean number of operations between two pauses
-	s := fault.NewRand(p.Header.Seed, fault.StreamKnobs, 177).Seq()
+	s := fault.KnobProducePace.Rand(p.Header.Seed).Seq()
 	longest := fault.Pick(s, 0, 100, 400, 1000)
 	if p.Header.NodeCount() == 1 {
 		longest /= 4 // A single broker recovers sooner, and its producers have more operations.

@@ -128,7 +128,7 @@ func parseKeyedBatches(p []byte, from int64) (records []history.Record) {
 // spreadForCompaction lengthens the pauses of a run with compacted topics, so that passes overlap with the clients,
 // and consumers fall behind the cleaner.
 func spreadForCompaction(h *fault.Header, ops []fault.Op) {
-	s := fault.NewRand(h.Seed, fault.StreamKnobs, 36).Seq()
+	s := fault.KnobCompactionPace.Rand(h.Seed).Seq()
 	for i := range ops {
 		if op := &ops[i]; (op.Do == DoProduce || op.Do == DoFetch) && s.OneIn(6) {
 			op.Pause += event.Time(s.Between(1, 2*int(h.Cleaner.BackoffMs))) * event.Millisecond

@@ -9,7 +9,7 @@ import (
 // AddOversizedBatches makes some batches larger than a journal frame, and a few larger than the whole journal, if the
 // stores allow that.
 func AddOversizedBatches(h *fault.Header, ops []fault.Op) {
-	s := fault.NewRand(h.Seed, fault.StreamKnobs, 101).Seq()
+	s := fault.KnobOversizedBatches.Rand(h.Seed).Seq()
 	for i := range ops {
 		if op := &ops[i]; h.Store.LargestBatch > 0 && op.Do == DoProduce && s.OneIn(12) {
 			op.Records, op.Extra = s.Between(1, 4), 0

@@ -12,7 +12,7 @@ import (
 
 // AddTierToggles makes the admin turn tiering off and on again for the topics that ask for it.
 func AddTierToggles(p *fault.Plan) {
-	s := fault.NewRand(p.Header.Seed, fault.StreamKnobs, 131).Seq()
+	s := fault.KnobTierToggles.Rand(p.Header.Seed).Seq()
 	admin := slices.IndexFunc(p.Header.Clients, func(c fault.Client) bool { return c.Role == fault.Admin })
 	for i, t := range p.Header.Topics {
 		for n := range s.Between(1, 4) {

@@ -135,7 +135,7 @@ func addCoordinatedClients(plan *fault.Plan, f fault.Features) {
 		aimAt(workload.AddStreamsMembers(plan))
 	}
 	if len(targets) > 0 {
-		fault.Pick(fault.NewRand(plan.Header.Seed, fault.StreamKnobs, 42).Seq(), targets...)()
+		fault.Pick(fault.KnobFaultTarget.Rand(plan.Header.Seed).Seq(), targets...)()
 	}
 }
 

@@ -154,7 +154,7 @@ func keyOf(t *metadata.Topic, p *metadata.Partition, client int) string {
 // while their first requests are in flight. Half of them look for leaders and coordinators on a broken broker.
 func (sc *Scenario) startCanaries(r *scenario.Run) {
 	h, im := r.Header(), r.Image(0)
-	sc.rand = fault.NewRand(h.Seed, fault.StreamKnobs, 73).Seq()
+	sc.rand = fault.KnobOutageFaults.Rand(h.Seed).Seq()
 	sc.broken = findBroken(r, sc.preferredVictim(r))
 	sc.canaries = slices.DeleteFunc(sc.canaries, func(k canary) bool {
 		t := im.TopicNamed(k.topic)
