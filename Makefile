@@ -51,8 +51,9 @@ nightly_parts = nightly-tests nightly-sweeps nightly-mutants nightly-system nigh
 .PHONY: $(nightly_parts)
 $(nightly_parts): export TEST_SIZE = nightly
 
-nightly: ## run the five parts below, which takes many hours
-	for part in $(nightly_parts); do $(MAKE) $$part || exit; done
+nightly: ## run the five parts below, also after one has failed, which takes many hours
+	@for part in $(nightly_parts); do $(MAKE) $$part || failed="$$failed $$part"; done; \
+	test -z "$$failed" || { echo "Failed:$$failed"; exit 1; }
 
 nightly-tests: ## run the package tests at full size, also with the race detector and expensive invariants, and fuzz
 	$(MAKE) test race invariants fuzz
@@ -71,8 +72,10 @@ nightly-mutants: ## kill the mutants with and without their saved plans, and rep
 	$(BIN) sim merge out/nightly/mixed.json --mutation out/mutation.json --report out/nightly/report.md \
 		--results out/nightly/report.json
 
-nightly-system: ## run every system test at full size
-	$(MAKE) system
+SYSTEM_MINUTES ?= 240
+
+nightly-system: ## run system suites at full size for SYSTEM_MINUTES=240, other ones each night (empty: all of them)
+	$(MAKE) system MINUTES=$(SYSTEM_MINUTES)
 
 nightly-release: ## build and check the documentation site, and check that the release is reproducible
 	$(MAKE) docs-check reproducible
