@@ -12,7 +12,7 @@ const (
 	KnobReads             Knob = 30 // the index and the cache
 	KnobCompaction        Knob = 35
 	KnobSnapshotPiece     Knob = 36
-	KnobCompactionPace    Knob = 36
+	KnobCompactionPace    Knob = 37
 	KnobGroupFaults       Knob = 39
 	KnobTransactions      Knob = 40
 	KnobTransactionFaults Knob = 41
