@@ -10,7 +10,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/sim/probe"
 )
 
 // Limits on a plan, far above what is generated. They make a damaged number an error instead of an endless run.
@@ -44,7 +43,7 @@ var (
 )
 
 // Validate returns an error for the first unknown name or out-of-range number in p. operations maps each client role
-// to the operations that it can run.
+// to the operations that it can run. world.Validate supplies those, and also checks the names of probes.
 func (p *Plan) Validate(operations map[string][]string) error {
 	h := &p.Header
 	if err := h.validate(slices.Sorted(maps.Keys(operations))); err != nil {
@@ -160,11 +159,6 @@ func (op *Op) validate(h *Header, operations map[string][]string) error {
 func (f *Fault) validate(h *Header) error {
 	if f.Target {
 		return f.validateForTarget(h)
-	}
-	for name := range strings.FieldsSeq(f.On.Probe) {
-		if _, known := slices.BinarySearch(probe.Names, name); !known {
-			return fmt.Errorf("unknown trigger probe %q: sim sweep --probes lists the names", name)
-		}
 	}
 	return cmp.Or(
 		oneOf("action", f.Do, actionNames),

@@ -2,14 +2,17 @@ package world
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/scenario/mirror"
 	"github.com/highwater-log/highwater/sim/workload"
@@ -44,7 +47,19 @@ type Options struct {
 }
 
 // Validate returns an error if p has a misspelled name or an out-of-range number.
-func Validate(p *fault.Plan) error { return p.Validate(workload.Operations()) }
+func Validate(p *fault.Plan) error {
+	if err := p.Validate(workload.Operations()); err != nil {
+		return err
+	}
+	for _, f := range p.Faults {
+		for name := range strings.FieldsSeq(f.On.Probe) {
+			if _, known := slices.BinarySearch(probe.Names, name); !known {
+				return fmt.Errorf("fault %d: unknown trigger probe %q: sim sweep --probes lists the names", f.ID, name)
+			}
+		}
+	}
+	return nil
+}
 
 // Run executes a plan with all checkers until it completes or fails. Its verdict is that of `highwater sim replay`,
 // with --strict unless opt.Lenient is set. A plan that Validate rejects violates property.InvalidPlan.
