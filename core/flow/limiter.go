@@ -29,6 +29,7 @@ type Limiter struct {
 
 	// These cover the current interval.
 	used     int64
+	unfilled int64 // bytes of portions that were left over because the next batch did not fit
 	reserved int64 // bytes that bulk traffic gets even if commits are delayed
 	missed   int64 // bytes that were committed without a replica that is catching up
 	delayed  bool
@@ -111,6 +112,15 @@ func (l *Limiter) Charge(now event.Time, c Class, bytes int64) {
 	l.pacers[c].Charge(now-maxCredit(c), cost)
 }
 
+// Settle corrects the charge for a read of History from its estimate to its real size. A read ends with a whole batch,
+// so it can leave much of its portion unfilled. That part still shows a demand for the rate, unless the read was empty.
+func (l *Limiter) Settle(now event.Time, estimate, bytes int64) {
+	l.Charge(now, History, bytes-estimate)
+	if l.Rate() > 0 && bytes > 0 {
+		l.unfilled += max(estimate-bytes, 0)
+	}
+}
+
 // extraRate returns the bytes per second that class c gets beyond its share.
 func (l *Limiter) extraRate(c Class) int64 {
 	if c != Copies {
@@ -151,7 +161,7 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 		l.delayedFor = 0
 		l.calmFor += int(min(elapsed/Interval, cautiousIntervals))
 		// An idle shard ends the interval late, but all transfers have begun within its nominal length.
-		peakRate := MulDiv(max(l.used, 0), int64(event.Second), int64(Interval))
+		peakRate := MulDiv(max(l.used+l.unfilled, 0), int64(event.Second), int64(Interval))
 		if max(usedRate, peakRate) >= l.rate-l.rate/6 {
 			rate = l.raised()
 		} else if followsReserve { // Only a burst of writes has raised the rate, which says nothing about what is left.
@@ -160,6 +170,7 @@ func (l *Limiter) endInterval(now, elapsed event.Time) {
 	}
 	l.setRate(now, min(max(rate, l.reserveRate, l.unit), maxRate))
 	l.used = 0
+	l.unfilled = 0
 	l.reserved = 0
 	l.missed = 0
 	l.delayed = false

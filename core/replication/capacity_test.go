@@ -160,8 +160,11 @@ func checkSlowReaders(*testing.T) error {
 		readers int
 		pause   event.Time
 		writes  bool
+		batch   int64 // A read has whole batches, and at least one.
 	}{
-		{1, 40 * ms, true}, {1, 70 * ms, false}, {1, 300 * ms, true}, {1, 300 * ms, false}, {3, 200 * ms, false},
+		{1, 40 * ms, true, 1}, {1, 70 * ms, false, 1}, {1, 300 * ms, true, 1}, {1, 300 * ms, false, 1},
+		{3, 200 * ms, false, 1},
+		{1, 120 * ms, true, testUnit / 2}, {1, 120 * ms, false, testUnit / 4}, {1, 300 * ms, true, testUnit},
 	} {
 		c, leader := newTriple(ms, 0)
 		leader.offer(100*ms, 100*ms, nil)
@@ -176,8 +179,10 @@ func checkSlowReaders(*testing.T) error {
 			for range x.readers {
 				c.run(max(limiter.ReadyAt(flow.History)-c.now, 0))
 				leader.step(func(*event.Buf) {
-					bytes := limiter.Portion(c.now, flow.History, fetchSize)
-					limiter.Charge(c.now, flow.History, bytes)
+					portion := limiter.Portion(c.now, flow.History, fetchSize)
+					limiter.Charge(c.now, flow.History, portion)
+					bytes := max(portion/x.batch, 1) * x.batch
+					limiter.Settle(c.now, portion, bytes)
 					least = min(least, bytes)
 				})
 			}

@@ -172,5 +172,5 @@ func (w *pendingRead) settlePortions(s *Shard) {
 			total += bytes
 		}
 	}
-	s.replicas.Bulk().Send.Charge(s.now, flow.History, total-w.charged)
+	s.replicas.Bulk().Send.Settle(s.now, w.charged, total)
 }
