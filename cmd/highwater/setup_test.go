@@ -289,7 +289,7 @@ func TestProfiles_ApplyOnlyToTheirOwnAddresses(t *testing.T) {
 	expectCommand(t, cli.ExitUsage, "does not list the schema registry", "consume t --decode")
 	t.Setenv("HIGHWATER_CLIENT_BOOTSTRAP_SERVERS", "127.0.0.1:3")
 	expectCommand(t, 1, skipped, list)
-	expectCommand(t, 1, "cluster: from the environment", "topic delete t --timeout 1s")
+	expectCommand(t, 1, "cluster: from the environment", "topic delete t --timeout 1s --profile none")
 	expectCommand(t, cli.ExitUsage, applied, list+" -b 127.0.0.1:1")
 	expectCommand(t, cli.ExitUsage, applied, list+" --profile a")
 }
@@ -321,7 +321,11 @@ func TestProfiles_AVariableNeverRedirectsADeletion(t *testing.T) {
 	for _, line := range []string{"profile use test", "profile list", "topic list"} {
 		expectCommand(t, 0, "$"+brokersEnv, line)
 	}
-	expectCommand(t, 0, "cluster: from the environment ("+prod+")", purge+" --dry-run")
+	expectCommand(t, cli.ExitUsage, "name different clusters", purge)
+	expectCommand(t, 0, "cluster: from the environment ("+prod+")", purge+" --dry-run --profile none")
+	for _, flag := range []string{" --profile=", " --command-config="} {
+		expectCommand(t, cli.ExitUsage, "is empty", purge+flag)
+	}
 
 	// A file without brokers leaves them to the variable, so its name says nothing about the cluster.
 	writeOrFail(t, "empty.properties", nil)

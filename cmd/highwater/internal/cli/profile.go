@@ -269,6 +269,10 @@ func AddProfileFlag(cmd *cobra.Command) *string {
 func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error) {
 	flags, warnings := cmd.Flags(), cmd.ErrOrStderr()
 	value := flags.Lookup(configFlag).Value.(*configValue)
+	if flags.Changed("profile") && profile == "" || flags.Changed(configFlag) && value.file == "" {
+		return "", Usagef("--profile or --command-config is empty, perhaps because of an unset variable: " +
+			"give it a value, or leave it out")
+	}
 	t, err := findTarget(value.file, profile)
 	if err != nil {
 		return "", err
@@ -286,6 +290,10 @@ func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error)
 	if err != nil {
 		return "", err
 	}
+	if skipped != "" && !hasAddress && canHarm(cmd) {
+		return "", Usagef("the profile %s and the environment name different clusters, and this command can harm "+
+			"either: add --profile %[1]s, or --profile %s for the cluster of the environment", t.Profile, NoProfile)
+	}
 	if skipped != "" {
 		if t.origin == fromVariable || !hasAddress { // A variable is one side of the conflict.
 			t.warnOfSkip(warnings, skipped)
@@ -296,6 +304,12 @@ func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error)
 	t.warnOfConflicts(warnings)
 	*value.target = t
 	return skipped, t.setAddresses(cmd)
+}
+
+// canHarm reports whether cmd can destroy something in its cluster, or puts load on it.
+func canHarm(cmd *cobra.Command) bool {
+	_, loads := cmd.Annotations[loadsCluster]
+	return loads || cmd.Flags().Lookup(dryRunFlag) != nil
 }
 
 // addressFlag returns the flag that says which cluster cmd contacts.
@@ -325,7 +339,7 @@ func (t Target) setAddresses(cmd *cobra.Command) error {
 	if addresses == "" {
 		return nil
 	}
-	if _, loads := cmd.Annotations[loadsCluster]; loads || flags.Lookup(dryRunFlag) != nil {
+	if canHarm(cmd) {
 		name := cmp.Or(t.Profile, t.File)
 		if _, foreign := matchAddresses(strings.Split(addresses, ","), listed); foreign != "" {
 			name = "from the environment"
