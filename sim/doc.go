@@ -1,5 +1,5 @@
 // Package sim holds only this map of the simulator, which runs the production brokers on simulated disks, networks and
-// clocks. A package imports only those below it.
+// clocks. A package imports only those beside or below it.
 //
 //	sweep  shrink  mutation  regress        many runs: seeds, smaller plans, planted bugs, saved plans
 //	world                                   Run, the one function that runs a plan
@@ -9,8 +9,11 @@
 //	workload                                the clients of a plan
 //	cluster                                 hosts, links and an object store; Inject, Hooks and Report
 //	ledger  waiver                          what has happened to the logs; what the faults may have cost
-//	fault                                   plans, and the faults and triggers in them
-//	disk  netsim  resource  trace  actor    devices; the digest; coroutines and round trips
+//	netsim  resource  trace  actor          links and hosts with limits; the digest; coroutines and round trips
+//	fault  disk                             plans, and the faults and triggers in them; the simulated disk
+//
+// Below check, packages reference and coordinators compare each step of a broker with a model, and several checkers
+// share committed and dates.
 //
 // Packages storefuzz and conform test one component each: the store, and the simulated disk against real ones. Package
 // probe lists the probes, and packages footprint and pretty measure and print values for checkers.

@@ -230,7 +230,9 @@ func (in *injector) fireAtBroker(j *injection, id int) error {
 			return err
 		}
 		in.sim.Inject(fault.NewCrash(false, 0), at)
-		in.sim.Inject(&fault.Fault{Do: fault.DoWipe}, at)
+		if wiped := in.sim.Inject(&fault.Fault{Do: fault.DoWipe}, at); !wiped {
+			panic("highwatertest: the cluster has refused a wipe that CheckWipe had allowed")
+		}
 	case kindCorrupt:
 		f, err := in.sim.ChooseRecord(id, j.seed, func(topic string, partition int32) bool {
 			return !t.isReplica() || topic == t.name && int(partition) == t.number

@@ -109,3 +109,10 @@ func (r Room) Fits(im *metadata.Image, topics, partitions int) bool {
 	}
 	return topics <= r.Topics && partitions <= r.Partitions
 }
+
+// Operator is the Scenario that runs the lines of a plan that have fault.Op.Operator set.
+type Operator interface {
+	Scenario
+	// IsOperator only distinguishes it from other scenarios.
+	IsOperator()
+}

@@ -66,7 +66,7 @@ func Validate(p *fault.Plan) error {
 func Run(plan *fault.Plan, opt Options) *Result {
 	result := &Result{Seed: plan.Header.Seed, Verdict: VerdictOK}
 	err := Validate(plan)
-	if err == nil && plan.Header.Operator != nil && len(opt.Scenarios) == 0 {
+	if err == nil && plan.Header.Operator != nil && !slices.ContainsFunc(opt.Scenarios, isOperator) {
 		err = errors.New("the plan has an operator, whose commands world.Run does not have: run it with " +
 			"`highwater sim replay`, or pass operator.For(plan) in Options.Scenarios")
 	}
@@ -115,6 +115,11 @@ func Run(plan *fault.Plan, opt Options) *Result {
 		result.addSummary(s.Close())
 	}
 	return result
+}
+
+func isOperator(s scenario.Scenario) bool {
+	_, ok := s.(scenario.Operator)
+	return ok
 }
 
 // launch implements mirror.Launcher. The cluster has the scenarios that its header selects, and no planned clients.

@@ -91,6 +91,9 @@ func For(p *fault.Plan) []scenario.Scenario {
 	return []scenario.Scenario{o}
 }
 
+// IsOperator implements scenario.Operator.
+func (*Operator) IsOperator() {}
+
 // Attach attaches the checker of the commands.
 func (o *Operator) Attach(r *scenario.Run) cluster.Hooks {
 	o.source = &site{Cluster: r.Cluster}

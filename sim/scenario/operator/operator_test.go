@@ -6,7 +6,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -69,6 +71,14 @@ func TestPinned_RepeatsTheRun(t *testing.T) {
 		again := world.Run(first.Pinned, world.Options{NoCheckers: true, Scenarios: For(first.Pinned)})
 		if again.Digest != first.Digest || again.Faults != first.Faults {
 			t.Errorf("the pinned plan gave %s with stale faults %v, want %s", again.Line(), again.Stale, first.Line())
+		}
+	}
+}
+
+func TestRun_RejectsThePlanWithoutItsOperator(t *testing.T) {
+	for _, others := range [][]scenario.Scenario{nil, {scenario.Base{}}} {
+		if r := world.Run(planWith(t), world.Options{Scenarios: others}); r.Checker != property.InvalidPlan {
+			t.Errorf("with %d other scenarios: got %q, want %s", len(others), r.Checker, property.InvalidPlan)
 		}
 	}
 }

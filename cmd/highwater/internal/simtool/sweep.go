@@ -79,7 +79,7 @@ shards the same random range, add a key that they share, such as the CI run's ID
 	f.DurationVar(&s.shrinkFor, "shrink-for", time.Minute,
 		"time limit for shrinking the first failure of a group; the others get a tenth (0 turns shrinking off)")
 	f.BoolVar(&s.digests, "digests", false, "print the digest of every seed, to compare two sweeps")
-	f.BoolVar(&s.noCold, "no-cold", false, "fail if any probe is never reached, unless sim/probe exempts it")
+	f.BoolVar(&s.noCold, "no-cold", false, "fail if any probe is never reached, unless it is optional")
 	return cmd
 }
 
