@@ -115,6 +115,7 @@ func (d *mirrorDefinition) addFlags(cmd *cobra.Command, required ...string) {
 }
 
 func (d *mirrorDefinition) parse(given func(flag string) bool) error {
+	d.source = cli.NormalizeAddresses(d.source)
 	for _, address := range d.source {
 		if _, err := config.ParseAddress(address); err != nil {
 			return cli.Usagef("--source: %w", err)

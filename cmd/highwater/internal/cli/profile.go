@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -268,6 +269,12 @@ func AddProfileFlag(cmd *cobra.Command) *string {
 // applyTarget sets the flags of cmd. If the command line has made it leave the current profile out, it says why.
 func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error) {
 	flags, warnings := cmd.Flags(), cmd.ErrOrStderr()
+	if flags.Changed(bootstrapServerFlag) {
+		given := flags.Lookup(bootstrapServerFlag).Value.(pflag.SliceValue)
+		if err := given.Replace(NormalizeAddresses(given.GetSlice())); err != nil {
+			return "", err
+		}
+	}
 	value := flags.Lookup(configFlag).Value.(*configValue)
 	if flags.Changed("profile") && profile == "" || flags.Changed(configFlag) && value.file == "" {
 		return "", Usagef("--profile or --command-config is empty, perhaps because of an unset variable: " +

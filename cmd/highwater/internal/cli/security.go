@@ -52,6 +52,9 @@ const (
 	keyJAAS      = "sasl.jaas.config"
 	keyTokenFile = "sasl.oauthbearer.token.file"
 
+	keyTLSProtocol = "ssl.protocol"
+	keyTLSVersions = "ssl.enabled.protocols"
+
 	keyTokenEndpoint = "sasl.oauthbearer.token.endpoint.url"
 	keyClientID      = "sasl.oauthbearer.client.credentials.client.id"
 	keyClientSecret  = "sasl.oauthbearer.client.credentials.client.secret"
@@ -64,7 +67,7 @@ var clientKeys = []string{
 	KeyBootstrap, KeyRegistry,
 	keyProtocol, config.Truststore, config.Keystore, config.PrivateKey, "ssl.truststore.type", "ssl.keystore.type",
 	keyHostCheck, keyMechanism, keyUser, keyPassword, keyJAAS, keyTokenFile, keyTokenEndpoint, keyClientID,
-	keyClientSecret, keyScope, keyRegistryUser,
+	keyClientSecret, keyScope, keyRegistryUser, keyTLSProtocol, keyTLSVersions,
 }
 
 // librdkafkaKeys maps librdkafka's names to Kafka's.
@@ -75,8 +78,7 @@ var librdkafkaKeys = map[string]string{
 }
 
 var (
-	securityKey = regexp.MustCompile(`^(security|ssl|sasl)\.`)
-	jaasOption  = regexp.MustCompile(`\b(username|password)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s;]+))`)
+	jaasOption  = regexp.MustCompile(`\b(\w+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s;]+))`)
 	jaasEscapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
 )
 
@@ -156,22 +158,19 @@ func (p Settings) Read(file string) error {
 	for _, s := range settings {
 		if key := cmp.Or(librdkafkaKeys[s.Key], s.Key); slices.Contains(clientKeys, key) {
 			p[key] = s.Value
-		} else {
-			key, _, _ = strings.Cut(key, " ")
-			if strings.HasPrefix(key, "ssl.") && strings.HasSuffix(key, ".password") {
-				return fmt.Errorf("%s: unsupported key %q: only unencrypted PEM files are read, so remove it and %s",
-					s.Where, key, certs.ConversionAdvice)
-			}
-			if securityKey.MatchString(key) {
-				return fmt.Errorf("%s: unsupported key %q%s", s.Where, key, config.DidYouMean(key, clientKeys))
-			}
+		} else if err := checkOtherKey(key, s.Value); err != nil {
+			return fmt.Errorf("%s: %w", s.Where, err)
 		}
 	}
 	return err
 }
 
 func (p Settings) tlsConfig() (*tls.Config, error) {
-	c := &tls.Config{}
+	lowest, highest, err := p.tlsVersions()
+	if err != nil {
+		return nil, err
+	}
+	c := &tls.Config{MinVersion: lowest, MaxVersion: highest}
 	if path := p[config.Truststore]; path != "" {
 		text, err := os.ReadFile(path)
 		if err != nil {
@@ -227,10 +226,11 @@ func (p Settings) tokenSource() (func() (string, error), error) {
 			return nil, fmt.Errorf("%s: %w", keyTokenFile, err)
 		}
 		return next, nil
-	case p[keyClientID] == "" || p[keyClientSecret] == "":
+	case p.effective(keyClientID) == "" || p.effective(keyClientSecret) == "":
 		return nil, fmt.Errorf("%s needs %s and %s", keyTokenEndpoint, keyClientID, keyClientSecret)
 	}
-	return sasl.TokenSource(p[keyTokenEndpoint], p[keyClientID], p[keyClientSecret], p[keyScope])
+	return sasl.TokenSource(p[keyTokenEndpoint], p.effective(keyClientID), p.effective(keyClientSecret),
+		p.effective(keyScope))
 }
 
 // explain adds a remedy to the error of a first request, if the security settings may have caused it.
@@ -246,6 +246,8 @@ func (s security) explain(err error) error {
 		return fmt.Errorf("%w\nCheck the credentials and %s in %s", err, keyMechanism, where)
 	case untrusted:
 		return fmt.Errorf("%w\nCheck %s in %s", err, config.Truststore, where)
+	case strings.Contains(text, "tls: protocol version not supported"):
+		return fmt.Errorf("%w\nCheck %s and %s in %s", err, keyTLSVersions, keyTLSProtocol, where)
 	case strings.Contains(text, "remote error: tls: "): // crypto/tls has no type for an alert
 		return fmt.Errorf("%w\nCheck %s in %s, and that the address is not the inter-broker listener",
 			err, config.Keystore, where)

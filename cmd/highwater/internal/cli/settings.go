@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,9 +24,28 @@ func settingsError(file string, err error) error {
 	return Usagef("client configuration: %w\nCorrect %s, or choose another file or profile", err, file)
 }
 
-// BootstrapServers returns the addresses in bootstrap.servers.
+// BootstrapServers returns the addresses in bootstrap.servers, as NormalizeAddresses does.
 func (p Settings) BootstrapServers() []string {
-	return strings.FieldsFunc(p[KeyBootstrap], func(r rune) bool { return r == ',' || r == ' ' })
+	return NormalizeAddresses(strings.Fields(strings.ReplaceAll(p[KeyBootstrap], ",", " ")))
+}
+
+// NormalizeAddresses rewrites the bootstrap addresses that Kafka's Java client accepts as HOST:PORT. Like that client,
+// it ignores a prefix such as SASL_SSL://, which does not select the protocol. It leaves validation to the caller.
+func NormalizeAddresses(addresses []string) []string {
+	addresses = slices.Clone(addresses)
+	for i, address := range addresses {
+		address = strings.TrimSpace(address)
+		if _, rest, named := strings.Cut(address, "://"); named {
+			address = rest
+		}
+		if colon := strings.LastIndexByte(address, ':'); colon == 0 {
+			address = "localhost" + address
+		} else if colon > 0 && net.ParseIP(address[:colon]) != nil { // An IPv6 address may lack its brackets.
+			address = net.JoinHostPort(address[:colon], address[colon+1:])
+		}
+		addresses[i] = address
+	}
+	return addresses
 }
 
 func (p Settings) checkAddresses() error {
@@ -70,22 +90,24 @@ func (p Settings) User() string {
 
 // login returns the user and the password for SCRAM and PLAIN.
 func (p Settings) login() (user, password string) {
-	options := map[string]string{}
-	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
-		options[m[1]] = cmp.Or(options[m[1]], jaasEscapes.Replace(m[2]), m[3], m[4])
-	}
-	return cmp.Or(p[keyUser], options["username"]), cmp.Or(p[keyPassword], options["password"])
+	return p.effective(keyUser), p.effective(keyPassword)
+}
+
+// jaasNames maps a key to the option of sasl.jaas.config that stands in for it.
+var jaasNames = map[string]string{
+	keyUser: "username", keyPassword: "password", keyClientID: "clientId", keyClientSecret: "clientSecret",
+	keyScope: "scope",
 }
 
 // effective returns the value of a key. A login counts in either of its forms.
 func (p Settings) effective(key string) string {
-	switch user, password := p.login(); key {
-	case keyUser:
-		return user
-	case keyPassword:
-		return password
+	value := p[key]
+	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
+		if m[1] == jaasNames[key] {
+			value = cmp.Or(value, jaasEscapes.Replace(m[2]), m[3], m[4])
+		}
 	}
-	return p[key]
+	return value
 }
 
 func (p Settings) mechanismName() string {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"strings"
@@ -38,7 +39,7 @@ func (p Settings) Java() (string, error) {
 			b.WriteString(escapeForJava(FormatProperty(key, value)))
 		}
 	}
-	add(KeyBootstrap, p[KeyBootstrap])
+	add(KeyBootstrap, strings.Join(p.BootstrapServers(), ","))
 	add(KeyRegistry, p[KeyRegistry])
 	add(keyProtocol, p.protocolName())
 	if p.protocol().TLS() {
@@ -52,6 +53,8 @@ func (p Settings) Java() (string, error) {
 				add(key, p[key])
 			}
 		}
+		add(keyTLSProtocol, p[keyTLSProtocol])
+		add(keyTLSVersions, p[keyTLSVersions])
 		if p.skipsHostCheck() {
 			b.WriteString(FormatProperty(keyHostCheck, ""))
 		}
@@ -75,7 +78,7 @@ func (p Settings) Java() (string, error) {
 		add(keyJAAS, modules+"oauthbearer.OAuthBearerLoginModule required;")
 		add("sasl.login.callback.handler.class", modules+"oauthbearer.OAuthBearerLoginCallbackHandler")
 		for _, key := range []string{keyTokenEndpoint, keyClientID, keyClientSecret, keyScope} {
-			add(key, p[key])
+			add(key, p.effective(key))
 		}
 		Linef(&b, "# Start Java with -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=%s", p[keyTokenEndpoint])
 	default:
@@ -106,7 +109,7 @@ func (p Settings) Librdkafka() (string, error) {
 			b.WriteString(key + "=" + value + "\n")
 		}
 	}
-	add(KeyBootstrap, p[KeyBootstrap])
+	add(KeyBootstrap, strings.Join(p.BootstrapServers(), ","))
 	add(keyProtocol, p.protocolName())
 	if p.protocol().TLS() {
 		add("ssl.ca.location", p[config.Truststore])
@@ -114,6 +117,9 @@ func (p Settings) Librdkafka() (string, error) {
 		add("ssl.key.location", cmp.Or(p[config.PrivateKey], p[config.Keystore]))
 		if p.skipsHostCheck() {
 			add(keyHostCheck, "none")
+		}
+		if p[keyTLSProtocol] != "" || p[keyTLSVersions] != "" {
+			b.WriteString("# The versions of TLS are left out, because librdkafka has no setting for them.\n")
 		}
 	}
 	if !p.protocol().SASL() {
@@ -135,9 +141,9 @@ func (p Settings) Librdkafka() (string, error) {
 	}
 	add("sasl.oauthbearer.method", "oidc")
 	add(keyTokenEndpoint, p[keyTokenEndpoint])
-	add("sasl.oauthbearer.client.id", p[keyClientID])
-	add("sasl.oauthbearer.client.secret", p[keyClientSecret])
-	add(keyScope, p[keyScope])
+	add("sasl.oauthbearer.client.id", p.effective(keyClientID))
+	add("sasl.oauthbearer.client.secret", p.effective(keyClientSecret))
+	add(keyScope, p.effective(keyScope))
 	return b.String(), nil
 }
 
@@ -157,6 +163,12 @@ func (p Settings) FranzGo() (string, error) {
 		}
 		standard = append(standard, "crypto/tls")
 		line("config := &tls.Config{}")
+		switch lowest, highest, _ := p.tlsVersions(); { // Check has parsed them.
+		case lowest == tls.VersionTLS13:
+			line("config.MinVersion = tls.VersionTLS13")
+		case highest == tls.VersionTLS12:
+			line("config.MaxVersion = tls.VersionTLS12")
+		}
 		if path := p[config.Truststore]; path != "" {
 			standard = append(standard, "crypto/x509", "os")
 			line("authorities, err := os.ReadFile(%q)", path)

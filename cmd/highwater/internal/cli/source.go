@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"strings"
@@ -46,6 +47,10 @@ func (p Settings) addSourceTLS(configs map[string]*string) error {
 	if err != nil {
 		return err
 	}
+	if c.MinVersion > tls.VersionTLS12 {
+		return fmt.Errorf("%s: a mirror uses the newest version that the source offers, and cannot refuse TLSv1.2: "+
+			"remove the key, and require TLSv1.3 on the source's listener", keyTLSVersions)
+	}
 	if c.InsecureSkipVerify {
 		configs[metadata.MirrorHostnameCheck] = new("none")
 	}
@@ -81,9 +86,10 @@ func (p Settings) addSourceSASL(configs map[string]*string) error {
 		return nil
 	}
 	if p[keyTokenEndpoint] != "" {
-		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = new(p[keyClientID]), new(p[keyClientSecret])
+		configs[metadata.MirrorUser] = new(p.effective(keyClientID))
+		configs[metadata.MirrorPassword] = new(p.effective(keyClientSecret))
 		configs[metadata.MirrorTokenEndpoint] = new(p[keyTokenEndpoint])
-		configs[metadata.MirrorScope] = new(p[keyScope])
+		configs[metadata.MirrorScope] = new(p.effective(keyScope))
 		return nil
 	}
 	token, err := sasl.ReadSecretFile(p[keyTokenFile])
