@@ -66,26 +66,40 @@ func (c *connection) loginStep(ctx context.Context) (response []byte, err error)
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case <-c.server.Ready(): // earlier, a valid user could be rejected, and clients do not retry that
-	case <-ctx.Done():
-		return nil, errors.New("cannot authenticate clients: the broker is starting or stopping")
-	}
 	c.noteClientNames(frame)
-	image := c.worker.image.Load()
 	if !c.session.Admits(frame) {
+		image, err := c.awaitImage(ctx)
+		if err != nil {
+			return nil, err
+		}
 		return c.session.Step(ctx, image, frame)
 	}
+	// As on other listeners, ApiVersions does not wait, so that a client can tell a starting broker from a hung one.
 	a := c.apis.Get().(*api.API)
 	defer c.apis.Put(a)
 	out := a.Decode(event.RequestID{Conn: c.id}, frame)
 	if expected, ok := out.Body.(*event.CheckIdentity); ok {
+		image, err := c.awaitImage(ctx)
+		if err != nil {
+			return nil, err
+		}
 		out.Response, _ = a.Encode(out.Pending, expected.Reply(image.ClusterID(), event.NodeID(c.server.config.NodeID)))
 	}
 	if out.Response == nil {
 		return nil, fmt.Errorf("request rejected: %s", out.Reason)
 	}
 	return bytes.Join(out.Response, nil), nil
+}
+
+// awaitImage returns the metadata once the broker is ready. Earlier, a valid user could be rejected, and clients do not
+// retry that.
+func (c *connection) awaitImage(ctx context.Context) (*metadata.Image, error) {
+	select {
+	case <-c.server.Ready():
+		return c.worker.image.Load(), nil
+	case <-ctx.Done():
+		return nil, errors.New("cannot authenticate clients: the broker is starting or stopping")
+	}
 }
 
 // reauthenticate passes a request that the session does not admit to the session, and queues the response.

@@ -79,22 +79,33 @@ func listKinds(match func(*finding.Kind) bool) string {
 	return lines.String()
 }
 
-// run repeats check until it passes or --wait has elapsed, and prints the last result.
+// run repeats check until it passes or --wait has elapsed, and prints the last result. A check that the end of --wait
+// cuts short does not replace an earlier result, unless it has found that the broker is not ready.
 func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.Client, io.Writer) error) error {
 	const pause = 500 * time.Millisecond
 	var report bytes.Buffer
-	deadline, announced := time.Now().Add(s.wait), false
+	var last error
+	deadline, timeout := time.Now().Add(s.wait), s.Timeout
 	err := admin.Retry(cmd.Context(), admin.Every(pause), func() (bool, error) {
-		report.Reset()
-		err := s.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error { return check(ctx, cl, &report) })
+		if s.wait > 0 {
+			s.Timeout = min(timeout, max(time.Until(deadline).Round(pause), pause))
+		}
+		var next bytes.Buffer
+		began := time.Now()
+		err := s.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error { return check(ctx, cl, &next) })
+		cutShort := err != nil && s.Timeout < timeout && time.Since(began) >= s.Timeout
+		if cutShort && last != nil && !errors.Is(err, cli.ErrNotReady) {
+			return false, last
+		}
+		report = next
 		coded, _ := errors.AsType[*cli.CodedError](err)
 		if err == nil || time.Until(deadline) < pause || coded != nil && coded.Code == cli.ExitUsage {
 			return false, err
 		}
-		if !announced {
+		if last == nil {
 			cli.Linef(cmd.ErrOrStderr(), "waiting up to %s: %s", s.wait, admin.ErrorText(err))
-			announced = true
 		}
+		last = err
 		return true, err
 	})
 	if err != nil && cmd.Context().Err() != nil {

@@ -2,14 +2,17 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/highwater-log/highwater/server/admin"
@@ -69,16 +72,44 @@ func (d *Dialer) ping(address string) error {
 	ctx, cancel := context.WithTimeout(d.ctx, d.timeout)
 	defer cancel()
 	const longest = 15 * time.Minute // the most that franz-go accepts; ctx is the real limit
-	cl, err := d.clientFor(ctx, address, kgo.RequestTimeoutOverhead(longest))
+	var last lastResponse
+	cl, err := d.clientFor(ctx, address, kgo.RequestTimeoutOverhead(longest), kgo.WithHooks(&last))
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	return ContextError(ctx, cl.Ping(ctx))
+	err = ContextError(ctx, cl.Ping(ctx))
+	if at := last.versionsAt.Load(); err != nil && !errors.Is(err, context.Canceled) && at != nil &&
+		time.Since(*at) >= probeWait {
+		return WithCode(ExitTimeout, "the broker at %s is %w: it responds, but has served no request within %s\n"+
+			"Its log and its /readyz say what it is waiting for. The first start of a cluster needs every voter",
+			address, ErrNotReady, time.Since(*at).Round(time.Second))
+	}
+	return err
+}
+
+// ErrNotReady means that a broker has responded to ApiVersions and then held the next request, as it does while it
+// starts. A broker that rejects the client's security settings does so at once.
+var ErrNotReady = errors.New("running but not ready")
+
+// lastResponse is a hook that records how far a broker has let a client get.
+type lastResponse struct {
+	versionsAt atomic.Pointer[time.Time] // nil unless the last response was to ApiVersions
+}
+
+// OnBrokerRead implements kgo.HookBrokerRead.
+func (r *lastResponse) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	switch {
+	case err != nil:
+	case kmsg.Key(key) == kmsg.ApiVersions:
+		r.versionsAt.Store(new(time.Now()))
+	default:
+		r.versionsAt.Store(nil)
+	}
 }
 
 // firstResponder probes all addresses at once and returns the index of the first to respond. If none does, it returns
-// the last failure.
+// the failure of a broker that is not ready, or else the last failure.
 func (d *Dialer) firstResponder(addresses []string) (index int, err error) {
 	finished := make(chan int, len(addresses))
 	for i, address := range addresses {
@@ -89,8 +120,12 @@ func (d *Dialer) firstResponder(addresses []string) (index int, err error) {
 	}
 	for range addresses {
 		index = <-finished
-		if err = d.probe(addresses[index]).err; err == nil {
-			break
+		failure := d.probe(addresses[index]).err
+		if failure == nil {
+			return index, nil
+		}
+		if !errors.Is(err, ErrNotReady) {
+			err = failure
 		}
 	}
 	return index, err
