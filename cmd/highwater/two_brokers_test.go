@@ -89,6 +89,22 @@ func TestChanges_WithoutAQuorumNameTheCauseAndTheRemedy(t *testing.T) {
 	running.Wait()
 }
 
+func TestReassign_NamesTheBrokerThatIsNotInSync(t *testing.T) {
+	testsize.Require(t, testsize.CI, "waits for timeouts")
+	t.Setenv("HIGHWATER_BROKER_SESSION_TIMEOUT_MS", "60000") // Nothing can be moved to a fenced broker.
+	brokers := startTwoBrokers(t)
+	b := " -b " + brokers[0].Address
+	expectCommand(t, 0, "", "topic create t --replication-factor 2"+b)
+	expectCommand(t, 0, "", "cluster reassign t=1 --wait 1m"+b)
+	expectCommand(t, 0, "", "cluster remove-voter 2"+b)
+	if err := syscall.Kill(brokers[1].PID(), syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	const want = "broker(s) [2] are not in sync"
+	expectCommand(t, cli.ExitTimeout, want, "cluster reassign t=1,2 --wait 5s"+b)
+	expectCommand(t, 0, want, "cluster reassign --list"+b)
+}
+
 // `bench --verify` reads with the raw client, from the leaders that it has found before it wrote.
 func TestBench_ReadsBackFromLeadersThatHaveMoved(t *testing.T) {
 	testsize.Require(t, testsize.CI, "starts a cluster")

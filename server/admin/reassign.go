@@ -137,13 +137,43 @@ func PlanCancel(ctx context.Context, cl Client, list []Selector) ([]Assignment, 
 	return targets, nil
 }
 
-// CountPending returns how many of the partitions in targets are still being reassigned.
-func CountPending(ctx context.Context, cl Client, targets []Assignment) (n int, err error) {
+// ListPending returns the reassignments that are still in progress for the partitions in targets.
+func ListPending(ctx context.Context, cl Client, targets []Assignment) ([]Reassignment, error) {
 	moving, err := ListReassignments(ctx, cl)
+	return slices.DeleteFunc(moving, func(r Reassignment) bool {
+		return !slices.ContainsFunc(targets, func(a Assignment) bool { return a.String() == r.String() })
+	}), err
+}
+
+// ListLagging returns, in order, the brokers that are outside the ISR of a partition that a reassignment in moving
+// leaves on them. It omits the topics that the caller may not describe.
+func ListLagging(ctx context.Context, cl Client, moving []Reassignment) (brokers []int32, err error) {
+	byPartition, topics := map[Selector]Reassignment{}, map[string]bool{}
+	req := kmsg.NewPtrMetadataRequest()
 	for _, r := range moving {
-		if slices.ContainsFunc(targets, func(a Assignment) bool { return a.String() == r.String() }) {
-			n++
+		if !topics[r.Topic] {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(r.Topic)})
+		}
+		topics[r.Topic] = true
+		byPartition[Selector{r.Topic, r.Partition}] = r
+	}
+	if len(moving) == 0 {
+		return nil, nil
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, fmt.Errorf("describe the partitions that are being reassigned: %w", err)
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			r := byPartition[Selector{*t.Topic, p.Partition}]
+			for _, n := range r.Replicas {
+				if !slices.Contains(r.Removing, n) && !slices.Contains(p.ISR, n) {
+					brokers = append(brokers, n)
+				}
+			}
 		}
 	}
-	return n, err
+	slices.Sort(brokers)
+	return slices.Compact(brokers), nil
 }

@@ -3,6 +3,7 @@ package admincmd
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -113,7 +114,11 @@ func (r *reassigner) run(cmd *cobra.Command, args []string) error {
 			if err != nil {
 				return err
 			}
-			return r.out.Print(cmd.OutOrStdout(), list, func(w io.Writer) { printReassignments(w, list) })
+			lagging, err := admin.ListLagging(ctx, cl, list)
+			if err != nil {
+				return err
+			}
+			return r.out.Print(cmd.OutOrStdout(), list, func(w io.Writer) { printReassignments(w, list, lagging) })
 		})
 	case r.cancel:
 		return r.runCancel(cmd, args)
@@ -212,10 +217,15 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Conte
 	defer cancel()
 	p, left := cli.NewProgress(cmd.ErrOrStderr(), uint64(len(r.submitted))), len(r.submitted)
 	defer p.Clear()
+	cause := ""
 	for {
-		pending := 0
+		var pending []admin.Reassignment
+		var lagging []int32
 		err := r.Do(ctx, func(ctx context.Context, cl *kgo.Client) (err error) {
-			pending, err = admin.CountPending(ctx, cl, r.submitted)
+			pending, err = admin.ListPending(ctx, cl, r.submitted)
+			if err == nil {
+				lagging, err = admin.ListLagging(ctx, cl, pending)
+			}
 			return err
 		})
 		switch {
@@ -223,14 +233,18 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Conte
 			return cmd.Context().Err()
 		case ctx.Err() != nil:
 			return cli.WithCode(cli.ExitTimeout,
-				"%d reassignment(s) still in progress after %s; they continue in the background", left, r.wait)
+				"%d reassignment(s) still in progress after %s; they continue in the background%s", left, r.wait, cause)
 		case err != nil:
 			return err
 		}
-		for ; left > pending; left-- {
+		cause = ""
+		if len(lagging) > 0 {
+			cause = "\n" + describeLagging(lagging)
+		}
+		for ; left > len(pending); left-- {
 			p.Step()
 		}
-		if pending == 0 {
+		if len(pending) == 0 {
 			return r.Do(cmd.Context(), goal)
 		}
 		select {
@@ -240,7 +254,12 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Conte
 	}
 }
 
-func printReassignments(w io.Writer, list []admin.Reassignment) {
+func describeLagging(brokers []int32) string {
+	return fmt.Sprintf("The replicas on broker(s) %v are not in sync yet. "+
+		"Check that those brokers run with: highwater cluster status", brokers)
+}
+
+func printReassignments(w io.Writer, list []admin.Reassignment, lagging []int32) {
 	if len(list) == 0 {
 		cli.Linef(w, "no reassignments in progress")
 		return
@@ -251,4 +270,7 @@ func printReassignments(w io.Writer, list []admin.Reassignment) {
 			row(list[i].String(), list[i].Replicas, list[i].Adding, list[i].Removing)
 		}
 	})
+	if len(lagging) > 0 {
+		cli.Linef(w, "%s", describeLagging(lagging))
+	}
 }
