@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // hungBroker returns an address that, like a stopped process, accepts connections and never responds.
@@ -70,6 +71,32 @@ func TestProduce_TimesOutWithoutAcknowledgement(t *testing.T) {
 	_ = syscall.Kill(s.PID(), syscall.SIGCONT)
 	if code != cli.ExitTimeout || !strings.Contains(stderr, "no acknowledgement within 2s") {
 		t.Errorf("exit %d, %q", code, stderr)
+	}
+}
+
+// stopOnWrite suspends a process at each write.
+type stopOnWrite int
+
+func (pid stopOnWrite) Write(p []byte) (int, error) {
+	return len(p), syscall.Kill(int(pid), syscall.SIGSTOP)
+}
+
+// To a consumer, a broker that hangs after the first fetch looks like one that gives its link to the producers.
+func TestConsume_TimeoutMentionsOverload(t *testing.T) {
+	testsize.Require(t, testsize.CI, "waits for timeouts")
+	t.Parallel()
+	s := startServer(t)
+	records := strings.NewReader(strings.Repeat(strings.Repeat("x", 100_000)+"\n", 80))
+	if code, stderr := runWithInput(t.Context(), records, "produce t -z none -b "+s.Address); code != cli.ExitOK {
+		t.Fatalf("produce: exit %d, %q", code, stderr)
+	}
+	root := newRoot()
+	root.SetArgs([]string{"consume", "t", "--timeout", "2s", "-b", s.Address})
+	root.SetOut(stopOnWrite(s.PID()))
+	err := root.ExecuteContext(t.Context())
+	_ = syscall.Kill(s.PID(), syscall.SIGCONT)
+	if err == nil || !strings.Contains(err.Error(), "serves older records last: raise --timeout") {
+		t.Errorf("got %v, want a timeout that mentions the order of traffic and its remedy", err)
 	}
 }
 

@@ -280,7 +280,9 @@ func (c *consumer) read(ctx context.Context, cl *kgo.Client, out *bufio.Writer) 
 		}
 		if errors.Is(fetches.Err0(), context.DeadlineExceeded) {
 			return cli.WithCode(cli.ExitTimeout,
-				"timed out after %s before reaching the end of the topic: %d record(s) printed", c.Timeout, c.printed)
+				"timed out after %s before reaching the end of the topic: %d record(s) printed\n"+
+					"If the cluster is healthy, it may be overloaded with writes, and then serves older records last: "+
+					"raise --timeout", c.Timeout, c.printed)
 		}
 		for _, failed := range fetches.Errors() {
 			return c.ExplainTopic(fmt.Errorf("partition %d: %w", failed.Partition, failed.Err), c.topic)
