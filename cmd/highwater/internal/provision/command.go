@@ -341,10 +341,10 @@ func (o *options) print(w io.Writer, r *report) {
 	if o.renew {
 		cli.Linef(w, "Copy %s and %s to each host. The brokers need no restart. For example:", keystoreFile,
 			TruststoreFile)
-		cli.Linef(w, "  rsync -a --chown=highwater:highwater %s*.pem %s", source, target)
+		cli.Linef(w, "  rsync -ac --chown=highwater:highwater %s*.pem %s", source, target)
 	} else {
 		cli.Linef(w, "Copy each directory to its host, and start the broker there. For example:")
-		cli.Linef(w, "  rsync -a --chown=highwater:highwater %s %s", source, target)
+		cli.Linef(w, "  rsync -ac --chown=highwater:highwater %s %s", source, target)
 		if len(o.logDirs) > 0 {
 			cli.Linef(w, "  ssh root@%s install -d -o highwater %s", first.Host, strings.Join(o.logDirs, " "))
 		}
