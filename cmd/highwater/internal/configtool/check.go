@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -31,12 +32,15 @@ are only read, so a broker may be running. A port that another process uses, or 
 broker cannot write to, is therefore not detected. An address that this host lacks is a warning, and
 so is an inter-broker certificate that does not match the advertised host or the truststore.
 
+If FILE is in hosts/HOST, where 'cluster init' writes it, the files beside it stand in for those of
+the same name that the broker will read on its host.
+
 The exit code is 0 if the configuration is valid, 10 if it is not, and 2 if FILE cannot be read.`,
 		Example: `  highwater config check server.properties
   highwater config check server.properties --strict --output json`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := check(cmd.Context(), args[0])
+			r, err := check(cmd.Context(), args[0], cmd.ErrOrStderr())
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
@@ -54,7 +58,7 @@ The exit code is 0 if the configuration is valid, 10 if it is not, and 2 if FILE
 	return cmd
 }
 
-func check(ctx context.Context, file string) (*report, error) {
+func check(ctx context.Context, file string, notes io.Writer) (*report, error) {
 	c, err := config.Load(file, os.Environ(), nil)
 	problems, invalid := errors.AsType[config.Problems](err)
 	if err != nil && !invalid {
@@ -62,6 +66,7 @@ func check(ctx context.Context, file string) (*report, error) {
 	}
 	r := &report{append([]config.Problem{}, problems...), append([]config.Problem{}, c.Warnings...)}
 	if c.TopologyValid {
+		useFilesBeside(file, &c, notes)
 		for _, err := range node.CheckConfig(&c) {
 			r.Errors = append(r.Errors, config.Problem{Message: err.Error()})
 		}
@@ -76,6 +81,32 @@ func check(ctx context.Context, file string) (*report, error) {
 		r.Warnings = append(r.Warnings, config.Problem{Where: name, Message: "no effect: the variable is unknown"})
 	}
 	return r, nil
+}
+
+// useFilesBeside makes c name the files that will be copied to a host together with file, if that is in a host's
+// directory from `cluster init`. Anywhere else, a file of the same name must not hide a wrong path.
+func useFilesBeside(file string, c *config.Config, notes io.Writer) {
+	dir, err := filepath.Abs(filepath.Dir(file))
+	if err != nil || filepath.Base(filepath.Dir(dir)) != "hosts" {
+		return
+	}
+	paths := []*string{&c.BootstrapPasswordFile}
+	for _, l := range c.AllListeners() {
+		s := c.SecurityOf(l.Name)
+		paths = append(paths, &s.Keystore, &s.PrivateKey, &s.Truststore)
+	}
+	noted := map[string]bool{}
+	for _, path := range paths {
+		beside := filepath.Join(dir, filepath.Base(*path))
+		if _, err := os.Stat(beside); err != nil || *path == "" || *path == beside {
+			continue
+		}
+		if !noted[*path] {
+			cli.Linef(notes, "checking %s in place of %s", beside, *path)
+		}
+		noted[*path] = true
+		*path = beside
+	}
 }
 
 func (r *report) print(w io.Writer) {
