@@ -1,9 +1,19 @@
 package main
 
 import (
+	"bytes"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 )
@@ -44,4 +54,111 @@ func TestConfigCheck_ReadsTheFilesThatClusterInitWrote(t *testing.T) {
 	editProperties(t, "b2", "/absent/ac.pem", "/absent/ca.pem")
 	writeOrFail(t, hostDirs+"b2/broker.pem", readOrFail(t, hostDirs+"b3/broker.pem"))
 	expectCommand(t, cli.ExitFinding, "belongs to broker 3, not 2", check)
+}
+
+// Strimzi issues each certificate for its broker's advertised hosts since its pull request 5460, and
+// `cockroach cert create-node` takes the name of a load balancer (cockroachdb/docs, issue 6090).
+func TestClusterInit_IssuesForTheConfiguredNames(t *testing.T) {
+	enterHome(t)
+	expectNames := func(host, want string) {
+		t.Helper()
+		leaf := verifiedKeystore(t, host).Leaf
+		if got := fmt.Sprint(leaf.DNSNames, leaf.IPAddresses); got != want {
+			t.Errorf("%s: got a certificate for %s, want %s", host, got, want)
+		}
+	}
+	expectCommand(t, 0, "", "cluster init b1 b2 b3")
+	editProperties(t, "b1", "SASL_SSL://b1:", "SASL_SSL://Public1.example.com:")
+	editProperties(t, "b2", "CONTROLLER://b2:", "CONTROLLER://10.0.0.2:")
+	editProperties(t, "b2", "127.0.0.1:9644", "https://console.example.com:9644")
+	writeOrFail(t, "highwater-cluster/admin/extra-names", []byte("kafka.example.com:9092\n"))
+	expectCommand(t, cli.ExitUsage, "without a port", "cluster init --renew")
+	writeOrFail(t, "highwater-cluster/admin/extra-names", []byte("kafka.example.com\n"))
+	expectCommand(t, 0, "", "cluster init --renew")
+	expectCommand(t, 0, "", "cluster init --add b4")
+	expectNames("b1", "[b1 public1.example.com kafka.example.com] []")
+	expectNames("b2", "[b2 console.example.com kafka.example.com] [10.0.0.2]")
+	expectNames("b4", "[b4 kafka.example.com] []")
+
+	editProperties(t, "b1", "Public1", "public2")
+	expectCommand(t, 0, "b1 is no longer valid for public1.example.com:", "cluster init --renew")
+	expectNames("b1", "[b1 public2.example.com kafka.example.com] []")
+}
+
+// testAuthority is an authority whose files are NAME.pem, with its issuers, and NAME.key.
+type testAuthority struct {
+	cert       *x509.Certificate
+	key        crypto.Signer
+	own, chain []byte // PEM
+	flags      string
+}
+
+// writeAuthority completes template. A nil parent makes it a root, and a nil key stands for one on the curve P-256.
+func writeAuthority(
+	t *testing.T, name string, template x509.Certificate, key crypto.Signer, parent *testAuthority,
+) *testAuthority {
+	t.Helper()
+	if key == nil {
+		key, _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	}
+	template.Subject.CommonName = name
+	template.IsCA, template.BasicConstraintsValid = true, true
+	if template.NotAfter.IsZero() {
+		template.NotAfter = time.Now().AddDate(3, 0, 0)
+	}
+	if parent == nil {
+		parent = &testAuthority{cert: &template, key: key}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, &template, parent.cert, key.Public(), parent.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := &testAuthority{key: key, flags: fmt.Sprintf(" --ca-cert %s.pem --ca-key %[1]s.key", name)}
+	a.cert, _ = x509.ParseCertificate(der)
+	a.own = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	a.chain = slices.Concat(a.own, parent.chain)
+	private, _ := x509.MarshalPKCS8PrivateKey(key)
+	writeOrFail(t, name+".pem", a.chain)
+	writeOrFail(t, name+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+	return a
+}
+
+// The case is that of strimzi-kafka-operator, issue 5466: a successor with a new key below the same root.
+func TestClusterInit_ChangesToAnAuthorityThatEveryHostTrusts(t *testing.T) {
+	enterHome(t)
+	root := writeAuthority(t, "root", x509.Certificate{}, nil, nil)
+	first := writeAuthority(t, "first", x509.Certificate{}, nil, root)
+	next := writeAuthority(t, "next", x509.Certificate{}, nil, root)
+	expectCommand(t, 0, "", "cluster init b1 b2 b3"+first.flags)
+	old := verifiedKeystore(t, "b1").Leaf
+	for _, host := range []string{"b3", "b1", "b2"} {
+		expectCommand(t, cli.ExitError, host+"/ca.pem", "cluster init --renew"+next.flags)
+		expectCommand(t, cli.ExitError, "Replace the authority", "cluster init --add b4"+next.flags)
+		writeOrFail(t, hostDirs+host+"/ca.pem", slices.Concat(first.own, next.own))
+	}
+	if !verifiedKeystore(t, "b1").Leaf.Equal(old) {
+		t.Error("a refused renewal has changed a certificate")
+	}
+	expectCommand(t, 0, "the authority changes", "cluster init --add b4"+next.flags)
+	expectCommand(t, 0, "the authority changes", "cluster init --renew"+next.flags)
+	if bytes.Equal(verifiedKeystore(t, "b1").Leaf.RawSubjectPublicKeyInfo, old.RawSubjectPublicKeyInfo) {
+		t.Error("b1 has its old key, want a new one from a new authority")
+	}
+	for _, host := range []string{"b1", "b2", "b3", "b4"} {
+		if err := verifiedKeystore(t, host).Leaf.CheckSignatureFrom(next.cert); err != nil {
+			t.Errorf("%s: got %v, want a certificate from the new authority", host, err)
+		}
+		if got := readOrFail(t, hostDirs+host+"/ca.pem"); !bytes.Equal(got, slices.Concat(next.own, first.own)) {
+			t.Errorf("%s: got the truststore\n%s\nwant both authorities, and not their root", host, got)
+		}
+		writeOrFail(t, hostDirs+host+"/ca.pem", next.own)
+	}
+	expectCommand(t, cli.ExitError, "do not trust it", "cluster init --renew"+first.flags)
+
+	// Clients would reject an authority below another root, even if all hosts trust it.
+	foreign := writeAuthority(t, "foreign", x509.Certificate{}, nil, nil)
+	for _, host := range []string{"b1", "b2", "b3", "b4"} {
+		writeOrFail(t, hostDirs+host+"/ca.pem", slices.Concat(next.own, foreign.own))
+	}
+	expectCommand(t, cli.ExitError, "admin/ca.pem", "cluster init --renew"+foreign.flags)
 }

@@ -133,13 +133,7 @@ func (a *Authority) IssueFor(commonName string, node event.NodeID, hosts []strin
 		}
 		template.URIs = []*url.URL{uri}
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
-		for _, host := range hosts {
-			if ip := net.ParseIP(host); ip != nil {
-				template.IPAddresses = append(template.IPAddresses, ip)
-			} else {
-				template.DNSNames = append(template.DNSNames, host)
-			}
-		}
+		setHosts(template, hosts)
 	}
 	key, err := newKey()
 	if err != nil {
@@ -148,21 +142,49 @@ func (a *Authority) IssueFor(commonName string, node event.NodeID, hosts []strin
 	return a.sign(template, key, expires)
 }
 
-// Renew returns keystore with the same key and names, and a new certificate. It fails unless a has issued the old one.
-func (a *Authority) Renew(keystore []byte, expires time.Time) ([]byte, error) {
-	pair, err := tls.X509KeyPair(keystore, keystore)
+func setHosts(template *x509.Certificate, hosts []string) {
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+}
+
+// HasIssued reports whether cert has the authority's name as its issuer, and the signature of its key.
+func (a *Authority) HasIssued(cert *x509.Certificate) bool {
+	return bytes.Equal(cert.RawIssuer, a.cert.RawSubject) && cert.CheckSignatureFrom(a.cert) == nil
+}
+
+// Renew returns a keystore with the subject and the node ID of old, for the given DNS names and IP addresses. It keeps
+// the key only if a has issued old, because the keys may have leaked together with the previous authority.
+func (a *Authority) Renew(old tls.Certificate, hosts []string, expires time.Time) ([]byte, error) {
+	template := &x509.Certificate{
+		RawSubject: old.Leaf.RawSubject, ExtKeyUsage: old.Leaf.ExtKeyUsage, URIs: old.Leaf.URIs,
+	}
+	setHosts(template, hosts)
+	if a.HasIssued(old.Leaf) {
+		return a.sign(template, old.PrivateKey.(crypto.Signer), expires)
+	}
+	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
-	old := pair.Leaf
-	if err := old.CheckSignatureFrom(a.cert); err != nil {
-		return nil, fmt.Errorf("the certificate %q is not from the authority %q: %w",
-			Subject(old), Subject(a.cert), err)
+	return a.sign(template, key, expires)
+}
+
+// IsTrustedBy reports whether truststore has the authority or one of its issuers.
+func (a *Authority) IsTrustedBy(truststore []byte) bool {
+	for _, own := range ParsePEM(a.ChainPEM()) {
+		for _, trusted := range ParsePEM(truststore) {
+			if bytes.Equal(trusted.RawSubject, own.RawSubject) &&
+				bytes.Equal(trusted.RawSubjectPublicKeyInfo, own.RawSubjectPublicKeyInfo) {
+				return true
+			}
+		}
 	}
-	return a.sign(&x509.Certificate{
-		RawSubject: old.RawSubject, ExtKeyUsage: old.ExtKeyUsage, URIs: old.URIs, DNSNames: old.DNSNames,
-		IPAddresses: old.IPAddresses,
-	}, pair.PrivateKey.(crypto.Signer), expires)
+	return false
 }
 
 // sign returns a keystore with key and a certificate like template.

@@ -47,6 +47,7 @@ func TestGuide(t *testing.T) {
 	o.addHost(4, highwater, failing.Dir, t.TempDir())
 	o.addHost(5, highwater, t.TempDir(), t.TempDir())
 
+	delete(o.guide, replaceAuthority) // TestReplaceAuthority runs it.
 	o.install()
 	o.follow("Add an application")
 	o.startLoad()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,8 +55,12 @@ passwords and ACLs. Copy each host's directory to /etc/highwater there, and star
 command contacts no host. Three of the hosts become the voters of the metadata quorum.
 
 Keep the directory, and keep it secret. --add and --renew need it, and it has the authority's key,
-which no host gets. No key is ever replaced: --renew issues new certificates for the same keys,
-and running brokers use them as soon as they are copied.
+which no host gets. --renew issues new certificates, and running brokers use them as soon as they
+are copied. Each is for the hosts that its server.properties advertises now, and for the names in
+the optional file admin/extra-names, such as that of a load balancer.
+
+To replace the authority, append the new one to each ca.pem and copy those. Then run --renew with
+--ca-cert and --ca-key, which also gives the brokers new keys. Last, remove the old authority.
 
 With --cluster, the file gives the IDs, racks, voters, disks and configs. Name a host for each of its
 brokers and then for each of its controllers, or one pattern with {id}.`,
@@ -210,7 +213,7 @@ func (o *options) addHosts(d directory, args []string, r *report) error {
 	if err != nil {
 		return err
 	}
-	nodes, ca, err := o.open(d)
+	nodes, ca, err := o.open(d, r)
 	if err != nil {
 		return err
 	}
@@ -229,9 +232,6 @@ func (o *options) addHosts(d directory, args []string, r *report) error {
 	}
 	if like.Host == "" {
 		return fmt.Errorf("%s has no broker whose configuration the new ones could get: restore one's directory", d)
-	}
-	if _, err := ca.renewKeystore(like); err != nil { // The other brokers would reject another authority.
-		return err
 	}
 	for _, n := range added {
 		n.Dir = d.host(n.Host)
@@ -263,7 +263,7 @@ func (o *options) adoptPaths(n node) {
 }
 
 func (o *options) renewAll(d directory, r *report) error {
-	nodes, ca, err := o.open(d)
+	nodes, ca, err := o.open(d, r)
 	if err != nil {
 		return err
 	}
@@ -279,23 +279,38 @@ func (o *options) renewAll(d directory, r *report) error {
 	}
 	r.Nodes, r.Omitted = nodes, findMissingVoters(nodes)
 	o.adoptPaths(nodes[0])
-	return d.renew(nodes, ca)
+	warnings, err := d.renew(nodes, ca)
+	r.Warnings = append(r.Warnings, warnings...)
+	return err
 }
 
 // open returns the nodes and the authority of an existing cluster.
-func (o *options) open(d directory) ([]node, *issuer, error) {
+func (o *options) open(d directory, r *report) ([]node, *issuer, error) {
 	nodes, err := d.readNodes()
 	if err != nil {
 		return nil, nil, err
 	}
 	ca := &issuer{isOwn: o.caCert == ""}
-	if !ca.isOwn {
+	if ca.isOwn {
+		ca.Authority, err = loadAuthority(d.admin(TruststoreFile), d.admin(authorityKeyFile))
+		if err != nil {
+			err = fmt.Errorf("%w\nIf the cluster has your own authority, or is changing to a new one, name it with "+
+				"--ca-cert and --ca-key", err)
+		}
+	} else {
 		ca.Authority, err = loadAuthority(o.caCert, o.caKey)
-		return nodes, ca, err
 	}
-	ca.Authority, err = loadAuthority(d.admin(TruststoreFile), d.admin(authorityKeyFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w\nIf the cluster has your own authority, name it with --ca-cert and --ca-key", err)
+	if err != nil {
+		return nil, nil, err
+	}
+	ca.extraNames, err = d.readExtraNames()
+	if err != nil {
+		return nil, nil, err
+	}
+	replaces, err := d.checkSuccessor(nodes, ca)
+	if replaces {
+		r.Warnings = append(r.Warnings, "the authority changes: copy no certificate before every host and every client "+
+			"trusts the new one, and remove the old one from each "+TruststoreFile+" once no host uses it")
 	}
 	return nodes, ca, err
 }
@@ -318,11 +333,13 @@ func (o *options) setExpiry(ca *issuer, r *report) error {
 	ca.expires = time.Now().AddDate(0, 0, o.days).Truncate(time.Second)
 	end := ca.Expires()
 	if end.Before(time.Now()) {
-		return fmt.Errorf("the authority has expired on %s: renew it first", end.Format(time.DateOnly))
+		return fmt.Errorf("the authority has expired on %s: renew it, or follow \"Replace the authority\" in the "+
+			"operations guide", end.Format(time.DateOnly))
 	}
 	if end.Before(ca.expires) {
 		ca.expires = end
-		r.Warnings = append(r.Warnings, "the certificates expire early, together with their authority: renew it")
+		r.Warnings = append(r.Warnings, "the certificates expire early, together with their authority: renew or "+
+			"replace it")
 	}
 	r.Expires = ca.expires
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +29,7 @@ const (
 	hostsDir         = "hosts"
 	authorityKeyFile = "ca.key"       // in adminDir, unless the authority is the user's own
 	lastIDFile       = "last-node-id" // in adminDir: the highest ID that has had a certificate
+	extraNamesFile   = "extra-names"  // in adminDir, from the operator: further names for every certificate
 	keystoreFile     = "broker.pem"
 	serverFile       = "server.properties"
 )
@@ -152,22 +154,16 @@ func writeFiles(dir string, files map[string][]byte) error {
 // issuer is the authority of a cluster, with the expiry of the certificates that it is to issue.
 type issuer struct {
 	*certs.Authority
-	isOwn   bool // Its key belongs in the cluster's directory.
-	expires time.Time
+	isOwn      bool // Its key belongs in the cluster's directory.
+	expires    time.Time
+	extraNames []string // Every certificate gets these too.
 }
 
 // writeHost writes the files of n to dir, and checks them. The host also trusts the authorities in trusted.
 func (ca *issuer) writeHost(dir string, n node, properties string, password, trusted []byte) error {
-	keystore, err := ca.IssueFor(fmt.Sprint("node-", n.ID), event.NodeID(n.ID), []string{n.Host}, ca.expires)
-	if err != nil {
-		return err
-	}
-	if err := ca.check(n, keystore); err != nil {
-		return err
-	}
 	// The brokers trust no issuer of the authority, since a node's certificate from any of them gives full access.
-	err = writeFiles(dir, map[string][]byte{
-		serverFile: []byte(properties), keystoreFile: keystore, PasswordFile: password,
+	err := writeFiles(dir, map[string][]byte{
+		serverFile: []byte(properties), PasswordFile: password,
 		TruststoreFile: certs.MergeTruststores(ca.PEM(), trusted),
 	})
 	if err != nil {
@@ -180,13 +176,68 @@ func (ca *issuer) writeHost(dir string, n node, properties string, password, tru
 	if err != nil {
 		return cli.Usagef("the configuration of %s would be invalid: %w", n.Host, err)
 	}
-	return nil
+	n.names = configuredNames(n.Host, &c)
+	keystore, err := ca.IssueFor(fmt.Sprint("node-", n.ID), event.NodeID(n.ID), ca.namesOf(n), ca.expires)
+	if err != nil {
+		return err
+	}
+	if err := ca.check(n, keystore); err != nil {
+		return err
+	}
+	return cli.ReplaceFile(filepath.Join(dir, keystoreFile), keystore)
+}
+
+// configuredNames returns host, and the names at which c has others reach the listeners that use keystoreFile.
+func configuredNames(host string, c *config.Config) []string {
+	names := []string{host}
+	for _, l := range c.AllListeners() {
+		at := l.Address
+		switch l.Name {
+		case config.HTTPName: // It advertises nothing, so it is reached at the address that it binds.
+		case event.PeerListener:
+			_, at = c.PeerAddresses()
+		default:
+			at = c.AdvertisedFor(l)
+		}
+		s := c.SecurityOf(l.Name)
+		if s.Protocol.TLS() && filepath.Base(s.Keystore) == keystoreFile && !at.IsWildcard() {
+			names = append(names, at.Host)
+		}
+	}
+	return names
+}
+
+// namesOf returns the DNS names and IP addresses for the certificate of n, each of them once.
+func (ca *issuer) namesOf(n node) (names []string) {
+	for _, name := range slices.Concat(n.names, ca.extraNames) {
+		name = strings.ToLower(strings.TrimSuffix(name, ".")) // RFC 5280 allows no final dot.
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// readExtraNames returns the names in extraNamesFile, which need not exist.
+func (d directory) readExtraNames() ([]string, error) {
+	text, err := readOptional(d.admin(extraNamesFile))
+	if err != nil {
+		return nil, err
+	}
+	names := strings.Fields(strings.ToLower(string(text)))
+	for _, name := range names {
+		if !isHost(name) {
+			return nil, cli.Usagef("%s has %q, which is no host name or IP address: write one on each line, without a "+
+				"port", d.admin(extraNamesFile), name)
+		}
+	}
+	return names, nil
 }
 
 func (ca *issuer) check(n node, keystore []byte) error {
 	if err := ca.Check(keystore); err != nil {
-		return cli.Usagef("%s: %w\nUse an authority that is valid now, and permits this host, the URI "+
-			"highwater://node/%d, serverAuth and clientAuth", n.Host, err, n.ID)
+		return cli.Usagef("%s: %w\nUse an authority that is valid now, and permits %s, the URI "+
+			"highwater://node/%d, serverAuth and clientAuth", n.Host, err, strings.Join(ca.namesOf(n), ", "), n.ID)
 	}
 	return nil
 }
@@ -264,6 +315,7 @@ func (d directory) readNode(host string) (node, error) {
 		return n, err
 	}
 	n.ID, n.Dedicated = c.NodeID, len(c.Listen) == 0
+	n.names = configuredNames(host, &c)
 	n.settings, err = readSettings(n)
 	n.Rack = n.setting(config.Rack)
 	n.Voter = slices.ContainsFunc(n.voters(), n.isVoterEntry)
@@ -335,7 +387,7 @@ func (d directory) add(n, like node, logDirs []string, ca *issuer) (warnings []s
 	if err != nil {
 		return nil, fmt.Errorf("%w\nRestore it from the %s of any host", err, PasswordFile)
 	}
-	trusted, err := readTruststore(filepath.Join(like.Dir, TruststoreFile))
+	trusted, err := readOptional(filepath.Join(like.Dir, TruststoreFile))
 	if err != nil {
 		return nil, err
 	}
@@ -351,7 +403,8 @@ func (d directory) add(n, like node, logDirs []string, ca *issuer) (warnings []s
 			var kept []string
 			s.Value, kept = replaceHost(s.Value, like.Host, n.Host)
 			if len(kept) > 0 {
-				warnings = append(warnings, fmt.Sprintf("%s has %s of %s in %s: correct that in %s before you copy it",
+				warnings = append(warnings, fmt.Sprintf("%s has %s of %s in %s: correct that in %s, and run "+
+					"--renew, before you copy it",
 					n.Host, strings.Join(kept, ","), like.Host, s.Key, filepath.Join(n.Dir, serverFile)))
 			}
 		case s.Key == config.LogDirs && logDirs != nil:
@@ -380,8 +433,8 @@ func replaceHost(list, from, to string) (replaced string, kept []string) {
 	return strings.Join(listeners, ","), kept
 }
 
-// readTruststore returns the content of a truststore, or nothing if it does not exist.
-func readTruststore(path string) ([]byte, error) {
+// readOptional returns the content of a file, or nothing if it does not exist.
+func readOptional(path string) ([]byte, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -389,22 +442,34 @@ func readTruststore(path string) ([]byte, error) {
 	return text, err
 }
 
-// renew gives each node a new certificate for its key. It changes nothing unless ca has issued all the old ones. The
-// truststores keep the authorities that the operator has added.
-func (d directory) renew(nodes []node, ca *issuer) error {
+// renew gives each node a new certificate. The truststores keep the authorities that the operator has added. The
+// warnings name what a certificate has lost.
+func (d directory) renew(nodes []node, ca *issuer) (warnings []string, err error) {
 	files, truststores := map[string][]byte{}, map[string][]byte{d.admin(TruststoreFile): ca.ChainPEM()}
 	for _, n := range nodes {
-		keystore, err := ca.renewKeystore(n)
+		old, err := readKeystore(n)
 		if err != nil {
-			return err
+			return nil, err
+		}
+		keystore, err := ca.Renew(old, ca.namesOf(n), ca.expires)
+		if err != nil {
+			return nil, fmt.Errorf("cannot issue the certificate of %s: %w", n.Host, err)
+		}
+		if err := ca.check(n, keystore); err != nil {
+			return nil, err
+		}
+		if lost := lostNames(old.Leaf, certs.ParsePEM(keystore)[0]); len(lost) > 0 {
+			warnings = append(warnings, fmt.Sprintf("the certificate of %s is no longer valid for %s: if clients or "+
+				"brokers still dial that, list it in %s and renew again before you copy it",
+				n.Host, strings.Join(lost, ", "), d.admin(extraNamesFile)))
 		}
 		files[filepath.Join(n.Dir, keystoreFile)] = keystore
 		truststores[filepath.Join(n.Dir, TruststoreFile)] = ca.PEM()
 	}
 	for path, fresh := range truststores {
-		old, err := readTruststore(path)
+		old, err := readOptional(path)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		files[path] = certs.MergeTruststores(fresh, old)
 	}
@@ -412,25 +477,62 @@ func (d directory) renew(nodes []node, ca *issuer) error {
 	paths := cli.SortedKeys(files)
 	for _, path := range slices.Backward(paths) {
 		if err := cli.ReplaceFile(path, files[path]); err != nil {
-			return fmt.Errorf("%w\nThe renewal is incomplete: correct that, and run it again", err)
+			return nil, fmt.Errorf("%w\nThe renewal is incomplete: correct that, and run it again", err)
 		}
 	}
-	return nil
+	return warnings, nil
 }
 
-// renewKeystore returns the keystore of n with a new certificate. It fails unless ca has issued the present one.
-func (ca *issuer) renewKeystore(n node) ([]byte, error) {
+// lostNames returns the DNS names and IP addresses of old for which renewed is not valid.
+func lostNames(old, renewed *x509.Certificate) []string {
+	names := slices.Clone(old.DNSNames)
+	for _, ip := range old.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return renewed.VerifyHostname(name) == nil })
+}
+
+func readKeystore(n node) (pair tls.Certificate, err error) {
 	path := filepath.Join(n.Dir, keystoreFile)
 	keystore, err := os.ReadFile(path)
 	if err == nil {
-		_, err = tls.X509KeyPair(keystore, keystore)
+		pair, err = tls.X509KeyPair(keystore, keystore)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w\nRestore the file from %s", path, err, n.Host)
+		return pair, fmt.Errorf("%s: %w\nRestore the file from %s", path, err, n.Host)
 	}
-	keystore, err = ca.Renew(keystore, ca.expires)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w. Name its authority with --ca-cert and --ca-key", path, err)
+	return pair, nil
+}
+
+// checkSuccessor reports whether ca replaces the authority of any of nodes. It then returns an error unless all hosts
+// and the administrator trust ca, because they would reject its certificates.
+func (d directory) checkSuccessor(nodes []node, ca *issuer) (replaces bool, err error) {
+	var truststores, lacking []string
+	for _, n := range nodes {
+		pair, err := readKeystore(n)
+		if err != nil {
+			return false, err
+		}
+		replaces = replaces || !ca.HasIssued(pair.Leaf)
+		truststores = append(truststores, filepath.Join(n.Dir, TruststoreFile))
 	}
-	return keystore, ca.check(n, keystore)
+	if !replaces {
+		return false, nil
+	}
+	for _, path := range append(truststores, d.admin(TruststoreFile)) {
+		trusted, err := readOptional(path)
+		if err != nil {
+			return false, err
+		}
+		if !ca.IsTrustedBy(trusted) {
+			lacking = append(lacking, path)
+		}
+	}
+	if len(lacking) > 0 {
+		return false, fmt.Errorf("a certificate of the cluster is not from this authority, and these files do not "+
+			"trust it: %s\nName the cluster's authority with --ca-cert and --ca-key. To change to this one, first append "+
+			"its certificate to those files and copy them to the hosts and the clients: see \"Replace the authority\" in "+
+			"the operations guide", strings.Join(lacking, ", "))
+	}
+	return true, nil
 }

@@ -3,6 +3,7 @@
 //	host names or a cluster file --> layout --> DIR/admin       authority, password, client files
 //	                                        \-> DIR/hosts/HOST  server.properties, keystore, truststore, password
 //
-// The directory is the only state: adding a host and renewing the certificates read it back. The package never
-// replaces a key, and contacts no host. `highwater dev --secure` shares secure.go. Start with command.go.
+// The directory is the only state: adding a host and renewing the certificates read it back. The package
+// replaces a key only together with its authority, and contacts no host. `highwater dev --secure` shares secure.go.
+// Start with command.go.
 package provision

@@ -27,7 +27,9 @@ type node struct {
 	disks   int               // from a cluster file, or else 0
 	configs map[string]string // from a cluster file
 
-	settings []config.Setting // from the directory of an existing node
+	// These come from the directory of an existing node.
+	settings []config.Setting
+	names    []string // what its certificate must be valid for
 }
 
 // defaultVoters is the size of a quorum that survives one failure.
@@ -39,6 +41,11 @@ var (
 	mistypedName = regexp.MustCompile(`\.\.|^[0-9.]+$`)
 )
 
+// isHost reports whether text is an IP address or a host name in lower case.
+func isHost(text string) bool {
+	return net.ParseIP(text) != nil || dnsName.MatchString(text) && !mistypedName.MatchString(text)
+}
+
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 // parseHosts returns a node without an ID for each HOST or HOST@RACK. An argument may list several.
@@ -49,7 +56,7 @@ func parseHosts(args []string) (nodes []node, err error) {
 		switch {
 		case hasRack && strings.Trim(host, "0123456789") == "":
 			return nil, cli.Usagef("%q has no host before the @: write HOST or HOST@RACK, without a node ID", text)
-		case net.ParseIP(host) == nil && (!dnsName.MatchString(host) || mistypedName.MatchString(host)):
+		case !isHost(host):
 			return nil, cli.Usagef("%q is no host name or IP address: write HOST or HOST@RACK, without a port", text)
 		case net.ParseIP(host).IsUnspecified():
 			return nil, cli.Usagef("other hosts cannot dial %s: name the host", host)
