@@ -162,3 +162,17 @@ func TestClusterInit_ChangesToAnAuthorityThatEveryHostTrusts(t *testing.T) {
 	}
 	expectCommand(t, cli.ExitError, "admin/ca.pem", "cluster init --renew"+foreign.flags)
 }
+
+// The case is that of strimzi-kafka-operator, issue 5447: the certificate lacks an advertised host.
+func TestChecksBeforeAStart_CompareTheCertificateWithTheAdvertisedHost(t *testing.T) {
+	enterHome(t)
+	expectCommand(t, 0, "", "cluster init b1 b2 b3 --log-dirs data --config-dir "+hostDirs+"b1")
+	const file, want = hostDirs + "b1/server.properties", "advertises public1.example.com, for which clients would"
+	editProperties(t, "b1", "SASL_SSL://b1:", "SASL_SSL://public1.example.com:")
+	expectCommand(t, cli.ExitFinding, want, "config check --strict "+file)
+	if _, got, _ := runCommand("doctor", "--config", file, "--output", "json"); !strings.Contains(got, want) {
+		t.Errorf("doctor: got\n%s\nwant %q in it", got, want)
+	}
+	expectCommand(t, 0, "", "cluster init --renew")
+	expectCommand(t, 0, "", "config check --strict "+file)
+}

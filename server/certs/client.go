@@ -8,6 +8,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/highwater-log/highwater/server/config"
 )
 
 // ConversionAdvice tells how to get the files that Highwater reads from those that Java reads.
@@ -64,6 +66,27 @@ func verifyChain(roots *x509.CertPool, presented []*x509.Certificate) ([][]*x509
 			Subject(presented[0]))
 	}
 	return nil, err
+}
+
+// CheckAdvertised returns why a client that verifies host names would reject the certificate of the client listener l
+// at its advertised address, or nil. It skips a keystore that Open would reject as unreadable, and a wildcard address,
+// whose name depends on the host that runs the broker.
+func CheckAdvertised(c *config.Config, l config.Listener) error {
+	security, advertised := c.SecurityOf(l.Name), c.AdvertisedFor(l)
+	if !security.Protocol.TLS() || advertised.IsWildcard() {
+		return nil
+	}
+	keystore, _ := readFile(security.Keystore)
+	chain := ParsePEM(keystore)
+	if len(chain) == 0 {
+		return nil
+	}
+	if err := verifyHost(advertised.Host, [][]*x509.Certificate{chain}); err != nil {
+		return fmt.Errorf("listener %s advertises %s, for which clients would reject the certificate %s (%w): issue "+
+			"one for that host, as 'highwater cluster init --renew' does, or correct %s",
+			l.Name, advertised.Host, security.Keystore, err, config.Advertised)
+	}
+	return nil
 }
 
 // verifyHost checks that the first certificate of the verified chains is for host.

@@ -204,12 +204,26 @@ func (s *Server) checkNextConfig(load func() (config.Config, error)) error {
 	return nil
 }
 
-// checkChangedListeners returns why next could not bind its listeners, or would be rejected by the other brokers. It
-// skips what is unchanged: that works now, although the tests may fail with a slow resolver or another truststore.
+// checkChangedListeners returns why next could not bind its listeners, or would be rejected by clients or other
+// brokers. It skips what is unchanged: that works now, although the tests may fail with a slow resolver, another
+// truststore, or clients that do not verify host names.
 func (s *Server) checkChangedListeners(next *config.Config) error {
 	if !slices.Equal(next.AllListeners(), s.config.AllListeners()) {
 		if errs := CheckHost(s.ctx, next); len(errs) > 0 {
 			return errs[0]
+		}
+	}
+	for _, l := range next.Listen {
+		isUnchanged := slices.ContainsFunc(s.config.Listen, func(used config.Listener) bool {
+			return used.Name == l.Name && s.config.AdvertisedFor(used).Host == next.AdvertisedFor(l).Host &&
+				s.config.SecurityOf(l.Name).Protocol.TLS() &&
+				s.config.SecurityOf(l.Name).Keystore == next.SecurityOf(l.Name).Keystore
+		})
+		if isUnchanged {
+			continue
+		}
+		if err := certs.CheckAdvertised(next, l); err != nil {
+			return err
 		}
 	}
 	if len(s.config.Quorum) == 0 || len(next.Quorum) == 0 {

@@ -3,11 +3,14 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -56,6 +59,11 @@ func Run(ctx context.Context, c *config.Config, timeout time.Duration) (results 
 		results = append(results, runChecks(ctx, path, d.checks(timeout), timeout)...)
 	}
 	checks := hostChecks(c, paths)
+	for _, l := range c.Listen {
+		if c.SecurityOf(l.Name).Protocol.TLS() && !c.AdvertisedFor(l).IsWildcard() {
+			checks = append(checks, check{id: "certificate", probe: func() Result { return checkCertificate(c, l) }})
+		}
+	}
 	if c.Value(metadata.RemoteURL) != "" {
 		// The store's own deadline comes first, so that its error is reported.
 		checks = append(checks, check{id: "object-store", probe: func() Result {
@@ -66,6 +74,18 @@ func Run(ctx context.Context, c *config.Config, timeout time.Duration) (results 
 		results = append(results, runChecks(ctx, "", []check{one}, timeout)...)
 	}
 	return results
+}
+
+// checkCertificate compares the certificate of a client listener with the host that it advertises.
+func checkCertificate(c *config.Config, l config.Listener) Result {
+	_, err := certs.Open(c.SecurityOf(l.Name), event.NoNode, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return problem(Failure, "Correct the listener's TLS files.", "listener %s: %v", l.Name, err)
+	}
+	if err := certs.CheckAdvertised(c, l); err != nil {
+		return problem(Warning, "Do that before the next start, unless no client verifies host names.", "%v", err)
+	}
+	return passed("the certificate of listener %s is valid for %s", l.Name, c.AdvertisedFor(l).Host)
 }
 
 // FileSystems runs only the check "file-system", for each data directory. It writes nothing.

@@ -88,3 +88,25 @@ func TestInstall_CorrectsAWrongCopy(t *testing.T) {
 		t.Errorf("got %q on b3, want node.id=3", got)
 	}
 }
+
+// The case is that of strimzi-kafka-operator, issue 5447: a broker is to advertise a host that its certificate lacks.
+func TestRestart_WaitsForACertificateWithTheAdvertisedHost(t *testing.T) {
+	requirePrograms(t)
+	s := newSite(t)
+	for n := 1; n <= 3; n++ {
+		s.addHost(n, highwater, t.TempDir())
+	}
+	s.install()
+	const copyFiles = "rsync -ac --chown=highwater:highwater highwater-cluster/hosts/b1/ root@b1:/etc/highwater/\n"
+	s.sh("sed -i s,SASL_SSL://b1:,SASL_SSL://10.0.0.1:, highwater-cluster/hosts/b1/server.properties\n" + copyFiles)
+	got := s.sh("highwater cluster status --restart 1 2>&1 || echo refused")
+	if !strings.Contains(got, "advertises 10.0.0.1") || !strings.HasSuffix(got, "refused\n") {
+		t.Fatalf("got\n%s\nwant a refusal that names the advertised host", got)
+	}
+	s.sh("highwater cluster init --renew\n" + copyFiles + `
+		highwater cluster status --restart 1 --wait 1m
+		ssh b1 systemctl restart highwater
+		highwater cluster status --wait 1m
+		highwater topic create renamed --partitions 3
+		seq 100 | highwater produce renamed --profile prod -b 10.0.0.1:9092`)
+}

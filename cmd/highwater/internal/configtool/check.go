@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/node"
 )
@@ -30,7 +31,8 @@ func newCheck() *cobra.Command {
 key and password files that they name. The configured ports are not bound and the data directories
 are only read, so a broker may be running. A port that another process uses, or a directory that the
 broker cannot write to, is therefore not detected. An address that this host lacks is a warning, and
-so is an inter-broker certificate that does not match the advertised host or the truststore.
+so is a certificate that lacks its listener's advertised host, or an inter-broker certificate that
+does not match the truststore.
 
 If FILE is in hosts/HOST, where 'cluster init' writes it, the files beside it stand in for those of
 the same name that the broker will read on its host.
@@ -72,6 +74,11 @@ func check(ctx context.Context, file string, notes io.Writer) (*report, error) {
 		}
 		for _, err := range node.CheckHost(ctx, &c) { // the file may be meant for another host
 			r.Warnings = append(r.Warnings, config.Problem{Message: err.Error()})
+		}
+		for _, l := range c.Listen { // Clients may skip the check of the host name.
+			if err := certs.CheckAdvertised(&c, l); err != nil {
+				r.Warnings = append(r.Warnings, config.Problem{Message: err.Error()})
+			}
 		}
 		if err := node.CheckPeerCertificate(&c); err != nil { // The other brokers may have other truststores.
 			r.Warnings = append(r.Warnings, config.Problem{Message: err.Error()})
