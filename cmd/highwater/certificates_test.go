@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/certs"
 )
 
 // rsync 3.2.7 skips a file whose size and time match, as those of two hosts do, unless it has -c.
@@ -175,4 +177,39 @@ func TestChecksBeforeAStart_CompareTheCertificateWithTheAdvertisedHost(t *testin
 	}
 	expectCommand(t, 0, "", "cluster init --renew")
 	expectCommand(t, 0, "", "config check --strict "+file)
+}
+
+// The verdicts on keys, chains and names are those of OpenSSL 3.0.19 at security level 2, and of OpenJDK 17.0.15.
+func TestClusterInit_SaysWhyClientsWouldRejectACertificate(t *testing.T) {
+	enterHome(t)
+	plain := x509.Certificate{}
+	root := writeAuthority(t, "root", plain, nil, nil)
+	alone := writeAuthority(t, "alone", plain, nil, root)
+	writeOrFail(t, "alone.pem", alone.own)
+	short, _ := rsa.GenerateKey(rand.Reader, 1024)
+	p224, _ := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
+	below := func(name string, issuer x509.Certificate) string {
+		return writeAuthority(t, name, plain, nil, writeAuthority(t, name+"-root", issuer, nil, nil)).flags
+	}
+	for i, c := range []struct {
+		code       int
+		args, want string
+	}{
+		{0, "b1" + alone.flags, `append its issuer "CN=root"`},
+		{0, "b1" + writeAuthority(t, "short", plain, short, nil).flags, "has 1024 bits"},
+		{0, "b1" + writeAuthority(t, "p224", plain, p224, nil).flags, "Java clients reject the curve"},
+		{0, "my_b1", "Java clients cannot verify node 1 as my_b1"},
+		{0, "a-.b", "Java clients cannot verify node 1 as a-.b"},
+		{2, "b1" + below("limited", x509.Certificate{PermittedDNSDomains: []string{"example.com"}}), "be rejected"},
+		{1, "b1" + below("expired", x509.Certificate{NotAfter: time.Now().Add(-time.Hour)}), "has expired"},
+	} {
+		expectCommand(t, c.code, c.want, fmt.Sprintf("cluster init --dir d%d %s", i, c.args))
+	}
+	if got := len(certs.ParsePEM(readOrFail(t, "d0/hosts/b1/broker.pem"))); got != 2 {
+		t.Errorf("got %d certificate(s) in a keystore, want the intermediate too, for clients that trust its root", got)
+	}
+	got := expectCommand(t, 0, "", "cluster init b1 1b.2c 10.0.0.1"+below("good", plain))
+	if strings.Contains(got, "warning") {
+		t.Errorf("got\n%s\nwant no warning", got)
+	}
 }

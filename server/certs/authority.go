@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -23,7 +24,7 @@ import (
 type Authority struct {
 	cert    *x509.Certificate
 	key     crypto.Signer
-	issuers [][]byte // the DER certificates above cert, if it is an intermediate
+	issuers []*x509.Certificate // the certificates above cert, if it is an intermediate
 }
 
 // backdating lets a host whose clock is behind accept a new certificate.
@@ -43,6 +44,7 @@ func NewAuthority(expires time.Time) (*Authority, error) {
 }
 
 // LoadAuthority returns the authority with the given unencrypted key. chain has its certificate, and then any issuers.
+// It ignores other certificates there, as in a truststore with several authorities.
 func LoadAuthority(chain, key []byte) (*Authority, error) {
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
@@ -53,11 +55,47 @@ func LoadAuthority(chain, key []byte) (*Authority, error) {
 		return nil, fmt.Errorf("the certificate %q may not sign others: put the authority's own certificate first",
 			Subject(cert))
 	}
-	return &Authority{cert: cert, key: pair.PrivateKey.(crypto.Signer), issuers: pair.Certificate[1:]}, nil
+	path := pathToAuthority(ParsePEM(chain), nil, time.Now())
+	return &Authority{cert: cert, key: pair.PrivateKey.(crypto.Signer), issuers: path[1:]}, nil
 }
 
-// Expires returns the end of the authority's own validity.
-func (a *Authority) Expires() time.Time { return a.cert.NotAfter }
+// path returns the authority's certificate, and then its issuers.
+func (a *Authority) path() []*x509.Certificate {
+	return append([]*x509.Certificate{a.cert}, a.issuers...)
+}
+
+// top returns the last certificate of path, which is a root unless that is missing.
+func (a *Authority) top() *x509.Certificate { return a.path()[len(a.issuers)] }
+
+func isRoot(cert *x509.Certificate) bool { return bytes.Equal(cert.RawSubject, cert.RawIssuer) }
+
+// Expires returns the first expiry among the authority and its issuers.
+func (a *Authority) Expires() time.Time {
+	return slices.MinFunc(a.path(), func(x, y *x509.Certificate) int { return x.NotAfter.Compare(y.NotAfter) }).NotAfter
+}
+
+// minRSABits is the least that OpenSSL accepts at its security level 2, the default since version 3.2.
+const minRSABits = 2048
+
+// Incompatibilities says why OpenSSL or Java would reject certificates from a that crypto/x509 accepts.
+func (a *Authority) Incompatibilities() (reasons []string) {
+	if top := a.top(); !isRoot(top) {
+		reasons = append(reasons, fmt.Sprintf("clients that use OpenSSL, such as librdkafka, need a chain up to a "+
+			"root, but it ends at %q: append its issuer %q to the authority's certificate, and use no signature with "+
+			"SHA-1", Subject(top), top.Issuer))
+	}
+	for _, cert := range a.path() {
+		if key, ok := cert.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < minRSABits {
+			reasons = append(reasons, fmt.Sprintf("clients that use OpenSSL reject the RSA key of %q, which has %d "+
+				"bits: use an authority with at least %d", Subject(cert), key.N.BitLen(), minRSABits))
+		}
+		if key, ok := cert.PublicKey.(*ecdsa.PublicKey); ok && key.Curve == elliptic.P224() {
+			reasons = append(reasons, fmt.Sprintf("Java clients reject the curve P-224 of %q: use an authority with "+
+				"P-256", Subject(cert)))
+		}
+	}
+	return reasons
+}
 
 // Extend gives a self-signed authority a new certificate for the same name and key, so that the certificates that it
 // has issued stay valid.
@@ -76,23 +114,29 @@ func (a *Authority) Extend(expires time.Time) error {
 }
 
 // PEM returns the authority's certificate, for use as a truststore.
-func (a *Authority) PEM() []byte { return encodeCertificates(a.cert.Raw) }
+func (a *Authority) PEM() []byte { return encodeCertificate(a.cert.Raw) }
 
 // ChainPEM returns that certificate and its issuers. OpenSSL needs all of them in a truststore.
-func (a *Authority) ChainPEM() []byte { return append(a.PEM(), encodeCertificates(a.issuers...)...) }
+func (a *Authority) ChainPEM() (text []byte) {
+	for _, cert := range a.path() {
+		text = append(text, encodeCertificate(cert.Raw)...)
+	}
+	return text
+}
 
 // Check returns why a client or a broker that trusts a would reject the certificate of a broker's keystore, as it would
-// if the authority is restricted to other names or purposes.
+// if the authority or an issuer is restricted to other names or purposes.
 func (a *Authority) Check(keystore []byte) error {
 	pair, err := tls.X509KeyPair(keystore, keystore)
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AddCert(a.cert)
+	options := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool()}
+	options.Roots.AddCert(a.top())
+	options.Intermediates.AppendCertsFromPEM(keystore)
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{usage}})
-		if err != nil {
+		options.KeyUsages = []x509.ExtKeyUsage{usage}
+		if _, err := pair.Leaf.Verify(options); err != nil {
 			return fmt.Errorf("a certificate from %q would be rejected for %s: %w", Subject(a.cert), usage, err)
 		}
 	}
@@ -107,7 +151,7 @@ func MergeTruststores(fresh, old []byte) []byte {
 			return bytes.Equal(c.RawSubjectPublicKeyInfo, cert.RawSubjectPublicKeyInfo)
 		}
 		if !slices.ContainsFunc(present, hasKey) {
-			merged = append(merged, encodeCertificates(cert.Raw)...)
+			merged = append(merged, encodeCertificate(cert.Raw)...)
 		}
 	}
 	return merged
@@ -176,7 +220,7 @@ func (a *Authority) Renew(old tls.Certificate, hosts []string, expires time.Time
 
 // IsTrustedBy reports whether truststore has the authority or one of its issuers.
 func (a *Authority) IsTrustedBy(truststore []byte) bool {
-	for _, own := range ParsePEM(a.ChainPEM()) {
+	for _, own := range a.path() {
 		for _, trusted := range ParsePEM(truststore) {
 			if bytes.Equal(trusted.RawSubject, own.RawSubject) &&
 				bytes.Equal(trusted.RawSubjectPublicKeyInfo, own.RawSubjectPublicKeyInfo) {
@@ -196,8 +240,8 @@ func (a *Authority) sign(template *x509.Certificate, key crypto.Signer, expires 
 	if err != nil {
 		return nil, err
 	}
-	chain := encodeCertificates(der)
-	if len(a.issuers) > 0 { // A client may trust only the root.
+	chain := encodeCertificate(der)
+	if !isRoot(a.cert) { // A client may trust only the root.
 		chain = append(chain, a.ChainPEM()...)
 	}
 	private, err := encodeKey(key)
@@ -211,9 +255,6 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
-func encodeCertificates(ders ...[]byte) (text []byte) {
-	for _, der := range ders {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
-	}
-	return text
+func encodeCertificate(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }

@@ -140,6 +140,7 @@ func (o *options) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	r.Warnings = append(r.Warnings, findNamesThatJavaRejects(r.Nodes)...)
 	err = o.out.Print(cmd.OutOrStdout(), r, func(w io.Writer) { o.print(w, r) })
 	if err == nil && len(r.Omitted) > 0 {
 		return cli.WithCode(cli.ExitPartial, "the certificate of the voter(s) %s was not renewed, because %s has no "+
@@ -169,7 +170,7 @@ func (o *options) create(d directory, args []string, r *report) error {
 	if err != nil {
 		return err
 	}
-	if err := o.setExpiry(ca, r); err != nil {
+	if err := o.prepareIssuer(ca, r); err != nil {
 		return err
 	}
 	r.Nodes = nodes
@@ -217,7 +218,7 @@ func (o *options) addHosts(d directory, args []string, r *report) error {
 	if err != nil {
 		return err
 	}
-	if err := o.setExpiry(ca, r); err != nil {
+	if err := o.prepareIssuer(ca, r); err != nil {
 		return err
 	}
 	var like node
@@ -274,7 +275,7 @@ func (o *options) renewAll(d directory, r *report) error {
 			return err
 		}
 	}
-	if err := o.setExpiry(ca, r); err != nil {
+	if err := o.prepareIssuer(ca, r); err != nil {
 		return err
 	}
 	r.Nodes, r.Omitted = nodes, findMissingVoters(nodes)
@@ -309,8 +310,8 @@ func (o *options) open(d directory, r *report) ([]node, *issuer, error) {
 	}
 	replaces, err := d.checkSuccessor(nodes, ca)
 	if replaces {
-		r.Warnings = append(r.Warnings, "the authority changes: copy no certificate before every host and every client "+
-			"trusts the new one, and remove the old one from each "+TruststoreFile+" once no host uses it")
+		r.Warnings = append(r.Warnings, "the authority changes: copy no certificate before every host and every "+
+			"client trusts the new one, and remove the old one from each "+TruststoreFile+" once no host uses it")
 	}
 	return nodes, ca, err
 }
@@ -328,8 +329,9 @@ func loadAuthority(certFile, keyFile string) (*certs.Authority, error) {
 	return ca, nil
 }
 
-// setExpiry decides when the new certificates expire, which is no later than their authority does.
-func (o *options) setExpiry(ca *issuer, r *report) error {
+// prepareIssuer decides when the new certificates expire, which is no later than their authority does. It also
+// warns of clients that would reject the authority.
+func (o *options) prepareIssuer(ca *issuer, r *report) error {
 	ca.expires = time.Now().AddDate(0, 0, o.days).Truncate(time.Second)
 	end := ca.Expires()
 	if end.Before(time.Now()) {
@@ -342,6 +344,7 @@ func (o *options) setExpiry(ca *issuer, r *report) error {
 			"replace it")
 	}
 	r.Expires = ca.expires
+	r.Warnings = append(r.Warnings, ca.Incompatibilities()...)
 	return nil
 }
 

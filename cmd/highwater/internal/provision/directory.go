@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -216,6 +217,27 @@ func (ca *issuer) namesOf(n node) (names []string) {
 		}
 	}
 	return names
+}
+
+// javaLabel matches a label that Java accepts in a host name (RFC 3490, section 4.1, with UseSTD3ASCIIRules).
+var javaLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+
+// findNamesThatJavaRejects returns a warning for each such name in the certificates of nodes.
+func findNamesThatJavaRejects(nodes []node) (warnings []string) {
+	for _, n := range nodes {
+		keystore, err := readKeystore(n)
+		if err != nil {
+			warnings = append(warnings, err.Error())
+			continue
+		}
+		for _, name := range keystore.Leaf.DNSNames {
+			if slices.ContainsFunc(strings.Split(name, "."), func(s string) bool { return !javaLabel.MatchString(s) }) {
+				warnings = append(warnings, fmt.Sprintf("Java clients cannot verify node %d as %s: use a name whose "+
+					"labels have at most 63 letters, digits and inner hyphens, or an IP address", n.ID, name))
+			}
+		}
+	}
+	return warnings
 }
 
 // readExtraNames returns the names in extraNamesFile, which need not exist.
@@ -530,9 +552,9 @@ func (d directory) checkSuccessor(nodes []node, ca *issuer) (replaces bool, err 
 	}
 	if len(lacking) > 0 {
 		return false, fmt.Errorf("a certificate of the cluster is not from this authority, and these files do not "+
-			"trust it: %s\nName the cluster's authority with --ca-cert and --ca-key. To change to this one, first append "+
-			"its certificate to those files and copy them to the hosts and the clients: see \"Replace the authority\" in "+
-			"the operations guide", strings.Join(lacking, ", "))
+			"trust it: %s\nName the cluster's authority with --ca-cert and --ca-key. To change to this one, first "+
+			"append its certificate to those files, and copy them to the hosts and the clients: see \"Replace the "+
+			"authority\" in the operations guide", strings.Join(lacking, ", "))
 	}
 	return true, nil
 }
