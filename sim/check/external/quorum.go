@@ -57,7 +57,6 @@ func sample(cl *cluster.Cluster, node int, offset int64) (keep, compare bool) {
 	return keep, keep && rand.Mix2(uint64(offset), uint64(1+node))%byNode == 0
 }
 
-// onStepped checks a node after each of its steps (single-controller, metadata-agreement).
 // Hooks returns the hooks that attach q to a cluster.
 func (q *Quorum) Hooks() cluster.Hooks {
 	return cluster.Hooks{
@@ -65,6 +64,7 @@ func (q *Quorum) Hooks() cluster.Hooks {
 	}
 }
 
+// onStepped checks a node after each of its steps (single-controller, metadata-agreement).
 func (q *Quorum) onStepped(cl *cluster.Cluster, node int) Violation {
 	if epoch, leads := cl.Leads(node); leads && (leadership{epoch, cl.Process(node), true}) != q.last {
 		q.last = leadership{epoch, cl.Process(node), true}
