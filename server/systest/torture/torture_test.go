@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/damage"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
@@ -102,12 +105,53 @@ func (h *harness) logStatusOnFailure() {
 	}
 }
 
-// awaitHealthy waits until all brokers are ready, all replicas are in sync, and every partition accepts writes.
+// awaitVoters waits until every broker votes with its present disk. A wiped broker has its replicas back before its
+// vote, and the quorum cannot survive the loss of another disk in between.
+func (h *harness) awaitVoters() {
+	h.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(h.Addresses()...))
+	target.Must(h.t, err)
+	defer cl.Close()
+	ctx := target.Deadline(h.t, limit)
+	for {
+		reason := checkVoters(ctx, cl)
+		if reason == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			h.t.Fatalf("the metadata quorum has not recovered: %v", reason)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// checkVoters returns why the condition of awaitVoters does not hold yet, or nil.
+func checkVoters(ctx context.Context, cl *kgo.Client) error {
+	resp, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{
+		Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
+	}}}).RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return fmt.Errorf("got error %d, want a description of the quorum", resp.ErrorCode)
+	}
+	if q := resp.Topics[0].Partitions[0]; q.ErrorCode != 0 || len(q.CurrentVoters) != members || len(q.Observers) > 0 {
+		return fmt.Errorf("got error %d, %d voters and %d observers, want only %d voters",
+			q.ErrorCode, len(q.CurrentVoters), len(q.Observers), members)
+	}
+	return nil
+}
+
+// awaitHealthy waits until all brokers are ready and vote, all replicas are in sync, and every partition accepts
+// writes.
 func (h *harness) awaitHealthy() {
 	h.t.Helper()
 	for _, b := range h.Brokers {
 		target.Must(h.t, b.AwaitReady())
 	}
+	h.awaitVoters()
 	target.Must(h.t, ledger.AwaitReplicas(target.Deadline(h.t, limit), topic, h.Addresses()...))
 	target.Must(h.t, AwaitAcks(target.Deadline(h.t, limit), h.load, 20))
 }
