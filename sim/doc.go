@@ -21,7 +21,7 @@
 // Each of these words has one meaning:
 //
 //	plan          the configuration, operations and faults of one run
-//	fault         a change that harms a host or the network, such as a crash; its trigger says when it happens
+//	fault         a failure of a host or the network, such as a crash; its trigger says when it happens
 //	scenario      an optional part of a run that acts, such as an outage, a mirror or an operator
 //	checker       code that only observes, and reports violations of properties
 //	canary        a client whose progress shows that the cluster is available

@@ -297,8 +297,8 @@ func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error)
 	if err != nil {
 		return "", err
 	}
-	if skipped != "" && !hasAddress && canHarm(cmd) {
-		return "", Usagef("the profile %s and the environment name different clusters, and this command can harm "+
+	if skipped != "" && !hasAddress && destroysOrLoads(cmd) {
+		return "", Usagef("the profile %s and the environment name different clusters, and this command can change "+
 			"either: add --profile %[1]s, or --profile %s for the cluster of the environment", t.Profile, NoProfile)
 	}
 	if skipped != "" {
@@ -313,8 +313,8 @@ func applyTarget(cmd *cobra.Command, profile string) (skipped string, err error)
 	return skipped, t.setAddresses(cmd)
 }
 
-// canHarm reports whether cmd can destroy something in its cluster, or puts load on it.
-func canHarm(cmd *cobra.Command) bool {
+// destroysOrLoads reports whether cmd can destroy something in its cluster, or puts load on it.
+func destroysOrLoads(cmd *cobra.Command) bool {
 	_, loads := cmd.Annotations[loadsCluster]
 	return loads || cmd.Flags().Lookup(dryRunFlag) != nil
 }
@@ -346,7 +346,7 @@ func (t Target) setAddresses(cmd *cobra.Command) error {
 	if addresses == "" {
 		return nil
 	}
-	if canHarm(cmd) {
+	if destroysOrLoads(cmd) {
 		name := cmp.Or(t.Profile, t.File)
 		if _, foreign := matchAddresses(strings.Split(addresses, ","), listed); foreign != "" {
 			name = "from the environment"
