@@ -52,15 +52,18 @@ type scenario struct {
 	run   func(c *testCluster)
 }
 
-// setup describes a cluster. Each broker has two shards, and the first three vote.
+// setup describes a cluster. The first three brokers vote.
 type setup struct {
 	brokers  int        // default 3
+	shards   int        // default 2
 	link     int64      // bytes per second
 	rtt      event.Time // between brokers; default 2 ms
 	zones    int        // If set, rtt applies only between zones.
 	disk     int64      // bytes per second; default 2 GB
 	twoDisks bool
 	tiered   bool
+	// passive turns flow control and demotion off.
+	passive bool
 }
 
 // testCluster is a running scenario.
@@ -133,7 +136,7 @@ func (s setup) clusterConfig() cluster.Config {
 		},
 	}
 	for node := range nodes {
-		n := cluster.NodeConfig{Voter: node < 3, Shards: []int{2}}
+		n := cluster.NodeConfig{Voter: node < 3, Shards: []int{cmp.Or(s.shards, 2)}}
 		if s.zones > 0 {
 			n.Rack = fmt.Sprint("rack-", node%s.zones)
 		}
@@ -158,6 +161,10 @@ func (s setup) brokerConfig(start cluster.Start) broker.Config {
 		c.Configs = []event.ConfigEntry{
 			{Key: metadata.RemoteURL, Value: "s3://simulated"}, {Key: metadata.RemoteInterval, Value: "1000"},
 		}
+	}
+	if s.passive {
+		c.FlowUnit = 0
+		c.Configs = append(c.Configs, event.ConfigEntry{Key: metadata.HealingSlowFlush, Value: "0"})
 	}
 	return c
 }
@@ -307,6 +314,30 @@ func (c *testCluster) changePaths(node int, change func(*resource.Path)) {
 			change(&c.Host(node).Paths[other])
 			change(&c.Host(other).Paths[node])
 		}
+	}
+}
+
+// changeAllPaths changes the paths between all brokers.
+func (c *testCluster) changeAllPaths(change func(*resource.Path)) {
+	for node := range c.NodeCount() {
+		c.changePaths(node, change)
+	}
+}
+
+// limitCPUs runs for two seconds, and then gives all brokers a percentage of the CPU time that the busiest has used.
+// They can keep up with less than 100, because their batches grow.
+func (c *testCluster) limitCPUs(percent event.Time) {
+	var before []event.Time
+	for node := range c.NodeCount() {
+		before = append(before, c.Host(node).CPU.Total())
+	}
+	c.advance(2 * second)
+	most := event.Time(0)
+	for node := range before {
+		most = max(most, c.Host(node).CPU.Total()-before[node])
+	}
+	for node := range before {
+		c.Host(node).CPU.Quota = most * percent / 100 / (2 * second / resource.CPUPeriod)
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/sim/resource"
 )
 
-// This file connects the nodes of a cluster with Config.Capacity to package resource. Clients and the object store
-// are next to every node, and their own links have no limit.
+// This file connects the nodes of a cluster with Config.Capacity to package resource. The links of clients and of the
+// object store have no limit.
 
 // newHost returns the hardware of a node, or nil if it has no limits.
 func newHost(cfg *Config, id int) *resource.Host {
@@ -51,10 +51,13 @@ func (cl *Cluster) ReportAmpleSpace() {
 }
 
 // outsideFlows returns the flows of a connection between n and a client or the object store.
-func (n *node) outsideFlows() (in, out *resource.Flow) {
-	outside, path := &resource.Link{}, &resource.Path{}
+func (n *node) outsideFlows(roundTrip event.Time) (in, out *resource.Flow) {
+	outside, path := &resource.Link{}, &resource.Path{Delay: roundTrip / 2}
 	return resource.NewFlow(outside, &n.host.Link, path, 0), resource.NewFlow(&n.host.Link, outside, path, 0)
 }
+
+// SetRoundTrip moves the client away from its node. It needs Config.Capacity, and must precede the first Send.
+func (c *Conn) SetRoundTrip(d event.Time) { c.link.wire.SetFlows(c.link.node.outsideFlows(d)) }
 
 // flowTo returns a new flow from n to another node.
 func (n *node) flowTo(to *node) *resource.Flow {
@@ -70,7 +73,7 @@ func (l *Link) attachFlows() {
 	if pc := l.peer; pc != nil {
 		l.wire.SetFlows(pc.n.flowTo(l.node), l.node.flowTo(pc.n))
 	} else {
-		l.wire.SetFlows(l.node.outsideFlows())
+		l.wire.SetFlows(l.node.outsideFlows(0))
 	}
 }
 
@@ -122,7 +125,9 @@ func (n *node) queueIO(e *event.Effect) event.Time {
 // chargeStep delays the worker's next turn by the duration of the step that it has just made.
 func (w *worker) chargeStep() {
 	if cl, host := w.n.cl, w.n.host; host != nil {
-		w.freeAt = max(w.freeAt, cl.now) + host.StepTime*event.Time(1+cl.buf.Cost())
+		took := host.StepTime * event.Time(1+cl.buf.Cost())
+		w.freeAt = max(w.freeAt, cl.now) + took
+		host.CPU.Charge(cl.now, took)
 	}
 }
 
@@ -134,7 +139,7 @@ func (n *node) awaitTransfer(c *objectCall, x *item) bool {
 		return false
 	}
 	if c.transfer == nil {
-		in, out := n.outsideFlows()
+		in, out := n.outsideFlows(0)
 		c.transfer = &resource.Transfer{Flow: out, Left: len(c.Data)}
 		if isDownload {
 			c.transfer = &resource.Transfer{Flow: in, Left: min(len(c.Data), len(c.read))}

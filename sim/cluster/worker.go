@@ -95,7 +95,10 @@ func (w *worker) schedule(k kind, at event.Time, b uint64) {
 // runTurn applies up to Config.Turn events from the inbox, all with the same clock reading.
 func (w *worker) runTurn() {
 	n := w.n
-	if n.cl.now < w.freeAt { // The previous turn has scheduled this one before its last step.
+	if n.host != nil {
+		w.freeAt = max(w.freeAt, n.host.CPU.ReadyAt())
+	}
+	if n.cl.now < w.freeAt { // This turn was scheduled before the latest step.
 		w.schedule(dueTurn, w.freeAt, uint64(w.index))
 		return
 	}

@@ -20,15 +20,17 @@ const (
 
 // client is what producers and consumers have in common.
 type client struct {
-	task  *task
-	topic string
-	conns []*conn
+	task      *task
+	topic     string
+	roundTrip event.Time
+	conns     []*conn
 }
 
 // conn is a client's connection to one broker. It is opened on demand.
 type conn struct {
 	task       *task
 	node       event.NodeID
+	roundTrip  event.Time
 	socket     *cluster.Conn // nil while disconnected
 	calls      []call        // in flight, oldest first
 	in         []byte        // the part of a response that has arrived
@@ -77,7 +79,7 @@ func (c *client) resolve(now event.Time, r *route) {
 			return
 		}
 	}
-	r.leader = &conn{task: c.task, node: node}
+	r.leader = &conn{task: c.task, node: node, roundTrip: c.roundTrip}
 	c.conns = append(c.conns, r.leader)
 }
 
@@ -108,11 +110,14 @@ func (k *conn) send(now event.Time, request kmsg.Request, response kmsg.Response
 	l := k.task.load
 	if k.socket == nil {
 		k.socket = l.cluster.Dial(int(k.node), k.task.wake)
-	}
-	if k.socket == nil {
-		done(false)
-		k.task.wake()
-		return
+		if k.socket == nil {
+			done(false)
+			k.task.wake()
+			return
+		}
+		if k.roundTrip > 0 {
+			k.socket.SetRoundTrip(k.roundTrip)
+		}
 	}
 	l.scratch = new(kmsg.RequestFormatter).AppendRequest(l.scratch[:0], request, 0)
 	k.socket.SendAll(l.scratch)

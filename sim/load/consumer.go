@@ -7,12 +7,15 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Reads describes consumers of which each reads all partitions of a topic as fast as it can, with the fetch sizes of
-// the Java client.
+// Reads describes consumers of which each reads all partitions of a topic, with the fetch sizes of the Java client.
 type Reads struct {
 	Topic   string
 	Clients int  // default 1
 	History bool // They start at the first record instead of the end.
+	// RoundTrip is their distance from the brokers. It needs a cluster with finite links.
+	RoundTrip event.Time
+	// Processing is the time between a response and the next fetch from that broker.
+	Processing event.Time
 }
 
 // Consumers is a running Reads. Its meter has the age of each batch as its delay.
@@ -23,8 +26,10 @@ type Consumers struct {
 
 type consumer struct {
 	client
-	meter     *Meter
-	positions []position
+	meter       *Meter
+	positions   []position
+	processing  event.Time
+	pausedUntil event.Time
 }
 
 type position struct {
@@ -40,14 +45,21 @@ func (l *Load) Consume(r Reads) *Consumers {
 		start = 0
 	}
 	for range max(1, r.Clients) {
-		c := &consumer{meter: g.Meter}
-		c.client = client{task: l.start(c.run), topic: r.Topic}
+		c := &consumer{meter: g.Meter, processing: r.Processing}
+		c.client = client{task: l.start(c.run), topic: r.Topic, roundTrip: r.RoundTrip}
 		for i := range g.lastSuccess {
 			c.positions = append(c.positions, position{route{partition: int32(i)}, start})
 		}
 		g.clients = append(g.clients, c)
 	}
 	return g
+}
+
+// Pause makes the consumers send no fetch for d.
+func (g *Consumers) Pause(d event.Time) {
+	for _, c := range g.clients {
+		c.pausedUntil = g.cluster.Now() + d
+	}
 }
 
 func (c *consumer) run(now event.Time) {
@@ -61,7 +73,7 @@ func (c *consumer) run(now event.Time) {
 		c.resolve(now, &c.positions[i].route)
 	}
 	for _, k := range c.conns {
-		if k.canSend(now, 1) {
+		if c.task.reached(c.pausedUntil) && k.canSend(now, 1) {
 			c.fetch(now, k)
 		}
 	}
@@ -92,6 +104,7 @@ func (c *consumer) fetch(now event.Time, k *conn) {
 	}
 	var response kmsg.FetchResponse
 	k.send(now, request, &response, func(ok bool) {
+		k.mutedUntil = max(k.mutedUntil, c.task.load.cluster.Now()+c.processing)
 		if !ok {
 			for _, p := range topic.Partitions {
 				c.apply(p.Partition, codeDisconnected, nil)

@@ -23,6 +23,10 @@ type Writes struct {
 	AcksOne, NotIdempotent bool
 	// SingleBatch sends each batch in a request of its own, as librdkafka does.
 	SingleBatch bool
+	// RoundTrip is their distance from the brokers. It needs a cluster with finite links.
+	RoundTrip event.Time
+	// Burst makes the records of each such period due at its end, as a long linger.ms does.
+	Burst event.Time
 }
 
 // Producers is a running Writes. Its meter times each record from when it was due.
@@ -72,7 +76,7 @@ func (l *Load) Produce(w Writes) *Producers {
 	g.task = l.start(g.generate)
 	for range max(1, w.Clients) {
 		p := &producer{group: g, id: -1}
-		p.client = client{task: l.start(p.run), topic: w.Topic}
+		p.client = client{task: l.start(p.run), topic: w.Topic, roundTrip: w.RoundTrip}
 		for i := range g.lastSuccess {
 			p.partitions = append(p.partitions, &partition{route: route{partition: int32(i)}})
 		}
@@ -104,13 +108,21 @@ func (g *Producers) Stop() {
 	}
 }
 
+// nextDue returns when the next record is due.
+func (g *Producers) nextDue() event.Time {
+	if period := g.config.Burst; period > 0 {
+		return g.due - g.due%period + period
+	}
+	return g.due
+}
+
 // generate gives the producers the records that are due.
 func (g *Producers) generate(event.Time) {
-	for w := &g.config; w.Rate > 0 && g.task.reached(g.due); g.count++ {
+	for w := &g.config; w.Rate > 0 && g.task.reached(g.nextDue()); g.count++ {
 		round, index := g.count/len(g.clients), g.count%len(g.clients)
 		if p := g.clients[index]; p.buffered+w.Record <= w.Buffer {
 			part := p.partitions[(round+index)%len(p.partitions)]
-			part.records = append(part.records, g.due)
+			part.records = append(part.records, g.nextDue())
 			p.buffered += w.Record
 			p.task.wake()
 		} else {

@@ -1,6 +1,6 @@
-// Package resource models the time that links and disks of a finite rate take.
+// Package resource models the time that links, disks and processors of a finite rate take.
 //
-//	Flow --+--> [sender's queue]   --+--> Path: delay, loss, MTU --> arrival
+//	Flow --+--> [sender's queue]   --+--> Path: rate, delay, loss, MTU --> arrival
 //	       +--> [receiver's queue] --+
 //
 // A host's link has a first-in, first-out queue in each direction. A Flow is one direction of a TCP connection. It

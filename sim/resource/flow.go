@@ -71,7 +71,9 @@ func (f *Flow) Send(now event.Time, available int) (n int, at event.Time) {
 		return 0, now + retransmitTimeout
 	}
 	f.advance(now)
-	share := max(2*packetSize, min(f.from.out.share(now, f.from, f), f.to.in.share(now, f.to, f)))
+	line := &f.path.Narrowest
+	share := min(f.from.out.share(now, f.from, f), line.out.share(now, line, f), f.to.in.share(now, f.to, f))
+	share = max(share, 2*packetSize)
 	n = min(available, maxRun, max(packetSize, share/4), f.window/2)
 	switch {
 	case f.queued+n > share:
@@ -79,7 +81,8 @@ func (f *Flow) Send(now event.Time, available int) (n int, at event.Time) {
 	case f.unacked+n > f.window:
 		return 0, f.runs[0].acked
 	}
-	f.queuedUntil = max(f.from.out.add(now, n, f.from.Rate), f.to.in.add(now, n, f.to.Rate))
+	f.queuedUntil = max(f.from.out.add(now, n, f.from.Rate), line.out.add(now, n, line.Rate),
+		f.to.in.add(now, n, f.to.Rate))
 	f.lastArrival = max(f.lastArrival, f.queuedUntil+f.path.Delay+f.applyLoss(now, n, available))
 	f.runs = append(f.runs, run{bytes: n, departs: f.queuedUntil, acked: f.lastArrival + f.path.Delay})
 	f.queued += n

@@ -14,6 +14,39 @@ type Host struct {
 	Disks []Disk
 	// StepTime is the CPU time of a step, and of each unit of its event.Buf.Cost.
 	StepTime event.Time
+	CPU      CPU
+}
+
+// CPUPeriod is the default of cpu.cfs_period_us on Linux, which Kubernetes keeps.
+const CPUPeriod = 100 * event.Millisecond
+
+// CPU limits the time of all threads of a process, as a cgroup does. A process that has used its quota stops until the
+// period ends.
+type CPU struct {
+	Quota event.Time // for each CPUPeriod; 0 for no limit
+
+	total, used, periodEnd event.Time
+}
+
+// Total returns the CPU time so far.
+func (c *CPU) Total() event.Time { return c.total }
+
+// Charge records that the process computes for d.
+func (c *CPU) Charge(now, d event.Time) {
+	if now >= c.periodEnd {
+		c.periodEnd = now + CPUPeriod
+		c.used = 0
+	}
+	c.used += d
+	c.total += d
+}
+
+// ReadyAt returns the earliest time at which the process may run.
+func (c *CPU) ReadyAt() event.Time {
+	if c.Quota > 0 && c.used >= c.Quota {
+		return c.periodEnd
+	}
+	return 0
 }
 
 // Link connects a host to the network.
@@ -34,6 +67,8 @@ type Path struct {
 	Delay event.Time
 	Loss  int // packets per million
 	MTU   int // Packets with more bytes vanish; 0 for no limit.
+	// Narrowest is a link that only the flows of this path share, such as a line between two sites.
+	Narrowest Link
 }
 
 // queue is one direction of a link.
