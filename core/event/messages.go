@@ -28,7 +28,7 @@ package event
 //	  |                                | <-------------ShardStop-|   leadership has moved away
 //	  |                                | --ShardStopped--------> |   all data is in segments
 //
-// The only messages between shards are CheckpointBegun and CommitsDelayed.
+// The only messages between shards are CheckpointBegun, BulkReport and BulkRates.
 //
 // A state machine drops messages about requests that were cancelled or have timed out.
 
@@ -260,6 +260,7 @@ type ShardLimits struct {
 	CleanerMapBytes    int64 // limit on the key map of a compaction pass
 	ProducerExpiration Time  // idle time after which a producer is forgotten
 	CopyRate           int64 // limit on uploads to remote storage, in bytes per second; 0 means unlimited
+	BulkUnlimited      bool  // bulk traffic never yields to commits
 }
 
 // ShardAssigned acknowledges that the shard has applied a ShardAssign.
@@ -397,12 +398,24 @@ type ImageStale struct{ Stale bool }
 // of the file system sync.
 type CheckpointBegun struct{}
 
-// CommitsDelayed notifies the other shards that commits wait for a resource that all of them use, so that their bulk
-// traffic yields too. The receivers must not modify it.
-type CommitsDelayed struct {
-	Send    bool // the outgoing link
-	Receive bool // the incoming link, or a disk
+// BulkReport tells the first shard how another has used the broker's links since its previous report.
+type BulkReport struct {
+	Send    LinkUsage // the outgoing link
+	Receive LinkUsage // the incoming link and the disks
 }
+
+// LinkUsage is one direction of a BulkReport. Its last three fields hold until the next report.
+type LinkUsage struct {
+	Replicated int64 // bytes for which commits wait
+	Bulk       int64 // bytes for which they do not
+	Delayed    bool  // Commits wait for this link for longer than usual.
+	Queued     bool  // Bulk traffic that began long ago is known to be still on its way.
+	Paused     int   // the number of kinds of bulk traffic that have used up their limit
+}
+
+// BulkRates is from the first shard to the others. It limits each kind of bulk traffic on each shard, in bytes per
+// second. 0 means no limit.
+type BulkRates struct{ Send, Receive int64 }
 
 // CacheLimit resizes a shard's read cache. The I/O layer sends it as the other uses of memory grow and shrink.
 type CacheLimit struct{ Bytes int64 }
@@ -488,4 +501,5 @@ func (*ImageAdopted) body()        {}
 func (*ImageStale) body()          {}
 func (*CacheLimit) body()          {}
 func (*CheckpointBegun) body()     {}
-func (*CommitsDelayed) body()      {}
+func (*BulkReport) body()          {}
+func (*BulkRates) body()           {}

@@ -1,16 +1,22 @@
 package flow
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // DiskReads gives the reads of one disk what its flushes leave. It lowers their rate while they make flushes slow.
 type DiskReads struct {
-	limiter       Limiter
+	unit          int64
+	pacer         Pacer
 	intervalStart event.Time
 	usual         event.Time // moving average of the flushes that shared the disk with no read; 0 before the first
 
 	// These cover the current interval.
-	flushes int64
-	delay   event.Time // by which those that shared the disk with a read have exceeded usual, in all
+	read, flushed int64 // bytes
+	flushes       int64
+	delay         event.Time // by which those that shared the disk with a read have exceeded usual, in all
 }
 
 const (
@@ -19,20 +25,16 @@ const (
 	// reservedReads is how many bytes may be read for each byte that is flushed even if flushes are delayed, so that a
 	// lagging reader catches up.
 	reservedReads = 2
-	// forgetAfter is the time without flushes and reads after which the rate says nothing about the disk.
-	forgetAfter = 10 * Interval
 )
 
 // NewDiskReads returns a DiskReads that limits nothing until reads have delayed flushes. Unlike bytes in a socket,
 // reads that wait for a disk can be held back at once.
-func NewDiskReads(unit int64) *DiskReads {
-	return &DiskReads{limiter: Limiter{unit: unit, rate: maxRate}}
-}
+func NewDiskReads(unit int64) *DiskReads { return &DiskReads{unit: unit} }
 
 // OnFlushed records a flush of the given size, and whether any read was in flight during it.
 func (d *DiskReads) OnFlushed(now, took event.Time, bytes int64, besideReads bool) {
 	d.advance(now)
-	d.limiter.reserved += reservedReads * bytes
+	d.flushed += bytes
 	d.flushes++
 	switch {
 	case besideReads:
@@ -47,11 +49,14 @@ func (d *DiskReads) OnFlushed(now, took event.Time, bytes int64, besideReads boo
 // IsReady reports whether the next read may start.
 func (d *DiskReads) IsReady(now event.Time) bool {
 	d.advance(now)
-	return now >= d.limiter.ReadyAt(History)
+	return now >= d.pacer.readyAt
 }
 
 // Charge accounts for a read that starts.
-func (d *DiskReads) Charge(now event.Time, bytes int64) { d.limiter.Charge(now, History, bytes) }
+func (d *DiskReads) Charge(now event.Time, bytes int64) {
+	d.read += bytes
+	d.pacer.Charge(now-Interval, bytes)
+}
 
 // advance adapts the rate, if an interval has ended.
 func (d *DiskReads) advance(now event.Time) {
@@ -59,12 +64,17 @@ func (d *DiskReads) advance(now event.Time) {
 	if elapsed < Interval {
 		return
 	}
-	if elapsed >= forgetAfter {
-		d.limiter = NewDiskReads(d.limiter.unit).limiter
-	} else {
-		// The mean is over all flushes, or no rate would be low enough on a disk where one read causes that delay.
-		d.limiter.delayed = d.delay > event.Time(d.flushes)*max(d.usual, tolerableFlushDelay)
-		d.limiter.endInterval(now, elapsed)
+	perSecond := func(bytes int64) int64 { return MulDiv(bytes, int64(event.Second), int64(elapsed)) }
+	rate, used := d.pacer.rate, perSecond(d.read)
+	switch {
+	// The mean is over all flushes, or no rate would be low enough on a disk where one read causes that delay.
+	case d.delay > event.Time(d.flushes)*max(d.usual, tolerableFlushDelay):
+		rate = max(decrease(min(cmp.Or(rate, used), used)), perSecond(reservedReads*d.flushed), d.unit)
+	case rate == 0 || d.pacer.readyAt <= now && rate/margin >= used:
+		rate = 0
+	default:
+		rate = increase(rate)
 	}
-	d.intervalStart, d.flushes, d.delay = now, 0, 0
+	d.pacer.SetRate(now, rate)
+	*d = DiskReads{unit: d.unit, pacer: d.pacer, intervalStart: now, usual: d.usual}
 }

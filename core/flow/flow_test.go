@@ -2,7 +2,6 @@ package flow
 
 import (
 	"fmt"
-	"math"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/violation"
@@ -96,110 +95,6 @@ func TestQueue_SharesBytesAndKeepsOrder(t *testing.T) {
 		}
 		return Blocked
 	})
-}
-
-// transfer lets the classes send for a second, while a leader appends 8 MB for one follower. It returns their bytes.
-func transfer(b *Bulk, now *event.Time, delayed bool, users ...Class) (sent [classes]int64) {
-	for range 1000 {
-		*now += ms
-		b.Advance(*now)
-		b.OnAppended(8000, 1, 0)
-		b.OnDelay(delayed, false)
-		for _, c := range users {
-			if *now >= b.Send.ReadyAt(c) {
-				bytes := b.Send.Portion(*now, c, math.MaxInt32) / int64(1+c)
-				b.Send.Charge(*now, c, bytes)
-				sent[c] += bytes
-			}
-		}
-	}
-	return sent
-}
-
-func TestBulk_YieldsButDoesNotStarve(t *testing.T) {
-	b, now := NewBulk(1000), event.Second
-	b.Start(now)
-	var sent [classes]int64
-	for range 3 {
-		sent = transfer(b, &now, false, History)
-	}
-	if sent[History] < 100e6 {
-		t.Errorf("sent %d bytes in the third second without a delay, want over 100 MB", sent[History])
-	}
-	for range 6 {
-		sent = transfer(b, &now, true, History, Uploads)
-	}
-	for _, c := range []Class{History, Uploads} {
-		if sent[c] < 450e3 || sent[c] > 550e3 {
-			t.Errorf("class %d sent %d bytes under overload, want half of an eighth of 8 MB", c, sent[c])
-		}
-	}
-}
-
-func TestBulk_CopiesGainOnTheirLeadersBesideOtherClasses(t *testing.T) {
-	const appended = 8e6 // bytes per second
-	for _, batch := range []int64{1, 2e6} {
-		b, now := NewBulk(1000), event.Second
-		b.Start(now)
-		var sent [classes]int64
-		for end := now + 30*event.Second; now < end; now += event.Millisecond {
-			b.Advance(now)
-			b.OnAppended(appended/1000, 1, 1)
-			b.OnDelay(true, false)
-			for _, c := range []Class{History, Copies, Uploads} {
-				if now >= b.Send.ReadyAt(c) {
-					bytes := max(b.Send.Portion(now, c, math.MaxInt32), batch)
-					b.Send.Charge(now, c, bytes)
-					sent[c] += bytes
-				}
-			}
-		}
-		if rate := sent[Copies] / 30; rate <= appended || rate > appended*9/8 {
-			t.Errorf("batches of %d bytes: copied %d bytes per second, want a little over 8 MB", batch, rate)
-		}
-		if rate := (sent[History] + sent[Uploads]) / 30; rate > appended/8 {
-			t.Errorf("batches of %d bytes: the others sent %d bytes per second, want at most 1 MB", batch, rate)
-		}
-	}
-}
-
-func TestBulk_ForgetsABurstOfWrites(t *testing.T) {
-	b, now := NewBulk(1000), event.Second
-	b.Start(now)
-	want := b.Send.Rate()
-	transfer(b, &now, false)
-	for range 50 {
-		now += Interval
-		b.Advance(now)
-	}
-	if got := b.Send.Rate(); got != want {
-		t.Errorf("the rate is %d after the writes have ended, want the initial %d", got, want)
-	}
-}
-
-func TestBulk_LimitsTheTailOnlyUnderOverload(t *testing.T) {
-	b, now := NewBulk(1000), event.Second
-	b.Start(now)
-	for _, delayed := range []bool{false, true} {
-		transfer(b, &now, delayed)
-		if first, second := b.AdmitTail(now, 1<<30), b.AdmitTail(now, 1); !first || second == delayed {
-			t.Errorf("delayed %t: two reads were admitted: %t and %t; want true and %t",
-				delayed, first, second, !delayed)
-		}
-	}
-}
-
-func TestBulk_TellsOtherShardsOncePerInterval(t *testing.T) {
-	a, b := NewBulk(1000), NewBulk(1000)
-	a.Start(event.Second)
-	a.OnDelay(true, false)
-	b.OnNotice(event.Second, a.TakeNotice())
-	for _, bulk := range []*Bulk{a, b} {
-		bulk.OnDelay(true, false)
-		if notice := bulk.TakeNotice(); notice != nil || bulk.Send.Rate() == 0 {
-			t.Errorf("got notice %+v and rate %d, want no second notice, and a limit", notice, bulk.Send.Rate())
-		}
-	}
 }
 
 func TestPath_TellsDistanceFromItsOwnQueue(t *testing.T) {

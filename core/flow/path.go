@@ -54,7 +54,8 @@ func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	p.transit = max(transit, p.transit*3/4)
 	step := p.size / int64(p.Depth())
 	switch limit := maxTransit + p.RoundTrip(); {
-	case transit > limit && bytes >= p.unit/2:
+	// A longer route or a CPU limit delays responses of any size, and smaller ones would only cost throughput.
+	case transit > limit && bytes >= p.size*3/4, transit > 2*limit && bytes >= p.unit/2:
 		p.size = max(p.size-step/2, p.unit)
 	case transit < limit/2 && bytes >= p.size/2:
 		p.size = min(p.size+step, MaxSize)

@@ -25,6 +25,7 @@ type Window struct {
 	timedSince event.Time
 	usual      recentMin  // of all delays
 	least      event.Time // of the delays since TakeDelayed, or Never
+	delayed    bool       // the latest result of TakeDelayed
 
 	work       Work
 	workDelays int // the number of delays that are summed in work.Delay
@@ -181,11 +182,15 @@ func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
 	w.least = event.Never
 	// TCP repairs a lost packet in one more round trip, also on a link that has room.
 	bound := min(max(w.usual.value(), w.RoundTrip()), w.RoundTrip()+maxUsualDelay) + w.RoundTrip() + tolerableDelay
-	if w.age(now) > bound {
-		return true, true
+	switch {
+	case w.age(now) > bound:
+		w.delayed = true
+	case least != event.Never:
+		w.delayed = least > bound
+	case w.InFlight() == 0:
+		w.delayed = false
 	}
-	known = least != event.Never
-	return known && least > bound, known
+	return w.delayed, w.delayed || least != event.Never
 }
 
 // TakeWork returns the receiver's work since the previous call, without its Node.

@@ -17,6 +17,7 @@ const (
 	LeaderThrottledReplicas   = "leader.replication.throttled.replicas"
 	FollowerThrottledReplicas = "follower.replication.throttled.replicas"
 	UncleanElection           = "unclean.leader.election.enable"
+	BulkLimitEnable           = "bulk.limit.enable"
 	LoggingLevel              = "logging.level"
 	// RootLogger is the only key of a BROKER_LOGGER resource. It stands for the broker's LoggingLevel.
 	RootLogger = "root"
@@ -57,6 +58,11 @@ func dynamicBrokerConfigs() []ConfigDef {
 			"Bytes per second that the broker fetches for the out-of-sync replicas in "+FollowerThrottledReplicas+
 				". The value in the file also limits all out-of-sync replicas with a large backlog, even while a "+
 				"dynamic value is set. In-sync replicas are not throttled."),
+		{
+			Name: BulkLimitEnable, Type: event.ConfigTypeBoolean, Default: "true", NotInKafka: true,
+			Doc: "Whether the broker slows down consumers that are behind, copies, uploads and mirrors while they " +
+				"delay commits. With false, they compete with replication, as in Kafka.",
+		},
 		rate("replica.alter.log.dirs.io.max.bytes.per.second", FileSyntax{},
 			ignored+"a replica that moves between directories is fetched from its leader, under "+
 				FollowerThrottledRate+"."),

@@ -183,9 +183,11 @@ const (
 	OneFetchInFlight           // a distant follower waits for each response before it asks for the next
 	FetchesExceedDepth         // an idle follower keeps more requests in flight than it lets the leader hold
 	BulkNeverYields            // bulk traffic keeps its rate while commits are delayed
-	SlowReadersStarve          // a consumer that pauses between its fetches of history never raises their rate
-	CopiesNeverGain            // a follower copies more slowly than its leader appends while commits are delayed
-	DemotedCopiesCompete       // a demoted follower copies at the rate of the writes, whatever that delays
+	BurstsLimitReaders         // a delay of commits starts a limit of bulk traffic, however short it is
+	FutileLimitStays           // a limit of bulk traffic stays although the delay of commits has another cause
+	ThroughputIgnored          // bulk traffic takes any part of an overloaded link
+	BusyDiskBlamed             // a disk is compared with those of brokers that write much less
+	LongerRouteBlamed          // a broker that keeps up is demoted before its new round trip is known
 	OverloadShrinksISR         // a leader removes followers that work, although no commit gains by it
 	StreamNeverRewinds         // a follower that has dropped records does not ask for them again
 	ReportRewindsStream        // an acknowledgement makes the leader repeat the records in flight

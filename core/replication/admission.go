@@ -16,7 +16,6 @@ type admission struct {
 	leader    *receiver
 	followers []*receiver // one for each broker that is in the ISR of a led partition
 	changes   uint64      // see AdmissionChanges
-	nextCheck event.Time  // of the delays
 }
 
 // receiver is a broker for whose flushes this shard's commits wait.
@@ -182,13 +181,9 @@ func (a *admission) onFetch(now event.Time, m *event.ReplicaFetch) {
 	}
 }
 
-// checkDelays tells bulk if commits wait for this broker. If every follower is late and their responses wait in the
+// checkDelays reports whether commits wait for this broker. If every follower is late and their responses wait in the
 // network, the cause is the leader's outgoing link. Otherwise each late broker is short of its own link or disk.
-func (a *admission) checkDelays(now event.Time, bulk *flow.Bulk) {
-	if now < a.nextCheck {
-		return
-	}
-	a.nextCheck = now + flow.Interval/2
+func (a *admission) checkDelays(now event.Time) (send, receive bool) {
 	congested, prompt := 0, 0
 	roundTrip := event.Time(0)
 	for _, r := range a.followers {
@@ -206,13 +201,13 @@ func (a *admission) checkDelays(now event.Time, bulk *flow.Bulk) {
 	}
 	a.leader.ObserveRoundTrip(now, roundTrip)
 	delayed, _ := a.leader.TakeDelayed(now)
-	send := congested > prompt
+	send = congested > prompt
 	if congested > 1 && send {
 		for _, r := range a.followers {
 			r.delayed = false
 		}
 	}
-	bulk.OnDelay(send, delayed && !send)
+	return send, delayed && !send
 }
 
 // HasRoom reports whether the owner should append a client's batch of the given size to p now. Otherwise it waits
@@ -247,6 +242,3 @@ func (s *Set) TakeFollowerWork() (all []flow.Work) {
 	}
 	return all
 }
-
-// Bulk returns the limits of the shard's bulk traffic. The Set adapts them, and charges its own copies.
-func (s *Set) Bulk() *flow.Bulk { return s.bulk }

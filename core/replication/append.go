@@ -27,8 +27,8 @@ func (s *Set) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	p.replica.OnAppended(s.now)
 	if a := p.replica.Assignment(); len(a.Replicas) > 1 {
 		p.uncommitted.onAppended(s.now, batch.BaseOffset(), int64(len(batch)))
-		s.bulk.OnAppended(int64(len(batch)), len(a.ISR)-1, s.copyingFollowers(p))
-		s.admission.checkDelays(s.now, s.bulk)
+		s.bulk.Send.OnReplicated(int64(len(batch) * (len(a.ISR) - 1)))
+		s.bulk.Receive.OnReplicated(int64(len(batch)))
 	}
 	s.markUpdated(p)
 }

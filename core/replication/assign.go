@@ -84,9 +84,6 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 	}
 	p.owner.OnAssigned(a, isNewEpoch || !leads, out)
 
-	if len(a.Replicas) > 1 {
-		s.bulk.Start(s.now)
-	}
 	if led && !leads && slices.Contains(a.Slow, s.cfg.Node) {
 		s.throttles.pausedUntil = s.now + demotionPauseLags*s.cfg.Lag
 	}

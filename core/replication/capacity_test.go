@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/flow"
 )
 
 // These tests run on simulated time, so their delays and rates do not depend on the host.
@@ -16,8 +15,6 @@ func TestCapacity(t *testing.T) {
 		"DistantFollowers":     checkDistantFollowers,
 		"DistantFollowerJoins": checkDistantFollowerJoins,
 		"IdleFollowers":        checkIdleFollowers,
-		"BulkYields":           checkBulkYields,
-		"SlowReaders":          checkSlowReaders,
 		"BacklogKeepsISR":      checkBacklogKeepsISR,
 		"DroppedRecords":       checkDroppedRecords,
 	} {
@@ -129,71 +126,6 @@ func checkIdleFollowers(*testing.T) error {
 	return nil
 }
 
-// Commits need half of the link, and bulk traffic sends whenever its limiter allows it.
-func checkBulkYields(*testing.T) error {
-	c, leader := newTriple(event.Millisecond, linkRate)
-	limiter, bulk := &leader.set.Bulk().Send, int64(0)
-	delays := leader.offer(20*event.Millisecond, 10*event.Second, func() {
-		if c.now >= limiter.ReadyAt(flow.History) {
-			bytes := limiter.Portion(c.now, flow.History, 1<<20)
-			limiter.Charge(c.now, flow.History, bytes)
-			leader.transmit(bytes)
-			bulk += bytes
-		}
-	})
-	if len(delays) < 475 || slices.Max(delays) > event.Second/2 || bulk < 3*linkRate {
-		return fmt.Errorf("%d commits took up to %v, beside %d bulk bytes; want 475 within 500 ms, and %d bytes",
-			len(delays), slices.Max(delays), bulk, 3*linkRate)
-	}
-	return nil
-}
-
-// Consumers of history pause between their fetches, on a link that has room. They must soon get all that they ask for,
-// whether or not writes keep the shard busy.
-func checkSlowReaders(*testing.T) error {
-	const (
-		ms        = event.Millisecond
-		fetchSize = 8 * testUnit
-		rounds    = 20
-	)
-	for _, x := range []struct {
-		readers int
-		pause   event.Time
-		writes  bool
-		batch   int64 // A read has whole batches, and at least one.
-	}{
-		{1, 40 * ms, true, 1}, {1, 70 * ms, false, 1}, {1, 300 * ms, true, 1}, {1, 300 * ms, false, 1},
-		{3, 200 * ms, false, 1},
-		{1, 120 * ms, true, testUnit / 2}, {1, 120 * ms, false, testUnit / 4}, {1, 300 * ms, true, testUnit},
-	} {
-		c, leader := newTriple(ms, 0)
-		leader.offer(100*ms, 100*ms, nil)
-		limiter, least := &leader.set.Bulk().Send, int64(0)
-		for range rounds + event.Second/x.pause {
-			if x.writes {
-				leader.offer(x.pause, x.pause, nil)
-			} else {
-				c.run(x.pause)
-			}
-			least = fetchSize
-			for range x.readers {
-				c.run(max(limiter.ReadyAt(flow.History)-c.now, 0))
-				leader.step(func(*event.Buf) {
-					portion := limiter.Portion(c.now, flow.History, fetchSize)
-					limiter.Charge(c.now, flow.History, portion)
-					bytes := max(portion/x.batch, 1) * x.batch
-					limiter.Settle(c.now, portion, bytes)
-					least = min(least, bytes)
-				})
-			}
-		}
-		if least < fetchSize {
-			return fmt.Errorf("%+v: a fetch of the last round got %d bytes, want %d", x, least, fetchSize)
-		}
-	}
-	return nil
-}
-
 // The link becomes slower than the leader knows, so both followers lag for several times Config.Lag.
 func checkBacklogKeepsISR(*testing.T) error {
 	c, leader := newTriple(event.Millisecond, linkRate/4)
@@ -261,24 +193,6 @@ func TestAdmission_LetsNeededFollowersCatchUp(t *testing.T) {
 	leader.offer(4*event.Millisecond, 8*event.Second, nil)
 	if len(c.assignment.ISR) < 2 {
 		t.Errorf("the ISR is %d under overload, want at least two members", c.assignment.ISR)
-	}
-}
-
-// The share of a follower that is down must not go to other bulk traffic at the expense of commits.
-func TestBulk_ReservesNothingForAStoppedFollower(t *testing.T) {
-	c, leader := newTriple(event.Millisecond, linkRate)
-	c.node(3).isolated = true
-	leader.offer(100*event.Millisecond, 3*event.Second, nil)
-	limiter := &leader.set.Bulk().Send
-	delays := leader.offer(2*event.Millisecond, 5*event.Second, func() {
-		if c.now >= limiter.ReadyAt(flow.History) {
-			bytes := limiter.Portion(c.now, flow.History, 1<<20)
-			limiter.Charge(c.now, flow.History, bytes)
-			leader.transmit(bytes)
-		}
-	})
-	if want := 5 * linkRate / loadBatch * 3 / 4; len(delays) < want {
-		t.Errorf("got %d commits, want at least %d", len(delays), want)
 	}
 }
 

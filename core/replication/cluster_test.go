@@ -117,6 +117,7 @@ func (n *node) boot() {
 func (n *node) step(handle func(out *event.Buf)) {
 	out := &event.Buf{}
 	n.set.Begin(n.cluster.now)
+	n.set.PollBulk(out)
 	handle(out)
 	n.poll(out)
 	for again := true; again; {

@@ -27,6 +27,7 @@ type fetcher struct {
 	address       string
 	shard         uint8
 	catchUp       bool         // this is a catch-up fetcher
+	delayed       bool         // the latest response said that commits wait for this follower
 	size          int          // number of partitions
 	session       int32        // fetch session ID
 	epoch         int32        // session epoch of the next request; 0 starts the session
@@ -47,7 +48,6 @@ type followerState struct {
 	reported         event.ReplicaState // last position sent to the leader
 	stream           int32              // responses of any other stream are ignored; 0 if the next report begins one
 	streamEnd        int64              // the log end offset after the appended responses of the stream
-	leaderCommitted  int64              // the high watermark in the latest catch-up response with records, or 0
 	held             []heldResponse     // oldest first
 	awaitingResponse bool               // the leader has not yet responded to that position
 	changed          bool               // listed in fetcher.changed
@@ -167,6 +167,7 @@ func (s *Set) resetSession(f *fetcher) {
 	s.lastSessionID = s.lastSessionID%math.MaxInt32 + 1
 	f.session = s.lastSessionID
 	f.epoch = 0
+	f.delayed = false
 	f.pipeline.reset()
 }
 
@@ -200,7 +201,10 @@ func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
 	if f.catchUp {
 		depth = s.throttles.fetchDepth(depth)
 		size = portion(&s.throttles.follower, min(size, cmp.Or(s.cfg.CatchUpBytes, size)))
-		size = s.bulk.Receive.Portion(s.now, flow.Copies, size)
+		size = s.bulk.Receive.Portion(size)
+		if s.bulk.Receive.Rate() > 0 { // Each response has a whole batch, however small its portion.
+			depth = min(depth, 2)
+		}
 	}
 	if f.awaitsStore() {
 		return depth, 0
@@ -389,14 +393,13 @@ func (s *Set) OnFetchResponse(ev *event.Event, out *event.Buf) {
 		s.throttles.onFetched(s.now, m.Partitions, s.partitions)
 		s.bulk.Receive.Charge(s.now, flow.Copies, bytes-sent.maxBytes)
 	} else {
-		s.bulk.OnCopied(bytes)
-		s.bulk.OnDelay(false, m.Delayed)
+		s.bulk.Receive.OnReplicated(bytes)
+		f.delayed = m.Delayed
 	}
 	out.Touch(len(m.Partitions))
 	for i := range m.Partitions {
 		a := &m.Partitions[i]
 		if p := s.partitions[a.TP]; p != nil && p.fetcher == f && a.Stream == p.stream {
-			s.noteMissed(p, a)
 			s.onPartitionResponse(p, m.BrokerEpoch, a, out)
 		}
 	}

@@ -4,9 +4,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/flow"
-	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/record"
 )
 
 // Replicas that are far behind use a separate catch-up fetcher, so that they do not delay commits:
@@ -41,53 +38,6 @@ const demotionPauseLags = 3
 func (s *Set) keepsCatchingUp(p *Partition) bool {
 	return p.catchUp && !p.replica.InSync() && (p.replica.EnoughReplicas() || s.now >= s.throttles.pausedUntil)
 }
-
-// copyingFollowers returns the number of followers outside the ISR of p whose catch-up fetchers have reported a
-// flush within Config.Lag.
-func (s *Set) copyingFollowers(p *Partition) (n int) {
-	a := p.replica.Assignment()
-	for _, node := range a.Replicas {
-		copies := func(f *session) bool {
-			return f.node == node && f.catchUp && f.flushedAt != 0 && s.now < f.flushedAt+s.cfg.Lag
-		}
-		if !slices.Contains(a.ISR, node) && slices.ContainsFunc(s.sessions, copies) {
-			n++
-		}
-	}
-	return n
-}
-
-// noteMissed estimates how many bytes the leader of p has committed since its previous catch-up response. It assumes
-// that those offsets are as large as the ones in a. A demoted broker counts nothing: it delays the commits itself, so
-// copying at the rate of the writes would starve the partitions that still need it.
-func (s *Set) noteMissed(p *Partition, a *event.ReplicaResponse) {
-	if !p.catchUp || len(a.Records) == 0 {
-		return
-	}
-	previous := p.leaderCommitted
-	p.leaderCommitted = a.HighWatermark
-	demoted := slices.Contains(p.replica.Assignment().Slow, s.cfg.Node)
-	if mutant.Enabled(mutant.DemotedCopiesCompete) {
-		demoted = false
-	}
-	if mutant.Enabled(mutant.CopiesNeverGain) {
-		return
-	}
-	if demoted {
-		return
-	}
-	end := a.Offset
-	for b := range record.Batches(a.Records[len(a.Records)-1:]) {
-		end = b.NextOffset()
-	}
-	committed, copied := a.HighWatermark-previous, end-a.Offset
-	if previous > 0 && committed > 0 && copied > 0 {
-		s.bulk.OnMissed(min(flow.MulDiv(committed, recordBytes(a), copied), maxMissedBytes))
-	}
-}
-
-// maxMissedBytes limits one estimate, which a gap in the offsets or a long interruption can make far too large.
-const maxMissedBytes = 4 * fetchMaxBytes
 
 // chooseFetcher moves p to the fetcher that the leader's response asks for.
 func (s *Set) chooseFetcher(p *Partition, resp *event.ReplicaResponse, out *event.Buf) {

@@ -82,7 +82,6 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 	if s.isr.inFlight != nil || s.now < s.isr.nextCheck {
 		return
 	}
-	s.admission.checkDelays(s.now, s.bulk)
 	s.stats.resetLag()
 	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)

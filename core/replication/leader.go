@@ -141,7 +141,7 @@ func (s *Set) servePartitions(x *pendingReplicaFetch, sendThrottled bool, out *e
 	left = x.maxBytes
 	throttledLeft, bulkLeft := s.throttles.allowance(sendThrottled, left), int64(0)
 	if f.hasTurn || s.now >= s.bulk.Send.ReadyAt(flow.Copies) {
-		bulkLeft = s.bulk.Send.Portion(s.now, flow.Copies, left)
+		bulkLeft = s.bulk.Send.Portion(left)
 	}
 	f.hasTurn = false
 

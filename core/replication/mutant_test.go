@@ -16,8 +16,6 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.OneFetchInFlight:      checkDistantFollowers,
 		mutant.ReportRewindsStream:   checkDistantFollowers,
 		mutant.FetchesExceedDepth:    checkIdleFollowers,
-		mutant.BulkNeverYields:       checkBulkYields,
-		mutant.SlowReadersStarve:     checkSlowReaders,
 		mutant.OverloadShrinksISR:    checkBacklogKeepsISR,
 		mutant.StreamNeverRewinds:    checkDroppedRecords,
 		mutant.JoinNeverAwaited:      checkDistantFollowerJoins,

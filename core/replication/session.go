@@ -95,7 +95,6 @@ func (s *Set) OnFetch(ev *event.Event, m *event.ReplicaFetch, out *event.Buf) {
 	}
 	s.compareRanges(f, m.Ranges, out)
 	s.admission.onFetch(s.now, m)
-	s.admission.checkDelays(s.now, s.bulk)
 }
 
 func depthOf(m *event.ReplicaFetch) int { return int(min(max(m.Depth, 1), flow.MaxDepth)) }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
@@ -16,7 +15,9 @@ type Config struct {
 	Machine event.Machine // the shard, to which the responses to fetch requests go
 	Lag     event.Time    // how long a follower may lag before it is removed from the ISR
 	// FlowUnit is the unit of package flow in bytes. With 0, neither writes nor bulk traffic are paced.
-	FlowUnit int64
+	FlowUnit      int64
+	Shards        int  // of the broker
+	BulkUnlimited bool // the setting until EnableBulkLimits
 	// FetchMemory limits the bytes that the fetchers ask for, and those that wait for the store. 0 means 64 MiB.
 	FetchMemory int64
 	// CatchUpBytes is the largest size of a catch-up fetch. A follower moves a partition to its catch-up fetcher if it
@@ -40,7 +41,7 @@ type Set struct {
 	ordered     []*Partition            // the same, in the store's order; nil after an addition or removal
 	truncating  []*Partition            // their assignments wait for a truncation
 	throttles   throttles
-	bulk        *flow.Bulk
+	bulk        Bulk
 	damage      damageState
 	stats       counts
 
@@ -72,10 +73,10 @@ func New(cfg Config, st *store.Store) *Set {
 		brokerEpoch: -1,
 		partitions:  map[event.TP]*Partition{},
 		reads:       map[uint64]readTarget{},
-		bulk:        flow.NewBulk(cfg.FlowUnit),
 		admission:   admission{leader: newReceiver(&cfg, cfg.Node)},
 	}
 	s.throttles.catchUp.SetRate(0, cfg.CatchUpRate)
+	s.EnableBulkLimits(!cfg.BulkUnlimited)
 	return s
 }
 
@@ -89,13 +90,13 @@ func (s *Set) ReplaceStore(st *store.Store) {
 }
 
 // Begin sets the time for the other calls of one step.
-func (s *Set) Begin(now event.Time) {
-	s.now = now
-	s.bulk.Advance(now)
-}
+func (s *Set) Begin(now event.Time) { s.now = now }
 
-// OnTick checks the ISRs and probes the disk, if that is due.
+// OnTick adapts the limits of bulk traffic, checks the ISRs and probes the disk, if that is due.
 func (s *Set) OnTick(out *event.Buf) {
+	if s.now >= s.bulk.deadline() {
+		s.PollBulk(out)
+	}
 	if s.now >= s.isrCheckDeadline() {
 		s.shrinkOrExpandISRs(out)
 	}
@@ -150,7 +151,7 @@ func (s *Set) NeedsEndTurn() bool {
 // NextDeadline returns the time at which the Set next needs OnTick and EndTurn.
 func (s *Set) NextDeadline() event.Time {
 	return min(s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.probeDeadline(),
-		s.bulk.NextDeadline())
+		s.bulk.deadline())
 }
 
 // notifyProgress runs after the offsets or the assignment of p change. It passes the change on to the producer state,

@@ -17,7 +17,7 @@ type Stats struct {
 	Lag             int64 // records that the slowest follower has not flushed, as of the last ISR check
 	Diverged        int   // followers that are stopped now, to keep their records
 
-	// BulkSendRate and BulkReceiveRate limit bulk traffic, in bytes per second. They are 0 without replication.
+	// BulkSendRate and BulkReceiveRate limit each kind of bulk traffic, in bytes per second. 0 means no limit.
 	BulkSendRate, BulkReceiveRate int64
 
 	// These are totals since startup.

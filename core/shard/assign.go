@@ -72,6 +72,7 @@ func (s *Shard) applyShardSettings(m *event.ShardAssign) {
 	}
 	if m.Limits != nil {
 		s.cleaner.setLimits(s.now, m.Limits)
+		s.replicas.EnableBulkLimits(!m.Limits.BulkUnlimited)
 		s.tier.SetCopyRate(m.Limits.CopyRate)
 		s.expiry.cfg.Expiration = m.Limits.ProducerExpiration
 	}

@@ -83,6 +83,7 @@ func (r *pacedHarness) expect(want ...string) {
 
 // restore sends a batch of a restore from connection 1, while bulk traffic must pause.
 func (r *pacedHarness) restore(topic int) {
+	r.message(0, 0, &event.BulkRates{Send: 8000})
 	r.s.replicas.Bulk().Send.Charge(r.now, flow.Mirrors, 1<<20)
 	r.message(1, 0, &event.ShardProduce{Acks: -1, Deadline: r.now + event.Second, Items: []event.ShardProduceItem{
 		{TP: partitionOf(topic), Batch: pacedBatch(), Internal: true, Mirrored: true, LeaderEpoch: r.epoch},

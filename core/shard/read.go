@@ -110,7 +110,7 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 	for i := range m.Items {
 		bytes := int64(0)
 		if !m.Internal {
-			bytes = bulkBytes(s, &m.Items[i])
+			bytes = historyBytes(s, &m.Items[i])
 		}
 		if bytes > 0 {
 			bulk = append(bulk, bulkItem{i, bytes})
@@ -120,7 +120,7 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 	}
 	if bulk != nil {
 		out.Hit("shard/read-is-bulk")
-		s.bulkReads.add(s.now, w, bulk)
+		s.bulkReads.add(s, bulkRead{read: w, items: bulk}, out)
 	}
 	if w.remaining == 1 { // Every item has completed in this step, so none needs revalidation.
 		w.contexts = event.Emptied(w.contexts)

@@ -9,76 +9,122 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// bulkReadWait is how long a read waits for its turn. It then returns without its history, so that the other partitions
-// of the fetch are served.
-const bulkReadWait = 500 * event.Millisecond
+const (
+	// bulkReadWait is how long a read waits for its turn. It then returns without its history, so that the other
+	// partitions of the fetch are served.
+	bulkReadWait = 500 * event.Millisecond
+	// maxBulkWait is how long a connection goes without a turn, whatever the limit. Batch jobs take a longer silence for
+	// the end of the log.
+	maxBulkWait = 10 * event.Second
+	// maxBulkReaders bounds bulkReads.readers.
+	maxBulkReaders = 1 << 14
+)
 
-// maxPassedOver bounds bulkReads.passedOver.
-const maxPassedOver = 1 << 14
-
-// bulkReads holds the clients' reads of history until commits leave room on the link (ADR 0144).
+// bulkReads gives the clients' reads of history turns while bulk traffic is limited (ADR 0163).
 type bulkReads struct {
 	// waiting has at most one read for each request, by its number in order of arrival. It is never iterated.
 	waiting   map[uint64]bulkRead
 	arrivals  uint64
-	turns     timer.Heap // their numbers by bulkRead.since
+	turns     timer.Heap // their numbers by bulkReader.since
 	deadlines timer.Heap // their numbers by the end of bulkReadWait
-	// passedOver holds since when a connection has waited, if its latest read got no turn. It is never iterated.
-	passedOver map[event.ConnID]event.Time
+	// readers has the connections that have waited under the present limit. It is never iterated.
+	readers map[event.ConnID]*bulkReader
+	// busySince is since when responses have waited for their sockets without a break, or 0.
+	busySince event.Time
+	// heldUntil is until when Stats.ReaderHeldBack is set.
+	heldUntil event.Time
+}
+
+// bulkReader is a connection that has waited for a turn.
+type bulkReader struct {
+	since event.Time // when it began to wait, or 0 if its latest read had a turn
+	// lag is the bytes that it had yet to read at measuredAt.
+	lag        int64
+	measuredAt event.Time
 }
 
 // bulkRead is the items of a read that are bulk traffic.
 type bulkRead struct {
-	read  *pendingRead
-	items []bulkItem
-	since event.Time
+	read   *pendingRead
+	items  []bulkItem
+	reader *bulkReader
 }
 
 type bulkItem struct {
-	i     int
-	bytes int64 // an estimate of the result
+	i   int
+	lag int64 // see historyBytes
 }
 
-// bulkBytes returns the expected size of a client's read if it is bulk traffic, and otherwise 0.
-func bulkBytes(s *Shard, g *event.ShardGrant) int64 {
-	bulk := s.replicas.Bulk()
-	if bulk.Send.Rate() == 0 {
-		return 0
-	}
+// historyBytes returns how many bytes a client has yet to read if it reads history, and otherwise 0. Records in remote
+// storage count as one grant.
+func historyBytes(s *Shard, g *event.ShardGrant) int64 {
 	p := s.partitions[g.Item.TP]
-	if p == nil {
+	switch {
+	case p == nil:
 		return 0
-	}
-	if p.isRemote(g.Item.Offset) {
+	case p.isRemote(g.Item.Offset):
 		return max(g.Bytes, 1)
-	}
-	isHistory := p.IsHistory(g.Item.Offset)
-	if !isHistory && !bulk.LimitsTail(s.now) {
+	case !p.IsHistory(g.Item.Offset):
 		return 0
 	}
-	st := s.fetchState(p, &g.Item, nil)
-	if st.Code != event.CodeNone || st.Bytes <= 0 {
-		return 0
-	}
-	bytes := min(max(g.Bytes, 1), st.Bytes)
 	// A consumer that polls a quiet partition seldom is at the end of the log too.
-	isTail := !isHistory || st.Bytes < s.cfg.Replication.FlowUnit/8
-	if isTail && bulk.AdmitTail(s.now, bytes) {
+	st := s.fetchState(p, &g.Item, nil)
+	if st.Code != event.CodeNone || st.Bytes < s.cfg.Replication.FlowUnit/8 {
 		return 0
 	}
-	return bytes
+	return st.Bytes
 }
 
-// add queues items of w.
-func (b *bulkReads) add(now event.Time, w *pendingRead, items []bulkItem) {
-	since := cmp.Or(b.passedOver[w.requestID.Conn], now)
+// add starts or queues r.
+func (b *bulkReads) add(s *Shard, r bulkRead, out *event.Buf) {
+	if len(b.waiting) == 0 && s.now >= s.replicas.Bulk().Send.ReadyAt(flow.History) {
+		if reader := b.readers[r.read.requestID.Conn]; reader != nil {
+			reader.since = 0
+		}
+		r.begin(s, math.MaxInt64, out)
+		return
+	}
+	r.reader = b.reader(r.read.requestID.Conn)
+	r.reader.since = cmp.Or(r.reader.since, s.now)
+	b.measureLag(s.now, r)
+	if s.now-r.reader.since >= maxBulkWait {
+		r.takeTurn(s, true, out)
+		return
+	}
 	if b.waiting == nil {
 		b.waiting = map[uint64]bulkRead{}
 	}
 	b.arrivals++
-	b.waiting[b.arrivals] = bulkRead{read: w, items: items, since: since}
-	b.turns.Set(b.arrivals, since)
-	b.deadlines.Set(b.arrivals, now+bulkReadWait)
+	b.waiting[b.arrivals] = r
+	b.turns.Set(b.arrivals, r.reader.since)
+	b.deadlines.Set(b.arrivals, s.now+bulkReadWait)
+}
+
+// reader returns the entry of a connection in readers, which it may add.
+func (b *bulkReads) reader(conn event.ConnID) *bulkReader {
+	if b.readers == nil || len(b.readers) >= maxBulkReaders {
+		b.readers = map[event.ConnID]*bulkReader{}
+	}
+	if b.readers[conn] == nil {
+		b.readers[conn] = &bulkReader{}
+	}
+	return b.readers[conn]
+}
+
+// measureLag notes if the connection of r, which must wait, has fallen further behind over maxBulkWait.
+func (b *bulkReads) measureLag(now event.Time, r bulkRead) {
+	if r.reader.lag > 0 && now < r.reader.measuredAt+maxBulkWait {
+		return
+	}
+	lag := int64(0)
+	for _, item := range r.items {
+		lag += item.lag
+	}
+	if r.reader.lag > 0 && lag > r.reader.lag {
+		b.heldUntil = now + 2*maxBulkWait
+	}
+	r.reader.lag = lag
+	r.reader.measuredAt = now
 }
 
 // take removes and returns the first read of order, which is turns or deadlines.
@@ -101,26 +147,41 @@ func (b *bulkReads) deadline(s *Shard) event.Time {
 
 // resume starts the reads whose connections have waited longest, and completes those that have waited too long.
 func (b *bulkReads) resume(s *Shard, out *event.Buf) {
-	if len(b.waiting) == 0 {
-		return
-	}
 	limiter := &s.replicas.Bulk().Send
+	if limiter.Rate() == 0 {
+		b.readers = nil
+		b.heldUntil = 0
+	}
+	switch {
+	case s.responseMemory.pinned == 0:
+		b.busySince = 0
+	case b.busySince == 0:
+		b.busySince = s.now
+	case s.now > b.busySince+event.Second:
+		limiter.OnQueued()
+	}
 	for len(b.waiting) > 0 && s.now >= limiter.ReadyAt(flow.History) {
 		out.Touch(1)
 		next := b.take(s.now, &b.turns)
-		delete(b.passedOver, next.read.requestID.Conn)
-		next.begin(s, limiter.Portion(s.now, flow.History, math.MaxInt32), out)
+		next.takeTurn(s, len(b.waiting) > 0, out)
 	}
-	for s.now >= b.deadlines.Next() {
+	for len(b.waiting) > 0 && s.now >= b.deadlines.Next() {
 		out.Hit("shard/bulk-read-passed-over")
 		expired := b.take(s.now, &b.deadlines)
-		if b.passedOver == nil || len(b.passedOver) >= maxPassedOver {
-			b.passedOver = map[event.ConnID]event.Time{}
-		}
-		b.passedOver[expired.read.requestID.Conn] = expired.since
 		expired.read.data.Loading = true
 		expired.begin(s, 0, out)
 	}
+}
+
+// takeTurn starts a read that has waited. It gets less than it has asked for only if others wait too, because a reader
+// that is slow or distant cannot make up for small responses.
+func (r *bulkRead) takeTurn(s *Shard, othersWait bool, out *event.Buf) {
+	r.reader.since = 0
+	portion := int64(math.MaxInt64)
+	if othersWait {
+		portion = s.replicas.Bulk().Send.Portion(portion)
+	}
+	r.begin(s, portion, out)
 }
 
 // begin reads about portion bytes from the first items, and nothing from the others.
@@ -131,7 +192,7 @@ func (r *bulkRead) begin(s *Shard, portion int64, out *event.Buf) {
 		w.portions[item.i] = noPortion
 		if portion > 0 {
 			w.portions[item.i] = portion
-			bytes := min(portion, item.bytes)
+			bytes := min(portion, item.lag, max(w.grants[item.i].Bytes, 1))
 			portion -= bytes
 			w.charged += bytes
 		}
@@ -165,12 +226,12 @@ func (w *pendingRead) settlePortions(s *Shard) {
 		r, g := &w.data.Results[i], &w.grants[i]
 		switch bytes := int64(r.Bytes()); {
 		case portion <= 0:
-		case bytes > g.Bytes && !g.Whole:
+		case portion < g.Bytes && bytes > g.Bytes && !g.Whole:
 			r.Records = nil
 			r.Aborted = nil
 		default:
 			total += bytes
 		}
 	}
-	s.replicas.Bulk().Send.Settle(s.now, w.charged, total)
+	s.replicas.Bulk().Send.Charge(s.now, flow.History, total-w.charged)
 }

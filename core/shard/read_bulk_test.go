@@ -8,7 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/flow"
 )
 
-// newHistoryHarness returns a pacedHarness in whose topic 2 only the last of four offsets is recent.
+// newHistoryHarness returns a pacedHarness in whose topic 2 only the last of four offsets is recent. Bulk
+// traffic is limited to eight of its batches a second.
 func newHistoryHarness(t testing.TB) *pacedHarness {
 	r := newPacedHarness(t)
 	for i := range uint64(4) {
@@ -16,6 +17,7 @@ func newHistoryHarness(t testing.TB) *pacedHarness {
 		r.produce(9, i, 1, pacedBatch(), 2)
 		r.drainIO()
 	}
+	r.message(0, 0, &event.BulkRates{Send: 8000})
 	r.take()
 	return r
 }
@@ -30,13 +32,41 @@ func (r *pacedHarness) read(conn event.ConnID, offset int64, internal bool) {
 func TestBulkReads_OnlyClientsWaitForHistory(t *testing.T) {
 	r := newHistoryHarness(t)
 	r.read(1, 0, false)
-	r.expect("c1/0 data 0:4 [0,1)e0")
+	r.expect("c1/0 data 0:4 [0,1)e0 [1,2)e0 [2,3)e0 [3,4)e0")
 	r.read(1, 1, false)
 	r.read(2, 3, false)
 	r.read(3, 2, true)
 	r.expect("c2/0 data 0:4 [3,4)e0", "c3/0 data 0:4 [2,3)e0 [3,4)e0")
-	r.wait(bulkReadWait / 2)
-	r.expect("c1/0 data 0:4 [1,2)e0")
+	r.wait(bulkReadWait * 9 / 10)
+	r.expect("c1/0 data 0:4 [1,2)e0 [2,3)e0 [3,4)e0")
+}
+
+func TestBulkReads_WaitIsBoundedAndReportedIfTheLagGrows(t *testing.T) {
+	for _, grows := range []bool{false, true} {
+		r := newHistoryHarness(t)
+		r.s.replicas.Bulk().Send.Charge(r.now, flow.History, 1<<30)
+		for i := range uint64(maxBulkWait / bulkReadWait) {
+			r.read(1, 0, false)
+			r.wait(bulkReadWait)
+			if grows && i == 1 {
+				r.produce(9, 4, 1, pacedBatch(), 2)
+				r.drainIO()
+			}
+			r.take()
+		}
+		r.read(1, 0, false)
+		r.drainIO()
+		if got := lastMessage[*event.ShardData](r.harness).Results[0]; len(got.Records) == 0 {
+			t.Errorf("got %+v after %s, want records", got, maxBulkWait)
+		}
+		if got := r.s.Stats().ReaderHeldBack; got != grows {
+			t.Errorf("ReaderHeldBack is %t, want %t", got, grows)
+		}
+		r.message(0, 0, &event.BulkRates{})
+		if r.s.Stats().ReaderHeldBack {
+			t.Error("ReaderHeldBack is set without a limit, want it cleared")
+		}
+	}
 }
 
 func TestBulkReads_PassedOverConnectionKeepsItsPlace(t *testing.T) {

@@ -114,6 +114,7 @@ func New(cfg Config) *Shard {
 	cfg.Producers.Limit = cmp.Or(cfg.Producers.Limit, producer.DefaultLimit)
 	cfg.Store.NewDerived = cfg.Producers.newTable
 	cfg.Replication.Node = cfg.Node
+	cfg.Replication.Shards = cfg.Shards
 	cfg.Replication.Machine = cfg.Store.Machine
 	cfg.Replication.MaxFrame = cfg.Store.MaxFrame
 	cfg.Replication.PageBytes = cfg.Producers.PageBytes
@@ -158,6 +159,9 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		return
 	}
 	s.replicas.Begin(ev.Now)
+	if ev.Kind != event.KindTick {
+		s.replicas.PollBulk(out)
+	}
 	s.tier.Begin(ev, out)
 	switch ev.Kind {
 	case event.KindStart:
@@ -196,11 +200,6 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	}
 	if !ev.More && !s.terminated {
 		s.replicas.EndTurn(out)
-	}
-	notice := s.replicas.Bulk().TakeNotice()
-	if notice != nil {
-		out.Hit("shard/commits-delayed")
-		s.notifyShards(notice, out)
 	}
 }
 
@@ -259,8 +258,10 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.cancelBlocked(ev.RequestID, out)
 	case *event.CheckpointBegun:
 		s.store.JoinCheckpoint(ev.Now, out)
-	case *event.CommitsDelayed:
-		s.replicas.Bulk().OnNotice(s.now, m)
+	case *event.BulkReport:
+		s.replicas.Bulk().OnReport(ev.From, m)
+	case *event.BulkRates:
+		s.replicas.Bulk().OnRates(s.now, m)
 	case *event.CacheLimit:
 		s.store.SetCacheBytes(m.Bytes, out)
 	case *event.ShardRead:

@@ -25,6 +25,8 @@ type Stats struct {
 	Blocked        int   // produce requests waiting for journal space
 	ResponseMemory int64 // bytes held by in-flight responses to clients
 	WaitingReads   int   // fetches waiting for response memory
+	// ReaderHeldBack is set while a consumer that waits for the limit of bulk traffic falls further behind.
+	ReaderHeldBack bool
 	// Totals since startup: produce requests that were blocked, and data appended as leader.
 	TotalBlocked   uint64
 	Batches        uint64
@@ -53,6 +55,7 @@ func (s *Shard) Stats() Stats {
 		Blocked:        s.blocked.Len(),
 		ResponseMemory: s.responseMemory.pinned,
 		WaitingReads:   len(s.responseMemory.waiting),
+		ReaderHeldBack: s.now < s.bulkReads.heldUntil,
 		TotalBlocked:   s.count.blocked,
 		Batches:        s.count.batches,
 		Records:        s.count.records,

@@ -101,7 +101,7 @@ var (
 	replicatedBytes = metric("replicated_bytes_total",
 		"Bytes of record batches replicated from partition leaders.", "shard")
 	bulkLimit = metric("bulk_limit_bytes_per_second",
-		"Rate that commits currently leave to bulk traffic; 0 for no limit.", "shard", "direction")
+		"Rate that commits currently leave to each kind of bulk traffic; 0 for no limit.", "shard", "direction")
 
 	produceWaiting = metric("produce_waiting",
 		"Produce requests currently waiting for followers or journal space.", "shard")

@@ -114,11 +114,14 @@ type damagedRange struct {
 
 // poll logs what has changed since the previous poll.
 func (w *statusLogger) poll(now time.Time) {
-	led, tierProblem := 0, ""
+	led, tierProblem, heldBack := 0, "", ""
 	for i, c := range w.server.counters.Workers {
 		s := c.Read()
 		led += s.Shard.Replication.Led
 		tierProblem = cmp.Or(tierProblem, s.Shard.Tier.LastProblem)
+		if s.Shard.ReaderHeldBack {
+			heldBack = "its partitions grow faster than the limit of bulk traffic lets it read"
+		}
 		w.workers[i].logNewDamage(w.server, &s)
 		w.workers[i].stops.report(w.server, &s)
 		w.workers[i].logReplicaProblems(w.server, &s)
@@ -131,6 +134,7 @@ func (w *statusLogger) poll(now time.Time) {
 		tierProblem = "" // A leader reports the problem with its partitions.
 	}
 	w.server.setCondition(finding.RemoteStorageUnusable, "remote.storage.url", tierProblem)
+	w.server.setCondition(finding.ReaderHeldBack, "a consumer", heldBack)
 }
 
 // logNewDamage logs damage and repairs that have not been logged yet.

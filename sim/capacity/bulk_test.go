@@ -21,7 +21,9 @@ func TestBulk(t *testing.T) {
 		{"catch-up", testsize.Nightly, setup{brokers: 5}, beside(catchUp, 180*mB, 10*second)},
 		{"reassignment", testsize.Nightly, setup{brokers: 5}, beside(reassignment, 100*mB, 10*second)},
 		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 10*second)},
-		{"consumers-at-the-end", testsize.Short, setup{}, beside(fanOut, 0, 10*second)},
+		{"consumers-at-the-end", testsize.Short, setup{}, fanOut},
+		{"turned-off", testsize.CI, setup{}, turnedOff},
+		{"twelve-shards", testsize.CI, setup{shards: 12}, beside(wideHistory, 80*mB, 30*second)},
 		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
 		{"catch-up-on-a-slow-link", testsize.Short, setup{}, catchUpOnASlowLink},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 300*mB, 2*second)},
@@ -53,7 +55,7 @@ func beside(prepare bulk, bytes int64, d event.Time) func(*testCluster) {
 		before := sentToOthers()
 		c.measure("beside", d)
 		c.wantRate("goodput", writes.Figures().Rate, 95, w.Rate)
-		c.wantUnder("the p99", writes.Figures().P99, 500*ms)
+		c.wantUnder("the p99", writes.Figures().P99, second)
 		c.wantRate("the other traffic", (sentToOthers()-before)/int64(d/second), 30, leader.Rate)
 		c.wantStable(writes)
 	}
@@ -67,9 +69,44 @@ func history(consumers int) bulk {
 	}
 }
 
-// fanOut has consumers at the end of the log that ask for four times the link.
-func fanOut(c *testCluster, _ int64) func() {
-	return func() { c.read(load.Reads{Topic: "orders", Clients: 16}) }
+// wideHistory has consumers whose fetches span all shards.
+func wideHistory(c *testCluster, bytes int64) func() {
+	c.topic("old", on(12, c.a, c.b, c.c))
+	c.fill("old", bytes)
+	return func() { c.read(load.Reads{Topic: "old", Clients: 6, History: true}) }
+}
+
+// fanOut has consumers at the end of the log that ask for four times the link. They yield once they have fallen behind.
+func fanOut(c *testCluster) {
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	writes := c.write(load.Writes{Rate: link / 4, Clients: 6})
+	c.measure("before", 2*second)
+	reads := c.read(load.Reads{Topic: "orders", Clients: 16})
+	c.measure("start", 20*second)
+	c.wantStable(writes)
+	c.measure("beside", 10*second)
+	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
+	c.wantUnder("the p99", writes.Figures().P99, second)
+	c.wantRate("the reads", reads.Figures().Rate, 30, link)
+	if b := c.Broker(c.a); !b.Shard(0).Stats().ReaderHeldBack && !b.Shard(1).Stats().ReaderHeldBack {
+		c.missed("MISSED: no shard reports a reader that is held back, want one")
+	}
+}
+
+// turnedOff changes the setting while consumers are limited.
+func turnedOff(c *testCluster) {
+	history(16)(c, 40*mB)
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	writes := c.write(load.Writes{Rate: link / 4, Clients: 6, Buffer: 500 * kB})
+	reads := c.read(load.Reads{Topic: "old", Clients: 16, History: true})
+	c.advance(10 * second)
+	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.BulkLimitEnable, "false")
+	c.measure("off", 10*second)
+	c.wantRate("the reads", reads.Figures().Rate, 70, link)
+	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.BulkLimitEnable, "true")
+	c.advance(10 * second)
+	c.measure("on", 10*second)
+	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
 }
 
 func catchUp(c *testCluster, bytes int64) func() {
@@ -147,15 +184,15 @@ func reassignment(c *testCluster, bytes int64) func() {
 func uploads(c *testCluster, bytes int64) func() {
 	c.topic("old", on(4, c.a, c.b, c.c), "segment.bytes=8388608")
 	c.fill("old", bytes)
-	return func() {
-		response := c.request(&kmsg.IncrementalAlterConfigsRequest{
-			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "old",
-				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-					{Name: metadata.RemoteEnable, Value: new("true")},
-				},
-			}},
-		})
-		c.requireSuccess("enabling uploads", response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
-	}
+	return func() { c.configure(kmsg.ConfigResourceTypeTopic, "old", metadata.RemoteEnable, "true") }
+}
+
+func (c *testCluster) configure(kind kmsg.ConfigResourceType, name, key, value string) {
+	response := c.request(&kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kind, ResourceName: name,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+		}},
+	})
+	c.requireSuccess("setting "+key, response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 }

@@ -195,6 +195,10 @@ func (c *testCluster) describe() string {
 	for node := range c.NodeCount() {
 		l := &c.Host(node).Link
 		fmt.Fprintf(&text, " %.1f/%.1f", float64(l.Sent())/mB, float64(l.Received())/mB)
+		if b := c.Broker(node); b != nil {
+			stats := b.Shard(0).Stats().Replication
+			fmt.Fprintf(&text, " (limits %.2f/%.2f)", float64(stats.BulkSendRate)/mB, float64(stats.BulkReceiveRate)/mB)
+		}
 	}
 	for t := range c.Ledger().Image().Topics() {
 		fmt.Fprintf(&text, "; %s", t.Name)
@@ -324,9 +328,9 @@ func (c *testCluster) changeAllPaths(change func(*resource.Path)) {
 	}
 }
 
-// limitCPUs runs for two seconds, and then gives all brokers a percentage of the CPU time that the busiest has used.
-// They can keep up with less than 100, because their batches grow.
-func (c *testCluster) limitCPUs(percent event.Time) {
+// measureCPU runs for two seconds, and returns the CPU time that the busiest broker uses in a resource.CPUPeriod. It
+// can keep up with less, because its batches then grow.
+func (c *testCluster) measureCPU() event.Time {
 	var before []event.Time
 	for node := range c.NodeCount() {
 		before = append(before, c.Host(node).CPU.Total())
@@ -336,8 +340,12 @@ func (c *testCluster) limitCPUs(percent event.Time) {
 	for node := range before {
 		most = max(most, c.Host(node).CPU.Total()-before[node])
 	}
-	for node := range before {
-		c.Host(node).CPU.Quota = most * percent / 100 / (2 * second / resource.CPUPeriod)
+	return most / (2 * second / resource.CPUPeriod)
+}
+
+func (c *testCluster) limitCPUs(quota event.Time) {
+	for node := range c.NodeCount() {
+		c.Host(node).CPU.Quota = quota
 	}
 }
 

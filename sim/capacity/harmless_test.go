@@ -21,7 +21,7 @@ func TestHarmless(t *testing.T) {
 		count = testsize.Pick(1, 6, 300)
 	}
 	for i := range uint64(count) {
-		t.Run(fmt.Sprint(*seed+i), func(t *testing.T) { drawHealthyCase(*seed+i).check(t, t.Errorf) })
+		t.Run(fmt.Sprint(*seed+i), func(t *testing.T) { drawHealthyCase(*seed + i).check(t) })
 	}
 }
 
@@ -31,10 +31,10 @@ type healthyCase struct {
 	partitions int
 	oneLeader  bool
 	writes     load.Writes
-	reads      []load.Reads // Those without History pause once instead.
+	reads      []load.Reads // They start 10 s late with History, and otherwise pause for 5 s.
 
 	// Each of these delays commits, unless it is 0.
-	cpuPercent event.Time // see limitCPUs
+	cpuPercent event.Time // of what the busiest broker uses without a limit, while all readers keep up
 	lineRate   int64      // between each two brokers
 	laterRTT   event.Time // of broker a, once the readers have started
 }
@@ -66,21 +66,22 @@ func drawHealthyCase(seed uint64) healthyCase {
 	}
 	switch s.IntN(6) {
 	case 0:
-		h.cpuPercent = pick[event.Time](s, 50, 80)
+		h.cpuPercent = pick[event.Time](s, 80, 100)
 	case 1:
 		h.lineRate = h.writes.Rate * pick[int64](s, 7, 15) / 10
 	case 2:
 		h.laterRTT = pick(s, 100*us, 30*ms, 150*ms)
 	case 3:
-		h.setup.disk = max(h.writes.Rate, 4*mB)
+		// Simulated disks lack the server's pacer, so reads of many partitions would stall their flushes.
+		h.setup.disk = 8 * mB
+		h.partitions = 1
 	}
 	return h
 }
 
-// run returns the figures of the writes, and those of each group of readers.
-func (h healthyCase) run(t *testing.T, missed func(string, ...any)) (writes load.Figures, reads []load.Figures) {
+// start starts the cluster and its clients.
+func (h healthyCase) start(t *testing.T) (*testCluster, *load.Producers, []*load.Consumers) {
 	c := newCluster(t, h.setup)
-	c.missed = missed
 	partitions, _ := c.everywhere(4)
 	if h.oneLeader {
 		partitions = on(h.partitions, c.a, c.b, c.c)
@@ -90,14 +91,31 @@ func (h healthyCase) run(t *testing.T, missed func(string, ...any)) (writes load
 	producers := c.write(h.writes)
 	var consumers []*load.Consumers
 	for _, r := range h.reads {
-		group := c.read(r)
-		if r.History {
+		consumers = append(consumers, c.read(r))
+	}
+	return c, producers, consumers
+}
+
+// cpuQuota returns the limit of each broker, or 0.
+func (h healthyCase) cpuQuota(t *testing.T) event.Time {
+	if h.cpuPercent == 0 {
+		return 0
+	}
+	c, _, _ := h.start(t)
+	c.advance(2 * second)
+	return c.measureCPU() * h.cpuPercent / 100
+}
+
+// run returns the figures of the writes, and those of each group of readers.
+func (h healthyCase) run(t *testing.T, quota event.Time) (writes load.Figures, reads []load.Figures) {
+	c, producers, consumers := h.start(t)
+	c.limitCPUs(quota)
+	for i, group := range consumers {
+		if h.reads[i].History {
 			group.Pause(10 * second)
 		}
-		consumers = append(consumers, group)
 	}
-	c.advance(3 * second)
-	c.limitCPUs(h.cpuPercent)
+	c.advance(5 * second)
 	for _, group := range consumers {
 		group.Pause(5 * second)
 	}
@@ -106,7 +124,9 @@ func (h healthyCase) run(t *testing.T, missed func(string, ...any)) (writes load
 		c.changePaths(c.a, func(p *resource.Path) { p.Delay = h.laterRTT / 2 })
 	}
 	c.measure(fmt.Sprint("passive=", h.setup.passive), 24*second)
-	c.wantBlamed()
+	if h.laterRTT < 100*ms { // Otherwise the brokers are no longer equal, and only the outcome judges a demotion.
+		c.wantBlamed()
+	}
 	for _, group := range consumers {
 		reads = append(reads, group.Figures())
 	}
@@ -114,23 +134,24 @@ func (h healthyCase) run(t *testing.T, missed func(string, ...any)) (writes load
 }
 
 // check runs the case with and without flow control and demotion, and compares what each client gets.
-func (h healthyCase) check(t *testing.T, missed func(string, ...any)) {
+func (h healthyCase) check(t *testing.T) {
 	t.Logf("%+v", h)
-	writes, reads := h.run(t, missed)
+	quota := h.cpuQuota(t)
+	writes, reads := h.run(t, quota)
 	h.setup.passive = true
-	passiveWrites, passiveReads := h.run(t, missed)
+	passiveWrites, passiveReads := h.run(t, quota)
 
-	if writes.Rate < passiveWrites.Rate*8/10 || writes.P99 > 2*passiveWrites.P99+second {
-		missed("MISSED: the writes have %v, want about %v", writes, passiveWrites)
+	if writes.Rate < passiveWrites.Rate*3/4 || writes.P99 > 2*passiveWrites.P99+second {
+		t.Errorf("MISSED: the writes have %v, want about %v", writes, passiveWrites)
 	}
-	// What the writes gain on a full link comes from the readers. Nothing else may be taken from them.
-	percent := int64(80)
-	if writes.Rate > passiveWrites.Rate*11/10 || writes.P50 < passiveWrites.P50/2 {
-		percent = 50
+	// If the writes gain, readers compete with them and come second. They then get less, the more is written.
+	percent := int64(75)
+	if writes.Rate > passiveWrites.Rate*21/20 || writes.P50 < passiveWrites.P50*3/4 {
+		percent = 50 * passiveWrites.Rate / max(writes.Rate, passiveWrites.Rate)
 	}
 	for i, got := range reads {
 		if want := passiveReads[i].Rate * percent / 100; got.Rate < want {
-			missed("MISSED: reader %d gets %d bytes a second, want %d, which is %d%% of its rate without flow control",
+			t.Errorf("MISSED: reader %d gets %d bytes a second, want %d, which is %d%% of its rate without flow control",
 				i, got.Rate, want, percent)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/sim/load"
 )
 
 func TestMutants_AreFoundByDemotions(t *testing.T) {
@@ -38,22 +39,26 @@ func TestMutants_AreFoundByDemotions(t *testing.T) {
 }
 
 func TestMutants_MissTargets(t *testing.T) {
-	scenarios := map[mutant.ID]func(*testCluster){
-		mutant.CopiesNeverGain:      catchUpOnSlowDisks,
-		mutant.DemotedCopiesCompete: catchUpOnASlowLink,
-		mutant.PeakWorkForgotten:    unevenLoad(false),
-		mutant.BurstsLookSlow:       burstsAfterOverload,
+	scenarios := map[mutant.ID]scenario{
+		mutant.BulkNeverYields:    {run: beside(history(16), 80*mB, 15*second)},
+		mutant.BurstsLimitReaders: {run: readerBesideBursts(load.Reads{Processing: 200 * ms})},
+		mutant.FutileLimitStays:   {setup: fastLinks, run: readersBesideFullPaths},
+		mutant.ThroughputIgnored:  {run: historyUnderOverload},
+		mutant.BusyDiskBlamed:     {setup: slowDisks, run: hotPartition(3, 4, 5)},
+		mutant.LongerRouteBlamed:  {setup: fastLinks, run: longerRoute},
+		mutant.PeakWorkForgotten:  {run: unevenLoad(false)},
+		mutant.BurstsLookSlow:     {run: burstsAfterOverload},
 	}
 	for _, m := range mutant.DetectedBy(mutant.CapacityTests) {
 		t.Run(m.String(), func(t *testing.T) {
 			defer mutant.Enable(mutant.None)
 			mutant.Enable(m)
-			c, found := newCluster(t, setup{}), false
+			c, found := newCluster(t, scenarios[m].setup), false
 			c.missed = func(format string, args ...any) {
 				t.Logf(format, args...)
 				found = true
 			}
-			scenarios[m](c)
+			scenarios[m].run(c)
 			if !found {
 				t.Error("the scenario meets every target, want the mutant to miss one")
 			}

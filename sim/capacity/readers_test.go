@@ -14,7 +14,8 @@ func TestReaders(t *testing.T) {
 	runScenarios(t, []scenario{
 		{"distant", testsize.Short, fastLinks, lateReader(load.Reads{RoundTrip: 70 * ms})},
 		{"slow", testsize.Short, fastLinks, lateReader(load.Reads{Processing: 200 * ms})},
-		{"beside-bursts", testsize.Short, setup{}, readerBesideBursts},
+		{"beside-bursts", testsize.Short, setup{}, readerBesideBursts(load.Reads{})},
+		{"slow-beside-bursts", testsize.CI, setup{}, readerBesideBursts(load.Reads{Processing: 200 * ms})},
 		{"under-a-cpu-limit", testsize.CI, fastLinks, readerUnderCPULimit},
 		{"beside-full-paths", testsize.Short, fastLinks, readersBesideFullPaths},
 		{"beside-a-slow-follower", testsize.CI, fastLinks, readerBesideSlowFollower},
@@ -44,17 +45,19 @@ func lateReader(r load.Reads) func(*testCluster) {
 }
 
 // readerBesideBursts fills the link for 0.4 of each second.
-func readerBesideBursts(c *testCluster) {
-	c.topic("orders", on(12, c.a, c.b, c.c))
-	w := librdkafka(1, 2400*kB)
-	w.Burst = second
-	c.wantCatchUp(c.write(w), load.Reads{}, 8*second)
+func readerBesideBursts(r load.Reads) func(*testCluster) {
+	return func(c *testCluster) {
+		c.topic("orders", on(12, c.a, c.b, c.c))
+		w := librdkafka(1, 2400*kB)
+		w.Burst = second
+		c.wantCatchUp(c.write(w), r, 8*second)
+	}
 }
 
 func readerUnderCPULimit(c *testCluster) {
 	c.topic("orders", spread(1))
 	writes := c.write(load.Writes{Rate: 3 * mB, Record: 4 * kB})
-	c.limitCPUs(25)
+	c.limitCPUs(c.measureCPU() / 4)
 	c.wantCatchUp(writes, load.Reads{}, 10*second)
 }
 
@@ -111,32 +114,13 @@ func longerRoute(c *testCluster) {
 
 func idleAfterShorterRoute(c *testCluster) {
 	c.topic("orders", on(1, c.a, c.b, c.c))
-	before := c.idleWork()
+	before := c.measureCPU()
 	writes := c.write(load.Writes{Rate: 20 * kB, Record: 200})
 	c.advance(2 * second)
 	writes.Stop()
 	c.changeAllPaths(func(p *resource.Path) { p.Delay = 0 })
 	c.advance(10 * second)
-	c.wantQuiet(before)
-}
-
-// idleWork runs for two seconds, and returns the CPU time that the brokers use in them.
-func (c *testCluster) idleWork() event.Time {
-	total := func() (sum event.Time) {
-		for node := range c.NodeCount() {
-			sum += c.Host(node).CPU.Total()
-		}
-		return sum
-	}
-	before := total()
-	c.advance(2 * second)
-	return total() - before
-}
-
-// wantQuiet compares the work of an idle cluster with an earlier result of idleWork.
-func (c *testCluster) wantQuiet(before event.Time) {
-	c.t.Helper()
-	if got := c.idleWork(); got > 3*before {
-		c.missed("MISSED: the idle brokers compute for %s, want at most three times the earlier %s", got, before)
+	if got := c.measureCPU(); got > 3*before {
+		c.missed("MISSED: an idle broker computes for %s, want at most three times the earlier %s", got, before)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // diskSpeed is what a broker's reports say about its flushes.
@@ -14,6 +15,8 @@ type diskSpeed struct {
 	measuredAt event.Time
 	comparedAt event.Time // the measuredAt that was last compared with the other brokers
 	peers      event.Time // their median then
+	// proven is the broker's work when its flushes were last about as fast as that.
+	proven [2]throughput
 
 	// Every one of the last samples measurements, from slowSince until slowUntil, was slow.
 	samples              int
@@ -25,6 +28,8 @@ const (
 	slowFactor = 10
 	// minSlowSamples keeps a few flushes of an idle broker from deciding.
 	minSlowSamples = 3
+	// lightWork is a number of bytes in each report that keeps no usable disk busy.
+	lightWork = 1 << 20
 )
 
 // diskSymptom compares the latest flushes of n with those of the other brokers.
@@ -76,7 +81,14 @@ func (v *Pass) compareSpeed(n *node, s *diskSpeed) {
 	}
 	slices.Sort(others)
 	s.peers = others[len(others)/2]
+	if s.flush <= 2*s.peers {
+		s.proven = n.report.work.amounts
+	}
 	if least := v.duration(metadata.HealingSlowFlush); least == 0 || s.flush < max(least, slowFactor*s.peers) {
+		s.samples = 0
+		return
+	}
+	if v.isDiskBusy(n) {
 		s.samples = 0
 		return
 	}
@@ -85,4 +97,23 @@ func (v *Pass) compareSpeed(n *node, s *diskSpeed) {
 	}
 	s.samples++
 	s.slowUntil = s.measuredAt
+}
+
+// isDiskBusy reports whether the work of n explains its slow flushes. It does unless a broker has been seen to flush
+// quickly with about as much work: another one now, or n before. Sending costs less than writing, but reads share the
+// disk and the processors with the flushes.
+func (v *Pass) isDiskBusy(n *node) bool {
+	if mutant.Enabled(mutant.BusyDiskBlamed) {
+		return false
+	}
+	own := n.report
+	covers := func(work [2]throughput) bool {
+		written, sent := work[incoming].bytes, work[outgoing].bytes
+		return own.work.amounts[incoming].bytes <= max(written+written/8, lightWork) &&
+			own.work.amounts[outgoing].bytes <= 4*max(sent/2, written, lightWork)
+	}
+	return !covers(own.speed.proven) && !slices.ContainsFunc(v.nodes, func(o *node) bool {
+		return o.isActive() && v.hasReported(o) && slowFactor*o.report.speed.flush <= own.speed.flush &&
+			covers(o.report.work.amounts)
+	})
 }

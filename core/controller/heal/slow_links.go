@@ -49,11 +49,21 @@ type link struct {
 	throughput
 	peer       event.NodeID
 	delay      event.Time // the part of a write's time that the distance does not explain
+	leastDelay event.Time // the whole time of the quickest write in each report
 	roundTrip  event.Time
 	measuredAt event.Time
 	// backlogReports is the number of reports in a row in which no write was quick. In any other report, the producers
 	// may have limited the bytes.
 	backlogReports int
+}
+
+// mayBeDistant reports whether a longer route explains the delay: all writes take about as long, and the link carries
+// as much as ever. Brokers under load are slow to measure such a route.
+func (l link) mayBeDistant() bool {
+	if mutant.Enabled(mutant.LongerRouteBlamed) {
+		return false
+	}
+	return l.delay < min(l.leastDelay*4/3, maxRouteDelay) && !l.hasFallen()
 }
 
 type direction uint8
@@ -70,6 +80,8 @@ const (
 	peakReports = 256
 	// maxLinkDelay keeps a single stall from dominating an average for long.
 	maxLinkDelay = 2 * event.Second
+	// maxRouteDelay is the delay at which leaders begin to hold writes back, with the default timeouts.
+	maxRouteDelay = 250 * event.Millisecond
 	// slowLinkFactor is how many times longer a slow link takes than those that it is compared with.
 	slowLinkFactor = 5
 	// verySlowLinkFactor replaces slowLinkFactor for a broker that has more work than its peers.
@@ -104,6 +116,7 @@ func (w *brokerWork) observe(now event.Time, work *event.Work, demoted bool) {
 		l.agePeak()
 		l.set(l.bytes + f.Bytes/linkReports)
 		l.delay += (delay - l.delay) / linkReports
+		l.leastDelay += (min(f.LeastDelay, maxLinkDelay) - l.leastDelay) / linkReports
 		l.roundTrip = f.RoundTrip
 		l.measuredAt = now
 		l.backlogReports++
@@ -171,7 +184,7 @@ func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays lin
 	confirmed := false
 	for _, l := range n.links[d] {
 		total += l.bytes
-		if l.delay < max(least, slowRoundTrips*l.roundTrip) {
+		if l.delay < max(least, slowRoundTrips*l.roundTrip) || l.mayBeDistant() {
 			continue
 		}
 		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)

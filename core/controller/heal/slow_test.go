@@ -76,7 +76,8 @@ func TestSlowLinks(t *testing.T) {
 		want  []event.NodeID
 	}{
 		"both directions":    {links: linksOf("12 13 21 31", 1e6, 300, 2), want: on(1)},
-		"receiving":          {links: linksOf("21 31", 1e6, 150, 2), want: on(1)},
+		"receiving":          {links: linksOf("21 31", 1e6, 300, 2), want: on(1)},
+		"longer route":       {links: linksOf("12 13 21 31", 1e6, 150, 2)},
 		"sending":            {links: linksOf("12 13", 5e5, 300, 2), want: on(1)},
 		"large batches":      {links: linksOf("12 13", 1e6, 150, 2)},
 		"one link":           {links: linksOf("12", 1e6, 300, 2)},

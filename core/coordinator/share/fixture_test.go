@@ -42,7 +42,7 @@ func (f *fixture) restart() {
 	cfg.Node, cfg.Endpoints = 1, []event.Endpoint{{Host: "localhost", Port: 9092}}
 	cfg.Incarnation[0], cfg.Rand, cfg.ShareBytes = byte(f.seq), rand.New(f.seq), 1<<20
 	cfg.Pools.Share = 50
-	cfg.FlowUnit = 1 // It has no effect before limitHistory.
+	cfg.FlowUnit = 1 // A read of any size can then be history.
 	cfg.Configs = []event.ConfigEntry{
 		{Key: "offsets.topic.num.partitions", Value: "1"}, {Key: "group.share.max.size", Value: "3"},
 		{Key: "group.share.max.share.sessions", Value: "3"},

@@ -461,6 +461,14 @@ var (
 			"again. Give each cluster a prefix of its own, or use a store that honors If-None-Match.",
 		Page: "tiered-storage.md#what-an-s3-server-must-support",
 	})
+	ReaderHeldBack = declare(Kind{
+		ID: "reader-held-back", Scope: ScopeBroker, Warning: true,
+		Meaning: "a consumer falls further behind while its reads yield to writes",
+		Remedy: "The broker's link cannot carry both. Add brokers, or let consumers read from followers. To slow the " +
+			"writes down instead, set bulk.limit.enable=false.",
+		Page:  "network.md#when-a-link-or-a-disk-is-full",
+		alert: Alert{For: "5m"},
+	})
 	CanarySilent = declare(Kind{
 		ID: "canary-silent", Warning: true, noAlert: true,
 		Meaning: "a canary has stopped reporting",

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"time"
 
@@ -38,6 +39,11 @@ type consumer struct {
 	printed   int64
 	start     map[int32]int64 // log start offsets
 	next, end map[int32]int64 // per partition: next offset to read, and where to stop
+	stable    map[int32]int64 // last stable offsets, as of the latest fetches
+
+	stderr   io.Writer
+	activeAt time.Time // of the latest records, or of the latest request of explainWait
+	deferred bool      // explainWait has found the reason
 }
 
 // NewConsumeCommand returns the `consume` command.
@@ -116,6 +122,9 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	if err := c.DoAdmin(cmd.Context(), c.resolveOffsets); err != nil {
 		return err
 	}
+	c.stable = map[int32]int64{}
+	c.stderr = cmd.ErrOrStderr()
+	c.activeAt = time.Now()
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
 	if c.group != "" {
 		return c.readAsMember(cmd.Context(), out)
@@ -253,12 +262,12 @@ func (c *consumer) done() bool {
 
 // poll waits for records, indefinitely with --follow and otherwise up to the timeout.
 func (c *consumer) poll(ctx context.Context, cl *kgo.Client) kgo.Fetches {
-	if c.follow {
-		return cl.PollFetches(ctx)
+	if !c.follow {
+		limited, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		ctx = limited
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	for !c.done() {
+	for c.follow || !c.done() {
 		idle, stop := context.WithTimeout(ctx, idlePoll)
 		fetches := cl.PollFetches(idle)
 		stop()
@@ -267,6 +276,7 @@ func (c *consumer) poll(ctx context.Context, cl *kgo.Client) kgo.Fetches {
 		}
 		for p := range c.next {
 			c.skipAborted(ctx, cl, p)
+			c.explainWait(ctx, cl, p)
 		}
 	}
 	return nil
@@ -295,6 +305,12 @@ func (c *consumer) read(ctx context.Context, cl *kgo.Client, out *bufio.Writer) 
 
 // write prints and flushes records, advances the positions, and reports whether it reached --number.
 func (c *consumer) write(fetches kgo.Fetches, out *bufio.Writer) (limited bool, err error) {
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		if len(p.Records) > 0 {
+			c.activeAt = time.Now()
+			c.stable[p.Partition] = p.LastStableOffset
+		}
+	})
 	var line []byte
 	for records := fetches.RecordIter(); !records.Done() && !limited; {
 		r := records.Next()

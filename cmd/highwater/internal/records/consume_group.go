@@ -144,6 +144,7 @@ func (m *member) process(ctx context.Context, cl *kgo.Client, fetches kgo.Fetche
 	for p, committed := range m.committed {
 		if committed != unfetched && fetches.Empty() {
 			m.skipAborted(ctx, cl, p)
+			m.explainWait(ctx, cl, p)
 		}
 		done = done && committed != unfetched && m.next[p] >= m.end[p]
 		if committed != unfetched && committed != m.next[p] {

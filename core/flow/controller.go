@@ -1,0 +1,195 @@
+package flow
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// Controller chooses the limit of a broker's bulk traffic in one direction, from the reports of its shards (ADR 0163).
+//
+// There is no limit until commits have been delayed for a second. Bulk traffic then gets the least rate while they are
+// delayed, and the limit in between. Delays lower the limit, and time without one raises it until it is lifted. A delay
+// that outlasts a trial has another cause. It is excused while commits keep the throughput that they had at the end of
+// that trial.
+type Controller struct {
+	unit   int64
+	shards []event.LinkUsage // the latest state of each shard, and its bytes in this interval
+	rate   int64             // for all shards and classes together; 0 for no limit
+
+	bulk, replicated int64 // moving averages in bytes per second
+	beforeDelay      int64 // replicated when the present delay began
+	unaided          int64 // replicated when the limit began
+	harmedFor        int   // intervals in a row with a delay that is not excused
+	futileFor        int   // intervals with such a delay in spite of the limit, less twice those without
+	promptFor        int   // intervals in a row without any delay
+
+	// For excusedFor more intervals, a delay is no harm while replicated is at least enough.
+	excusedFor int
+	enough     int64
+}
+
+const (
+	// Interval is the time between two reports of a shard, and between two changes of a limit.
+	Interval = 100 * event.Millisecond
+	// standingIntervals is how long a delay must last to start a limit. A shorter one is a burst that drains by itself,
+	// as in CoDel (RFC 8289). The moving averages cover about as long.
+	standingIntervals = 10
+	// trialIntervals is how long a limit has to end a delay. Bytes that are in sockets cannot be taken back.
+	trialIntervals = 35
+	// retryIntervals is how long a delay is excused before the next trial.
+	retryIntervals = 1200
+	// margin is the reciprocal of a small part, such as each increase, and the throughput that overloaded commits leave
+	// to bulk traffic. A limit of which less is used is lifted.
+	margin = 8
+)
+
+// NewController returns a Controller without a limit.
+func NewController(unit int64, shards int) *Controller {
+	return &Controller{unit: unit, shards: make([]event.LinkUsage, shards)}
+}
+
+// OnReport records the result of a shard's Limiter.TakeUsage.
+func (c *Controller) OnReport(shard int, usage event.LinkUsage) {
+	usage.Bulk += c.shards[shard].Bulk
+	usage.Replicated += c.shards[shard].Replicated
+	c.shards[shard] = usage
+}
+
+// IsIdle reports whether EndInterval can wait for the next report.
+func (c *Controller) IsIdle() bool { return c.rate == 0 && c.harmedFor == 0 && c.excusedFor == 0 }
+
+// EndInterval returns the rate for the Limiter of each shard. elapsed is the time since the previous call, and at least
+// Interval.
+func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
+	var all event.LinkUsage
+	for i, s := range c.shards {
+		all.Bulk += s.Bulk
+		all.Replicated += s.Replicated
+		all.Paused += s.Paused
+		all.Delayed = all.Delayed || s.Delayed
+		all.Queued = all.Queued || s.Queued
+		c.shards[i].Bulk = 0
+		c.shards[i].Replicated = 0
+	}
+	c.bulk = average(c.bulk, all.Bulk, elapsed)
+	c.replicated = average(c.replicated, all.Replicated, elapsed)
+	c.ageExcuse(all.Delayed)
+
+	harmed := all.Delayed && (c.excusedFor == 0 || c.replicated < c.enough)
+	if mutant.Enabled(mutant.BulkNeverYields) {
+		harmed = false
+	}
+	if harmed {
+		c.lower(all.Queued, out)
+	} else {
+		c.raise(all.Paused > 0, out)
+	}
+	if c.rate == 0 {
+		return 0
+	}
+	if c.rate < c.unit {
+		invariant.Violated("FL-4: the limit is %d bytes per second, and the unit %d", c.rate, c.unit)
+	}
+	rate := c.rate
+	if harmed {
+		rate = c.least()
+	}
+	return max(rate/int64(max(all.Paused, 1)), c.unit/4, 1)
+}
+
+// average includes the bytes of the elapsed time in a moving average of bytes per second.
+func average(rate, bytes int64, elapsed event.Time) int64 {
+	period := max(standingIntervals*Interval, elapsed)
+	rate -= MulDiv(rate, int64(elapsed), int64(period))
+	return rate + MulDiv(max(bytes, 0), int64(event.Second), int64(period))
+}
+
+// ageExcuse forgets another cause of delays once they have ended.
+func (c *Controller) ageExcuse(delayed bool) {
+	c.promptFor++
+	if delayed {
+		c.promptFor = 0
+	}
+	age := 1
+	if c.rate > 0 { // Bulk traffic does compete with commits, so another trial may well end the delay.
+		age = margin
+	}
+	c.excusedFor = max(c.excusedFor-age, 0)
+	if c.promptFor >= trialIntervals {
+		c.excusedFor = 0
+	}
+}
+
+// lower ends an interval in which bulk traffic may have harmed commits.
+func (c *Controller) lower(queued bool, out *event.Buf) {
+	c.harmedFor++
+	if mutant.Enabled(mutant.BurstsLimitReaders) {
+		c.harmedFor = standingIntervals
+	}
+	if c.rate == 0 {
+		if c.harmedFor < standingIntervals {
+			return
+		}
+		out.Hit("flow/limit-begun")
+		c.rate = c.bulk
+		c.unaided = c.replicated
+	}
+	// Only the middle of a delay's first second says that the limit is too high, unless the delay goes on for long.
+	// Commits that are faster than before are a burst, or work off a backlog.
+	tooHigh := 3 < c.harmedFor && c.harmedFor < 8 || c.harmedFor > 2*standingIntervals
+	if tooHigh && c.replicated < c.beforeDelay+c.beforeDelay/margin {
+		c.rate = decrease(c.rate)
+	}
+	c.rate = max(c.rate, c.least())
+	// The trial takes longer while earlier traffic is queued, but a client that never reads must not stop it.
+	if !queued || c.harmedFor%4 == 1 {
+		c.futileFor++
+	}
+	if c.futileFor >= trialIntervals {
+		c.excuse(out)
+	}
+}
+
+// excuse accepts a delay that has outlasted its trial. It lifts the limit unless commits have gained throughput.
+func (c *Controller) excuse(out *event.Buf) {
+	if mutant.Enabled(mutant.FutileLimitStays) {
+		return
+	}
+	c.futileFor = 0
+	c.harmedFor = 0
+	c.excusedFor = retryIntervals
+	c.enough = c.replicated - c.replicated/margin
+	if mutant.Enabled(mutant.ThroughputIgnored) {
+		c.enough = 0
+	}
+	if c.unaided >= c.enough {
+		out.Hit("flow/limit-futile")
+		c.rate = 0
+	}
+}
+
+// raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand.
+func (c *Controller) raise(paused bool, out *event.Buf) {
+	c.harmedFor = 0
+	c.beforeDelay = c.replicated
+	if c.rate == 0 {
+		c.futileFor = 0
+		return
+	}
+	if c.rate > 4*c.least() { // A limit that stays lower has not found the cause, even if the delay has breaks.
+		c.futileFor = max(c.futileFor-2, 0)
+	}
+	c.rate = increase(c.rate)
+	if !paused && c.rate/margin >= c.bulk {
+		out.Hit("flow/limit-lifted")
+		c.rate = 0
+	}
+}
+
+// least returns the lowest limit.
+func (c *Controller) least() int64 { return max(c.replicated/(2*margin), c.unit) }
+
+// increase and decrease are the steps of a limit.
+func increase(rate int64) int64 { return MulDiv(max(rate, margin), margin+1, margin) }
+func decrease(rate int64) int64 { return MulDiv(rate, 4, 5) }
