@@ -2,6 +2,8 @@ package core_test
 
 import (
 	"fmt"
+	"go/ast"
+	"go/parser"
 	"go/token"
 	"go/types"
 	"os"
@@ -64,6 +66,41 @@ func TestPublicAPI(t *testing.T) {
 	}
 	slices.Sort(a.lines)
 	golden.Frozen(t, "testdata/api.txt", strings.Join(a.lines, "\n")+"\n")
+
+	for _, pattern := range []string{
+		"docs/examples/replog/*.go", "core/log/example_test.go", "core/replica/example_test.go",
+		"core/metadata/raft/example_test.go",
+	} {
+		a.checkExample(t, pattern, packages)
+	}
+}
+
+// checkExample checks that the files that match pattern use only public names of this module, since users copy them.
+func (a *publicAPI) checkExample(t *testing.T, pattern string, packages map[string]*types.Package) {
+	names, err := filepath.Glob(filepath.Join(repository, pattern))
+	if err != nil || len(names) == 0 {
+		t.Fatalf("%s matches no file (error: %v), want an example", pattern, err)
+	}
+	positions := token.NewFileSet()
+	var files []*ast.File
+	for _, name := range names {
+		file, err := parser.ParseFile(positions, name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	c := types.Config{
+		Error:    func(error) {},
+		Importer: importerFunc(func(path string) (*types.Package, error) { return packages[path], nil }),
+	}
+	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
+	_, _ = c.Check("example", positions, files, info) // Some packages of other modules are not loaded.
+	for id, o := range info.Uses {
+		if o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path(), module) && !a.seen[o] {
+			t.Errorf("%s: %s of %s is not public", positions.Position(id.Pos()), o.Name(), shortPath(o.Pkg()))
+		}
+	}
 }
 
 // readStableMembers returns the fields and methods that the comment of a partly public type lists.
@@ -152,30 +189,29 @@ func (a *publicAPI) addObject(o types.Object) {
 
 // addType adds a type with its fields, methods and constants.
 func (a *publicAPI) addType(name string, t *types.Named) {
-	methods := t.Methods()
 	if s, ok := t.Underlying().(*types.Struct); ok {
 		a.lines = append(a.lines, name+" type struct")
 		for i := range s.NumFields() {
 			switch f := s.Field(i); {
 			case !a.isStable(name, f.Name()):
 			case f.Embedded():
+				a.seen[f] = true
 				a.addLine(name+"."+f.Name(), "embedded", f.Type(), s.Tag(i))
 			case f.Exported():
+				a.seen[f] = true
 				a.addLine(name+"."+f.Name(), "field", f.Type(), s.Tag(i))
 			}
 		}
-	} else if i, ok := t.Underlying().(*types.Interface); ok && a.stable[name] != nil {
-		a.lines = append(a.lines, name+" type interface")
-		methods = i.Methods()
 	} else {
 		a.addLine(name, "type", t.Underlying(), "")
 	}
-	for m := range methods {
+	for m := range t.Methods() {
 		kind := "method"
 		if _, ok := m.Signature().Recv().Type().(*types.Pointer); ok {
 			kind = "pointer method"
 		}
 		if m.Exported() && m.Name() != "WireFields" && a.isStable(name, m.Name()) {
+			a.seen[m] = true
 			a.addLine(name+"."+m.Name(), kind, m.Type(), "")
 		}
 	}

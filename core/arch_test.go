@@ -138,6 +138,8 @@ var policy = []row{
 		"an example uses the public packages"},
 	{"docs/examples/failover", "sim/highwatertest sim/highwatertest/* server/systest/harness/target",
 		"github.com/twmb/franz-go", "an example uses the public packages, and real processes for its benchmark"},
+	{"docs/examples/replog", "core/event core/log core/metadata/raft core/rand core/record core/replica",
+		"github.com/anishathalye/porcupine", "the example uses the public core, and brings its own I/O"},
 	{"docs/examples/recipes", "sim/highwatertest sim/highwatertest/faultgen",
 		"github.com/twmb/franz-go github.com/IBM/sarama github.com/segmentio/kafka-go",
 		"the recipes are a separate module, so that the main one does not depend on these clients"},

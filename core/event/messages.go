@@ -268,9 +268,8 @@ type ShardAssigned struct{}
 
 // Assignment is the committed metadata of one partition.
 //
-// Stable API: only Adding, ELR, Futures, ISR, IsFuture, Leader, LeaderAddress, LeaderBrokerEpoch, LeaderEpoch,
-// LeaderShard, Limits, Name, PartitionEpoch, Recovering, Removing, Replicas, Slow, TP, Throttled and UncleanEpoch. The
-// rest may change in any release.
+// Stable API: only TP, Leader, LeaderEpoch, LeaderBrokerEpoch, PartitionEpoch, Replicas, ISR, ELR and Limits. The rest
+// may change in any release.
 type Assignment struct {
 	TP             TP
 	Name           string // topic name, for logs and error messages
@@ -330,9 +329,7 @@ type FutureReplica struct {
 
 // TopicLimits holds the topic configuration that shards enforce.
 //
-// Stable API: only Compacted, Compaction, Compression, Deleted, LogAppendTime, MaxMessageBytes, MaxRecordBytes,
-// MinInsyncReplicas, RetentionBytes, RetentionMs, SegmentBytes, SegmentMs, TimestampAfter and TimestampBefore. The rest
-// may change in any release.
+// Stable API: only MinInsyncReplicas. The rest may change in any release.
 type TopicLimits struct {
 	MaxMessageBytes   int32
 	MaxRecordBytes    int32 // max.decompressed.message.bytes; 0 for no limit

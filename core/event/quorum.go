@@ -18,6 +18,8 @@ type VoterID struct {
 func (v VoterID) IsZero() bool { return v.Directory.IsZero() }
 
 // Packet is a quorum message with its sender and receiver.
+//
+// Stable API: only Cluster, From, To and Message. The rest may change in any release.
 type Packet struct {
 	Cluster   UUID      // ClusterId
 	From      VoterID   // no directory in a fetch that must not count toward the quorum
@@ -82,6 +84,9 @@ type QuorumFetch struct {
 
 // QuorumFetchReply is the response to QuorumFetch. Records start at FetchOffset and may not be flushed on the leader
 // yet. There are none if ErrorCode, Diverging or Snapshot is set.
+//
+// Stable API: only ErrorCode, RequestEpoch, FetchOffset, LastFetchedEpoch, Diverging, DivergingEpoch, DivergingEnd,
+// Snapshot, HighWatermark, Records and Leader. The rest may change in any release.
 type QuorumFetchReply struct {
 	ErrorCode        Code
 	RequestEpoch     int32      // the request's CurrentLeaderEpoch

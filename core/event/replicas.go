@@ -50,6 +50,9 @@ type RangeChecksum struct {
 }
 
 // ReplicaState is the state of a follower's log of one partition.
+//
+// Stable API: only TP, LeaderEpoch, Offset, LastEpoch, LogStart, Flushed and HighWatermark. The rest may change in any
+// release.
 type ReplicaState struct {
 	TP            TP
 	LeaderEpoch   int32 // current leader epoch known to the follower
@@ -77,6 +80,9 @@ type ReplicaFetched struct {
 
 // ReplicaResponse is the leader's response for one partition. If Diverging is set, the follower must only truncate;
 // it must not use the other fields, above all HighWatermark.
+//
+// Stable API: only TP, Code, LeaderEpoch, Offset, LastEpoch, Diverging, DivergingEpoch, DivergingEnd, LogStart,
+// HighWatermark and Records. The rest may change in any release.
 type ReplicaResponse struct {
 	TP             TP
 	Code           Code
@@ -114,6 +120,8 @@ func (*AlterPartition) Descriptor() Descriptor {
 }
 
 // ISRProposal is the proposed ISR of one partition. It is accepted only if both epochs are current.
+//
+// Stable API: only TP, LeaderEpoch, PartitionEpoch and ISR. The rest may change in any release.
 type ISRProposal struct {
 	TP             TP          `wire:"1"`
 	LeaderEpoch    int32       `wire:"2"`

@@ -1,5 +1,5 @@
 // Package log tracks the in-memory state of one partition's log: which offsets exist, their segments and byte
-// positions, and their leader epochs. It holds no record data and does no I/O; core/store does both.
+// positions, and their leader epochs. It holds no record data and does no I/O; the caller does both.
 //
 //	          start                    flushed        end
 //	            v                         v            v
@@ -8,9 +8,9 @@
 //	index       . . . . . . . . . . . . . . . . . . .            every few KiB: offset, byte position and
 //	                                                             largest timestamp so far
 //
-// To append, the store calls ClaimRoll, calls Roll if needed, then calls Append, and later Flush once the batch is
-// durable. Readers use Locate. Truncate removes a suffix. RetentionStart computes how much retention may delete, and
-// AdvanceStart removes that prefix.
+// To append, call Roll if NeedsRoll says so, then Append, and later Flush once the batch is durable. Readers use
+// Locate. Truncate removes a suffix, and AdvanceStart a prefix. In the broker, core/store also limits rolls with
+// ClaimRoll, and asks RetentionStart how much retention may delete.
 //
 // Invariants:
 //
@@ -26,6 +26,8 @@
 //
 // Callers validate data from disk before applying it, and Decode returns an error for bad input, so corruption never
 // violates an invariant.
+//
+// To use the package in another program, see docs/using/core.md.
 //
 // Start with log.go, then epochs.go (KIP-101, KIP-279) and index.go. Deletion is in log_start.go and retention.go.
 package log

@@ -11,6 +11,9 @@ import (
 )
 
 // Log holds the offsets, segments and leader epochs of one partition.
+//
+// Stable API: only Start, End, Flushed, Append, Flush, Truncate, Locate, NeedsRoll, Roll, AdvanceStart, Assign,
+// LastEpoch and EndOffsetFor. The rest may change in any release.
 type Log struct {
 	settings   Settings
 	start      int64
@@ -140,7 +143,7 @@ func (l *Log) Find(offset int64) int {
 }
 
 // Locate returns the index of the segment containing offset, and the byte position of a batch at or before that
-// offset.
+// offset. With an IndexInterval of 1, that is the batch that contains the offset.
 func (l *Log) Locate(offset int64) (segment int, pos int64) {
 	segment = l.Find(offset)
 	return segment, l.segments[segment].Index.floor(offset)

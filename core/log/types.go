@@ -22,6 +22,8 @@ type Segment struct {
 }
 
 // Settings controls segment rolling and index density.
+//
+// Stable API: only SegmentBytes, SegmentMs and IndexInterval. The rest may change in any release.
 type Settings struct {
 	SegmentBytes  int64 // roll before a segment would exceed this size
 	SegmentMs     int64 // roll before its timestamps would span more milliseconds; 0 means unlimited

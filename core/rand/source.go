@@ -3,6 +3,8 @@ package rand
 import "math/bits"
 
 // Source is a stream of pseudorandom values. Create it with New or Split.
+//
+// Stable API: only Uint64. The rest may change in any release.
 type Source struct {
 	seed  uint64 // constant; Split derives children from it
 	state uint64

@@ -26,6 +26,9 @@ const (
 )
 
 // Batch is exactly one record batch: header and records. Its accessors assume that Parse or Validate has accepted it.
+//
+// Stable API: only BaseOffset, NextOffset, LeaderEpoch, MaxTimestamp, Count, Size, Records and Stamp. The rest may
+// change in any release.
 type Batch []byte
 
 // BaseOffset is the offset of the first record.

@@ -15,7 +15,7 @@
 //	     | ---------------> |  batches | diverging (epoch, end) | error
 //
 // It is pure and owns no data or timers. It reads the log's offsets and leader epochs, and returns what to append,
-// where to truncate and how to respond. The caller, core/replication, performs those actions.
+// where to truncate and how to respond. The caller performs those actions. In the broker, it is core/replication.
 //
 // The leader writes an epoch cache entry before the first record of its epoch. Followers fetch records, flush them,
 // and report their flushed offset in the next fetch. The leader counts that progress only if the follower's log
@@ -46,6 +46,8 @@
 // (AlterPartition), KIP-841 and KIP-903 (ISR eligibility), KIP-966 (strict min ISR).
 //
 // Leader election, replica placement and reassignment belong to core/controller.
+//
+// To use the package in another program, see docs/using/core.md.
 //
 // Start with replica.go and transition.go. The leader is in leader.go, high_watermark.go, isr_shrink_expand.go and
 // join_wait.go; the follower is in follower.go and follower_truncation.go.

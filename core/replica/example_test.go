@@ -28,6 +28,26 @@ func Example() {
 	// and on every disk: 1
 }
 
+// A deposed leader truncates the record that its successor lacks, and then copies the successor's.
+func Example_truncation() {
+	p := newPartition(3)
+	deposed, successor := p.brokers[0], p.brokers[1]
+	p.write(deposed, "a")
+	p.fetch(successor)
+	p.write(deposed, "b")
+	p.elect(successor)
+	p.write(successor, "c")
+	for range 3 {
+		fmt.Println(deposed.log)
+		p.fetch(deposed)
+	}
+
+	// Output:
+	// [{0 a} {0 b}]
+	// [{0 a}]
+	// [{0 a} {1 c}]
+}
+
 // partition connects replicas with direct calls. All of them learn of a new leader immediately and stay in the ISR.
 type partition struct {
 	brokers  []*broker

@@ -51,6 +51,11 @@ type Config struct {
 }
 
 // Replica is the state machine of one partition replica. Its methods are its only inputs.
+//
+// Stable API: only Assign, Role, Reason, Epoch, HighWatermark, LatestOffset, EnoughReplicas, EpochStart, OnAppended,
+// OnFlushed, OnTrimmed, OnFollowerFetch, NextFetch, OnFetchResponse, UpdateHighWatermark, ProposeISRChange,
+// PendingProposal, OnProposalResponse, NextDeadline, JoinDeadline and ExpireJoinWaits. The rest may change in any
+// release.
 type Replica struct {
 	cfg         Config
 	log         Log
@@ -124,7 +129,8 @@ func (r *Replica) LeaderHint() event.Leader {
 func (r *Replica) HighWatermark() int64 { return r.hw }
 
 // EpochStart returns the leader's epoch cache entry. If due is set, the log lacks the entry, and the caller must
-// journal it before the epoch's first append, in the same flush group (REPL3).
+// journal it before the epoch's first append, in the same flush group (REPL3). A caller that rebuilds the cache from
+// its batches at each start needs no such entry.
 func (r *Replica) EpochStart() (epoch int32, start int64, due bool) {
 	return r.assignment.LeaderEpoch, r.epochStart, r.role == Leader && r.log.LastEpoch() < r.assignment.LeaderEpoch
 }

@@ -10,6 +10,9 @@ import (
 
 // Assign applies a committed assignment and this incarnation's broker epoch. It returns false for a stale or repeated
 // assignment. Follower progress is kept only within one leader epoch.
+//
+// After a restart, brokerEpoch must be higher than before, and a must be no older than any assignment applied before.
+// The replica could otherwise follow a deposed leader, and truncate committed records.
 func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) bool {
 	if a.UncleanEpoch > r.assignment.LeaderEpoch { // The election has decided which log continues.
 		r.fatal = false

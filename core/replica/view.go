@@ -5,8 +5,6 @@ import (
 )
 
 // View is a read-only Replica, for code that serves clients or observes. Replica documents the methods.
-//
-// Stable API: only Role, Epoch and HighWatermark. Other methods may come and go, so do not implement it.
 type View interface {
 	Assignment() *event.Assignment
 	Role() Role

@@ -58,6 +58,8 @@
 // The caller is responsible for I/O, addresses, snapshot contents and long polling (it may hold a fetch and pass it
 // to Receive again later).
 //
+// To use the package in another program, see docs/using/core.md.
+//
 // Start with rules.go, raft.go and receive.go. The table's actions are in election.go, leader.go, follower.go and
 // snapshot.go. membership.go changes the voter set, transition.go changes roles, and output.go holds outputs until
 // the hard state is durable. world_test.go is the test cluster, which random_walk_test.go drives randomly and

@@ -20,7 +20,7 @@ const (
 	// in the bytes and Size, or CodeSnapshotNotFound.
 	Send
 	// AppendLeaderChange: before anything else, append the LeaderChange batch for Epoch at Offset, the log end.
-	// Granting lists the voters that elected the leader.
+	// Granting lists the voters that elected the leader. Raft never reads the batch, so any record will do.
 	AppendLeaderChange
 	// AppendVoters: before anything else, append a voters record with Voters in Epoch at Offset, the log end, and
 	// call VotersChanged.

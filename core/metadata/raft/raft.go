@@ -13,8 +13,8 @@ import (
 
 // Config is the fixed configuration of a node.
 type Config struct {
-	Cluster event.UUID
-	Self    event.VoterID
+	Cluster event.UUID    // the same on all nodes
+	Self    event.VoterID // its Directory must not be zero
 	// Voters are the bootstrap voters, always identical on all nodes. VotersChanged reports later changes.
 	Voters []event.VoterID
 	// Others are additional nodes to ask for the leader. After a long downtime, all voters in the local log may have
@@ -33,7 +33,8 @@ type Config struct {
 	// SnapshotPiece is the maximum number of bytes requested per FetchSnapshot. On a slow link, FetchSnapshot and
 	// Fetch request a fraction of it.
 	SnapshotPiece int32
-	Rand          *rand.Source
+	// Rand draws the election timeouts. It is required, and each node needs a different seed.
+	Rand *rand.Source
 }
 
 // Timer IDs. A timer's row in the rules table is OnElectionTimeout + id.
@@ -44,7 +45,10 @@ const (
 )
 
 // Raft is the state machine of one voter or observer. Each input method returns outputs that the caller must apply in
-// order before the next input. Only disk writes may complete asynchronously.
+// order before the next input. Only disk writes may complete asynchronously. The next input reuses the slice.
+//
+// Stable API: only Tick, NextDeadline, Receive, Persisted, LogChanged, PieceStored, Role, Leader, Leads, HighWatermark,
+// Resign, AddVoter, RemoveVoter and VotersChanged. The rest may change in any release.
 type Raft struct {
 	cfg    Config
 	log    Log
