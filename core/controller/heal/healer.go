@@ -403,7 +403,7 @@ func (v *Pass) describeOutages() {
 			if v.lacksSpareBroker(n) {
 				outlook = "its replicas are due for replacement in %s, but a spare broker is missing"
 			}
-			v.waitFor(WaitOutage, n.id, n.down, "broker %d %s for %s; "+outlook, n.id, what, formatTime(n.outage),
+			v.waitFor(WaitOutage, n.id, n.down, "broker %d %s%s; "+outlook, n.id, what, formatOutage(n.outage),
 				formatTime(max(v.timeout-n.outage, v.h.graceUntil-v.Now)))
 		case n.down > 0 && v.isPaused():
 			v.waitFor(WaitPaused, n.id, n.down, "the replicas of broker %d are lost, but self-healing is paused", n.id)

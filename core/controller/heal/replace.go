@@ -65,13 +65,13 @@ func (n *node) describeLoss(p *partition) string {
 	case n.broker == nil:
 		return "the former is unregistered"
 	case n.broker.Fenced:
-		return "the former has been down for " + formatTime(n.outage)
+		return "the former has been down" + formatOutage(n.outage)
 	case p.stallOf(n.id) > 0:
 		return "the former's replica has not advanced for " + formatTime(p.stallOf(n.id))
 	case len(n.hung) > 0:
-		return "the former's disk has not responded for " + formatTime(n.outage)
+		return "the former's disk has not responded" + formatOutage(n.outage)
 	}
-	return "the former's disk has been offline for " + formatTime(n.outage)
+	return "the former's disk has been offline" + formatOutage(n.outage)
 }
 
 // waitsForSource reports whether p cannot move off broker from now, whatever the target, and notes why.

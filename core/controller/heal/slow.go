@@ -25,7 +25,7 @@ type symptom struct {
 type demotion struct {
 	count    int
 	cause    symptom    // of the present one; zero until this controller has seen any
-	unwellAt event.Time // when the broker last had a symptom or was far behind
+	unwellAt event.Time // when the broker last had a symptom, was far behind or did not respond
 }
 
 // A demoted broker must be healthy for recoveryFactor times self.healing.slow.disk.timeout.ms. That doubles with each
@@ -50,6 +50,10 @@ func (v *Pass) demoteSlowBrokers() {
 		}
 	}
 	for _, n := range v.nodes {
+		if n.report != nil && n.broker.Slow && (!n.isActive() || !v.hasReported(n) || len(n.hung) > 0) {
+			// A broker that does not respond shows no symptom, but has not recovered.
+			n.report.demotion.unwellAt = v.Now
+		}
 		if !n.isActive() || n.report == nil {
 			continue
 		}
@@ -120,14 +124,15 @@ func (v *Pass) restoreIfRecovered(n *node, symptoms []symptom) {
 		cause.detail += "; it does not keep up with its leaders"
 	}
 	required := recoveryFactor * v.slowTimeout() << min(max(d.count-1, 0), maxDoublings)
-	reason := "it has been healthy for " + formatTime(required)
+	// A broker that leads nothing may have too little work to show its fault, so the text claims no more than this.
+	reason := "it has shown no symptom for " + formatTime(required)
 	switch {
 	case v.isSuspended():
 		reason = "self-healing is paused"
 	case v.duration(metadata.HealingSlowFlush) == 0:
 		reason = metadata.HealingSlowFlush + " is 0"
 	case v.Now-max(d.unwellAt, v.h.started) < required:
-		v.waitFor(cause.kind, n.id, 0, "broker %d is demoted until it has been healthy for %s: %s", n.id,
+		v.waitFor(cause.kind, n.id, 0, "broker %d is demoted until it has shown no symptom for %s: %s", n.id,
 			formatTime(required), cause.detail)
 		return
 	default:

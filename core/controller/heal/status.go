@@ -132,6 +132,15 @@ func (p *partition) String() string { return fmt.Sprintf("%s-%d", p.topic.Name, 
 
 func formatTime(t event.Time) string { return formatSeconds(int64(t / event.Second)) }
 
+// formatOutage returns the words that say how long an outage has lasted. The controller knows only a lower bound,
+// because it measures from the fencing, from its own start, or from the latest failure of a disk.
+func formatOutage(measured event.Time) string {
+	if measured < event.Second {
+		return " for an unknown time"
+	}
+	return " for at least " + formatTime(measured)
+}
+
 func formatSeconds(s int64) string {
 	switch {
 	case s < 60:

@@ -84,7 +84,7 @@ func TestSlowDisk(t *testing.T) {
 			t.Error("want at most 3 times the normal p99 within a minute")
 		}
 	}
-	c.Run(t, 10, "cluster status", "broker 1 is demoted until it has been healthy")
+	c.Run(t, 10, "cluster status", "broker 1 is demoted until it has shown no symptom")
 
 	disk.SetDelay(t, 0)
 	awaitStatus(t, c, "the return of broker 1", func(s *admin.Cluster) bool {
