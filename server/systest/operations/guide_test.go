@@ -62,6 +62,7 @@ func TestGuide(t *testing.T) {
 		}
 	}
 	o.followRestart("Reach the metrics and the console", 1, 2, 3)
+	o.sh("highwater schema list") // That step must leave a profile that reaches the registry.
 	o.followRestart("Restart a broker", 1)
 	for _, heading := range []string{
 		"Add an application", "Check health and logs", "Inspect topics and groups", "Inspect topics and groups",
