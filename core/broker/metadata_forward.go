@@ -139,7 +139,7 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 		p.RequestID = ev.RequestID
 		mm.log.HandleRequest(mm.now, p, out)
 	case *event.RegisterBroker:
-		mm.active.Submit(mm.controllerInput(), active.Request{From: q.Broker, ID: ev.RequestID, Body: q}, out)
+		mm.onRegistration(ev.RequestID, q, out)
 	case *event.Forward:
 		if q.Broker == mm.node { // The response would go to a local state machine that does not expect it.
 			out.CloseConn(ev.RequestID.Conn, "the sender has this broker's node.id: give each broker its own")
@@ -173,6 +173,7 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 		return
 	case *event.Packet:
 		if mm.log != nil && !mm.readOnly && mm.store.State() == store.Ready {
+			mm.claimLeadersID(a, out)
 			mm.log.HandleResponse(mm.now, ev.RequestID.Seq, *a, out)
 		}
 		return

@@ -21,6 +21,10 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 			if leaderAfterStops(t, prepare) == event.NoNode {
 				t.Errorf("%v has survived: the partition still waits for its leader", m)
 			}
+		} else if m == mutant.DuplicateUnreported {
+			if _, reported := claimID(t); len(reported()) > 0 {
+				t.Errorf("%v has survived: the duplicates are still reported", m)
+			}
 		} else if trashAfterPurge(t, 10, 70) == newestAndEmpty {
 			t.Errorf("%v has survived: the newest deleted topic is still kept", m)
 		}

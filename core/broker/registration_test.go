@@ -76,3 +76,41 @@ func TestCluster_TwoProcessesWithOneID(t *testing.T) {
 		}
 	}
 }
+
+// claimID lets two further processes take turns in claiming the ID of broker 2. reported asks the controller.
+func claimID(t *testing.T) (c *cluster, reported func() []event.Duplicate) {
+	c = newCluster(t, 3)
+	c.start()
+	controller, meta := c.controller(), c.at(2).broker.manager
+	reported = func() []event.Duplicate {
+		return call[*event.DescribeQuorumReply](controller, &event.DescribeQuorum{}).Duplicates
+	}
+	for round := range 2 {
+		if got := reported(); len(got) > 0 {
+			t.Errorf("round %d: got %v, want no duplicate before one is refused", round, got)
+		}
+		for i, host := range []string{"a", "b"} {
+			q := meta.lifecycle.Registration(meta.cluster, []event.UUID{{1, 2, byte(i)}})
+			q.Incarnation, q.Endpoints = event.UUID{4, 5, byte(i)}, []event.Endpoint{{Host: host, Port: 1}}
+			call[*event.RegisterBrokerReply](controller, q)
+		}
+		next := controller.now + 2*meta.times.session
+		c.run(func() bool { return controller.now >= next })
+	}
+	return c, reported
+}
+
+func TestCluster_ReportsDuplicatesForAWhile(t *testing.T) {
+	c, reported := claimID(t)
+	want := []event.Duplicate{{Node: 2, Address: "a:1"}, {Node: 2, Address: "b:1"}}
+	if got := reported(); !slices.Equal(got, want) {
+		t.Errorf("got the duplicates %v, want %v", got, want)
+	}
+	for range 12 {
+		next := c.at(1).now + 10*event.Second
+		c.run(func() bool { return c.at(1).now >= next })
+	}
+	if got := reported(); len(got) > 0 {
+		t.Errorf("got %v two minutes after their last attempts, want none", got)
+	}
+}

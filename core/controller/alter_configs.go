@@ -135,7 +135,7 @@ func (c *Controller) alterResource(
 		replace = true
 	}
 	if replace {
-		a.removeOthers(r.Ops)
+		a.removeOthers(im, r.Ops)
 	}
 	for i, op := range r.Ops {
 		if mentions(r.Ops[:i], op.Key) {
@@ -154,14 +154,46 @@ func mentions(ops []event.ConfigOp, key string) bool {
 }
 
 // removeOthers deletes the overrides that ops do not mention. Implicit ones stay, because the client has seen them as
-// defaults and does not mean to change them. So do the required ones, and the cordon of a broker that is drained.
-func (a *configChange) removeOthers(ops []event.ConfigOp) {
-	kept := append(metadata.ImplicitKeys(a.set), metadata.ImplicitConfigs, metadata.CordonedDirs)
+// defaults and does not mean to change them. So do the required ones, and the state of commands.
+func (a *configChange) removeOthers(im *metadata.Image, ops []event.ConfigOp) {
+	kept := append(metadata.ImplicitKeys(a.set), metadata.ImplicitConfigs)
 	for _, entry := range a.set {
-		if !mentions(ops, entry.Key) && !slices.Contains(kept, entry.Key) && !a.isRequired(entry.Key) {
-			a.addRecord(entry.Key, "", true)
+		key := entry.Key
+		if !mentions(ops, key) && !slices.Contains(kept, key) && !a.isRequired(key) && !a.isCommandState(im, key) {
+			a.addRecord(key, "", true)
 		}
 	}
+}
+
+// isCommandState reports whether key belongs to a drain, a maintenance or a reassignment in progress. A throttle does
+// so only until its reassignment ends, because older tools then remove it by leaving it out.
+func (a *configChange) isCommandState(im *metadata.Image, key string) bool {
+	if mutant.Enabled(mutant.CommandStateReplaced) {
+		return false
+	}
+	switch key {
+	case metadata.CordonedDirs, metadata.HealingPausedUntil:
+		return true
+	case metadata.LeaderThrottledReplicas, metadata.FollowerThrottledReplicas:
+		return a.kind == event.ResourceTopic && hasRequestedMove(im.TopicNamed(a.name))
+	case metadata.LeaderThrottledRate, metadata.FollowerThrottledRate:
+		for t := range im.Topics() {
+			if hasRequestedMove(t) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// hasRequestedMove reports whether a partition of t is being reassigned, other than by self-healing.
+func hasRequestedMove(t *metadata.Topic) bool {
+	for p := range t.Partitions() {
+		if p.IsReassigning() && !p.IsHealing() {
+			return true
+		}
+	}
+	return false
 }
 
 // isRequired reports whether the cluster writes key for its own safety. Once stored, such a value can only be set.

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -402,5 +403,47 @@ func TestAlterConfigs_ValidatesDynamicBrokerConfigs(t *testing.T) {
 		if (got.Code == event.CodeInvalidRequest) != (c.want != "") || !strings.Contains(got.Reason, c.want) {
 			t.Errorf("%+v: got %+v, want %q", c.change, got, c.want)
 		}
+	}
+}
+
+// findLostState sets configs as commands do, and describes those that an AlterConfigs without them treats wrongly.
+func findLostState(t *testing.T) (failures []string) {
+	idle := replicatedCluster(t, "2")
+	moving := move(t, idle, to(1, 2, 4))
+	for _, c := range []struct {
+		change   event.ConfigAlteration
+		whenIdle bool // It is kept without a reassignment too.
+	}{
+		{broker("", set(metadata.HealingPausedUntil, "9")), true},
+		{broker("1", set(metadata.LeaderThrottledRate, "1000000")), false},
+		{broker("1", set(metadata.FollowerThrottledRate, "1000000")), false},
+		{topic(set(metadata.LeaderThrottledReplicas, "0:1")), false},
+		{topic(set(metadata.FollowerThrottledReplicas, "0:4")), false},
+	} {
+		r, key := c.change, c.change.Ops[0].Key
+		if r.Type == event.ResourceTopic {
+			r.Name = "t"
+		}
+		for im, want := range map[*metadata.Image]bool{idle: c.whenIdle, moving: true} {
+			isSetAfter := func(replace bool, ops ...event.ConfigOp) bool {
+				records, _ := controller().AlterConfigs(im, &event.AlterConfigs{
+					Resources: []event.ConfigAlteration{{Type: r.Type, Name: r.Name, Ops: ops}}, Replace: replace,
+				})
+				im = Draft(im, records)
+				return strings.Contains(formatConfigs(im.Configs(r.Type, r.Name)), key)
+			}
+			got := [3]bool{isSetAfter(false, r.Ops...), isSetAfter(true), isSetAfter(false, unset(key))}
+			if got != [3]bool{true, want, false} {
+				failures = append(failures,
+					fmt.Sprintf("%s when set, omitted and deleted: got %v, want [true %t false]", key, got, want))
+			}
+		}
+	}
+	return failures
+}
+
+func TestAlterConfigs_KeepsTheStateOfCommands(t *testing.T) {
+	for _, failure := range findLostState(t) {
+		t.Error(failure)
 	}
 }

@@ -29,8 +29,8 @@
 //	C-10  If the controller fails over between the batches of a fencing or registration, the remaining changes
 //	      are made when the broker is next fenced, is unfenced, or retries.
 //	C-11  A new partition's replicas span as many racks as possible, and leaders are spread evenly (KIP-36).
-//	C-12  A reassignment removes an ISR or ELR member only when all target replicas are in sync or, if it is
-//	      canceled or redirected, when min.insync.replicas others are.
+//	C-12  A reassignment removes an ISR or ELR member only when min.insync.replicas others are in sync. It completes
+//	      only when the added replicas are in sync or, if it lowers the replication factor, when all that remain are.
 //	C-13  Automatic rebalancing elects a preferred leader only after it has been stable for some time.
 //	C-14  Automatic replication of an internal topic only adds replicas, and never changes or undoes an operator's
 //	      reassignment. (by construction)

@@ -125,3 +125,59 @@ func TestReplicateInternalTopics_WaitsForEnoughActiveBrokers(t *testing.T) {
 		t.Errorf("got %d records while broker 3 is fenced", len(records))
 	}
 }
+
+// findWrongDefaults creates a topic in clusters with three voters, and describes the wrong replication factors.
+func findWrongDefaults(t *testing.T) (failures []string) {
+	three := []event.ConfigEntry{{Key: metadata.DefaultReplicas, Value: "3"}}
+	const rejected = -1
+	for name, x := range map[string]struct {
+		nodes string // b is a broker, f a fenced one, c a controller, and r a voter that was removed for good
+		set   []event.ConfigEntry
+		want  int16
+	}{
+		"two brokers":             {"bbc", nil, 2},
+		"one broker":              {"cccb", nil, 1},
+		"four brokers":            {"cccbbbb", nil, 3},
+		"a broker is down":        {"bbf", nil, 3},
+		"a voter has yet to join": {"bb", nil, rejected},
+		"a voter has left":        {"bbr", nil, 2},
+		"the factor is set":       {"bbc", three, rejected},
+	} {
+		c, im := controller(), metadata.New(event.UUID{1})
+		s, err := settings(x.set...).WithServer(metadata.ServerConfigs{Defaults: three})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.cfg.Settings, c.cfg.Voters = s, 3
+		for i, kind := range x.nodes {
+			id, endpoint := event.NodeID(i+1), event.Endpoint{Host: "h", Port: 1}
+			switch kind {
+			case 'r':
+				im = Draft(im, RecordVoterChoice(im, id, false))
+				continue
+			case 'c':
+				endpoint.Name = event.PeerListener
+			}
+			records, _ := c.Register(im, &event.RegisterBroker{
+				Broker: id, Incarnation: event.UUID{byte(id)}, Endpoints: []event.Endpoint{endpoint},
+				Directories: []event.UUID{{0xd, byte(id)}},
+			})
+			im = Draft(im, records)
+			if kind == 'f' {
+				im = Draft(im, c.Fence(im, id, true))
+			}
+		}
+		_, reply := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{c.autoCreatedTopic(im, "t")}})
+		if got := reply.Topics[0]; got.Replicas != x.want {
+			failures = append(failures, fmt.Sprintf("%s: got %d replicas and %q, want %d", name, got.Replicas,
+				got.Reason, x.want))
+		}
+	}
+	return failures
+}
+
+func TestCreateTopics_LimitsTheDefaultFactorToTheBrokers(t *testing.T) {
+	for _, failure := range findWrongDefaults(t) {
+		t.Error(failure)
+	}
+}

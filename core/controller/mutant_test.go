@@ -3,17 +3,19 @@
 package controller
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-func TestMutants_DropALastCopy(t *testing.T) {
+func TestMutants_AreDetected(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, m := range mutant.DetectedBy(mutant.ControllerTests) {
 		mutant.Enable(m)
-		if len(findDroppedCopies(t)) == 0 {
-			t.Errorf("%v has survived: every reassignment is still rejected", m)
+		failures := slices.Concat(findDroppedCopies(t), findEarlyCompletions(t), findWrongDefaults(t), findLostState(t))
+		if len(failures) == 0 {
+			t.Errorf("%v has survived: every decision is still right", m)
 		}
 	}
 }

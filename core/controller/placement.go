@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller/placement"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // newTopic is the ID of a topic that is about to be created, and the replicas of each of its partitions.
@@ -45,7 +46,7 @@ func (c *Controller) placeTopic(
 		partitions = c.cfg.Settings.Int32(metadata.DefaultPartitions)
 	}
 	if replicas == -1 {
-		replicas = c.cfg.Settings.Int32(metadata.DefaultReplicas)
+		replicas = c.defaultReplicas(im)
 	}
 	brokers, cordons := activeBrokers(im), checkCordons(im, int(replicas))
 	switch {
@@ -73,6 +74,19 @@ func (c *Controller) placeTopic(
 		topic.ID = placer().ChooseID(int(partitions), func() event.UUID { return c.newTopicID(im) })
 	}
 	return &newTopic{topic.ID, placeReplicas(im, placer(), topic, int(partitions), int(replicas))}, nil
+}
+
+// defaultReplicas returns default.replication.factor. Unless an operator has set it, it follows from the number of
+// voters, which need not be brokers, and is limited like that of the internal topics.
+func (c *Controller) defaultReplicas(im *metadata.Image) int32 {
+	replicas := c.cfg.Settings.Int32(metadata.DefaultReplicas)
+	if mutant.Enabled(mutant.DefaultIgnoresBrokers) {
+		return replicas
+	}
+	if c.cfg.Settings.IsSet(metadata.DefaultReplicas) {
+		return replicas
+	}
+	return min(replicas, int32(max(im.InternalReplicas(c.cfg.Voters), 1)))
 }
 
 // placeReplicas places the next partitions of t on the active brokers. Only if those are too few does it also use

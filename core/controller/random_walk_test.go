@@ -328,8 +328,9 @@ func (w *walk) check(old *metadata.Image) {
 			if len(lost) > 0 && len(p.ISR) < w.im.MinISR().Of(topic, p) {
 				fail("lost an electable replica while below min ISR")
 			}
-			if len(except(originalReplicas(old), p.Replicas)) > 0 && len(except(p.Replicas, p.ISR)) > 0 {
-				fail("lost an original replica before all target replicas were in sync")
+			removed, copied := except(originalReplicas(old), p.Replicas), intersect(old.Adding, p.ISR)
+			if len(removed) > len(copied) && len(except(p.Replicas, p.ISR)) > 0 {
+				fail("lost an original replica without a new one in sync, while a remaining one is out of sync")
 			}
 			for _, n := range holders {
 				if d.has[n] != d.committed {

@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // replicaSet is a partition's replicas. A reassignment has two steps (KIP-455), so that no replica is removed
-// before all target replicas are in sync:
+// before the new ones are in sync:
 //
 //	1 2 3              request: replace 2 with 4
 //	1 4 2 3   +4 -2    4 catches up as a follower
@@ -54,25 +55,42 @@ func (s *partitionChange) startReassignment(im *metadata.Image, to []event.NodeI
 	s.maybeCompleteReassignment(im)
 }
 
-// maybeCompleteReassignment removes the old replicas once all target replicas are in the ISR and one is active. It
-// runs after every accepted ISR proposal. A leader that is to be removed hands over first.
+// isTargetInSync reports whether enough of the target replicas to are in the ISR for the reassignment to end (C-12).
+//
+// A replica that merely stays may be out of sync, as in Kafka (KAFKA-19975), because each copy that is removed has a
+// new one in its place. That does not hold if the replication factor falls. The controller's own moves also wait for
+// every replica: nobody has asked it to delete a good copy of a partition that is short of them.
+func (s *partitionChange) isTargetInSync(im *metadata.Image, to []event.NodeID) bool {
+	required := s.placement.adding
+	if len(s.placement.removing) > len(s.placement.adding) || s.old.IsHealing() {
+		required = to
+	}
+	if mutant.Enabled(mutant.RemovalBeforeSync) {
+		required = nil
+	}
+	if len(except(required, s.isr)) > 0 {
+		return false
+	}
+	if mutant.Enabled(mutant.RemovalBelowMinISR) {
+		return true
+	}
+	// A higher replication factor can raise the effective minimum, so s.minISR does not apply.
+	return len(intersect(to, s.isr)) >= im.MinISR().Of(s.topic, &metadata.Partition{Replicas: to})
+}
+
+// maybeCompleteReassignment removes the old replicas once enough target replicas are in the ISR and one of those is
+// active. It runs after every accepted ISR proposal. A leader that is to be removed hands over first.
 //
 // A replica can be in sync and have corruption that no read has found. One of the remaining copies must therefore be
 // new, or have been verified.
 func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 	to, l := s.placement.targetReplicas(), &s.placement
-	missing := func(n event.NodeID) bool { return !slices.Contains(s.isr, n) }
-	if mutant.Enabled(mutant.RemovalBeforeSync) {
-		missing = func(n event.NodeID) bool {
-			return !slices.Contains(s.isr, n) && (slices.Contains(l.adding, n) || len(intersect(s.isr, to)) < s.minISR)
-		}
-	}
 	intact := len(l.adding) > 0 || s.verified
 	if mutant.Enabled(mutant.RemovalUnverified) {
 		intact = len(l.adding)+len(l.removing) > 0
 	}
-	if !intact || slices.ContainsFunc(to, missing) || firstDiverged(im, s.old, l.removing) != event.NoNode ||
-		!slices.ContainsFunc(to, func(n event.NodeID) bool { return s.canHost(im, n) }) {
+	if !intact || !s.isTargetInSync(im, to) || firstDiverged(im, s.old, l.removing) != event.NoNode ||
+		!slices.ContainsFunc(intersect(to, s.isr), func(n event.NodeID) bool { return s.canHost(im, n) }) {
 		return
 	}
 	handsOver := s.hasWorkingLeader(im) && !slices.Contains(to, s.leader)
@@ -85,8 +103,13 @@ func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 		}
 		return
 	}
+	hadLeader := s.leader != metadata.NoLeader
 	l.adding, l.removing = []event.NodeID{}, []event.NodeID{}
 	s.setReplicas(im, to)
+	if len(s.isr) == 0 || s.leader == metadata.NoLeader && hadLeader {
+		invariant.Violated("C-12: the reassignment of %s-%d to %v ends with leader %d and ISR %v",
+			s.topic.Name, s.old.Number, to, s.leader, s.isr)
+	}
 }
 
 // setReplicas replaces the replica set. Removed replicas leave the ISR and ELR, and a removed leader is replaced.

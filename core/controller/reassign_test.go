@@ -111,7 +111,12 @@ func TestReassign_StartsAndCompletes(t *testing.T) {
 	}{
 		{"replace a follower", steps{mv(1, 2, 4)}, "1 [1 2 3 4] [1 2 3] +[4] -[3]"},
 		{"new replica caught up", steps{mv(1, 2, 4), in(1, 2, 3, 4)}, "1 [1 2 4] [1 2 4] +[] -[]"},
-		{"kept replica lags", steps{mv(1, 2, 4), in(1, 3, 4)}, "1 [1 2 3 4] [1 3 4] +[4] -[3]"},
+		// These follow KAFKA-19975, which Kafka 4.4.0 has.
+		{"kept replica lags", steps{mv(1, 2, 4), in(1, 3, 4)}, "1 [1 2 4] [1 4] +[] -[]"},
+		{"more, one is down", steps{on("-3"), mv(1, 2, 3, 4), in(1, 2, 4)}, "1 [1 2 3 4] [1 2 4] +[] -[]"},
+		{"new leader, one is down", steps{on("-3"), mv(3, 2, 4), in(1, 2, 4), handedOver}, "2 [3 2 4] [2 4] +[] -[]"},
+		{"new replica lags", steps{mv(1, 2, 4), in(1, 2), complete}, "1 [1 2 3 4] [1 2] +[4] -[3]"},
+
 		{"replace the leader", steps{mv(4, 2, 3)}, "1 [1 4 2 3] [1 2 3] +[4] -[1]"},
 		{"the leader waits", steps{mv(4, 2, 3), in(1, 2, 3, 4), complete}, "1 [1 4 2 3] [1 2 3 4] +[4] -[1]"},
 		{"the leader fails", steps{mv(4, 2, 3), in(1, 2, 3, 4), on("-1"), complete}, "4 [4 2 3] [2 3 4] +[] -[]"},
@@ -142,6 +147,29 @@ func TestReassign_StartsAndCompletes(t *testing.T) {
 		if p := im.TopicNamed("t").Partition(0); len(p.Directories) != len(p.Replicas) {
 			t.Errorf("%s: %d directories for %v", c.name, len(p.Directories), p.Replicas)
 		}
+	}
+}
+
+// findEarlyCompletions describes the reassignments that end although they need broker 3, which is down.
+func findEarlyCompletions(t *testing.T) (failures []string) {
+	for _, c := range []struct {
+		minISR string
+		r      event.Reassignment
+	}{{"1", to(3, 4)}, {"3", to(1, 3, 4)}, {"4", to(1, 2, 3, 4)}} {
+		im := move(t, applyEvents(t, replicatedCluster(t, c.minISR), "-3"), c.r)
+		im = handedOver(proposeISR(t, im, 1, 2, 4))
+		if !im.TopicNamed("t").Partition(0).IsReassigning() {
+			failures = append(failures, fmt.Sprintf("to %v with a minimum of %s: got %s, want it to wait",
+				c.r.Replicas, c.minISR, formatPlacement(im)))
+		}
+	}
+	return failures
+}
+
+// C-12. The first case is that of KAFKA-15665.
+func TestReassign_WaitsForALowerFactorOrTheMinimum(t *testing.T) {
+	for _, failure := range findEarlyCompletions(t) {
+		t.Error(failure)
 	}
 }
 

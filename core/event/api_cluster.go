@@ -37,6 +37,13 @@ type DescribeQuorumReply struct {
 	Observers     []QuorumMember `wire:"6"`
 	BrokenLinks   []Link         `wire:"7"` // between unfenced brokers
 	Healing       *HealingStatus `wire:"8"` // nil unless the active controller has looked for something to heal
+	Duplicates    []Duplicate    `wire:"9"` // sorted by node
+}
+
+// Duplicate is a process that has recently tried to register with the ID of a running broker.
+type Duplicate struct {
+	Node    NodeID `wire:"1"`
+	Address string `wire:"2"` // the first one that it advertises, as HOST:PORT
 }
 
 // CountCodes implements Response.

@@ -668,6 +668,7 @@ func (m *DescribeQuorumReply) WireFields(c *wire.Codec) {
 	wire.List(c, 6, &m.Observers, wire.Nested)
 	wire.List(c, 7, &m.BrokenLinks, wire.Nested)
 	wire.Optional(c, 8, &m.Healing, wire.Nested)
+	wire.List(c, 9, &m.Duplicates, wire.Nested)
 }
 func (*DescribeQuorumReply) WireName() string { return "DescribeQuorumReply" }
 func (*DescribeQuorumReply) body()            {}
@@ -700,6 +701,11 @@ func (m *DiskLoad) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.Stores, wire.UUID)
 	wire.Field(c, 2, &m.Free, wire.Int)
 	wire.Field(c, 3, &m.Size, wire.Int)
+}
+
+func (m *Duplicate) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Node, wire.Int)
+	wire.Field(c, 2, &m.Address, wire.String)
 }
 
 func (m *ElectLeaders) WireFields(c *wire.Codec) {

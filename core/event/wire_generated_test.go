@@ -75,6 +75,7 @@ var wireStructs = []wire.Struct{
 	new(Diagnose),
 	new(DiagnosticReply),
 	new(DiskLoad),
+	new(Duplicate),
 	new(ElectLeaders),
 	new(ElectLeadersReply),
 	new(Endpoint),

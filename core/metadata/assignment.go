@@ -128,5 +128,10 @@ func (im *Image) InitialInternalReplicas(voters int) int {
 
 func (im *Image) expectedBrokers(voters int) int {
 	controllers := im.BrokerCount() - im.DataBrokerCount()
+	for _, n := range im.quorumGoal.Removed {
+		if im.Broker(n) == nil { // It has left for good, although the configuration may still list it.
+			voters--
+		}
+	}
 	return max(im.DataBrokerCount(), voters-controllers)
 }

@@ -57,7 +57,8 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 		Name: DefaultReplicas, Type: event.ConfigTypeInt, Default: "1", Rule: between(1, 1<<15-1),
 		File: FileSyntax{ZeroIsDefault: true},
 		Doc: "Default replication factor for new topics. If it is not set or 0, it is 3 if " +
-			"controller.quorum.voters lists at least three brokers, and otherwise 1. The active controller's value " +
+			"controller.quorum.voters lists at least three nodes, and otherwise 1, but a topic then gets no more " +
+			"replicas than there are registered brokers. The active controller's value " +
 			"applies, so use the same on every broker.",
 	},
 	{

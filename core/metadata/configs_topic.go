@@ -139,7 +139,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Rule: atLeast(1), File: FileSyntax{ZeroIsDefault: true},
 		Doc: "Minimum number of in-sync replicas required to commit records; capped at the replication factor.",
 		BrokerDoc: "The value in the file is read when the cluster is created, and stored in the metadata log from " +
-			"then on. If it is not set or 0, it is 2 if controller.quorum.voters lists at least three brokers, and " +
+			"then on. If it is not set or 0, it is 2 if controller.quorum.voters lists at least three nodes, and " +
 			"otherwise 1.",
 	},
 	{

@@ -214,6 +214,12 @@ func (s *Settings) lookup(name string) (value string, source int8) {
 	return value, source
 }
 
+// IsSet reports whether a broker config has a static or dynamic value, as opposed to a default.
+func (s *Settings) IsSet(name string) bool {
+	_, source := s.setValue(name)
+	return source != event.SourceDefault
+}
+
 // setValue is lookup without the default value.
 func (s *Settings) setValue(name string) (value string, source int8) {
 	for _, l := range s.layers() {

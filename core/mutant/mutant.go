@@ -113,6 +113,10 @@ const (
 	HandoverUnconfirmed     // the leader confirms a handover before its successor has caught up
 	ShutdownSkipsHandover   // a controlled shutdown elects new leaders at once
 	DivergedReplicaDropped  // a reassignment deletes a replica with committed records that the leader lacks
+	RemovalBelowMinISR      // a reassignment ends with fewer than min.insync.replicas in sync
+	DefaultIgnoresBrokers   // the default replication factor can exceed the number of brokers
+	CommandStateReplaced    // AlterConfigs removes a cordon, a maintenance or the throttle of a reassignment
+	DuplicateUnreported     // the controller does not report a second process with the ID of a broker
 	CancelDropsLastCopy     // a canceled reassignment deletes the new copies of a partition without a leader
 	SparesOutrankTrash      // a nearly full disk purges deleted topics instead of freeing spare segments
 	ShutdownLeavesELR       // an ELR member replaces a stopped leader that has uncommitted acks=1 records
@@ -348,7 +352,7 @@ const (
 	ReassignToFenced          // a reassignment adds a replica on a fenced broker
 	UncleanDeposesLeader      // a requested unclean election replaces a leader
 	ForceIgnoresISR           // a forced election ignores an ISR change that its caller has not seen
-	RemovalBeforeSync         // a reassignment ends while a replica that stays is out of sync
+	RemovalBeforeSync         // a reassignment ends while a replica that it must wait for is out of sync
 	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
 
 	// Mirror mutants.

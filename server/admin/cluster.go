@@ -124,6 +124,7 @@ func describeCluster(ctx context.Context, cl Client, asksNodes bool) (*Cluster, 
 		c.checkNodes(ctx, cl)
 	}
 	c.checkDegraded()
+	c.Findings = append(c.Findings, describeDuplicates(c.Quorum.duplicates)...)
 	c.checkLinks(ctx, cl)
 	c.checkDiverged(ctx, cl, topics)
 	c.checkHealth()

@@ -28,6 +28,7 @@ type Quorum struct {
 
 	brokenLinks []event.Link // between unfenced brokers
 	healing     *Healing
+	duplicates  []event.Duplicate
 	timedOut    bool // the broker that was asked got no response from the leader
 }
 
@@ -74,8 +75,8 @@ func DescribeQuorum(ctx context.Context, cl kmsg.Requestor) (Quorum, error) {
 	}
 	p := &resp.Topics[0].Partitions[0]
 	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Members: []QuorumMember{}}
-	links, healing := api.QuorumDetails(resp)
-	q.brokenLinks, q.healing = links, newHealing(healing)
+	details := api.QuorumDetails(resp)
+	q.brokenLinks, q.healing, q.duplicates = details.BrokenLinks, newHealing(details.Healing), details.Duplicates
 	q.timedOut = resp.ErrorCode == kerr.RequestTimedOut.Code
 	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		q.Leader, q.Error = -1, ErrorText(err)

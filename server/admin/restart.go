@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
@@ -117,6 +118,9 @@ func (c *Cluster) checkRestart(node int32, topics []Topic, minISR map[string]int
 		}
 	}
 	r := &Restart{Node: node, Findings: c.checkQuorumWithout(node, down)}
+	isOther := func(d event.Duplicate) bool { return int32(d.Node) != node }
+	duplicates := slices.DeleteFunc(slices.Clone(c.Quorum.duplicates), isOther)
+	r.Findings = append(r.Findings, describeDuplicates(duplicates)...)
 	if len(lagging) > 0 {
 		r.Findings = append(r.Findings, newFinding(finding.RestartUnderMinISR, len(lagging),
 			"these would be below min.insync.replicas until other replicas catch up: "+summarize(lagging)))
@@ -152,4 +156,17 @@ func (c *Cluster) checkQuorumWithout(node int32, down map[int32]bool) []Finding 
 	}
 	return []Finding{newFinding(finding.RestartLosesQuorum, 1,
 		fmt.Sprintf("%d of %d voters would be healthy, and %d are required", left, len(voters), need))}
+}
+
+// describeDuplicates returns a finding if there are any duplicates.
+func describeDuplicates(duplicates []event.Duplicate) []Finding {
+	if len(duplicates) == 0 {
+		return nil
+	}
+	var details []string
+	for _, d := range duplicates {
+		details = append(details, fmt.Sprintf("the process at %s claims the ID of broker %d", d.Address, d.Node))
+	}
+	reason := summarize(details) + ". " + finding.DuplicateBroker.Remedy
+	return []Finding{newFinding(finding.DuplicateBroker, len(duplicates), reason)}
 }

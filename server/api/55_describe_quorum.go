@@ -64,17 +64,19 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	t := kmsg.NewDescribeQuorumResponseTopic()
 	t.Topic, t.Partitions = quorumTopic, append(t.Partitions, part)
 	resp.Topics = append(resp.Topics, t)
-	if len(r.BrokenLinks) > 0 || r.Healing != nil {
-		setDetails(&resp.UnknownTags, &event.DescribeQuorumReply{BrokenLinks: r.BrokenLinks, Healing: r.Healing})
+	if len(r.BrokenLinks)+len(r.Duplicates) > 0 || r.Healing != nil {
+		setDetails(&resp.UnknownTags, &event.DescribeQuorumReply{
+			BrokenLinks: r.BrokenLinks, Healing: r.Healing, Duplicates: r.Duplicates,
+		})
 	}
 	return p.reply(resp, 2*(len(r.Voters)+len(r.Observers)))
 }
 
-// QuorumDetails returns the broken links and the status of self-healing, or nil for what the active controller has not
-// reported.
-func QuorumDetails(resp *kmsg.DescribeQuorumResponse) ([]event.Link, *event.HealingStatus) {
+// QuorumDetails returns the fields for which Kafka's response has no place: BrokenLinks, Healing and Duplicates. Each
+// is nil if the active controller has not reported it.
+func QuorumDetails(resp *kmsg.DescribeQuorumResponse) event.DescribeQuorumReply {
 	if r := details[*event.DescribeQuorumReply](&resp.UnknownTags); r != nil {
-		return r.BrokenLinks, r.Healing
+		return *r
 	}
-	return nil, nil
+	return event.DescribeQuorumReply{}
 }

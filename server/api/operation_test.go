@@ -84,10 +84,12 @@ func (m *emptyMessage) WireName() string { return m.name }
 
 func TestDescribeQuorum_CarriesDetails(t *testing.T) {
 	want := &event.DescribeQuorumReply{BrokenLinks: []event.Link{{To: 1}}, Healing: &event.HealingStatus{Moves: 2}}
+	want.Duplicates = []event.Duplicate{{Node: 4, Address: "h:1"}}
 	resp := exchange(t, New(Config{}), example(kafka.KeyDescribeQuorum, 2), func(event.Body) event.Body { return want })
-	links, healing := QuorumDetails(resp.(*kmsg.DescribeQuorumResponse))
-	if !slices.Equal(links, want.BrokenLinks) || !reflect.DeepEqual(healing, want.Healing) {
-		t.Errorf("got %+v and %+v, want %+v", links, healing, want)
+	got := QuorumDetails(resp.(*kmsg.DescribeQuorumResponse))
+	if !slices.Equal(got.BrokenLinks, want.BrokenLinks) || !reflect.DeepEqual(got.Healing, want.Healing) ||
+		!slices.Equal(got.Duplicates, want.Duplicates) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

@@ -211,9 +211,11 @@ func (p *parser) estimateKafkaFailover(settings []config.Setting) time.Duration 
 	return failover
 }
 
-// DefaultReplicas returns the value of broker.Config.Replicas that the server derives from the size of the quorum.
+// DefaultReplicas returns the replication factor that follows from the numbers of voters and brokers, as a value of
+// broker.Config.Replicas.
 func (f *File) DefaultReplicas() int {
-	return (&config.Config{Quorum: make([]event.Voter, len(f.Voters()))}).DefaultReplicas()
+	byQuorum := (&config.Config{Quorum: make([]event.Voter, len(f.Voters()))}).DefaultReplicas()
+	return min(byQuorum, len(f.Brokers()))
 }
 
 // Settings returns the decisive configs in effect on each node, with the precedence that a broker gives to their

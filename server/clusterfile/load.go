@@ -239,8 +239,7 @@ func (p *parser) parseTopic(e entry) Topic {
 	return t
 }
 
-// defaultReplicas returns the largest default.replication.factor that a node sets, or else the one that
-// follows from the number of voters.
+// defaultReplicas returns the largest default.replication.factor that a node sets, or 0.
 func (p *parser) defaultReplicas() (most int) {
 	for _, n := range p.file.Nodes {
 		for _, e := range n.Core {
@@ -250,7 +249,7 @@ func (p *parser) defaultReplicas() (most int) {
 			}
 		}
 	}
-	return cmp.Or(most, p.file.DefaultReplicas())
+	return most
 }
 
 func (p *parser) parseRule(v value) (r Rule) {

@@ -44,7 +44,6 @@ func TestParse_NamesLineKeyAndValidValues(t *testing.T) {
 			topic + "partitions: 1\nconfigs: {default.replication.factor: 4}",
 			"c.yaml:3: topics.t: default.replication.factor is 4, which exceeds the number of brokers",
 		},
-		{"brokers: 2\ncontrollers: 3\ntopics: {t: {}}", "c.yaml:3: topics.t: default.replication.factor is 3"},
 		{three + "voters: []", "c.yaml:2: voters: the list is empty"},
 		{three + "topics: {a/b: {}}", "c.yaml:2: topics.a/b: the topic name is illegal"},
 		{three + "configs:\n  broker.rack: a", "c.yaml:3: configs.broker.rack: a cluster file does not take"},

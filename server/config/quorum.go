@@ -167,6 +167,7 @@ func (c *Config) CheckPorts() (errs []error) {
 const defaultReplicas = 3
 
 // DefaultReplicas returns the replication factor that suits the size of the quorum, or 0 to keep the core's default.
+// The controller limits it to the number of brokers, which the configuration does not show.
 func (c *Config) DefaultReplicas() int {
 	if len(c.Quorum) < defaultReplicas {
 		return 0

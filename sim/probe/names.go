@@ -65,6 +65,7 @@ var Names = []string{
 	"controller/isr-awaited",
 	"decision/cancel-refused",
 	"decision/canceled",
+	"decision/completed-while-degraded",
 	"decision/force-refused-outdated",
 	"decision/isr-expanded",
 	"decision/isr-refused-down",

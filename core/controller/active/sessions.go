@@ -28,8 +28,7 @@ type session struct {
 	linksCountFrom event.Time     // Link reports by and about the broker are ignored until then.
 	demotedUntil   event.Time     // The broker gets no leaderships back until then.
 
-	duplicate      event.UUID // another incarnation that is trying to register with this ID
-	duplicateSince event.Time // the time of its first attempt
+	claims []claim // the other processes that have tried to register with this ID, the most recent last
 }
 
 // session returns a broker's session, creating it if needed. A new session gets the full timeout, because a new
@@ -103,24 +102,11 @@ func (c *Controller) noteRegistration(req *event.RegisterBroker, reply *event.Re
 		s.unreachable = nil
 		s.linksCountFrom = c.in.Now + linkGrace
 		s.metadata = metadataProgress{}
+		s.dropClaimsOf(req)
 	case event.CodeDuplicateBrokerRegistration:
-		confirmed := c.confirmDuplicate(s, req.Incarnation)
+		confirmed := c.confirmDuplicate(s, req)
 		if !confirmed {
 			reply.Code = event.CodeBrokerIDNotRegistered
 		}
 	}
-}
-
-// confirmDuplicate reports whether the registered broker has stayed alive for a full session timeout since another
-// incarnation first claimed its ID. The wait is needed because heartbeats from a killed process may still be in
-// flight. Only the controller's clock is used.
-func (c *Controller) confirmDuplicate(s *session, other event.UUID) bool {
-	if s.duplicate != other {
-		s.duplicate = other
-		s.duplicateSince = c.in.Now
-	}
-	if s.node == c.node {
-		s.lastSeen = c.in.Now
-	}
-	return s.lastSeen >= s.duplicateSince+c.cfg.SessionTimeout
 }

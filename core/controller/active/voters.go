@@ -180,7 +180,7 @@ func (c *Controller) isVoter(b *metadata.Broker) bool {
 func (c *Controller) describeQuorum() *event.DescribeQuorumReply {
 	r := &event.DescribeQuorumReply{
 		Leader: c.quorum.Leader(), HighWatermark: c.quorum.HighWatermark(), BrokenLinks: c.epoch.links.Broken,
-		Healing: c.epoch.healing.healer.Status(),
+		Healing: c.epoch.healing.healer.Status(), Duplicates: c.duplicates(),
 	}
 	for _, m := range c.quorum.Replicas() {
 		if !m.IsVoter && !c.isRecent(m.LastFetch) && !hasDirectory(c.in.Image.Broker(m.ID.Node), m.ID) {

@@ -166,6 +166,14 @@ groups:
           summary: "{{ $labels.job }}: a broker does not respond at its advertised address, or shares it with another"
           description: "Check the process, advertised.listeners and the network."
           finding: broker-unreachable
+      - alert: HighwaterDuplicateBrokerId
+        expr: 'max by (job) (highwater_finding{finding="duplicate-broker-id"}) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: a second process has the ID of a running broker, and would take its place at a restart"
+          description: "Stop that process, or give it its own node.id and an empty data directory. The finding ends two minutes after its last attempt."
+          finding: duplicate-broker-id
       - alert: HighwaterBrokerDegraded
         expr: 'max by (job, broker, reason) (highwater_broker_degraded) > 0'
         for: 30s

@@ -23,6 +23,13 @@ var (
 		Meaning: "a broker does not respond at its advertised address, or shares it with another",
 		Remedy:  "Check the process, advertised.listeners and the network.",
 	})
+	DuplicateBroker = declare(Kind{
+		ID:      "duplicate-broker-id",
+		Meaning: "a second process has the ID of a running broker, and would take its place at a restart",
+		Remedy: "Stop that process, or give it its own node.id and an empty data directory. The finding ends two " +
+			"minutes after its last attempt.",
+		Page: "cluster.md#two-brokers-with-one-id",
+	})
 	BrokerDegraded = declare(Kind{
 		ID:      "broker-degraded",
 		Meaning: "a running broker is far slower than its peers, keeps pausing, or makes no progress",
@@ -490,7 +497,7 @@ var (
 	})
 )
 
-// The reasons against a restart, besides NoController and the kinds with BlocksRestart.
+// The reasons against a restart, besides NoController, DuplicateBroker and the kinds with BlocksRestart.
 var (
 	RestartLosesQuorum = declare(Kind{
 		ID: "restart-loses-quorum", Scope: ScopeRestart,

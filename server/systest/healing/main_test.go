@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -40,18 +39,19 @@ func start(t *testing.T, data []string, properties ...string) *target.Cluster {
 
 // addObserver starts a further broker, which has no vote.
 func addObserver(t *testing.T, c *target.Cluster, properties ...string) {
-	var voters []string
-	for _, m := range awaitStatus(t, c, "a healthy cluster", isHealthy).Quorum.Voters() {
-		voters = append(voters, fmt.Sprintf("%d@%s", m.Node, m.Address))
-	}
-	config := filepath.Join(t.TempDir(), "server.properties")
-	target.Must(t, os.WriteFile(config, []byte(strings.Join(withDefaults(properties), "\n")), 0o600))
-	b := process.New(t, highwater, process.DataDirs(t, 1)[0], "--node-id", fmt.Sprint(len(c.Brokers)+1),
-		"--quorum", strings.Join(voters, ","), "--shards", "1", "--config", config,
-		"--listen", "{address},CONTROLLER://"+process.FreeAddress(t))
+	voters := votersOf(awaitStatus(t, c, "a healthy cluster", isHealthy).Quorum)
+	b := newNode(t, int32(len(c.Brokers)+1), voters, "{address},CONTROLLER://"+process.FreeAddress(t), properties...)
 	b.Start(t)
 	c.Brokers = append(c.Brokers, b)
 	c.Nodes = append(c.Nodes, target.Node{Process: b, Address: b.Address, Data: b.Data})
+}
+
+// votersOf returns the elements of controller.quorum.voters.
+func votersOf(q admin.Quorum) (voters []string) {
+	for _, m := range q.Voters() {
+		voters = append(voters, fmt.Sprintf("%d@%s", m.Node, m.Address))
+	}
+	return voters
 }
 
 // withDefaults adds the properties with which the tests work however full the machine's disk is.

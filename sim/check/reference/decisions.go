@@ -28,6 +28,9 @@ func (m *Model) checkDecisions(before, im *metadata.Image) {
 	if text := describeUnsafeChange(before, im, changes); text != "" {
 		m.failf(property.ElectionRules, "at metadata offset %d, %s", im.Offset(), text)
 	}
+	if slices.ContainsFunc(changes, partitionChange.completesWhileDegraded) {
+		m.cl.Hit("decision/completed-while-degraded")
+	}
 	seed := m.header.Seed
 	if m.controller == nil {
 		m.controller = controller.New(controller.Config{Settings: m.broker().Settings(), MaxBytes: 1 << 30})

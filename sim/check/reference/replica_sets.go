@@ -33,6 +33,27 @@ func (c partitionChange) minISR(im *metadata.Image) int {
 	return min(configured, len(c.next.Replicas)-len(c.next.Adding))
 }
 
+// hasFullReplacement reports whether all replicas are in sync after c, or an in-sync new replica stands in for each
+// original one that c removes.
+func (c partitionChange) hasFullReplacement() bool {
+	balance := 0
+	for _, id := range c.old.Replicas {
+		switch isNew := slices.Contains(c.old.Adding, id); {
+		case isNew && slices.Contains(c.next.ISR, id):
+			balance++
+		case !isNew && !slices.Contains(c.next.Replicas, id):
+			balance--
+		}
+	}
+	return balance >= 0 || len(c.next.ISR) == len(c.next.Replicas)
+}
+
+// completesWhileDegraded reports whether c makes a new replica permanent while another is out of sync.
+func (c partitionChange) completesWhileDegraded() bool {
+	return len(c.old.Adding) > 0 && !c.next.IsReassigning() && slices.Contains(c.next.ISR, c.old.Adding[0]) &&
+		len(c.next.ISR) < len(c.next.Replicas)
+}
+
 // changedPartitions omits the partitions that have changed more than once, whose states in between are unknown.
 func changedPartitions(before, im *metadata.Image) (changes []partitionChange) {
 	for t := range im.StoredTopics() {
@@ -76,8 +97,8 @@ func (c partitionChange) brokenReplicaRule(before, im *metadata.Image, id event.
 	switch {
 	case dropped && wasComplete && len(p.ISR) < min(c.minISR(before), c.minISR(im)):
 		return "loses a complete replica while too few others are in sync"
-	case dropped && !slices.Contains(old.Adding, id) && len(p.ISR) < len(p.Replicas):
-		return "loses its replica before all that remain are in sync"
+	case dropped && !slices.Contains(old.Adding, id) && !c.hasFullReplacement():
+		return "loses its replica before a new one, or else all that remain, are in sync"
 	case im.Broker(id) == nil && wasComplete && len(p.ISR)+len(p.ELR) == 0:
 		return "is unregistered with the last complete replica"
 	case added && isElectable(p, id):

@@ -68,7 +68,7 @@ func newClusterReassign() *cobra.Command {
 		Short: "Move partitions to other brokers without downtime",
 		Long: `Assign the listed replicas to each partition, with the first as preferred leader. For a whole topic,
 the list is rotated per partition to spread leadership. An old replica is removed, and its files
-deleted, only once all target replicas are in sync. The command returns when the reassignments have
+deleted, only once the new replicas are in sync. The command returns when the reassignments have
 started; --wait waits for completion.
 
 --plan FILE reads the format of kafka-reassign-partitions, which 'cluster drain --plan --output json' also writes:
@@ -213,6 +213,7 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Conte
 	if r.wait == 0 || len(r.submitted) == 0 {
 		return nil
 	}
+	cli.BeginWait(cmd.Context(), r.wait)
 	ctx, cancel := context.WithTimeout(cmd.Context(), r.wait)
 	defer cancel()
 	p, left := cli.NewProgress(cmd.ErrOrStderr(), uint64(len(r.submitted))), len(r.submitted)

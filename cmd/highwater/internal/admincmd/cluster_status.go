@@ -65,7 +65,7 @@ not work after its next start:
 }
 
 func blocksRestart(k *finding.Kind) bool {
-	return k.Scope == finding.ScopeRestart || k.Blocks == finding.BlocksRestart
+	return k.Scope == finding.ScopeRestart || k.Blocks == finding.BlocksRestart || k == finding.DuplicateBroker
 }
 
 // listKinds returns a line of help for each kind of finding that matches.
@@ -86,6 +86,9 @@ func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.C
 	var report bytes.Buffer
 	var last error
 	deadline, timeout := time.Now().Add(s.wait), s.Timeout
+	if s.wait > 0 {
+		cli.BeginWait(cmd.Context(), s.wait)
+	}
 	err := admin.Retry(cmd.Context(), admin.Every(pause), func() (bool, error) {
 		if s.wait > 0 {
 			s.Timeout = min(timeout, max(time.Until(deadline).Round(pause), pause))

@@ -292,6 +292,7 @@ A promotion cannot be undone.`,
 		case force:
 			s, err = c.Force(cmd.Context(), name)
 		default:
+			cli.BeginWait(cmd.Context(), wait)
 			ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 			defer cancel()
 			s, err = c.Promote(ctx, name, quiet, showWaiting(cmd.ErrOrStderr()))

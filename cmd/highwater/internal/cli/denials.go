@@ -41,6 +41,8 @@ type denials struct {
 	needed  []acl.Denial // see WillNeed
 	dialer  *Dialer
 	address string // of a broker that has responded
+
+	wait *commandWait // nil before BeginWait; only the goroutine of the command uses it
 }
 
 type denialsKey struct{}
@@ -67,9 +69,12 @@ func ExplainFailures(cmd *cobra.Command) {
 		ds := &denials{}
 		ctx := context.WithValue(cmd.Context(), denialsKey{}, ds)
 		cmd.SetContext(ctx)
-		err := ds.explain(ctx, run(cmd, args))
-		dialer, address := ds.broker()
-		return explainTimeout(ctx, err, dialer, address)
+		err := run(cmd, args)
+		if ds.wait != nil {
+			defer ds.wait.cancel()
+			ctx = ds.wait.ctx
+		}
+		return ds.explainTimeout(ctx, ds.explain(ctx, err))
 	}
 }
 
