@@ -45,17 +45,22 @@ func TestTools_ReadmeWithKcat(t *testing.T) {
 	outputDir(t)
 	cluster, callers := start(t, 1, "")
 	callers[0].createTopic("orders", 3)
-	addresses := strings.NewReplacer("127.0.0.1:9092", cluster.Bootstrap(), "localhost:9644", callers[0].url)
-	shell := func(line string) string { return run(t, exec.Command("sh", "-c", addresses.Replace(line))) }
-	readme, timestamp := string(target.Value(os.ReadFile("../../../README.md"))), regexp.MustCompile(`\d{13}`)
-	for _, example := range regexp.MustCompile(`(?m)^\$ ((?:curl|kcat) .*)\n(.*\n)`).FindAllStringSubmatch(readme, -1) {
-		if got := shell(example[1]); timestamp.ReplaceAllString(got, "") != timestamp.ReplaceAllString(example[2], "") {
+	local := strings.NewReplacer("127.0.0.1:9092", cluster.Bootstrap(),
+		"bin/highwater produce", cluster.Binary+" produce -b "+cluster.Bootstrap())
+	shell := func(line string) string { return run(t, exec.Command("sh", "-c", local.Replace(line)+" 2>&1")) }
+	readme := string(target.Value(os.ReadFile("../../../README.md")))
+	for _, example := range regexp.MustCompile(`(?m)^\$ ((?:echo|kcat) .*)\n(.*\n)`).FindAllStringSubmatch(readme, -1) {
+		if got := shell(example[1]); got != example[2] {
 			t.Errorf("%s printed %q, want %q", example[1], got, example[2])
 		}
 	}
 	shell("echo alice:hi | kcat -b 127.0.0.1:9092 -P -t orders -K: -H a=b -X partitioner=murmur2")
 	callers[0].want(200, `"key":"alice","value":"aGk=","headers":{"a":"b"}`,
-		"GET /topics/orders/messages?partition=0&offset=1")
+		"GET /topics/orders/messages?partition=0&offset=0")
+	callers[0].want(200, "", `POST /topics/orders/messages {"messages":[{"key":"alice","value":"Ynll"}]}`)
+	if got, want := shell("kcat -b 127.0.0.1:9092 -C -t orders -p 0 -o -1 -e -q"), "bye\n"; got != want {
+		t.Errorf("kcat printed %q for the record written over HTTP, want %q", got, want)
+	}
 }
 
 func TestTools_Schemathesis(t *testing.T) {
