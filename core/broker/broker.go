@@ -49,7 +49,7 @@ func New(cfg Config) (*Broker, error) {
 			Node: cfg.Node, Shards: len(cfg.Shards), Store: s, RetentionCheck: retentionCheck(settings),
 			Replication: replication.Config{
 				Lag: cfg.Lag, CatchUpBytes: cfg.CatchUpBytes, CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
-				LazyWatermarks: cfg.LazyWatermarks, FlowUnit: cfg.FlowUnit,
+				LazyWatermarks: cfg.LazyWatermarks, FlowUnit: cfg.FlowUnit, IsEssential: metadata.IsCoordinatorTopic,
 				BulkUnlimited: cfg.initialLimits(settings).BulkUnlimited,
 				FetchMemory:   cfg.MaxResponseBytes / int64(2*len(cfg.Shards)),
 			},
@@ -57,7 +57,7 @@ func New(cfg Config) (*Broker, error) {
 			Tier: cfg.tierConfig(settings), Producers: cfg.producerConfig(settings),
 			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1, NewConverter: cfg.NewConverter,
 			Rebuildable: cfg.RebuildsShards, AssignmentsPerStep: cfg.changesPerStep(),
-			KeepsFailing: cfg.Reopens.KeepsFailing(),
+			KeepsFailing: cfg.Reopens.KeepsFailing(), DiskShards: logDirOf(cfg.logDirs(), i).Shards,
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)

@@ -16,6 +16,8 @@ type loadReporter struct {
 	readyAt  event.Time        // when the free space in ready was measured
 	outages  heal.Outages
 	spares   spareSpace
+	// preallocated is freed before the disk is full, so it is no reason to purge a deleted topic.
+	preallocated spareSpace
 }
 
 // reportedPartitions is about the number of partitions that a broker measures for one report.
@@ -33,7 +35,10 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 		l.awaited = mm.shards
 		for i := range mm.shards {
 			out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{},
-				&event.MeasureLoad{Limit: reportedPartitions / mm.shards, LowSpace: mm.now < l.spares[i].lowUntil})
+				&event.MeasureLoad{
+					Limit: reportedPartitions / mm.shards, LowSpace: mm.now < l.spares[i].lowUntil,
+					FreeShare: freeShare(m.Dirs, i),
+				})
 		}
 	}
 	if mm.standalone() { // its shards measure their traffic only for DescribeLogDirs
@@ -60,6 +65,16 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 		l.ready = report
 		l.readyAt = mm.now
 	}
+}
+
+// freeShare returns MeasureLoad.FreeShare for a shard.
+func freeShare(dirs []event.DirSpace, shard int) int64 {
+	for _, d := range dirs {
+		if d.Size > 0 && slices.Contains(d.Shards, shard) {
+			return max(d.Free/int64(len(d.Shards)), 1)
+		}
+	}
+	return 0
 }
 
 func (l *loadReporter) onShardLoad(store event.UUID, m *event.ShardLoad) {

@@ -72,6 +72,7 @@ func (mm *metadataManager) checkTrashSpace(m *event.DiskSpace, out *event.Buf) {
 		shortfall := disk.Shortfall(mm.now, dir)
 		if shortfall > 0 {
 			shortfall -= mm.load.spares.reclaim(mm.now, dir)
+			shortfall -= mm.load.preallocated.reclaim(mm.now, dir)
 		}
 		if shortfall <= 0 {
 			continue

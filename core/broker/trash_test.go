@@ -55,7 +55,7 @@ func TestTrash_Expires(t *testing.T) {
 
 func TestNearlyFullDisk_PurgesWhatItNeeds(t *testing.T) { expectTrashAfterPurge(t, 80, 0) }
 
-// Without the spares, this disk would need the space of the newest topic too.
+// Without the spares and preallocations, this disk would need the space of the newest topic too.
 func TestNearlyFullDisk_FreesSparesFirst(t *testing.T) { expectTrashAfterPurge(t, 10, 70) }
 
 const newestAndEmpty = "[t0 t3]"
@@ -69,7 +69,7 @@ func expectTrashAfterPurge(t *testing.T, free, spare int64) {
 func trashAfterPurge(t *testing.T, free, spare int64) string {
 	w := newWorld(t)
 	w.start()
-	load := &event.ShardLoad{SpareBytes: spare}
+	load := &event.ShardLoad{SpareBytes: spare / 2, PreallocatedBytes: spare - spare/2}
 	for i, bytes := range []int64{0, 10, 200, 200} {
 		id := w.create(fmt.Sprint("t", i), 1).Topics[0].ID
 		call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000, Topics: []event.MetadataTopic{{ID: id}}})

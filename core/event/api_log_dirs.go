@@ -63,6 +63,15 @@ type LogDirDescription struct {
 	Code     Code          // CodeKafkaStorageError if it is missing or has failed
 	Cordoned bool          // it gets no new replicas (KIP-1066)
 	Replicas []ReplicaSize // in no particular order
+	Held     HeldSpace
+}
+
+// HeldSpace is the disk space, in bytes, that shards hold besides their segments.
+//
+//wire:message
+type HeldSpace struct {
+	Preallocated int64 `wire:"1"` // spare segments and the ends of active ones, which are freed as the disk fills
+	Reserved     int64 `wire:"2"` // the journals' rings and the reserve files
 }
 
 // ReplicaSize is the size of a replica's local segments, and its traffic.
@@ -123,6 +132,7 @@ type ShardDescribeSizes struct {
 type ShardDescribedSizes struct {
 	Failed   bool
 	Replicas []ReplicaSize
+	Held     HeldSpace
 }
 
 // ShardFailed tells the metadata manager that a shard cannot write until the broker restarts. A shard whose directory

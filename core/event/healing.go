@@ -25,6 +25,8 @@ type DirSpace struct {
 type MeasureLoad struct {
 	Limit    int
 	LowSpace bool // the disk is nearly full, so the shard must keep no spare segments
+	// FreeShare is the shard's share of the free bytes of its disk: at least 1, or 0 if that is unknown.
+	FreeShare int64
 }
 
 // ShardLoad is the response to MeasureLoad. Its fields are as in LoadReport.
@@ -36,6 +38,8 @@ type ShardLoad struct {
 	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
 	Work       Work
 	SpareBytes int64 // disk space that was kept for reuse
+	// PreallocatedBytes is the other disk space that was allocated ahead.
+	PreallocatedBytes int64
 }
 
 // LoadReport describes one broker during one LoadInterval.

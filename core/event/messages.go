@@ -28,7 +28,7 @@ package event
 //	  |                                | <-------------ShardStop-|   leadership has moved away
 //	  |                                | --ShardStopped--------> |   all data is in segments
 //
-// The only messages between shards are CheckpointBegun, BulkReport and BulkRates.
+// The only messages between shards are CheckpointBegun, ShortageChanged, BulkReport and BulkRates.
 //
 // A state machine drops messages about requests that were cancelled or have timed out.
 

@@ -84,3 +84,18 @@ type EvictTopics struct {
 type DiskFull struct{}
 
 func (*DiskFull) body() {}
+
+// Shortage says how much of its reserve of disk space a store lacks. A greater value is worse.
+type Shortage uint8
+
+// Shortages.
+const (
+	ShortageNone    Shortage = iota
+	ShortagePartial          // the store holds only what its next recovery needs
+	ShortageTotal
+)
+
+// ShortageChanged tells the other shards of a data directory the sender's new Shortage.
+type ShortageChanged struct{ Shortage Shortage }
+
+func (*ShortageChanged) body() {}

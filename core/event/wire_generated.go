@@ -116,6 +116,8 @@ func newMessage(name string) wire.Named {
 		return new(Forward)
 	case "Forwarded":
 		return new(Forwarded)
+	case "HeldSpace":
+		return new(HeldSpace)
 	case "Introduce":
 		return new(Introduce)
 	case "Introduced":
@@ -860,6 +862,13 @@ func (m *HealingStatus) WireFields(c *wire.Codec) {
 	wire.List(c, 4, &m.Waits, wire.Nested)
 	wire.List(c, 5, &m.Actions, wire.Nested)
 }
+
+func (m *HeldSpace) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Preallocated, wire.Int)
+	wire.Field(c, 2, &m.Reserved, wire.Int)
+}
+func (*HeldSpace) WireName() string { return "HeldSpace" }
+func (*HeldSpace) body()            {}
 
 func (m *Hello) WireFields(c *wire.Codec) {
 	wire.Optional(c, 1, &m.Client, wire.Nested)

@@ -96,6 +96,7 @@ var wireStructs = []wire.Struct{
 	new(Forwarded),
 	new(HealingNote),
 	new(HealingStatus),
+	new(HeldSpace),
 	new(Hello),
 	new(HungStore),
 	new(ISRMember),

@@ -204,6 +204,11 @@ const (
 	StaleBytesKept             // a reused segment keeps the removed records after its end
 	SparesKeptWhenFull         // spare segments stay on a full disk
 	PreallocatesWhenFull       // preallocation takes the space of the released reserve
+	PreallocationUnbounded     // preallocation ignores the free space
+	PreallocationNotReleased   // a disk that fills keeps its preallocated space
+	UnwrittenExceedsReserve    // a disk fills with more in the journal than recovery can copy
+	FullPerShard               // a store takes the space that another on its disk has released
+	EssentialTakesReserve      // offset commits take the space that recovery needs
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
 	JournalNeverErased         // removed records stay in the journal's ring until new frames overwrite them
 	NewestFramesErased         // the journal erases the frames that tell it from an older copy

@@ -6,10 +6,26 @@ import (
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/store"
 )
 
+// PrepareAppend is store.PrepareAppend for a batch of p. On a full disk, it still admits what consumers depend on: the
+// state of coordinators, and the markers that end transactions.
+func (s *Set) PrepareAppend(p *Partition, batch record.Batch, maxTimestamp int64, out *event.Buf) store.Admission {
+	admission := s.store.PrepareAppend(s.now, p.stored, len(batch), maxTimestamp, out)
+	if admission != store.NoSpace {
+		return admission
+	}
+	essential := batch.Control() || s.cfg.IsEssential != nil && s.cfg.IsEssential(p.name)
+	if essential && s.store.AdmitsEssential(len(batch)) {
+		out.Hit("shard/essential-append")
+		return store.Admitted
+	}
+	return store.NoSpace
+}
+
 // Append gives batch the next offset and the leader epoch, and adds it to the log of p. Followers get it at the end of
-// the turn. p must lead, and store.PrepareAppend must have admitted the batch in this step.
+// the turn. p must lead, and PrepareAppend must have admitted the batch in this step.
 func (s *Set) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	s.checkLeader(p, "appending to")
 	l := p.Log()

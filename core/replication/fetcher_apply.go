@@ -151,7 +151,7 @@ func (s *Set) parseBatches(pieces [][]byte) []record.Batch {
 func (s *Set) appendFetched(p *Partition, batches []record.Batch, out *event.Buf) applyResult {
 	log := p.Log()
 	for _, b := range batches {
-		admission := s.store.PrepareAppend(s.now, p.stored, len(b), b.MaxTimestamp(), out)
+		admission := s.PrepareAppend(p, b, b.MaxTimestamp(), out)
 		if admission == store.NoSpace {
 			s.delayRefetch(p)
 			return dropped

@@ -118,7 +118,7 @@ func (s *Set) admitHeld(p *Partition, out *event.Buf) store.Admission {
 		return store.Admitted
 	}
 	b := x.firstBatch()
-	return s.store.PrepareAppend(s.now, p.stored, len(b), b.MaxTimestamp(), out)
+	return s.PrepareAppend(p, b, b.MaxTimestamp(), out)
 }
 
 // appendHeld applies the first held response of p.

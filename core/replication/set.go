@@ -29,6 +29,8 @@ type Config struct {
 	LazyWatermarks bool
 	MaxFrame       int   // store.Config.MaxFrame
 	PageBytes      int64 // limit on a page of producer state; 0 means one journal frame
+	// IsEssential reports whether a topic is written even on a full disk. If it is nil, none is.
+	IsEssential func(topic string) bool
 }
 
 // Set holds the replicas of one shard. It is not safe for concurrent use.

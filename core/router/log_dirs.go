@@ -57,6 +57,8 @@ func (rt *Router) describeLogDirs(t event.RequestID, req *event.DescribeLogDirs,
 func (w *logDirsWait) onDescribed(rt *Router, ev *event.Event, m *event.ShardDescribedSizes, out *event.Buf) {
 	d := &w.result.Dirs[w.dirOf[ev.From.Index]]
 	d.Replicas = append(d.Replicas, m.Replicas...)
+	d.Held.Preallocated += m.Held.Preallocated
+	d.Held.Reserved += m.Held.Reserved
 	if m.Failed {
 		d.Code = event.CodeKafkaStorageError
 	}

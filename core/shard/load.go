@@ -85,6 +85,10 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 	load.Diverged = s.replicas.Stats().Diverged > 0
 	load.Work = l.measureReplication(s)
 	load.SpareBytes = s.store.SpareBytes()
+	load.PreallocatedBytes = max(s.store.PreallocatedBytes()-load.SpareBytes, 0)
+	if m.FreeShare > 0 {
+		s.store.SetFreeSpace(m.FreeShare)
+	}
 	s.store.SetLowSpace(m.LowSpace, out)
 	all := s.store.Partitions()
 	n := min(m.Limit, len(all))

@@ -211,12 +211,12 @@ func (s *Shard) reserveSpace(
 	p *partition, w *pendingProduce, item *event.ShardProduceItem, batch record.Batch, out *event.Buf,
 ) store.Admission {
 	if !getsAppendTime(p, item) {
-		return s.store.PrepareAppend(s.now, p.Stored(), len(batch), batch.MaxTimestamp(), out)
+		return s.replicas.PrepareAppend(p.Partition, batch, batch.MaxTimestamp(), out)
 	}
 	// While the batch waits, the clock must not cause a roll that no deadline reports.
-	admission := s.store.PrepareAppend(s.now, p.Stored(), len(batch), w.wall, out)
+	admission := s.replicas.PrepareAppend(p.Partition, batch, w.wall, out)
 	if admission == store.Admitted && s.wall != w.wall {
-		admission = s.store.PrepareAppend(s.now, p.Stored(), len(batch), s.wall, out)
+		admission = s.replicas.PrepareAppend(p.Partition, batch, s.wall, out)
 	}
 	return admission
 }

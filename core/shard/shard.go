@@ -17,6 +17,8 @@ import (
 type Config struct {
 	Node   event.NodeID // this broker
 	Shards int          // number of shards on this broker
+	// DiskShards lists the shards of the same data directory, which may include this one.
+	DiskShards []int
 	// FailsAlone is set if the broker has other data directories, and so outlives a failure of this shard.
 	FailsAlone bool
 	// Rebuildable is set if other brokers can restore a damaged store. The shard then goes offline instead of halting.
@@ -201,6 +203,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	if !ev.More && !s.terminated {
 		s.replicas.EndTurn(out)
 	}
+	s.space.announceShortage(s, out)
 }
 
 // stepTerminated rejects new writes and times out the pending ones, because the broker keeps its connections until its
@@ -258,6 +261,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.cancelBlocked(ev.RequestID, out)
 	case *event.CheckpointBegun:
 		s.store.JoinCheckpoint(ev.Now, out)
+	case *event.ShortageChanged:
+		s.space.onShortageChanged(s, ev.From.Index, m.Shortage)
 	case *event.BulkReport:
 		s.replicas.Bulk().OnReport(ev.From, m)
 	case *event.BulkRates:

@@ -16,6 +16,7 @@ func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.
 		wanted[tp] = true
 	}
 	out.Touch(len(s.partitions))
+	reply.Held = event.HeldSpace{Preallocated: s.store.PreallocatedBytes(), Reserved: s.store.ReservedBytes()}
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
 		if p == nil || (!m.All || p.deleted) && !wanted[p.TP()] {

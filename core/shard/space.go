@@ -1,13 +1,18 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// spaceMonitor tells the metadata manager that the disk stays full, so that it purges deleted topics.
+// spaceMonitor tells the metadata manager that the disk stays full, so that it purges deleted topics. It also
+// exchanges shortages with the other shards of the disk.
 type spaceMonitor struct {
-	reportAt event.Time // 0 while the store has space
+	reportAt  event.Time // 0 while the store has space
+	announced event.Shortage
+	neighbors []event.Shortage // by shard; nil until one has announced a shortage
 }
 
 // fullGrace is how long a store must be full before it is reported. A store needs a second to recover from one failed
@@ -31,4 +36,26 @@ func (m *spaceMonitor) run(now event.Time, s *store.Store, out *event.Buf) {
 		m.reportAt = now + fullGrace/4
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.DiskFull{})
 	}
+}
+
+// announceShortage tells the other shards of the disk if the shortage of the store has changed.
+func (m *spaceMonitor) announceShortage(s *Shard, out *event.Buf) {
+	shortage := s.store.Shortage()
+	if shortage == m.announced {
+		return
+	}
+	m.announced = shortage
+	for _, i := range s.cfg.DiskShards {
+		if to := (event.Machine{Role: event.RoleShard, Index: uint8(i)}); to != s.cfg.Store.Machine {
+			out.SendMachine(to, event.RequestID{}, &event.ShortageChanged{Shortage: shortage})
+		}
+	}
+}
+
+func (m *spaceMonitor) onShortageChanged(s *Shard, from uint8, shortage event.Shortage) {
+	if m.neighbors == nil {
+		m.neighbors = make([]event.Shortage, s.cfg.Shards)
+	}
+	m.neighbors[from] = shortage
+	s.store.SetNeighborShortage(slices.Max(m.neighbors))
 }

@@ -78,6 +78,7 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 		out.Observer.Appending(p.tp, batch)
 	}
 	size := int64(len(batch))
+	s.disk.budget.committed += size
 	s.direct.noteSize(p, size)
 	if s.direct.shouldCoalesce(p, size) {
 		s.direct.appendToRun(p, batch, out)
@@ -226,6 +227,9 @@ func (lw *logWriter) capacity() int64 { return lw.capacityAfter(0) }
 // capacityAfter returns the append capacity that remains after staging the given number of control entries.
 func (lw *logWriter) capacityAfter(entries int) int64 {
 	if lw.state != Ready {
+		return 0
+	}
+	if lw.disk.budget.isExhausted() && !lw.disk.isFull() && lw.disk.exceedsReserve(lw.parts.unwritten) {
 		return 0
 	}
 	memory := lw.cfg.ChunkSize*int64(lw.cfg.MaxChunks) - lw.parts.unwritten

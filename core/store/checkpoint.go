@@ -351,7 +351,7 @@ func (c *checkpointer) dueAt() event.Time {
 		return c.now
 	case c.state == Stopping:
 		return event.Never // The final checkpoint will cover everything.
-	case c.restart:
+	case c.restart, c.disk.exceedsReserve(c.parts.unwritten):
 		return c.now
 	}
 	return c.dirtySince + c.cfg.CheckpointAge

@@ -34,6 +34,7 @@ type diskIO struct {
 	pending []pendingIO // by increasing ID
 	retries retryQueue
 	reserve reserveState
+	budget  spaceBudget
 	check   writeCheck
 	reads   readFailures
 	// lastStatus is the result of the latest operation, including the journal's. It selects the remedy for a failure.

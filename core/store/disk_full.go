@@ -48,7 +48,15 @@ func (s *Store) Full() bool {
 }
 
 func (d *diskIO) isFull() bool {
-	return len(d.retries.waiting) > 0 || d.retries.inFlight != 0 || d.reserve.released || d.journal.Starved()
+	return d.awaitsSpace() || d.lacksReserve() || d.journal.Starved()
+}
+
+// awaitsSpace reports whether an operation has failed with ENOSPC, and has not succeeded since.
+func (d *diskIO) awaitsSpace() bool { return len(d.retries.waiting) > 0 || d.retries.inFlight != 0 }
+
+// lacksReserve reports whether any store of the disk has released its reserve.
+func (d *diskIO) lacksReserve() bool {
+	return d.reserve.released || d.reserve.neighbors != event.ShortageNone
 }
 
 // CanTrim reports whether Trim may be called. On a full disk it is allowed even without append capacity, because the
@@ -108,7 +116,7 @@ func (r *retryQueue) noteResult(ev *event.Event) {
 // retryAfterNoSpace drops retries that are no longer needed, and emits the oldest remaining one if it is due.
 func (d *diskIO) retryAfterNoSpace(out *event.Buf) {
 	r := &d.retries
-	d.journal.PauseGrowth(d.state != Opening && (len(r.waiting) > 0 || r.inFlight != 0))
+	d.limitJournalGrowth()
 	if len(r.waiting) == 0 {
 		return
 	}
@@ -123,6 +131,12 @@ func (d *diskIO) retryAfterNoSpace(out *event.Buf) {
 	r.waiting = slices.Delete(r.waiting, 0, 1)
 	x.retry(out)
 	r.inFlight = event.NewIOID(d.cfg.Machine, d.lastID)
+}
+
+// limitJournalGrowth pauses the growth of a usable journal, if a new chunk would keep the space of a released reserve.
+func (d *diskIO) limitJournalGrowth() {
+	usable := d.state != Opening || d.journal.Available() > 0 // Recovery must write its first frames.
+	d.journal.PauseGrowth(usable && (d.awaitsSpace() || d.lacksReserve() || d.reserve.missing))
 }
 
 // skipObsoleteRetries treats queued operations on obsolete files as done, so that the files can be removed.

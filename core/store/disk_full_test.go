@@ -69,6 +69,9 @@ func TestStore_FullAndFreedAgain(t *testing.T) {
 		w.recoverWithCrashes()
 		for range 2 {
 			w.fill(int64(w.rng.Intn(48 << 10)))
+			if seed%4 == 1 {
+				w.runFor(3 * event.Second) // The store tries to take its reserve back.
+			}
 			if w.rng.Intn(3) == 0 {
 				w.crash(w.rng.Intn(2) == 0)
 				w.disk.limit += 256 << 10 // recovery may need space
@@ -120,12 +123,16 @@ func trimOnFullDisk(t testing.TB) error {
 	for w.disk.limit = w.disk.used(); !w.store.Full(); w.runFor(10 * event.Millisecond) {
 		w.appendAndFlush(9000)
 	}
+	before := w.disk.probes["store/segment-reserved"]
 	w.runFor(2 * maxRetryBackoff)
 	w.do(op{kind: "trim", tp: testTP(0), to: 1})
 	w.turn()
 	w.runFor(10 * event.Millisecond)
 	if !w.store.Full() {
 		w.fatal("the store is no longer full")
+	}
+	if n := w.disk.probes["store/segment-reserved"] - before; n > 0 {
+		return fmt.Errorf("got %d preallocations on a full disk, want none", n)
 	}
 	if excess := w.spareBytes(); excess > event.BlockSize {
 		return fmt.Errorf("got %d preallocated bytes on a full disk, want none", excess)

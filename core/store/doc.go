@@ -118,6 +118,7 @@
 //	      once the entry that allows this is proven.
 //	S-28  One checkpoint is in progress at a time.
 //	S-29  A checkpoint syncs the file system only after the segment writes that it waits for (expensive).
+//	S-30  The reserve file is truncated only to a size that is allocated, so it never has a hole.
 //
 // The store knows nothing of leadership or of the records inside a batch, and decides neither the high watermark nor
 // retention. Its owner halts the broker when State is Refused or Failed.

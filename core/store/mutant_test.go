@@ -142,3 +142,19 @@ func TestMutant_PreallocationOnAFullDiskIsFound(t *testing.T) {
 		t.Errorf("%s went unnoticed", mutant.PreallocatesWhenFull)
 	}
 }
+
+func TestMutants_MisuseOfScarceSpaceIsFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	for m, check := range map[mutant.ID]func(testing.TB) error{
+		mutant.PreallocationUnbounded:   checkPreallocationIsBounded,
+		mutant.PreallocationNotReleased: checkPreallocationIsReleased,
+		mutant.UnwrittenExceedsReserve:  checkRecoveryFits,
+		mutant.EssentialTakesReserve:    checkEssentialAppendsAreBounded,
+		mutant.FullPerShard:             checkReserveIsShared,
+	} {
+		mutant.Enable(m)
+		if check(t) == nil {
+			t.Errorf("%s went unnoticed", m)
+		}
+	}
+}

@@ -368,6 +368,7 @@ func (r *recovery) beginIncarnation(out *event.Buf) {
 	super := r.hard.durable.Super
 	r.writer.resumeAt(super.First)
 	r.ckpt.endRecovery(super.First)
+	r.disk.reserve.missing = r.contents.chunks > 0 && r.disk.reserve.foundSize < r.cfg.DiskReserve
 	r.journal.Begin(r.now, super, out)
 }
 

@@ -137,7 +137,13 @@ func (rt *retainer) defers(f *segmentFile) bool {
 func (rt *retainer) mayRetain() bool {
 	return rt.allowed && rt.ranges < rt.cfg.Retain.MaxRanges && rt.cfg.Retain.MaxAge > 0 && rt.state == Ready &&
 		!rt.stopRequested && !rt.cfg.Consolidate && !rt.disk.isFull() && rt.now >= rt.pausedUntil &&
-		!rt.mover.isBehind()
+		!rt.mover.isBehind() && rt.hasSpace()
+}
+
+// hasSpace reports whether the disk has room for deferred batches, and for the reserve that moves need.
+func (rt *retainer) hasSpace() bool {
+	b := &rt.disk.budget
+	return !b.isExhausted() && (!b.known || rt.disk.hasReserve() || b.share >= 2*rt.journal.Capacity())
 }
 
 // beginCheckpoint retains and recycles chunks for the checkpoint of the given generation, which covers the frames below

@@ -42,7 +42,7 @@ func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
 		return
 	}
 	room := int64(0)
-	hasSpace := !sw.disk.isFull() && !sw.lowSpace
+	hasSpace := !sw.disk.isFull() && !sw.disk.budget.low
 	if sw.state == Ready && hasSpace && len(p.damage) == 0 && p.directPercent() >= sw.cfg.Reuse.DirectPercent {
 		for _, f := range p.files {
 			room += f.Size() * int64(sw.cfg.Reuse.SparePercent) / 100
@@ -51,7 +51,10 @@ func (sw *segmentWriter) chooseSpares(p *Partition, dropped int) {
 	for i, f := range slices.Backward(p.obsolete) {
 		if i >= len(p.obsolete)-dropped && f.exists && f.revision == 0 && len(f.Ranges()) == 0 {
 			f.staleUntil = cmp.Or(f.eraseBy, sw.now+sw.cfg.EraseAfter)
-			f.spare = f.staleUntil > sw.now
+			f.spare = f.staleUntil > sw.now && f.Length() <= room && sw.disk.budget.allows(f.Length())
+			if f.spare {
+				sw.disk.budget.allocate(f.Length())
+			}
 		}
 		f.spare = f.spare && 0 < f.Length() && f.Length() <= room
 		if f.spare {
@@ -169,9 +172,9 @@ func (sw *segmentWriter) releaseSpares(out *event.Buf) {
 }
 
 // SetLowSpace says whether the disk is so full that data may soon be purged or moved. The store then frees its spares,
-// and keeps no new ones.
+// keeps no new ones, and preallocates less.
 func (s *Store) SetLowSpace(low bool, out *event.Buf) {
-	s.segments.lowSpace = low
+	s.disk.budget.low = low
 	if low && s.segments.hasSpares && s.State() == Ready {
 		s.segments.releaseSpares(out)
 	}

@@ -202,6 +202,10 @@ func fillWithSpares(t testing.TB) error {
 	w := newReusingWorld(t, 1)
 	w.appendUnderRetention()
 	w.runFor(event.Second)
+	for len(w.store.Get(testTP(0)).obsolete) == 0 { // The end of the active segment is freed in any case.
+		w.appendUnderRetention()
+		w.runFor(10 * event.Millisecond)
+	}
 	before := w.spareBytes()
 	if before < w.cfg.SegmentBytes/2 {
 		w.fatal("only %d bytes are kept for reuse", before)
@@ -211,7 +215,7 @@ func fillWithSpares(t testing.TB) error {
 	w.do(op{kind: "append", tp: testTP(1), batch: w.batch(w.model()[testTP(1)], 3000)})
 	w.turn()
 	w.runFor(5 * event.Second)
-	if w.store.Full() {
+	if w.store.Full() || w.store.SpareBytes() > 0 {
 		return fmt.Errorf("the disk is full, and %d bytes are kept for reuse", w.spareBytes())
 	}
 	return nil

@@ -37,11 +37,11 @@ type segmentWriter struct {
 	readCache *readCache
 	retain    *retainer
 
-	hasSpares bool // some partition may hold space for reuse (segment_reuse.go)
-	lowSpace  bool // see Store.SetLowSpace
-	enabled   bool
-	queue     []*Partition // partitions whose files may need work
-	inFlight  int          // operations on segment and index files
+	hasSpares       bool // some partition may hold space for reuse (segment_reuse.go)
+	hasPreallocated bool // some active segment may have space after its end
+	enabled         bool
+	queue           []*Partition // partitions whose files may need work
+	inFlight        int          // operations on segment and index files
 }
 
 // maxSegmentOps limits the segment file operations in flight. Together with maxWriteBytes, it bounds the memory used
@@ -194,9 +194,14 @@ func (sw *segmentWriter) createDurably(p *Partition, f *segmentFile, out *event.
 // maxPreallocation limits how many bytes are allocated beyond the submitted writes.
 const maxPreallocation = 32 << 20
 
-// preallocationSize returns how far ahead to allocate: the current size of f, within limits.
+// preallocationSize returns how far ahead to allocate: the current size of f, within limits. It is 0 if the
+// disk has no room for that.
 func (sw *segmentWriter) preallocationSize(f *segmentFile) int64 {
-	return ceilBlock(min(max(f.Size(), 8*int64(sw.cfg.DirectBytes)), maxPreallocation))
+	size := ceilBlock(min(max(f.Size(), 8*int64(sw.cfg.DirectBytes)), maxPreallocation))
+	if !sw.disk.budget.allows(size) {
+		return 0
+	}
+	return size
 }
 
 // needsPreallocation reports whether direct writes would soon have to extend the file. A full store accepts no batches,
@@ -207,7 +212,7 @@ func (sw *segmentWriter) needsPreallocation(f *segmentFile) bool {
 		full = false
 	}
 	return f.wantsDirect && f.dirSynced && !f.sealed && !f.exact && sw.now >= f.preallocateAt && sw.state == Ready &&
-		!full && (f.Length()-f.Submitted() < sw.preallocationSize(f)/2 || f.Length() < f.neededLength)
+		!full && (max(f.Length()-f.Submitted(), 0) < sw.preallocationSize(f)/2 || f.Length() < f.neededLength)
 }
 
 // preallocate extends the file ahead of direct writes. The excess is truncated when the segment is sealed or the
@@ -216,16 +221,23 @@ func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Bu
 	out.Hit("store/segment-reserved")
 	end := sw.beginOp(p, f)
 	size := max(ceilBlock(f.Submitted())+sw.preallocationSize(f), f.neededLength)
+	optional := size > f.neededLength
 	f.neededLength = 0
+	sw.disk.budget.allocate(max(size-f.Length(), 0))
 	file := sw.path(p, event.FileSegment, f.base)
 	id := sw.disk.register(func(ev *event.Event, out *event.Buf) {
 		if ev.Status == event.StatusNoSpace {
 			f.preallocateAt = sw.now + maxRetryBackoff
+			// The file keeps what the failed call has allocated. A small part is not worth a truncation and a sync.
+			if size-f.Length() > maxWriteBytes && len(p.damage) == 0 {
+				f.excessBlocks = true
+			}
 			end(out)
 			return
 		}
 		sw.disk.requireSuccess("reserve", file, nil, func(out *event.Buf) {
 			f.Extend(size)
+			sw.hasPreallocated = sw.hasPreallocated || optional
 			end(out)
 		})(ev, out)
 	})

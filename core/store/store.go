@@ -179,7 +179,8 @@ func (s *Store) NeedsEndTurn() bool {
 	queued := len(s.direct.runs.open) + len(s.segments.queue) + len(s.reader.queued) + s.disk.queuedRetries()
 	results := len(s.writer.flushed) + len(s.reader.completed) + len(s.patcher.completed)
 	return s.state == Opening || s.stopRequested || s.writer.staged || queued+results > 0 ||
-		s.journal.NeedsEndTurn() || s.ckpt.mayHaveWork() || s.indexes.cache.exceedsLimit()
+		s.journal.NeedsEndTurn() || s.ckpt.mayHaveWork() || s.indexes.cache.exceedsLimit() ||
+		s.mustReleasePreallocated()
 }
 
 // SkipEndTurn ends a turn that has left no work. It only advances the store's clock, which appends and reads use, and
@@ -225,8 +226,11 @@ func (s *Store) advanceWrites(out *event.Buf) {
 		return
 	}
 	s.disk.retryAfterNoSpace(out)
-	if s.segments.hasSpares && s.disk.isFull() {
+	if s.segments.hasSpares && s.disk.isShortOfSpace() {
 		s.segments.releaseSpares(out)
+	}
+	if s.mustReleasePreallocated() {
+		s.segments.releasePreallocated(out)
 	}
 	if s.recovery != nil {
 		s.recovery.advance(out)

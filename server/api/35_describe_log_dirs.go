@@ -28,12 +28,17 @@ func describeLogDirs() handler {
 // DescribeShards makes a broker describe each of its shards as a directory, whose path AlterReplicaLogDirs accepts.
 func DescribeShards(req *kmsg.DescribeLogDirsRequest) { req.UnknownTags.Set(kafka.TagByShard, nil) }
 
-// RequestTraffic makes req ask for the traffic of each replica.
+// RequestTraffic makes req ask for the traffic of each replica, and the HeldSpace of each directory.
 func RequestTraffic(req *kmsg.DescribeLogDirsRequest) { req.UnknownTags.Set(kafka.TagDetails, nil) }
 
 // Traffic returns the traffic of a replica, or zero if the broker has not reported it.
 func Traffic(p *kmsg.DescribeLogDirsResponseDirTopicPartition) event.Traffic {
 	return *cmp.Or(details[*event.Traffic](&p.UnknownTags), &event.Traffic{})
+}
+
+// HeldSpace returns the space that a directory holds besides its segments. The sizes are -1 if they are not reported.
+func HeldSpace(d *kmsg.DescribeLogDirsResponseDir) event.HeldSpace {
+	return *cmp.Or(details[*event.HeldSpace](&d.UnknownTags), &event.HeldSpace{Preallocated: -1, Reserved: -1})
 }
 
 func decodeDescribeLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {
@@ -56,6 +61,9 @@ func encodeDescribeLogDirs(a *API, p *Pending, reply event.Body) (bufs [][]byte,
 		to := kmsg.NewDescribeLogDirsResponseDir()
 		to.Dir, to.ErrorCode, to.Topics = from.Path, int16(from.Code), sizesByTopic(from.Replicas, traffic)
 		to.IsCordoned = from.Cordoned
+		if traffic {
+			setDetails(&to.UnknownTags, &from.Held)
+		}
 		if a.host != nil && from.Code == event.CodeNone {
 			to.UsableBytes, to.TotalBytes = a.host.DirSpace(from.Path)
 		}

@@ -110,7 +110,12 @@ func (s *Server) checkDisk() health.Check {
 			return health.Failed("disk", "disk write or flush failed: writes are rejected, reads are still served. "+
 				"'highwater cluster status' shows whether the store will reopen")
 		}
-		if now.Shard.Store.Full || now.Metadata.Full {
+		full := now.Shard.Store.Full || now.Metadata.Full
+		if full && !s.isReady() {
+			return health.Failed("disk", "file system is full: the broker is still starting, and serves no requests. "+
+				"If this lasts, remove unrelated files or enlarge the volume")
+		}
+		if full {
 			return health.Failed("disk", "file system is full: produce requests are rejected, reads and deletions "+
 				"are still served. Free space in the data directory")
 		}

@@ -26,6 +26,8 @@ type fuzzer struct {
 	now      event.Time
 	probes   map[string]int
 
+	reportsSpace bool
+
 	logs    []*history
 	batches []record.Batch // all that were appended
 	serial  int

@@ -43,8 +43,9 @@ func TestFuzzStore(t *testing.T) {
 func TestFuzzStore_Regressions(t *testing.T) {
 	m := newMemory()
 	for seed, bug := range map[uint64]string{
-		270103921: "recovery removes the directory of a recreated partition with a torn direct write",
-		270406535: "removed records stay in a journaled block past their deadline",
+		270103921:  "recovery removes the directory of a recreated partition with a torn direct write",
+		270406535:  "removed records stay in a journaled block past their deadline",
+		1381423784: "recovery waits for a journal that may not grow until the reserve is back",
 	} {
 		if text := runSeed(seed, m, map[string]int{}); text != "" {
 			t.Errorf("seed %d (%s): %s", seed, bug, text)
@@ -68,6 +69,7 @@ func runSeed(seed uint64, m *memory, probes map[string]int) (text string) {
 	r := fault.NewRand(seed, 0, 0).Seq()
 	f := &fuzzer{rand: r, memory: m, cfg: drawConfig(r), disk: disk.NewIn(m.arena), now: 1, probes: probes}
 	f.cfg.Alloc = m.allocate
+	f.reportsSpace = seed%4 == 0
 	f.tracef("%+v", f.cfg)
 	for i := range int32(r.Between(1, 4)) {
 		f.logs = append(f.logs, &history{tp: event.TP{Topic: event.UUID{1}, Partition: i}, versions: []version{{}}})

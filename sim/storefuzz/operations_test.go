@@ -12,6 +12,7 @@ import (
 
 // operate applies a random operation to a random log.
 func (f *fuzzer) operate() {
+	f.reportSpace()
 	h := fault.Pick(f.rand, f.logs...)
 	if h.latest().exists {
 		fault.Pick(f.rand, f.workload.operations...)(f, h, f.store.Get(h.tp))
@@ -23,6 +24,14 @@ func (f *fuzzer) operate() {
 	base := int64(f.rand.Below(3) * 100)
 	f.store.Create(h.tp, base, &f.out)
 	f.record(h, "create", version{exists: true, start: base, end: base}, nil)
+}
+
+// reportSpace sometimes tells the store of little free space, which need not be true. It draws no random
+// number, so that the seeds without reports keep their meaning.
+func (f *fuzzer) reportSpace() {
+	if f.reportsSpace && f.serial%16 == 15 {
+		f.store.SetFreeSpace(1 << (12 + f.serial%13))
+	}
 }
 
 // record makes v the latest state of h.

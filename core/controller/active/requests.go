@@ -155,10 +155,18 @@ func (c *Controller) screen(im *metadata.Image, q Request, out *event.Buf) (Requ
 	return q, screened
 }
 
+// needsSpace reports whether a full disk prevents req. The first group must be able to join even then.
+func needsSpace(req event.Rejectable) bool {
+	if create, ok := req.(*event.AutoCreate); ok && len(create.Names) == 1 {
+		return !metadata.IsCoordinatorTopic(create.Names[0])
+	}
+	return req.Descriptor().NeedsSpace
+}
+
 // prepareRequest returns the response to a request that needs the state of the quorum or of the disk. For any other, it
 // completes q for decideOnImage and returns nil.
 func (c *Controller) prepareRequest(q *Request, out *event.Buf) event.ControllerReply {
-	if req, ok := q.Body.(event.Rejectable); ok && req.Descriptor().NeedsSpace && c.in.Local.DiskFull {
+	if req, ok := q.Body.(event.Rejectable); ok && c.in.Local.DiskFull && needsSpace(req) {
 		out.Hit("broker/creation-refused-full")
 		return req.ErrorReply(event.Failure{
 			Code:   event.CodeKafkaStorageError, // Clients retry this error (DISK7).

@@ -90,6 +90,9 @@ func (j *Journal) Stuck(seq uint64) bool {
 // Capacity returns the maximum size of the ring in bytes.
 func (j *Journal) Capacity() int64 { return int64(j.cfg.MaxChunks) * j.cfg.ChunkSize }
 
+// Allocated returns the present size of the ring in bytes, including a chunk that is being prepared.
+func (j *Journal) Allocated() int64 { return int64(len(j.prepare.numbers)) * j.cfg.ChunkSize }
+
 // Occupied returns the bytes held by frames from Oldest on, counting every chunk but the active one in full. When the
 // ring has no space available, Occupied is within Reserve plus about one frame of Capacity.
 func (j *Journal) Occupied() int64 { return j.ring.occupied() }

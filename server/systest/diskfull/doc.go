@@ -6,7 +6,9 @@
 //
 // In some rounds the broker is killed and restarted while the disk is full.
 //
-// The flags -rounds and -fs set the number of rounds and the file systems.
+// Other tests fill a disk with generated loads, restart the broker, read everything in a group and delete the topic.
+//
+// The flags -rounds, -shapes and -fs set the number of rounds, the number of loads and the file systems.
 //
 // The tests are skipped if server/systest/harness/device is unavailable.
 package diskfull

@@ -11,6 +11,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -61,4 +62,24 @@ func TestDiskFull_RestartServesReadsAndDeletions(t *testing.T) {
 	}
 	c.Run(t, 0, "topic delete large --purge")
 	target.Eventually(t, timeout, func() error { return write("small", 100) })
+}
+
+// Without a reserve, recovery waits for space, and /readyz must not claim that anything is served.
+func TestDiskFull_ReadyzWhileRecoveryWaits(t *testing.T) {
+	testsize.Require(t, testsize.CI, "fills a real file system")
+	h := &harness{disk: device.New(t, "ext4"), http: process.FreeAddress(t)}
+	c := target.Start(t, highwater, target.Options{
+		Data:       []string{filepath.Join(h.disk.Dir, "data")},
+		Properties: []string{"num.shards=1", "log.reserve.bytes=0", "http.listener=" + h.http},
+	})
+	c.CreateTopic(t, "small", 1)
+	ctx := target.Deadline(t, 30*time.Second)
+	producer := c.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	target.Must(t, producer.ProduceSync(ctx, &kgo.Record{Topic: "small", Value: make([]byte, 50_000)}).FirstErr())
+	c.Brokers[0].Kill(t)
+	target.Must(t, h.disk.Exhaust())
+	c.Brokers[0].Launch(t)
+	target.Must(t, h.awaitReadyz(ctx, "the broker is still starting, and serves no requests"))
+	target.Must(t, h.disk.Free())
+	target.Must(t, c.Brokers[0].AwaitReady())
 }

@@ -32,7 +32,7 @@ func (d *diskErrors) note(ev *event.Event) {
 }
 
 // diskExplainsError reports whether q may get a storage error for tp, which im routes to the current node. A failure
-// concerns only its own shard, and a lack of space only the requests that write.
+// concerns only its own shard, and a lack of space only the requests that write to that disk.
 func (m *Model) diskExplainsError(q *request, im *metadata.Image, tp event.TP) bool {
 	writes := false
 	switch q.body.(type) {
@@ -41,7 +41,11 @@ func (m *Model) diskExplainsError(q *request, im *metadata.Image, tp event.TP) b
 	}
 	_, p := im.StoredPartition(tp)
 	shard := im.ShardOf(m.node.id, len(m.node.workers), tp.Topic, p)
-	return m.node.disks.failed[shard] || writes && m.node.disks.wasFull[shard]
+	wasFull := m.node.disks.wasFull[shard]
+	if !m.header.LogDirs { // All shards share one disk.
+		wasFull = slices.Contains(m.node.disks.wasFull[:], true)
+	}
+	return m.node.disks.failed[shard] || writes && wasFull
 }
 
 // checkStoreChanges checks that a replica stops being electable when its shard is replaced (disk-isolation).

@@ -54,7 +54,7 @@ func printLogDirs(w io.Writer, dirs []admin.LogDir) {
 		return humanize.IBytes(uint64(n))
 	}
 	cli.Table(w, func(row func(...any)) {
-		row("BROKER", "DIRECTORY", "STATE", "REPLICAS", "SIZE", "FREE", "TOTAL")
+		row("BROKER", "DIRECTORY", "STATE", "REPLICAS", "SIZE", "PREALLOCATED", "RESERVED", "FREE", "TOTAL")
 		for _, d := range dirs {
 			state := "online"
 			if d.Offline {
@@ -62,7 +62,8 @@ func printLogDirs(w io.Writer, dirs []admin.LogDir) {
 			} else if d.Cordoned {
 				state = "cordoned"
 			}
-			row(d.Broker, cmp.Or(d.Path, "-"), state, d.Replicas, size(d.Bytes), size(d.FreeBytes), size(d.TotalBytes))
+			row(d.Broker, cmp.Or(d.Path, "-"), state, d.Replicas, size(d.Bytes), size(d.PreallocatedBytes),
+				size(d.ReservedBytes), size(d.FreeBytes), size(d.TotalBytes))
 		}
 	})
 }

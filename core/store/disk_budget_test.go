@@ -1,0 +1,151 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// newSpaceWorld returns a store with a reserve and one partition, which writes small batches only at checkpoints.
+func newSpaceWorld(t testing.TB) *world {
+	w := newWorld(t, 1)
+	w.cfg.DirectBytes, w.cfg.DirectWrites = 2*event.BlockSize, 4
+	w.cfg.SegmentBytes, w.cfg.DiskReserve = 8<<20, 128<<10
+	w.cfg.MaxChunks, w.cfg.WriteBehind, w.cfg.CheckpointAge = 32, 1<<20, 1000*event.Second
+	w.start()
+	w.runUntil(Ready)
+	w.do(op{kind: "create", tp: testTP(0)})
+	w.turn()
+	w.runFor(2 * w.cfg.CheckpointAge)
+	return w
+}
+
+// fillWhileMeasuring appends batches of the given size until free bytes are used up. It calls check before each.
+func (w *world) fillWhileMeasuring(free int64, size int, check func(free int64) error) error {
+	deadline := w.now + w.cfg.CheckpointAge
+	for w.disk.limit = w.disk.used() + free; !w.store.Full(); w.runFor(10 * event.Millisecond) {
+		if w.now > deadline {
+			return fmt.Errorf("got the capacity %d of at most %d, want %d",
+				w.store.AppendCapacity(), w.store.MaxBatch(), size)
+		}
+		w.store.SetFreeSpace(w.disk.limit - w.disk.used())
+		if err := check(w.disk.limit - w.disk.used()); err != nil {
+			return err
+		}
+		if w.store.AppendCapacity() >= int64(size) {
+			w.appendAndFlush(size)
+		}
+	}
+	return nil
+}
+
+func checkPreallocationIsBounded(t testing.TB) error {
+	w := newSpaceWorld(t)
+	return w.fillWhileMeasuring(2<<20, 12_000, func(free int64) error {
+		if ahead := w.spareBytes(); ahead > free/2+event.BlockSize {
+			return fmt.Errorf("got %d preallocated and %d free bytes, want at most half as many", ahead, free)
+		}
+		return nil
+	})
+}
+
+func checkPreallocationIsReleased(t testing.TB) error {
+	return errors.Join(checkReleaseAt(t, 100<<10, false), checkReleaseAt(t, 1<<20, true))
+}
+
+func checkReleaseAt(t testing.TB, free int64, low bool) error {
+	w := newSpaceWorld(t)
+	for w.spareBytes() < 100<<10 {
+		w.appendAndFlush(12_000)
+		w.runFor(10 * event.Millisecond)
+	}
+	w.store.SetFreeSpace(free)
+	w.store.SetLowSpace(low, &w.out)
+	w.turn()
+	w.runFor(event.Second)
+	w.verify()
+	if ahead := w.spareBytes(); ahead > event.BlockSize {
+		return fmt.Errorf("got %d preallocated bytes on a nearly full disk, want none", ahead)
+	}
+	return nil
+}
+
+// restartWithoutSpace kills the store, and returns an error unless it recovers on the disk as it is.
+func (w *world) restartWithoutSpace() error {
+	w.crash(false)
+	w.start()
+	w.runFor(10 * event.Second)
+	if state := w.store.State(); state != Ready {
+		return fmt.Errorf("got the state %v after a restart on a full disk, want %v", state, Ready)
+	}
+	w.verify()
+	return nil
+}
+
+func checkRecoveryFits(t testing.TB) error {
+	w := newSpaceWorld(t)
+	return errors.Join(w.fillWhileMeasuring(1<<20, 6000, func(int64) error { return nil }), w.restartWithoutSpace())
+}
+
+func checkEssentialAppendsAreBounded(t testing.TB) error {
+	w := newSpaceWorld(t)
+	for w.disk.limit = w.disk.used(); !w.store.disk.reserve.released; w.runFor(w.cfg.CheckpointAge) {
+		w.appendAndFlush(3000)
+	}
+	admitted := 0
+	for range 4 {
+		for range 30 {
+			w.runFor(event.Second)
+			if w.store.AdmitsEssential(3000) {
+				w.appendAndFlush(3000)
+				admitted += 3000
+			}
+		}
+		if err := w.restartWithoutSpace(); err != nil {
+			return err
+		}
+	}
+	if int64(admitted) < w.cfg.DiskReserve/2 {
+		return fmt.Errorf("got %d bytes of essential appends, want half of the reserve", admitted)
+	}
+	return nil
+}
+
+func checkReserveIsShared(t testing.TB) error {
+	w := newSpaceWorld(t)
+	before := w.disk.used()
+	for _, step := range []struct {
+		shortage event.Shortage
+		freed    int64
+	}{
+		{event.ShortagePartial, 0}, {event.ShortageTotal, 96 << 10},
+		{event.ShortagePartial, 0}, {event.ShortageNone, 0},
+	} {
+		w.store.SetNeighborShortage(step.shortage)
+		w.runFor(2 * event.Second)
+		full := step.shortage != event.ShortageNone
+		if freed := before - w.disk.used(); freed != step.freed || w.store.Full() != full {
+			return fmt.Errorf("at shortage %d: got %d bytes freed and full %t, want %d and %t",
+				step.shortage, freed, w.store.Full(), step.freed, full)
+		}
+	}
+	return nil
+}
+
+func TestStore_DividesScarceSpace(t *testing.T) {
+	for name, check := range map[string]func(testing.TB) error{
+		"preallocation is bounded":      checkPreallocationIsBounded,
+		"preallocation is released":     checkPreallocationIsReleased,
+		"recovery fits":                 checkRecoveryFits,
+		"essential appends are bounded": checkEssentialAppendsAreBounded,
+		"the reserve is shared":         checkReserveIsShared,
+	} {
+		t.Run(name, func(t *testing.T) {
+			if err := check(t); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}

@@ -1,0 +1,43 @@
+package device
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Mount returns the mount point of a fresh file system of the given kind (ext4 or xfs) and size in bytes. Unlike a
+// Disk it injects no faults, and is about as fast as the temporary directory that holds its image. It skips the test if
+// a prerequisite is missing. The file system is destroyed when the test ends.
+func Mount(t testing.TB, kind string, size int64) string {
+	t.Helper()
+	if reason := SkipReason(kind); reason != "" {
+		t.Skipf("test device unavailable: %s", reason)
+	}
+	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
+	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)); err != nil {
+		t.Fatal(err)
+	}
+	name, fd, err := attach(image)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Close(fd) }() // A successful mount holds its own reference.
+	args := mkfsCommands[kind]
+	if out, err := exec.Command(args[0], append(args[1:], name)...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", args[0], err, out)
+	}
+	if err := unix.Mount(name, dir, kind, unix.MS_NOATIME, ""); err != nil {
+		t.Fatalf("mount %s on %s: %v", kind, name, err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+			t.Errorf("unmount %s: %v", dir, err)
+		}
+	})
+	return dir
+}
