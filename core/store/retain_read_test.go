@@ -141,3 +141,19 @@ func TestReplay_ReadsNoWindowWhileLeftoversAreErased(t *testing.T) {
 		t.Errorf("got %d reads of windows and the error %v, want neither", windows, err)
 	}
 }
+
+// A store that takes no more writes may get no other event for a long time.
+func TestReplay_WindowsExpireWithoutWrites(t *testing.T) {
+	for _, state := range []State{ReadOnly, Stopping} {
+		w := newReplayWorld(t, 16<<20)
+		if _, err := w.replay(replayPartitions); err != nil {
+			t.Fatal(err)
+		}
+		s := w.store
+		s.state, s.ckpt.final = state, state == Stopping
+		want := max(s.reader.cache.nextEviction(), s.now)
+		if got := s.NextDeadline(); got > want || want == event.Never {
+			t.Errorf("%s: got the deadline %d, want one by the next eviction at %d", state, got, want)
+		}
+	}
+}

@@ -125,7 +125,8 @@ func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 func (s *Store) NextDeadline() event.Time {
 	due := min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline(), s.mover.nextDeadline(),
 		s.patcher.recheck.nextDeadline())
-	if s.state == Ready { // Followers read after the store's turn has ended.
+	if s.state == Ready || s.state == ReadOnly || s.state == Stopping {
+		// Windows of chunks expire, and followers read after the store's turn has ended.
 		due = min(due, max(s.reader.cache.nextEviction(), s.now))
 	}
 	return due
