@@ -39,6 +39,7 @@ const (
 	LateReportTakenForFirst     // a fetch that watches again takes a report of its earlier watch for the first
 	SessionKeepsLocations       // a session does not locate its partitions again in a new image
 	ReadReusedBeforeResponse    // the router uses a ShardRead again while the shard has it
+	ReadAbandonedEarly          // the router responds without a read that has taken a millisecond
 	ReadIgnoresMemory           // a first batch is read although response memory is exhausted
 	BudgetByLowerBound          // a fetch is charged the least that each read may return
 	CacheChargesBatches         // the tail cache counts the bytes of batches, not of their buffers
@@ -201,6 +202,7 @@ const (
 	DirectHeadUnjournaled      // the block before a direct write is rewritten without its prefix
 	ScrubNeverRests            // the scrubber begins each round as soon as the last has ended
 	FullDiskFailsReads         // a store on a full disk serves no consumer
+	ObsoleteSegmentKept        // the file of a segment that has left its log stays until the store stops
 	StaleBytesKept             // a reused segment keeps the removed records after its end
 	SparesKeptWhenFull         // spare segments stay on a full disk
 	PreallocatesWhenFull       // preallocation takes the space of the released reserve

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // A read from a disk that hangs never completes. The router responds without it if it holds up other shards, or if the
@@ -15,7 +16,11 @@ const stalledReadInterval = 3 * event.Second
 // awaitReads parks w until its next check.
 func (rt *Router) awaitReads(id event.RequestID, w waiter) {
 	rt.purgatory.Take(id)
-	rt.purgatory.Park(id, rt.now+stalledReadInterval, w)
+	interval := stalledReadInterval
+	if mutant.Enabled(mutant.ReadAbandonedEarly) {
+		interval = event.Millisecond
+	}
+	rt.purgatory.Park(id, rt.now+interval, w)
 }
 
 // checkStalledReads may respond without records for the partitions that are still being read.
@@ -41,8 +46,13 @@ func (w *fetchWait) checkStalledReads(rt *Router, out *event.Buf) {
 	out.Reply(w.requestID, w.buildReply(rt, out))
 }
 
-// hasIdlePartitions reports whether the session has partitions on a shard that is not being read.
-func (w *fetchWait) hasIdlePartitions() bool { return slices.Contains(w.shards, reported) }
+// hasIdlePartitions reports whether the session has partitions on a shard that is not being read. A shard keeps
+// reporting after the client has removed its last partition from the session, so its report alone does not show that.
+func (w *fetchWait) hasIdlePartitions() bool {
+	return w.hasSessionItems() && slices.ContainsFunc(w.session.parts, func(p *sessionPart) bool {
+		return w.shards[p.item.at.shard] == reported
+	})
+}
 
 // expire responds if a partition has moved. The lookups without a result then fail with a retriable error.
 func (w *listOffsetsWait) expire(rt *Router, out *event.Buf) {

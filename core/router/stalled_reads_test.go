@@ -51,3 +51,32 @@ func TestStalledReads_EndWhenTheLeadershipMoves(t *testing.T) {
 		t.Errorf("ListOffsets: got %+v, want NOT_LEADER_OR_FOLLOWER", r)
 	}
 }
+
+// A fetch that gave up its only read would never get records from a slow disk.
+func TestStalledReads_EndOnlyForPartitionsStillInTheSession(t *testing.T) {
+	for _, forgets := range []bool{false, true} {
+		s := ready(t)
+		s.router.cfg.MaxSessionEntries, s.router.cfg.Rand = 100, new(counter)
+		idle, slow := partitionPerShard(t)
+		parts := want(idle, slow)
+		parts[0].Offset = 77 // This is the end of its log.
+		id := s.request(&event.Fetch{ReplicaID: -1, MaxBytes: 1000, Partitions: parts, Session: fresh})
+		idleWatch, _ := take[*event.ShardWatch](s)
+		slowWatch, _ := take[*event.ShardWatch](s)
+		idleIndex, slowIndex := idleWatch.Items[0].Index, slowWatch.Items[0].Index
+		s.state(shardOf(idle), id, idleIndex, event.CodeNone, 0)
+		s.state(shardOf(slow), id, slowIndex, event.CodeNone, 0)
+
+		req := &event.Fetch{ReplicaID: -1, MaxBytes: 1000, Session: next(s.reply[id].(*event.FetchReply).Session, 1)}
+		if forgets {
+			req.Forgotten = []event.FetchForgotten{{Name: "a", Partitions: []int32{idle}}}
+		}
+		id = s.request(req)
+		s.from(shardOf(idle), id, &event.ShardState{Watch: &event.ShardWatch{}})
+		s.state(shardOf(slow), id, slowIndex, event.CodeNone, 100)
+		s.advance(stalledReadInterval)
+		if waits := s.reply[id] == nil; waits != forgets {
+			t.Errorf("idle partition forgotten=%t: got waits=%t, want %t", forgets, waits, forgets)
+		}
+	}
+}

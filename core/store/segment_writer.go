@@ -322,6 +322,11 @@ func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event
 		p.obsolete = slices.DeleteFunc(p.obsolete, func(d *segmentFile) bool { return d == f })
 		return
 	}
+	if mutant.Enabled(mutant.ObsoleteSegmentKept) {
+		if !sw.stopRequested {
+			return
+		}
+	}
 	if name := sw.pathOf(p, event.FileSegment, f); p.fileNamed(name) != nil {
 		invariant.Violated("S-27: removal of %s, which is in the log", name.Path())
 	}

@@ -53,6 +53,11 @@ func (c *obsoleteFiles) check(cl *cluster.Cluster, node int, interval, limit eve
 		if !wasInLog { // The cleaner may be writing it.
 			continue
 		}
+		if cl.Now() < cl.PausedUntil(node) { // The other workers keep stepping while one is paused.
+			cl.Hit("check/obsolete-file-paused")
+			c.waited[f] = waited
+			continue
+		}
 		cl.Hit("check/obsolete-file-timed")
 		if waited > limit {
 			return violated(property.Erasure, "broker %d keeps %s for %d ms after its segment has left the log, "+

@@ -58,6 +58,7 @@ var Names = []string{
 	"check/large-rack-failed-over",
 	"check/leader-starts-inside-a-batch",
 	"check/lost-voter-timed",
+	"check/obsolete-file-paused",
 	"check/obsolete-file-timed",
 	"check/offset-beyond-32-bits",
 	"check/producer-page-awaited",

@@ -102,7 +102,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	}
 	switch {
 	case f.exceptional || len(q.parts) == 0:
-	case f.empty && q.starved:
+	case f.empty && (q.starved || q.mayAbandonRead(m.now)):
 		m.cl.Hit("check/fetch-starved")
 	case f.empty && f.hadData:
 		m.unless(f.causes...).failf(property.FetchResponse,
@@ -112,6 +112,12 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 			"Fetch of %+v returned before max_wait_ms with %d bytes available, expected min_bytes=%d", q.parts,
 			f.available, req.MinBytes)
 	}
+}
+
+// mayAbandonRead reports whether a read has held up the other partitions of a fetch for so long that the broker may
+// respond without it.
+func (q *request) mayAbandonRead(now event.Time) bool {
+	return q.reading > 0 && len(q.parts) > q.reading && now >= q.readAt+3*event.Second
 }
 
 // fetchCheck accumulates what is known of one Fetch response.

@@ -24,6 +24,8 @@ type request struct {
 	image   int                    // index of the router's image on arrival
 	latest  int                    // index of the latest committed image on arrival
 	watched event.Time             // when a fetch reached the shards
+	reading int                    // the shards that have yet to return records to a fetch
+	readAt  event.Time             // when the router asked them
 	parts   []event.FetchPartition // of a fetch, including those in its session
 	starved bool                   // a shard has deferred it, or waited in vain for memory that other reads held
 
@@ -57,6 +59,9 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	if result, ok := ev.Body.(*event.CoordinatorResult); ok && n.requests[ev.RequestID] != nil {
 		n.requests[ev.RequestID].noteListed(result.Reply)
 	}
+	if _, ok := ev.Body.(*event.ShardData); ok && n.requests[ev.RequestID] != nil {
+		n.requests[ev.RequestID].reading--
+	}
 	for i := range effects {
 		e := &effects[i]
 		q := n.requests[e.RequestID]
@@ -69,6 +74,8 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 		case *event.ShardWatch:
 			q.watched = m.now
 		case *event.ShardRead:
+			q.reading++
+			q.readAt = m.now
 			m.checkWakeUp(q)
 		case *event.ShardDeleteRecords:
 			m.noteDeletions(q.body.(*event.DeleteRecords))

@@ -42,3 +42,19 @@ func TestLeaderHint_FollowsTheRoutedTopic(t *testing.T) {
 		t.Error("the hint is accepted for a request that arrived after the topic was renamed")
 	}
 }
+
+func TestFetch_MayAbandonOnlyAReadThatHoldsUpOthers(t *testing.T) {
+	for _, c := range []struct {
+		partitions, reading int
+		waited              event.Time
+		want                bool
+	}{
+		{2, 1, 3 * event.Second, true}, {2, 1, 2 * event.Second, false},
+		{2, 0, 7 * event.Second, false}, {1, 1, 7 * event.Second, false},
+	} {
+		q := request{parts: make([]event.FetchPartition, c.partitions), reading: c.reading}
+		if got := q.mayAbandonRead(c.waited); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
