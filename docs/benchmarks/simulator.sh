@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Compares the simulator's events per CPU second in this tree with those of an earlier commit. It uses those of the
 # first COUNT seeds of the profile replicas that have three brokers in both, and runs the two builds at once.
+# It needs jq.
 # Usage: docs/benchmarks/simulator.sh [COMMIT [COUNT [ROUNDS]]]
 # OLD and NEW may name binaries that are already built, and SEEDS the list that an earlier comparison has printed.
 set -euo pipefail
@@ -31,11 +32,8 @@ echo "seeds: $seeds"
 
 # rate prints the events per CPU second of one sweep. The CPU time includes that of child processes.
 rate() {
-	"$1" sim sweep --profile replicas --seeds "$seeds" --jobs 1 --keep "" --shrink-for 0 2>/dev/null | tail -n 1 |
-		awk -F '[ =]' '{
-			for (i = 1; i < NF; i += 2) total[$i] = $(i + 1)
-			printf "%d", total["events_per_s"] * total["wall"] / total["cpu"]
-		}'
+	"$1" sim sweep --profile replicas --seeds "$seeds" --jobs 1 --keep "" --shrink-for 0 --output json 2>/dev/null |
+		jq '.events / .cpu_s | floor'
 }
 
 # The speed of a shared host changes from minute to minute, so both builds run at the same time. Where taskset exists,

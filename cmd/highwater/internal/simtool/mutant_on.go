@@ -95,7 +95,7 @@ for new seeds.`,
 	cmd.Flags().IntVar(&h.Seeds, "seeds", 4000, "number of seeds after which an undetected mutant counts as survived")
 	cmd.Flags().IntVar(&h.variants, "variant-seeds", 500, "number of seeds that each variant must pass")
 	cmd.Flags().StringVar(&from, "from", "1", "first seed, or random")
-	cmd.Flags().StringVar(&h.Profile, "profile", "", "use this profile for every mutant; sim run --help lists them")
+	cmd.Flags().StringVar(&h.Profile, "profile", "", "use this profile for every mutant; see sim sweep --list-profiles")
 	cmd.Flags().StringVar(&h.plans, "plans", "", "try the mutant's saved plan in this directory before any seed")
 	cmd.Flags().StringVar(&h.keep, "keep", "", "write the plans that kill mutants to this directory")
 	cmd.Flags().BoolVar(&h.shrink, "shrink", false, "with --keep: shrink the plans first")

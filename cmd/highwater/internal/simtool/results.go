@@ -282,16 +282,37 @@ func (r *sweepReport) describeRate(x probe.Witness) string {
 		float64(x.Rate)/10)
 }
 
-func (r *sweepReport) printText(w io.Writer, probes bool) {
-	if probes {
-		for _, name := range probe.Names {
-			cli.Linef(w, "probe %-40s %d", name, r.Probes[name])
-		}
-		for _, x := range probe.Witnesses[r.Profile] {
-			cli.Linef(w, "scenario %-28s %s", x.Scenario, r.describeRate(x))
-		}
-		cli.Linef(w, "cold probes: %s", cmp.Or(strings.Join(r.Cold, " "), "none"))
+// outcome completes the sentence "The sweep ...".
+func (r *sweepReport) outcome() string {
+	switch {
+	case r.Failed == 0 && r.incomplete() != nil:
+		return "is incomplete"
+	case r.verdict() != nil:
+		return "failed"
 	}
+	return "passed"
+}
+
+// describeWork says what the sweep has tested.
+func (r *sweepReport) describeWork() string {
+	return fmt.Sprintf(
+		"%d acknowledged writes and %d faults of %d kinds, in %.0f simulated seconds and %.1f CPU seconds",
+		r.Acked, r.Faults, len(r.FaultsByKind), r.Simulated, r.CPU)
+}
+
+func (r *sweepReport) printProbes(w io.Writer) {
+	for _, name := range probe.Names {
+		cli.Linef(w, "probe %-40s %d", name, r.Probes[name])
+	}
+	for _, x := range probe.Witnesses[r.Profile] {
+		cli.Linef(w, "scenario %-28s %s", x.Scenario, r.describeRate(x))
+	}
+	cli.Linef(w, "cold probes: %s", cmp.Or(strings.Join(r.Cold, " "), "none"))
+}
+
+// printStats prints the statistics for those who work on the simulator.
+func (r *sweepReport) printStats(w io.Writer) {
+	cli.Linef(w, "events=%d wall=%.3f events_per_s=%.0f", r.Events, r.Wall, r.EventsPerSec)
 	n := float64(max(1, r.Seeds))
 	cli.Linef(w, "per seed: acked=%.0f crashes=%.1f faults=%.1f stale=%.1f cpu=%.4f; acked per simulated "+
 		"second=%.0f; detect=%d ended=%d probes=%d cold=%d",
@@ -305,6 +326,9 @@ func (r *sweepReport) printText(w io.Writer, probes bool) {
 	cli.Linef(w, "max step costs: %s", formatCounts(r.Costs))
 	printPeaks(w, r.Peaks)
 	cli.Linef(w, "features that never met on a replicated cluster: %s", r.describeUnmetPairs())
+}
+
+func (r *sweepReport) printVerdict(w io.Writer) {
 	if r.Mutation != nil {
 		cli.Linef(w, "mutation score: %s", r.Mutation)
 	}
@@ -315,9 +339,8 @@ func (r *sweepReport) printText(w io.Writer, probes bool) {
 		f := r.failureOf(g.Seeds[0])
 		cli.Linef(w, "FAIL %s, seeds %v\n  %s", g.Checker, g.Seeds, strings.ReplaceAll(f.details(), "\n", "\n  "))
 	}
-	cli.Linef(w, "%s", r.describe())
-	cli.Linef(w, "seeds=%d failed=%d acked=%d faults=%d simulated=%.3f cpu=%.3f wall=%.3f events_per_s=%.0f",
-		r.Seeds, r.Failed, r.Acked, r.Faults, r.Simulated, r.CPU, r.Wall, r.EventsPerSec)
+	cli.Linef(w, "Tested %s.", r.describeWork())
+	cli.Linef(w, "The sweep %s: seeds=%d failed=%d %s", r.outcome(), r.Seeds, r.Failed, r.describe())
 }
 
 // resultFlags holds the output flags of `sim sweep` and `sim merge`.
@@ -332,16 +355,28 @@ func (o *resultFlags) addFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&o.files.results, "results", "", "also write the JSON output to this `FILE`, for sim merge")
 	cmd.Flags().StringVar(&o.files.junit, "junit", "", "write a JUnit XML report to this `FILE`")
 	cmd.Flags().StringVar(&o.files.report, "report", "", "write a Markdown report to this `FILE`")
+	cmd.Flags().BoolVar(&o.files.stats, "stats", false, "add the simulator's own statistics to the text and the report")
 	cmd.Flags().BoolVar(&o.probes, "probes", false, "print how many runs reached each probe (a marked rare branch)")
 }
 
 // print writes total to standard output.
 func (o *resultFlags) print(cmd *cobra.Command, total *sweepReport) error {
-	return o.Print(cmd.OutOrStdout(), total, func(w io.Writer) { total.printText(w, o.probes) })
+	return o.Print(cmd.OutOrStdout(), total, func(w io.Writer) {
+		if o.probes {
+			total.printProbes(w)
+		}
+		if o.files.stats {
+			total.printStats(w)
+		}
+		total.printVerdict(w)
+	})
 }
 
 // resultFiles holds the paths of the output files. The path of a file that is not wanted is "".
-type resultFiles struct{ results, junit, report string }
+type resultFiles struct {
+	results, junit, report string
+	stats                  bool // the report includes the simulator's own statistics
+}
 
 // without returns o without the existing files for which skip returns true.
 func (o resultFiles) without(skip func(os.FileInfo) bool) resultFiles {
@@ -405,6 +440,9 @@ func (o resultFiles) write(total *sweepReport, shards ...*sweepReport) (err erro
 	if o.report != "" {
 		var text bytes.Buffer
 		writeMarkdown(&text, total, shards)
+		if o.stats {
+			writeStats(&text, total)
+		}
 		err = errors.Join(err, writeFile(o.report, func(f *os.File) error {
 			_, err := text.WriteTo(f)
 			return err

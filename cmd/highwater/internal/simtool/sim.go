@@ -132,7 +132,7 @@ func newSimRun() *cobra.Command {
 	opts.addFlags(cmd)
 	via.attach(cmd)
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed that determines the workload and faults")
-	cmd.Flags().StringVar(&profile, "profile", fault.Mixed, "topology, workload and faults: one of the profiles above")
+	cmd.Flags().StringVar(&profile, "profile", fault.Mixed, "kind of run: its topology, workload and faults")
 	return cmd
 }
 
@@ -317,8 +317,6 @@ func writeFile(name string, write func(*os.File) error) error {
 }
 
 // profileHelp describes the fault profiles in the help of run and sweep.
-var profileHelp = `A seed generates a plan: the client operations and faults of one run. The run's digest is a hash
+const profileHelp = `A seed generates a plan: the client operations and faults of one run. The run's digest is a hash
 that shows whether two runs were identical. --profile selects the topology, the workload and the
-main faults. A profile that names a workload draws its faults from the others by seed.
-
-` + fault.DescribeProfiles()
+main faults. The default combines them all, and highwater sim sweep --list-profiles lists the others.`

@@ -11,23 +11,13 @@ import (
 	"github.com/highwater-log/highwater/sim/probe"
 )
 
-// writeMarkdown writes the report that --report requests: what was run, how to run it again, and what it did and did
-// not cover. total is the sum of shards.
+// writeMarkdown writes the report that --report requests: what was run, how to run it again, and what failed. total
+// is the sum of shards.
 func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
-	verdict := "passed"
-	if total.Failed > 0 {
-		verdict = "failed"
-	} else if total.incomplete() != nil {
-		verdict = "is incomplete"
-	} else if total.verdict() != nil {
-		verdict = "failed"
-	}
-	cli.Linef(w, "# The simulation sweep %s\n", verdict)
+	cli.Linef(w, "# The simulation sweep %s\n", total.outcome())
 	cli.Linef(w, "- Commit: `%s`\n- Profile: `%s`", total.Commit, total.Profile)
 	cli.Linef(w, "- Seeds: %d run and %d failed, of `%s`", total.Seeds, total.Failed, total.SeedList)
-	cli.Linef(w, "- Work: %.0f simulated seconds, %d events and %d faults, in %.0f CPU seconds",
-		total.Simulated, total.Events, total.Faults, total.CPU)
-	cli.Linef(w, "- Depth: %s", total.describeDepth())
+	cli.Linef(w, "- Tested: %s\n- Faults: %s", total.describeWork(), formatCounts(total.FaultsByKind))
 	command := total.Command
 	if total.noCold {
 		command += " --no-cold"
@@ -61,10 +51,17 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 			g.Checker, g.Count, g.Seed, quote(g.Text), g.Replay))
 	}
 	writeList(w, "Warnings", items)
-	writeCounts(w, "Faults that fired", total.FaultsByKind)
+	if total.Mutation != nil {
+		writeScore(w, total.Mutation)
+	}
+}
+
+// writeStats adds what the sweep did and did not cover to a report.
+func writeStats(w io.Writer, total *sweepReport) {
+	cli.Linef(w, "\n## Depth\n\n%s.", total.describeDepth())
 	writeCounts(w, "Waivers", total.Excused)
 	writeCounts(w, "Seeds with a waived violation", total.Waived)
-	items = nil
+	var items []string
 	for _, x := range probe.Witnesses[total.Profile] {
 		items = append(items, x.Scenario+": "+total.describeRate(x))
 	}
@@ -77,7 +74,6 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 			total.Cold)
 		writeList(w, "Features that never met on a replicated cluster", total.UnmetPairs)
 	}
-	writeScore(w, total.Mutation)
 }
 
 // quote returns text as a Markdown code span.
@@ -108,10 +104,6 @@ func writeCounts(w io.Writer, title string, counts map[string]int) {
 
 func writeScore(w io.Writer, s *mutation.Score) {
 	cli.Linef(w, "\n## Mutation score\n")
-	if s == nil {
-		cli.Linef(w, "Not measured.")
-		return
-	}
 	cli.Linef(w, "%s\n\n```sh\n%s\n```", s, s.Command)
 	var survivors []string
 	for _, t := range s.Trials {

@@ -39,6 +39,7 @@ type sweepRun struct {
 	maxFailures               int
 	keep                      string
 	failFast, digests, noCold bool
+	listProfiles              bool
 }
 
 func newSimSweep() *cobra.Command {
@@ -70,7 +71,8 @@ shards the same random range, add a key that they share, such as the CI run's ID
 	f := cmd.Flags()
 	f.StringVar(&s.seeds, "seeds", "1-1000", "seeds and inclusive ranges, or random[:COUNT][@KEY]")
 	f.TextVar(&s.Shard, "shard", sweep.Shard{Index: 1, Count: 1}, "run share `I/N` of the seeds; I starts at 1")
-	f.StringVar(&s.Profile, "profile", fault.Mixed, "topology, workload and faults: one of the profiles above")
+	f.StringVar(&s.Profile, "profile", fault.Mixed, "kind of run: its topology, workload and faults")
+	f.BoolVar(&s.listProfiles, "list-profiles", false, "list the values of --profile, and run nothing")
 	f.IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "number of simulations to run in parallel")
 	f.DurationVar(&s.budget, "for", 0, "stop starting new seeds after this long")
 	f.BoolVar(&s.failFast, "fail-fast", false, "stop starting new seeds after the first failure")
@@ -84,6 +86,10 @@ shards the same random range, add a key that they share, such as the CI run's ID
 }
 
 func (s *sweepRun) run(cmd *cobra.Command) (err error) {
+	if s.listProfiles {
+		cli.Linef(cmd.OutOrStdout(), "%s", fault.DescribeProfiles())
+		return nil
+	}
 	s.Seeds, err = parseSeeds(s.seeds, s.Shard)
 	if err != nil {
 		return cli.Usagef("--seeds: %w", err)

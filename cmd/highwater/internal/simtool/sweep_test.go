@@ -92,7 +92,7 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 		t.Errorf("want three cases:\n%s", report)
 	}
 	editFile(t, "1", "edited", `"feature_pairs": {`, `"feature_pairs": {"plain-clients+groups": 1`)
-	runSim(t, "merge edited 2", 0, "never met on a replicated cluster: plain-clients+transactions ")
+	runSim(t, "merge edited 2 --stats", 0, "never met on a replicated cluster: plain-clients+transactions ")
 	runSim(t, "merge 1", cli.ExitError, "missing results of shard 2/2")
 	runSim(t, "merge 1 1", cli.ExitUsage, "repeats shard 1/2")
 	for _, c := range []struct {
@@ -108,6 +108,17 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 		editFile(t, "1", "edited", c.old, c.replacement)
 		runSim(t, "merge edited 2", c.code, c.want)
 	}
+}
+
+func TestSweep_ReportsAPassBriefly(t *testing.T) {
+	t.Chdir(t.TempDir())
+	out := runSim(t, "sweep --seeds 1-5 --report m --results r", 0, "The sweep passed: seeds=5 failed=0")
+	if report := readText(t, "m"); len(out) > 600 || strings.Count(report, "\n") > 50 {
+		t.Errorf("want at most 600 bytes of output and 50 lines of report, got:\n%s\n%s", out, report)
+	}
+	runSim(t, "merge r --stats --report m", 0, "per seed: ")
+	checkFiles(t, map[string]string{"m": "Probes that were not reached"})
+	runSim(t, "sweep --list-profiles", 0, "  single-broker ")
 }
 
 func TestSweep_AddsDigestsToResults(t *testing.T) {
