@@ -40,45 +40,8 @@ test: build bin/gotestsum ## test every package, and each feature once on real b
 system: build ## run the system tests (SUITE=tier, RUN=regexp, ARGS='flags of the suite', TEST_SIZE=nightly)
 	@GO=$(GO) .ci/system $(SUITE)
 
-# Seeds for each profile in a nightly run. Each night starts at another seed.
-FIRST_SEED    := $(shell date -u +%Y%m%d)00000
-NIGHTLY_SWEEPS = mixed:20000 clusters:20000 compaction:5000 compaction-clusters:5000 groups:5000 groups-clusters:5000 \
-	transactions:5000 transactions-clusters:5000 transactions-unclean:5000 groups-transactions:2000 groups-share:2000 \
-	tier:2000 tier-clusters:2000 growth:1000 mirror:700 backup:1500 retained:2000 damage:5000 unclean:3000 combined:3000 \
-	dense:3000 capacity:2000 planned:1000 large:50 aged:10
-
-nightly_parts = nightly-tests nightly-sweeps nightly-mutants nightly-system nightly-release
-.PHONY: $(nightly_parts)
-$(nightly_parts): export TEST_SIZE = nightly
-
-nightly: ## run the five parts below, also after one has failed, which takes many hours
-	@for part in $(nightly_parts); do $(MAKE) $$part || failed="$$failed $$part"; done; \
-	test -z "$$failed" || { echo "Failed:$$failed"; exit 1; }
-
-nightly-tests: ## run the package tests at full size, also with the race detector and expensive invariants, and fuzz
-	$(MAKE) test race invariants fuzz
-	$(MAKE) fuzz-components FOR=$(or $(FOR),10m)
-
-nightly-sweeps: ## sweep every profile (FOR=5m limits the time for each), and check determinism
-	for sweep in $(NIGHTLY_SWEEPS); do \
-		$(MAKE) sim PROFILE=$${sweep%:*} SEEDS=$(FIRST_SEED)-$$(($(FIRST_SEED) + $${sweep#*:} - 1)) \
-			RESULTS=out/nightly/$${sweep%:*}.json || exit; done
-	$(MAKE) determinism SEEDS=1-200
-
-nightly-mutants: ## kill the mutants with and without their saved plans, and report a mutation score (after nightly-sweeps)
-	$(MAKE) mutants
-	$(MAKE) mutants PLANS= VARIANTS=1
-	$(MAKE) mutation-score build
-	$(BIN) sim merge out/nightly/mixed.json --mutation out/mutation.json --report out/nightly/report.md \
-		--results out/nightly/report.json
-
-SYSTEM_MINUTES ?= 240
-
-nightly-system: ## run system suites at full size for SYSTEM_MINUTES=240, other ones each night (empty: all of them)
-	$(MAKE) system MINUTES=$(SYSTEM_MINUTES)
-
-nightly-release: ## build and check the documentation site, and check that the release is reproducible
-	$(MAKE) docs-check reproducible
+nightly: ## run all kinds of tests at full size within FOR=8h, other ones each night (PARTS='system sweep' selects)
+	@GO=$(GO) .ci/nightly
 
 # The core, the simulator and the system tests are left out: the first two are single-threaded, and the race detector
 # would not see a broker in another process. Below the nightly size, so are the command line and the codecs.
@@ -113,9 +76,9 @@ invariants: ## run the tests of the core and the simulator with expensive invari
 mutant-plans: ## check that each saved plan kills its mutant, as CI does
 	TEST_SIZE=ci $(GOTEST) -timeout 30m -tags mutants -run '^TestMutants' ./sim/regress
 
-mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
+mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each, ONLY=name)
 	$(GO) build -tags mutants -o $(BIN)-mutants ./cmd/highwater
-	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
+	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(ONLY),--only $(ONLY)) $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 
 # Each commit gets its own sample, so that the checkers cannot become fitted to one.
 mutation-score: ## sweep a sample of generated mutants, into out/mutation.json (ARGS='-files ^core/coordinator/txn/ -sample 20')
