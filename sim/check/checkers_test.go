@@ -31,8 +31,8 @@ func seedCount(n uint64) uint64 { return cmp.Or(*seedsFlag, testsize.Pick((n+2)/
 
 // shortProfiles are the profiles that run at the short size. They cover every feature once.
 var shortProfiles = []string{
-	"crash", "replicas-all", "compaction-clusters", "policies-clusters", "groups-clusters", "transactions-clusters",
-	"share-clusters", "tier-clusters", "transactions-unclean",
+	"crash", "replicas-all", "compaction-clusters", "policies-clusters", "groups-share", "transactions-clusters",
+	"tier-clusters", "transactions-unclean",
 }
 
 func TestRun_EveryProfilePasses(t *testing.T) {

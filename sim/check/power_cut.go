@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -23,6 +24,7 @@ type powerCutChecker struct {
 	pairs     map[ioPair]int         // occurrences so far; never iterated
 	arena     *disk.Arena            // for one copy at a time
 	cuts      int
+	oneIn     uint64 // see fault.Header.PowerCutsOneIn
 }
 
 type storeOnNode struct {
@@ -56,6 +58,7 @@ func attachPowerCuts(r *run) cluster.Hooks {
 		return cluster.Hooks{}
 	}
 	c := &powerCutChecker{submitted: map[storeOnNode]ioKind{}, pairs: map[ioPair]int{}, arena: disk.NewArena(2 << 20)}
+	c.oneIn = uint64(max(1, r.header.PowerCutsOneIn))
 	return cluster.Hooks{
 		OnEffect: c.onEffect, OnEnd: func(*cluster.Cluster) { r.findings.PowerCuts = c.cuts },
 	}
@@ -77,7 +80,7 @@ func (c *powerCutChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effec
 	pair := ioPair{c.submitted[at], next, live.State(), at.store.Role == event.RoleShard}
 	c.submitted[at] = next
 	n := c.pairs[pair] + 1
-	if !isCutAt(n) {
+	if !isCutAt(n) || rand.Mix2(cl.Seed(), cl.Event())%c.oneIn != 0 {
 		c.pairs[pair] = n
 		return
 	}

@@ -27,7 +27,7 @@ const (
 var abuses = []string{"", AbuseSlowUpload, AbuseNoReading, AbuseLongPoll, AbuseFlood, AbuseGreedyFetch}
 
 // DrawBudgets gives one run in four budgets that a few ordinary requests exhaust.
-func DrawBudgets(h *Header) {
+func DrawBudgets(h *Header, p *Profile) {
 	s := KnobBudgets.Rand(h.Seed).Seq()
 	if !s.OneIn(4) || h.HasOverload() {
 		return
@@ -36,6 +36,9 @@ func DrawBudgets(h *Header) {
 		Free: 1 << 10, Receive: Pick[int64](s, 4, 4, 8, 32) << 10, Requests: Pick[int64](s, 8, 16, 64) << 10,
 		Responses: Pick[int64](s, 4, 16, 256) << 10,
 		Abuse:     Pick(s, AbuseSlowUpload, Pick(s, abuses...), Pick(s, abuses...)), Abusers: s.Between(1, 3),
+	}
+	if p.Unscripted {
+		h.Budgets.Abuse, h.Budgets.Abusers = "", 0
 	}
 }
 

@@ -70,7 +70,7 @@ func (p *Profile) drawHealingTopology(seed uint64) {
 }
 
 // DrawHealing sets h.Healing.
-func DrawHealing(h *Header) {
+func DrawHealing(h *Header, p *Profile) {
 	s := KnobHealing.Rand(h.Seed).Seq()
 	x := &HealingSetup{
 		TimeoutMs: int64(s.Between(1000, 3000)), Rate: int64(s.LogBetween(32, 4096)) << 10,
@@ -83,7 +83,7 @@ func DrawHealing(h *Header) {
 		return
 	}
 	hasSpare := h.BrokerCount() > 3
-	if h.Profile == Healing || hasSpare && !s.OneIn(10) || h.NodeCount() > 2 && s.OneIn(12) {
+	if !p.Unscripted && (p.Name == Healing || hasSpare && !s.OneIn(10) || h.NodeCount() > 2 && s.OneIn(12)) {
 		x.drawLastingFault(h, s)
 	} else if s.OneIn(2) { // Few faults outlast this timeout, as in production.
 		x.TimeoutMs = 10_000

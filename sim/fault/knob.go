@@ -40,6 +40,7 @@ const (
 	KnobChangesPerStep    Knob = 191
 	KnobEconomies         Knob = 211
 	KnobLazyWatermarks    Knob = 212
+	KnobScripted          Knob = 213
 	KnobLargeSize         Knob = 1080
 	KnobLargeHeader       Knob = 1081
 	KnobLargeFaults       Knob = 1082

@@ -43,8 +43,9 @@ var (
 func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name, ServerDefaults: true, ByProgress: NewRand(seed, StreamProfile, 77).Below(0, 14) > 0}
+	p.Unscripted = name == Mixed && KnobScripted.Rand(seed).Seq().OneIn(2)
 	p.drawTopology(s)
-	needsThree := name == Unclean || name == FiniteCapacity || p.combinesFeatures()
+	needsThree := name == Unclean || name == FiniteCapacity || name == Dense
 	if name == Mirror || needsThree && (!p.Replicated || p.Nodes < 3) {
 		p.Nodes, p.Controllers, p.Cluster, p.Replicated = 3, 0, true, true
 	}
@@ -57,14 +58,14 @@ func drawMixed(seed uint64, name string) Profile {
 		Groups: s.OneIn(3), Transactions: s.OneIn(3), Share: s.OneIn(4), Compacted: s.OneIn(3), Tiered: s.OneIn(4),
 		Policies: s.OneIn(4), Healing: p.Healing,
 	}
-	p.Mirrored = name == Mirror || p.Replicated && s.OneIn(8)
+	p.Mirrored = name == Mirror || p.Replicated && s.OneIn(8) && !p.Unscripted
 	p.Transactions = p.Transactions || p.Mirrored && s.OneIn(4) // much of a mirror deals with them
 	p.Plain = s.OneIn(2)
 	if p.Replicated && p.Nodes >= 3 {
 		p.LogDirs = s.OneIn(3)
 		p.Upgrade = s.OneIn(9)
 	}
-	if p.combinesFeatures() {
+	if name == Dense {
 		p.addFeatures(s)
 	}
 	p.LargeJournal = p.Cluster && !s.OneIn(4)
@@ -94,11 +95,8 @@ func (p *Profile) addFeatures(s *Seq) {
 
 // drawsAllFeatures reports whether p is Mixed, or differs from it only in its chances.
 func (p *Profile) drawsAllFeatures() bool {
-	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.Name == FiniteCapacity || p.combinesFeatures()
+	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.Name == FiniteCapacity || p.Name == Dense
 }
-
-// combinesFeatures reports whether p raises the chances of the rare features.
-func (p *Profile) combinesFeatures() bool { return p.Name == Combined || p.Name == Dense }
 
 func (p *Profile) drawTopology(s *Seq) {
 	at := s.Below(100)
@@ -114,6 +112,9 @@ func (p *Profile) drawTopology(s *Seq) {
 // drawFamilies lists the chances of the fault families. Some runs have fewer faults, so that their clients get further.
 func (p *Profile) drawFamilies(s *Seq) {
 	rarity := Pick[uint64](s, 1, 1, 1, 2, 4)
+	if p.Name == Mixed { // Its runs are shorter.
+		rarity = max(1, rarity/2)
+	}
 	for _, f := range mixedFamilies {
 		percent := f.single
 		if p.Cluster {

@@ -117,7 +117,7 @@ func (op *Op) validateForOperator(h *Header) error {
 func DrawOperator(p *Plan, profile *Profile) {
 	h := &p.Header
 	s := KnobOperator.Rand(h.Seed).Seq()
-	if profile.Name != Backup && (!profile.drawsAllFeatures() || !s.OneIn(3)) {
+	if profile.Unscripted || profile.Name != Backup && (!profile.drawsAllFeatures() || !s.OneIn(3)) {
 		return
 	}
 	h.Operator = &OperatorSetup{StoreErrors: Pick(s, 0, 0, 0, 2)}

@@ -60,6 +60,10 @@ type Header struct {
 	FaultsUntil event.Time `json:"faults_until_ns,omitempty"`
 	// FaultEvents is the event number at which the faults end even if the clients have not finished; 0 for 60,000.
 	FaultEvents uint64 `json:"fault_events,omitempty"`
+	// DropsLateOps makes each client end after its next operation once the faults have ended.
+	DropsLateOps bool `json:"drops_late_ops,omitempty"`
+	// PowerCutsOneIn thins out the power cuts on copies of the stores to one in so many; 0 for all.
+	PowerCutsOneIn uint8 `json:"power_cuts_one_in,omitempty"`
 	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.
 	Witness string `json:"witness,omitempty"`
 	// SessionIdle is how long a fetch session must be idle before it can be evicted. Zero means the broker's default.

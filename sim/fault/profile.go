@@ -25,6 +25,7 @@ type Profile struct {
 	ServerDefaults bool // see Header
 	Controllers    int  // see Header
 	ByProgress     bool // faults wait for acknowledged batches, and producers spread theirs over the run
+	Unscripted     bool // no scripted scenario; see Plan.IsScripted
 
 	summary string // one line of help
 	// base says where the topology and the faults come from. If the profile has a base but no features, a run is the
@@ -79,25 +80,20 @@ const (
 	Policies            = "policies"
 	PoliciesCluster     = "policies-clusters"
 	Groups              = "groups"
-	GroupsCluster       = "groups-clusters"
 	Transactions        = "transactions"
 	TransactionsCluster = "transactions-clusters"
 	TransactionsUnclean = "transactions-unclean"
 	Share               = "share"
-	ShareCluster        = "share-clusters"
 	Tier                = "tier"
 	TierCluster         = "tier-clusters"
 	GroupsTransactions  = "groups-transactions"
 	GroupsShare         = "groups-share"
-	ErraticCluster      = "erratic-clusters"
 	Streams             = "streams"
-	StreamsCluster      = "streams-clusters"
 	Growth              = "growth"
 	Mirror              = "mirror"
 	Backup              = "backup"
 	Damage              = "damage"
 	Unclean             = "unclean"
-	Combined            = "combined"
 	Dense               = "dense"
 	Large               = "large"
 	FiniteCapacity      = "capacity"
@@ -162,10 +158,6 @@ var profiles = []Profile{
 	{
 		Name: "disk-full", summary: "one broker, a full disk",
 		Families: []Chance{{NoSpace, 1, 1}, {Crash, 1, 2}},
-	},
-	{
-		Name: "stale-restore", summary: "one broker, files restored from an older copy",
-		Families: []Chance{{StaleRestore, 1, 1}, {Crash, 1, 2}},
 	},
 	{
 		Name: "all-faults", summary: "one broker, all kinds of faults",
@@ -281,10 +273,6 @@ var profiles = []Profile{
 		base: singleBroker, Features: Features{Groups: true},
 	},
 	{
-		Name: GroupsCluster, summary: "a cluster, consumer groups",
-		base: replicatedCluster, Features: Features{Groups: true},
-	},
-	{
 		Name: Transactions, summary: "one broker, exactly-once processing",
 		base: singleBroker, Features: Features{Transactions: true}, vary: varyTransactions,
 	},
@@ -301,10 +289,6 @@ var profiles = []Profile{
 	{
 		Name: Share, summary: "one broker, a share group with a dead-letter topic",
 		base: singleBroker, Features: Features{Share: true}, vary: varyShare,
-	},
-	{
-		Name: ShareCluster, summary: "a cluster, a share group with a dead-letter topic",
-		base: replicatedCluster, Features: Features{Share: true}, vary: varyShare,
 	},
 	{
 		Name: Tier, summary: "one broker, tiered storage with a faulty object store",
@@ -327,16 +311,8 @@ var profiles = []Profile{
 		base: singleBroker, Features: Features{Erratic: true},
 	},
 	{
-		Name: ErraticCluster, summary: "a cluster, outdated participants, short lifetimes and ACLs",
-		base: replicatedCluster, Features: Features{Erratic: true},
-	},
-	{
 		Name: Streams, summary: "one broker, a streams group whose members often act on outdated knowledge",
 		base: singleBroker, Features: Features{Streams: true},
-	},
-	{
-		Name: StreamsCluster, summary: "a cluster, a streams group whose members often act on outdated knowledge",
-		base: replicatedCluster, Features: Features{Streams: true},
 	},
 	{
 		// No family destroys data, because the internal topics start with one replica.
@@ -365,9 +341,8 @@ var profiles = []Profile{
 	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 	{Name: Damage, summary: "like mixed, often one broker, with corruption that may hit the last copy", base: anyOfMix},
 	{Name: Unclean, summary: "like mixed, always with faults that lead to unclean elections", base: anyOfMix},
-	{Name: Combined, summary: "like mixed, on three or more brokers, with more features in each run", base: anyOfMix},
 	{Name: FiniteCapacity, summary: "like mixed, on three or more brokers with finite links and disks", base: anyOfMix},
-	{Name: Dense, summary: "like combined, with more of the rare faults", base: anyOfMix},
+	{Name: Dense, summary: "like mixed, on three or more brokers, with more features and faults", base: anyOfMix},
 	{
 		Name: Large, summary: "up to 30 brokers and 30,000 partitions, with bounds on failover and on costs",
 		Cluster: true, Replicated: true,

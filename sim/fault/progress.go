@@ -44,3 +44,10 @@ func (p *Plan) ShortenOutages() {
 		}
 	}
 }
+
+// IsScripted reports whether p has a scenario that follows its own script, and continues after the faults have ended.
+func (p *Plan) IsScripted() bool {
+	h := &p.Header
+	return h.Outage != nil || h.Operator != nil || h.HasOverload() || p.IsMirror() ||
+		h.Budgets != nil && h.Budgets.Abuse != "" || h.Healing != nil && h.Healing.Fault != ""
+}

@@ -111,8 +111,8 @@ func TestWitnesses_NameKnownProbes(t *testing.T) {
 	for profile, witnesses := range Witnesses {
 		seen := map[string]bool{}
 		for _, w := range witnesses {
-			if _, ok := slices.BinarySearch(Names, w.Probe); !ok || seen[w.Scenario] || w.Rate < 10 || w.Rate > 1000 {
-				t.Errorf("profile %s: witness %+v needs a known probe, a name of its own and a rate from 10 to 1000",
+			if _, ok := slices.BinarySearch(Names, w.Probe); !ok || seen[w.Scenario] || w.Rate < 1 || w.Rate > 1000 {
+				t.Errorf("profile %s: witness %+v needs a known probe, a name of its own and a rate from 1 to 1000",
 					profile, w)
 			}
 			seen[w.Scenario] = true

@@ -252,6 +252,9 @@ func (c *Client) advance(m Moment) {
 	}
 }
 
+// DropLateOps drops the planned operations after the next one.
+func (c *Client) DropLateOps() { c.ops = c.ops[:min(c.begun+1, len(c.ops))] }
+
 // repeat undoes advance, so that the previous operation runs again at once.
 func (c *Client) repeat() {
 	c.next--

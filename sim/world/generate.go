@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -91,11 +92,13 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	}
 	workload.FitPools(plan)
 	if p.Healing {
-		fault.DrawHealing(&plan.Header)
+		fault.DrawHealing(&plan.Header, &p)
 	}
 	plan.Header.Disk.HealedTail = healedDiskTail
-	fault.DrawOutage(&plan.Header)
-	fault.DrawBudgets(&plan.Header)
+	if !p.Unscripted {
+		fault.DrawOutage(&plan.Header)
+	}
+	fault.DrawBudgets(&plan.Header, &p)
 	fault.DrawValidation(&plan.Header, &p)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	if p.Mirrored {
@@ -108,7 +111,28 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.PaceProduces(plan)
 	}
 	fault.DrawOperator(plan, &p)
+	if p.Name == fault.Mixed {
+		shorten(plan)
+	}
 	return plan, nil
+}
+
+// shorten makes a plan spend its time on either its faults or its scripted scenarios (ADR 0166).
+func shorten(plan *fault.Plan) {
+	h := &plan.Header
+	h.DropsLateOps, h.PowerCutsOneIn = true, 4
+	percent := uint64(75)
+	switch {
+	case h.Operator != nil: // It moves replicas, leaders and votes only while the faults last.
+		percent = 100
+	case plan.IsScripted():
+		percent = 45
+	}
+	h.FaultEvents = cmp.Or(h.FaultEvents, chaosEvents) * percent / 100
+	for i := range plan.Faults { // A shorter run acknowledges fewer batches, so its faults wait for fewer.
+		on := &plan.Faults[i].On
+		on.AfterAcks -= max(0, on.AfterAcks-fault.LoadedAcks) * 2 / 3
+	}
 }
 
 // addCoordinatedClients adds the members of groups to plan, and aims its faults at the coordinators of one kind of

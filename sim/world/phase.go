@@ -114,6 +114,7 @@ func (w *world) advance() {
 	switch w.Phase() {
 	case cluster.PhaseChaos:
 		if w.isChaosOver() {
+			w.dropLateOps()
 			w.Heal()
 		}
 	case cluster.PhaseHeal:
@@ -152,6 +153,16 @@ func (w *world) isChaosOver() bool {
 		return w.Now() > h.FaultsUntil+chaosTime
 	}
 	return w.Event() > cmp.Or(h.FaultEvents, chaosEvents) || w.Now() > chaosTime
+}
+
+// dropLateOps applies Header.DropsLateOps to the planned clients. Those of the scenarios keep their operations.
+func (w *world) dropLateOps() {
+	h := w.Header()
+	for id, c := range w.Clients() {
+		if h.DropsLateOps && id < len(h.Clients) {
+			c.DropLateOps()
+		}
+	}
 }
 
 func (w *world) advanceHeal() {
