@@ -18,7 +18,7 @@ type Controller struct {
 	rate   int64             // for all shards and classes together; 0 for no limit
 
 	bulk, replicated int64 // moving averages in bytes per second
-	beforeDelay      int64 // replicated when the present delay began
+	beforeDelay      int64 // replicated before the present delay
 	unaided          int64 // replicated when the limit began
 	harmedFor        int   // intervals in a row with a delay that is not excused
 	futileFor        int   // intervals with such a delay in spite of the limit, less twice those without
@@ -172,7 +172,8 @@ func (c *Controller) excuse(out *event.Buf) {
 // raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand.
 func (c *Controller) raise(paused bool, out *event.Buf) {
 	c.harmedFor = 0
-	c.beforeDelay = c.replicated
+	// A burst is appended before it shows as a delay, so an increase is followed slowly.
+	c.beforeDelay = min(c.replicated, c.beforeDelay+(c.replicated-c.beforeDelay)/margin)
 	if c.rate == 0 {
 		c.futileFor = 0
 		return

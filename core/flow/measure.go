@@ -17,21 +17,18 @@ func MulDiv(a, b, c int64) int64 {
 	return int64(min(quotient, math.MaxInt64))
 }
 
-// minPeriod is how long a recentMin keeps a sample at least.
-const minPeriod = 10 * event.Second
-
 // recentMin is the least sample of the current and the previous period, or 0 before the first.
 type recentMin struct {
 	previous, current event.Time
 	periodEnd         event.Time
 }
 
-func (m *recentMin) observe(now, sample event.Time) {
+func (m *recentMin) observe(now, sample, period event.Time) {
 	if m.periodEnd == 0 {
 		m.current = sample
 	}
 	if now >= m.periodEnd {
-		*m = recentMin{previous: m.current, current: sample, periodEnd: now + minPeriod}
+		*m = recentMin{previous: m.current, current: sample, periodEnd: now + period}
 	}
 	m.current = min(m.current, sample)
 }

@@ -45,7 +45,7 @@ func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
 	unqueued := max(bytes, p.lastBytes) <= smallResponse || p.size == p.unit && now-p.lastResponse >= elapsed/2
 	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
-		p.roundTrip.observe(now, min(elapsed, maxRoundTrip))
+		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}
 	p.lastResponse = now
 	p.lastBytes = bytes

@@ -8,9 +8,10 @@ import (
 // Window bounds the bytes that a leader has appended and one receiver has not flushed. The bound is what the receiver
 // flushes in a target time. A write then waits for about that time, however much is offered.
 type Window struct {
-	unit      int64
-	target    event.Time
-	roundTrip recentMin
+	unit   int64
+	target event.Time
+	// A longer route must widen the window soon, but a slow link must not pass for one before it has been judged.
+	roundTrip, latestRoundTrip recentMin
 
 	added, released int64 // running totals
 	limit           int64
@@ -47,6 +48,8 @@ const (
 	extraUnits = 1
 	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
 	tolerableDelay = 30 * event.Millisecond
+	// usualPeriod is how long the usual delay and round trip are remembered at least.
+	usualPeriod = 20 * event.Second
 	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
 	maxUsualDelay = 100 * event.Millisecond
 )
@@ -60,12 +63,16 @@ func NewWindow(unit int64, target event.Time) *Window {
 // recent ones counts, because some have waited behind other data.
 func (w *Window) ObserveRoundTrip(now, t event.Time) {
 	if t > 0 {
-		w.roundTrip.observe(now, t)
+		w.roundTrip.observe(now, t, usualPeriod)
+		w.latestRoundTrip.observe(now, t, w.target)
 	}
 }
 
 // RoundTrip returns the round trip of the network without queues, or 0 if it is unknown.
 func (w *Window) RoundTrip() event.Time { return w.roundTrip.value() }
+
+// LatestRoundTrip is like RoundTrip, but covers only the last seconds. It may include a queue.
+func (w *Window) LatestRoundTrip() event.Time { return w.latestRoundTrip.value() }
 
 // InFlight returns the bytes that have been added and not released.
 func (w *Window) InFlight() int64 { return w.added - w.released }
@@ -145,7 +152,7 @@ func (w *Window) remove(bytes int64) {
 	w.released += bytes
 }
 
-func (w *Window) period() event.Time { return w.target + min(2*w.RoundTrip(), 3*w.target) }
+func (w *Window) period() event.Time { return w.target + min(2*w.LatestRoundTrip(), 3*w.target) }
 
 func (w *Window) beginPeriod(now event.Time) {
 	w.periodStart = now
@@ -158,7 +165,7 @@ func (w *Window) timeLastByte() {
 }
 
 func (w *Window) observeDelay(now, delay event.Time) {
-	w.usual.observe(now, delay)
+	w.usual.observe(now, delay, usualPeriod)
 	w.least = min(w.least, delay)
 	if w.workDelays == 0 || delay < w.work.LeastDelay {
 		w.work.LeastDelay = delay

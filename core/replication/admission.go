@@ -197,7 +197,7 @@ func (a *admission) checkDelays(now event.Time) (send, receive bool) {
 			r.transit /= 2
 		}
 		r.delayed = delayed
-		roundTrip = max(roundTrip, r.RoundTrip())
+		roundTrip = max(roundTrip, r.LatestRoundTrip())
 	}
 	a.leader.ObserveRoundTrip(now, roundTrip)
 	delayed, _ := a.leader.TakeDelayed(now)

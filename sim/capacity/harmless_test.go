@@ -72,8 +72,8 @@ func drawHealthyCase(seed uint64) healthyCase {
 	case 2:
 		h.laterRTT = pick(s, 100*us, 30*ms, 150*ms)
 	case 3:
-		// Simulated disks lack the server's pacer, so reads of many partitions would stall their flushes.
-		h.setup.disk = 8 * mB
+		// Simulated disks lack the server's pacer, which keeps reads from stalling the flushes of a full disk.
+		h.setup.disk = max(8*mB, 4*h.writes.Rate)
 		h.partitions = 1
 	}
 	return h
