@@ -35,6 +35,8 @@ const (
 	// standingIntervals is how long a delay must last to start a limit. A shorter one is a burst that drains by itself,
 	// as in CoDel (RFC 8289). The moving averages cover about as long.
 	standingIntervals = 10
+	// lagIntervals is about how long TCP takes to turn too much traffic into a delay.
+	lagIntervals = 4
 	// trialIntervals is how long a limit has to end a delay. Bytes that are in sockets cannot be taken back.
 	trialIntervals = 35
 	// retryIntervals is how long a delay is excused before the next trial.
@@ -124,26 +126,29 @@ func (c *Controller) ageExcuse(delayed bool) {
 // lower ends an interval in which bulk traffic may have harmed commits.
 func (c *Controller) lower(queued bool, out *event.Buf) {
 	c.harmedFor++
+	// Commits that are faster than before the delay are a burst, or work off a backlog.
+	burst := c.replicated >= c.beforeDelay+c.beforeDelay/margin
+	long := c.harmedFor > 2*standingIntervals
+	standing := c.harmedFor >= standingIntervals && !burst || long
 	if mutant.Enabled(mutant.BurstsLimitReaders) {
-		c.harmedFor = standingIntervals
+		standing = true
 	}
 	if c.rate == 0 {
-		if c.harmedFor < standingIntervals {
+		if !standing {
 			return
 		}
 		out.Hit("flow/limit-begun")
 		c.rate = c.bulk
 		c.unaided = c.replicated
 	}
-	// Only the middle of a delay's first second says that the limit is too high, unless the delay goes on for long.
-	// Commits that are faster than before are a burst, or work off a backlog.
-	tooHigh := 3 < c.harmedFor && c.harmedFor < 8 || c.harmedFor > 2*standingIntervals
-	if tooHigh && c.replicated < c.beforeDelay+c.beforeDelay/margin {
+	// What was sent before a delay showed takes lagIntervals to drain. If the delay goes on, the limit was too high, and
+	// the increases of that time are undone.
+	if !burst && c.harmedFor/lagIntervals == 1 || long {
 		c.rate = decrease(c.rate)
 	}
 	c.rate = max(c.rate, c.least())
 	// The trial takes longer while earlier traffic is queued, but a client that never reads must not stop it.
-	if !queued || c.harmedFor%4 == 1 {
+	if !queued || c.harmedFor%lagIntervals == 1 {
 		c.futileFor++
 	}
 	if c.futileFor >= trialIntervals {
@@ -158,6 +163,7 @@ func (c *Controller) excuse(out *event.Buf) {
 	}
 	c.futileFor = 0
 	c.harmedFor = 0
+	c.rate = c.least()
 	c.excusedFor = retryIntervals
 	c.enough = c.replicated - c.replicated/margin
 	if mutant.Enabled(mutant.ThroughputIgnored) {
@@ -178,7 +184,7 @@ func (c *Controller) raise(paused bool, out *event.Buf) {
 		c.futileFor = 0
 		return
 	}
-	if c.rate > 4*c.least() { // A limit that stays lower has not found the cause, even if the delay has breaks.
+	if c.rate > margin/2*c.least() { // A limit that stays lower has not found the cause, even if the delay has breaks.
 		c.futileFor = max(c.futileFor-2, 0)
 	}
 	c.rate = increase(c.rate)

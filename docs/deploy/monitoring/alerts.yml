@@ -550,6 +550,14 @@ groups:
           summary: "{{ $labels.instance }}: a certificate or a mirror's token expires soon"
           description: "Renew what `highwater cluster status` names, or remove an authority that is no longer used."
           finding: credentials-expiring
+      - alert: HighwaterReaderHeldBack
+        expr: 'highwater_finding{finding="reader-held-back"} > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a consumer falls further behind while its reads yield to writes"
+          description: "The broker's link cannot carry both. Add brokers, or let consumers read from followers. To slow the writes down instead, set bulk.limit.enable=false."
+          finding: reader-held-back
       - alert: HighwaterChecksIncomplete
         expr: 'max by (job) (highwater_finding{finding="checks-incomplete"}) > 0'
         for: 15m

@@ -69,12 +69,12 @@ func measureBulk(b *testing.B, c *cluster, receiver int, start func()) {
 	tcp := c.measureTCPRate()
 	offered := tcp / 4
 	c.createTopic(orders, partitions(2, c.a, c.b, c.controller))
-	c.fill(history, 200) // That lasts until the end even at the link's full rate.
+	c.fill(history, 200) // That lasts until the end even at three quarters of the link's rate.
 	sent := c.countSent(c.a, receiver)
 	start()
 	target.Until(b, time.Minute, "the start of the bulk traffic", func() bool { return sent() > 1 })
-	writes := c.write(load{clients: 6}, phase{offered, 3}, phase{offered, seconds})
-	writes.next()
+	writes := c.write(load{clients: 6}, phase{offered, seconds}, phase{offered, seconds})
+	b.ReportMetric(writes.next().p99.Seconds(), "start-p99-s")
 	sent = c.countSent(c.a, receiver)
 	r := writes.next()
 	b.ReportMetric(sent()/seconds/tcp, "bulk/tcp")

@@ -1,10 +1,13 @@
 package network
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // Producers offer twice the capacity of 11.8 MB/s for 20 s, and then half of it.
@@ -69,4 +72,25 @@ func TestOverload_BackfillGetsTheRest(t *testing.T) {
 	if r := reads.next(); r.rate <= 2 {
 		t.Errorf("the consumers got %.1f MB/s, want over 2", r.rate)
 	}
+}
+
+// Consumers ask for more than the writes leave. An operator must see that, and be able to prefer the consumers.
+func TestOverload_HeldReadersAreReported(t *testing.T) {
+	c := startCluster(t, 100, near)
+	c.createTopic(orders, partitions(2, c.a, c.b, c.controller))
+	writes := c.write(load{clients: 6}, phase{4.5, 5}, phase{4.5, 25}, phase{4.5, 60})
+	requireSetUp(t, writes.next().rate > 4, "over 4 MB/s")
+	c.read(orders, 16, kgo.NewOffset().AtStart())
+	writes.next()
+	warns := func() bool {
+		r := c.voters.Command(t, "cluster", "status")
+		return strings.Contains(r.Stdout+r.Stderr, "reader-held-back")
+	}
+	target.Until(t, 20*time.Second, "a warning in the status", warns)
+	target.Until(t, 30*time.Second, "an explanation from consume", func() bool {
+		r := c.voters.Command(t, "consume", orders, "--number", "10", "--format", "%o\n")
+		return r.Code == 0 && strings.Contains(r.Stderr, "writes come before older records")
+	})
+	c.voters.Run(t, 0, "cluster config set bulk.limit.enable=false")
+	target.Until(t, 10*time.Second, "the end of the warning", func() bool { return !warns() })
 }
