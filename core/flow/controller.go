@@ -15,13 +15,14 @@ import (
 type Controller struct {
 	unit   int64
 	shards []event.LinkUsage // the latest state of each shard, and its bytes in this interval
-	rate   int64             // for all shards and classes together; 0 for no limit
+	rate   int64             // in bytes per second, for all shards and classes together; 0 for no limit
 
 	bulk, replicated int64 // moving averages in bytes per second
 	beforeDelay      int64 // replicated before the present delay
 	unaided          int64 // replicated when the limit began
 	harmedFor        int   // intervals in a row with a delay that is not excused
-	futileFor        int   // intervals with such a delay in spite of the limit, less twice those without
+	unharmedFor      int   // intervals in a row without one
+	futileFor        int   // intervals with such a delay in spite of the limit
 	promptFor        int   // intervals in a row without any delay
 
 	// For excusedFor more intervals, a delay is no harm while replicated is at least enough.
@@ -41,9 +42,10 @@ const (
 	trialIntervals = 35
 	// retryIntervals is how long a delay is excused before the next trial.
 	retryIntervals = 1200
-	// margin is the reciprocal of a small part, such as each increase, and the throughput that overloaded commits leave
-	// to bulk traffic. A limit of which less is used is lifted.
+	// margin is the reciprocal of a change of throughput that may be chance.
 	margin = 8
+	// ample is the factor by which a limit is far above another rate.
+	ample = 4
 )
 
 // NewController returns a Controller without a limit.
@@ -118,16 +120,21 @@ func (c *Controller) ageExcuse(delayed bool) {
 		age = margin
 	}
 	c.excusedFor = max(c.excusedFor-age, 0)
-	if c.promptFor >= trialIntervals {
+	if c.promptFor >= 2*trialIntervals {
 		c.excusedFor = 0
 	}
 }
 
 // lower ends an interval in which bulk traffic may have harmed commits.
 func (c *Controller) lower(queued bool, out *event.Buf) {
+	// A break counts in favor of a limit that leaves readers room, but cannot make up for a long delay.
+	if c.rate > ample*c.least() {
+		c.futileFor = max(c.futileFor-2*min(c.unharmedFor, standingIntervals), 0)
+	}
+	c.unharmedFor = 0
 	c.harmedFor++
 	// Commits that are faster than before the delay are a burst, or work off a backlog.
-	burst := c.replicated >= c.beforeDelay+c.beforeDelay/margin
+	burst := c.replicated > c.beforeDelay+c.beforeDelay/margin
 	long := c.harmedFor > 2*standingIntervals
 	standing := c.harmedFor >= standingIntervals && !burst || long
 	if mutant.Enabled(mutant.BurstsLimitReaders) {
@@ -141,14 +148,13 @@ func (c *Controller) lower(queued bool, out *event.Buf) {
 		c.rate = c.bulk
 		c.unaided = c.replicated
 	}
-	// What was sent before a delay showed takes lagIntervals to drain. If the delay goes on, the limit was too high, and
-	// the increases of that time are undone.
-	if !burst && c.harmedFor/lagIntervals == 1 || long {
+	// A delay that outlasts what was sent before it showed means that the limit was too high.
+	if !burst && (c.harmedFor/lagIntervals == 1 || long) {
 		c.rate = decrease(c.rate)
 	}
 	c.rate = max(c.rate, c.least())
 	// The trial takes longer while earlier traffic is queued, but a client that never reads must not stop it.
-	if !queued || c.harmedFor%lagIntervals == 1 {
+	if !queued || burst || c.harmedFor%lagIntervals == 1 {
 		c.futileFor++
 	}
 	if c.futileFor >= trialIntervals {
@@ -165,30 +171,29 @@ func (c *Controller) excuse(out *event.Buf) {
 	c.harmedFor = 0
 	c.rate = c.least()
 	c.excusedFor = retryIntervals
-	c.enough = c.replicated - c.replicated/margin
+	c.enough = c.replicated - c.replicated/(2*margin)
+	if clearlyLess := c.replicated - c.replicated/ample; c.unaided >= clearlyLess {
+		out.Hit("flow/limit-futile")
+		c.enough = clearlyLess
+		c.rate = 0
+	}
 	if mutant.Enabled(mutant.ThroughputIgnored) {
 		c.enough = 0
-	}
-	if c.unaided >= c.enough {
-		out.Hit("flow/limit-futile")
-		c.rate = 0
 	}
 }
 
 // raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand.
 func (c *Controller) raise(paused bool, out *event.Buf) {
 	c.harmedFor = 0
+	c.unharmedFor++
 	// A burst is appended before it shows as a delay, so an increase is followed slowly.
 	c.beforeDelay = min(c.replicated, c.beforeDelay+(c.replicated-c.beforeDelay)/margin)
 	if c.rate == 0 {
 		c.futileFor = 0
 		return
 	}
-	if c.rate > margin/2*c.least() { // A limit that stays lower has not found the cause, even if the delay has breaks.
-		c.futileFor = max(c.futileFor-2, 0)
-	}
 	c.rate = increase(c.rate)
-	if !paused && c.rate/margin >= c.bulk {
+	if !paused && c.rate/ample >= c.bulk {
 		out.Hit("flow/limit-lifted")
 		c.rate = 0
 	}
@@ -198,5 +203,5 @@ func (c *Controller) raise(paused bool, out *event.Buf) {
 func (c *Controller) least() int64 { return max(c.replicated/(2*margin), c.unit) }
 
 // increase and decrease are the steps of a limit.
-func increase(rate int64) int64 { return MulDiv(max(rate, margin), margin+1, margin) }
+func increase(rate int64) int64 { return MulDiv(max(rate, 16), 17, 16) }
 func decrease(rate int64) int64 { return MulDiv(rate, 4, 5) }

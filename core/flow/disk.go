@@ -70,10 +70,10 @@ func (d *DiskReads) advance(now event.Time) {
 	// The mean is over all flushes, or no rate would be low enough on a disk where one read causes that delay.
 	case d.delay > event.Time(d.flushes)*max(d.usual, tolerableFlushDelay):
 		rate = max(decrease(min(cmp.Or(rate, used), used)), perSecond(reservedReads*d.flushed), d.unit)
-	case rate == 0 || d.pacer.readyAt <= now && rate/margin >= used:
+	case rate == 0 || d.pacer.readyAt <= now && rate/ample >= used:
 		rate = 0
 	default:
-		rate = increase(rate)
+		rate = increase(increase(rate)) // A disk shows its delay sooner than TCP.
 	}
 	d.pacer.SetRate(now, rate)
 	*d = DiskReads{unit: d.unit, pacer: d.pacer, intervalStart: now, usual: d.usual}

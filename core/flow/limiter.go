@@ -15,19 +15,15 @@ const (
 )
 
 // Limiter measures the traffic of one shard in one direction, and paces its bulk traffic at the rate that the
-// Controller has chosen. A nil or zero Limiter limits nothing.
+// Controller has chosen. The zero value limits nothing.
 type Limiter struct {
-	pacers [classes]Pacer
-	usage  event.LinkUsage // since the latest report
+	pacers  [classes]Pacer
+	usage   event.LinkUsage // since the latest report
+	emptyAt event.Time      // see ObserveQueue
 }
 
 // Rate returns the limit of each class in bytes per second, or 0 if there is none.
-func (l *Limiter) Rate() int64 {
-	if l == nil {
-		return 0
-	}
-	return l.pacers[History].rate
-}
+func (l *Limiter) Rate() int64 { return l.pacers[History].rate }
 
 // SetRate changes Rate.
 func (l *Limiter) SetRate(now event.Time, rate int64) {
@@ -37,42 +33,35 @@ func (l *Limiter) SetRate(now event.Time, rate int64) {
 }
 
 // ReadyAt returns the earliest time for the next transfer of class c.
-func (l *Limiter) ReadyAt(c Class) event.Time {
-	if l == nil {
-		return 0
-	}
-	return l.pacers[c].readyAt
-}
-
-// Portion lowers the size of a transfer to what the limit allows in one Interval.
-func (l *Limiter) Portion(size int64) int64 {
-	if l.Rate() == 0 {
-		return size
-	}
-	return min(size, max(l.Rate()/int64(event.Second/Interval), 1))
-}
+func (l *Limiter) ReadyAt(c Class) event.Time { return l.pacers[c].readyAt }
 
 // Charge accounts for a transfer of class c. Negative bytes correct an earlier estimate. A class can save up its rate
 // for one Interval, so that a late timer costs no throughput.
 func (l *Limiter) Charge(now event.Time, c Class, bytes int64) {
-	if l == nil {
-		return
-	}
 	l.usage.Bulk += bytes
 	l.pacers[c].Charge(now-Interval, bytes)
 }
 
-// OnReplicated records bytes for which commits wait.
-func (l *Limiter) OnReplicated(bytes int64) { l.usage.Replicated += bytes }
+// OnReplicated records bytes for which commits wait. Copies get missed bytes beyond their limit, which is what their
+// replicas would take in the ISR, so that they always gain on their leader.
+func (l *Limiter) OnReplicated(bytes, missed int64) {
+	l.usage.Replicated += bytes
+	l.pacers[Copies].Charge(0, -missed)
+}
 
-// OnQueued records that transfers which began a second ago or more are still on their way.
-func (l *Limiter) OnQueued() { l.usage.Queued = l.Rate() > 0 }
+// ObserveQueue records whether transfers wait for the link.
+func (l *Limiter) ObserveQueue(now event.Time, waiting bool) {
+	if !waiting {
+		l.emptyAt = now
+	}
+}
 
 // TakeUsage returns the traffic since the previous call.
 func (l *Limiter) TakeUsage(now event.Time, delayed bool) event.LinkUsage {
 	usage := l.usage
 	l.usage = event.LinkUsage{}
 	usage.Delayed = delayed
+	usage.Queued = l.Rate() > 0 && now > l.emptyAt+standingIntervals*Interval
 	for _, p := range l.pacers {
 		if p.readyAt > now {
 			usage.Paused++

@@ -26,8 +26,6 @@ const (
 	maxTransit = 100 * event.Millisecond
 	// maxRoundTrip limits the effect of a process that pauses while it measures.
 	maxRoundTrip = event.Second
-	// smallResponse is the number of bytes that any usable link carries in a negligible time.
-	smallResponse = 16 << 10
 )
 
 // NewPath returns a Path that has measured nothing.
@@ -43,7 +41,7 @@ func NewPath(unit int64) Path {
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	unqueued := max(bytes, p.lastBytes) <= smallResponse || p.size == p.unit && now-p.lastResponse >= elapsed/2
+	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.size == p.unit && now-p.lastResponse >= elapsed/2
 	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}

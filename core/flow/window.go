@@ -25,8 +25,8 @@ type Window struct {
 	timedByte  int64
 	timedSince event.Time
 	usual      recentMin  // of all delays
-	least      event.Time // of the delays since TakeDelayed, or Never
-	delayed    bool       // the latest result of TakeDelayed
+	least      event.Time // of the delays since TakeDelay, or Never
+	delay      event.Time // the latest finding of TakeDelay
 
 	work       Work
 	workDelays int // the number of delays that are summed in work.Delay
@@ -46,8 +46,6 @@ const (
 	initialUnits = 4
 	// extraUnits is added to every limit. Windows that share a link then converge to equal shares.
 	extraUnits = 1
-	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
-	tolerableDelay = 30 * event.Millisecond
 	// usualPeriod is how long the usual delay and round trip are remembered at least.
 	usualPeriod = 20 * event.Second
 	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
@@ -182,22 +180,19 @@ func (w *Window) age(now event.Time) event.Time {
 	return now - w.timedSince
 }
 
-// TakeDelayed reports whether the receiver has made commits wait for much longer than usual since the previous call.
-// known is false if there is no evidence either way.
-func (w *Window) TakeDelayed(now event.Time) (delayed, known bool) {
-	least := w.least
+// TakeDelay returns by how much the receiver has made all commits wait longer than usual since the previous call. known
+// is false if it has had none.
+func (w *Window) TakeDelay(now event.Time) (excess event.Time, known bool) {
+	known = w.least != event.Never || w.InFlight() > 0
+	if w.least != event.Never {
+		w.delay = w.least
+	} else if !known {
+		w.delay = 0
+	}
 	w.least = event.Never
 	// TCP repairs a lost packet in one more round trip, also on a link that has room.
-	bound := min(max(w.usual.value(), w.RoundTrip()), w.RoundTrip()+maxUsualDelay) + w.RoundTrip() + tolerableDelay
-	switch {
-	case w.age(now) > bound:
-		w.delayed = true
-	case least != event.Never:
-		w.delayed = least > bound
-	case w.InFlight() == 0:
-		w.delayed = false
-	}
-	return w.delayed, w.delayed || least != event.Never
+	usual := min(max(w.usual.value(), w.RoundTrip()), w.RoundTrip()+maxUsualDelay) + w.RoundTrip()
+	return max(w.delay, w.age(now)) - usual, known
 }
 
 // TakeWork returns the receiver's work since the previous call, without its Node.

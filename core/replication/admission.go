@@ -49,6 +49,8 @@ type share struct {
 const (
 	// maxTargetDelay limits the time for which appended records wait under overload, however long Config.Lag is.
 	maxTargetDelay = 500 * event.Millisecond
+	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
+	tolerableDelay = 30 * event.Millisecond
 	// congestedTransit is the time in the network's queues from which a delay is not put down to the disks.
 	congestedTransit = 20 * event.Millisecond
 )
@@ -183,12 +185,17 @@ func (a *admission) onFetch(now event.Time, m *event.ReplicaFetch) {
 
 // checkDelays reports whether commits wait for this broker. If every follower is late and their responses wait in the
 // network, the cause is the leader's outgoing link. Otherwise each late broker is short of its own link or disk.
-func (a *admission) checkDelays(now event.Time) (send, receive bool) {
+func (a *admission) checkDelays(now event.Time, limited bool) (send, receive bool) {
+	tolerance := tolerableDelay
+	if !limited { // A limit costs readers more than writes would gain from ending a small delay.
+		tolerance *= 5
+	}
 	congested, prompt := 0, 0
 	roundTrip := event.Time(0)
 	for _, r := range a.followers {
-		delayed, known := r.TakeDelayed(now)
-		if delayed && r.transit >= congestedTransit {
+		excess, known := r.TakeDelay(now)
+		delayed := excess > tolerableDelay
+		if excess > tolerance && r.transit >= congestedTransit {
 			congested++
 		} else if known && !delayed {
 			prompt++
@@ -200,14 +207,14 @@ func (a *admission) checkDelays(now event.Time) (send, receive bool) {
 		roundTrip = max(roundTrip, r.LatestRoundTrip())
 	}
 	a.leader.ObserveRoundTrip(now, roundTrip)
-	delayed, _ := a.leader.TakeDelayed(now)
+	excess, _ := a.leader.TakeDelay(now)
 	send = congested > prompt
 	if congested > 1 && send {
 		for _, r := range a.followers {
 			r.delayed = false
 		}
 	}
-	return send, delayed && !send
+	return send, excess > tolerance && !send
 }
 
 // HasRoom reports whether the owner should append a client's batch of the given size to p now. Otherwise it waits

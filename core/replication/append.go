@@ -42,9 +42,10 @@ func (s *Set) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	p.appendedBytes += int64(len(batch))
 	p.replica.OnAppended(s.now)
 	if a := p.replica.Assignment(); len(a.Replicas) > 1 {
-		p.uncommitted.onAppended(s.now, batch.BaseOffset(), int64(len(batch)))
-		s.bulk.Send.OnReplicated(int64(len(batch) * (len(a.ISR) - 1)))
-		s.bulk.Receive.OnReplicated(int64(len(batch)))
+		size := int64(len(batch))
+		p.uncommitted.onAppended(s.now, batch.BaseOffset(), size)
+		s.bulk.Send.OnReplicated(size*int64(len(a.ISR)-1), size*int64(len(a.Replicas)-len(a.ISR)))
+		s.bulk.Receive.OnReplicated(size, 0)
 	}
 	s.markUpdated(p)
 }

@@ -14,7 +14,7 @@ type Bulk struct {
 	Receive flow.Limiter // the incoming link and the disks
 
 	intervalStart event.Time
-	pending       bool // The latest report was made during a delay or a limit, so another must follow.
+	pending       bool // A delay or a limit is in progress, so the interval must end on time.
 
 	// Only the first shard has controllers, and only while the limits are turned on.
 	send, receive *flow.Controller
@@ -53,33 +53,28 @@ func (b *Bulk) OnRates(now event.Time, m *event.BulkRates) {
 
 // deadline returns when the interval must end. Otherwise it ends with some later step, so an idle shard has no timer.
 func (b *Bulk) deadline() event.Time {
-	controlling := b.send != nil && (!b.send.IsIdle() || !b.receive.IsIdle())
-	if b.pending || controlling {
+	if b.pending {
 		return b.intervalStart + flow.Interval
 	}
 	return event.Never
 }
 
-// PollBulk ends the interval of the limits of bulk traffic, if its time is over. The caller uses it in each step that
-// is not a tick.
+// PollBulk reports the shard's traffic, if an interval has ended. The first shard then adapts the limits. The caller
+// uses it in each step that is not a tick.
 func (s *Set) PollBulk(out *event.Buf) {
-	if s.now >= s.bulk.intervalStart+flow.Interval {
-		s.endBulkInterval(out)
-	}
-}
-
-// endBulkInterval reports the shard's traffic. The first shard then adapts the limits.
-func (s *Set) endBulkInterval(out *event.Buf) {
 	b := &s.bulk
 	elapsed := s.now - b.intervalStart
+	if elapsed < flow.Interval {
+		return
+	}
 	b.intervalStart = s.now
-	sendDelayed, receiveDelayed := s.admission.checkDelays(s.now)
+	sendDelayed, receiveDelayed := s.admission.checkDelays(s.now, b.Send.Rate() > 0)
+	queued := false
 	for _, f := range s.fetchers {
 		receiveDelayed = receiveDelayed || f.delayed
-		if sent := f.pipeline.inFlight; f.catchUp && len(sent) > 0 && s.now > sent[0].at+event.Second {
-			b.Receive.OnQueued()
-		}
+		queued = queued || f.catchUp && len(f.pipeline.inFlight) > 0 && s.now > f.pipeline.inFlight[0].at+fetchMaxWait
 	}
+	b.Receive.ObserveQueue(s.now, queued)
 	send := b.Send.TakeUsage(s.now, sendDelayed)
 	receive := b.Receive.TakeUsage(s.now, receiveDelayed)
 	wasPending := b.pending
@@ -96,6 +91,7 @@ func (s *Set) endBulkInterval(out *event.Buf) {
 		b.OnReport(event.Shard0, &event.BulkReport{Send: send, Receive: receive})
 		rates.Send = b.send.EndInterval(elapsed, out)
 		rates.Receive = b.receive.EndInterval(elapsed, out)
+		b.pending = b.pending || !b.send.IsIdle() || !b.receive.IsIdle()
 	}
 	if rates == b.chosen {
 		return

@@ -201,8 +201,7 @@ func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
 	if f.catchUp {
 		depth = s.throttles.fetchDepth(depth)
 		size = portion(&s.throttles.follower, min(size, cmp.Or(s.cfg.CatchUpBytes, size)))
-		size = s.bulk.Receive.Portion(size)
-		if s.bulk.Receive.Rate() > 0 { // Each response has a whole batch, however small its portion.
+		if s.bulk.Receive.Rate() > 0 { // What has been asked for cannot be held back.
 			depth = min(depth, 2)
 		}
 	}
@@ -393,7 +392,7 @@ func (s *Set) OnFetchResponse(ev *event.Event, out *event.Buf) {
 		s.throttles.onFetched(s.now, m.Partitions, s.partitions)
 		s.bulk.Receive.Charge(s.now, flow.Copies, bytes-sent.maxBytes)
 	} else {
-		s.bulk.Receive.OnReplicated(bytes)
+		s.bulk.Receive.OnReplicated(bytes, 0)
 		f.delayed = m.Delayed
 	}
 	out.Touch(len(m.Partitions))

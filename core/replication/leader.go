@@ -139,10 +139,8 @@ func (s *Set) serveSession(f *session, sendThrottled, forced bool, out *event.Bu
 func (s *Set) servePartitions(x *pendingReplicaFetch, sendThrottled bool, out *event.Buf) (left int64) {
 	f := x.session
 	left = x.maxBytes
-	throttledLeft, bulkLeft := s.throttles.allowance(sendThrottled, left), int64(0)
-	if f.hasTurn || s.now >= s.bulk.Send.ReadyAt(flow.Copies) {
-		bulkLeft = s.bulk.Send.Portion(left)
-	}
+	throttledLeft := s.throttles.allowance(sendThrottled, left)
+	hasTurn := f.hasTurn || s.now >= s.bulk.Send.ReadyAt(flow.Copies)
 	f.hasTurn = false
 
 	n := 0
@@ -158,9 +156,9 @@ func (s *Set) servePartitions(x *pendingReplicaFetch, sendThrottled bool, out *e
 		if throttled {
 			limit = min(limit, throttledLeft)
 		}
-		if bulk && limit > 0 {
-			limit = min(limit, bulkLeft)
-			f.awaitsBulk = f.awaitsBulk || limit <= 0
+		if bulk && limit > 0 && !hasTurn {
+			limit = 0
+			f.awaitsBulk = true
 		}
 		at.throttled = limit <= 0
 		if at.throttled {
@@ -173,9 +171,6 @@ func (s *Set) servePartitions(x *pendingReplicaFetch, sendThrottled bool, out *e
 		left -= used
 		if throttled {
 			throttledLeft -= used
-		}
-		if bulk {
-			bulkLeft -= used
 		}
 	}
 	f.updated = slices.Delete(f.updated, 0, n)

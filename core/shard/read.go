@@ -73,9 +73,8 @@ type pendingRead struct {
 	internal  bool             // see event.ShardRead
 	data      *event.ShardData // part of the request
 
-	// portions limits the bytes of each item that is bulk traffic, and is 0 for the others. It is nil if none is.
-	portions []int64
-	charged  int64 // an estimate of their sum
+	history  []int // the items that are bulk traffic
+	deferred bool  // They have got no turn.
 }
 
 // maxSpareContexts limits the items of the read that a shard keeps as Shard.spareRead.
@@ -106,21 +105,22 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 		from: ev.From, requestID: ev.RequestID, grants: m.Items, contexts: slices.Grow(w.contexts, n)[:n],
 		remaining: n + 1, data: &m.Data, internal: m.Internal,
 	}
-	var bulk []bulkItem
+	lag := int64(0)
 	for i := range m.Items {
 		bytes := int64(0)
 		if !m.Internal {
 			bytes = historyBytes(s, &m.Items[i])
 		}
 		if bytes > 0 {
-			bulk = append(bulk, bulkItem{i, bytes})
+			w.history = append(w.history, i)
+			lag += bytes
 		} else {
 			s.beginRead(w, i, s.now+remoteReadWait, out)
 		}
 	}
-	if bulk != nil {
+	if lag > 0 {
 		out.Hit("shard/read-is-bulk")
-		s.bulkReads.add(s, bulkRead{read: w, items: bulk}, out)
+		s.bulkReads.add(s, w, lag, out)
 	}
 	if w.remaining == 1 { // Every item has completed in this step, so none needs revalidation.
 		w.contexts = event.Emptied(w.contexts)
@@ -153,10 +153,8 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	remote := st.Code == event.CodeNone && !st.Diverging && p.Replica().Role() == replica.Leader &&
 		p.isRemote(g.Item.Offset)
 	readable := remote || st.Code == event.CodeNone && st.Bytes > 0
-	w.data.Results[i].Deferred = readable && w.portions != nil && w.portions[i] == noPortion
-	granted, whole := w.grant(i)
 	memory := &s.responseMemory
-	waits := readable && whole && g.Whole && !w.internal && memory.exhausted()
+	waits := readable && g.Whole && !w.internal && memory.exhausted()
 	if mutant.Enabled(mutant.ReadIgnoresMemory) {
 		waits = false
 	}
@@ -166,16 +164,16 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 			waitingRead{read: w, i: i, bytes: st.Bytes + st.Slack, deadline: s.now + memoryWait})
 		return
 	}
-	if remote && (granted > 0 || whole) {
+	if remote && (g.Bytes > 0 || g.Whole) {
 		s.readRemote(w, i, p, deadline, out)
 		return
 	}
-	if !readable || granted <= 0 && !whole {
+	if !readable || g.Bytes <= 0 && !g.Whole {
 		w.finish(s, out)
 		return
 	}
-	bytes := s.responseMemory.available(granted)
-	if bytes < granted {
+	bytes := s.responseMemory.available(g.Bytes)
+	if bytes < g.Bytes {
 		out.Hit("shard/read-bounded")
 	}
 	if bytes == 0 && !g.Whole {
@@ -183,7 +181,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		return
 	}
 	reserved := bytes
-	if whole {
+	if g.Whole {
 		reserved = s.responseMemory.reservation(bytes, int64(p.Replica().Assignment().Limits.MaxMessageBytes))
 	}
 	w.contexts[i] = readContext{
@@ -197,7 +195,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	if mutant.Enabled(mutant.TxnReadsUnstable) {
 		to = st.HighWatermark
 	}
-	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: whole, Cached: true}
+	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true}
 	read.Empty = to == p.Log().End() && p.mayEndWithoutRecord()
 	done, now := s.readLog(read, w, i, out)
 	if now {
@@ -296,9 +294,7 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 			}
 		}
 	}
-	if w.portions != nil {
-		w.settlePortions(s)
-	}
+	w.settleHistory(s)
 	w.data.MemoryExhausted = s.responseMemory.exhausted()
 	out.SendMachine(w.from, w.requestID, w.data)
 	*w = pendingRead{contexts: event.Emptied(w.contexts)}

@@ -45,24 +45,26 @@ func TestBulkReads_WaitIsBoundedAndReportedIfTheLagGrows(t *testing.T) {
 	for _, grows := range []bool{false, true} {
 		r := newHistoryHarness(t)
 		r.s.replicas.Bulk().Send.Charge(r.now, flow.History, 1<<30)
-		for i := range uint64(maxBulkWait / bulkReadWait) {
+		served := 0
+		for i := range lagPeriod/bulkReadWait + 1 {
 			r.read(1, 0, false)
 			r.wait(bulkReadWait)
+			r.drainIO()
+			served += len(lastMessage[*event.ShardData](r.harness).Results[0].Records)
 			if grows && i == 1 {
 				r.produce(9, 4, 1, pacedBatch(), 2)
 				r.drainIO()
 			}
 			r.take()
 		}
-		r.read(1, 0, false)
-		r.drainIO()
-		if got := lastMessage[*event.ShardData](r.harness).Results[0]; len(got.Records) == 0 {
-			t.Errorf("got %+v after %s, want records", got, maxBulkWait)
+		if want := int(lagPeriod / maxSilence); served != want {
+			t.Errorf("got %d batches in %s without a turn, want %d", served, lagPeriod, want)
 		}
 		if got := r.s.Stats().ReaderHeldBack; got != grows {
 			t.Errorf("ReaderHeldBack is %t, want %t", got, grows)
 		}
 		r.message(0, 0, &event.BulkRates{})
+		r.wait(2 * lagPeriod)
 		if r.s.Stats().ReaderHeldBack {
 			t.Error("ReaderHeldBack is set without a limit, want it cleared")
 		}
@@ -79,13 +81,14 @@ func TestBulkReads_PassedOverConnectionKeepsItsPlace(t *testing.T) {
 	if got := data.Results[0]; !data.Loading || !got.Deferred || got.Code != event.CodeNone || len(got.Records) > 0 {
 		t.Fatalf("got %+v, want Loading and Deferred, without an error or records", data)
 	}
+	r.wait(event.Millisecond)
 	r.read(2, 0, false)
 	r.read(1, 0, false)
 	// A larger refund would be saved up, and leave room for both reads.
 	pause := limiter.ReadyAt(flow.History) - r.now + event.Millisecond
 	limiter.Charge(r.now, flow.History, -flow.MulDiv(int64(pause), limiter.Rate(), int64(event.Second)))
 	r.wait(0)
-	r.expect("c1/0 data 0:4 [0,1)e0")
+	r.expect("c1/0 data 0:4 [0,1)e0 [1,2)e0 [2,3)e0 [3,4)e0")
 }
 
 func TestBulkReads_PartitionIsRemovedDuringTheWait(t *testing.T) {

@@ -138,6 +138,7 @@ func New(cfg Config) *Shard {
 	s.converter.create = cfg.NewConverter
 	cfg.Tier.Machine, cfg.Tier.Alloc = cfg.Store.Machine, cfg.Store.Alloc
 	s.replicas = replication.New(cfg.Replication, s.store)
+	s.bulkReads = bulkReads{waiting: map[uint64]*pendingRead{}, readers: map[event.ConnID]bulkReader{}}
 	cfg.Tier.Bulk = &s.replicas.Bulk().Send
 	s.tier = tier.New(cfg.Tier)
 	s.cleaner = newCleaner(s)

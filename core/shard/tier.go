@@ -217,9 +217,8 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 	if grant.Item.ReadCommitted {
 		to = result.LastStable
 	}
-	granted, whole := w.grant(i)
-	bytes := s.responseMemory.available(granted)
-	found, availability := p.tier.leader.Read(grant.Item.Offset, to, bytes, grant.Whole || whole && bytes > 0)
+	bytes := s.responseMemory.available(grant.Bytes)
+	found, availability := p.tier.leader.Read(grant.Item.Offset, to, bytes, grant.Whole)
 
 	emptiedByCompaction := availability == tier.Ready && len(found.Batches) == 0 && found.Next >= p.Log().Start()
 	switch {
@@ -236,7 +235,7 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 		grant.Item.LastFetchedEpoch = -1
 		s.beginRead(w, i, deadline, out)
 		return
-	case bytes < granted && len(found.Batches) > 0:
+	case bytes < grant.Bytes && len(found.Batches) > 0:
 		// Response memory is short, so the batches are copied. The buffers that hold them may be far larger.
 		result.Records = [][]byte{s.copyForResponse(w, found.Batches)}
 		for _, memory := range found.Held {

@@ -54,6 +54,7 @@ type scenario struct {
 
 // setup describes a cluster. The first three brokers vote.
 type setup struct {
+	seed     uint64     // default -seed
 	brokers  int        // default 3
 	shards   int        // default 2
 	link     int64      // bytes per second
@@ -121,7 +122,8 @@ func newCluster(t *testing.T, s setup) *testCluster {
 func (s setup) clusterConfig() cluster.Config {
 	nodes, network := cmp.Or(s.brokers, 3), fault.NetTime{Min: 20 * us, Tail: 20 * us}
 	config := cluster.Config{
-		Seed: *seed, Broker: s.brokerConfig, WallMs: cluster.WallBefore(1_700_000_000_000), LogDirs: s.twoDisks,
+		Seed: cmp.Or(s.seed, *seed), Broker: s.brokerConfig,
+		WallMs: cluster.WallBefore(1_700_000_000_000), LogDirs: s.twoDisks,
 		Turn: 64, MessageDelay: 20 * us, Net: network, PeerNet: network, SparseDisks: true, NoDigest: true,
 		Faults: cluster.Expectations{ForceElections: true, Replicated: true}, DialPrincipal: event.UserPrefix + "load",
 		Disk:        fault.DiskTime{Read: 50 * us, Write: 50 * us, Flush: 200 * us},

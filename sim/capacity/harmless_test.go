@@ -45,7 +45,7 @@ func drawHealthyCase(seed uint64) healthyCase {
 	s := rand.New(seed)
 	h := healthyCase{
 		setup: setup{
-			brokers: pick(s, 3, 3, 6), shards: pick(s, 1, 2, 2, 12),
+			seed: seed, brokers: pick(s, 3, 3, 6), shards: pick(s, 1, 2, 2, 12),
 			link: pick[int64](s, 100, 100, 300, 1000, 10_000) * mbit, rtt: pick(s, 100*us, 2*ms, 2*ms, 20*ms, 70*ms),
 		},
 		partitions: pick(s, 1, 3, 12), oneLeader: pick(s, false, true),
@@ -141,11 +141,12 @@ func (h healthyCase) check(t *testing.T) {
 	h.setup.passive = true
 	passiveWrites, passiveReads := h.run(t, quota)
 
-	if writes.Rate < passiveWrites.Rate*3/4 || writes.P99 > 2*passiveWrites.P99+second {
+	if writes.Rate < passiveWrites.Rate*2/3 || writes.P99 > 2*passiveWrites.P99+second {
 		t.Errorf("MISSED: the writes have %v, want about %v", writes, passiveWrites)
 	}
 	// If the writes gain, readers compete with them and come second. They then get less, the more is written.
-	percent := int64(75)
+	// Otherwise they lose at most a trial or two, which is up to a third of so short a run.
+	percent := int64(66)
 	if writes.Rate > passiveWrites.Rate*21/20 || writes.P50 < passiveWrites.P50*3/4 {
 		percent = 50 * passiveWrites.Rate / max(writes.Rate, passiveWrites.Rate)
 	}

@@ -154,7 +154,7 @@ func historyUnderOverload(c *testCluster) {
 	for range 8 {
 		consumers = append(consumers, c.read(load.Reads{Topic: "old", History: true}))
 	}
-	c.measure("start", 3*second)
+	c.measure("start", 6*second) // The first responses have no limit.
 	c.measure("overload", 10*second)
 	total := int64(0)
 	for _, reads := range consumers {

@@ -18,6 +18,8 @@ func TestReaders(t *testing.T) {
 		{"slow-beside-bursts", testsize.CI, setup{}, readerBesideBursts(load.Reads{Processing: 200 * ms})},
 		{"under-a-cpu-limit", testsize.CI, fastLinks, readerUnderCPULimit},
 		{"beside-full-paths", testsize.Short, fastLinks, readersBesideFullPaths},
+		{"beside-long-bursts", testsize.CI, fastLinks, readerBesideLongBursts},
+		{"replica-beside-consumers", testsize.CI, setup{shards: 12}, replicaBesideConsumers},
 		{"beside-a-slow-follower", testsize.CI, fastLinks, readerBesideSlowFollower},
 	})
 }
@@ -67,6 +69,29 @@ func readersBesideFullPaths(c *testCluster) {
 	c.topic("orders", on(2, c.a, c.b, c.c))
 	writes := c.write(load.Writes{Rate: 4 * mB, Record: 20 * kB, Buffer: 2 * mB})
 	c.wantCatchUp(writes, load.Reads{Clients: 3, Processing: 400 * ms}, 12*second)
+}
+
+// readerBesideLongBursts fills the lines between the brokers for over 3 s of every 6.
+func readerBesideLongBursts(c *testCluster) {
+	history(1)(c, 150*mB)
+	c.changeAllPaths(func(p *resource.Path) { p.Narrowest = resource.Link{Rate: 20 * mbit, Queue: 50 * ms} })
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	c.write(load.Writes{Rate: 1300 * kB, Burst: 6 * second})
+	reads := c.read(load.Reads{Topic: "old", History: true, Processing: 600 * ms})
+	c.measure("bursts", 42*second)
+	c.wantRate("the reader's rate", reads.Figures().Rate, 80, 3200*kB)
+}
+
+// replicaBesideConsumers restarts a follower while consumers take all that the writes leave.
+func replicaBesideConsumers(c *testCluster) {
+	c.topic("orders", on(12, c.a, c.b, c.c))
+	c.write(load.Writes{Rate: 4 * mB, Clients: 4})
+	c.advance(10 * second)
+	c.read(load.Reads{Topic: "orders", Clients: 4, History: true})
+	c.advance(10 * second)
+	c.Restart(c.b, 3*second)
+	c.advance(3 * second)
+	c.wantUnder("the time until the ISR is whole", c.measureUntil("catch-up", 30*second, c.inSync("orders")), 30*second)
 }
 
 func readerBesideSlowFollower(c *testCluster) {

@@ -15,7 +15,7 @@ type diskSpeed struct {
 	measuredAt event.Time
 	comparedAt event.Time // the measuredAt that was last compared with the other brokers
 	peers      event.Time // their median then
-	// proven is the broker's work when its flushes were last about as fast as that.
+	// proven is the broker's work when its flushes were last fast.
 	proven [2]throughput
 
 	// Every one of the last samples measurements, from slowSince until slowUntil, was slow.
@@ -81,10 +81,11 @@ func (v *Pass) compareSpeed(n *node, s *diskSpeed) {
 	}
 	slices.Sort(others)
 	s.peers = others[len(others)/2]
-	if s.flush <= 2*s.peers {
+	least := v.duration(metadata.HealingSlowFlush)
+	if s.flush <= least/2 {
 		s.proven = n.report.work.amounts
 	}
-	if least := v.duration(metadata.HealingSlowFlush); least == 0 || s.flush < max(least, slowFactor*s.peers) {
+	if least == 0 || s.flush < max(least, slowFactor*s.peers) {
 		s.samples = 0
 		return
 	}
@@ -109,7 +110,7 @@ func (v *Pass) isDiskBusy(n *node) bool {
 	own := n.report
 	covers := func(work [2]throughput) bool {
 		written, sent := work[incoming].bytes, work[outgoing].bytes
-		return own.work.amounts[incoming].bytes <= max(written+written/8, lightWork) &&
+		return own.work.amounts[incoming].bytes <= max(written+written/2, lightWork) &&
 			own.work.amounts[outgoing].bytes <= 4*max(sent/2, written, lightWork)
 	}
 	return !covers(own.speed.proven) && !slices.ContainsFunc(v.nodes, func(o *node) bool {

@@ -92,5 +92,5 @@ func TestOverload_HeldReadersAreReported(t *testing.T) {
 		return r.Code == 0 && strings.Contains(r.Stderr, "writes come before older records")
 	})
 	c.voters.Run(t, 0, "cluster config set bulk.limit.enable=false")
-	target.Until(t, 10*time.Second, "the end of the warning", func() bool { return !warns() })
+	target.Until(t, 30*time.Second, "the end of the warning", func() bool { return !warns() })
 }

@@ -27,13 +27,17 @@ func (c *consumer) skipAborted(ctx context.Context, cl *kgo.Client, partition in
 	if c.follow || c.isolation != readCommitted || c.next[partition] >= c.end[partition] {
 		return
 	}
-	result := c.fetchOnce(ctx, cl, partition, 32<<20)
-	if result == nil {
-		return
-	}
-	opts := kgo.ProcessFetchPartitionOpts{Offset: c.next[partition], IsolationLevel: kgo.ReadCommitted()}
-	fetched, next := kgo.ProcessFetchPartition(opts, result, kgo.DefaultDecompressor(), nil)
-	if fetched.Err == nil && len(fetched.Records) == 0 {
+	// The first fetch takes one batch, because the poll may only be waiting for its turn on a full link.
+	for _, maxBytes := range []int32{1, 32 << 20} {
+		result := c.fetchOnce(ctx, cl, partition, maxBytes)
+		if result == nil || len(result.RecordBatches) == 0 {
+			return
+		}
+		opts := kgo.ProcessFetchPartitionOpts{Offset: c.next[partition], IsolationLevel: kgo.ReadCommitted()}
+		fetched, next := kgo.ProcessFetchPartition(opts, result, kgo.DefaultDecompressor(), nil)
+		if fetched.Err != nil || len(fetched.Records) > 0 {
+			return
+		}
 		c.next[partition] = min(next, c.end[partition])
 	}
 }
@@ -56,7 +60,7 @@ func (c *consumer) explainWait(ctx context.Context, cl *kgo.Client, partition in
 	_, c.deferred = kafka.Tag(&result.UnknownTags, kafka.TagDeferred)
 	if c.deferred {
 		cli.Linef(c.stderr, "highwater: waiting for partition %d: its leader's link is full, and writes come before "+
-			"older records (bulk.limit.enable). Each reader gets a turn about every 10s or sooner", partition)
+			"older records (bulk.limit.enable)", partition)
 	}
 }
 
