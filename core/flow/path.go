@@ -41,7 +41,7 @@ func NewPath(unit int64) Path {
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.size == p.unit && now-p.lastResponse >= elapsed/2
+	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.size == p.unit && now-p.lastResponse >= elapsed*7/8
 	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}

@@ -28,17 +28,8 @@ type Window struct {
 	least      event.Time // of the delays since TakeDelay, or Never
 	delay      event.Time // the latest finding of TakeDelay
 
-	work       Work
+	work       event.FollowerWork
 	workDelays int // the number of delays that are summed in work.Delay
-}
-
-// Work is what a follower has flushed for one leader shard in some time, as a member of its ISRs.
-type Work struct {
-	Node       event.NodeID
-	Bytes      int64
-	Delay      event.Time // mean time from an append until the follower reports its flush
-	RoundTrip  event.Time // of the network without queues
-	LeastDelay event.Time // the shortest of the times in Delay
 }
 
 const (
@@ -196,7 +187,7 @@ func (w *Window) TakeDelay(now event.Time) (excess event.Time, known bool) {
 }
 
 // TakeWork returns the receiver's work since the previous call, without its Node.
-func (w *Window) TakeWork(now event.Time) Work {
+func (w *Window) TakeWork(now event.Time) event.FollowerWork {
 	work := w.work
 	work.RoundTrip = w.RoundTrip()
 	if w.workDelays > 0 {
@@ -205,7 +196,7 @@ func (w *Window) TakeWork(now event.Time) Work {
 		work.Delay = w.age(now)
 		work.LeastDelay = work.Delay
 	}
-	w.work = Work{}
+	w.work = event.FollowerWork{}
 	w.workDelays = 0
 	return work
 }

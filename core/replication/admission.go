@@ -239,7 +239,7 @@ func (s *Set) HasRoom(p *Partition, bytes int, overtakes bool) bool {
 func (s *Set) AdmissionChanges() uint64 { return s.admission.changes }
 
 // TakeFollowerWork returns what each follower has flushed since the previous call. It omits those that had no work.
-func (s *Set) TakeFollowerWork() (all []flow.Work) {
+func (s *Set) TakeFollowerWork() (all []event.FollowerWork) {
 	for _, r := range s.admission.followers {
 		work := r.TakeWork(s.now)
 		work.Node = r.node

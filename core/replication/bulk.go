@@ -16,7 +16,7 @@ type Bulk struct {
 	intervalStart event.Time
 	pending       bool // A delay or a limit is in progress, so the interval must end on time.
 
-	// Only the first shard has controllers, and only while the limits are turned on.
+	// Only the first shard uses these.
 	send, receive *flow.Controller
 	chosen        event.BulkRates // what the first shard has last sent
 }
@@ -24,24 +24,13 @@ type Bulk struct {
 // Bulk returns the limits of the shard's bulk traffic. The Set adapts them, and charges its own copies.
 func (s *Set) Bulk() *Bulk { return &s.bulk }
 
-// EnableBulkLimits turns the limits on or off, from the end of the current interval on.
-func (s *Set) EnableBulkLimits(on bool) {
-	b := &s.bulk
-	if !on || s.cfg.FlowUnit == 0 || s.cfg.Machine != event.Shard0 {
-		b.send = nil
-		b.receive = nil
-	} else if b.send == nil {
-		b.send = flow.NewController(s.cfg.FlowUnit, max(s.cfg.Shards, 1))
-		b.receive = flow.NewController(s.cfg.FlowUnit, max(s.cfg.Shards, 1))
-	}
-}
+// EnableBulkLimits turns the limits on or off. Without reports of delays, one that is in force rises and is lifted.
+func (s *Set) EnableBulkLimits(on bool) { s.cfg.BulkUnlimited = !on }
 
 // OnReport handles the report of a shard.
 func (b *Bulk) OnReport(from event.Machine, m *event.BulkReport) {
-	if b.send != nil {
-		b.send.OnReport(int(from.Index), m.Send)
-		b.receive.OnReport(int(from.Index), m.Receive)
-	}
+	b.send.OnReport(int(from.Index), m.Send)
+	b.receive.OnReport(int(from.Index), m.Receive)
 }
 
 // OnRates applies new limits.
@@ -75,10 +64,11 @@ func (s *Set) PollBulk(out *event.Buf) {
 		queued = queued || f.catchUp && len(f.pipeline.inFlight) > 0 && s.now > f.pipeline.inFlight[0].at+fetchMaxWait
 	}
 	b.Receive.ObserveQueue(s.now, queued)
-	send := b.Send.TakeUsage(s.now, sendDelayed)
-	receive := b.Receive.TakeUsage(s.now, receiveDelayed)
+	enabled := !s.cfg.BulkUnlimited && s.cfg.FlowUnit > 0
+	send := b.Send.TakeUsage(s.now, enabled && sendDelayed)
+	receive := b.Receive.TakeUsage(s.now, enabled && receiveDelayed)
 	wasPending := b.pending
-	b.pending = sendDelayed || receiveDelayed || b.Send.Rate() > 0 || b.Receive.Rate() > 0
+	b.pending = send.Delayed || receive.Delayed || b.Send.Rate() > 0 || b.Receive.Rate() > 0
 	if s.cfg.Machine != event.Shard0 {
 		if wasPending || b.pending || send.Bulk+receive.Bulk+receive.Replicated > s.cfg.FlowUnit/8 {
 			out.SendMachine(event.Shard0, event.RequestID{}, &event.BulkReport{Send: send, Receive: receive})
@@ -86,13 +76,11 @@ func (s *Set) PollBulk(out *event.Buf) {
 		return
 	}
 
+	b.OnReport(event.Shard0, &event.BulkReport{Send: send, Receive: receive})
 	var rates event.BulkRates
-	if b.send != nil {
-		b.OnReport(event.Shard0, &event.BulkReport{Send: send, Receive: receive})
-		rates.Send = b.send.EndInterval(elapsed, out)
-		rates.Receive = b.receive.EndInterval(elapsed, out)
-		b.pending = b.pending || !b.send.IsIdle() || !b.receive.IsIdle()
-	}
+	rates.Send = b.send.EndInterval(elapsed, out)
+	rates.Receive = b.receive.EndInterval(elapsed, out)
+	b.pending = b.pending || !b.send.IsIdle() || !b.receive.IsIdle()
 	if rates == b.chosen {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
@@ -17,7 +18,7 @@ type Config struct {
 	// FlowUnit is the unit of package flow in bytes. With 0, neither writes nor bulk traffic are paced.
 	FlowUnit      int64
 	Shards        int  // of the broker
-	BulkUnlimited bool // the setting until EnableBulkLimits
+	BulkUnlimited bool // see EnableBulkLimits
 	// FetchMemory limits the bytes that the fetchers ask for, and those that wait for the store. 0 means 64 MiB.
 	FetchMemory int64
 	// CatchUpBytes is the largest size of a catch-up fetch. A follower moves a partition to its catch-up fetcher if it
@@ -78,7 +79,8 @@ func New(cfg Config, st *store.Store) *Set {
 		admission:   admission{leader: newReceiver(&cfg, cfg.Node)},
 	}
 	s.throttles.catchUp.SetRate(0, cfg.CatchUpRate)
-	s.EnableBulkLimits(!cfg.BulkUnlimited)
+	s.bulk.send = flow.NewController(cfg.FlowUnit, max(cfg.Shards, 1))
+	s.bulk.receive = flow.NewController(cfg.FlowUnit, max(cfg.Shards, 1))
 	return s
 }
 

@@ -54,9 +54,7 @@ func (l *loadMeter) measureReplication(s *Shard) event.Work {
 	copied := s.replicas.Stats().CopiedBytes
 	work := event.Work{Written: int64(copied - l.copied)}
 	l.copied = copied
-	for _, f := range s.replicas.TakeFollowerWork() {
-		work.Followers = append(work.Followers, event.FollowerWork(f))
-	}
+	work.Followers = s.replicas.TakeFollowerWork()
 	return work
 }
 

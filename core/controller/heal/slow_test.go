@@ -274,3 +274,32 @@ func TestPauses_RestartsDoNotCount(t *testing.T) {
 		x.expectDegraded()
 	}
 }
+
+// The flushes of broker 1 become very slow, while the others write 5 MB a second.
+func TestSlowDisk_OnlyMuchMoreWorkExplainsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		healthyFor    int
+		written, read int64
+		want          []event.NodeID
+	}{
+		"a little more work":      {written: 6e6, want: on(1)},
+		"far more writes":         {written: 20e6},
+		"far more reads":          {written: 5e6, read: 50e6},
+		"work that it did before": {healthyFor: 60, written: 20e6, read: 50e6, want: on(1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x, flush := newCluster(t, "aaa", on(1, 2, 3)), 3*event.Millisecond
+			x.amend = func(b *metadata.Broker, report *event.LoadReport) {
+				report.Work.Written = 5e6
+				if b.Node == 1 {
+					report.Work = event.Work{Written: c.written, Read: c.read}
+					report.Flush = flush
+				}
+			}
+			x.run(c.healthyFor)
+			flush = 900 * event.Millisecond
+			x.run(60)
+			x.expectDegraded(c.want...)
+		})
+	}
+}
