@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/controller/active"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -36,12 +37,13 @@ func (mm *metadataManager) controllerInput() active.Input {
 	return active.Input{Now: mm.now, WallMs: mm.wall, SetBackMs: mm.setBackMs, Image: mm.image, Local: local}
 }
 
-// runController polls the active controller, and reports whether it made progress. If it cannot append because the
-// metadata disk hangs, another voter must lead. Until the journal fills up, the other voters commit without this disk.
+// runController polls the active controller, and reports whether it made progress. If it cannot append or read because
+// the metadata disk hangs, another voter must lead. Until the journal fills up or a record is needed that is not in
+// memory, the other voters commit without this disk.
 func (mm *metadataManager) runController(out *event.Buf) bool {
 	progress := mm.active.Poll(mm.controllerInput(), out)
 	switch {
-	case progress == active.Blocked && mm.now >= mm.resignationTime():
+	case progress != active.Advanced && mm.now >= mm.resignationTime():
 		out.Hit("broker/hung-controller-resigns")
 	case progress == active.Degraded:
 		out.Hit("broker/degraded-controller-resigns")
@@ -53,13 +55,19 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	return true
 }
 
-// resignationTime returns when runController resigns unless the controller can append by then, or Never.
+// resignationTime returns when runController resigns unless the disk lets the controller go on by then, or Never.
 func (mm *metadataManager) resignationTime() event.Time {
-	since := mm.active.BlockedSince()
-	if since == event.Never || len(mm.log.Voters()) < 3 || mm.store.Full() {
+	since := mm.log.ReadingSince()
+	if mutant.Enabled(mutant.HungReadKeepsController) {
+		since = event.Never
+	}
+	if blocked := mm.active.BlockedSince(); blocked != event.Never && !mm.store.Full() {
+		since = min(since, blocked, mm.store.StalledSince())
+	}
+	if _, leads := mm.log.Leads(); !leads || since == event.Never || len(mm.log.Voters()) < 3 {
 		return event.Never
 	}
-	return min(since, mm.store.StalledSince()) + mm.times.stall
+	return since + mm.times.stall
 }
 
 // Respond implements active.Owner. A remote broker gets the response immediately, and a local state machine once offset

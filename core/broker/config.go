@@ -292,7 +292,7 @@ type quorumTimes struct {
 	heartbeat              event.Time // interval between broker heartbeats
 	session                event.Time // time without a heartbeat after which a broker is fenced
 	shutdown               event.Time // limit on controlled shutdown
-	stall                  event.Time // time for which the metadata disk may keep the controller from appending
+	stall                  event.Time // time for which the metadata disk may block the active controller
 }
 
 const (

@@ -90,3 +90,84 @@ func TestCluster_AControllerWithAHungDiskResigns(t *testing.T) {
 	c.run(func() bool { return c.controller() != nil })
 	c.create(other, "after", 1)
 }
+
+// A controller that cannot read what a follower lacks lets another voter lead, although it can still append.
+func TestCluster_AControllerWithAHungReadResigns(t *testing.T) {
+	for name, snapshotBytes := range map[string]int64{"log": 1 << 30, "snapshot": 1 << 10} {
+		t.Run(name, func(t *testing.T) {
+			if !resignsOnHungRead(t, snapshotBytes) {
+				t.Error("the controller still leads 4s after a read began to hang, want it to resign")
+			}
+		})
+	}
+}
+
+// A leader that cannot read the records for its own image begins no round, so none of its appends is ever refused.
+func TestCluster_AControllerWithAHungReplayResigns(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	for _, w := range c.all {
+		w.stop()
+		w.down = true
+	}
+	for _, w := range c.all {
+		w.boot()
+	}
+	hung := map[*world]bool{}
+	var leader *world
+	c.run(func() bool {
+		for _, w := range c.all {
+			if l := w.broker.manager.log; l != nil && l.ReadingSince() != event.Never && !hung[w] {
+				hung[w] = true
+				w.completions = w.completions[:len(w.completions)-1] // The read never completes.
+			}
+			if _, leads := w.broker.Leads(); leads && hung[w] {
+				leader = w
+			}
+		}
+		return leader != nil
+	})
+	before, _ := leader.broker.Leads()
+	c.wait(4 * event.Second)
+	if epoch, leads := leader.broker.Leads(); leads && epoch == before {
+		t.Errorf("the controller still leads epoch %d 4s after its read began to hang, want it to resign", epoch)
+	}
+}
+
+// resignsOnHungRead starts a follower that lacks records which the controller has only on its hung disk.
+func resignsOnHungRead(t *testing.T, snapshotBytes int64) bool {
+	c := newCluster(t, 3)
+	for _, w := range c.all {
+		change := w.change
+		w.change = func(cfg *Config) {
+			change(cfg)
+			cfg.SnapshotBytes = snapshotBytes
+		}
+	}
+	c.start()
+	behind := c.at(3)
+	c.kill(behind, false)
+	c.run(func() bool { return c.at(1).broker.manager.image.Broker(3).Fenced })
+	for i := range 10 {
+		c.create(c.at(1), fmt.Sprintf("t%0200d", i), 1)
+	}
+	for _, w := range c.all[:2] { // A clean restart leaves no records in memory.
+		w.stop()
+		w.boot()
+		c.run(c.ready)
+	}
+	old := c.controller()
+	behind.boot()
+	c.run(func() bool { return old.broker.manager.log.ReadingSince() != event.Never })
+	old.hold = true
+	c.wait(event.Second)
+	if c.controller() != old {
+		t.Fatal("the controller has resigned within 1s, want it to wait for a slow read")
+	}
+	c.wait(3 * event.Second)
+	if c.controller() == old {
+		return false
+	}
+	c.run(c.ready)
+	return true
+}

@@ -118,6 +118,7 @@ const (
 	DefaultIgnoresBrokers   // the default replication factor can exceed the number of brokers
 	CommandStateReplaced    // AlterConfigs removes a cordon, a maintenance or the throttle of a reassignment
 	DuplicateUnreported     // the controller does not report a second process with the ID of a broker
+	HungReadKeepsController // the active controller keeps leading while a read of the metadata log hangs
 	CancelDropsLastCopy     // a canceled reassignment deletes the new copies of a partition without a leader
 	SparesOutrankTrash      // a nearly full disk purges deleted topics instead of freeing spare segments
 	ShutdownLeavesELR       // an ELR member replaces a stopped leader that has uncommitted acks=1 records

@@ -456,6 +456,7 @@ func All() []Info {
 		{DefaultIgnoresBrokers, "default-ignores-brokers", ControllerTests, ""},
 		{CommandStateReplaced, "command-state-replaced", ControllerTests, ""},
 		{DuplicateUnreported, "duplicate-unreported", BrokerTests, ""},
+		{HungReadKeepsController, "hung-read-keeps-controller", BrokerTests, ""},
 		{SparesOutrankTrash, "spares-outrank-trash", BrokerTests, "mixed"},
 		{PeakWorkForgotten, "peak-work-forgotten", CapacityTests, "healing"},
 		{BurstsLookSlow, "bursts-look-slow", CapacityTests, "healing"},

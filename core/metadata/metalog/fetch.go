@@ -20,6 +20,7 @@ type pendingFetch struct {
 type fetchRead struct {
 	cookie   uint64
 	response event.Packet
+	began    event.Time
 }
 
 type readDone = store.ReadDone
@@ -67,7 +68,7 @@ func (l *Log) serveFetch(p event.Packet, m event.QuorumFetchReply, out *event.Bu
 		return
 	}
 	l.cookies++
-	r := fetchRead{cookie: l.cookies, response: p}
+	r := fetchRead{cookie: l.cookies, response: p, began: l.now}
 	done, now := l.store.Read(store.Read{
 		TP: l.cfg.TP, From: m.FetchOffset, To: l.End(), Bytes: size, Whole: true, Cookie: r.cookie,
 	}, out)
@@ -150,6 +151,22 @@ func (l *Log) CanRead(from int64) bool {
 	return len(l.read) > 0 || l.reading == 0 && from < l.readableEnd()
 }
 
+// ReadingSince returns when the oldest read that still waits for the disk began, or event.Never if none waits. It
+// covers the reads of the log and of snapshots, for this node and for others.
+func (l *Log) ReadingSince() event.Time {
+	since := event.Never
+	if l.reading != 0 {
+		since = l.readBegan
+	}
+	if len(l.readers) > 0 {
+		since = min(since, l.readers[0].began)
+	}
+	if l.cache != nil && l.cache.reading {
+		since = min(since, l.cache.readBegan)
+	}
+	return since
+}
+
 func (l *Log) readableEnd() int64 {
 	if mutant.Enabled(mutant.MetadataEarly) {
 		return l.End()
@@ -201,6 +218,7 @@ func (l *Log) pollRead(r store.Read, out *event.Buf) (done store.ReadDone, now b
 	done, now = l.store.Read(r, out)
 	if !now {
 		l.reading = r.Cookie
+		l.readBegan = l.now
 	}
 	return done, now && done.Code != event.CodeNotLeaderOrFollower
 }

@@ -67,6 +67,7 @@ type Log struct {
 	cookies        uint64         // last read cookie issued
 	reading        uint64         // cookie of the Read or ReadBase in flight, or 0
 	read           []readDone     // its uncollected result; at most one
+	readBegan      event.Time     // when it began
 	leaderHW       int64          // last reported by the leader, or -1
 	leaderHWEpoch  int32
 	leaderHWAt     event.Time // when leaderHW arrived

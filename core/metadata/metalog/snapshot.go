@@ -370,12 +370,13 @@ func (l *Log) installSnapshot(id event.SnapshotID, out *event.Buf) {
 
 // snapshotCache holds the latest snapshot in memory to serve FetchSnapshot requests.
 type snapshotCache struct {
-	source   snapshot
-	bytes    []byte
-	next     int64 // next offset to read
-	complete bool
-	reading  bool
-	waiting  []event.Packet // responses waiting for the load to complete
+	source    snapshot
+	bytes     []byte
+	next      int64 // next offset to read
+	complete  bool
+	reading   bool
+	readBegan event.Time
+	waiting   []event.Packet // responses waiting for the load to complete
 }
 
 // cacheCookie identifies the store reads of the snapshot cache.
@@ -419,6 +420,7 @@ func (l *Log) loadCache(out *event.Buf) {
 			TP: s.source.part.TP(), From: s.next, To: end, Bytes: fetchBytes, Whole: true, Cookie: cacheCookie,
 		}, out)
 		s.reading = !now
+		s.readBegan = l.now
 		if now {
 			l.onCacheRead(done, out)
 		}
