@@ -92,7 +92,7 @@ func drawCapacity(h *Header, p *Profile) {
 	// Upgrades and mirrors move leaders or use the links at times of their own.
 	isUndisturbed := !p.Upgrade && !p.Mirrored
 	switch {
-	case p.Replicated && h.BrokerCount() >= 3 && isUndisturbed && s.OneIn(2) && !p.Unscripted:
+	case p.Replicated && h.BrokerCount() >= 3 && isUndisturbed && s.OneIn(2) && (!p.Unscripted || s.OneIn(4)):
 		c.Overload = &Overload{Producers: s.Between(6, 12), AcksOne: s.OneIn(3)}
 		makeLinksTheLimit(h)
 	case h.PeerNet.Min < ms: // Otherwise all nodes are distant already.

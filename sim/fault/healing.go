@@ -60,6 +60,9 @@ var (
 	}
 )
 
+// slowHealingRate, in bytes per second, makes the copies outlast the next reports.
+const slowHealingRate = 16 << 10
+
 // drawHealingTopology gives self-healing to most replicated runs, and a spare broker to most of the profile Healing.
 func (p *Profile) drawHealingTopology(seed uint64) {
 	s := NewRand(seed, StreamProfile, 86).Seq()
@@ -83,9 +86,13 @@ func DrawHealing(h *Header, p *Profile) {
 		return
 	}
 	hasSpare := h.BrokerCount() > 3
-	if !p.Unscripted && (p.Name == Healing || hasSpare && !s.OneIn(10) || h.NodeCount() > 2 && s.OneIn(12)) {
+	isScripted := !p.Unscripted || hasSpare && h.Controllers > 0 && s.OneIn(3) // Few topologies allow ThenSourcesLost.
+	switch {
+	case isScripted && (p.Name == Healing || hasSpare && !s.OneIn(10) || h.NodeCount() > 2 && s.OneIn(12)):
 		x.drawLastingFault(h, s)
-	} else if s.OneIn(2) { // Few faults outlast this timeout, as in production.
+	case !isScripted && hasSpare && s.OneIn(8): // Many moves end before they can be canceled.
+		x.Fault, x.Then, x.Rate = HealLost, ThenCanceled, slowHealingRate
+	case s.OneIn(2): // Few faults outlast this timeout, as in production.
 		x.TimeoutMs = 10_000
 	}
 	// A nearly full disk also lets the brokers purge the trash, which weakens its checker.
@@ -130,8 +137,8 @@ func (x *HealingSetup) drawLastingFault(h *Header, s *Seq) {
 	case !s.OneIn(12):
 		x.Then = Pick(s, ThenTargetHangs, ThenFailover, ThenFailover, ThenReturns, ThenCanceled, ThenCanceled)
 	}
-	if x.Then == ThenTargetFills || x.Then == ThenCanceled { // The copies must outlast the next reports.
-		x.Rate = 16 << 10
+	if x.Then == ThenTargetFills || x.Then == ThenCanceled {
+		x.Rate = slowHealingRate
 	}
 }
 

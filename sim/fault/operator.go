@@ -45,6 +45,7 @@ const (
 	DoMoveCancel  = "move-cancel"
 	DoElect       = "elect"
 	DoDiskBalance = "disk-balance"
+	DoDiskSkew    = "disk-skew" // moves two replicas off a disk, which leaves work for DoDiskBalance
 	DoVoterToggle = "voter-toggle"
 
 	// DoAwaitRecovery waits until the faults have ended and the cluster has converged. The standby must then catch up,
@@ -73,7 +74,7 @@ var (
 	operatorOperations = []string{
 		DoTopicCreate, DoTopicWrite, DoTopicTrim, DoTopicRetain, DoTopicDelete, DoTopicUndelete, DoAccessChange,
 		DoBackupCreate, DoBackupPrune, DoBackupVerify, DoBackupRestore, DoForeignObject, DoStandbyStart, DoAddressReuse,
-		DoDrain, DoRebalance, DoMove, DoMoveCancel, DoElect, DoDiskBalance, DoVoterToggle, DoAwaitRecovery,
+		DoDrain, DoRebalance, DoMove, DoMoveCancel, DoElect, DoDiskBalance, DoDiskSkew, DoVoterToggle, DoAwaitRecovery,
 	}
 	// mishaps has those that are drawn for any command.
 	mishaps = []string{MishapKill, MishapKillRepeat, MishapInterrupt, MishapPowerLoss, MishapTwice, MishapOverlap}
@@ -113,10 +114,14 @@ func (op *Op) validateForOperator(h *Header) error {
 	)
 }
 
-// DrawOperator gives a third of the default plans an operator, and all those of the profile Backup.
+// DrawOperator gives a third of the scripted default plans an operator, and all those of the profile Backup. Some
+// unscripted plans get one who makes no backups.
 func DrawOperator(p *Plan, profile *Profile) {
 	h := &p.Header
 	s := KnobOperator.Rand(h.Seed).Seq()
+	if profile.Unscripted && h.Replicated() && s.OneIn(2) {
+		drawPlacementOperator(p, s)
+	}
 	if profile.Unscripted || profile.Name != Backup && (!profile.drawsAllFeatures() || !s.OneIn(3)) {
 		return
 	}
@@ -141,6 +146,9 @@ func DrawOperator(p *Plan, profile *Profile) {
 	}
 	g.add(DoAwaitRecovery, "")
 	g.add(DoBackupCreate, "").Mishap = ""
+	if profile.Name == Mixed && s.OneIn(3) { // The restore then has a mistake to undo.
+		g.add(DoTopicTrim, Pick(s, operatorTopics...))
+	}
 	g.add(DoBackupRestore, Pick(s, operatorTopics...))
 	for i := 0; g.firewalled && i < 2; i++ {
 		line := g.add(DoBackupCreate, "")
@@ -190,6 +198,39 @@ func (g *operatorGenerator) drawMenu() []string {
 		menu = slices.Concat(menu, slices.Repeat(placementMenu(h), Pick(g.Seq, 1, 3)))
 	}
 	return menu
+}
+
+// drawPlacementOperator adds an operator who only runs the placement commands that few topologies allow, which costs
+// little. Most of them fail while a broker is down, so the first round races with the first faults.
+func drawPlacementOperator(p *Plan, s *Seq) {
+	h := &p.Header
+	menu := placementMenu(h)
+	commands := slices.DeleteFunc([]string{DoVoterToggle, DoDiskBalance, DoDrain, DoRebalance}, func(do string) bool {
+		return !slices.Contains(menu, do)
+	})
+	if len(commands) == 0 {
+		return
+	}
+	h.Operator = &OperatorSetup{}
+	g := &operatorGenerator{Seq: s, plan: p}
+	g.add(DoTopicCreate, operatorTopics[0]).Pause = 0 // This waits for the cluster to start.
+	var skew Op
+	if h.LogDirs {
+		line := g.add(DoDiskSkew, "")
+		line.Mishap, line.Extra = "", 0
+		skew = *line
+	}
+	for round := range 4 {
+		for _, do := range commands {
+			line := g.add(do, "")
+			if do == DoDiskBalance {
+				line.Variant = skew.Variant // This selects the same broker.
+			}
+			if round == 0 {
+				line.Pause, line.Mishap, line.Extra = 0, "", 0
+			}
+		}
+	}
 }
 
 // placementMenu returns the operations that move replicas, leaders and votes.

@@ -25,7 +25,7 @@ type Profile struct {
 	ServerDefaults bool // see Header
 	Controllers    int  // see Header
 	ByProgress     bool // faults wait for acknowledged batches, and producers spread theirs over the run
-	Unscripted     bool // no scripted scenario; see Plan.IsScripted
+	Unscripted     bool // none but the rarest scripted scenarios; see Plan.IsScripted
 
 	summary string // one line of help
 	// base says where the topology and the faults come from. If the profile has a base but no features, a run is the

@@ -3,6 +3,7 @@ package fault
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
+	"slices"
 )
 
 // LoadedAcks is the number of acknowledged batches from which a cluster counts as loaded.
@@ -48,6 +49,7 @@ func (p *Plan) ShortenOutages() {
 // IsScripted reports whether p has a scenario that follows its own script, and continues after the faults have ended.
 func (p *Plan) IsScripted() bool {
 	h := &p.Header
-	return h.Outage != nil || h.Operator != nil || h.HasOverload() || p.IsMirror() ||
+	awaitsRecovery := slices.ContainsFunc(p.Ops, func(op Op) bool { return op.Do == DoAwaitRecovery })
+	return h.Outage != nil || awaitsRecovery || h.HasOverload() || p.IsMirror() ||
 		h.Budgets != nil && h.Budgets.Abuse != "" || h.Healing != nil && h.Healing.Fault != ""
 }

@@ -112,18 +112,18 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	}
 	fault.DrawOperator(plan, &p)
 	if p.Name == fault.Mixed {
-		shorten(plan)
+		shorten(plan, &p)
 	}
 	return plan, nil
 }
 
 // shorten makes a plan spend its time on either its faults or its scripted scenarios (ADR 0166).
-func shorten(plan *fault.Plan) {
+func shorten(plan *fault.Plan, p *fault.Profile) {
 	h := &plan.Header
 	h.DropsLateOps, h.PowerCutsOneIn = true, 4
 	percent := uint64(75)
 	switch {
-	case h.Operator != nil: // It moves replicas, leaders and votes only while the faults last.
+	case h.Operator != nil && !p.Unscripted: // It moves replicas, leaders and votes only while the faults last.
 		percent = 100
 	case plan.IsScripted():
 		percent = 45

@@ -281,7 +281,7 @@ func (o *Operator) prepare(shell *proc, line *fault.Op, s *fault.Seq) (command, 
 	case fault.DoAddressReuse:
 		o.reuseAddress(shell, s)
 	case fault.DoDrain, fault.DoRebalance, fault.DoMove, fault.DoMoveCancel, fault.DoElect, fault.DoDiskBalance,
-		fault.DoVoterToggle:
+		fault.DoDiskSkew, fault.DoVoterToggle:
 		if o.hasFaults() { // Afterwards, the brokers must converge within a limit.
 			return limited(5*time.Second, o.place(line, s)), nil
 		}

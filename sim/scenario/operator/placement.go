@@ -39,6 +39,8 @@ func (o *Operator) place(line *fault.Op, s *fault.Seq) command {
 			return VoterChange{Node: node, Added: true}, err
 		case fault.DoDiskBalance:
 			return balanceDisks(ctx, cl, node)
+		case fault.DoDiskSkew:
+			return nil, skewDisks(ctx, cl, node)
 		case fault.DoMoveCancel:
 			n, err := rebalance.Cancel(ctx, cl, requestTimeout)
 			return CanceledMoves(n), err
@@ -96,4 +98,16 @@ func balanceDisks(ctx context.Context, cl *client, node int32) (done []disks.Mov
 	}}
 	err = e.Run(ctx, disks.Plan(node, shards))
 	return done, err
+}
+
+// skewDisks makes the first two moves that would empty the first shard of a broker.
+func skewDisks(ctx context.Context, cl *client, node int32) error {
+	shards, err := disks.Read(ctx, cl, node)
+	if err != nil || len(shards) == 0 {
+		return err
+	}
+	shards[0].Cordoned = true
+	moves := disks.Plan(node, shards)
+	e := disks.Executor{Client: cl, MaxMoves: 2, Timeout: requestTimeout, Report: func(disks.Move, string) {}}
+	return e.Run(ctx, moves[:min(2, len(moves))])
 }
