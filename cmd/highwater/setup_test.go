@@ -555,3 +555,32 @@ func servedCertificate(t *testing.T, address string) *x509.Certificate {
 	defer conn.Close()
 	return conn.ConnectionState().PeerCertificates[0]
 }
+
+// Dedicated controllers cannot know how many brokers are still to register. Without the key, a topic that is created
+// while the first broker runs alone gets one replica.
+func TestClusterInit_SetsReplicationFactorForDedicatedControllers(t *testing.T) {
+	enterHome(t)
+	for i, c := range []struct{ file, want string }{
+		{"brokers: 4\ncontrollers: 3\n", "3"},
+		{"brokers: 4\ncontrollers: 3\nconfigs: {default.replication.factor: 2}\n", "2"},
+		{"brokers: 2\ncontrollers: 3\n", ""},
+		{"brokers: 4\n", ""},
+	} {
+		writeOrFail(t, "c.yaml", []byte(c.file))
+		expectCommand(t, 0, "", fmt.Sprintf("cluster init --cluster c.yaml n{id} --dir d%d", i))
+		files, err := filepath.Glob(fmt.Sprintf("d%d/hosts/*/server.properties", i))
+		if err != nil || len(files) == 0 {
+			t.Fatalf("got the files %v and the error %v, want a file for each host", files, err)
+		}
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, rest, _ := strings.Cut(string(text), "\ndefault.replication.factor=")
+			if got, _, _ := strings.Cut(rest, "\n"); got != c.want {
+				t.Errorf("%q: got the factor %q in %s, want %q", c.file, got, file, c.want)
+			}
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/clusterfile"
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -31,6 +32,9 @@ type node struct {
 	settings []config.Setting
 	names    []string // what its certificate must be valid for
 }
+
+// fullReplicas is the default replication factor of a cluster that has enough brokers.
+const fullReplicas = 3
 
 // defaultVoters is the size of a quorum that survives one failure.
 const defaultVoters = 3
@@ -116,6 +120,10 @@ func layOutFile(f *clusterfile.File, args []string) ([]node, error) {
 			return nil, cli.Usagef("the cluster file sets the racks: remove @%s", nodes[i].Rack)
 		}
 		configs := map[string]string{}
+		// Dedicated controllers would lower the default while the brokers of a new cluster are still registering.
+		if len(f.Brokers()) < len(f.Nodes) && f.DefaultReplicas() == fullReplicas {
+			configs[metadata.DefaultReplicas] = strconv.Itoa(fullReplicas)
+		}
 		for _, layer := range []map[string]string{f.Configs, from.Configs, f.Dynamic, from.Dynamic} {
 			maps.Copy(configs, layer)
 		}
