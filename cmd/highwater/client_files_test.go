@@ -140,3 +140,9 @@ func TestMirrorSource_RefusesAVersionOfTLSThatItCannotRequire(t *testing.T) {
 	expectCommand(t, cli.ExitUsage, "on the source's listener", "mirror create m --topics t --source b1:9092 "+
 		"--source-config "+writeClientFile(t, "security.protocol=SSL\nssl.enabled.protocols=TLSv1.3"))
 }
+
+func TestClientFile_NamesMissingProtocol(t *testing.T) {
+	enterHome(t)
+	file := writeClientFile(t, "bootstrap.servers=SASL_SSL://127.0.0.1:1\nssl.protocol=TLSv1.2\n")
+	expectCommand(t, cli.ExitUsage, "security.protocol is not set", "topic list --command-config "+file)
+}

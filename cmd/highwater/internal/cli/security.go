@@ -130,7 +130,11 @@ func (p Settings) security() (s security, err error) {
 	if !slices.ContainsFunc(SortedKeys(p), func(key string) bool { return key != KeyBootstrap && key != KeyRegistry }) {
 		return s, nil
 	}
-	protocol, err := config.ParseProtocol(p[keyProtocol]) // required, so that a mistake cannot select plaintext
+	if p[keyProtocol] == "" { // It has no default, so that a mistake cannot select plaintext.
+		return s, fmt.Errorf("%s is not set, but other security settings are: set it to PLAINTEXT, SSL, "+
+			"SASL_PLAINTEXT or SASL_SSL. The prefix of an address does not select it", keyProtocol)
+	}
+	protocol, err := config.ParseProtocol(p[keyProtocol])
 	if err != nil {
 		return s, fmt.Errorf("%s: %w", keyProtocol, err)
 	}
