@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math/bits"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/controller/heal"
@@ -18,6 +19,7 @@ type loadReporter struct {
 	spares   spareSpace
 	// preallocated is freed before the disk is full, so it is no reason to purge a deleted topic.
 	preallocated spareSpace
+	demand       [MaxShards]int64 // the last ShardLoad.SpaceDemand of each shard
 }
 
 // reportedPartitions is about the number of partitions that a broker measures for one report.
@@ -37,7 +39,7 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 			out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{},
 				&event.MeasureLoad{
 					Limit: reportedPartitions / mm.shards, LowSpace: mm.now < l.spares[i].lowUntil,
-					FreeShare: freeShare(m.Dirs, i),
+					FreeShare: l.freeShare(m.Dirs, i),
 				})
 		}
 	}
@@ -67,12 +69,25 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 	}
 }
 
-// freeShare returns MeasureLoad.FreeShare for a shard.
-func freeShare(dirs []event.DirSpace, shard int) int64 {
+// baseDemandDivisor sets the demand that is added to that of every shard, as a fraction of an equal share. It lets an
+// idle shard start, and keeps the shares nearly equal on a disk with ample space.
+const baseDemandDivisor = 16
+
+// freeShare returns MeasureLoad.FreeShare for a shard. It divides the free space of a directory in proportion to the
+// demand of its shards.
+func (l *loadReporter) freeShare(dirs []event.DirSpace, shard int) int64 {
 	for _, d := range dirs {
-		if d.Size > 0 && slices.Contains(d.Shards, shard) {
-			return max(d.Free/int64(len(d.Shards)), 1)
+		if d.Size <= 0 || !slices.Contains(d.Shards, shard) {
+			continue
 		}
+		base := max(d.Free/int64(len(d.Shards))/baseDemandDivisor, 1)
+		var total int64
+		for _, i := range d.Shards {
+			total += base + l.demand[i]
+		}
+		hi, lo := bits.Mul64(uint64(max(d.Free, 0)), uint64(base+l.demand[shard]))
+		share, _ := bits.Div64(hi, lo, uint64(total))
+		return max(int64(share), 1)
 	}
 	return 0
 }

@@ -54,3 +54,26 @@ func TestLoadReport_IsNotSentAfterATermAsController(t *testing.T) {
 		t.Errorf("the former controller reports %+v, which it has measured 10 s ago", load.Disks)
 	}
 }
+
+func TestLoadReport_DividesFreeSpaceByDemand(t *testing.T) {
+	const demand = 200e6
+	for _, free := range []int64{1600e6, 100e12} {
+		dirs := []event.DirSpace{{Shards: []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11}, Size: free, Free: free}}
+		var l loadReporter
+		l.demand[3] = demand
+		l.demand[12] = free // This shard is on another disk.
+		if got := l.freeShare(dirs, 3); got < 4*demand {
+			t.Errorf("the busy shard got %d of %d bytes, want at least four times its demand", got, free)
+		}
+		if got := l.freeShare(dirs, 0); got < free/48 {
+			t.Errorf("an idle shard got %d of %d bytes, want at least a quarter of an equal share", got, free)
+		}
+		var sum int64
+		for _, shard := range dirs[0].Shards {
+			sum += l.freeShare(dirs, shard)
+		}
+		if sum > free {
+			t.Errorf("got shares of %d bytes in all, want at most %d", sum, free)
+		}
+	}
+}

@@ -192,6 +192,7 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.load.onShardLoad(mm.directories()[1+int(ev.From.Index)], m)
 		mm.load.spares.record(mm.now, ev.From.Index, m.SpareBytes)
 		mm.load.preallocated.record(mm.now, ev.From.Index, m.PreallocatedBytes)
+		mm.load.demand[ev.From.Index] = m.SpaceDemand
 		mm.measureTrash(m)
 	case *event.Task:
 		mm.active.OnTaskReturned(m)

@@ -40,6 +40,8 @@ type ShardLoad struct {
 	SpareBytes int64 // disk space that was kept for reuse
 	// PreallocatedBytes is the other disk space that was allocated ahead.
 	PreallocatedBytes int64
+	// SpaceDemand is the bytes that the shard has counted against its previous MeasureLoad.FreeShare.
+	SpaceDemand int64
 }
 
 // LoadReport describes one broker during one LoadInterval.

@@ -211,6 +211,7 @@ const (
 	PreallocationNotReleased   // a disk that fills keeps its preallocated space
 	UnwrittenExceedsReserve    // a disk fills with more in the journal than recovery can copy
 	FullPerShard               // a store takes the space that another on its disk has released
+	FullDiskNotCompacted       // commits keep the space of the reserves on a full disk
 	EssentialTakesReserve      // offset commits take the space that recovery needs
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
 	JournalNeverErased         // removed records stay in the journal's ring until new frames overwrite them

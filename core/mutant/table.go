@@ -241,6 +241,7 @@ func All() []Info {
 		{PreallocationNotReleased, "preallocation-not-released", StoreTests, ""},
 		{UnwrittenExceedsReserve, "unwritten-exceeds-reserve", StoreTests, ""},
 		{FullPerShard, "full-per-shard", StoreTests, ""},
+		{FullDiskNotCompacted, "full-disk-not-compacted", ShardTests, ""},
 		{EssentialTakesReserve, "essential-takes-reserve", StoreTests, ""},
 		{LeftoversRetained, "leftovers-retained", StoreTests, ""},
 		{JournalNeverErased, "journal-never-erased", Simulator, "mixed"},

@@ -9,6 +9,11 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
+// IsEssential reports whether p is written even on a full disk.
+func (s *Set) IsEssential(p *Partition) bool {
+	return s.cfg.IsEssential != nil && s.cfg.IsEssential(p.name)
+}
+
 // PrepareAppend is store.PrepareAppend for a batch of p. On a full disk, it still admits what consumers depend on: the
 // state of coordinators, and the markers that end transactions.
 func (s *Set) PrepareAppend(p *Partition, batch record.Batch, maxTimestamp int64, out *event.Buf) store.Admission {
@@ -16,7 +21,7 @@ func (s *Set) PrepareAppend(p *Partition, batch record.Batch, maxTimestamp int64
 	if admission != store.NoSpace {
 		return admission
 	}
-	essential := batch.Control() || s.cfg.IsEssential != nil && s.cfg.IsEssential(p.name)
+	essential := batch.Control() || s.IsEssential(p)
 	if essential && s.store.AdmitsEssential(len(batch)) {
 		out.Hit("shard/essential-append")
 		return store.Admitted

@@ -58,7 +58,7 @@ func (s *Set) followCompaction(p *Partition, resp *event.ReplicaResponse, out *e
 		}
 		return false
 	case l.Inherited(resp.Compaction) == l.Compaction().Compaction:
-	case s.store.Full() || s.store.AppendCapacity() <= 0:
+	case s.store.AppendCapacity() <= 0, s.store.Full() && (!s.IsEssential(p) || !s.store.HasRecoverySpace()):
 		p.retryAt = s.now + fetchBackoff
 		return false
 	default:

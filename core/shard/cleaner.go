@@ -45,6 +45,8 @@ type cleaner struct {
 	eraseAfter event.Time // store.Config.EraseAfter
 	// read starts a store read whose result goes to onRead.
 	read func(r store.Read, out *event.Buf)
+	// isEssential reports whether p is written even on a full disk.
+	isEssential func(p *partition) bool
 
 	enabled  bool       // a partition that may need a pass has been assigned
 	stopped  bool       // for the rest of this incarnation
@@ -55,6 +57,9 @@ type cleaner struct {
 	writing  bool       // waiting for the rewriter
 	job      *cleaning  // nil between passes
 	stats    CleanerStats
+	// needsReserves is set while a pass is repeated that has run out of space on a full disk. All shards of the disk
+	// then keep only their minimum reserves.
+	needsReserves bool
 }
 
 // cleaning is a pass in progress.
@@ -74,7 +79,8 @@ type cleaning struct {
 func newCleaner(s *Shard) *cleaner {
 	c := &cleaner{
 		cfg: s.cfg.Cleaner, store: s.store, partitions: s.partitions, readBytes: s.cfg.Store.MaxReadBytes,
-		eraseAfter: s.cfg.Store.EraseAfter,
+		eraseAfter:  s.cfg.Store.EraseAfter,
+		isEssential: func(p *partition) bool { return s.replicas.IsEssential(p.Partition) },
 	}
 	c.read = func(r store.Read, out *event.Buf) {
 		done, now := s.readLog(r, c, 0, out)
@@ -108,6 +114,7 @@ func (c *cleaner) setLimits(now event.Time, limits *event.ShardLimits) {
 	c.cfg.Rate = limits.CleanerRate
 	c.cfg.MapBytes = limits.CleanerMapBytes
 	c.at = min(c.at, now)
+	c.needsReserves = c.needsReserves && c.cfg.Backoff != 0
 }
 
 // step runs after every event of the shard. It processes records only on ticks, so that a turn with many events
@@ -117,7 +124,7 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 		c.validate(out)
 	}
 	if c.writing {
-		c.write(ev.Date(), out)
+		c.write(ev, out)
 		return
 	}
 	if ev.Kind != event.KindTick || ev.Now < c.deadline() {
@@ -127,13 +134,14 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 	switch {
 	case c.job == nil:
 		c.findWork(ev.Now, ev.Wall, out)
+		c.needsReserves = c.needsReserves && c.job != nil
 	case len(c.job.input.Batches) == 0:
 		c.startRead(out)
 	default:
 		before := c.stats.BytesRead + c.stats.BytesWritten
-		c.process(ev.Date(), out)
-		bytes := c.stats.BytesRead + c.stats.BytesWritten - before
 		c.at = ev.Now
+		c.process(ev, out)
+		bytes := c.stats.BytesRead + c.stats.BytesWritten - before
 		if c.cfg.Rate > 0 {
 			c.at += event.Time(bytes) * event.Second / event.Time(c.cfg.Rate)
 		}
@@ -143,6 +151,15 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 // isCleanable reports whether the log of p, which may be nil, can be rewritten now.
 func isCleanable(p *partition) bool {
 	return p != nil && len(p.Stored().Damaged()) == 0 && !p.Stored().Rebuilding()
+}
+
+// hasSpaceFor reports whether the state of the disk allows compacting p. Essential logs grow into the released reserves
+// of a full disk, and only compaction gives that space back.
+func (c *cleaner) hasSpaceFor(p *partition) bool {
+	if mutant.Enabled(mutant.FullDiskNotCompacted) {
+		return !c.store.Full()
+	}
+	return !c.store.Full() || c.store.HasRecoverySpace() && c.isEssential(p)
 }
 
 // findWork starts a pass over the next log that needs one.
@@ -155,7 +172,7 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 
 	segments := 0
 	for _, stored := range logs[first:] {
-		if c.store.Full() {
+		if c.store.Full() && !c.store.HasRecoverySpace() {
 			break
 		}
 		c.from = stored.TP()
@@ -165,12 +182,12 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 		segments += len(stored.Log().Segments())
 
 		p := c.partitions[c.from]
-		if !isCleanable(p) {
+		if !isCleanable(p) || !c.hasSpaceFor(p) {
 			continue
 		}
 		// A future replica copies what its leader has compacted, and starts its own passes after the switch.
 		began := p.Replica().Assignment().Limits.Compacted && !p.isFuture() && c.beginPass(p, now, wall, out)
-		if !began {
+		if !began && !c.store.Full() {
 			began = c.beginErasure(p, now, wall, out)
 		}
 		if began {
@@ -191,6 +208,9 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event.Buf) bool {
 	l := p.Log()
 	policy := p.Replica().Assignment().Limits.Compaction
+	if c.store.Full() {
+		policy.MaxLagMs = 0 // The disk may have no room for the active segment to fill.
+	}
 	overdue := now >= p.rollAt && compact.NeedsRoll(l, policy, wall)
 	if overdue && c.store.AppendCapacity() > 0 && l.ClaimTimedRoll(policy.MaxLagMs, now) {
 		out.Hit("shard/compaction-rolled")
@@ -229,12 +249,27 @@ func (c *cleaner) validate(out *event.Buf) {
 	case c.store.State() != store.Ready || !sameLog || !isCleanable(job.p) || !wanted || trimmed:
 		out.Hit("shard/compaction-interrupted")
 		c.endPass(out)
-	case c.store.Full():
+	case !c.hasSpaceFor(job.p):
 		c.fail(reasonNoSpace, out)
 	}
 }
 
 const reasonNoSpace = "the disk is full; free enough space for one segment"
+
+// reserveShrinkTime is how long the cleaner waits for the shards of its disk to shrink their reserves.
+const reserveShrinkTime = event.Second
+
+// onNoSpace ends a pass whose new segment does not fit. On a full disk it schedules one more attempt, because the
+// reserves of some shards may have taken all the space that a deletion has freed.
+func (c *cleaner) onNoSpace(now event.Time, out *event.Buf) {
+	tp, repeat := c.job.p.TP(), c.store.Full() && !c.needsReserves
+	c.fail(reasonNoSpace, out)
+	if repeat {
+		c.needsReserves = true
+		c.from = tp
+		c.at = now + reserveShrinkTime
+	}
+}
 
 // fail ends the pass, and records why for the metrics.
 func (c *cleaner) fail(reason string, out *event.Buf) {
@@ -247,6 +282,7 @@ func (c *cleaner) fail(reason string, out *event.Buf) {
 
 // endPass releases the current pass, if there is one. Segments that it has already replaced stay.
 func (c *cleaner) endPass(out *event.Buf) {
+	c.needsReserves = false
 	if c.job != nil {
 		c.job.input.Drop(out)
 		c.job.ahead.discard(out)
@@ -310,7 +346,7 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 }
 
 // process scans or filters one step's worth of input.
-func (c *cleaner) process(date int64, out *event.Buf) {
+func (c *cleaner) process(ev *event.Event, out *event.Buf) {
 	job := c.job
 	in := &job.input
 	if job.scanned && job.end == 0 && firstBatch(in.Batches).BaseOffset() >= job.limit() {
@@ -343,7 +379,7 @@ func (c *cleaner) process(date int64, out *event.Buf) {
 		in.Drop(out)
 	}
 	if job.scanned {
-		c.write(date, out)
+		c.write(ev, out)
 	}
 }
 
@@ -369,7 +405,7 @@ func (c *cleaner) emit(b record.Batch) {
 }
 
 // write writes the filtered batches, and replaces the group of segments once all of it is filtered.
-func (c *cleaner) write(date int64, out *event.Buf) {
+func (c *cleaner) write(ev *event.Event, out *event.Buf) {
 	job := c.job
 	l := job.log.Log()
 	var status store.RewriteStatus
@@ -377,13 +413,13 @@ func (c *cleaner) write(date int64, out *event.Buf) {
 		status = c.store.Rewriter().Write(out)
 	} else {
 		job.pass.Flush(c.emit)
-		status = c.store.Rewriter().Commit(job.pass.State(l.Compaction(), job.end, date), job.needsDeadline(), out)
+		status = c.store.Rewriter().Commit(job.pass.State(l.Compaction(), job.end, ev.Date()), job.needsDeadline(), out)
 	}
 
 	c.writing = status == store.RewritePending
 	switch {
 	case status == store.RewriteNoSpace:
-		c.fail(reasonNoSpace, out)
+		c.onNoSpace(ev.Now, out)
 	case c.writing || job.next < job.end:
 		// The group of segments is not finished yet.
 	case job.erases():

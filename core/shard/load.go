@@ -85,6 +85,7 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 	load.SpareBytes = s.store.SpareBytes()
 	load.PreallocatedBytes = max(s.store.PreallocatedBytes()-load.SpareBytes, 0)
 	if m.FreeShare > 0 {
+		load.SpaceDemand = s.store.SpaceDemand()
 		s.store.SetFreeSpace(m.FreeShare)
 	}
 	s.store.SetLowSpace(m.LowSpace, out)

@@ -14,6 +14,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.ResetReportedEarly:     checkFollowerReset,
 		mutant.RepairIgnoresEpoch:     checkDivergedRepair,
 		mutant.FullFollowerSkipsPages: checkFullFollower,
+		mutant.FullDiskNotCompacted:   checkEssentialCompaction,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
 		mutant.TxnInDoubtContinues:    checkTransactionInDoubt,
 		mutant.WatermarkWithheld:      checkLazyWatermarks,

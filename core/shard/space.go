@@ -12,6 +12,7 @@ import (
 type spaceMonitor struct {
 	reportAt  event.Time // 0 while the store has space
 	announced event.Shortage
+	cleaner   event.Shortage   // total while the cleaner needs the space of the reserves
 	neighbors []event.Shortage // by shard; nil until one has announced a shortage
 }
 
@@ -38,9 +39,17 @@ func (m *spaceMonitor) run(now event.Time, s *store.Store, out *event.Buf) {
 	}
 }
 
-// announceShortage tells the other shards of the disk if the shortage of the store has changed.
+// announceShortage tells the other shards of the disk if the shortage of the store or the cleaner has changed.
 func (m *spaceMonitor) announceShortage(s *Shard, out *event.Buf) {
-	shortage := s.store.Shortage()
+	cleaner := event.ShortageNone
+	if s.cleaner.needsReserves && s.store.State() == store.Ready {
+		cleaner = event.ShortageTotal
+	}
+	if cleaner != m.cleaner {
+		m.cleaner = cleaner
+		m.onShortageChanged(s, s.cfg.Store.Machine.Index, cleaner) // The shard's own store must make room too.
+	}
+	shortage := max(s.store.Shortage(), cleaner)
 	if shortage == m.announced {
 		return
 	}

@@ -50,6 +50,9 @@ func (s *Store) SetFreeSpace(share int64) {
 	s.segments.hasPreallocated = ahead > 0
 }
 
+// SpaceDemand returns the bytes that count against the share of the last SetFreeSpace. They may exceed it.
+func (s *Store) SpaceDemand() int64 { return s.disk.budget.committed }
+
 // PreallocatedBytes returns the disk space that is allocated ahead: spare segments, and the ends of active ones. It
 // visits every partition.
 func (s *Store) PreallocatedBytes() (n int64) {

@@ -44,7 +44,7 @@ func (s *Store) Shortage() event.Shortage {
 	return event.ShortageTotal
 }
 
-// SetNeighborShortage records the greatest Shortage of the other stores on the same disk.
+// SetNeighborShortage records the greatest Shortage of the other stores and the cleaners on the same disk.
 func (s *Store) SetNeighborShortage(shortage event.Shortage) {
 	if mutant.Enabled(mutant.FullPerShard) {
 		return
@@ -64,11 +64,14 @@ func (s *Store) ReservedBytes() int64 {
 	return n
 }
 
+// HasRecoverySpace reports whether the store holds its minimum reserve, and no operation waits for space. Essential
+// work may then use what is free, even if the store is Full.
+func (s *Store) HasRecoverySpace() bool { return s.disk.reserve.hasMinimum && !s.disk.awaitsSpace() }
+
 // AdmitsEssential reports whether a batch of size bytes may be appended in this step, although PrepareAppend has
 // returned NoSpace. It is for the small writes that consumers depend on.
 func (s *Store) AdmitsEssential(size int) bool {
-	covered := s.disk.reserve.hasMinimum && !s.disk.awaitsSpace() &&
-		s.parts.unwritten+int64(size) <= s.minimumReserve()/2
+	covered := s.HasRecoverySpace() && s.parts.unwritten+int64(size) <= s.minimumReserve()/2
 	if mutant.Enabled(mutant.EssentialTakesReserve) {
 		covered = true
 	}

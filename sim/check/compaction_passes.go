@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
@@ -19,6 +20,7 @@ type passChecker struct {
 	erases    bool // the brokers erase removed records
 	histories *compactionChecker
 	clocks    []wallClock                         // by node
+	wasFull   []bool                              // by node: an operation has failed with ENOSPC
 	replicas  map[*ledger.Replica]*cleanedReplica // never iterated
 }
 
@@ -61,6 +63,10 @@ func reportLog(cl *cluster.Cluster, r *ledger.Replica, f violation, scopes ...wa
 	}
 	f.Text = fmt.Sprintf("%s on node %d %s", r.Partition, r.Node, f.Text)
 	report(cl, f, append(scopes, waiver.Of(waiver.Damage).In(r.Partition.TP))...)
+}
+
+func (c *passChecker) onEvent(_ *cluster.Cluster, node int, ev *event.Event) {
+	c.wasFull[node] = c.wasFull[node] || ev.Status == event.StatusNoSpace
 }
 
 func (c *passChecker) onChange(cl *cluster.Cluster, change ledger.Change) {
@@ -196,7 +202,8 @@ func (c *passChecker) checkReplacement(
 	// The pass is complete.
 	f := last.checkExpiry(r, waitChanged)
 	endedWait := waitChanged && last.state.Tombstones > 0
-	if f.Text == "" && !last.reconfigured && !pass.uncertain && !endedWait {
+	freesSpace := c.wasFull[r.Node] && metadata.IsCoordinatorTopic(r.Partition.Name)
+	if f.Text == "" && !last.reconfigured && !pass.uncertain && !endedWait && !freesSpace {
 		f = pass.checkDue(r, c.clocks[r.Node].highest)
 	}
 	last.pass, last.markers, last.reconfigured = nil, pass.markers, false

@@ -50,10 +50,10 @@ func attachCompactionPasses(r *run) cluster.Hooks {
 	}
 	passes := &passChecker{
 		erases: r.header.Store.EraseAfter > 0, histories: r.compaction, clocks: c.clocks,
-		replicas: map[*ledger.Replica]*cleanedReplica{},
+		replicas: map[*ledger.Replica]*cleanedReplica{}, wasFull: make([]bool, len(c.clocks)),
 	}
 	return cluster.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}.Then(
-		cluster.Hooks{OnChange: passes.onChange, OnAppend: passes.onAppend})
+		cluster.Hooks{OnEvent: passes.onEvent, OnChange: passes.onChange, OnAppend: passes.onAppend})
 }
 
 func (c *compactionTimeChecker) onEvent(_ *cluster.Cluster, node int, ev *event.Event) {

@@ -10,9 +10,11 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -225,6 +227,62 @@ func TestDiskFull_GroupsJoinAndCommit(t *testing.T) {
 	f.consume(t, "before")
 	f.fillForGood(t)
 	f.consume(t, "after")
+}
+
+// commitUntilRejected commits large offsets for many groups, until none is accepted for 3 seconds.
+func (f *filling) commitUntilRejected(t *testing.T) {
+	t.Helper()
+	const groups, metadataBytes = 16, 4000
+	admin := f.cluster.Admin(t)
+	var offsets kadm.Offsets
+	for p := range f.shape.partitions {
+		offsets.Add(kadm.Offset{Topic: "load", Partition: p, Metadata: strings.Repeat("m", metadataBytes)})
+	}
+	var accepted atomic.Int64
+	var running sync.WaitGroup
+	for group := range groups {
+		running.Go(func() {
+			for last := time.Now(); time.Since(last) < 3*time.Second; {
+				if admin.CommitAllOffsets(target.Deadline(t, 3*time.Second), fmt.Sprint("g", group), offsets) != nil {
+					time.Sleep(100 * time.Millisecond)
+					continue
+				}
+				accepted.Add(int64(f.shape.partitions) * metadataBytes)
+				last = time.Now()
+			}
+		})
+	}
+	running.Wait()
+	t.Logf("%d MiB of commits were accepted", accepted.Load()>>20)
+}
+
+func (f *filling) setCleanerBackoff(t *testing.T, backoff time.Duration) {
+	t.Helper()
+	altered, err := f.cluster.Admin(t).AlterBrokerConfigs(target.Deadline(t, timeout),
+		[]kadm.AlterConfig{{Name: "log.cleaner.backoff.ms", Value: new(fmt.Sprint(backoff.Milliseconds()))}})
+	target.Must(t, err)
+	target.Must(t, altered[0].Err)
+}
+
+// On a small disk, commits can take more of the released reserves than a deletion of all records gives back.
+func TestDiskFull_DeletionAfterManyCommits(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "fills three file systems")
+	f := startFilling(t,
+		shape{fs: "xfs", diskMiB: 500, brokers: 3, shards: 4, partitions: 16, batch: 20_000, kill: true})
+	// The final writes must need every broker.
+	altered, err := f.cluster.Admin(t).AlterTopicConfigs(target.Deadline(t, timeout),
+		[]kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("3")}}, "other")
+	target.Must(t, err)
+	target.Must(t, altered[0].Err)
+	f.setCleanerBackoff(t, time.Hour) // The commits must use up the space before they are compacted.
+	f.write(t, 1<<20)
+	f.consume(t, "before")
+	f.fillForGood(t)
+	f.commitUntilRejected(t)
+	f.restart(t)
+	f.restart(t)
+	f.setCleanerBackoff(t, 15*time.Second)
+	f.deleteAndWrite(t)
 }
 
 // logDir is a directory in the output of "cluster log-dirs".
