@@ -172,7 +172,7 @@ func (c *Controller) excuse(out *event.Buf) {
 	c.rate = c.least()
 	c.excusedFor = retryIntervals
 	c.enough = c.replicated - c.replicated/(2*margin)
-	if clearlyLess := c.replicated - c.replicated/ample; c.unaided >= clearlyLess {
+	if clearlyLess := c.replicated - c.replicated/margin; c.unaided >= clearlyLess {
 		out.Hit("flow/limit-futile")
 		c.enough = clearlyLess
 		c.rate = 0

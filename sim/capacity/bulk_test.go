@@ -20,7 +20,7 @@ func TestBulk(t *testing.T) {
 		{"one-consumer-of-history", testsize.Nightly, setup{}, beside(history(1), 180*mB, 10*second)},
 		{"catch-up", testsize.Nightly, setup{brokers: 5}, beside(catchUp, 180*mB, 10*second)},
 		{"reassignment", testsize.Nightly, setup{brokers: 5}, beside(reassignment, 100*mB, 10*second)},
-		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 10*second)},
+		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 15*second)},
 		{"consumers-at-the-end", testsize.Short, setup{}, fanOut},
 		{"turned-off", testsize.CI, setup{}, turnedOff},
 		{"twelve-shards", testsize.CI, setup{shards: 12}, beside(wideHistory, 80*mB, 30*second)},

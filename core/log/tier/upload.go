@@ -85,11 +85,7 @@ func (q *uploadQueue) duration(m *Manager, size int64) event.Time {
 
 // spread returns event.ObjectRequest.Spread for a put of size bytes. The store sends them in the second half of it.
 func (q *uploadQueue) spread(m *Manager, size int64) event.Time {
-	spread := q.duration(m, size)
-	if rate := m.cfg.Bulk.Rate(); rate > 0 {
-		spread = max(spread, 2*event.Time(size)*event.Second/event.Time(rate))
-	}
-	return min(spread, maxSpread)
+	return min(q.duration(m, size), maxSpread)
 }
 
 // first returns the index of the first ready upload that may read, and has or can get a buffer, or -1.
