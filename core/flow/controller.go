@@ -8,10 +8,10 @@ import (
 
 // Controller chooses the limit of a broker's bulk traffic in one direction, from the reports of its shards (ADR 0163).
 //
-// There is no limit until commits have been delayed for a second. Bulk traffic then gets the least rate while they are
-// delayed, and the limit in between. Delays lower the limit, and time without one raises it until it is lifted. A delay
-// that outlasts a trial has another cause. It is excused while commits keep the throughput that they had at the end of
-// that trial.
+// There is no limit until commits have been delayed for two seconds, or one if they lose throughput. Bulk traffic then
+// gets the least rate while they are delayed, and the limit in between. Delays lower the limit, and time without one
+// raises it until it is lifted. A delay that outlasts a trial has another cause. It is excused while commits keep the
+// throughput that they had at the end of that trial.
 type Controller struct {
 	unit   int64
 	shards []event.LinkUsage // the latest state of each shard, and its bytes in this interval
@@ -45,7 +45,7 @@ const (
 	// margin is the reciprocal of a change of throughput that may be chance.
 	margin = 8
 	// ample is the factor by which a limit is far above another rate.
-	ample = 4
+	ample = 3
 )
 
 // NewController returns a Controller without a limit.
@@ -136,7 +136,7 @@ func (c *Controller) lower(queued bool, out *event.Buf) {
 	// Commits that are faster than before the delay are a burst, or work off a backlog.
 	burst := c.replicated > c.beforeDelay+c.beforeDelay/margin
 	long := c.harmedFor > 2*standingIntervals
-	standing := c.harmedFor >= standingIntervals && !burst || long
+	standing := c.harmedFor >= standingIntervals && c.replicated < c.beforeDelay-c.beforeDelay/margin || long
 	if mutant.Enabled(mutant.BurstsLimitReaders) {
 		standing = true
 	}
