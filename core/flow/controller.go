@@ -18,6 +18,7 @@ type Controller struct {
 	rate   int64             // in bytes per second, for all shards and classes together; 0 for no limit
 
 	bulk, replicated int64 // moving averages in bytes per second
+	peak             int64 // replicated without its dips between large requests
 	beforeDelay      int64 // replicated before the present delay
 	unaided          int64 // replicated when the limit began
 	harmedFor        int   // intervals in a row with a delay that is not excused
@@ -25,7 +26,7 @@ type Controller struct {
 	futileFor        int   // intervals with such a delay in spite of the limit
 	promptFor        int   // intervals in a row without any delay
 
-	// For excusedFor more intervals, a delay is no harm while replicated is at least enough.
+	// For excusedFor more intervals, a delay is no harm while peak is at least enough.
 	excusedFor int
 	enough     int64
 }
@@ -78,9 +79,10 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 	}
 	c.bulk = average(c.bulk, all.Bulk, elapsed)
 	c.replicated = average(c.replicated, all.Replicated, elapsed)
+	c.peak = max(c.replicated, c.peak-c.peak/(ample*margin))
 	c.ageExcuse(all.Delayed)
 
-	harmed := all.Delayed && (c.excusedFor == 0 || c.replicated < c.enough)
+	harmed := all.Delayed && (c.excusedFor == 0 || c.peak < c.enough)
 	if mutant.Enabled(mutant.BulkNeverYields) {
 		harmed = false
 	}

@@ -179,7 +179,7 @@ func (a *admission) setCopiers(p *Partition, n int) {
 func (a *admission) onFetch(now event.Time, m *event.ReplicaFetch) {
 	if r := a.follower(m.Node); r != nil && !m.CatchUp {
 		r.ObserveRoundTrip(now, m.RoundTrip)
-		r.transit = max(r.transit, m.Transit)
+		r.transit = max(r.transit*3/4, m.Transit)
 	}
 }
 
@@ -199,9 +199,6 @@ func (a *admission) checkDelays(now event.Time, limited bool) (send, receive boo
 			congested++
 		} else if known && !delayed {
 			prompt++
-		}
-		if known && !delayed || r.transit > 2*congestedTransit {
-			r.transit /= 2
 		}
 		r.delayed = delayed
 		roundTrip = max(roundTrip, r.LatestRoundTrip())

@@ -153,7 +153,7 @@ func (h healthyCase) check(t *testing.T) {
 	for i, got := range reads {
 		t.Logf("reader %d gets %d%% of its rate without flow control", i, 100*got.Rate/max(passiveReads[i].Rate, 1))
 		if want := passiveReads[i].Rate * percent / 100; got.Rate < want {
-			t.Errorf("MISSED: reader %d gets %d bytes a second, want %d, which is %d%% of its rate without flow control",
+			t.Errorf("MISSED: reader %d gets %d bytes a second, want %d, or %d%% of its rate without flow control",
 				i, got.Rate, want, percent)
 		}
 	}

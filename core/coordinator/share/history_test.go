@@ -24,7 +24,8 @@ func (f *fixture) limitHistory(partitions int32) (items []event.ShareFetchPartit
 	}
 	f.sleep(3 * event.Second)
 
-	f.queue = append(f.queue, event.Event{Kind: event.KindMessage, To: event.Shard0, Body: &event.BulkRates{Send: 1000}})
+	rates := &event.BulkRates{Send: 1000}
+	f.queue = append(f.queue, event.Event{Kind: event.KindMessage, To: event.Shard0, Body: rates})
 	f.call(0, &event.Fetch{ReplicaID: -1, MaxBytes: 1 << 20, Partitions: []event.FetchPartition{
 		{Name: "old", CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1 << 20},
 	}})
