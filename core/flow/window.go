@@ -175,10 +175,10 @@ func (w *Window) age(now event.Time) event.Time {
 // is false if it has had none.
 func (w *Window) TakeDelay(now event.Time) (excess event.Time, known bool) {
 	known = w.least != event.Never || w.InFlight() > 0
-	if w.least != event.Never {
-		w.delay = w.least
-	} else if !known {
+	if w.InFlight() == 0 { // However long the last commits took, the receiver has kept up.
 		w.delay = 0
+	} else if w.least != event.Never {
+		w.delay = w.least
 	}
 	w.least = event.Never
 	// TCP repairs a lost packet in one more round trip, also on a link that has room.
