@@ -38,6 +38,7 @@ func (p *partition) scopes() []waiver.Scope { return []waiver.Scope{waiver.Of(wa
 func (p *partition) on(id event.NodeID) *replicaModel {
 	if p.replicas[id] == nil {
 		p.replicas[id] = &replicaModel{
+			progress:  map[event.NodeID]followerProgress{},
 			partition: p, states: []*state{noReplica}, reported: map[int32]int64{}, received: map[int32]int64{},
 		}
 	}

@@ -43,21 +43,20 @@ type replicaModel struct {
 	worker     *worker // that lists it in this incarnation
 	mayLag     bool    // it is listed in worker.mayLag
 
-	states         []*state        // in this incarnation; never empty
-	last           *state          // latest state with a log, in any incarnation
-	lastBoot       int             // the node's boots when last was observed
-	reported       map[int32]int64 // highest flushed offset sent to the leader, by leader epoch
-	proposed       int32           // one more than the partition epoch of the last ISR proposal
-	moved          bool            // it has switched to another shard at some point
-	removed        bool            // a reassignment has removed this replica at some point
-	savedHW        int64           // high watermark when the last shutdown began
-	trimming       int64           // highest log start offset requested in this incarnation
-	trimmed        []epochLogStart // of all copies on this node, by ascending epoch
-	expired        expiry
-	received       map[int32]int64 // the part of reported that reached the leader
-	advancedAt     event.Time      // when received last grew, by the clock of that leader
-	reportedEpochs int32           // one more than the latest epoch whose leader has had its fetch
-	stall          commitStall
+	states   []*state        // in this incarnation; never empty
+	last     *state          // latest state with a log, in any incarnation
+	lastBoot int             // the node's boots when last was observed
+	reported map[int32]int64 // highest flushed offset sent to the leader, by leader epoch
+	proposed int32           // one more than the partition epoch of the last ISR proposal
+	moved    bool            // it has switched to another shard at some point
+	removed  bool            // a reassignment has removed this replica at some point
+	savedHW  int64           // high watermark when the last shutdown began
+	trimming int64           // highest log start offset requested in this incarnation
+	trimmed  []epochLogStart // of all copies on this node, by ascending epoch
+	expired  expiry
+	received map[int32]int64                   // the part of reported that reached the leader
+	progress map[event.NodeID]followerProgress // by leader
+	stall    commitStall
 
 	passedLimits limitInputs // see checkLimits
 }

@@ -58,16 +58,21 @@ func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 	})
 }
 
+// followerProgress is what one leader has heard from a follower. A deposed leader can still receive old fetches.
+type followerProgress struct {
+	at     event.Time // when the follower last advanced, by that leader's clock
+	epochs int32      // one more than the latest leader epoch in which it has reported
+}
+
 func (m *Model) noteFetch(f *event.ReplicaFetch) {
 	for _, got := range f.Partitions {
 		if p := m.partitions[got.TP]; p != nil {
 			r := p.on(f.Node)
 			// A broker that does not lead in that epoch yet learns nothing from the fetch.
 			if s := p.on(m.node.id).current(); s.Role == replica.Leader && s.Epoch == got.LeaderEpoch {
-				if got.Flushed > r.received[s.Epoch] || r.reportedEpochs <= s.Epoch {
-					r.advancedAt = m.now
+				if got.Flushed > r.received[s.Epoch] || r.progress[m.node.id].epochs <= s.Epoch {
+					r.progress[m.node.id] = followerProgress{at: m.now, epochs: s.Epoch + 1}
 				}
-				r.reportedEpochs = s.Epoch + 1
 			}
 			r.received[got.LeaderEpoch] = max(r.received[got.LeaderEpoch], got.Flushed)
 		}
@@ -117,13 +122,14 @@ type commitStall struct {
 // they need not.
 func (m *Model) mayDelayCommits(r *replicaModel, s *state, id event.NodeID) bool {
 	hasStopped := !slices.ContainsFunc(r.worker.replicas, func(other *replicaModel) bool {
-		return m.now < other.on(id).advancedAt+replicaLag+isrCheckInterval
+		return m.now < other.on(id).progress[m.node.id].at+replicaLag+isrCheckInterval
 	})
 	if r.stall != (commitStall{s.Epoch, s.PartitionEpoch, s.HW, r.stall.since}) || r.stall.since == 0 {
 		r.stall = commitStall{s.Epoch, s.PartitionEpoch, s.HW, m.now}
 	}
 	flushed := r.on(id).received[s.Epoch]
-	stalls := flushed <= s.HW && m.now >= max(r.stall.since, r.on(id).advancedAt+replicaLag)+maxCommitStall
+	advancedAt := r.on(id).progress[m.node.id].at
+	stalls := flushed <= s.HW && m.now >= max(r.stall.since, advancedAt+replicaLag)+maxCommitStall
 	waitsInVain := flushed < m.endBefore(r, s, maxAvoidableWait) &&
 		committableWithout(r, s, id) >= max(s.epochStart, m.endBefore(r, s, promptCommit))
 	if hasStopped || stalls || waitsInVain {
