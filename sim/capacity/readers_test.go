@@ -53,6 +53,10 @@ func readerBesideBursts(r load.Reads) func(*testCluster) {
 		w := librdkafka(1, 2400*kB)
 		w.Burst = second
 		c.wantCatchUp(c.write(w), r, 8*second)
+		isLimited := func() bool { return c.Broker(c.a).Shard(0).Stats().Replication.BulkSendRate > 0 }
+		if c.measureUntil("bursts", 3*second, isLimited) < 3*second {
+			c.missed("MISSED: a burst has started a limit, want none")
+		}
 	}
 }
 

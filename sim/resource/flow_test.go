@@ -32,8 +32,8 @@ func saturate(flows ...*Flow) (rates []int, runs int) {
 }
 
 func TestFlow_Rates(t *testing.T) {
-	near, far := &Path{Delay: ms}, &Path{Delay: 35 * ms}
-	flow := func(from, to *Link, p *Path) *Flow { return NewFlow(from, to, p, 1) }
+	near, far := Path{Delay: ms}, Path{Delay: 35 * ms}
+	flow := func(from, to *Link, p Path) *Flow { return NewFlow(from, to, &p, 1) }
 	a, b, c, d := newLink(rate), newLink(rate), newLink(rate), newLink(rate)
 	for _, test := range []struct {
 		name  string
@@ -46,6 +46,7 @@ func TestFlow_Rates(t *testing.T) {
 		{"both directions", []*Flow{flow(c, &Link{}, near), flow(&Link{}, c, near)}, []int{rate, rate}},
 		{"slow receiver", []*Flow{flow(d, newLink(rate/10), near), flow(d, &Link{}, near)},
 			[]int{rate / 10, rate * 0.9}},
+		{"narrow path", []*Flow{flow(newLink(rate), &Link{}, Path{Narrowest: *newLink(rate / 4)})}, []int{rate / 4}},
 		{"socket buffer", []*Flow{flow(&Link{}, &Link{}, far)}, []int{maxBuffer * 1000 / 70}},
 	} {
 		got, _ := saturate(test.flows...)
