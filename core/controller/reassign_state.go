@@ -59,7 +59,7 @@ func (s *partitionChange) startReassignment(im *metadata.Image, to []event.NodeI
 //
 // A replica that merely stays may be out of sync, as in Kafka (KAFKA-19975), because each copy that is removed has a
 // new one in its place. That does not hold if the replication factor falls. The controller's own moves also wait for
-// every replica: nobody has asked it to delete a good copy of a partition that is short of them.
+// every replica: no operator has asked it to delete a good copy of a partition that is short of them.
 func (s *partitionChange) isTargetInSync(im *metadata.Image, to []event.NodeID) bool {
 	required := s.placement.adding
 	if len(s.placement.removing) > len(s.placement.adding) || s.old.IsHealing() {

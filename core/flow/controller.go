@@ -21,8 +21,8 @@ type Controller struct {
 	peak             int64 // replicated without its dips between large requests
 	beforeDelay      int64 // replicated before the present delay
 	unaided          int64 // replicated when the limit began
-	harmedFor        int   // intervals in a row with a delay that is not excused
-	unharmedFor      int   // intervals in a row without one
+	slowedFor        int   // intervals in a row with a delay that is not excused
+	clearFor         int   // intervals in a row without one
 	futileFor        int   // intervals with such a delay in spite of the limit
 	promptFor        int   // intervals in a row without any delay
 
@@ -62,7 +62,7 @@ func (c *Controller) OnReport(shard int, usage event.LinkUsage) {
 }
 
 // IsIdle reports whether EndInterval can wait for the next report.
-func (c *Controller) IsIdle() bool { return c.rate == 0 && c.harmedFor == 0 && c.excusedFor == 0 }
+func (c *Controller) IsIdle() bool { return c.rate == 0 && c.slowedFor == 0 && c.excusedFor == 0 }
 
 // EndInterval returns the rate for the Limiter of each shard. elapsed is the time since the previous call, and at least
 // Interval.
@@ -82,11 +82,11 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 	c.peak = max(c.replicated, c.peak-c.peak/(ample*margin))
 	c.ageExcuse(all.Delayed)
 
-	harmed := all.Delayed && (c.excusedFor == 0 || c.peak < c.enough)
+	slowed := all.Delayed && (c.excusedFor == 0 || c.peak < c.enough)
 	if mutant.Enabled(mutant.BulkNeverYields) {
-		harmed = false
+		slowed = false
 	}
-	if harmed {
+	if slowed {
 		c.lower(all.Queued, out)
 	} else {
 		c.raise(all.Paused > 0, out)
@@ -98,7 +98,7 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 		invariant.Violated("FL-4: the limit is %d bytes per second, and the unit %d", c.rate, c.unit)
 	}
 	rate := c.rate
-	if harmed {
+	if slowed {
 		rate = c.least()
 	}
 	return max(rate/int64(max(all.Paused, 1)), c.unit/4, 1)
@@ -127,18 +127,18 @@ func (c *Controller) ageExcuse(delayed bool) {
 	}
 }
 
-// lower ends an interval in which bulk traffic may have harmed commits.
+// lower ends an interval in which bulk traffic may have slowed commits.
 func (c *Controller) lower(queued bool, out *event.Buf) {
 	// A break counts in favor of a limit that leaves readers room, but cannot make up for a long delay.
 	if c.rate > ample*c.least() {
-		c.futileFor = max(c.futileFor-2*min(c.unharmedFor, standingIntervals), 0)
+		c.futileFor = max(c.futileFor-2*min(c.clearFor, standingIntervals), 0)
 	}
-	c.unharmedFor = 0
-	c.harmedFor++
+	c.clearFor = 0
+	c.slowedFor++
 	// Commits that are faster than before the delay are a burst, or work off a backlog.
 	burst := c.replicated > c.beforeDelay+c.beforeDelay/margin
-	long := c.harmedFor > 2*standingIntervals
-	standing := c.harmedFor >= standingIntervals && c.replicated < c.beforeDelay-c.beforeDelay/margin || long
+	long := c.slowedFor > 2*standingIntervals
+	standing := c.slowedFor >= standingIntervals && c.replicated < c.beforeDelay-c.beforeDelay/margin || long
 	if mutant.Enabled(mutant.BurstsLimitReaders) {
 		standing = true
 	}
@@ -151,12 +151,12 @@ func (c *Controller) lower(queued bool, out *event.Buf) {
 		c.unaided = c.replicated
 	}
 	// A delay that outlasts what was sent before it showed means that the limit was too high.
-	if !burst && (c.harmedFor/lagIntervals == 1 || long) {
+	if !burst && (c.slowedFor/lagIntervals == 1 || long) {
 		c.rate = decrease(c.rate)
 	}
 	c.rate = max(c.rate, c.least())
 	// The trial takes longer while earlier traffic is queued, but a client that never reads must not stop it.
-	if !queued || burst || c.harmedFor%lagIntervals == 1 {
+	if !queued || burst || c.slowedFor%lagIntervals == 1 {
 		c.futileFor++
 	}
 	if c.futileFor >= trialIntervals {
@@ -170,7 +170,7 @@ func (c *Controller) excuse(out *event.Buf) {
 		return
 	}
 	c.futileFor = 0
-	c.harmedFor = 0
+	c.slowedFor = 0
 	c.rate = c.least()
 	c.excusedFor = retryIntervals
 	c.enough = c.replicated - c.replicated/(2*margin)
@@ -186,8 +186,8 @@ func (c *Controller) excuse(out *event.Buf) {
 
 // raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand.
 func (c *Controller) raise(paused bool, out *event.Buf) {
-	c.harmedFor = 0
-	c.unharmedFor++
+	c.slowedFor = 0
+	c.clearFor++
 	// A burst is appended before it shows as a delay, so an increase is followed slowly.
 	c.beforeDelay = min(c.replicated, c.beforeDelay+(c.replicated-c.beforeDelay)/margin)
 	if c.rate == 0 {

@@ -10,7 +10,7 @@ import (
 type Window struct {
 	unit   int64
 	target event.Time
-	// A longer route must widen the window soon, but a slow link must not pass for one before it has been judged.
+	// A longer route must widen the window soon, but a slow link must not pass for one before it is reported.
 	roundTrip, latestRoundTrip recentMin
 
 	added, released int64 // running totals

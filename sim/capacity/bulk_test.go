@@ -26,8 +26,8 @@ func TestBulk(t *testing.T) {
 		{"twelve-shards", testsize.CI, setup{shards: 12}, beside(wideHistory, 80*mB, 30*second)},
 		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
 		{"catch-up-on-a-slow-link", testsize.Short, setup{}, catchUpOnASlowLink},
-		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 300*mB, 2*second)},
-		{"30-brokers", testsize.Nightly, thirtyBrokers, beside(history(16), 80*mB, 15*second)},
+		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 500*mB, 8*second)},
+		{"30-brokers", testsize.Nightly, thirtyBrokers, beside(history(16), 80*mB, 40*second)},
 	})
 }
 

@@ -124,7 +124,7 @@ func (h healthyCase) run(t *testing.T, quota event.Time) (writes load.Figures, r
 		c.changePaths(c.a, func(p *resource.Path) { p.Delay = h.laterRTT / 2 })
 	}
 	c.measure(fmt.Sprint("passive=", h.setup.passive), 24*second)
-	if h.laterRTT < 100*ms { // Otherwise the brokers are no longer equal, and only the outcome judges a demotion.
+	if h.laterRTT < 100*ms { // Otherwise the brokers are no longer equal, and a demotion may be right.
 		c.wantBlamed()
 	}
 	for _, group := range consumers {
