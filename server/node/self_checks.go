@@ -156,6 +156,8 @@ func (s *Server) checkPeerHandshakes() (problems []selfcheck.Problem) {
 	if im == nil {
 		return nil
 	}
+	// A handshake may use files that were read a moment ago, but a restart would use the present ones.
+	_ = s.peerListener.tls.Reload() // watchDependencies reports a failure.
 	ctx, cancel := context.WithTimeout(s.ctx, restartCheckWait/2)
 	defer cancel()
 	var mu sync.Mutex
