@@ -17,9 +17,8 @@ const (
 	retryInterval = 5 * time.Second
 	// hungAfter is how long a run may take before that is a problem.
 	hungAfter = 30 * time.Second
-	// A result is current for Refresh for this long, which bounds the work that callers can cause.
-	cheapResultAge  = 100 * time.Millisecond
-	costlyResultAge = time.Second
+	// minPause is the least time between two runs that Refresh starts, which bounds the work that callers can cause.
+	minPause = 100 * time.Millisecond
 )
 
 // Problem is a condition that a check has found.
@@ -90,13 +89,15 @@ func (r *Runner) Refresh(ctx context.Context, all bool, limit time.Duration) (un
 	late := make([]bool, len(r.checks))
 	var runs sync.WaitGroup
 	for i, s := range r.checks {
-		maxAge := cheapResultAge
-		if s.Costly {
-			maxAge = costlyResultAge
-		}
-		isRepeated := all || !s.Costly || !s.hasResult()
-		if s.Kind.Blocks == finding.BlocksRestart && isRepeated && s.isOlderThan(maxAge) {
-			runs.Go(func() { late[i] = !r.run(ctx, s, limit) })
+		// The check before a restart must see the latest change of a file, so it reuses no result.
+		isRepeated := all || !s.hasResult() || !s.Costly && s.isOlderThan(minPause)
+		if s.Kind.Blocks == finding.BlocksRestart && isRepeated {
+			runs.Go(func() {
+				if !s.isOlderThan(minPause) {
+					time.Sleep(minPause)
+				}
+				late[i] = !r.run(ctx, s, limit)
+			})
 		}
 	}
 	runs.Wait()
