@@ -194,7 +194,13 @@ func isAltered(im *metadata.Image, r *event.ConfigAlteration, replace bool) bool
 			return false
 		}
 	}
-	return !replace || len(im.Configs(r.Type, r.Name)) == len(r.Ops)
+	// A replacement removes every other override, except the throttles of a topic that is being moved.
+	moving := r.Type == event.ResourceTopic && isMoving(im, r.Name)
+	return !replace || !slices.ContainsFunc(im.Configs(r.Type, r.Name), func(c event.ConfigEntry) bool {
+		named := slices.ContainsFunc(r.Ops, func(op event.ConfigOp) bool { return op.Key == c.Key })
+		kept := moving && strings.HasSuffix(c.Key, ".throttled.replicas")
+		return !named && !kept
+	})
 }
 
 // targetReplicas returns a partition and the replicas that it will have after any reassignment.
