@@ -46,7 +46,7 @@ func TestReassign_DoesNotWaitForADeadBrokerThatStays(t *testing.T) {
 	verify()
 }
 
-// The case is a variant of issue 587 of Stackable's kafka-operator.
+// The case is a variant of https://github.com/stackabletech/kafka-operator/issues/587.
 func TestCreateTopic_WithFewerBrokersThanVoters(t *testing.T) {
 	for want, roles := range map[int][]string{
 		2: {"controller", "broker,controller", "broker,controller"},
@@ -82,7 +82,7 @@ func TestCreateTopic_WithFewerBrokersThanVoters(t *testing.T) {
 	}
 }
 
-// The case is a variant of issue 718 of AutoMQ.
+// The case is a variant of https://github.com/AutoMQ/automq/issues/718.
 func TestDuplicateID_IsAFindingAndPreventsARestart(t *testing.T) {
 	c := startSharded(t, 3)
 	_, verify := startLoad(t, c, lightLoad)
