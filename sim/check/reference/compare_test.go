@@ -40,3 +40,9 @@ func change(v reflect.Value) {
 		v.Set(reflect.ValueOf(1).Convert(v.Type()))
 	}
 }
+
+func TestState_DescribesAMissingReplica(t *testing.T) {
+	if got, want := (*state)(nil).String(), "{the broker has no replica yet}"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

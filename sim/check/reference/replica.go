@@ -28,6 +28,9 @@ type state struct {
 }
 
 func (s *state) String() string {
+	if s == nil {
+		return "{the broker has no replica yet}"
+	}
 	if s.Log == nil {
 		return "{no replica}"
 	}
