@@ -19,7 +19,7 @@ is_nightly = $(filter nightly,$(TEST_SIZE))
 GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs docs-check dist clean
+.PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs docs-check dist package clean
 .PHONY: race-short mutant-plans fuzz-components invariants licenses reproducible
 
 help: ## list the targets
@@ -147,9 +147,18 @@ licenses:
 	@mkdir -p out
 	GO=$(GO) docs/deploy/licenses.sh >out/THIRD_PARTY_LICENSES
 
-dist: bin/goreleaser bin/cyclonedx-gomod licenses ## build archives, packages, bills of materials and checksums in out/dist
-	PATH="$(CURDIR)/bin:$$PATH" COMMIT=$$(git log -1 --abbrev=8 --format=%ct.%h) \
+RELEASE = PATH="$(CURDIR)/bin:$$PATH" COMMIT=$$(git log -1 --abbrev=8 --format=%ct.%h) \
 	bin/goreleaser release --clean --timeout 2h --skip=publish $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
+
+dist: bin/goreleaser bin/cyclonedx-gomod licenses ## build archives, packages, bills of materials and checksums in out/dist
+	$(RELEASE)
+
+ARCH = $(shell $(GO) env GOARCH)
+
+# goreleaser has no flag that limits a release to one target.
+package: bin/goreleaser licenses ## build the deb and rpm packages for this host in out/dist (ARCH=arm64 for another)
+	sed "s/targets: .*/targets: [linux_$(ARCH)]/" .goreleaser.yaml | $(RELEASE) --skip=archive,sbom --config -
+	@ls out/dist/*.deb out/dist/*.rpm
 
 reproducible: bin/goreleaser bin/cyclonedx-gomod ## check that two clones of HEAD build equal files with make dist
 	@set -e; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
