@@ -352,6 +352,9 @@ func TestNew_ExplainsAFailure(t *testing.T) {
 		}
 	}
 	page := must(os.ReadFile(dir + "/highwatertest-TestNew_ExplainsAFailure.html"))
+	if !strings.Contains(string(page), "Repeat: go test") {
+		t.Error("the page lacks the command that repeats the test")
+	}
 	if t.Failed() || strings.Count(f.log, "\n") > 70 || !strings.Contains(string(page), "writes orders-0 at 99") {
 		t.Errorf("the log is too long, or the page is incomplete:\n%s", f.log)
 	}

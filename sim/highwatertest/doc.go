@@ -39,8 +39,8 @@
 //
 // In a bubble, the cluster adds no variation of its own: if the clients write the same bytes at the same virtual times,
 // in whatever order their goroutines run, they read the same responses at the same times. The seed does not control
-// what happens inside a client, such as the order of a map or a race between its goroutines. So a failure that depends
-// on which fault happens repeats, and one that depends on such a race may not.
+// what happens inside a client, such as which of its goroutines picks a broker first, or the order of a map. Package
+// faultgen fixes the order of goroutines too, so use it to repeat a failure.
 //
 // # Checks
 //

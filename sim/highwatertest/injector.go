@@ -51,7 +51,7 @@ type injector struct {
 // injection is one use of a Fault.
 type injection struct {
 	Fault
-	seed                uint64
+	seed                uint64 // 0 until it is first tried
 	state               EventKind
 	due, firedAt, until event.Time
 	endedAt             event.Time // 0 unless it was in effect for some time
@@ -81,8 +81,7 @@ func (j *injection) expiry() event.Time {
 func (in *injector) add(faults []Fault) {
 	chainErrors, named, first := in.chainErrors(faults), in.named(), len(in.pending)
 	for i, f := range faults {
-		in.seed = rand.Mix2(in.seed, 1)
-		j := &injection{Fault: f, seed: in.seed, state: Pending, due: in.sim.Now() + event.Time(f.delay)}
+		j := &injection{Fault: f, state: Pending, due: in.sim.Now() + event.Time(f.delay)}
 		in.remember(j)
 		named[f.name] = j
 		j.obstacle = cmp.Or(in.admit(f, 0), chainErrors[i])
@@ -191,6 +190,10 @@ func (in *injector) try(j *injection, now event.Time) (retry event.Time, waits b
 
 // fire selects the targets of j and applies its immediate effect, or returns why it cannot.
 func (in *injector) fire(j *injection) (err error) {
+	if j.seed == 0 { // A fault that never becomes due must not change the seeds of the others.
+		in.seed = rand.Mix2(in.seed, 1)
+		j.seed = in.seed
+	}
 	switch {
 	case j.kind == kindHeal:
 		in.endBy(event.Never)

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/highwater-log/highwater/sim/timeline"
 )
 
 // TB is the part of *testing.T, *testing.B and *rapid.T that this package uses.
@@ -26,19 +28,15 @@ type TB interface {
 	Fatalf(format string, args ...any)
 }
 
-// Repeater is a TB whose test needs an environment variable to repeat its random choices. Package faultgen has one.
-type Repeater interface {
-	// RepeatEnv returns the variable, for the command that a failing test logs.
-	RepeatEnv() (key, value string)
-}
-
 // searchRun is the TB that package faultgen passes to New.
 type searchRun interface {
 	// WatchClock receives a function that returns why virtual time has stopped, or nil. The search calls it once per
 	// real second, from outside the bubble.
 	WatchClock(check func() error)
-	// DeferPage receives a function that writes the page. The search calls it only for the run that it reports.
-	DeferPage(write func() error)
+	// DeferReport receives a function that writes the page of a failed run, and returns the text for its log. The
+	// search calls it only for the run that it reports, with the message of the failure, the output of the run, and
+	// the KEY=VALUE that makes the test repeat it.
+	DeferReport(report func(message, output, env string) string)
 }
 
 // ArtifactsEnv is the environment variable that names the directory for the pages of failed tests. The default is a
@@ -71,8 +69,16 @@ func New(t TB, cfg Config) *Cluster {
 		t.Helper()
 		failed := t.Failed()
 		err := c.close(failed)
-		if failed || err != nil {
-			t.Logf("highwatertest: %s", c.explainFailure(t))
+		switch {
+		case !failed && err == nil:
+		case run != nil:
+			run.DeferReport(c.failureReport(t.Name()))
+		default:
+			var output string // The testing package reveals neither the log of a test nor its message.
+			if err != nil {
+				output = err.Error()
+			}
+			t.Logf("%s", c.failureReport(t.Name())(t.Name()+" has failed", output, ""))
 		}
 		report := t.Fatalf // rapid may miss an Errorf in a cleanup function
 		if failed {
@@ -100,35 +106,33 @@ func (c *Cluster) Require(t TB, timeout time.Duration, assertions ...Assertion) 
 	}
 }
 
-// explainFailure describes a closed cluster whose test has failed, and writes its page.
-func (c *Cluster) explainFailure(t TB) string {
-	var b strings.Builder
-	timeline := c.Timeline()
-	if timeline.failure().Kind == "" {
-		timeline.Entries = append(timeline.Entries,
-			Entry{At: c.closedAt, Kind: EntryFailure, Broker: noBroker, Text: t.Name() + " has failed"})
-	}
-	fmt.Fprintf(&b, "timeline with seed %d:\n%s", c.cfg.Seed, timeline.Text(loggedEntries))
-	for _, f := range c.Faults() {
-		if f.State == Skipped {
-			fmt.Fprintf(&b, "Fault %q did not fire: %s\n", f.Fault, f.Reason)
+// failureReport returns the function of searchRun.DeferReport for a closed cluster. That may be called outside the
+// bubble, so it does not use the cluster.
+func (c *Cluster) failureReport(test string) func(message, output, env string) string {
+	timeline, faults, closedAt, seed := c.Timeline(), c.Faults(), c.closedAt, c.cfg.Seed
+	return func(message, output, env string) string {
+		if timeline.failure().Kind == "" {
+			timeline.Entries = append(timeline.Entries,
+				Entry{At: closedAt, Kind: EntryFailure, Broker: noBroker, Text: message})
 		}
+		var b strings.Builder
+		fmt.Fprintf(&b, "highwatertest: timeline with seed %d:\n%s", seed, timeline.Text(loggedEntries))
+		for _, f := range faults {
+			if f.State == Skipped {
+				fmt.Fprintf(&b, "Fault %q did not fire: %s\n", f.Fault, f.Reason)
+			}
+		}
+		pkg, tags := testBuild()
+		repeat := "Repeat: " + repeatCommand(test, env, pkg, tags, os.Args[1:]) + "\n"
+		page, file := timeline.page(), pagePath(path.Base(pkg)+"-"+test)
+		page.Details = repeat + output
+		if err := writePage(page, file); err != nil {
+			fmt.Fprintf(&b, "The whole timeline was not saved: %v; set %s to a writable directory\n", err, ArtifactsEnv)
+		} else {
+			fmt.Fprintf(&b, "Whole timeline: %s\n", file)
+		}
+		return b.String() + repeat
 	}
-	pkg, tags := testBuild()
-	file := pagePath(path.Base(pkg) + "-" + t.Name())
-	var err error
-	if run, ok := t.(searchRun); ok {
-		run.DeferPage(func() error { return writePage(timeline, file) })
-	} else {
-		err = writePage(timeline, file)
-	}
-	if err != nil {
-		fmt.Fprintf(&b, "The whole timeline was not saved: %v; set %s to a writable directory\n", err, ArtifactsEnv)
-	} else {
-		fmt.Fprintf(&b, "Whole timeline: %s\n", file)
-	}
-	fmt.Fprintf(&b, "Repeat: %s", repeatCommand(t, pkg, tags, os.Args[1:]))
-	return b.String()
 }
 
 var unsafeCharacters = regexp.MustCompile(`[^\w.,/=:@-]+`)
@@ -139,9 +143,9 @@ func pagePath(name string) string {
 	return filepath.Join(dir, name[:min(len(name), 200)]+".html")
 }
 
-func writePage(timeline *Timeline, file string) error {
+func writePage(t *timeline.Timeline, file string) error {
 	var page bytes.Buffer
-	if err := errors.Join(timeline.WriteHTML(&page), os.MkdirAll(filepath.Dir(file), 0o755)); err != nil {
+	if err := errors.Join(t.WriteHTML(&page), os.MkdirAll(filepath.Dir(file), 0o755)); err != nil {
 		return err
 	}
 	return os.WriteFile(file, page.Bytes(), 0o644)
@@ -161,19 +165,18 @@ func testBuild() (pkg, tags string) {
 	return cmp.Or(strings.TrimSuffix(info.Path, ".test"), "."), tags
 }
 
-// repeatCommand returns a shell command that runs the test again. args are those of the test binary, of which it keeps
-// the test's own flags.
-func repeatCommand(t TB, pkg, tags string, args []string) string {
+// repeatCommand returns a shell command that runs the test again. env is KEY=VALUE or empty. args are those of the test
+// binary, of which it keeps the test's own flags.
+func repeatCommand(test, env, pkg, tags string, args []string) string {
 	var words []string
-	if r, ok := t.(Repeater); ok {
-		key, value := r.RepeatEnv()
+	if key, value, ok := strings.Cut(env, "="); ok {
 		words = append(words, key+"="+shellQuote(value))
 	}
 	words = append(words, "go test")
 	if tags != "" {
 		words = append(words, "-tags", shellQuote(tags))
 	}
-	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
 	words = append(words, shellQuote(pkg), "-count=1 -run", shellQuote(pattern))
 	own := false
 	for _, arg := range args {

@@ -32,6 +32,8 @@ type Timeline struct {
 	Essential int `json:"essential,omitempty"`
 	// Tracks are drawn above the brokers in the chart of the page.
 	Tracks []Track `json:"-"`
+	// Details is text that the page shows below the verdict, with its line breaks.
+	Details string `json:"-"`
 }
 
 // Checker describes the property that a run violated.

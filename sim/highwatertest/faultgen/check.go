@@ -21,18 +21,20 @@ import (
 	"github.com/highwater-log/highwater/sim/highwatertest/baseline"
 )
 
-// CaseEnv is the environment variable that makes Check run one case instead of searching. Its value is a seed and
-// faults, separated by semicolons, as in "seed=7; kill client:worker after=2s for=1s". A failing test logs it.
-// The part "real-time" makes the case run in real time.
+// CaseEnv is the environment variable that makes Check replay one case instead of searching; see [Replay]. Its value is
+// a seed and faults, separated by semicolons, as in "seed=7; kill client:worker after=2s for=1s". A failing test logs
+// it. The part "real-time" makes the case run in real time, and "input=NUMBER" selects the input of [CheckInputs].
 const CaseEnv = "HIGHWATERTEST_CASE"
 
 // Check runs test for random cases, and shrinks the first that fails. A case is a seed, which replaces cfg.Seed, and a
-// schedule of faults. Each run has a new cluster, into which the faults have been injected. Only the output of the
-// final case is logged. A search in which no fault fires fails.
+// schedule of faults. Each run has a new cluster, into which the faults have been injected. Check logs the final case
+// without the faults that did not fire, how often that fails in 20 more runs, and its output. A search in which no
+// fault fires fails.
 //
-// The cases run one after another in virtual time, each in its own synctest bubble. If a goroutine stops that clock, as
-// those of sarama and of kafka-go's groups do, Check abandons the goroutines of that run, and continues from the same
-// case as with RealTime(50). test and cfg.OnEvent are then called concurrently, so runs must share no state.
+// The cases run one after another in virtual time, each in its own synctest bubble. So that a case repeats, GOMAXPROCS
+// is 1 while it runs, which also applies to parallel tests. If a goroutine stops the virtual clock, as those of sarama
+// and of kafka-go's groups do, Check abandons the goroutines of that run, and continues from the same case as with
+// RealTime(50). test and cfg.OnEvent are then called concurrently, so runs must share no state.
 //
 // If schedule is nil, Check first runs test without faults, and draws faults and chains of two around the requests of
 // that run. It fails if that run fails or does nothing. Such a schedule kills the instances of Cluster.Run and gives
@@ -46,30 +48,68 @@ func Check(
 	options ...Option,
 ) {
 	t.Helper()
-	s := &search{t: t, cfg: cfg, test: test}
-	if deadline, ok := t.Deadline(); ok {
+	(&search{t: t, cfg: cfg, test: test}).check(schedule, options)
+}
+
+// CheckInputs is [Check] for cases that also have an input, such as a list of orders, which it draws from inputs for
+// each run. The default schedule is derived from a run with one of the larger inputs.
+//
+// Shrinking tries other inputs of the generator that are shorter when printed, so it may not reach the smallest. A case
+// names its input by a number, which gives the same value for as long as the generator is the same.
+func CheckInputs[T any](
+	t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], inputs *rapid.Generator[T],
+	test func(testing.TB, *ht.Cluster, T), options ...Option,
+) {
+	t.Helper()
+	searchWithInputs(t, cfg, inputs, test).check(schedule, options)
+}
+
+// sampleInputs is the number of inputs from which shrinking chooses.
+const sampleInputs = 500
+
+func searchWithInputs[T any](
+	t *testing.T, cfg ht.Config, inputs *rapid.Generator[T], test func(testing.TB, *ht.Cluster, T),
+) *search {
+	s := &search{t: t, cfg: cfg}
+	s.formatInput = func(input int) string { return fmt.Sprintf("%+v", inputs.Example(input)) }
+	s.test = func(t testing.TB, c *ht.Cluster) { test(t, c, inputs.Example(t.(*recorder).outcome().testCase.input)) }
+	sizes := map[int]int{}
+	for i := 1; i <= sampleInputs; i++ {
+		s.samples, sizes[i] = append(s.samples, i), len(s.formatInput(i))
+	}
+	slices.SortStableFunc(s.samples, func(a, b int) int { return sizes[a] - sizes[b] })
+	return s
+}
+
+func (s *search) check(schedule *rapid.Generator[[]ht.Fault], options []Option) {
+	s.t.Helper()
+	if deadline, ok := s.t.Deadline(); ok {
 		s.deadline = deadline.Add(-min(reportTime, time.Until(deadline)/10))
 	}
+	text := os.Getenv(CaseEnv)
 	for _, option := range options {
-		s.concurrency = option.concurrency
+		s.concurrency, text = cmp.Or(option.concurrency, s.concurrency), cmp.Or(text, option.replay)
 	}
 	cases := rapidFlag[int]("checks")
 	if testing.Short() {
 		cases = max(1, cases/5)
 	}
 	var err error
-	if text := os.Getenv(CaseEnv); text != "" {
-		err = s.repeat(text)
+	if text != "" {
+		err = s.replay(text)
 	} else {
 		err = s.explore(schedule, cmp.Or(rapidFlag[uint64]("seed"), mathrand.Uint64()), cases)
 	}
 	if err != nil {
-		t.Fatalf("faultgen: %v", err)
+		s.t.Fatalf("faultgen: %v", err)
 	}
 }
 
 // Option changes how Check runs its cases.
-type Option struct{ concurrency int }
+type Option struct {
+	concurrency int
+	replay      string
+}
 
 // RealTime makes Check use real time from the start, and run up to the given number of cases at once. A case takes as
 // long as its faults and the timeouts of its clients. Pass 1 if the runs share something, such as a database. RealTime
@@ -78,31 +118,71 @@ func RealTime(concurrency int) Option {
 	if concurrency < 1 {
 		panic(fmt.Sprintf("faultgen: the concurrency of RealTime is %d, must be at least 1", concurrency))
 	}
-	return Option{concurrency}
+	return Option{concurrency: concurrency}
 }
 
-// repeat runs the case of CaseEnv.
-func (s *search) repeat(text string) error {
+// Replay makes Check run a case that it has logged, as a regression test, instead of searching. text has the form of
+// [CaseEnv], which takes precedence. Replay panics if text is empty.
+//
+// So that the case does not pass by chance, it must pass 20 runs, or in real time as many as run at once, from 3 to 20.
+// Every other run has another seed, because a change of the application can move a failure to another timing. The test
+// also fails if one of the faults fires in none of the runs.
+func Replay(text string) Option {
+	if text == "" {
+		panic("faultgen: the case of Replay is empty: pass the text that a failed search logs after \"Case:\"")
+	}
+	return Option{replay: text}
+}
+
+// maxRepeats is how often a case is run to learn whether it fails.
+const maxRepeats = 20
+
+// repeats returns maxRepeats, or fewer if those would take several rounds in real time.
+func (s *search) repeats() int {
+	return min(maxRepeats, max(confirmations, cmp.Or(s.concurrency, maxRepeats)))
+}
+
+// replay runs the case of Replay or CaseEnv until it fails, or has passed often enough.
+func (s *search) replay(text string) error {
+	s.t.Helper()
 	brokers := cmp.Or(s.cfg.Brokers, 3)
 	if s.cfg.ClusterFile != "" {
 		brokers = math.MaxInt // The cluster rejects a broker that the file lacks.
 	}
 	c, err := parseCase(text, brokers)
-	if err != nil {
-		return fmt.Errorf("%s: %w", CaseEnv, err)
-	}
-	if c.realTime {
-		s.concurrency = 1
-	}
-	o := s.runCases(1, func(int) testCase { return c })[0]
-	s.print(o)
 	switch {
-	case o.failed():
-		return fmt.Errorf("the case failed: %s", o.message)
-	case o.unfinished == nil && o.fired == 0 && len(c.faults) > 0:
-		return errNoFault
+	case err != nil:
+		return fmt.Errorf("the case %q is invalid: %w", text, err)
+	case (c.input != 0) != (s.samples != nil):
+		return fmt.Errorf("the case %q is of another test: input=NUMBER is for CheckInputs, which needs it", text)
+	case c.realTime:
+		s.concurrency = cmp.Or(s.concurrency, defaultConcurrency)
 	}
-	return o.unfinished
+	outcomes := s.runCases(1, func(int) testCase { return c }) // alone, for those who debug it
+	if first := outcomes[0]; !first.failed() && first.unfinished == nil {
+		outcomes = append(outcomes, s.runCases(s.repeats()-1, func(i int) testCase {
+			return c.withSeedOffset(i % 2 * i)
+		})...)
+	}
+	for i, o := range outcomes {
+		if o.failed() {
+			s.print(o)
+			return fmt.Errorf("run %d of the case failed: %s", i+1, o.message)
+		}
+		err = cmp.Or(err, o.unfinished)
+	}
+	s.print(outcomes[0])
+	for i, f := range c.faults {
+		fired := func(o *outcome) bool { return !o.skipped && !slices.Contains(o.idle, i) }
+		if err == nil && !slices.ContainsFunc(outcomes, fired) {
+			err = fmt.Errorf("fault %q %w in %d runs, so the case no longer tests what it did: edit it, or search "+
+				"for another", f, ht.ErrNotFired, len(outcomes))
+		}
+	}
+	if err == nil {
+		s.t.Logf("faultgen: the case passed %d runs", len(outcomes))
+	}
+	return err
 }
 
 var errNoFault = errors.New("no fault has fired, so the test shows nothing about failures: check the triggers, and " +
@@ -116,11 +196,11 @@ func (s *search) explore(schedule *rapid.Generator[[]ht.Fault], seed uint64, cas
 		return err
 	}
 	var passed, fired, skipped, leaked int
-	for i, o := range s.runCases(cases, func(i int) testCase { return generate.draw(seed, i) }) {
+	for i, o := range s.runCases(cases, func(i int) testCase { return s.draw(generate, seed, i) }) {
 		switch {
 		case o.failed():
 			s.t.Errorf("faultgen: case %d of -rapid.seed=%d failed: %s", i+1, seed, o.message)
-			s.report(s.shrink(o))
+			s.print(s.measure(s.shrink(o)))
 			s.t.FailNow()
 		case o.unfinished != nil:
 			err = cmp.Or(err, fmt.Errorf("the case %q did not finish: %w", o.testCase, o.unfinished))
@@ -159,14 +239,23 @@ func rapidFlag[T any](name string) T {
 // testCase is everything that Check draws for a run.
 type testCase struct {
 	seed     uint64
+	input    int // the seed of the generator of inputs; 0 without one
 	faults   []ht.Fault
 	realTime bool
+}
+
+func (c testCase) withSeedOffset(n int) testCase {
+	c.seed += uint64(n)
+	return c
 }
 
 const realTimePart = "real-time"
 
 func (c testCase) String() string {
 	parts := []string{fmt.Sprint("seed=", c.seed)}
+	if c.input != 0 {
+		parts = append(parts, fmt.Sprint("input=", c.input))
+	}
 	if c.realTime {
 		parts = append(parts, realTimePart)
 	}
@@ -184,15 +273,20 @@ func parseCase(text string, brokers int) (c testCase, err error) {
 		return c, fmt.Errorf("the case starts with %q, expected seed=NUMBER", parts[0])
 	}
 	for _, part := range parts[1:] {
-		if strings.TrimSpace(part) == realTimePart {
+		part = strings.TrimSpace(part)
+		switch input, isInput := strings.CutPrefix(part, "input="); {
+		case part == realTimePart:
 			c.realTime = true
-			continue
+		case isInput:
+			c.input, err = strconv.Atoi(input)
+		default:
+			var f ht.Fault
+			f, err = ht.ParseFault(part, brokers)
+			c.faults = append(c.faults, f)
 		}
-		f, err := ht.ParseFault(strings.TrimSpace(part), brokers)
 		if err != nil {
 			return c, err
 		}
-		c.faults = append(c.faults, f)
 	}
 	return c, ht.ValidateChains(c.faults...)
 }
@@ -201,9 +295,13 @@ func parseCase(text string, brokers int) (c testCase, err error) {
 type generator func(*rand.Source) []ht.Fault
 
 // draw returns case i of the search with the given seed.
-func (g generator) draw(seed uint64, i int) testCase {
+func (s *search) draw(generate generator, seed uint64, i int) testCase {
 	rng := rand.New(rand.Mix2(seed, uint64(i)))
-	return testCase{seed: rng.Uint64N(baseline.Seeds), faults: g(rng)}
+	c := testCase{seed: rng.Uint64N(baseline.Seeds), faults: generate(rng)}
+	if s.samples != nil {
+		c.input = 1 + rng.IntN(baseline.Seeds)
+	}
+	return c
 }
 
 // search is one call of Check.
@@ -211,6 +309,10 @@ type search struct {
 	t    *testing.T
 	cfg  ht.Config
 	test func(testing.TB, *ht.Cluster)
+
+	// These are nil unless the test has inputs.
+	formatInput func(input int) string
+	samples     []int // of inputs, in order of their printed length
 
 	concurrency int       // of runs in real time; 0 while the search uses virtual time
 	deadline    time.Time // when runs are abandoned; zero for never
@@ -221,10 +323,14 @@ func (s *search) generator(schedule *rapid.Generator[[]ht.Fault]) (generator, er
 	if schedule != nil {
 		return func(rng *rand.Source) []ht.Fault { return schedule.Example(int(rng.Uint64())) }, nil
 	}
-	o := s.runCases(1, func(int) testCase { return testCase{} })[0]
+	var c testCase
+	if s.samples != nil {
+		c.input = s.samples[len(s.samples)*3/4]
+	}
+	o := s.runCases(1, func(int) testCase { return c })[0]
 	switch {
 	case o.failed():
-		return nil, fmt.Errorf("the test fails without faults, so there is no search:\n%s", o.publish())
+		return nil, fmt.Errorf("the test fails without faults, so there is no search:\n%s", s.describe(o))
 	case o.unfinished != nil:
 		return nil, fmt.Errorf("the run without faults did not finish: %w", o.unfinished)
 	case o.skipped:
@@ -237,25 +343,48 @@ func (s *search) generator(schedule *rapid.Generator[[]ht.Fault]) (generator, er
 	return func(rng *rand.Source) []ht.Fault { return slices.Concat(b.Draw(rng)...) }, nil
 }
 
-// report logs the final case. In virtual time, where that is cheap, it first checks that the case fails again.
-func (s *search) report(o *outcome) {
-	if s.concurrency > 1 {
-		o.log += "Several cases ran at once. If they share state, pass faultgen.RealTime(1) to Check.\n"
-	}
-	passes := 0
-	for s.concurrency == 0 && passes < confirmations {
-		if again := s.run(o.testCase); again.failed() || again.unfinished != nil {
-			break
+// measure runs a failed case again, and returns a failure whose log begins with how often it repeated.
+func (s *search) measure(failure *outcome) *outcome {
+	c, runs, failures := failure.testCase, 0, 0
+	unfinished := func(o *outcome) bool { return o.unfinished != nil }
+	for _, o := range s.runUntil(s.repeats(), func(int) testCase { return c }, unfinished) {
+		if o.failed() || o.unfinished == nil {
+			runs++
 		}
-		passes++
+		if o.place == failure.place {
+			failures++
+			if len(failure.idle) > len(o.idle) { // The timeline should not list the faults that were removed.
+				failure = o
+			}
+		}
 	}
-	if passes == confirmations {
-		o.log = fmt.Sprintf("It has passed %d times since it failed, so it depends on a race. Its earlier output:\n%s",
-			passes, o.log)
+	note := fmt.Sprintf("It failed again in %d of %d runs.\n", failures, runs)
+	switch {
+	case runs == 0:
+		note = "It was not run again, because the -timeout of go test is near or its clock has stopped.\n"
+	case failures < runs:
+		note += "It depends on something that no seed fixes, such as real time, a race or the order of a map.\n"
 	}
-	s.print(o)
+	if s.concurrency > 1 {
+		note += "Several cases ran at once. If they share state, pass faultgen.RealTime(1) to Check.\n"
+	}
+	failure.log = note + failure.log
+	return failure
+}
+
+// describe returns the case, the input and the output of a run, and writes its page if it has failed.
+func (s *search) describe(o *outcome) string {
+	header := fmt.Sprintf("Case: %s\n", o.testCase)
+	if s.samples != nil {
+		header += fmt.Sprintf("Input: %s\n", s.formatInput(o.testCase.input))
+	}
+	text := header + o.log
+	for _, report := range o.reports {
+		text += report(o.message, header+o.log, CaseEnv+"="+o.testCase.String())
+	}
+	return text
 }
 
 func (s *search) print(o *outcome) {
-	_, _ = fmt.Fprintf(s.t.Output(), "Case: %s\n%s", o.testCase, o.publish()) // the test's log cannot fail
+	_, _ = fmt.Fprint(s.t.Output(), s.describe(o)) // the test's log cannot fail
 }

@@ -13,9 +13,8 @@
 //		faultgen.DropResponse(kmsg.Produce, kmsg.OffsetCommit),
 //	)
 //
-// A test that draws values of its own calls rapid.Check and rapid.SyncTest itself, and draws from [Seed] and
-// [Schedule]. rapid then shrinks a failure only while it repeats with the same message. Log details that vary between
-// runs, such as offsets, and keep them out of the message.
+// [CheckInputs] also draws the input of each case from a generator, and [Replay] keeps a failed case as a regression
+// test.
 package faultgen
 
 import (

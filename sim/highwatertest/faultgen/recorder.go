@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,27 +21,32 @@ type outcome struct {
 	message  string // of that failure
 	log      string
 
-	activity  []ht.Activity
-	fired     int // the number of faults
-	skipped   bool
-	leaked    bool         // goroutines were left in the bubble
-	writePage func() error // nil unless the run failed
+	activity []ht.Activity
+	fired    int   // the number of faults
+	idle     []int // the indexes of the faults of the case that did not fire
+	skipped  bool
+	leaked   bool                                       // goroutines were left in the bubble
+	reports  []func(message, output, env string) string // one for each cluster of a failed run
 	// unfinished is why the run was abandoned, or nil. It is errOutOfTime, or else says what stopped virtual time.
 	unfinished error
 }
 
 func (o *outcome) failed() bool { return o.place != "" }
 
-// publish writes the page that the log names, and returns the log.
-func (o *outcome) publish() string {
-	if o.writePage == nil {
-		return o.log
+// firedCase returns the case without the faults that did not fire, unless that is the failure.
+func (o *outcome) firedCase() testCase {
+	c := o.testCase
+	if strings.Contains(o.message, ht.ErrNotFired.Error()) {
+		return c
 	}
-	if err := o.writePage(); err != nil {
-		return fmt.Sprintf("%sThe whole timeline was not saved: %v; set %s to a writable directory\n", o.log, err,
-			ht.ArtifactsEnv)
+	c.faults = nil
+	for i, f := range o.testCase.faults {
+		if !slices.Contains(o.idle, i) {
+			c.faults = append(c.faults, f)
+		}
 	}
-	return o.log
+	c.faults = withoutUnusedNames(c.faults)
+	return c
 }
 
 // recorder is the testing.TB of one run. It keeps failures and output from the real test, which would otherwise end
@@ -126,8 +132,10 @@ func (r *recorder) WatchClock(check func() error) {
 	}
 }
 
-// DeferPage is called by the cleanup function of highwatertest.New.
-func (r *recorder) DeferPage(write func() error) { r.update(func(o *outcome) { o.writePage = write }) }
+// DeferReport is called by the cleanup function of highwatertest.New.
+func (r *recorder) DeferReport(report func(message, output, env string) string) {
+	r.update(func(o *outcome) { o.reports = append(o.reports, report) })
+}
 
 func (r *recorder) fail(message string) {
 	stack := make([]uintptr, 32)
@@ -143,9 +151,6 @@ func (r *recorder) failAt(place, message string) {
 		r.result.place, r.result.message = place, message
 	}
 }
-
-// RepeatEnv implements highwatertest.Repeater.
-func (r *recorder) RepeatEnv() (key, value string) { return CaseEnv, r.outcome().testCase.String() }
 
 // The remaining methods replace those of testing.TB.
 

@@ -3,6 +3,7 @@ package faultgen
 import (
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -71,10 +72,28 @@ func (s *search) runUntil(n int, draw func(i int) testCase, ends func(*outcome) 
 	return outcomes
 }
 
+// threadOwner is held by the run that has limited the process to one thread.
+var threadOwner sync.Mutex
+
+// useOneThread makes the process run one goroutine at a time, until the caller calls restore. With more threads, the
+// goroutines of a client that wake at the same instant race, for example for the next broker to ask. On one thread,
+// they run in the order in which they woke, unless the runtime preempts one.
+func useOneThread() (restore func()) {
+	threadOwner.Lock()
+	threads := runtime.GOMAXPROCS(1)
+	return func() {
+		runtime.GOMAXPROCS(threads)
+		threadOwner.Unlock()
+	}
+}
+
 // run runs one case. It abandons the run if virtual time stops or the search is out of time, because Go can neither
 // end goroutines nor wake those of a bubble from outside.
 func (s *search) run(c testCase) *outcome {
 	c.realTime = s.concurrency > 0
+	if !c.realTime {
+		defer useOneThread()()
+	}
 	if s.isOutOfTime() {
 		return &outcome{testCase: c, unfinished: errOutOfTime}
 	}
@@ -128,14 +147,25 @@ func (s *search) execute(t *testing.T, r *recorder, c testCase) {
 		cfg.Seed = c.seed
 		cluster := ht.New(r, cfg)
 		cluster.Inject(c.faults...)
+		r.Cleanup(func() { r.noteFaults(cluster.Faults()) }) // also if the test calls FailNow
 		s.test(r, cluster)
-		activity, fired := cluster.Activity(), 0
-		for _, f := range cluster.Faults() {
-			heals := strings.HasPrefix(f.Fault.String(), ht.Heal().String())
-			if !heals && (f.State == ht.Fired || f.State == ht.Ended) {
-				fired++
+		activity := cluster.Activity()
+		r.update(func(o *outcome) { o.activity = activity })
+	})
+}
+
+// noteFaults records which faults have fired. Those of the case come first, and the test may have injected more.
+func (r *recorder) noteFaults(statuses []ht.FaultStatus) {
+	r.update(func(o *outcome) {
+		for i, f := range statuses {
+			switch {
+			case f.State == ht.Pending, f.State == ht.Skipped:
+				if i < len(o.testCase.faults) && f.Fault == o.testCase.faults[i] {
+					o.idle = append(o.idle, i)
+				}
+			case !strings.HasPrefix(f.Fault.String(), ht.Heal().String()):
+				o.fired++
 			}
 		}
-		r.update(func(o *outcome) { o.activity, o.fired = activity, fired })
 	})
 }

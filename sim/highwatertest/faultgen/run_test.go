@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,6 +42,19 @@ func TestRunCases_ContinuesInRealTimeFromTheCaseThatStopsTheClock(t *testing.T) 
 	}
 	if got, want := strings.Join(passed, ", "), "seed=0, seed=1; real-time, seed=2; real-time"; got != want {
 		t.Errorf("got the passes %q, want %q", got, want)
+	}
+}
+
+func TestRun_UsesOneThreadOnlyInVirtualTime(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	for concurrency, want := range []int{1, 2} {
+		var got int
+		s := &search{t: t, cfg: oneBroker, concurrency: concurrency}
+		s.test = func(testing.TB, *ht.Cluster) { got = runtime.GOMAXPROCS(0) }
+		s.run(testCase{})
+		if after := runtime.GOMAXPROCS(0); got != want || after != 2 {
+			t.Errorf("concurrency %d: got %d threads and then %d, want %d and 2", concurrency, got, after, want)
+		}
 	}
 }
 
@@ -90,7 +104,7 @@ func TestShrink_InRealTimeWritesThePageOfTheFinalCase(t *testing.T) {
 		}
 	}}
 	o := s.shrink(s.run(testCase{faults: []ht.Fault{ht.Heal(), ht.Pause(ht.Broker(0))}}))
-	if log, want := o.publish(), "'seed=0; real-time; pause broker:0' go test"; !strings.Contains(log, want) {
+	if log, want := s.describe(o), "'seed=0; real-time; pause broker:0' go test"; !strings.Contains(log, want) {
 		t.Errorf("got this log, want %q:\n%s", want, log)
 	}
 	page, err := os.ReadFile(dir + "/faultgen-" + t.Name() + ".html")

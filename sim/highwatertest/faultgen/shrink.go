@@ -14,12 +14,16 @@ const (
 	confirmations = 3
 	// maxShrinkRuns bounds shrinking. A bound on its time would make the result depend on the load of the machine.
 	maxShrinkRuns = 200
+	// removalSeeds is the number of other seeds with which shrinking tries a case without one of its faults. Even a
+	// needless fault shifts the clock, from which a client may seed its choice of brokers and its backoff.
+	removalSeeds = 3
 )
 
-// shrink returns the outcome of the simplest case that it finds to fail in the same place.
+// shrink returns the outcome of the simplest case that it finds to fail in the same place. All faults of its
+// case have fired.
 func (s *search) shrink(failure *outcome) *outcome {
 	runs, tried := 0, map[string]bool{}
-	candidates := failure.testCase.simplifications()
+	candidates := s.candidates(failure, false)
 	for len(candidates) > 0 && runs+confirmations <= maxShrinkRuns {
 		// The candidates of a round run at once.
 		var round []testCase
@@ -37,7 +41,7 @@ func (s *search) shrink(failure *outcome) *outcome {
 		for repeats := range slices.Chunk(outcomes, confirmations) {
 			if !slices.ContainsFunc(repeats, func(o *outcome) bool { return o.place != failure.place }) {
 				failure = repeats[0]
-				candidates = failure.testCase.simplifications()
+				candidates = s.candidates(failure, true)
 				break
 			}
 		}
@@ -45,14 +49,51 @@ func (s *search) shrink(failure *outcome) *outcome {
 	if s.isOutOfTime() {
 		failure.log += "The case may have needless faults, because shrinking reached the -timeout of go test.\n"
 	}
+	failure.testCase = failure.firedCase()
 	return failure
+}
+
+// candidates returns the cases that may replace a failure, in the order in which to try them. confirmed says whether
+// its case has failed repeatedly. If not, or if it loses faults that did not fire, it is itself the first candidate.
+func (s *search) candidates(failure *outcome, confirmed bool) (cases []testCase) {
+	c := failure.firedCase()
+	if c.realTime { // No seed repeats the timing.
+		return append(c.simplifications(), s.withSmallerInputs(c)...)
+	}
+	if !confirmed || len(c.faults) < len(failure.testCase.faults) {
+		for i := range maxRepeats {
+			cases = append(cases, c.withSeedOffset(i))
+		}
+	}
+	simpler := c.simplifications()
+	cases = slices.Concat(cases, simpler, s.withSmallerInputs(c))
+	for i := range removalSeeds {
+		for _, other := range simpler {
+			if len(other.faults) == len(c.faults)-1 {
+				cases = append(cases, other.withSeedOffset(i+1))
+			}
+		}
+	}
+	return cases
+}
+
+// withSmallerInputs returns c with some of the sample inputs that are smaller than its own, the smallest first.
+func (s *search) withSmallerInputs(c testCase) (cases []testCase) {
+	own := c.input
+	for i := 0; i < len(s.samples) && len(s.formatInput(s.samples[i])) < len(s.formatInput(own)); i += 1 + i/2 {
+		c.input = s.samples[i]
+		cases = append(cases, c)
+	}
+	return cases
 }
 
 // simplifications returns the valid cases that are one step simpler than c, the largest steps first.
 func (c testCase) simplifications() (cases []testCase) {
 	add := func(faults []ht.Fault) {
 		if ht.ValidateChains(faults...) == nil {
-			cases = append(cases, testCase{c.seed, withoutUnusedNames(faults), c.realTime})
+			simpler := c
+			simpler.faults = withoutUnusedNames(faults)
+			cases = append(cases, simpler)
 		}
 	}
 	n := len(c.faults)

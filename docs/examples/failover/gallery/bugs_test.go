@@ -39,7 +39,7 @@ func TestBugs(t *testing.T) {
 					continue
 				}
 				faults := strings.Count(found[2], ";")
-				failures := strings.Count(runWithBug(t, test, found[2], "-test.count=20"), "--- FAIL")
+				failures := strings.Count(runWithBug(t, test, found[2], "-test.count=20"), "run 1 of the case failed")
 				t.Logf("found in case %s; faults: %d; failed %d of 20; %s", found[1], faults, failures, found[2])
 				explained := regexp.MustCompile(strings.Join(wrap(cause), `(?s:.*)`)).MatchString(found[3])
 				if faults > 3 || failures != 20 || !explained {
