@@ -22,9 +22,9 @@ type Controller struct {
 	beforeDelay      int64 // replicated before the present delay
 	unaided          int64 // replicated when the limit began
 	slowedFor        int   // intervals in a row with a delay that is not excused
-	clearFor         int   // intervals in a row without one
 	futileFor        int   // intervals with such a delay in spite of the limit
 	promptFor        int   // intervals in a row without any delay
+	delayedFor       int   // intervals in a row with any delay
 
 	// For excusedFor more intervals, a delay is no harm while peak is at least enough.
 	excusedFor int
@@ -73,7 +73,6 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 		all.Replicated += s.Replicated
 		all.Paused += s.Paused
 		all.Delayed = all.Delayed || s.Delayed
-		all.Queued = all.Queued || s.Queued
 		c.shards[i].Bulk = 0
 		c.shards[i].Replicated = 0
 	}
@@ -87,7 +86,7 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 		slowed = false
 	}
 	if slowed {
-		c.lower(all.Queued, out)
+		c.lower(out)
 	} else {
 		c.raise(all.Paused > 0, out)
 	}
@@ -113,9 +112,12 @@ func average(rate, bytes int64, elapsed event.Time) int64 {
 
 // ageExcuse forgets another cause of delays once they have ended.
 func (c *Controller) ageExcuse(delayed bool) {
-	c.promptFor++
 	if delayed {
 		c.promptFor = 0
+		c.delayedFor++
+	} else {
+		c.promptFor++
+		c.delayedFor = 0
 	}
 	age := 1
 	if c.rate > 0 { // Bulk traffic does compete with commits, so another trial may well end the delay.
@@ -128,17 +130,13 @@ func (c *Controller) ageExcuse(delayed bool) {
 }
 
 // lower ends an interval in which bulk traffic may have slowed commits.
-func (c *Controller) lower(queued bool, out *event.Buf) {
-	// A break counts in favor of a limit that leaves readers room, but cannot make up for a long delay.
-	if c.rate > ample*c.least() {
-		c.futileFor = max(c.futileFor-2*min(c.clearFor, standingIntervals), 0)
-	}
-	c.clearFor = 0
+func (c *Controller) lower(out *event.Buf) {
 	c.slowedFor++
 	// Commits that are faster than before the delay are a burst, or work off a backlog.
 	burst := c.replicated > c.beforeDelay+c.beforeDelay/margin
+	starved := c.replicated < c.beforeDelay-c.beforeDelay/margin
 	long := c.slowedFor > 2*standingIntervals
-	standing := c.slowedFor >= standingIntervals && c.replicated < c.beforeDelay-c.beforeDelay/margin || long
+	standing := c.slowedFor >= standingIntervals && starved || long
 	if mutant.Enabled(mutant.BurstsLimitReaders) {
 		standing = true
 	}
@@ -155,8 +153,8 @@ func (c *Controller) lower(queued bool, out *event.Buf) {
 		c.rate = decrease(c.rate)
 	}
 	c.rate = max(c.rate, c.least())
-	// The trial takes longer while earlier traffic is queued, but a client that never reads must not stop it.
-	if !queued || burst || c.slowedFor%lagIntervals == 1 {
+	// Until commits have their throughput back, earlier bulk traffic may still fill the link, so the trial takes longer.
+	if !starved || c.slowedFor%lagIntervals == 1 {
 		c.futileFor++
 	}
 	if c.futileFor >= trialIntervals {
@@ -170,14 +168,19 @@ func (c *Controller) excuse(out *event.Buf) {
 		return
 	}
 	c.futileFor = 0
-	c.slowedFor = 0
-	c.rate = c.least()
 	c.excusedFor = retryIntervals
-	c.enough = c.replicated - c.replicated/(2*margin)
-	if clearlyLess := c.replicated - c.replicated/margin; c.unaided >= clearlyLess {
+	c.enough = c.replicated - c.replicated/margin
+	// Commits that were prompt at times get all that is offered, so a higher throughput has only worked off a backlog.
+	overloaded := c.delayedFor >= trialIntervals
+	if mutant.Enabled(mutant.BacklogTakenForGain) {
+		overloaded = true
+	}
+	if c.unaided >= c.enough {
 		out.Hit("flow/limit-futile")
-		c.enough = clearlyLess
 		c.rate = 0
+	} else if overloaded {
+		c.rate = c.least()
+		c.enough = c.replicated - c.replicated/(2*margin)
 	}
 	if mutant.Enabled(mutant.ThroughputIgnored) {
 		c.enough = 0
@@ -187,7 +190,6 @@ func (c *Controller) excuse(out *event.Buf) {
 // raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand.
 func (c *Controller) raise(paused bool, out *event.Buf) {
 	c.slowedFor = 0
-	c.clearFor++
 	// A burst is appended before it shows as a delay, so an increase is followed slowly.
 	c.beforeDelay = min(c.replicated, c.beforeDelay+(c.replicated-c.beforeDelay)/margin)
 	if c.rate == 0 {
@@ -195,6 +197,10 @@ func (c *Controller) raise(paused bool, out *event.Buf) {
 		return
 	}
 	c.rate = increase(c.rate)
+	// A break counts in favor of a limit that leaves readers room, but cannot make up for a long delay.
+	if c.rate > ample*c.least() && c.promptFor <= standingIntervals {
+		c.futileFor = max(c.futileFor-2, 0)
+	}
 	if !paused && c.rate/ample >= c.bulk {
 		out.Hit("flow/limit-lifted")
 		c.rate = 0

@@ -17,9 +17,8 @@ const (
 // Limiter measures the traffic of one shard in one direction, and paces its bulk traffic at the rate that the
 // Controller has chosen. The zero value limits nothing.
 type Limiter struct {
-	pacers  [classes]Pacer
-	usage   event.LinkUsage // since the latest report
-	emptyAt event.Time      // see ObserveQueue
+	pacers [classes]Pacer
+	usage  event.LinkUsage // since the latest report
 }
 
 // Rate returns the limit of each class in bytes per second, or 0 if there is none.
@@ -49,19 +48,11 @@ func (l *Limiter) OnReplicated(bytes, missed int64) {
 	l.pacers[Copies].Charge(0, -missed)
 }
 
-// ObserveQueue records whether transfers wait for the link.
-func (l *Limiter) ObserveQueue(now event.Time, waiting bool) {
-	if !waiting {
-		l.emptyAt = now
-	}
-}
-
 // TakeUsage returns the traffic since the previous call.
 func (l *Limiter) TakeUsage(now event.Time, delayed bool) event.LinkUsage {
 	usage := l.usage
 	l.usage = event.LinkUsage{}
 	usage.Delayed = delayed
-	usage.Queued = l.Rate() > 0 && now > l.emptyAt+standingIntervals*Interval
 	for _, p := range l.pacers {
 		if p.readyAt > now {
 			usage.Paused++

@@ -1,6 +1,9 @@
 package flow
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // Path sizes a follower's fetches from one leader. Their number follows the round trip, so that the leader always holds
 // one when it appends. Their size follows the bandwidth, so that a record waits behind little other data.
@@ -9,9 +12,7 @@ type Path struct {
 	roundTrip recentMin
 	transit   event.Time
 	size      int64
-
-	lastResponse event.Time
-	lastBytes    int64
+	largeAt   event.Time // when the latest response arrived that can have delayed others
 }
 
 const (
@@ -40,21 +41,30 @@ func NewPath(unit int64) Path {
 // without the time for which the leader held it.
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
+	if bytes > min(p.unit, Unit)/8 {
+		p.largeAt = now
+	}
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.size == p.unit && now-p.lastResponse >= elapsed*7/8
-	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
+	unqueued := now-p.largeAt >= elapsed
+	if unqueued && p.size == 0 {
+		*p = Path{unit: p.unit, size: p.unit}
+	}
+	if unqueued || p.roundTrip.periodEnd == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}
-	p.lastResponse = now
-	p.lastBytes = bytes
 
-	transit := elapsed - p.RoundTrip()
+	transit, limit := elapsed-p.RoundTrip(), maxTransit+p.RoundTrip()
 	p.transit = max(transit, p.transit*3/4)
 	step := p.size / int64(p.Depth())
-	switch limit := maxTransit + p.RoundTrip(); {
 	// A longer route or a CPU limit delays responses of any size, and smaller ones would only cost throughput.
-	case transit > limit && bytes >= p.size*3/4, transit > 2*limit && bytes >= p.unit/2:
+	switch late := transit > limit && bytes >= p.size*3/4 || transit > 2*limit && bytes >= p.unit/2; {
+	case late && p.size > p.unit:
 		p.size = max(p.size-step/2, p.unit)
+	case late:
+		if mutant.Enabled(mutant.RoundTripNeverProbed) {
+			return
+		}
+		p.size = 0
 	case transit < limit/2 && bytes >= p.size/2:
 		p.size = min(p.size+step, MaxSize)
 	}
@@ -69,5 +79,6 @@ func (p *Path) Transit() event.Time { return p.transit }
 // Depth returns how many fetches should be in flight under load.
 func (p *Path) Depth() int { return int(min(1+p.RoundTrip()/minSpacing, MaxDepth)) }
 
-// Size returns the bytes to ask for in one fetch.
+// Size returns the bytes to ask for in one fetch. If even the smallest responses are late, the route may have grown. The
+// size is then 0 until the path has drained and its round trip has been measured again, as in BBR's ProbeRTT.
 func (p *Path) Size() int64 { return p.size }

@@ -18,6 +18,7 @@ const (
 	HealTests                        // core/controller/heal
 	ControllerTests                  // core/controller
 	BrokerTests                      // core/broker
+	FlowTests                        // core/flow
 	RouterTests                      // core/router
 	NoDetector                       // a variant, which every test must accept
 )
@@ -222,6 +223,8 @@ func All() []Info {
 		{BurstsLimitReaders, "bursts-limit-readers", CapacityTests, ""},
 		{FutileLimitStays, "futile-limit-stays", CapacityTests, ""},
 		{ThroughputIgnored, "throughput-ignored", CapacityTests, ""},
+		{BacklogTakenForGain, "backlog-taken-for-gain", FlowTests, ""},
+		{RoundTripNeverProbed, "round-trip-never-probed", CapacityTests, ""},
 		{BusyDiskBlamed, "busy-disk-blamed", CapacityTests, ""},
 		{LongerRouteBlamed, "longer-route-blamed", CapacityTests, ""},
 		{OverloadShrinksISR, "overload-shrinks-isr", ReplicationTests, ""},
