@@ -64,7 +64,7 @@ func TestTxnLoss_CoversOnlyRelatedRecords(t *testing.T) {
 		var waivers waiver.Set
 		waivers.Issue(waiver.UncleanElection, waiver.Of(waiver.Records).In(tt.lost), tt.at)
 		scopes := txnLoss(partitions, []*history.Op{read, first, second}, abortedOrphans{{ID: 7}: true}, &tt.v)
-		if got := waivers.Match(scopes...); got != tt.waived {
+		if _, got := waivers.Find(scopes...); got != tt.waived {
 			t.Errorf("%s: got waived %t, want %t", tt.name, got, tt.waived)
 		}
 	}
@@ -110,7 +110,7 @@ func TestProgressLoss_CoversOnlyWhatCanCauseTheError(t *testing.T) {
 	} {
 		var waivers waiver.Set
 		waivers.Issue(waiver.Damaged, waiver.Of(tt.loss).In(tps[tt.topic]), 1)
-		if got := waivers.Match(progressLoss(partitions, h, tt.op)...); got != tt.waived {
+		if _, got := waivers.Find(progressLoss(partitions, h, tt.op)...); got != tt.waived {
 			t.Errorf("%s after loss %d in %s: got waived %t, want %t", event.Code(tt.op.Code), tt.loss, tt.topic, got,
 				tt.waived)
 		}

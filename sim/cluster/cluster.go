@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -74,6 +75,7 @@ func New(cfg Config) *Cluster {
 		cfg: cfg, ties: fault.NewRand(cfg.Seed, fault.StreamTieBreak, 0), net: networkOf(cfg.Seed, cfg.Net),
 		peerNet: networkOf(cfg.Seed, cfg.PeerNet), probesSeen: map[string]bool{},
 		uncleanElected: map[event.TP]bool{}, electionsDue: true,
+		outcome: Outcome{Checks: map[property.Name]*Check{}},
 	}
 	cl.trace.Out = cfg.Trace
 	cl.trace.Disabled = cfg.NoDigest && cfg.Trace == nil

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,10 +12,10 @@ import (
 
 // Outcome is what a cluster has recorded about its run.
 type Outcome struct {
-	Failure  Violation       // the first; zero if there was none
-	Warnings []Violation     // the first of each prediction; see Config.Lenient
-	Waived   []property.Name // the properties with a waived violation
-	// Excused counts waived violations by waiver.Kind, skipped goals, and the Intervention constants.
+	Failure  Violation                // the first; zero if there was none
+	Warnings []Violation              // the first of each prediction; see Config.Lenient
+	Checks   map[property.Name]*Check // without the properties that no checker has mentioned
+	// Excused counts waived violations by waiver.Kind, and the Intervention constants.
 	Excused    map[string]int
 	HaltReason string // set if the run has ended early, with a halt that a waiver allows
 
@@ -41,21 +40,18 @@ const (
 	InterventionReplaced     = "replaced"      // it replaces the bad disk of a broker; no loss is allowed
 )
 
-func (cl *Cluster) countIntervention(kind string) { cl.outcome.excuse(kind, 1) }
+func (cl *Cluster) countIntervention(kind string) { cl.outcome.excuse(kind) }
 
-func (o *Outcome) excuse(kind string, n int) {
+func (o *Outcome) excuse(kind string) {
 	if o.Excused == nil {
 		o.Excused = map[string]int{}
 	}
-	o.Excused[kind] += n
+	o.Excused[kind]++
 }
 
 // Close ends the trace and returns the outcome. The caller must not run the cluster afterwards.
 func (cl *Cluster) Close() Outcome {
 	o := &cl.outcome
-	for kind, n := range cl.waivers.Counts() {
-		o.excuse(kind, n)
-	}
 	cl.trace.Close()
 	o.Digest = cl.trace.Digest()
 	o.Points = cl.trace.Checkpoints()
@@ -78,12 +74,15 @@ func (cl *Cluster) HaltReason() string { return cl.outcome.HaltReason }
 // cluster, a violated prediction is a warning instead, so its checker must be able to continue.
 func (cl *Cluster) Fail(name property.Name, text string) {
 	o := &cl.outcome
-	switch {
-	case cl.Failed():
-	case !cl.cfg.Lenient || name.Describe().Class != property.Prediction:
-		o.Failure = Violation{name, cl.nameTopics(text), cl.event}
-	case !slices.ContainsFunc(o.Warnings, func(old Violation) bool { return old.Checker == name }):
-		o.Warnings = append(o.Warnings, Violation{name, cl.nameTopics(text), cl.event})
+	if cl.Failed() || cl.check(name).Violated {
+		return
+	}
+	cl.check(name).Violated = true
+	v := Violation{name, cl.nameTopics(text), cl.event}
+	if cl.cfg.Lenient && name.Describe().Class == property.Prediction {
+		o.Warnings = append(o.Warnings, v)
+	} else {
+		o.Failure = v
 	}
 }
 

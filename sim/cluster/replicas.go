@@ -140,13 +140,13 @@ func (cl *Cluster) describePartitionLag(t *metadata.Topic, p *metadata.Partition
 	if len(p.Replicas) == 1 && p.Futures() == nil {
 		return nil
 	}
-	if cl.waivers.Skips("replica-convergence", cl.CurrentDamage(tp)) {
+	if cl.Skips(property.ReplicaConvergence, cl.CurrentDamage(tp)) {
 		return cl.describeDamagedLag(tp, p)
 	}
 	if p.Leader == metadata.NoLeader {
 		if cl.mayLose(t, p) {
 			cl.Hit("world/replicas-lost")
-			cl.waivers.CountSkipped("replica-convergence")
+			cl.Exempt(property.ReplicaConvergence, "replicas-lost")
 			return nil
 		}
 		return lagf("has no leader")

@@ -8,24 +8,10 @@ import (
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
-	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
-
-// Report fails the cluster with a violation of the named property, unless a waiver overlaps one of the scopes in which
-// a loss would explain it. It reports whether the violation was waived. The Outcome counts those.
-func (cl *Cluster) Report(name property.Name, text string, scopes ...waiver.Scope) (waived bool) {
-	if cl.waivers.Match(scopes...) {
-		if !slices.Contains(cl.outcome.Waived, name) {
-			cl.outcome.Waived = append(cl.outcome.Waived, name)
-		}
-		return true
-	}
-	cl.Fail(name, text)
-	return false
-}
 
 // waive issues a waiver that begins now.
 func (cl *Cluster) waive(kind waiver.Kind, scope waiver.Scope) *waiver.Waiver {
@@ -156,9 +142,10 @@ func (cl *Cluster) awaitsTruncation(tp event.TP, p *metadata.Partition) bool {
 
 // waiveRecords waives the records of tp from offset on, if an unclean election is allowed, and reports whether it is.
 func (cl *Cluster) waiveRecords(tp event.TP, offset int64) bool {
-	if !cl.waivers.Match(waiver.Of(waiver.Election).In(tp).During(cl.event, cl.event)) {
+	if !cl.waivers.Covers(waiver.Of(waiver.Election).In(tp).During(cl.event, cl.event)) {
 		return false
 	}
+	cl.outcome.excuse(string(waiver.UncleanElection))
 	if i := cl.electionOf(tp); i >= 0 {
 		lost := cl.waive(waiver.UncleanElection, waiver.Of(waiver.Records).In(tp).Offsets(offset, waiver.Unbounded))
 		cl.elections[i].waivers = append(cl.elections[i].waivers, lost)
@@ -283,7 +270,3 @@ func (n *node) waiveLostMetadata() {
 		cl.waive(waiver.Damaged, waiver.Of(waiver.Metadata))
 	}
 }
-
-// Skips reports whether a waiver overlaps scope, in which case the caller must not wait for the named goal. The
-// Outcome counts the goal as skipped.
-func (cl *Cluster) Skips(goal string, scope waiver.Scope) bool { return cl.waivers.Skips(goal, scope) }

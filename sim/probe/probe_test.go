@@ -125,21 +125,21 @@ func TestVacuous(t *testing.T) {
 	for _, w := range Witnesses["mixed"] {
 		reached[w.Probe] = w.Rate - 1
 	}
-	if got := Vacuous("mixed", 1000, reached); got != nil {
+	if got := Vacuous("mixed", 1000, reached, nil); got != nil {
 		t.Errorf("a count just below its rate fails the sweep: %q", got)
 	}
 	delete(reached, "shard/failback-truncated")
-	if got := Vacuous("mixed", 1000, reached); len(got) != 1 || !strings.Contains(got[0], "in 0 of 1000 seeds") {
+	if got := Vacuous("mixed", 1000, reached, nil); len(got) != 1 || !strings.Contains(got[0], "in 0 of 1000 seeds") {
 		t.Errorf("got %q for 1,000 seeds without a truncation, want that scenario", got)
 	}
-	if got := Vacuous("mixed", 100, reached); got != nil {
+	if got := Vacuous("mixed", 100, reached, nil); got != nil {
 		t.Errorf("100 seeds are too few to check a rare scenario, but got %q", got)
 	}
 	for _, w := range Witnesses["aged"] {
 		reached[w.Probe] = 3
 	}
 	reached["lifetime/trash"] = 2
-	if got := Vacuous("aged", 3, reached); len(got) != 1 {
+	if got := Vacuous("aged", 3, reached, nil); len(got) != 1 {
 		t.Errorf("got %q for one run without a scenario that every run has, want that scenario", got)
 	}
 }

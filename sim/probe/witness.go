@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // Witness is the evidence that a scenario of a profile does something: a probe that its runs must keep reaching.
@@ -196,17 +198,25 @@ var Witnesses = map[string][]Witness{
 	},
 }
 
-// Vacuous describes each scenario of a profile that did too little in a sweep of the given number of seeds. reached
-// counts the runs by probe. A count may fall short of its rate by three standard deviations, so that chance alone does
-// not fail a sweep, and a short sweep checks only the common scenarios.
-func Vacuous(profile string, seeds int, reached map[string]int) (vacuous []string) {
-	for _, w := range Witnesses[profile] {
-		chance := float64(w.Rate) / 1000
+// Vacuous describes each scenario and each check of a profile that did too little in a sweep of the given number of
+// seeds. reached counts the runs by probe.
+func Vacuous(profile string, seeds int, reached map[string]int, checks Checks) (vacuous []string) {
+	// A count may fall short of its rate by three standard deviations, so that chance alone does not fail a sweep, and
+	// a short sweep checks only what is common.
+	require := func(subject string, count, rate int) {
+		chance := float64(rate) / 1000
 		expected := float64(seeds) * chance
-		if float64(reached[w.Probe]) < expected-3*math.Sqrt(expected*(1-chance)) {
-			vacuous = append(vacuous, fmt.Sprintf("%s reached %s in %d of %d seeds, expected at least %.1f%%",
-				w.Scenario, w.Probe, reached[w.Probe], seeds, 100*chance))
+		if float64(count) < expected-3*math.Sqrt(expected*(1-chance)) {
+			vacuous = append(vacuous, fmt.Sprintf("%s in %d of %d seeds, expected at least %.1f%%",
+				subject, count, seeds, 100*chance))
 		}
+	}
+	for _, w := range Witnesses[profile] {
+		require("scenario "+w.Scenario+" reached "+w.Probe, reached[w.Probe], w.Rate)
+	}
+	for _, p := range property.All() {
+		c := checks[p.Name]
+		require("check "+string(p.Name)+" applied", c.Held+c.Violated, Floors[profile][p.Name])
 	}
 	return vacuous
 }

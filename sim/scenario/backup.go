@@ -41,7 +41,7 @@ func (sc *Backups) Pending(r *Run) string {
 	switch {
 	case busy:
 		return "a backup is in progress"
-	case r.Skips("last-backup", waiver.Of(waiver.Metadata)): // The brokers may disagree about the topics.
+	case r.Skips(property.BackupProgress, waiver.Of(waiver.Metadata)): // The brokers may disagree about the topics.
 	case !sc.requested && r.Now() < r.PausesEnd():
 		return "a pause must end before the last backup"
 	case !sc.requested && startPurge(r):

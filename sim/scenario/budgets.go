@@ -61,7 +61,7 @@ func (sc *Abuse) Pending(r *Run) string {
 		return "clients still hold memory of a broker"
 	case sc.stage == abuseOver:
 		return ""
-	case h.Budgets.Abuse == "" || r.SkipsForLoss("client-isolation") ||
+	case h.Budgets.Abuse == "" || r.SkipsForLoss(property.ClientIsolation) ||
 		sc.stage == abuseNotStarted && !sc.room.Fits(r.Image(0), 1, r.NodeCount()):
 		sc.stage = abuseOver
 		return ""

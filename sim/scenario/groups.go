@@ -49,7 +49,7 @@ func (sc *Groups) damaged(r *Run, group string) bool {
 			sc.partitions[group] = tp
 		}
 	}
-	return r.Skips("group-convergence", r.CurrentDamage(sc.partitions[group]))
+	return r.Skips(property.GroupConvergence, r.CurrentDamage(sc.partitions[group]))
 }
 
 // Pending waits until the members of every group have divided its partitions among themselves, and then stops them.
@@ -97,7 +97,7 @@ func converged(members []workload.MemberState, since event.Time) bool {
 func (sc *Groups) StartFinalClients(r *Run) {
 	h := r.Header()
 	skewed := slices.ContainsFunc(h.Skews, func(ms int64) bool { return max(ms, -ms) > 1000 })
-	awaitsExpiry := h.GroupExpiry && !skewed && !r.Skips("offset-expiry", waiver.Of(waiver.Clock))
+	awaitsExpiry := h.GroupExpiry && !skewed && !r.Skips(property.OffsetLifetime, waiver.Of(waiver.Clock))
 	for _, group := range workload.Groups() {
 		r.StartClient(workload.NewFinalMember(r.NextClientID(), h, group, awaitsExpiry, sc.damaged(r, group)))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
@@ -56,8 +57,8 @@ func (r *Run) HealedAt() event.Time { return r.healedAt }
 func (r *Run) PeerRoundTrip() event.Time { return 2*r.header.PeerDelay() + r.header.Disk.Flush }
 
 // SkipsForLoss reports whether damage may have destroyed the last copy of data that the named goal needs, and counts
-// the goal as skipped if so. One bad disk among intact replicas does not qualify.
-func (r *Run) SkipsForLoss(goal string) bool {
+// that as Cluster.Skips does. One bad disk among intact replicas does not qualify.
+func (r *Run) SkipsForLoss(goal property.Name) bool {
 	return r.Skips(goal, waiver.Of(waiver.Damage|waiver.Quorum|waiver.Halt).During(r.Event(), r.Event()))
 }
 

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
@@ -39,7 +40,7 @@ func (sc *ShareGroup) StartFinalClients(r *Run) {
 	for _, p := range r.Ledger().Partitions() {
 		needed := p.Name == source || p.TP == state || p.Name == workload.DeadLetterTopic ||
 			mayHang && p.Name == metadata.TransactionsTopic
-		if needed && r.Skips("share-drain", waiver.Of(waiver.Damage).In(p.TP)) {
+		if needed && r.Skips(property.ShareOutcome, waiver.Of(waiver.Damage).In(p.TP)) {
 			return // The group's lag may never reach 0.
 		}
 	}

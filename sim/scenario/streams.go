@@ -30,7 +30,7 @@ func (*Streams) Configure(c *BrokerConfig) {
 
 // StartFinalClients adds three members in two processes.
 func (sc *Streams) StartFinalClients(r *Run) {
-	const goal = "streams-convergence"
+	const goal = property.GroupConvergence
 	tp, p := cluster.GroupPartition(r.Ledger().Image(), workload.StreamsGroup)
 	if p != nil && r.Skips(goal, r.CurrentDamage(tp)) {
 		return // The group may have no coordinator.

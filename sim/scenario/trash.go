@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -30,7 +31,7 @@ func (*Trash) Pending(r *Run) string {
 	const longestWaitMs = 20_000
 	trash := r.Image(0).Trash()
 	expires := len(trash) > 0 && h.Trash.RetentionMs+h.ClockSpreadMs() < longestWaitMs &&
-		!r.Skips("trash-expiry", waiver.Of(waiver.Clock))
+		!r.Skips(property.TrashLifetime, waiver.Of(waiver.Clock))
 	if expires || countedPartitions(trash) > h.Trash.MaxPartitions {
 		return fmt.Sprintf("deleted topic %s is not purged", trash[0].Name)
 	}

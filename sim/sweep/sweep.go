@@ -1,12 +1,10 @@
 package sweep
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/world"
@@ -44,9 +42,8 @@ type Stats struct {
 	Halted               int // those of them that ended early because a broker halted
 	Events               uint64
 	Simulated            event.Time
-	Reads, SearchedReads int            // see world.Result
-	WaivedPromise        int            // runs in which a violation of a promise was waived
-	Waived               map[string]int // runs with a waived violation, by property
+	Reads, SearchedReads int // see world.Result
+	Checks               probe.Checks
 	Costs                []int          // highest step cost, by event kind
 	Peaks                world.Peaks    // see world.Result
 	Probes               map[string]int // runs that reached each probe
@@ -64,7 +61,7 @@ func Seeds(c Config) (Stats, error) {
 	}
 	stats := Stats{
 		Probes: map[string]int{}, Labels: map[string]int{}, Injected: map[string]int{}, Excused: map[string]int{},
-		Pairs: map[string]int{}, Waived: map[string]int{},
+		Pairs: map[string]int{}, Checks: probe.Checks{},
 	}
 	var (
 		next  atomic.Uint64
@@ -126,11 +123,8 @@ func (s *Stats) add(r *world.Result) {
 	s.Stale += len(r.Stale)
 	s.Reads += r.Reads
 	s.SearchedReads += r.SearchedReads
-	for _, name := range r.Waived {
-		s.Waived[string(name)]++
-	}
-	if slices.ContainsFunc(r.Waived, func(n property.Name) bool { return n.Describe().Class == property.Promise }) {
-		s.WaivedPromise++
+	for name, c := range r.Checks {
+		s.Checks.AddSeed(name, c.Judged > 0, c.Violated, c.Exemptions)
 	}
 	s.Events += r.Events
 	s.Simulated += r.Simulated

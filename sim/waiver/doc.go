@@ -1,8 +1,6 @@
 // Package waiver records what the faults of a simulated run may have destroyed (ADR 0069).
 //
-//	fault takes effect --Issue--> Set <--Match-- cluster.Report <--violation and scopes-- checker
-//	                               |
-//	                               +--> counts by Kind
+//	fault takes effect --Issue--> Set <--Find-- cluster.Report <--violation and scopes-- checker
 //
 // The injector issues a waiver when a fault takes effect, and may close it when the cluster has recovered. A checker
 // reports every violation, with the scopes in which a loss would explain it. The violation is waived if one of them

@@ -108,10 +108,7 @@ func (w *Waiver) Close(last uint64) { w.scope.events.to = int64(last) + 1 }
 func (w *Waiver) Revoke() { w.scope.loss = 0 }
 
 // Set is the waivers of one run. The zero value is empty.
-type Set struct {
-	waivers []*Waiver
-	counts  map[string]int
-}
+type Set struct{ waivers []*Waiver }
 
 // Issue adds a waiver for scope that begins at event number now, and lasts until it is closed.
 func (s *Set) Issue(kind Kind, scope Scope, now uint64) *Waiver {
@@ -120,49 +117,20 @@ func (s *Set) Issue(kind Kind, scope Scope, now uint64) *Waiver {
 	return w
 }
 
-// Covers reports whether a waiver overlaps scope, and counts nothing. It is for the injector and the simulated
-// operator, whose next action depends on what has been lost.
-func (s *Set) Covers(scope Scope) bool { return s.find(scope) != nil }
+// Covers reports whether a waiver overlaps scope.
+func (s *Set) Covers(scope Scope) bool {
+	_, ok := s.Find(scope)
+	return ok
+}
 
-// Match reports whether a violation with the given scopes is waived, and counts it if so.
-func (s *Set) Match(scopes ...Scope) bool {
+// Find returns the kind of a waiver that overlaps one of the scopes. ok is false if none does.
+func (s *Set) Find(scopes ...Scope) (_ Kind, ok bool) {
 	for _, scope := range scopes {
-		if w := s.find(scope); w != nil {
-			s.setCount(string(w.kind), s.counts[string(w.kind)]+1)
-			return true
+		for _, w := range s.waivers {
+			if w.scope.overlaps(scope) {
+				return w.kind, true
+			}
 		}
 	}
-	return false
-}
-
-// Skips reports whether a waiver overlaps scope, in which case the run must not wait for the named goal. That check of
-// progress is then counted as "skipped-GOAL", once however often the caller asks.
-func (s *Set) Skips(goal string, scope Scope) bool {
-	if !s.Covers(scope) {
-		return false
-	}
-	s.CountSkipped(goal)
-	return true
-}
-
-// CountSkipped counts a goal as Skips does. It is for a loss that no single scope describes.
-func (s *Set) CountSkipped(goal string) { s.setCount("skipped-"+goal, 1) }
-
-func (s *Set) setCount(key string, n int) {
-	if s.counts == nil {
-		s.counts = map[string]int{}
-	}
-	s.counts[key] = n
-}
-
-// Counts returns the number of waived violations by Kind, and the skipped goals. It returns nil if there were none.
-func (s *Set) Counts() map[string]int { return s.counts }
-
-func (s *Set) find(scope Scope) *Waiver {
-	for _, w := range s.waivers {
-		if w.scope.overlaps(scope) {
-			return w
-		}
-	}
-	return nil
+	return "", false
 }

@@ -10,7 +10,6 @@ func TestSet_MatchesOnlyOverlappingScopes(t *testing.T) {
 	a, b := event.TP{Topic: event.UUID{1}}, event.TP{Topic: event.UUID{1}, Partition: 1}
 	var set Set
 	set.Issue(Damaged, Of(Damage|Copy).On(1).In(a).Offsets(10, 20), 100).Close(200)
-	waived := 0
 	for name, c := range map[string]struct {
 		scopes []Scope
 		want   bool
@@ -29,27 +28,8 @@ func TestSet_MatchesOnlyOverlappingScopes(t *testing.T) {
 		"last event":        {[]Scope{Of(Copy).During(200, 200)}, true},
 		"after the close":   {[]Scope{Of(Copy).During(201, Unbounded)}, false},
 	} {
-		if got := set.Match(c.scopes...); got != c.want {
-			t.Errorf("%s: waived is %t, want %t", name, got, c.want)
+		if kind, got := set.Find(c.scopes...); got != c.want || got && kind != Damaged {
+			t.Errorf("%s: waived is %t with kind %q, want %t", name, got, kind, c.want)
 		}
-		if c.want {
-			waived++
-		}
-	}
-	if !set.Covers(Of(Copy)) || set.Counts()[string(Damaged)] != waived {
-		t.Errorf("got counts %v, want %d for %s", set.Counts(), waived, Damaged)
-	}
-}
-
-func TestSet_CountsASkippedGoalOnce(t *testing.T) {
-	var set Set
-	set.Issue(Damaged, Of(Damage), 1)
-	for range 2 {
-		if !set.Skips("backup", Of(Damage)) || set.Skips("expiry", Of(Clock)) {
-			t.Fatal("want only the goal that the damage prevents to be skipped")
-		}
-	}
-	if got := set.Counts(); len(got) != 1 || got["skipped-backup"] != 1 {
-		t.Errorf("got counts %v, want skipped-backup=1", got)
 	}
 }

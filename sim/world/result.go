@@ -26,7 +26,7 @@ const (
 //
 // Stable API: only Acked, AddFault, Checker, Crashes, Digest, Event, Events, Excused, Faults, HaltReason, History,
 // Injected, Label, Line, LoadedFaults, Peaks, Pinned, PlanWithVerdict, Probes, Reads, SearchedReads, Seed, Simulated,
-// Stale, Text, Verdict, Waived and Warnings. The rest may change in any release.
+// Stale, Text, Verdict and Warnings. The rest may change in any release.
 type Result struct {
 	Seed      uint64
 	Label     string
@@ -43,16 +43,17 @@ type Result struct {
 
 	Warnings []Warning // at most one per property; see Options.Lenient
 
-	History      []*history.Op   // ordered by client, then by operation number
-	Acked        int             // produce operations acknowledged with acks other than 0, and commits
-	Crashes      int             // injected kills and power losses
-	Faults       int             // number of faults that fired
-	LoadedFaults int             // those of them that fired after fault.LoadedAcks acknowledged batches
-	Stale        []int           // IDs of the faults that never fired: not triggered, or not applicable then
-	Injected     map[string]int  // faults that fired, by action
-	Excused      map[string]int  // waived violations by waiver.Kind, skipped goals, and interventions
-	Waived       []property.Name // the properties with a waived violation
-	HaltReason   string          // set if the run ended early with a halt that the plan's label allows
+	History      []*history.Op  // ordered by client, then by operation number
+	Acked        int            // produce operations acknowledged with acks other than 0, and commits
+	Crashes      int            // injected kills and power losses
+	Faults       int            // number of faults that fired
+	LoadedFaults int            // those of them that fired after fault.LoadedAcks acknowledged batches
+	Stale        []int          // IDs of the faults that never fired: not triggered, or not applicable then
+	Injected     map[string]int // faults that fired, by action
+	Excused      map[string]int // waived violations by waiver.Kind, and interventions
+	HaltReason   string         // set if the run ended early with a halt that the plan's label allows
+
+	Checks map[property.Name]cluster.Check // of all clusters; a missing property was not applicable
 
 	Reads, SearchedReads int // successful reads of end offsets, and those of them that a linearization had to explain
 
@@ -96,7 +97,7 @@ func (r *Result) addCluster(cl *cluster.Cluster, found check.Findings) {
 		r.Verdict = VerdictFail
 	}
 	r.Checker, r.Text, r.Event = o.Failure.Checker, o.Failure.Text+found.Notes, o.Failure.Event
-	r.Excused, r.Waived, r.HaltReason = o.Excused, o.Waived, o.HaltReason
+	r.Excused, r.HaltReason = o.Excused, o.HaltReason
 	r.Digest, r.Points, r.Events, r.Simulated = o.Digest, o.Points, cl.Event(), cl.Now()
 	r.PowerCuts, r.Reads, r.SearchedReads = found.PowerCuts, found.Reads, found.SearchedReads
 	r.addCoverage(&o)
@@ -116,13 +117,18 @@ func (r *Result) addSummary(s scenario.Summary) {
 	r.Stale = append(r.Stale, s.Stale...)
 }
 
-// addCoverage adds the step costs, warnings and probes of a cluster.
+// addCoverage adds the step costs, checks, warnings and probes of a cluster.
 func (r *Result) addCoverage(o *cluster.Outcome) {
 	for kind, cost := range o.Costs {
 		if kind == len(r.Costs) {
 			r.Costs = append(r.Costs, 0)
 		}
 		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	for name, check := range o.Checks {
+		sum := r.Checks[name]
+		sum.Add(*check)
+		r.Checks[name] = sum
 	}
 	for _, warning := range o.Warnings {
 		if !slices.ContainsFunc(r.Warnings, func(old Warning) bool { return old.Checker == warning.Checker }) {

@@ -64,7 +64,7 @@ func Validate(p *fault.Plan) error {
 // Run executes a plan with all checkers until it completes or fails. Its verdict is that of `highwater sim replay`,
 // with --strict unless opt.Lenient is set. A plan that Validate rejects violates property.InvalidPlan.
 func Run(plan *fault.Plan, opt Options) *Result {
-	result := &Result{Seed: plan.Header.Seed, Verdict: VerdictOK}
+	result := &Result{Seed: plan.Header.Seed, Verdict: VerdictOK, Checks: map[property.Name]cluster.Check{}}
 	err := Validate(plan)
 	if err == nil && plan.Header.Operator != nil && !slices.ContainsFunc(opt.Scenarios, isOperator) {
 		err = errors.New("the plan has an operator, whose commands world.Run does not have: run it with " +

@@ -23,7 +23,7 @@ func TestReadOnlyMetadata_NeedsALossDuringTheRequest(t *testing.T) {
 	} {
 		var waivers waiver.Set
 		waivers.Issue(waiver.DiskFault, waiver.Of(tt.loss).On(tt.node), 1).Close(tt.until)
-		if got := waivers.Match(readOnlyMetadata(0, arrived, answered)...); got != tt.want {
+		if _, got := waivers.Find(readOnlyMetadata(0, arrived, answered)...); got != tt.want {
 			t.Errorf("%s: waived is %t, want %t", tt.name, got, tt.want)
 		}
 	}

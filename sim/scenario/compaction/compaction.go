@@ -85,7 +85,7 @@ func describeCompactionLag(r *scenario.Run) string {
 		for held := range r.Replicas(id) {
 			a := held.Replica.Assignment()
 			if !a.Limits.Compacted || r.Header().TopicNamed(a.Name).Compacted == nil ||
-				r.Skips("compaction", r.CurrentDamage(held.TP)) {
+				r.Skips(property.CompactionProgress, r.CurrentDamage(held.TP)) {
 				continue
 			}
 			// A leader keeps expired tombstones for a while after a follower has copied from the clean part.

@@ -96,7 +96,7 @@ func findDeletedBatch(r *scenario.Run, node int) string {
 		case event.FileSegment:
 			found = deletedInSegment(sh, f, d.View(f), h.Cleaner)
 		}
-		if found != "" && !r.Skips("erasure", waiver.Of(waiver.Files).On(event.NodeID(node))) {
+		if found != "" && !r.Skips(property.Erasure, waiver.Of(waiver.Files).On(event.NodeID(node))) {
 			return fmt.Sprintf("%s on node %d still holds the deleted %s", f.Path(), node, found)
 		}
 	}

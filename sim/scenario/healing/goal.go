@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/quorum"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/scenario"
@@ -45,7 +46,8 @@ type diskUse struct {
 func (sc *Scenario) observe(r *scenario.Run) *state {
 	s := &state{
 		setup: r.Header().Healing, image: r.Ledger().Image(), victim: event.NodeID(sc.victims[0]),
-		voters: currentVoters(r), skips: func(tp event.TP) bool { return r.Skips("healing", r.CurrentDamage(tp)) },
+		voters: currentVoters(r),
+		skips:  func(tp event.TP) bool { return r.Skips(property.HealingConverges, r.CurrentDamage(tp)) },
 	}
 	if leader := r.ActiveController(); leader >= 0 {
 		log, _ := r.Broker(leader).Quorum()

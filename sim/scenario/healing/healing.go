@@ -176,7 +176,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 // isPossible reports whether the topic of the canaries fits, and the cluster is able to heal the fault.
 func (sc *Scenario) isPossible(r *scenario.Run) bool {
 	fits := sc.stage != healingNotStarted || sc.room.Fits(r.Image(0), 1, r.NodeCount())
-	return r.Header().Healing.Fault != "" && fits && !r.SkipsForLoss("healing") &&
+	return r.Header().Healing.Fault != "" && fits && !r.SkipsForLoss(property.HealingConverges) &&
 		r.Image(0).Level() == r.Header().NewLevel() && sc.nextVictim(r) >= 0
 }
 

@@ -109,7 +109,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 // isPossible reports whether the canaries' topics fit, and the cluster can spare a broker.
 func (sc *Scenario) isPossible(r *scenario.Run) bool {
 	fits := sc.stage != outageNotStarted || sc.room.Fits(r.Image(0), 3, r.NodeCount()+4)
-	return fits && !r.SkipsForLoss("liveness-phase") && len(findBroken(r, 0)) > 0
+	return fits && !r.SkipsForLoss(property.BoundedStall) && len(findBroken(r, 0)) > 0
 }
 
 // addCanaries adds a client for each partition of the canary topic and of the coordinators.

@@ -113,7 +113,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	case sc.stage == overloadActive || r.Now() < sc.stageEnd:
 	case !r.Healthy() || r.Now() < r.PausesEnd():
 		return "a pause or a clock drift must end before the overload"
-	case sc.stage == overloadDraining, r.SkipsForLoss("overload"),
+	case sc.stage == overloadDraining, r.SkipsForLoss(property.Overload),
 		sc.stage == overloadNotStarted && !sc.room.Fits(r.Image(0), 1, 1):
 		sc.stage = overloadOver
 		return ""

@@ -74,7 +74,7 @@ func describeTierLag(r *scenario.Run) string {
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			skipped := p.Leader == metadata.NoLeader || r.Skips("tier-convergence", r.CurrentDamage(tp))
+			skipped := p.Leader == metadata.NoLeader || r.Skips(property.TierConvergence, r.CurrentDamage(tp))
 			if text := describeUploadLag(r, tp, p); text != "" && !skipped {
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
 			}
@@ -104,7 +104,7 @@ func describeTierLag(r *scenario.Run) string {
 		topic, _, _ := strings.Cut(key, "/")
 		purged := r.FoundEmptyAt(topic+"/") > 0
 		if key != tier.OwnerKey && !purged &&
-			!r.Skips("tier-convergence", waiver.Of(waiver.Metadata)) {
+			!r.Skips(property.TierConvergence, waiver.Of(waiver.Metadata)) {
 			return "object " + key + " is an orphan"
 		}
 	}

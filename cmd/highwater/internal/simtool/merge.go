@@ -73,7 +73,7 @@ func mergeResults(cmd *cobra.Command, flags *resultFlags, names []string, score 
 // sumShards returns the total of the shards, and an error that names each incomplete one.
 func sumShards(shards []*sweepReport) (total *sweepReport, incomplete error) {
 	total = newSweepReport(shards[0].Commit, shards[0].Profile, shards[0].SeedList, sweep.Shard{})
-	total.Command = shards[0].Command
+	total.Command, total.Strict = shards[0].Command, shards[0].Strict
 	for _, s := range shards {
 		total.addTotals(s)
 		total.Stopped = cmp.Or(total.Stopped, s.Stopped)
@@ -156,6 +156,7 @@ func readShards(names []string) ([]*sweepReport, error) {
 			shards[i] = &sweepReport{
 				Commit: first.Commit, Command: first.Command, Profile: first.Profile, SeedList: first.SeedList,
 				Shard: sweep.Shard{Index: uint16(i + 1), Count: first.Shard.Count}, Stopped: stoppedMissing,
+				Strict: first.Strict,
 			}
 		}
 	}

@@ -37,6 +37,7 @@ type sweepReport struct {
 	Commit   string            `json:"commit"`
 	Command  string            `json:"command"` // runs the seeds of all shards again
 	Profile  string            `json:"profile"`
+	Strict   bool              `json:"strict"`
 	SeedList sweep.List        `json:"seed_list"` // of all shards together
 	Shard    sweep.Shard       `json:"shard"`
 	Stopped  string            `json:"stopped,omitempty"` // why some seeds of the shard were not run
@@ -71,11 +72,10 @@ type sweepReport struct {
 	Costs        map[string]int `json:"step_costs"` // maximum step cost by event kind
 	Peaks        world.Peaks    `json:"peaks,omitempty"`
 
-	Reads         int            `json:"reads"`          // successful reads of end offsets
-	SearchedReads int            `json:"searched_reads"` // those that a linearization had to explain
-	WaivedPromise int            `json:"seeds_with_waived_promise"`
-	Waived        map[string]int `json:"seeds_by_waived_property"`
-	Vacuous       []string       `json:"vacuous_scenarios"` // see probe.Vacuous
+	Reads         int          `json:"reads"`          // successful reads of end offsets
+	SearchedReads int          `json:"searched_reads"` // those that a linearization had to explain
+	Checks        probe.Checks `json:"checks"`
+	Vacuous       []string     `json:"vacuous_scenarios"` // see probe.Vacuous
 
 	noCold bool // set by sim sweep --no-cold; a merge does not apply it
 }
@@ -131,7 +131,7 @@ func newSweepReport(commit, profile string, seeds sweep.List, shard sweep.Shard)
 		Groups: []failureGroup{}, Warnings: []warningGroup{},
 		Digests: map[uint64]string{}, Probes: map[string]int{}, Labels: map[string]int{},
 		FaultsByKind: map[string]int{}, Excused: map[string]int{}, Costs: map[string]int{},
-		Pairs: map[string]int{}, Waived: map[string]int{},
+		Pairs: map[string]int{}, Checks: probe.Checks{},
 	}
 }
 
@@ -178,8 +178,7 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	r.LoadedFaults += o.LoadedFaults
 	r.Reads += o.Reads
 	r.SearchedReads += o.SearchedReads
-	r.WaivedPromise += o.WaivedPromise
-	addCounts(r.Waived, o.Waived)
+	r.Checks.Add(o.Checks)
 	r.Stale += o.Stale
 	r.Detect += o.Detect
 	r.Ended += o.Ended
@@ -203,7 +202,7 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	r.Cold = probe.Cold(r.Probes)
 	addCounts(r.Pairs, o.Pairs)
 	r.UnmetPairs = probe.UnmetPairs(r.Pairs)
-	r.Vacuous = append([]string{}, probe.Vacuous(r.Profile, r.Seeds, r.Probes)...)
+	r.Vacuous = append([]string{}, probe.Vacuous(r.Profile, r.Seeds, r.Probes, r.Checks)...)
 	if r.Profile == fault.Mixed && r.Seeds >= probe.SeedsForAllPairs {
 		for _, pair := range r.UnmetPairs {
 			r.Vacuous = append(r.Vacuous, fmt.Sprintf("%s occurred in none of %d seeds", pair, r.Seeds))
@@ -239,20 +238,20 @@ func (r *sweepReport) verdict() error {
 	return cmp.Or(r.incomplete(), r.vacuousScenarios(), r.coldProbes())
 }
 
-// vacuousScenarios returns an error if a scenario of the profile has done too little for a pass to mean anything.
+// vacuousScenarios returns an error if the sweep is strict, and a scenario or a check of the profile has done too
+// little for a pass to mean anything.
 func (r *sweepReport) vacuousScenarios() error {
-	if len(r.Vacuous) == 0 {
+	if !r.Strict || len(r.Vacuous) == 0 {
 		return nil
 	}
-	return cli.WithCode(cli.ExitFinding, "the generator or the broker has stopped reaching a scenario, so the sweep "+
-		"has not tested it: %s", strings.Join(r.Vacuous, "; "))
+	return cli.WithCode(cli.ExitFinding, "the generator or the broker has stopped reaching a scenario or a check, so "+
+		"the sweep has not tested it: %s", strings.Join(r.Vacuous, "; "))
 }
 
 // describeDepth says how much of the sweep's work could have shown a bug.
 func (r *sweepReport) describeDepth() string {
-	return fmt.Sprintf("%d%% of faults fired after %d acknowledged batches, the search for a linearization kept %d%% "+
-		"of reads, and %d seeds had a waived promise", 100*r.LoadedFaults/max(1, r.Faults), fault.LoadedAcks,
-		100*r.SearchedReads/max(1, r.Reads), r.WaivedPromise)
+	return fmt.Sprintf("%d%% of faults fired after %d acknowledged batches, and the search for a linearization kept "+
+		"%d%% of reads", 100*r.LoadedFaults/max(1, r.Faults), fault.LoadedAcks, 100*r.SearchedReads/max(1, r.Reads))
 }
 
 // coldProbes returns an error if the sweep had to reach every probe, and did not.
@@ -321,7 +320,11 @@ func (r *sweepReport) printStats(w io.Writer) {
 		r.Detect, r.Ended, len(r.Probes), len(r.Cold))
 	cli.Linef(w, "labels: %s; excused: %s", formatCounts(r.Labels), formatCounts(r.Excused))
 	cli.Linef(w, "%s", r.describeDepth())
-	cli.Linef(w, "seeds by waived property: %s", formatCounts(r.Waived))
+	for _, p := range property.All() {
+		c := r.Checks[p.Name]
+		cli.Linef(w, "check %-24s held=%d violated=%d not-applicable=%d; exemptions: %s", p.Name, c.Held, c.Violated,
+			r.Seeds-c.Held-c.Violated, formatCounts(c.Exemptions))
+	}
 	cli.Linef(w, "faults by kind: %s", formatCounts(r.FaultsByKind))
 	cli.Linef(w, "max step costs: %s", formatCounts(r.Costs))
 	printPeaks(w, r.Peaks)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"
 	"github.com/highwater-log/highwater/sim/probe"
@@ -41,11 +42,15 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 	if total.coldProbes() != nil {
 		items = append(items, fmt.Sprintf("`--no-cold`: %d probes were not reached.", len(total.Cold)))
 	}
+	var vacuous []string
 	for _, text := range total.Vacuous {
-		items = append(items, "The scenario "+text+".")
+		vacuous = append(vacuous, "The "+text+".")
+	}
+	if total.Strict {
+		items, vacuous = append(items, vacuous...), nil
 	}
 	writeList(w, "Failures", items)
-	items = nil
+	items = vacuous
 	for _, g := range total.Warnings {
 		items = append(items, fmt.Sprintf("`%s`, %d seeds, such as %d: %s\n  Replay: `%s`",
 			g.Checker, g.Count, g.Seed, quote(g.Text), g.Replay))
@@ -60,7 +65,7 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 func writeStats(w io.Writer, total *sweepReport) {
 	cli.Linef(w, "\n## Depth\n\n%s.", total.describeDepth())
 	writeCounts(w, "Waivers", total.Excused)
-	writeCounts(w, "Seeds with a waived violation", total.Waived)
+	writeChecks(w, total)
 	var items []string
 	for _, x := range probe.Witnesses[total.Profile] {
 		items = append(items, x.Scenario+": "+total.describeRate(x))
@@ -73,6 +78,17 @@ func writeStats(w io.Writer, total *sweepReport) {
 		writeList(w, fmt.Sprintf("Probes that were not reached (%d of %d)", len(total.Cold), len(probe.Names)),
 			total.Cold)
 		writeList(w, "Features that never met on a replicated cluster", total.UnmetPairs)
+	}
+}
+
+// writeChecks writes the number of seeds with each answer, by property.
+func writeChecks(w io.Writer, total *sweepReport) {
+	cli.Linef(w, "\n## Seeds by the answer of each check\n")
+	cli.Linef(w, "| Property | Held | Violated | Not applicable | Seeds with an exempt case |\n|---|--:|--:|--:|---|")
+	for _, p := range property.All() {
+		c := total.Checks[p.Name]
+		cli.Linef(w, "| `%s` | %d | %d | %d | %s |", p.Name, c.Held, c.Violated, total.Seeds-c.Held-c.Violated,
+			formatCounts(c.Exemptions))
 	}
 }
 

@@ -52,7 +52,7 @@ with the replay command, the original and shrunk plans, the client history and a
 
 Seeds run in child processes. One that crashes, or exceeds --cpu-limit or --memory-limit, is a failed
 seed. A violated prediction of the implementation is only a warning, unless --strict is given.
-A sweep whose seeds pass exits with 10 if a scenario of the profile has done too little in them.
+With --strict, a sweep whose seeds pass exits with 10 if a scenario or a check did too little in them.
 
 --seeds takes seeds and ranges, such as 3,7,100-200, or random:COUNT for a random range. To give all
 shards the same random range, add a key that they share, such as the CI run's ID: random:COUNT@KEY.
@@ -128,7 +128,7 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 
 func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	report := newSweepReport(buildID(), s.Profile, s.Seeds, s.Shard)
-	report.noCold = s.noCold
+	report.noCold, report.Strict = s.noCold, s.via.strict
 	arguments := s.via.arguments()
 	report.Command = fmt.Sprintf("highwater sim sweep --seeds %s --profile %s%s", s.Seeds, s.Profile, arguments)
 	cli.Linef(cmd.ErrOrStderr(), "sweep: %s", report.describe())
@@ -186,7 +186,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		CPU: (simproc.CPUTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Probes: stats.Probes,
 		Costs: costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected, Excused: stats.Excused,
 		Pairs: stats.Pairs, LoadedFaults: stats.Loaded, Reads: stats.Reads, SearchedReads: stats.SearchedReads,
-		WaivedPromise: stats.WaivedPromise, Waived: stats.Waived, Peaks: stats.Peaks,
+		Checks: stats.Checks, Peaks: stats.Peaks,
 	})
 	return report, nil
 }
