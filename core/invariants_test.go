@@ -20,11 +20,10 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 )
 
-// Marks in an invariant's text that explain why it has no runtime check.
-const (
-	byConstruction = "(by construction)"
-	inSimulation   = "(checked in simulation)"
-)
+// Marks in an invariant's text that explain why it has no runtime check. The second names a property of the simulator.
+const byConstruction = "(by construction)"
+
+var checkedBy = regexp.MustCompile(` \(checked by ([a-z-]+)\)`)
 
 // Paths relative to this package.
 const (
@@ -50,6 +49,7 @@ type invariant struct {
 type catalog struct {
 	invariants []*invariant
 	reporters  map[string][]string // files that report each property, by propertyKey
+	judged     map[string]bool     // by propertyKey: a checker passes the property to Cluster.Judge
 	errors     []string
 }
 
@@ -61,12 +61,19 @@ func TestInvariants(t *testing.T) {
 		if l.tier() == "" {
 			t.Errorf(
 				"%s: invariant %s has no check, is not mentioned by a test in its package, and is not marked %s or %s",
-				l.pkg, l.number, byConstruction, inSimulation)
+				l.pkg, l.number, byConstruction, "(checked by PROPERTY)")
+		}
+		if p := l.property().Describe(); p.Name != "" && (p.Floor == 0 || p.Class == property.Prediction) {
+			t.Errorf("%s: invariant %s is checked by %s, want a property that has a floor and is no prediction", l.pkg,
+				l.number, p.Name)
 		}
 	}
 	for _, p := range property.All() {
 		if len(b.reporters[propertyKey(string(p.Name))]) == 0 {
 			t.Errorf("no checker reports the property %s", p.Name)
+		}
+		if p.Floor == 0 && !b.judged[propertyKey(string(p.Name))] { // A strict sweep enforces a floor.
+			t.Errorf("the property %s has no floor, and no checker passes it to Cluster.Judge", p.Name)
 		}
 	}
 	for _, e := range b.errors {
@@ -100,7 +107,7 @@ func TestRules_AreDocumented(t *testing.T) {
 
 func loadCatalog(t *testing.T) *catalog {
 	t.Helper()
-	b := &catalog{reporters: map[string][]string{}}
+	b := &catalog{reporters: map[string][]string{}, judged: map[string]bool{}}
 	eachFile(t, func(path string, f *ast.File) {
 		pkg := filepath.ToSlash(filepath.Dir(path))
 		if f.Doc != nil && !strings.HasSuffix(path, "_test.go") && !slices.Contains(restating, pkg) {
@@ -229,12 +236,23 @@ func (b *catalog) findChecks(path string, f *ast.File) {
 const checkerPackages = "cmd/highwater/internal/simtool linearizability/check sim/check sim/check/* sim/cluster " +
 	"sim/scenario sim/scenario/* sim/world"
 
-// findReporters records the properties that a file of a checker refers to.
+// findReporters records the properties that a file of a checker counts, and those that it otherwise refers to.
 func (b *catalog) findReporters(path string, f *ast.File) {
 	if !matches(checkerPackages, filepath.ToSlash(filepath.Dir(path))) {
 		return
 	}
 	ast.Inspect(f, func(n ast.Node) bool {
+		if call, ok := n.(*ast.CallExpr); ok {
+			method, ok := call.Fun.(*ast.SelectorExpr)
+			if ok && slices.Contains([]string{"Judge", "Exempt", "Skips", "SkipsForLoss"}, method.Sel.Name) {
+				for _, arg := range call.Args {
+					if s, ok := arg.(*ast.SelectorExpr); ok && method.Sel.Name == "Judge" {
+						b.judged[propertyKey(s.Sel.Name)] = true
+					}
+				}
+				return false
+			}
+		}
 		if s, ok := n.(*ast.SelectorExpr); ok && named(s, "property", s.Sel.Name) {
 			if key := propertyKey(s.Sel.Name); !slices.Contains(b.reporters[key], path) {
 				b.reporters[key] = append(b.reporters[key], path)
@@ -326,6 +344,14 @@ func (b *catalog) findTests(path string, f *ast.File) {
 	})
 }
 
+// property returns the property whose checkers enforce the invariant, or "".
+func (l *invariant) property() property.Name {
+	if m := checkedBy.FindStringSubmatch(l.text); m != nil {
+		return property.Name(m[1])
+	}
+	return ""
+}
+
 // tier returns how the invariant is enforced, or "" if it is not.
 func (l *invariant) tier() string {
 	outside := func(path string) bool { return !strings.HasPrefix(path, "sim/") }
@@ -338,7 +364,7 @@ func (l *invariant) tier() string {
 		return "always"
 	case strings.Contains(l.text, byConstruction):
 		return "construction"
-	case strings.Contains(l.text, inSimulation):
+	case l.property() != "":
 		return "simulation"
 	case len(l.tests) > 0:
 		return "tests"
@@ -357,22 +383,24 @@ func (b *catalog) page() string {
 			fmt.Fprintf(&w, "\n### %s\n\n| invariant | statement | tier | checked in | mentioned in tests "+
 				"|\n|---|---|---|---|---|\n", pkg)
 		}
+		checks := l.checks
+		if len(checks) == 0 && l.property() != "" {
+			checks = []string{string(l.property())}
+		}
 		fmt.Fprintf(&w, "| %s | %s | %s | %s | %s |\n",
-			l.number, tableCell(l.text), l.tier(), formatFiles(l.pkg, l.checks), formatFiles(l.pkg, l.tests))
+			l.number, tableCell(l.text), l.tier(), formatFiles(l.pkg, checks), formatFiles(l.pkg, l.tests))
 	}
 	w.WriteString(checkerHead)
 	for _, p := range property.All() {
-		fmt.Fprintf(&w, "| `%s` | %s | %s | %s |\n",
-			p.Name, p.Class, tableCell(p.Statement), formatFiles("", b.reporters[propertyKey(string(p.Name))]))
+		fmt.Fprintf(&w, "| `%s` | %s | %d | %s | %s |\n",
+			p.Name, p.Class, p.Floor, tableCell(p.Statement), formatFiles("", b.reporters[propertyKey(string(p.Name))]))
 	}
 	return w.String()
 }
 
 // tableCell removes the marks from text and escapes it for a Markdown table.
 func tableCell(text string) string {
-	for _, mark := range []string{byConstruction, inSimulation} {
-		text = strings.ReplaceAll(text, " "+mark, "")
-	}
+	text = checkedBy.ReplaceAllString(strings.ReplaceAll(text, " "+byConstruction, ""), "")
 	text = strings.NewReplacer("|", `\|`, "<", "&lt;").Replace(text)
 	return strings.TrimSpace(text)
 }
@@ -400,7 +428,7 @@ invariant: it produces an error.
 | always | an O(1) check in every build |
 | expensive | a check in builds with the ` + "`invariants`" + ` tag or the race detector |
 | construction | the structure of the code rules out a violation, for example with a single writer or caller |
-| simulation | a simulator checker or the simulated disk, because it spans several state machines or steps |
+| simulation | the named [property](#simulator-checkers) or the simulated disk, because it spans several steps |
 | tests | tests in the package that mention it |
 
 Numbers with a dash, such as J-4, are invariants. Those without, such as WAL4, are [design rules](rules.md).
@@ -415,8 +443,9 @@ Checkers share no code with the system they check. A failed run names the proper
 above as ` + "`assertion-J-4`" + `.
 
 A violated promise or invariant fails the run. A prediction describes the current implementation, and its violation is
-[a warning](../testing/sweeps.md#failures-and-warnings) unless the run is strict.
+[a warning](../testing/sweeps.md#failures-and-warnings) unless the run is strict. The floor is the least number of
+default seeds in 1,000 in which the [check must apply](sweep-coverage.md#how-often-each-check-applies).
 
-| property | class | statement | checked in |
-|---|---|---|---|
+| property | class | floor | statement | checked in |
+|---|---|--:|---|---|
 `

@@ -32,12 +32,12 @@
 //	H-2  Every ShardProduce, ShardRead and ShardListOffsets gets exactly one response, with a result for every
 //	     item, unless the client disconnects or the shard stops.
 //	H-3  Batches from one connection are appended in arrival order, even if they wait for followers or the store.
-//	     (checked in simulation)
+//	     (checked by append-order)
 //	H-4  A read returns nothing at or above the high watermark, and returns data only if the replica may still
-//	     serve it when the read completes (REPL13). (checked in simulation)
+//	     serve it when the read completes (REPL13). (checked by fetch-response)
 //	H-5  No request is processed after the store has refused to open or has failed. (by construction)
 //	H-9  A batch is validated against the topic configuration in force in the step that appends it, and is
-//	     never validated again. (checked in simulation)
+//	     never validated again. (checked by produce-response)
 //	H-10  Memory held by in-flight responses is counted once per buffer and is bounded: no read for a client
 //	     starts while the limit is reached, and only a first batch may exceed what remains.
 //	H-12  A partition is deleted locally once its reassignment to other brokers is committed, and starts empty

@@ -89,7 +89,7 @@
 //	S-3   A partially written block is rewritten only while the journal holds its prefix (WAL4).
 //	S-4   written <= durable <= size, for each segment, and the copy of its partial last block ends at written.
 //	S-5   Only a durable checkpoint releases journal frames (WAL6).
-//	S-6   Flushed offsets advance only over a contiguous prefix of the journal. (checked in simulation)
+//	S-6   Flushed offsets advance only over a contiguous prefix of the journal. (checked by durable-before-ack)
 //	S-7   Entries are staged only while the store is Ready.
 //	S-8   A damaged partition accepts no appends.
 //	S-9   Every completion belongs to an operation of this store.
@@ -107,7 +107,7 @@
 //	      checkpoint captures it.
 //	S-20  A checkpoint image is valid, and holds each partition as it was when the checkpoint began (expensive).
 //	S-21  Scrubbing only records damage and rewrites a partial last block that differs from memory.
-//	S-22  After any crash, the newest published checkpoint file holds its image twice. (checked in simulation)
+//	S-22  After any crash, the newest published checkpoint file holds its image twice. (checked by unexpected-halt)
 //	S-23  Damage lies below the log end offset, so losing acknowledged records never shortens a log (expensive).
 //	S-24  The flags of a segment file agree: only an existing file has a durable name, a stale index file is not
 //	      usable, a repair is an operation, and reads wait only for work that is in progress.

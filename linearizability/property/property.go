@@ -32,6 +32,9 @@ type Property struct {
 	// independent of the core's assertions: of what clients see, of the disks and memory of the process, or against the
 	// reference model.
 	KillsMutants bool
+	// Floor is the least number of default seeds in 1,000 in which the simulator must judge the property, or else a
+	// strict sweep fails. It is 0 for a property that they seldom or never judge.
+	Floor int
 	// Statement says in full sentences what must hold.
 	Statement string
 }

@@ -20,14 +20,18 @@ func TestTable_NamesAreUnique(t *testing.T) {
 }
 
 // Adding a name here stops its violations from failing users' sweeps, so the list changes only on purpose.
-func TestTable_FewPropertiesArePredictions(t *testing.T) {
+func TestTable_ListsThePredictions(t *testing.T) {
 	var got []Name
 	for _, p := range All() {
 		if p.Class == Prediction {
 			got = append(got, p.Name)
 		}
 	}
-	want := []Name{RecoveryDecision, BytesRead, FinalMetadataAgreement}
+	want := []Name{
+		RecoveryDecision, BytesRead, FinalMetadataAgreement, FailureDetection, FetchSchedule, DeletionSchedule,
+		SegmentRoll, CoordinatorSchedule, AssignmentPolicy, StepCost, ShardBalance, IdleMessages, PeerConnections,
+		HealingPolicy, CompactionLayout, UploadPolicy,
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the predictions are %v, want %v", got, want)
 	}

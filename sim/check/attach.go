@@ -2,10 +2,10 @@ package check
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // This file connects hooks to the checkers whose methods take only the values they need, and so can be tested without
@@ -48,6 +48,7 @@ func attachTimeouts(r *run) cluster.Hooks {
 	return cluster.Hooks{
 		OnEvent: func(_ *cluster.Cluster, node int, ev *event.Event) { nodes[node].onEvent(ev) },
 		OnReply: func(cl *cluster.Cluster, node int, id event.RequestID, req, reply event.Body) {
+			nodes[node].cl = cl
 			report(cl, nodes[node].onReply(id, req, reply))
 		},
 	}
@@ -79,7 +80,10 @@ func attachConfigs(r *run) cluster.Hooks {
 				}
 			}
 		},
-		OnBoot: func(_ *cluster.Cluster, node int) { nodes[node].onBoot() },
+		OnBoot: func(cl *cluster.Cluster, node int) {
+			nodes[node].cl = cl
+			nodes[node].onBoot()
+		},
 		OnEffect: func(_ *cluster.Cluster, node int, e *event.Effect) {
 			if forward, ok := e.Body.(*event.Forward); ok {
 				if req, ok := forward.Request.(*event.AlterConfigs); ok {
@@ -129,12 +133,15 @@ func announceRequest(nodes []configChecker, to request, body event.Body) {
 func attachTopics(r *run) cluster.Hooks {
 	nodes := make([]topicChecker, r.header.NodeCount())
 	return cluster.Hooks{
-		OnBoot: func(cl *cluster.Cluster, node int) { nodes[node].onBoot(cl.Ledger(), cl.Shards(node)) },
+		OnBoot: func(cl *cluster.Cluster, node int) {
+			nodes[node].cl = cl
+			nodes[node].onBoot(cl.Ledger(), cl.Shards(node))
+		},
 		OnRequest: func(cl *cluster.Cluster, node int, ev *event.Event) {
 			nodes[node].onRequest(cl.Event(), ev.RequestID, ev.Body)
 		},
 		OnReply: func(cl *cluster.Cluster, node int, id event.RequestID, req, reply event.Body) {
-			report(cl, nodes[node].onReply(cl.Event(), id, req, reply), waiver.Of(waiver.Metadata))
+			report(cl, nodes[node].onReply(cl.Event(), id, req, reply), ledger.MetadataLoss())
 		},
 	}
 }
@@ -151,17 +158,8 @@ func attachIdempotence(*run) cluster.Hooks {
 			}
 		},
 		OnReply: onReplyTo(func(cl *cluster.Cluster, node int, req *event.Produce, r *event.ProduceReply) violation {
-			c.now = cl.Event()
-			return c.onReply(req, r, func(p *event.ProducePartition, f violation, lost []waiver.Scope) bool {
-				t := external.TopicOn(cl, node, p.Name, p.ID)
-				if t == nil {
-					return false
-				}
-				for i := range lost {
-					lost[i] = lost[i].In(t.TP(p.Partition))
-				}
-				return report(cl, f, lost...)
-			})
+			c.cl, c.now = cl, cl.Event()
+			return c.onReply(node, req, r)
 		}),
 	}
 }
@@ -196,8 +194,8 @@ func attachBudgets(r *run) cluster.Hooks { return Budgets(r.header.Budgets, r.he
 
 func attachFetchSize(*run) cluster.Hooks {
 	return cluster.Hooks{
-		OnReply: onReplyTo(func(_ *cluster.Cluster, _ int, req *event.Fetch, reply *event.FetchReply) violation {
-			return external.CheckFetchSize(req, reply)
+		OnReply: onReplyTo(func(cl *cluster.Cluster, _ int, req *event.Fetch, reply *event.FetchReply) violation {
+			return external.CheckFetchSize(cl, req, reply)
 		}),
 	}
 }
@@ -236,6 +234,9 @@ func attachRecovery(r *run) cluster.Hooks {
 			restarts.ledger = deletionsIn(cl.Ledger())
 			found, failure := recovery.check(cl, node)
 			if failure == (violation{}) {
+				if found.halted == "" && len(found.logs) > 0 {
+					cl.Judge(property.RepeatableRecovery, property.NoResurrection, property.NoGaps)
+				}
 				failure = restarts.onBoot(cl.Event(), found)
 			}
 			report(cl, failure, staleFiles(cl, node))
@@ -257,16 +258,14 @@ func (r *run) checkClients(cl *cluster.Cluster) {
 	c := historyChecker{
 		header: h, partitions: cl.Ledger().Partitions(), report: reporterOf(cl), halted: cl.HaltReason() != "",
 		search: !r.opt.NoSearch, stable: r.convergence.KeptFirstLeader, compacted: r.compaction.partitions,
-		terms: r.terms, planned: r.planned,
+		terms: r.terms, planned: r.planned, cl: cl,
 	}
 	healed := h.NodeCount() > 1 && !c.halted
 	if healed {
 		c.leaderless = checkLeaders(cl)
 	}
 	c.check(ops)
-	r.findings.Notes += c.note
-	r.findings.Reads, r.findings.SearchedReads = countReads(ops), c.searchedReads
 	if healed {
-		report(cl, checkTopicOps(cl, r.clients.History, &r.findings.Notes))
+		report(cl, checkTopicOps(cl, r.clients.History))
 	}
 }

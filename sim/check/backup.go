@@ -13,10 +13,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check/committed"
-	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -153,10 +151,9 @@ func (r *restore) read(c *backup.Chunk) ([]record.Batch, error) {
 
 // report reports a violation, which a loss in one of the logs or in the internal topics would explain.
 func (r *restore) report(name property.Name, logs []*committed.Log, format string, args ...any) {
-	const loss = waiver.Records | waiver.Damage
-	scopes := external.LossIn(r.cl, loss, 0, metadata.OffsetsTopic, metadata.TransactionsTopic)
+	scopes := r.cl.Ledger().InTopics((*ledger.Partition).Loss, metadata.OffsetsTopic, metadata.TransactionsTopic)
 	for _, l := range logs {
-		scopes = append(scopes, waiver.Of(loss).In(l.Partition.TP))
+		scopes = append(scopes, l.Partition.Loss())
 	}
 	report(r.cl, violated(name, "%s: %s", r.name, fmt.Sprintf(format, args...)), scopes...)
 }
@@ -177,6 +174,9 @@ func (r *restore) check() {
 		r.checkAtomic(txn)
 	}
 	for _, log := range logs {
+		if r.logs[log].inexact {
+			r.cl.Exempt(property.BackupContent, "partial-backup")
+		}
 		if r.logs[log].partial {
 			continue
 		}
@@ -284,8 +284,10 @@ func (r *restore) maySplit(txn *committed.Txn) bool {
 
 func (r *restore) checkAtomic(txn *committed.Txn) {
 	if r.maySplit(txn) {
+		r.cl.Exempt(property.BackupAtomic, "partial-backup")
 		return
 	}
+	r.cl.Judge(property.BackupAtomic)
 	var in, out *committed.Part
 	for _, part := range txn.Parts {
 		switch has, known := r.hasPart(part); {
@@ -307,7 +309,7 @@ func (r *restore) checkAtomic(txn *committed.Txn) {
 // transactions which had committed by then.
 func (r *restore) checkComplete(log *committed.Log) {
 	p, l := log.Partition, r.logs[log]
-	if l.Start > max(p.Trimmed, p.Expired) {
+	if l.Start > p.Deletable() {
 		r.report(property.BackupContent, []*committed.Log{log}, "%s starts at offset %d, which no leader chose",
 			p, l.Start)
 	}
@@ -353,6 +355,7 @@ func (r *restore) checkContent(log *committed.Log) {
 		if !r.has(log, rec) {
 			continue
 		}
+		r.cl.Judge(property.BackupContent)
 		got, later := restored[rec.Offset], last[string(rec.Key)]
 		delete(restored, rec.Offset)
 		removable := rec.Offset < p.Rewritten && (later != nil || rec.Value == nil || rec.Key == nil)
@@ -418,6 +421,7 @@ func (r *restore) checkOffsets(log *committed.Log) {
 		case input == nil:
 			mayFollow[key] = mayFollow[key] || selected
 		case got != nil && got.Position == rec.Offset:
+			r.cl.Judge(property.BackupOffsets)
 			isValid := selected && !mustFollow[key] && got.Offset == o.Value.Offset &&
 				string(got.Metadata) == o.Value.Metadata
 			if replay := r.logs[input].replay; !isValid || replay.Clamp(got.Offset) > replay.End {
@@ -450,9 +454,10 @@ func (r *restore) checkCausal(log *committed.Log, commit *committed.Record, o *c
 		return
 	}
 	wasCommitted := func(b *ledger.Batch) bool { return r.history.CommittedAt[b] < commit.Batch.AppendedAt }
-	if read := committed.Path(input.Partition).From(o.Value.Offset - 1); len(read) == 0 || !wasCommitted(read[0]) {
+	if read := input.Partition.Newest().Committed.From(o.Value.Offset - 1); len(read) == 0 || !wasCommitted(read[0]) {
 		return // The offset was beyond the log, so the transaction has not read up to it.
 	}
+	r.cl.Judge(property.BackupCausal)
 	for i := range input.Records {
 		rec := &input.Records[i]
 		if rec.Offset < r.logs[input].Start || rec.Offset >= o.Value.Offset || r.has(input, rec) {

@@ -58,12 +58,12 @@ func always(*fault.Header) bool { return true }
 
 // run is what the checkers of one run share.
 type run struct {
-	header   *fault.Header
-	opt      Options
-	minISR   func(topic string) int // see external.Durability
-	clients  Clients                // set before the hooks OnEnd
-	findings Findings
-	notePeak func(kind string, value, limit int64)
+	header    *fault.Header
+	opt       Options
+	minISR    func(topic string) int // see external.Durability
+	clients   Clients                // set before the hooks OnEnd
+	powerCuts int
+	notePeak  func(kind string, value, limit int64)
 
 	// The check of the history needs the findings of these.
 	terms       leaderTerms

@@ -24,6 +24,7 @@ import (
 // A leader epoch and an offset identify a record, and each record links to the one before it in its leader's log. The
 // last batch of any replica or response therefore leads to its whole uncompacted history.
 type compactionChecker struct {
+	cl         *cluster.Cluster
 	codec      *kafka.Codec
 	partitions map[event.TP]*keyedHistory // never iterated
 	topicIDs   map[string]event.UUID      // of the latest topic with each name; never iterated
@@ -130,6 +131,7 @@ func (c *compactionChecker) decode(b record.Batch) (list []keyedRecord, err erro
 
 // onAppend records the keys of a batch that a leader appends.
 func (c *compactionChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
+	c.cl = cl
 	p, b, compacted := a.Replica.Partition, a.Data, a.Replica.Limits.Compacted
 	compactedLater := c.compactsScratch && p.Name == workload.ScratchTopic
 	if a.Replica.Role != replica.Leader || !compacted && !compactedLater {
@@ -256,6 +258,7 @@ func (c *compactionChecker) onFetch(cl *cluster.Cluster, node int, req *event.Fe
 			tp.Topic = c.topicIDs[about[i].Name]
 		}
 		if h := c.partitions[tp]; h != nil {
+			cl.Judge(property.CompactedReads, property.CompactionSubsequence)
 			data := slices.Concat(resp.Partitions[i].Records...)
 			end := resp.Partitions[i].HighWatermark
 			if f := c.checkResponse(h, data, about[i].Offset, end, cl.Event()); f.Text != "" {
@@ -299,6 +302,7 @@ func (c *compactionChecker) onStopped(cl *cluster.Cluster) {
 			if h == nil || r.Log == nil || r.Damaged || r.Rewritten > r.End {
 				continue
 			}
+			cl.Judge(property.LatestValue)
 			reportLog(cl, r, c.checkReplica(h, r, external.ReadLogFiles(cl, node, p.TP, r.Log)))
 		}
 	}

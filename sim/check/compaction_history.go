@@ -242,7 +242,14 @@ func (s *logScan) checkHeader(b record.Batch, original *ledger.Batch, appended *
 }
 
 // isNeeded reports whether the state of a live producer depends on b.
-func (s *logScan) isNeeded(b *keyedBatch) bool { return !b.superseded && !s.checker.producersExpire }
+func (s *logScan) isNeeded(b *keyedBatch) bool {
+	if s.checker.producersExpire {
+		s.checker.cl.Exempt(property.CompactedProducers, "producers-expire")
+		return false
+	}
+	s.checker.cl.Judge(property.CompactedProducers)
+	return !b.superseded
+}
 
 // remainingOffsets returns the offsets of the records of b. It returns none if b is the appended batch.
 func (s *logScan) remainingOffsets(b record.Batch, appended *keyedBatch) ([]int64, error) {

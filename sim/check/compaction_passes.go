@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -20,7 +21,7 @@ type passChecker struct {
 	erases    bool // the brokers erase removed records
 	histories *compactionChecker
 	clocks    []wallClock                         // by node
-	wasFull   []bool                              // by node: an operation has failed with ENOSPC
+	fullAt    []uint64                            // by node: the last event number with a full disk, or 0
 	replicas  map[*ledger.Replica]*cleanedReplica // never iterated
 }
 
@@ -31,7 +32,8 @@ type cleanedReplica struct {
 	state    log.Compaction
 	segments []log.Segment
 
-	pass *observedPass // nil between passes
+	pass    *observedPass // nil between passes
+	endedAt uint64        // event number at which the last pass ended
 	// reconfigured is set if the limits have changed since the last pass ended. The next may have begun before that.
 	reconfigured bool
 	markers      []int64 // logScan.markers of the last pass
@@ -62,11 +64,14 @@ func reportLog(cl *cluster.Cluster, r *ledger.Replica, f violation, scopes ...wa
 		return
 	}
 	f.Text = fmt.Sprintf("%s on node %d %s", r.Partition, r.Node, f.Text)
-	report(cl, f, append(scopes, waiver.Of(waiver.Damage).In(r.Partition.TP))...)
+	report(cl, f, append(scopes, r.Partition.Damage())...)
 }
 
-func (c *passChecker) onEvent(_ *cluster.Cluster, node int, ev *event.Event) {
-	c.wasFull[node] = c.wasFull[node] || ev.Status == event.StatusNoSpace
+func (c *passChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
+	s := cl.Store(node, event.Machine{Role: event.RoleShard, Index: uint8(broker.WorkerOf(ev.To))})
+	if ev.Status == event.StatusNoSpace || c.fullAt[node] > 0 && s != nil && s.Full() {
+		c.fullAt[node] = cl.Event()
+	}
 }
 
 func (c *passChecker) onChange(cl *cluster.Cluster, change ledger.Change) {
@@ -112,12 +117,13 @@ func (c *passChecker) onNewGeneration(cl *cluster.Cluster, r *ledger.Replica, la
 		})
 		return
 	}
+	cl.Judge(property.CompactionSubsequence, property.LatestValue, property.CompactionDelay, property.CompactionBounds)
 	f := c.checkReplacement(cl, r, last, &segments[i])
 	if f.Text != "" {
 		last.pass, last.markers = nil, nil
 	}
 	unreadable := waiver.Of(waiver.Files | waiver.Unsynced).On(r.Node).In(r.Partition.TP)
-	reportLog(cl, r, f, unreadable.During(cl.Event(), cl.Event()))
+	reportLog(cl, r, f, unreadable.Since(cl.Event()))
 }
 
 func hasRevision(segments []log.Segment, base int64, revision uint32) bool {
@@ -191,6 +197,7 @@ func (c *passChecker) checkReplacement(
 		pass.uncertain = true // It may also be the start of a compaction that has removed nothing so far.
 		return violation{}
 	}
+	cl.Judge(property.CompactionLayout)
 	if f := last.checkGroup(r, g); f.Text != "" {
 		return f
 	}
@@ -202,10 +209,12 @@ func (c *passChecker) checkReplacement(
 	// The pass is complete.
 	f := last.checkExpiry(r, waitChanged)
 	endedWait := waitChanged && last.state.Tombstones > 0
-	freesSpace := c.wasFull[r.Node] && metadata.IsCoordinatorTopic(r.Partition.Name)
-	if f.Text == "" && !last.reconfigured && !pass.uncertain && !endedWait && !freesSpace {
+	if c.fullAt[r.Node] > last.endedAt && metadata.IsCoordinatorTopic(r.Partition.Name) {
+		cl.Exempt(property.CompactionLayout, "disk-full") // The pass may have begun early, in order to free space.
+	} else if f.Text == "" && !last.reconfigured && !pass.uncertain && !endedWait {
 		f = pass.checkDue(r, c.clocks[r.Node].highest)
 	}
+	last.endedAt = cl.Event()
 	last.pass, last.markers, last.reconfigured = nil, pass.markers, false
 	return f
 }
@@ -225,7 +234,7 @@ func (c *cleanedReplica) checkGroup(r *ledger.Replica, g *log.Segment) violation
 	group := pass.inputs[pass.group:]
 	switch {
 	case g.MaxTimestamp != newest || g.First != group[0].First:
-		return violated(property.CompactionLayout, "has a segment [%d, %d) with the first and largest timestamps %d "+
+		return violated(property.CompactionBounds, "has a segment [%d, %d) with the first and largest timestamps %d "+
 			"and %d, expected %d and %d", g.Base, g.End, g.First, g.MaxTimestamp, group[0].First, newest)
 	case c.reconfigured:
 	case !mayMerge(&r.Limits, group):
@@ -261,10 +270,10 @@ func (c *cleanedReplica) checkExpiry(r *ledger.Replica, waitChanged bool) violat
 		switch {
 		case offset < r.Start || offset+1 >= end:
 		case waitChanged && offset < c.state.Tombstones && removable:
-			return violated(property.CompactionProgress, "still has the %s at offset %d, although those below %d no "+
+			return violated(property.CompactionLayout, "still has the %s at offset %d, although those below %d no "+
 				"longer wait to expire", kind, offset, c.state.Tombstones)
 		case state.Tombstones == 0 && waits:
-			return violated(property.CompactionProgress, "has a %s at offset %d that does not wait to expire", kind,
+			return violated(property.CompactionLayout, "has a %s at offset %d that does not wait to expire", kind,
 				offset)
 		}
 		return violation{}

@@ -50,7 +50,7 @@ func attachCompactionPasses(r *run) cluster.Hooks {
 	}
 	passes := &passChecker{
 		erases: r.header.Store.EraseAfter > 0, histories: r.compaction, clocks: c.clocks,
-		replicas: map[*ledger.Replica]*cleanedReplica{}, wasFull: make([]bool, len(c.clocks)),
+		replicas: map[*ledger.Replica]*cleanedReplica{}, fullAt: make([]uint64, len(c.clocks)),
 	}
 	return cluster.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}.Then(
 		cluster.Hooks{OnEvent: passes.onEvent, OnChange: passes.onChange, OnAppend: passes.onAppend})

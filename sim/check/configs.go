@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -26,6 +27,7 @@ import (
 // or the node restarts. By then it has taken effect or never will. That is not so once the node has forwarded it: the
 // network may deliver it to the controller at any time, so only a response that states its outcome ends it.
 type configChecker struct {
+	cl          *cluster.Cluster
 	clock       uint64
 	topics      map[string]*partitionBounds // by topic name
 	settings    []*setting
@@ -335,6 +337,7 @@ func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.Metadat
 		}
 		s.batches.names[t.ID] = t.Name
 		c, n := s.topic(t.Name), int32(len(t.Partitions))
+		s.cl.Judge(property.PartitionCount)
 		if lower := max(c.lower, c.reported[conn]); n < lower && !c.deleted || n > c.upper {
 			return violated(property.PartitionCount,
 				"Metadata reports topic %s with %d partitions, expected at least %d (already reported or "+
@@ -370,6 +373,7 @@ func (s *configChecker) checkConfigs(req *event.DescribeConfigs, r *event.Descri
 			if cfg.kind != from.Type || cfg.name != from.Name || !cfg.known {
 				continue
 			}
+			s.cl.Judge(property.ConfigValue)
 			if got := overrideOf(from, cfg.key); !cfg.allows(got) {
 				return violated(property.ConfigValue,
 					"DescribeConfigs reports %s of %q as %s, expected %s (last acknowledged) or the value of one of "+

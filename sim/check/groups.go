@@ -12,7 +12,6 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -193,6 +192,9 @@ func (c *groupChecker) onReply(cl *cluster.Cluster, node int, req, reply event.B
 	}
 	m, isNew := senderOf(req)
 	latest := g.latest[m.InstanceID]
+	if m.InstanceID != "" && !isNew && latest.memberID == m.MemberID {
+		cl.Judge(property.StaticFencing)
+	}
 	switch code, memberID := membershipResult(reply); {
 	case code == event.CodeNone && g.joins[m.InstanceID] == req && !replaced:
 		g.latest[m.InstanceID] = admittedMember{memberID, cl.Event()}
@@ -200,13 +202,8 @@ func (c *groupChecker) onReply(cl *cluster.Cluster, node int, req, reply event.B
 		(!replaced || latest.at < replacedAt): // A coordinator knows every admission before its replacement.
 		report(cl, violated(property.StaticFencing,
 			"group %s fenced %+v, but no other process has joined since", id, m),
-			g.lostSince(latest.at, cl.Event()))
+			g.partition.Replacement().Since(latest.at))
 	}
-}
-
-// lostSince returns the scope of the group's records between two event numbers.
-func (g *observedGroup) lostSince(first, last uint64) waiver.Scope {
-	return waiver.Of(waiver.Records).In(g.partition.TP).During(first, last)
 }
 
 // onEnd checks what the clients saw of each group and partition.
@@ -265,19 +262,27 @@ func (g *observedGroup) checkOwners(cl *cluster.Cluster, ops []workload.GroupOp,
 			continue
 		}
 		for _, b := range ops {
+			if b.Member == a.Member {
+				continue
+			}
+			cl.Judge(property.PartitionHandover)
+			if generationsIncrease {
+				cl.Judge(property.SingleOwner, property.CommitFencing)
+			}
 			var f violation
 			switch laterCommit := b.Do == workload.DoCommit && b.Return != 0 && b.Invoke > a.Return; {
-			case b.Member == a.Member:
 			case generationsIncrease && b.Do == workload.DoHeartbeat && b.Generation == a.Generation:
 				f = violated(property.SingleOwner, "a partition has two owners in one generation: %+v and %+v", a, b)
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
 				f = violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
 			case laterCommit && b.Assigned < a.Invoke && g.mayHaveDropped(ops, b.Assigned):
 				cl.Hit("check/assigned-before-topic")
+				cl.Exempt(property.PartitionHandover, "assigned-before-topic")
 			case laterCommit && b.Assigned < a.Invoke && !g.mayBeCurrent(&b):
 				f = violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b, a)
 			}
-			if f.Text != "" && !report(cl, f, g.lostSince(min(a.Invoke, b.Invoke), max(a.Return, b.Return))) {
+			replaced := g.partition.Replacement().During(min(a.Invoke, b.Invoke), max(a.Return, b.Return))
+			if f.Text != "" && !report(cl, f, replaced) {
 				return
 			}
 		}
@@ -308,6 +313,10 @@ func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {
 		}
 		register = append(register, r)
 	}
+	if len(register) == 0 {
+		return violation{}
+	}
+	c.cl.Judge(property.CommittedOffsets)
 	if !model.RegisterLinearizable(register) {
 		return violated(property.CommittedOffsets, "offsets of group %s, partition %d are not linearizable: %s",
 			ops[0].Group, ops[0].Partition, model.ExplainRegister(register))

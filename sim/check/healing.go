@@ -103,7 +103,7 @@ func (c *healingChecker) onStepped(cl *cluster.Cluster, _ int) {
 			// Several changes in one batch may include an operator's.
 			_, old := before.StoredPartition(t.TP(p.Number))
 			if old != nil && p.PartitionEpoch == old.PartitionEpoch+1 {
-				report(cl, checkCopies(t, old, p))
+				report(cl, checkCopies(cl, t, old, p))
 				report(cl, c.checkCause(cl, before, t, old, p))
 			}
 		}
@@ -148,11 +148,12 @@ func without(list, other []event.NodeID) []event.NodeID {
 
 // checkCopies checks that a move keeps the replication factor, and drops a replica with all committed records only if a
 // full set of others remains (healing-keeps-copies). The reference model checks that ISR and ELR members have them.
-func checkCopies(t *metadata.Topic, old, p *metadata.Partition) violation {
+func checkCopies(cl *cluster.Cluster, t *metadata.Topic, old, p *metadata.Partition) violation {
 	finishes := old.IsHealing() && slices.Equal(p.Replicas, without(old.Replicas, old.Removing))
 	if !p.IsHealing() && !finishes {
 		return violation{}
 	}
+	cl.Judge(property.HealingKeepsCopies)
 	factor := len(old.Replicas) - len(old.Adding)
 	if dropped := without(slices.Concat(old.ISR, old.ELR), p.Replicas); len(dropped) > 0 && len(p.ISR) < factor {
 		return violated(property.HealingKeepsCopies, "the controller drops the good replicas %v of %s-%d while only "+
@@ -165,7 +166,7 @@ func checkCopies(t *metadata.Topic, old, p *metadata.Partition) violation {
 	return violation{}
 }
 
-// checkCause checks that the controller was entitled to add replicas to p (healing-cautious).
+// checkCause checks that the controller was entitled to add replicas to p (healing-cautious, healing-policy).
 func (c *healingChecker) checkCause(
 	cl *cluster.Cluster, before *metadata.Image, t *metadata.Topic, old, p *metadata.Partition,
 ) violation {
@@ -173,7 +174,8 @@ func (c *healingChecker) checkCause(
 	if !p.IsHealing() || len(added) == 0 {
 		return violation{}
 	}
-	problem := ""
+	cl.Judge(property.HealingCautious, property.HealingPolicy)
+	name, problem := property.HealingCautious, ""
 	switch {
 	case setup.Maintenance:
 		problem = "during maintenance"
@@ -190,16 +192,16 @@ func (c *healingChecker) checkCause(
 		problem = "although more of its replicas then share a rack"
 	case p.Cause == event.MoveRacks && c.byHand[t.TP(p.Number)]:
 		problem = "although an operator has chosen its racks"
-	case p.Cause == event.MoveRacks && !old.IsReassigning() &&
-		!hasPassed(cl, c.activeAt[added[0]], min(60_000, setup.TimeoutMs)):
-		problem = "before the target has worked for a minute or for the timeout"
 	case p.Cause == event.MoveLostReplica && slices.ContainsFunc(without(p.Removing, old.Removing),
 		func(n event.NodeID) bool { return !c.isOverdue(cl, before.Broker(n), t.TP(p.Number)) }):
 		problem = "before the former have been down or stalled for the timeout"
+	case p.Cause == event.MoveRacks && !old.IsReassigning() &&
+		!hasPassed(cl, c.activeAt[added[0]], min(60_000, setup.TimeoutMs)):
+		name, problem = property.HealingPolicy, "before the target has worked for a minute or for the timeout"
 	default:
 		return violation{}
 	}
-	return violated(property.HealingCautious, "the controller moves %s-%d from brokers %v to %v %s", t.Name, p.Number,
+	return violated(name, "the controller moves %s-%d from brokers %v to %v %s", t.Name, p.Number,
 		p.Removing, p.Adding, problem)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 )
 
-// voterWaits checks that the controller waits before it moves a vote on its own (healing-cautious).
+// voterWaits checks that the controller waits before it moves a vote on its own (healing-policy).
 type voterWaits struct {
 	timeoutMs int64 // for the replacement of a broker
 	nodes     []voterNode
@@ -119,13 +119,14 @@ func (c *voterWaits) checkChange(cl *cluster.Cluster, im *metadata.Image, old, n
 	isUnsteady := func(id event.NodeID) bool {
 		return !hasPassed(cl, c.nodes[id].activeAt, min(60_000, c.timeoutMs))
 	}
+	cl.Judge(property.HealingPolicy)
 	added, removed := without(next, old), without(old, next)
 	switch {
 	case c.requested[slices.Concat(added, removed)[0]]:
 	case slices.ContainsFunc(removed, isLost), len(added) > 0 && slices.ContainsFunc(old, isLost):
 		cl.Hit("check/lost-voter-timed")
 	case slices.ContainsFunc(slices.Concat(old, added), isUnsteady):
-		return violated(property.HealingCautious, "the controller changes the voters from %v to %v before one has "+
+		return violated(property.HealingPolicy, "the controller changes the voters from %v to %v before one has "+
 			"been down or stalled for the timeout, or all have worked for a minute or for the timeout", old, next)
 	}
 	return violation{}

@@ -2,7 +2,6 @@ package check
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -50,9 +49,7 @@ type historyChecker struct {
 	compacted  map[event.TP]*keyedHistory
 	terms      leaderTerms
 	planned    cluster.PlannedChanges
-	note       string // about searches that timed out
-
-	searchedReads int
+	cl         *cluster.Cluster // counts the cases
 }
 
 // check checks each partition that clients used or that must exist, in an order that does not depend on that of ops.
@@ -106,6 +103,9 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 		c.reportStorageError(p, &final)
 	}
 	lossReported := final.storageError || c.leaderless[p.TP]
+	if c.halted {
+		c.cl.Exempt(property.LostRecord, "halted")
+	}
 	// The name of a deleted topic may now belong to a new one, whose leader epoch says nothing about the old.
 	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.isStable(at))
 	failedOver := leaderChanged && (topic.ToDelete || len(p.Branches) > 1 || !c.planned.KeepsLeaderAcks(p.TP))
@@ -121,13 +121,18 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 		} else if !leaderChanged && c.header.NodeCount() > 1 && !c.isStable(at) {
 			on = c.markFollowerReads(on)
 		}
-		lost := lostOnlyCopy(p, &topic, c.header.NodeCount())
+		var lost []waiver.Scope // An only replica that has lost records stops leading, but serves reads as a follower.
+		if topic.Replicas <= 1 && c.header.NodeCount() > 1 {
+			lost = p.TruncatedCopies()
+		}
 		var restarted []waiver.Scope // Neither a replica nor remote storage may have had the producer state.
 		if i > 0 && topic.Tiered != nil {
-			restarted = append(restarted, waiver.Of(waiver.Producers).In(p.TP))
+			restarted = append(restarted, p.ProducerLoss())
 		}
 		on, destroyed := c.splitRepeatedWrites(p, on, restarted)
-		for _, v := range direct.Check(on, opt).Violations {
+		result := direct.Check(on, opt)
+		c.count(on, &result, final.complete, leaderChanged)
+		for _, v := range result.Violations {
 			var scopes []waiver.Scope
 			switch {
 			case v.Invariant == property.Idempotence:
@@ -137,15 +142,35 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 			}
 			c.report(violation{Property: v.Invariant, Text: v.Detail()}, scopes...)
 		}
-		if c.search && !lossReported {
+		if lossReported {
+			c.cl.Exempt(property.Linearizability, "loss-reported")
+		} else if c.search {
 			c.checkLinearizable(p.TP, on, slices.Concat(lost, destroyed)...)
 		}
 	}
 	return final.complete || lossReported
 }
 
+// count counts what the check of ops has judged.
+func (c *historyChecker) count(ops []*history.Op, r *direct.Result, readToEnd, leaderChanged bool) {
+	if r.Acked > 0 && r.Read > 0 {
+		c.cl.Judge(property.AppendOrder, property.StableOffsets, property.CommittedReads)
+	}
+	if r.Acked > 0 && readToEnd {
+		c.cl.Judge(property.LostRecord, property.NoGaps)
+	}
+	if slices.ContainsFunc(ops, func(op *history.Op) bool { return op.Outcome == history.OK && op.LogStart > 0 }) {
+		c.cl.Judge(property.LogStart)
+	}
+	for _, name := range staleReads {
+		if leaderChanged { // Only the search for a linearization knows which reads were of a current leader.
+			c.cl.Exempt(name, "leader-changed")
+		}
+	}
+}
+
 // splitRepeatedWrites reports each retried idempotent record that was stored again although its original had been read.
-// Damage that destroyed the original explains that, provided that its offset was deleted (see lossesOfOriginal), and so
+// Damage that destroyed the original explains that, provided that its offset was deleted (see RetryLoss), and so
 // do the given scopes. It returns a history in which each such original belongs to a write of its own, with other
 // values and an unknown outcome, and the scopes of that damage.
 func (c *historyChecker) splitRepeatedWrites(
@@ -170,7 +195,7 @@ func (c *historyChecker) splitRepeatedWrites(
 		if write == nil || r.Offset >= min(last[r.Value], p.Trimmed) {
 			return false
 		}
-		damage := waiver.Of(waiver.Damage).In(p.TP).Offsets(r.Offset, r.Offset+1).During(write.Invoke, waiver.Unbounded)
+		damage := p.Damage().Offsets(r.Offset, r.Offset+1).Since(write.Invoke)
 		destroyed = append(destroyed, damage)
 		return c.report(violated(property.Idempotence, "%s: %v is at offsets %d and %d, expected it once; in %s", p,
 			r.Value, r.Offset, last[r.Value], write), append(slices.Clip(scopes), damage)...)
@@ -255,7 +280,7 @@ func finalProgressOf(ops []*history.Op) (r finalProgress) {
 // reportStorageError reports that the final reader got a storage error. Only damage to the next record that it should
 // have received explains that. Wrong bytes, or an offset whose value changes, are never waived.
 func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalProgress) {
-	unread := waiver.Of(waiver.Damage).In(p.TP).During(final.since, waiver.Unbounded)
+	unread := p.Damage().Since(final.since)
 	if final.end < final.highWatermark {
 		unread = unread.Offsets(final.end, c.compacted[p.TP].gapEnd(final.end)+1)
 	}
@@ -267,39 +292,27 @@ func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalPro
 // checkLinearizable searches a log for a sequential order that explains the history. It ignores reads that a follower
 // or a deposed leader may have served.
 func (c *historyChecker) checkLinearizable(tp event.TP, ops []*history.Op, scopes ...waiver.Scope) {
-	ops = c.terms.currentReads(tp, ops)
-	c.searchedReads += countReads(ops)
-	f, note := checkWindows(model.Check(ops, model.Options{MaxOps: 2 * len(ops)})) // One window takes them all.
-	c.report(f, scopes...)
-	c.note += note
-}
-
-func countReads(ops []*history.Op) (n int) {
-	for _, op := range ops {
-		if readsEnd(op) {
-			n++
-		}
+	current := c.terms.currentReads(tp, ops)
+	if len(current) < len(ops) {
+		c.cl.Exempt(property.Linearizability, "stale-reads")
 	}
-	return n
-}
-
-// checkWindows returns a violation for the first non-linearizable window, or else a note on how many timed out.
-func checkWindows(windows []model.Window) (f violation, note string) {
-	unknown := 0
-	for _, w := range windows {
-		switch w.Verdict {
-		case model.Illegal:
-			return violated(property.Linearizability,
+	for _, w := range model.Check(current, model.Options{MaxOps: 2 * len(current)}) { // One window takes them all.
+		if isIllegal(c.cl, property.Linearizability, w.Verdict) {
+			c.report(violated(property.Linearizability,
 				"history is not linearizable: no order of the %d operations on offsets [%d, %d) of %s/%d explains the "+
-					"responses", w.Ops, w.From, w.To, w.Topic, w.Partition), ""
-		case model.Unknown:
-			unknown++
+					"responses", w.Ops, w.From, w.To, w.Topic, w.Partition), scopes...)
 		}
 	}
-	if unknown > 0 {
-		note = fmt.Sprintf("linearizability search timed out in %d of %d windows", unknown, len(windows))
+}
+
+// isIllegal counts the verdict of a search for a linearization, and reports whether it has shown that there is none.
+func isIllegal(cl *cluster.Cluster, name property.Name, v model.Verdict) bool {
+	if v == model.Unknown {
+		cl.Exempt(name, "search-timed-out")
+	} else {
+		cl.Judge(name)
 	}
-	return f, note
+	return v == model.Illegal
 }
 
 // checkLeaders checks that every partition has a leader after the run, and returns those that have none.
@@ -319,16 +332,13 @@ func checkLeaders(cl *cluster.Cluster) map[event.TP]bool {
 
 // checkTopicOps searches for an order of topic creations and deletions that explains their responses and the final
 // set of topics (topic-linearizability).
-func checkTopicOps(cl *cluster.Cluster, ops []*history.Op, notes *string) violation {
+func checkTopicOps(cl *cluster.Cluster, ops []*history.Op) violation {
 	exists := func(name string) bool { return cl.Image(0).TopicNamed(name) != nil }
 	for _, n := range model.CheckTopics(ops, exists, 0) {
-		switch n.Verdict {
-		case model.Illegal:
+		if isIllegal(cl, property.TopicLinearizability, n.Verdict) {
 			return violated(property.TopicLinearizability,
 				"history is not linearizable: no order of the %d creations and deletions of topic %s explains the "+
 					"responses", n.Ops, n.Topic)
-		case model.Unknown:
-			*notes += "linearizability search timed out for topic " + n.Topic
 		}
 	}
 	return violation{}

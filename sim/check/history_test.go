@@ -2,13 +2,13 @@ package check
 
 import (
 	"cmp"
-	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
@@ -27,7 +27,7 @@ func recordFirst(first *violation, waived ...waiver.Scope) reporter {
 		set.Issue(waiver.Damaged, s, 0)
 	}
 	return func(f violation, scopes ...waiver.Scope) bool {
-		if set.Match(scopes...) {
+		if _, waived := set.Find(scopes...); waived {
 			return true
 		}
 		*first = cmp.Or(*first, f)
@@ -185,8 +185,8 @@ func TestCheckLinearizable(t *testing.T) {
 	var f violation
 	c := newHistoryChecker(recordFirst(&f))
 	c.checkLinearizable(testTP, ops)
-	if f != (violation{}) || c.note != "" {
-		t.Fatal(f, c.note)
+	if f != (violation{}) {
+		t.Fatal(f)
 	}
 	ops[0].Invoke, ops[0].Return = 5, 6 // invoked after the second produce returned
 	c.checkLinearizable(testTP, ops)
@@ -221,10 +221,13 @@ func TestCheckHistory_ContinuesAfterUncleanElection(t *testing.T) {
 	}
 }
 
-func TestCheckWindows_ReportsTimeouts(t *testing.T) {
-	f, note := checkWindows([]model.Window{{Verdict: model.Legal}, {Verdict: model.Unknown}})
-	if f != (violation{}) || !strings.Contains(note, "1 of 2") {
-		t.Fatal(f, note)
+func TestIsIllegal_ATimeoutIsNoAnswer(t *testing.T) {
+	cl := cluster.New(cluster.Config{})
+	if isIllegal(cl, property.Linearizability, model.Unknown) {
+		t.Error("a search that has timed out is a violation")
+	}
+	if got := cl.Close().Checks[property.Linearizability]; got.Judged != 0 || len(got.Exemptions) != 1 {
+		t.Errorf("got %+v, want one exemption and no judged case", got)
 	}
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -21,6 +22,7 @@ type idempotenceChecker struct {
 	producers map[producerKey]*producerState // never iterated
 	deleted   []string                       // names from DeleteTopics requests; they may have been reused
 	now       uint64                         // event number of the response being checked
+	cl        *cluster.Cluster
 }
 
 // producerKey identifies one producer on one partition. A producer uses either topic names or IDs, never both.
@@ -87,15 +89,13 @@ func (w *idempotenceChecker) onDeleteTopics(req *event.DeleteTopics) {
 	}
 }
 
-// onReply checks the response to a request that was passed to onProduce. If a batch has moved, it passes the violation
-// to moved, with the losses that would explain it. moved reports whether it was waived.
-func (w *idempotenceChecker) onReply(
-	req *event.Produce, resp *event.ProduceReply, moved func(*event.ProducePartition, violation, []waiver.Scope) bool,
-) violation {
+// onReply checks a node's response to a request that was passed to onProduce.
+func (w *idempotenceChecker) onReply(node int, req *event.Produce, resp *event.ProduceReply) violation {
 	for i := range min(len(req.Partitions), len(resp.Partitions)) {
 		key, b, ok := producerOf(&req.Partitions[i])
 		if s := w.producers[key]; ok && s != nil && req.Acks != 0 {
 			this := ackedBatch{unwrappedSequence(b), b.Count(), resp.Partitions[i].BaseOffset, w.now}
+			w.cl.Judge(property.Idempotence)
 			f, prev := s.check(this, resp.Partitions[i].Code)
 			if f == (violation{}) {
 				continue
@@ -104,10 +104,9 @@ func (w *idempotenceChecker) onReply(
 			if prev == nil {
 				return f
 			}
-			lost := lossesOfOriginal(*prev, this, resp.Partitions[i].LogStart)
 			if slices.Contains(w.deleted, key.topic) {
 				s.acked = []ackedBatch{this} // The earlier acknowledgements may belong to a deleted topic.
-			} else if moved != nil && moved(&req.Partitions[i], f, lost) {
+			} else if w.reportMoved(node, &req.Partitions[i], &resp.Partitions[i], prev, f) {
 				*prev = this
 			} else {
 				return f
@@ -117,13 +116,16 @@ func (w *idempotenceChecker) onReply(
 	return violation{}
 }
 
-// lossesOfOriginal returns the losses after which no replica knows the original of a retried batch: an unclean election
-// has replaced it, or it was destroyed and its offsets were then deleted. Until that deletion, a damaged log must
-// reject the retry (ADR 0006).
-func lossesOfOriginal(original, retry ackedBatch, logStart int64) []waiver.Scope {
-	replaced := waiver.Of(waiver.Records).Offsets(0, max(original.base, retry.base)+1)
-	destroyed := waiver.Of(waiver.Damage).Offsets(original.base, min(original.base+int64(original.count), logStart))
-	return []waiver.Scope{replaced.During(original.at, retry.at), destroyed.During(original.at, retry.at)}
+// reportMoved reports f, a retry of original that has got another offset, and returns whether it was waived.
+func (w *idempotenceChecker) reportMoved(
+	node int, p *event.ProducePartition, got *event.ProducePartitionReply, original *ackedBatch, f violation,
+) bool {
+	if w.cl == nil {
+		return false
+	}
+	r, next := external.ReplicaOn(w.cl, node, p.Name, p.ID, p.Partition), original.base+int64(original.count)
+	return r != nil &&
+		report(w.cl, f, r.Partition.RetryLoss(original.base, next, got.BaseOffset, got.LogStart, original.at)...)
 }
 
 // check checks the response for one batch. If that has moved, it also returns the earlier acknowledgement.

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -59,7 +60,7 @@ func TestIdempotenceChecker(t *testing.T) {
 			for i, s := range tt.steps {
 				req := produce(batch(s.pid, s.sequence, "x"))
 				w.onProduce(req)
-				f := w.onReply(req, produceReply(s.code, s.base), nil)
+				f := w.onReply(0, req, produceReply(s.code, s.base))
 				if want := tt.broken && i == len(tt.steps)-1; (f.Property == property.Idempotence) != want ||
 					f.Property == "" != !want {
 					t.Fatalf("step %d: unexpected result %v", i, f)
@@ -76,7 +77,7 @@ func TestIdempotenceChecker_AllowsRecreatedTopic(t *testing.T) {
 	w.onProduce(req)
 	check := func(when string, base int64, failure bool) {
 		t.Helper()
-		if f := w.onReply(req, produceReply(0, base), nil); (f != violation{}) != failure {
+		if f := w.onReply(0, req, produceReply(0, base)); (f != violation{}) != failure {
 			t.Errorf("%s: %v", when, f)
 		}
 	}
@@ -91,13 +92,12 @@ func TestIdempotenceChecker_IgnoresAcksZero(t *testing.T) {
 	req := produce(batch(7, 0, "x"))
 	req.Acks = 0
 	w.onProduce(req)
-	if f := w.onReply(req, produceReply(0, -1), nil); f != (violation{}) {
+	if f := w.onReply(0, req, produceReply(0, -1)); f != (violation{}) {
 		t.Fatal(f)
 	}
 }
 
-func TestLossesOfOriginal_DamageMustHaveDestroyedItAndBeenDeleted(t *testing.T) {
-	original, retry := ackedBatch{count: 2, base: 4, at: 100}, ackedBatch{count: 2, base: 9, at: 200}
+func TestRetryLoss_DamageMustHaveDestroyedItAndBeenDeleted(t *testing.T) {
 	for name, c := range map[string]struct {
 		damagedFrom, logStart int64
 		repairedAt            uint64
@@ -112,7 +112,7 @@ func TestLossesOfOriginal_DamageMustHaveDestroyedItAndBeenDeleted(t *testing.T) 
 		var set waiver.Set
 		set.Issue(waiver.Damaged, waiver.Of(waiver.Damage).Offsets(c.damagedFrom, waiver.Unbounded), 50).
 			Close(c.repairedAt)
-		if got := set.Match(lossesOfOriginal(original, retry, c.logStart)...); got != c.want {
+		if _, got := set.Find(new(ledger.Partition).RetryLoss(4, 6, 9, c.logStart, 100)...); got != c.want {
 			t.Errorf("%s: waived is %t, want %t", name, got, c.want)
 		}
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // A checker may read the configuration in a plan's header, but nothing that says which faults a run has. It reports a
-// violation with its scope, and only the cluster issues and matches waivers.
+// violation with its scope, and only the cluster issues and matches waivers. Only the ledger says what a
+// partition may have lost.
 func TestCheckers_DoNotKnowTheFaults(t *testing.T) {
 	var files []string
 	for _, dir := range []string{".", "external", "reference", "coordinators", "../scenario/mirror/model"} {
@@ -26,7 +27,7 @@ func TestCheckers_DoNotKnowTheFaults(t *testing.T) {
 			continue
 		}
 		for _, use := range faultKnowledge(t, name, nil) {
-			t.Errorf("%s: a checker must report the violation with a waiver.Scope instead", use)
+			t.Errorf("%s: a checker must report the violation with a scope, from the ledger if it has one", use)
 		}
 	}
 	const bad = `package p; func f() { g(w.Plan().Faults, r.plan.Ops, h.Label, waiver.Set{}, rand.Label("")) }`
@@ -40,6 +41,7 @@ func faultKnowledge(t *testing.T, name string, source any) (uses []string) {
 	forbidden := []string{
 		"Faults", "FaultsUntil", "Label", "Skews", "BadDisk", "HasBadDisk", "Inject", "OnPoint", "Injected", "Excused",
 		"Stale", "OnFault", "fault.Fault", "waiver.Set", "waiver.Waiver",
+		"waiver.Election", "waiver.Records", "waiver.Producers", "waiver.Damage", "waiver.Metadata", "waiver.Copy",
 	}
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)

@@ -323,6 +323,7 @@ func (c *lifetimeChecker) auditScrub(segment processItem) {
 	if reads > 1 && c.cl.Now() > scrubPeriod && segment.Incarnation == 1 {
 		c.cl.Hit("lifetime/scrub-period")
 	}
+	c.cl.Judge(property.ScrubPeriod)
 	segment.id = int64(reads)
 	if c.timers.isOverdue(segment, limit, actionTime) {
 		c.cl.Failf(property.ScrubPeriod, "%s has not read %s for more than %d s", segment.Process, segment.file.Path(),
@@ -341,6 +342,7 @@ func (c *lifetimeChecker) auditProducers(r *ledger.Replica) {
 		event.ProducerState
 	}
 	for p := range held.Producers().Describe() {
+		c.cl.Judge(property.ProducerLifetime)
 		if _, open := held.Producers().OpenOf(p.ID); !open &&
 			c.timers.isOverdue(idleProducer{r.Log, r.Generation, p}, expiryCheck, expiration, expiryCheck) {
 			c.cl.Failf(property.ProducerLifetime, "broker %d still knows producer %d in %s, whose last batch has the "+
@@ -393,7 +395,7 @@ func (c *lifetimeChecker) noteWitnesses(r *ledger.Replica) {
 // auditErasure searches a node's files for the batches of p whose deadline for erasure has passed. Batches that were
 // removed together share a timer, and a search for the first, the middle and the last of them.
 func (c *lifetimeChecker) auditErasure(im *metadata.Image, node int, p *ledger.Partition) {
-	removed := p.Branches[len(p.Branches)-1].Committed
+	removed := p.Newest().Committed
 	if im.StoredTopic(p.TP.Topic) != nil {
 		removed = removed.Below(p.Trimmed)
 	}

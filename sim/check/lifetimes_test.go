@@ -92,7 +92,9 @@ func TestLifetimes_DetectOtherDefaults(t *testing.T) {
 				testsize.Require(t, testsize.CI, "simulates days")
 			}
 			t.Parallel()
-			r := world.Run(shortAgedPlan(t, tt.bursts, tt.wakes...), misconfigured(tt.edit))
+			opt := misconfigured(tt.edit)
+			opt.Lenient = tt.want != "" // A promise must detect it, even if a prediction does so earlier.
+			r := world.Run(shortAgedPlan(t, tt.bursts, tt.wakes...), opt)
 			if r.Checker != tt.want {
 				t.Errorf("got the violation %q, want %q: %s", r.Checker, tt.want, r.Text)
 			}
@@ -111,7 +113,9 @@ func TestLifetimes_DetectOtherReplacementTimeouts(t *testing.T) {
 			ID: 1, Do: fault.DoKill, For: fault.Hour,
 			On: fault.Trigger{Point: fault.AtEvent, Nth: 1, NotBefore: 30 * event.Second},
 		}}
-		r := world.Run(p, misconfigured(setConfig("replica.replacement.timeout.ms", timeoutMs)))
+		opt := misconfigured(setConfig("replica.replacement.timeout.ms", timeoutMs))
+		opt.Lenient = true
+		r := world.Run(p, opt)
 		if r.Checker != want {
 			t.Errorf("timeout of %s ms: got the violation %q, want %q: %s", timeoutMs, r.Checker, want, r.Text)
 		}

@@ -60,7 +60,7 @@ func attachPowerCuts(r *run) cluster.Hooks {
 	c := &powerCutChecker{submitted: map[storeOnNode]ioKind{}, pairs: map[ioPair]int{}, arena: disk.NewArena(2 << 20)}
 	c.oneIn = uint64(max(1, r.header.PowerCutsOneIn))
 	return cluster.Hooks{
-		OnEffect: c.onEffect, OnEnd: func(*cluster.Cluster) { r.findings.PowerCuts = c.cuts },
+		OnEffect: c.onEffect, OnEnd: func(*cluster.Cluster) { r.powerCuts = c.cuts },
 	}
 }
 
@@ -85,12 +85,13 @@ func (c *powerCutChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effec
 		return
 	}
 	// What damaged files recover to is unknown, so the cut waits for the pair's next occurrence.
-	const damage = waiver.Files | waiver.StaleFiles | waiver.Unsynced | waiver.Halt | waiver.MetadataLog
-	if cl.MayHaveLost(waiver.Of(damage).On(event.NodeID(node))) ||
-		cl.MayHaveLost(waiver.Of(damage).On(event.NodeID(cl.DiskOwner(node)))) {
+	damage := waiver.Of(waiver.Files | waiver.StaleFiles | waiver.Unsynced | waiver.Halt | waiver.MetadataLog)
+	if cl.Skips(property.PowerCut, damage.On(event.NodeID(node))) ||
+		cl.Skips(property.PowerCut, damage.On(event.NodeID(cl.DiskOwner(node)))) {
 		return
 	}
 	c.pairs[pair] = n
+	cl.Judge(property.PowerCut)
 	c.cuts++
 	if text := c.cut(cl, node, live, e); text != "" {
 		report(cl, violated(property.PowerCut, "broker %d, after a power cut on a copy of %s during %s: %s",

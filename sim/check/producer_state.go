@@ -49,26 +49,13 @@ func (c producerStateChecker) check(cl *cluster.Cluster, r *ledger.Replica, held
 	if !r.Known || r.Rebuilding || r.Damaged || copying || c.compared[r] == now {
 		return
 	}
+	cl.Judge(property.ProducerState)
 	c.compared[r] = now
-	abandoned := abandonedProducers(r, r.Rewritten)
+	abandoned := r.AbandonedProducers(r.Rewritten)
 	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(cl, c.expiryMs), abandoned); text != "" {
 		cl.Failf(property.ProducerState, "%s, partition %s, offsets [%d, %d): %s", cl.Process(int(r.Node)), r.Partition,
 			r.Start, r.End, text)
 	}
-}
-
-// abandonedProducers returns for each producer the offset, up to limit, below which its batches in r had a later batch
-// or marker that an unclean election has lost. The result is never iterated.
-func abandonedProducers(r *ledger.Replica, limit int64) map[int64]int64 {
-	if limit == 0 || len(r.Partition.Branches) == 1 {
-		return nil
-	}
-	producers := map[int64]int64{}
-	for b, shared := range r.Abandoned() {
-		id := b.Header.ProducerID()
-		producers[id] = max(producers[id], min(shared, limit))
-	}
-	return producers
 }
 
 // expirableBefore returns the time before which a batch must have been appended for its producer to have expired. It

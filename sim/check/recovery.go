@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -33,7 +34,7 @@ func (r *recoveryChecker) check(cl *cluster.Cluster, node int) (*content, violat
 	clone.SetCapacity(0)
 	b := &recoveryHarness{
 		disk: clone, config: func(seed uint64) broker.Config { return cl.TrialConfig(node, seed) },
-		wall: r.wallMs, report: reporterOf(cl), stale: staleFiles(cl, node),
+		wall: r.wallMs, report: reporterOf(cl), ledger: cl.Ledger(), stale: staleFiles(cl, node),
 		seed: rand.Mix3(cl.Seed(), rand.Label("recovery"), r.boots),
 	}
 	c, v := b.check()
@@ -49,6 +50,7 @@ type recoveryHarness struct {
 	config func(seed uint64) broker.Config
 	wall   int64
 	report reporter
+	ledger *ledger.Ledger
 	stale  waiver.Scope
 	seed   uint64
 	trials uint64
@@ -156,7 +158,7 @@ func (b *recoveryHarness) evaluate(what string, c *content, failure violation, d
 		if l := &c.logs[i]; l.damaged() {
 			b.report(violation{Property: property.LostRecord, Text: what + ": " + l.label() +
 				" returned a storage error, expected it to be readable: no fault damaged it beyond repair"},
-				waiver.Of(waiver.Damage).In(l.tp), b.stale)
+				b.ledger.History(l.tp).Damage(), b.stale)
 		}
 	}
 	return violation{}
@@ -164,5 +166,5 @@ func (b *recoveryHarness) evaluate(what string, c *content, failure violation, d
 
 // staleFiles returns the scope of files from a backup that a node has yet to accept or reject.
 func staleFiles(cl *cluster.Cluster, node int) waiver.Scope {
-	return waiver.Of(waiver.StaleFiles).On(event.NodeID(node)).During(cl.Event(), cl.Event())
+	return waiver.Of(waiver.StaleFiles).On(event.NodeID(node)).Since(cl.Event())
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -51,7 +52,7 @@ func atLastBoot(t *testing.T, f func(cl *cluster.Cluster, b *recoveryHarness)) {
 			f(cl, &recoveryHarness{
 				disk: cl.Disk(node), config: func(seed uint64) broker.Config { return cl.TrialConfig(node, seed) },
 				seed:   1,
-				report: reporterOf(cl),
+				report: reporterOf(cl), ledger: cl.Ledger(),
 			})
 		}
 	}})
@@ -99,7 +100,8 @@ func TestRecovery_DetectsUnexplainedDamage(t *testing.T) {
 	} {
 		for scope, want := range map[waiver.Scope]property.Name{{}: want, other: want, anything: ""} {
 			var f violation
-			(&recoveryHarness{report: recordFirst(&f, scope)}).evaluate("it", c, violation{}, "")
+			b := &recoveryHarness{report: recordFirst(&f, scope), ledger: new(ledger.Ledger)}
+			b.evaluate("it", c, violation{}, "")
 			if f.Property != want {
 				t.Errorf("with a waiver for %+v: want violation %q, got %v", scope, want, f)
 			}

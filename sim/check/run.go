@@ -29,14 +29,6 @@ type Clients struct {
 	ShareDrained bool              // a final consumer has drained the share group
 }
 
-// Findings is what the checkers have measured. They report violations to the cluster instead.
-type Findings struct {
-	Notes     string // about searches that have timed out
-	PowerCuts int    // on copies of the stores
-
-	Reads, SearchedReads int // successful reads of end offsets, and those of them that a linearization had to explain
-}
-
 // Checkers is all checkers of one run.
 type Checkers struct{ run *run }
 
@@ -49,9 +41,10 @@ func Attach(cl *cluster.Cluster, p *fault.Plan, opt Options, notePeak func(kind 
 	return &Checkers{r}
 }
 
-// End ends the cluster, checks what its clients have seen unless it has failed, and returns the findings.
-func (c *Checkers) End(cl *cluster.Cluster, seen Clients) Findings {
+// End ends the cluster, checks what its clients have seen unless it has failed, and returns the number of power
+// cuts that the checkers have made on copies of the stores.
+func (c *Checkers) End(cl *cluster.Cluster, seen Clients) (powerCuts int) {
 	c.run.clients = seen
 	cl.End()
-	return c.run.findings
+	return c.run.powerCuts
 }

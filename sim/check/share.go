@@ -5,17 +5,14 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"slices"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
@@ -90,33 +87,15 @@ func (at shareOffset) violated(name property.Name, text string) violation {
 	return violated(name, "offset %d of partition %d: %s", at.offset, at.partition, text)
 }
 
-func (c *shareChecker) losses(at shareOffset, since uint64) []waiver.Scope {
-	const loss = waiver.Records | waiver.Damage
-	scopes := external.LossIn(c.cl, loss, since, workload.DeadLetterTopic)
-	if tp, p := cluster.GroupPartition(c.cl.Ledger().Image(), workload.ShareGroup); p != nil {
-		scopes = append(scopes, waiver.Of(loss).In(tp).During(since, c.cl.Event()))
-	}
-	if t := c.cl.Ledger().Image().TopicNamed(c.header.Topics[0].Name); t != nil {
-		scopes = append(scopes, waiver.Of(loss).In(t.TP(at.partition)).Offsets(at.offset, at.offset+1))
-	}
-	return scopes
-}
-
-// replacedMarkers returns the scopes of the markers that ended the transaction of the record at offset, and that the
-// newest branch of p lacks, from event number since. The producer's next marker then decides the transaction again.
-func replacedMarkers(p *ledger.Partition, offset int64, since uint64) (scopes []waiver.Scope) {
-	lost := waiver.Of(waiver.Records).In(p.TP).During(since, waiver.Unbounded)
-	newest := p.Branches[len(p.Branches)-1].Committed
-	for _, branch := range p.Branches {
-		rest := branch.Committed.From(offset)
-		if len(rest) == 0 || !rest[0].Header.Transactional() {
-			continue
-		}
-		i := slices.IndexFunc(rest, func(b *ledger.Batch) bool {
-			return b.Header.Control() && b.Header.ProducerID() == rest[0].Header.ProducerID()
-		})
-		if i > 0 && !slices.Contains(newest, rest[i]) {
-			scopes = append(scopes, lost.Offsets(rest[i].Base, rest[i].Next))
+func (c *shareChecker) losses(at shareOffset, since uint64) (scopes []waiver.Scope) {
+	im := c.cl.Ledger().Image()
+	state, _ := cluster.GroupPartition(im, workload.ShareGroup)
+	source := im.TopicNamed(c.header.Topics[0].Name)
+	for _, p := range c.cl.Ledger().Partitions() {
+		if p.Name == workload.DeadLetterTopic || p.TP == state {
+			scopes = append(scopes, p.Loss().Since(since))
+		} else if source != nil && p.TP == source.TP(at.partition) {
+			scopes = append(scopes, p.Loss().Offsets(at.offset, at.offset+1))
 		}
 	}
 	return scopes
@@ -200,6 +179,7 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 		for at, kind := range acknowledged(req.ShareFetch) {
 			if at.partition == p.TP.Partition && p.Ack.Code == event.CodeNone &&
 				(kind == event.AckAccept || kind == event.AckReject) {
+				c.cl.Judge(property.ShareRedelivery)
 				c.record(at).settledAt = cmp.Or(c.record(at).settledAt, c.cl.Event())
 			}
 		}
@@ -211,6 +191,7 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 		}
 		for _, a := range p.Acquired {
 			for at := (shareOffset{p.TP.Partition, a.First}); at.offset <= a.Last; at.offset++ {
+				c.cl.Judge(property.ShareResponse, property.ShareLock)
 				acquired++
 				if sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
 					a.Deliveries < 1 || int(a.Deliveries) > c.header.Share.Deliveries {
@@ -259,6 +240,7 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 	var at shareOffset
 	_, err := fmt.Sscan(h[event.DeadLetterPartition]+" "+h[event.DeadLetterOffset], &at.partition, &at.offset)
 	r := c.record(at)
+	c.cl.Judge(property.DeadLetter)
 	r.lettered = true
 	if !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
 		c.failf(property.DeadLetter, at, 0,
@@ -284,6 +266,9 @@ func (c *shareChecker) onEnd(cl *cluster.Cluster, seen *Clients) {
 		for _, stored := range op.Records {
 			at := shareOffset{op.Partition, stored.Offset}
 			visible[at.offset] = true
+			if seen.ShareDrained {
+				cl.Judge(property.ShareOutcome)
+			}
 			if r := c.record(at); seen.ShareDrained && !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
 				c.failf(property.ShareOutcome, at, 0,
 					"was neither accepted nor dead-lettered, but the group reports no lag: %+v", *r)
@@ -297,7 +282,7 @@ func (c *shareChecker) onEnd(cl *cluster.Cluster, seen *Clients) {
 				f := at.violated(property.ShareResponse, "was delivered, but a read_committed consumer does not see it")
 				scopes := c.losses(at, 0)
 				if p := cl.Ledger().Partition(tpOf(op)); p != nil {
-					scopes = append(scopes, replacedMarkers(p, at.offset, r.fetchedAt)...)
+					scopes = append(scopes, p.MarkerLoss(at.offset, r.fetchedAt)...)
 				}
 				report(cl, f, scopes...)
 			}

@@ -38,7 +38,7 @@ func TestReplacedMarkers(t *testing.T) {
 		{"marker kept", 2, 10, false},
 		{"never ended", 3, 10, false},
 	} {
-		if got := slices.ContainsFunc(replacedMarkers(p, tt.offset, tt.fetchedAt), waivers.Covers); got != tt.want {
+		if got := slices.ContainsFunc(p.MarkerLoss(tt.offset, tt.fetchedAt), waivers.Covers); got != tt.want {
 			t.Errorf("%s: waived is %t, want %t", tt.name, got, tt.want)
 		}
 	}

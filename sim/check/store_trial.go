@@ -27,6 +27,7 @@ type storeTrial struct {
 	cfg          store.Config
 	expires      bool // producers expire, which is not journaled
 	replica      func(event.TP) *ledger.Replica
+	cl           *cluster.Cluster
 	hit          func(probe string)
 	mispredicted func(text string) // reports a violation of recovery-decision
 	intact       *trialStore
@@ -40,6 +41,7 @@ func newStoreTrial(cl *cluster.Cluster, node int, m event.Machine, h *fault.Head
 	t := &storeTrial{
 		Seq: fault.NewRand(h.Seed, fault.StreamJournalDamage, cl.Event()).Seq(), disk: cl.Disk(node).Clone(),
 		cfg: cl.TrialConfig(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0, hit: cl.Hit,
+		cl: cl,
 	}
 	t.mispredicted = func(text string) {
 		report(cl, violated(property.RecoveryDecision, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
@@ -300,6 +302,9 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 		d.Kill(disk.Crash{})
 		d.ClearReadErrors()
 		return t.checkDamaged(d, &badBlock{})
+	}
+	if bad.header || bad.torn {
+		t.cl.Judge(property.RecoveryDecision)
 	}
 	if refused != bad.refuse {
 		text := fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t",

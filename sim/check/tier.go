@@ -89,6 +89,7 @@ func (c *tierChecker) onAppend(_ *cluster.Cluster, a ledger.Append) {
 	if r.Role != replica.Leader || !r.Tier.Active {
 		return
 	}
+	c.cl.Judge(property.TieredOffsets)
 	if a.Data.BaseOffset() < r.Tier.End {
 		c.failf(property.TieredOffsets, r.Partition.TP,
 			"the leader appends at offset %d, but remote storage ends at %d", a.Data.BaseOffset(), r.Tier.End)
@@ -143,10 +144,10 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 // or its retention has chosen (tiered-retention).
 func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierState) {
 	p := c.cl.Ledger().Partition(held.TP)
-	stable := max(held.Producers().LastStable(held.Replica.HighWatermark()), held.Log.Start())
+	stable := max(min(held.Producers().LastStable(held.Replica.HighWatermark()), held.Log.Flushed()), held.Log.Start())
 	if next.End > max(held.Tier.End, next.Start, stable) {
 		c.failUnlessDamaged(property.UploadedRecords, p,
-			"offsets up to %d are uploaded, but the last stable offset is %d", next.End, stable)
+			"offsets up to %d are uploaded, but only those below %d are stable and flushed", next.End, stable)
 	}
 	if next.End > max(held.Tier.End, next.Start) {
 		c.checkUploadDue(p.On(event.NodeID(c.node)), next.End)
@@ -163,13 +164,14 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 
 func (c *tierChecker) failUnlessDamaged(name property.Name, p *ledger.Partition, format string, args ...any) {
 	report(c.cl, violated(name, "%s, broker %d: %s", p, c.node, fmt.Sprintf(format, args...)),
-		waiver.Of(waiver.Damage).In(p.TP))
+		p.Damage())
 }
 
 // Expiring implements event.Observer. It checks the leader's decision when it is made, and by the same clock
 // (tiered-retention).
 func (c *tierChecker) Expiring(tp event.TP, start int64) {
 	r := c.cl.Ledger().Partition(tp).On(event.NodeID(c.node))
+	c.cl.Judge(property.TieredRetention)
 	kept, limits := int64(0), &r.Limits
 	for _, b := range slices.Backward(r.Path.From(max(r.Visible, r.Tier.Start))) {
 		surplus := limits.RetentionBytes >= 0 && kept >= limits.RetentionBytes
@@ -256,6 +258,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 
 // checkSegment reads a segment and returns its keys.
 func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segment) (keys []string) {
+	c.cl.Judge(property.UploadedRecords)
 	keys = []string{tier.IndexKey(tp, s.Index.ID)}
 	blocks, err := s.DecodeIndex(c.cl.Object(keys[0]))
 	if err != nil {
@@ -332,6 +335,7 @@ func (c *tierChecker) onObject(cl *cluster.Cluster, node int, r *event.ObjectReq
 		c.sent[r.Key] = sum
 	}
 	for _, key := range r.Keys {
+		cl.Judge(property.ReferencedObjects)
 		if tp, referenced := c.referenced[key]; referenced && c.image.StoredTopic(tp.Topic) != nil {
 			c.failf(property.ReferencedObjects, tp, "the object %s is deleted, but the committed manifest names it",
 				key)
@@ -362,6 +366,7 @@ func (c *tierChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, 
 			// A deposed leader can still serve what an unclean election has replaced.
 			current := held.Replica != nil && *held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader
 			uploaded := c.log(tp).uploaded[b.NextOffset()]
+			cl.Judge(property.TieredReads)
 			size += len(b)
 			if b.NextOffset() > got.HighWatermark || req.ReadCommitted && b.NextOffset() > got.LastStable {
 				c.failf(property.TieredReads, tp, "a fetch returns offset %d with high watermark %d and last stable "+

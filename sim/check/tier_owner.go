@@ -9,7 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // ownerChecker checks that a shard relies on the object store only while it has last seen that its cluster owns the
@@ -66,6 +65,7 @@ func (c *ownerChecker) Stepped(ev *event.Event, effects []event.Effect) {
 		req, v := effects[i].Body.(*event.ObjectRequest), c.view(broker.WorkerOf(ev.To))
 		switch modifies := req.Op == event.ObjectPut || req.Op == event.ObjectDelete; {
 		case req.Key != tier.OwnerKey:
+			c.cl.Judge(property.PrefixOwner)
 			if modifies && !v.owned {
 				c.cl.Failf(property.PrefixOwner,
 					"broker %d sends a %s of %q %q, although it has not found its cluster "+
@@ -87,7 +87,7 @@ func (c *ownerChecker) Trimming(tp event.TP, start int64) {
 			!c.view(i).owned {
 			report(c.cl, violated(property.PrefixOwner, "broker %d deletes its local records of %s below offset %d, "+
 				"although it has not found its cluster to own the prefix", c.node, tp, start),
-				waiver.Of(waiver.Damage).In(tp))
+				c.cl.Ledger().Partition(tp).Damage())
 		}
 	}
 }

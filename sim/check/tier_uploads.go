@@ -48,14 +48,15 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 	}
 	sealed := end <= r.ActiveBase
 	due := exceeds(limits.LocalBytes, limits.LocalMs) || sealed && exceeds(limits.LagBytes, limits.LagMs)
-	if limits.CopyDisabled || !due {
-		scopes := []waiver.Scope{waiver.Of(waiver.Damage).In(r.Partition.TP)}
-		if !limits.CopyDisabled {
-			scopes = append(scopes, waiver.Of(waiver.Clock).On(r.Node))
-		}
+	c.cl.Judge(property.UploadPolicy)
+	if limits.CopyDisabled {
+		c.failUnlessDamaged(property.UploadedRecords, r.Partition, "offsets up to %d are uploaded, although "+
+			"remote.log.copy.disable is set", end)
+	} else if !due {
 		report(c.cl, violated(property.UploadPolicy, "%s, broker %d: offsets up to %d are uploaded at time %d, but "+
 			"the last has timestamp %d, %d bytes follow it, the active segment begins at %d, and the limits are %+v",
-			r.Partition, r.Node, end, c.wall, last.Header.MaxTimestamp(), following, r.ActiveBase, limits), scopes...)
+			r.Partition, r.Node, end, c.wall, last.Header.MaxTimestamp(), following, r.ActiveBase, limits),
+			r.Partition.Damage(), waiver.Of(waiver.Clock).On(r.Node))
 	}
 }
 
@@ -75,14 +76,14 @@ func (c *tierChecker) checkEndedPurges(next *metadata.Image) {
 }
 
 // checkPurged checks that a broker has waited for the late uploads of a deleted topic, and that no object was left
-// after that wait (tier-convergence).
+// after that wait (deletion-schedule).
 func (c *tierChecker) checkPurged(topic event.UUID) {
 	since, known := c.purging[topic]
 	waited := max(0, c.cl.FoundEmptyAt(tier.TopicPrefix(topic))-since)
 	waited += waited*event.Time(c.cl.MaxDrift())/1_000_000 + event.Millisecond
 	if interval := event.Time(c.header.Tier.IntervalMs) * event.Millisecond; known &&
 		waited < purgeIntervals*interval {
-		c.cl.Failf(property.TierConvergence, "the purge of topic %s ends, but no listing found it empty "+
+		c.cl.Failf(property.DeletionSchedule, "the purge of topic %s ends, but no listing found it empty "+
 			"more than %d ms after its deletion, expected %d intervals",
 			topic, waited/event.Millisecond, purgeIntervals)
 	}

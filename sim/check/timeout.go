@@ -3,11 +3,13 @@ package check
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // timeoutChecker checks that requests do not time out early (request-timeout). An empty fetch response or a produce
 // timeout may be sent only after the requested time has elapsed on the monotonic clock.
 type timeoutChecker struct {
+	cl      *cluster.Cluster
 	now     event.Time                     // the broker's monotonic time of the current event
 	arrived map[event.RequestID]event.Time // never iterated
 }
@@ -38,7 +40,11 @@ func (p *timeoutChecker) onReply(t event.RequestID, request, reply event.Body) v
 	case *event.Produce:
 		wait, over = req.TimeoutMs, timedOut(req, reply)
 	}
-	if waited := p.now - arrivedAt; over && waited < event.Time(wait)*event.Millisecond {
+	if !over {
+		return violation{}
+	}
+	p.cl.Judge(property.RequestTimeout)
+	if waited := p.now - arrivedAt; waited < event.Time(wait)*event.Millisecond {
 		return violated(property.RequestTimeout,
 			"request timed out early: expected a wait of at least %d ms, got a response after %d us", wait,
 			waited/event.Microsecond)

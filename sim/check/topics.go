@@ -3,6 +3,7 @@ package check
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
@@ -10,6 +11,7 @@ import (
 // must exist for later requests on every connection. A topic returned by Metadata must exist for later requests to the
 // same worker. Both hold until its deletion is committed.
 type topicChecker struct {
+	cl      *cluster.Cluster
 	ledger  *ledger.Ledger
 	known   map[topicKey]knownTopic    // never iterated
 	arrived map[event.RequestID]uint64 // event number of each request; never iterated
@@ -111,15 +113,16 @@ func (t *topicChecker) onReply(eventNum uint64, requestID event.RequestID, reque
 func (t *topicChecker) check(
 	arrivedAt uint64, worker int, name string, id event.UUID, partition int32, code event.Code,
 ) violation {
-	if code != event.CodeUnknownTopicOrPartition && code != event.CodeUnknownTopicID {
-		return violation{}
-	}
 	key := topicKey{worker: worker, name: name}
 	if !id.IsZero() {
 		key = topicKey{worker: worker, id: id}
 	}
 	reported, p := t.known[key].reported, t.ledger.Partition(event.TP{Topic: t.known[key].id})
 	if partition < 0 || int(partition) >= len(reported) || arrivedAt <= reported[partition] || p != nil && p.Deleted {
+		return violation{}
+	}
+	t.cl.Judge(property.TopicVisibility)
+	if code != event.CodeUnknownTopicOrPartition && code != event.CodeUnknownTopicID {
 		return violation{}
 	}
 	return violated(property.TopicVisibility,

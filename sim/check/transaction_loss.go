@@ -10,7 +10,6 @@ import (
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
@@ -42,10 +41,10 @@ func (c *orphanChecker) Stepped(ev *event.Event, effects []event.Effect) {
 			c.aborted[event.Producer{ID: m.Producer.ID, Epoch: m.Producer.Epoch - 1}] = true
 		}
 		if !c.followsElection(m.TP) {
-			scopes := external.LossIn(c.cl, waiver.Damage, 0, metadata.TransactionsTopic)
+			l := c.cl.Ledger()
 			report(c.cl, violated(property.HangingTransaction,
 				"the leader of %s ends a transaction of producer %d by itself, although no record was lost", m.TP,
-				m.Producer.ID), append(scopes, waiver.Of(waiver.Damage).In(m.TP), waiver.Of(waiver.Metadata))...)
+				m.Producer.ID), append(l.CoordinatorDamage(), l.History(m.TP).Damage(), ledger.MetadataLoss())...)
 		}
 	}
 }
@@ -88,7 +87,7 @@ func checkOpenAtElection(cl *cluster.Cluster, a ledger.Append) {
 	if m, isMarker := a.Data.Marker(); !isMarker || m.Commit && m.Producer.Epoch != last.Header.ProducerEpoch()+1 {
 		report(cl, violated(property.TransactionFencing,
 			"%s: offset %d continues the transaction of offset %d, which was open at an unclean election", r.Partition,
-			a.Batch.Base, last.Base), waiver.Of(waiver.Damage).In(r.Partition.TP))
+			a.Batch.Base, last.Base), r.Partition.Damage())
 	}
 }
 
@@ -104,12 +103,8 @@ func (a abortedOrphans) has(op *history.Op) bool {
 func txnLoss(
 	partitions []*ledger.Partition, ops []*history.Op, aborted abortedOrphans, v *direct.Violation,
 ) (scopes []waiver.Scope) {
-	replaced, lost := waiver.Of(waiver.Records), waiver.Of(waiver.Records|waiver.Damage)
-	switch {
-	case v.Invariant == property.AbortedRead:
+	if v.Invariant == property.AbortedRead {
 		return nil
-	case v.Op.Kind == history.ReadCommitted: // Two branches have different records at one offset.
-		return []waiver.Scope{replaced.In(tpOf(v.Op)).Offsets(0, v.Op.HighWatermark).During(0, v.Op.Return)}
 	}
 	since := v.Op.Invoke
 	if v.Other != nil {
@@ -131,16 +126,20 @@ func txnLoss(
 		}
 		uses := func(op *history.Op) bool { return writesTo(op, p) || consumesFrom(op, p) }
 		switch {
+		case v.Op.Kind == history.ReadCommitted:
+			if readsFrom(v.Op, p) { // Two branches have different records at one offset.
+				scopes = append(scopes, p.Replacement().Offsets(0, v.Op.HighWatermark).During(0, v.Op.Return))
+			}
 		case p.Name == metadata.TransactionsTopic:
 			if aborted.has(v.Op) || v.Invariant == property.ExactlyOnce && slices.ContainsFunc(group, aborted.has) {
-				scopes = append(scopes, lost.In(p.TP))
+				scopes = append(scopes, p.Loss())
 			}
 		case p.Name == metadata.OffsetsTopic && slices.ContainsFunc(v.Op.Consumed, storesGroup):
-			scopes = append(scopes, lost.In(p.TP))
+			scopes = append(scopes, p.Loss())
 		case v.Invariant == property.ExactlyOnce && slices.ContainsFunc(group, uses):
-			scopes = append(scopes, replaced.In(p.TP))
+			scopes = append(scopes, p.Replacement())
 		case v.Log == fmt.Sprintf("%s-%d", p.Name, p.TP.Partition):
-			scopes = append(scopes, replaced.In(p.TP).During(since, waiver.Unbounded))
+			scopes = append(scopes, p.Replacement().Since(since))
 		}
 	}
 	return scopes
@@ -149,28 +148,26 @@ func txnLoss(
 // progressLoss returns the scopes of the records whose loss would explain the error of op that checkProgress reports.
 // Only a log that stays unreadable makes a transaction hang.
 func progressLoss(partitions []*ledger.Partition, h *fault.Header, op *history.Op) (scopes []waiver.Scope) {
-	lost, damaged, code := waiver.Of(waiver.Records|waiver.Damage), waiver.Of(waiver.Damage), event.Code(op.Code)
-	if op.Kind == history.ReadCommitted {
-		if code != event.CodeUnstableOffsetCommit {
-			return []waiver.Scope{lost.In(tpOf(op))}
-		}
-		scopes = append(scopes, damaged.In(tpOf(op)))
-	}
+	code, isRead := event.Code(op.Code), op.Kind == history.ReadCommitted
 	for _, p := range partitions {
 		holdsPartition := func(t fault.Topic) bool { return t.Name == p.Name }
 		switch {
-		case p.Name == metadata.TransactionsTopic:
-			scopes = append(scopes, damaged.In(p.TP))
-		case op.Kind == history.ReadCommitted:
+		case isRead && code != event.CodeUnstableOffsetCommit:
+			if readsFrom(op, p) {
+				scopes = append(scopes, p.Loss())
+			}
+		case p.Name == metadata.TransactionsTopic, isRead && readsFrom(op, p):
+			scopes = append(scopes, p.Damage())
+		case isRead:
 		case code == event.CodeOutOfOrderSequence:
 			if writesTo(op, p) {
-				scopes = append(scopes, lost.In(p.TP))
+				scopes = append(scopes, p.Loss())
 			}
 		case p.Name == metadata.OffsetsTopic:
-			scopes = append(scopes, damaged.In(p.TP))
+			scopes = append(scopes, p.Damage())
 		case slices.ContainsFunc(h.Topics[:h.TxnTopics()], holdsPartition):
 			// A coordinator ends a transaction only once all of its partitions have taken the marker.
-			scopes = append(scopes, damaged.In(p.TP).During(op.Invoke, waiver.Unbounded))
+			scopes = append(scopes, p.Damage().Since(op.Invoke))
 		}
 	}
 	return scopes
@@ -180,6 +177,11 @@ func sharesGroup(a, b *history.Op) bool {
 	return slices.ContainsFunc(a.Consumed, func(x history.Consumed) bool {
 		return slices.ContainsFunc(b.Consumed, func(y history.Consumed) bool { return x.Group == y.Group })
 	})
+}
+
+// readsFrom compares the topic names if the client did not know the ID.
+func readsFrom(op *history.Op, p *ledger.Partition) bool {
+	return p.TP == tpOf(op) || op.TopicID == "" && p.Name == op.Topic && p.TP.Partition == op.Partition
 }
 
 func writesTo(op *history.Op, p *ledger.Partition) bool {

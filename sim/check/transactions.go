@@ -17,7 +17,6 @@ import (
 	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // txnChecker derives each partition's transactions from its committed batches, and compares every replica's last
@@ -42,6 +41,9 @@ func (c txnChecker) checkReplica(cl *cluster.Cluster, r *ledger.Replica, held *s
 		return
 	}
 	stable := max(held.Producers().LastStable(r.HW), r.Start)
+	if stable < r.HW {
+		cl.Judge(property.StableOffsetState)
+	}
 	text := c.diffStable(r, stable, r.Start, r.HW)
 	if end := held.Log.End(); held.Producers().HasAbortedFrom(end) {
 		text = fmt.Sprintf("%s lists an aborted transaction whose marker is beyond the log end offset %d", r.Partition,
@@ -49,7 +51,7 @@ func (c txnChecker) checkReplica(cl *cluster.Cluster, r *ledger.Replica, held *s
 	}
 	if text != "" {
 		report(cl, violated(property.StableOffsetState, "%s on node %d: %s", r.Role, r.Node, text),
-			waiver.Of(waiver.Damage).In(r.Partition.TP))
+			r.Partition.Damage())
 	}
 }
 
@@ -99,7 +101,7 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 		l.add(b.Header)
 	}
 	// Compaction and uploads apply the outcome of a transaction to its batches, which outlasts the loss of its marker.
-	low, high, abandoned := hw, hw, abandonedProducers(r, max(r.Rewritten, r.Tier.End))
+	low, high, abandoned := hw, hw, r.AbandonedProducers(max(r.Rewritten, r.Tier.End))
 	for _, x := range l.txns {
 		if x.marker >= hw {
 			low = min(low, x.batches[0].BaseOffset())
@@ -121,10 +123,11 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 
 func (c txnChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, request, reply event.Body) {
 	check := func(r *ledger.Replica, stable, start, hw int64) {
+		cl.Judge(property.StableOffsetResponse)
 		if text := c.diffStable(r, stable, start, hw); text != "" {
 			// The replica may have left its branch since the read.
 			report(cl, violation{Property: property.StableOffsetResponse, Text: text},
-				waiver.Of(waiver.Damage|waiver.Records).In(r.Partition.TP).During(cl.Event(), cl.Event()))
+				r.Partition.Loss().Since(cl.Event()))
 		}
 	}
 	switch req := request.(type) {
@@ -183,9 +186,20 @@ func (r *run) checkTxnHistory(cl *cluster.Cluster, stale staleRejections, aborte
 			op = new(*op)
 			op.Final = false
 		}
-		if op.Kind == history.Transaction || op.Kind == history.ReadCommitted {
-			ops = append(ops, op)
+		switch {
+		case op.Kind != history.Transaction && op.Kind != history.ReadCommitted:
+			continue
+		case op.Final:
+			cl.Judge(property.HangingTransaction)
+		case op.Kind == history.Transaction && op.Commit != 0 && op.Outcome == history.OK:
+			cl.Judge(property.PartialTransaction, property.LostTransaction, property.TransactionDuplicate)
+			if len(op.Consumed) > 0 {
+				cl.Judge(property.ExactlyOnce)
+			}
+		case op.Kind == history.Transaction && len(op.Writes) > 0:
+			cl.Judge(property.AbortedRead)
 		}
+		ops = append(ops, op)
 	}
 	// Of two reads that contradict each other, the later one is reported.
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })

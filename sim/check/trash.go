@@ -6,11 +6,9 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // trashChecker checks the logs of topics that are deleted and undeleted. Package reference checks their metadata, and
@@ -56,28 +54,26 @@ func (c *trashChecker) onReply(cl *cluster.Cluster, _ int, _ event.RequestID, re
 			continue
 		}
 		last := lastBatchOf(p, r.ProducerID)
-		if last != nil && last.Transactional() && !last.Control() && last.ProducerEpoch() < r.ProducerEpoch {
-			scopes := external.LossIn(cl, waiver.Damage, 0, metadata.TransactionsTopic)
+		if last == nil {
+			continue
+		}
+		cl.Judge(property.TrashTransactions)
+		if last.Transactional() && !last.Control() && last.ProducerEpoch() < r.ProducerEpoch {
 			report(cl, violated(property.TrashTransactions,
 				"producer %d has reached epoch %d, but its transaction of epoch %d has no marker in %s", r.ProducerID,
-				r.ProducerEpoch, last.ProducerEpoch(), p), append(scopes, lossOf(p))...)
+				r.ProducerEpoch, last.ProducerEpoch(), p), append(cl.Ledger().CoordinatorDamage(), p.Loss())...)
 		}
 	}
 }
 
 // lastBatchOf returns the header of the last committed batch of a producer, or nil.
 func lastBatchOf(p *ledger.Partition, producerID int64) (last record.Batch) {
-	for _, b := range p.Branches[len(p.Branches)-1].Committed {
+	for _, b := range p.Newest().Committed {
 		if b.Header.ProducerID() == producerID {
 			last = b.Header
 		}
 	}
 	return last
-}
-
-// lossOf returns the scope of a loss of committed records in p.
-func lossOf(p *ledger.Partition) waiver.Scope {
-	return waiver.Of(waiver.Records | waiver.Damage).In(p.TP)
 }
 
 // onEnd checks that the leader of each partition that has been in the trash has every committed batch, unless
@@ -88,10 +84,11 @@ func (c *trashChecker) onEnd(cl *cluster.Cluster) {
 		if !c.deleted[p.TP] || meta == nil || meta.Leader == metadata.NoLeader {
 			continue
 		}
-		leader, committed := p.On(meta.Leader), p.Branches[len(p.Branches)-1].Committed
+		leader, committed := p.On(meta.Leader), p.Newest().Committed
+		cl.Judge(property.TrashRecords)
 		if leader.Known && !leader.Path.HasPrefix(committed) {
 			report(cl, violated(property.TrashRecords, "%s was committed up to offset %d, but its leader %d ends at %d",
-				p, committed.End(), meta.Leader, leader.End), lossOf(p))
+				p, committed.End(), meta.Leader, leader.End), p.Loss())
 		}
 	}
 }

@@ -40,16 +40,24 @@ func (cl *Cluster) check(name property.Name) *Check {
 }
 
 // Judge counts a case of each named property, which holds unless the caller goes on to Report or Fail. A checker calls
-// it once it has a case that could violate the property, and not merely because it runs. It allocates only once.
+// it once it has a case that could violate the property, and not merely because it runs. cl may be nil, so that
+// a checker can be tested without a cluster.
 func (cl *Cluster) Judge(names ...property.Name) {
+	if cl == nil {
+		return
+	}
 	for _, name := range names {
 		cl.check(name).Judged++
 	}
 }
 
 // Exempt counts a case of the named property that the caller does not judge, although the property's statement covers
-// it. The reason is a constant in the form of "several-shards".
-func (cl *Cluster) Exempt(name property.Name, reason string) { cl.check(name).exempt(reason) }
+// it. The reason is a constant in the form of "leader-changed". cl may be nil.
+func (cl *Cluster) Exempt(name property.Name, reason string) {
+	if cl != nil {
+		cl.check(name).exempt(reason)
+	}
+}
 
 // Report fails the cluster with a violation of the named property, unless a waiver overlaps one of the scopes in which
 // a loss would explain it. It reports whether the violation was waived, which makes the case not applicable.

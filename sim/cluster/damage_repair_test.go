@@ -65,9 +65,6 @@ func TestDiskFault_WaivesOnlyItsOwnTimeAndDisk(t *testing.T) {
 		if !cl.waivers.Covers(faulty.During(10, 20)) || cl.waivers.Covers(faulty.During(11, 20)) {
 			t.Errorf("%s: want a waiver for event 10 and none for later ones", action)
 		}
-		if got := cl.waivers.Covers(n.scope(waiver.Space)); got != (action == fault.DoFull) {
-			t.Errorf("%s: a lack of space is waived: %t", action, got)
-		}
 		n.forgetDamage()
 		if cl.waivers.Covers(faulty) {
 			t.Errorf("%s: the fault of the previous disk is still waived", action)

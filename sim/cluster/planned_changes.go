@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -109,7 +110,13 @@ func (c *PlannedChanges) isFailover(cl *Cluster, tp event.TP, was, p *metadata.P
 		return c.isGone(cl.Now(), was)
 	}
 	epoch, confirmed := c.confirmed[tp]
-	return !confirmed || epoch != was.PartitionEpoch || p.Leader != was.Handover.To
+	if confirmed && epoch == was.PartitionEpoch && p.Leader == was.Handover.To {
+		return false
+	}
+	if !c.isGone(cl.Now(), was) { // The change may have been planned, but a fault would explain it too.
+		cl.Exempt(property.LostRecord, "acks-1-leader-deposed")
+	}
+	return true
 }
 
 // isGone reports whether the leader of p, which is from the previous image, could not hand over.

@@ -166,6 +166,7 @@ func (cl *Cluster) describePartitionLag(t *metadata.Topic, p *metadata.Partition
 			return lagf("is not in sync on node %d", n)
 		}
 	}
+	cl.Judge(property.ReplicaConvergence)
 	if len(p.Futures())+len(p.Removing) > 0 {
 		return lagf("has not finished moving %v or removing %v", p.Futures(), p.Removing)
 	}

@@ -74,13 +74,15 @@ func (n *node) checkShardIncarnations(hard *store.HardState) {
 	}
 	replaced := n.dirs.replaced|n.dirs.setAside != 0
 	if n.restore != nil || replaced || n.badDiskDamaged() || n.cl.cfg.Faults.DestroyData {
-		return // a fault may have replaced or destroyed a hard state
+		n.cl.Exempt(property.NoFalseStaleness, "hard-state-at-risk")
+		return
 	}
 	for i := range n.shards() {
 		if n.dirs.removed>>i&1 != 0 {
 			continue // The server does not examine a directory that is offline.
 		}
 		shard := store.Examine(readControlFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
+		n.cl.Judge(property.NoFalseStaleness)
 		if reason := broker.CheckStaleShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
 			n.cl.Fail(property.NoFalseStaleness, "a shard looks stale, but no fault replaced its files: "+reason)
 		}

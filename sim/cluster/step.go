@@ -51,8 +51,8 @@ func (w *worker) apply(ev *event.Event) bool {
 			cl.hooks.OnEffect(cl, n.id, &effects[i])
 		}
 	}
-	if early && len(effects) > 0 {
-		w.failEarlyTick(ev, &effects[0])
+	if early {
+		w.checkEarlyTick(ev, effects)
 	}
 	if len(effects) > 0 {
 		w.emptyTicks = 0
@@ -66,6 +66,7 @@ func (w *worker) apply(ev *event.Event) bool {
 	}
 	if !n.ready && n.reshard == nil && n.broker.Ready() {
 		n.ready = true
+		cl.Judge(property.UnexpectedHalt)
 		n.confirmDirs()
 		n.checkRestoreAccepted()
 		if n.swapped != nil {
@@ -225,8 +226,12 @@ func (n *node) halt(e *event.Effect) {
 		if cl.phase != PhaseStop && !n.stopping {
 			cl.Fail(property.UnexpectedHalt, "the broker shut down without being asked to: "+e.Text)
 		}
+		if cl.phase == PhaseStop {
+			cl.Judge(property.BufferLeak)
+		}
 		if cl.phase != PhaseStop {
-			n.onStopped() // no leak check: pending requests may still hold buffers
+			cl.Exempt(property.BufferLeak, "requests-pending") // They may still hold buffers.
+			n.onStopped()
 		} else if leaked := n.leakedBuffers(); leaked != 0 {
 			cl.Failf(property.BufferLeak, "the broker leaked %d buffers at shutdown, expected all to be released",
 				leaked)
@@ -244,6 +249,7 @@ func (n *node) halt(e *event.Effect) {
 			return
 		}
 		if n.swapped != nil {
+			cl.Judge(property.ForeignDisk)
 			n.undoSwap()
 			return
 		}

@@ -30,11 +30,8 @@ func (n *node) waiveFault(f *fault.Fault) {
 	case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFailDisk:
 		n.waiveDisk()
 		n.waiveWrites()
-	case fault.DoFull:
-		n.waiveDisk()
-		n.cl.waive(waiver.DiskFault, n.scope(waiver.Space))
 	case fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError, fault.DoTruncate,
-		fault.DoDeleteFile, fault.DoRestore:
+		fault.DoDeleteFile, fault.DoRestore, fault.DoFull:
 		n.waiveDisk()
 	}
 }
@@ -86,7 +83,7 @@ func (cl *Cluster) isDamaged(tp event.TP) bool { return cl.waivers.Covers(cl.Cur
 
 // CurrentDamage returns the scope of damage to the log of tp that is not repaired yet.
 func (cl *Cluster) CurrentDamage(tp event.TP) waiver.Scope {
-	return waiver.Of(waiver.Damage).In(tp).During(cl.event, cl.event)
+	return waiver.Of(waiver.Damage).In(tp).Since(cl.event)
 }
 
 // uncleanElection is a partition that may have an unclean election, or is recovering from one.
@@ -166,7 +163,7 @@ func (cl *Cluster) waiveProducers(r *ledger.Replica, producers *producer.Table) 
 		if b.Header.ProducerID() < r.PageCursor-1 || b.Header.Control() {
 			continue
 		}
-		lost := waiver.Of(waiver.Producers).In(r.Partition.TP).Offsets(b.Base, b.Next)
+		lost := r.Partition.ProducerLoss().Offsets(b.Base, b.Next)
 		if producers.Check(b.Header).Kind != producer.Duplicate && !cl.waivers.Covers(lost) {
 			cl.Hit("world/leader-lacks-producer-page")
 			cl.waive(waiver.UncleanElection, lost)
@@ -192,8 +189,8 @@ func (cl *Cluster) waiveUnsavedProducers(c ledger.Change) {
 			saved = r.Path.Common(uploaded).End()
 		}
 	}
-	if saved < end && cl.waivers.Covers(waiver.Of(waiver.Records).In(tp).Offsets(0, end+1)) {
-		cl.waive(waiver.UncleanElection, waiver.Of(waiver.Producers).In(tp).Offsets(saved, end))
+	if saved < end && cl.waivers.Covers(r.Partition.Replacement().Offsets(0, end+1)) {
+		cl.waive(waiver.UncleanElection, r.Partition.ProducerLoss().Offsets(saved, end))
 	}
 }
 
@@ -261,12 +258,12 @@ func (n *node) hasRestored(p *ledger.Partition) bool {
 func (n *node) waiveLostMetadata() {
 	cl, newest := n.cl, n.cl.ledger.Image()
 	if _, leads := n.broker.Leads(); !leads || newest == nil || !cl.waivers.Covers(waiver.Of(waiver.Quorum)) ||
-		cl.waivers.Covers(waiver.Of(waiver.Metadata)) {
+		cl.waivers.Covers(ledger.MetadataLoss()) {
 		return
 	}
 	log, _ := n.broker.Quorum()
 	epoch, end := log.Partition().Log().EndOffsetFor(newest.Epoch())
 	if newest.Offset() >= log.Base().End && (epoch != newest.Epoch() || end <= newest.Offset()) {
-		cl.waive(waiver.Damaged, waiver.Of(waiver.Metadata))
+		cl.waive(waiver.Damaged, ledger.MetadataLoss())
 	}
 }

@@ -203,8 +203,13 @@ func (n *node) deliverMessage(from, to uint64) {
 	n.workers[to].push(ev)
 }
 
-// failEarlyTick reports work that only an unrelated event would have triggered.
-func (w *worker) failEarlyTick(ev *event.Event, e *event.Effect) {
+// checkEarlyTick reports work that only an unrelated event would have triggered.
+func (w *worker) checkEarlyTick(ev *event.Event, effects []event.Effect) {
+	w.n.cl.Judge(property.CompleteDeadline)
+	if len(effects) == 0 {
+		return
+	}
+	e := &effects[0]
 	w.n.cl.Failf(property.CompleteDeadline,
 		"broker %d, worker %d: a tick %d us before the deadline caused %s (%T, %s), expected no effect", w.n.id,
 		w.index, (w.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path())
@@ -219,6 +224,7 @@ func (w *worker) checkBusyLoop() {
 		w.emptyTicks = 0
 		return
 	}
+	w.n.cl.Judge(property.BusyLoop)
 	w.emptyTicks++
 	if w.emptyTicks == maxEmptyTicks {
 		w.n.cl.Failf(property.BusyLoop,

@@ -100,7 +100,7 @@ func (s *recordStore) decode(p *ledger.Partition, b storedBatch, limit int) (rec
 // batch's transaction, or nil if that is open or there is none.
 func walk(p *ledger.Partition, visit func(b, marker *ledger.Batch)) {
 	markers := map[int64]*ledger.Batch{} // by producer ID
-	for _, b := range slices.Backward(p.Branches[len(p.Branches)-1].Committed) {
+	for _, b := range slices.Backward(p.Newest().Committed) {
 		switch h := b.Header; {
 		case h.Control():
 			markers[h.ProducerID()] = b

@@ -13,5 +13,6 @@
 // The cluster gives the ledger each append and trim, each new metadata image, and a shard after each of its steps. From
 // those it derives commits, truncations and elections, and tells its Listener which replicas changed.
 //
-// The ledger checks no property and knows no faults. Start with ledger.go.
+// The ledger checks no property and knows no faults, but it alone decides which losses explain that something
+// committed is absent (loss.go). Start with ledger.go.
 package ledger

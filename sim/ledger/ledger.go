@@ -62,6 +62,14 @@ func New(nodes int, codec *kafka.Codec, listener Listener) *Ledger {
 // Partition returns the history of tp, or nil if no image or replica has had it.
 func (l *Ledger) Partition(tp event.TP) *Partition { return l.partitions[tp] }
 
+// History is Partition, but returns an empty history instead of nil.
+func (l *Ledger) History(tp event.TP) *Partition {
+	if p := l.partitions[tp]; p != nil {
+		return p
+	}
+	return &Partition{TP: tp, Branches: []*Branch{{}}}
+}
+
 // Partitions returns all partitions, including deleted ones, oldest first.
 func (l *Ledger) Partitions() []*Partition { return l.ordered }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -97,13 +98,16 @@ func TestLedger_LateLeaderGetsItsOwnBranch(t *testing.T) {
 	}
 }
 
-func TestReplica_ListsAbandonedBatches(t *testing.T) {
+func TestReplica_ListsAbandonedProducers(t *testing.T) {
 	l := New(2, nil, allowBranches(true))
 	p, old := l.Declare(event.TP{}, "t"), grow(nil, 5)
 	lead(l, p, 0, 0, old)
 	lead(l, p, 1, 1, grow(old[:3], 4))
-	for node, want := range []map[*Batch]int64{{}, {old[3]: 3, old[4]: 3}} {
-		if got := maps.Collect(p.On(event.NodeID(node)).Abandoned()); !maps.Equal(got, want) {
+	for _, b := range old {
+		b.Header = record.Filler(b.Base, b.Next, 0) // Its producer ID is -1.
+	}
+	for node, want := range []map[int64]int64{{}, {-1: 3}} {
+		if got := p.On(event.NodeID(node)).AbandonedProducers(4); !maps.Equal(got, want) {
 			t.Errorf("node %d has abandoned %v, want %v", node, got, want)
 		}
 	}

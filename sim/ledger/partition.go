@@ -18,6 +18,7 @@ type Partition struct {
 	Reassigned  bool       // its set of replicas or their shards have changed, or have been about to
 	Deleted     bool       // some image since CreatedAt has lacked its topic
 	Rewritten   int64      // some replica has compacted the records below this offset
+	Compacted   bool       // the cleanup.policy of some replica has included compaction
 	Trimmed     int64      // highest local log start offset that a leader has chosen
 	Visible     int64      // highest Progress.Visible so far; a later leader may serve lower offsets again
 	Expired     int64      // highest log start offset that a leader has chosen for the retention of a tiered log
@@ -50,6 +51,7 @@ type Branch struct {
 	Epoch     int32 // of its first leader
 	Offset    int64 // it shares the records below this offset with the previous branch
 	Committed Path
+	Start     int64 // highest log start offset that its leaders have served; it may exceed the end of Committed
 	// Opened is the event number at which a leader of this or a later branch first took over. From Settled on, every
 	// replica has left the earlier branches. Both are 0 for the first branch, and Settled is math.MaxUint64 until then.
 	Opened, Settled uint64
@@ -77,6 +79,9 @@ func (p *Partition) Replicas() []*Replica { return p.replicas }
 
 // Batch returns the batch of a leader epoch that ends at offset next, or nil.
 func (p *Partition) Batch(epoch int32, next int64) *Batch { return p.batches[position{epoch, next}] }
+
+// Newest returns the branch that the latest leader extends.
+func (p *Partition) Newest() *Branch { return p.Branches[len(p.Branches)-1] }
 
 // BranchAt returns the branch that the leader of an epoch extends.
 func (p *Partition) BranchAt(epoch int32) *Branch {
@@ -136,7 +141,7 @@ func (p *Partition) ReplacedAt(node event.NodeID) (at uint64, ok bool) {
 // leader of the given epoch has yet to take over, or a replica is still in an epoch of an earlier branch. Nor does it
 // before all replicas know that the recovery has ended: until then, a follower may lower its high watermark.
 func (p *Partition) Settle(leaderEpoch int32, now uint64) bool {
-	newest := p.Branches[len(p.Branches)-1]
+	newest := p.Newest()
 	for _, r := range p.replicas {
 		if r.Log != nil && (r.Epoch < newest.Epoch || r.Recovering) {
 			return false

@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"iter"
 	"math"
 	"slices"
 
@@ -62,25 +61,6 @@ type Change struct {
 	NewLog  bool               // its log has just been created, recovered or reset
 }
 
-// Abandoned yields the batches that were committed on a branch before that of r, and that r does not have, each with
-// the offset below which r shares its predecessors. A replica that was copying a compacted log when it was elected
-// lacks those predecessors that the batch displaced, and so do its followers.
-func (r *Replica) Abandoned() iter.Seq2[*Batch, int64] {
-	return func(yield func(*Batch, int64) bool) {
-		p := r.Partition
-		own := p.BranchAt(r.Epoch)
-		for _, earlier := range p.Branches[:slices.Index(p.Branches, own)] {
-			kept := earlier.Committed.Common(own.Committed)
-			shared := max(kept.End(), earlier.Committed.Common(r.Path).End())
-			for _, b := range earlier.Committed[len(kept):] {
-				if !yield(b, min(shared, b.Base)) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // countCurrent returns the number of leading replicas in list that match those in hosted, and in which observe would
 // find no change. It is many times faster than observe, which matters because it covers every replica after every step
 // of its shard. Builds with expensive invariants check that the two agree.
@@ -123,6 +103,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 	r.Progress, r.Tier, r.Limits = now, *view.Tier, a.Limits
 	p.Rewritten = max(p.Rewritten, r.Rewritten)
 	p.Visible = max(p.Visible, r.Visible)
+	p.Compacted = p.Compacted || r.Limits.Compacted
 	r.Path, r.Known = r.findPath(&prev)
 	if r.Known {
 		if !r.Path.HasPrefix(r.last) {
@@ -136,6 +117,8 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 		// identifies the election as unclean: the Listener decides whether a fault permits one.
 		restarted := len(a.Replicas) == 1 && r.Tier.End > 0 && r.Start == r.Tier.End && r.End == r.Tier.End
 		l.observeLeader(r, &prev, a.Recovering || restarted)
+		branch := p.BranchAt(r.Epoch)
+		branch.Start = max(branch.Start, r.Visible)
 	}
 	if !r.touched {
 		r.touched = true

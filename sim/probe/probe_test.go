@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/golden"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // scanProbes returns the names passed to Hit and hit under dirs, and the files that pass a non-literal name.
@@ -125,14 +126,24 @@ func TestVacuous(t *testing.T) {
 	for _, w := range Witnesses["mixed"] {
 		reached[w.Probe] = w.Rate - 1
 	}
-	if got := Vacuous("mixed", 1000, reached, nil); got != nil {
+	checks := Checks{}
+	for _, p := range property.All() {
+		checks.Add(p.Name, Held, p.Floor)
+	}
+	if got := Vacuous("mixed", 1000, reached, checks); got != nil {
 		t.Errorf("a count just below its rate fails the sweep: %q", got)
 	}
+	checks[property.DeadLetter] = map[string]int{"damaged": 1000}
+	if got := Vacuous("mixed", 1000, reached, checks); len(got) != 1 || !strings.Contains(got[0], "dead-letter") {
+		t.Errorf("got %q for a check whose cases were all waived, want that check", got)
+	}
+	checks.Add(property.DeadLetter, Violated, 1000)
 	delete(reached, "shard/failback-truncated")
-	if got := Vacuous("mixed", 1000, reached, nil); len(got) != 1 || !strings.Contains(got[0], "in 0 of 1000 seeds") {
+	got := Vacuous("mixed", 1000, reached, checks)
+	if len(got) != 1 || !strings.Contains(got[0], "in 0 of 1000 seeds") {
 		t.Errorf("got %q for 1,000 seeds without a truncation, want that scenario", got)
 	}
-	if got := Vacuous("mixed", 100, reached, nil); got != nil {
+	if got := Vacuous("mixed", 100, reached, checks); got != nil {
 		t.Errorf("100 seeds are too few to check a rare scenario, but got %q", got)
 	}
 	for _, w := range Witnesses["aged"] {

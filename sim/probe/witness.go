@@ -198,6 +198,27 @@ var Witnesses = map[string][]Witness{
 	},
 }
 
+// Checks counts the seeds of a sweep by property, and then by Held, Violated and each reason for which the check has
+// left out some case, whatever its answer. In a seed that counts for neither answer, it was not applicable.
+type Checks map[property.Name]map[string]int
+
+// The answers of a check that applies.
+const (
+	Held     = "held"
+	Violated = "violated"
+)
+
+// Add adds a number of seeds to one count.
+func (c Checks) Add(name property.Name, key string, seeds int) {
+	if c[name] == nil {
+		c[name] = map[string]int{}
+	}
+	c[name][key] += seeds
+}
+
+// Applied returns the number of seeds in which the named property held or was violated.
+func (c Checks) Applied(name property.Name) int { return c[name][Held] + c[name][Violated] }
+
 // Vacuous describes each scenario and each check of a profile that did too little in a sweep of the given number of
 // seeds. reached counts the runs by probe.
 func Vacuous(profile string, seeds int, reached map[string]int, checks Checks) (vacuous []string) {
@@ -215,8 +236,9 @@ func Vacuous(profile string, seeds int, reached map[string]int, checks Checks) (
 		require("scenario "+w.Scenario+" reached "+w.Probe, reached[w.Probe], w.Rate)
 	}
 	for _, p := range property.All() {
-		c := checks[p.Name]
-		require("check "+string(p.Name)+" applied", c.Held+c.Violated, Floors[profile][p.Name])
+		if profile == "mixed" {
+			require("check "+string(p.Name)+" applied", checks.Applied(p.Name), p.Floor)
+		}
 	}
 	return vacuous
 }

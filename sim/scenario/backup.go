@@ -8,7 +8,6 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -41,7 +40,7 @@ func (sc *Backups) Pending(r *Run) string {
 	switch {
 	case busy:
 		return "a backup is in progress"
-	case r.Skips(property.BackupProgress, waiver.Of(waiver.Metadata)): // The brokers may disagree about the topics.
+	case r.Skips(property.BackupProgress, ledger.MetadataLoss()): // The brokers may disagree about the topics.
 	case !sc.requested && r.Now() < r.PausesEnd():
 		return "a pause must end before the last backup"
 	case !sc.requested && startPurge(r):
@@ -54,6 +53,7 @@ func (sc *Backups) Pending(r *Run) string {
 	case failure != nil:
 		r.Fail(property.BackupProgress, "a backup fails without faults: "+failure.Error())
 	case !sc.checked:
+		r.Judge(property.BackupProgress)
 		sc.checked = true
 		if len(completed) > 1 {
 			r.Hit("world/backup-incremental")
@@ -75,7 +75,7 @@ func checkOmissions(r *Run, last workload.Backup) {
 			if t := s.Topic(o.Topic); t != nil { // An undelete may have changed its name.
 				concerns = p.TP == event.TP{Topic: t.ID, Partition: o.Partition}
 			}
-			return concerns && (r.PartitionLost(p.TP) || r.MayHaveLost(waiver.Of(waiver.Damage).In(p.TP)))
+			return concerns && (r.PartitionLost(p.TP) || r.MayHaveLost(p.Damage()))
 		}
 		if !slices.ContainsFunc(r.Ledger().Partitions(), explains) {
 			r.Fail(property.BackupProgress, "a backup without faults lacks something intact: "+o.String())

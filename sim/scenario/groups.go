@@ -64,7 +64,11 @@ func (sc *Groups) Pending(r *Run) string {
 				members = append(members, m)
 			}
 		}
-		if !sc.damaged(r, group) && !converged(members, sc.since) {
+		if sc.damaged(r, group) || len(members) == 0 {
+			continue
+		}
+		r.Judge(property.GroupConvergence)
+		if !converged(members, sc.since) {
 			if r.Now() > sc.since+cluster.CatchUpDeadline {
 				r.Failf(property.GroupConvergence,
 					"group %s did not converge within %d s without faults: its members are %+v", group,
@@ -90,7 +94,7 @@ func converged(members []workload.MemberState, since event.Time) bool {
 		owned = append(owned, m.Owned...)
 	}
 	slices.Sort(owned)
-	return len(members) == 0 || len(owned) == fault.GroupPartitions && len(slices.Compact(owned)) == len(owned)
+	return len(owned) == fault.GroupPartitions && len(slices.Compact(owned)) == len(owned)
 }
 
 // StartFinalClients adds a client to each group, which reads its offsets.

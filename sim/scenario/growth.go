@@ -86,6 +86,7 @@ func (sc *Growth) Pending(r *Run) string {
 			continue
 		}
 		for p := range t.Partitions() {
+			r.Judge(property.InternalGrowth)
 			if len(p.ISR) >= want {
 				continue
 			}

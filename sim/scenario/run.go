@@ -59,7 +59,7 @@ func (r *Run) PeerRoundTrip() event.Time { return 2*r.header.PeerDelay() + r.hea
 // SkipsForLoss reports whether damage may have destroyed the last copy of data that the named goal needs, and counts
 // that as Cluster.Skips does. One bad disk among intact replicas does not qualify.
 func (r *Run) SkipsForLoss(goal property.Name) bool {
-	return r.Skips(goal, waiver.Of(waiver.Damage|waiver.Quorum|waiver.Halt).During(r.Event(), r.Event()))
+	return r.Skips(goal, waiver.Of(waiver.Damage|waiver.Quorum|waiver.Halt).Since(r.Event()))
 }
 
 // ExceedsLimits reports whether a phase without faults has taken too much time or too many events. The caller must call

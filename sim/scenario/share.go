@@ -5,7 +5,6 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -40,7 +39,7 @@ func (sc *ShareGroup) StartFinalClients(r *Run) {
 	for _, p := range r.Ledger().Partitions() {
 		needed := p.Name == source || p.TP == state || p.Name == workload.DeadLetterTopic ||
 			mayHang && p.Name == metadata.TransactionsTopic
-		if needed && r.Skips(property.ShareOutcome, waiver.Of(waiver.Damage).In(p.TP)) {
+		if needed && r.Skips(property.ShareOutcome, p.Damage()) {
 			return // The group's lag may never reach 0.
 		}
 	}

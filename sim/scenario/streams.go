@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
-	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -35,7 +35,7 @@ func (sc *Streams) StartFinalClients(r *Run) {
 	if p != nil && r.Skips(goal, r.CurrentDamage(tp)) {
 		return // The group may have no coordinator.
 	}
-	if r.Skips(goal, waiver.Of(waiver.Metadata)) || sourcePartitions(r) == 0 {
+	if r.Skips(goal, ledger.MetadataLoss()) || sourcePartitions(r) == 0 {
 		return // The group's source topic may not exist.
 	}
 	sc.since = r.Now()
@@ -72,6 +72,7 @@ func (sc *Streams) Step(r *Run) {
 	}
 	standbys := workload.StatefulTasks * min(r.Header().Streams.Standbys, 1)
 	if tasksDivided(members, sourcePartitions(r)+workload.StatefulTasks, standbys) {
+		r.Judge(property.GroupConvergence)
 		r.Hit("world/streams-converged")
 		for _, c := range sc.final {
 			c.StopStreams()

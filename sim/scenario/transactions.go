@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -32,7 +33,7 @@ func (c *BrokerConfig) SetTransactionCoordinator() {
 
 // StartFinalClients adds a client that reads the logs of the transactional clients with read_committed.
 func (*Transactions) StartFinalClients(r *Run) {
-	mayHang := r.MayHaveLost(waiver.Of(waiver.Damage))
+	mayHang := r.Skips(property.HangingTransaction, waiver.Of(waiver.Damage))
 	r.StartClient(workload.NewTxnReader(r.NextClientID(), r.Header(), mayHang))
 }
 

@@ -31,26 +31,25 @@ type Config struct {
 
 // Stats holds the totals of a sweep.
 type Stats struct {
-	Seeds                int
-	Failed               int
-	Acked                int
-	Crashes              int
-	Faults               int
-	Loaded               int // the faults that fired after fault.LoadedAcks acknowledged batches
-	Stale                int
-	Detect               int // runs labeled fault.LabelDetect
-	Halted               int // those of them that ended early because a broker halted
-	Events               uint64
-	Simulated            event.Time
-	Reads, SearchedReads int // see world.Result
-	Checks               probe.Checks
-	Costs                []int          // highest step cost, by event kind
-	Peaks                world.Peaks    // see world.Result
-	Probes               map[string]int // runs that reached each probe
-	Labels               map[string]int // runs by label
-	Pairs                map[string]int // runs with replicated topics, by pair of features; see probe.Pairs
-	Injected             map[string]int // faults that fired, by action
-	Excused              map[string]int // tolerated failures, by kind
+	Seeds     int
+	Failed    int
+	Acked     int
+	Crashes   int
+	Faults    int
+	Loaded    int // the faults that fired after fault.LoadedAcks acknowledged batches
+	Stale     int
+	Detect    int // runs labeled fault.LabelDetect
+	Halted    int // those of them that ended early because a broker halted
+	Events    uint64
+	Simulated event.Time
+	Checks    probe.Checks
+	Costs     []int          // highest step cost, by event kind
+	Peaks     world.Peaks    // see world.Result
+	Probes    map[string]int // runs that reached each probe
+	Labels    map[string]int // runs by label
+	Pairs     map[string]int // runs with replicated topics, by pair of features; see probe.Pairs
+	Injected  map[string]int // faults that fired, by action
+	Excused   map[string]int // tolerated failures, by kind
 }
 
 // Seeds runs the seeds of a shard. If stopped early, it has run a prefix of them. It returns an error
@@ -121,10 +120,18 @@ func (s *Stats) add(r *world.Result) {
 	s.Faults += r.Faults
 	s.Loaded += r.LoadedFaults
 	s.Stale += len(r.Stale)
-	s.Reads += r.Reads
-	s.SearchedReads += r.SearchedReads
 	for name, c := range r.Checks {
-		s.Checks.AddSeed(name, c.Judged > 0, c.Violated, c.Exemptions)
+		if c.Violated {
+			s.Checks.Add(name, probe.Violated, 1)
+		} else if c.Judged > 0 {
+			s.Checks.Add(name, probe.Held, 1)
+		}
+		for _, reason := range c.Exemptions {
+			s.Checks.Add(name, reason, 1)
+		}
+	}
+	if r.Checker != "" && !r.Checks[r.Checker].Violated { // The run has ended without a result of its own.
+		s.Checks.Add(r.Checker, probe.Violated, 1)
 	}
 	s.Events += r.Events
 	s.Simulated += r.Simulated

@@ -9,7 +9,8 @@ import (
 // Loss is a set of the things that a fault can take away.
 type Loss uint32
 
-// The losses. The first five concern the whole cluster, and the others one node.
+// The losses. The first five concern the whole cluster, and the others one node. Checkers get the scopes of the first
+// six from package ledger.
 const (
 	Election    Loss = 1 << iota // a replica outside the ISR and the ELR may become the leader
 	Records                      // an unclean election has replaced committed records
@@ -27,7 +28,6 @@ const (
 	Remote                       // the broker has failed to read an object, or remembers that it has
 	Writes                       // a disk has failed a write or a sync, so its replicas resign from the ISR and ELR
 	Unsynced                     // a failed sync has dropped data that the running process still expects in its files
-	Space                        // a disk has been full
 )
 
 // Scope is a loss, and where and when it applies. Of returns the widest one, and its methods narrow it.
@@ -75,6 +75,9 @@ func (s Scope) During(first, last uint64) Scope {
 	return s
 }
 
+// Since returns s limited to the event numbers from first on.
+func (s Scope) Since(first uint64) Scope { return s.During(first, Unbounded) }
+
 func (s Scope) overlaps(t Scope) bool {
 	return s.loss&t.loss != 0 && (s.node == t.node || s.node == event.NoNode || t.node == event.NoNode) &&
 		(s.tp == t.tp || s.tp == event.TP{} || t.tp == event.TP{}) &&
@@ -112,7 +115,7 @@ type Set struct{ waivers []*Waiver }
 
 // Issue adds a waiver for scope that begins at event number now, and lasts until it is closed.
 func (s *Set) Issue(kind Kind, scope Scope, now uint64) *Waiver {
-	w := &Waiver{kind, scope.During(now, Unbounded)}
+	w := &Waiver{kind, scope.Since(now)}
 	s.waivers = append(s.waivers, w)
 	return w
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/scenario"
@@ -25,8 +24,8 @@ const (
 // Result is the outcome of a run.
 //
 // Stable API: only Acked, AddFault, Checker, Crashes, Digest, Event, Events, Excused, Faults, HaltReason, History,
-// Injected, Label, Line, LoadedFaults, Peaks, Pinned, PlanWithVerdict, Probes, Reads, SearchedReads, Seed, Simulated,
-// Stale, Text, Verdict and Warnings. The rest may change in any release.
+// Injected, Label, Line, LoadedFaults, Peaks, Pinned, PlanWithVerdict, Probes, Seed, Simulated, Stale, Text, Verdict
+// and Warnings. The rest may change in any release.
 type Result struct {
 	Seed      uint64
 	Label     string
@@ -54,8 +53,6 @@ type Result struct {
 	HaltReason   string         // set if the run ended early with a halt that the plan's label allows
 
 	Checks map[property.Name]cluster.Check // of all clusters; a missing property was not applicable
-
-	Reads, SearchedReads int // successful reads of end offsets, and those of them that a linearization had to explain
 
 	Costs  []int    // highest step cost, by event kind; see event.Buf.Cost
 	Peaks  Peaks    // nil unless the run checks the bounds for large clusters
@@ -90,16 +87,15 @@ func (r *Result) addClients(cl *cluster.Cluster, ops []*history.Op) {
 	}
 }
 
-// addCluster closes the plan's cluster, and adds its verdict and the findings of its checkers.
-func (r *Result) addCluster(cl *cluster.Cluster, found check.Findings) {
+// addCluster closes the plan's cluster, and adds its verdict.
+func (r *Result) addCluster(cl *cluster.Cluster) {
 	o := cl.Close()
 	if cl.Failed() {
 		r.Verdict = VerdictFail
 	}
-	r.Checker, r.Text, r.Event = o.Failure.Checker, o.Failure.Text+found.Notes, o.Failure.Event
+	r.Checker, r.Text, r.Event = o.Failure.Checker, o.Failure.Text, o.Failure.Event
 	r.Excused, r.HaltReason = o.Excused, o.HaltReason
 	r.Digest, r.Points, r.Events, r.Simulated = o.Digest, o.Points, cl.Event(), cl.Now()
-	r.PowerCuts, r.Reads, r.SearchedReads = found.PowerCuts, found.Reads, found.SearchedReads
 	r.addCoverage(&o)
 }
 

@@ -93,18 +93,23 @@ func Run(plan *fault.Plan, opt Options) *Result {
 	w.attachScenarios(opt.Hooks)
 	w.addPlannedClients(source.Ops)
 
+	w.Judge(property.InvalidPlan, property.Panic, property.Crash, property.CPULimit, property.MemoryLimit)
 	w.run()
+	if w.HaltReason() != "" {
+		w.Exempt(property.Liveness, "halted")
+	} else if w.Phase() == cluster.PhaseEnd {
+		w.Judge(property.Liveness)
+	}
 
 	seen := w.closeClients()
 	result.addClients(w.Cluster, seen.History)
 	triggers.finish()
-	var findings check.Findings
 	if checkers != nil {
-		findings = checkers.End(w.Cluster, seen)
+		result.PowerCuts = checkers.End(w.Cluster, seen)
 	} else {
 		w.End()
 	}
-	result.addCluster(w.Cluster, findings)
+	result.addCluster(w.Cluster)
 	if opt.Pin {
 		result.Pinned = triggers.pinnedPlan(w.Run)
 		// The lines of the mirror already depend on time alone.

@@ -25,8 +25,8 @@
 //	HL-4  A voter change never lowers the number of failures that the quorum survives: it adds an observer that is
 //	      caught up, or removes from an even number a lost voter, or a surplus one while all are caught up.
 //	      None happens while healing is paused.
-//	HL-5  A move removes a replica only when all others are in sync. (checked in simulation)
-//	HL-6  No move starts toward a disk that it would fill. (checked in simulation)
+//	HL-5  A move removes a replica only when all others are in sync. (checked by healing-keeps-copies)
+//	HL-6  No move starts toward a disk that it would fill. (checked by healing-cautious)
 //	HL-7  No move starts off a replica that may have diverged, and none drops an incomplete copy
 //	      while the leader is missing or has reported damage.
 //	HL-8  A move that is started for the sake of racks raises the partition's spread over them.

@@ -72,7 +72,7 @@
 //	G-6   An offset in a transaction is written only if a marker will follow it, and is invisible until that commits.
 //	G-7   A static member receives a new member ID only once the stored group no longer has its old one.
 //	G-8   A share group's snapshot is replaced only by a later one from the leader that loaded it last.
-//	      (checked in simulation)
+//	      (checked by group-fencing)
 //	G-9   An OffsetFetch with RequireStable reflects every commit that completed before it, on any coordinator.
 //	G-10  A static member is told that another process has its instance ID only after a write commits.
 //	G-11  A classic group changes state only as in the diagram, or is converted from a KIP-848 group. Its counts of
@@ -84,7 +84,7 @@
 //	G-15  An offset follows its topic into the trash and out of it, and never replaces that of another stored topic.
 //	G-16  The targets of a streams group have each task once as active, and at most once in each process.
 //	G-17  A change between the classic and the KIP-848 type reuses no generation or epoch, so a member that joins
-//	      again with its old ID cannot commit under its earlier membership. (checked in simulation)
+//	      again with its old ID cannot commit under its earlier membership. (checked by group-assignment)
 //	G-18  A copied start offset fences the partition's leader. After it, a share group is ahead of that offset only
 //	      by what it has finished in this cluster since an earlier copy of the same mirror.
 //

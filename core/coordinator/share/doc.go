@@ -60,7 +60,7 @@
 //	SG-1   Each request gets exactly one response, and has no read in flight by then.
 //	SG-2   An acknowledgement succeeds only after a snapshot that includes it is committed.
 //	SG-3   Records are delivered only after a snapshot that was taken after their acquisition is committed. A leader
-//	       whose state another has loaded therefore delivers nothing. (checked in simulation)
+//	       whose state another has loaded therefore delivers nothing. (checked by share-saving)
 //	SG-4   A rejected or exhausted offset is finished only after its dead letter is committed, if the group has a
 //	       dead-letter topic. The dead letter is written only after that state is committed.
 //	SG-5   The spans of a window ascend and differ from their neighbors. The first is not finished, and the last has

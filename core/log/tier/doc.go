@@ -54,11 +54,12 @@
 //
 // Invariants:
 //
-//	TS-1   Only records below the last stable offset and the flushed end are uploaded. (checked in simulation)
+//	TS-1   Only records below the last stable offset and the flushed end are uploaded.
+//	       (checked by uploaded-records)
 //	TS-2   Local retention removes only records below the committed End.
 //	TS-3   A leader deletes only objects that neither the committed manifest nor any manifest that can still be
 //	       committed refers to.
-//	TS-4   Remote bytes are served only after their checksum is verified. (checked in simulation)
+//	TS-4   Remote bytes are served only after their checksum is verified. (checked by tiered-reads)
 //	TS-5   Every object request gets exactly one result.
 //	TS-6   Apart from the claim of a prefix without an owner, objects are written and deleted only while the last
 //	       check found that this cluster owns the prefix.

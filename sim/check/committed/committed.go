@@ -50,7 +50,7 @@ func (h *History) Hooks() cluster.Hooks {
 		},
 		OnChange: func(cl *cluster.Cluster, c ledger.Change) {
 			if c.Commits {
-				h.noteCommits(Path(c.Replica.Partition), cl.Now())
+				h.noteCommits(c.Replica.Partition.Newest().Committed, cl.Now())
 			}
 		},
 	}
@@ -111,9 +111,6 @@ func Decode(codec *kafka.Codec, b record.Batch) (records []Record) {
 	return records
 }
 
-// Path returns the committed batches of the newest branch of p.
-func Path(p *ledger.Partition) ledger.Path { return p.Branches[len(p.Branches)-1].Committed }
-
 // Build derives the logs and the transactions from the ledger.
 func (h *History) Build(l *ledger.Ledger) {
 	prepared := map[int64][]*Txn{} // by producer, in order
@@ -131,7 +128,7 @@ func (h *History) Build(l *ledger.Ledger) {
 }
 
 func (h *History) readPrepared(p *ledger.Partition, prepared map[int64][]*Txn) {
-	for _, b := range Path(p) {
+	for _, b := range p.Newest().Committed {
 		for _, r := range Decode(h.Codec, h.Data[b]) {
 			var key kmsg.TxnMetadataKey
 			var value kmsg.TxnMetadataValue
@@ -147,7 +144,7 @@ func (h *History) readPrepared(p *ledger.Partition, prepared map[int64][]*Txn) {
 
 func (h *History) readLog(p *ledger.Partition, prepared map[int64][]*Txn) *Log {
 	log, open := &Log{Partition: p}, map[int64]*Part{}
-	for _, b := range Path(p) {
+	for _, b := range p.Newest().Committed {
 		data, producer := h.Data[b], b.Header.ProducerID()
 		if marker, isMarker := data.Marker(); isMarker {
 			if part := open[producer]; part != nil && marker.Commit {

@@ -232,8 +232,8 @@ func (s *groupStep) checkPhaseEnds() {
 		m := &s.before.Members[i]
 		if s.before.State == statePreparing && m.Joining ||
 			s.before.State != statePreparing && s.tracked.timers[m.MemberID].synced != m.Epoch {
-			s.failf(property.MemberLifetime, "the group still waits for a JoinGroup or SyncGroup at %d ns, after the "+
-				"rebalance timeout at %d", s.ticked, endBy)
+			s.failf(property.CoordinatorSchedule, "the group still waits for a JoinGroup or SyncGroup at %d ns, after "+
+				"the rebalance timeout at %d", s.ticked, endBy)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/pretty"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // This file has the rules by which the coordinator of a KIP-848 group or a share group assigns partitions.
@@ -19,8 +19,7 @@ import (
 // one that is then lost, those that remain need not fit together.
 func (s *groupStep) reportf(name property.Name, format string, args ...any) {
 	text := pretty.Sprintf("group %q: %s; %s", s.id, pretty.Sprintf(format, args...), s.summary())
-	s.cl.Report(name, text, waiver.Of(waiver.Metadata),
-		waiver.Of(waiver.Records|waiver.Damage).In(s.partition.runtime.TP()))
+	s.cl.Report(name, text, ledger.MetadataLoss(), s.cl.Ledger().Partition(s.partition.runtime.TP()).Loss())
 }
 
 // flatten returns the partitions of an assignment, sorted.
@@ -56,6 +55,7 @@ func (s *groupStep) checkHeartbeat(
 	if s.after.Type == consumerType {
 		needed = (req.Topics != nil || req.HasRegex) && req.Owned != nil && req.RebalanceTimeoutMs != -1
 		needed = needed || old != nil && s.before.Type == consumerType && !slices.Equal(old.Assigned, m.Assigned)
+		s.cl.Judge(property.AssignmentPolicy)
 		s.checkReconciled(old, m, req.Owned)
 	} else {
 		needed = needed || req.Epoch != m.Epoch
@@ -119,7 +119,7 @@ func available(v *group.View, m *group.MemberView) []event.TP {
 func (s *groupStep) checkReconciled(old, m *group.MemberView, owned []event.TP) {
 	if len(m.Revoking) == 0 {
 		if m.Epoch != s.after.AssignmentEpoch || !slices.Equal(m.Assigned, available(s.after, m)) {
-			s.reportf(property.GroupAssignment, "member %s revokes nothing, but lacks the assignment epoch or the "+
+			s.reportf(property.AssignmentPolicy, "member %s revokes nothing, but lacks the assignment epoch or the "+
 				"free partitions of its target %v", m.MemberID, m.Target)
 		}
 		return
@@ -130,7 +130,7 @@ func (s *groupStep) checkReconciled(old, m *group.MemberView, owned []event.TP) 
 	needless := old != nil && s.before.Type == consumerType && !slices.Equal(old.Revoking, m.Revoking) &&
 		slices.ContainsFunc(m.Revoking, func(tp event.TP) bool { return slices.Contains(m.Target, tp) })
 	if released || needless {
-		s.reportf(property.GroupAssignment, "member %s revokes %v, although it owns %v and its target is %v",
+		s.reportf(property.AssignmentPolicy, "member %s revokes %v, although it owns %v and its target is %v",
 			m.MemberID, m.Revoking, owned, m.Target)
 	}
 }
@@ -247,7 +247,7 @@ func (s *groupStep) checkBalance(subscriptions []subscription) {
 		for _, from := range sub.members {
 			for _, to := range sub.members {
 				if s.share(from, sub.topic) > 0 && load(from) > load(to)+1 {
-					s.failf(property.GroupAssignment, "member %s should pass a partition of %s to member %s",
+					s.failf(property.AssignmentPolicy, "member %s should pass a partition of %s to member %s",
 						s.after.Members[from].MemberID, sub.topic.Name, s.after.Members[to].MemberID)
 				}
 			}
@@ -272,7 +272,7 @@ func (s *groupStep) checkSticky() {
 				slices.ContainsFunc(other.Target, func(tp event.TP) bool { return slices.Contains(old.Target, tp) })
 		})
 		if gains && passesOn {
-			s.reportf(property.GroupAssignment, "member %s exchanges partitions without need", m.MemberID)
+			s.reportf(property.AssignmentPolicy, "member %s exchanges partitions without need", m.MemberID)
 		}
 	}
 }

@@ -107,6 +107,7 @@ func (s *groupStep) checkOffsets() {
 	}
 	for i := range s.before.Offsets {
 		o := &s.before.Offsets[i]
+		s.cl.Judge(property.OffsetLifetime)
 		if findOffset(s.after.Offsets, o.Topic, o.Partition) == nil && !s.isDeleted(o) && (!s.tick || !s.mayExpire(o)) {
 			s.failf(property.OffsetLifetime, "%s removes the offset of %s-%d, %d ms after its commit", s.cause(),
 				o.Topic, o.Partition, s.wall-o.CommittedAt)
@@ -204,11 +205,11 @@ func (s *groupStep) checkExpired() {
 	}
 	for i := range s.after.Offsets {
 		if o := &s.after.Offsets[i]; s.isCurrent(o) && s.mayExpire(o) {
-			s.failf(property.OffsetLifetime, "an expiry pass at %d keeps the offset %v", s.wall, *o)
+			s.failf(property.CoordinatorSchedule, "an expiry pass at %d keeps the offset %v", s.wall, *o)
 		}
 	}
 	if v.State == stateEmpty && len(s.stored.after.Offsets)+len(v.Pending) == 0 {
-		s.failf(property.OffsetLifetime, "an expiry pass keeps the group, which has neither members nor offsets")
+		s.failf(property.CoordinatorSchedule, "an expiry pass keeps the group, which has neither members nor offsets")
 	}
 }
 

@@ -82,13 +82,17 @@ func (s *groupStep) awaitReply(ev *event.Event, sender *group.MemberView, renews
 		if timers != nil && renews && (code == event.CodeNone || rebalancing || keepsAlive) {
 			timers.renewed = max(timers.renewed, arrived)
 		}
+		if undecided(code) {
+			return
+		}
+		s.cl.Judge(property.GroupFencing)
 		switch r, perItem := reply.(*event.GroupReply); {
-		case undecided(code):
 		case perItem && len(r.Items) > 0:
 			checkReply(reply)
 		case !waits && !agrees(code, s.rejection):
 			s.failf(property.GroupFencing, "%v got %s, expected %s", s.request, code, s.rejection)
 		case checkReply != nil && topLevelError(reply) == event.CodeNone:
+			s.cl.Judge(property.GroupDescription)
 			checkReply(reply)
 		}
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // storedViews holds the states that the log of a coordinator's partition may have for each key. V is a view, whose zero
@@ -91,6 +91,7 @@ func (s *storedViews[V]) load(c *checker, p *coordinator.Partition, views map[st
 	abandoned := map[string][]version[V]{}
 	maps.Copy(abandoned, s.abandoned)
 	for _, key := range keys {
+		c.cl.Judge(property.CoordinatorLoading)
 		abandoned[key] = slices.Concat(s.possible(key), abandoned[key])
 		for _, part := range parts {
 			var candidates []facts
@@ -104,8 +105,8 @@ func (s *storedViews[V]) load(c *checker, p *coordinator.Partition, views map[st
 				}
 				text := fmt.Sprintf("broker %d, %s in leader epoch %d: %q is loaded with %s %q, but was stored as one "+
 					"of %q", c.node, p.TP(), p.Epoch(), key, name, part(views[key])[name], slices.Compact(stored))
-				c.cl.Report(property.CoordinatorLoading, text, waiver.Of(waiver.Metadata),
-					waiver.Of(waiver.Records|waiver.Damage).In(p.TP()).During(s.loadedAt, c.cl.Event()))
+				c.cl.Report(property.CoordinatorLoading, text, ledger.MetadataLoss(),
+					c.cl.Ledger().Partition(p.TP()).Loss().Since(s.loadedAt))
 			}
 		}
 	}

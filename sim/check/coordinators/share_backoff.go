@@ -52,6 +52,7 @@ func (s *shareStep) backoff(v *share.View, deliveries int) event.Time {
 func (s *shareStep) checkDelayed(v *share.View, g *segment) {
 	want := g.before
 	want.Until = min(want.Until, s.now+s.backoff(v, want.Deliveries))
+	s.cl.Judge(property.ShareBackoff)
 	ended := share.SpanView{State: share.Available, Deliveries: want.Deliveries}
 	if g.after != want && (g.after != ended || s.now < want.Until) {
 		s.failAt(property.ShareBackoff, v, g, g.first, pretty.Sprintf("but its delay ends at %d ns", want.Until))
@@ -62,8 +63,8 @@ func (s *shareStep) checkDelayed(v *share.View, g *segment) {
 func (s *shareStep) checkDelaysEnded(v *share.View) {
 	for _, span := range v.Spans {
 		if span.State == share.Delayed && span.Until <= s.now && !s.ev.More {
-			s.failf(property.ShareBackoff, "share group %q still delays offset %d of %s at %d ns, after its end at %d",
-				v.Group, span.End-1, v.TP, s.now, span.Until)
+			s.failf(property.CoordinatorSchedule, "share group %q still delays offset %d of %s at %d ns, after its "+
+				"end at %d", v.Group, span.End-1, v.TP, s.now, span.Until)
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/pretty"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // predatesLoss reports whether the producer ID of v was granted before an unclean election of p.
@@ -30,7 +30,7 @@ func (c *checker) checkRetired(p *coordinator.Partition, id string, v *txn.View)
 	if c.predatesLoss(p, v) && !completing && !retired {
 		text := pretty.Sprintf("transactional ID %q is %v after an unclean election of its coordinator, expected its "+
 			"producer to be fenced", id, *v)
-		c.cl.Report(property.TransactionFencing, text, waiver.Of(waiver.Metadata)) // IDs may be issued twice
+		c.cl.Report(property.TransactionFencing, text, ledger.MetadataLoss()) // IDs may be issued twice
 	}
 }
 

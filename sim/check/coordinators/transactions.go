@@ -11,8 +11,8 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/pretty"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // txnPartition follows one partition of __transaction_state during one leader epoch.
@@ -158,7 +158,7 @@ func (c *checker) checkTxn(
 		t.latest = event.Never // the timeout may have to wait for the log or for a producer ID
 	}
 	if after.Exists && !isPrepared(&after) && t.latest < c.ticked-txnRetry {
-		s.failf(property.TransactionLifetime, "it remains at %d ns, but was due to end at %d", c.ticked, t.latest)
+		s.failf(property.CoordinatorSchedule, "it remains at %d ns, but was due to end at %d", c.ticked, t.latest)
 	}
 	if changed {
 		t.view = after
@@ -176,6 +176,7 @@ func (s *txnStep) checkTimeout(t *trackedTxn) {
 	} else {
 		s.cl.Hit("lifetime/transactional-id")
 	}
+	s.cl.Judge(property.TransactionLifetime)
 	if s.now < t.earliest || !s.is(want) {
 		s.failf(property.TransactionLifetime, "a timer fires at %d ns; it should change %s, not before %d", s.now,
 			pretty.Diff(*s.before, want), t.earliest)
@@ -212,7 +213,7 @@ func (c *checker) checkMarkersSent(p *coordinator.Partition, effects []event.Eff
 				text := pretty.Sprintf("transactional ID %q sends the marker %v in coordinator epoch %d, but is %v; "+
 					"record %d has the outcome, and %d are committed", id, *m, p.Epoch(), *v, t.prepareRecord,
 					p.Progress().Committed)
-				c.cl.Report(property.TransactionFencing, text, waiver.Of(waiver.Metadata)) // IDs may be issued twice
+				c.cl.Report(property.TransactionFencing, text, ledger.MetadataLoss()) // IDs may be issued twice
 			}
 		}
 	}
@@ -233,6 +234,7 @@ func (c *checker) awaitTxnList(tp *txnPartition, ev *event.Event, req *event.Lis
 		}
 	}
 	c.await(ev, func(reply event.Body) {
+		c.cl.Judge(property.TransactionDescription)
 		if r := reply.(*event.ListTransactionsReply); !undecided(r.Code) && !slices.Equal(r.Transactions, want) {
 			c.failf(property.TransactionDescription, "ListTransactions %v returns %v, expected %v", *req, *r, want)
 		}

@@ -90,14 +90,14 @@ func (l *seenBatches) onFetch(cl *cluster.Cluster, node int, req *event.Fetch, r
 				Report(cl, Violated(property.CommittedReads,
 					"%s-%d: broker %d served offsets [%d, %d), expected a batch from offset %d and below the high "+
 						"watermark %d", t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed),
-					ReplacedSince(cl, tp, b.NextOffset()-1, cl.Event()))
+					cl.Ledger().History(tp).Replacement().Offsets(b.NextOffset()-1, b.NextOffset()).Since(cl.Event()))
 			}
 			seen := seenBatch{record.Checksum(ledger.RecordsOf(b)), node, "served", cl.Event()}
 			l.add(cl, t, p.Partition, b.BaseOffset(), seen)
 			data, next = rest, b.NextOffset()
 		}
 	}
-	Report(cl, CheckFetchSize(req, resp))
+	Report(cl, CheckFetchSize(cl, req, resp))
 }
 
 func (l *seenBatches) add(cl *cluster.Cluster, t *metadata.Topic, partition int32, offset int64, b seenBatch) {
@@ -107,7 +107,8 @@ func (l *seenBatches) add(cl *cluster.Cluster, t *metadata.Topic, partition int3
 	case known && first.checksum != b.checksum:
 		Report(cl, Violated(property.StableOffsets,
 			"%s-%d: broker %d %s a batch at offset %d, but broker %d had %s another", t.Name, partition, b.node, b.how,
-			offset, first.node, first.how), ReplacedSince(cl, tp, offset, first.at))
+			offset, first.node, first.how),
+			cl.Ledger().History(tp).Replacement().Offsets(offset, offset+1).Since(first.at))
 		l.batches[tp][offset] = b
 	case !known && l.size < maxSeen:
 		if l.batches[tp] == nil {
@@ -129,14 +130,10 @@ func (l *seenBatches) onStopped(cl *cluster.Cluster) {
 	}
 }
 
-// ReplacedSince returns the scope of the record at an offset of tp, from event number since until now.
-func ReplacedSince(cl *cluster.Cluster, tp event.TP, offset int64, since uint64) waiver.Scope {
-	return waiver.Of(waiver.Records).In(tp).Offsets(offset, offset+1).During(since, cl.Event())
-}
-
 func (l *seenBatches) checkLog(cl *cluster.Cluster, node int, held *shard.ReplicaView) {
+	p := cl.Ledger().Partition(held.TP)
 	fail := func(f Violation, scopes ...waiver.Scope) {
-		f.Text = fmt.Sprintf("%s: the final log of broker %d %s", cl.Ledger().Partition(held.TP), node, f.Text)
+		f.Text = fmt.Sprintf("%s: the final log of broker %d %s", p, node, f.Text)
 		Report(cl, f, scopes...)
 	}
 	from := max(held.Log.Start(), cl.Rewritten(held.TP))
@@ -159,16 +156,16 @@ func (l *seenBatches) checkLog(cl *cluster.Cluster, node int, held *shard.Replic
 	for _, offset := range slices.Sorted(maps.Keys(seen)) {
 		if b := seen[offset]; offset >= from && stored[offset] != b.checksum {
 			fail(Violated(property.LostRecord, "lacks the batch that broker %d %s at offset %d", b.node, b.how,
-				offset), ReplacedSince(cl, held.TP, offset, b.at))
+				offset), p.Replacement().Offsets(offset, offset+1).Since(b.at))
 		}
 	}
 	l.txns.checkLog(held.TP, data, from, func(f Violation, marker int64, commits bool) {
 		var scopes []waiver.Scope
 		if !commits { // A loss can undo a commit, but not an abort.
-			scopes = LossIn(cl, waiver.Records|waiver.Damage, 0, metadata.TransactionsTopic)
+			scopes = cl.Ledger().TransactionLoss()
 		}
 		if !commits || f.Property == property.LostTransaction { // The fetch may have read another branch.
-			scopes = append(scopes, waiver.Of(waiver.Records).In(held.TP).Offsets(0, marker+1))
+			scopes = append(scopes, p.Replacement().Offsets(0, marker+1))
 		}
 		fail(f, scopes...)
 	})

@@ -8,7 +8,6 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // maxCommits is the number of commits that a commitChecker keeps per group and partition.
@@ -111,7 +110,7 @@ func (c *commitChecker) check(cl *cluster.Cluster, node int, arrived uint64, bod
 					Report(cl, Violated(property.CommittedOffsets,
 						"%s-%d: broker %d returned offset %d for group %s, expected the acknowledged commit %d",
 						o.topic, o.Partition, node, o.Offset, req.GroupID, last.offset),
-						waiver.Of(waiver.Records).In(tp).During(last.arrived, cl.Event()))
+						cl.Ledger().History(tp).Replacement().Since(last.arrived))
 				}
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // durability checks that every acknowledged batch is durable before the response is sent (durable-before-ack): on the
@@ -56,17 +55,17 @@ func (c *durability) checkAck(
 		name, tp = topic.Name, topic.TP(p.Partition)
 	}
 	// A compacted batch was committed, and a retry may be acknowledged by replicas that never held its records.
-	if offset+int64(record.Batch(p.Batch).Count()) <= start || offset < cl.Rewritten(tp) {
+	if offset+int64(record.Batch(p.Batch).Count()) <= start || offset < cl.Rewritten(tp) ||
+		(c.minISR == nil || isUploaded(im, tp, offset)) && hasDeleted(cl, node, tp, offset) {
+		cl.Exempt(property.DurableBeforeAck, "records-removed")
 		return
 	}
-	if (c.minISR == nil || isUploaded(im, tp, offset)) && hasDeleted(cl, node, tp, offset) {
-		return
-	}
+	cl.Judge(property.DurableBeforeAck)
 	holds := func(id event.NodeID) bool { return cl.HoldsDurably(int(id), tp, offset, p.Batch) }
 	if !holds(event.NodeID(node)) {
 		Report(cl, Violated(property.DurableBeforeAck, "broker %d: the batch for %s-%d at offset %d was acknowledged "+
 			"before it was durable, so a power loss could lose it", node, name, p.Partition, offset),
-			waiver.Of(waiver.Damage).On(event.NodeID(node)).In(tp))
+			cl.Ledger().History(tp).Damage().On(event.NodeID(node)))
 	}
 	if acks != -1 || topic == nil || topic.Partition(p.Partition) == nil {
 		return
@@ -77,7 +76,7 @@ func (c *durability) checkAck(
 	if got := countCopies(event.NodeID(node), part, cl.NodeCount(), want, holds, wiped); got < want {
 		Report(cl, Violated(property.DurableBeforeAck, "broker %d: the batch for %s-%d at offset %d was acknowledged "+
 			"with acks=all while durable on %d replicas, expected at least %d", node, name, p.Partition, offset, got,
-			want), waiver.Of(waiver.Damage).In(tp))
+			want), cl.Ledger().History(tp).Damage())
 	}
 }
 

@@ -68,6 +68,7 @@ func (q *Quorum) Hooks() cluster.Hooks {
 func (q *Quorum) onStepped(cl *cluster.Cluster, node int) Violation {
 	if epoch, leads := cl.Leads(node); leads && (leadership{epoch, cl.Process(node), true}) != q.last {
 		q.last = leadership{epoch, cl.Process(node), true}
+		cl.Judge(property.SingleController)
 		if q.leaders == nil {
 			q.leaders = map[int32]cluster.Process{}
 		}
@@ -95,6 +96,9 @@ func (q *Quorum) onStepped(cl *cluster.Cluster, node int) Violation {
 	keep, compare := sample(cl, node, im.Offset())
 	if !keep {
 		now.Image = nil
+	}
+	if first != nil {
+		cl.Judge(property.MetadataAgreement)
 	}
 	switch {
 	case first == nil:
@@ -164,6 +168,7 @@ func (q *Quorum) onStopped(cl *cluster.Cluster) {
 	committed := event.Never
 	for _, im := range q.seen {
 		if im == nil {
+			cl.Exempt(property.FinalMetadataAgreement, "node-restarting")
 			return
 		}
 		committed = min(committed, event.Time(im.Offset()+1))
@@ -184,6 +189,9 @@ func (q *Quorum) onStopped(cl *cluster.Cluster) {
 				data = rest
 				got := metadataBatch{b.LeaderEpoch(), b.CRC(), node}
 				prev, known := log[b.BaseOffset()]
+				if known {
+					cl.Judge(property.FinalMetadataAgreement)
+				}
 				if known && (prev.epoch != got.epoch || prev.checksum != got.checksum) {
 					// A snapshot repairs a log, but leaves the corrupt bytes below its start.
 					corrupt := waiver.Of(waiver.MetadataLog)

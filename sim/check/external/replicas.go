@@ -26,6 +26,7 @@ type Replicas struct {
 	marks   map[mark]committedMark       // never iterated
 	views   map[*ledger.Replica]view     // never iterated
 	steps   int
+	cl      *cluster.Cluster
 }
 
 // mismatchInterval is the number of steps between searches for mismatches, which persist.
@@ -107,13 +108,15 @@ func (r *Replicas) check(cl *cluster.Cluster, s *ledger.Replica, held *shard.Rep
 		// An empty log that starts inside a batch restarts at that batch, in order to copy it whole.
 		prev.hw = min(prev.hw, next[0].Base)
 	}
+	r.cl = cl
+	cl.Judge(property.SingleLeader, property.HighWatermarkOrder)
 	f := r.checkTransition(&prev, &got, held)
 	if f.Property != property.HighWatermarkOrder {
 		Report(cl, f)
 		return
 	}
 	// After an unclean election, a follower that diverges discards its whole log, including what the leader shares.
-	scopes := []waiver.Scope{waiver.Of(waiver.Records).In(p.TP).During(cl.Event(), cl.Event())}
+	scopes := []waiver.Scope{p.Replacement().Since(cl.Event())}
 	if replaced {
 		scopes = append(scopes, waiver.Of(waiver.Files).On(s.Node).In(p.TP))
 	}
@@ -202,6 +205,8 @@ func (r *Replicas) checkMark(got *view, at mark, checksum uint64) Violation {
 		return Violated(property.ReplicaAgreement,
 			"%s and %s committed different batches at offsets [%d, %d) of partition %s-%d, expected identical logs",
 			first.process, got.process, at.base, at.offset, at.tp.Topic, at.tp.Partition)
+	default:
+		r.cl.Judge(property.ReplicaAgreement)
 	}
 	return Violation{}
 }

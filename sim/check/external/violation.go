@@ -2,7 +2,6 @@ package external
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
@@ -31,16 +30,6 @@ func Violated(name property.Name, format string, args ...any) Violation {
 // waived.
 func Report(cl *cluster.Cluster, f Violation, scopes ...waiver.Scope) (waived bool) {
 	return f != (Violation{}) && cl.Report(f.Property, f.Text, scopes...)
-}
-
-// LossIn returns the scope of a loss in each partition of the named topics, from event number since until now.
-func LossIn(cl *cluster.Cluster, loss waiver.Loss, since uint64, topics ...string) (scopes []waiver.Scope) {
-	for _, p := range cl.Ledger().Partitions() {
-		if slices.Contains(topics, p.Name) {
-			scopes = append(scopes, waiver.Of(loss).In(p.TP).During(since, cl.Event()))
-		}
-	}
-	return scopes
 }
 
 // OnTouched returns an OnStepped hook that calls check for each replica that the step has changed.

@@ -55,6 +55,7 @@ func (m *Model) noteCreations(body event.Body) {
 // Errors that depend only on the request are checked by the client that sends it.
 func (m *Model) checkAdmin(q *request, reply event.Body) {
 	expect := func(item, result any, holds func(*metadata.Image) bool) {
+		m.cl.Judge(property.AdminResponse)
 		if !slices.ContainsFunc(m.images[q.latest:], holds) {
 			m.failf(property.AdminResponse, "%T of %+v got %+v, which matches no metadata from offset %d on",
 				q.body, item, result, m.images[q.latest].Offset())
@@ -89,6 +90,9 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 	case *event.AlterConfigs:
 		for i, got := range reply.(*event.AlterConfigsReply).Resources {
 			if r := &req.Resources[i]; got.Code == event.CodeNone && !req.ValidateOnly {
+				if req.Replace && r.Type == event.ResourceTopic && isMoving(m.latestImage(), r.Name) {
+					m.cl.Exempt(property.AdminResponse, "throttles-of-a-move")
+				}
 				expect(*r, got, func(im *metadata.Image) bool { return isAltered(im, r, req.Replace) })
 			}
 		}

@@ -104,6 +104,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	case f.exceptional || len(q.parts) == 0:
 	case f.empty && (q.starved || q.mayAbandonRead(m.now)):
 		m.cl.Hit("check/fetch-starved")
+		m.cl.Exempt(property.FetchResponse, "starved")
 	case f.empty && f.hadData:
 		m.unless(f.causes...).failf(property.FetchResponse,
 			"Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
@@ -135,7 +136,7 @@ type fetchCheck struct {
 func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.FetchPartitionReply) {
 	at, ordinary, h := targetOf(p), false, m.header
 	at.anyReplica = f.req.Rack != "" && f.req.Rack == h.RackOf(int(m.node.id))
-	states, ok := m.explain(f.q, at, got.Code, func(r *replicaModel, w window) bool {
+	states, ok := m.explain(property.FetchResponse, f.q, at, got.Code, func(r *replicaModel, w window) bool {
 		if got.Code == event.CodeNotLeaderOrFollower && w.interrupted() {
 			return true
 		}
@@ -248,12 +249,24 @@ func holdsBatches(committed path, p *event.FetchPartition, got *event.FetchParti
 	return got.Bytes() <= int(max(p.MaxBytes, 0)) || first && n == 1
 }
 
-// checkWakeUp checks that a fetch starts reading in the turn in which its data arrives. With several workers, the
-// news takes an unknown time to reach the router.
+// maxWakeUpDelay is how much later than necessary a fetch may start reading before that harms its consumer.
+const maxWakeUpDelay = 200 * event.Millisecond
+
+// checkWakeUp checks that a fetch starts reading when its data arrives: in the same turn, or with several workers as
+// soon as their messages allow.
 func (m *Model) checkWakeUp(q *request) {
 	req, ok := q.body.(*event.Fetch)
-	if !ok || len(m.node.workers) > 1 || m.now == q.watched || req.MinBytes > 1 || req.Rack != "" {
+	if !ok || m.now == q.watched || req.MinBytes > 1 || req.Rack != "" {
 		return
+	}
+	due := m.now // The fetch is late for the records from before this time.
+	if len(m.node.workers) > 1 {
+		// The factor of two allows for the drift of the broker's clock.
+		if m.cl.Now()-2*(m.now-q.arrived) <= m.cl.PausedUntil(int(m.node.id)) {
+			m.cl.Exempt(property.FetchSchedule, "worker-paused")
+			return
+		}
+		due -= 4*m.header.MessageDelay + 10*event.Millisecond
 	}
 	for i := range q.parts {
 		p := &q.parts[i]
@@ -262,11 +275,18 @@ func (m *Model) checkWakeUp(q *request) {
 			continue
 		}
 		w := window(r.statesSince(q.clock))
-		if !w.interrupted() && w.any(func(s *state) bool {
-			return s.since < m.now && !s.Damaged && s.readable(p) > 0
-		}) && p.Offset >= w.last().Start {
-			m.failf(property.FetchResponse, "%s: Fetch from offset %d kept waiting although records were available: %s",
-				r, p.Offset, w.last())
+		at := slices.IndexFunc(w, func(s *state) bool { return !s.Damaged && s.readable(p) > 0 })
+		if at < 0 || w.interrupted() || p.Offset < w.last().Start {
+			continue
+		}
+		m.cl.Judge(property.FetchSchedule)
+		name, late := property.FetchSchedule, due-max(w[at].since, q.arrived, q.watched)
+		if late > maxWakeUpDelay {
+			name = property.FetchResponse
+		}
+		if late > 0 {
+			m.failf(name, "%s: Fetch from offset %d kept waiting for %d us although records were available: %s",
+				r, p.Offset, late/event.Microsecond, w.last())
 		}
 	}
 }

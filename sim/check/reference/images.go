@@ -239,6 +239,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 			m.checkStoreChanges(before, im, part.TP, old, p)
 			m.checkShardChoice(before, im, part, old, p)
 			var causes []waiver.Scope
+			m.cl.Judge(property.ElectionRules)
 			rule := brokenRule(im, part.TP, p, need)
 			if rule == "" && old != nil && old != p && isTransition(old, p) {
 				rule, causes = m.brokenTransition(im, part, old, p, need)
@@ -321,7 +322,7 @@ func (m *Model) brokenTransition(
 	case old.Recovering && !p.Recovering && len(p.ISR) < len(p.Replicas):
 		return "the recovery from an unclean election ends before every replica follows the new leader", nil
 	}
-	unclean := m.ongoing(waiver.Election, part)
+	unclean := m.uncleanElection(part)
 	for _, id := range p.Replicas {
 		switch was := isElectable(old, id); {
 		case !was && (id == p.Leader || slices.Contains(p.ELR, id)):

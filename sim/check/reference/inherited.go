@@ -45,6 +45,7 @@ func (m *Model) checkVoters(l *metalog.Log) {
 	if local.Start() == local.End() {
 		return
 	}
+	m.cl.Judge(property.InheritedState)
 	at := position{log.EpochAt(local.Epochs(), l.End()-1), l.End()}
 	if want, known := m.quorum.voters[at]; !known {
 		m.quorum.voters[at] = got
@@ -59,6 +60,7 @@ func (m *Model) checkVoters(l *metalog.Log) {
 // ID, so the check covers the pages that have arrived and runs again after each.
 func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 	if m.header.ProducerExpiryMs > 0 {
+		m.cl.Exempt(property.InheritedState, "producers-expire")
 		return
 	}
 	table := m.storeOf(r.TP).Get(r.TP).Derived().(*producer.Table)
@@ -67,6 +69,7 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 		if id < 0 || r.newest[id] != b || b.Header.Control() {
 			continue
 		}
+		m.cl.Judge(property.InheritedState)
 		v := table.Check(b.Header)
 		awaited := s.PageCursor > 0 && id >= s.PageCursor-1
 		switch {
@@ -74,8 +77,8 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 		case awaited:
 			m.cl.Hit("check/producer-page-awaited")
 		default:
-			lost := waiver.Of(waiver.Producers).In(r.TP).Offsets(b.Base, b.Next)
-			m.unless(waiver.Of(waiver.Damage).In(r.TP), lost).failf(property.InheritedState,
+			lost := r.ProducerLoss().Offsets(b.Base, b.Next)
+			m.unless(r.Damage(), lost).failf(property.InheritedState,
 				"%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s",
 				r, v, b.Base, b.Next, s)
 		}

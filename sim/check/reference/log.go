@@ -31,14 +31,14 @@ type partition struct {
 	replicas  []*replicaModel  // by node; see on
 }
 
-func (p *partition) scopes() []waiver.Scope { return []waiver.Scope{waiver.Of(waiver.Damage).In(p.TP)} }
+func (p *partition) scopes() []waiver.Scope { return []waiver.Scope{p.Damage()} }
 
 // on returns the history of p on a node. It is created on first use, because most nodes of a large cluster never have
 // the partition.
 func (p *partition) on(id event.NodeID) *replicaModel {
 	if p.replicas[id] == nil {
 		p.replicas[id] = &replicaModel{
-			progress:  map[event.NodeID]followerProgress{},
+			progress: map[event.NodeID]followerProgress{}, placed: map[event.ConnID]placement{},
 			partition: p, states: []*state{noReplica}, reported: map[int32]int64{}, received: map[int32]int64{},
 		}
 	}
@@ -68,9 +68,12 @@ func (m *Model) onAppend(_ *cluster.Cluster, a ledger.Append) {
 	}
 	r.excluded = b.Transactional()
 	if r.excluded {
+		m.cl.Exempt(property.LogStructure, "transactional")
+		m.cl.Exempt(property.ReplicationRules, "transactional")
 		return // package check covers partitions with transactions
 	}
 	s := r.current()
+	m.cl.Judge(property.LogStructure, property.SegmentRoll)
 	m.checkRoll(r, s.Log, b)
 	if s.Role != replica.Leader {
 		m.noteCopied(r.TP, b)
@@ -104,8 +107,12 @@ func (m *Model) checkRoll(r *replicaModel, l *log.Log, b record.Batch) {
 	before := r.states[len(r.states)-2]
 	rolled := s.clock == m.clock && len(segments) > 1 && before.Log == l && before.ActiveBase < s.ActiveBase &&
 		r.trimming < s.End && !s.Limits.Compacted // max.compaction.lag.ms also rolls
-	if g := l.Active(); g.Size > 0 && full(g) || g.Size == 0 && rolled && !full(&segments[len(segments)-2]) {
-		m.failf(property.LogStructure, "%s: batch at offset %d (%d bytes) goes to segment %d (%d bytes), contrary to "+
+	g, name := l.Active(), property.LogStructure
+	if g.Size == 0 {
+		name = property.SegmentRoll
+	}
+	if g.Size > 0 && full(g) || g.Size == 0 && rolled && !full(&segments[len(segments)-2]) {
+		m.failf(name, "%s: batch at offset %d (%d bytes) goes to segment %d (%d bytes), contrary to "+
 			"segment.bytes=%d and segment.ms=%d",
 			r, b.BaseOffset(), len(b), g.Base, g.Size, s.Limits.SegmentBytes, s.Limits.SegmentMs)
 	}

@@ -17,22 +17,39 @@ func isDown(im *metadata.Image, id event.NodeID, tp event.TP) bool {
 }
 
 // diskErrors records, by shard, which errors the disk operations of one process have had.
-type diskErrors struct{ failed, wasFull [math.MaxUint8 + 1]bool }
+type diskErrors struct {
+	failed, wasFull [math.MaxUint8 + 1]bool
+	anyWasFull      bool
+	fullUntil       [math.MaxUint8 + 1]event.Time // until when a shard may reject writes for a lack of space
+}
+
+// fullSlack is how long a shard may take to try an allocation again.
+const fullSlack = 1100 * event.Millisecond
 
 func (d *diskErrors) note(ev *event.Event) {
 	if m := ev.IO.Machine(); m.Role == event.RoleShard {
 		switch ev.Status {
 		case event.StatusOK, event.StatusShort, event.StatusNotFound:
 		case event.StatusNoSpace:
-			d.wasFull[m.Index] = true
+			d.wasFull[m.Index], d.anyWasFull = true, true
+			d.fullUntil[m.Index] = ev.Now + fullSlack
 		default:
 			d.failed[m.Index] = true
 		}
 	}
 }
 
+// noteFullStore notes that the current shard still waits for space, if its disk has been full.
+func (m *Model) noteFullStore() {
+	d := &m.node.disks
+	sharesFullDisk := d.anyWasFull && !m.header.LogDirs
+	if (d.wasFull[m.worker] || sharesFullDisk) && m.broker().Shard(m.worker).Store().Full() {
+		d.fullUntil[m.worker] = m.now + fullSlack
+	}
+}
+
 // diskExplainsError reports whether q may get a storage error for tp, which im routes to the current node. A failure
-// concerns only its own shard, and a lack of space only the requests that write to that disk.
+// concerns only its own shard, and a lack of space only the requests that write to that disk meanwhile.
 func (m *Model) diskExplainsError(q *request, im *metadata.Image, tp event.TP) bool {
 	writes := false
 	switch q.body.(type) {
@@ -41,11 +58,7 @@ func (m *Model) diskExplainsError(q *request, im *metadata.Image, tp event.TP) b
 	}
 	_, p := im.StoredPartition(tp)
 	shard := im.ShardOf(m.node.id, len(m.node.workers), tp.Topic, p)
-	wasFull := m.node.disks.wasFull[shard]
-	if !m.header.LogDirs { // All shards share one disk.
-		wasFull = slices.Contains(m.node.disks.wasFull[:], true)
-	}
-	return m.node.disks.failed[shard] || writes && wasFull
+	return m.node.disks.failed[shard] || writes && q.arrived < m.node.disks.fullUntil[shard]
 }
 
 // checkStoreChanges checks that a replica stops being electable when its shard is replaced (disk-isolation).
@@ -55,8 +68,9 @@ func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP, old, 
 	}
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		was, is := before.Broker(id), im.Broker(id)
+		m.cl.Judge(property.DiskIsolation)
 		if was != nil && is != nil && was.StoreOf(tp.Topic, p) != is.StoreOf(tp.Topic, p) {
-			m.unless(m.ongoing(waiver.Election, m.partitions[tp])).failf(property.DiskIsolation,
+			m.unless(m.uncleanElection(m.partitions[tp])).failf(property.DiskIsolation,
 				"broker %d stays electable for %s although its shard is new: %+v", id, tp, p)
 		}
 	}
@@ -69,6 +83,7 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 	if !m.header.LogDirs || im == nil || im != m.broker().Image() {
 		return
 	}
+	m.cl.Judge(property.DiskIsolation)
 	if len(reply.Dirs) != shards {
 		m.failf(property.DiskIsolation, "describes %d directories, expected %d", len(reply.Dirs), shards)
 		return
@@ -89,7 +104,7 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 	for i, d := range reply.Dirs {
 		if d.Code == event.CodeKafkaStorageError {
 			if !m.node.disks.failed[i] && !m.node.disks.wasFull[i] {
-				m.unless(m.local(waiver.Files).During(m.cl.Event(), m.cl.Event())).failf(property.DiskIsolation,
+				m.unless(m.local(waiver.Files).Since(m.cl.Event())).failf(property.DiskIsolation,
 					"describes directory %d as failed, but none of its operations has", i)
 			}
 			continue
@@ -135,7 +150,7 @@ func (m *Model) checkReplicaMoves(q *request, req *event.AlterReplicaLogDirs, re
 		}
 		var missing []waiver.Scope
 		if got == event.CodeKafkaStorageError {
-			missing = append(missing, m.local(waiver.Files).During(m.cl.Event(), m.cl.Event()))
+			missing = append(missing, m.local(waiver.Files).Since(m.cl.Event()))
 		}
 		if got != want {
 			m.unless(missing...).failf(property.DiskIsolation, "moving %+v got %s, expected %s", *r, got, want)

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/sim/check/dates"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -32,7 +33,7 @@ type Model struct {
 
 	highestWall int64                   // of any node so far
 	setBack     bool                    // the wall clock of a node has been set back
-	lowSpace    bool                    // a disk has been reported as more than half full
+	lowSpace    bool                    // a disk has been full, or reported as more than half full
 	partitions  map[event.TP]*partition // never iterated
 	images      []*metadata.Image       // committed images, by offset
 	creatable   map[string]bool         // topics that a request may have created
@@ -76,15 +77,14 @@ type node struct {
 
 // worker is what the model knows of one router and its shard.
 type worker struct {
-	images        []*metadata.Image // adopted by the router, starting with nil; see forgetImages
-	replicas      []*replicaModel   // of the shard
-	mayLag        []*replicaModel   // those that checkISRShrink must look at
-	nextISRCheck  event.Time
-	throttles     throttleModel
-	memory        responseMemory
-	deferredReads deferredReads
-	deletions     openDeletions
-	proposing     bool // an AlterPartition request is in flight
+	images       []*metadata.Image // adopted by the router, starting with nil; see forgetImages
+	replicas     []*replicaModel   // of the shard
+	mayLag       []*replicaModel   // those that checkISRShrink must look at
+	nextISRCheck event.Time
+	throttles    throttleModel
+	memory       responseMemory
+	deletions    openDeletions
+	proposing    bool // an AlterPartition request is in flight
 	// undecidedSince is when the shard first proposed an ISR change that the controller has not decided, or 0.
 	undecidedSince event.Time
 	proposedAt     event.Time // of the latest AlterPartition request
@@ -131,7 +131,6 @@ func (m *Model) onBoot(cl *cluster.Cluster, id int) {
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}
 		n.workers[i].memory = responseMemory{reads: map[readKey]event.Time{}, lent: map[*event.Buffer]int{}}
-		n.workers[i].deferredReads = newDeferredReads()
 	}
 }
 
@@ -157,10 +156,10 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 	case event.RoleRouter:
 		m.routerStepped(ev, effects)
 	case event.RoleShard:
+		m.noteFullStore()
 		m.shardStepped(ev, effects)
 		if ev.Body != nil || len(effects) > 0 {
 			m.trackResponseMemory(ev, effects)
-			m.checkDeferredReads(ev, effects)
 		}
 		m.checkISRShrink(ev, effects)
 		if ev.Kind == event.KindIODone || len(effects) > 0 {
@@ -206,7 +205,7 @@ func (r reporter) failf(name property.Name, format string, args ...any) {
 		}
 	}
 	if name != property.WriteOrder {
-		scopes = append(scopes, waiver.Of(waiver.Metadata))
+		scopes = append(scopes, ledger.MetadataLoss())
 	}
 	if name == property.QuorumRules || name == property.InheritedState {
 		scopes = append(scopes, waiver.Of(waiver.Quorum))
@@ -217,12 +216,12 @@ func (r reporter) failf(name property.Name, format string, args ...any) {
 // local returns the scope of a loss on the current node.
 func (m *Model) local(loss waiver.Loss) waiver.Scope { return waiver.Of(loss).On(m.node.id) }
 
-// ongoing returns the scope of a loss in p that is still in effect.
-func (m *Model) ongoing(loss waiver.Loss, p *partition) waiver.Scope {
-	return waiver.Of(loss).In(p.TP).During(m.cl.Event(), m.cl.Event())
+// uncleanElection returns the scope of an unclean election of p that is still allowed.
+func (m *Model) uncleanElection(p *partition) waiver.Scope {
+	return p.UncleanElection().Since(m.cl.Event())
 }
 
 // lostCopy returns the scope of a loss of flushed records by a replica that has yet to restore them.
 func (m *Model) lostCopy(id event.NodeID, p *partition) waiver.Scope {
-	return m.ongoing(waiver.Copy, p).On(id)
+	return p.CopyLoss(id).Since(m.cl.Event())
 }

@@ -40,7 +40,7 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 	for i, p := range req.Partitions {
 		got := reply.Partitions[i]
 		at := target{name: p.Name, partition: p.Partition}
-		if states, ok := m.explain(q, at, got.Code, func(_ *replicaModel, w window) bool {
+		if states, ok := m.explain(property.OffsetResponse, q, at, got.Code, func(_ *replicaModel, w window) bool {
 			return w.any(func(s *state) bool {
 				want := event.EpochEnd{Code: s.leaderCode(p.CurrentEpoch), Epoch: -1, End: -1}
 				if want.Code == event.CodeNone {
@@ -99,7 +99,7 @@ func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *even
 	for i, p := range req.Partitions {
 		code, got := reply.Partitions[i].Code, m.resolve(&reply.Partitions[i], p.Timestamp)
 		at := target{name: p.Name, id: p.ID, partition: p.Partition, anyReplica: req.DebugReplica}
-		if states, ok := m.explain(q, at, code, func(_ *replicaModel, w window) bool {
+		if states, ok := m.explain(property.OffsetResponse, q, at, code, func(_ *replicaModel, w window) bool {
 			return code == event.CodeNotLeaderOrFollower && w.interrupted() || w.any(func(s *state) bool {
 				if req.DebugReplica && s.Log != nil {
 					return s.explainsReplicaLookup(p.Timestamp, code, got)
@@ -204,7 +204,7 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 			continue
 		}
 		var lost []waiver.Scope // the followers that have not deleted the records
-		if states, ok := m.explain(q, at, got.Code, func(r *replicaModel, w window) bool {
+		if states, ok := m.explain(property.OffsetResponse, q, at, got.Code, func(r *replicaModel, w window) bool {
 			return w.any(func(s *state) bool {
 				want, end := p.Offset, min(s.HW, s.Flushed)
 				if want == event.HighWatermark {
@@ -227,7 +227,7 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 					}
 					behind := m.keeping(r.partition, o, got.LowWatermark)
 					for _, id := range behind {
-						lost = append(lost, waiver.Of(waiver.Copy).On(id).In(r.TP).During(q.event, m.cl.Event()))
+						lost = append(lost, r.CopyLoss(id).Since(q.event))
 					}
 					return len(behind) == 0
 				})

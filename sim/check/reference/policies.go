@@ -15,8 +15,11 @@ import (
 func (m *Model) checkCodec(r *replicaModel, header record.Batch) {
 	want, _ := override(m.latestImage(), event.ResourceTopic, r.Name, "compression.type")
 	got := [...]string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}[header.Codec()]
-	if want != "" && want == m.header.TopicNamed(r.Name).Codec && got != want &&
-		m.latestImage().Topic(r.TP.Topic) != nil {
+	if want == "" || want != m.header.TopicNamed(r.Name).Codec || m.latestImage().Topic(r.TP.Topic) == nil {
+		return
+	}
+	m.cl.Judge(property.TopicCodec)
+	if got != want {
 		m.failf(property.TopicCodec, "%s: leader appends a batch with codec %s, expected %s", r, got, want)
 	}
 }
@@ -119,6 +122,7 @@ func (m *Model) throttledCopy(tp event.TP, follower event.NodeID) (key copyKey, 
 
 // checkCopy checks that the transfers of key among the shard's first n have had their time.
 func (m *Model) checkCopy(key copyKey, n int, rate int64) {
+	m.cl.Judge(property.ReplicationThrottle)
 	if early := m.node.workers[m.worker].throttles.endOf(key, n) - m.now; early > throttleSlack {
 		m.failf(property.ReplicationThrottle,
 			"%s: copying to broker %d continues %d ms earlier than %d bytes per second allow", m.localReplica(key.tp),

@@ -126,7 +126,9 @@ func (m *Model) checkAppend(r *replicaModel, b *batch) {
 			"%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at time %d under "+
 				"%+v", r, b.Base, h.MaxTimestamp(), h.LogAppendTime(), b.Timestamps, m.wall, s.Limits)
 	}
-	if code, original, certain := m.sequenceVerdict(s, h); certain && (code != event.CodeNone || original != nil) {
+	if code, original, certain := m.sequenceVerdict(s, h); !certain {
+		m.cl.Exempt(property.ProduceResponse, "producer-forgotten")
+	} else if code != event.CodeNone || original != nil {
 		m.unless(m.forgotten(s)).failf(property.ProduceResponse,
 			"%s: leader appends sequence %d of producer %d epoch %d, expected error %s (duplicate: %t): %s", r,
 			h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
@@ -155,8 +157,9 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 			continue // the client knows what it did wrong, and checks the error
 		}
 		m.checkHint(q, at, got.Code, got.Leader, reply.Leaders)
-		states, ok := m.explain(q, at, got.Code, func(r *replicaModel, w window) bool {
+		states, ok := m.explain(property.ProduceResponse, q, at, got.Code, func(r *replicaModel, w window) bool {
 			if got.Code == event.CodeNone {
+				m.checkArrivalOrder(q, r, w, p.Batch, got.BaseOffset)
 				return w.spans(got.LogStart, logStart) && isAcknowledged(w, req.Acks, p.Batch, got)
 			}
 			return got.BaseOffset == -1 &&
@@ -168,6 +171,28 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 					"start %d and append time %d, but %s", req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(),
 				b.BaseSequence(), got.Code, got.BaseOffset, got.LogStart, got.LogAppendTime, states)
 		}
+	}
+}
+
+// placement is where a leader has appended the batch of a request.
+type placement struct {
+	clock  uint64 // of the request's arrival
+	epoch  int32
+	offset int64
+}
+
+// checkArrivalOrder checks that a leader has appended the batches of a connection in their order of arrival (H-3). It
+// compares each with the one that was acknowledged before. A retry of an idempotent batch has its original offset.
+func (m *Model) checkArrivalOrder(q *request, r *replicaModel, w window, b record.Batch, offset int64) {
+	if b.ProducerID() >= 0 || offset < 0 || w.first().Epoch != w.last().Epoch || w.first().Log != w.last().Log {
+		return
+	}
+	last, this := r.placed[q.conn], placement{q.clock, w.last().Epoch, offset}
+	r.placed[q.conn] = this
+	if last.clock != 0 && last.clock != this.clock && last.epoch == this.epoch &&
+		(last.clock < this.clock) != (last.offset < this.offset) {
+		m.failf(property.AppendOrder, "%s: the batches of connection %d at offsets %d and %d have arrived in the "+
+			"opposite order", r, q.conn, last.offset, this.offset)
 	}
 }
 

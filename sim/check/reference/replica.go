@@ -60,6 +60,7 @@ type replicaModel struct {
 	received map[int32]int64                   // the part of reported that reached the leader
 	progress map[event.NodeID]followerProgress // by leader
 	stall    commitStall
+	placed   map[event.ConnID]placement // the last acknowledged batch in this incarnation; never iterated
 
 	passedLimits limitInputs // see checkLimits
 }
@@ -70,6 +71,7 @@ func (r *replicaModel) restart() {
 	r.states, r.trimming, r.expired = []*state{noReplica}, 0, expiry{}
 	r.mayLag = false
 	r.stall = commitStall{}
+	clear(r.placed)
 }
 
 // epochLogStart is the highest log start offset that a replica had in a leader epoch.

@@ -22,6 +22,7 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 	if s.Role != replica.Leader || prev.Log != s.Log || s.HW <= max(prev.HW, s.Start) {
 		return
 	}
+	m.cl.Judge(property.ReplicationRules)
 	if len(s.isr) < s.minISR || s.HW > s.Flushed {
 		m.failf(property.ReplicationRules,
 			"%s: high watermark advanced below the minimum ISR size or before the flush: %s", r, s)
@@ -67,7 +68,7 @@ func (m *Model) checkElectable(p *partition, local *state) {
 			}
 			if s == nil || !s.Damaged && !s.Path.Below(s.Flushed).HasPrefix(committed) {
 				lost := m.lostCopy(id, p)
-				m.unless(lost, m.ongoing(waiver.Election, p)).failf(property.ReplicationRules,
+				m.unless(lost, m.uncleanElection(p)).failf(property.ReplicationRules,
 					"%s: broker %d is in ISR %v or ELR %v without the committed records below %d: %v", p, id, meta.ISR,
 					meta.ELR, committed.End(), s)
 			}
@@ -86,7 +87,7 @@ func (m *Model) checkRecovered(r *replicaModel, old, s *state) {
 	if s.Start < old.Start || !s.Path.HasPrefix(old.Path.Below(old.Flushed)) {
 		causes := []waiver.Scope{lost}
 		if s.mayRestartAtTier() || old.mayRestartAtTier() { // The restart happened, or was not durable yet.
-			causes = append(causes, waiver.Of(waiver.Records).In(r.TP))
+			causes = append(causes, r.Replacement())
 		}
 		m.unless(causes...).failf(property.ReplicationRules,
 			"%s: recovered %s, expected the log start offset and flushed records of %s", r, s, old)
@@ -193,7 +194,7 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 			}
 			m.checkRemoval(r, s, id)
 			if m.now < s.epochSince+replicaLag {
-				m.failf(property.ReplicationRules,
+				m.failf(property.FailureDetection,
 					"%s: leader removes broker %d from the ISR only %d ms into its epoch", r, id,
 					(m.now-s.epochSince)/event.Millisecond)
 			}

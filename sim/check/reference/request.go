@@ -102,6 +102,7 @@ func (m *Model) forgetImages() {
 
 func (m *Model) checkResponse(q *request, reply event.Body) {
 	if q.restricted != "" {
+		m.cl.Exempt(property.AdminResponse, "restricted-principal")
 		m.checkAuthorization(q, reply)
 		return
 	}
@@ -109,6 +110,8 @@ func (m *Model) checkResponse(q *request, reply event.Body) {
 	case *event.Produce:
 		if req.Txn == nil {
 			m.checkProduce(q, req, reply.(*event.ProduceReply))
+		} else {
+			m.cl.Exempt(property.ProduceResponse, "transactional")
 		}
 	case *event.InitProducerID:
 		if !req.Transactional {
@@ -214,9 +217,9 @@ func (w window) interrupted() bool {
 }
 
 // explain reports whether routing, a failed disk operation or valid accounts for the result of one partition. If
-// not, it also describes the replica's states.
+// not, it also describes the replica's states. It counts the result as a case of the named property.
 func (m *Model) explain(
-	q *request, at target, code event.Code, valid func(*replicaModel, window) bool,
+	name property.Name, q *request, at target, code event.Code, valid func(*replicaModel, window) bool,
 ) (states mismatch, ok bool) {
 	var tried *replicaModel
 	var routed event.Code
@@ -230,6 +233,7 @@ func (m *Model) explain(
 			return mismatch{}, true
 		}
 		if r != nil && code == event.CodeKafkaStorageError && m.diskExplainsError(q, im, r.TP) {
+			m.cl.Exempt(name, "disk-error")
 			return mismatch{}, true
 		}
 		if r == nil || r == tried {
@@ -237,15 +241,23 @@ func (m *Model) explain(
 		}
 		tried = r
 		w := window(r.statesSince(q.clock))
-		if r.excluded ||
-			code == event.CodeKafkaStorageError && w.any((*state).hasRemote) &&
-				(w.last().Stopping || m.now >= q.arrived+remoteLookupWait) ||
-			code == event.CodeNotLeaderOrFollower && w.any(func(s *state) bool { return s.Deleted }) ||
-			code == event.CodeNotLeaderOrFollower && w.any((*state).loadsRemoteProducers) ||
-			w.any(func(s *state) bool { return s.Damaged }) || valid(r, w) {
-			return mismatch{}, true
+		switch {
+		case r.excluded:
+			m.cl.Exempt(name, "transactional")
+		case w.any(func(s *state) bool { return s.Damaged }):
+			m.cl.Exempt(name, string(waiver.Damaged))
+		case code == event.CodeKafkaStorageError && w.any((*state).hasRemote) &&
+			(w.last().Stopping || m.now >= q.arrived+remoteLookupWait),
+			code == event.CodeNotLeaderOrFollower && w.any(func(s *state) bool { return s.Deleted }),
+			code == event.CodeNotLeaderOrFollower && w.any((*state).loadsRemoteProducers),
+			valid(r, w):
+			m.cl.Judge(name)
+		default:
+			continue
 		}
+		return mismatch{}, true
 	}
+	m.cl.Judge(name)
 	if tried == nil {
 		return mismatch{text: fmt.Sprintf("expected error %s", routed)}, false
 	}
@@ -254,17 +266,16 @@ func (m *Model) explain(
 	states.causes = tried.scopes()
 	switch code {
 	case event.CodeKafkaStorageError:
-		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP).During(q.event, m.cl.Event()))
+		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP).Since(q.event))
 		if w.any((*state).hasRemote) { // An unclean election can leave a gap between the remote and the local records.
-			states.causes = append(states.causes, m.local(waiver.Remote).During(q.event, m.cl.Event()),
-				waiver.Of(waiver.Records).In(tried.TP))
+			states.causes = append(states.causes, m.local(waiver.Remote).Since(q.event), tried.Replacement())
 		}
 	case event.CodeNotLeaderOrFollower:
 		if w.any((*state).mayRestartAtTier) {
-			states.causes = append(states.causes, waiver.Of(waiver.Records).In(tried.TP))
+			states.causes = append(states.causes, tried.Replacement())
 		}
 	case event.CodeInvalidTimestamp:
-		states.causes = append(states.causes, m.local(waiver.Clock).During(q.event, m.cl.Event()))
+		states.causes = append(states.causes, m.local(waiver.Clock).Since(q.event))
 	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
 		states.causes = append(states.causes, m.forgotten(w.last()))
 	}

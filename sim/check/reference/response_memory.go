@@ -1,6 +1,10 @@
 package reference
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // responseMemoryWait is how long a read waits for response memory before it returns no records.
 const responseMemoryWait = event.Second
@@ -43,7 +47,9 @@ func (m *Model) trackResponseMemory(ev *event.Event, effects []event.Effect) {
 		waited := m.now-memory.reads[key] >= responseMemoryWait
 		delete(memory.reads, key)
 		heldByOthers := data.MemoryExhausted && len(memory.reads)+len(memory.lent) > 0
-		starved := waited && heldByOthers || isDeferred(data)
+		// A read that has had its turn may defer some of its partitions. One that has had none is also loading.
+		deferred := slices.ContainsFunc(data.Results, func(r event.FetchPartitionReply) bool { return r.Deferred })
+		starved := waited && heldByOthers || data.Loading && deferred
 		if q := m.node.requests[e.RequestID]; q != nil && e.Machine.Role == event.RoleRouter && starved {
 			q.starved = true
 		}

@@ -30,6 +30,7 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 	if s.Tier.Active {
 		m.checkLocalRetention(r, start)
 	}
+	m.cl.Judge(property.Retention)
 	requested := slices.Contains(r.deletions, start) ||
 		start == min(s.HW, s.Flushed) && slices.Contains(r.deletions, event.HighWatermark)
 	// Package check covers tiered logs. A request accepted while tiering was on may trim after it is off.
@@ -47,6 +48,7 @@ func (m *Model) checkLocalRetention(r *replicaModel, start int64) {
 	s := *r.current()
 	s.Limits.Deleted = true
 	s.Limits.RetentionBytes, s.Limits.RetentionMs = s.Limits.Tier.LocalBytes, s.Limits.Tier.LocalMs
+	m.cl.Judge(property.LocalRetention)
 	allowed := m.retentionStart(&s, m.mayBeExpired)
 	if s.Damaged || start <= max(s.Tier.Start, allowed) || start > s.End {
 		return
@@ -131,9 +133,10 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 		case want <= done || !st.CanTrim() || paused:
 			r.expired = expiry{}
 		case r.expired.start <= done || want < r.expired.start || r.expired.store != st:
+			m.cl.Judge(property.DeletionSchedule)
 			r.expired = expiry{want, m.now, st}
 		case m.now > r.expired.since+period+expirySlack:
-			m.failf(property.Retention,
+			m.failf(property.DeletionSchedule,
 				"%s: records below offset %d have exceeded retention.bytes=%d or retention.ms=%d for %d ms, expected "+
 					"their deletion: %s", r, r.expired.start, s.Limits.RetentionBytes, s.Limits.RetentionMs,
 				(m.now-r.expired.since)/event.Millisecond, s)

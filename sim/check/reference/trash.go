@@ -6,7 +6,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // configsByID returns the overrides of a topic, which may be in the trash.
@@ -25,6 +24,7 @@ func (m *Model) checkTrashChange(before, im *metadata.Image) {
 		if t != nil && t.Name == old.Name {
 			continue
 		}
+		m.cl.Judge(property.TrashLifetime)
 		protection, _ := override(before, event.ResourceTopic, old.Name, metadata.DeletionProtection)
 		switch {
 		case protection == "true" && !old.IsDeleted():
@@ -57,12 +57,15 @@ func (m *Model) checkErased(before, im *metadata.Image, t *metadata.Topic) {
 		return
 	}
 
+	if m.lowSpace {
+		m.cl.Exempt(property.TrashLifetime, "disk-full")
+		return
+	}
 	limit := limits.MaxPartitions
-	displaced := m.lowSpace || m.mayBeDisplaced(before.Trash(), t, limit, im.Epoch()) &&
-		neededEveryPurge(before, im, limit)
+	displaced := m.mayBeDisplaced(before.Trash(), t, limit, im.Epoch()) && neededEveryPurge(before, im, limit)
 	// Any broker may have been the controller that decided, at any earlier time.
 	if age := m.highestWall - t.DeletedMs; !displaced && age < limits.RetentionMs {
-		m.unless(waiver.Of(waiver.Space)).failf(property.TrashLifetime,
+		m.failf(property.TrashLifetime,
 			"deleted topic %s is purged after %d ms, within the limits %+v", t.Name, age, *limits)
 	}
 }
@@ -82,6 +85,7 @@ func neededEveryPurge(before, im *metadata.Image, limit int64) bool {
 }
 
 func (m *Model) noteDiskSpace(ev *event.Event) {
+	m.lowSpace = m.lowSpace || ev.Status == event.StatusNoSpace
 	if space, ok := ev.Body.(*event.DiskSpace); ok {
 		isLow := func(d event.DirSpace) bool { return d.Free < d.Size/2 }
 		m.lowSpace = m.lowSpace || slices.ContainsFunc(space.Dirs, isLow)
@@ -123,7 +127,7 @@ func (m *Model) mayBeDisplaced(trash []*metadata.Topic, t *metadata.Topic, limit
 	empty := true
 	for p := range t.Partitions() {
 		if held := m.cl.Ledger().Partition(event.TP{Topic: t.ID, Partition: p.Number}); held != nil {
-			empty = empty && !slices.ContainsFunc(held.Branches[len(held.Branches)-1].Committed,
+			empty = empty && !slices.ContainsFunc(held.Newest().Committed,
 				func(b *batch) bool { return b.Next > held.Visible && !b.Header.Control() })
 		}
 	}

@@ -63,6 +63,7 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 }
 
 func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
+	m.cl.Judge(property.WriteOrder)
 	for _, other := range s.slots {
 		if other.file == e.File {
 			m.failf(property.WriteOrder, "writes both slots of %s at once, so a crash could tear both", e.File.Path())
@@ -83,7 +84,7 @@ func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 
 // diskFaultSinceBoot returns the scope of a fault that may have undone a write of the current process.
 func (m *Model) diskFaultSinceBoot() waiver.Scope {
-	return m.local(waiver.Disk).During(m.node.bootedAt, m.cl.Event())
+	return m.local(waiver.Disk).Since(m.node.bootedAt)
 }
 
 // Saved implements event.Observer.

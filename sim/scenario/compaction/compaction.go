@@ -46,6 +46,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	if c := r.Header().Cleaner; c == nil || !c.Converges || r.Now() < sc.checkAt {
 		return sc.lag
 	}
+	r.Judge(property.CompactionProgress)
 	sc.checkAt = r.Now() + 20*event.Millisecond
 	if lag := describeCompactionLag(r); lag != sc.lag {
 		sc.lag = lag

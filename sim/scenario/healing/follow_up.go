@@ -107,7 +107,7 @@ func findReplacement(im *metadata.Image) (topic *metadata.Topic, moving *metadat
 	return topic, moving
 }
 
-// checkFollowUp checks how soon the controller reacts to the second part of the fault (healing-cautious).
+// checkFollowUp checks how soon the controller reacts to the second part of the fault.
 func (sc *Scenario) checkFollowUp(r *scenario.Run, im *metadata.Image) {
 	x := r.Header().Healing
 	timeout := event.Time(x.TimeoutMs) * event.Millisecond
@@ -131,7 +131,7 @@ func (sc *Scenario) checkFollowUp(r *scenario.Run, im *metadata.Image) {
 		for p := range t.Partitions() {
 			if id := event.NodeID(sc.target); p.IsHealing() && slices.Contains(p.Adding, id) &&
 				!slices.Contains(p.ISR, id) && !slices.Contains(p.ELR, id) && p.Leader != metadata.NoLeader {
-				r.Failf(property.HealingCautious, "%s-%d is still being copied to broker %d, whose disks filled up %d "+
+				r.Failf(property.HealingPolicy, "%s-%d is still being copied to broker %d, whose disks filled up %d "+
 					"ms ago", t.Name, p.Number, id, (r.Now()-sc.struckAt)/event.Millisecond)
 			}
 		}

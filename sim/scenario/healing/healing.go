@@ -303,6 +303,7 @@ func (sc *Scenario) witness(r *scenario.Run) {
 		_, old := sc.before.StoredPartition(p.TP)
 		return old != nil && sc.replaced[p.TP] && slices.Contains(old.Replicas, event.NodeID(sc.victims[0]))
 	}) {
+		r.Judge(property.HealingConverges)
 		r.Hit("world/lasting-fault-healed")
 	}
 }

@@ -52,11 +52,12 @@ func (sc *Scenario) checkRacks(r *scenario.Run, im *metadata.Image) {
 			if !leavesVictim || c.judged[t.TP(p.Number)] {
 				continue
 			}
+			r.Judge(property.HealingPolicy)
 			c.judged[t.TP(p.Number)] = true
 			s, to, chosen := sc.observe(r), targetsOf(p), p.Adding[0]
 			for _, id := range s.spares(t, p, roomyPercent) {
 				if !c.brokers[id].impaired && s.sharingRack(to, id, chosen) < s.sharingRack(to, chosen, chosen) {
-					r.Failf(property.HealingCautious, "%s-%d moves from broker %d to %v, although broker %d is in a "+
+					r.Failf(property.HealingPolicy, "%s-%d moves from broker %d to %v, although broker %d is in a "+
 						"rack with fewer of its replicas", t.Name, p.Number, victim, to, id)
 				}
 			}

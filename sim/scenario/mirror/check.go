@@ -41,10 +41,10 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 	at := place{t.Name, tp.Partition}
 	l := c.sourceLog(at)
 	leading := c.firstRecord[tp] == 0 || b.BaseOffset() < c.firstRecord[tp]
-	if (leading || c.mirror().SkipDeleted != "") && b.BaseOffset() < l.deleted {
-		c.filled[tp] = max(c.filled[tp], min(b.NextOffset(), l.deleted))
+	if (leading || c.mirror().SkipDeleted != "") && b.BaseOffset() < l.HighestStart() {
+		c.filled[tp] = max(c.filled[tp], min(b.NextOffset(), l.HighestStart()))
 	}
-	if b.IsFiller() && !l.compacted && b.NextOffset() > c.filled[tp] {
+	if b.IsFiller() && !l.Compacted && b.NextOffset() > c.filled[tp] {
 		c.fail(property.MirrorSkips, "%s: the copy skips offsets [%d, %d)", at, b.BaseOffset(), b.NextOffset())
 	}
 }
@@ -73,11 +73,11 @@ func (a *client) readAndCompare(at place, limit int64) (got *contents, checker p
 	if got == nil || a.target.topic(at.topic) == nil || a.target.topic(at.topic).ID != t.ID {
 		return nil, "", ""
 	}
-	if got.start > l.deleted && !a.targetHasRetention(at.topic) {
+	if got.start > l.HighestStart() && !a.targetHasRetention(at.topic) {
 		return got, property.MirrorSkips,
-			fmt.Sprintf("starts at offset %d, but the source has deleted only up to %d", got.start, l.deleted)
+			fmt.Sprintf("starts at offset %d, but the source has deleted only up to %d", got.start, l.HighestStart())
 	}
-	branches, forced := l.branches(), limit < got.end
+	branches, forced := a.history.branches(l), limit < got.end
 	if a.isPromoted() && limit == math.MaxInt64 {
 		got = withoutPromotionAborts(got, branches)
 		// The operator has accepted that markers are missing, so the promotion ends the source's hanging transactions.
@@ -89,9 +89,9 @@ func (a *client) readAndCompare(at place, limit int64) (got *contents, checker p
 	copied := a.copiedPart(got, t.TP(at.partition), limit)
 	// Only the records that follow can show a mirror that the source has replaced and deleted a transaction. The copy
 	// must then stop instead of being promoted, so the promotion is the deadline for this check.
-	mayStop := !a.isPromoted() && l.forked() && got.stable <= l.deleted
+	mayStop := !a.isPromoted() && l.Forked() && got.stable <= l.HighestStart()
 	for i := range branches {
-		violated, how := compare(copied, branches[i:], l.compacted, forced)
+		violated, how := compare(copied, branches[i:], l.Compacted, forced)
 		if violated == "" && !forced && !mayStop {
 			violated, how = compareStable(copied, branches[i])
 		}
@@ -102,7 +102,11 @@ func (a *client) readAndCompare(at place, limit int64) (got *contents, checker p
 			break
 		}
 	}
+	if slices.ContainsFunc(copied.records, func(e entry) bool { return e.tombstone || e.marker }) {
+		a.source.Judge(property.MirrorTombstones)
+	}
 	if len(copied.records) > 0 {
+		a.source.Judge(property.MirrorPrefix, property.MirrorSkips)
 		a.source.Hit("mirroring/records-compared")
 	}
 	return got, checker, text
@@ -314,6 +318,7 @@ func (a *client) checkOffsets() {
 		if !found {
 			continue
 		}
+		a.source.Judge(property.MirrorOffsets)
 		if hasForeignMetadata(o) {
 			a.fail(property.MirrorOffsets, "%s: the group's offset %d has the metadata of offset %s", at, o.Offset,
 				o.Metadata)

@@ -23,11 +23,10 @@ func TestCompare_AcceptsOnlyGapsThatSomeBranchExplains(t *testing.T) {
 
 // After an unclean election, the leader's log may be empty and start inside a batch that it never had.
 func TestCompare_BranchReachesTheStartOfItsLeader(t *testing.T) {
-	l, branch := newHistory().log(event.TP{}), &ledger.Branch{}
-	l.partition, l.starts[branch] = &ledger.Partition{Branches: []*ledger.Branch{branch}}, 2
+	p := &ledger.Partition{Branches: []*ledger.Branch{{Start: 2}}}
 	for end, want := range map[int64]property.Name{2: "", 3: property.MirrorPrefix} {
 		got := &contents{start: end, end: end, stable: end}
-		if checker, text := compare(got, l.branches(), false, false); checker != want {
+		if checker, text := compare(got, (history{}).branches(p), false, false); checker != want {
 			t.Errorf("an empty copy at offset %d: got %q (%s), want %q", end, checker, text, want)
 		}
 	}

@@ -313,7 +313,7 @@ func (s *standby) checkRefusal(a *client, r failback.Refusal) {
 // committed returns the ledger's history of a partition, and the batches that it has committed.
 func (c *site) committed(at place) (*ledger.Partition, ledger.Path) {
 	p := c.Ledger().Partition(c.Ledger().Image().TopicNamed(at.topic).TP(at.partition))
-	return p, p.Branches[len(p.Branches)-1].Committed
+	return p, p.Newest().Committed
 }
 
 // copiedEnd returns the end of the last batch with records that the standby has copied, from its ledger.
@@ -346,6 +346,7 @@ func (s *standby) checkPlan(a *client, plan *failback.Plan, planned map[place]ac
 }
 
 func (s *standby) checkPartition(a *client, at place, p failback.Partition) {
+	a.source.Judge(property.FailbackExact)
 	own, path := a.target.committed(at)
 	copied, _ := s.committed(at)
 	want := s.copiedEnd(at)

@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
@@ -48,61 +47,23 @@ func entries(b record.Batch, from int64) (list []entry) {
 	return list
 }
 
-// history adds the contents of batches to the source's ledger. Its maps are never iterated.
-type history struct {
-	contents map[*ledger.Batch][]entry
-	logs     map[event.TP]*committedLog
-}
+// history adds the contents of batches to the source's ledger. It is never iterated.
+type history map[*ledger.Batch][]entry
 
-// committedLog is the history of one partition of the source.
-type committedLog struct {
-	history   *history
-	partition *ledger.Partition // nil until it has a replica
-	deleted   int64             // the highest log start offset of any leader
-	compacted bool              // at some time
-	// starts is deleted for the leaders of each branch. An empty log may start inside a batch that its branch lacks.
-	starts map[*ledger.Branch]int64
-}
-
-func newHistory() *history {
-	return &history{contents: map[*ledger.Batch][]entry{}, logs: map[event.TP]*committedLog{}}
-}
-
-func (h *history) log(tp event.TP) *committedLog {
-	if h.logs[tp] == nil {
-		h.logs[tp] = &committedLog{history: h, starts: map[*ledger.Branch]int64{}}
-	}
-	return h.logs[tp]
-}
-
-func (h *history) onAppend(_ *cluster.Cluster, a ledger.Append) {
-	if a.Batch != nil && h.contents[a.Batch] == nil && !metadata.InternalTopic(a.Replica.Partition.Name) {
-		h.contents[a.Batch] = entries(a.Data, 0)
+func (h history) onAppend(_ *cluster.Cluster, a ledger.Append) {
+	if a.Batch != nil && h[a.Batch] == nil && !metadata.InternalTopic(a.Replica.Partition.Name) {
+		h[a.Batch] = entries(a.Data, 0)
 	}
 }
 
-func (h *history) onChange(_ *cluster.Cluster, c ledger.Change) {
-	l := h.log(c.Replica.Partition.TP)
-	l.partition = c.Replica.Partition
-	l.compacted = l.compacted || c.Replica.Limits.Compacted
-	if c.Replica.Role == replica.Leader {
-		l.deleted = max(l.deleted, c.Replica.Visible)
-		b := l.partition.BranchAt(c.Replica.Epoch)
-		l.starts[b] = max(l.starts[b], c.Replica.Visible)
-	}
-}
-
-// branches returns the committed entries of each branch, the current one first. An entry's offset is its index.
-func (l *committedLog) branches() (all [][]entry) {
-	if l.partition == nil {
-		return [][]entry{nil}
-	}
-	for _, b := range slices.Backward(l.partition.Branches) {
+// branches returns the committed entries of each branch of p, the current one first. An entry's offset is its index.
+func (h history) branches(p *ledger.Partition) (all [][]entry) {
+	for _, b := range slices.Backward(p.Branches) {
 		var list []entry
 		for _, batch := range b.Committed {
-			list = append(withGap(list, batch.Base), l.history.contents[batch]...)
+			list = append(withGap(list, batch.Base), h[batch]...)
 		}
-		all = append(all, withGap(list, l.starts[b]))
+		all = append(all, withGap(list, b.Start)) // An empty log may start inside a batch that its branch lacks.
 	}
 	return all
 }
@@ -115,23 +76,11 @@ func withGap(list []entry, end int64) []entry {
 	return list
 }
 
-// end returns the committed end of the current branch.
-func (l *committedLog) end() int64 {
-	if l.partition == nil {
-		return 0
-	}
-	b := l.partition.Branches[len(l.partition.Branches)-1]
-	return max(b.Committed.End(), l.starts[b])
-}
-
-// forked reports whether the partition has had an unclean election.
-func (l *committedLog) forked() bool { return l.partition != nil && len(l.partition.Branches) > 1 }
-
 // sourceLog returns the history of the partition that the target's topic copies, or nil.
-func (r *run) sourceLog(at place) *committedLog {
+func (r *run) sourceLog(at place) *ledger.Partition {
 	if im := r.target.LatestImage(); im != nil && im.TopicNamed(at.topic) != nil {
 		origin, _ := im.Origin(at.topic)
-		return r.history.log(event.TP{Topic: origin.Topic, Partition: at.partition})
+		return r.source.Ledger().History(event.TP{Topic: origin.Topic, Partition: at.partition})
 	}
 	return nil
 }

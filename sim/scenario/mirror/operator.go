@@ -158,7 +158,8 @@ func (a *client) awaitOpenTransaction(c *site) {
 func (r *run) sourceEnds() map[place]int64 {
 	ends := map[place]int64{}
 	for _, at := range r.places(r.source) {
-		ends[at] = r.history.log(event.TP{Topic: r.source.topic(at.topic).ID, Partition: at.partition}).end()
+		b := r.source.Ledger().History(r.source.topic(at.topic).TP(at.partition)).Newest()
+		ends[at] = max(b.Committed.End(), b.Start)
 	}
 	return ends
 }
@@ -187,6 +188,7 @@ func (o *operator) inspect(at place) {
 	}
 	o.checkCopy(at, math.MaxInt64)
 	if o.state != metadata.MirrorPromoting { // a promotion could overtake these requests
+		o.source.Judge(property.MirrorReadOnly)
 		if _, code := o.produceLocal(at); code == event.CodeNone {
 			o.fail(property.MirrorReadOnly, "%s has accepted a client's batch", at)
 		}
@@ -241,12 +243,12 @@ func (o *operator) repair() {
 // records, because it has more open transactions than there are deleted offsets for their abort markers.
 func (r *run) lacksRoom(at place, end int64) bool {
 	l := r.sourceLog(at)
-	if l == nil || l.deleted <= end {
+	if l == nil || l.HighestStart() <= end {
 		return false
 	}
 	// The copy continues with the whole batch in which the source's log starts.
-	next := l.deleted
-	for _, b := range l.partition.Branches[len(l.partition.Branches)-1].Committed {
+	next := l.HighestStart()
+	for _, b := range l.Newest().Committed {
 		if b.Base < next && next < b.Next {
 			next = b.Base
 		}
@@ -293,16 +295,16 @@ func (r *run) namesOtherTopic(name, reason string) bool {
 func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 	l, topic := o.sourceLog(at), o.plan.Header.TopicNamed(at.topic)
 	switch {
-	case c.Cause == event.StopDeleted && l.deleted > c.End:
+	case c.Cause == event.StopDeleted && l.HighestStart() > c.End:
 		o.source.Hit("mirroring/overtaken")
-	case c.Cause == event.StopDiverged && l.forked(),
-		c.Cause == event.StopHanging && l.forked() && o.target.countOpen(at, math.MaxInt64) > 0:
+	case c.Cause == event.StopDiverged && l.Forked(),
+		c.Cause == event.StopHanging && l.Forked() && o.target.countOpen(at, math.MaxInt64) > 0:
 		o.source.Hit("mirroring/truncated")
 	case c.Cause == event.StopRecreated && o.isOrphan(at.topic):
 		o.source.Hit("mirroring/recreated")
 	case c.Cause == event.StopRecreated && o.namesOtherTopic(at.topic, c.Reason):
 		return // The source has the copy's topic, so the copy must continue by itself.
-	case c.Cause == event.StopCompacted && l.compacted && tombstoneMs(&topic) < o.wallMs()-o.plan.Header.WallMs:
+	case c.Cause == event.StopCompacted && l.Compacted && tombstoneMs(&topic) < o.wallMs()-o.plan.Header.WallMs:
 		o.source.Hit("mirroring/tombstones-expired")
 	default:
 		o.fail(property.MirrorProgress, "%s has stopped without cause: %+v", at, *c)
@@ -321,7 +323,7 @@ func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 		o.configureMirror(metadata.MirrorSkipCompacted, at.topic)
 		return
 	}
-	if l.compacted && o.settled && !o.isOrphan(at.topic) { // so that the next copy has time to finish
+	if l.Compacted && o.settled && !o.isOrphan(at.topic) { // so that the next copy has time to finish
 		o.configure(o.source, event.ResourceTopic, at.topic, "delete.retention.ms", fmt.Sprint(fault.LongRetentionMs))
 	}
 	o.deleteCopy(at.topic)

@@ -128,6 +128,7 @@ func (o *operator) checkRecords(settled bool) {
 		if !existed || !settled && (want == 0 || o.plan.Header.TopicNamed(at.topic).Name == "") {
 			continue
 		}
+		o.source.Judge(property.PromotionComplete)
 		if !slices.Contains(copies, at) {
 			o.fail(property.PromotionComplete, "%s does not exist in the target", at)
 			return
@@ -136,16 +137,17 @@ func (o *operator) checkRecords(settled bool) {
 		if got == nil {
 			continue
 		}
-		if got.end < want && (settled || !l.forked()) {
+		if got.end < want && (settled || !l.Forked()) {
 			o.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end, want)
 		}
-		if settled && !l.forked() && got.start < min(o.deleted[at], got.end) {
+		if settled && !l.Forked() && got.start < min(o.deleted[at], got.end) {
 			o.fail(property.PromotionComplete, "%s starts at offset %d, but the source had deleted up to %d",
 				at, got.start, o.deleted[at])
 		}
-		if settled && l.forked() {
+		if settled && l.Forked() {
 			copied := o.copiedPart(got, o.target.topic(at.topic).TP(at.partition), math.MaxInt64)
-			if checker, text := compare(copied, l.branches(), l.compacted, false); checker == property.MirrorPrefix {
+			checker, text := compare(copied, o.history.branches(l), l.Compacted, false)
+			if checker == property.MirrorPrefix {
 				o.fail(property.PromotionComplete, "%s follows a branch that the source has lost: it %s", at, text)
 			}
 		}

@@ -43,7 +43,7 @@ type run struct {
 	walkthrough    *walkthrough    // nil unless the plan has a second mirror
 	began          event.Time      // the target's clock when the source's was 0
 	actors         []*client
-	history        *history
+	history        history
 	filled         map[event.TP]int64 // the end of the deleted offsets that a copy has skipped; never iterated
 	deleting       map[string]bool    // the copies that the operator has asked to delete; never iterated
 	faults         *injector
@@ -109,7 +109,7 @@ type Launcher func(Side) (_ *cluster.Cluster, settle func())
 func New(lines *fault.Plan, acks func() int, launch Launcher) scenario.Scenario {
 	r := &run{
 		plan: lines, launch: launch, acks: acks, rand: rand.New(rand.NewPCG(lines.Header.Seed, 0)),
-		history: newHistory(), filled: map[event.TP]int64{}, deleting: map[string]bool{},
+		history: history{}, filled: map[event.TP]int64{}, deleting: map[string]bool{},
 	}
 	r.faults = newInjector(r)
 	return r
@@ -130,7 +130,7 @@ func (r *run) Attach(source *scenario.Run) cluster.Hooks {
 	if h.Mirror.Failback != nil {
 		r.standby = newStandby(r)
 	}
-	return cluster.Hooks{OnAppend: r.history.onAppend, OnChange: r.history.onChange, OnFault: r.faults.onSourceFault}
+	return cluster.Hooks{OnAppend: r.history.onAppend, OnFault: r.faults.onSourceFault}
 }
 
 // Configure prepares the source for the groups that the mirror copies.
@@ -257,6 +257,9 @@ func (a *client) retry(checker property.Name, try func() (obstacle string)) {
 	for deadline := a.now + retryLimit; ; a.sleep(100 * ms) {
 		obstacle := try()
 		if obstacle == "" {
+			if checker != property.Liveness { // That is judged when the run has ended.
+				a.source.Judge(checker)
+			}
 			return
 		}
 		if a.now > deadline {

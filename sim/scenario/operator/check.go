@@ -48,13 +48,11 @@ func (c *checker) onStepped(cl *cluster.Cluster, node int) {
 		c.images = append(c.images, timed[*metadata.Image]{cl.Now(), im})
 	}
 	for _, r := range cl.Ledger().Touched() {
-		if p := r.Partition; logStart(p) > 0 && logStart(p) > c.startAt(p, cl.Now()) {
-			c.starts[p] = append(c.starts[p], timed[int64]{cl.Now(), logStart(p)})
+		if p := r.Partition; p.Deletable() > 0 && p.Deletable() > c.startAt(p, cl.Now()) {
+			c.starts[p] = append(c.starts[p], timed[int64]{cl.Now(), p.Deletable()})
 		}
 	}
 }
-
-func logStart(p *ledger.Partition) int64 { return max(p.Trimmed, p.Expired) }
 
 // startAt returns the offset below which the records of p may have been deleted at a time.
 func (c *checker) startAt(p *ledger.Partition, at event.Time) int64 {
@@ -121,7 +119,7 @@ func (c *checker) fail(
 	name property.Name, cmd *Command, scopes []waiver.Scope, format string, args ...any,
 ) {
 	text := fmt.Sprintf("%s from %s to %s: ", cmd.Line.Do, time.Duration(cmd.Began), time.Duration(cmd.Ended))
-	c.cl.Report(name, text+fmt.Sprintf(format, args...), append(scopes, waiver.Of(waiver.Metadata))...)
+	c.cl.Report(name, text+fmt.Sprintf(format, args...), append(scopes, ledger.MetadataLoss())...)
 }
 
 func (c *checker) check(cl *cluster.Cluster) {
@@ -134,6 +132,7 @@ func (c *checker) check(cl *cluster.Cluster) {
 		if len(cmd.Unanswered) > 0 && cmd.Target == nil && cmd.Err == nil {
 			cl.Hit("operator/succeeded-despite-fault")
 		}
+		cl.Judge(property.CommandOutcome)
 		c.checkLocation(cmd)
 		switch cmd.Line.Do {
 		case fault.DoBackupCreate:
@@ -164,6 +163,7 @@ func backupsIn(keys []string) (ids []string) {
 // checkLocation checks what any command may do to the location of the backups, and find there.
 func (c *checker) checkLocation(cmd *Command) {
 	for _, key := range slices.Concat(cmd.Deleted, cmd.Written) {
+		c.cl.Judge(property.BackupLocation)
 		if slices.Contains(c.operator.Foreign, key) {
 			c.fail(property.BackupLocation, cmd, nil, "it has deleted or replaced %s, which no backup wrote", key)
 		}

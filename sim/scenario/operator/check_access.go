@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // settings has the users, ACLs, quotas and group configs of a cluster, by a text that begins with their kind.
@@ -57,13 +57,14 @@ func findUnexplained(got settings, images []*metadata.Image, wanted func(key str
 // standby catches up.
 func (c *checker) checkStandby(s *Standby) {
 	fail := func(format string, args ...any) {
-		c.cl.Report(property.StandbyAccess, fmt.Sprintf(format, args...), waiver.Of(waiver.Metadata))
+		c.cl.Report(property.StandbyAccess, fmt.Sprintf(format, args...), ledger.MetadataLoss())
 	}
 	var previous event.Time // when the last complete copy began
 	for _, pass := range s.Copies {
 		// A broker applies what it has fetched a little later, but that must not undo an earlier copy.
 		source := c.imagesDuring(max(c.oldestServed(pass.Began, pass.Ended), previous), pass.Ended)
 		if pass.After != nil && len(pass.Problems) == 0 {
+			c.cl.Judge(property.StandbyAccess)
 			previous = pass.Began
 		}
 		if pass.After == nil || pass.After == pass.Before {

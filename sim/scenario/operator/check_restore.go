@@ -17,7 +17,6 @@ import (
 	"github.com/highwater-log/highwater/sim/check/committed"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // The guide's tolerances for the timestamps of producers in a restore to a time, in milliseconds.
@@ -187,25 +186,14 @@ func (r *restoreCheck) checkTopics() {
 
 func (r *restoreCheck) time() time.Duration { return time.Duration(r.at) }
 
-// lossIn returns the scopes of a loss of records in the partitions that match.
-func (r *restoreCheck) lossIn(match func(*ledger.Partition) bool) (scopes []waiver.Scope) {
-	for _, p := range r.cl.Ledger().Partitions() {
-		if match(p) {
-			scopes = append(scopes, waiver.Of(waiver.Records|waiver.Damage).In(p.TP))
-		}
-	}
-	return scopes
-}
-
 // checkLog compares a restored log with its source.
 func (r *restoreCheck) checkLog(source, target *committed.Log, name string) {
 	p := source.Partition
-	scopes := r.lossIn(func(other *ledger.Partition) bool {
-		return other == p || other.Name == metadata.TransactionsTopic
-	})
+	r.cl.Judge(property.RestoreContent)
+	scopes := r.cl.Ledger().TransactionLoss(p)
 	fail := func(format string, args ...any) { r.fail(property.RestoreContent, r.cmd, scopes, format, args...) }
 
-	has, start := map[int64]bool{}, logStart(target.Partition)
+	has, start := map[int64]bool{}, target.Partition.Deletable()
 	for _, got := range target.Records {
 		i, found := slices.BinarySearchFunc(source.Records, got.Offset, func(rec committed.Record, offset int64) int {
 			return cmp.Compare(rec.Offset, offset)
@@ -255,7 +243,7 @@ func (r *restoreCheck) expirable(source, target *committed.Log, name string) int
 	if !mayExpire || err != nil || limit < 0 {
 		return 0
 	}
-	for _, b := range slices.Backward(committed.Path(target.Partition)) {
+	for _, b := range slices.Backward(target.Partition.Newest().Committed) {
 		if limit <= 0 {
 			return b.Next
 		}
@@ -336,7 +324,7 @@ func (r *restoreCheck) checkPositions() {
 	eachPosition(r.cmd.Target.Ledger(), r.target, r.cmd.Image, func(at position, _ *committed.Record, offset int64) {
 		if t := r.cmd.Image.Topic(at.tp.Topic); t != nil {
 			origin, _ := r.cmd.Image.Origin(t.Name)
-			end := committed.Path(r.target.Logs[at.tp].Partition).End()
+			end := r.target.Logs[at.tp].Partition.Newest().Committed.End()
 			at.tp.Topic = origin.Topic
 			got[at], ends[at.tp] = offset, end
 		}
@@ -362,9 +350,11 @@ func (r *restoreCheck) checkPositions() {
 		if want[at] < 0 || !r.outlasted(at.tp) || r.warns(at.tp.Topic, at.tp.Partition) {
 			continue
 		}
+		r.cl.Judge(property.BackupOffsets)
 		r.cl.Hit("operator/restored-group-offset")
 		if offset, found := got[at]; !found || offset != min(want[at], ends[at.tp]) {
-			scopes := r.lossIn(func(p *ledger.Partition) bool { return metadata.IsCoordinatorTopic(p.Name) })
+			scopes := r.cl.Ledger().InTopics((*ledger.Partition).Loss, metadata.OffsetsTopic,
+				metadata.TransactionsTopic)
 			r.fail(property.BackupOffsets, r.cmd, scopes, "%+v is %d (restored: %t), not %d",
 				at, offset, found, want[at])
 		}
@@ -384,6 +374,7 @@ func (r *restoreCheck) checkSettings() {
 		}
 		got := settingsOf(r.cmd.Image)
 		if len(got) > 0 {
+			r.cl.Judge(property.RestoreSettings)
 			r.cl.Hit("operator/restored-settings")
 		}
 		images := r.imagesDuring(r.simulated(made.After[i].Time), made.Ended)

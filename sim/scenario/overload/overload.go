@@ -150,6 +150,7 @@ func (sc *Scenario) driveOverload(r *scenario.Run) {
 	r.RenewLimits()
 	sc.load.Step()
 	if r.Now() >= sc.stageEnd {
+		r.Judge(property.Overload)
 		r.Hit("world/overload-measured")
 		if problem := describeHarm(sc.producers.Figures(), r.Header().Capacity.LinkRate); problem != "" {
 			r.Fail(property.Overload, problem)

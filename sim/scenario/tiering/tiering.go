@@ -13,8 +13,8 @@ import (
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/scenario"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // Scenario configures tiered storage, and waits for it to converge. The object store itself is a device of the
@@ -49,6 +49,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 		return sc.lag
 	}
 	interval := event.Time(r.Header().Tier.IntervalMs) * event.Millisecond
+	r.Judge(property.TierConvergence)
 	sc.lag = describeTierLag(r)
 	sc.idleAt = cmp.Or(sc.idleAt, r.Now())
 	sc.checkAt = r.Now() + interval
@@ -104,7 +105,7 @@ func describeTierLag(r *scenario.Run) string {
 		topic, _, _ := strings.Cut(key, "/")
 		purged := r.FoundEmptyAt(topic+"/") > 0
 		if key != tier.OwnerKey && !purged &&
-			!r.Skips(property.TierConvergence, waiver.Of(waiver.Metadata)) {
+			!r.Skips(property.TierConvergence, ledger.MetadataLoss()) {
 			return "object " + key + " is an orphan"
 		}
 	}

@@ -72,10 +72,8 @@ type sweepReport struct {
 	Costs        map[string]int `json:"step_costs"` // maximum step cost by event kind
 	Peaks        world.Peaks    `json:"peaks,omitempty"`
 
-	Reads         int          `json:"reads"`          // successful reads of end offsets
-	SearchedReads int          `json:"searched_reads"` // those that a linearization had to explain
-	Checks        probe.Checks `json:"checks"`
-	Vacuous       []string     `json:"vacuous_scenarios"` // see probe.Vacuous
+	Checks  probe.Checks `json:"checks"`
+	Vacuous []string     `json:"vacuous_scenarios"` // see probe.Vacuous
 
 	noCold bool // set by sim sweep --no-cold; a merge does not apply it
 }
@@ -176,9 +174,11 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	r.Crashes += o.Crashes
 	r.Faults += o.Faults
 	r.LoadedFaults += o.LoadedFaults
-	r.Reads += o.Reads
-	r.SearchedReads += o.SearchedReads
-	r.Checks.Add(o.Checks)
+	for name, counts := range o.Checks {
+		for key, seeds := range counts {
+			r.Checks.Add(name, key, seeds)
+		}
+	}
 	r.Stale += o.Stale
 	r.Detect += o.Detect
 	r.Ended += o.Ended
@@ -250,8 +250,17 @@ func (r *sweepReport) vacuousScenarios() error {
 
 // describeDepth says how much of the sweep's work could have shown a bug.
 func (r *sweepReport) describeDepth() string {
-	return fmt.Sprintf("%d%% of faults fired after %d acknowledged batches, and the search for a linearization kept "+
-		"%d%% of reads", 100*r.LoadedFaults/max(1, r.Faults), fault.LoadedAcks, 100*r.SearchedReads/max(1, r.Reads))
+	return fmt.Sprintf("%d%% of faults fired after %d acknowledged batches", 100*r.LoadedFaults/max(1, r.Faults),
+		fault.LoadedAcks)
+}
+
+// answers returns the number of seeds with each answer of a check, and lists those in which it left out some case.
+func (r *sweepReport) answers(name property.Name) (held, violated, notApplicable int, exempt string) {
+	reasons := maps.Clone(r.Checks[name])
+	held, violated = reasons[probe.Held], reasons[probe.Violated]
+	delete(reasons, probe.Held)
+	delete(reasons, probe.Violated)
+	return held, violated, r.Seeds - held - violated, formatCounts(reasons)
 }
 
 // coldProbes returns an error if the sweep had to reach every probe, and did not.
@@ -321,9 +330,9 @@ func (r *sweepReport) printStats(w io.Writer) {
 	cli.Linef(w, "labels: %s; excused: %s", formatCounts(r.Labels), formatCounts(r.Excused))
 	cli.Linef(w, "%s", r.describeDepth())
 	for _, p := range property.All() {
-		c := r.Checks[p.Name]
-		cli.Linef(w, "check %-24s held=%d violated=%d not-applicable=%d; exemptions: %s", p.Name, c.Held, c.Violated,
-			r.Seeds-c.Held-c.Violated, formatCounts(c.Exemptions))
+		held, violated, notApplicable, exempt := r.answers(p.Name)
+		cli.Linef(w, "check %-24s held=%d violated=%d not-applicable=%d; exempt cases: %s", p.Name, held, violated,
+			notApplicable, exempt)
 	}
 	cli.Linef(w, "faults by kind: %s", formatCounts(r.FaultsByKind))
 	cli.Linef(w, "max step costs: %s", formatCounts(r.Costs))

@@ -86,9 +86,8 @@ func writeChecks(w io.Writer, total *sweepReport) {
 	cli.Linef(w, "\n## Seeds by the answer of each check\n")
 	cli.Linef(w, "| Property | Held | Violated | Not applicable | Seeds with an exempt case |\n|---|--:|--:|--:|---|")
 	for _, p := range property.All() {
-		c := total.Checks[p.Name]
-		cli.Linef(w, "| `%s` | %d | %d | %d | %s |", p.Name, c.Held, c.Violated, total.Seeds-c.Held-c.Violated,
-			formatCounts(c.Exemptions))
+		held, violated, notApplicable, exempt := total.answers(p.Name)
+		cli.Linef(w, "| `%s` | %d | %d | %d | %s |", p.Name, held, violated, notApplicable, exempt)
 	}
 }
 

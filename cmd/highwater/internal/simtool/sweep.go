@@ -185,8 +185,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		Detect: stats.Detect, Ended: stats.Halted, Events: stats.Events, Simulated: float64(stats.Simulated) / 1e9,
 		CPU: (simproc.CPUTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Probes: stats.Probes,
 		Costs: costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected, Excused: stats.Excused,
-		Pairs: stats.Pairs, LoadedFaults: stats.Loaded, Reads: stats.Reads, SearchedReads: stats.SearchedReads,
-		Checks: stats.Checks, Peaks: stats.Peaks,
+		Pairs: stats.Pairs, LoadedFaults: stats.Loaded, Checks: stats.Checks, Peaks: stats.Peaks,
 	})
 	return report, nil
 }

@@ -2,6 +2,7 @@ package simtool
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"regexp"
@@ -12,6 +13,9 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/sweep"
 )
 
@@ -174,6 +178,32 @@ func TestMerge_KeepsNoEarlierVerdict(t *testing.T) {
 	runSim(t, "merge passed --results ./passed", cli.ExitError, "does not replace an input")
 	runSim(t, "merge passed failed --results ./passed", cli.ExitIncorrect, "1 of 2 seeds failed")
 	checkFiles(t, map[string]string{"passed": `"failed": 1`})
+}
+
+// Each shard is too short to show that a check never applies, but their sum is not.
+func TestMerge_EnforcesFloorsOnlyIfStrict(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for strict, code := range map[bool]int{false: 0, true: cli.ExitFinding} {
+		for i, name := range []string{"a", "b"} {
+			shard := sweep.Shard{Index: uint16(i + 1), Count: 2}
+			r := newSweepReport("commit", fault.Mixed, sweep.List{{From: 1, To: 16}}, shard)
+			r.Strict = strict
+			counted := &sweepReport{Seeds: 8, Probes: map[string]int{}, Checks: probe.Checks{}}
+			for _, w := range probe.Witnesses[fault.Mixed] {
+				counted.Probes[w.Probe] = 8
+			}
+			for _, p := range property.All() {
+				counted.Checks.Add(p.Name, probe.Held, 8)
+			}
+			counted.Checks[property.FetchResponse] = map[string]int{"damaged": 8}
+			r.addTotals(counted)
+			if err := errors.Join(r.verdict(), writeJSON(name, r)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		runSim(t, "merge a b --stats --report m", code, "held=0 violated=0 not-applicable=16; exempt cases: damaged=16")
+		checkFiles(t, map[string]string{"m": "check fetch-response applied in 0 of 16 seeds"})
+	}
 }
 
 // writerFunc is an io.Writer that passes each write to a function.

@@ -61,6 +61,9 @@ func (c *requestChecker) onReply(id event.RequestID, req, reply event.Body) {
 		return
 	}
 	delete(c.arrived, id)
+	if changed, _ := mirrorOf(req); changed != "" && a.principal == workload.Tenant {
+		c.cl.Judge(property.MirrorPermissions)
+	}
 	var name property.Name
 	var want string
 	for _, im := range c.images[a.worker][a.image:] {
