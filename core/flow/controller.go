@@ -14,7 +14,8 @@ import (
 // throughput that they had at the end of that trial.
 type Controller struct {
 	unit   int64
-	shards []event.LinkUsage // the latest state of each shard, and its bytes in this interval
+	shards []event.LinkUsage // the latest report of each shard
+	sum    event.LinkUsage   // the bytes of all reports in this interval
 	rate   int64             // in bytes per second, for all shards and classes together; 0 for no limit
 
 	bulk, replicated int64 // moving averages in bytes per second
@@ -22,6 +23,7 @@ type Controller struct {
 	beforeDelay      int64 // replicated before the present delay
 	unaided          int64 // replicated when the limit began
 	slowedFor        int   // intervals in a row with a delay that is not excused
+	clearFor         int   // intervals in a row without one
 	futileFor        int   // intervals with such a delay in spite of the limit
 	promptFor        int   // intervals in a row without any delay
 	delayedFor       int   // intervals in a row with any delay
@@ -56,8 +58,8 @@ func NewController(unit int64, shards int) *Controller {
 
 // OnReport records the result of a shard's Limiter.TakeUsage.
 func (c *Controller) OnReport(shard int, usage event.LinkUsage) {
-	usage.Bulk += c.shards[shard].Bulk
-	usage.Replicated += c.shards[shard].Replicated
+	c.sum.Bulk += usage.Bulk
+	c.sum.Replicated += usage.Replicated
 	c.shards[shard] = usage
 }
 
@@ -67,14 +69,11 @@ func (c *Controller) IsIdle() bool { return c.rate == 0 && c.slowedFor == 0 && c
 // EndInterval returns the rate for the Limiter of each shard. elapsed is the time since the previous call, and at least
 // Interval.
 func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
-	var all event.LinkUsage
-	for i, s := range c.shards {
-		all.Bulk += s.Bulk
-		all.Replicated += s.Replicated
+	all := c.sum
+	c.sum = event.LinkUsage{}
+	for _, s := range c.shards {
 		all.Paused += s.Paused
 		all.Delayed = all.Delayed || s.Delayed
-		c.shards[i].Bulk = 0
-		c.shards[i].Replicated = 0
 	}
 	c.bulk = average(c.bulk, all.Bulk, elapsed)
 	c.replicated = average(c.replicated, all.Replicated, elapsed)
@@ -131,6 +130,11 @@ func (c *Controller) ageExcuse(delayed bool) {
 
 // lower ends an interval in which bulk traffic may have slowed commits.
 func (c *Controller) lower(out *event.Buf) {
+	// A break counts in favor of a limit that leaves readers room, but cannot make up for a long delay.
+	if c.rate > ample*c.least() {
+		c.futileFor = max(c.futileFor-2*min(c.clearFor, standingIntervals), 0)
+	}
+	c.clearFor = 0
 	c.slowedFor++
 	// Commits that are faster than before the delay are a burst, or work off a backlog.
 	burst := c.replicated > c.beforeDelay+c.beforeDelay/margin
@@ -170,15 +174,14 @@ func (c *Controller) excuse(out *event.Buf) {
 	c.futileFor = 0
 	c.excusedFor = retryIntervals
 	c.enough = c.replicated - c.replicated/margin
-	// Commits that were prompt at times get all that is offered, so a higher throughput has only worked off a backlog.
-	overloaded := c.delayedFor >= trialIntervals
 	if mutant.Enabled(mutant.BacklogTakenForGain) {
-		overloaded = true
+		c.delayedFor = trialIntervals
 	}
+	// Commits that were prompt at times get all that is offered, so a higher throughput has only worked off a backlog.
 	if c.unaided >= c.enough {
 		out.Hit("flow/limit-futile")
 		c.rate = 0
-	} else if overloaded {
+	} else if c.delayedFor >= trialIntervals {
 		c.rate = c.least()
 		c.enough = c.replicated - c.replicated/(2*margin)
 	}
@@ -190,6 +193,7 @@ func (c *Controller) excuse(out *event.Buf) {
 // raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand.
 func (c *Controller) raise(paused bool, out *event.Buf) {
 	c.slowedFor = 0
+	c.clearFor++
 	// A burst is appended before it shows as a delay, so an increase is followed slowly.
 	c.beforeDelay = min(c.replicated, c.beforeDelay+(c.replicated-c.beforeDelay)/margin)
 	if c.rate == 0 {
@@ -197,10 +201,6 @@ func (c *Controller) raise(paused bool, out *event.Buf) {
 		return
 	}
 	c.rate = increase(c.rate)
-	// A break counts in favor of a limit that leaves readers room, but cannot make up for a long delay.
-	if c.rate > ample*c.least() && c.promptFor <= standingIntervals {
-		c.futileFor = max(c.futileFor-2, 0)
-	}
 	if !paused && c.rate/ample >= c.bulk {
 		out.Hit("flow/limit-lifted")
 		c.rate = 0
