@@ -401,11 +401,12 @@ type BulkReport struct {
 	Receive LinkUsage // the incoming link and the disks
 }
 
-// LinkUsage is one direction of a BulkReport. Its last two fields hold until the next report.
+// LinkUsage is one direction of a BulkReport. Its last three fields hold until the next report.
 type LinkUsage struct {
 	Replicated int64 // bytes for which commits wait
 	Bulk       int64 // bytes for which they do not
 	Delayed    bool  // Commits wait for this link for longer than usual.
+	Queued     bool  // Bulk traffic that began long ago is known to be still on its way.
 	Paused     int   // the number of kinds of bulk traffic that have used up their limit
 }
 

@@ -74,6 +74,7 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 	for _, s := range c.shards {
 		all.Paused += s.Paused
 		all.Delayed = all.Delayed || s.Delayed
+		all.Queued = all.Queued || s.Queued
 	}
 	c.bulk = average(c.bulk, all.Bulk, elapsed)
 	c.replicated = average(c.replicated, all.Replicated, elapsed)
@@ -85,7 +86,7 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 		slowed = false
 	}
 	if slowed {
-		c.lower(out)
+		c.lower(all.Queued, out)
 	} else {
 		c.raise(all.Paused > 0, out)
 	}
@@ -129,7 +130,7 @@ func (c *Controller) ageExcuse(delayed bool) {
 }
 
 // lower ends an interval in which bulk traffic may have slowed commits.
-func (c *Controller) lower(out *event.Buf) {
+func (c *Controller) lower(queued bool, out *event.Buf) {
 	// A break counts in favor of a limit that leaves readers room, but cannot make up for a long delay.
 	if c.rate > ample*c.least() {
 		c.futileFor = max(c.futileFor-2*min(c.clearFor, standingIntervals), 0)
@@ -138,9 +139,8 @@ func (c *Controller) lower(out *event.Buf) {
 	c.slowedFor++
 	// Commits that are faster than before the delay are a burst, or work off a backlog.
 	burst := c.replicated > c.beforeDelay+c.beforeDelay/margin
-	starved := c.replicated < c.beforeDelay-c.beforeDelay/margin
 	long := c.slowedFor > 2*standingIntervals
-	standing := c.slowedFor >= standingIntervals && starved || long
+	standing := c.slowedFor >= standingIntervals && c.replicated < c.beforeDelay-c.beforeDelay/margin || long
 	if mutant.Enabled(mutant.BurstsLimitReaders) {
 		standing = true
 	}
@@ -157,8 +157,7 @@ func (c *Controller) lower(out *event.Buf) {
 		c.rate = decrease(c.rate)
 	}
 	c.rate = max(c.rate, c.least())
-	// Until commits have their throughput back, earlier bulk traffic may still fill the link, so the trial takes longer.
-	if !starved || c.slowedFor%lagIntervals == 1 {
+	if !queued || burst { // The limit cannot show its effect while earlier traffic fills the link.
 		c.futileFor++
 	}
 	if c.futileFor >= trialIntervals {

@@ -17,8 +17,9 @@ const (
 // Limiter measures the traffic of one shard in one direction, and paces its bulk traffic at the rate that the
 // Controller has chosen. The zero value limits nothing.
 type Limiter struct {
-	pacers [classes]Pacer
-	usage  event.LinkUsage // since the latest report
+	pacers  [classes]Pacer
+	usage   event.LinkUsage // since the latest report
+	emptyAt event.Time      // see ObserveQueue
 }
 
 // Rate returns the limit of each class in bytes per second, or 0 if there is none.
@@ -48,11 +49,20 @@ func (l *Limiter) OnReplicated(bytes, missed int64) {
 	l.pacers[Copies].Charge(0, -missed)
 }
 
+// ObserveQueue records whether transfers wait for the link. Under a limit, the reports say so for up to 30 s, which is
+// Kafka's request.timeout.ms. A client that waits for longer does not read.
+func (l *Limiter) ObserveQueue(now event.Time, waiting bool) {
+	if !waiting || l.Rate() == 0 {
+		l.emptyAt = now
+	}
+}
+
 // TakeUsage returns the traffic since the previous call.
 func (l *Limiter) TakeUsage(now event.Time, delayed bool) event.LinkUsage {
 	usage := l.usage
 	l.usage = event.LinkUsage{}
 	usage.Delayed = delayed
+	usage.Queued = l.Rate() > 0 && now > l.emptyAt+lagIntervals*Interval && now < l.emptyAt+30*event.Second
 	for _, p := range l.pacers {
 		if p.readyAt > now {
 			usage.Paused++

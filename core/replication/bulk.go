@@ -58,9 +58,12 @@ func (s *Set) PollBulk(out *event.Buf) {
 	}
 	b.intervalStart = s.now
 	sendDelayed, receiveDelayed := s.admission.checkDelays(s.now, b.Send.Rate() > 0)
+	queued := false
 	for _, f := range s.fetchers {
 		receiveDelayed = receiveDelayed || f.delayed
+		queued = queued || f.catchUp && len(f.pipeline.inFlight) > 0 && s.now > f.pipeline.inFlight[0].at+fetchMaxWait
 	}
+	b.Receive.ObserveQueue(s.now, queued)
 	enabled := !s.cfg.BulkUnlimited && s.cfg.FlowUnit > 0
 	send := b.Send.TakeUsage(s.now, enabled && sendDelayed)
 	receive := b.Receive.TakeUsage(s.now, enabled && receiveDelayed)

@@ -92,9 +92,11 @@ func (b *bulkReads) deadline(s *Shard) event.Time {
 
 // resume starts the reads whose connections have waited longest, and completes those that have waited too long.
 func (b *bulkReads) resume(s *Shard, out *event.Buf) {
+	limiter := &s.replicas.Bulk().Send
+	limiter.ObserveQueue(s.now, s.responseMemory.pinned > 0)
 	for s.now >= b.deadline(s) {
 		out.Touch(1)
-		hasTurn, order := s.now >= s.replicas.Bulk().Send.ReadyAt(flow.History), &b.deadlines
+		hasTurn, order := s.now >= limiter.ReadyAt(flow.History), &b.deadlines
 		if hasTurn {
 			order = &b.turns
 		}

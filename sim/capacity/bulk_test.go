@@ -24,6 +24,7 @@ func TestBulk(t *testing.T) {
 		{"consumers-at-the-end", testsize.Short, setup{}, fanOut},
 		{"turned-off", testsize.CI, setup{}, turnedOff},
 		{"twelve-shards", testsize.CI, setup{shards: 12}, beside(wideHistory, 80*mB, 30*second)},
+		{"large-first-responses", testsize.CI, setup{}, largeFirstResponses},
 		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
 		{"catch-up-on-a-slow-link", testsize.Short, setup{}, catchUpOnASlowLink},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 500*mB, 8*second)},
@@ -74,6 +75,21 @@ func wideHistory(c *testCluster, bytes int64) func() {
 	c.topic("old", on(12, c.a, c.b, c.c))
 	c.fill("old", bytes)
 	return func() { c.read(load.Reads{Topic: "old", Clients: 6, History: true}) }
+}
+
+// largeFirstResponses has consumers whose first fetches, which no limit holds back, take the link for over 15 s.
+func largeFirstResponses(c *testCluster) {
+	c.topic("old", on(8, c.a, c.b, c.c))
+	c.fill("old", 20*mB)
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	writes := c.write(load.Writes{Rate: link / 4, Clients: 6})
+	c.measure("before", 3*second)
+	reads := c.read(load.Reads{Topic: "old", Clients: 20, History: true})
+	c.measure("start", 45*second)
+	c.measure("beside", 10*second)
+	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
+	c.wantUnder("the p99", writes.Figures().P99, second)
+	c.wantRate("the reads", reads.Figures().Rate, 20, link)
 }
 
 // fanOut has consumers at the end of the log that ask for four times the link. They yield once they have fallen behind.
