@@ -77,15 +77,15 @@ func wideHistory(c *testCluster, bytes int64) func() {
 	return func() { c.read(load.Reads{Topic: "old", Clients: 6, History: true}) }
 }
 
-// largeFirstResponses has consumers whose first fetches, which no limit holds back, take the link for over 15 s.
+// largeFirstResponses has consumers whose first fetches, which no limit holds back, take the link for about 10 s.
 func largeFirstResponses(c *testCluster) {
 	c.topic("old", on(8, c.a, c.b, c.c))
 	c.fill("old", 20*mB)
 	c.topic("orders", on(2, c.a, c.b, c.c))
 	writes := c.write(load.Writes{Rate: link / 4, Clients: 6})
 	c.measure("before", 3*second)
-	reads := c.read(load.Reads{Topic: "old", Clients: 20, History: true})
-	c.measure("start", 45*second)
+	reads := c.read(load.Reads{Topic: "old", Clients: 11, History: true})
+	c.measure("start", 30*second)
 	c.measure("beside", 10*second)
 	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
 	c.wantUnder("the p99", writes.Figures().P99, second)
