@@ -25,6 +25,7 @@
 //	scenario      an optional part of a run that acts, such as an outage, a mirror or an operator
 //	checker       code that only observes, and reports violations of properties
 //	canary        a client whose progress shows that the cluster is available
+//	goal          a state that the cluster must keep approaching while no fault keeps it from acting
 //	probe         a named branch of the code, which a run reaches or not; probes measure coverage
 //	waiver        a record that a fault may have caused a certain loss, which is then no violation
 //	exemption     a case that a checker does not judge, for example because a waiver covers it

@@ -208,6 +208,10 @@ const (
 
 	// The run as a whole.
 	Liveness        Name = "liveness"
+	TimelyProgress  Name = "timely-progress"
+	IdleAtRest      Name = "idle-at-rest"
+	WastedWork      Name = "wasted-work"
+	FullDisk        Name = "full-disk"
 	BoundedStall    Name = "bounded-stall"
 	ClientIsolation Name = "client-isolation"
 	Overload        Name = "overload"
@@ -692,7 +696,20 @@ var table = []Property{
 			"history confirms."},
 
 	{Name: Liveness, KillsMutants: true, Floor: 450,
-		Statement: "Clients and shutdowns finish once faults end."},
+		Statement: "Once faults end, clients and shutdowns keep making progress until they have finished."},
+	{Name: TimelyProgress, Class: Prediction, KillsMutants: true, Floor: 400,
+		Statement: "While no fault is in effect and no work is in flight, nothing that is ready to be flushed, " +
+			"copied, committed, uploaded, handed over, readmitted or answered waits for longer than the timers " +
+			"that it depends on."},
+	{Name: IdleAtRest, Class: Prediction, KillsMutants: true, Floor: 120,
+		Statement: "Once the clients have finished and the replicas have caught up, every queue, window and " +
+			"reservation of a broker becomes empty, and it only polls, sends heartbeats and checks its disks."},
+	{Name: WastedWork, Class: Prediction, KillsMutants: true, Floor: 350,
+		Statement: "A follower with nothing to report only renews its long polls, and a store backs off after an " +
+			"operation has found its disk full."},
+	{Name: FullDisk, KillsMutants: true, Floor: 25,
+		Statement: "A broker whose own writes have filled its disk starts again after a crash, serves reads and " +
+			"offset commits, ends transactions, and takes writes once a deletion has made room."},
 	{Name: BoundedStall, KillsMutants: true, Floor: 60,
 		Statement: "While a minority of the brokers stays broken, a produce, an offset commit, a transaction and a " +
 			"rebalance each finish within 10 s, if their partitions keep min.insync.replicas working replicas."},
@@ -701,7 +718,9 @@ var table = []Property{
 			"keep another from producing and fetching."},
 	{Name: Overload, Floor: 1,
 		Statement: "Without a fault, producers that offer twice what a leader's link can replicate get at least 0.8 " +
-			"of that limit. No ISR falls below its minimum, no broker is fenced and no batch is rejected."},
+			"of that limit. No ISR falls below its minimum, no broker is fenced and no batch is rejected. A " +
+			"connection that sends little hardly waits, and consumers of history keep getting batches, and gain on " +
+			"the writes once those ease."},
 	{Name: ClientBudgets, KillsMutants: true, Floor: 110,
 		Statement: "Partial requests and requests in progress stay within their budgets, apart from one oversized " +
 			"request each, and producers and consumers stay within their quotas."},

@@ -5,6 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // obsoleteFiles checks that one process removes the file of a trimmed, truncated, replaced or deleted segment in time
@@ -19,7 +20,11 @@ func attachObsoleteFiles(r *run) cluster.Hooks {
 	h := r.header
 	nodes := make([]obsoleteFiles, h.NodeCount())
 	// A removal waits for a seal, and then for two rounds of the eraser or for two checkpoints after the current one.
-	limit := h.Store.SealAfter + 2*h.Store.EraseAfter + 3*h.Store.CheckpointAge + event.Second
+	checkpointAge := h.Store.CheckpointAge
+	if h.SmallDisk != nil {
+		checkpointAge = max(checkpointAge, fault.SmallDiskCheckpointAge)
+	}
+	limit := h.Store.SealAfter + 2*h.Store.EraseAfter + 3*checkpointAge + event.Second
 	return cluster.Hooks{
 		OnBoot: func(_ *cluster.Cluster, node int) { nodes[node] = obsoleteFiles{} },
 		OnStepped: func(cl *cluster.Cluster, node int) {

@@ -38,16 +38,17 @@ type Cluster struct {
 	dials     uint64
 
 	phase      Phase
-	pausesEnd  event.Time // see PausesEnd
+	faultsEnd  event.Time // see FaultsEnd
+	inFlight   int        // items of the queue that are work
+	idleTime   event.Time // see IdleTime
 	injections int        // calls of Inject
 	maxDrift   int64      // see MaxDrift
 
-	healthySince event.Time // see HealthySince
+	healthySince event.Time // when CheckElection has first found all nodes healthy in this phase, or 0
 	leaderSeen   bool       // the quorum has had a leader since then
-	quietSince   event.Time // start of the current catch-up period; 0 if none
+	quietSince   event.Time // when Converged first found only the replicas lagging; 0 if it has not
+	catchUp      Goal       // of those replicas
 	lagging      event.TP   // the partition that describeReplicaLag last described
-	lastFlushed  int64      // totalFlushed at quietSince
-	caughtUp     bool       // the replicas have converged since then, so any lag is that of a later write
 
 	ledger         *ledger.Ledger
 	recorder       recorder
@@ -164,6 +165,11 @@ func (cl *Cluster) Next() event.Time {
 func (cl *Cluster) Step() (visible bool) {
 	var x item
 	cl.queue.pop(&x)
+	if cl.inFlight == 0 && cl.CanAct() && x.at > cl.now {
+		cl.noteIdle(x.at - cl.now)
+	} else if x.kind.isWork() {
+		cl.inFlight--
+	}
 	cl.now = max(cl.now, x.at)
 	cl.event++
 	cl.dispatch(&x)
@@ -195,6 +201,9 @@ func (cl *Cluster) Schedule(at event.Time, run func(at event.Time)) {
 
 // schedule adds x to the event queue.
 func (cl *Cluster) schedule(x item) {
+	if x.kind.isWork() {
+		cl.inFlight++
+	}
 	cl.pushed++
 	x.id = cl.pushed
 	x.tie = cl.ties.At(cl.pushed)

@@ -41,6 +41,3 @@ func (n *node) healthy() bool {
 	}
 	return len(n.workers) > 0 && n.cl.now >= n.workers[0].pausedUntil && n.clock.until == 0
 }
-
-// HealthySince returns when CheckElection has first found all nodes healthy in this phase, or 0.
-func (cl *Cluster) HealthySince() event.Time { return cl.healthySince }

@@ -54,6 +54,9 @@ func (cl *Cluster) Inject(f *fault.Fault, at fault.Occurrence) (applied bool) {
 		}
 		n.crash(f)
 	}
+	if applied {
+		cl.updateFaultsEnd()
+	}
 	return applied
 }
 
@@ -64,6 +67,7 @@ func (cl *Cluster) Extend(f *fault.Fault, node int) {
 		panic("cluster: a fault with the action " + f.Do + " cannot be extended")
 	}
 	cl.nodes[node].applyFault(f, 0, 0)
+	cl.updateFaultsEnd()
 }
 
 // On returns the place at which Inject applies a fault to a node between two events.
@@ -158,6 +162,7 @@ func (n *node) crash(f *fault.Fault) {
 	}
 	powerLoss := f.Do == fault.DoPowerLoss
 	n.hitCrashProbes(powerLoss)
+	n.crashed = true
 	n.terminate(disk.Crash{Seed: f.Seed, InFlight: f.InFlight, Data: f.Data, Meta: f.Meta, Shorn: f.Shorn}, powerLoss)
 	if cl.hooks.OnCrash != nil {
 		cl.hooks.OnCrash(cl, n.id, powerLoss)

@@ -16,6 +16,7 @@ type Status struct {
 	Halted    bool
 	Listening bool // It accepts connections.
 	Ready     bool // It has recovered.
+	Stopping  bool // It has been asked to shut down before the stop phase.
 	Healthy   bool // No fault keeps it from taking part in the metadata quorum.
 	Workers   int
 	// PausedUntil is the end of the latest pause of the whole process, and ManagerPausedUntil that of the worker with
@@ -28,7 +29,7 @@ func (cl *Cluster) Status(node int) Status {
 	n := cl.nodes[node]
 	s := Status{
 		Running: n.up, Halted: n.halted != 0, Listening: n.listening(), Ready: n.ready, Healthy: n.healthy(),
-		Workers: len(n.workers), PausedUntil: n.pausedUntil,
+		Stopping: n.stopping, Workers: len(n.workers), PausedUntil: n.pausedUntil,
 	}
 	if len(n.workers) > 0 {
 		s.ManagerPausedUntil = n.workers[0].pausedUntil

@@ -130,6 +130,7 @@ func (cl *Cluster) HealNetwork() {
 			}
 		}
 	}
+	cl.updateFaultsEnd()
 }
 
 // ResetSilentPeers ends the last faults of the chaos phase: an idle connection stays silent until it is used.

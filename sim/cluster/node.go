@@ -26,6 +26,7 @@ type node struct {
 
 	incarnation      int // counts boots, starting at 1
 	up               bool
+	crashed          bool // a fault has ended its process, and it has not booted since
 	ready            bool
 	halted           event.HaltCode // 0 while running
 	broker           *broker.Broker
@@ -119,6 +120,10 @@ func (n *node) boot() {
 	n.failing = map[event.IOID]ioFailure{}
 	n.stopping, n.noSpace, n.readOnly, n.syncFsFailed, n.syncFsOps = false, false, false, false, nil
 	n.pausedUntil = 0
+	if n.crashed {
+		n.crashed = false
+		cl.updateFaultsEnd()
+	}
 	if n.dropped != nil {
 		n.dropped.Close(cl.event)
 		n.dropped = nil

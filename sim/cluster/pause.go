@@ -78,4 +78,5 @@ func (cl *Cluster) Suspend(d event.Time) {
 	for _, n := range cl.nodes {
 		n.pause(&fault.Fault{For: d})
 	}
+	cl.updateFaultsEnd()
 }

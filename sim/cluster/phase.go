@@ -29,7 +29,7 @@ func (p Phase) String() string {
 	return [...]string{"chaos", "heal", "stop", "read", "end", "rejoin", "liveness"}[p]
 }
 
-// SettleTime is how long a cluster without faults may take for a phase.
+// SettleTime is how long a cluster without faults may come no closer to the end of a phase.
 const SettleTime = 120 * event.Second
 
 // Phase returns the current phase.
@@ -52,7 +52,6 @@ func (cl *Cluster) Heal() {
 		n.delays.slowUntil, n.deadUntil, n.fullUntil = 0, 0, 0
 		n.dirs.failed, n.delays.stall = nil, stall{}
 		n.restoreCapacity()
-		cl.pausesEnd = max(cl.pausesEnd, n.pausedUntil, cl.PausedUntil(n.id))
 		cl.queue.expedite(dueIO, cl.now+n.maxIOLatency())
 		n.disk.ClearReadErrors()
 	}
@@ -63,9 +62,6 @@ func (cl *Cluster) Heal() {
 		}
 	}
 }
-
-// PausesEnd returns the end of the last pause that began before Heal was called.
-func (cl *Cluster) PausesEnd() event.Time { return cl.pausesEnd }
 
 // NoteHealed calls Hooks.OnHealed if there are several nodes. The cluster must have converged.
 func (cl *Cluster) NoteHealed() {
@@ -137,7 +133,7 @@ func (cl *Cluster) Settle() {
 		return cl.Converged()
 	}
 	cl.Heal()
-	if !cl.runUntil(max(cl.now, cl.pausesEnd)+SettleTime, "the faults to heal", converged) {
+	if !cl.runUntil(max(cl.now, cl.faultsEnd)+SettleTime, "the faults to heal", converged) {
 		return
 	}
 	cl.NoteHealed()
@@ -159,7 +155,10 @@ func (cl *Cluster) RunUntil(goal string, done func() bool) bool {
 
 func (cl *Cluster) runUntil(limit event.Time, goal string, done func() bool) bool {
 	defer cl.stopOnPanic()
+	var copies Goal
 	for !cl.Failed() && !done() {
+		copies.ObserveCopies(cl)
+		limit = max(limit, copies.AdvancedAt()+SettleTime)
 		if cl.now >= limit {
 			cl.Failf(property.Liveness, "timed out waiting for %s: %s", goal, cl.DescribePending())
 		}

@@ -13,10 +13,9 @@ import (
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// CatchUpDeadline is how long replicas may take, without faults or writes, to get in sync or at least make progress
-// (the network may be slow). A replica whose ISR change was rejected waits out the 2 s lag limit. An election and an
-// ISR change each take a few round trips of up to 100 ms.
-const CatchUpDeadline = 20 * event.Second
+// Patience is how long a cluster without faults may come no closer to a Goal. A replica whose ISR change was rejected
+// waits out the 2 s lag limit. An election and an ISR change each take a few round trips of up to 100 ms.
+const Patience = 20 * event.Second
 
 // Converged reports whether all nodes are serving, agree on the metadata and have caught up. It fails the cluster if
 // replication stalls (replica-convergence).
@@ -26,23 +25,25 @@ func (cl *Cluster) Converged() bool {
 		return false
 	}
 	reason := cl.describeReplicaLag()
+	if reason == nil || cl.quietSince == 0 {
+		cl.catchUp = Goal{}
+	}
 	if reason == nil {
-		cl.caughtUp = true
 		return true
 	}
-	if cl.pausesEnd > cl.now+CatchUpDeadline {
+	if cl.faultsEnd-Patience > cl.now {
 		cl.Hit("world/pause-outlasts-catch-up")
 	}
-	late := cl.now > cl.quietSince+CatchUpDeadline
-	if cl.quietSince == 0 || cl.now < cl.pausesEnd || late && (cl.caughtUp || cl.totalFlushed() > cl.lastFlushed) {
-		if late && cl.quietSince != 0 && cl.now >= cl.pausesEnd {
-			cl.Hit("world/slow-catch-up")
-		}
-		cl.quietSince, cl.lastFlushed, cl.caughtUp = cl.now, cl.totalFlushed(), false
-	} else if late {
+	if cl.quietSince == 0 || !cl.CanAct() {
+		cl.quietSince = cl.now
+	}
+	cl.catchUp.ObserveCopies(cl)
+	if cl.catchUp.IsStalled(cl, Patience) {
 		cl.Failf(property.ReplicaConvergence,
 			"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes",
-			reason, CatchUpDeadline/event.Second)
+			reason, Patience/event.Second)
+	} else if cl.now > cl.quietSince+Patience {
+		cl.Hit("world/slow-catch-up")
 	}
 	return false
 }
@@ -54,24 +55,6 @@ func (cl *Cluster) AtRest() bool {
 
 // RestartCatchUp gives the replicas their whole time to catch up again, after writes that the caller has ended.
 func (cl *Cluster) RestartCatchUp() { cl.quietSince = 0 }
-
-// totalFlushed returns the sum of all replicas' flushed end offsets, as a measure of progress.
-func (cl *Cluster) totalFlushed() (records int64) {
-	for _, n := range cl.nodes {
-		for held := range n.broker.Replicas() {
-			records += held.Log.Flushed()
-			for _, f := range held.Replica.Assignment().Futures {
-				if int(f.Node) != n.id {
-					continue
-				}
-				if future, ok := n.broker.Shard(int(f.Shard)).Future(held.TP); ok {
-					records += future.Log.Flushed()
-				}
-			}
-		}
-	}
-	return records
-}
 
 // lag is a reason why replicas have not converged, or nil. It is formatted only on demand, because it is computed after
 // every event and hardly ever shown.

@@ -65,6 +65,24 @@ var degradations = []string{DegradeLink, DegradeDisk, DegradeLoss, DegradeMTU, D
 type Overload struct {
 	Producers int  `json:"producers"`
 	AcksOne   bool `json:"acks_one,omitempty"`
+	// Readers, if set, adds a producer that sends little, and prolongs the overload for consumers of history.
+	Readers *Readers `json:"readers,omitempty"`
+}
+
+// Readers is ordinary consumers: they are at a distance, take time for each response, and pause once.
+type Readers struct {
+	RoundTrip  event.Time `json:"round_trip_ns"`
+	Processing event.Time `json:"processing_ns"`
+	Pause      event.Time `json:"pause_ns"`
+}
+
+// DrawReaders gives readers to half of the overloads.
+func DrawReaders(h *Header) {
+	s := KnobReaders.Rand(h.Seed).Seq()
+	if h.HasOverload() && s.OneIn(2) {
+		draw := func(from, to int) event.Time { return event.Time(s.LogBetween(from, to)) * event.Millisecond }
+		h.Capacity.Overload.Readers = &Readers{RoundTrip: draw(2, 70), Processing: draw(2, 50), Pause: draw(100, 1000)}
+	}
 }
 
 // HasOverload reports whether the run has an Overload.
@@ -132,6 +150,9 @@ func (c *Capacity) validate(h *Header) error {
 			within("overload producers", 1, 100, o.Producers),
 			within("the number of brokers with an overload", 3, maxNodes, h.BrokerCount()),
 			within("link_rate with an overload", 64<<10, 16<<20, c.LinkRate))
+		if x := o.Readers; x != nil {
+			err = cmp.Or(err, within("a time of the readers", 0, event.Second, x.RoundTrip, x.Processing, x.Pause))
+		}
 	}
 	return err
 }

@@ -41,6 +41,9 @@ const (
 	KnobEconomies         Knob = 211
 	KnobLazyWatermarks    Knob = 212
 	KnobScripted          Knob = 213
+	KnobRest              Knob = 220
+	KnobSmallDisk         Knob = 221
+	KnobReaders           Knob = 222
 	KnobLargeSize         Knob = 1080
 	KnobLargeHeader       Knob = 1081
 	KnobLargeFaults       Knob = 1082

@@ -130,6 +130,11 @@ type Header struct {
 	Budgets *Budgets `json:"budgets,omitempty"`
 	// Capacity is set if links, disks and processors have finite rates.
 	Capacity *Capacity `json:"capacity,omitempty"`
+	// SmallDisk is set if the broker fills its disk.
+	SmallDisk *SmallDisk `json:"small_disk,omitempty"`
+	// Rest, if not zero, is the least time for which the cluster is left alone after the other scenarios. It must then
+	// come to rest.
+	Rest event.Time `json:"rest_ns,omitempty"`
 	// Outage is set if the run has a liveness phase.
 	Outage *Outage `json:"outage,omitempty"`
 	// Healing is set if the controller heals the cluster.

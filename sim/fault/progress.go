@@ -53,3 +53,16 @@ func (p *Plan) IsScripted() bool {
 	return h.Outage != nil || awaitsRecovery || h.HasOverload() || p.IsMirror() ||
 		h.Budgets != nil && h.Budgets.Abuse != "" || h.Healing != nil && h.Healing.Fault != ""
 }
+
+// DrawRest lets a third of the runs rest, and all with a small disk. A few rest for long enough for the preferred
+// leaders to return. The source of a mirror never rests.
+func DrawRest(p *Plan) {
+	s := KnobRest.Rand(p.Header.Seed).Seq()
+	if p.IsMirror() || !s.OneIn(3) && p.Header.SmallDisk == nil {
+		return
+	}
+	p.Header.Rest = 500 * event.Millisecond
+	if s.OneIn(16) {
+		p.Header.Rest = 24 * event.Second
+	}
+}

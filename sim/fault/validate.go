@@ -74,6 +74,8 @@ func (h *Header) validate(clientRoles []string) error {
 		h.Outage.validate(h),
 		h.Healing.validate(h),
 		h.Budgets.validate(),
+		h.SmallDisk.validate(h),
+		within("rest_ns", 0, 60*event.Second, h.Rest),
 		h.Capacity.validate(h),
 		h.Aged.validate(h),
 		h.Operator.validate(h),

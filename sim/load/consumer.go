@@ -62,6 +62,13 @@ func (g *Consumers) Pause(d event.Time) {
 	}
 }
 
+// Stop closes the connections.
+func (g *Consumers) Stop() {
+	for _, c := range g.clients {
+		c.stop()
+	}
+}
+
 func (c *consumer) run(now event.Time) {
 	for _, k := range c.conns {
 		// A partial response counts until it ends, because large responses would otherwise make the rate jump.

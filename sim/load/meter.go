@@ -83,6 +83,9 @@ func (m *Meter) Figures() Figures {
 	return f
 }
 
+// Rejected returns Figures.Rejected, and costs less.
+func (m *Meter) Rejected() int { return m.counts.Rejected }
+
 func (m *Meter) addSuccess(now event.Time, partition int32, bytes int, delay event.Time) {
 	m.bytes += int64(bytes)
 	m.delays = append(m.delays, delay)

@@ -49,6 +49,8 @@ var Witnesses = map[string][]Witness{
 		{"journal-fill", "journal/filled", 400, true},
 		{"segment-reuse", "store/segment-reused", 25, true},
 		{"retained-chunks", "store/range-moved", 150, true},
+		{"small-disk", "world/started-on-a-full-disk", 25, false},
+		{"ordinary-readers", "world/readers-measured", 5, false},
 		{"backups", "world/backup-incremental", 30, true},
 		{"pools", "world/pool-share-filled", 10, true},
 		{"healing", "heal/move-finished", 115, true},

@@ -21,15 +21,16 @@ const (
 )
 
 // A mutant's plan, or a variation of it, must kill it. With -refresh, a sweep replaces the plans that do not, and
-// adds plans for mutants that take many seeds to kill.
+// adds plans for mutants that take many seeds to kill. A mutant that unit tests must kill may have a plan too.
 func TestMutants_AreKilledByTheirPlans(t *testing.T) {
 	plans := readPlans(t, "mutants")
-	for _, bug := range mutant.DetectedBy(mutant.Simulator) {
+	for _, m := range mutant.All() {
+		bug := m.ID
 		c := mutation.Config{
 			From: 1, Jobs: runtime.GOMAXPROCS(0), Run: mutation.Sampled, Enable: mutant.Enable,
 			Saved: plans[bug.String()], Replay: mutation.Replay,
 		}
-		if *refresh {
+		if *refresh && m.Detector == mutant.Simulator {
 			c.Seeds = refreshSeeds
 		} else if c.Saved == nil {
 			continue

@@ -137,7 +137,8 @@ func TestPlans_IdleRunsMissTheWitness(t *testing.T) {
 // At the short size, this test checks only the names of the plans.
 func TestPlans_PassWithoutTheirMutant(t *testing.T) {
 	plans := readPlans(t, "mutants")
-	for _, bug := range mutant.DetectedBy(mutant.Simulator) {
+	for _, m := range mutant.All() {
+		bug := m.ID
 		if p := plans[bug.String()]; p != nil && testsize.AtLeast(testsize.CI) {
 			t.Run(bug.String(), func(t *testing.T) {
 				t.Parallel()
@@ -149,6 +150,6 @@ func TestPlans_PassWithoutTheirMutant(t *testing.T) {
 		delete(plans, bug.String())
 	}
 	for name := range plans {
-		t.Errorf("%s.plan is not named after a mutant that the simulator must kill", name)
+		t.Errorf("%s.plan is not named after a mutant", name)
 	}
 }

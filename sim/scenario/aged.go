@@ -13,7 +13,8 @@ import (
 type Aged struct {
 	Base
 	reportAt event.Time
-	next     int // index of the next suspension
+	goal     cluster.Goal // the rest before the next suspension
+	next     int          // index of the next suspension
 }
 
 // Configure gives the coordinators few partitions and small segments, and makes the index of aborted transactions
@@ -57,18 +58,21 @@ func (sc *Aged) suspend(r *Run) bool {
 	s := list[0]
 	if r.Now() >= s.Until {
 		sc.next++
+		sc.goal = cluster.Goal{}
 		return false
 	}
 	busy := slices.ContainsFunc(r.clients, func(c *client) bool { return c.NextDeadline() < s.Until || c.IsWaiting() })
 	if busy || !r.AtRest() {
-		if r.Now() > s.From+cluster.SettleTime {
-			r.Failf(property.Liveness, "the cluster has not come to rest within %d s: %s",
+		sc.goal.ObserveCopies(r.Cluster)
+		if sc.goal.IsStalled(r.Cluster, cluster.SettleTime) {
+			r.Failf(property.Liveness, "the cluster has come no closer to rest in %d s: %s",
 				cluster.SettleTime/event.Second,
 				r.DescribePending(r.DescribeClients()...))
 		}
 		return false
 	}
 	sc.next++
+	sc.goal = cluster.Goal{}
 	sc.reportAt = s.Until
 	r.Suspend(s.Until - r.Now())
 	r.Note(0, "suspend", uint64(s.Until), nil)

@@ -41,7 +41,7 @@ func (sc *Backups) Pending(r *Run) string {
 	case busy:
 		return "a backup is in progress"
 	case r.Skips(property.BackupProgress, ledger.MetadataLoss()): // The brokers may disagree about the topics.
-	case !sc.requested && r.Now() < r.PausesEnd():
+	case !sc.requested && !r.CanAct():
 		return "a pause must end before the last backup"
 	case !sc.requested && startPurge(r):
 		return "a deleted topic is being purged"

@@ -112,7 +112,7 @@ func (sc *Abuse) Step(r *Run) {
 		bound = readerBound
 	}
 	for _, k := range sc.canaries {
-		if max(k.Since, r.PausesEnd()) < r.Now()-bound {
+		if max(k.Since, r.FaultsEnd()) < r.Now()-bound {
 			r.Failf(property.ClientIsolation, "the %s of client %d has not finished after %v, while another "+
 				"principal abuses the broker (%s): %s", k.Op, k.client, time.Duration(bound),
 				r.Header().Budgets.Abuse, k.Problem)

@@ -14,7 +14,8 @@ import (
 // Groups runs the members of consumer groups.
 type Groups struct {
 	Base
-	since      event.Time          // when the run began to wait for the groups to converge
+	since      event.Time // when the run began to wait for the groups to converge
+	goal       cluster.Goal
 	partitions map[string]event.TP // by group ID, for when no node has metadata; never iterated
 }
 
@@ -54,7 +55,7 @@ func (sc *Groups) damaged(r *Run, group string) bool {
 
 // Pending waits until the members of every group have divided its partitions among themselves, and then stops them.
 func (sc *Groups) Pending(r *Run) string {
-	if sc.since == 0 || r.Now() < r.PausesEnd() {
+	if sc.since == 0 || !r.CanAct() {
 		sc.since = r.Now()
 	}
 	for _, group := range workload.Groups() {
@@ -69,10 +70,15 @@ func (sc *Groups) Pending(r *Run) string {
 		}
 		r.Judge(property.GroupConvergence)
 		if !converged(members, sc.since) {
-			if r.Now() > sc.since+cluster.CatchUpDeadline {
+			owned := 0
+			for _, m := range members {
+				owned += len(m.Owned)
+			}
+			sc.goal.Observe(r.Cluster, group, int64(max(0, fault.GroupPartitions-owned)))
+			if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
 				r.Failf(property.GroupConvergence,
-					"group %s did not converge within %d s without faults: its members are %+v", group,
-					cluster.CatchUpDeadline/event.Second, members)
+					"group %s came no closer to convergence in %d s without faults: its members are %+v", group,
+					cluster.Patience/event.Second, members)
 			}
 			return "the members of group " + group + " have not divided its partitions"
 		}

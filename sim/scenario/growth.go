@@ -13,8 +13,8 @@ import (
 // brokers start with the default replication factor, and the controller must add replicas while the clients work.
 type Growth struct {
 	Base
-	lastSmall []int      // by node: the last incarnation with a factor of 1; nil before GrowAt
-	since     event.Time // when the run began to wait for the replicas
+	lastSmall []int // by node: the last incarnation with a factor of 1; nil before GrowAt
+	goal      cluster.Goal
 }
 
 var coordinatorTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic}
@@ -76,9 +76,7 @@ func (sc *Growth) Pending(r *Run) string {
 	if sc.nextToRestart(r) >= 0 {
 		return "the brokers have not restarted with the default replication factor"
 	}
-	if sc.since == 0 || r.Now() < r.PausesEnd() {
-		sc.since = r.Now()
-	}
+	sc.goal.ObserveCopies(r.Cluster)
 	want := min(3, r.NodeCount())
 	for _, name := range coordinatorTopics {
 		t := r.Image(0).TopicNamed(name)
@@ -92,9 +90,9 @@ func (sc *Growth) Pending(r *Run) string {
 			}
 			problem := fmt.Sprintf("%s-%d has the replicas %v and the ISR %v, not %d of each",
 				name, p.Number, p.Replicas, p.ISR, want)
-			if r.Now() > sc.since+cluster.CatchUpDeadline {
-				r.Failf(property.InternalGrowth, "after %d s without faults, %s", cluster.CatchUpDeadline/event.Second,
-					problem)
+			if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+				r.Failf(property.InternalGrowth, "after %d s without faults or progress, %s",
+					cluster.Patience/event.Second, problem)
 			}
 			return problem
 		}

@@ -1,8 +1,6 @@
 package scenario
 
 import (
-	"cmp"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
@@ -10,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// SettleEvents limits the events of a phase without faults, as Run.Work counts them.
+// SettleEvents limits the events in which a phase without faults makes no progress, as Run.Work counts them.
 const SettleEvents = 400_000
 
 // Run is a cluster with the clients of a plan, and the limits within which its current phase must end.
@@ -22,10 +20,11 @@ type Run struct {
 	unfinished int    // see ClientsDone
 	arrivals   uint64 // event numbers that the clients have taken to receive bytes
 
-	healedAt       event.Time
-	limitsAt       event.Time // when the limits of the phase last began
-	limitsWork     uint64     // the result of Work when the event limit last began
-	limitsProgress int        // likewise, of clientProgress
+	healedAt   event.Time
+	goal       cluster.Goal // the end of the phase
+	observedAt event.Time   // when the clients' part of it was last observed
+	advancedAt event.Time   // the latest result of its AdvancedAt
+	workThen   uint64       // the result of Work at that time
 }
 
 // NewRun returns a run of h without clients, on a new cluster whose nodes are down.
@@ -62,36 +61,40 @@ func (r *Run) SkipsForLoss(goal property.Name) bool {
 	return r.Skips(goal, waiver.Of(waiver.Damage|waiver.Quorum|waiver.Halt).Since(r.Event()))
 }
 
-// ExceedsLimits reports whether a phase without faults has taken too much time or too many events. The caller must call
-// it after each event.
+// ExceedsLimits reports whether a phase without faults has come no closer to its end for too much time or too many
+// events. Clients that get on with their finite plans advance it, and so do replicas that catch up and calls of
+// Approach. The caller must call it after each event.
 func (r *Run) ExceedsLimits() bool {
-	if r.Now() < r.PausesEnd() { // the limits count from the end of the last pause
-		r.RestartLimits()
-	}
-	if r.Work() > r.limitsWork+r.eventLimit() && r.clientProgress() > r.limitsProgress {
-		// The event limit detects a livelock. Clients that get on with their finite plans are not in one, however much
-		// background work the brokers do meanwhile.
-		r.RestartEventLimit()
-	}
 	if p := r.Phase(); p == cluster.PhaseChaos || p == cluster.PhaseEnd {
 		return false
 	}
-	return r.IsOverdue(r.limitsAt+cluster.SettleTime) || r.exceedsEventLimit()
+	r.goal.ObserveCopies(r.Cluster)
+	if r.Now() >= r.observedAt+event.Second || r.Work() > r.workThen+r.eventLimit() {
+		r.observedAt = r.Now()
+		r.Approach("clients", -int64(r.clientProgress()))
+	}
+	if r.advancedAt != r.goal.AdvancedAt() || !r.CanAct() {
+		r.advancedAt = r.goal.AdvancedAt()
+		r.workThen = r.Work()
+	}
+	return r.goal.IsStalled(r.Cluster, cluster.SettleTime) || r.Work() > r.workThen+r.eventLimit()
 }
 
-// RestartLimits makes the time and event limits of the current phase count from now.
+// Approach records the distance of a part of what the current phase waits for; see cluster.Goal.
+func (r *Run) Approach(part any, distance int64) { r.goal.Observe(r.Cluster, part, distance) }
+
+// RestartLimits gives the current phase a new goal, as when a scenario adds work to it.
 func (r *Run) RestartLimits() {
-	r.limitsAt = r.Now()
-	r.RestartEventLimit()
+	r.goal = cluster.Goal{}
+	r.observedAt = r.Now()
+	r.workThen = r.Work()
+	r.Approach("clients", -int64(r.clientProgress()))
 }
-
-// RestartEventLimit does that for the event limit alone.
-func (r *Run) RestartEventLimit() { r.limitsWork, r.limitsProgress = r.Work(), r.clientProgress() }
 
 // RenewLimits restarts the limits every second. It is for a scenario that has tighter limits on time, and in which the
 // events of a busy cluster say nothing about progress.
 func (r *Run) RenewLimits() {
-	if r.Now() > r.limitsAt+event.Second {
+	if r.Now() > r.goal.AdvancedAt()+event.Second {
 		r.RestartLimits()
 	}
 }
@@ -105,47 +108,4 @@ func (r *Run) eventLimit() uint64 {
 		return SettleEvents * uint64(1+h.NodeCount()*h.WorkerCount()/8)
 	}
 	return SettleEvents
-}
-
-// IsOverdue reports whether deadline has passed by more than the replication throttles can delay the copies.
-func (r *Run) IsOverdue(deadline event.Time) bool {
-	return r.Now() > deadline && r.Now() > deadline+r.throttledTime()
-}
-
-// exceedsEventLimit reports whether the phase has had too many events. The brokers' background work continues while
-// the throttles delay the copies, so the limit grows with that time.
-func (r *Run) exceedsEventLimit() bool {
-	limit := r.eventLimit()
-	end := r.limitsWork + limit
-	return r.Work() > end &&
-		r.Work() > end+limit*uint64(r.throttledTime()/event.Second)/uint64(cluster.SettleTime/event.Second)
-}
-
-// throttledTime returns how long the throttles take to copy each throttled partition to all its followers, if one
-// broker leads them all. A topic is throttled by its config, and any partition by a move of self-healing.
-func (r *Run) throttledTime() event.Time {
-	h := r.header
-	var sending, fetching event.Time
-	for _, p := range r.Ledger().Partitions() {
-		_, meta := r.Ledger().Image().StoredPartition(p.TP)
-		if meta == nil || !h.TopicNamed(p.Name).Throttled && (h.Healing == nil || !p.Reassigned) {
-			continue
-		}
-		size := int64(0)
-		for _, id := range meta.Replicas {
-			size = max(size, r.LogBytes(int(id), p.TP))
-		}
-		copyTime := func(rate int64) event.Time {
-			if h.Healing != nil { // A move lowers the rate of its brokers for all their throttled partitions.
-				rate = min(cmp.Or(rate, h.Healing.Rate), h.Healing.Rate)
-			}
-			if rate == 0 {
-				return 0
-			}
-			return event.Time(size) * event.Second / event.Time(rate)
-		}
-		sending += event.Time(len(meta.Replicas)-1) * copyTime(h.LeaderRate)
-		fetching += copyTime(h.FollowerRate)
-	}
-	return max(sending, fetching)
 }

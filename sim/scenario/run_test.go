@@ -24,7 +24,7 @@ func TestRun_LimitsStartWhenPausesEnd(t *testing.T) {
 	if r.ExceedsLimits() {
 		t.Fatal("the limit applies during the pause")
 	}
-	r.AdvanceTo(3 * cluster.SettleTime)
+	r.AdvanceTo(3*cluster.SettleTime + 1)
 	if !r.ExceedsLimits() {
 		t.Error("the limit does not apply after the pause")
 	}
@@ -32,11 +32,26 @@ func TestRun_LimitsStartWhenPausesEnd(t *testing.T) {
 
 func TestRun_EventLimitCountsFromProgress(t *testing.T) {
 	r := healingRun(0)
-	r.limitsProgress-- // as if a client had begun an operation since
+	r.AdvanceTo(1)
 	for _, want := range []bool{false, true} {
 		r.ReserveEvents(SettleEvents + 1)
+		r.Approach("a part that advances only once", 1)
 		if got := r.ExceedsLimits(); got != want {
 			t.Fatalf("after %d events: the limit is exceeded: %t, want %t", r.Event(), got, want)
+		}
+	}
+}
+
+func TestRun_GoingInCirclesIsNoProgress(t *testing.T) {
+	r := healingRun(0)
+	for _, step := range []struct {
+		distance int64
+		exceeds  bool
+	}{{9, false}, {8, false}, {7, false}, {8, false}, {7, true}} {
+		r.AdvanceTo(r.Now() + cluster.SettleTime*2/3)
+		r.Approach("a part", step.distance)
+		if got := r.ExceedsLimits(); got != step.exceeds {
+			t.Fatalf("at distance %d and %v: the limit is exceeded: %t, want %t", step.distance, r.Now(), got, !got)
 		}
 	}
 }

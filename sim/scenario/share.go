@@ -11,8 +11,8 @@ import (
 // ShareGroup runs the members of a share group.
 type ShareGroup struct {
 	Base
-	final     *workload.Client // nil before the read phase
-	lowestLag int64            // that final has seen
+	final *workload.Client // nil before the read phase
+	lag   int64            // that final has last seen
 }
 
 // Configure implements Scenario.
@@ -44,7 +44,6 @@ func (sc *ShareGroup) StartFinalClients(r *Run) {
 		}
 	}
 	sc.final = workload.NewFinalShareConsumer(r.NextClientID(), r.Header())
-	sc.lowestLag = sc.final.ShareLag()
 	r.StartClient(sc.final)
 }
 
@@ -66,13 +65,11 @@ func hasOpenTransaction(partitions []*ledger.Partition, topic string) bool {
 	return false
 }
 
-// Step restarts the limits of the read phase whenever the group's lag reaches a new low. Records that are close
-// to their delivery limit are delivered one at a time, each with two replicated writes, so the time to drain the group
-// grows with the number of records and the network's latency. A group that is stuck still exceeds the limits.
+// Step makes the group's lag a part of the goal of the read phase.
 func (sc *ShareGroup) Step(r *Run) {
-	if sc.final != nil && sc.final.ShareLag() < sc.lowestLag {
-		sc.lowestLag = sc.final.ShareLag()
-		r.RestartLimits()
+	if sc.final != nil && sc.final.ShareLag() != sc.lag {
+		sc.lag = sc.final.ShareLag()
+		r.Approach("share lag", sc.lag)
 	}
 }
 

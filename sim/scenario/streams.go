@@ -16,7 +16,7 @@ import (
 type Streams struct {
 	Base
 	final []*workload.Client // nil before the read phase, and once they have converged
-	since event.Time         // when they started, or the last pause ended
+	goal  cluster.Goal
 }
 
 // Configure implements Scenario.
@@ -38,7 +38,6 @@ func (sc *Streams) StartFinalClients(r *Run) {
 	if r.Skips(goal, ledger.MetadataLoss()) || sourcePartitions(r) == 0 {
 		return // The group's source topic may not exist.
 	}
-	sc.since = r.Now()
 	for _, process := range []string{"first", "first", "second"} {
 		c := workload.NewFinalStreamsMember(r.NextClientID(), r.Header(), process)
 		sc.final = append(sc.final, c)
@@ -63,13 +62,16 @@ func (sc *Streams) Step(r *Run) {
 	if sc.final == nil {
 		return
 	}
-	if r.Now() < r.PausesEnd() { // The coordinator's worker may be the one that is paused.
-		sc.since = r.Now()
-	}
 	var members []workload.StreamsState
+	waiting := int64(0)
 	for _, c := range sc.final {
-		members = append(members, c.StreamsState())
+		m := c.StreamsState()
+		members = append(members, m)
+		if len(m.Active) == 0 {
+			waiting++
+		}
 	}
+	sc.goal.Observe(r.Cluster, "members without a task", waiting)
 	standbys := workload.StatefulTasks * min(r.Header().Streams.Standbys, 1)
 	if tasksDivided(members, sourcePartitions(r)+workload.StatefulTasks, standbys) {
 		r.Judge(property.GroupConvergence)
@@ -78,9 +80,9 @@ func (sc *Streams) Step(r *Run) {
 			c.StopStreams()
 		}
 		sc.final = nil
-	} else if r.Now() > sc.since+cluster.CatchUpDeadline {
-		r.Failf(property.GroupConvergence, "streams group %s did not converge within %d s without faults: its "+
-			"members are %+v", workload.StreamsGroup, cluster.CatchUpDeadline/event.Second, members)
+	} else if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+		r.Failf(property.GroupConvergence, "streams group %s came no closer to convergence in %d s without faults: "+
+			"its members are %+v", workload.StreamsGroup, cluster.Patience/event.Second, members)
 	}
 }
 

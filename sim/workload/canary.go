@@ -36,9 +36,11 @@ const (
 	CanaryQuotaSetup  CanaryOp = "quota setup" // creates CanaryTopic, and the quota of AbuserName
 	CanaryTopicSetup  CanaryOp = "topic setup" // creates only CanaryTopic
 	CanaryFetch       CanaryOp = "fetch"       // of the first records of partition 0
+	CanaryTrim        CanaryOp = "deletion"    // of all records of partition 0
 	CanaryProduce     CanaryOp = "produce"
 	CanaryCommit      CanaryOp = "offset commit"
 	CanaryTransaction CanaryOp = "transaction"
+	CanaryBegin       CanaryOp = "open transaction" // writes a batch, and does not end its transaction
 	CanaryRebalance   CanaryOp = "rebalance"
 	CanaryShare       CanaryOp = "share delivery"
 
@@ -113,7 +115,7 @@ func (k *Canary) call(to destination, msg kmsg.Request) kmsg.Response {
 func (k *Canary) callUntil(r request, isFinal func(event.Code) bool) outcome {
 	k.awaited = r.to
 	r.dialWait = canaryBackoff
-	if len(k.c.conns) == 1 {
+	if len(k.c.conns) == 1 && r.to.keyType == topicKey { // Only its lookup creates the topic of a coordinator.
 		r.to = anyBroker
 	}
 	k.awaitStep()
@@ -150,11 +152,17 @@ func (k *Canary) run() {
 		k.createTopic()
 	case CanaryFetch:
 		k.fetch()
+	case CanaryTrim:
+		k.call(canaryLeader(0), &kmsg.DeleteRecordsRequest{
+			Version: 2, TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+				Topic: CanaryTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}},
+			}},
+		})
 	case CanaryProduce:
 		k.produce(nil)
 	case CanaryCommit:
 		k.commit()
-	case CanaryTransaction:
+	case CanaryTransaction, CanaryBegin:
 		for !k.transact() {
 			k.producer.ID = -1
 		}
@@ -229,7 +237,7 @@ func (k *Canary) partition() int32 { return k.Partitions[k.Successes%len(k.Parti
 
 func (k *Canary) produce(isFinal func(event.Code) bool) event.Code {
 	partition, w := k.partition(), record.NewBuilder()
-	if k.Op == CanaryTransaction {
+	if k.Op == CanaryTransaction || k.Op == CanaryBegin {
 		w.ProducerID, w.ProducerEpoch, w.BaseSequence = k.producer.ID, k.producer.Epoch, 0
 		w.Transactional = true
 	}
@@ -296,6 +304,9 @@ func (k *Canary) transact() bool {
 	if k.produce(isAborted) != event.CodeNone {
 		delete(k.brokers, coordinatorOf(k.Key))
 		return false
+	}
+	if k.Op == CanaryBegin {
+		return true
 	}
 	r := k.callUntil(request{to: coordinatorOf(k.Key), msg: &kmsg.EndTxnRequest{
 		Version: 5, TransactionalID: k.Key, ProducerID: k.producer.ID, ProducerEpoch: k.producer.Epoch, Commit: true,

@@ -113,6 +113,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	fault.DrawOperator(plan, &p)
 	if p.Name == fault.Mixed {
 		shorten(plan, &p)
+		fault.DrawSmallDisk(&plan.Header)
+		fault.DrawReaders(&plan.Header)
+		fault.DrawRest(plan)
 	}
 	return plan, nil
 }

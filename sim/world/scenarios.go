@@ -8,6 +8,8 @@ import (
 	"github.com/highwater-log/highwater/sim/scenario/healing"
 	"github.com/highwater-log/highwater/sim/scenario/outage"
 	"github.com/highwater-log/highwater/sim/scenario/overload"
+	"github.com/highwater-log/highwater/sim/scenario/rest"
+	"github.com/highwater-log/highwater/sim/scenario/smalldisk"
 	"github.com/highwater-log/highwater/sim/scenario/tiering"
 )
 
@@ -48,6 +50,8 @@ func scenariosOf(h *fault.Header) (selected []scenario.Scenario) {
 		{h.Backup != nil, &scenario.Backups{}},
 		{h.MirrorTarget, &scenario.MirrorTarget{}},
 		{h.Store.EraseAfter > 0, &erasure.Scenario{}},
+		{h.SmallDisk != nil, &smalldisk.Scenario{}},
+		{h.Rest > 0, &rest.Scenario{}},
 	} {
 		if s.applies {
 			selected = append(selected, s.scenario)

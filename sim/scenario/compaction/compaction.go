@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/scenario"
 	"github.com/highwater-log/highwater/sim/workload"
@@ -19,14 +20,10 @@ import (
 // Scenario configures the cleaner, and waits for the passes that are due.
 type Scenario struct {
 	scenario.Base
-	lag     string     // what the last check found
-	since   event.Time // first check that found it
+	lag     string // what the last check found
+	goal    cluster.Goal
 	checkAt event.Time // next check
-	cleaned int64      // the largest result of cleanOffsets so far
 }
-
-// compactionLimit is how long a pass may be due in a healthy cluster.
-const compactionLimit = 20 * event.Second
 
 // Configure implements scenario.Scenario.
 func (*Scenario) Configure(c *scenario.BrokerConfig) {
@@ -48,17 +45,15 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	}
 	r.Judge(property.CompactionProgress)
 	sc.checkAt = r.Now() + 20*event.Millisecond
-	if lag := describeCompactionLag(r); lag != sc.lag {
-		sc.lag = lag
-		sc.since = r.Now()
+	sc.lag = describeCompactionLag(r)
+	if sc.lag == "" {
+		sc.goal = cluster.Goal{}
+		return ""
 	}
-	if sc.lag != "" && cleanOffsets(r) > sc.cleaned {
-		// A small key map covers a few offsets in each pass, so the time to finish has no bound of its own. The logs
-		// are finite, and compactionLimit bounds each pass.
-		sc.cleaned = cleanOffsets(r)
-		r.RestartLimits()
-	}
-	if sc.lag != "" && r.Now() > max(r.HealthySince(), sc.since)+compactionLimit {
+	// A small key map covers a few offsets in each pass, so the time to finish has no bound of its own.
+	r.Approach("clean offsets", -cleanOffsets(r))
+	sc.goal.Observe(r.Cluster, sc.lag, 0)
+	if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
 		r.Fail(property.CompactionProgress, sc.lag)
 	}
 	return sc.lag

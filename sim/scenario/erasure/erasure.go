@@ -68,7 +68,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	if searchesRetainedChunks(k) {
 		limit += k.Retain.MaxAge
 	}
-	if !sc.erased && r.Now() > max(r.HealthySince(), sc.since)+limit {
+	if !sc.erased && r.Now()-limit > max(r.FaultsEnd(), sc.since) {
 		r.Fail(property.Erasure, found)
 	}
 	return found

@@ -21,9 +21,9 @@ import (
 const (
 	// reportInterval is half of the server's, to match the short timeouts.
 	reportInterval = event.LoadInterval / 2
-	// healingDeadline is how long the controller may take to heal a lasting fault, once the timeout has passed and
-	// besides the time that the throttles impose.
-	healingDeadline = 60 * event.Second
+	// healingPatience is how long no replica may copy anything while a lasting fault is not healed, once the timeout
+	// has passed.
+	healingPatience = 60 * event.Second
 	// reactionTime is how long the controller may take to act on a report: it looks once a second.
 	reactionTime = 2*event.Second + 2*reportInterval
 	// fencingTime is enough for an election, the fencing of a broker and a look of the controller.
@@ -51,7 +51,7 @@ type Scenario struct {
 	tight      *tightDisks       // nil without fault.HealingSetup.TightPercent
 	before     *metadata.Image   // when the fault began
 	struckAt   event.Time        // of the last part of the fault
-	moves      int               // in progress at the last event of healingEnding
+	goal       cluster.Goal      // the end of all moves
 	healedAt   event.Time        // since when nothing has been left to heal; 0 if something is
 
 	noted    *metadata.Image   // the last that noteReplacements has seen
@@ -99,14 +99,6 @@ func (sc *Scenario) Step(r *scenario.Run) {
 	if sc.stage == healingActive && !sc.followedUp && r.Header().Healing.Then != "" {
 		sc.followUp(r)
 	}
-	if sc.stage == healingEnding {
-		// Throttled moves that keep finishing are no livelock, however many events they take. Their time is limited.
-		moves := r.Ledger().Image().HealingMoves()
-		if moves < sc.moves {
-			r.RestartEventLimit()
-		}
-		sc.moves = moves
-	}
 	if sc.stage == healingOver && needsMoreReports(r.Phase(), r.Image(0)) {
 		sc.stage = healingEnding
 	}
@@ -149,7 +141,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	case sc.stage == healingOver && r.Now() >= sc.nextReport:
 		return ""
 	case sc.stage == healingOver:
-	case !r.Healthy() || r.Now() < r.PausesEnd():
+	case !r.CanAct():
 		return "a pause or a clock drift must end before the fault that must be healed"
 	case hasSlowBroker(r.Image(0)):
 		return "a broker is still marked as slow"
@@ -275,8 +267,10 @@ func (sc *Scenario) checkProgress(r *scenario.Run) {
 	}
 	sc.checkFollowUp(r, r.Ledger().Image())
 	problem := sc.observe(r).unhealed()
+	sc.goal.ObserveCopies(r.Cluster)
 	switch {
-	case problem != "" && r.IsOverdue(sc.struckAt+timeout+healingDeadline):
+	// The fault is in effect, so the cluster's gate does not apply.
+	case problem != "" && r.Now() > max(sc.struckAt+timeout, sc.goal.AdvancedAt())+healingPatience:
 		r.Failf(property.HealingConverges, "%d s after the fault %q of brokers %v, %s",
 			(r.Now()-sc.struckAt)/event.Second, x.Fault, sc.victims, problem)
 	case problem != "":

@@ -85,7 +85,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	switch {
 	case sc.stage == outageOver:
 		return ""
-	case !r.Healthy() || r.Now() < r.PausesEnd():
+	case !r.CanAct():
 		return "a pause or a clock drift must end before the liveness phase"
 	case !sc.isPossible(r):
 		r.Hit("world/outage-skipped")

@@ -22,6 +22,16 @@ const (
 	overloadTime = 6 * event.Second
 	// overloadGoodput is the percentage of the link's limit that must be acknowledged.
 	overloadGoodput = 80
+	// readTime is the length of each stage with readers.
+	readTime = 4 * event.Second
+	// lightDelay is how long the writes of a connection that sends little may usually wait: for the leader's window,
+	// but behind no other connection's requests.
+	lightDelay = event.Second
+	// bulkDivisor gives the least rate of the readers under overload, as a fraction of the link's. That is a third of
+	// the share that docs/operating/network.md describes.
+	bulkDivisor = 21
+	// easedDivisor gives the rate of the writes on which the readers must gain, as a fraction of the link's.
+	easedDivisor = 32
 )
 
 // Scenario degrades a node again and again during the faults, and overloads a leader after them (ADR 0142). The
@@ -36,6 +46,8 @@ type Scenario struct {
 	stageEnd  event.Time
 	load      *load.Load
 	producers *load.Producers
+	light     *load.Producers // sends little; nil without fault.Overload.Readers
+	readers   *load.Consumers
 	wakeAt    event.Time // of the load
 }
 
@@ -45,19 +57,28 @@ const (
 	overloadNotStarted overloadStage = iota
 	overloadSetup                    // the topic is being created
 	overloadActive
+	overloadRead  // the readers compete with it
+	overloadEased // the producers send little, so the readers must gain on them
 	overloadDraining
 	overloadOver
 )
 
 // Configure implements scenario.Scenario.
-func (sc *Scenario) Configure(c *scenario.BrokerConfig) { sc.room = c.Room() }
+func (sc *Scenario) Configure(c *scenario.BrokerConfig) {
+	sc.room = c.Room()
+	if h := c.Header; h.HasOverload() && h.Capacity.Overload.Readers != nil {
+		c.MaxResponseBytes = 0 // A tiny limit would make the readers slower than the writes.
+	}
+}
+
+func (sc *Scenario) isLoaded() bool { return overloadActive <= sc.stage && sc.stage < overloadDraining }
 
 // Step implements scenario.Scenario.
 func (sc *Scenario) Step(r *scenario.Run) {
 	if d := r.Header().Capacity.Degradation; d != nil {
 		sc.recur(r, d)
 	}
-	if sc.stage == overloadActive {
+	if sc.isLoaded() {
 		sc.driveOverload(r)
 	}
 }
@@ -110,8 +131,8 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	switch {
 	case !h.HasOverload() || sc.stage == overloadOver:
 		return ""
-	case sc.stage == overloadActive || r.Now() < sc.stageEnd:
-	case !r.Healthy() || r.Now() < r.PausesEnd():
+	case sc.isLoaded() || r.Now() < sc.stageEnd:
+	case !r.CanAct():
 		return "a pause or a clock drift must end before the overload"
 	case sc.stage == overloadDraining, r.SkipsForLoss(property.Overload),
 		sc.stage == overloadNotStarted && !sc.room.Fits(r.Image(0), 1, 1):
@@ -131,6 +152,11 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 			Topic: workload.OverloadTopic, Rate: h.Capacity.LinkRate, Clients: h.Capacity.Overload.Producers,
 			Record: 8000, Batch: 8000, InFlight: 64, NotIdempotent: true, AcksOne: h.Capacity.Overload.AcksOne,
 		})
+		if h.Capacity.Overload.Readers != nil {
+			sc.light = sc.load.Produce(load.Writes{
+				Topic: workload.OverloadTopic, Rate: 1000, Record: 200, Batch: 200, NotIdempotent: true,
+			})
+		}
 		sc.driveOverload(r)
 	}
 	return "the overload has not ended"
@@ -150,18 +176,67 @@ func (sc *Scenario) driveOverload(r *scenario.Run) {
 	r.RenewLimits()
 	sc.load.Step()
 	if r.Now() >= sc.stageEnd {
-		r.Judge(property.Overload)
-		r.Hit("world/overload-measured")
-		if problem := describeHarm(sc.producers.Figures(), r.Header().Capacity.LinkRate); problem != "" {
-			r.Fail(property.Overload, problem)
-		}
-		sc.producers.Stop()
-		sc.stage, sc.stageEnd = overloadDraining, r.Now()+event.Second
-		r.RestartCatchUp()
-	} else if next := sc.load.Next(); next < sc.wakeAt || sc.wakeAt <= r.Now() {
+		sc.endStage(r)
+	}
+	if next := sc.load.Next(); sc.isLoaded() && (next < sc.wakeAt || sc.wakeAt <= r.Now()) {
 		sc.wakeAt = next
 		r.Schedule(next, nil)
 	}
+}
+
+// endStage judges a stage with load, and begins the next.
+func (sc *Scenario) endStage(r *scenario.Run) {
+	c := r.Header().Capacity
+	x, eased := c.Overload.Readers, c.LinkRate/easedDivisor
+	switch sc.stage {
+	case overloadActive:
+		r.Judge(property.Overload)
+		r.Hit("world/overload-measured")
+		if problem := describeHarm(sc.producers.Figures(), c.LinkRate); problem != "" {
+			r.Fail(property.Overload, problem)
+		}
+		if x == nil {
+			sc.producers.Stop()
+			sc.drain(r)
+			return
+		}
+		if got := sc.light.Figures(); got.P50 > lightDelay {
+			r.Failf(property.Overload, "a connection that sends little beside an overload got %v, expected a median "+
+				"delay of at most %d ms", got, int64(lightDelay/event.Millisecond))
+		}
+		sc.readers = sc.load.Consume(load.Reads{
+			Topic: workload.OverloadTopic, Clients: 2, History: true, RoundTrip: x.RoundTrip, Processing: x.Processing,
+		})
+	case overloadRead:
+		if got := sc.readers.Figures(); got.Rate < c.LinkRate/bulkDivisor {
+			r.Failf(property.Overload, "consumers of history beside an overload got %v, expected at least %d bytes "+
+				"per second", got, c.LinkRate/bulkDivisor)
+		}
+		sc.producers.Stop()
+		sc.producers = sc.load.Produce(load.Writes{
+			Topic: workload.OverloadTopic, Rate: eased, Record: 8000, Batch: 8000, NotIdempotent: true,
+		})
+		sc.readers.Pause(x.Pause)
+		sc.load.ResetMeters()
+	case overloadEased:
+		r.Hit("world/readers-measured")
+		if got := sc.readers.Figures(); got.Rate <= 2*eased {
+			r.Failf(property.Overload, "two consumers of history got %v together, expected each to gain on writes of "+
+				"%d bytes per second that leave most of the link idle", got, eased)
+		}
+		sc.producers.Stop()
+		sc.light.Stop()
+		sc.readers.Stop()
+		sc.drain(r)
+		return
+	}
+	sc.stage++
+	sc.stageEnd = r.Now() + readTime
+}
+
+func (sc *Scenario) drain(r *scenario.Run) {
+	sc.stage, sc.stageEnd = overloadDraining, r.Now()+event.Second
+	r.RestartCatchUp()
 }
 
 // describeHarm describes how the overload has done more than slow its producers, or returns "". The leader sends each

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/scenario"
 )
@@ -21,7 +22,7 @@ import (
 // cluster, like the disks.
 type Scenario struct {
 	scenario.Base
-	idleAt  event.Time // first check of convergence, which follows the clients' last write
+	goal    cluster.Goal
 	checkAt event.Time // next check of convergence
 	lag     string     // what the last check found
 }
@@ -40,7 +41,7 @@ func (*Scenario) Configure(c *scenario.BrokerConfig) {
 }
 
 // Pending waits until tiered storage has nothing left to do, and checks that once per interval. It fails the run if
-// the wait exceeds two full sweeps.
+// one task stays due for two full sweeps.
 func (sc *Scenario) Pending(r *scenario.Run) string {
 	if r.Header().NoFinalRestart && r.Now() < r.HealedAt()+event.Second {
 		return "brokers may still remember a failed read of the object store"
@@ -51,9 +52,9 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	interval := event.Time(r.Header().Tier.IntervalMs) * event.Millisecond
 	r.Judge(property.TierConvergence)
 	sc.lag = describeTierLag(r)
-	sc.idleAt = cmp.Or(sc.idleAt, r.Now())
+	sc.goal.Observe(r.Cluster, sc.lag, 0) // The description names the first object or offset that is due.
 	sc.checkAt = r.Now() + interval
-	if sc.lag != "" && r.Now() > max(r.HealthySince(), sc.idleAt)+300*interval+5*event.Second {
+	if sc.lag != "" && sc.goal.IsStalled(r.Cluster, 300*interval+5*event.Second) {
 		r.Fail(property.TierConvergence, "tiered storage did not converge after faults ended: "+sc.lag)
 	}
 	return sc.lag

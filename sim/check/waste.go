@@ -1,0 +1,89 @@
+package check
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
+)
+
+// The most that may happen in one long poll's time without anything to show for it.
+const (
+	// maxEmptyFetches allows for a fast clock, and for responses that carry only a high watermark.
+	maxEmptyFetches = 2 * flow.MaxDepth
+	// maxFailedWrites allows for all operations that are in flight when a disk fills.
+	maxFailedWrites = 200
+)
+
+// wasteChecker checks that a broker pauses between attempts that achieve nothing (wasted-work). Unlike the counts of an
+// idle cluster, that also holds during faults. Its maps are never iterated.
+type wasteChecker struct {
+	fetches map[fetcherOf]attempts // in which a follower has had nothing to report
+	writes  map[storeOn]attempts   // that have found the disk full
+}
+
+// fetcherOf identifies the requests with which one shard follows another.
+type fetcherOf struct {
+	node, leader event.NodeID
+	from, to     uint8
+	catchUp      bool
+}
+
+// storeOn identifies a store of a node.
+type storeOn struct {
+	node  int
+	store event.Machine
+}
+
+// attempts counts those of the current period.
+type attempts struct {
+	since event.Time
+	count int
+}
+
+// add returns a with one more attempt.
+func (a attempts) add(now event.Time) attempts {
+	if now >= a.since+longPoll {
+		a = attempts{since: now}
+	}
+	a.count++
+	return a
+}
+
+func attachWaste(*run) cluster.Hooks {
+	c := &wasteChecker{fetches: map[fetcherOf]attempts{}, writes: map[storeOn]attempts{}}
+	return cluster.Hooks{OnEffect: c.onEffect, OnComplete: c.onComplete}
+}
+
+func (c *wasteChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) {
+	f, ok := e.Body.(*event.ReplicaFetch)
+	if !ok || e.Op != event.OpSendRequest {
+		return
+	}
+	key := fetcherOf{event.NodeID(node), e.Peer, f.From, f.To, f.CatchUp}
+	if len(f.Partitions) > 0 || f.Epoch == 0 {
+		c.fetches[key] = attempts{}
+		return
+	}
+	a := c.fetches[key].add(cl.Now())
+	c.fetches[key] = a
+	cl.Judge(property.WastedWork)
+	if a.count == maxEmptyFetches+1 {
+		cl.Failf(property.WastedWork, "shard %d of broker %d has sent broker %d %d fetches in %d ms with nothing to "+
+			"report, expected at most %d", f.From, node, e.Peer, a.count, int64((cl.Now()-a.since)/ms), maxEmptyFetches)
+	}
+}
+
+func (c *wasteChecker) onComplete(cl *cluster.Cluster, node int, ev *event.Event) {
+	if ev.Status != event.StatusNoSpace {
+		return
+	}
+	key := storeOn{node, ev.IO.Machine()}
+	a := c.writes[key].add(cl.Now())
+	c.writes[key] = a
+	cl.Judge(property.WastedWork)
+	if a.count == maxFailedWrites+1 {
+		cl.Failf(property.WastedWork, "%d operations of store %s of broker %d have found the disk full in %d ms, "+
+			"expected at most %d", a.count, key.store, node, int64((cl.Now()-a.since)/ms), maxFailedWrites)
+	}
+}

@@ -1,0 +1,123 @@
+// Package rest is the scenario in which a cluster without faults and clients must come to rest (ADR 0169). A run is too
+// short for a leak to hurt, so the scenario looks for what a broker still holds or does when it has no work.
+package rest
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/scenario"
+)
+
+const (
+	// quietTime is how long all brokers must do nothing but poll. It is longer than a long poll.
+	quietTime = 600 * event.Millisecond
+	// lookInterval is the time between two looks at the state of the brokers.
+	lookInterval = 330 * event.Millisecond
+)
+
+// Scenario waits until each broker has been seen without each kind of work in progress, and until all have been quiet
+// together (idle-at-rest). Periodic work, such as scrubbing, may begin again meanwhile.
+type Scenario struct {
+	scenario.Base
+	began, lookAt event.Time
+	over          bool
+	goal          cluster.Goal
+	held          [][]string // by node: the fields that every look has found in use
+
+	busyAt   event.Time // of the last effect that an idle broker does not have
+	busyWith string
+	wasQuiet bool
+}
+
+// Attach implements scenario.Scenario.
+func (sc *Scenario) Attach(*scenario.Run) cluster.Hooks {
+	return cluster.Hooks{OnEffect: func(cl *cluster.Cluster, node int, e *event.Effect) {
+		if sc.began == 0 || sc.wasQuiet || isIdle(e) {
+			return
+		}
+		sc.wasQuiet = cl.Now() >= sc.busyAt+quietTime
+		sc.busyAt = cl.Now()
+		sc.busyWith = fmt.Sprintf("broker %d keeps working, last with %s %T %s", node, e.Op, e.Body, e.File.Path())
+	}}
+}
+
+// isIdle reports whether a broker without work may have effect e: it polls, sends heartbeats, probes and scrubs its
+// disks, and lists objects.
+func isIdle(e *event.Effect) bool {
+	switch body := e.Body.(type) {
+	case *event.ReplicaFetch:
+		return len(body.Partitions) == 0
+	case *event.ReplicaFetched:
+		return len(body.Partitions) == 0
+	case *event.ObjectRequest:
+		return body.Op == event.ObjectList || body.Op == event.ObjectGet
+	case *event.Packet, *event.BrokerHeartbeat, *event.BrokerHeartbeatReply, *event.ReturnBuffers,
+		*event.MeasureLoad, *event.ShardLoad:
+		return true
+	}
+	return e.Op == event.OpReadFile || e.Op == event.OpRelease || e.File.Kind == event.FileHardState
+}
+
+// Pending implements scenario.Scenario.
+func (sc *Scenario) Pending(r *scenario.Run) string {
+	const pending = "the cluster has not come to rest"
+	switch {
+	case sc.over:
+		return ""
+	case !r.CanAct() || r.Now() < sc.lookAt:
+		return pending
+	case r.SkipsForLoss(property.IdleAtRest):
+		sc.over = true
+		return ""
+	case sc.began == 0:
+		sc.began = r.Now()
+		sc.busyAt = r.Now()
+		r.ResetSilentPeers()
+		r.RestartLimits()
+	}
+	sc.lookAt = r.Now() + lookInterval
+	problem := sc.look(r)
+	if problem != "" && sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+		sc.over = true
+		r.Failf(property.IdleAtRest, "after %d s without faults or clients, %s",
+			(r.Now()-sc.began)/event.Second, problem)
+	}
+	if problem == "" && r.Now() >= sc.began+r.Header().Rest {
+		sc.over = true
+		r.Judge(property.IdleAtRest)
+	}
+	return pending
+}
+
+// look describes something that has not come to rest yet, or returns "".
+func (sc *Scenario) look(r *scenario.Run) (problem string) {
+	sc.wasQuiet = sc.wasQuiet || r.Now() >= sc.busyAt+quietTime
+	if !sc.wasQuiet {
+		problem = sc.busyWith
+	}
+	for node := range r.NodeCount() {
+		if node == len(sc.held) {
+			sc.held = append(sc.held, findHeld(r, node))
+		} else if len(sc.held[node]) > 0 {
+			inUse := findHeld(r, node)
+			sc.held[node] = slices.DeleteFunc(sc.held[node], func(f string) bool { return !slices.Contains(inUse, f) })
+		}
+		sc.goal.Observe(r.Cluster, node, int64(len(sc.held[node])))
+		if len(sc.held[node]) > 0 {
+			problem = fmt.Sprintf("broker %d has always had work in %v", node, sc.held[node])
+		}
+	}
+	return problem
+}
+
+// findHeld returns the fields that are in use in a node. The budget of a disk is current only while its free space is
+// reported, which most runs have stopped by now.
+func findHeld(r *scenario.Run, node int) []string {
+	return slices.DeleteFunc(findInUse(r.Broker(node)), func(field string) bool {
+		return field == "store.spaceBudget.committed" && r.Header().SmallDisk == nil
+	})
+}
