@@ -84,6 +84,8 @@ func (c *consolidator) nextDeadline() event.Time {
 		return event.Never
 	case c.retain.sets.Changed:
 		return c.now
+	case c.disk.isFull() != c.wasFull: // Another shard has reported a change since the last call of advance.
+		return c.now
 	}
 	return c.dueAt
 }

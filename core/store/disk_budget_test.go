@@ -123,7 +123,12 @@ func checkReserveIsShared(t testing.TB) error {
 		{event.ShortagePartial, 0}, {event.ShortageTotal, 96 << 10},
 		{event.ShortagePartial, 0}, {event.ShortageNone, 0},
 	} {
+		wasFull := w.store.Full()
 		w.store.SetNeighborShortage(step.shortage)
+		if due := w.store.NextDeadline(); w.store.Full() != wasFull && due > w.now {
+			return fmt.Errorf("at shortage %d: the store is due at %s, want it to react at once, at %s",
+				step.shortage, due, w.now)
+		}
 		w.runFor(2 * event.Second)
 		full := step.shortage != event.ShortageNone
 		if freed := before - w.disk.used(); freed != step.freed || w.store.Full() != full {
