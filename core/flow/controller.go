@@ -88,7 +88,7 @@ func (c *Controller) EndInterval(elapsed event.Time, out *event.Buf) int64 {
 	if slowed {
 		c.lower(all.Queued, out)
 	} else {
-		c.raise(all.Paused > 0, out)
+		c.raise(all, out)
 	}
 	if c.rate == 0 {
 		return 0
@@ -157,7 +157,7 @@ func (c *Controller) lower(queued bool, out *event.Buf) {
 		c.rate = decrease(c.rate)
 	}
 	c.rate = max(c.rate, c.least())
-	if !queued || burst { // The limit cannot show its effect while earlier traffic fills the link.
+	if !queued { // The limit cannot show its effect while earlier traffic fills the link.
 		c.futileFor++
 	}
 	if c.futileFor >= trialIntervals {
@@ -189,8 +189,9 @@ func (c *Controller) excuse(out *event.Buf) {
 	}
 }
 
-// raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand.
-func (c *Controller) raise(paused bool, out *event.Buf) {
+// raise ends any other interval. The limit rises whether or not it is used, because it may be what hides the demand,
+// but not while the link has yet to carry what it has allowed.
+func (c *Controller) raise(all event.LinkUsage, out *event.Buf) {
 	c.slowedFor = 0
 	c.clearFor++
 	// A burst is appended before it shows as a delay, so an increase is followed slowly.
@@ -199,8 +200,11 @@ func (c *Controller) raise(paused bool, out *event.Buf) {
 		c.futileFor = 0
 		return
 	}
+	if all.Queued {
+		return
+	}
 	c.rate = increase(c.rate)
-	if !paused && c.rate/ample >= c.bulk {
+	if all.Paused == 0 && c.rate/ample >= c.bulk {
 		out.Hit("flow/limit-lifted")
 		c.rate = 0
 	}
