@@ -24,7 +24,7 @@ type Bulk struct {
 // Bulk returns the limits of the shard's bulk traffic. The Set adapts them, and charges its own copies.
 func (s *Set) Bulk() *Bulk { return &s.bulk }
 
-// EnableBulkLimits turns the limits on or off. Without reports of delays, one that is in force rises and is lifted.
+// EnableBulkLimits turns the limits on or off. One that is in force ends with the next interval.
 func (s *Set) EnableBulkLimits(on bool) { s.cfg.BulkUnlimited = !on }
 
 // OnReport handles the report of a shard.
@@ -80,6 +80,9 @@ func (s *Set) PollBulk(out *event.Buf) {
 	var rates event.BulkRates
 	rates.Send = b.send.EndInterval(elapsed, out)
 	rates.Receive = b.receive.EndInterval(elapsed, out)
+	if !enabled {
+		rates = event.BulkRates{}
+	}
 	b.pending = b.pending || !b.send.IsIdle() || !b.receive.IsIdle()
 	if rates == b.chosen {
 		return

@@ -117,6 +117,10 @@ func turnedOff(c *testCluster) {
 	reads := c.read(load.Reads{Topic: "old", Clients: 16, History: true})
 	c.advance(10 * second)
 	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.BulkLimitEnable, "false")
+	c.advance(second)
+	if rate := c.Broker(c.a).Shard(0).Stats().Replication.BulkSendRate; rate > 0 {
+		c.missed("MISSED: the limit is %d bytes per second after it was turned off, want none", rate)
+	}
 	c.measure("off", 10*second)
 	c.wantRate("the reads", reads.Figures().Rate, 70, link)
 	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.BulkLimitEnable, "true")
