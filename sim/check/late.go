@@ -23,8 +23,9 @@ const ms = event.Millisecond
 
 // The tasks. Each limit covers the timers that the task may wait for.
 var (
-	taskStart      = &task{"start", 4000 * ms} // for the session of its previous process to end
-	taskStop       = &task{"stop", 4000 * ms}  // for followers that lag
+	taskStart      = &task{"start", 4000 * ms}                       // for the session of its previous process to end
+	taskStop       = &task{"stop", 4000 * ms}                        // for followers that lag
+	taskDiscover   = &task{"discovery-of-the-controller", 4000 * ms} // a fetch timeout, and a try of each voter
 	taskApply      = &task{"metadata-update", 400 * ms}
 	taskUnfence    = &task{"unfencing", 1200 * ms}              // two heartbeats
 	taskResume     = &task{"resumption-of-writes", 3500 * ms}   // a retry, and two attempts to allocate the reserve
@@ -219,6 +220,8 @@ func (c *lateChecker) lookAtBrokers(im *metadata.Image) (serving bool) {
 			x.task = taskStop
 		case !cl.Status(node).Ready || own == nil || b == nil:
 			x.task = taskStart
+		case own.Epoch() < im.Epoch():
+			x.task, x.offset = taskDiscover, int64(im.Epoch())
 		case own.Offset() < im.Offset():
 			x.task, x.offset = taskApply, own.Offset()
 		case b.Fenced || b.InControlledShutdown:
