@@ -121,7 +121,7 @@ func TestPath_TellsDistanceFromItsOwnQueue(t *testing.T) {
 	}
 }
 
-func TestPath_MeasuresOnlyAfterItHasDrained(t *testing.T) {
+func TestPath_TakesNoQueueForALongerRoute(t *testing.T) {
 	p, now := NewPath(Unit), event.Second
 	p.OnResponse(now, 2*ms, 0)
 	for p.Size() > 0 {
@@ -129,7 +129,7 @@ func TestPath_MeasuresOnlyAfterItHasDrained(t *testing.T) {
 		p.OnResponse(now, 300*ms, p.Size())
 	}
 	p.OnResponse(now+ms, 200*ms, 0)
-	p.OnResponse(now+2*ms, 100*ms, 0)
+	p.OnResponse(now+200*ms, 150*ms, 0) // behind the records for another follower
 	if p.Size() != 0 || p.RoundTrip() != 2*ms {
 		t.Errorf("after responses that waited behind records, got size %d and round trip %s, want 0 and 2 ms",
 			p.Size(), p.RoundTrip())

@@ -25,6 +25,9 @@ const (
 	minSpacing = event.Millisecond
 	// maxTransit is the time in queues and on the wire, besides two round trips, above which responses get smaller.
 	maxTransit = 100 * event.Millisecond
+	// probeTime is how long empty responses must be late to show a longer route. Until then they may wait behind the
+	// records for other followers.
+	probeTime = 400 * event.Millisecond
 	// maxRoundTrip limits the effect of a process that pauses while it measures.
 	maxRoundTrip = event.Second
 )
@@ -45,11 +48,11 @@ func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 		p.largeAt = now
 	}
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	unqueued := now-p.largeAt >= elapsed
-	if unqueued && p.size == 0 {
+	unqueued, probing := now-p.largeAt >= elapsed, p.size == 0
+	if probing && unqueued && now >= p.largeAt+probeTime {
 		*p = Path{unit: p.unit, size: p.unit}
 	}
-	if unqueued || p.roundTrip.periodEnd == 0 || elapsed < p.RoundTrip() {
+	if unqueued && !probing || p.roundTrip.periodEnd == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}
 
@@ -58,6 +61,8 @@ func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	step := p.size / int64(p.Depth())
 	// A longer route or a CPU limit delays responses of any size, and smaller ones would only cost throughput.
 	switch late := transit > limit && bytes >= p.size*3/4 || transit > 2*limit && bytes >= p.unit/2; {
+	case probing && transit <= limit:
+		p.size = p.unit
 	case late && p.size > p.unit:
 		p.size = max(p.size-step/2, p.unit)
 	case late:
@@ -80,5 +85,5 @@ func (p *Path) Transit() event.Time { return p.transit }
 func (p *Path) Depth() int { return int(min(1+p.RoundTrip()/minSpacing, MaxDepth)) }
 
 // Size returns the bytes to ask for in one fetch. If even the smallest responses are late, the route may have grown. The
-// size is then 0 until the path has drained and its round trip has been measured again, as in BBR's ProbeRTT.
+// size is then 0 until a response is prompt, or probeTime has shown a new round trip, as in BBR's ProbeRTT.
 func (p *Path) Size() int64 { return p.size }
