@@ -49,7 +49,7 @@ type invariant struct {
 type catalog struct {
 	invariants []*invariant
 	reporters  map[string][]string // files that report each property, by propertyKey
-	judged     map[string]bool     // by propertyKey: a checker passes the property to Cluster.Judge
+	checked    map[string]bool     // by propertyKey: a checker passes the property to Cluster.Count
 	errors     []string
 }
 
@@ -72,8 +72,8 @@ func TestInvariants(t *testing.T) {
 		if len(b.reporters[propertyKey(string(p.Name))]) == 0 {
 			t.Errorf("no checker reports the property %s", p.Name)
 		}
-		if p.Floor == 0 && !b.judged[propertyKey(string(p.Name))] { // A strict sweep enforces a floor.
-			t.Errorf("the property %s has no floor, and no checker passes it to Cluster.Judge", p.Name)
+		if p.Floor == 0 && !b.checked[propertyKey(string(p.Name))] { // A strict sweep enforces a floor.
+			t.Errorf("the property %s has no floor, and no checker passes it to Cluster.Count", p.Name)
 		}
 	}
 	for _, e := range b.errors {
@@ -107,7 +107,7 @@ func TestRules_AreDocumented(t *testing.T) {
 
 func loadCatalog(t *testing.T) *catalog {
 	t.Helper()
-	b := &catalog{reporters: map[string][]string{}, judged: map[string]bool{}}
+	b := &catalog{reporters: map[string][]string{}, checked: map[string]bool{}}
 	eachFile(t, func(path string, f *ast.File) {
 		pkg := filepath.ToSlash(filepath.Dir(path))
 		if f.Doc != nil && !strings.HasSuffix(path, "_test.go") && !slices.Contains(restating, pkg) {
@@ -244,10 +244,10 @@ func (b *catalog) findReporters(path string, f *ast.File) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok {
 			method, ok := call.Fun.(*ast.SelectorExpr)
-			if ok && slices.Contains([]string{"Judge", "Exempt", "Skips", "SkipsForLoss"}, method.Sel.Name) {
+			if ok && slices.Contains([]string{"Count", "Exempt", "Skips", "SkipsForLoss"}, method.Sel.Name) {
 				for _, arg := range call.Args {
-					if s, ok := arg.(*ast.SelectorExpr); ok && method.Sel.Name == "Judge" {
-						b.judged[propertyKey(s.Sel.Name)] = true
+					if s, ok := arg.(*ast.SelectorExpr); ok && method.Sel.Name == "Count" {
+						b.checked[propertyKey(s.Sel.Name)] = true
 					}
 				}
 				return false

@@ -7,7 +7,7 @@
 //	highwatertest  shape  capacity          clusters without a plan: for applications, cluster files and loads
 //	check/external  timeline  load          the checkers that need no plan; the story of a run; clients with a rate
 //	workload                                the clients of a plan
-//	cluster                                 hosts, links and an object store; Inject, Hooks, Judge and Report
+//	cluster                                 hosts, links and an object store; Inject, Hooks, Count and Report
 //	ledger  waiver                          what has happened to the logs; what the faults may have cost
 //	netsim  resource  trace  actor          links and hosts with limits; the digest; coroutines and round trips
 //	fault  disk                             plans, and the faults and triggers in them; the simulated disk
@@ -28,7 +28,7 @@
 //	goal          a state that the cluster must keep approaching while no fault keeps it from acting
 //	probe         a named branch of the code, which a run reaches or not; probes measure coverage
 //	waiver        a record that a fault may have caused a certain loss, which is then no violation
-//	exemption     a case that a checker does not judge, for example because a waiver covers it
+//	exemption     a case that a checker does not check, for example because a waiver covers it
 //	intervention  a repair that the simulated operator makes after a halt that a fault explains
 //	excused       the waived violations and the interventions of a run
 //	ledger        the record of every append, commit and election, from which checkers know what is true

@@ -84,6 +84,6 @@ func (p *Path) Transit() event.Time { return p.transit }
 // Depth returns how many fetches should be in flight under load.
 func (p *Path) Depth() int { return int(min(1+p.RoundTrip()/minSpacing, MaxDepth)) }
 
-// Size returns the bytes to ask for in one fetch. If even the smallest responses are late, the route may have grown. The
-// size is then 0 until a response is prompt, or probeTime has shown a new round trip, as in BBR's ProbeRTT.
+// Size returns the bytes to ask for in one fetch. If even the smallest responses are late, the route may have grown.
+// The size is then 0 until a response is prompt, or probeTime has shown a new round trip, as in BBR's ProbeRTT.
 func (p *Path) Size() int64 { return p.size }

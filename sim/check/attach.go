@@ -235,7 +235,7 @@ func attachRecovery(r *run) cluster.Hooks {
 			found, failure := recovery.check(cl, node)
 			if failure == (violation{}) {
 				if found.halted == "" && len(found.logs) > 0 {
-					cl.Judge(property.RepeatableRecovery, property.NoResurrection, property.NoGaps)
+					cl.Count(property.RepeatableRecovery, property.NoResurrection, property.NoGaps)
 				}
 				failure = restarts.onBoot(cl.Event(), found)
 			}

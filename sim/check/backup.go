@@ -287,7 +287,7 @@ func (r *restore) checkAtomic(txn *committed.Txn) {
 		r.cl.Exempt(property.BackupAtomic, "partial-backup")
 		return
 	}
-	r.cl.Judge(property.BackupAtomic)
+	r.cl.Count(property.BackupAtomic)
 	var in, out *committed.Part
 	for _, part := range txn.Parts {
 		switch has, known := r.hasPart(part); {
@@ -355,7 +355,7 @@ func (r *restore) checkContent(log *committed.Log) {
 		if !r.has(log, rec) {
 			continue
 		}
-		r.cl.Judge(property.BackupContent)
+		r.cl.Count(property.BackupContent)
 		got, later := restored[rec.Offset], last[string(rec.Key)]
 		delete(restored, rec.Offset)
 		removable := rec.Offset < p.Rewritten && (later != nil || rec.Value == nil || rec.Key == nil)
@@ -421,7 +421,7 @@ func (r *restore) checkOffsets(log *committed.Log) {
 		case input == nil:
 			mayFollow[key] = mayFollow[key] || selected
 		case got != nil && got.Position == rec.Offset:
-			r.cl.Judge(property.BackupOffsets)
+			r.cl.Count(property.BackupOffsets)
 			isValid := selected && !mustFollow[key] && got.Offset == o.Value.Offset &&
 				string(got.Metadata) == o.Value.Metadata
 			if replay := r.logs[input].replay; !isValid || replay.Clamp(got.Offset) > replay.End {
@@ -457,7 +457,7 @@ func (r *restore) checkCausal(log *committed.Log, commit *committed.Record, o *c
 	if read := input.Partition.Newest().Committed.From(o.Value.Offset - 1); len(read) == 0 || !wasCommitted(read[0]) {
 		return // The offset was beyond the log, so the transaction has not read up to it.
 	}
-	r.cl.Judge(property.BackupCausal)
+	r.cl.Count(property.BackupCausal)
 	for i := range input.Records {
 		rec := &input.Records[i]
 		if rec.Offset < r.logs[input].Start || rec.Offset >= o.Value.Offset || r.has(input, rec) {

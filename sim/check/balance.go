@@ -78,7 +78,7 @@ func (c *balanceChecker) check(
 		return false
 	}
 	most, limit := slices.Max(counts), total*(100+balanceExcess)/100/(len(counts)-down*shards)
-	cl.Judge(property.ShardBalance)
+	cl.Count(property.ShardBalance)
 	c.notePeak("partitions-per-shard", int64(most), int64(limit))
 	if at := slices.Index(counts, most); most > limit {
 		cl.Failf(property.ShardBalance, "shard %d of broker %d %s %d partitions, expected at most %d of %d", at%shards,

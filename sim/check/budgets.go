@@ -53,7 +53,7 @@ func (c *budgetChecker) checkMemory(cl *cluster.Cluster, node int) violation {
 		processing += max(requests-c.Free, 0)
 	}
 	if receiving+processing > 0 {
-		cl.Judge(property.ClientBudgets)
+		cl.Count(property.ClientBudgets)
 	}
 	if receiving-largestUpload > c.Receive {
 		return violated(property.ClientBudgets, "broker %d holds %d bytes of partial requests besides the largest, "+

@@ -258,7 +258,7 @@ func (c *compactionChecker) onFetch(cl *cluster.Cluster, node int, req *event.Fe
 			tp.Topic = c.topicIDs[about[i].Name]
 		}
 		if h := c.partitions[tp]; h != nil {
-			cl.Judge(property.CompactedReads, property.CompactionSubsequence)
+			cl.Count(property.CompactedReads, property.CompactionSubsequence)
 			data := slices.Concat(resp.Partitions[i].Records...)
 			end := resp.Partitions[i].HighWatermark
 			if f := c.checkResponse(h, data, about[i].Offset, end, cl.Event()); f.Text != "" {
@@ -302,7 +302,7 @@ func (c *compactionChecker) onStopped(cl *cluster.Cluster) {
 			if h == nil || r.Log == nil || r.Damaged || r.Rewritten > r.End {
 				continue
 			}
-			cl.Judge(property.LatestValue)
+			cl.Count(property.LatestValue)
 			reportLog(cl, r, c.checkReplica(h, r, external.ReadLogFiles(cl, node, p.TP, r.Log)))
 		}
 	}

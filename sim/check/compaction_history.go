@@ -247,7 +247,7 @@ func (s *logScan) isNeeded(b *keyedBatch) bool {
 		s.checker.cl.Exempt(property.CompactedProducers, "producers-expire")
 		return false
 	}
-	s.checker.cl.Judge(property.CompactedProducers)
+	s.checker.cl.Count(property.CompactedProducers)
 	return !b.superseded
 }
 

@@ -117,7 +117,7 @@ func (c *passChecker) onNewGeneration(cl *cluster.Cluster, r *ledger.Replica, la
 		})
 		return
 	}
-	cl.Judge(property.CompactionSubsequence, property.LatestValue, property.CompactionDelay, property.CompactionBounds)
+	cl.Count(property.CompactionSubsequence, property.LatestValue, property.CompactionDelay, property.CompactionBounds)
 	f := c.checkReplacement(cl, r, last, &segments[i])
 	if f.Text != "" {
 		last.pass, last.markers = nil, nil
@@ -197,7 +197,7 @@ func (c *passChecker) checkReplacement(
 		pass.uncertain = true // It may also be the start of a compaction that has removed nothing so far.
 		return violation{}
 	}
-	cl.Judge(property.CompactionLayout)
+	cl.Count(property.CompactionLayout)
 	if f := last.checkGroup(r, g); f.Text != "" {
 		return f
 	}

@@ -337,7 +337,7 @@ func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.Metadat
 		}
 		s.batches.names[t.ID] = t.Name
 		c, n := s.topic(t.Name), int32(len(t.Partitions))
-		s.cl.Judge(property.PartitionCount)
+		s.cl.Count(property.PartitionCount)
 		if lower := max(c.lower, c.reported[conn]); n < lower && !c.deleted || n > c.upper {
 			return violated(property.PartitionCount,
 				"Metadata reports topic %s with %d partitions, expected at least %d (already reported or "+
@@ -373,7 +373,7 @@ func (s *configChecker) checkConfigs(req *event.DescribeConfigs, r *event.Descri
 			if cfg.kind != from.Type || cfg.name != from.Name || !cfg.known {
 				continue
 			}
-			s.cl.Judge(property.ConfigValue)
+			s.cl.Count(property.ConfigValue)
 			if got := overrideOf(from, cfg.key); !cfg.allows(got) {
 				return violated(property.ConfigValue,
 					"DescribeConfigs reports %s of %q as %s, expected %s (last acknowledged) or the value of one of "+

@@ -35,7 +35,7 @@ func attachDeadlines(r *run) cluster.Hooks {
 			c := &nodes[node]
 			elapsed := ev.Now - c.now
 			if len(c.open) > 0 && elapsed > 0 && c.ready && wasRunning(cl, node, elapsed) {
-				cl.Judge(property.RequestDeadline)
+				cl.Count(property.RequestDeadline)
 				report(cl, c.advance(node, elapsed))
 			}
 			c.onEvent(ev)

@@ -4,7 +4,7 @@
 //	plan's header --> table of checkers --applies, attach--> cluster.Hooks --> cluster.Report --> verdict
 //
 // The table is in checkers.go. Each checker observes the run through cluster.Hooks, and queries package ledger for what
-// happened to the logs and what they may have lost. It counts the cases that it judges with Cluster.Judge, and those
+// happened to the logs and what they may have lost. It counts the cases that it checks with Cluster.Count, and those
 // that it leaves out with Cluster.Exempt. It reports every violation, with the scopes in which a loss would explain it
 // (package waiver). The first one that is not waived fails the run, with the name of the property and a description. No
 // checker knows which faults a run has. If an assertion in the core fails, during the run or while recovering a disk

@@ -121,7 +121,7 @@ func (c *failoverChecker) advance(cl *cluster.Cluster, x *failover) bool {
 		if p == nil {
 			continue
 		}
-		cl.Judge(property.FailoverTime)
+		cl.Count(property.FailoverTime)
 		obstacle := c.findObstacle(cl, t.TP(p.Number), p)
 		if obstacle == "" {
 			continue

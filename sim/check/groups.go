@@ -193,7 +193,7 @@ func (c *groupChecker) onReply(cl *cluster.Cluster, node int, req, reply event.B
 	m, isNew := senderOf(req)
 	latest := g.latest[m.InstanceID]
 	if m.InstanceID != "" && !isNew && latest.memberID == m.MemberID {
-		cl.Judge(property.StaticFencing)
+		cl.Count(property.StaticFencing)
 	}
 	switch code, memberID := membershipResult(reply); {
 	case code == event.CodeNone && g.joins[m.InstanceID] == req && !replaced:
@@ -265,9 +265,9 @@ func (g *observedGroup) checkOwners(cl *cluster.Cluster, ops []workload.GroupOp,
 			if b.Member == a.Member {
 				continue
 			}
-			cl.Judge(property.PartitionHandover)
+			cl.Count(property.PartitionHandover)
 			if generationsIncrease {
-				cl.Judge(property.SingleOwner, property.CommitFencing)
+				cl.Count(property.SingleOwner, property.CommitFencing)
 			}
 			var f violation
 			switch laterCommit := b.Do == workload.DoCommit && b.Return != 0 && b.Invoke > a.Return; {
@@ -316,7 +316,7 @@ func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {
 	if len(register) == 0 {
 		return violation{}
 	}
-	c.cl.Judge(property.CommittedOffsets)
+	c.cl.Count(property.CommittedOffsets)
 	if !model.RegisterLinearizable(register) {
 		return violated(property.CommittedOffsets, "offsets of group %s, partition %d are not linearizable: %s",
 			ops[0].Group, ops[0].Partition, model.ExplainRegister(register))

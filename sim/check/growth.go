@@ -41,7 +41,7 @@ func attachGrowth(r *run) cluster.Hooks {
 			addFiles(files.last(), cl, node, r.header.Store.MaxChunks)
 		}
 		if len(memory) == fault.AgedLoadDays {
-			cl.Judge(property.MemoryGrowth, property.DiskGrowth)
+			cl.Count(property.MemoryGrowth, property.DiskGrowth)
 		}
 		report(cl, memory.checkParts(property.MemoryGrowth, "all brokers"))
 		report(cl, memory.checkTotal(property.MemoryGrowth))

@@ -153,7 +153,7 @@ func checkCopies(cl *cluster.Cluster, t *metadata.Topic, old, p *metadata.Partit
 	if !p.IsHealing() && !finishes {
 		return violation{}
 	}
-	cl.Judge(property.HealingKeepsCopies)
+	cl.Count(property.HealingKeepsCopies)
 	factor := len(old.Replicas) - len(old.Adding)
 	if dropped := without(slices.Concat(old.ISR, old.ELR), p.Replicas); len(dropped) > 0 && len(p.ISR) < factor {
 		return violated(property.HealingKeepsCopies, "the controller drops the good replicas %v of %s-%d while only "+
@@ -174,7 +174,7 @@ func (c *healingChecker) checkCause(
 	if !p.IsHealing() || len(added) == 0 {
 		return violation{}
 	}
-	cl.Judge(property.HealingCautious, property.HealingPolicy)
+	cl.Count(property.HealingCautious, property.HealingPolicy)
 	name, problem := property.HealingCautious, ""
 	switch {
 	case setup.Maintenance:

@@ -119,7 +119,7 @@ func (c *voterWaits) checkChange(cl *cluster.Cluster, im *metadata.Image, old, n
 	isUnsteady := func(id event.NodeID) bool {
 		return !hasPassed(cl, c.nodes[id].activeAt, min(60_000, c.timeoutMs))
 	}
-	cl.Judge(property.HealingPolicy)
+	cl.Count(property.HealingPolicy)
 	added, removed := without(next, old), without(old, next)
 	switch {
 	case c.requested[slices.Concat(added, removed)[0]]:

@@ -151,16 +151,16 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	return final.complete || lossReported
 }
 
-// count counts what the check of ops has judged.
+// count counts what the check of ops has checked.
 func (c *historyChecker) count(ops []*history.Op, r *direct.Result, readToEnd, leaderChanged bool) {
 	if r.Acked > 0 && r.Read > 0 {
-		c.cl.Judge(property.AppendOrder, property.StableOffsets, property.CommittedReads)
+		c.cl.Count(property.AppendOrder, property.StableOffsets, property.CommittedReads)
 	}
 	if r.Acked > 0 && readToEnd {
-		c.cl.Judge(property.LostRecord, property.NoGaps)
+		c.cl.Count(property.LostRecord, property.NoGaps)
 	}
 	if slices.ContainsFunc(ops, func(op *history.Op) bool { return op.Outcome == history.OK && op.LogStart > 0 }) {
-		c.cl.Judge(property.LogStart)
+		c.cl.Count(property.LogStart)
 	}
 	for _, name := range staleReads {
 		if leaderChanged { // Only the search for a linearization knows which reads were of a current leader.
@@ -310,7 +310,7 @@ func isIllegal(cl *cluster.Cluster, name property.Name, v model.Verdict) bool {
 	if v == model.Unknown {
 		cl.Exempt(name, "search-timed-out")
 	} else {
-		cl.Judge(name)
+		cl.Count(name)
 	}
 	return v == model.Illegal
 }

@@ -226,8 +226,8 @@ func TestIsIllegal_ATimeoutIsNoAnswer(t *testing.T) {
 	if isIllegal(cl, property.Linearizability, model.Unknown) {
 		t.Error("a search that has timed out is a violation")
 	}
-	if got := cl.Close().Checks[property.Linearizability]; got.Judged != 0 || len(got.Exemptions) != 1 {
-		t.Errorf("got %+v, want one exemption and no judged case", got)
+	if got := cl.Close().Checks[property.Linearizability]; got.Cases != 0 || len(got.Exemptions) != 1 {
+		t.Errorf("got %+v, want one exemption and no checked case", got)
 	}
 }
 

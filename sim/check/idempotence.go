@@ -95,7 +95,7 @@ func (w *idempotenceChecker) onReply(node int, req *event.Produce, resp *event.P
 		key, b, ok := producerOf(&req.Partitions[i])
 		if s := w.producers[key]; ok && s != nil && req.Acks != 0 {
 			this := ackedBatch{unwrappedSequence(b), b.Count(), resp.Partitions[i].BaseOffset, w.now}
-			w.cl.Judge(property.Idempotence)
+			w.cl.Count(property.Idempotence)
 			f, prev := s.check(this, resp.Partitions[i].Code)
 			if f == (violation{}) {
 				continue

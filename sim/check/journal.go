@@ -69,7 +69,7 @@ func (c *journalChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect
 		c.stores[node][cluster.StoreNumber(e.File.Store)] = j
 	}
 	if last, used := j.last[e.File.Base]; used && e.Offset == 0 && last >= j.covered {
-		cl.Judge(property.JournalReuse)
+		cl.Count(property.JournalReuse)
 		x := cluster.Examine(cl.Disk(node), e.File.Store)
 		j.covered = x.ReplayFrom
 		if last >= j.covered && x.Refusal == nil {
@@ -115,7 +115,7 @@ func (c *journalChecker) onComplete(cl *cluster.Cluster, node int, ev *event.Eve
 		return
 	}
 	if live := cl.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
-		cl.Judge(property.StoreRecovery)
+		cl.Count(property.StoreRecovery)
 		if text := newStoreTrial(cl, node, m, c.header).run(live); text != "" {
 			report(cl, violated(property.StoreRecovery, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
 		}

@@ -62,7 +62,7 @@ func (c *costChecker) check(cl *cluster.Cluster, node, worker, cost int) {
 		limit += costPerChange*cmp.Or(c.header.ChangesPerStep, changesPerStep) +
 			int(c.header.Store.MaxReadBytes/minRecordBytes)
 	}
-	cl.Judge(property.StepCost)
+	cl.Count(property.StepCost)
 	c.notePeak(kind, int64(cost), int64(limit))
 	if cost > limit {
 		cl.Failf(property.StepCost,
@@ -96,7 +96,7 @@ func (c *connectionChecker) onStepped(cl *cluster.Cluster, _ int) {
 		for to, n := range cl.Connections(from) {
 			ends[from] += n
 			ends[to] += n
-			cl.Judge(property.PeerConnections)
+			cl.Count(property.PeerConnections)
 			most = max(most, n)
 			if n > limit {
 				cl.Failf(property.PeerConnections, "broker %d has %d connections to broker %d, expected at most %d",
@@ -179,7 +179,7 @@ func (c *idleChecker) check(cl *cluster.Cluster) {
 	if c.image.TopicCount() == 0 {
 		return
 	}
-	cl.Judge(property.IdleMessages)
+	cl.Count(property.IdleMessages)
 	cl.Hit("check/large-idle-measured")
 	for node, sessions := range countFetchSessions(c.image, c.header) {
 		// Polls are at least longPoll apart, so the window holds at most this many of each session.

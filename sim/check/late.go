@@ -66,7 +66,7 @@ type pending struct {
 type lateChecker struct {
 	*run
 	cl                *cluster.Cluster
-	idleSince         event.Time // the start of the idle period that is being judged
+	idleSince         event.Time // the start of the idle period that is being checked
 	lookAt            event.Time
 	faultsEnd         event.Time
 	lastingFault      bool                   // A fault has no end before the heal phase.
@@ -168,7 +168,7 @@ func (c *lateChecker) onIdle(cl *cluster.Cluster, d event.Time) {
 	case cl.HasDamagedDisk():
 		cl.Exempt(property.TimelyProgress, "damaged-disk")
 	default:
-		// Each layer is judged only while those below it have nothing pending.
+		// Each layer is checked only while those below it have nothing pending.
 		if c.lookAtBrokers(im) && c.lookAtPartitions(im) {
 			c.lookAtRequests()
 			c.lookAtUploads()
@@ -211,7 +211,7 @@ func (c *lateChecker) lookAtBrokers(im *metadata.Image) (serving bool) {
 	if cl.ActiveController() < 0 {
 		return false // See Cluster.CheckElection.
 	}
-	cl.Judge(property.TimelyProgress)
+	cl.Count(property.TimelyProgress)
 	serving = true
 	for node := range cl.NodeCount() {
 		x, b := pending{node: event.NodeID(node)}, im.Broker(event.NodeID(node))

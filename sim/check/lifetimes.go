@@ -323,7 +323,7 @@ func (c *lifetimeChecker) auditScrub(segment processItem) {
 	if reads > 1 && c.cl.Now() > scrubPeriod && segment.Incarnation == 1 {
 		c.cl.Hit("lifetime/scrub-period")
 	}
-	c.cl.Judge(property.ScrubPeriod)
+	c.cl.Count(property.ScrubPeriod)
 	segment.id = int64(reads)
 	if c.timers.isOverdue(segment, limit, actionTime) {
 		c.cl.Failf(property.ScrubPeriod, "%s has not read %s for more than %d s", segment.Process, segment.file.Path(),
@@ -342,7 +342,7 @@ func (c *lifetimeChecker) auditProducers(r *ledger.Replica) {
 		event.ProducerState
 	}
 	for p := range held.Producers().Describe() {
-		c.cl.Judge(property.ProducerLifetime)
+		c.cl.Count(property.ProducerLifetime)
 		if _, open := held.Producers().OpenOf(p.ID); !open &&
 			c.timers.isOverdue(idleProducer{r.Log, r.Generation, p}, expiryCheck, expiration, expiryCheck) {
 			c.cl.Failf(property.ProducerLifetime, "broker %d still knows producer %d in %s, whose last batch has the "+

@@ -58,7 +58,7 @@ func (s *configChecker) checkMessageSize(t event.RequestID, req *event.Produce, 
 		if !ok || len(p.Batch) < record.HeaderSize || at >= sent || s.batches.first[fingerprintOf(p.Batch)] != sent {
 			continue
 		}
-		s.cl.Judge(property.MessageSize)
+		s.cl.Count(property.MessageSize)
 		switch size := len(p.Batch); {
 		case r.Partitions[i].Code == event.CodeNone && size > limit:
 			return violated(property.MessageSize,

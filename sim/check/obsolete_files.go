@@ -63,7 +63,7 @@ func (c *obsoleteFiles) check(cl *cluster.Cluster, node int, interval, limit eve
 			c.waited[f] = waited
 			continue
 		}
-		cl.Judge(property.Erasure)
+		cl.Count(property.Erasure)
 		cl.Hit("check/obsolete-file-timed")
 		if waited > limit {
 			return violated(property.Erasure, "broker %d keeps %s for %d ms after its segment has left the log, "+

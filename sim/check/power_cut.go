@@ -91,7 +91,7 @@ func (c *powerCutChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effec
 		return
 	}
 	c.pairs[pair] = n
-	cl.Judge(property.PowerCut)
+	cl.Count(property.PowerCut)
 	c.cuts++
 	if text := c.cut(cl, node, live, e); text != "" {
 		report(cl, violated(property.PowerCut, "broker %d, after a power cut on a copy of %s during %s: %s",

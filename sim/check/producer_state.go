@@ -49,7 +49,7 @@ func (c producerStateChecker) check(cl *cluster.Cluster, r *ledger.Replica, held
 	if !r.Known || r.Rebuilding || r.Damaged || copying || c.compared[r] == now {
 		return
 	}
-	cl.Judge(property.ProducerState)
+	cl.Count(property.ProducerState)
 	c.compared[r] = now
 	abandoned := r.AbandonedProducers(r.Rewritten)
 	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(cl, c.expiryMs), abandoned); text != "" {

@@ -38,7 +38,7 @@ func (c *resourceChecker) onEvent(cl *cluster.Cluster, k *fault.Store, node int,
 	if due {
 		c.events = 0
 		for shard, u := range cl.Usage(node) {
-			cl.Judge(property.CacheMemory)
+			cl.Count(property.CacheMemory)
 			if v := c.checkUsage(k, u); v != (violation{}) {
 				cl.Failf(v.Property, "shard %d of node %d: %s", shard, node, v.Text)
 			}
@@ -68,7 +68,7 @@ func (c *resourceChecker) onEvent(cl *cluster.Cluster, k *fault.Store, node int,
 		}
 	case *event.ShardData:
 		if f := c.fetches[key]; f != nil {
-			cl.Judge(property.BytesRead)
+			cl.Count(property.BytesRead)
 			return f.onData(m)
 		}
 	}

@@ -179,7 +179,7 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 		for at, kind := range acknowledged(req.ShareFetch) {
 			if at.partition == p.TP.Partition && p.Ack.Code == event.CodeNone &&
 				(kind == event.AckAccept || kind == event.AckReject) {
-				c.cl.Judge(property.ShareRedelivery)
+				c.cl.Count(property.ShareRedelivery)
 				c.record(at).settledAt = cmp.Or(c.record(at).settledAt, c.cl.Event())
 			}
 		}
@@ -191,7 +191,7 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 		}
 		for _, a := range p.Acquired {
 			for at := (shareOffset{p.TP.Partition, a.First}); at.offset <= a.Last; at.offset++ {
-				c.cl.Judge(property.ShareResponse, property.ShareLock)
+				c.cl.Count(property.ShareResponse, property.ShareLock)
 				acquired++
 				if sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
 					a.Deliveries < 1 || int(a.Deliveries) > c.header.Share.Deliveries {
@@ -240,7 +240,7 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 	var at shareOffset
 	_, err := fmt.Sscan(h[event.DeadLetterPartition]+" "+h[event.DeadLetterOffset], &at.partition, &at.offset)
 	r := c.record(at)
-	c.cl.Judge(property.DeadLetter)
+	c.cl.Count(property.DeadLetter)
 	r.lettered = true
 	if !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
 		c.failf(property.DeadLetter, at, 0,
@@ -267,7 +267,7 @@ func (c *shareChecker) onEnd(cl *cluster.Cluster, seen *Clients) {
 			at := shareOffset{op.Partition, stored.Offset}
 			visible[at.offset] = true
 			if seen.ShareDrained {
-				cl.Judge(property.ShareOutcome)
+				cl.Count(property.ShareOutcome)
 			}
 			if r := c.record(at); seen.ShareDrained && !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
 				c.failf(property.ShareOutcome, at, 0,

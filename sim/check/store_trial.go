@@ -304,7 +304,7 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 		return t.checkDamaged(d, &badBlock{})
 	}
 	if bad.header || bad.torn {
-		t.cl.Judge(property.RecoveryDecision)
+		t.cl.Count(property.RecoveryDecision)
 	}
 	if refused != bad.refuse {
 		text := fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t",

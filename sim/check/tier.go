@@ -89,7 +89,7 @@ func (c *tierChecker) onAppend(_ *cluster.Cluster, a ledger.Append) {
 	if r.Role != replica.Leader || !r.Tier.Active {
 		return
 	}
-	c.cl.Judge(property.TieredOffsets)
+	c.cl.Count(property.TieredOffsets)
 	if a.Data.BaseOffset() < r.Tier.End {
 		c.failf(property.TieredOffsets, r.Partition.TP,
 			"the leader appends at offset %d, but remote storage ends at %d", a.Data.BaseOffset(), r.Tier.End)
@@ -171,7 +171,7 @@ func (c *tierChecker) failUnlessDamaged(name property.Name, p *ledger.Partition,
 // (tiered-retention).
 func (c *tierChecker) Expiring(tp event.TP, start int64) {
 	r := c.cl.Ledger().Partition(tp).On(event.NodeID(c.node))
-	c.cl.Judge(property.TieredRetention)
+	c.cl.Count(property.TieredRetention)
 	kept, limits := int64(0), &r.Limits
 	for _, b := range slices.Backward(r.Path.From(max(r.Visible, r.Tier.Start))) {
 		surplus := limits.RetentionBytes >= 0 && kept >= limits.RetentionBytes
@@ -258,7 +258,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 
 // checkSegment reads a segment and returns its keys.
 func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segment) (keys []string) {
-	c.cl.Judge(property.UploadedRecords)
+	c.cl.Count(property.UploadedRecords)
 	keys = []string{tier.IndexKey(tp, s.Index.ID)}
 	blocks, err := s.DecodeIndex(c.cl.Object(keys[0]))
 	if err != nil {
@@ -335,7 +335,7 @@ func (c *tierChecker) onObject(cl *cluster.Cluster, node int, r *event.ObjectReq
 		c.sent[r.Key] = sum
 	}
 	for _, key := range r.Keys {
-		cl.Judge(property.ReferencedObjects)
+		cl.Count(property.ReferencedObjects)
 		if tp, referenced := c.referenced[key]; referenced && c.image.StoredTopic(tp.Topic) != nil {
 			c.failf(property.ReferencedObjects, tp, "the object %s is deleted, but the committed manifest names it",
 				key)
@@ -366,7 +366,7 @@ func (c *tierChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, 
 			// A deposed leader can still serve what an unclean election has replaced.
 			current := held.Replica != nil && *held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader
 			uploaded := c.log(tp).uploaded[b.NextOffset()]
-			cl.Judge(property.TieredReads)
+			cl.Count(property.TieredReads)
 			size += len(b)
 			if b.NextOffset() > got.HighWatermark || req.ReadCommitted && b.NextOffset() > got.LastStable {
 				c.failf(property.TieredReads, tp, "a fetch returns offset %d with high watermark %d and last stable "+

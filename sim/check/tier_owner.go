@@ -65,7 +65,7 @@ func (c *ownerChecker) Stepped(ev *event.Event, effects []event.Effect) {
 		req, v := effects[i].Body.(*event.ObjectRequest), c.view(broker.WorkerOf(ev.To))
 		switch modifies := req.Op == event.ObjectPut || req.Op == event.ObjectDelete; {
 		case req.Key != tier.OwnerKey:
-			c.cl.Judge(property.PrefixOwner)
+			c.cl.Count(property.PrefixOwner)
 			if modifies && !v.owned {
 				c.cl.Failf(property.PrefixOwner,
 					"broker %d sends a %s of %q %q, although it has not found its cluster "+

@@ -48,7 +48,7 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 	}
 	sealed := end <= r.ActiveBase
 	due := exceeds(limits.LocalBytes, limits.LocalMs) || sealed && exceeds(limits.LagBytes, limits.LagMs)
-	c.cl.Judge(property.UploadPolicy)
+	c.cl.Count(property.UploadPolicy)
 	if limits.CopyDisabled {
 		c.failUnlessDamaged(property.UploadedRecords, r.Partition, "offsets up to %d are uploaded, although "+
 			"remote.log.copy.disable is set", end)

@@ -43,7 +43,7 @@ func (p *timeoutChecker) onReply(t event.RequestID, request, reply event.Body) v
 	if !over {
 		return violation{}
 	}
-	p.cl.Judge(property.RequestTimeout)
+	p.cl.Count(property.RequestTimeout)
 	if waited := p.now - arrivedAt; waited < event.Time(wait)*event.Millisecond {
 		return violated(property.RequestTimeout,
 			"request timed out early: expected a wait of at least %d ms, got a response after %d us", wait,

@@ -121,7 +121,7 @@ func (t *topicChecker) check(
 	if partition < 0 || int(partition) >= len(reported) || arrivedAt <= reported[partition] || p != nil && p.Deleted {
 		return violation{}
 	}
-	t.cl.Judge(property.TopicVisibility)
+	t.cl.Count(property.TopicVisibility)
 	if code != event.CodeUnknownTopicOrPartition && code != event.CodeUnknownTopicID {
 		return violation{}
 	}

@@ -42,7 +42,7 @@ func (c txnChecker) checkReplica(cl *cluster.Cluster, r *ledger.Replica, held *s
 	}
 	stable := max(held.Producers().LastStable(r.HW), r.Start)
 	if stable < r.HW {
-		cl.Judge(property.StableOffsetState)
+		cl.Count(property.StableOffsetState)
 	}
 	text := c.diffStable(r, stable, r.Start, r.HW)
 	if end := held.Log.End(); held.Producers().HasAbortedFrom(end) {
@@ -123,7 +123,7 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 
 func (c txnChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, request, reply event.Body) {
 	check := func(r *ledger.Replica, stable, start, hw int64) {
-		cl.Judge(property.StableOffsetResponse)
+		cl.Count(property.StableOffsetResponse)
 		if text := c.diffStable(r, stable, start, hw); text != "" {
 			// The replica may have left its branch since the read.
 			report(cl, violation{Property: property.StableOffsetResponse, Text: text},
@@ -190,14 +190,14 @@ func (r *run) checkTxnHistory(cl *cluster.Cluster, stale staleRejections, aborte
 		case op.Kind != history.Transaction && op.Kind != history.ReadCommitted:
 			continue
 		case op.Final:
-			cl.Judge(property.HangingTransaction)
+			cl.Count(property.HangingTransaction)
 		case op.Kind == history.Transaction && op.Commit != 0 && op.Outcome == history.OK:
-			cl.Judge(property.PartialTransaction, property.LostTransaction, property.TransactionDuplicate)
+			cl.Count(property.PartialTransaction, property.LostTransaction, property.TransactionDuplicate)
 			if len(op.Consumed) > 0 {
-				cl.Judge(property.ExactlyOnce)
+				cl.Count(property.ExactlyOnce)
 			}
 		case op.Kind == history.Transaction && len(op.Writes) > 0:
-			cl.Judge(property.AbortedRead)
+			cl.Count(property.AbortedRead)
 		}
 		ops = append(ops, op)
 	}

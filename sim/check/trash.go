@@ -57,7 +57,7 @@ func (c *trashChecker) onReply(cl *cluster.Cluster, _ int, _ event.RequestID, re
 		if last == nil {
 			continue
 		}
-		cl.Judge(property.TrashTransactions)
+		cl.Count(property.TrashTransactions)
 		if last.Transactional() && !last.Control() && last.ProducerEpoch() < r.ProducerEpoch {
 			report(cl, violated(property.TrashTransactions,
 				"producer %d has reached epoch %d, but its transaction of epoch %d has no marker in %s", r.ProducerID,
@@ -85,7 +85,7 @@ func (c *trashChecker) onEnd(cl *cluster.Cluster) {
 			continue
 		}
 		leader, committed := p.On(meta.Leader), p.Newest().Committed
-		cl.Judge(property.TrashRecords)
+		cl.Count(property.TrashRecords)
 		if leader.Known && !leader.Path.HasPrefix(committed) {
 			report(cl, violated(property.TrashRecords, "%s was committed up to offset %d, but its leader %d ends at %d",
 				p, committed.End(), meta.Leader, leader.End), p.Loss())

@@ -67,7 +67,7 @@ func (c *wasteChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) 
 	}
 	a := c.fetches[key].add(cl.Now())
 	c.fetches[key] = a
-	cl.Judge(property.WastedWork)
+	cl.Count(property.WastedWork)
 	if a.count == maxEmptyFetches+1 {
 		cl.Failf(property.WastedWork, "shard %d of broker %d has sent broker %d %d fetches in %d ms with nothing to "+
 			"report, expected at most %d", f.From, node, e.Peer, a.count, int64((cl.Now()-a.since)/ms), maxEmptyFetches)
@@ -81,7 +81,7 @@ func (c *wasteChecker) onComplete(cl *cluster.Cluster, node int, ev *event.Event
 	key := storeOn{node, ev.IO.Machine()}
 	a := c.writes[key].add(cl.Now())
 	c.writes[key] = a
-	cl.Judge(property.WastedWork)
+	cl.Count(property.WastedWork)
 	if a.count == maxFailedWrites+1 {
 		cl.Failf(property.WastedWork, "%d operations of store %s of broker %d have found the disk full in %d ms, "+
 			"expected at most %d", a.count, key.store, node, int64((cl.Now()-a.since)/ms), maxFailedWrites)

@@ -8,16 +8,16 @@ import (
 )
 
 // Check is what the checkers of one property have done in a run. The property was violated if Violated is set. If not,
-// it held if Judged is positive, and was not applicable otherwise.
+// it held if Cases is positive, and was not applicable otherwise.
 type Check struct {
-	Judged     int // cases that were compared with the property, without those that were waived
+	Cases      int // cases that were compared with the property, without those that were waived
 	Violated   bool
-	Exemptions []string // the distinct reasons for which some case was not judged
+	Exemptions []string // the distinct reasons for which some case was not checked
 }
 
 // Add adds what the checkers of another cluster have done.
 func (c *Check) Add(other Check) {
-	c.Judged += other.Judged
+	c.Cases += other.Cases
 	c.Violated = c.Violated || other.Violated
 	for _, reason := range other.Exemptions {
 		c.exempt(reason)
@@ -39,19 +39,19 @@ func (cl *Cluster) check(name property.Name) *Check {
 	return c
 }
 
-// Judge counts a case of each named property, which holds unless the caller goes on to Report or Fail. A checker calls
+// Count counts a case of each named property, which holds unless the caller goes on to Report or Fail. A checker calls
 // it once it has a case that could violate the property, and not merely because it runs. cl may be nil, so that
 // a checker can be tested without a cluster.
-func (cl *Cluster) Judge(names ...property.Name) {
+func (cl *Cluster) Count(names ...property.Name) {
 	if cl == nil {
 		return
 	}
 	for _, name := range names {
-		cl.check(name).Judged++
+		cl.check(name).Cases++
 	}
 }
 
-// Exempt counts a case of the named property that the caller does not judge, although the property's statement covers
+// Exempt counts a case of the named property that the caller does not check, although the property's statement covers
 // it. The reason is a constant in the form of "leader-changed". cl may be nil.
 func (cl *Cluster) Exempt(name property.Name, reason string) {
 	if cl != nil {
@@ -69,12 +69,12 @@ func (cl *Cluster) Report(name property.Name, text string, scopes ...waiver.Scop
 	}
 	cl.outcome.excuse(string(kind))
 	c := cl.check(name)
-	c.Judged = max(0, c.Judged-1)
+	c.Cases = max(0, c.Cases-1)
 	c.exempt(string(kind))
 	return true
 }
 
-// Skips reports whether a waiver overlaps scope, in which case the caller must not judge its case of the named
+// Skips reports whether a waiver overlaps scope, in which case the caller must not check its case of the named
 // property, nor wait for it. It counts that case as Exempt does.
 func (cl *Cluster) Skips(name property.Name, scope waiver.Scope) bool {
 	kind, waived := cl.waivers.Find(scope)

@@ -12,7 +12,7 @@ func TestChecks_CountEachAnswer(t *testing.T) {
 	cl := New(Config{})
 	damage := waiver.Of(waiver.Damage)
 	cl.waive(waiver.Damaged, damage)
-	cl.Judge(property.LostRecord, property.NoGaps, property.BytesRead)
+	cl.Count(property.LostRecord, property.NoGaps, property.BytesRead)
 	cl.Report(property.LostRecord, "waived", damage)
 	cl.Report(property.BytesRead, "not waived", waiver.Of(waiver.Clock))
 	cl.Skips(property.Erasure, damage)
@@ -22,8 +22,8 @@ func TestChecks_CountEachAnswer(t *testing.T) {
 
 	got := cl.Close().Checks
 	for name, want := range map[property.Name]Check{
-		property.NoGaps:     {Judged: 1},
-		property.BytesRead:  {Judged: 1, Violated: true},
+		property.NoGaps:     {Cases: 1},
+		property.BytesRead:  {Cases: 1, Violated: true},
 		property.LostRecord: {Exemptions: []string{"damaged"}},
 		property.Erasure:    {Exemptions: []string{"damaged", "reason"}},
 	} {

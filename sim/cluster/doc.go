@@ -25,7 +25,7 @@
 // disk alone.
 //
 // The cluster records what happens to the partitions in a ledger (recorder.go), and each fault issues waivers when it
-// takes effect (waivers.go). Checkers attach through Hooks, count their cases with Judge and Exempt, and pass their
+// takes effect (waivers.go). Checkers attach through Hooks, count their cases with Count and Exempt, and pass their
 // violations to Report, which fails the cluster unless a waiver matches (checks.go). The cluster itself checks only
 // what it needs to keep running: panics and failed assertions, halts that no fault explains, leaked buffers, and that
 // it converges when the caller waits for that.

@@ -22,7 +22,7 @@ func (cl *Cluster) CheckElection() {
 	}
 	for _, n := range cl.nodes {
 		if _, leads := cl.Leads(n.id); leads {
-			cl.Judge(property.QuorumElection)
+			cl.Count(property.QuorumElection)
 			cl.leaderSeen = true
 			return
 		}

@@ -53,7 +53,7 @@ func (k kind) isWork() bool {
 
 // Goal follows the distance to a state that the cluster must reach. The distance has any number of parts, and the
 // cluster advances when one of them is new or lower than ever. A cluster that goes in circles therefore stalls. The
-// zero value is a goal for which nobody waits yet.
+// zero value is a goal that has not been observed yet.
 type Goal struct {
 	advancedAt event.Time
 	faultsEnd  event.Time    // at the last observation; a fault may raise any distance
@@ -111,10 +111,10 @@ func (g *Goal) ObserveCopies(cl *Cluster) {
 // AdvancedAt returns when the cluster last came closer to the goal.
 func (g *Goal) AdvancedAt() event.Time { return g.advancedAt }
 
-// IsStalled reports whether the cluster has been able to act for longer than patience, and has come no closer to the
+// IsStalled reports whether the cluster has been able to act for longer than timeout, and has come no closer to the
 // goal. The caller must have observed the goal.
-func (g *Goal) IsStalled(cl *Cluster, patience event.Time) bool {
-	return cl.now-patience > max(g.advancedAt, cl.faultsEnd)
+func (g *Goal) IsStalled(cl *Cluster, timeout event.Time) bool {
+	return cl.now-timeout > max(g.advancedAt, cl.faultsEnd)
 }
 
 // AwaitsPeerTimeout reports whether a fault has left a node with requests that only a timer of their connection moves:

@@ -13,9 +13,9 @@ import (
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// Patience is how long a cluster without faults may come no closer to a Goal. A replica whose ISR change was rejected
+// StallTime is how long a cluster without faults may come no closer to a Goal. A replica whose ISR change was rejected
 // waits out the 2 s lag limit. An election and an ISR change each take a few round trips of up to 100 ms.
-const Patience = 20 * event.Second
+const StallTime = 20 * event.Second
 
 // Converged reports whether all nodes are serving, agree on the metadata and have caught up. It fails the cluster if
 // replication stalls (replica-convergence).
@@ -31,18 +31,18 @@ func (cl *Cluster) Converged() bool {
 	if reason == nil {
 		return true
 	}
-	if cl.faultsEnd-Patience > cl.now {
+	if cl.faultsEnd-StallTime > cl.now {
 		cl.Hit("world/pause-outlasts-catch-up")
 	}
 	if cl.quietSince == 0 || !cl.CanAct() {
 		cl.quietSince = cl.now
 	}
 	cl.catchUp.ObserveCopies(cl)
-	if cl.catchUp.IsStalled(cl, Patience) {
+	if cl.catchUp.IsStalled(cl, StallTime) {
 		cl.Failf(property.ReplicaConvergence,
 			"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes",
-			reason, Patience/event.Second)
-	} else if cl.now > cl.quietSince+Patience {
+			reason, StallTime/event.Second)
+	} else if cl.now > cl.quietSince+StallTime {
 		cl.Hit("world/slow-catch-up")
 	}
 	return false
@@ -149,7 +149,7 @@ func (cl *Cluster) describePartitionLag(t *metadata.Topic, p *metadata.Partition
 			return lagf("is not in sync on node %d", n)
 		}
 	}
-	cl.Judge(property.ReplicaConvergence)
+	cl.Count(property.ReplicaConvergence)
 	if len(p.Futures())+len(p.Removing) > 0 {
 		return lagf("has not finished moving %v or removing %v", p.Futures(), p.Removing)
 	}

@@ -82,7 +82,7 @@ func (n *node) checkShardIncarnations(hard *store.HardState) {
 			continue // The server does not examine a directory that is offline.
 		}
 		shard := store.Examine(readControlFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
-		n.cl.Judge(property.NoFalseStaleness)
+		n.cl.Count(property.NoFalseStaleness)
 		if reason := broker.CheckStaleShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
 			n.cl.Fail(property.NoFalseStaleness, "a shard looks stale, but no fault replaced its files: "+reason)
 		}

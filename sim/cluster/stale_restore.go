@@ -167,7 +167,7 @@ func (n *node) onRestoreRejected(text string) {
 	cl := n.cl
 	cl.countIntervention(InterventionStaleRestore)
 	cl.Hit("world/stale-restore-rejected")
-	cl.Judge(property.RefusalChangesNothing, property.StaleFilesRefused)
+	cl.Count(property.RefusalChangesNothing, property.StaleFilesRefused)
 	if n.storeDigest(d) != d.digest {
 		cl.Fail(property.RefusalChangesNothing,
 			"the broker refused to start but modified the store, expected it to be untouched; halt reason: "+text)

@@ -66,7 +66,7 @@ func (w *worker) apply(ev *event.Event) bool {
 	}
 	if !n.ready && n.reshard == nil && n.broker.Ready() {
 		n.ready = true
-		cl.Judge(property.UnexpectedHalt)
+		cl.Count(property.UnexpectedHalt)
 		n.confirmDirs()
 		n.checkRestoreAccepted()
 		if n.swapped != nil {
@@ -227,7 +227,7 @@ func (n *node) halt(e *event.Effect) {
 			cl.Fail(property.UnexpectedHalt, "the broker shut down without being asked to: "+e.Text)
 		}
 		if cl.phase == PhaseStop {
-			cl.Judge(property.BufferLeak)
+			cl.Count(property.BufferLeak)
 		}
 		if cl.phase != PhaseStop {
 			cl.Exempt(property.BufferLeak, "requests-pending") // They may still hold buffers.
@@ -249,7 +249,7 @@ func (n *node) halt(e *event.Effect) {
 			return
 		}
 		if n.swapped != nil {
-			cl.Judge(property.ForeignDisk)
+			cl.Count(property.ForeignDisk)
 			n.undoSwap()
 			return
 		}

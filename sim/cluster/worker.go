@@ -205,7 +205,7 @@ func (n *node) deliverMessage(from, to uint64) {
 
 // checkEarlyTick reports work that only an unrelated event would have triggered.
 func (w *worker) checkEarlyTick(ev *event.Event, effects []event.Effect) {
-	w.n.cl.Judge(property.CompleteDeadline)
+	w.n.cl.Count(property.CompleteDeadline)
 	if len(effects) == 0 {
 		return
 	}
@@ -224,7 +224,7 @@ func (w *worker) checkBusyLoop() {
 		w.emptyTicks = 0
 		return
 	}
-	w.n.cl.Judge(property.BusyLoop)
+	w.n.cl.Count(property.BusyLoop)
 	w.emptyTicks++
 	if w.emptyTicks == maxEmptyTicks {
 		w.n.cl.Failf(property.BusyLoop,

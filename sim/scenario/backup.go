@@ -53,7 +53,7 @@ func (sc *Backups) Pending(r *Run) string {
 	case failure != nil:
 		r.Fail(property.BackupProgress, "a backup fails without faults: "+failure.Error())
 	case !sc.checked:
-		r.Judge(property.BackupProgress)
+		r.Count(property.BackupProgress)
 		sc.checked = true
 		if len(completed) > 1 {
 			r.Hit("world/backup-incremental")

@@ -121,7 +121,7 @@ func (sc *Abuse) Step(r *Run) {
 	if slices.ContainsFunc(sc.canaries, func(k canary) bool { return k.Successes < 3 }) {
 		return
 	}
-	r.Judge(property.ClientIsolation)
+	r.Count(property.ClientIsolation)
 	r.Hit("world/abuse-survived")
 	sc.stage = abuseOver
 	for _, k := range sc.canaries {

@@ -184,7 +184,7 @@ func (c *client) drive() {
 }
 
 func (c *client) checkProtocol() {
-	c.run.Judge(property.Protocol)
+	c.run.Count(property.Protocol)
 	if err := c.Err(); err != nil {
 		c.run.Fail(property.Protocol, err.Error())
 	}

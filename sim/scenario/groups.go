@@ -68,17 +68,17 @@ func (sc *Groups) Pending(r *Run) string {
 		if sc.damaged(r, group) || len(members) == 0 {
 			continue
 		}
-		r.Judge(property.GroupConvergence)
+		r.Count(property.GroupConvergence)
 		if !converged(members, sc.since) {
 			owned := 0
 			for _, m := range members {
 				owned += len(m.Owned)
 			}
 			sc.goal.Observe(r.Cluster, group, int64(max(0, fault.GroupPartitions-owned)))
-			if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+			if sc.goal.IsStalled(r.Cluster, cluster.StallTime) {
 				r.Failf(property.GroupConvergence,
 					"group %s came no closer to convergence in %d s without faults: its members are %+v", group,
-					cluster.Patience/event.Second, members)
+					cluster.StallTime/event.Second, members)
 			}
 			return "the members of group " + group + " have not divided its partitions"
 		}

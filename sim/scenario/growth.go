@@ -84,15 +84,15 @@ func (sc *Growth) Pending(r *Run) string {
 			continue
 		}
 		for p := range t.Partitions() {
-			r.Judge(property.InternalGrowth)
+			r.Count(property.InternalGrowth)
 			if len(p.ISR) >= want {
 				continue
 			}
 			problem := fmt.Sprintf("%s-%d has the replicas %v and the ISR %v, not %d of each",
 				name, p.Number, p.Replicas, p.ISR, want)
-			if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+			if sc.goal.IsStalled(r.Cluster, cluster.StallTime) {
 				r.Failf(property.InternalGrowth, "after %d s without faults or progress, %s",
-					cluster.Patience/event.Second, problem)
+					cluster.StallTime/event.Second, problem)
 			}
 			return problem
 		}

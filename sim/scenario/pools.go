@@ -82,7 +82,7 @@ func checkHoard(r *Run, node int, runtime *coordinator.Runtime, kind string) {
 			}
 		}
 		if held == share {
-			r.Judge(property.PoolShare)
+			r.Count(property.PoolShare)
 			r.Hit("world/pool-share-filled")
 		}
 		if held > share {

@@ -74,15 +74,15 @@ func (sc *Streams) Step(r *Run) {
 	sc.goal.Observe(r.Cluster, "members without a task", waiting)
 	standbys := workload.StatefulTasks * min(r.Header().Streams.Standbys, 1)
 	if tasksDivided(members, sourcePartitions(r)+workload.StatefulTasks, standbys) {
-		r.Judge(property.GroupConvergence)
+		r.Count(property.GroupConvergence)
 		r.Hit("world/streams-converged")
 		for _, c := range sc.final {
 			c.StopStreams()
 		}
 		sc.final = nil
-	} else if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+	} else if sc.goal.IsStalled(r.Cluster, cluster.StallTime) {
 		r.Failf(property.GroupConvergence, "streams group %s came no closer to convergence in %d s without faults: "+
-			"its members are %+v", workload.StreamsGroup, cluster.Patience/event.Second, members)
+			"its members are %+v", workload.StreamsGroup, cluster.StallTime/event.Second, members)
 	}
 }
 

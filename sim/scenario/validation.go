@@ -57,7 +57,7 @@ func (v *validator) Screen(p *event.ProducePartition) (kafka.RecordCheck, event.
 	// The result is the same for every record, so one call decides it for the batch.
 	code, reason := check(nil)
 	if stream.producer.ID >= 0 {
-		r.Judge(property.RetryOrder)
+		r.Count(property.RetryOrder)
 		if problem := v.order.check(stream, b.BaseSequence(), validated, timesOut); problem != "" {
 			r.Failf(property.RetryOrder, "broker %d %s", v.link.Node(), problem)
 		} else if !validated {

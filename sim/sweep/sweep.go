@@ -123,7 +123,7 @@ func (s *Stats) add(r *world.Result) {
 	for name, c := range r.Checks {
 		if c.Violated {
 			s.Checks.Add(name, probe.Violated, 1)
-		} else if c.Judged > 0 {
+		} else if c.Cases > 0 {
 			s.Checks.Add(name, probe.Held, 1)
 		}
 		for _, reason := range c.Exemptions {

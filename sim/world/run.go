@@ -93,12 +93,12 @@ func Run(plan *fault.Plan, opt Options) *Result {
 	w.attachScenarios(opt.Hooks)
 	w.addPlannedClients(source.Ops)
 
-	w.Judge(property.InvalidPlan, property.Panic, property.Crash, property.CPULimit, property.MemoryLimit)
+	w.Count(property.InvalidPlan, property.Panic, property.Crash, property.CPULimit, property.MemoryLimit)
 	w.run()
 	if w.HaltReason() != "" {
 		w.Exempt(property.Liveness, "halted")
 	} else if w.Phase() == cluster.PhaseEnd {
-		w.Judge(property.Liveness)
+		w.Count(property.Liveness)
 	}
 
 	seen := w.closeClients()

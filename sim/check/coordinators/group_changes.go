@@ -69,7 +69,7 @@ func (s *groupStep) updateTimers() {
 func (s *groupStep) checkDepartures() {
 	for i := range s.before.Members {
 		m := &s.before.Members[i]
-		s.cl.Judge(property.MemberLifetime)
+		s.cl.Count(property.MemberLifetime)
 		if memberByID(s.after, m.MemberID) == nil && !s.isRemovedByRequest(m) && (!s.tick || !s.mayTimeOut(m)) {
 			s.failf(property.MemberLifetime, "%s removes member %s at %d ns, with the timeouts %v and a phase "+
 				"that ends at %d", s.cause(), m.MemberID, s.now, *s.tracked.timers[m.MemberID], s.tracked.phaseEnd)
@@ -123,7 +123,7 @@ func (s *groupStep) checkOverdue() {
 			continue
 		}
 		t := s.tracked.timers[m.MemberID]
-		s.cl.Judge(property.CoordinatorSchedule)
+		s.cl.Count(property.CoordinatorSchedule)
 		if t.touched+s.session(s.after, m) < s.ticked || t.revokeBy != 0 && t.revokeBy < s.ticked {
 			s.failf(property.CoordinatorSchedule, "member %s remains at %d ns, with the timeouts %v", m.MemberID,
 				s.ticked, *t)
@@ -158,7 +158,7 @@ func (s *groupStep) checkClassicAssignments() {
 	req, isSync := s.request.(*event.SyncGroup)
 	assigns := isSync && req.MemberID == s.before.Leader && s.before.State == stateCompleting
 	for i := range s.after.Members {
-		s.cl.Judge(property.GroupAssignment)
+		s.cl.Count(property.GroupAssignment)
 		m, want := &s.after.Members[i], []byte(nil)
 		if old := counterpart(s.before, m); old != nil && !assigns {
 			want = old.Assignment
@@ -198,7 +198,7 @@ func (s *groupStep) checkOwners() {
 			if isStandby(s.after, tp) {
 				continue
 			}
-			s.cl.Judge(property.GroupAssignment)
+			s.cl.Count(property.GroupAssignment)
 			if slices.Contains(owned, tp) {
 				s.failf(property.GroupAssignment, "%s has two owners", tp)
 			}

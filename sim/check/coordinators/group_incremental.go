@@ -55,7 +55,7 @@ func (s *groupStep) checkHeartbeat(
 	if s.after.Type == consumerType {
 		needed = (req.Topics != nil || req.HasRegex) && req.Owned != nil && req.RebalanceTimeoutMs != -1
 		needed = needed || old != nil && s.before.Type == consumerType && !slices.Equal(old.Assigned, m.Assigned)
-		s.cl.Judge(property.AssignmentPolicy)
+		s.cl.Count(property.AssignmentPolicy)
 		s.checkReconciled(old, m, req.Owned)
 	} else {
 		needed = needed || req.Epoch != m.Epoch

@@ -107,7 +107,7 @@ func (s *groupStep) checkOffsets() {
 	}
 	for i := range s.before.Offsets {
 		o := &s.before.Offsets[i]
-		s.cl.Judge(property.OffsetLifetime)
+		s.cl.Count(property.OffsetLifetime)
 		if findOffset(s.after.Offsets, o.Topic, o.Partition) == nil && !s.isDeleted(o) && (!s.tick || !s.mayExpire(o)) {
 			s.failf(property.OffsetLifetime, "%s removes the offset of %s-%d, %d ms after its commit", s.cause(),
 				o.Topic, o.Partition, s.wall-o.CommittedAt)

@@ -31,7 +31,7 @@ func (s *groupStep) checkOffsetOrder() {
 		o := &s.before.Staged[i]
 		if marker != nil && marker.Commit && marker.Producer.ID == o.ProducerID &&
 			!slices.Contains(s.after.Staged, *o) {
-			s.cl.Judge(property.OffsetOrder)
+			s.cl.Count(property.OffsetOrder)
 			s.checkResolved(o)
 			s.noteOverwrite(o, s.before.Staged[:i])
 		}

@@ -85,14 +85,14 @@ func (s *groupStep) awaitReply(ev *event.Event, sender *group.MemberView, renews
 		if undecided(code) {
 			return
 		}
-		s.cl.Judge(property.GroupFencing)
+		s.cl.Count(property.GroupFencing)
 		switch r, perItem := reply.(*event.GroupReply); {
 		case perItem && len(r.Items) > 0:
 			checkReply(reply)
 		case !waits && !agrees(code, s.rejection):
 			s.failf(property.GroupFencing, "%v got %s, expected %s", s.request, code, s.rejection)
 		case checkReply != nil && topLevelError(reply) == event.CodeNone:
-			s.cl.Judge(property.GroupDescription)
+			s.cl.Count(property.GroupDescription)
 			checkReply(reply)
 		}
 	})

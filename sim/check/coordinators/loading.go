@@ -91,7 +91,7 @@ func (s *storedViews[V]) load(c *checker, p *coordinator.Partition, views map[st
 	abandoned := map[string][]version[V]{}
 	maps.Copy(abandoned, s.abandoned)
 	for _, key := range keys {
-		c.cl.Judge(property.CoordinatorLoading)
+		c.cl.Count(property.CoordinatorLoading)
 		abandoned[key] = slices.Concat(s.possible(key), abandoned[key])
 		for _, part := range parts {
 			var candidates []facts

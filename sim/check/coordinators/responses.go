@@ -91,7 +91,7 @@ func (c *checker) checkResponses(o *openCalls, elapsed event.Time) {
 	}
 	o.running += min(elapsed, maxTickGap)
 
-	c.cl.Judge(property.CoordinatorResponse)
+	c.cl.Count(property.CoordinatorResponse)
 	oldest := &o.calls[0]
 	limit := maxResponseTime + 2*millis(c.header.GroupSession())
 	if waited := o.running - oldest.since; waited > limit {

@@ -109,7 +109,7 @@ func (c *checker) compareShadow(p *coordinator.Partition, differs func(replayed 
 		c.failf(property.CoordinatorLoading, "the records of %s cannot be replayed: %s", p.TP(), s.Err.Error())
 	}
 	for _, key := range s.changed {
-		c.cl.Judge(property.CoordinatorLoading)
+		c.cl.Count(property.CoordinatorLoading)
 		if text := differs(s.State(), key); text != "" {
 			c.failf(property.CoordinatorLoading, "the coordinator of %q has committed all of its records, but a "+
 				"successor would load another state (in memory -> replayed): %s", key, text)

@@ -189,7 +189,7 @@ func (s *shareStep) checkSession(req *event.ShareFetch, effects []event.Effect) 
 	default:
 		want = event.CodeNone
 	}
-	s.cl.Judge(property.ShareFencing)
+	s.cl.Count(property.ShareFencing)
 	if got != want {
 		s.failf(property.ShareFencing, "the request of member %s of share group %q with epoch %d got %s, expected %s",
 			req.Member, req.Group, req.Epoch, got, want)

@@ -52,7 +52,7 @@ func (s *shareStep) backoff(v *share.View, deliveries int) event.Time {
 func (s *shareStep) checkDelayed(v *share.View, g *segment) {
 	want := g.before
 	want.Until = min(want.Until, s.now+s.backoff(v, want.Deliveries))
-	s.cl.Judge(property.ShareBackoff)
+	s.cl.Count(property.ShareBackoff)
 	ended := share.SpanView{State: share.Available, Deliveries: want.Deliveries}
 	if g.after != want && (g.after != ended || s.now < want.Until) {
 		s.failAt(property.ShareBackoff, v, g, g.first, pretty.Sprintf("but its delay ends at %d ns", want.Until))

@@ -83,7 +83,7 @@ func (s *shareStep) checkSaving(views []share.View, effects []event.Effect, turn
 }
 
 func (s *shareStep) compareSaved(v *share.View, saved []segment) {
-	s.cl.Judge(property.ShareSaving)
+	s.cl.Count(property.ShareSaving)
 	if saved == nil {
 		s.failf(property.ShareSaving, "share group %q does not save the start of %s, or repeat a failed save",
 			v.Group, v.TP)

@@ -49,7 +49,7 @@ func (s *txnStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 			return
 		}
 	}
-	s.cl.Judge(property.TransactionFencing)
+	s.cl.Count(property.TransactionFencing)
 	if !s.is(want) {
 		s.failf(property.TransactionFencing, "%v should give %s and change %s", req, code,
 			pretty.Diff(*s.before, want))
@@ -240,7 +240,7 @@ func (s *txnStep) add(p event.Producer, mayAdd bool, partitions ...event.Partiti
 
 func (s *txnStep) checkDescription(reply event.Body) {
 	r, v := reply.(*event.DescribeTransactionReply), s.before
-	s.cl.Judge(property.TransactionDescription)
+	s.cl.Count(property.TransactionDescription)
 	var partitions []event.PartitionNamed
 	for _, t := range r.Topics {
 		for _, number := range t.Partitions {

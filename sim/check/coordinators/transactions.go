@@ -176,7 +176,7 @@ func (s *txnStep) checkTimeout(t *trackedTxn) {
 	} else {
 		s.cl.Hit("lifetime/transactional-id")
 	}
-	s.cl.Judge(property.TransactionLifetime)
+	s.cl.Count(property.TransactionLifetime)
 	if s.now < t.earliest || !s.is(want) {
 		s.failf(property.TransactionLifetime, "a timer fires at %d ns; it should change %s, not before %d", s.now,
 			pretty.Diff(*s.before, want), t.earliest)
@@ -234,7 +234,7 @@ func (c *checker) awaitTxnList(tp *txnPartition, ev *event.Event, req *event.Lis
 		}
 	}
 	c.await(ev, func(reply event.Body) {
-		c.cl.Judge(property.TransactionDescription)
+		c.cl.Count(property.TransactionDescription)
 		if r := reply.(*event.ListTransactionsReply); !undecided(r.Code) && !slices.Equal(r.Transactions, want) {
 			c.failf(property.TransactionDescription, "ListTransactions %v returns %v, expected %v", *req, *r, want)
 		}

@@ -84,7 +84,7 @@ func (c *Convergence) onStopped(cl *cluster.Cluster) {
 		first := l.inSync[0]
 		l.start = max(l.start, cl.Rewritten(l.tp)) // compactionChecker covers the compacted part
 		for _, other := range l.inSync[1:] {
-			cl.Judge(property.FinalReplicaAgreement)
+			cl.Count(property.FinalReplicaAgreement)
 			if d := diffBatches(batchesAfter(batchesUpTo(disks[first][l.tp], l.end), l.start),
 				batchesAfter(batchesUpTo(disks[other][l.tp], l.end), l.start)); d != "" {
 				Report(cl, Violated(property.FinalReplicaAgreement,

@@ -60,7 +60,7 @@ func (c *durability) checkAck(
 		cl.Exempt(property.DurableBeforeAck, "records-removed")
 		return
 	}
-	cl.Judge(property.DurableBeforeAck)
+	cl.Count(property.DurableBeforeAck)
 	holds := func(id event.NodeID) bool { return cl.HoldsDurably(int(id), tp, offset, p.Batch) }
 	if !holds(event.NodeID(node)) {
 		Report(cl, Violated(property.DurableBeforeAck, "broker %d: the batch for %s-%d at offset %d was acknowledged "+

@@ -15,7 +15,7 @@ func CheckFetchSize(cl *cluster.Cluster, req *event.Fetch, resp *event.FetchRepl
 	for i := range resp.Partitions {
 		p := &resp.Partitions[i]
 		if n := p.Bytes(); n > 0 && total == 0 {
-			cl.Judge(property.FetchSize)
+			cl.Count(property.FetchSize)
 			if b, _, err := record.Parse(p.Records[0]); err == nil {
 				first = len(b)
 			}

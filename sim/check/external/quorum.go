@@ -68,7 +68,7 @@ func (q *Quorum) Hooks() cluster.Hooks {
 func (q *Quorum) onStepped(cl *cluster.Cluster, node int) Violation {
 	if epoch, leads := cl.Leads(node); leads && (leadership{epoch, cl.Process(node), true}) != q.last {
 		q.last = leadership{epoch, cl.Process(node), true}
-		cl.Judge(property.SingleController)
+		cl.Count(property.SingleController)
 		if q.leaders == nil {
 			q.leaders = map[int32]cluster.Process{}
 		}
@@ -98,7 +98,7 @@ func (q *Quorum) onStepped(cl *cluster.Cluster, node int) Violation {
 		now.Image = nil
 	}
 	if first != nil {
-		cl.Judge(property.MetadataAgreement)
+		cl.Count(property.MetadataAgreement)
 	}
 	switch {
 	case first == nil:
@@ -190,7 +190,7 @@ func (q *Quorum) onStopped(cl *cluster.Cluster) {
 				got := metadataBatch{b.LeaderEpoch(), b.CRC(), node}
 				prev, known := log[b.BaseOffset()]
 				if known {
-					cl.Judge(property.FinalMetadataAgreement)
+					cl.Count(property.FinalMetadataAgreement)
 				}
 				if known && (prev.epoch != got.epoch || prev.checksum != got.checksum) {
 					// A snapshot repairs a log, but leaves the corrupt bytes below its start.

@@ -109,7 +109,7 @@ func (r *Replicas) check(cl *cluster.Cluster, s *ledger.Replica, held *shard.Rep
 		prev.hw = min(prev.hw, next[0].Base)
 	}
 	r.cl = cl
-	cl.Judge(property.SingleLeader, property.HighWatermarkOrder)
+	cl.Count(property.SingleLeader, property.HighWatermarkOrder)
 	f := r.checkTransition(&prev, &got, held)
 	if f.Property != property.HighWatermarkOrder {
 		Report(cl, f)
@@ -206,7 +206,7 @@ func (r *Replicas) checkMark(got *view, at mark, checksum uint64) Violation {
 			"%s and %s committed different batches at offsets [%d, %d) of partition %s-%d, expected identical logs",
 			first.process, got.process, at.base, at.offset, at.tp.Topic, at.tp.Partition)
 	default:
-		r.cl.Judge(property.ReplicaAgreement)
+		r.cl.Count(property.ReplicaAgreement)
 	}
 	return Violation{}
 }

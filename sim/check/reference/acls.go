@@ -17,7 +17,7 @@ func (m *Model) checkACLChange(q *request, code event.Code, holds func(*metadata
 	if code != event.CodeNone {
 		return
 	}
-	m.cl.Judge(property.ACLChanges)
+	m.cl.Count(property.ACLChanges)
 	at := slices.IndexFunc(m.images[q.latest:], holds)
 	if at < 0 {
 		m.failf(property.ACLChanges, "%T %+[1]v succeeded, but matches no metadata from offset %d on",

@@ -55,7 +55,7 @@ func (m *Model) noteCreations(body event.Body) {
 // Errors that depend only on the request are checked by the client that sends it.
 func (m *Model) checkAdmin(q *request, reply event.Body) {
 	expect := func(item, result any, holds func(*metadata.Image) bool) {
-		m.cl.Judge(property.AdminResponse)
+		m.cl.Count(property.AdminResponse)
 		if !slices.ContainsFunc(m.images[q.latest:], holds) {
 			m.failf(property.AdminResponse, "%T of %+v got %+v, which matches no metadata from offset %d on",
 				q.body, item, result, m.images[q.latest].Offset())

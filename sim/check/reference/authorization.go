@@ -90,7 +90,7 @@ func (m *Model) checkAuthorization(q *request, reply event.Body) {
 	if m.routerImage() == nil {
 		return
 	}
-	m.cl.Judge(property.Authorization)
+	m.cl.Count(property.Authorization)
 	a := m.authorizationOf(q)
 	batch, isBatch := q.body.(*event.GroupBatch)
 	if !isBatch {

@@ -12,7 +12,7 @@ import (
 // checkCredentialChanges checks that each result was true of an image committed while the request was in progress.
 func (m *Model) checkCredentialChanges(q *request, req *event.AlterCredentials, reply *event.AlterCredentialsReply) {
 	for i, changes := range req.ByUser() {
-		m.cl.Judge(property.Credentials)
+		m.cl.Count(property.Credentials)
 		got := reply.Users[i]
 		holds := func(im *metadata.Image) bool {
 			return !slices.ContainsFunc(changes, func(c event.CredentialChange) bool {

@@ -36,7 +36,7 @@ func (m *Model) checkDecisions(before, im *metadata.Image) {
 		m.controller = controller.New(controller.Config{Settings: m.broker().Settings(), MaxBytes: 1 << 30})
 	}
 	d := decisionTrial{fault.NewRand(seed, fault.StreamWorkload, ^uint64(im.Offset())).Seq(), m, m.controller, im}
-	m.cl.Judge(property.ControllerRefusals)
+	m.cl.Count(property.ControllerRefusals)
 	var brokers []event.NodeID
 	for b := range im.Brokers() {
 		brokers = append(brokers, b.Node)

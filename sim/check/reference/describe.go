@@ -19,7 +19,7 @@ func (m *Model) checkDescription(body, reply event.Body) {
 	case *event.Metadata:
 		got := reply.(*event.MetadataReply)
 		m.checkBrokers(im, got.ClusterID, got.Controller, got.Brokers, false)
-		m.cl.Judge(property.AdminResponse)
+		m.cl.Count(property.AdminResponse)
 		m.checkMetadata(im, req, got)
 	case *event.DescribeCluster:
 		got := reply.(*event.DescribeClusterReply)

@@ -249,7 +249,7 @@ func holdsBatches(committed path, p *event.FetchPartition, got *event.FetchParti
 	return got.Bytes() <= int(max(p.MaxBytes, 0)) || first && n == 1
 }
 
-// maxWakeUpDelay is how much later than necessary a fetch may start reading before that harms its consumer.
+// maxWakeUpDelay is how much later than necessary a fetch may start reading before its consumer notices.
 const maxWakeUpDelay = 200 * event.Millisecond
 
 // checkWakeUp checks that a fetch starts reading when its data arrives: in the same turn, or with several workers as
@@ -279,7 +279,7 @@ func (m *Model) checkWakeUp(q *request) {
 		if at < 0 || w.interrupted() || p.Offset < w.last().Start {
 			continue
 		}
-		m.cl.Judge(property.FetchSchedule)
+		m.cl.Count(property.FetchSchedule)
 		name, late := property.FetchSchedule, due-max(w[at].since, q.arrived, q.watched)
 		if late > maxWakeUpDelay {
 			name = property.FetchResponse

@@ -239,7 +239,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 			m.checkStoreChanges(before, im, part.TP, old, p)
 			m.checkShardChoice(before, im, part, old, p)
 			var causes []waiver.Scope
-			m.cl.Judge(property.ElectionRules)
+			m.cl.Count(property.ElectionRules)
 			rule := brokenRule(im, part.TP, p, need)
 			if rule == "" && old != nil && old != p && isTransition(old, p) {
 				rule, causes = m.brokenTransition(im, part, old, p, need)

@@ -45,7 +45,7 @@ func (m *Model) checkVoters(l *metalog.Log) {
 	if local.Start() == local.End() {
 		return
 	}
-	m.cl.Judge(property.InheritedState)
+	m.cl.Count(property.InheritedState)
 	at := position{log.EpochAt(local.Epochs(), l.End()-1), l.End()}
 	if want, known := m.quorum.voters[at]; !known {
 		m.quorum.voters[at] = got
@@ -69,7 +69,7 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 		if id < 0 || r.newest[id] != b || b.Header.Control() {
 			continue
 		}
-		m.cl.Judge(property.InheritedState)
+		m.cl.Count(property.InheritedState)
 		v := table.Check(b.Header)
 		awaited := s.PageCursor > 0 && id >= s.PageCursor-1
 		switch {

@@ -39,7 +39,7 @@ func (m *Model) checkPublishedLevel(effects []event.Effect) {
 		}
 		_, st := m.broker().Quorum()
 		stored, supported := max(st.Hard().Level, event.BaseLevel), m.cl.Release(int(m.node.id))
-		m.cl.Judge(property.FeatureLevel)
+		m.cl.Count(property.FeatureLevel)
 		if level := a.Assign[0].Level; level > min(stored, supported) {
 			m.failf(property.FeatureLevel, "uses level %d, but has stored %d and supports %d", level, stored, supported)
 		}

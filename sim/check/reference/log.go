@@ -73,7 +73,7 @@ func (m *Model) onAppend(_ *cluster.Cluster, a ledger.Append) {
 		return // package check covers partitions with transactions
 	}
 	s := r.current()
-	m.cl.Judge(property.LogStructure, property.SegmentRoll)
+	m.cl.Count(property.LogStructure, property.SegmentRoll)
 	m.checkRoll(r, s.Log, b)
 	if s.Role != replica.Leader {
 		m.noteCopied(r.TP, b)

@@ -68,7 +68,7 @@ func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP, old, 
 	}
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		was, is := before.Broker(id), im.Broker(id)
-		m.cl.Judge(property.DiskIsolation)
+		m.cl.Count(property.DiskIsolation)
 		if was != nil && is != nil && was.StoreOf(tp.Topic, p) != is.StoreOf(tp.Topic, p) {
 			m.unless(m.uncleanElection(m.partitions[tp])).failf(property.DiskIsolation,
 				"broker %d stays electable for %s although its shard is new: %+v", id, tp, p)
@@ -83,7 +83,7 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 	if !m.header.LogDirs || im == nil || im != m.broker().Image() {
 		return
 	}
-	m.cl.Judge(property.DiskIsolation)
+	m.cl.Count(property.DiskIsolation)
 	if len(reply.Dirs) != shards {
 		m.failf(property.DiskIsolation, "describes %d directories, expected %d", len(reply.Dirs), shards)
 		return

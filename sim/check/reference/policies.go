@@ -18,7 +18,7 @@ func (m *Model) checkCodec(r *replicaModel, header record.Batch) {
 	if want == "" || want != m.header.TopicNamed(r.Name).Codec || m.latestImage().Topic(r.TP.Topic) == nil {
 		return
 	}
-	m.cl.Judge(property.TopicCodec)
+	m.cl.Count(property.TopicCodec)
 	if got != want {
 		m.failf(property.TopicCodec, "%s: leader appends a batch with codec %s, expected %s", r, got, want)
 	}
@@ -122,7 +122,7 @@ func (m *Model) throttledCopy(tp event.TP, follower event.NodeID) (key copyKey, 
 
 // checkCopy checks that the transfers of key among the shard's first n have had their time.
 func (m *Model) checkCopy(key copyKey, n int, rate int64) {
-	m.cl.Judge(property.ReplicationThrottle)
+	m.cl.Count(property.ReplicationThrottle)
 	if early := m.node.workers[m.worker].throttles.endOf(key, n) - m.now; early > throttleSlack {
 		m.failf(property.ReplicationThrottle,
 			"%s: copying to broker %d continues %d ms earlier than %d bytes per second allow", m.localReplica(key.tp),

@@ -158,7 +158,7 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 		v.led = epoch
 	}
 	if hw := l.HighWatermark(); hw > q.committed && hw > v.hw {
-		m.cl.Judge(property.QuorumRules)
+		m.cl.Count(property.QuorumRules)
 		last := log.EpochAt(local.Epochs(), hw-1)
 		if leader, known := q.leaders[last]; !known || leader != m.node.id || leads && last != epoch ||
 			!majority(func(id event.VoterID) bool {

@@ -22,7 +22,7 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 	if s.Role != replica.Leader || prev.Log != s.Log || s.HW <= max(prev.HW, s.Start) {
 		return
 	}
-	m.cl.Judge(property.ReplicationRules)
+	m.cl.Count(property.ReplicationRules)
 	if len(s.isr) < s.minISR || s.HW > s.Flushed {
 		m.failf(property.ReplicationRules,
 			"%s: high watermark advanced below the minimum ISR size or before the flush: %s", r, s)

@@ -251,13 +251,13 @@ func (m *Model) explain(
 			code == event.CodeNotLeaderOrFollower && w.any(func(s *state) bool { return s.Deleted }),
 			code == event.CodeNotLeaderOrFollower && w.any((*state).loadsRemoteProducers),
 			valid(r, w):
-			m.cl.Judge(name)
+			m.cl.Count(name)
 		default:
 			continue
 		}
 		return mismatch{}, true
 	}
-	m.cl.Judge(name)
+	m.cl.Count(name)
 	if tried == nil {
 		return mismatch{text: fmt.Sprintf("expected error %s", routed)}, false
 	}

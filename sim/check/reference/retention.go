@@ -30,7 +30,7 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 	if s.Tier.Active {
 		m.checkLocalRetention(r, start)
 	}
-	m.cl.Judge(property.Retention)
+	m.cl.Count(property.Retention)
 	requested := slices.Contains(r.deletions, start) ||
 		start == min(s.HW, s.Flushed) && slices.Contains(r.deletions, event.HighWatermark)
 	// Package check covers tiered logs. A request accepted while tiering was on may trim after it is off.
@@ -48,7 +48,7 @@ func (m *Model) checkLocalRetention(r *replicaModel, start int64) {
 	s := *r.current()
 	s.Limits.Deleted = true
 	s.Limits.RetentionBytes, s.Limits.RetentionMs = s.Limits.Tier.LocalBytes, s.Limits.Tier.LocalMs
-	m.cl.Judge(property.LocalRetention)
+	m.cl.Count(property.LocalRetention)
 	allowed := m.retentionStart(&s, m.mayBeExpired)
 	if s.Damaged || start <= max(s.Tier.Start, allowed) || start > s.End {
 		return
@@ -133,7 +133,7 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 		case want <= done || !st.CanTrim() || paused:
 			r.expired = expiry{}
 		case r.expired.start <= done || want < r.expired.start || r.expired.store != st:
-			m.cl.Judge(property.DeletionSchedule)
+			m.cl.Count(property.DeletionSchedule)
 			r.expired = expiry{want, m.now, st}
 		case m.now > r.expired.since+period+expirySlack:
 			m.failf(property.DeletionSchedule,

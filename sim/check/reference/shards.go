@@ -30,7 +30,7 @@ func (m *Model) checkShardChoice(before, im *metadata.Image, part *partition, ol
 		if existed {
 			m.checkMoveStep(before, part, old, p, id)
 		}
-		m.cl.Judge(property.ShardPlacement)
+		m.cl.Count(property.ShardPlacement)
 		if existed && int(was.ShardOf(part.TP.Topic, old)) == shard {
 			continue
 		}

@@ -89,7 +89,7 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 			continue
 		}
 		for _, id := range s.isr {
-			m.cl.Judge(property.FailureDetection)
+			m.cl.Count(property.FailureDetection)
 			flushed, fetched := r.on(id).received[s.Epoch]
 			if id != m.node.id && (!fetched || flushed < old.End && !m.mayDelayCommits(r, s, id)) {
 				m.failf(property.FailureDetection,
@@ -171,7 +171,7 @@ func committableWithout(r *replicaModel, s *state, id event.NodeID) int64 {
 // checkRemoval checks that a follower leaves the ISR only over records that are old enough. It has all those that the
 // leader committed in its epoch.
 func (m *Model) checkRemoval(r *replicaModel, s *state, id event.NodeID) {
-	m.cl.Judge(property.FailureDetection)
+	m.cl.Count(property.FailureDetection)
 	lagged := slices.ContainsFunc(r.states, func(old *state) bool {
 		return old.Epoch == s.Epoch && old.End > s.HW && old.since <= m.now-replicaLag+isrCheckInterval
 	})

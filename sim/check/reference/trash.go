@@ -24,7 +24,7 @@ func (m *Model) checkTrashChange(before, im *metadata.Image) {
 		if t != nil && t.Name == old.Name {
 			continue
 		}
-		m.cl.Judge(property.TrashLifetime)
+		m.cl.Count(property.TrashLifetime)
 		protection, _ := override(before, event.ResourceTopic, old.Name, metadata.DeletionProtection)
 		switch {
 		case protection == "true" && !old.IsDeleted():

@@ -63,7 +63,7 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 }
 
 func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
-	m.cl.Judge(property.WriteOrder)
+	m.cl.Count(property.WriteOrder)
 	for _, other := range s.slots {
 		if other.file == e.File {
 			m.failf(property.WriteOrder, "writes both slots of %s at once, so a crash could tear both", e.File.Path())

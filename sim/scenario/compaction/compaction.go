@@ -43,7 +43,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	if c := r.Header().Cleaner; c == nil || !c.Converges || r.Now() < sc.checkAt {
 		return sc.lag
 	}
-	r.Judge(property.CompactionProgress)
+	r.Count(property.CompactionProgress)
 	sc.checkAt = r.Now() + 20*event.Millisecond
 	sc.lag = describeCompactionLag(r)
 	if sc.lag == "" {
@@ -53,7 +53,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	// A small key map covers a few offsets in each pass, so the time to finish has no bound of its own.
 	r.Approach("clean offsets", -cleanOffsets(r))
 	sc.goal.Observe(r.Cluster, sc.lag, 0)
-	if sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+	if sc.goal.IsStalled(r.Cluster, cluster.StallTime) {
 		r.Fail(property.CompactionProgress, sc.lag)
 	}
 	return sc.lag

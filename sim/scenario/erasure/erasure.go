@@ -61,7 +61,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 		sc.found = found
 		sc.since = r.Now()
 	}
-	r.Judge(property.Erasure)
+	r.Count(property.Erasure)
 	sc.erased = found == ""
 	k := &r.Header().Store
 	limit := 2*k.EraseAfter + 4*k.CheckpointAge + 10*event.Second

@@ -21,9 +21,9 @@ import (
 const (
 	// reportInterval is half of the server's, to match the short timeouts.
 	reportInterval = event.LoadInterval / 2
-	// healingPatience is how long no replica may copy anything while a lasting fault is not healed, once the timeout
+	// healingTimeout is how long no replica may copy anything while a lasting fault is not healed, once the timeout
 	// has passed.
-	healingPatience = 60 * event.Second
+	healingTimeout = 60 * event.Second
 	// reactionTime is how long the controller may take to act on a report: it looks once a second.
 	reactionTime = 2*event.Second + 2*reportInterval
 	// fencingTime is enough for an election, the fencing of a broker and a look of the controller.
@@ -270,7 +270,7 @@ func (sc *Scenario) checkProgress(r *scenario.Run) {
 	sc.goal.ObserveCopies(r.Cluster)
 	switch {
 	// The fault is in effect, so the cluster's gate does not apply.
-	case problem != "" && r.Now() > max(sc.struckAt+timeout, sc.goal.AdvancedAt())+healingPatience:
+	case problem != "" && r.Now() > max(sc.struckAt+timeout, sc.goal.AdvancedAt())+healingTimeout:
 		r.Failf(property.HealingConverges, "%d s after the fault %q of brokers %v, %s",
 			(r.Now()-sc.struckAt)/event.Second, x.Fault, sc.victims, problem)
 	case problem != "":
@@ -297,7 +297,7 @@ func (sc *Scenario) witness(r *scenario.Run) {
 		_, old := sc.before.StoredPartition(p.TP)
 		return old != nil && sc.replaced[p.TP] && slices.Contains(old.Replicas, event.NodeID(sc.victims[0]))
 	}) {
-		r.Judge(property.HealingConverges)
+		r.Count(property.HealingConverges)
 		r.Hit("world/lasting-fault-healed")
 	}
 }

@@ -52,7 +52,7 @@ func (sc *Scenario) checkRacks(r *scenario.Run, im *metadata.Image) {
 			if !leavesVictim || c.judged[t.TP(p.Number)] {
 				continue
 			}
-			r.Judge(property.HealingPolicy)
+			r.Count(property.HealingPolicy)
 			c.judged[t.TP(p.Number)] = true
 			s, to, chosen := sc.observe(r), targetsOf(p), p.Adding[0]
 			for _, id := range s.spares(t, p, roomyPercent) {

@@ -103,10 +103,10 @@ func (a *client) readAndCompare(at place, limit int64) (got *contents, checker p
 		}
 	}
 	if slices.ContainsFunc(copied.records, func(e entry) bool { return e.tombstone || e.marker }) {
-		a.source.Judge(property.MirrorTombstones)
+		a.source.Count(property.MirrorTombstones)
 	}
 	if len(copied.records) > 0 {
-		a.source.Judge(property.MirrorPrefix, property.MirrorSkips)
+		a.source.Count(property.MirrorPrefix, property.MirrorSkips)
 		a.source.Hit("mirroring/records-compared")
 	}
 	return got, checker, text
@@ -318,7 +318,7 @@ func (a *client) checkOffsets() {
 		if !found {
 			continue
 		}
-		a.source.Judge(property.MirrorOffsets)
+		a.source.Count(property.MirrorOffsets)
 		if hasForeignMetadata(o) {
 			a.fail(property.MirrorOffsets, "%s: the group's offset %d has the metadata of offset %s", at, o.Offset,
 				o.Metadata)

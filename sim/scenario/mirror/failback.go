@@ -346,7 +346,7 @@ func (s *standby) checkPlan(a *client, plan *failback.Plan, planned map[place]ac
 }
 
 func (s *standby) checkPartition(a *client, at place, p failback.Partition) {
-	a.source.Judge(property.FailbackExact)
+	a.source.Count(property.FailbackExact)
 	own, path := a.target.committed(at)
 	copied, _ := s.committed(at)
 	want := s.copiedEnd(at)

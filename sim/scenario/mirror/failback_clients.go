@@ -173,7 +173,7 @@ func (c *runningClients) finish(a *client) {
 // check verifies that no client has succeeded with something that a partition has lost, and that the last accepted plan
 // does not list (failback-fenced).
 func (c *runningClients) check(a *client, at place, listed accepted) {
-	a.source.Judge(property.FailbackFenced)
+	a.source.Count(property.FailbackFenced)
 	if end := c.acknowledged[at]; end > listed.End {
 		a.fail(property.FailbackFenced, "%s has acknowledged offset %d, but the plan is %+v", at, end-1, listed)
 	}

@@ -188,7 +188,7 @@ func (o *operator) inspect(at place) {
 	}
 	o.checkCopy(at, math.MaxInt64)
 	if o.state != metadata.MirrorPromoting { // a promotion could overtake these requests
-		o.source.Judge(property.MirrorReadOnly)
+		o.source.Count(property.MirrorReadOnly)
 		if _, code := o.produceLocal(at); code == event.CodeNone {
 			o.fail(property.MirrorReadOnly, "%s has accepted a client's batch", at)
 		}

@@ -22,7 +22,7 @@ func (o *operator) checkPositions(at place) {
 			o.fail(property.PromotionPositions, "the first copy of %s has the ID %s, not %s",
 				at.topic, copied.ID, original.ID)
 		}
-		o.source.Judge(property.PromotionPositions)
+		o.source.Count(property.PromotionPositions)
 		known := original.Partition(at.partition).LeaderEpoch
 		if epoch := copied.Partition(at.partition).LeaderEpoch; epoch <= known {
 			o.fail(property.PromotionPositions, "%s has leader epoch %d, but %d in the source", at, epoch, known)

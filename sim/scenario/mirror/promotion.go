@@ -128,7 +128,7 @@ func (o *operator) checkRecords(settled bool) {
 		if !existed || !settled && (want == 0 || o.plan.Header.TopicNamed(at.topic).Name == "") {
 			continue
 		}
-		o.source.Judge(property.PromotionComplete)
+		o.source.Count(property.PromotionComplete)
 		if !slices.Contains(copies, at) {
 			o.fail(property.PromotionComplete, "%s does not exist in the target", at)
 			return

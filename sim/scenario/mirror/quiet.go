@@ -38,7 +38,7 @@ func (o *operator) checkQuiet() {
 	if err != nil {
 		return // no commit has succeeded, or the target's coordinator is unavailable
 	}
-	o.source.Judge(property.PromotionQuiet)
+	o.source.Count(property.PromotionQuiet)
 	o.source.Hit("mirroring/late-commits")
 	if age := promoted - event.Time(sent); age < quietPeriod {
 		o.fail(property.PromotionQuiet, "the mirror is promoted %d ms after group %s committed an offset at the "+

@@ -257,8 +257,8 @@ func (a *client) retry(checker property.Name, try func() (obstacle string)) {
 	for deadline := a.now + retryLimit; ; a.sleep(100 * ms) {
 		obstacle := try()
 		if obstacle == "" {
-			if checker != property.Liveness { // That is judged when the run has ended.
-				a.source.Judge(checker)
+			if checker != property.Liveness { // That is checked when the run has ended.
+				a.source.Count(checker)
 			}
 			return
 		}

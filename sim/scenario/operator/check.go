@@ -132,7 +132,7 @@ func (c *checker) check(cl *cluster.Cluster) {
 		if len(cmd.Unanswered) > 0 && cmd.Target == nil && cmd.Err == nil {
 			cl.Hit("operator/succeeded-despite-fault")
 		}
-		cl.Judge(property.CommandOutcome)
+		cl.Count(property.CommandOutcome)
 		c.checkLocation(cmd)
 		switch cmd.Line.Do {
 		case fault.DoBackupCreate:
@@ -163,7 +163,7 @@ func backupsIn(keys []string) (ids []string) {
 // checkLocation checks what any command may do to the location of the backups, and find there.
 func (c *checker) checkLocation(cmd *Command) {
 	for _, key := range slices.Concat(cmd.Deleted, cmd.Written) {
-		c.cl.Judge(property.BackupLocation)
+		c.cl.Count(property.BackupLocation)
 		if slices.Contains(c.operator.Foreign, key) {
 			c.fail(property.BackupLocation, cmd, nil, "it has deleted or replaced %s, which no backup wrote", key)
 		}

@@ -64,7 +64,7 @@ func (c *checker) checkStandby(s *Standby) {
 		// A broker applies what it has fetched a little later, but that must not undo an earlier copy.
 		source := c.imagesDuring(max(c.oldestServed(pass.Began, pass.Ended), previous), pass.Ended)
 		if pass.After != nil && len(pass.Problems) == 0 {
-			c.cl.Judge(property.StandbyAccess)
+			c.cl.Count(property.StandbyAccess)
 			previous = pass.Began
 		}
 		if pass.After == nil || pass.After == pass.Before {

@@ -189,7 +189,7 @@ func (r *restoreCheck) time() time.Duration { return time.Duration(r.at) }
 // checkLog compares a restored log with its source.
 func (r *restoreCheck) checkLog(source, target *committed.Log, name string) {
 	p := source.Partition
-	r.cl.Judge(property.RestoreContent)
+	r.cl.Count(property.RestoreContent)
 	scopes := r.cl.Ledger().TransactionLoss(p)
 	fail := func(format string, args ...any) { r.fail(property.RestoreContent, r.cmd, scopes, format, args...) }
 
@@ -350,7 +350,7 @@ func (r *restoreCheck) checkPositions() {
 		if want[at] < 0 || !r.outlasted(at.tp) || r.warns(at.tp.Topic, at.tp.Partition) {
 			continue
 		}
-		r.cl.Judge(property.BackupOffsets)
+		r.cl.Count(property.BackupOffsets)
 		r.cl.Hit("operator/restored-group-offset")
 		if offset, found := got[at]; !found || offset != min(want[at], ends[at.tp]) {
 			scopes := r.cl.Ledger().InTopics((*ledger.Partition).Loss, metadata.OffsetsTopic,
@@ -374,7 +374,7 @@ func (r *restoreCheck) checkSettings() {
 		}
 		got := settingsOf(r.cmd.Image)
 		if len(got) > 0 {
-			r.cl.Judge(property.RestoreSettings)
+			r.cl.Count(property.RestoreSettings)
 			r.cl.Hit("operator/restored-settings")
 		}
 		images := r.imagesDuring(r.simulated(made.After[i].Time), made.Ended)

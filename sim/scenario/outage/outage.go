@@ -295,7 +295,7 @@ func (sc *Scenario) witness(r *scenario.Run) {
 	if len(sc.canaries) == 0 {
 		return
 	}
-	r.Judge(property.BoundedStall)
+	r.Count(property.BoundedStall)
 	r.Hit("world/outage-survived")
 	if r.HasDamagedDisk() {
 		r.Hit("world/outage-after-damage")

@@ -184,13 +184,13 @@ func (sc *Scenario) driveOverload(r *scenario.Run) {
 	}
 }
 
-// endStage judges a stage with load, and begins the next.
+// endStage checks a stage with load, and begins the next.
 func (sc *Scenario) endStage(r *scenario.Run) {
 	c := r.Header().Capacity
 	x, eased := c.Overload.Readers, c.LinkRate/easedDivisor
 	switch sc.stage {
 	case overloadActive:
-		r.Judge(property.Overload)
+		r.Count(property.Overload)
 		r.Hit("world/overload-measured")
 		if problem := describeHarm(sc.producers.Figures(), c.LinkRate); problem != "" {
 			r.Fail(property.Overload, problem)

@@ -104,7 +104,7 @@ var inProgress = map[string]string{
 }
 
 // liveWhile names, by type, a field that is zero while the others mean nothing. A stale reference may keep a removed
-// partition, with the state that it had then. Nobody measures the free space of a metadata store.
+// partition, with the state that it had then. The free space of a metadata store is not measured.
 var liveWhile = map[string]string{"replication.Partition": "set", "store.spaceBudget": "known"}
 
 // corePath is the import path below which findInUse looks.

@@ -1,5 +1,5 @@
 // Package rest is the scenario in which a cluster without faults and clients must come to rest (ADR 0169). A run is too
-// short for a leak to hurt, so the scenario looks for what a broker still holds or does when it has no work.
+// short for a leak to matter, so the scenario looks for what a broker still holds or does when it has no work.
 package rest
 
 import (
@@ -81,14 +81,14 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	}
 	sc.lookAt = r.Now() + lookInterval
 	problem := sc.look(r)
-	if problem != "" && sc.goal.IsStalled(r.Cluster, cluster.Patience) {
+	if problem != "" && sc.goal.IsStalled(r.Cluster, cluster.StallTime) {
 		sc.over = true
 		r.Failf(property.IdleAtRest, "after %d s without faults or clients, %s",
 			(r.Now()-sc.began)/event.Second, problem)
 	}
 	if problem == "" && r.Now() >= sc.began+r.Header().Rest {
 		sc.over = true
-		r.Judge(property.IdleAtRest)
+		r.Count(property.IdleAtRest)
 	}
 	return pending
 }

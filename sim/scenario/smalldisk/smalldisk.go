@@ -138,9 +138,9 @@ func (sc *Scenario) Step(r *scenario.Run) {
 	sc.reportSpace(r)
 	switch {
 	case sc.stage == over:
-	case r.Now() > sc.since+cluster.Patience:
+	case r.Now() > sc.since+cluster.StallTime:
 		r.Failf(property.FullDisk, "after %d s, a broker whose writes have filled its disk no longer %s%s",
-			cluster.Patience/event.Second, awaited[sc.stage], sc.describeCanaries())
+			cluster.StallTime/event.Second, awaited[sc.stage], sc.describeCanaries())
 	case sc.stage == filling:
 		sc.fill(r)
 	case sc.stage == full && r.Now() >= sc.since+r.Header().SmallDisk.CrashAfter:
@@ -155,7 +155,7 @@ func (sc *Scenario) Step(r *scenario.Run) {
 	case sc.stage == deleting:
 		sc.enter(r, resuming, workload.CanaryProduce)
 	default:
-		r.Judge(property.FullDisk)
+		r.Count(property.FullDisk)
 		sc.stage = over
 		sc.capacity *= 1000
 		r.Heal()

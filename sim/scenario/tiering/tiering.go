@@ -50,7 +50,7 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 		return sc.lag
 	}
 	interval := event.Time(r.Header().Tier.IntervalMs) * event.Millisecond
-	r.Judge(property.TierConvergence)
+	r.Count(property.TierConvergence)
 	sc.lag = describeTierLag(r)
 	sc.goal.Observe(r.Cluster, sc.lag, 0) // The description names the first object or offset that is due.
 	sc.checkAt = r.Now() + interval

@@ -49,7 +49,7 @@ func (c *checker) Decided(im *metadata.Image, request event.Body, records []meta
 	d.after = controller.Draft(im, records)
 	c.drafts = append(c.drafts, d.after)
 	if name != "" {
-		c.cl.Judge(property.MirrorAdministration)
+		c.cl.Count(property.MirrorAdministration)
 		d.checkMirror(request, firstCode(reply))
 	}
 	if req, ok := request.(*event.CreateMirrorTopic); ok && len(records) > 0 {

@@ -143,7 +143,7 @@ func (c *offsetChecker) checkCopied(
 			}
 			codes = append(codes, code)
 			o.LeaderEpoch = -1
-			c.cl.Judge(property.MirrorOffsets)
+			c.cl.Count(property.MirrorOffsets)
 			kept := code != event.CodeNone || ahead
 			if kept && got != old {
 				c.failf(property.MirrorOffsets, "group %s: a copy (%s) replaces the offset %v of topic %s with %v", id,

@@ -58,7 +58,7 @@ func (c *rateChecker) stepped(ev *event.Event, effects []event.Effect) {
 
 func (c *rateChecker) checkFetch(name string, req *event.Fetch, t *transfer) {
 	def := definitionOf(c.image, name)
-	c.cl.Judge(property.MirrorRate)
+	c.cl.Count(property.MirrorRate)
 	if def.paused() || def.promoted() || !def.exists() {
 		c.failf(property.MirrorRate, "mirror %s fetches in the state %q", name, def.state)
 	}

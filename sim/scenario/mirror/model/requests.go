@@ -62,7 +62,7 @@ func (c *requestChecker) onReply(id event.RequestID, req, reply event.Body) {
 	}
 	delete(c.arrived, id)
 	if changed, _ := mirrorOf(req); changed != "" && a.principal == workload.Tenant {
-		c.cl.Judge(property.MirrorPermissions)
+		c.cl.Count(property.MirrorPermissions)
 	}
 	var name property.Name
 	var want string
