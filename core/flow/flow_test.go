@@ -99,40 +99,20 @@ func TestQueue_SharesBytesAndKeepsOrder(t *testing.T) {
 
 func TestPath_TellsDistanceFromItsOwnQueue(t *testing.T) {
 	p, now := NewPath(Unit), event.Second
-	// Records take 300 ms in either case. An empty response takes one round trip.
-	run := func(roundTrip event.Time) {
-		for range 600 {
-			elapsed, gap := 300*ms, 100*ms
-			if p.Size() == 0 {
-				elapsed, gap = roundTrip, roundTrip
-			}
-			now += gap
-			p.OnResponse(now, elapsed, p.Size())
-		}
-	}
 	p.OnResponse(now, 2*ms, 0)
-	run(2 * ms)
-	if p.Depth() != 3 || p.Size() > Unit {
-		t.Errorf("a slow link has depth %d and size %d, want 3 and at most %d", p.Depth(), p.Size(), Unit)
-	}
-	run(300 * ms)
-	if p.Depth() != MaxDepth || p.Size() != MaxSize {
-		t.Errorf("a long link has depth %d and size %d, want %d and %d", p.Depth(), p.Size(), MaxDepth, MaxSize)
-	}
-}
-
-func TestPath_TakesNoQueueForALongerRoute(t *testing.T) {
-	p, now := NewPath(Unit), event.Second
-	p.OnResponse(now, 2*ms, 0)
-	for p.Size() > 0 {
+	for range 600 {
 		now += 100 * ms
 		p.OnResponse(now, 300*ms, p.Size())
 	}
-	p.OnResponse(now+ms, 200*ms, 0)
-	p.OnResponse(now+200*ms, 150*ms, 0) // behind the records for another follower
-	if p.Size() != 0 || p.RoundTrip() != 2*ms {
-		t.Errorf("after responses that waited behind records, got size %d and round trip %s, want 0 and 2 ms",
-			p.Size(), p.RoundTrip())
+	if p.Depth() != 3 || p.Size() != Unit {
+		t.Errorf("a slow link has depth %d and size %d, want 3 and %d", p.Depth(), p.Size(), Unit)
+	}
+	for range 200 {
+		now += 300 * ms
+		p.OnResponse(now, 300*ms, p.Size())
+	}
+	if p.Depth() != MaxDepth || p.Size() != MaxSize {
+		t.Errorf("a long link has depth %d and size %d, want %d and %d", p.Depth(), p.Size(), MaxDepth, MaxSize)
 	}
 }
 

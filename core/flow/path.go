@@ -1,9 +1,6 @@
 package flow
 
-import (
-	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/mutant"
-)
+import "github.com/highwater-log/highwater/core/event"
 
 // Path sizes a follower's fetches from one leader. Their number follows the round trip, so that the leader always holds
 // one when it appends. Their size follows the bandwidth, so that a record waits behind little other data.
@@ -12,7 +9,9 @@ type Path struct {
 	roundTrip recentMin
 	transit   event.Time
 	size      int64
-	largeAt   event.Time // when the latest response arrived that can have delayed others
+
+	lastResponse event.Time
+	lastBytes    int64
 }
 
 const (
@@ -25,9 +24,6 @@ const (
 	minSpacing = event.Millisecond
 	// maxTransit is the time in queues and on the wire, besides two round trips, above which responses get smaller.
 	maxTransit = 100 * event.Millisecond
-	// probeTime is how long empty responses must be late to show a longer route. Until then they may wait behind the
-	// records for other followers.
-	probeTime = 400 * event.Millisecond
 	// maxRoundTrip limits the effect of a process that pauses while it measures.
 	maxRoundTrip = event.Second
 )
@@ -44,32 +40,21 @@ func NewPath(unit int64) Path {
 // without the time for which the leader held it.
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
-	if bytes > min(p.unit, Unit)/8 {
-		p.largeAt = now
-	}
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	unqueued, probing := now-p.largeAt >= elapsed, p.size == 0
-	if probing && unqueued && now >= p.largeAt+probeTime {
-		*p = Path{unit: p.unit, size: p.unit}
-	}
-	if unqueued && !probing || p.roundTrip.periodEnd == 0 || elapsed < p.RoundTrip() {
+	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.size == p.unit && now-p.lastResponse >= elapsed*7/8
+	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}
+	p.lastResponse = now
+	p.lastBytes = bytes
 
-	transit, limit := elapsed-p.RoundTrip(), maxTransit+p.RoundTrip()
+	transit := elapsed - p.RoundTrip()
 	p.transit = max(transit, p.transit*3/4)
 	step := p.size / int64(p.Depth())
+	switch limit := maxTransit + p.RoundTrip(); {
 	// A longer route or a CPU limit delays responses of any size, and smaller ones would only cost throughput.
-	switch late := transit > limit && bytes >= p.size*3/4 || transit > 2*limit && bytes >= p.unit/2; {
-	case probing && transit <= limit:
-		p.size = p.unit
-	case late && p.size > p.unit:
+	case transit > limit && bytes >= p.size*3/4, transit > 2*limit && bytes >= p.unit/2:
 		p.size = max(p.size-step/2, p.unit)
-	case late:
-		if mutant.Enabled(mutant.RoundTripNeverProbed) {
-			return
-		}
-		p.size = 0
 	case transit < limit/2 && bytes >= p.size/2:
 		p.size = min(p.size+step, MaxSize)
 	}
@@ -84,6 +69,5 @@ func (p *Path) Transit() event.Time { return p.transit }
 // Depth returns how many fetches should be in flight under load.
 func (p *Path) Depth() int { return int(min(1+p.RoundTrip()/minSpacing, MaxDepth)) }
 
-// Size returns the bytes to ask for in one fetch. If even the smallest responses are late, the route may have grown.
-// The size is then 0 until a response is prompt, or probeTime has shown a new round trip, as in BBR's ProbeRTT.
+// Size returns the bytes to ask for in one fetch.
 func (p *Path) Size() int64 { return p.size }

@@ -193,7 +193,6 @@ const (
 	FutileLimitStays           // a limit of bulk traffic stays although the delay of commits has another cause
 	ThroughputIgnored          // bulk traffic takes any part of an overloaded link
 	BacklogTakenForGain        // a limit of bulk traffic stays because commits were faster while they caught up
-	RoundTripNeverProbed       // a busy follower takes a longer route for a slow link, and keeps its fetches small
 	BusyDiskBlamed             // a disk is compared with those of brokers that write much less
 	LongerRouteBlamed          // a broker that keeps up is demoted before its new round trip is known
 	OverloadShrinksISR         // a leader removes followers that work, although no commit gains by it

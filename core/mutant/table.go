@@ -224,7 +224,6 @@ func All() []Info {
 		{FutileLimitStays, "futile-limit-stays", CapacityTests, ""},
 		{ThroughputIgnored, "throughput-ignored", CapacityTests, ""},
 		{BacklogTakenForGain, "backlog-taken-for-gain", FlowTests, ""},
-		{RoundTripNeverProbed, "round-trip-never-probed", CapacityTests, ""},
 		{BusyDiskBlamed, "busy-disk-blamed", CapacityTests, ""},
 		{LongerRouteBlamed, "longer-route-blamed", CapacityTests, ""},
 		{OverloadShrinksISR, "overload-shrinks-isr", ReplicationTests, ""},

@@ -193,7 +193,7 @@ func (f *fetcher) wantsRecords() bool {
 }
 
 // awaitsStore reports whether f holds so many records for the store that it asks for no more.
-func (f *fetcher) awaitsStore() bool { return f.heldBytes > f.pipeline.path.Size()/2 }
+func (f *fetcher) awaitsStore() bool { return f.heldBytes >= f.pipeline.path.Size()/2 }
 
 // fetchLimits returns Depth and MaxBytes for the next request of f.
 func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
@@ -248,9 +248,6 @@ func (s *Set) sendFetch(f *fetcher, out *event.Buf) {
 	wait := fetchMaxWait
 	if size == 0 {
 		wait = 0 // The request only acknowledges.
-	}
-	if f.pipeline.path.Size() == 0 {
-		out.Hit("shard/round-trip-probed")
 	}
 	if f.unflushed > 0 {
 		out.Hit("shard/fetch-pipelined")

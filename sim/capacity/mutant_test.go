@@ -40,15 +40,14 @@ func TestMutants_AreFoundByDemotions(t *testing.T) {
 
 func TestMutants_MissTargets(t *testing.T) {
 	scenarios := map[mutant.ID]scenario{
-		mutant.BulkNeverYields:      {run: beside(history(16), 80*mB, 15*second)},
-		mutant.BurstsLimitReaders:   {run: readerBesideBursts(load.Reads{Processing: 200 * ms})},
-		mutant.FutileLimitStays:     {setup: fastLinks, run: readersBesideFullPaths},
-		mutant.ThroughputIgnored:    {run: historyUnderOverload},
-		mutant.BusyDiskBlamed:       {setup: slowDisks, run: hotPartition(3, 4, 5)},
-		mutant.LongerRouteBlamed:    {setup: fastLinks, run: longerRoute},
-		mutant.RoundTripNeverProbed: {setup: fastLinks, run: muchLongerRoute},
-		mutant.PeakWorkForgotten:    {run: unevenLoad(false)},
-		mutant.BurstsLookSlow:       {run: burstsAfterOverload},
+		mutant.BulkNeverYields:    {run: beside(history(16), 80*mB, 15*second)},
+		mutant.BurstsLimitReaders: {run: readerBesideBursts(load.Reads{Processing: 200 * ms})},
+		mutant.FutileLimitStays:   {setup: fastLinks, run: readersBesideFullPaths},
+		mutant.ThroughputIgnored:  {run: historyUnderOverload},
+		mutant.BusyDiskBlamed:     {setup: slowDisks, run: hotPartition(3, 4, 5)},
+		mutant.LongerRouteBlamed:  {setup: fastLinks, run: longerRoute},
+		mutant.PeakWorkForgotten:  {run: unevenLoad(false)},
+		mutant.BurstsLookSlow:     {run: burstsAfterOverload},
 	}
 	for _, m := range mutant.DetectedBy(mutant.CapacityTests) {
 		t.Run(m.String(), func(t *testing.T) {

@@ -111,7 +111,6 @@ func TestHealthy(t *testing.T) {
 		{"hot-partition", testsize.CI, slowDisks, hotPartition(3, 4, 5)},
 		{"hot-partition-with-one-replica", testsize.CI, slowDisks, hotPartition(3)},
 		{"longer-route", testsize.CI, fastLinks, longerRoute},
-		{"much-longer-route", testsize.Short, fastLinks, muchLongerRoute},
 		{"idle-after-a-shorter-route", testsize.Short, setup{rtt: 10 * ms}, idleAfterShorterRoute},
 	})
 }
@@ -140,18 +139,6 @@ func longerRoute(c *testCluster) {
 	c.measure("longer", 40*second)
 	c.wantStable(writes)
 	c.wantBlamed()
-}
-
-// muchLongerRoute keeps the followers so busy that none of their responses is small enough to show the new round trip.
-func muchLongerRoute(c *testCluster) {
-	c.topic("orders", on(4, c.a, c.b, c.c))
-	writes := c.write(load.Writes{Rate: 4 * mB, Clients: 4, Record: 100 * kB, Batch: 110 * kB})
-	c.measure("before", 3*second)
-	c.changeAllPaths(func(p *resource.Path) { p.Delay = 125 * ms })
-	c.measure("longer", 10*second)
-	c.measure("later", 5*second)
-	c.wantRate("goodput", writes.Figures().Rate, 95, 4*mB)
-	c.wantUnder("the p99", writes.Figures().P99, second)
 }
 
 func idleAfterShorterRoute(c *testCluster) {

@@ -346,7 +346,6 @@ var Names = []string{
 	"shard/responses-overlap",
 	"shard/retention-deleted",
 	"shard/retention-held",
-	"shard/round-trip-probed",
 	"shard/session-refused",
 	"shard/session-unknown",
 	"shard/stopping-replica-replaceable",
