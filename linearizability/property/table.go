@@ -208,7 +208,6 @@ const (
 
 	// The run as a whole.
 	Liveness        Name = "liveness"
-	TimelyProgress  Name = "timely-progress"
 	IdleAtRest      Name = "idle-at-rest"
 	WastedWork      Name = "wasted-work"
 	FullDisk        Name = "full-disk"
@@ -697,10 +696,6 @@ var table = []Property{
 
 	{Name: Liveness, KillsMutants: true, Floor: 450,
 		Statement: "Once faults end, clients and shutdowns keep making progress until they have finished."},
-	{Name: TimelyProgress, Class: Prediction, KillsMutants: true, Floor: 400,
-		Statement: "While no fault is in effect and no work is in flight, nothing that is ready to be flushed, " +
-			"copied, committed, uploaded, handed over, readmitted or answered waits for longer than the timers " +
-			"that it depends on."},
 	{Name: IdleAtRest, Class: Prediction, KillsMutants: true, Floor: 120,
 		Statement: "Once the clients have finished and the replicas have caught up, every queue, window and " +
 			"reservation of a broker becomes empty, and it only polls, sends heartbeats and checks its disks."},

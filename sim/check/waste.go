@@ -70,7 +70,8 @@ func (c *wasteChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) 
 	cl.Count(property.WastedWork)
 	if a.count == maxEmptyFetches+1 {
 		cl.Failf(property.WastedWork, "shard %d of broker %d has sent broker %d %d fetches in %d ms with nothing to "+
-			"report, expected at most %d", f.From, node, e.Peer, a.count, int64((cl.Now()-a.since)/ms), maxEmptyFetches)
+			"report, expected at most %d", f.From, node, e.Peer, a.count, (cl.Now()-a.since)/event.Millisecond,
+			maxEmptyFetches)
 	}
 }
 
@@ -84,6 +85,6 @@ func (c *wasteChecker) onComplete(cl *cluster.Cluster, node int, ev *event.Event
 	cl.Count(property.WastedWork)
 	if a.count == maxFailedWrites+1 {
 		cl.Failf(property.WastedWork, "%d operations of store %s of broker %d have found the disk full in %d ms, "+
-			"expected at most %d", a.count, key.store, node, int64((cl.Now()-a.since)/ms), maxFailedWrites)
+			"expected at most %d", a.count, key.store, node, (cl.Now()-a.since)/event.Millisecond, maxFailedWrites)
 	}
 }

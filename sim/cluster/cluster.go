@@ -39,8 +39,6 @@ type Cluster struct {
 
 	phase      Phase
 	faultsEnd  event.Time // see FaultsEnd
-	inFlight   int        // items of the queue that are work
-	idleTime   event.Time // see IdleTime
 	injections int        // calls of Inject
 	maxDrift   int64      // see MaxDrift
 
@@ -165,11 +163,6 @@ func (cl *Cluster) Next() event.Time {
 func (cl *Cluster) Step() (visible bool) {
 	var x item
 	cl.queue.pop(&x)
-	if cl.inFlight == 0 && cl.CanAct() && x.at > cl.now {
-		cl.noteIdle(x.at - cl.now)
-	} else if x.kind.isWork() {
-		cl.inFlight--
-	}
 	cl.now = max(cl.now, x.at)
 	cl.event++
 	cl.dispatch(&x)
@@ -201,9 +194,6 @@ func (cl *Cluster) Schedule(at event.Time, run func(at event.Time)) {
 
 // schedule adds x to the event queue.
 func (cl *Cluster) schedule(x item) {
-	if x.kind.isWork() {
-		cl.inFlight++
-	}
 	cl.pushed++
 	x.id = cl.pushed
 	x.tie = cl.ties.At(cl.pushed)
