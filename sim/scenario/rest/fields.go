@@ -192,7 +192,7 @@ func (f *field) isInUse(owner reflect.Value) bool {
 	case v.Kind() == reflect.Slice || v.Kind() == reflect.Map:
 		return v.Len() > 0
 	default:
-		return !v.IsZero() && !(v.CanInt() && v.Int() == int64(event.Never))
+		return !v.IsZero() && (!v.CanInt() || v.Int() != int64(event.Never))
 	}
 }
 
