@@ -26,7 +26,6 @@ type Controller struct {
 	clearFor         int   // intervals in a row without one
 	futileFor        int   // intervals with such a delay in spite of the limit
 	promptFor        int   // intervals in a row without any delay
-	delayedFor       int   // intervals in a row with any delay
 
 	// For excusedFor more intervals, a delay is no harm while peak is at least enough.
 	excusedFor int
@@ -112,12 +111,15 @@ func average(rate, bytes int64, elapsed event.Time) int64 {
 
 // ageExcuse forgets another cause of delays once they have ended.
 func (c *Controller) ageExcuse(delayed bool) {
+	if mutant.Enabled(mutant.BacklogTakenForGain) {
+		delayed = true
+	}
 	if delayed {
 		c.promptFor = 0
-		c.delayedFor++
 	} else {
 		c.promptFor++
-		c.delayedFor = 0
+		// Prompt commits get all that is offered, so more was only a backlog. A pause must not excuse starving them.
+		c.enough = min(c.enough, max(c.peak-c.peak/margin, c.unaided+c.unaided/margin))
 	}
 	age := 1
 	if c.rate > 0 { // Bulk traffic does compete with commits, so another trial may well end the delay.
@@ -173,14 +175,10 @@ func (c *Controller) excuse(out *event.Buf) {
 	c.futileFor = 0
 	c.excusedFor = retryIntervals
 	c.enough = c.replicated - c.replicated/margin
-	if mutant.Enabled(mutant.BacklogTakenForGain) {
-		c.delayedFor = trialIntervals
-	}
-	// Commits that were prompt at times get all that is offered, so a higher throughput has only worked off a backlog.
 	if c.unaided >= c.enough {
 		out.Hit("flow/limit-futile")
 		c.rate = 0
-	} else if c.delayedFor >= trialIntervals {
+	} else {
 		c.rate = c.least()
 		c.enough = c.replicated - c.replicated/(2*margin)
 	}

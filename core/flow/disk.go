@@ -7,8 +7,8 @@ import (
 )
 
 // DiskReads gives the reads of one disk what its flushes leave. It lowers their rate while they make flushes slow.
+// Unlike bytes in a socket, reads that wait for a disk can be held back at once. The zero value has no limit yet.
 type DiskReads struct {
-	unit          int64
 	pacer         Pacer
 	intervalStart event.Time
 	usual         event.Time // moving average of the flushes that shared the disk with no read; 0 before the first
@@ -26,10 +26,6 @@ const (
 	// lagging reader catches up.
 	reservedReads = 2
 )
-
-// NewDiskReads returns a DiskReads that limits nothing until reads have delayed flushes. Unlike bytes in a socket,
-// reads that wait for a disk can be held back at once.
-func NewDiskReads(unit int64) *DiskReads { return &DiskReads{unit: unit} }
 
 // OnFlushed records a flush of the given size, and whether any read was in flight during it.
 func (d *DiskReads) OnFlushed(now, took event.Time, bytes int64, besideReads bool) {
@@ -69,12 +65,12 @@ func (d *DiskReads) advance(now event.Time) {
 	switch {
 	// The mean is over all flushes, or no rate would be low enough on a disk where one read causes that delay.
 	case d.delay > event.Time(d.flushes)*max(d.usual, tolerableFlushDelay):
-		rate = max(decrease(min(cmp.Or(rate, used), used)), perSecond(reservedReads*d.flushed), d.unit)
+		rate = max(decrease(min(cmp.Or(rate, used), used)), perSecond(reservedReads*d.flushed), Unit)
 	case rate == 0 || d.pacer.readyAt <= now && rate/ample >= used:
 		rate = 0
 	default:
 		rate = increase(increase(rate)) // A disk shows its delay sooner than TCP.
 	}
 	d.pacer.SetRate(now, rate)
-	*d = DiskReads{unit: d.unit, pacer: d.pacer, intervalStart: now, usual: d.usual}
+	*d = DiskReads{pacer: d.pacer, intervalStart: now, usual: d.usual}
 }

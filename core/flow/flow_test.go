@@ -97,22 +97,50 @@ func TestQueue_SharesBytesAndKeepsOrder(t *testing.T) {
 	})
 }
 
-func TestPath_TellsDistanceFromItsOwnQueue(t *testing.T) {
+// fetchUnderLoad returns a Path that has measured a round trip of 2 ms, and has then had only full responses over a
+// link with the given round trip and bytes per second.
+func fetchUnderLoad(roundTrip event.Time, rate int64) *Path {
 	p, now := NewPath(Unit), event.Second
 	p.OnResponse(now, 2*ms, 0)
 	for range 600 {
-		now += 100 * ms
-		p.OnResponse(now, 300*ms, p.Size())
+		depth := event.Time(p.Depth())
+		elapsed := max(roundTrip, depth*event.Time(MulDiv(p.Size(), int64(event.Second), rate)))
+		now += elapsed / depth
+		p.OnResponse(now, elapsed, p.Size())
 	}
-	if p.Depth() != 3 || p.Size() != Unit {
-		t.Errorf("a slow link has depth %d and size %d, want 3 and %d", p.Depth(), p.Size(), Unit)
+	return &p
+}
+
+func TestPath_KeepsFetchesSmallOnASlowLink(t *testing.T) {
+	if p := fetchUnderLoad(2*ms, 1<<20); p.Depth() != 3 || p.Size() > 2*Unit {
+		t.Errorf("got depth %d and size %d, want 3 and at most %d", p.Depth(), p.Size(), 2*Unit)
 	}
-	for range 200 {
-		now += 300 * ms
-		p.OnResponse(now, 300*ms, p.Size())
+}
+
+// A leader's window admits one large batch at a time until it knows the round trip.
+func TestPath_LearnsALongerRouteFromSingleResponses(t *testing.T) {
+	p, now := NewPath(Unit), event.Second
+	p.OnResponse(now, 2*ms, 0)
+	for range 50 {
+		now += 200 * ms
+		p.OnResponse(now, 200*ms, 4*Unit)
 	}
-	if p.Depth() != MaxDepth || p.Size() != MaxSize {
-		t.Errorf("a long link has depth %d and size %d, want %d and %d", p.Depth(), p.Size(), MaxDepth, MaxSize)
+	if got := p.RoundTrip(); got != 200*ms {
+		t.Errorf("got the round trip %s, want %s", got, 200*ms)
+	}
+}
+
+func checkLongerRoute() error {
+	if p := fetchUnderLoad(300*ms, 1<<30); p.Size() != MaxSize {
+		return fmt.Errorf("fetches over a fast route of 300 ms have size %d, want %d", p.Size(), MaxSize)
+	}
+	return nil
+}
+
+func TestPath_GrowsFetchesIfSmallOnesAreAsLate(t *testing.T) {
+	err := checkLongerRoute()
+	if err != nil {
+		t.Error(err)
 	}
 }
 

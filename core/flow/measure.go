@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 
@@ -24,11 +25,8 @@ type recentMin struct {
 }
 
 func (m *recentMin) observe(now, sample, period event.Time) {
-	if m.periodEnd == 0 {
-		m.current = sample
-	}
 	if now >= m.periodEnd {
-		*m = recentMin{previous: m.current, current: sample, periodEnd: now + period}
+		*m = recentMin{previous: cmp.Or(m.current, sample), current: sample, periodEnd: now + period}
 	}
 	m.current = min(m.current, sample)
 }
@@ -46,10 +44,8 @@ type Recency struct {
 	periodStart       event.Time
 }
 
-// NewRecency returns the Recency of a log whose records below highWatermark are history.
-func NewRecency(highWatermark int64) Recency {
-	return Recency{previous: highWatermark, current: highWatermark, latest: highWatermark}
-}
+// NewRecency returns the Recency of a log whose records below offset end are history.
+func NewRecency(end int64) Recency { return Recency{previous: end, current: end, latest: end} }
 
 // Observe records the high watermark.
 func (r *Recency) Observe(now event.Time, highWatermark int64) {

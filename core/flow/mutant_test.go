@@ -10,7 +10,9 @@ import (
 
 func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	checks := map[mutant.ID]func() error{mutant.BacklogTakenForGain: checkBacklog}
+	checks := map[mutant.ID]func() error{
+		mutant.BacklogTakenForGain: checkBacklog, mutant.FetchesStaySmall: checkLongerRoute,
+	}
 	for _, m := range mutant.DetectedBy(mutant.FlowTests) {
 		mutant.Enable(m)
 		if checks[m] == nil || checks[m]() == nil {

@@ -1,6 +1,11 @@
 package flow
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // Path sizes a follower's fetches from one leader. Their number follows the round trip, so that the leader always holds
 // one when it appends. Their size follows the bandwidth, so that a record waits behind little other data.
@@ -8,10 +13,10 @@ type Path struct {
 	unit      int64
 	roundTrip recentMin
 	transit   event.Time
+	standing  event.Time // the part of the transit that has remained at the least size
 	size      int64
-
-	lastResponse event.Time
-	lastBytes    int64
+	lastBytes int64
+	lastAt    event.Time // of the latest response
 }
 
 const (
@@ -30,9 +35,7 @@ const (
 
 // NewPath returns a Path that has measured nothing.
 func NewPath(unit int64) Path {
-	if unit == 0 {
-		unit = MaxSize
-	}
+	unit = cmp.Or(unit, MaxSize)
 	return Path{unit: unit, size: min(initialUnits*unit, MaxSize)}
 }
 
@@ -41,21 +44,27 @@ func NewPath(unit int64) Path {
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.size == p.unit && now-p.lastResponse >= elapsed*7/8
-	if unqueued || p.lastResponse == 0 || elapsed < p.RoundTrip() {
+	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.standing > maxTransit && now-p.lastAt >= elapsed*7/8
+	if unqueued || p.lastAt == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}
-	p.lastResponse = now
 	p.lastBytes = bytes
+	p.lastAt = now
 
 	transit := elapsed - p.RoundTrip()
 	p.transit = max(transit, p.transit*3/4)
-	step := p.size / int64(p.Depth())
-	switch limit := maxTransit + p.RoundTrip(); {
 	// A longer route or a CPU limit delays responses of any size, and smaller ones would only cost throughput.
-	case transit > limit && bytes >= p.size*3/4, transit > 2*limit && bytes >= p.unit/2:
+	if p.size == p.unit || transit < p.standing {
+		p.standing = transit
+	}
+	if mutant.Enabled(mutant.FetchesStaySmall) {
+		p.standing = 0
+	}
+	step := p.size / int64(p.Depth())
+	switch excess, limit := transit-p.standing, maxTransit+p.RoundTrip(); {
+	case excess > limit && bytes >= p.size*3/4, excess > 2*limit && bytes >= p.unit/2:
 		p.size = max(p.size-step/2, p.unit)
-	case transit < limit/2 && bytes >= p.size/2:
+	case excess < limit/2 && bytes >= p.size/2:
 		p.size = min(p.size+step, MaxSize)
 	}
 }

@@ -6,21 +6,16 @@ import (
 )
 
 // Queue serves the values of each key in order, and gives the keys equal shares of bytes. It is self-clocked fair
-// queueing (Golestani, 1994), so a key that sends little hardly waits. The zero value is an empty queue.
-type Queue[K comparable, V Sized] struct {
+// queueing (Golestani, 1994), so a key that sends little hardly waits. A value is served in one or more parts, and
+// NextBytes returns the size of the next. The zero value is an empty queue.
+type Queue[K comparable, V interface{ NextBytes() int64 }] struct {
 	turns  []*keyQueue[K, V]     // by ascending finish
 	byKey  map[K]*keyQueue[K, V] // lookups only
 	served int64                 // the highest finish that has been served
 	values int
 }
 
-// Sized is a value that is served in one or more parts.
-type Sized interface {
-	// NextBytes returns the size of the next part.
-	NextBytes() int64
-}
-
-type keyQueue[K comparable, V Sized] struct {
+type keyQueue[K comparable, V any] struct {
 	key    K
 	values []V
 	finish int64 // Queue.served when the next part began to wait, plus its bytes

@@ -71,8 +71,6 @@ func (w *Window) InFlight() int64 { return w.added - w.released }
 func (w *Window) HasRoom(bytes int64, overtakes bool) bool {
 	limit, inFlight := w.limit+extraUnits*w.unit, w.InFlight()
 	switch {
-	case w.unit == 0:
-		return true
 	case overtakes:
 		return inFlight < limit/4
 	case bytes <= w.unit/8 && w.released < w.oversizedEnd:

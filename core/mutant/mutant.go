@@ -193,6 +193,8 @@ const (
 	FutileLimitStays           // a limit of bulk traffic stays although the delay of commits has another cause
 	ThroughputIgnored          // bulk traffic takes any part of an overloaded link
 	BacklogTakenForGain        // a limit of bulk traffic stays because commits were faster while they caught up
+	FetchesStaySmall           // a follower keeps its fetches at the least size although that does not end their delay
+	QueuedWriteNotResumed      // a write that waits for its followers continues only when another one arrives
 	BusyDiskBlamed             // a disk is compared with those of brokers that write much less
 	LongerRouteBlamed          // a broker that keeps up is demoted before its new round trip is known
 	OverloadShrinksISR         // a leader removes followers that work, although no commit gains by it
@@ -211,6 +213,7 @@ const (
 	PreallocationUnbounded     // preallocation ignores the free space
 	PreallocationNotReleased   // a disk that fills keeps its preallocated space
 	UnwrittenExceedsReserve    // a disk fills with more in the journal than recovery can copy
+	JournalGrowthUncounted     // new chunks of the journal do not count against the free space
 	FullPerShard               // a store takes the space that another on its disk has released
 	FullDiskNotCompacted       // commits keep the space of the reserves on a full disk
 	EssentialTakesReserve      // offset commits take the space that recovery needs

@@ -194,13 +194,12 @@ func (a *admission) checkDelays(now event.Time, limited bool) (send, receive boo
 	roundTrip := event.Time(0)
 	for _, r := range a.followers {
 		excess, known := r.TakeDelay(now)
-		delayed := excess > tolerableDelay
+		r.delayed = excess > tolerableDelay
 		if excess > tolerance && r.transit >= congestedTransit {
 			congested++
-		} else if known && !delayed {
+		} else if known && !r.delayed {
 			prompt++
 		}
-		r.delayed = delayed
 		roundTrip = max(roundTrip, r.LatestRoundTrip())
 	}
 	a.leader.ObserveRoundTrip(now, roundTrip)
@@ -220,7 +219,8 @@ func (s *Set) HasRoom(p *Partition, bytes int, overtakes bool) bool {
 	if mutant.Enabled(mutant.WritesUnpaced) {
 		return true
 	}
-	if s.isr.cutOff { // The leader cannot remove a follower that has stopped, so no room may ever be made.
+	// A leader that is cut off cannot remove a follower that has stopped, so no room may ever be made.
+	if s.cfg.FlowUnit == 0 || s.isr.cutOff {
 		return true
 	}
 	u := &p.uncommitted
@@ -229,7 +229,7 @@ func (s *Set) HasRoom(p *Partition, bytes int, overtakes bool) bool {
 			return false
 		}
 	}
-	return s.cfg.FlowUnit == 0 || u.toCopy < 8*s.cfg.FlowUnit
+	return u.toCopy < 8*s.cfg.FlowUnit
 }
 
 // AdmissionChanges returns a count that grows whenever HasRoom may have become true for any partition.

@@ -45,7 +45,7 @@ type pacer struct {
 	activeUntil time.Time
 	quantum     int64 // the latest write allowance
 	allowance   int64 // its remainder
-	readRate    *flow.DiskReads
+	readRate    flow.DiskReads
 	lastRead    time.Time // when a read was last in flight, if none is now
 	created     time.Time // the origin of the times of readRate
 	renewedAt   time.Time
@@ -98,7 +98,7 @@ func (op *backgroundOp) cost() int64 { return max(op.piece, minCost) }
 // newPacer returns a pacer without a Loop. That loop must report its completions to complete.
 func newPacer(done func(event.Event)) *pacer {
 	p := &pacer{
-		done: done, quantum: writeQuantum, readRate: flow.NewDiskReads(flow.Unit), created: time.Now(),
+		done: done, quantum: writeQuantum, created: time.Now(),
 		flushes: map[event.IOID]flush{}, ops: map[event.IOID]*backgroundOp{},
 	}
 	p.drained.L = &p.mu

@@ -27,6 +27,7 @@ func TestBulk(t *testing.T) {
 		{"large-first-responses", testsize.CI, setup{}, largeFirstResponses},
 		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
 		{"catch-up-on-a-slow-link", testsize.Short, setup{}, catchUpOnASlowLink},
+		{"catch-up-beside-a-replay", testsize.Nightly, setup{}, catchUpBesideReplay},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 500*mB, 8*second)},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, beside(history(16), 80*mB, 40*second)},
 	})
@@ -215,4 +216,20 @@ func (c *testCluster) configure(kind kmsg.ConfigResourceType, name, key, value s
 		}},
 	})
 	c.requireSuccess("setting "+key, response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
+}
+
+// catchUpBesideReplay restarts a follower while consumers of history take what its leader's link has left.
+func catchUpBesideReplay(c *testCluster) {
+	replay := history(16)(c, 80*mB)
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	writes := c.write(load.Writes{Rate: link / 4, Clients: 6})
+	replay()
+	c.measure("start", 10*second)
+	c.Inject(fault.NewCrash(false, 0), cluster.On(c.b))
+	c.measure("down", 10*second)
+	c.Boot(c.b)
+	c.advance(second)
+	took := c.measureUntil("catching up", 40*second, c.inSync("orders"))
+	c.wantUnder("the time until the ISR is whole", took, 40*second)
+	c.wantRate("goodput", writes.Figures().Rate, 90, link/4)
 }
