@@ -78,7 +78,7 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 		out.Observer.Appending(p.tp, batch)
 	}
 	size := int64(len(batch))
-	s.disk.budget.committed += size
+	s.disk.budget.onAppend(size, s.journal.Allocated())
 	s.direct.noteSize(p, size)
 	if s.direct.shouldCoalesce(p, size) {
 		s.direct.appendToRun(p, batch, out)

@@ -6,7 +6,7 @@ import (
 )
 
 // spaceBudget limits what a store commits of its share of the disk's free space (ADR 0164). Unwritten batches, which
-// need that space later, and space that is allocated ahead both count:
+// need that space later, space that is allocated ahead, and new chunks of the journal all count:
 //
 //	committed   0 ----------------- 1/4 ----------------- 1/2 of the share ------------------------>
 //	            preallocates, and   allocates nothing     exhausted: frees what it has allocated ahead,
@@ -18,6 +18,7 @@ type spaceBudget struct {
 	share     int64 // bytes, at the last measurement
 	committed int64 // bytes that were unwritten or allocated ahead then, and all that were added since
 	ahead     int64 // the part of committed that is allocated ahead
+	journal   int64 // bytes of the journal that the measurement or committed includes
 	low       bool  // see Store.SetLowSpace
 }
 
@@ -29,6 +30,16 @@ const lowSpaceDivisor = 8
 func (b *spaceBudget) allocate(n int64) {
 	b.committed += n
 	b.ahead += n
+}
+
+// onAppend records a batch of n bytes, and the present size of the journal. Padded frames can make the journal grow
+// several times as fast as the log.
+func (b *spaceBudget) onAppend(n, journal int64) {
+	if mutant.Enabled(mutant.JournalGrowthUncounted) {
+		b.journal = journal
+	}
+	b.committed += n + max(journal-b.journal, 0)
+	b.journal = journal
 }
 
 func (b *spaceBudget) isExhausted() bool { return b.known && b.committed >= b.share/2 }
@@ -45,7 +56,7 @@ func (b *spaceBudget) allows(n int64) bool {
 // second. It visits every partition.
 func (s *Store) SetFreeSpace(share int64) {
 	b, ahead := &s.disk.budget, s.PreallocatedBytes()
-	*b = spaceBudget{known: true, share: share, committed: s.parts.unwritten, low: b.low}
+	*b = spaceBudget{known: true, share: share, committed: s.parts.unwritten, journal: s.journal.Allocated(), low: b.low}
 	b.allocate(ahead)
 	s.segments.hasPreallocated = ahead > 0
 }

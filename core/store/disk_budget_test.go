@@ -89,6 +89,20 @@ func checkRecoveryFits(t testing.TB) error {
 	return errors.Join(w.fillWhileMeasuring(1<<20, 6000, func(int64) error { return nil }), w.restartWithoutSpace())
 }
 
+// checkRecoveryFitsPaddedFrames fills the disk between two measurements, mostly with the padding of frames.
+func checkRecoveryFitsPaddedFrames(t testing.TB) error {
+	const free, size = 1300 << 10, 3800
+	w := newSpaceWorld(t)
+	w.disk.limit = w.disk.used() + free
+	w.store.SetFreeSpace(free)
+	for deadline := w.now + 100*event.Second; !w.store.Full() && w.now < deadline; w.runFor(10 * event.Millisecond) {
+		if w.store.AppendCapacity() >= size {
+			w.appendAndFlush(size)
+		}
+	}
+	return w.restartWithoutSpace()
+}
+
 func checkEssentialAppendsAreBounded(t testing.TB) error {
 	w := newSpaceWorld(t)
 	for w.disk.limit = w.disk.used(); !w.store.disk.reserve.released; w.runFor(w.cfg.CheckpointAge) {
@@ -144,6 +158,7 @@ func TestStore_DividesScarceSpace(t *testing.T) {
 		"preallocation is bounded":      checkPreallocationIsBounded,
 		"preallocation is released":     checkPreallocationIsReleased,
 		"recovery fits":                 checkRecoveryFits,
+		"recovery fits padded frames":   checkRecoveryFitsPaddedFrames,
 		"essential appends are bounded": checkEssentialAppendsAreBounded,
 		"the reserve is shared":         checkReserveIsShared,
 	} {

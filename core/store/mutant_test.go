@@ -149,6 +149,7 @@ func TestMutants_MisuseOfScarceSpaceIsFound(t *testing.T) {
 		mutant.PreallocationUnbounded:   checkPreallocationIsBounded,
 		mutant.PreallocationNotReleased: checkPreallocationIsReleased,
 		mutant.UnwrittenExceedsReserve:  checkRecoveryFits,
+		mutant.JournalGrowthUncounted:   checkRecoveryFitsPaddedFrames,
 		mutant.EssentialTakesReserve:    checkEssentialAppendsAreBounded,
 		mutant.FullPerShard:             checkReserveIsShared,
 	} {
