@@ -73,6 +73,7 @@ func topicIn(view *event.MetadataReply, name string) *event.MetadataTopicReply {
 
 // refresh reads the topics and their leaders, and gives the snapshot the same topics.
 func (c *Copier) refresh() error {
+	c.viewMs = c.env.WallMs()
 	view, err := c.readCurrentMetadata()
 	if err != nil {
 		return err

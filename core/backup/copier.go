@@ -87,6 +87,7 @@ type Copier struct {
 	cutter   *cutter
 
 	view    *event.MetadataReply // the cluster as of the current attempt
+	viewMs  int64                // the wall time before view was requested
 	contact event.NodeID         // the broker for requests that any can serve
 	sources map[*Log]*source     // never iterated
 	copying event.Time           // spent on fetches that returned or deferred records, in the current attempt
@@ -236,7 +237,6 @@ func (c *Copier) catchUp() error {
 
 // cut chooses the cut, and copies the rest of it.
 func (c *Copier) cut() error {
-	timeMs := c.env.WallMs()
 	if err := c.awaitMarkers(); err != nil {
 		return err
 	}
@@ -279,7 +279,7 @@ func (c *Copier) cut() error {
 			l.FirstBytes = l.Bytes()
 		}
 	}
-	c.snapshot.TimeMs = timeMs
+	c.snapshot.TimeMs = c.viewMs // A topic that was created later is left out, with its acknowledged records.
 	c.snapshot.Missing = c.missing()
 	c.snapshot.Offsets = c.cutter.offsets()
 	c.snapshot.Commits = c.cutter.commits(func(*scan, *ending) bool { return true })

@@ -31,6 +31,7 @@ var races = map[string]func(reporter){
 	"deleted topic":     repeatsACutAfterADeletion,
 	"created topic":     includesANewTopicThatASeedHasWritten,
 	"created input":     includesANewTopicThatASeedHasRead,
+	"created before":    claimsNoTimeAfterATopicThatItLacks,
 	"topic churn":       finishesWhileTopicsComeAndGo,
 	"lower log start":   copiesALogAgainWhoseStartHasDecreased,
 }
@@ -326,6 +327,23 @@ func includesANewTopicThatASeedHasWritten(t reporter) {
 		t.Errorf("the backup lacks topic %s, which has a part of a transaction", output)
 	} else {
 		s.want(snapshot, "[0 1] [0 1] -1")
+	}
+}
+
+func claimsNoTimeAfterATopicThatItLacks(t reporter) {
+	s := newScript(t)
+	s.topics = scriptTopics[:len(scriptTopics)-1]
+	createdMs := s.wallMs + 10
+	s.change = func(request, _ event.Body) {
+		if _, ok := request.(*event.DescribeConfigs); ok && s.wallMs < createdMs {
+			s.topics = scriptTopics
+			s.write(output, -1, createdMs, nil, []byte("x"))
+			s.wallMs = createdMs + 10
+		}
+	}
+	if snapshot := s.backUp(&Snapshot{}); snapshot.Topic(output) == nil && snapshot.TimeMs > createdMs {
+		t.Errorf("the backup of time %d lacks topic %s, want all that was written at %d", snapshot.TimeMs, output,
+			createdMs)
 	}
 }
 

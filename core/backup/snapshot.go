@@ -13,7 +13,8 @@ import (
 // continues. docs/internals/formats/backup.md describes its encoding.
 type Snapshot struct {
 	Cluster string `json:"cluster"`
-	// TimeMs is when the cut began, in Unix milliseconds. The cut has everything that was acknowledged before.
+	// TimeMs is when the topics were listed for the cut, in Unix milliseconds. The cut has everything that was
+	// acknowledged before.
 	TimeMs int64    `json:"time_ms"`
 	Topics []*Topic `json:"topics"` // by name
 	// Offsets are those of the cut, by group, topic and partition. Replay.Clamp must limit them.
