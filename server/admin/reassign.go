@@ -17,7 +17,7 @@ type Reassignment struct {
 }
 
 // ListReassignments returns the reassignments in progress.
-func ListReassignments(ctx context.Context, cl Client) ([]Reassignment, error) {
+func ListReassignments(ctx context.Context, cl kmsg.Requestor) ([]Reassignment, error) {
 	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cl)
 	if err == nil {
 		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
@@ -138,7 +138,7 @@ func PlanCancel(ctx context.Context, cl Client, list []Selector) ([]Assignment, 
 }
 
 // ListPending returns the reassignments that are still in progress for the partitions in targets.
-func ListPending(ctx context.Context, cl Client, targets []Assignment) ([]Reassignment, error) {
+func ListPending(ctx context.Context, cl kmsg.Requestor, targets []Assignment) ([]Reassignment, error) {
 	moving, err := ListReassignments(ctx, cl)
 	return slices.DeleteFunc(moving, func(r Reassignment) bool {
 		return !slices.ContainsFunc(targets, func(a Assignment) bool { return a.String() == r.String() })
@@ -146,8 +146,9 @@ func ListPending(ctx context.Context, cl Client, targets []Assignment) ([]Reassi
 }
 
 // ListLagging returns, in order, the brokers that are outside the ISR of a partition that a reassignment in moving
-// leaves on them. It omits the topics that the caller may not describe.
-func ListLagging(ctx context.Context, cl Client, moving []Reassignment) (brokers []int32, err error) {
+// leaves on them. It omits the topics that the caller may not describe. cl should be pinned to the broker that has
+// listed moving, because a client may otherwise choose one of those that lag, and get no response.
+func ListLagging(ctx context.Context, cl kmsg.Requestor, moving []Reassignment) (brokers []int32, err error) {
 	byPartition, topics := map[Selector]Reassignment{}, map[string]bool{}
 	req := kmsg.NewPtrMetadataRequest()
 	for _, r := range moving {

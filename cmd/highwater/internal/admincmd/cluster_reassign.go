@@ -110,11 +110,12 @@ func (r *reassigner) run(cmd *cobra.Command, args []string) error {
 		return cli.Usagef("cluster reassign: specify only one of: partitions, --plan, --list, --cancel")
 	case r.list:
 		return r.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-			list, err := admin.ListReassignments(ctx, cl)
+			controller := admin.OneBroker(cl)
+			list, err := admin.ListReassignments(ctx, controller)
 			if err != nil {
 				return err
 			}
-			lagging, err := admin.ListLagging(ctx, cl, list)
+			lagging, err := admin.ListLagging(ctx, controller, list)
 			if err != nil {
 				return err
 			}
@@ -223,9 +224,10 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Conte
 		var pending []admin.Reassignment
 		var lagging []int32
 		err := r.Do(ctx, func(ctx context.Context, cl *kgo.Client) (err error) {
-			pending, err = admin.ListPending(ctx, cl, r.submitted)
+			controller := admin.OneBroker(cl)
+			pending, err = admin.ListPending(ctx, controller, r.submitted)
 			if err == nil {
-				lagging, err = admin.ListLagging(ctx, cl, pending)
+				lagging, err = admin.ListLagging(ctx, controller, pending)
 			}
 			return err
 		})
