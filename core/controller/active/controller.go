@@ -185,7 +185,11 @@ func (c *Controller) NextDeadline() event.Time {
 	case e.nextExpiry == 0:
 		return e.trash.deadline()
 	}
-	return min(e.nextExpiry, e.links.graceEnds, e.rebalancer.next, e.trash.deadline())
+	next := min(e.nextExpiry, e.links.graceEnds, e.rebalancer.next, e.trash.deadline())
+	for _, q := range e.shutdowns {
+		next = min(next, q.deadline)
+	}
+	return next
 }
 
 // setInput begins every call that takes an Input.
