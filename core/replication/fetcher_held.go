@@ -97,6 +97,7 @@ func (s *Set) ResumeAppend(out *event.Buf) (appended bool) {
 		case store.AwaitSegment:
 			i++
 		case store.NoSpace:
+			out.Hit("shard/held-batch-dropped")
 			s.dropHeld(p)
 		case store.Admitted:
 			out.Hit("shard/held-batch-appended")

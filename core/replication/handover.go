@@ -18,6 +18,7 @@ func (s *Set) proposeChange(p *Partition, out *event.Buf) (event.ISRProposal, bo
 	before := p.replica.LeaderAckEnd()
 	x, due := p.replica.ProposeISRChange(s.now)
 	if p.replica.LeaderAckEnd() > before {
+		out.Hit("shard/handover-abandoned")
 		p.owner.OnProgress(out)
 	}
 	if due && x.Kind == event.ProposeHandover {

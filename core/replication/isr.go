@@ -152,6 +152,7 @@ func (s *Set) expireJoinWaits(out *event.Buf) {
 	for _, p := range s.isr.led {
 		advanced := p.replica.ExpireJoinWaits(s.now)
 		if advanced {
+			out.Hit("shard/join-wait-expired")
 			s.notifyProgress(p, out)
 		}
 		s.isr.addJoinDeadline(p.replica.JoinDeadline())
@@ -166,6 +167,7 @@ func (s *Set) reportCutOff(out *event.Buf) {
 	}
 	for _, p := range s.isr.led {
 		if p.replica.HasLaggingMember(s.now) {
+			out.Hit("shard/leader-cut-off")
 			p.owner.OnCutOff(out)
 		}
 	}

@@ -42,6 +42,7 @@ func (w *fetchWait) checkStalledReads(rt *Router, out *event.Buf) {
 		rt.awaitReads(w.requestID, w)
 		return
 	}
+	out.Hit("router/stalled-read-abandoned")
 	w.enforceBudget(out)
 	out.Reply(w.requestID, w.buildReply(rt, out))
 }
@@ -64,5 +65,6 @@ func (w *listOffsetsWait) expire(rt *Router, out *event.Buf) {
 		rt.awaitReads(w.requestID, w)
 		return
 	}
+	out.Hit("router/stalled-lookup-abandoned")
 	out.Reply(w.requestID, w.reply)
 }

@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // produceQueue holds the produce requests that wait for their followers or for the store. Connections take turns, so
@@ -39,7 +40,7 @@ func (w *pendingProduce) sender() sender {
 	return sender{conn: w.requestID.Conn, mirror: len(items) > 0 && items[0].Mirrored}
 }
 
-// NextBytes implements flow.Sized.
+// NextBytes returns the size of the next batch, for flow.Queue.
 func (w *pendingProduce) NextBytes() int64 {
 	if w.next == len(w.response.Items) {
 		return 0
@@ -124,6 +125,7 @@ func (q *produceQueue) serve(s *Shard, w *pendingProduce, out *event.Buf) flow.O
 func (q *produceQueue) admit(s *Shard, w *pendingProduce, out *event.Buf) bool {
 	mirrored := w.response.Items[w.next].Mirrored && !isRejected(s, w, w.next)
 	if mirrored && s.now < mirrorReadyAt(s) {
+		out.Hit("shard/mirror-awaits-bulk-limit")
 		q.awaitsBulk = true
 		return false
 	}
@@ -164,6 +166,9 @@ func mirrorReadyAt(s *Shard) event.Time {
 
 // deadline returns when a request can continue without any other event.
 func (q *produceQueue) deadline(s *Shard) event.Time {
+	if mutant.Enabled(mutant.QueuedWriteNotResumed) {
+		return event.Never
+	}
 	switch {
 	case q.Len() == 0 || q.first != nil:
 		return event.Never

@@ -70,6 +70,7 @@ func (s *Store) releaseFailedReads(out *event.Buf) {
 	if len(held) == 0 || s.now < s.disk.reads.heldUntil {
 		return
 	}
+	out.Hit("store/failed-read-delayed")
 	s.disk.reads.held = nil
 	for i := range held {
 		held[i].Now = s.now

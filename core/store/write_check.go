@@ -45,6 +45,7 @@ func (c *writeCheck) run(d *diskIO, out *event.Buf) {
 		return
 	}
 	c.at = 0
+	out.Hit("store/write-checked")
 	retry := func() { c.schedule(d.now, min(2*c.delay, maxWriteCheckDelay)) }
 	if c.repeat == nil {
 		c.write(d, retry, out)

@@ -208,6 +208,7 @@ const (
 
 	// The run as a whole.
 	Liveness        Name = "liveness"
+	TimelyProgress  Name = "timely-progress"
 	IdleAtRest      Name = "idle-at-rest"
 	WastedWork      Name = "wasted-work"
 	FullDisk        Name = "full-disk"
@@ -696,6 +697,9 @@ var table = []Property{
 
 	{Name: Liveness, KillsMutants: true, Floor: 450,
 		Statement: "Once faults end, clients and shutdowns keep making progress until they have finished."},
+	{Name: TimelyProgress, Class: Prediction, KillsMutants: true, Floor: 400,
+		Statement: "While all brokers serve and no work is in flight, no flush, copy, commit, handover or response " +
+			"to a write waits for as long as a long poll, and a replica that has caught up returns to the ISR."},
 	{Name: IdleAtRest, Class: Prediction, KillsMutants: true, Floor: 120,
 		Statement: "Once the clients have finished and the replicas have caught up, every queue, window and " +
 			"reservation of a broker becomes empty, and it only polls, sends heartbeats and checks its disks."},

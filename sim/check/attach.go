@@ -227,7 +227,7 @@ func attachRecovery(r *run) cluster.Hooks {
 				restarts.onProduce(cl.Event(), req)
 			}
 			if req, ok := ev.Body.(*event.DeleteTopics); ok {
-				restarts.deleting = append(restarts.deleting, req.Topics...)
+				restarts.onDelete(cl, req)
 			}
 		},
 		OnBoot: func(cl *cluster.Cluster, node int) {

@@ -19,6 +19,7 @@ var checkers = []struct {
 	{always, attachResources},
 	{always, attachTimeouts},
 	{always, attachDeadlines},
+	{func(h *fault.Header) bool { return h.Large == nil && h.Aged == nil }, attachLateness},
 	{func(h *fault.Header) bool { return h.Groups }, attachGroups},
 	{always, attachConfigs},
 	{always, attachTopics},

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
@@ -75,6 +76,21 @@ func (f *recoveredState) find(tp event.TP) *recoveredLog {
 func (l *restartChecker) onProduce(eventNum uint64, req *event.Produce) {
 	for i := range req.Partitions {
 		l.onBatch(eventNum, req.Partitions[i].Batch)
+	}
+}
+
+// onDelete records a request to delete topics, with their IDs. A topic that was undeleted under another name still has
+// its old one in the last recovery.
+func (l *restartChecker) onDelete(cl *cluster.Cluster, req *event.DeleteTopics) {
+	im := cl.Ledger().Image()
+	for _, t := range req.Topics {
+		if im != nil && im.TopicNamed(t.Name) != nil {
+			t.ID = im.TopicNamed(t.Name).ID
+			if l.last != nil && !slices.Contains([]string{"", t.Name}, l.last.find(event.TP{Topic: t.ID}).name) {
+				cl.Hit("check/renamed-topic-deleted")
+			}
+		}
+		l.deleting = append(l.deleting, t)
 	}
 }
 

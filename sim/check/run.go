@@ -32,8 +32,8 @@ type Clients struct {
 // Checkers is all checkers of one run.
 type Checkers struct{ run *run }
 
-// Attach attaches the checkers that apply to p to its cluster, before the first boot. In a large cluster, they pass
-// their measurements and the bounds on those to notePeak.
+// Attach attaches the checkers that apply to p to its cluster, before the first boot. They pass their
+// measurements and the bounds on those to notePeak.
 func Attach(cl *cluster.Cluster, p *fault.Plan, opt Options, notePeak func(kind string, value, limit int64)) *Checkers {
 	r := newRun(p, opt)
 	r.notePeak = notePeak

@@ -8,6 +8,14 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 )
 
+func TestLateness_UnansweredWriteFails(t *testing.T) {
+	p := ShortLargePlan(SmallLarge)
+	expectViolation(t, p, attachLateness(runOf(&p.Header)), "")
+	hooks := attachLateness(runOf(&p.Header))
+	hooks.OnReply = nil
+	expectViolation(t, p, hooks, property.TimelyProgress)
+}
+
 func TestWaste_RetriesWithoutAPauseFail(t *testing.T) {
 	p := ShortLargePlan(SmallLarge)
 	hooks := attachWaste(nil)

@@ -38,9 +38,15 @@ func (n *node) noteDamagedShard(index int) {
 
 // GiveUpOnlyCopies plays the operator of each broker that must keep a damaged shard, because no other replica of one of
 // its partitions is both electable and intact. The internal topics allow that with their min.insync.replicas of 1.
+// It also replaces a bad disk that keeps a new cluster from starting.
 func (cl *Cluster) GiveUpOnlyCopies() {
 	for _, n := range cl.nodes {
 		n.giveUpOnlyCopies()
+		// A broker that has discarded its metadata creates no cluster. Only its operator knows that there is none.
+		if cl.ledger.Image() == nil && n.up && n.badDiskDamaged() && n.dirs.metadata.replacement.Unconfirmed {
+			cl.Hit("world/bad-disk-replaced-early")
+			n.replaceDisk()
+		}
 	}
 }
 

@@ -39,6 +39,9 @@ type Cluster struct {
 
 	phase      Phase
 	faultsEnd  event.Time // see FaultsEnd
+	inFlight   int        // items of the queue that are work
+	idleTime   event.Time // see IdleTime
+	hasLasting bool       // Some fault lasts until the heal phase.
 	injections int        // calls of Inject
 	maxDrift   int64      // see MaxDrift
 
@@ -163,6 +166,11 @@ func (cl *Cluster) Next() event.Time {
 func (cl *Cluster) Step() (visible bool) {
 	var x item
 	cl.queue.pop(&x)
+	if cl.inFlight == 0 && x.at > cl.now {
+		cl.noteIdle(x.at - cl.now)
+	} else if x.kind.isWork() {
+		cl.inFlight--
+	}
 	cl.now = max(cl.now, x.at)
 	cl.event++
 	cl.dispatch(&x)
@@ -194,6 +202,9 @@ func (cl *Cluster) Schedule(at event.Time, run func(at event.Time)) {
 
 // schedule adds x to the event queue.
 func (cl *Cluster) schedule(x item) {
+	if x.kind.isWork() {
+		cl.inFlight++
+	}
 	cl.pushed++
 	x.id = cl.pushed
 	x.tie = cl.ties.At(cl.pushed)

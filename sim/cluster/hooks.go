@@ -30,6 +30,8 @@ type Hooks struct {
 	// OnStepped is called after node applies an event and before any of its effects is executed. Ledger.Touched lists
 	// the replicas that changed.
 	OnStepped func(cl *Cluster, node int)
+	// OnIdle is called before the clock passes a time d that Cluster.IdleTime already includes.
+	OnIdle func(cl *Cluster, d event.Time)
 	// OnComplete is called after a disk operation completes and before node receives the completion ev.
 	OnComplete func(cl *Cluster, node int, ev *event.Event)
 	// OnReply is called before a response is sent to a client, with the decoded request and response.
@@ -112,6 +114,7 @@ func Combine(all ...Hooks) (combined Hooks) {
 			OnRequest:     chain3(combined.OnRequest, h.OnRequest),
 			OnChange:      chain2(combined.OnChange, h.OnChange),
 			OnAppend:      chain2(combined.OnAppend, h.OnAppend),
+			OnIdle:        chain2(combined.OnIdle, h.OnIdle),
 			OnComplete:    chain3(combined.OnComplete, h.OnComplete),
 			OnReply:       chain5(combined.OnReply, h.OnReply),
 			OnObject:      chain3(combined.OnObject, h.OnObject),

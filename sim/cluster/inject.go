@@ -29,6 +29,7 @@ func (n *node) faultPoint(p fault.Occurrence) bool {
 func (cl *Cluster) Inject(f *fault.Fault, at fault.Occurrence) (applied bool) {
 	n := cl.nodes[at.Node]
 	cl.injections++
+	cl.hasLasting = cl.hasLasting || isLasting(f)
 	if f.Do == fault.DoUnreadableStart {
 		cl.makeMetadataUnreadable(f)
 		kill := *f

@@ -1,9 +1,15 @@
 package cluster
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"slices"
 
-// This file has what all checks of progress share (ADR 0169): the gate that says when the cluster can act, and the
-// distance to a goal.
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/netsim"
+)
+
+// This file has what all checks of progress share (ADR 0169): the gate that says when the cluster can act, the distance
+// to a goal, and a clock that runs only while the cluster waits for its own timers.
 
 // FaultsEnd returns when the last fault that keeps a node from acting has ended or will end. It is event.Never while a
 // crashed node is down. What a broker does in response, such as a restart after a write error, does not count.
@@ -26,6 +32,37 @@ func (cl *Cluster) updateFaultsEnd() {
 		}
 	}
 	cl.faultsEnd = end
+}
+
+// IdleTime returns for how long, in all, the cluster could act but had no step, disk operation or message in flight.
+// Whatever lasts through such time waits for a timer, however slow the disks and the network are.
+func (cl *Cluster) IdleTime() event.Time { return cl.idleTime }
+
+func (cl *Cluster) noteIdle(d event.Time) {
+	if !cl.CanAct() || cl.hasLasting && cl.phase == PhaseChaos {
+		return
+	}
+	cl.idleTime += d
+	if cl.hooks.OnIdle != nil {
+		cl.hooks.OnIdle(cl, d)
+	}
+}
+
+// isLasting reports whether only the heal phase ends the effect of f.
+func isLasting(f *fault.Fault) bool {
+	switch f.Do {
+	case fault.DoFailDisk, fault.DoUnmount, fault.DoDenyAccess, fault.DoUnreadableStart, fault.DoReadError,
+		fault.DoSwap, fault.DoRestore, fault.DoExchangeAddresses:
+		return true
+	}
+	return false
+}
+
+// isWork reports whether an item of kind k is in flight, as opposed to a timer.
+func (k kind) isWork() bool {
+	const work = 1<<dueArrival | 1<<dueIO | 1<<dueTurn | 1<<dueMessage | 1<<duePeerDial | 1<<duePeerDialDone |
+		1<<dueObjectEffect | 1<<dueObjectResult | 1<<dueTask | 1<<dueTransmit
+	return uint32(work)>>k&1 != 0
 }
 
 // Goal follows the distance to a state that the cluster must reach. The distance has any number of parts, and the
@@ -92,4 +129,15 @@ func (g *Goal) AdvancedAt() event.Time { return g.advancedAt }
 // goal. The caller must have observed the goal.
 func (g *Goal) IsStalled(cl *Cluster, timeout event.Time) bool {
 	return cl.now-timeout > max(g.advancedAt, cl.faultsEnd)
+}
+
+// AwaitsPeerTimeout reports whether a fault has left a node with requests that only a timer of their connection moves:
+// the connection is silent, or must be dialed again.
+func (cl *Cluster) AwaitsPeerTimeout() bool {
+	return !cl.allNodes(func(n *node) bool {
+		return !slices.ContainsFunc(n.peerConns, func(pc *PeerConn) bool {
+			broken := pc.link == nil || !pc.link.open || pc.link.wire.Blackholed(netsim.ToClient)
+			return broken && pc.client.NextDeadline() != event.Never
+		})
+	})
 }

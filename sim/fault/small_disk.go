@@ -10,6 +10,7 @@ import (
 type SmallDisk struct {
 	Free       int64      `json:"free"` // when it begins
 	Batch      int        `json:"batch"`
+	Segment    int        `json:"segment,omitempty"`        // of the topic; 0 for 64 KiB
 	Direct     bool       `json:"direct,omitempty"`         // The broker keeps its direct writes and retained chunks.
 	CrashAfter event.Time `json:"crash_after_ns,omitempty"` // from the first rejected batch to a kill of the broker
 }
@@ -25,7 +26,7 @@ func DrawSmallDisk(h *Header) {
 	}
 	h.SmallDisk = &SmallDisk{
 		Free: int64(s.Between(2304, 3072)) << 10, Batch: s.Between(5000, 8000), Direct: s.OneIn(3),
-		CrashAfter: Pick(s, 0, 0, 100*event.Millisecond, 3*event.Second),
+		CrashAfter: Pick(s, 0, 0, 100*event.Millisecond, 3*event.Second), Segment: Pick(s, 0, 1<<20, 8<<20),
 	}
 }
 
@@ -38,6 +39,7 @@ func (x *SmallDisk) validate(h *Header) error {
 		within("nodes of a run with a small disk", 1, 1, h.NodeCount()),
 		within("free bytes of the small disk", 2<<20, 64<<20, x.Free),
 		within("batch of the small disk", 100, 8000, x.Batch),
+		within("segment of the small disk", 0, 64<<20, x.Segment),
 		within("crash_after_ns of the small disk", 0, 10*event.Second, x.CrashAfter),
 	)
 }

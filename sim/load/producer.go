@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -250,7 +251,12 @@ func (p *producer) encode(b *batch) record.Batch {
 	}
 	unused := g.encoded[n]
 	if len(unused) == 0 {
-		builder.Add(b.wallMs, nil, make([]byte, n*g.config.Record))
+		// The checkers search disks for a batch, and would find parts of a value of zeros everywhere.
+		value := make([]byte, n*g.config.Record)
+		for i := range value {
+			value[i] = byte(rand.Mix2(0, uint64(i)))
+		}
+		builder.Add(b.wallMs, nil, value)
 		return builder.Build()
 	}
 	data := unused[len(unused)-1]

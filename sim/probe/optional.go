@@ -7,6 +7,8 @@ var Optional = map[string]string{
 	"world/only-durable-slot-spared":         "rare; the witness of a plan in sim/regress",
 	"world/pause-outlasts-catch-up":          "rare; the witness of a plan in sim/regress",
 	"world/bad-disk-replaced-late":           "rare; the witness of a plan in sim/regress",
+	"world/bad-disk-replaced-early":          "rare; the witness of a plan in sim/regress",
+	"check/ignored-report-repeated":          "rare; the witness of a plan in sim/regress",
 	"check/assigned-before-topic":            "needs a consumer group; the witness of a plan in sim/regress",
 	"check/displaced-batch-forgotten":        "rare; see TestStoreTrial_TruncatedBatchesDisplaceDeletedOnes",
 	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",

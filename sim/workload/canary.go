@@ -57,8 +57,10 @@ type Canary struct {
 	// Partitions are the partitions of CanaryTopic that it writes to in turn. A transaction without any only gets a
 	// producer ID, and a share delivery only joins its group.
 	Partitions []int32
-	Bytes      int        // the least size of its records
-	Timeout    event.Time // of its requests; 0 for CanaryTimeout
+	// SegmentBytes is the segment size of a topic that it creates, or 0 for 64 KiB.
+	SegmentBytes int
+	Bytes        int        // the least size of its records
+	Timeout      event.Time // of its requests; 0 for CanaryTimeout
 	// LimitsFetches makes CanaryQuotaSetup set a fetch quota as well.
 	LimitsFetches bool
 
@@ -188,7 +190,7 @@ func (k *Canary) createTopic() {
 	for _, config := range [][2]string{ // admins may have changed the defaults, and clocks may be wrong
 		{coremetadata.MinInsyncReplicas, strconv.Itoa(min(2, brokers))},
 		{"max.message.bytes", "8192"},
-		{"segment.bytes", "65536"},
+		{"segment.bytes", strconv.Itoa(cmp.Or(k.SegmentBytes, 65536))},
 		{"message.timestamp.before.max.ms", unlimited},
 		{"message.timestamp.after.max.ms", unlimited},
 		{"retention.ms", "-1"},
@@ -267,7 +269,9 @@ func canaryFetch(maxWaitMs, minBytes int32) *kmsg.FetchRequest {
 }
 
 func (k *Canary) fetch() {
-	k.callUntil(request{to: canaryLeader(0), msg: canaryFetch(500, 1), check: func(resp kmsg.Response) event.Code {
+	req := canaryFetch(500, 1)
+	req.MaxBytes = 64 << 10 // More might not pass the smallest sockets within the timeout.
+	k.callUntil(request{to: canaryLeader(0), msg: req, check: func(resp kmsg.Response) event.Code {
 		r := resp.(*kmsg.FetchResponse)
 		if r.ErrorCode != 0 {
 			return event.Code(r.ErrorCode)

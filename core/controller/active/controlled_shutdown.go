@@ -86,6 +86,7 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 				return handovers
 			}
 			if !done {
+				notes.Hit("controller/shutdown-handover-expired")
 				notes.Audit(event.Audit{
 					Request: "handover timed out: records acknowledged with acks=1 may be lost",
 					Detail:  fmt.Sprintf("broker %d stops before all its successors have caught up", q.node),

@@ -90,6 +90,7 @@ func isHandingOver(im *metadata.Image, tp event.TP) bool {
 // failParked ends the parked requests of an epoch that is over. The next controller continues their handovers.
 func (c *Controller) failParked(parked []parkedRequest, f event.Failure, out *event.Buf) {
 	for _, x := range parked {
+		out.Hit("controller/parked-request-failed")
 		if x.election == nil {
 			c.owner.Reject(x.request, out)
 			continue

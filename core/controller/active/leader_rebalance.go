@@ -47,6 +47,9 @@ func (c *Controller) rebalanceLeaders(out *event.Buf) {
 		}
 		notes.Touch(controller.ScanCost(im))
 		expired := c.decider.ExpireHandovers(im, before)
+		if len(expired) > 0 {
+			notes.Hit("controller/handover-expired")
+		}
 		if !enabled {
 			return append(records, expired...)
 		}

@@ -60,8 +60,9 @@ func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 
 // followerProgress is what one leader has heard from a follower. A deposed leader can still receive old fetches.
 type followerProgress struct {
-	at     event.Time // when the follower last advanced, by that leader's clock
-	epochs int32      // one more than the latest leader epoch in which it has reported
+	at      event.Time // when the follower last advanced, by that leader's clock
+	epochs  int32      // one more than the latest leader epoch in which it has reported
+	flushed int64      // the highest offset that it has reported to that leader in that epoch
 }
 
 func (m *Model) noteFetch(f *event.ReplicaFetch) {
@@ -70,8 +71,11 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 			r := p.on(f.Node)
 			// A broker that does not lead in that epoch yet learns nothing from the fetch.
 			if s := p.on(m.node.id).current(); s.Role == replica.Leader && s.Epoch == got.LeaderEpoch {
-				if got.Flushed > r.received[s.Epoch] || r.progress[m.node.id].epochs <= s.Epoch {
-					r.progress[m.node.id] = followerProgress{at: m.now, epochs: s.Epoch + 1}
+				if known := r.progress[m.node.id]; got.Flushed > known.flushed || known.epochs <= s.Epoch {
+					r.progress[m.node.id] = followerProgress{at: m.now, epochs: s.Epoch + 1, flushed: got.Flushed}
+					if known.epochs > s.Epoch && got.Flushed <= r.received[s.Epoch] {
+						m.cl.Hit("check/ignored-report-repeated")
+					}
 				}
 			}
 			r.received[got.LeaderEpoch] = max(r.received[got.LeaderEpoch], got.Flushed)

@@ -137,6 +137,9 @@ func (o *operator) checkRecords(settled bool) {
 		if got == nil {
 			continue
 		}
+		if l.Forked() {
+			o.source.Exempt(property.PromotionComplete, "unclean-election")
+		}
 		if got.end < want && (settled || !l.Forked()) {
 			o.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end, want)
 		}

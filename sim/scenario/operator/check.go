@@ -272,6 +272,9 @@ func (c *checker) checkLastCopies(cmd *Command, removed []string) {
 		return // It may have seen a newer backup.
 	}
 	for t := range c.imagesDuring(cmd.Began, cmd.Began)[0].Topics() {
+		if t.Name == metadata.TransactionsTopic { // A backup asks its coordinators, but has no copy of it.
+			continue
+		}
 		for p := range t.Partitions() {
 			id := c.lastCopy(cmd.Before, t, p.Number)
 			if id != "" && id != cmd.Before[len(cmd.Before)-1].ID {

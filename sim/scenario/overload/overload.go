@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// overloadDelay lets the sessions expire that have lapsed during the faults.
-	overloadDelay = 2 * event.Second
+	// overloadDelay lets the sessions expire that have lapsed during the faults, and the controller's averages forget
+	// the delays that they have caused. Otherwise a broker may be demoted for those during the overload.
+	overloadDelay = 6 * event.Second
 	// overloadTime is long enough for a leader that admits all writes to leave its followers 3 s behind.
 	overloadTime = 6 * event.Second
 	// overloadGoodput is the percentage of the link's limit that must be acknowledged.

@@ -15,6 +15,8 @@ import (
 const (
 	// quietTime is how long all brokers must do nothing but poll. It is longer than a long poll.
 	quietTime = 600 * event.Millisecond
+	// maxPolls is how many requests the metadata quorum, or one shard, may send to one peer in that time.
+	maxPolls = 32
 	// lookInterval is the time between two looks at the state of the brokers.
 	lookInterval = 330 * event.Millisecond
 )
@@ -31,18 +33,35 @@ type Scenario struct {
 	busyAt   event.Time // of the last effect that an idle broker does not have
 	busyWith string
 	wasQuiet bool
+	polls    map[[2]int]int // idle requests from one node to another since pollsAt; never iterated
+	pollsAt  event.Time
 }
 
 // Attach implements scenario.Scenario.
 func (sc *Scenario) Attach(*scenario.Run) cluster.Hooks {
 	return cluster.Hooks{OnEffect: func(cl *cluster.Cluster, node int, e *event.Effect) {
-		if sc.began == 0 || sc.wasQuiet || isIdle(e) {
+		if sc.began == 0 || sc.wasQuiet || isIdle(e) && !sc.pollsTooOften(cl, node, e) {
 			return
 		}
 		sc.wasQuiet = cl.Now() >= sc.busyAt+quietTime
 		sc.busyAt = cl.Now()
 		sc.busyWith = fmt.Sprintf("broker %d keeps working, last with %s %T %s", node, e.Op, e.Body, e.File.Path())
 	}}
+}
+
+// pollsTooOften counts e if it is a request, and reports whether its node has sent that peer more in one quiet time
+// than its heartbeats and the long polls of its shards explain.
+func (sc *Scenario) pollsTooOften(cl *cluster.Cluster, node int, e *event.Effect) bool {
+	if e.Op != event.OpSendRequest {
+		return false
+	}
+	if sc.polls == nil || cl.Now() >= sc.pollsAt+quietTime {
+		sc.polls = map[[2]int]int{}
+		sc.pollsAt = cl.Now()
+	}
+	link := [2]int{node, int(e.Peer)}
+	sc.polls[link]++
+	return sc.polls[link] > maxPolls*(1+cl.Shards(node))
 }
 
 // isIdle reports whether a broker without work may have effect e: it polls, sends heartbeats, probes and scrubs its
@@ -115,9 +134,11 @@ func (sc *Scenario) look(r *scenario.Run) (problem string) {
 }
 
 // findHeld returns the fields that are in use in a node. The budget of a disk is current only while its free space is
-// reported, which most runs have stopped by now.
+// reported, which most runs have stopped by now. If a log starts inside a batch, each erasure reads that batch, so a
+// short erasure period keeps a reader in the cache of chunks.
 func findHeld(r *scenario.Run, node int) []string {
 	return slices.DeleteFunc(findInUse(r.Broker(node)), func(field string) bool {
-		return field == "store.spaceBudget.committed" && r.Header().SmallDisk == nil
+		return field == "store.spaceBudget.committed" && r.Header().SmallDisk == nil ||
+			field == "chunkcache.Cache.readers" && r.Header().Store.EraseAfter > 0
 	})
 }

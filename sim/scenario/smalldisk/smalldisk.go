@@ -13,7 +13,8 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// The sizes have about the proportions of the server's. Only a checkpoint writes a batch to its segment.
+// The sizes have about the proportions of the server's. Only a checkpoint or the end of a segment writes a
+// batch to that segment.
 const (
 	journalBytes = 1 << 20
 	reserveBytes = 128 << 10
@@ -108,6 +109,7 @@ func (sc *Scenario) enter(r *scenario.Run, next stage, ops ...workload.CanaryOp)
 	r.RestartLimits()
 	for _, op := range ops {
 		k := &workload.Canary{Op: op, Key: "small-disk", Partitions: []int32{0}}
+		k.SegmentBytes = r.Header().SmallDisk.Segment
 		if op == workload.CanaryTransaction { // It only gets a producer ID, for which the open one must be aborted.
 			k.Partitions = nil
 		}
