@@ -56,7 +56,9 @@ func (b *spaceBudget) allows(n int64) bool {
 // second. It visits every partition.
 func (s *Store) SetFreeSpace(share int64) {
 	b, ahead := &s.disk.budget, s.PreallocatedBytes()
-	*b = spaceBudget{known: true, share: share, committed: s.parts.unwritten, journal: s.journal.Allocated(), low: b.low}
+	*b = spaceBudget{
+		known: true, share: share, committed: s.parts.unwritten, journal: s.journal.Allocated(), low: b.low,
+	}
 	b.allocate(ahead)
 	s.segments.hasPreallocated = ahead > 0
 }
