@@ -13,6 +13,7 @@ type Path struct {
 	unit      int64
 	roundTrip recentMin
 	transit   event.Time
+	larger    event.Time // the latest transit above the least size
 	standing  event.Time // the part of the transit that has remained at the least size
 	size      int64
 	lastBytes int64
@@ -52,14 +53,15 @@ func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	p.lastAt = now
 
 	transit := elapsed - p.RoundTrip()
-	p.transit = max(transit, p.transit*3/4)
-	// A longer route or a CPU limit delays responses of any size, and smaller ones would only cost throughput.
-	if p.size == p.unit || transit < p.standing {
+	// A longer route or a CPU limit delays responses of any size, and smaller ones would only cost throughput. On a
+	// slow link, they make the transit fall.
+	if p.size > p.unit {
+		p.larger = transit
+		p.standing = min(p.standing, transit)
+	} else if transit >= max(p.transit, p.larger*3/4) && !mutant.Enabled(mutant.FetchesStaySmall) {
 		p.standing = transit
 	}
-	if mutant.Enabled(mutant.FetchesStaySmall) {
-		p.standing = 0
-	}
+	p.transit = max(transit, p.transit*3/4)
 	step := p.size / int64(p.Depth())
 	switch excess, limit := transit-p.standing, maxTransit+p.RoundTrip(); {
 	case excess > limit && bytes >= p.size*3/4, excess > 2*limit && bytes >= p.unit/2:

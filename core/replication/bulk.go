@@ -18,6 +18,7 @@ type Bulk struct {
 
 	// Only the first shard uses these.
 	send, receive *flow.Controller
+	chosen        event.BulkRates // what the first shard has last sent
 }
 
 // Bulk returns the limits of the shard's bulk traffic. The Set adapts them, and charges its own copies.
@@ -83,9 +84,10 @@ func (s *Set) PollBulk(out *event.Buf) {
 		rates = event.BulkRates{}
 	}
 	b.pending = b.pending || !b.send.IsIdle() || !b.receive.IsIdle()
-	if rates.Send == b.Send.Rate() && rates.Receive == b.Receive.Rate() {
+	if rates == b.chosen {
 		return
 	}
+	b.chosen = rates
 	b.OnRates(s.now, &rates)
 	for i := 1; i < s.cfg.Shards; i++ {
 		out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{}, new(rates))
