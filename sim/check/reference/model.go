@@ -90,6 +90,8 @@ type worker struct {
 	proposedAt     event.Time // of the latest AlterPartition request
 	// withoutController is the last step at which the proposals had been undecided for the replica lag time.
 	withoutController uint64
+	// followerProgress is when each follower last advanced in any partition, which may have been deleted since.
+	followerProgress map[event.NodeID]event.Time
 }
 
 // New returns the model for one run with header h.
@@ -130,6 +132,7 @@ func (m *Model) onBoot(cl *cluster.Cluster, id int) {
 	}
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}
+		n.workers[i].followerProgress = map[event.NodeID]event.Time{}
 		n.workers[i].memory = responseMemory{reads: map[readKey]event.Time{}, lent: map[*event.Buffer]int{}}
 	}
 }

@@ -73,6 +73,7 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 			if s := p.on(m.node.id).current(); s.Role == replica.Leader && s.Epoch == got.LeaderEpoch {
 				if known := r.progress[m.node.id]; got.Flushed > known.flushed || known.epochs <= s.Epoch {
 					r.progress[m.node.id] = followerProgress{at: m.now, epochs: s.Epoch + 1, flushed: got.Flushed}
+					p.on(m.node.id).worker.followerProgress[f.Node] = m.now
 					if known.epochs > s.Epoch && got.Flushed <= r.received[s.Epoch] {
 						m.cl.Hit("check/ignored-report-repeated")
 					}
@@ -126,9 +127,8 @@ type commitStall struct {
 // slow their writes down, but a broker that has stopped must not, and the writes must neither stop nor wait for long if
 // they need not.
 func (m *Model) mayDelayCommits(r *replicaModel, s *state, id event.NodeID) bool {
-	hasStopped := !slices.ContainsFunc(r.worker.replicas, func(other *replicaModel) bool {
-		return m.now < other.on(id).progress[m.node.id].at+replicaLag+isrCheckInterval
-	})
+	workedAt, hasWorked := r.worker.followerProgress[id]
+	hasStopped := !hasWorked || m.now >= workedAt+replicaLag+isrCheckInterval
 	if r.stall != (commitStall{s.Epoch, s.PartitionEpoch, s.HW, r.stall.since}) || r.stall.since == 0 {
 		r.stall = commitStall{s.Epoch, s.PartitionEpoch, s.HW, m.now}
 	}
