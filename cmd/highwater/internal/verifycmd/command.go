@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/verify"
@@ -77,7 +78,7 @@ checked), 15 pass, but the run was cut short or left something behind.`,
 	f.DurationVar(&c.config.Retain, "retain", verify.DefaultRetain,
 		"how long to keep records, which are read again before their deletion, and the history")
 	f.DurationVar(&c.config.RequestTimeout, "request-timeout", verify.DefaultRequestTimeout,
-		"how long a client waits for a response before it tries again")
+		"how long a client waits for a broker before it tries again")
 	return cmd
 }
 
@@ -180,9 +181,17 @@ func outliveTerminal(ctx context.Context) (context.Context, context.CancelFunc) 
 	return signal.NotifyContext(ctx, syscall.SIGHUP)
 }
 
+// clientOptions returns the options of the run's clients. The address of a pod that is gone drops packets, so a client
+// gives up a connection attempt as soon as a request. A longer wait would be reported as an outage of the cluster.
+func (c *command) clientOptions(ctx context.Context) ([]kgo.Opt, error) {
+	client := c.client
+	client.Timeout = min(client.Timeout, c.config.RequestTimeout/2)
+	return client.DirectOptions(ctx)
+}
+
 // start reaches the cluster, and creates the directory and the topics.
 func (c *command) start(ctx context.Context, progress io.Writer) (*verify.Run, error) {
-	options, err := c.client.DirectOptions(ctx)
+	options, err := c.clientOptions(ctx)
 	if err != nil {
 		return nil, err
 	}
