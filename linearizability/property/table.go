@@ -658,7 +658,7 @@ var table = []Property{
 	{Name: PromotionComplete, KillsMutants: true, Floor: 12,
 		Statement: "After a promotion without force, the target has the source's records, offsets, partitions and " +
 			"configs, and has deleted the records that the source has."},
-	{Name: PromotionQuiet, KillsMutants: true,
+	{Name: PromotionQuiet, KillsMutants: true, Floor: 2,
 		Statement: "A promotion without force waits until the source's groups have not committed for the quiet " +
 			"period."},
 	{Name: PromotionPositions, KillsMutants: true, Floor: 9,

@@ -36,6 +36,12 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 		if rest := r.Seeds - suite.Tests; rest > 0 {
 			suite.AddTestcase(junit.Testcase{Classname: class, Name: fmt.Sprintf("%d more seeds", rest)})
 		}
+		for _, g := range r.Warnings { // JUnit has no verdict between passed and failed.
+			suite.AddTestcase(junit.Testcase{
+				Classname: class, Name: "warning " + string(g.Checker),
+				SystemOut: &junit.Output{Data: printable(g.String())},
+			})
+		}
 		if err := r.incomplete(); err != nil {
 			suite.AddTestcase(junit.Testcase{
 				Classname: class, Name: "sweep", Error: &junit.Result{Message: err.Error()},

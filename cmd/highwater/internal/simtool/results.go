@@ -106,6 +106,10 @@ type warningGroup struct {
 	Replay  string        `json:"replay"` // a command line
 }
 
+func (g warningGroup) String() string {
+	return fmt.Sprintf("WARNING %s in %d seeds\n  %s\n  replay: %s", g.Checker, g.Count, g.Text, g.Replay)
+}
+
 func newFailure(r *world.Result, replay string) failure {
 	return failure{
 		Seed: r.Seed, Checker: r.Checker, Text: r.Text,
@@ -345,7 +349,7 @@ func (r *sweepReport) printVerdict(w io.Writer) {
 		cli.Linef(w, "mutation score: %s", r.Mutation)
 	}
 	for _, g := range r.Warnings {
-		cli.Linef(w, "WARNING %s in %d seeds\n  %s\n  replay: %s", g.Checker, g.Count, g.Text, g.Replay)
+		cli.Linef(w, "%s", g)
 	}
 	for _, g := range r.Groups {
 		f := r.failureOf(g.Seeds[0])

@@ -138,7 +138,8 @@ func TestSweep_PredictionFailsOnlyIfStrict(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv(bugVariable, "prediction")
 	runSim(t, "sweep --profile calm --seeds 2 --results r", 0, "WARNING bytes-read in 1 seeds")
-	runSim(t, "merge r --report r.md", 0, "WARNING bytes-read in 1 seeds")
+	runSim(t, "merge r --report r.md --junit j", 0, "WARNING bytes-read in 1 seeds")
+	checkFiles(t, map[string]string{"j": "WARNING bytes-read in 1 seeds"})
 	for _, want := range []string{"sweep passed", "sim sweep --seeds 2 --profile calm\n", "larger than predicted"} {
 		if report := readText(t, "r.md"); !strings.Contains(report, want) {
 			t.Errorf("the report lacks %q:\n%s", want, report)
