@@ -143,7 +143,8 @@ func (l *Log) Find(offset int64) int {
 }
 
 // Locate returns the index of the segment containing offset, and the byte position of a batch at or before that
-// offset. With an IndexInterval of 1, that is the batch that contains the offset.
+// offset. With an IndexInterval of 1, that is the batch that contains the offset. For End, it is at most the last
+// batch, and not the end of the file.
 func (l *Log) Locate(offset int64) (segment int, pos int64) {
 	segment = l.Find(offset)
 	return segment, l.segments[segment].Index.floor(offset)

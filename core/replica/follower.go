@@ -34,7 +34,8 @@ type FetchDecision struct {
 	Reason string
 }
 
-// NextFetch returns the state to send in the next fetch. ok is false if there is no leader to fetch from.
+// NextFetch returns the state to send in the next fetch. ok is false if there is no leader to fetch from, which
+// includes one that has restarted within its epoch.
 func (r *Replica) NextFetch() (f FetchState, ok bool) {
 	if r.role != Follower || r.assignment.Leader < 0 || r.leaderRestarted {
 		return FetchState{}, false
@@ -68,7 +69,9 @@ func (r *Replica) lastFetchedEpoch() int32 {
 // the epoch (REPL16).
 func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []record.Batch) FetchDecision {
 	sameLeader := r.role == Follower && resp.LeaderEpoch == r.assignment.LeaderEpoch && !r.leaderRestarted
-	if !sameLeader || !r.matchesLogEnd(resp) {
+	// Any replica that knows the current epoch fences a request of an earlier one, so this may not be from the leader.
+	fenced := resp.Code == event.CodeFencedLeaderEpoch
+	if !sameLeader || fenced || !r.matchesLogEnd(resp) {
 		return FetchDecision{Reason: "stale response"}
 	}
 	if r.leaderBrokerEpoch < 0 {

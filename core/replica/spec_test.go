@@ -248,6 +248,19 @@ func TestReplica_DoesNotLeadEpochOfEarlierIncarnation(t *testing.T) {
 	}
 }
 
+func TestReplica_FollowsInSpiteOfALateResponseFromThePreviousLeader(t *testing.T) {
+	f, _ := newTestReplica()
+	f.Assign(0, assignment(2, 1, 1), 7)
+	late := responseFrom(30, event.ReplicaResponse{Code: event.CodeFencedLeaderEpoch, LeaderEpoch: 1, LastEpoch: -1})
+	for i := range 2 {
+		f.OnFetchResponse(0, late, nil)
+		got := f.OnFetchResponse(0, responseFrom(20, event.ReplicaResponse{LeaderEpoch: 1, LastEpoch: -1}), nil)
+		if got.Action != Append {
+			t.Fatalf("after late response %d: got %+v for the leader's, want append", i+1, got)
+		}
+	}
+}
+
 // REPL16, on the follower: stop fetching from a leader that restarted within its epoch, until the next epoch.
 func TestReplica_DropsALeaderThatRestartedInsideItsEpoch(t *testing.T) {
 	f, _ := newTestReplica()
