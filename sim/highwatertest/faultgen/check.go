@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"math"
 	mathrand "math/rand/v2"
 	"os"
@@ -55,7 +56,8 @@ func Check(
 // each run. The default schedule is derived from a run with one of the larger inputs.
 //
 // Shrinking tries other inputs of the generator that are shorter when printed, so it may not reach the smallest. A case
-// names its input by a number, which gives the same value for as long as the generator is the same.
+// names its input by a number, which gives the same value for as long as the generator is the same, and by a checksum.
+// Replay fails if the value has changed. An input that prints differently each time, as pointers do, has no checksum.
 func CheckInputs[T any](
 	t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], inputs *rapid.Generator[T],
 	test func(testing.TB, *ht.Cluster, T), options ...Option,
@@ -126,7 +128,7 @@ func RealTime(concurrency int) Option {
 //
 // So that the case does not pass by chance, it must pass 20 runs, or in real time as many as run at once, from 3 to 20.
 // Every other run has another seed, because a change of the application can move a failure to another timing. The test
-// also fails if one of the faults fires in none of the runs.
+// also fails if one of the faults fires in none of the runs, or if it skips a run with the case's own seed.
 func Replay(text string) Option {
 	if text == "" {
 		panic("faultgen: the case of Replay is empty: pass the text that a failed search logs after \"Case:\"")
@@ -155,6 +157,9 @@ func (s *search) replay(text string) error {
 		return fmt.Errorf("the case %q is invalid: %w", text, err)
 	case (c.input != 0) != (s.samples != nil):
 		return fmt.Errorf("the case %q is of another test: input=NUMBER is for CheckInputs, which needs it", text)
+	case c.checksum != "" && c.checksum != s.checksum(c.input):
+		return fmt.Errorf("the input of the case %q is now %s, so its generator has changed: search for another "+
+			"case, or pass the logged input to the test and use Check", text, s.formatInput(c.input))
 	case c.realTime:
 		s.concurrency = cmp.Or(s.concurrency, defaultConcurrency)
 	}
@@ -172,6 +177,16 @@ func (s *search) replay(text string) error {
 		err = cmp.Or(err, o.unfinished)
 	}
 	s.print(outcomes[0])
+	skipped := 0
+	for i, o := range outcomes {
+		if !o.skipped {
+			continue
+		}
+		skipped++
+		if err == nil && o.testCase.seed == c.seed {
+			err = fmt.Errorf("the test skipped run %d, so the case no longer tests what it did", i+1)
+		}
+	}
 	for i, f := range c.faults {
 		fired := func(o *outcome) bool { return !o.skipped && !slices.Contains(o.idle, i) }
 		if err == nil && !slices.ContainsFunc(outcomes, fired) {
@@ -180,7 +195,7 @@ func (s *search) replay(text string) error {
 		}
 	}
 	if err == nil {
-		s.t.Logf("faultgen: the case passed %d runs", len(outcomes))
+		s.t.Logf("faultgen: the case passed %d of %d runs", len(outcomes)-skipped, len(outcomes))
 	}
 	return err
 }
@@ -239,7 +254,8 @@ func rapidFlag[T any](name string) T {
 // testCase is everything that Check draws for a run.
 type testCase struct {
 	seed     uint64
-	input    int // the seed of the generator of inputs; 0 without one
+	input    int    // the seed of the generator of inputs; 0 without one
+	checksum string // of that input; empty unless the case is described or parsed
 	faults   []ht.Fault
 	realTime bool
 }
@@ -254,7 +270,7 @@ const realTimePart = "real-time"
 func (c testCase) String() string {
 	parts := []string{fmt.Sprint("seed=", c.seed)}
 	if c.input != 0 {
-		parts = append(parts, fmt.Sprint("input=", c.input))
+		parts = append(parts, strings.TrimSuffix(fmt.Sprintf("input=%d/%s", c.input, c.checksum), "/"))
 	}
 	if c.realTime {
 		parts = append(parts, realTimePart)
@@ -278,6 +294,7 @@ func parseCase(text string, brokers int) (c testCase, err error) {
 		case part == realTimePart:
 			c.realTime = true
 		case isInput:
+			input, c.checksum, _ = strings.Cut(input, "/")
 			c.input, err = strconv.Atoi(input)
 		default:
 			var f ht.Fault
@@ -374,15 +391,26 @@ func (s *search) measure(failure *outcome) *outcome {
 
 // describe returns the case, the input and the output of a run, and writes its page if it has failed.
 func (s *search) describe(o *outcome) string {
-	header := fmt.Sprintf("Case: %s\n", o.testCase)
+	c, input := o.testCase, ""
 	if s.samples != nil {
-		header += fmt.Sprintf("Input: %s\n", s.formatInput(o.testCase.input))
+		c.checksum = s.checksum(c.input)
+		input = fmt.Sprintf("Input: %s\n", s.formatInput(c.input))
 	}
+	header := fmt.Sprintf("Case: %s\n%s", c, input)
 	text := header + o.log
 	for _, report := range o.reports {
-		text += report(o.message, header+o.log, CaseEnv+"="+o.testCase.String())
+		text += report(o.message, header+o.log, CaseEnv+"="+c.String())
 	}
 	return text
+}
+
+// checksum identifies the value of an input. It is empty if two draws of that input print differently.
+func (s *search) checksum(input int) string {
+	text := s.formatInput(input)
+	if s.formatInput(input) != text {
+		return ""
+	}
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text)))
 }
 
 func (s *search) print(o *outcome) {

@@ -94,6 +94,30 @@ func TestShrink_KeepsAFaultThatFailsByNotFiring(t *testing.T) {
 	}
 }
 
+// skipAfter returns a test that skips all but its first runs.
+func skipAfter(runs int) func(testing.TB, *ht.Cluster) {
+	return func(t testing.TB, _ *ht.Cluster) {
+		runs--
+		if runs < 0 {
+			t.Skip("nothing to do")
+		}
+	}
+}
+
+func TestReplay_FailsIfTheGeneratorHasChanged(t *testing.T) {
+	idle := func(testing.TB, *ht.Cluster, int) {}
+	s := searchWithInputs(t, oneBroker, rapid.IntRange(1, 100), idle)
+	text, _, _ := strings.Cut(s.describe(s.run(mustParse(t, "seed=1; input=5; pause broker:0"))), "\n")
+	text = strings.TrimPrefix(text, "Case: ")
+	if err := s.replay(text); err != nil {
+		t.Errorf("%s: got %v with the same generator, want a pass", text, err)
+	}
+	err := searchWithInputs(t, oneBroker, rapid.IntRange(101, 200), idle).replay(text)
+	if !strings.Contains(fmt.Sprint(err), "its generator has changed") {
+		t.Errorf("%s: got %v with another generator, want an error that says so", text, err)
+	}
+}
+
 func TestReplay_DoesNotPassByChance(t *testing.T) {
 	t.Setenv(ht.ArtifactsEnv, t.TempDir())
 	idle, rare := func(testing.TB, *ht.Cluster) {}, failEvery(15)
@@ -107,6 +131,7 @@ func TestReplay_DoesNotPassByChance(t *testing.T) {
 		{"seed=1; pause broker:0", rare, "run 15 of the case failed: wrong balances"},
 		{"seed=1; pause broker:0; drop-response EndTxn optional", idle, `EndTxn optional" never fired in 20 runs`},
 		{"seed=1; input=2; pause broker:0", idle, "is of another test"},
+		{"seed=1; pause broker:0", skipAfter(1), "the test skipped run 2"},
 		{"seed=1; input=x", idle, "is invalid"},
 	} {
 		s := &search{t: t, cfg: oneBroker, test: tc.test}
@@ -187,7 +212,7 @@ func TestSchedule_GeneratesFaultsThatParse(t *testing.T) {
 		Restart(leader), MoveLeader(leader), ForceRebalance("g"), Disk(leader), DropResponse(0), ReturnError(0))
 	kinds, chains := map[string]bool{}, 0
 	for i := range 500 {
-		c := testCase{Seed().Example(i), i % 3, schedule.Example(i), i%2 == 0}
+		c := testCase{seed: Seed().Example(i), input: i % 3, faults: schedule.Example(i), realTime: i%2 == 0}
 		if parsed, err := parseCase(c.String(), 3); err != nil || parsed.String() != c.String() {
 			t.Fatalf("%s was parsed as %s: %v", c, parsed, err)
 		}
