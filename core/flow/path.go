@@ -58,8 +58,11 @@ func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	if p.size > p.unit {
 		p.larger = transit
 		p.standing = min(p.standing, transit)
-	} else if transit >= max(p.transit, p.larger*3/4) && !mutant.Enabled(mutant.FetchesStaySmall) {
+	} else if transit >= max(p.transit, p.larger*3/4) {
 		p.standing = transit
+	}
+	if mutant.Enabled(mutant.FetchesStaySmall) {
+		p.standing = 0
 	}
 	p.transit = max(transit, p.transit*3/4)
 	step := p.size / int64(p.Depth())

@@ -89,7 +89,8 @@ func largeFirstResponses(c *testCluster) {
 	c.measure("start", 30*second)
 	c.measure("beside", 10*second)
 	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
-	c.wantUnder("the p99", writes.Figures().P99, second)
+	// A turn is a whole response, which takes the link for 0.7 s, and a write can wait behind two and its own backlog.
+	c.wantUnder("the p99", writes.Figures().P99, 2*second)
 	c.wantRate("the reads", reads.Figures().Rate, 20, link)
 }
 
@@ -101,7 +102,7 @@ func fanOut(c *testCluster) {
 	reads := c.read(load.Reads{Topic: "orders", Clients: 16})
 	c.measure("start", 20*second)
 	c.wantStable(writes)
-	c.measure("beside", 10*second)
+	c.measure("beside", 40*second) // In a shorter time, the p99 is that of a single rise of the limit.
 	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
 	c.wantUnder("the p99", writes.Figures().P99, second)
 	c.wantRate("the reads", reads.Figures().Rate, 30, link)
