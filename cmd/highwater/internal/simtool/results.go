@@ -420,10 +420,15 @@ func (o resultFiles) clear() (err error) {
 	return errors.Join(err, o.check()) // New files can be compared only now.
 }
 
-// check returns a usage error if two paths lead to one existing file, or if a report would replace JSON results.
+// check returns a usage error if a path is a flag, if two lead to one existing file, or if a report would replace JSON
+// results.
 func (o resultFiles) check() error {
 	var seen []os.FileInfo
 	for _, name := range []string{o.results, o.junit, o.report} {
+		if strings.HasPrefix(name, "-") {
+			return cli.Usagef("--results, --junit, --report and --html need a file, not %s: write ./%[1]s if that is "+
+				"its name, or /dev/stdout for standard output", name)
+		}
 		info, err := os.Stat(name)
 		if err != nil || !info.Mode().IsRegular() {
 			continue

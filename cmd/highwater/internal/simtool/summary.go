@@ -18,12 +18,12 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 	cli.Linef(w, "# The simulation sweep %s\n", total.outcome())
 	cli.Linef(w, "- Commit: `%s`\n- Profile: `%s`", total.Commit, total.Profile)
 	cli.Linef(w, "- Seeds: %d run and %d failed, of `%s`", total.Seeds, total.Failed, total.SeedList)
-	cli.Linef(w, "- Tested: %s\n- Faults: %s", total.describeWork(), formatCounts(total.FaultsByKind))
+	cli.Linef(w, "- Tested: %s", total.describeWork())
 	command := total.Command
 	if total.noCold {
 		command += " --no-cold"
 	}
-	cli.Linef(w, "\nTo repeat it, build that commit and run:\n\n```sh\n%s\n```", command)
+	cli.Linef(w, "\nTo repeat it, use the same build and run:\n\n```sh\n%s\n```", command)
 	for _, s := range shards {
 		if s.Stopped == stoppedMissing {
 			cli.Linef(w, "\nThe results of shard %s are missing, so this report is incomplete.", s.Shard)
@@ -64,6 +64,7 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 // writeStats adds what the sweep did and did not cover to a report.
 func writeStats(w io.Writer, total *sweepReport) {
 	cli.Linef(w, "\n## Depth\n\n%s.", total.describeDepth())
+	writeCounts(w, "Faults by kind", total.FaultsByKind)
 	writeCounts(w, "Waivers", total.Excused)
 	writeChecks(w, total)
 	var items []string

@@ -246,7 +246,7 @@ func TestSweep_BadFlagLeavesTheOutputsAlone(t *testing.T) {
 	if err := os.WriteFile("r", []byte("earlier"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for _, flag := range []string{"--profile clam", "--seeds x", "--jobs 0", "--cpu-limit 0"} {
+	for _, flag := range []string{"--profile clam", "--seeds x", "--jobs 0", "--cpu-limit 0", "--report --strict"} {
 		runSim(t, "sweep --results r "+flag, cli.ExitUsage, strings.Fields(flag)[0])
 		checkFiles(t, map[string]string{"r": "earlier"})
 	}
