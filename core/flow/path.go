@@ -45,8 +45,9 @@ func NewPath(unit int64) Path {
 func (p *Path) OnResponse(now, elapsed event.Time, bytes int64) {
 	elapsed = max(elapsed, 0) // The two clocks run at different rates.
 	// A response that waited behind this path's own data must not raise the round trip, which would allow more data.
-	unqueued := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8 || p.standing > maxTransit && now-p.lastAt >= elapsed*7/8
-	if unqueued || p.lastAt == 0 || elapsed < p.RoundTrip() {
+	small := max(bytes, p.lastBytes) <= min(p.unit, Unit)/8
+	alone := (p.size == p.unit || p.standing > maxTransit) && now-p.lastAt >= elapsed*7/8
+	if small || alone || p.lastAt == 0 || elapsed < p.RoundTrip() {
 		p.roundTrip.observe(now, min(elapsed, maxRoundTrip), maxRoundTrip)
 	}
 	p.lastBytes = bytes
