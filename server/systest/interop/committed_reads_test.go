@@ -24,7 +24,7 @@ const rackAwareSelector = "replica.selector.class=org.apache.kafka.common.replic
 func init() {
 	for client := range drivers {
 		register(scenario{name: client + " reads transactions", run: func(e *env) {
-			readTransactions(e, client, false)
+			readTransactions(e, client, false, func() {})
 		}})
 		if client != "kafka-go" { // It has no setting for its rack.
 			register(scenario{name: client + " reads a follower", run: func(e *env) { readFollower(e, client) }})
@@ -159,8 +159,9 @@ func (l *transactionLog) configure(configs ...string) {
 // fillerKey is the key of the records that make segments roll. Compaction may remove them at any time.
 const fillerKey = "filler"
 
-// compact turns compaction on until the leader has removed all aborted and replaced records.
-func (l *transactionLog) compact() {
+// compact turns compaction on until the leader has removed all aborted and replaced records. With inRack, it also
+// waits for broker 2.
+func (l *transactionLog) compact(inRack bool) {
 	l.aborted = nil
 	want := 0
 	for p, records := range l.visible {
@@ -169,9 +170,18 @@ func (l *transactionLog) compact() {
 		want += len(l.visible[p])
 	}
 	l.configure("cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+	l.awaitStored(want, "")
+	if inRack { // Each replica compacts its own log.
+		l.awaitStored(want, "rack-2")
+	}
+	l.configure("cleanup.policy=delete", "segment.ms=86400000")
+}
+
+// awaitStored waits until a consumer in the rack finds so many records, apart from fillers.
+func (l *transactionLog) awaitStored(want int, rack string) {
 	l.await(func() error {
 		l.append("P", fillerKey)
-		consumer := l.cluster.Client(l.T, kgo.ConsumeTopics(l.topic))
+		consumer := l.cluster.Client(l.T, kgo.ConsumeTopics(l.topic), kgo.Rack(rack))
 		defer consumer.Close()
 		ctx, cancel := context.WithTimeout(l.Context(), timeout)
 		defer cancel()
@@ -189,16 +199,16 @@ func (l *transactionLog) compact() {
 		}
 		return target.Expect(stored == want, "%d records are stored, want %d after compaction", stored, want)
 	})
-	l.configure("cleanup.policy=delete", "segment.ms=86400000")
 }
 
 // readTransactions has a client read a compacted and an uncompacted copy of interleaved. It starts at another offset in
 // each partition, so that one process covers them all. With inRack, the client names the rack of broker 2.
-func readTransactions(e *env, client string, inRack bool) {
+// beforeRead runs when the log is complete.
+func readTransactions(e *env, client string, inRack bool, beforeRead func()) {
 	log := newTransactionLog(e, 2*interleavedOffsets)
 	starts := log.write("compacted")
 	if !e.cluster.IsKafka { // The cleaner of Kafka 4.4.0 does not reach the state that compact waits for.
-		log.compact()
+		log.compact(inRack)
 	}
 	starts = append(starts, log.write("whole")...)
 	log.expect(log.append("P", "end"))
@@ -223,6 +233,7 @@ func readTransactions(e *env, client string, inRack bool) {
 	if inRack {
 		properties = append(properties, rack)
 	}
+	beforeRead()
 	consumer := e.start(drivers[client](e, "consume", properties...))
 	got := map[string][]string{} // keys by partition
 	e.await(func() error {
@@ -258,23 +269,28 @@ func readFollower(shared *env, client string) {
 		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"}
 	e := newEnv(shared.T, startCluster(shared.T, 3, properties...), shared.topic)
 	if e.cluster.IsKafka {
-		readTransactions(e, client, true)
+		readTransactions(e, client, true, func() {})
 		return
 	}
 	follower, address := e.cluster.Brokers[1], process.FreeAddress(e)
 	follower.Stop(e)
 	follower.AddArgs("--http", address)
 	follower.Start(e)
-	readTransactions(e, client, true)
+	var before string
+	readTransactions(e, client, true, func() { before = fetchedBytes(e, address) })
+	if after := fetchedBytes(e, address); after == before {
+		e.Errorf("the follower has %q before and after the client has read, want it to serve records", after)
+	}
+}
 
+// fetchedBytes returns the line of a broker's metrics that counts what consumers have read.
+func fetchedBytes(e *env, address string) string {
 	resp, err := http.Get("http://" + address + "/metrics")
 	target.Must(e, err)
 	defer resp.Body.Close()
 	metrics, err := io.ReadAll(resp.Body)
 	target.Must(e, err)
-	if !regexp.MustCompile(`(?m)^highwater_fetched_bytes_total [1-9]`).Match(metrics) {
-		e.Error("the follower has served no records")
-	}
+	return string(regexp.MustCompile(`(?m)^highwater_fetched_bytes_total .*`).Find(metrics))
 }
 
 // leaderServesOtherRacks requires what Apache Kafka 4.4.0 does without replica.selector.class.

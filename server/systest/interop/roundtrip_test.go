@@ -82,7 +82,7 @@ func dumpCompacted(shared *env) {
 	e := newEnv(shared.T, target.Highwater(shared, highwater, 1, "log.cleaner.backoff.ms=500"), shared.topic)
 	log := newTransactionLog(e, 1)
 	log.write("first")
-	log.compact()
+	log.compact(false)
 	broker := e.cluster.Brokers[0]
 	broker.Stop(e)
 	segments, err := filepath.Glob(filepath.Join(broker.Data, "shard-*", "topics", "*", "*-*.log"))
