@@ -2,7 +2,6 @@ package wait
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -10,44 +9,23 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// Condition is met when all offsets of TP below Offset are committed.
-type Condition struct {
-	TP     event.TP
-	Offset int64
-}
-
-// Resolved is a condition that was met or failed. Index is its position in the arguments to Park. Last means that it
-// was the request's final condition, and the request has been removed.
-type Resolved[T any] struct {
-	RequestID event.RequestID
-	Payload   T
-	Index     int
-	Last      bool
-}
-
-// Removed is a request removed by Take, Expire or Drop. Unmet holds the indexes of its unresolved conditions,
-// ascending.
+// Removed is a request removed by Take, Expire or Drop.
 type Removed[T any] struct {
 	RequestID event.RequestID
 	Payload   T
-	Unmet     []int
 }
 
 // Purgatory holds the parked requests of one state machine, each with a payload of type T. The zero value is empty.
-// Returned slices are valid until the next Reach, Fail, Expire or Drop; calling Park while iterating over one is
-// safe.
+// Returned slices are valid until the next Expire or Drop; calling Park while iterating over one is safe.
 type Purgatory[T any] struct {
 	conns     map[event.ConnID]*connWaiters[T]
 	count     int
 	spare     []*waiter[T]          // free list
-	bySeq     map[uint64]*waiter[T] // waiters with a deadline or a condition
-	queues    map[event.TP]*queue
-	deadlines timer.Heap // by seq
-	seq       uint64     // next waiter.seq; defines the parking order
+	bySeq     map[uint64]*waiter[T] // waiters with a deadline
+	deadlines timer.Heap            // by seq
+	seq       uint64                // next waiter.seq; defines the parking order
 
-	// Scratch buffers for Reach, Expire and Drop.
-	due     []queueEntry
-	met     []Resolved[T]
+	// Scratch buffers for Expire and Drop.
 	removed []Removed[T]
 	dropped []*waiter[T]
 }
@@ -58,12 +36,9 @@ type connWaiters[T any] struct{ waiters []*waiter[T] }
 
 // waiter is one parked request.
 type waiter[T any] struct {
-	seq        uint64
-	requestID  event.RequestID
-	payload    T
-	conditions []Condition
-	resolved   []bool // parallel to conditions
-	open       int    // unresolved conditions
+	seq       uint64
+	requestID event.RequestID
+	payload   T
 }
 
 // Len returns the number of parked requests.
@@ -72,14 +47,12 @@ func (r *Purgatory[T]) Len() int { return r.count }
 // NextDeadline returns the earliest deadline of a parked request, or event.Never.
 func (r *Purgatory[T]) NextDeadline() event.Time { return r.deadlines.Next() }
 
-// Park holds request t until its conditions are resolved, its deadline (event.Never for none) passes, or Take or Drop
-// removes it. Only later Reach calls count, so the caller must omit conditions that already hold. t must not already
+// Park holds request t until its deadline (event.Never for none) passes, or Take or Drop removes it. t must not already
 // be parked.
-func (r *Purgatory[T]) Park(t event.RequestID, deadline event.Time, payload T, conditions ...Condition) {
+func (r *Purgatory[T]) Park(t event.RequestID, deadline event.Time, payload T) {
 	if r.conns == nil {
 		r.conns = make(map[event.ConnID]*connWaiters[T])
 		r.bySeq = make(map[uint64]*waiter[T])
-		r.queues = make(map[event.TP]*queue)
 	}
 	b := r.conns[t.Conn]
 	if b == nil {
@@ -92,23 +65,14 @@ func (r *Purgatory[T]) Park(t event.RequestID, deadline event.Time, payload T, c
 	}
 	w := r.allocWaiter()
 	w.seq, w.requestID, w.payload = r.seq, t, payload
-	w.conditions, w.resolved, w.open = slices.Clone(conditions), make([]bool, len(conditions)), len(conditions)
 	r.seq++
 	r.count++
 	b.waiters = slices.Insert(b.waiters, at, w)
-	if deadline == event.Never && len(conditions) == 0 {
+	if deadline == event.Never {
 		return
 	}
 	r.bySeq[w.seq] = w
 	r.deadlines.Set(w.seq, deadline)
-	for i, n := range conditions {
-		q := r.queues[n.TP]
-		if q == nil {
-			q = new(queue)
-			r.queues[n.TP] = q
-		}
-		q.add(queueEntry{offset: n.Offset, seq: w.seq, index: i})
-	}
 }
 
 // allocWaiter returns a zeroed waiter, from the free list if possible.
@@ -122,11 +86,6 @@ func (r *Purgatory[T]) allocWaiter() *waiter[T] {
 	return w
 }
 
-// Parked reports whether request t is parked.
-func (r *Purgatory[T]) Parked(t event.RequestID) bool {
-	return r.find(t) != nil
-}
-
 // Payload returns the payload of request t, if it is parked.
 func (r *Purgatory[T]) Payload(t event.RequestID) (payload T, ok bool) {
 	if w := r.find(t); w != nil {
@@ -135,46 +94,13 @@ func (r *Purgatory[T]) Payload(t event.RequestID) (payload T, ok bool) {
 	return payload, false
 }
 
-// Waiting reports whether any request waits for the partition.
-func (r *Purgatory[T]) Waiting(tp event.TP) bool { return r.queues[tp] != nil }
-
-// Reach records that tp is committed up to offset, and returns the conditions that this meets.
-func (r *Purgatory[T]) Reach(tp event.TP, offset int64) []Resolved[T] {
-	clear(r.met)
-	r.met = r.met[:0]
-	q := r.queues[tp]
-	if q == nil {
-		return nil
-	}
-	r.due = q.take(r.due[:0], offset)
-	if len(q.entries) == 0 {
-		delete(r.queues, tp)
-	}
-	slices.SortFunc(r.due, byParking)
-	for _, p := range r.due {
-		w := r.bySeq[p.seq]
-		w.resolved[p.index] = true
-		w.open--
-		r.met = append(r.met, Resolved[T]{
-			RequestID: w.requestID, Payload: w.payload, Index: p.index, Last: w.open == 0,
-		})
-		if w.open == 0 {
-			r.remove(w)
-		}
-	}
-	return r.met
-}
-
-// Fail resolves every condition on tp regardless of offset, for example after a leader change or storage failure.
-func (r *Purgatory[T]) Fail(tp event.TP) []Resolved[T] { return r.Reach(tp, math.MaxInt64) }
-
 // Take removes and returns request t, if it is parked.
 func (r *Purgatory[T]) Take(t event.RequestID) (Removed[T], bool) {
 	w := r.find(t)
 	if w == nil {
 		return Removed[T]{}, false
 	}
-	removed := w.toRemoved()
+	removed := Removed[T]{w.requestID, w.payload}
 	r.remove(w)
 	return removed, true
 }
@@ -184,7 +110,7 @@ func (r *Purgatory[T]) Expire(now event.Time) []Removed[T] {
 	r.resetRemoved()
 	for seq, ok := r.deadlines.Pop(now); ok; seq, ok = r.deadlines.Pop(now) {
 		w := r.bySeq[seq]
-		r.removed = append(r.removed, w.toRemoved())
+		r.removed = append(r.removed, Removed[T]{w.requestID, w.payload})
 		r.remove(w)
 	}
 	return r.removed
@@ -200,7 +126,7 @@ func (r *Purgatory[T]) Drop(conn event.ConnID) []Removed[T] {
 	r.dropped = append(r.dropped[:0], b.waiters...)
 	slices.SortFunc(r.dropped, func(a, b *waiter[T]) int { return cmp.Compare(a.seq, b.seq) })
 	for _, w := range r.dropped {
-		r.removed = append(r.removed, w.toRemoved())
+		r.removed = append(r.removed, Removed[T]{w.requestID, w.payload})
 		r.remove(w)
 	}
 	clear(r.dropped)
@@ -249,37 +175,12 @@ func (r *Purgatory[T]) remove(w *waiter[T]) {
 		delete(r.bySeq, w.seq)
 		r.deadlines.Cancel(w.seq)
 	}
-	r.dequeue(w)
 	*w = waiter[T]{}
 	r.spare = append(r.spare, w)
-}
-
-// dequeue removes a waiter's unresolved conditions from the partition queues.
-func (r *Purgatory[T]) dequeue(w *waiter[T]) {
-	for i, n := range w.conditions {
-		if w.resolved[i] {
-			continue
-		}
-		q := r.queues[n.TP]
-		q.remove(queueEntry{offset: n.Offset, seq: w.seq, index: i})
-		if len(q.entries) == 0 {
-			delete(r.queues, n.TP)
-		}
-	}
 }
 
 // resetRemoved clears the buffer that Expire and Drop return.
 func (r *Purgatory[T]) resetRemoved() {
 	clear(r.removed)
 	r.removed = r.removed[:0]
-}
-
-func (w *waiter[T]) toRemoved() Removed[T] {
-	l := Removed[T]{RequestID: w.requestID, Payload: w.payload}
-	for i, resolved := range w.resolved {
-		if !resolved {
-			l.Unmet = append(l.Unmet, i)
-		}
-	}
-	return l
 }
