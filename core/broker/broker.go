@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/coordinator/group"
@@ -84,12 +85,7 @@ func (b *Broker) Workers() []*Worker { return b.workers }
 
 // Ready reports whether every worker is serving. Call it only if all workers run on one thread.
 func (b *Broker) Ready() bool {
-	for _, c := range b.workers {
-		if !c.Ready() {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(b.workers, func(w *Worker) bool { return !w.Ready() })
 }
 
 // Cluster returns the ID of the cluster, or zero until the broker has joined it. Call it on worker 0's thread.
@@ -102,23 +98,20 @@ func (b *Broker) Cluster() event.UUID {
 
 // Status is a summary of a broker's state for operators.
 type Status struct {
-	State       string // name of the lifecycle.State
-	Description string // State as a sentence
-	Reason      string // why the broker stopped
-	Cluster     string // cluster ID; "" until known
-	Epoch       int64  // broker epoch; -1 until registered
-	Term        int32  // metadata leader epoch; -1 until known
-	Offset      int64  // last applied metadata offset; -1 for none
-	Topics      int
-	Partitions  int
+	State      string // name of the lifecycle.State
+	Reason     string // why the broker stopped
+	Cluster    string // cluster ID; "" until known
+	Epoch      int64  // broker epoch; -1 until registered
+	Term       int32  // metadata leader epoch; -1 until known
+	Offset     int64  // last applied metadata offset; -1 for none
+	Topics     int
+	Partitions int
 }
 
 // Status returns the current status. Call it on worker 0's thread.
 func (b *Broker) Status() Status {
 	h := b.manager
-	s := Status{State: h.lifecycle.State().String(), Description: h.lifecycle.State().Description(),
-		Reason: h.lifecycle.Reason(), Epoch: -1,
-		Term: -1, Offset: -1}
+	s := Status{State: h.lifecycle.State().String(), Reason: h.lifecycle.Reason(), Epoch: -1, Term: -1, Offset: -1}
 	if h.image == nil {
 		return s
 	}

@@ -62,9 +62,6 @@ const (
 	MetadataUnwritable                          // a write or flush failed
 )
 
-// MetadataFault returns the failure that halted the broker, or 0. Call it after the halt.
-func (b *Broker) MetadataFault() MetadataFault { return b.manager.failures.metadata }
-
 // haltOnMetadata halts the broker because of its metadata store.
 func (mm *metadataManager) haltOnMetadata(r store.Refusal, out *event.Buf) {
 	switch {

@@ -59,7 +59,7 @@ func TestUnreadableMetadata_IsDamageUnlessASyncFails(t *testing.T) {
 			deadline := w.now + damageSyncTimeout
 			w.run(func() bool { return w.halted != nil })
 
-			if got := w.broker.MetadataFault(); got != test.fault || w.halted.Halt != test.halt {
+			if got := w.broker.manager.failures.metadata; got != test.fault || w.halted.Halt != test.halt {
 				t.Errorf("got fault %d and halt %s, want %d and %s", got, w.halted.Halt, test.fault, test.halt)
 			}
 			if waited := w.now >= deadline; waited != test.hangs {

@@ -366,6 +366,6 @@ func (mm *metadataManager) halt(code event.HaltCode, text string, out *event.Buf
 		return
 	}
 	mm.phase = stopping
-	mm.lifecycle.Stop(mm.now, text)
+	mm.lifecycle.Stop(text)
 	out.Halt(code, text)
 }

@@ -24,7 +24,7 @@ type registration struct {
 const registrationRetry = 500 * event.Millisecond
 
 func (mm *metadataManager) beginRegistration() bool {
-	mm.lifecycle.TransitionTo(mm.now, lifecycle.Registering)
+	mm.lifecycle.TransitionTo(lifecycle.Registering)
 	mm.phase = registering
 	mm.registration = registration{next: mm.now}
 	return true
@@ -37,7 +37,7 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 	if r.committed && mm.image.Offset() >= r.upTo && mm.levelDurable() {
 		mm.registration = registration{next: event.Never}
 		mm.phase = serving
-		mm.lifecycle.TransitionTo(mm.now, lifecycle.Running)
+		mm.lifecycle.TransitionTo(lifecycle.Running)
 		mm.heartbeats.next = mm.now
 		mm.beginPublication(true, out)
 		return true

@@ -48,7 +48,7 @@ func (mm *metadataManager) stopShards(out *event.Buf) {
 	}
 	mm.phase = stopping
 	mm.pending, mm.forwarded, mm.held = nil, nil, nil
-	mm.lifecycle.TransitionTo(mm.now, lifecycle.Stopping)
+	mm.lifecycle.TransitionTo(lifecycle.Stopping)
 	for i := range mm.shards {
 		out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{}, &event.ShardStop{})
 	}

@@ -73,7 +73,7 @@ func (mm *metadataManager) joinQuorum(out *event.Buf) bool {
 		return false
 	}
 	hard := mm.store.Hard()
-	mm.lifecycle.TransitionTo(mm.now, lifecycle.Recovering)
+	mm.lifecycle.TransitionTo(lifecycle.Recovering)
 	mm.cluster = hard.Cluster
 	self, first := mm.self(), hard.BootstrapVoters
 	if len(first) == 0 {

@@ -32,14 +32,6 @@ func (b *Buffer) Retain() {
 	}
 }
 
-// Users returns the reference count, or 0 for a nil Buffer.
-func (b *Buffer) Users() int {
-	if b == nil {
-		return 0
-	}
-	return b.users
-}
-
 // Drop removes a reference to m and emits OpRelease if it was the last.
 func (b *Buf) Drop(m *Buffer) {
 	if m == nil {

@@ -1,5 +1,7 @@
 package event
 
+import "slices"
+
 // Request is a request that a router or the active controller serves. Requests and their responses are independent of
 // API versions; server/api converts them to and from the wire format, and its documentation explains how to add one.
 //
@@ -103,10 +105,4 @@ func failed(reply ControllerReply, f Failure) Body {
 }
 
 // repeat returns n copies of item.
-func repeat[T any](item T, n int) []T {
-	list := make([]T, n)
-	for i := range list {
-		list[i] = item
-	}
-	return list
-}
+func repeat[T any](item T, n int) []T { return slices.Repeat([]T{item}, n) }

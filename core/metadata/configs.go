@@ -22,10 +22,6 @@ type ConfigDef struct {
 	// Rule constrains the value. It may be relaxed but never tightened, because existing metadata logs must still
 	// apply (M-3).
 	Rule Rule
-	// Supported, if not nil, lists the valid values that this release implements. Reason explains the restriction.
-	// The values are in canonical form, with list elements sorted.
-	Supported []string
-	Reason    string
 	// Static marks a broker config that can only be set at startup.
 	Static bool
 	// NotInKafka marks a config that is specific to Highwater.

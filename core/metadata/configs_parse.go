@@ -22,20 +22,10 @@ func (d *ConfigDef) Parse(text string) (value, reason string) {
 	if reason != "" {
 		return "", fmt.Sprintf("Invalid value %q for configuration %s: %s.", text, d.Name, reason)
 	}
-	if !d.supports(value) {
-		return "", fmt.Sprintf("%s=%s is not supported yet: %s.", d.Name, value, d.Reason)
-	}
 	if reason := checkStreamsConfig(d.Name, text); reason != "" {
 		return "", reason
 	}
 	return value, ""
-}
-
-func (d *ConfigDef) supports(value string) bool {
-	if d.Type == event.ConfigTypeList {
-		value = strings.Join(slices.Sorted(strings.SplitSeq(value, ",")), ",")
-	}
-	return d.Supported == nil || slices.Contains(d.Supported, value)
 }
 
 func (d *ConfigDef) parseType(text string) (value, reason string) {

@@ -28,9 +28,6 @@ func TestConfigTables_AreSortedAndTheirDefaultsPass(t *testing.T) {
 			if d.Doc == "" {
 				t.Errorf("%s: %s has no documentation", name, d.Name)
 			}
-			if (d.Supported == nil) != (d.Reason == "") {
-				t.Errorf("%s: %s must set both Supported and Reason, or neither", name, d.Name)
-			}
 			if d.Default == "" && d.Type == event.ConfigTypeString {
 				continue
 			}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fetchsize"
@@ -103,12 +104,7 @@ func (s *stream) awaitsMemory() bool {
 	if s.manager.freeMemory() >= minFetch {
 		return false
 	}
-	for _, p := range s.partitions {
-		if p.backlog > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.partitions, func(p *partition) bool { return p.backlog > 0 })
 }
 
 // fetchSize returns how many bytes the next fetch asks for.

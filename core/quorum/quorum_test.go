@@ -2,12 +2,10 @@ package quorum
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
-	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -53,7 +51,7 @@ func TestHighWatermark_EqualsTryingEveryOffset(t *testing.T) {
 		got, ok := HighWatermark(ms, m)
 		want, wantOK := naiveHW(ms, m)
 		if got != want || ok != wantOK {
-			t.Fatalf("got %d %v, want %d %v\n%s", got, ok, want, wantOK, Describe(ms, m))
+			t.Fatalf("got %d %v, want %d %v for %+v and min ISR %d", got, ok, want, wantOK, ms, m)
 		}
 	})
 }
@@ -122,25 +120,27 @@ func TestArithmetic_DoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestDescribe_Golden(t *testing.T) {
+func TestHighWatermark_Examples(t *testing.T) {
 	const yes, no = true, false
-	var s strings.Builder
 	for _, c := range []struct {
 		name    string
 		m       int
 		members []Member
+		want    int64 // -1 for none
 	}{
-		{"one node", 1, []Member{{1, yes, no, 17}}},
-		{"the slowest in-sync member decides", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, yes, no, 19}}},
-		{"a lagging replica does not count", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, no, no, 4}}},
-		{"a proposed member counts already", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, no, yes, 11}}},
-		{"a member that is proposed to leave still counts", 1, []Member{{1, yes, yes, 17}, {2, yes, no, 3}}},
-		{"too few committed members", 2, []Member{{1, yes, no, 17}, {2, no, yes, 17}, {3, no, no, 17}}},
-		{"a member with unknown progress", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, yes, no, Unknown}}},
-		{"an empty log", 1, []Member{{1, yes, no, 0}, {2, yes, no, 0}}},
-		{"large offsets", 2, []Member{{1, yes, no, 1_000_017}, {2, yes, no, 1_000_012}, {3, yes, no, 2_000_000}}},
+		{"one node", 1, []Member{{1, yes, no, 17}}, 17},
+		{"the slowest in-sync member decides", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, yes, no, 19}}, 12},
+		{"a lagging replica does not count", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, no, no, 4}}, 12},
+		{"a proposed member counts already", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, no, yes, 11}}, 11},
+		{"a member that is proposed to leave still counts", 1, []Member{{1, yes, yes, 17}, {2, yes, no, 3}}, 3},
+		{"too few committed members", 2, []Member{{1, yes, no, 17}, {2, no, yes, 17}, {3, no, no, 17}}, -1},
+		{"a member with unknown progress", 2, []Member{{1, yes, no, 17}, {2, yes, no, 12}, {3, yes, no, Unknown}}, -1},
+		{"an empty log", 1, []Member{{1, yes, no, 0}, {2, yes, no, 0}}, 0},
+		{"large offsets", 2, []Member{{1, yes, no, 1_000_017}, {2, yes, no, 1_000_012}, {3, yes, no, 2_000_000}},
+			1_000_012},
 	} {
-		s.WriteString("# " + c.name + "\n" + Describe(c.members, c.m) + "\n")
+		if got, ok := HighWatermark(c.members, c.m); ok != (c.want >= 0) || ok && got != c.want {
+			t.Errorf("%s: got %d %v, want %d", c.name, got, ok, c.want)
+		}
 	}
-	golden.File(t, "testdata/describe.txt", s.String())
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/log/tier"
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -34,9 +33,6 @@ type ReplicaView struct {
 
 // Producers returns the replica's idempotent producer state.
 func (v *ReplicaView) Producers() *producer.Table { return v.part.Derived().(*producer.Table) }
-
-// Buffered returns the batch that contains offset if it is in memory, and nil otherwise.
-func (v *ReplicaView) Buffered(offset int64) record.Batch { return v.part.Buffered(offset) }
 
 // Replicas yields the replicas assigned to the shard, in partition order. Each view overwrites the one before.
 func (s *Shard) Replicas() iter.Seq[*ReplicaView] {

@@ -31,9 +31,7 @@ type Files struct {
 // Inspection is the state that a store would recover, before comparing it with the segment files.
 type Inspection struct {
 	Hard       HardState
-	Checkpoint uint64 // generation of the checkpoint used, 0 for none
 	From       uint64 // first frame that the checkpoint does not cover
-	Frames     int    // journal frames after the checkpoint
 	Torn       bool
 	Partitions []PartitionInspection
 	Findings   []Finding
@@ -44,14 +42,13 @@ type Inspection struct {
 
 // PartitionInspection is one partition as it would be recovered.
 type PartitionInspection struct {
-	TP        event.TP
-	Start     int64
-	End       int64
-	HighWater int64
-	Epochs    []log.EpochEntry
-	Segments  []SegmentInspection
-	Journal   []BatchInspection // batches appended after the checkpoint, in offset order
-	Damage    []Damage
+	TP       event.TP
+	Start    int64
+	End      int64
+	Epochs   []log.EpochEntry
+	Segments []SegmentInspection
+	Journal  []BatchInspection // batches appended after the checkpoint, in offset order
+	Damage   []Damage
 }
 
 // SegmentInspection describes one segment. The checkpoint covers its first Written bytes, which must be in File
@@ -103,13 +100,13 @@ func Inspect(f *Files) *Inspection {
 	var ring journal.Layout
 	if v.image != nil {
 		ring = v.image.retained.Ring
-		in.Checkpoint, in.From = v.image.generation, v.image.seq
+		in.From = v.image.seq
 		s.recovery.loadImage(v.image)
 	}
 	written := in.listCheckpointed(s)
 	rec := ring.Validate(v.hard.Super, in.From, f.Chunks)
 	f.validateDirect(s, rec)
-	in.Frames, in.Torn = len(rec.Frames), rec.Torn && rec.Lost == ""
+	in.Torn = rec.Torn && rec.Lost == ""
 	if rec.Lost != "" {
 		in.addFinding(s.dir(event.DirJournal), 0, s.describeJournalLoss(rec))
 	}
@@ -262,7 +259,7 @@ func inspectPartition(
 	s *Store, p *Partition, frames []entryLocation, written []checkpointedSegment,
 ) PartitionInspection {
 	x := PartitionInspection{
-		TP: p.tp, Start: p.log.Start(), End: p.log.End(), HighWater: p.hw, Epochs: p.log.Epochs(), Damage: p.damage,
+		TP: p.tp, Start: p.log.Start(), End: p.log.End(), Epochs: p.log.Epochs(), Damage: p.damage,
 	}
 	for i, f := range p.files {
 		g := p.log.Segments()[i]

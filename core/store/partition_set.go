@@ -31,12 +31,9 @@ func (ps *partitionSet) blocksCheckpoint() bool {
 
 // hasPendingDeletion reports whether the files of a deleted partition named tp still have to be removed.
 func (ps *partitionSet) hasPendingDeletion(tp event.TP) bool {
-	for _, g := range ps.deleted {
-		if g.p.tp == tp && g.step != deletionDone {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(ps.deleted, func(g *pendingDeletion) bool {
+		return g.p.tp == tp && g.step != deletionDone
+	})
 }
 
 // segmentBytes returns the total size of the segments of all logs.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -125,13 +126,13 @@ func (r *recovery) readControlFile(f event.FileInfo, out *event.Buf) {
 		r.readHalves(f, slotSize, format.MagicHardState, func(i int, data []byte, err error) {
 			h := &e.hard[i]
 			h.value, h.save, h.err = decodeHard(data)
-			h.err = firstError(err, h.err)
+			h.err = cmp.Or(err, h.err)
 		}, out)
 	case event.FileSidecar:
 		r.readHalves(f, slotSize, format.MagicSidecar, func(i int, data []byte, err error) {
 			c := &e.sidecar[i]
 			c.value, c.err = decodeSidecar(data)
-			c.save, c.err = c.value.generation, firstError(err, c.err)
+			c.save, c.err = c.value.generation, cmp.Or(err, c.err)
 		}, out)
 	case event.FileCheckpoint:
 		if f.File.Base >= stagedFirst {
@@ -189,13 +190,6 @@ func asError(reason string) error {
 		return nil
 	}
 	return readError(reason)
-}
-
-func firstError(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
 }
 
 // advance starts the next step if the current one is complete.

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
@@ -199,10 +200,5 @@ func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
 
 // hasUnresolvedTruncation reports whether the byte position of a truncation is still unknown.
 func (p *Partition) hasUnresolvedTruncation() bool {
-	for _, f := range p.busy {
-		if f.Unresolved() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.busy, (*segmentFile).Unresolved)
 }

@@ -38,23 +38,6 @@ func (s State) String() string {
 	return "stopped"
 }
 
-// Description explains the state to an operator in one sentence.
-func (s State) Description() string {
-	switch s {
-	case Starting:
-		return "The data directory is being opened."
-	case Recovering:
-		return "The broker is recovering its logs and is not serving requests yet."
-	case Registering:
-		return "The broker is registering with the controller and is not serving requests yet."
-	case Running:
-		return "The broker is serving requests."
-	case Stopping:
-		return "The broker is stopping and is writing buffered data to its segments."
-	}
-	return "The broker has stopped."
-}
-
 // Identity holds the registration data of an incarnation.
 type Identity struct {
 	Node        event.NodeID
@@ -69,7 +52,6 @@ type Identity struct {
 type Lifecycle struct {
 	id     Identity
 	state  State
-	since  event.Time
 	reason string
 }
 
@@ -79,29 +61,23 @@ func New(id Identity) *Lifecycle { return &Lifecycle{id: id} }
 // State returns the current state.
 func (l *Lifecycle) State() State { return l.state }
 
-// Since returns when the current state was entered, on the node's clock.
-func (l *Lifecycle) Since() event.Time { return l.since }
-
 // Reason returns the reason passed to Stop, or "" before then.
 func (l *Lifecycle) Reason() string { return l.reason }
 
-// Ready reports whether requests are served.
-func (l *Lifecycle) Ready() bool { return l.state == Running }
-
 // TransitionTo enters s, which must be the next state or a later Stopping or Stopped (Y-1).
-func (l *Lifecycle) TransitionTo(now event.Time, s State) {
+func (l *Lifecycle) TransitionTo(s State) {
 	if s <= l.state || s < Stopping && s != l.state+1 {
 		invariant.Violated("Y-1: invalid transition from %s to %s", l.state, s)
 	}
-	l.state, l.since = s, now
+	l.state = s
 }
 
 // Stop enters Stopped from any state. Repeated calls keep the first reason.
-func (l *Lifecycle) Stop(now event.Time, reason string) {
+func (l *Lifecycle) Stop(reason string) {
 	if l.state == Stopped {
 		return
 	}
-	l.state, l.since, l.reason = Stopped, now, reason
+	l.state, l.reason = Stopped, reason
 }
 
 // shardsFeature carries the shard count in a registration. Kafka's schema has no field for it, and brokers need it to

@@ -3,21 +3,20 @@ package lifecycle
 import (
 	"testing"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 )
 
 func TestLifecycle_StatesFollowEachOther(t *testing.T) {
 	l := New(Identity{Node: 1})
-	for i, s := range []State{Recovering, Registering, Running, Stopping} {
-		l.TransitionTo(event.Time(i), s)
-		if l.State() != s || l.Since() != event.Time(i) || l.Ready() != (s == Running) || s.Description() == "" {
-			t.Errorf("%s since %d, ready %v", l.State(), l.Since(), l.Ready())
+	for _, s := range []State{Recovering, Registering, Running, Stopping} {
+		l.TransitionTo(s)
+		if l.State() != s {
+			t.Errorf("got %s, want %s", l.State(), s)
 		}
 	}
-	l.Stop(9, "asked")
-	l.Stop(10, "again")
-	if l.State() != Stopped || l.Since() != 9 || l.Reason() != "asked" || l.Ready() {
+	l.Stop("asked")
+	l.Stop("again")
+	if l.State() != Stopped || l.Reason() != "asked" {
 		t.Errorf("%+v", l)
 	}
 }
@@ -26,9 +25,9 @@ func TestLifecycle_MayStopFromAnywhere(t *testing.T) {
 	for _, upTo := range []State{Starting, Recovering, Registering, Running} {
 		l := New(Identity{})
 		for s := Recovering; s <= upTo; s++ {
-			l.TransitionTo(0, s)
+			l.TransitionTo(s)
 		}
-		l.TransitionTo(0, Stopping)
+		l.TransitionTo(Stopping)
 	}
 }
 
@@ -40,7 +39,7 @@ func TestLifecycle_NoStateIsSkippedOrEnteredAgain(t *testing.T) {
 					t.Errorf("transition from starting to %s did not violate Y-1", bad)
 				}
 			}()
-			New(Identity{}).TransitionTo(0, bad)
+			New(Identity{}).TransitionTo(bad)
 		}()
 	}
 }

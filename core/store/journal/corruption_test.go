@@ -152,7 +152,7 @@ func TestValidate_ManyFlippedBitsBelowDurable(t *testing.T) {
 		}
 		r := w.recover()
 		w.checkAccountedFor(r, r.Durable)
-		if again := Validate(w.super, w.from, w.images()); !reflect.DeepEqual(r, again) {
+		if again := (Layout{}).Validate(w.super, w.from, w.images()); !reflect.DeepEqual(r, again) {
 			t.Fatalf("two validations differ: %+v and %+v", r, again)
 		}
 	})
@@ -197,7 +197,7 @@ func TestValidate_StaleSuperblockIsLost(t *testing.T) {
 		w.restart(w.recover())
 		w.append()
 		w.drain()
-		if r := Validate(old, old.First, w.images()); r.Lost == "" || r.Next < w.acked {
+		if r := (Layout{}).Validate(old, old.First, w.images()); r.Lost == "" || r.Next < w.acked {
 			t.Fatalf("stale superblock hides incarnation %d: %+v", w.super.Incarnation, r)
 		}
 	})
@@ -251,7 +251,7 @@ func TestValidate_FramesOfTwoTimelinesDoNotChain(t *testing.T) {
 	}{{1, 1, true, false}, {3, 2, false, true}} {
 		super := testSuper
 		super.Durable = tt.durable
-		r := Validate(super, 0, []ChunkImage{{Number: 0, Data: mixed}})
+		r := Layout{}.Validate(super, 0, []ChunkImage{{Number: 0, Data: mixed}})
 		if len(r.Frames) != tt.frames || r.Torn != tt.torn || (r.Lost != "") != tt.lost {
 			t.Errorf("D %d: %d frames, torn %t, lost %q", tt.durable, len(r.Frames), r.Torn, r.Lost)
 		}

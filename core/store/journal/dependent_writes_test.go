@@ -100,7 +100,7 @@ func TestProven_MatchesRecovery(t *testing.T) {
 		b.j.Stage(Entry{Kind: EntryAppend}, []byte("x"))
 		b.endTurn()
 		b.finishAll()
-		r := Validate(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
+		r := Layout{}.Validate(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
 		if r.Durable != b.j.Proven() {
 			t.Errorf("recovery found D = %d, want Proven = %d", r.Durable, b.j.Proven())
 		}

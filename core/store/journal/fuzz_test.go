@@ -72,11 +72,11 @@ func FuzzValidate(f *testing.F) {
 			}
 		}
 		var r *Recovery
-		fuzz.Memory{}.Check(t, size, func() { r = Validate(super, from, chunks) })
+		fuzz.Memory{}.Check(t, size, func() { r = Layout{}.Validate(super, from, chunks) })
 		if r.Next < r.Durable && r.Lost == "" {
 			t.Fatalf("next %d below D %d", r.Next, r.Durable)
 		}
-		if again := Validate(super, from, []ChunkImage{chunks[1], chunks[0]}); !reflect.DeepEqual(r, again) {
+		if again := (Layout{}).Validate(super, from, []ChunkImage{chunks[1], chunks[0]}); !reflect.DeepEqual(r, again) {
 			t.Fatalf("got %+v, but %+v with the chunks reversed", r, again)
 		}
 	})

@@ -235,7 +235,7 @@ func TestJournal_SealsOnceWhenIdle(t *testing.T) {
 	if !b.j.Idle() || b.j.NextDeadline() != event.Never {
 		t.Fatal("journal is not idle after the seal")
 	}
-	r := Validate(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
+	r := Layout{}.Validate(testSuper, 0, []ChunkImage{{Number: 0, Data: b.disk.files[0].data}})
 	if r.Durable != 2 || len(r.Frames) != 2 || r.Next != 3 {
 		t.Fatalf("got D %d, %d frames, next %d; want 2, 2, 3", r.Durable, len(r.Frames), r.Next)
 	}

@@ -27,7 +27,7 @@ func twoFrames(t *testing.T, done ...int) *fixture {
 func (b *fixture) corruptAndValidate(frame int, super Superblock) *Recovery {
 	data := b.disk.files[0].data
 	data[(2*frame-1)*event.BlockSize] ^= 1
-	return Validate(super, 0, []ChunkImage{{Number: 0, Data: data}})
+	return Layout{}.Validate(super, 0, []ChunkImage{{Number: 0, Data: data}})
 }
 
 // Each property holds normally, and fails in a minimal scenario when its mutant is enabled.

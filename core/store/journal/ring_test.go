@@ -275,7 +275,7 @@ func TestJournal_RecoversEveryAckedFrameAfterAnyCrash(t *testing.T) {
 			}
 			images := w.images()
 			slices.Reverse(images)
-			if again := Validate(w.super, w.from, images); !reflect.DeepEqual(r, again) {
+			if again := (Layout{}).Validate(w.super, w.from, images); !reflect.DeepEqual(r, again) {
 				t.Fatalf("chunk order changes the result from %+v to %+v", r, again)
 			}
 			w.restart(r)

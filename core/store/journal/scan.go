@@ -20,12 +20,7 @@ type Span struct{ From, To int64 }
 
 // isUnreadable reports whether any byte in [from, to) could not be read.
 func (c *ChunkImage) isUnreadable(from, to int64) bool {
-	for _, s := range c.Unreadable {
-		if s.From < to && from < s.To {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.Unreadable, func(s Span) bool { return s.From < to && from < s.To })
 }
 
 // isHeaderUnreadable reports whether a header starting at byte at would overlap an unreadable range. It trusts the

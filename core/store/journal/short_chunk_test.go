@@ -89,7 +89,7 @@ func TestValidate_TruncatedChunks(t *testing.T) {
 	} {
 		super := testSuper
 		super.ChunkSize = tt.chunkSize
-		r := Validate(super, 0, []ChunkImage{{Data: data[:tt.blocks*event.BlockSize]}})
+		r := Layout{}.Validate(super, 0, []ChunkImage{{Data: data[:tt.blocks*event.BlockSize]}})
 		if len(r.Damage) != tt.damage || !strings.HasPrefix(r.Lost, tt.lost) || (r.Lost == "") != (tt.lost == "") ||
 			r.Torn != tt.torn || len(r.Unreadable) > 0 {
 			t.Errorf("%s: %+v", tt.name, r)
@@ -121,7 +121,7 @@ func TestValidate_CorruptFrameBeforeLostProofIsNotTorn(t *testing.T) {
 		{"unreadable", ChunkImage{Data: data, Unreadable: []Span{{thirdFrame, thirdFrame + event.BlockSize}}}, true},
 		{"truncated after an unwritten block", ChunkImage{Data: data[:thirdFrame+event.BlockSize]}, true},
 	} {
-		if r := Validate(super, 0, []ChunkImage{tt.chunk}); (r.Lost != "") != tt.lost || len(r.Frames) != 1 {
+		if r := (Layout{}).Validate(super, 0, []ChunkImage{tt.chunk}); (r.Lost != "") != tt.lost || len(r.Frames) != 1 {
 			t.Errorf("%s: got %d frames and loss %q, want 1 and loss=%t", tt.name, len(r.Frames), r.Lost, tt.lost)
 		}
 	}
@@ -140,7 +140,7 @@ func TestValidate_CorruptHeaderBeforeTruncationIsLost(t *testing.T) {
 	data, super := b.disk.files[0].data[:thirdFrame], testSuper
 	super.ChunkSize = smallConfig().ChunkSize
 	clear(data[secondFrame:])
-	r := Validate(super, 0, []ChunkImage{{Data: data}})
+	r := Layout{}.Validate(super, 0, []ChunkImage{{Data: data}})
 	want := Hole{0, Span{thirdFrame, super.ChunkSize}}
 	if r.Lost == "" || r.Truncated == nil || *r.Truncated != want {
 		t.Errorf("got loss %q and truncation %v, want a loss and %v", r.Lost, r.Truncated, want)

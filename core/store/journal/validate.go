@@ -34,12 +34,8 @@ type validator struct {
 }
 
 // Validate returns the frames of super's incarnation starting at sequence number from, and classifies any damage
-// (WAL1). It is pure, does not depend on the order of chunks, and accepts arbitrary chunk contents.
-func Validate(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
-	return Layout{}.Validate(super, from, chunks)
-}
-
-// Validate is the package's Validate for a ring with gaps. It ignores the chunks that are not in the ring.
+// (WAL1). It is pure, does not depend on the order of chunks, and accepts arbitrary chunk contents. It ignores the
+// chunks that are not in the ring. The zero Layout has no gaps.
 func (l Layout) Validate(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
 	if l.Next > 0 {
 		chunks = slices.DeleteFunc(slices.Clone(chunks), func(c ChunkImage) bool { return !l.Contains(c.Number) })
