@@ -406,15 +406,7 @@ func overrideOf(r *event.ConfigResourceReply, key string) event.ConfigEntry {
 }
 
 func (cfg *setting) allows(got event.ConfigEntry) bool {
-	if got == cfg.value {
-		return true
-	}
-	for _, c := range cfg.pending {
-		if got == c.value {
-			return true
-		}
-	}
-	return false
+	return got == cfg.value || slices.ContainsFunc(cfg.pending, func(c change) bool { return got == c.value })
 }
 
 func formatConfig(c event.ConfigEntry) string {

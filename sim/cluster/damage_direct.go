@@ -87,11 +87,9 @@ func mayHoldEntry(segment event.File, end int64, entries []journal.Entry) bool {
 }
 
 func (n *node) journalChunks(m event.Machine) (chunks []journal.ChunkImage) {
-	for _, info := range n.disk.Files() {
-		if info.File.Kind == event.FileChunk && info.File.Store == m {
-			data, _ := n.disk.Image(info.File)
-			chunks = append(chunks, journal.ChunkImage{Number: info.File.Base, Data: data})
-		}
+	for _, f := range chunkFiles(n.disk, m) {
+		data, _ := n.disk.Image(f)
+		chunks = append(chunks, journal.ChunkImage{Number: f.Base, Data: data})
 	}
 	return chunks
 }
@@ -116,11 +114,8 @@ func (n *node) replaysDirectWrite(segment event.File, records offsetRange) bool 
 // hasDirectEntry reports whether an entry describes a direct write of tp that starts within a block of byte off of
 // segment. Entries do not name their segment, and another one may have a write at the same position.
 func hasDirectEntry(entries []journal.Entry, tp event.TP, segment []byte, off int64) bool {
-	for _, e := range entries {
-		if e.TP == tp && off-event.BlockSize < e.Pos && e.Pos < off+event.BlockSize &&
-			e.Pos+record.HeaderSize <= int64(len(segment)) && record.Batch(segment[e.Pos:]).BaseOffset() == e.Base {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(entries, func(e journal.Entry) bool {
+		return e.TP == tp && off-event.BlockSize < e.Pos && e.Pos < off+event.BlockSize &&
+			e.Pos+record.HeaderSize <= int64(len(segment)) && record.Batch(segment[e.Pos:]).BaseOffset() == e.Base
+	})
 }

@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -49,12 +52,7 @@ func (cl *Cluster) Writable() bool {
 }
 
 func (cl *Cluster) allNodes(holds func(*node) bool) bool {
-	for _, n := range cl.nodes {
-		if !holds(n) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(cl.nodes, func(n *node) bool { return !holds(n) })
 }
 
 // Rack returns the rack of a node, or "".
@@ -177,3 +175,18 @@ func TooManyDown(im *metadata.Image, percent int64) bool {
 	}
 	return len(down) > 1 && 100*int64(len(down)) > percent*brokers
 }
+
+// FirstError returns the first error code in reply. It returns event.CodeNone if there is none, or if reply is not an
+// event.Response.
+func FirstError(reply event.Body) event.Code {
+	var first firstError
+	if resp, ok := reply.(event.Response); ok {
+		resp.CountCodes(&first)
+	}
+	return first.code
+}
+
+// firstError is an event.CodeCounter that keeps the first error.
+type firstError struct{ code event.Code }
+
+func (f *firstError) Count(code event.Code) { f.code = cmp.Or(f.code, code) }

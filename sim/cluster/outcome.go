@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/trace"
 )
 
 // Outcome is what a cluster has recorded about its run.
@@ -20,9 +19,8 @@ type Outcome struct {
 	HaltReason string // set if the run has ended early, with a halt that a waiver allows
 
 	Digest uint64
-	Points []trace.Checkpoint // intermediate digests
-	Costs  []int              // highest step cost, by event kind; see event.Buf.Cost
-	Probes []string           // probes reached, in order of first hit
+	Costs  []int    // highest step cost, by event kind; see event.Buf.Cost
+	Probes []string // probes reached, in order of first hit
 }
 
 // Violation is a violated property or assertion.
@@ -54,7 +52,6 @@ func (cl *Cluster) Close() Outcome {
 	o := &cl.outcome
 	cl.trace.Close()
 	o.Digest = cl.trace.Digest()
-	o.Points = cl.trace.Checkpoints()
 	return *o
 }
 

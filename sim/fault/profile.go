@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -369,9 +370,7 @@ func DescribeProfiles() string {
 
 // ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle.
 func ProfileOf(seed uint64, name string) (Profile, bool) {
-	if name == "" {
-		name = AnySingle
-	}
+	name = cmp.Or(name, AnySingle)
 	i := slices.IndexFunc(profiles, func(p Profile) bool { return p.Name == name })
 	if i < 0 {
 		return Profile{}, false

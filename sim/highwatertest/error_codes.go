@@ -143,21 +143,3 @@ func (e *injectableError) response(call cluster.Call, executed event.Body) event
 	}
 	return call.Request.(event.Rejectable).ErrorReply(event.Failure{Code: e.code})
 }
-
-// firstError is an event.CodeCounter that keeps the first error.
-type firstError struct{ code event.Code }
-
-func (f *firstError) Count(code event.Code) {
-	if f.code == event.CodeNone {
-		f.code = code
-	}
-}
-
-// errorOf returns the first error in a response, or event.CodeNone.
-func errorOf(reply event.Body) event.Code {
-	var first firstError
-	if resp, ok := reply.(event.Response); ok {
-		resp.CountCodes(&first)
-	}
-	return first.code
-}

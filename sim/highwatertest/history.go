@@ -231,7 +231,7 @@ func (h *history) onResponse(k *conn, call cluster.Call, reply event.Body) {
 	if resp, ok := reply.(*event.ShareFetchReply); ok {
 		h.onAcquired(k, resp)
 	}
-	switch code := errorOf(reply); code {
+	switch code := cluster.FirstError(reply); code {
 	case event.CodeNone:
 		h.onSuccess(k, call.Request, reply)
 	case event.CodeMemberIDRequired: // a normal step of joining

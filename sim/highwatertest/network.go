@@ -299,7 +299,8 @@ func (i *interceptor) OnResponse(call cluster.Call, reply event.Body) (_ event.B
 	}
 	j := c.faults.claim(k, func(j *injection) bool {
 		return j.api == api && (j.kind == kindDrop ||
-			j.failure.replacesResponse(api) && j.failure.allows(call) && !empty && errorOf(reply) == event.CodeNone)
+			j.failure.replacesResponse(api) && j.failure.allows(call) && !empty &&
+				cluster.FirstError(reply) == event.CodeNone)
 	})
 	if j == nil || api != kmsg.Fetch {
 		c.history.onResponse(k, call, reply)

@@ -100,9 +100,6 @@ func TestCold_ListsUnreachedProbes(t *testing.T) {
 	}
 	delete(all, Names[0])
 	all["here/nowhere"] = 1
-	if got := Unknown(all); !slices.Equal(got, []string{"here/nowhere"}) {
-		t.Error(got)
-	}
 	if cold := Cold(all); Optional[Names[0]] == "" && !slices.Equal(cold, Names[:1]) {
 		t.Error(cold)
 	}

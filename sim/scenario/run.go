@@ -1,6 +1,8 @@
 package scenario
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
@@ -43,9 +45,7 @@ func NewRun(h *fault.Header, cfg cluster.Config) *Run {
 func (r *Run) Header() *fault.Header { return r.header }
 
 func (r *Run) onPhase(*cluster.Cluster) {
-	if r.healedAt == 0 {
-		r.healedAt = r.Now()
-	}
+	r.healedAt = cmp.Or(r.healedAt, r.Now())
 	r.RestartLimits()
 }
 

@@ -32,7 +32,6 @@ type Config struct {
 // Stats holds the totals of a sweep.
 type Stats struct {
 	Seeds     int
-	Failed    int
 	Acked     int
 	Crashes   int
 	Faults    int
@@ -112,9 +111,6 @@ func Seeds(c Config) (Stats, error) {
 
 func (s *Stats) add(r *world.Result) {
 	s.Seeds++
-	if r.Verdict != world.VerdictOK {
-		s.Failed++
-	}
 	s.Acked += r.Acked
 	s.Crashes += r.Crashes
 	s.Faults += r.Faults

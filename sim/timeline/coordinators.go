@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/wire"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // coordinatorState is what a Recorder knows about groups and transactions. Its maps are never iterated.
@@ -251,10 +252,7 @@ func (r *Recorder) describeRequest(request event.Body) (text, member string, abo
 
 // describeResult returns the content of a coordinator's response, and the partitions whose offsets it has.
 func (r *Recorder) describeResult(reply event.Body) (text string, about []string) {
-	var first firstError
-	if resp, ok := reply.(event.Response); ok {
-		resp.CountCodes(&first)
-	}
+	code := cluster.FirstError(reply)
 	switch resp := reply.(type) {
 	case *event.OffsetFetchReply:
 		text, about = r.describeOffsets(resp.Topics)
@@ -288,10 +286,10 @@ func (r *Recorder) describeResult(reply event.Body) (text string, about []string
 			}
 		}
 	}
-	if first.code != event.CodeNone {
+	if code != event.CodeNone {
 		text = ""
 	}
-	return cmp.Or(text, codeName(first.code)), about
+	return cmp.Or(text, codeName(code)), about
 }
 
 func describeMember(m event.Member) string {

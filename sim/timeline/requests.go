@@ -51,9 +51,7 @@ func (r *Recorder) onReply(_ *cluster.Cluster, node int, _ event.RequestID, requ
 		}
 	case *event.MetadataReply: // frequent, and changes nothing
 	case event.Response:
-		var first firstError
-		resp.CountCodes(&first)
-		r.add(node, "", KindClient, "responds to %s: %s", typeName(request), codeName(first.code))
+		r.add(node, "", KindClient, "responds to %s: %s", typeName(request), codeName(cluster.FirstError(reply)))
 	}
 }
 
@@ -141,11 +139,6 @@ func (r *Recorder) onFetchReply(node int, req *event.Fetch, resp *event.FetchRep
 func (r *Recorder) partition(topic string, id event.UUID, partition int32) string {
 	return partitionName(cmp.Or(r.topics[id.String()], topic, id.String()), partition)
 }
-
-// firstError is an event.CodeCounter that keeps the first error.
-type firstError struct{ code event.Code }
-
-func (f *firstError) Count(code event.Code) { f.code = cmp.Or(f.code, code) }
 
 func codeName(code event.Code) string {
 	if code == event.CodeNone {

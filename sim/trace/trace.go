@@ -13,16 +13,6 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// checkpointInterval is the number of entries between digest checkpoints.
-const checkpointInterval = 1024
-
-// Checkpoint is an intermediate digest. Comparing checkpoints narrows down where two runs diverge.
-type Checkpoint struct {
-	Event  uint64
-	Time   event.Time
-	Digest uint64
-}
-
 // Trace records one run. The zero value is ready to use and prints nothing.
 type Trace struct {
 	Out io.Writer // receives the printed trace; may be nil
@@ -32,8 +22,6 @@ type Trace struct {
 	Disabled bool
 
 	digest  uint64
-	entries uint64
-	points  []Checkpoint
 	line    bytes.Buffer
 	open    bool // the current line is a step, and effects may still be appended
 	effects int
@@ -41,9 +29,6 @@ type Trace struct {
 
 // Digest returns the hash of everything recorded so far.
 func (t *Trace) Digest() uint64 { return t.digest }
-
-// Checkpoints returns the intermediate digests, oldest first.
-func (t *Trace) Checkpoints() []Checkpoint { return t.points }
 
 // mix adds a word to the digest. It runs about a million times per run, so it must be cheap. It is a bijection in
 // both the digest and v, so runs that differ in a single word have different digests.
@@ -53,13 +38,9 @@ const multiplier = 0x9e3779b97f4a7c15
 
 func (t *Trace) begin(id uint64, now event.Time, kind uint64, actor uint64) {
 	t.flush()
-	t.entries++
 	t.mix(id)
 	t.mix(uint64(now))
 	t.mix(kind<<56 | actor)
-	if t.entries%checkpointInterval == 0 {
-		t.points = append(t.points, Checkpoint{Event: id, Time: now, Digest: t.digest})
-	}
 }
 
 // Kinds of entries.

@@ -228,10 +228,7 @@ func (k *Canary) createInternalTopic(keyType int8, name string) {
 }
 
 func setTopicConfig(name, key, value string) kmsg.Request {
-	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
-	}}}
+	return setConfigs(kmsg.ConfigResourceTypeTopic, name, key+"="+value)
 }
 
 // partition returns the partition of CanaryTopic that the current operation writes to.

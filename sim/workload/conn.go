@@ -190,5 +190,6 @@ func (c *Client) send(broker int, req kmsg.Request) {
 		c.varyVersion(req)
 	}
 	l := &c.conns[broker]
-	l.actions.Send = appendRequest(l.actions.Send, req, c.correlationID, c.name)
+	formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.name))
+	l.actions.Send = formatter.AppendRequest(l.actions.Send, req, c.correlationID)
 }

@@ -135,7 +135,7 @@ type fetchPart struct {
 func (x fetchPart) ref() partitionRef { return x.partitionRef }
 
 // fetch requests those partitions of the operation that have a position and the same source broker as the first.
-func (r *consumer) fetch(c *Client, m Moment, plan *fault.Op, maxWait int32) *history.Op {
+func (r *consumer) fetch(c *Client, m Moment, plan *fault.Op, maxWait int32) {
 	var parts []fetchPart
 	source := r.source(c, partitionRef{plan.Topic, plan.Partition})
 	r.session = &r.sessions[source]
@@ -163,7 +163,6 @@ func (r *consumer) fetch(c *Client, m Moment, plan *fault.Op, maxWait int32) *hi
 		}
 		r.handleResponse(c, m, parts, resp)
 	})
-	return parts[0].op
 }
 
 func (r *consumer) buildRequest(c *Client, parts []fetchPart, maxBytes, maxWait int32) *kmsg.FetchRequest {

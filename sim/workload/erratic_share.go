@@ -41,12 +41,7 @@ func (e *erratic) useShareGroup() {
 
 func (e *erratic) configureShareGroup() {
 	e.clientID = ""
-	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: erraticShareGroup,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "share.auto.offset.reset", Value: new("earliest")},
-		},
-	}}}
+	req := setConfigs(kmsg.ConfigResourceTypeGroupConfig, erraticShareGroup, "share.auto.offset.reset=earliest")
 	e.varyShareConfigs(&req.Resources[0])
 	if r := e.send(e.c.defaultBroker, req); r != nil {
 		e.share.configured = true

@@ -85,8 +85,8 @@ func (e *explorer) useStorage(c *Client, op *fault.Op, now int64) (experiment, i
 	t := &c.topics[op.Topic]
 	switch op.Do {
 	case DoCompact:
-		return experiment{req: setConfigs(ScratchTopic, "cleanup.policy=compact", "max.compaction.lag.ms=10",
-			"delete.retention.ms=1")}, c.defaultBroker
+		return experiment{req: setConfigs(kmsg.ConfigResourceTypeTopic, ScratchTopic,
+			"cleanup.policy=compact", "max.compaction.lag.ms=10", "delete.retention.ms=1")}, c.defaultBroker
 	case DoProduceKeyed:
 		t = &c.topics[len(c.topics)-1]
 		values := make([]history.Value, e.Between(1, 6))
@@ -117,14 +117,14 @@ func (e *explorer) leaderOrDefault(c *Client, t *topic, partition int32) int {
 	return c.defaultBroker
 }
 
-// setConfigs returns a request that sets configs of a topic, each given as KEY=VALUE.
-func setConfigs(topic string, configs ...string) *kmsg.IncrementalAlterConfigsRequest {
-	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+// setConfigs returns a request that sets configs of a resource, each given as KEY=VALUE.
+func setConfigs(kind kmsg.ConfigResourceType, name string, configs ...string) *kmsg.IncrementalAlterConfigsRequest {
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
 	for _, config := range configs {
 		key, value, _ := strings.Cut(config, "=")
 		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: &value})
 	}
-	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
+	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}}
 }
 
 func alterConfigsCode(r kmsg.Response) int16 {
@@ -196,14 +196,16 @@ func (e *explorer) alterTier(t *topic, reset bool) experiment {
 	if s.isValid() {
 		want[1] = event.CodeNone
 	}
-	return experiment{req: setConfigs(t.Name, s.configs()...), outcome: alterConfigsCode, want: want}
+	req := setConfigs(kmsg.ConfigResourceTypeTopic, t.Name, s.configs()...)
+	return experiment{req: req, outcome: alterConfigsCode, want: want}
 }
 
 // validateTiers validates an invalid change of the tiered topic t, or new topics with limits around the valid ones.
 func (e *explorer) validateTiers(c *Client, t *topic) experiment {
 	if e.OneIn(3) && !t.Tiered.Toggled {
-		req := setConfigs(t.Name, fault.Pick(e.Seq, []string{"cleanup.policy=compact,delete"},
-			[]string{"remote.storage.enable=false", "remote.log.delete.on.disable=false"})...)
+		configs := fault.Pick(e.Seq, []string{"cleanup.policy=compact,delete"},
+			[]string{"remote.storage.enable=false", "remote.log.delete.on.disable=false"})
+		req := setConfigs(kmsg.ConfigResourceTypeTopic, t.Name, configs...)
 		req.ValidateOnly = true
 		want := codes(event.CodeUnknownTopicOrPartition, event.CodeInvalidConfig)
 		return experiment{req: req, outcome: alterConfigsCode, want: want}

@@ -61,12 +61,8 @@ func (e *explorer) changeDisks(op *fault.Op, t *topic) experiment {
 		return experiment{req: &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{dir}}}
 	}
 	value := fault.Pick(e.Seq, "", "/disk-0", "/disk-1", "/disk-2")
-	return experiment{req: &kmsg.IncrementalAlterConfigsRequest{
-		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(e.Below(e.header.BrokerCount())),
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "cordoned.log.dirs", Value: &value}},
-		}},
-	}}
+	broker := strconv.Itoa(e.Below(e.header.BrokerCount()))
+	return experiment{req: setConfigs(kmsg.ConfigResourceTypeBroker, broker, "cordoned.log.dirs="+value)}
 }
 
 func finalizeRequest(level event.Level) *kmsg.UpdateFeaturesRequest {

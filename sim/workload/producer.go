@@ -49,8 +49,7 @@ const dedupWindow = 5
 
 // batch is an unfinished produce operation on one partition.
 type batch struct {
-	op   *history.Op
-	plan *fault.Op
+	op *history.Op
 	partitionRef
 	bytes     []byte
 	number    int // ordinal within its partition; idempotent producers only
@@ -195,7 +194,7 @@ func (p *producer) newBatch(c *Client, m Moment, plan *fault.Op, s partitionRef)
 		number = q.batches
 	}
 	op.PID, op.Epoch, op.Sequence = id.pid, id.epoch, id.sequence
-	b := &batch{op: op, plan: plan, partitionRef: s, number: number, startedAt: m.Now}
+	b := &batch{op: op, partitionRef: s, number: number, startedAt: m.Now}
 	if topic := c.topics[s.topic].Compacted; topic != nil {
 		b.bytes = keyedBatch(id, c.wallMs+int64(m.Now/event.Millisecond), topic.DisorderMs, op.Values, plan.Bytes)
 		return b

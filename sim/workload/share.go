@@ -166,18 +166,11 @@ func (s *shareConsumer) expect(code int16, allowed ...event.Code) bool {
 }
 
 func (s *shareConsumer) configure(broker int) bool {
-	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: ShareGroup,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{
-				Name:  "errors.deadletterqueue.copy.record.enable",
-				Value: new(strconv.FormatBool(s.h.Share != nil && s.h.Share.Copy)),
-			},
-			{Name: "errors.deadletterqueue.topic.name", Value: new(DeadLetterTopic)},
-			{Name: "share.auto.offset.reset", Value: new("earliest")},
-			{Name: "share.isolation.level", Value: new("read_committed")},
-		},
-	}}}
+	req := setConfigs(kmsg.ConfigResourceTypeGroupConfig, ShareGroup,
+		"errors.deadletterqueue.copy.record.enable="+strconv.FormatBool(s.h.Share != nil && s.h.Share.Copy),
+		"errors.deadletterqueue.topic.name="+DeadLetterTopic,
+		"share.auto.offset.reset=earliest",
+		"share.isolation.level=read_committed")
 	s.configured[broker] = s.attempt(request{via: &broker, msg: req}).code == event.CodeNone
 	return s.configured[broker]
 }
@@ -189,13 +182,8 @@ func (s *shareConsumer) setBackoff(rand *fault.Seq) bool {
 	if s.final {
 		ms, maxMs = 10, 30
 	}
-	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: ShareGroup,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "share.redelivery.backoff.ms", Value: new(strconv.Itoa(ms))},
-			{Name: "share.redelivery.backoff.max.ms", Value: new(strconv.Itoa(maxMs))},
-		},
-	}}}
+	req := setConfigs(kmsg.ConfigResourceTypeGroupConfig, ShareGroup,
+		"share.redelivery.backoff.ms="+strconv.Itoa(ms), "share.redelivery.backoff.max.ms="+strconv.Itoa(maxMs))
 	s.backoffSet = s.attempt(request{to: anyBroker, msg: req}).code == event.CodeNone
 	return s.backoffSet
 }

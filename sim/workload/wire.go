@@ -7,23 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// appendRequest appends a network frame: length, request header and body. name is the client ID.
-func appendRequest(dst []byte, req kmsg.Request, correlation int32, name string) []byte {
-	start := len(dst)
-	dst = append(dst, 0, 0, 0, 0)
-	dst = binary.BigEndian.AppendUint16(dst, uint16(req.Key()))
-	dst = binary.BigEndian.AppendUint16(dst, uint16(req.GetVersion()))
-	dst = binary.BigEndian.AppendUint32(dst, uint32(correlation))
-	dst = binary.BigEndian.AppendUint16(dst, uint16(len(name)))
-	dst = append(dst, name...)
-	if req.IsFlexible() {
-		dst = append(dst, 0) // no tagged fields in the header
-	}
-	dst = req.AppendTo(dst)
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
-	return dst
-}
-
 // cutFrame splits the first complete network frame off p.
 func cutFrame(p []byte) (frame, rest []byte, ok bool) {
 	if len(p) < 4 {

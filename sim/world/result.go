@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/scenario"
-	"github.com/highwater-log/highwater/sim/trace"
 )
 
 // Values of Result.Verdict.
@@ -30,7 +30,6 @@ type Result struct {
 	Seed      uint64
 	Label     string
 	Digest    uint64
-	Points    []trace.Checkpoint // intermediate digests
 	Events    uint64
 	Simulated event.Time
 	PowerCuts int // on copies of the stores
@@ -95,7 +94,7 @@ func (r *Result) addCluster(cl *cluster.Cluster) {
 	}
 	r.Checker, r.Text, r.Event = o.Failure.Checker, o.Failure.Text, o.Failure.Event
 	r.Excused, r.HaltReason = o.Excused, o.HaltReason
-	r.Digest, r.Points, r.Events, r.Simulated = o.Digest, o.Points, cl.Event(), cl.Now()
+	r.Digest, r.Events, r.Simulated = o.Digest, cl.Event(), cl.Now()
 	r.addCoverage(&o)
 }
 
@@ -193,12 +192,6 @@ func CostText(costs []int) string {
 // SortHistory sorts operations by invocation, the order used in history files.
 func SortHistory(ops []*history.Op) {
 	slices.SortStableFunc(ops, func(a, b *history.Op) int {
-		switch {
-		case a.Invoke < b.Invoke:
-			return -1
-		case a.Invoke > b.Invoke:
-			return 1
-		}
-		return a.Client - b.Client
+		return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.Client, b.Client))
 	})
 }

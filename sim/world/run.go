@@ -28,8 +28,8 @@ type Options struct {
 	// Lenient turns the violations of properties of class property.Prediction into Result.Warnings. A run without
 	// such a violation is the same either way.
 	Lenient bool
-	// NoDigest saves the time to hash the run, unless Trace is set. Result.Digest and Result.Points are then
-	// meaningless. No checker depends on them.
+	// NoDigest saves the time to hash the run, unless Trace is set. Result.Digest is then meaningless. No checker
+	// depends on it.
 	NoDigest bool
 
 	// Checks leaves out some of the expensive checkers, and NoCheckers all checkers of package check.

@@ -3,7 +3,6 @@ package coordinators
 import (
 	"fmt"
 	"regexp"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/coordinator/txn"
@@ -148,27 +147,15 @@ func (c *checker) failf(name property.Name, format string, args ...any) {
 	c.cl.Fail(name, fmt.Sprintf("broker %d: ", c.node)+pretty.Sprintf(format, args...))
 }
 
-// codeList collects the codes of a response.
-type codeList []event.Code
-
-// Count implements event.CodeCounter.
-func (l *codeList) Count(code event.Code) { *l = append(*l, code) }
-
 // firstError returns the first error in a response, or CodeNone.
 func firstError(reply event.Body) event.Code {
-	var codes codeList
 	switch r := reply.(type) {
 	case *event.TxnResult:
 		return r.Code
 	case *event.ShareResult:
 		return r.Code
-	case event.Response:
-		r.CountCodes(&codes)
 	}
-	if i := slices.IndexFunc(codes, func(code event.Code) bool { return code != event.CodeNone }); i >= 0 {
-		return codes[i]
-	}
-	return event.CodeNone
+	return cluster.FirstError(reply)
 }
 
 // undecided reports whether code leaves open what the coordinator did with a request.

@@ -299,15 +299,15 @@ func abortOpen(prefix []entry, aborted []bool) {
 	}
 }
 
-// highWatermark returns the highest one of a partition's running replicas, and whether there is any.
-func (c *site) highWatermark(at place) (end int64, known bool) {
+// highWatermark returns the highest one of a partition's running replicas, or 0 if there is none.
+func (c *site) highWatermark(at place) (end int64) {
 	t := c.topic(at.topic)
 	for node := 0; t != nil && node < c.brokers; node++ {
 		if held, ok := c.Replica(event.NodeID(node), event.TP{Topic: t.ID, Partition: at.partition}); ok {
-			end, known = max(end, held.Replica.HighWatermark()), true
+			end = max(end, held.Replica.HighWatermark())
 		}
 	}
-	return end, known
+	return end
 }
 
 // checkOffsets compares the target's offsets of the source's group with the ends of the copies (mirror-offsets).
@@ -328,7 +328,7 @@ func (a *client) checkOffsets() {
 				{Name: at.topic, Partition: at.partition, CurrentEpoch: -1, Timestamp: event.TimestampLatest},
 			},
 		})
-		end, _ := a.target.highWatermark(at) // a deposed leader's response may be lower
+		end := a.target.highWatermark(at) // a deposed leader's response may be lower
 		if latest != nil && latest.Partitions[0].Code == event.CodeNone &&
 			o.Offset > max(end, latest.Partitions[0].Offset) {
 			a.fail(property.MirrorOffsets, "%s: the group's offset is %d, but the copy ends at %d", at, o.Offset, end)

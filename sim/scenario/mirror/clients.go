@@ -283,10 +283,8 @@ func (a *client) hasNoOpenTransaction(c *site, at place, got *contents) bool {
 	if resp == nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
-	for _, p := range resp.Topics[0].Partitions[0].ActiveProducers {
-		if p.CurrentTxnStartOffset >= 0 {
-			return false
-		}
+	isOpen := func(p kmsg.DescribeProducersResponseTopicPartitionActiveProducer) bool {
+		return p.CurrentTxnStartOffset >= 0
 	}
-	return true
+	return !slices.ContainsFunc(resp.Topics[0].Partitions[0].ActiveProducers, isOpen)
 }

@@ -98,15 +98,15 @@ func (s *standby) follow(a *client) {
 }
 
 func (s *standby) hasRecords(at place) bool {
-	end, _ := s.highWatermark(at)
+	end := s.highWatermark(at)
 	return end > 0
 }
 
 // compareAccounts returns "" if the standby has all of accountsTopic.
 func (s *standby) compareAccounts() string {
 	for _, at := range []place{{accountsTopic, 0}, {accountsTopic, 1}} {
-		want, _ := s.run.target.highWatermark(at)
-		if got, _ := s.highWatermark(at); got < want {
+		want := s.run.target.highWatermark(at)
+		if got := s.highWatermark(at); got < want {
 			return fmt.Sprintf("the standby has copied %s up to offset %d of %d", at, got, want)
 		}
 	}
@@ -250,7 +250,7 @@ func (s *standby) cancel(a *client) {
 // commitEnds commits the end of each partition of the target for aheadGroup.
 func (s *standby) commitEnds(a *client) {
 	for _, at := range a.places(a.target) {
-		end, _ := a.target.highWatermark(at)
+		end := a.target.highWatermark(at)
 		a.retry(property.Liveness, func() string {
 			if a.target.topic(at.topic) != nil && !a.commit(a.target, aheadGroup, at, end) {
 				return "a group cannot commit its offset in " + at.String()

@@ -67,7 +67,7 @@ func (o *operator) apply(op *fault.Op) {
 			o.setState(op.Value)
 		}
 	case fault.DoCommitOffset:
-		end, _ := o.source.highWatermark(at)
+		end := o.source.highWatermark(at)
 		o.commit(o.source, sourceGroup, at, end*int64(op.Percent)/100)
 		o.commit(o.source, movedGroup, o.firstPlace(), o.rand.Int64N(5))
 	case fault.DoInspect:

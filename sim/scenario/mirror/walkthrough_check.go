@@ -71,7 +71,7 @@ func (s *walkthrough) compareStatus(t *scriptedTopic, state string) string {
 	for i, l := range t.partitions {
 		at := place{t.name, int32(i)}
 		c := s.checkpoint(at)
-		end, _ := s.target.highWatermark(at)
+		end := s.target.highWatermark(at)
 		if c.State != state || (c.Remedy() == "") != (c.Reason == "") || !isAccurate(&c, end, l.end, s.wallMs()) {
 			return fmt.Sprintf("%s should be %s at offset %d of %d, but reports %+v", at, state, end, l.end, c)
 		}

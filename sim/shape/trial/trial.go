@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -215,9 +216,7 @@ func (t *trial) entry(format string, args ...any) Entry {
 
 // noteFault adds an action of the failure or its repair to the timeline.
 func (t *trial) noteFault(format string, args ...any) {
-	if t.began == 0 {
-		t.began = t.cluster.Now()
-	}
+	t.began = cmp.Or(t.began, t.cluster.Now())
 	e := t.entry(format, args...)
 	e.Fault = true
 	t.timeline = append(t.timeline, e)

@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 )
 
 // decision is a request that the controller has decided.
@@ -50,7 +51,7 @@ func (c *checker) Decided(im *metadata.Image, request event.Body, records []meta
 	c.drafts = append(c.drafts, d.after)
 	if name != "" {
 		c.cl.Count(property.MirrorAdministration)
-		d.checkMirror(request, firstCode(reply))
+		d.checkMirror(request, cluster.FirstError(reply))
 	}
 	if req, ok := request.(*event.CreateMirrorTopic); ok && len(records) > 0 {
 		d.topic, d.origin = req.Name, req.Origin

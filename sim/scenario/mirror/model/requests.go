@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -73,7 +74,7 @@ func (c *requestChecker) onReply(id event.RequestID, req, reply event.Body) {
 		}
 	}
 	if changed, _ := mirrorOf(req); changed != "" && a.principal == workload.Tenant &&
-		firstCode(reply) == event.CodeClusterAuthorizationFailed && c.controllerMayDeny(&a, req) {
+		cluster.FirstError(reply) == event.CodeClusterAuthorizationFailed && c.controllerMayDeny(&a, req) {
 		return
 	}
 	c.failf(name, "%v by %s gets %v, expected %s", req, a.principal, reply, want)
@@ -94,7 +95,7 @@ func (c *requestChecker) controllerMayDeny(a *arrival, req event.Body) bool {
 // mismatch returns the property that a response violates under one image, and what was expected. The property is ""
 // if the response is right.
 func mismatch(im *metadata.Image, principal string, body, reply event.Body) (property.Name, string) {
-	code := firstCode(reply)
+	code := cluster.FirstError(reply)
 	denied := principal == workload.Tenant && !tenantMay(im, body)
 	if denied != (code == event.CodeClusterAuthorizationFailed) {
 		return property.MirrorPermissions, fmt.Sprint("a denial: ", denied)
@@ -230,20 +231,4 @@ func describeMirrors(im *metadata.Image, name string) (list []event.DescribedMir
 		}
 	}
 	return list
-}
-
-// errorCode keeps the first error among the codes of a response.
-type errorCode event.Code
-
-// Count implements event.CodeCounter.
-func (e *errorCode) Count(code event.Code) {
-	if *e == 0 {
-		*e = errorCode(code)
-	}
-}
-
-func firstCode(reply event.Body) event.Code {
-	var first errorCode
-	reply.(event.Response).CountCodes(&first)
-	return event.Code(first)
 }
