@@ -23,7 +23,7 @@ func logOptions(c *Config, settings *config.Config) node.Options {
 	}
 	out, ok := c.LogOutput.(*blocking.Writer) // A second wrapper would not notice that the output is blocked.
 	if !ok {
-		out = blocking.NewWriter(c.LogOutput, nil)
+		out = blocking.NewWriter(c.LogOutput)
 	}
 	out.SetNotice(droppedLinesNotice(settings))
 	level := new(slog.LevelVar)

@@ -94,7 +94,7 @@ func serve(cmd *cobra.Command, file string) error {
 	signal.Notify(hangup, syscall.SIGHUP)
 	signal.Notify(trace, syscall.SIGUSR1)
 	signal.Ignore(syscall.SIGPIPE) // the broker outlives the reader of its log
-	stderr := blocking.NewWriter(cmd.ErrOrStderr(), nil)
+	stderr := blocking.NewWriter(cmd.ErrOrStderr())
 	cmd.Root().SetErr(stderr)
 	properties := map[string]string{}
 	for _, f := range propertyFlags {
@@ -125,7 +125,7 @@ func serve(cmd *cobra.Command, file string) error {
 	go handleSignals(hangup, trace, stderr, b)
 	if b.WaitReady(ctx) == nil {
 		notifySystemd(daemon.SdNotifyReady + "\nSTATUS=ready")
-		printBanner(blocking.NewWriter(cmd.OutOrStdout(), nil), b)
+		printBanner(blocking.NewWriter(cmd.OutOrStdout()), b)
 	}
 	select {
 	case <-b.Done():

@@ -89,19 +89,12 @@ func ListDeleted(ctx context.Context, cl kmsg.Requestor, name string) ([]Deleted
 		for i, p := range t.Partitions {
 			d.partitions = append(d.partitions, Partition{
 				Partition: int32(i), Leader: int32(p.Leader),
-				Replicas: brokerIDs(p.Replicas), ISR: brokerIDs(p.ISR), ELR: brokerIDs(p.ELR),
+				Replicas: NodeIDs[int32](p.Replicas), ISR: NodeIDs[int32](p.ISR), ELR: NodeIDs[int32](p.ELR),
 			})
 		}
 		deleted = append(deleted, d)
 	}
 	return deleted, nil
-}
-
-func brokerIDs(nodes []event.NodeID) (ids []int32) {
-	for _, node := range nodes {
-		ids = append(ids, int32(node))
-	}
-	return ids
 }
 
 // AwaitDeletion returns the entry that a topic has in the trash after its deletion, or nil if it has been erased. It

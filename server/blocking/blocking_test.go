@@ -38,7 +38,8 @@ func TestCall_HungFunctionRunsOnceAndDelaysCallersOnce(t *testing.T) {
 func TestWriter_QueuesAndThenDropsWhileBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, pipe := io.Pipe()
-		w := NewWriter(pipe, func(n int) []byte { return fmt.Appendf(nil, "[%d dropped]", n) })
+		w := NewWriter(pipe)
+		w.SetNotice(func(n int) []byte { return fmt.Appendf(nil, "[%d dropped]", n) })
 		began, half := time.Now(), strings.Repeat("x", maxQueued/2)
 		for _, text := range []string{"first", half, "second", half, "third"} {
 			_, _ = io.WriteString(w, text)

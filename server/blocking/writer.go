@@ -27,13 +27,12 @@ type Writer struct {
 	busySince time.Time     // start of the current write to out
 }
 
-// NewWriter returns a Writer for out. The result of notice, unless that is nil, is written in place of each run of
-// dropped writes.
-func NewWriter(out io.Writer, notice func(dropped int) []byte) *Writer {
-	return &Writer{out: out, notice: notice, written: make(chan struct{})}
+// NewWriter returns a Writer for out.
+func NewWriter(out io.Writer) *Writer {
+	return &Writer{out: out, written: make(chan struct{})}
 }
 
-// SetNotice replaces the function that NewWriter was given.
+// SetNotice makes w write the result of notice in place of each run of dropped writes.
 func (w *Writer) SetNotice(notice func(dropped int) []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

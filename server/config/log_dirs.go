@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // MetadataLogDir is the key of Config.MetadataDir.
@@ -24,11 +23,8 @@ func metadataDirKey() Key {
 
 // DataDirs returns the directories of log.dirs.
 func (c *Config) DataDirs() (paths []string) {
-	for path := range strings.SplitSeq(c.DataDir, ",") {
-		path = strings.TrimSpace(path)
-		if path != "" {
-			paths = append(paths, filepath.Clean(path))
-		}
+	for _, path := range splitList(c.DataDir) {
+		paths = append(paths, filepath.Clean(path))
 	}
 	return paths
 }

@@ -169,7 +169,7 @@ func (c *consumer) run(ctx context.Context) error {
 			err = c.followLeader(ctx)
 		}
 		if err != nil {
-			return firstError(context.Cause(ctx), err)
+			return cmp.Or(context.Cause(ctx), err)
 		}
 	}
 	return nil

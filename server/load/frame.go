@@ -88,7 +88,6 @@ func (r produceReply) read(p []byte) (correlation, partition int32, code int16, 
 type fetchFrame struct {
 	bytes   []byte
 	entries int // byte position of the first partition entry
-	wait    int
 }
 
 // fetchEntry is the size in bytes of a partition entry: partition, epoch, offset, log start offset, max bytes.
@@ -98,7 +97,6 @@ func newFetchFrame(topic string, partitions []int32, waitMillis, minBytes, maxBy
 	f := &fetchFrame{}
 	p := appendRequest(nil, keyFetch, versionFetch)
 	p = binary.BigEndian.AppendUint32(p, 0xffffffff) // replica ID -1: a consumer
-	f.wait = len(p)
 	p = binary.BigEndian.AppendUint32(p, uint32(waitMillis))
 	p = binary.BigEndian.AppendUint32(p, uint32(minBytes))
 	p = binary.BigEndian.AppendUint32(p, uint32(maxBytes))

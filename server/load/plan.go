@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,7 +101,7 @@ func (p *Plan) create(ctx context.Context) error {
 	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) error {
 		attempts++
 		resp, err := admin.CreateTopic(ctx, int32(p.Partitions), p.Replicas, configs, p.Topic)
-		err = firstError(err, resp.Err)
+		err = cmp.Or(err, resp.Err)
 		if attempts > 1 && errors.Is(err, kerr.TopicAlreadyExists) { // It is not provably the benchmark's to delete.
 			return errors.New("it exists, possibly from an attempt that timed out: delete it, and repeat the run")
 		}
@@ -134,11 +135,11 @@ func (p *Plan) findLeaders(ctx context.Context, admin *kadm.Client) (map[int32]s
 	}
 	if topic.Err != nil || len(leaders) == 0 || len(leaders) < len(topic.Partitions) {
 		return leaders, fmt.Errorf("%d of %d partitions have a leader: %w", len(leaders), len(topic.Partitions),
-			firstError(topic.Err, kerr.LeaderNotAvailable))
+			cmp.Or[error](topic.Err, kerr.LeaderNotAvailable))
 	}
 	// Metadata can name a leader before it has taken over. ListOffsets confirms that it is serving.
 	listed, err := admin.ListEndOffsets(ctx, p.Topic)
-	return leaders, firstError(err, listed.Error())
+	return leaders, cmp.Or(err, listed.Error())
 }
 
 // EndOffsets returns the end offset of each partition.
@@ -146,7 +147,7 @@ func (p *Plan) EndOffsets(ctx context.Context) (map[int32]int64, error) {
 	var listed kadm.ListedOffsets
 	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) (err error) {
 		listed, err = admin.ListEndOffsets(ctx, p.Topic)
-		return firstError(err, listed.Error())
+		return cmp.Or(err, listed.Error())
 	})
 	if err != nil {
 		return nil, fmt.Errorf("list end offsets of topic %s: %w", p.Topic, err)
@@ -169,7 +170,7 @@ func (p *Plan) deleteGroups(ctx context.Context) error {
 		deleted, err := admin.DeleteGroups(ctx, p.Groups...)
 		for _, g := range deleted.Sorted() {
 			if !errors.Is(g.Err, kerr.GroupIDNotFound) { // A broker may drop an empty group without offsets.
-				err = firstError(err, g.Err)
+				err = cmp.Or(err, g.Err)
 			}
 		}
 		return err
@@ -183,7 +184,7 @@ func (p *Plan) deleteGroups(ctx context.Context) error {
 func (p *Plan) deleteTopic(ctx context.Context) error {
 	err := p.administer(ctx, func(ctx context.Context, admin *kadm.Client) error {
 		resp, err := admin.DeleteTopic(ctx, p.Topic)
-		err = firstError(err, resp.Err)
+		err = cmp.Or(err, resp.Err)
 		if errors.Is(err, kerr.UnknownTopicOrPartition) { // An attempt that timed out may have deleted it.
 			return nil
 		}

@@ -159,11 +159,3 @@ func (r *Run) Close() error {
 	closing.Wait()
 	return errors.Join(failed...)
 }
-
-// firstError returns a if it is not nil, and otherwise b.
-func firstError(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
-}

@@ -2,6 +2,7 @@ package load
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,7 +92,7 @@ func (s *Server) PID() int { return s.cmd.Process.Pid }
 func (s *Server) ExitErr() error {
 	select {
 	case <-s.exited:
-		return errors.Join(fmt.Errorf("server exited: %w", firstError(s.err, errors.New("exit status 0"))),
+		return errors.Join(fmt.Errorf("server exited: %w", cmp.Or(s.err, errors.New("exit status 0"))),
 			s.stderrError())
 	default:
 		return nil

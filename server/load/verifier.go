@@ -2,6 +2,7 @@ package load
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -325,9 +326,7 @@ func (v *Verifier) Add(other *Verifier) {
 	v.Unexpected += other.Unexpected
 	v.Findings = append(v.Findings, other.Findings...)
 	v.Findings = v.Findings[:min(len(v.Findings), maxFindings)]
-	for key, c := range other.chains {
-		v.chains[key] = c
-	}
+	maps.Copy(v.chains, other.chains)
 }
 
 // HasPartition reports whether v has seen a record of the partition.

@@ -2,6 +2,8 @@ package node
 
 import (
 	"container/list"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -168,9 +170,7 @@ func (cs *clients) all() []*connection {
 	open := make([]*connection, 0, cs.open)
 	for _, g := range cs.groups {
 		g.mu.Lock()
-		for _, c := range g.open {
-			open = append(open, c)
-		}
+		open = slices.AppendSeq(open, maps.Values(g.open))
 		g.mu.Unlock()
 	}
 	return open

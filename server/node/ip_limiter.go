@@ -1,6 +1,7 @@
 package node
 
 import (
+	"maps"
 	"math"
 	"net"
 	"net/netip"
@@ -130,11 +131,7 @@ func (s *ipLimiter) find(from netip.Addr, now event.Time) *ipState {
 	}
 	if len(s.byAddr) >= maxTrackedIPs && now-s.evictedAt >= event.Second {
 		s.evictedAt = now
-		for addr, x := range s.byAddr {
-			if x.open == 0 && x.usedUntil <= now {
-				delete(s.byAddr, addr)
-			}
-		}
+		maps.DeleteFunc(s.byAddr, func(_ netip.Addr, x *ipState) bool { return x.open == 0 && x.usedUntil <= now })
 	}
 	if len(s.byAddr) >= maxTrackedIPs {
 		return &s.overflow

@@ -1,6 +1,9 @@
 package health
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Check is the result of one health check.
 type Check struct {
@@ -28,10 +31,5 @@ func Reasons(checks []Check) string {
 
 // allOK reports whether all checks passed.
 func allOK(checks []Check) bool {
-	for _, c := range checks {
-		if !c.OK {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(checks, func(c Check) bool { return !c.OK })
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -34,7 +33,7 @@ func newMirrorList() *cobra.Command {
 				row("NAME", "STATE", "SOURCE", "PARTITIONS", "UNHEALTHY", "PROBLEMS", "LAG", "TIME LAG")
 				for _, s := range list {
 					row(s.Name, s.State, cli.Text(s.Source), len(s.Partitions), s.Unhealthy, len(s.Problems),
-						formatNumber(s.Records), formatSeconds(s.Seconds))
+						optional(s.Records), formatSeconds(s.Seconds))
 				}
 			})
 		})
@@ -74,24 +73,24 @@ func printMirrorStatus(w io.Writer, s *mirrors.Status) {
 		row("state", s.State)
 		row("source", fmt.Sprintf("%s (%s)", cli.Text(s.Source), s.Protocol))
 		row("topics", printable(s.Topics))
-		optional := func(name, pattern string) {
+		rowIfSet := func(name, pattern string) {
 			if pattern != "" {
 				row(name, printable(pattern))
 			}
 		}
-		optional("exclude", s.Exclude)
-		optional("skip deleted", s.SkipDeleted)
-		optional("skip compacted", s.SkipCompacted)
+		rowIfSet("exclude", s.Exclude)
+		rowIfSet("skip deleted", s.SkipDeleted)
+		rowIfSet("skip compacted", s.SkipCompacted)
 		row("groups", printable(s.Groups))
-		optional("exclude groups", s.ExcludeGroups)
-		optional("copy", strings.Join(s.Copy, ", "))
-		optional("local principals", s.Local)
-		optional("schema registry", s.Registry)
-		optional("copied", s.Copied)
+		rowIfSet("exclude groups", s.ExcludeGroups)
+		rowIfSet("copy", strings.Join(s.Copy, ", "))
+		rowIfSet("local principals", s.Local)
+		rowIfSet("schema registry", s.Registry)
+		rowIfSet("copied", s.Copied)
 		if s.Rate > 0 {
 			row("max rate", humanize.Bytes(uint64(s.Rate))+"/s")
 		}
-		row("lag", formatNumber(s.Records)+" records, "+formatSeconds(s.Seconds))
+		row("lag", optional(s.Records)+" records, "+formatSeconds(s.Seconds))
 	})
 	cli.Linef(w, "")
 	printMirrorPartitions(w, s)
@@ -102,12 +101,12 @@ func printMirrorPartitions(w io.Writer, s *mirrors.Status) {
 	cli.Table(w, func(row func(...any)) {
 		row("TOPIC", "PARTITION", "STATE", "END", "SOURCE END", "LAG", "TIME LAG")
 		for _, p := range s.Partitions {
-			end := formatNumber(p.End)
+			end := optional(p.End)
 			if p.State == metadata.MirrorPromoted && !p.Final && p.End != nil {
 				end = "at least " + end
 			}
 			row(p.Topic, p.Partition, p.State, end,
-				formatNumber(p.SourceEnd), formatNumber(p.Records), formatSeconds(p.Seconds))
+				optional(p.SourceEnd), optional(p.Records), formatSeconds(p.Seconds))
 		}
 	})
 	for _, p := range s.Partitions {
@@ -173,13 +172,6 @@ func printable(text string) string {
 		}
 		return unicode.ReplacementChar
 	}, text)
-}
-
-func formatNumber(n *int64) string {
-	if n == nil {
-		return "-"
-	}
-	return strconv.FormatInt(*n, 10)
 }
 
 func formatSeconds(s *float64) string {

@@ -124,10 +124,7 @@ func formatTable(all []load.Report) string {
 }
 
 func formatRow(f load.Report) []string {
-	what := f.Label
-	if what == "" {
-		what = f.Command
-	}
+	what := cmp.Or(f.Label, f.Command)
 	shape := fmt.Sprintf("%s, %d p, %d x %s, %d c",
 		f.Command, f.Partitions, f.PerBatch, humanize.IBytes(uint64(f.RecordSize)), max(f.Producers, f.Consumers))
 	if f.Rate > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
 )
 
 // A profile is a client file with a name, in the user's configuration directory (ADR 0157).
@@ -116,16 +117,7 @@ func ReplaceFile(path string, data []byte) error {
 		_ = os.Remove(f.Name()) // The first error is the one to report.
 		return fmt.Errorf("cannot write %s: %w", path, err)
 	}
-	return SyncDir(filepath.Dir(path))
-}
-
-// SyncDir makes the entries of a directory durable.
-func SyncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return files.SyncPath(filepath.Dir(path))
 }
 
 // ReadProfile returns the settings in the file of a profile, without those of the environment.

@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
@@ -127,7 +128,7 @@ func writeAtomically(path string, fill func(temporary string) error) error {
 	if err != nil {
 		return err
 	}
-	return cli.SyncDir(parent)
+	return files.SyncPath(parent)
 }
 
 func moveEntries(from, to string) error {
@@ -140,16 +141,16 @@ func moveEntries(from, to string) error {
 	return err
 }
 
-func writeFiles(dir string, files map[string][]byte) error {
+func writeFiles(dir string, contents map[string][]byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	for name, data := range files {
+	for name, data := range contents {
 		if err := cli.ReplaceFile(filepath.Join(dir, name), data); err != nil {
 			return err
 		}
 	}
-	return cli.SyncDir(filepath.Dir(dir))
+	return files.SyncPath(filepath.Dir(dir))
 }
 
 // issuer is the authority of a cluster, with the expiry of the certificates that it is to issue.
