@@ -21,12 +21,12 @@ func TestRecovery_ReadsLogsWithoutAffectingRun(t *testing.T) {
 	r := recoveryChecker{wallMs: p.Header.WallMs}
 	boots, batches := 0, 0
 	checked, _ := RunUnchecked(p, cluster.Hooks{OnBoot: func(cl *cluster.Cluster, node int) {
-		before := cl.Disk(node).Digest()
+		before := cl.Disk(node).DigestOf(event.File{})
 		c, f := r.check(cl, node)
 		if f != (violation{}) {
 			t.Fatal(f)
 		}
-		if cl.Disk(node).Digest() != before {
+		if cl.Disk(node).DigestOf(event.File{}) != before {
 			t.Fatal("the checker modified the node's disk")
 		}
 		boots++

@@ -199,9 +199,9 @@ func TestPowerLoss_KeepsSyncedState(t *testing.T) {
 				if got := renderBlocks(d, segment); got != want {
 					t.Errorf("keep %s: got %q, want %q", keep, got, want)
 				}
-				before := d.Digest()
+				before := d.DigestOf(event.File{})
 				d.LosePower(Crash{Seed: 2, Data: KeepNone, Meta: KeepNone})
-				if d.Digest() != before {
+				if d.DigestOf(event.File{}) != before {
 					t.Errorf("keep %s: volatile state remains after power loss", keep)
 				}
 			}

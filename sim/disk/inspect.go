@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/rand"
 )
 
 // Files lists the files and directories of the volatile image whose paths are valid event.Files, parents first, in
@@ -290,16 +289,4 @@ func (ino *inode) clone(clones map[*inode]*inode) *inode {
 		c.changes[i].added.ino = c.changes[i].added.ino.clone(clones)
 	}
 	return c
-}
-
-// Digest hashes the names, sizes and contents of the volatile image.
-func (d *Disk) Digest() uint64 {
-	h := key(0)
-	for _, info := range d.Files() {
-		h = h.with(rand.Label(info.File.Path())).with(uint64(info.Size))
-		if image, ok := d.Image(info.File); ok && !info.File.IsDir() {
-			h = h.with(rand.Label(string(image)))
-		}
-	}
-	return uint64(h)
 }

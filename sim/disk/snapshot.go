@@ -72,11 +72,11 @@ func (p *Snapshot) Children(at event.File) (out []event.File) {
 	return out
 }
 
-// DigestOf hashes the visible names, sizes and contents of f and its descendants.
+// DigestOf hashes the visible names, sizes and contents of f and its descendants. The zero File is the whole disk.
 func (d *Disk) DigestOf(f event.File) uint64 {
 	h := key(1)
 	for _, info := range d.Files() {
-		if !within(info.File, f) {
+		if f != (event.File{}) && !within(info.File, f) {
 			continue
 		}
 		image, _ := d.Image(info.File)

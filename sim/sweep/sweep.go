@@ -148,11 +148,12 @@ func (s *Stats) add(r *world.Result) {
 		s.Probes[p]++
 	}
 	s.Labels[r.Label]++
-	merge(s.Injected, r.Injected)
-	merge(s.Excused, r.Excused)
+	AddCounts(s.Injected, r.Injected)
+	AddCounts(s.Excused, r.Excused)
 }
 
-func merge(sum, more map[string]int) {
+// AddCounts adds the counts in more to those in sum.
+func AddCounts(sum, more map[string]int) {
 	for name, n := range more {
 		sum[name] += n
 	}

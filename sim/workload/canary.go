@@ -155,11 +155,7 @@ func (k *Canary) run() {
 	case CanaryFetch:
 		k.fetch()
 	case CanaryTrim:
-		k.call(canaryLeader(0), &kmsg.DeleteRecordsRequest{
-			Version: 2, TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
-				Topic: CanaryTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}},
-			}},
-		})
+		k.call(canaryLeader(0), deleteBefore(CanaryTopic, event.HighWatermark, 30_000))
 	case CanaryProduce:
 		k.produce(nil)
 	case CanaryCommit:

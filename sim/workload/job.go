@@ -50,11 +50,7 @@ func (j *job) run() {
 	case DoDeleteTopic:
 		j.call(anyBroker, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{op.Key}, TimeoutMillis: 1500})
 	case DoDeleteRecords:
-		j.call(leaderOf(op.Key), &kmsg.DeleteRecordsRequest{
-			Version: 2, TimeoutMillis: 1500, Topics: []kmsg.DeleteRecordsRequestTopic{{
-				Topic: op.Key, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: event.HighWatermark}},
-			}},
-		})
+		j.call(leaderOf(op.Key), deleteBefore(op.Key, event.HighWatermark, 1500))
 	case DoProduce, DoProduceKeyed:
 		j.produce(op)
 	case DoCommit:
@@ -200,6 +196,13 @@ func (j *job) produceRequest(topic string, w *record.Builder, key []byte, size i
 	}
 	w.Add(j.wallMs(), key, value)
 	return produceOne(topic, w.Build())
+}
+
+// deleteBefore returns a request that deletes the records below offset in the first partition of a topic.
+func deleteBefore(topic string, offset int64, timeoutMs int32) *kmsg.DeleteRecordsRequest {
+	return &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{{
+		Topic: topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}},
+	}}}
 }
 
 func produceOne(topic string, batch record.Batch) *kmsg.ProduceRequest {

@@ -155,11 +155,7 @@ func (u *undeleter) useLeader(op *fault.Op) {
 	case op.Do == DoFetch:
 		u.fetch(op.Key, leader)
 	case op.Do == DoDeleteRecords:
-		u.finish(u.send(leader, &kmsg.DeleteRecordsRequest{
-			Version: 2, TimeoutMillis: 500, Topics: []kmsg.DeleteRecordsRequestTopic{{
-				Topic: op.Key, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 0}},
-			}},
-		}))
+		u.finish(u.send(leader, deleteBefore(op.Key, 0, 500)))
 	case op.Do == DoProduce:
 		u.produce(op.Key, id, leader, false)
 	case u.producer.current.ID < 0:

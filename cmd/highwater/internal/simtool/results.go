@@ -191,10 +191,10 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	r.CPU += o.CPU
 	r.Wall = max(r.Wall, o.Wall)
 	r.EventsPerSec = float64(r.Events) / max(r.Wall, 1e-9)
-	addCounts(r.Probes, o.Probes)
-	addCounts(r.Labels, o.Labels)
-	addCounts(r.FaultsByKind, o.FaultsByKind)
-	addCounts(r.Excused, o.Excused)
+	sweep.AddCounts(r.Probes, o.Probes)
+	sweep.AddCounts(r.Labels, o.Labels)
+	sweep.AddCounts(r.FaultsByKind, o.FaultsByKind)
+	sweep.AddCounts(r.Excused, o.Excused)
 	r.Peaks.Merge(o.Peaks)
 	for kind, cost := range o.Costs {
 		r.Costs[kind] = max(r.Costs[kind], cost)
@@ -204,19 +204,13 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	}
 	maps.Copy(r.Digests, o.Digests)
 	r.Cold = probe.Cold(r.Probes)
-	addCounts(r.Pairs, o.Pairs)
+	sweep.AddCounts(r.Pairs, o.Pairs)
 	r.UnmetPairs = probe.UnmetPairs(r.Pairs)
 	r.Vacuous = append([]string{}, probe.Vacuous(r.Profile, r.Seeds, r.Probes, r.Checks)...)
 	if r.Profile == fault.Mixed && r.Seeds >= probe.SeedsForAllPairs {
 		for _, pair := range r.UnmetPairs {
 			r.Vacuous = append(r.Vacuous, fmt.Sprintf("%s occurred in none of %d seeds", pair, r.Seeds))
 		}
-	}
-}
-
-func addCounts(sum, more map[string]int) {
-	for name, n := range more {
-		sum[name] += n
 	}
 }
 
