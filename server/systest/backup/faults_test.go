@@ -68,11 +68,11 @@ func (c *cluster) commit(group, topic string, offset int64) {
 	target.Eventually(c.t, timeout, func() error { return c.admin.CommitAllOffsets(c.t.Context(), group, offsets) })
 }
 
-func (c *cluster) wantOffset(group, topic string, want int64) {
+func (c *cluster) wantOffset(group, topic string, want int64, metadata string) {
 	c.t.Helper()
 	got, _ := target.Value(c.admin.FetchOffsets(target.Deadline(c.t, timeout), group)).Lookup(topic, 0)
-	if got.At != want || got.Metadata != "note" {
-		c.t.Fatalf("group %s is at %+v, want offset %d of %s", group, got.Offset, want, topic)
+	if got.At != want || got.Metadata != metadata {
+		c.t.Fatalf("group %s is at %+v, want offset %d of %s with %q", group, got.Offset, want, topic, metadata)
 	}
 }
 
@@ -137,8 +137,8 @@ func TestContents(t *testing.T) {
 	for topic, want := range digests {
 		c.wantDigest(topic, want)
 	}
-	c.wantOffset("reader", "trimmed", 30)
-	c.wantOffset("ahead", "trimmed", 64)
+	c.wantOffset("reader", "trimmed", 30, "note")
+	c.wantOffset("ahead", "trimmed", 64, "") // An offset that is lowered loses its metadata.
 	c.run(0, "topic describe trimmed", "deletion.protection", "retention.ms")
 	run(t, 0, "schema get orders-value --registry http://"+registry, "Order")
 	next := &kgo.Record{Topic: "emptied"}
@@ -194,9 +194,9 @@ func TestUntil(t *testing.T) {
 			t.Errorf("--as %s has %q, want %q", name, got, want)
 		}
 	}
-	c.wantOffset("billing", "then", 1)
-	c.wantOffset("billing", "now", 6)
-	c.wantOffset("billing", "orders", 6)
+	c.wantOffset("billing", "then", 1, "note")
+	c.wantOffset("billing", "now", 6, "note")
+	c.wantOffset("billing", "orders", 6, "note")
 }
 
 // Metadata can be relative to its offset, so an offset that the restore lowers loses it.
@@ -209,7 +209,7 @@ func TestRestore_DropsTheMetadataOfALoweredOffset(t *testing.T) {
 	c.commit("beyond", "orders", 5)
 	c.run(0, "backup create --to file://"+dir)
 	c.run(0, "backup restore orders --from file://"+dir+" --as copy")
-	c.wantOffset("within", "copy", 1)
+	c.wantOffset("within", "copy", 1, "note")
 	got, _ := target.Value(c.admin.FetchOffsets(target.Deadline(t, timeout), "beyond")).Lookup("copy", 0)
 	if got.At != 1 || got.Metadata != "" {
 		t.Errorf("got %+v, want offset 1 without metadata", got.Offset)
