@@ -22,7 +22,7 @@ var inProgress = map[string]string{
 	"active.round":            "open responses voterChange waiting",
 	"active.session":          "gone pingSeq unreachable",
 	"broker.freshness":        "intervals",
-	"broker.heartbeatTimer":   "resigned stop",
+	"broker.heartbeatTimer":   "stop",
 	"broker.loadReporter":     "awaited",
 	"broker.metadataManager":  "forwarded held pending shutdownDeadline suspects",
 	"broker.publisher":        "votersStopped waiting",
