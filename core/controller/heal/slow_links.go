@@ -187,6 +187,14 @@ func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays lin
 		if l.delay < max(least, slowRoundTrips*l.roundTrip) || l.mayBeDistant() {
 			continue
 		}
+		// An average falls only with new writes, so an idle link would keep the delay of a fault that has ended.
+		isIdle := v.Now-l.measuredAt > 2*event.LoadInterval
+		if mutant.Enabled(mutant.IdleLinksBlamed) {
+			isIdle = false
+		}
+		if isIdle && !v.isFarBehind(n) {
+			continue
+		}
 		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)
 		compared := compareDelays(l, others)
 		hasSlowedDown := compared.verySlow && v.hasReported(n) && n.report.work.amounts[d].hasFallen()

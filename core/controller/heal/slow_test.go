@@ -197,6 +197,24 @@ func TestSlowLinks_OneStallIsForgotten(t *testing.T) {
 	}
 }
 
+// stallBeforeRareWrites delays the links of broker 1 for 3 s. All links are then fast, and carry a write every 5 s.
+func (x *cluster) stallBeforeRareWrites() {
+	x.replicate(linksOf("12 13 21 31", 1e6, 2000, 2), 0)
+	x.run(3)
+	for range 6 {
+		x.replicate(func(_, _ event.NodeID) (int64, event.Time, event.Time) { return 0, 0, 0 }, 0)
+		x.run(4)
+		x.replicate(linksOf("", 0, 0, 0), 0)
+		x.run(1)
+	}
+}
+
+func TestSlowLinks_RareWritesDoNotProlongAStall(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	x.stallBeforeRareWrites()
+	x.expectDegraded()
+}
+
 func TestSlowLinks_DemotedWhileFarBehind(t *testing.T) {
 	x := newCluster(t, "aaa", on(1, 2, 3))
 	x.replicate(linksOf("13 23", 1e6, 300, 2), 0)
