@@ -517,7 +517,7 @@ var table = []Property{
 		Statement: "An idle broker of a large cluster sends 2 requests per second for each shard of a leader that it " +
 			"follows, and 8 for the metadata quorum. Its fetches list no partitions."},
 	{Name: PeerConnections, Class: Prediction, KillsMutants: true,
-		Statement: "A broker of a large cluster opens at most 7 connections to another, plus 2 for each shard."},
+		Statement: "A broker of a large cluster opens at most 8 connections to another, plus 2 for each shard."},
 
 	{Name: HealingConverges, KillsMutants: true, Floor: 30,
 		Statement: "The controller replaces the replicas and the vote of a lost broker, relieves a full disk and " +

@@ -106,6 +106,7 @@ func TestLane(t *testing.T) {
 		&event.BrokerHeartbeat{}, &event.Packet{Message: event.QuorumFetch{}}, &event.Forward{
 			Request: &event.AlterPartition{},
 		},
+		&event.Forward{Request: &event.ElectLeaders{}},
 		&event.ReplicaFetch{}, &event.ReplicaFetch{To: 1}, &event.ReplicaFetch{CatchUp: true}, &event.ReplicaFetch{
 			From: 255, To: 255,
 		},

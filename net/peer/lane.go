@@ -25,11 +25,14 @@ const (
 	// ShareLane and DeadLetterLane carry RelayShare. A slow dead-letter topic must not delay acknowledgements.
 	ShareLane
 	DeadLetterLane
+	// HandoverLane carries the forwarded requests that may wait for handovers. They must not block the responses to the
+	// proposals of the leaders that hand over.
+	HandoverLane
 )
 
 // A broker opens at most FixedLanes connections to a peer, and LanesPerShard more for each of the peer's shards.
 const (
-	FixedLanes    = int(DeadLetterLane) + 1
+	FixedLanes    = int(HandoverLane) + 1
 	LanesPerShard = 2
 )
 
@@ -55,7 +58,13 @@ func LaneOf(request event.Body) Lane {
 			return ReplicaLane(b.To) | catchUpBit
 		}
 		return ReplicaLane(b.To)
-	case *event.Forward, *event.RegisterBroker:
+	case *event.Forward:
+		switch b.Request.(type) {
+		case *event.ElectLeaders, *event.AlterPartitionReassignments:
+			return HandoverLane
+		}
+		return CommitLane
+	case *event.RegisterBroker:
 		return CommitLane
 	case *event.RelayTxn:
 		if len(b.Markers) > 0 {
@@ -96,7 +105,7 @@ func (l Lane) Limits() Limits {
 }
 
 // DetectsFailure reports whether a response timeout on the lane means that the peer has failed (NP-6).
-func (l Lane) DetectsFailure() bool { return l < CommitLane || l > DeadLetterLane }
+func (l Lane) DetectsFailure() bool { return l < CommitLane || l > HandoverLane }
 
 // PoolsResponses reports whether the core consumes the lane's responses in a single step, so that their buffers can
 // be reused. This holds for replica fetches, which carry all produced data.
@@ -109,7 +118,7 @@ func (l Lane) ClosesWhenIdle() bool { return l&replicaBit != 0 }
 // Timeout returns the lane's response timeout.
 func (l Lane) Timeout() event.Time {
 	switch l {
-	case CommitLane:
+	case CommitLane, HandoverLane:
 		return 30 * event.Second
 	case VerifyLane, MarkerLane, ShareLane, DeadLetterLane:
 		return 10 * event.Second
@@ -127,6 +136,6 @@ func (l Lane) String() string {
 	}
 	return [...]string{
 		"control", "metadata", "commit", "transaction verification", "transaction markers", "share state",
-		"dead letters",
+		"dead letters", "handovers",
 	}[l]
 }

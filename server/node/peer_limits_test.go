@@ -13,7 +13,7 @@ import (
 // Whichever kind of connection comes first and takes all that it can, the others still get what they need.
 func TestPeerLimits_KeepEachShare(t *testing.T) {
 	const peers, shards = 150, 16
-	for descriptors, replication := range map[int]int{20_000: 2 * peers * shards, 8000: 900} {
+	for descriptors, replication := range map[int]int{20_000: 2 * peers * shards, 8000: 600} {
 		kinds := []struct {
 			name   string
 			broker bool
@@ -22,7 +22,7 @@ func TestPeerLimits_KeepEachShare(t *testing.T) {
 		}{
 			{"replication", true, peer.ReplicaLane(0), replication},
 			{"client", false, 0, descriptors / 4},
-			{"quorum", true, peer.ControlLane, 7 * peers},
+			{"quorum", true, peer.ControlLane, 8 * peers},
 		}
 		for first := range kinds {
 			cs := newClients(descriptors, 1, nil)

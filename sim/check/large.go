@@ -74,7 +74,7 @@ func (c *costChecker) check(cl *cluster.Cluster, node, worker, cost int) {
 // The connections that one broker may open to another. Each class of requests has its own, and each shard has one for
 // replication and one for catching up.
 const (
-	fixedConnections    = 7
+	fixedConnections    = 8
 	connectionsPerShard = 2
 	connectionInterval  = 100 * event.Millisecond // between two counts
 )

@@ -42,7 +42,8 @@ func planRequest(im *metadata.Image, body event.Body, records []metadata.Record)
 	return records, nil
 }
 
-// park makes the first queued request, which has been decided with the given reply, wait for handovers.
+// park makes the first queued request, which has been decided with the given reply, wait for handovers. A type of
+// request that can wait must use peer.HandoverLane.
 func (c *Controller) park(reply event.ControllerReply, waiting []event.TP) {
 	e := &c.epoch
 	q := e.queue[0]
