@@ -476,6 +476,7 @@ const (
 	BusyBrokerBlamed        // a broker is demoted although it does more work than its peers
 	PeakWorkForgotten       // the busiest broker is not demoted, however far its throughput has fallen
 	BurstsLookSlow          // a broker is demoted because its producers pause between bursts
+	SpreadTrustsSpare       // a node that has just failed gets a vote for the sake of its rack
 	IdleLinksBlamed         // a broker with few writes is demoted for a fault that has ended
 	LaggingBrokerRestored   // a demoted broker is restored although it cannot keep up
 	SlowControllerStays     // a degraded broker remains the active controller

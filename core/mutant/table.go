@@ -466,6 +466,7 @@ func All() []Info {
 		{SparesOutrankTrash, "spares-outrank-trash", BrokerTests, "mixed"},
 		{PeakWorkForgotten, "peak-work-forgotten", CapacityTests, "healing"},
 		{BurstsLookSlow, "bursts-look-slow", CapacityTests, "healing"},
+		{SpreadTrustsSpare, "spread-trusts-spare", HealTests, "healing"},
 		{IdleLinksBlamed, "idle-links-blamed", HealTests, "healing"},
 		{LaggingBrokerRestored, "lagging-broker-restored", DemotionTests, "healing"},
 		{SlowControllerStays, "slow-controller-stays", DemotionTests, "healing"},

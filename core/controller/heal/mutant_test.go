@@ -3,16 +3,23 @@
 package heal
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Each mutant must demote a healthy broker of the tests of slow links.
-func TestMutants_DemoteAHealthyBroker(t *testing.T) {
+// Each mutant must give a failed broker a vote, or demote a healthy one.
+func TestMutants_AreFound(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, m := range mutant.DetectedBy(mutant.HealTests) {
 		mutant.Enable(m)
+		if m == mutant.SpreadTrustsSpare {
+			if voters := failBeforeItsVote(t).voters; !slices.Contains(voters, 3) {
+				t.Errorf("%v has survived: got the voters %v, want broker 3 too", m, voters)
+			}
+			continue
+		}
 		x := newCluster(t, "aaa", on(1, 2, 3))
 		if m == mutant.IdleLinksBlamed {
 			x.stallBeforeRareWrites()

@@ -89,7 +89,7 @@ func (v *Pass) fullestRack(nodes []event.NodeID) string {
 //	a b a       rack c has returned
 //	a b a c     one of its nodes gets a vote
 //	a b c       a node in the fullest rack loses its vote
-func (v *Pass) spreadVoters(members, voters []Member) bool {
+func (v *Pass) spreadVoters(members, voters []Member, probe int64) bool {
 	original, ids := v.Image.QuorumGoal().Voters, nodesOf(voters)
 	if mutant.Enabled(mutant.HealForgetsVoterRacks) {
 		original = nil
@@ -111,6 +111,13 @@ func (v *Pass) spreadVoters(members, voters []Member) bool {
 	spare, found := v.chooseVoter(members, surplus.Node)
 	if !found || !v.isSteady(spare.ID.Node) || v.Image.Spread(replaced(ids, surplus.Node, spare.ID.Node)) <= spread {
 		return false
+	}
+	waits := v.probeSpare(spare, voters, probe)
+	if mutant.Enabled(mutant.SpreadTrustsSpare) {
+		waits = false
+	}
+	if waits {
+		return true
 	}
 	v.out.Hit("heal/voter-spread")
 	return v.changeVoter(spare.ID, true, surplus.Node, "shares its rack with another")

@@ -47,7 +47,7 @@ func TestRackReturns(t *testing.T) {
 	x.fence(3, false)
 	x.run(timeout)
 	x.expect("[1 2 4][1 2 4]", WaitVoterRacks)
-	x.run(1)
+	x.run(2) // The new voter first flushes a record.
 	x.expectVoters(1, 2, 3, 4)
 	x.failOver()
 	x.settle()
@@ -62,8 +62,23 @@ func TestRackReturns_PauseBetweenPassesRestartsTheWait(t *testing.T) {
 	x.pause(3)
 	x.run(timeout - 1)
 	x.expectVoters(1, 2, 4)
-	x.run(1)
+	x.run(2)
 	x.expectVoters(1, 2, 3, 4)
+}
+
+// failBeforeItsVote returns a cluster in which broker 3 has returned, and has failed just before it was due for a vote.
+func failBeforeItsVote(t *testing.T) *cluster {
+	x := loseRack(t)
+	x.fence(3, false)
+	x.run(timeout)
+	x.ends = map[event.NodeID]int64{3: x.im.Offset() + 1}
+	x.run(2)
+	return x
+}
+
+// If a voter has failed with it, two of four voters would remain, and the quorum could never commit again.
+func TestRackReturns_AndFailsBeforeItsVote(t *testing.T) {
+	failBeforeItsVote(t).expectVoters(1, 2, 4)
 }
 
 func TestRackReturns_AfterAReplacementHasAddedIt(t *testing.T) {
@@ -97,7 +112,7 @@ func TestRackReturns_OperatorDecides(t *testing.T) {
 	t.Run("the move is canceled", func(t *testing.T) {
 		x := loseRack(t)
 		x.fence(3, false)
-		x.run(timeout + 3)
+		x.run(timeout + 4)
 		x.expect("[3 2 4]+[1 2 4]", "")
 		x.reassign(event.Reassignment{Cancel: true})
 		x.failOver()

@@ -70,7 +70,7 @@ func (v *Pass) replaceVoter() bool {
 	}
 	switch {
 	case lost.Node == event.NoNode:
-		return v.spreadVoters(members, voters)
+		return v.spreadVoters(members, voters, probe)
 	case v.isPaused():
 		if n := v.byID[lost.Node]; n == nil || n.down == 0 { // otherwise its replicas have a note
 			v.waitFor(WaitPaused, lost.Node, 0, "voter %d is lost, but self-healing is paused", lost.Node)
@@ -85,8 +85,13 @@ func (v *Pass) replaceVoter() bool {
 			"Add a node. One whose vote an operator has removed needs: highwater cluster add-voter", lost.Node)
 		return false
 	}
-	// Until the lost voter is removed, the quorum may need the spare for every commit. An observer whose disk hangs
-	// stays caught up while nothing is written, so the spare has to flush a new record first.
+	return v.probeSpare(spare, voters, probe) || v.changeVoter(spare.ID, true, lost.Node, "is lost")
+}
+
+// probeSpare makes a future voter flush a new record, and reports whether it has yet to. probe is the record's offset,
+// or 0 if there is none. Until another voter is removed, the quorum may need the spare for every commit. An observer
+// that has just failed, or whose disk hangs, stays caught up while nothing is written.
+func (v *Pass) probeSpare(spare Member, voters []Member, probe int64) (waits bool) {
 	switch {
 	case probe == 0 || v.Image.Offset() < probe:
 		goal := v.Image.QuorumGoal()
@@ -101,7 +106,7 @@ func (v *Pass) replaceVoter() bool {
 		v.h.voterProbe = probe
 		return true
 	}
-	return v.changeVoter(spare.ID, true, lost.Node, "is lost")
+	return false
 }
 
 // isLostVoter reports whether m has been down, or its log has not advanced, for the timeout. A voter need not have
