@@ -27,19 +27,31 @@ func (c *checker) checkMoves(cmd *Command, moves []admin.Assignment) {
 		default:
 			c.cl.Hit("operator/moved")
 		}
-		want := admin.NodeIDs[event.NodeID](m.Replicas)
-		if !slices.ContainsFunc(c.servedDuring(cmd.Began, cmd.Ended), func(im *metadata.Image) bool {
-			t := im.TopicNamed(m.Topic)
-			if t == nil || t.Count() <= m.Partition {
-				return true
-			}
-			has := t.Partition(m.Partition).Replicas
-			lacks := slices.ContainsFunc(want, func(n event.NodeID) bool { return !slices.Contains(has, n) })
-			return slices.Equal(has, want) || cmd.Line.Do != fault.DoRebalance && !lacks
-		}) {
+		if !c.hasHadReplicas(cmd, m) && !c.wasReplaced(cmd, m) {
 			c.fail(property.CommandOutcome, cmd, nil, "%s has never had the replicas %v", &m, m.Replicas)
 		}
 	}
+}
+
+func (c *checker) hasHadReplicas(cmd *Command, m admin.Assignment) bool {
+	want := admin.NodeIDs[event.NodeID](m.Replicas)
+	states, deleted := c.statesDuring(cmd, m.Topic, m.Partition)
+	return deleted || slices.ContainsFunc(states, func(p *metadata.Partition) bool {
+		lacks := slices.ContainsFunc(want, func(n event.NodeID) bool { return !slices.Contains(p.Replicas, n) })
+		return slices.Equal(p.Replicas, want) || cmd.Line.Do != fault.DoRebalance && !lacks
+	})
+}
+
+// wasReplaced reports whether a concurrent command has given the partition of m other replicas while cmd ran. If both
+// changes are committed together, no image shows the first.
+func (c *checker) wasReplaced(cmd *Command, m admin.Assignment) bool {
+	return slices.ContainsFunc(c.operator.Commands, func(other *Command) bool {
+		moves, _ := other.Result.([]admin.Assignment)
+		return other.Began < cmd.Ended && cmd.Began < other.Ended &&
+			slices.ContainsFunc(moves, func(o admin.Assignment) bool {
+				return o.Topic == m.Topic && o.Partition == m.Partition && c.hasHadReplicas(cmd, o)
+			})
+	})
 }
 
 // statesDuring returns the states that a partition has had during a command. deleted is set if it was missing at times.
