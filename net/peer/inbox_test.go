@@ -123,6 +123,9 @@ func TestLane(t *testing.T) {
 				lane, lane.DetectsFailure(), lane.Timeout())
 		}
 	}
+	if got := LaneOf(&event.Forward{Request: &event.AlterPartitionReassignments{}}); got != HandoverLane {
+		t.Errorf("a reassignment has the lane %s, want %s", got, HandoverLane)
+	}
 	if got := ReplicaLane(7).String(); got != "replica fetches from shard 7" {
 		t.Error(got)
 	}

@@ -115,7 +115,7 @@ func (c *Controller) advanceHealing(out *event.Buf) bool {
 // beginPass starts the survey of a new pass if one is due, and reports whether it did.
 func (c *Controller) beginPass(out *event.Buf) bool {
 	h, links, im := &c.epoch.healing, &c.epoch.links, c.in.Image
-	if !h.due {
+	if !h.due && (h.healer == nil || !h.healer.IsSpareReady(im, healerQuorum{c})) {
 		return false
 	}
 	h.due = false

@@ -27,6 +27,7 @@ type Healer struct {
 	lastPass   event.Time
 	lastOffset int64 // of the image in the last pass
 	voterProbe int64 // the offset of the record that a spare must flush before it gets a vote, or 0
+	spare      event.VoterID
 
 	stranded   []event.NodeID // brokers that have been overdue since too many are down
 	graceUntil event.Time     // no broker is overdue before this, because others have just returned
@@ -176,7 +177,7 @@ type partition struct {
 
 // Begin returns the next pass, or nil if a large cluster skips this one.
 func (h *Healer) Begin(in Input) *Pass {
-	if h.skip > 0 {
+	if h.skip > 0 && !h.IsSpareReady(in.Image, in.Quorum) {
 		h.skip--
 		return nil
 	}

@@ -81,6 +81,18 @@ func TestRackReturns_AndFailsBeforeItsVote(t *testing.T) {
 	failBeforeItsVote(t).expectVoters(1, 2, 4)
 }
 
+func TestRackReturns_PassIsDueOnceTheSpareHasFlushed(t *testing.T) {
+	x := failBeforeItsVote(t)
+	before := x.healer.IsSpareReady(x.im, x)
+	clear(x.ends)
+	flushed := x.healer.IsSpareReady(x.im, x)
+	x.run(1)
+	if after := x.healer.IsSpareReady(x.im, x); before || !flushed || after {
+		t.Errorf("got %t before the flush, %t after it and %t after the pass, want only the second", before, flushed,
+			after)
+	}
+}
+
 func TestRackReturns_AfterAReplacementHasAddedIt(t *testing.T) {
 	x := newCluster(t, "abca", on(1, 2))
 	x.voters = on(1, 2, 4)

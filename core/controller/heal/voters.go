@@ -92,6 +92,7 @@ func (v *Pass) replaceVoter() bool {
 // or 0 if there is none. Until another voter is removed, the quorum may need the spare for every commit. An observer
 // that has just failed, or whose disk hangs, stays caught up while nothing is written.
 func (v *Pass) probeSpare(spare Member, voters []Member, probe int64) (waits bool) {
+	v.h.spare = spare.ID
 	switch {
 	case probe == 0 || v.Image.Offset() < probe:
 		goal := v.Image.QuorumGoal()
@@ -107,6 +108,13 @@ func (v *Pass) probeSpare(spare Member, voters []Member, probe int64) (waits boo
 		return true
 	}
 	return false
+}
+
+// IsSpareReady reports whether a future voter has flushed its record, which im includes. The caller should then begin a
+// pass at once, because the flush says less about the spare the older it is.
+func (h *Healer) IsSpareReady(im *metadata.Image, q Quorum) bool {
+	hasFlushed := func(m Member) bool { return m.ID == h.spare && m.End > h.voterProbe }
+	return h.voterProbe > 0 && im.Offset() >= h.voterProbe && slices.ContainsFunc(q.Members(), hasFlushed)
 }
 
 // isLostVoter reports whether m has been down, or its log has not advanced, for the timeout. A voter need not have
