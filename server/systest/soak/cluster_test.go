@@ -304,9 +304,12 @@ func (c *cluster) launch(b *broker) {
 // stopAndVerify stops all processes, and verifies the brokers' files.
 func (c *cluster) stopAndVerify() {
 	c.checkProcesses()
-	log := c.brokers[0].Output()
+	var log string // A change is logged by the broker that has received it, which may have restarted since.
+	for _, b := range c.brokers {
+		log += string(target.Value(os.ReadFile(filepath.Join(c.dir, b.name+".log"))))
+	}
 	if !strings.Contains(log, "audit: denied") || !strings.Contains(log, "audit: change") {
-		c.Error("the audit log of broker 1 lacks denials or changes")
+		c.Error("the brokers' audit logs lack denials or changes")
 	}
 	for _, b := range c.all() {
 		b.Stop(c)
