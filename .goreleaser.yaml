@@ -44,7 +44,7 @@ nfpms:
       - {src: docs/deploy/monitoring/*, dst: /usr/share/highwater/monitoring/, file_info: *file}
       - {src: docs/*.md, dst: /usr/share/doc/highwater/, file_info: *file}
       - src: "docs/{benchmarks,concepts,internals,operating,testing,using}/**"
-        dst: /usr/share/doc/highwater/
+        dst: /usr/share/doc/highwater # A final slash would put all files in one directory.
         file_info: *file
       - {src: LICENSE, dst: /usr/share/doc/highwater/copyright, file_info: *file}
       - {src: out/THIRD_PARTY_LICENSES, dst: /usr/share/doc/highwater/THIRD_PARTY_LICENSES, file_info: *file}
