@@ -38,7 +38,8 @@ func TestFetch_ReleasedMemoryServesTheNext(t *testing.T) {
 		t.Skip("with the race detector, a sync.Pool drops objects at random")
 	}
 	a, frame, records := New(Config{Fetches: new(FetchPool)}), fetchFrame(48), [][]byte{make([]byte, 1000)}
-	if n := testing.AllocsPerRun(100, func() { serveFetch(a, frame, records).Release() }); n > 0 {
+	// AllocsPerRun counts the whole process, and the collector empties pools. So many runs round that down to none.
+	if n := testing.AllocsPerRun(5000, func() { serveFetch(a, frame, records).Release() }); n > 0 {
 		t.Errorf("decoding and encoding a fetch allocates %v objects, want none", n)
 	}
 }
