@@ -49,6 +49,7 @@ type segmentFile struct {
 	exists       bool
 	busy         bool  // an operation is in flight
 	patching     bool  // that operation is a repair, which overwrites readable blocks
+	cutWhileBusy bool  // a truncation has come after that operation, which may still rewrite the remaining bytes
 	sealed       bool  // accepts no more appends
 	exact        bool  // truncate the file to size: it is sealed, or the store is stopping
 	checkpointed bool  // loaded from a checkpoint; used only during recovery
@@ -121,7 +122,7 @@ func (f *segmentFile) isSettled() bool {
 
 // reachedTarget reports whether all requested writes, truncations and stale index removals are done.
 func (f *segmentFile) reachedTarget() bool {
-	return f.HasWrittenRequested() && !f.staleIndex &&
+	return f.HasWrittenRequested() && !f.staleIndex && !f.cutWhileBusy &&
 		(!f.exact || !f.exists || f.Length() == f.FinalLength())
 }
 

@@ -91,6 +91,7 @@ func (sw *segmentWriter) beginOp(p *Partition, f *segmentFile) (end func(*event.
 	sw.inFlight++
 	return func(out *event.Buf) {
 		f.busy = false
+		f.cutWhileBusy = false
 		sw.inFlight--
 		sw.ckpt.noteFileProgress(f)
 		sw.enqueue(p)

@@ -129,6 +129,10 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	f.guardSeq = seq
 	f.invalidateIndex()
 	f.sealed, f.exact = false, false
+	if f.busy { // No checkpoint may release the journal's copy of a block that a power loss could still tear (WAL4).
+		out.Hit("store/truncated-during-io")
+		f.cutWhileBusy = true
+	}
 	p.markBusy(f)
 	switch {
 	case unresolved:

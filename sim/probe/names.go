@@ -501,6 +501,7 @@ var Names = []string{
 	"store/trim",
 	"store/trim-all",
 	"store/truncated",
+	"store/truncated-during-io",
 	"store/window-failed",
 	"store/window-read",
 	"store/window-shared",
