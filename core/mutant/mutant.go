@@ -56,6 +56,8 @@ const (
 	OneSlot                     // the hard state is always written to the same slot (WAL7)
 	CheckpointUnsynced          // a checkpoint is written before the data it covers is synced (WAL6)
 	ImageUnsynced               // the checkpoint file is not synced
+	UnreadableImageKept         // recovery rewrites blocks that an unreadable checkpoint covers, and keeps it (WAL4)
+	CutWriteNotAwaited          // a checkpoint does not wait for a write that a truncation has cut (WAL4)
 	DirUnsynced                 // a segment's directory entry is not synced
 	ErrorIgnored                // the store treats a failed disk operation as successful
 	FrameErrorIgnored           // a frame counts as durable although its write failed

@@ -110,6 +110,8 @@ func All() []Info {
 		{OneSlot, "one-slot", Simulator, ""},
 		{CheckpointUnsynced, "checkpoint-unsynced", Simulator, ""},
 		{ImageUnsynced, "image-unsynced", Simulator, ""},
+		{UnreadableImageKept, "unreadable-image-kept", StoreTests, ""},
+		{CutWriteNotAwaited, "cut-write-not-awaited", StoreTests, ""},
 		{DirUnsynced, "folder-unsynced", Simulator, ""},
 		{ErrorIgnored, "disk-error-ignored", Simulator, ""},
 		{FrameErrorIgnored, "frame-error-ignored", Simulator, ""},

@@ -46,6 +46,14 @@ type checkpointCopy struct {
 // isUnmirrored reports whether only one half holds the image.
 func (c *checkpointCopy) isUnmirrored() bool { return c.halfErrs[0] != nil || c.halfErrs[1] != nil }
 
+// mayHideImage reports whether a later read of the file could find an image that this one has not.
+func (c *checkpointCopy) mayHideImage() bool {
+	if c.image == nil {
+		return !errors.Is(c.err, format.ErrEmpty)
+	}
+	return c.isUnmirrored()
+}
+
 // supersedes reports whether recovery prefers the image of c to that of other. Two can have the same generation: if
 // the only half of an interrupted checkpoint is unreadable, recovery writes its generation again, to the other file.
 func (c *checkpointCopy) supersedes(other *checkpointCopy) bool {

@@ -159,3 +159,18 @@ func TestMutants_MisuseOfScarceSpaceIsFound(t *testing.T) {
 		}
 	}
 }
+
+func TestMutants_UnprotectedRewritesAreFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	for id, check := range map[mutant.ID]func(testing.TB){
+		mutant.UnreadableImageKept: tearBelowUnreadableCheckpoint,
+		mutant.CutWriteNotAwaited:  tearTruncatedWrite,
+	} {
+		mutant.Enable(id)
+		reason := captureFailure(func() { check(panicTB{t}) })
+		if reason == "" {
+			t.Errorf("%s went unnoticed", id)
+		}
+		t.Logf("%s: %.200s", id, reason)
+	}
+}

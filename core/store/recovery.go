@@ -214,7 +214,7 @@ func (r *recovery) advance(out *event.Buf) {
 	case recoveryReconciling:
 		r.step = recoverySyncing
 		r.waiting++
-		r.disk.syncFs(r.finishInterruptedCheckpoint, out)
+		r.disk.syncFs(r.discardUnusableCheckpoint, out)
 	case recoverySyncing:
 		r.step = recoveryRecording
 		r.proveRecovered(out)

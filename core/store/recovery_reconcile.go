@@ -189,6 +189,24 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 	p.busy = slices.Clone(p.files)
 }
 
+// discardUnusableCheckpoint durably empties the other checkpoint file if recovery could not read all of it. The file may
+// hold a newer image, which covers blocks that the replay is about to rewrite. If that image became readable after a
+// power loss had torn such a block, the next recovery would skip the frames that restore it (WAL4).
+func (r *recovery) discardUnusableCheckpoint(out *event.Buf) {
+	other := 1 - r.validated.copy
+	discard := r.validated.image != nil && r.contents.images[other].mayHideImage()
+	if mutant.Enabled(mutant.UnreadableImageKept) {
+		discard = false
+	}
+	if !discard {
+		r.finishInterruptedCheckpoint(out)
+		return
+	}
+	out.Hit("store/checkpoint-discarded")
+	file := event.File{Kind: event.FileCheckpoint, Store: r.cfg.Machine, Base: int64(other)}
+	r.disk.truncate(file, 0, func(out *event.Buf) { r.disk.syncFile(file, r.finishInterruptedCheckpoint, out) }, out)
+}
+
 // finishInterruptedCheckpoint brings the sidecar and hard state up to a checkpoint whose publication a crash
 // interrupted. Otherwise repeated crashes could leave them more than one generation apart.
 func (r *recovery) finishInterruptedCheckpoint(out *event.Buf) {

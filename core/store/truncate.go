@@ -3,6 +3,7 @@ package store
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
@@ -132,6 +133,9 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	if f.busy { // No checkpoint may release the journal's copy of a block that a power loss could still tear (WAL4).
 		out.Hit("store/truncated-during-io")
 		f.cutWhileBusy = true
+		if mutant.Enabled(mutant.CutWriteNotAwaited) {
+			f.cutWhileBusy = false
+		}
 	}
 	p.markBusy(f)
 	switch {

@@ -384,6 +384,7 @@ var Names = []string{
 	"store/cache-evicted",
 	"store/checkpoint-by-age",
 	"store/checkpoint-by-occupancy",
+	"store/checkpoint-discarded",
 	"store/checkpoint-invalidated",
 	"store/checkpoint-joined",
 	"store/checkpoint-mirror-corrupt",
