@@ -116,8 +116,9 @@ func (n *node) queueIO(e *event.Effect) event.Time {
 		return n.cl.now
 	}
 	bytes := int64(len(e.Data))
-	if e.Op == event.OpReadFile {
-		bytes = e.Length
+	if e.Op == event.OpReadFile { // A read transfers nothing beyond the end of its file.
+		size, _ := n.disk.Size(e.File)
+		bytes = max(0, min(e.Length, size-e.Offset))
 	}
 	return n.host.Disks[int(e.File.Store.Index)%len(n.host.Disks)].Submit(n.cl.now, bytes)
 }
