@@ -132,7 +132,8 @@ func (m *Model) checkPacket(self event.VoterID, hard *store.HardState, local *lo
 // checkMajorities checks an election or a commit in the last step. The voters may have changed in the same step.
 func (m *Model) checkMajorities(l *metalog.Log) {
 	v, q, local := &m.node.voter, &m.quorum, l.Partition().Log()
-	epoch, leads := l.Leads()
+	// A leader that resigns in the step of its election still commits, although Leads never reports it.
+	epoch, leads := l.Leader().Epoch, l.Leader().Node == m.node.id
 	majority := func(agrees func(event.VoterID) bool) bool {
 		return slices.ContainsFunc([][]event.Voter{v.voters, l.Voters()}, func(voters []event.Voter) bool {
 			against := 0
