@@ -21,6 +21,9 @@ func (s *Set) proposeChange(p *Partition, out *event.Buf) (event.ISRProposal, bo
 		out.Hit("shard/handover-abandoned")
 		p.owner.OnProgress(out)
 	}
+	if p.replica.LeaderAckEnd() < before && !due {
+		out.Hit("shard/handover-awaits-future")
+	}
 	if due && x.Kind == event.ProposeHandover {
 		out.Hit("shard/handover-confirmed")
 	}

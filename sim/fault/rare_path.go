@@ -60,6 +60,10 @@ func (g *generator) addRarePathFaults() {
 	} else if g.nodes > 1 {
 		g.addDivergence(Trigger{Point: AtDelivered, Probe: "metalog/voters-changed", Nth: g.LogBetween(1, 3)})
 	}
+	if g.nodes > 1 { // This wait is so short that no randomly timed fault makes it expire.
+		waits := Trigger{Point: AtDelivered, Probe: "shard/handover-awaits-future", Nth: 1}
+		g.add(Fault{Do: DoPause, For: 2500 * event.Millisecond, On: waits})
+	}
 }
 
 // addFollowUp usually adds a fault that fires soon after the one with the given ID, on the same node.

@@ -307,6 +307,7 @@ var Names = []string{
 	"shard/follower-reads-from-disk",
 	"shard/follower-throttled",
 	"shard/handover-abandoned",
+	"shard/handover-awaits-future",
 	"shard/handover-confirmed",
 	"shard/held-batch-appended",
 	"shard/held-batch-dropped",

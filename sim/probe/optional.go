@@ -41,6 +41,13 @@ var Optional = map[string]string{
 		"see TestIndex_WrongLegacyEntriesFallBackToScan",
 	"store/staged-copy-corrupt": "no damage is injected during resharding; see TestReshard_OneStagedCopyIsEnough",
 
+	"shard/join-wait-expired": "needs seconds of steady writes to a partition with a distant follower outside the " +
+		"ISR; see TestJoinWait_EndsWhileTheControllerIsSilent",
+	"shard/mirror-awaits-bulk-limit": "needs a mirror that copies enough to keep a limit of bulk traffic in force; " +
+		"see TestProduceQueue_DropsTheRequestsOfAClosedConnection",
+	"router/stalled-lookup-abandoned": "simulated consumers give up within 3 s; see " +
+		"TestStalledReads_EndWhenTheLeadershipMoves",
+
 	"fencing/share-leader-epoch": "needs a replaced leader to load a share partition after its successor has",
 
 	"shard/marker-lookahead":        needsTransactions,
