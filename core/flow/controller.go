@@ -201,6 +201,9 @@ func (c *Controller) raise(all event.LinkUsage, out *event.Buf) {
 	if all.Queued {
 		return
 	}
+	if mutant.Enabled(mutant.LimitNeverLifted) {
+		return
+	}
 	c.rate = increase(c.rate)
 	if all.Paused == 0 && c.rate/ample >= c.bulk {
 		out.Hit("flow/limit-lifted")

@@ -193,6 +193,7 @@ const (
 	BulkNeverYields            // bulk traffic keeps its rate while commits are delayed
 	BurstsLimitReaders         // a delay of commits starts a limit of bulk traffic, however short it is
 	FutileLimitStays           // a limit of bulk traffic stays although the delay of commits has another cause
+	LimitNeverLifted           // a limit of bulk traffic outlasts the delay of commits
 	ThroughputIgnored          // bulk traffic takes any part of an overloaded link
 	BacklogTakenForGain        // a limit of bulk traffic stays because commits were faster while they caught up
 	FetchesStaySmall           // a follower keeps its fetches at the least size although that does not end their delay

@@ -224,6 +224,7 @@ func All() []Info {
 		{BulkNeverYields, "bulk-never-yields", CapacityTests, ""},
 		{BurstsLimitReaders, "bursts-limit-readers", CapacityTests, ""},
 		{FutileLimitStays, "futile-limit-stays", CapacityTests, ""},
+		{LimitNeverLifted, "limit-never-lifted", Simulator, "mixed"},
 		{ThroughputIgnored, "throughput-ignored", CapacityTests, ""},
 		{BacklogTakenForGain, "backlog-taken-for-gain", FlowTests, ""},
 		{FetchesStaySmall, "fetches-stay-small", FlowTests, ""},

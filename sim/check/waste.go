@@ -61,7 +61,7 @@ func (c *wasteChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) 
 		return
 	}
 	key := fetcherOf{event.NodeID(node), e.Peer, f.From, f.To, f.CatchUp}
-	if len(f.Partitions) > 0 || f.Epoch == 0 {
+	if len(f.Partitions) > 0 && f.Epoch != 0 { // The first fetch of a session lists partitions without any progress.
 		c.fetches[key] = attempts{}
 		return
 	}

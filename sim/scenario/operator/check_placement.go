@@ -27,7 +27,11 @@ func (c *checker) checkMoves(cmd *Command, moves []admin.Assignment) {
 		default:
 			c.cl.Hit("operator/moved")
 		}
-		if !c.hasHadReplicas(cmd, m) && !c.wasReplaced(cmd, m) {
+		switch {
+		case c.hasHadReplicas(cmd, m):
+		case c.wasReplaced(cmd, m):
+			c.cl.Exempt(property.CommandOutcome, "replaced")
+		default:
 			c.fail(property.CommandOutcome, cmd, nil, "%s has never had the replicas %v", &m, m.Replicas)
 		}
 	}
