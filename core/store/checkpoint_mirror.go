@@ -40,7 +40,9 @@ type checkpointCopy struct {
 	image    *image
 	err      error
 	halfErrs [2]error // why a half does not hold the chosen image
-	other    *image   // the second half's image, if a misdirected write left two directory IDs
+	exists   bool     // set by recovery, like size
+	size     int64
+	other    *image // the second half's image, if a misdirected write left two directory IDs
 }
 
 // isUnmirrored reports whether only one half holds the image.
@@ -48,10 +50,7 @@ func (c *checkpointCopy) isUnmirrored() bool { return c.halfErrs[0] != nil || c.
 
 // mayHideImage reports whether a later read of the file could find an image that this one has not.
 func (c *checkpointCopy) mayHideImage() bool {
-	if c.image == nil {
-		return !errors.Is(c.err, format.ErrEmpty)
-	}
-	return c.isUnmirrored()
+	return c.size > 0 && (c.image == nil || c.isUnmirrored())
 }
 
 // supersedes reports whether recovery prefers the image of c to that of other. Two can have the same generation: if

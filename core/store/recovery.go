@@ -138,13 +138,16 @@ func (r *recovery) readControlFile(f event.FileInfo, out *event.Buf) {
 		if f.File.Base >= stagedFirst {
 			return // a reshard's staged image; leave it alone
 		}
+		e.images[f.File.Base&1].exists = true
 		var halves [2]half
 		size, read := halfSize(f.Size), int64(0)
 		r.readHalves(f, size, format.MagicCheckpoint, func(i int, data []byte, err error) {
 			halves[i] = half{data, err}
 			read += size
 			if read >= f.Size {
-				e.images[f.File.Base&1] = decodeMirrored(r.settings(), halves)
+				c := decodeMirrored(r.settings(), halves)
+				c.exists, c.size = true, f.Size
+				e.images[f.File.Base&1] = c
 			}
 		}, out)
 	case event.FileReserve:
@@ -214,7 +217,7 @@ func (r *recovery) advance(out *event.Buf) {
 	case recoveryReconciling:
 		r.step = recoverySyncing
 		r.waiting++
-		r.disk.syncFs(r.discardUnusableCheckpoint, out)
+		r.disk.syncFs(r.resetOtherCheckpoint, out)
 	case recoverySyncing:
 		r.step = recoveryRecording
 		r.proveRecovered(out)

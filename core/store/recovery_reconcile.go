@@ -189,22 +189,30 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 	p.busy = slices.Clone(p.files)
 }
 
-// discardUnusableCheckpoint durably empties the other checkpoint file if recovery could not read all of it. The file may
-// hold a newer image, which covers blocks that the replay is about to rewrite. If that image became readable after a
-// power loss had torn such a block, the next recovery would skip the frames that restore it (WAL4).
-func (r *recovery) discardUnusableCheckpoint(out *event.Buf) {
-	other := 1 - r.validated.copy
-	discard := r.validated.image != nil && r.contents.images[other].mayHideImage()
-	if mutant.Enabled(mutant.UnreadableImageKept) {
-		discard = false
-	}
-	if !discard {
-		r.finishInterruptedCheckpoint(out)
-		return
-	}
-	out.Hit("store/checkpoint-discarded")
+// resetOtherCheckpoint durably empties the checkpoint file that recovery does not use, if it could not read all of it.
+// The file may hold a newer image, which covers blocks that the replay is about to rewrite. If that image became
+// readable after a power loss had torn such a block, the next recovery would skip the frames that restore it (WAL4).
+func (r *recovery) resetOtherCheckpoint(out *event.Buf) {
+	other, generation := 1-r.validated.copy, r.hard.durable.Generation
 	file := event.File{Kind: event.FileCheckpoint, Store: r.cfg.Machine, Base: int64(other)}
-	r.disk.truncate(file, 0, func(out *event.Buf) { r.disk.syncFile(file, r.finishInterruptedCheckpoint, out) }, out)
+	sync := func(out *event.Buf) { r.disk.syncFs(r.finishInterruptedCheckpoint, out) }
+	// No image is newer than one that the hard state has yet to publish.
+	mayBeNewer := r.contents.images[other].mayHideImage() && r.ckpt.generation == generation
+	if mutant.Enabled(mutant.UnreadableImageKept) {
+		mayBeNewer = false
+	}
+	switch {
+	case r.validated.image != nil && !r.contents.images[other].exists:
+		r.disk.create(file, sync, out)
+	case r.validated.image != nil && mayBeNewer:
+		out.Hit("store/checkpoint-discarded")
+		// An unreadable slot may announce that image, so the steps of its publication are undone in reverse order.
+		r.hard.save(func(*HardState) {}, func(out *event.Buf) {
+			r.hard.writeSidecar(generation, func(out *event.Buf) { r.disk.truncate(file, 0, sync, out) }, out)
+		}, out)
+	default:
+		r.finishInterruptedCheckpoint(out)
+	}
 }
 
 // finishInterruptedCheckpoint brings the sidecar and hard state up to a checkpoint whose publication a crash

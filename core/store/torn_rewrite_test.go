@@ -32,6 +32,10 @@ func (w *world) tearAndVerify(write event.Effect) {
 		copy(p[write.Offset:], w.disk.garbage())
 		return p
 	})
+	w.reopenAndVerify()
+}
+
+func (w *world) reopenAndVerify() {
 	if state := w.reopen(); state != Ready {
 		w.fatal("the store is %v, want it ready: %s", state, w.store.Refusal().Text)
 	}
@@ -56,6 +60,71 @@ func tearBelowUnreadableCheckpoint(t testing.TB) {
 
 func TestOpen_SurvivesTheReturnOfAnUnreadableCheckpoint(t *testing.T) {
 	tearBelowUnreadableCheckpoint(t)
+}
+
+// cutPowerAtWrite runs the store until it has begun to publish a checkpoint, and cuts the power before a write to the
+// given kind of file.
+func (w *world) cutPowerAtWrite(kind event.FileKind) {
+	isWrite := func(x inFlightOp) bool { return x.effect.Op == event.OpWriteFile && x.effect.File.Kind == kind }
+	for w.store.ckpt.phase != checkpointSaving && w.store.State() != Opening ||
+		!slices.ContainsFunc(w.disk.inFlight, isWrite) {
+		w.step()
+	}
+	w.disk.inFlight = nil
+	w.crash(true)
+}
+
+// interruptCheckpoint is cutPowerAtWrite for a new checkpoint, whose file it returns.
+func (w *world) interruptCheckpoint(kind event.FileKind) event.File {
+	next := checkpointFile(int64(w.store.ckpt.nextCopy))
+	w.store.ckpt.begin(&w.out)
+	w.turn()
+	w.cutPowerAtWrite(kind)
+	return next
+}
+
+func TestOpen_SurvivesTheReturnOfAnUnreadableSidecarSlot(t *testing.T) {
+	w := newIndexedWorld(t, 3, 900)
+	slot := int64(w.store.hard.sidecar.other) * slotSize
+	next := w.interruptCheckpoint(event.FileHardState)
+	w.disk.unreadable = map[blockAddr]bool{
+		{next, 0}: true, {next, halfSize(int64(len(w.disk.volatile[next])))}: true, {sidecarFile, slot}: true,
+	}
+	w.start()
+	write := w.holdSegmentWrite()
+	w.disk.unreadable = nil
+	w.tearAndVerify(write)
+}
+
+func TestOpen_SurvivesTheReturnOfACheckpointThatReadAsZeros(t *testing.T) {
+	w := newIndexedWorld(t, 3, 900)
+	w.checkpoint()
+	w.crash(true)
+	newest := checkpointFile(int64(1 - w.store.ckpt.nextCopy))
+	w.disk.volatile[newest] = zeros(w.disk.volatile[newest])
+	w.start()
+	w.tearAndVerify(w.holdSegmentWrite())
+}
+
+func TestOpen_KeepsThePublishedCheckpointUntilTheNextIsPublished(t *testing.T) {
+	w := newIndexedWorld(t, 3, 900)
+	next := w.interruptCheckpoint(event.FileSidecar)
+	w.modifyFile(checkpointFile(1-next.Base), oneHalf(0, corrupt(30, 31)))
+	w.start()
+	w.cutPowerAtWrite(event.FileSidecar)
+	w.modifyFile(next, oneHalf(0, corrupt(30, 31)))
+	w.reopenAndVerify()
+}
+
+func TestOpen_RecreatesADeletedCheckpointFile(t *testing.T) {
+	for i := range int64(2) {
+		w := newIndexedWorld(t, 3, 900)
+		w.checkpoint()
+		w.crash(true)
+		delete(w.disk.volatile, checkpointFile(i))
+		delete(w.disk.durable, checkpointFile(i))
+		w.reopenAndVerify()
+	}
 }
 
 // tearTruncatedWrite truncates a log while its last block is rewritten, lets a checkpoint get as far as it can, and
