@@ -40,10 +40,12 @@ func (n *node) noteDamagedShard(index int) {
 // its partitions is both electable and intact. The internal topics allow that with their min.insync.replicas of 1.
 // It also replaces a bad disk that keeps a new cluster from starting.
 func (cl *Cluster) GiveUpOnlyCopies() {
+	im := cl.ledger.Image()
+	isNew := im == nil || im.Offset() < 0 // A broker that has bootstrapped starts with an empty image.
 	for _, n := range cl.nodes {
 		n.giveUpOnlyCopies()
 		// A broker that has discarded its metadata creates no cluster. Only its operator knows that there is none.
-		if cl.ledger.Image() == nil && n.up && n.badDiskDamaged() && n.dirs.metadata.replacement.Unconfirmed {
+		if isNew && n.up && n.badDiskDamaged() && n.dirs.metadata.replacement.Unconfirmed {
 			cl.Hit("world/bad-disk-replaced-early")
 			n.replaceDisk()
 		}
