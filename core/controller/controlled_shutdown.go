@@ -87,10 +87,14 @@ func indexReplaceable(holders []AckHolder) map[reportedReplica]bool {
 }
 
 // awaitsISR reports whether the ELR must wait for the return of an ISR member. It need not if the broker of one runs,
-// because that replica has then failed or resigned.
+// because that replica has then failed or resigned. An empty ISR also means that its last member has resigned.
 func (s *partitionChange) awaitsISR(im *metadata.Image) bool {
+	resigned := len(s.isr) == 0
+	if mutant.Enabled(mutant.EmptyISRAwaited) {
+		resigned = false
+	}
 	isActive := func(n event.NodeID) bool { return im.Broker(n).IsActive() }
-	return s.awaited && !slices.ContainsFunc(s.isr, isActive)
+	return s.awaited && !resigned && !slices.ContainsFunc(s.isr, isActive)
 }
 
 // electFromELR elects the first active candidate in the ELR of a partition that awaits its ISR, and reports whether

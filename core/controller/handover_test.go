@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -80,6 +81,31 @@ func TestAwaitISRs_KeepTheRecordsOfAStoppedLeader(t *testing.T) {
 				name, p.Leader, p.UncleanEpoch, x.leader)
 		}
 	}
+}
+
+func TestAwaitISRs_EndWhenTheLastMemberResigns(t *testing.T) {
+	for _, failure := range findMissedElections(t) {
+		t.Error(failure)
+	}
+}
+
+// findMissedElections lets broker 1 resign while its partition awaits it, and the ELR member 2 is active (C-7).
+func findMissedElections(t *testing.T) (failures []string) {
+	c, im := controller(), replicatedCluster(t, "2")
+	im = Draft(im, c.BeginControlledShutdown(im, 3))
+	im = Draft(im, c.Fence(im, 2, true))
+	im = Draft(im, c.AwaitISRs(im, im, []AckHolder{{Node: 1}}))
+	im = Draft(im, c.Fence(im, 2, false))
+	topic := im.TopicNamed("t")
+	p := topic.Partition(0)
+	records, reply := c.AlterPartition(im, &event.AlterPartition{
+		Broker: 1, Epoch: im.Broker(1).Epoch,
+		Partitions: []event.ISRProposal{{TP: topic.TP(0), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}},
+	})
+	if got := Draft(im, records).TopicNamed("t").Partition(0); !p.AwaitsISR || got.Leader != 2 {
+		failures = append(failures, fmt.Sprintf("got %+v after %+v and the reply %+v, want leader 2", got, p, reply))
+	}
+	return failures
 }
 
 // A report counts only for its broker, and for the leader epoch that it names.
