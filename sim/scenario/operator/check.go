@@ -34,6 +34,7 @@ type checker struct {
 	starts   map[*ledger.Partition][]timed[int64] // the log start offsets that leaders have chosen; never iterated
 	voters   []timed[[]event.NodeID]              // those of each leader of the metadata quorum, when they changed
 	refusals []event.Time                         // when the cluster has refused to take note of a backup
+	moves    []requestedMove
 }
 
 // timed is a value, and the time from which it held.
@@ -64,7 +65,12 @@ func (c *checker) startAt(p *ledger.Partition, at event.Time) int64 {
 	return 0
 }
 
-func (c *checker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, req, reply event.Body) {
+func (c *checker) onReply(cl *cluster.Cluster, node int, id event.RequestID, req, reply event.Body) {
+	for i := range c.moves {
+		if m := &c.moves[i]; m.node == node && m.id == id {
+			m.answered = min(m.answered, cl.Now())
+		}
+	}
 	switch req.(type) {
 	case *event.ReportBackup:
 		if r, ok := reply.(*event.AdminReply); ok && r.Code != event.CodeNone {

@@ -28,7 +28,7 @@ func (c *checker) checkMoves(cmd *Command, moves []admin.Assignment) {
 			c.cl.Hit("operator/moved")
 		}
 		switch {
-		case c.hasHadReplicas(cmd, m):
+		case c.hasHadReplicas(cmd, m, admin.NodeIDs[event.NodeID](m.Replicas)):
 		case c.wasReplaced(cmd, m):
 			c.cl.Exempt(property.CommandOutcome, "replaced")
 		default:
@@ -37,8 +37,8 @@ func (c *checker) checkMoves(cmd *Command, moves []admin.Assignment) {
 	}
 }
 
-func (c *checker) hasHadReplicas(cmd *Command, m admin.Assignment) bool {
-	want := admin.NodeIDs[event.NodeID](m.Replicas)
+// hasHadReplicas reports whether the partition of m has had the replicas want while cmd ran.
+func (c *checker) hasHadReplicas(cmd *Command, m admin.Assignment, want []event.NodeID) bool {
 	states, deleted := c.statesDuring(cmd, m.Topic, m.Partition)
 	return deleted || slices.ContainsFunc(states, func(p *metadata.Partition) bool {
 		lacks := slices.ContainsFunc(want, func(n event.NodeID) bool { return !slices.Contains(p.Replicas, n) })
@@ -46,15 +46,29 @@ func (c *checker) hasHadReplicas(cmd *Command, m admin.Assignment) bool {
 	})
 }
 
-// wasReplaced reports whether a concurrent command has given the partition of m other replicas while cmd ran. If both
+// requestedMove is one partition of a reassignment that any client has sent to a broker.
+type requestedMove struct {
+	event.Reassignment
+	node               int
+	id                 event.RequestID
+	received, answered event.Time // answered is Never without a response
+}
+
+func (c *checker) onRequest(cl *cluster.Cluster, node int, ev *event.Event) {
+	if req, ok := ev.Body.(*event.AlterPartitionReassignments); ok {
+		for _, r := range req.Partitions {
+			c.moves = append(c.moves, requestedMove{r, node, ev.RequestID, cl.Now(), event.Never})
+		}
+	}
+}
+
+// wasReplaced reports whether a concurrent request has canceled m, or has given its partition other replicas. If both
 // changes are committed together, no image shows the first.
 func (c *checker) wasReplaced(cmd *Command, m admin.Assignment) bool {
-	return slices.ContainsFunc(c.operator.Commands, func(other *Command) bool {
-		moves, _ := other.Result.([]admin.Assignment)
-		return other.Began < cmd.Ended && cmd.Began < other.Ended &&
-			slices.ContainsFunc(moves, func(o admin.Assignment) bool {
-				return o.Topic == m.Topic && o.Partition == m.Partition && c.hasHadReplicas(cmd, o)
-			})
+	return slices.ContainsFunc(c.moves, func(other requestedMove) bool {
+		overlaps := other.received <= cmd.Ended && cmd.Began <= other.answered
+		return overlaps && other.Name == m.Topic && other.Partition == m.Partition &&
+			(other.Cancel || c.hasHadReplicas(cmd, m, other.Replicas))
 	})
 }
 

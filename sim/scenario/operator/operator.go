@@ -100,7 +100,9 @@ func (o *Operator) Attach(r *scenario.Run) cluster.Hooks {
 	o.addressed = o.source
 	o.main = o.spawn(o.play)
 	c := o.checker
-	return c.history.Hooks().Then(cluster.Hooks{OnStepped: c.onStepped, OnReply: c.onReply, OnEnd: c.check})
+	return c.history.Hooks().Then(cluster.Hooks{
+		OnStepped: c.onStepped, OnRequest: c.onRequest, OnReply: c.onReply, OnEnd: c.check,
+	})
 }
 
 // wake asks for a step after the current event.
