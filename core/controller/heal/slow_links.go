@@ -193,6 +193,7 @@ func (v *Pass) findSlowLinks(n *node, d direction, least event.Time) (delays lin
 			isIdle = false
 		}
 		if isIdle && !v.isFarBehind(n) {
+			v.out.Hit("heal/idle-link-ignored")
 			continue
 		}
 		others, bytes := medianDelay(v.byID[l.peer].links[outgoing-d], n.id)

@@ -104,6 +104,7 @@ func (v *Pass) probeSpare(spare Member, voters []Member, probe int64) (waits boo
 		v.h.voterProbe = v.Image.Offset() + 1
 		return true
 	case spare.End <= probe:
+		v.out.Hit("heal/spare-awaited")
 		v.h.voterProbe = probe
 		return true
 	}
