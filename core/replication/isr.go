@@ -57,11 +57,10 @@ func (s *Set) listLedPartitions(out *event.Buf) {
 
 // isrCheckDeadline returns the time of the next ISR check.
 func (s *Set) isrCheckDeadline() event.Time {
-	if s.stats.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.removals) == 0 && s.stats.Diverged == 0 {
-		return event.Never
-	}
+	// These waits must also end on a shard that has lost its last leader, or they would apply to its next one.
 	due := min(cmp.Or(s.isr.giveUpAt, event.Never), cmp.Or(s.isr.joinDeadline, event.Never))
-	if s.isr.inFlight != nil {
+	isIdle := s.stats.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.removals) == 0 && s.stats.Diverged == 0
+	if isIdle || s.isr.inFlight != nil {
 		return due
 	}
 	return min(s.isr.nextCheck, due)

@@ -54,3 +54,19 @@ func TestJoinWait_EndsWhileTheControllerIsSilent(t *testing.T) {
 		t.Errorf("the owner knows of the high watermark %d, want %d", got, want)
 	}
 }
+
+// A leader that is cut off rejects writes and does not pace them. That must not outlast its leadership.
+func TestCutOff_EndsWhenTheShardLeadsNothing(t *testing.T) {
+	c := newCluster(3)
+	c.elect(1, 1, 2, 3)
+	c.run(event.Second)
+	c.elect(2, 1, 2, 3)
+	c.run(event.Second)
+	former := c.node(1).set
+	former.isr.cutOff = true
+	former.isr.giveUpAt = c.now + event.Millisecond
+	c.run(former.cfg.Lag)
+	if former.IsCutOff() {
+		t.Error("got a former leader that is still cut off with no proposal in flight, want that to have ended")
+	}
+}
