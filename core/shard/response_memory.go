@@ -2,6 +2,7 @@ package shard
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -103,6 +104,23 @@ func (s *Shard) resumeReads(out *event.Buf) {
 		m.waiting[0] = waitingRead{}
 		m.waiting = m.waiting[1:]
 		expired.read.finish(s, out)
+	}
+}
+
+// releaseWaitingReads frees what the reads that a stopped shard will never resume hold for their other items.
+func (s *Shard) releaseWaitingReads(out *event.Buf) {
+	release := func(w *pendingRead) {
+		s.responseMemory.unpin(w.data.Held)
+		for _, memory := range w.data.Held {
+			out.Drop(memory)
+		}
+		w.data.Held = nil
+	}
+	for _, x := range s.responseMemory.waiting {
+		release(x.read)
+	}
+	for _, number := range slices.Sorted(maps.Keys(s.bulkReads.waiting)) {
+		release(s.bulkReads.waiting[number])
 	}
 }
 

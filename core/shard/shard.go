@@ -374,6 +374,7 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 		}
 	case store.Stopped:
 		s.terminated = true
+		s.releaseWaitingReads(out)
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})
 	}
 }
