@@ -100,11 +100,11 @@ func (v *Pass) probeSpare(spare Member, voters []Member, probe int64) (waits boo
 		if len(voters)%2 == 1 && (len(goal.Voters) != len(voters) || improved) {
 			goal.Voters = nodesOf(voters)
 		}
+		v.out.Hit("heal/spare-awaited")
 		v.records = append(v.records, new(metadata.QuorumGoalRecord(goal)))
 		v.h.voterProbe = v.Image.Offset() + 1
 		return true
 	case spare.End <= probe:
-		v.out.Hit("heal/spare-awaited")
 		v.h.voterProbe = probe
 		return true
 	}
