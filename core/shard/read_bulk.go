@@ -19,7 +19,8 @@ const (
 )
 
 // bulkReads gives the clients' reads of history turns while bulk traffic is limited (ADR 0163). A turn is a whole
-// fetch, because a reader that is slow or distant cannot make up for small responses. No map is iterated.
+// fetch, because a reader that is slow or distant cannot make up for small responses. No map is iterated in its
+// own order.
 type bulkReads struct {
 	waiting   map[uint64]*pendingRead // by their numbers in order of arrival
 	arrivals  uint64
