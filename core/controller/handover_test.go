@@ -98,9 +98,9 @@ func findMissedElections(t *testing.T) (failures []string) {
 	im = Draft(im, c.Fence(im, 2, false))
 	topic := im.TopicNamed("t")
 	p := topic.Partition(0)
+	emptyISR := event.ISRProposal{TP: topic.TP(0), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
 	records, reply := c.AlterPartition(im, &event.AlterPartition{
-		Broker: 1, Epoch: im.Broker(1).Epoch,
-		Partitions: []event.ISRProposal{{TP: topic.TP(0), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}},
+		Broker: 1, Epoch: im.Broker(1).Epoch, Partitions: []event.ISRProposal{emptyISR},
 	})
 	if got := Draft(im, records).TopicNamed("t").Partition(0); !p.AwaitsISR || got.Leader != 2 {
 		failures = append(failures, fmt.Sprintf("got %+v after %+v and the reply %+v, want leader 2", got, p, reply))
