@@ -715,7 +715,7 @@ var table = []Property{
 	{Name: ClientIsolation, KillsMutants: true, Floor: 40,
 		Statement: "A principal that uploads slowly, never reads, holds long polls or exceeds its quota does not " +
 			"keep another from producing and fetching."},
-	{Name: Overload, Floor: 1,
+	{Name: Overload, KillsMutants: true, Floor: 1,
 		Statement: "Without a fault, producers that offer twice what a leader's link can replicate get at least 0.8 " +
 			"of that limit. No ISR falls below its minimum, no broker is fenced and no batch is rejected. A " +
 			"connection that sends little hardly waits, and consumers of history keep getting batches, and gain on " +
