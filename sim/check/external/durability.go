@@ -55,8 +55,10 @@ func (c *durability) checkAck(
 		name, tp = topic.Name, topic.TP(p.Partition)
 	}
 	// A compacted batch was committed, and a retry may be acknowledged by replicas that never held its records.
+	// Remote storage begins at the log start offset, which may lie inside the batch.
 	if offset+int64(record.Batch(p.Batch).Count()) <= start || offset < cl.Rewritten(tp) ||
-		(c.minISR == nil || isUploaded(im, tp, offset)) && hasDeleted(cl, node, tp, offset) {
+		c.minISR == nil && hasDeleted(cl, node, tp, offset) ||
+		isUploaded(im, tp, max(offset, start)) && hasDeleted(cl, node, tp, max(offset, start)) {
 		cl.Exempt(property.DurableBeforeAck, "records-removed")
 		return
 	}
