@@ -147,6 +147,13 @@ func (m *machine) promote(a arguments) bool {
 		}
 	}
 	m.checkPrimary()
+	// A mirror without topics is not promoted, and it makes a deleted copy again only at its next refresh.
+	m.retry("see the mirror have a topic", func(context.Context) error {
+		if len(m.readTopics(x.target, topicNames...)) == 0 {
+			return fmt.Errorf("the standby has none of %v", topicNames)
+		}
+		return nil
+	})
 	r := m.require(m.run(x.target, "mirror promote %s --quiet-period %s --wait %s", x.name, quietPeriod, timeout/2))
 	want := &state{topics: x.source.model.topics, configs: m.readConfigs(x.target)}
 	for key, value := range x.source.model.configs {
