@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Links describes the broken links between active brokers. The zero value means that all links work.
@@ -108,7 +109,13 @@ func (l Links) canLead(im *metadata.Image, s *partitionChange, n event.NodeID) b
 // AvoidBrokenLinks moves each leadership that links do not allow to an ISR or ELR member that they do allow (C-15). A
 // partition without such a replica keeps its leader, unless only a demoted replica can commit. Replicas that cannot
 // reach the new leader, or will not learn of it, leave the ISR at once, because commits would otherwise wait for them.
-func (c *Controller) AvoidBrokenLinks(im *metadata.Image, links Links) (records []metadata.Record) {
+// The brokers in stopping get no leadership, because HandOverAll would return it at once.
+func (c *Controller) AvoidBrokenLinks(
+	im *metadata.Image, links Links, stopping ...event.NodeID,
+) (records []metadata.Record) {
+	if mutant.Enabled(mutant.LinksElectStopping) {
+		stopping = nil
+	}
 	minISR := im.MinISR()
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
@@ -117,10 +124,10 @@ func (c *Controller) AvoidBrokenLinks(im *metadata.Image, links Links) (records 
 				continue
 			}
 			cannotLead := func(n event.NodeID) bool { return !links.canLead(im, s, n) }
-			s.electLeader(im, slices.DeleteFunc(slices.Clone(p.Replicas), cannotLead))
+			s.electLeader(im, slices.DeleteFunc(except(p.Replicas, stopping), cannotLead))
 			cutOff := func(n event.NodeID) bool { return !links.isConnected(im, s, n) }
 			if s.leader == metadata.NoLeader && cutOff(p.Leader) {
-				s.electLeader(im, slices.DeleteFunc(slices.Clone(p.Replicas), cutOff))
+				s.electLeader(im, slices.DeleteFunc(except(p.Replicas, stopping), cutOff))
 			}
 			if s.leader == metadata.NoLeader {
 				continue

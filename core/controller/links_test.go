@@ -42,6 +42,27 @@ func TestNewLinks_DemotesOneEndOfEachLink(t *testing.T) {
 }
 
 // C-15. Broker 1 leads the replicas 1, 2 and 3. A state has the form "leader ISR ELR".
+func TestAvoidBrokenLinks_PassesOverAStoppingBroker(t *testing.T) {
+	for _, failure := range findReturnedLeaderships(t) {
+		t.Error(failure)
+	}
+}
+
+// findReturnedLeaderships demotes the leader 1 while the next replica, 2, is stopping.
+func findReturnedLeaderships(t *testing.T) (failures []string) {
+	inSync := replicatedCluster(t, "2")
+	links := Links{Broken: parseLinks("1>3"), Demoted: []event.NodeID{1}}
+	for want, im := range map[string]*metadata.Image{
+		"3 [2 3] []": inSync,
+		"1 [1 2] []": proposeISR(t, inSync, 1, 2),
+	} {
+		if got := formatLeadership(Draft(im, controller().AvoidBrokenLinks(im, links, 2))); got != want {
+			failures = append(failures, fmt.Sprintf("got %s, want %s", got, want))
+		}
+	}
+	return failures
+}
+
 func TestAvoidBrokenLinks(t *testing.T) {
 	inSync := replicatedCluster(t, "2")
 	for _, c := range []struct {

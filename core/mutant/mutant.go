@@ -123,6 +123,7 @@ const (
 	HungReadKeepsController // the active controller keeps leading while a read of the metadata log hangs
 	CancelDropsLastCopy     // a canceled reassignment deletes the new copies of a partition without a leader
 	SparesOutrankTrash      // a nearly full disk purges deleted topics instead of freeing spare segments
+	LinksElectStopping      // a demoted leader and a stopping broker pass a leadership back and forth
 	EmptyISRAwaited         // the ELR waits for the return of a leader that has resigned
 	ShutdownLeavesELR       // an ELR member replaces a stopped leader that has uncommitted acks=1 records
 	LeaderAcksUnreported    // a stopping leader reports that the ELR has the records that it alone has acknowledged

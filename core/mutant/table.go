@@ -162,6 +162,7 @@ func All() []Info {
 		{HandoverKeepsAcking, "handover-keeps-acking", Simulator, "planned"},
 		{HandoverUnconfirmed, "handover-unconfirmed", Simulator, "planned"},
 		{ShutdownSkipsHandover, "shutdown-skips-handover", Simulator, "planned"},
+		{LinksElectStopping, "links-elect-stopping", ControllerTests, "planned"},
 		{EmptyISRAwaited, "empty-isr-awaited", ControllerTests, "planned"},
 		{ShutdownLeavesELR, "shutdown-leaves-elr", Simulator, "planned"},
 		{LeaderAcksUnreported, "leader-acks-unreported", BrokerTests, ""},
