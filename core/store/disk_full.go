@@ -106,7 +106,7 @@ func (r *retryQueue) noteResult(ev *event.Event) {
 	}
 	r.inFlight = 0
 	if ev.Status == event.StatusNoSpace {
-		r.backoff = min(2*r.backoff, maxRetryBackoff)
+		r.backoff = min(max(2*r.backoff, minRetryBackoff), maxRetryBackoff) // It is 0 after a success.
 		r.retryAt = ev.Now + r.backoff
 	} else {
 		r.backoff, r.retryAt = 0, ev.Now

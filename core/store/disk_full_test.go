@@ -194,3 +194,15 @@ func TestInheritCapacity_LeavesSpaceForBatch(t *testing.T) {
 			len(known), w.store.AppendCapacity(), len(b))
 	}
 }
+
+// The space that one retry finds may be all there is, while others still wait.
+func TestRetryQueue_PausesAfterAFailureThatFollowsASuccess(t *testing.T) {
+	r := retryQueue{backoff: maxRetryBackoff}
+	for _, status := range []event.Status{event.StatusOK, event.StatusNoSpace} {
+		r.inFlight = 1
+		r.noteResult(&event.Event{IO: 1, Now: event.Second, Status: status})
+	}
+	if got := r.retryAt - event.Second; got != minRetryBackoff {
+		t.Errorf("got a pause of %v before the next retry, want %v", got, minRetryBackoff)
+	}
+}
