@@ -67,8 +67,10 @@ func (c *checker) onRequest(cl *cluster.Cluster, node int, ev *event.Event) {
 func (c *checker) wasReplaced(cmd *Command, m admin.Assignment) bool {
 	return slices.ContainsFunc(c.moves, func(other requestedMove) bool {
 		overlaps := other.received <= cmd.Ended && cmd.Began <= other.answered
+		// A cancellation leaves no trace in the metadata, so one without a response would overlap every later command.
+		canceled := other.Cancel && other.answered != event.Never
 		return overlaps && other.Name == m.Topic && other.Partition == m.Partition &&
-			(other.Cancel || c.hasHadReplicas(cmd, m, other.Replicas))
+			(canceled || !other.Cancel && c.hasHadReplicas(cmd, m, other.Replicas))
 	})
 }
 
