@@ -60,7 +60,7 @@ func formats(t *testing.T) map[string]event.Level {
 // Every format has a feature level, and the formats of a released level never change.
 func TestLevels(t *testing.T) {
 	const file = "testdata/levels.txt"
-	checksums := map[event.Level]uint32{event.BaseLevel: 0x66ab4ece}
+	checksums := map[event.Level]uint32{event.BaseLevel: 0x05192951}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -51,8 +51,8 @@ func New(cfg Config) (*Broker, error) {
 			Replication: replication.Config{
 				Lag: cfg.Lag, CatchUpBytes: cfg.CatchUpBytes, CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)),
 				LazyWatermarks: cfg.LazyWatermarks, FlowUnit: cfg.FlowUnit, IsEssential: metadata.IsCoordinatorTopic,
-				BulkUnlimited: cfg.initialLimits(settings).BulkUnlimited,
-				FetchMemory:   cfg.MaxResponseBytes / int64(2*len(cfg.Shards)),
+				Bandwidth:   cfg.initialLimits(settings).Bandwidth,
+				FetchMemory: cfg.MaxResponseBytes / int64(2*len(cfg.Shards)),
 			},
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), ResolveOffset: resolve,
 			Tier: cfg.tierConfig(settings), Producers: cfg.producerConfig(settings),

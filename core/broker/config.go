@@ -77,7 +77,7 @@ type Config struct {
 	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
 	// all shards, in bytes per second; 0 means no limit.
 	CatchUpBytes, CatchUpRate int64
-	// FlowUnit scales the limits of package flow, in bytes. With 0, neither writes nor bulk traffic are paced.
+	// FlowUnit scales the limits of package flow, in bytes. With 0, writes are not paced.
 	FlowUnit int64
 	// LazyWatermarks is passed to shard.Config.
 	LazyWatermarks bool

@@ -15,7 +15,7 @@ func shardLimits(s *metadata.Settings, shards int, cleanerBytes int64) event.Sha
 	}
 	limits := event.ShardLimits{
 		CleanerMapBytes:    mapBytes / n,
-		BulkUnlimited:      !s.Bool(metadata.BulkLimitEnable),
+		Bandwidth:          s.Int64(metadata.NetworkBandwidth),
 		ProducerExpiration: event.Time(s.Int64(metadata.ProducerExpiration)) * event.Millisecond,
 	}
 	if ms := s.Int64(metadata.CleanerBackoff); ms < int64(event.Never/event.Millisecond/2) {

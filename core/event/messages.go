@@ -28,7 +28,7 @@ package event
 //	  |                                | <-------------ShardStop-|   leadership has moved away
 //	  |                                | --ShardStopped--------> |   all data is in segments
 //
-// The only messages between shards are CheckpointBegun, ShortageChanged, BulkReport and BulkRates.
+// The only messages between shards are CheckpointBegun, ShortageChanged, and those that limit bulk traffic.
 //
 // A state machine drops messages about requests that were cancelled or have timed out.
 
@@ -135,6 +135,8 @@ type ShardRead struct {
 	Items []ShardGrant
 	// Internal is set if the records go to no client, so that the read need not wait for response memory.
 	Internal bool
+	// ShareGroup is the share group that gets the records, or "" if they go to the connection of the request.
+	ShareGroup string
 	// Data is the memory for the response. The sender leaves it empty.
 	Data ShardData
 }
@@ -260,7 +262,7 @@ type ShardLimits struct {
 	CleanerMapBytes    int64 // limit on the key map of a compaction pass
 	ProducerExpiration Time  // idle time after which a producer is forgotten
 	CopyRate           int64 // limit on uploads to remote storage, in bytes per second; 0 means unlimited
-	BulkUnlimited      bool  // bulk traffic never yields to commits
+	Bandwidth          int64 // of the whole broker's link, in bytes per second; 0 if it is unknown
 }
 
 // ShardAssigned acknowledges that the shard has applied a ShardAssign.
@@ -395,24 +397,31 @@ type ImageStale struct{ Stale bool }
 // of the file system sync.
 type CheckpointBegun struct{}
 
-// BulkReport tells the first shard how another has used the broker's links since its previous report.
-type BulkReport struct {
-	Send    LinkUsage // the outgoing link
-	Receive LinkUsage // the incoming link and the disks
+// Direction is one direction of a broker's link.
+type Direction uint8
+
+// Directions.
+const (
+	Sending Direction = iota
+	Receiving
+)
+
+// BulkUsage tells the first shard of the bytes that a shard has transferred without a grant.
+type BulkUsage struct {
+	Direction Direction
+	Bytes     int64
 }
 
-// LinkUsage is one direction of a BulkReport. Its last three fields hold until the next report.
-type LinkUsage struct {
-	Replicated int64 // bytes for which commits wait
-	Bulk       int64 // bytes for which they do not
-	Delayed    bool  // Commits wait for this link for longer than usual.
-	Queued     bool  // Bulk traffic that began long ago is known to be still on its way.
-	Paused     int   // the number of kinds of bulk traffic that have used up their limit
+// BulkRequest asks the first shard for bytes of bulk traffic. It replaces the sender's earlier request for that user,
+// which is a flow.User. With 0 bytes, it only withdraws that request.
+type BulkRequest struct {
+	Direction Direction
+	User      uint64
+	Bytes     int64
 }
 
-// BulkRates is from the first shard to the others. It limits each kind of bulk traffic on each shard, in bytes per
-// second. 0 means no limit.
-type BulkRates struct{ Send, Receive int64 }
+// BulkGrant is the response to a BulkRequest, once the link has room for it.
+type BulkGrant BulkRequest
 
 // CacheLimit resizes a shard's read cache. The I/O layer sends it as the other uses of memory grow and shrink.
 type CacheLimit struct{ Bytes int64 }
@@ -498,5 +507,6 @@ func (*ImageAdopted) body()        {}
 func (*ImageStale) body()          {}
 func (*CacheLimit) body()          {}
 func (*CheckpointBegun) body()     {}
-func (*BulkReport) body()          {}
-func (*BulkRates) body()           {}
+func (*BulkUsage) body()           {}
+func (*BulkRequest) body()         {}
+func (*BulkGrant) body()           {}

@@ -66,7 +66,18 @@ type ReplicaState struct {
 	// Stream, if it equals that of the previous report, means that this one only acknowledges. Otherwise, or if it is
 	// 0, the leader continues at Offset.
 	Stream int32
+	Space  Space
 }
+
+// Space says which records of a partition a follower can store.
+type Space uint8
+
+// The states of a follower's disk.
+const (
+	SpaceAmple Space = iota // The disk is not full.
+	SpaceLow                // The disk is full, but may take transaction markers and the batches of coordinators.
+	SpaceNone               // The batch at the fetch offset does not fit, so the follower asks only for offsets.
+)
 
 // ReplicaFetched is the response to ReplicaFetch. It lists only partitions with updates.
 type ReplicaFetched struct {
@@ -75,7 +86,6 @@ type ReplicaFetched struct {
 	Partitions  []ReplicaResponse
 	Held        []*Buffer // buffers that back the records; see FetchReply
 	Waited      Time      // for how long the leader had the request, in whole microseconds
-	Delayed     bool      // commits wait for this follower for longer than usual, so its bulk traffic should yield
 }
 
 // ReplicaResponse is the leader's response for one partition. If Diverging is set, the follower must only truncate;

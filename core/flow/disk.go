@@ -65,11 +65,11 @@ func (d *DiskReads) advance(now event.Time) {
 	switch {
 	// The mean is over all flushes, or no rate would be low enough on a disk where one read causes that delay.
 	case d.delay > event.Time(d.flushes)*max(d.usual, tolerableFlushDelay):
-		rate = max(decrease(min(cmp.Or(rate, used), used)), perSecond(reservedReads*d.flushed), Unit)
-	case rate == 0 || d.pacer.readyAt <= now && rate/ample >= used:
+		rate = max(MulDiv(min(cmp.Or(rate, used), used), 4, 5), perSecond(reservedReads*d.flushed), Unit)
+	case rate == 0 || d.pacer.readyAt <= now && rate/3 >= used:
 		rate = 0
 	default:
-		rate = increase(increase(rate)) // A disk shows its delay sooner than TCP.
+		rate = MulDiv(rate, 9, 8)
 	}
 	d.pacer.SetRate(now, rate)
 	*d = DiskReads{pacer: d.pacer, intervalStart: now, usual: d.usual}

@@ -1,72 +1,223 @@
 package flow
 
-import "github.com/highwater-log/highwater/core/event"
-
-// Class is an origin of bulk traffic. The classes that wait for a limit get equal shares.
-type Class uint8
-
-// Classes.
-const (
-	History Class = iota // consumers that are behind, which includes backups and the mirrors of other clusters
-	Copies               // replicas outside the ISR
-	Uploads              // to tiered storage
-	Mirrors              // appends of records from another cluster
-	classes
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
-// Limiter measures the traffic of one shard in one direction, and paces its bulk traffic at the rate that the
-// Controller has chosen. The zero value limits nothing.
+// User identifies one of those among whom bulk traffic is divided. It is the same on all shards.
+type User uint64
+
+// A User has its kind above userBits bits of an ID, and leaves a byte for the shard in the key of a request.
+const (
+	connection User = iota << userBits
+	shareGroup
+	replica
+	// Uploads is all uploads to tiered storage.
+	Uploads
+	// Mirrors is all appends of records from other clusters and from backups.
+	Mirrors
+
+	userBits = 48
+	userMask = 1<<userBits - 1
+)
+
+// Connection returns the User for a consumer.
+func Connection(c event.ConnID) User { return connection | User(c)&userMask }
+
+// ShareGroup returns the User for all members of a share group.
+func ShareGroup(name string) User { return shareGroup | User(rand.Label(name))&userMask }
+
+// Replica returns the User for the copies to or from another broker.
+func Replica(node event.NodeID) User { return replica | User(uint32(node)) }
+
+// isOwn reports whether u is the broker's own traffic, and not a client's.
+func (u User) isOwn() bool { return u >= replica }
+
+// accountLifetime is how long a shard keeps the allowance and the request of a user that does not return.
+const accountLifetime = 5 * event.Second
+
+// Limiter limits the bulk traffic of one shard in one direction. A user may transfer what the first shard has granted
+// it, so the shards share the link without sharing memory:
+//
+//	any shard                            first shard
+//	Count    --- event.BulkUsage ---->   takes tokens for the traffic that had no grant
+//	Acquire  --- event.BulkRequest -->   queues the request
+//	Spend    <-- event.BulkGrant -----   when it has the tokens
+//
+// The zero value limits nothing. The owner must call Flush at the end of each step.
 type Limiter struct {
-	pacers  [classes]Pacer
-	usage   event.LinkUsage // since the latest report
-	emptyAt event.Time      // see ObserveQueue
+	Direction event.Direction
+
+	traffic    Traffic
+	accounts   map[User]*account // lookups only
+	expiry     timer.Heap
+	unreported int64 // the bytes that were transferred, less those that the link has been charged for
+	outbox     []event.Body
+	link       link // Only the first shard has requests in it.
 }
 
-// Rate returns the limit of each class in bytes per second, or 0 if there is none.
-func (l *Limiter) Rate() int64 { return l.pacers[History].rate }
+// account is the allowance of one user on one shard.
+type account struct {
+	balance int64 // negative after a batch that was larger than the allowance
+	wanted  int64 // from the latest Acquire
+	asked   bool  // A request is at the first shard.
+}
 
-// SetRate changes Rate.
-func (l *Limiter) SetRate(now event.Time, rate int64) {
-	for c := range l.pacers {
-		l.pacers[c].SetRate(now, rate)
+// Bandwidth returns the bandwidth of the link in bytes per second, or 0 if there is no limit.
+func (l *Limiter) Bandwidth() int64 { return l.link.bandwidth }
+
+// SetBandwidth changes Bandwidth.
+func (l *Limiter) SetBandwidth(now event.Time, bandwidth int64) {
+	l.link.refill(now)
+	l.link.bandwidth = bandwidth
+	l.link.charge(0)
+}
+
+// Count records a transfer, of whose bytes bulk are bulk traffic.
+func (l *Limiter) Count(bytes, bulk int64) {
+	l.traffic.Bytes += bytes
+	l.traffic.Bulk += bulk
+	if mutant.Enabled(mutant.BulkIgnoresOtherTraffic) {
+		bytes = bulk
+	}
+	if l.Bandwidth() > 0 {
+		l.unreported += bytes
 	}
 }
 
-// ReadyAt returns the earliest time for the next transfer of class c.
-func (l *Limiter) ReadyAt(c Class) event.Time { return l.pacers[c].readyAt }
-
-// Charge accounts for a transfer of class c. Negative bytes correct an earlier estimate. A class can save up its rate
-// for one Interval, so that a late timer costs no throughput.
-func (l *Limiter) Charge(now event.Time, c Class, bytes int64) {
-	l.usage.Bulk += bytes
-	l.pacers[c].Charge(now-Interval, bytes)
-}
-
-// OnReplicated records bytes for which commits wait. Copies get missed bytes beyond their limit, which is what their
-// replicas would take in the ISR, so that they always gain on their leader.
-func (l *Limiter) OnReplicated(bytes, missed int64) {
-	l.usage.Replicated += bytes
-	l.pacers[Copies].Charge(0, -missed)
-}
-
-// ObserveQueue records whether transfers wait for the link. Under a limit, the reports say so for up to 30 s, which is
-// Kafka's request.timeout.ms. A client that waits for longer does not read.
-func (l *Limiter) ObserveQueue(now event.Time, waiting bool) {
-	if !waiting || l.Rate() == 0 {
-		l.emptyAt = now
+// Acquire returns how many of the wanted bytes user may transfer now, and asks for the others. The result is 0 until
+// it is worth a transfer.
+func (l *Limiter) Acquire(now event.Time, user User, wanted int64) int64 {
+	if l.Bandwidth() == 0 {
+		return wanted
 	}
-}
-
-// TakeUsage returns the traffic since the previous call.
-func (l *Limiter) TakeUsage(now event.Time, delayed bool) event.LinkUsage {
-	usage := l.usage
-	l.usage = event.LinkUsage{}
-	usage.Delayed = delayed
-	usage.Queued = l.Rate() > 0 && now > l.emptyAt+lagIntervals*Interval && now < l.emptyAt+30*event.Second
-	for _, p := range l.pacers {
-		if p.readyAt > now {
-			usage.Paused++
+	a := l.accounts[user]
+	if a == nil {
+		a = &account{}
+		if l.accounts == nil {
+			l.accounts = map[User]*account{}
 		}
+		l.accounts[user] = a
 	}
-	return usage
+	a.wanted = wanted
+	l.expiry.Set(uint64(user), now+accountLifetime)
+	l.ask(user, a)
+	if l.IsWaiting(user) {
+		return 0
+	}
+	return min(a.balance, wanted)
+}
+
+// ask requests what a lacks, unless a request is still waiting.
+func (l *Limiter) ask(user User, a *account) {
+	if bytes := min(a.wanted-a.balance, turn(l.Bandwidth())); bytes > 0 && !a.asked {
+		a.asked = true
+		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.Direction, User: uint64(user), Bytes: bytes})
+	}
+}
+
+// IsWaiting reports whether Acquire will return 0 for user until the next grant.
+func (l *Limiter) IsWaiting(user User) bool {
+	a := l.accounts[user]
+	return a != nil && a.asked && l.Bandwidth() > 0 && a.balance < min(a.wanted, turn(l.Bandwidth()))
+}
+
+// Spend takes bytes from the allowance of user. Negative bytes correct an earlier estimate. The caller must also Count
+// the transfer.
+func (l *Limiter) Spend(user User, bytes int64) {
+	if a := l.accounts[user]; a != nil {
+		l.unreported -= max(a.balance, 0) - max(a.balance-bytes, 0)
+		a.balance -= bytes
+	}
+}
+
+// OnGrant adds to the allowance of a user.
+func (l *Limiter) OnGrant(now event.Time, m *event.BulkGrant) {
+	user := User(m.User)
+	a := l.accounts[user]
+	if a == nil {
+		return
+	}
+	l.unreported -= min(m.Bytes, max(-a.balance, 0)) // The link has been charged for a debt already.
+	a.balance += m.Bytes
+	a.asked = false
+	if user.isOwn() {
+		l.expiry.Set(m.User, now+accountLifetime)
+	}
+	l.ask(user, a)
+}
+
+// OnRequest queues the request of a shard. Only the first shard gets one.
+func (l *Limiter) OnRequest(now event.Time, from event.Machine, m *event.BulkRequest) {
+	l.link.refill(now)
+	l.link.ask(from.Index, User(m.User), m.Bytes)
+}
+
+// OnUsage charges the link for the traffic of a shard. Only the first shard gets one.
+func (l *Limiter) OnUsage(now event.Time, m *event.BulkUsage) {
+	l.link.refill(now)
+	l.link.charge(m.Bytes)
+}
+
+// Deadline returns when Flush is next due.
+func (l *Limiter) Deadline() event.Time { return min(l.expiry.Next(), l.link.deadline()) }
+
+// Flush sends the messages that are due, and drops the accounts that have expired.
+func (l *Limiter) Flush(now event.Time, out *event.Buf) {
+	for now >= l.link.deadline() {
+		l.link.refill(now)
+		r := l.link.grant()
+		grant := &event.BulkGrant{Direction: l.Direction, User: uint64(r.user), Bytes: r.bytes}
+		out.SendMachine(event.Machine{Role: event.RoleShard, Index: r.shard}, event.RequestID{}, grant)
+	}
+	for now >= l.expiry.Next() {
+		user, _ := l.expiry.Pop(now)
+		l.expire(User(user), out)
+	}
+	if l.unreported > turn(l.Bandwidth())/leastDivisor {
+		l.outbox = append(l.outbox, &event.BulkUsage{Direction: l.Direction, Bytes: l.unreported})
+		l.unreported = 0
+	}
+	for _, m := range l.outbox {
+		out.SendMachine(event.Shard0, event.RequestID{}, m)
+	}
+	l.outbox = event.Emptied(l.outbox)
+}
+
+// expire drops an account. A client that waits calls Acquire with each fetch, so one that does not has gone. The
+// broker's own users wait for their grant without a call.
+func (l *Limiter) expire(user User, out *event.Buf) {
+	asked := l.accounts[user].asked
+	if asked && user.isOwn() {
+		return
+	}
+	if asked {
+		out.Hit("flow/request-withdrawn")
+		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.Direction, User: uint64(user)})
+	}
+	delete(l.accounts, user)
+}
+
+// Traffic describes one direction of a shard.
+type Traffic struct {
+	Bandwidth   int64 // see Limiter.Bandwidth
+	Bytes, Bulk int64 // the totals of Limiter.Count
+	Waiting     int   // the requests of all shards that wait for the link; 0 except on the first shard
+}
+
+// Traffic returns the current figures.
+func (l *Limiter) Traffic() Traffic {
+	return Traffic{Bandwidth: l.Bandwidth(), Bytes: l.traffic.Bytes, Bulk: l.traffic.Bulk, Waiting: l.link.order.Len()}
+}
+
+// ExhaustedFor returns for how long other traffic has used up the bandwidth, if a request waits. It is 0 except on the
+// first shard.
+func (l *Limiter) ExhaustedFor() event.Time {
+	if l.link.order.Len() == 0 {
+		return 0
+	}
+	return l.link.updatedAt - l.link.hadTokens
 }

@@ -11,7 +11,7 @@ import (
 func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	checks := map[mutant.ID]func() error{
-		mutant.BacklogTakenForGain: checkBacklog, mutant.FetchesStaySmall: checkLongerRoute,
+		mutant.BulkCountsTurns: checkEqualBytes, mutant.FetchesStaySmall: checkLongerRoute,
 	}
 	for _, m := range mutant.DetectedBy(mutant.FlowTests) {
 		mutant.Enable(m)

@@ -24,9 +24,6 @@ type Window struct {
 	lastAdded  event.Time
 	timedByte  int64
 	timedSince event.Time
-	usual      recentMin  // of all delays
-	least      event.Time // of the delays since TakeDelay, or Never
-	delay      event.Time // the latest finding of TakeDelay
 
 	work       event.FollowerWork
 	workDelays int // the number of delays that are summed in work.Delay
@@ -37,22 +34,20 @@ const (
 	initialUnits = 4
 	// extraUnits is added to every limit. Windows that share a link then converge to equal shares.
 	extraUnits = 1
-	// usualPeriod is how long the usual delay and round trip are remembered at least.
-	usualPeriod = 20 * event.Second
-	// maxUsualDelay keeps lasting overload from becoming the usual delay. It excludes the round trip.
-	maxUsualDelay = 100 * event.Millisecond
+	// roundTripPeriod is how long the shortest round trip is remembered at least.
+	roundTripPeriod = 20 * event.Second
 )
 
 // NewWindow returns an empty Window that aims at a delay of target plus two round trips.
 func NewWindow(unit int64, target event.Time) *Window {
-	return &Window{unit: unit, target: target, limit: initialUnits * unit, least: event.Never}
+	return &Window{unit: unit, target: target, limit: initialUnits * unit}
 }
 
 // ObserveRoundTrip records a measurement of the network to the receiver and back, unless it is 0. The shortest of the
 // recent ones counts, because some have waited behind other data.
 func (w *Window) ObserveRoundTrip(now, t event.Time) {
 	if t > 0 {
-		w.roundTrip.observe(now, t, usualPeriod)
+		w.roundTrip.observe(now, t, roundTripPeriod)
 		w.latestRoundTrip.observe(now, t, w.target)
 	}
 }
@@ -99,11 +94,11 @@ func (w *Window) Add(now event.Time, bytes int64) {
 
 // Release records bytes that the receiver has flushed.
 func (w *Window) Release(now event.Time, bytes int64) {
-	late := w.age(now) > w.period()
+	late := w.Age(now) > w.period()
 	w.remove(bytes)
 	w.work.Bytes += bytes
 	if w.released >= w.timedByte {
-		w.observeDelay(now, now-w.timedSince)
+		w.observeDelay(now - w.timedSince)
 		w.timeLastByte()
 	}
 
@@ -151,9 +146,7 @@ func (w *Window) timeLastByte() {
 	w.timedSince = w.lastAdded
 }
 
-func (w *Window) observeDelay(now, delay event.Time) {
-	w.usual.observe(now, delay, usualPeriod)
-	w.least = min(w.least, delay)
+func (w *Window) observeDelay(delay event.Time) {
 	if w.workDelays == 0 || delay < w.work.LeastDelay {
 		w.work.LeastDelay = delay
 	}
@@ -161,27 +154,12 @@ func (w *Window) observeDelay(now, delay event.Time) {
 	w.workDelays++
 }
 
-// age returns for how long the timed byte has been in flight.
-func (w *Window) age(now event.Time) event.Time {
+// Age returns for how long the timed byte has been in flight.
+func (w *Window) Age(now event.Time) event.Time {
 	if w.InFlight() == 0 {
 		return 0
 	}
 	return now - w.timedSince
-}
-
-// TakeDelay returns by how much the receiver has made all commits wait longer than usual since the previous call. known
-// is false if it has had none.
-func (w *Window) TakeDelay(now event.Time) (excess event.Time, known bool) {
-	known = w.least != event.Never || w.InFlight() > 0
-	if w.InFlight() == 0 { // However long the last commits took, the receiver has kept up.
-		w.delay = 0
-	} else if w.least != event.Never {
-		w.delay = w.least
-	}
-	w.least = event.Never
-	// TCP repairs a lost packet in one more round trip, also on a link that has room.
-	usual := min(max(w.usual.value(), w.RoundTrip()), w.RoundTrip()+maxUsualDelay) + w.RoundTrip()
-	return max(w.delay, w.age(now)) - usual, known
 }
 
 // TakeWork returns the receiver's work since the previous call, without its Node.
@@ -191,7 +169,7 @@ func (w *Window) TakeWork(now event.Time) event.FollowerWork {
 	if w.workDelays > 0 {
 		work.Delay /= event.Time(w.workDelays)
 	} else {
-		work.Delay = w.age(now)
+		work.Delay = w.Age(now)
 		work.LeastDelay = work.Delay
 	}
 	w.work = event.FollowerWork{}

@@ -53,6 +53,7 @@ type UnitSynonym struct {
 type Rule struct {
 	Bounded  bool // Min and Max apply, inclusive
 	Min, Max int64
+	OrZero   bool // 0 is allowed although it is below Min
 	OneOf    []string
 	Replicas bool // a list of PARTITION:BROKER, or *
 }

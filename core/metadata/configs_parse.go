@@ -65,6 +65,9 @@ func (r Rule) parseNumber(text string, bits int) (value, reason string) {
 	switch {
 	case err != nil:
 		return "", fmt.Sprintf("it must be a whole number of %d bits", bits)
+	case r.OrZero && n == 0:
+	case r.OrZero && n < r.Min:
+		return "", fmt.Sprintf("it must be 0 or at least %d", r.Min)
 	case r.Bounded && n < r.Min:
 		return "", fmt.Sprintf("it must be at least %d", r.Min)
 	case r.Bounded && n > r.Max:

@@ -17,7 +17,7 @@ const (
 	LeaderThrottledReplicas   = "leader.replication.throttled.replicas"
 	FollowerThrottledReplicas = "follower.replication.throttled.replicas"
 	UncleanElection           = "unclean.leader.election.enable"
-	BulkLimitEnable           = "bulk.limit.enable"
+	NetworkBandwidth          = "network.bandwidth.bytes.per.second"
 	LoggingLevel              = "logging.level"
 	// RootLogger is the only key of a BROKER_LOGGER resource. It stands for the broker's LoggingLevel.
 	RootLogger = "root"
@@ -59,9 +59,11 @@ func dynamicBrokerConfigs() []ConfigDef {
 				". The value in the file also limits all out-of-sync replicas with a large backlog, even while a "+
 				"dynamic value is set. In-sync replicas are not throttled."),
 		{
-			Name: BulkLimitEnable, Type: event.ConfigTypeBoolean, Default: "true", NotInKafka: true,
-			Doc: "Whether the broker slows down consumers that are behind, copies, uploads and mirrors while they " +
-				"delay commits. With false, they compete with replication, as in Kafka.",
+			Name: NetworkBandwidth, Type: event.ConfigTypeLong, Default: "0", NotInKafka: true,
+			Rule: Rule{Bounded: true, Min: 125_000, Max: 1_000_000_000_000, OrZero: true}, File: FileSyntax{Bytes: true},
+			Doc: "Bytes per second that the broker's link carries in each direction: 1 Gbit/s is 125000000. Consumers " +
+				"that are behind, copies, uploads and mirrors then get what the other traffic leaves. With 0, they " +
+				"compete with replication, as in Kafka.",
 		},
 		rate("replica.alter.log.dirs.io.max.bytes.per.second", FileSyntax{},
 			ignored+"a replica that moves between directories is fetched from its leader, under "+

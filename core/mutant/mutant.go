@@ -192,12 +192,12 @@ const (
 	WritesUnpaced              // a leader appends however far its followers are behind
 	OneFetchInFlight           // a distant follower waits for each response before it asks for the next
 	FetchesExceedDepth         // an idle follower keeps more requests in flight than it lets the leader hold
-	BulkNeverYields            // bulk traffic keeps its rate while commits are delayed
-	BurstsLimitReaders         // a delay of commits starts a limit of bulk traffic, however short it is
-	FutileLimitStays           // a limit of bulk traffic stays although the delay of commits has another cause
-	LimitNeverLifted           // a limit of bulk traffic outlasts the delay of commits
-	ThroughputIgnored          // bulk traffic takes any part of an overloaded link
-	BacklogTakenForGain        // a limit of bulk traffic stays because commits were faster while they caught up
+	BulkIgnoresOtherTraffic    // bulk traffic takes the whole bandwidth, whatever else uses the link
+	BulkCountsTurns            // readers get equal numbers of turns, whatever their sizes
+	GrowthCountsAsBulk         // a replica that catches up gets only its share, even if its partition grows faster
+	FullFollowerRefetches      // a follower keeps downloading the records that its full disk cannot take
+	FullLeaderStays            // a leader whose disk is full keeps leading although a follower has room
+	FullSuccessorChosen        // a leader whose disk is full hands over to a follower whose disk is full too
 	FetchesStaySmall           // a follower keeps its fetches at the least size although that does not end their delay
 	QueuedWriteNotResumed      // a write that waits for its followers continues only when another one arrives
 	BusyDiskBlamed             // a disk is compared with those of brokers that write much less

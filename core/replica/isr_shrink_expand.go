@@ -53,6 +53,8 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	changed := false
 	blocked := r.unfit || r.stalled
 	stepDown := (blocked || now >= r.lagDeadline(r.log.Flushed())) && r.hasSuccessor(now)
+	makesRoom := !stepDown && r.shouldLeaveFullDisk()
+	stepDown = stepDown || makesRoom
 	if !stepDown && blocked && len(r.assignment.ISR) == 1 && len(r.assignment.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag {
 		stepDown, r.offeredAt = true, now // ELR members have all committed records; the controller picks one
 	}
@@ -76,7 +78,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 			} else {
 				include = expand && r.canExpandISR(now, p) && r.isNextToJoin(now, p) // ISR expand
 			}
-			include = include && (stepDown || !r.canSpare(now, n))
+			include = include && (stepDown || !r.canSpare(now, n)) && (!makesRoom || r.maySucceedFullLeader(p))
 		}
 		changed = changed || include != inISR
 		if include {
@@ -145,7 +147,7 @@ func (r *Replica) canSpare(now event.Time, n event.NodeID) bool {
 // FullyReplicated reports whether every replica is in the ISR and has flushed the whole log. It is a fast path for
 // the common case in which there is nothing to propose.
 func (r *Replica) FullyReplicated() bool {
-	if r.unfit || r.stalled || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
+	if r.unfit || r.stalled || r.full || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
 		r.log.Flushed() < r.log.End() || len(r.assignment.Slow)+len(r.assignment.Futures) > 0 || r.handover.active {
 		return false
 	}
@@ -334,6 +336,9 @@ func (r *Replica) isJoinCandidate(now event.Time, p *peer) bool {
 	}
 	if !p.matched || p.flushed < minOffset || p.logStart < r.log.Start() {
 		return false // as leader, it could lack committed records or expose deleted ones
+	}
+	if r.staysOutWhileFull(p) {
+		return false
 	}
 	if p.silent || p.rejected && now-p.rejectedAt < min(r.cfg.Lag, maxRejectionBackoff) {
 		return false

@@ -28,6 +28,7 @@ type peer struct {
 	matched     bool  // its log is a prefix of this one
 	flushed     int64
 	logStart    int64
+	full        bool       // its disk was full at its latest fetch
 	rejectedAt  event.Time // when the controller last rejected it as an ISR member
 	rejected    bool
 	// notAddedAt is the partition epoch that ended the last failed proposal to add it, or 0. silent is set until it
@@ -114,6 +115,7 @@ func (r *Replica) recordProgress(p *peer, f FetchState) {
 		f.Flushed = f.Offset
 	}
 	p.matched, p.silent = true, false
+	p.full = f.Space != event.SpaceAmple
 	// Fetches may be reordered, so the one with the highest flushed offset counts. Its log start offset may be lower
 	// than an earlier one, because a follower that restarts its log inside a batch copies that batch whole.
 	switch {

@@ -68,6 +68,8 @@ type Replica struct {
 	unfit  bool       // see SetUnfitToLead
 	// stalled is set while the disk hangs; see SetStalled.
 	stalled bool
+	// full is set while the disk has no room; see SetDiskFull.
+	full bool
 	// offeredAt is when this replica, as the sole ISR member, last offered leadership to the ELR.
 	offeredAt event.Time
 	// offerRefused is set once the controller has found no live ELR member for such an offer in this leader epoch.

@@ -24,7 +24,6 @@ type receiver struct {
 	node       event.NodeID
 	partitions int        // the number that count against the window
 	transit    event.Time // see event.ReplicaFetch
-	delayed    bool       // its incoming link or its disk delayed the commits at the last check
 }
 
 // uncommitted is the part that one led partition has in the windows.
@@ -49,10 +48,8 @@ type share struct {
 const (
 	// maxTargetDelay limits the time for which appended records wait under overload, however long Config.Lag is.
 	maxTargetDelay = 500 * event.Millisecond
-	// tolerableDelay is how much longer than usual a commit may take before bulk traffic must yield.
-	tolerableDelay = 30 * event.Millisecond
-	// congestedTransit is the time in the network's queues from which a delay is not put down to the disks.
-	congestedTransit = 20 * event.Millisecond
+	// slowCommit is the time, besides two round trips, from which a commit counts as delayed.
+	slowCommit = 150 * event.Millisecond
 )
 
 func newReceiver(cfg *Config, node event.NodeID) *receiver {
@@ -179,38 +176,23 @@ func (a *admission) setCopiers(p *Partition, n int) {
 func (a *admission) onFetch(now event.Time, m *event.ReplicaFetch) {
 	if r := a.follower(m.Node); r != nil && !m.CatchUp {
 		r.ObserveRoundTrip(now, m.RoundTrip)
-		r.transit = max(r.transit*3/4, m.Transit)
+		r.transit = m.Transit
+		a.leader.ObserveRoundTrip(now, a.longestRoundTrip())
 	}
 }
 
-// checkDelays reports whether commits wait for this broker. If every follower is late and their responses wait in the
-// network, the cause is the leader's outgoing link. Otherwise each late broker is short of its own link or disk.
-func (a *admission) checkDelays(now event.Time, limited bool) (send, receive bool) {
-	tolerance := tolerableDelay
-	if !limited { // A limit costs readers more than writes would gain from ending a small delay.
-		tolerance *= 5
-	}
-	congested, prompt := 0, 0
-	roundTrip := event.Time(0)
+func (a *admission) longestRoundTrip() (longest event.Time) {
 	for _, r := range a.followers {
-		excess, known := r.TakeDelay(now)
-		r.delayed = excess > tolerableDelay
-		if excess > tolerance && r.transit >= congestedTransit {
-			congested++
-		} else if known && !r.delayed {
-			prompt++
-		}
-		roundTrip = max(roundTrip, r.LatestRoundTrip())
+		longest = max(longest, r.LatestRoundTrip())
 	}
-	a.leader.ObserveRoundTrip(now, roundTrip)
-	excess, _ := a.leader.TakeDelay(now)
-	send = congested > prompt
-	if congested > 1 && send {
-		for _, r := range a.followers {
-			r.delayed = false
-		}
-	}
-	return send, excess > tolerance && !send
+	return longest
+}
+
+// isCongested reports whether a commit is delayed by a follower whose responses wait in the network.
+func (a *admission) isCongested(now event.Time) bool {
+	return slices.ContainsFunc(a.followers, func(r *receiver) bool {
+		return r.Age(now) > slowCommit+2*r.RoundTrip() && r.transit > slowCommit/8
+	})
 }
 
 // HasRoom reports whether the owner should append a client's batch of the given size to p now. Otherwise it waits

@@ -14,6 +14,10 @@ func (s *Set) IsEssential(p *Partition) bool {
 	return s.cfg.IsEssential != nil && s.cfg.IsEssential(p.name)
 }
 
+func (s *Set) isEssentialBatch(p *Partition, b record.Batch) bool {
+	return b.Control() || s.IsEssential(p)
+}
+
 // PrepareAppend is store.PrepareAppend for a batch of p. On a full disk, it still admits what consumers depend on: the
 // state of coordinators, and the markers that end transactions.
 func (s *Set) PrepareAppend(p *Partition, batch record.Batch, maxTimestamp int64, out *event.Buf) store.Admission {
@@ -21,8 +25,7 @@ func (s *Set) PrepareAppend(p *Partition, batch record.Batch, maxTimestamp int64
 	if admission != store.NoSpace {
 		return admission
 	}
-	essential := batch.Control() || s.IsEssential(p)
-	if essential && s.store.AdmitsEssential(len(batch)) {
+	if s.isEssentialBatch(p, batch) && s.store.AdmitsEssential(len(batch)) {
 		out.Hit("shard/essential-append")
 		return store.Admitted
 	}
@@ -46,12 +49,7 @@ func (s *Set) Append(p *Partition, batch record.Batch, out *event.Buf) {
 	s.store.Append(p.stored, batch, out)
 	p.appendedBytes += int64(len(batch))
 	p.replica.OnAppended(s.now)
-	if a := p.replica.Assignment(); len(a.Replicas) > 1 {
-		size := int64(len(batch))
-		p.uncommitted.onAppended(s.now, batch.BaseOffset(), size)
-		s.bulk.Send.OnReplicated(size*int64(len(a.ISR)-1), size*int64(len(a.Replicas)-len(a.ISR)))
-		s.bulk.Receive.OnReplicated(size, 0)
-	}
+	p.uncommitted.onAppended(s.now, batch.BaseOffset(), int64(len(batch)))
 	s.markUpdated(p)
 }
 

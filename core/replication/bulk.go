@@ -1,95 +1,61 @@
 package replication
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
 )
 
-// Bulk has the limits of a shard's bulk traffic. The shards of a broker share its links, so the first one chooses the
-// limits for all:
-//
-//	each shard --- event.BulkReport ---> first shard --- event.BulkRates ---> each shard
-type Bulk struct {
-	Send    flow.Limiter // the outgoing link
-	Receive flow.Limiter // the incoming link and the disks
+// Limiter returns the limiter of the shard's bulk traffic in one direction. The Set uses it for its own copies, and the
+// caller must pass it its messages and flush it.
+func (s *Set) Limiter(d event.Direction) *flow.Limiter { return &s.limiters[d] }
 
-	intervalStart event.Time
-	pending       bool // A delay or a limit is in progress, so the interval must end on time.
-
-	// Only the first shard uses these.
-	send, receive *flow.Controller
-	chosen        event.BulkRates // what the first shard has last sent
+// gainMeter finds the part of a replica's copies that is bulk traffic. That is only what it gains on its leader. It
+// would get its partition's growth in the ISR too, and a limit below that growth would keep it behind for ever.
+type gainMeter struct {
+	leastLag int64      // in offsets, after the latest gain
+	until    event.Time // when leastLag is forgotten
 }
 
-// Bulk returns the limits of the shard's bulk traffic. The Set adapts them, and charges its own copies.
-func (s *Set) Bulk() *Bulk { return &s.bulk }
+// gainMemory limits the growth that a replica can make up for without a limit, after something else has held it back.
+const gainMemory = 60 * event.Second
 
-// EnableBulkLimits turns the limits on or off. One that is in force ends with the next interval.
-func (s *Set) EnableBulkLimits(on bool) { s.cfg.BulkUnlimited = !on }
-
-// OnReport handles the report of a shard.
-func (b *Bulk) OnReport(from event.Machine, m *event.BulkReport) {
-	b.send.OnReport(int(from.Index), m.Send)
-	b.receive.OnReport(int(from.Index), m.Receive)
-}
-
-// OnRates applies new limits.
-func (b *Bulk) OnRates(now event.Time, m *event.BulkRates) {
-	b.pending = true
-	b.Send.SetRate(now, m.Send)
-	b.Receive.SetRate(now, m.Receive)
-}
-
-// deadline returns when the interval must end. Otherwise it ends with some later step, so an idle shard has no timer.
-func (b *Bulk) deadline() event.Time {
-	if b.pending {
-		return b.intervalStart + flow.Interval
+// measure returns the bytes of a by which the replica gains. It takes all records to be equally large.
+func (g *gainMeter) measure(now event.Time, a *event.ReplicaResponse) int64 {
+	if len(a.Records) == 0 {
+		return 0
 	}
-	return event.Never
+	end := a.Offset + 1
+	for b := range record.Batches(a.Records[len(a.Records)-1:]) {
+		end = max(end, b.NextOffset())
+	}
+	if mutant.Enabled(mutant.GrowthCountsAsBulk) {
+		g.until = 0
+	}
+	lag, gained := a.HighWatermark-end, end-a.Offset
+	if now < g.until && g.leastLag > 0 {
+		gained = min(g.leastLag-lag, gained)
+	}
+	if gained <= 0 {
+		return 0
+	}
+	*g = gainMeter{leastLag: lag, until: now + gainMemory}
+	return flow.MulDiv(recordBytes(a), gained, end-a.Offset)
 }
 
-// PollBulk reports the shard's traffic, if an interval has ended. The first shard then adapts the limits. The caller
-// uses it in each step that is not a tick.
-func (s *Set) PollBulk(out *event.Buf) {
-	b := &s.bulk
-	elapsed := s.now - b.intervalStart
-	if elapsed < flow.Interval {
-		return
-	}
-	b.intervalStart = s.now
-	sendDelayed, receiveDelayed := s.admission.checkDelays(s.now, b.Send.Rate() > 0)
-	queued := false
-	for _, f := range s.fetchers {
-		receiveDelayed = receiveDelayed || f.delayed
-		queued = queued || f.catchUp && len(f.pipeline.inFlight) > 0 && s.now > f.pipeline.inFlight[0].at+fetchMaxWait
-	}
-	b.Receive.ObserveQueue(s.now, queued)
-	enabled := !s.cfg.BulkUnlimited && s.cfg.FlowUnit > 0
-	send := b.Send.TakeUsage(s.now, enabled && sendDelayed)
-	receive := b.Receive.TakeUsage(s.now, enabled && receiveDelayed)
-	wasPending := b.pending
-	b.pending = send.Delayed || receive.Delayed || b.Send.Rate() > 0 || b.Receive.Rate() > 0
-	if s.cfg.Machine != event.Shard0 {
-		if wasPending || b.pending || send.Bulk+receive.Bulk+receive.Replicated > s.cfg.FlowUnit/8 {
-			out.SendMachine(event.Shard0, event.RequestID{}, &event.BulkReport{Send: send, Receive: receive})
+// measureGain returns the bulk traffic in the response to a catch-up fetch. That includes the growth of the partitions
+// if this broker is demoted. Its link may be too slow for them, and the partitions that still need it would starve.
+func (s *Set) measureGain(m *event.ReplicaFetched) (gain int64) {
+	for i := range m.Partitions {
+		a := &m.Partitions[i]
+		if p := s.partitions[a.TP]; p == nil || slices.Contains(p.replica.Assignment().Slow, s.cfg.Node) {
+			gain += recordBytes(a)
+		} else {
+			gain += p.gain.measure(s.now, a)
 		}
-		return
 	}
-
-	b.OnReport(event.Shard0, &event.BulkReport{Send: send, Receive: receive})
-	var rates event.BulkRates
-	rates.Send = b.send.EndInterval(elapsed, out)
-	rates.Receive = b.receive.EndInterval(elapsed, out)
-	if !enabled {
-		rates = event.BulkRates{}
-	}
-	b.pending = b.pending || !b.send.IsIdle() || !b.receive.IsIdle()
-	if rates == b.chosen {
-		return
-	}
-	b.chosen = rates
-	b.OnRates(s.now, &rates)
-	for i := 1; i < s.cfg.Shards; i++ {
-		out.SendMachine(event.Machine{Role: event.RoleShard, Index: uint8(i)}, event.RequestID{}, new(rates))
-	}
+	return gain
 }

@@ -117,7 +117,6 @@ func (n *node) boot() {
 func (n *node) step(handle func(out *event.Buf)) {
 	out := &event.Buf{}
 	n.set.Begin(n.cluster.now)
-	n.set.PollBulk(out)
 	handle(out)
 	n.poll(out)
 	for again := true; again; {
@@ -257,7 +256,11 @@ func (c *cluster) decide(from *node, proposal *event.ISRProposal) event.Code {
 	}
 	slices.Sort(isr)
 	from.printf("proposes the ISR %d", isr)
-	c.setISR(isr...)
+	if len(isr) > 0 && !slices.Contains(isr, c.assignment.Leader) {
+		c.elect(isr[0], isr...)
+	} else {
+		c.setISR(isr...)
+	}
 	return event.CodeNone
 }
 

@@ -27,7 +27,6 @@ type fetcher struct {
 	address       string
 	shard         uint8
 	catchUp       bool         // this is a catch-up fetcher
-	delayed       bool         // the latest response said that commits wait for this follower
 	size          int          // number of partitions
 	session       int32        // fetch session ID
 	epoch         int32        // session epoch of the next request; 0 starts the session
@@ -55,6 +54,8 @@ type followerState struct {
 	retryAt          event.Time         // left out of requests until this time
 	matchedIn        int32              // last leader epoch in which the log matched the leader's or was reset
 	dataEpoch        int32              // leader epoch of the last position that reported records plus one, or 0
+	gain             gainMeter
+	refused          refusedBatch
 }
 
 // Fetcher limits.
@@ -118,7 +119,7 @@ func (s *Set) removeFromFetcher(p *Partition) {
 	s.held.remove(p, len(p.held))
 	// The leader may add this follower to the ISR. So within one epoch, a log that has matched is not reset again, and
 	// one that has reported records is not discarded for a repair.
-	p.followerState = followerState{matchedIn: p.matchedIn, dataEpoch: p.dataEpoch}
+	p.followerState = followerState{matchedIn: p.matchedIn, dataEpoch: p.dataEpoch, refused: p.refused}
 	f.size--
 	if f.size == 0 {
 		s.fetchers = slices.DeleteFunc(s.fetchers, func(x *fetcher) bool { return x == f })
@@ -167,7 +168,6 @@ func (s *Set) resetSession(f *fetcher) {
 	s.lastSessionID = s.lastSessionID%math.MaxInt32 + 1
 	f.session = s.lastSessionID
 	f.epoch = 0
-	f.delayed = false
 	f.pipeline.reset()
 }
 
@@ -181,10 +181,13 @@ func (s *Set) nextSendTime(f *fetcher) event.Time {
 	if !f.wantsRecords() {
 		at = max(at, f.sendChangesAt)
 	}
-	if f.catchUp {
-		at = max(at, s.throttles.fetchAt(), s.bulk.Receive.ReadyAt(flow.Copies))
+	switch {
+	case !f.catchUp:
+		return at
+	case s.Limiter(event.Receiving).IsWaiting(flow.Replica(f.leader)):
+		return event.Never
 	}
-	return at
+	return max(at, s.throttles.fetchAt())
 }
 
 // wantsRecords reports whether f needs another request in flight even if it has nothing to report.
@@ -201,9 +204,6 @@ func (s *Set) fetchLimits(f *fetcher) (depth int, size int64) {
 	if f.catchUp {
 		depth = s.throttles.fetchDepth(depth)
 		size = portion(&s.throttles.follower, min(size, cmp.Or(s.cfg.CatchUpBytes, size)))
-		if s.bulk.Receive.Rate() > 0 { // What has been asked for cannot be held back.
-			depth = min(depth, 2)
-		}
 	}
 	if f.awaitsStore() {
 		return depth, 0
@@ -240,11 +240,18 @@ func (s *Set) sendFetch(f *fetcher, out *event.Buf) {
 	if f.epoch == math.MaxInt32 {
 		s.beginSession(f, out)
 	}
+	depth, size := s.fetchLimits(f)
+	if f.catchUp && size > 0 {
+		size = s.Limiter(event.Receiving).Acquire(s.now, flow.Replica(f.leader), size)
+		if size == 0 {
+			out.Hit("shard/fetch-awaits-bandwidth")
+			return
+		}
+	}
 	positions := s.buildFetchPositions(f, out)
 	if len(positions) == 0 && !f.wantsRecords() {
 		return
 	}
-	depth, size := s.fetchLimits(f)
 	wait := fetchMaxWait
 	if size == 0 {
 		wait = 0 // The request only acknowledges.
@@ -253,7 +260,7 @@ func (s *Set) sendFetch(f *fetcher, out *event.Buf) {
 		out.Hit("shard/fetch-pipelined")
 	}
 	if f.catchUp {
-		s.bulk.Receive.Charge(s.now, flow.Copies, size)
+		s.Limiter(event.Receiving).Spend(flow.Replica(f.leader), size)
 	}
 	s.fetchSeq++
 	seq := uint64(event.NewIOID(s.cfg.Machine, s.fetchSeq))
@@ -329,6 +336,7 @@ func (s *Set) nextPosition(p *Partition, out *event.Buf) (next event.ReplicaStat
 		s.repairProducerState(p, out)
 	}
 	next = fetch.ReplicaState
+	next.Space = s.spaceOf(p)
 	next.ProducersCursor = p.Producers().Missing()
 	if mutant.Enabled(mutant.FullFollowerSkipsPages) {
 		if s.store.Full() {
@@ -388,13 +396,13 @@ func (s *Set) OnFetchResponse(ev *event.Event, out *event.Buf) {
 	f.lastResponse = s.now
 	bytes := responseBytes(m)
 	f.pipeline.onResponse(s.now, sent, m, bytes, s.cfg.MaxFrame)
+	gain := int64(0)
 	if f.catchUp {
 		s.throttles.onFetched(s.now, m.Partitions, s.partitions)
-		s.bulk.Receive.Charge(s.now, flow.Copies, bytes-sent.maxBytes)
-	} else {
-		s.bulk.Receive.OnReplicated(bytes, 0)
-		f.delayed = m.Delayed
+		gain = s.measureGain(m)
+		s.Limiter(event.Receiving).Spend(flow.Replica(f.leader), gain-sent.maxBytes)
 	}
+	s.Limiter(event.Receiving).Count(bytes, gain)
 	out.Touch(len(m.Partitions))
 	for i := range m.Partitions {
 		a := &m.Partitions[i]

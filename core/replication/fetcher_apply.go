@@ -153,7 +153,7 @@ func (s *Set) appendFetched(p *Partition, batches []record.Batch, out *event.Buf
 	for _, b := range batches {
 		admission := s.PrepareAppend(p, b, b.MaxTimestamp(), out)
 		if admission == store.NoSpace {
-			s.delayRefetch(p)
+			s.onNoSpace(p, b, out)
 			return dropped
 		}
 		if admission != store.Admitted {

@@ -11,7 +11,7 @@ import (
 //	normal fetcher     [ a few records ][ .. ][ .. ]      small responses, flushed quickly
 //	catch-up fetcher   [ history ] pause [ history ] pause
 //
-// That is bulk traffic for both brokers, and each pauses it while its own commits are delayed. The leader decides which
+// That is bulk traffic for both brokers, and each limits it to what its own link has left. The leader decides which
 // fetcher a partition needs. A throttled replica stays on the catch-up fetcher until it is in sync.
 
 // isBehind reports whether a follower's copy of p from offset on is bulk traffic. It is not if commits wait for it. A

@@ -24,6 +24,9 @@ func (s *Set) proposeChange(p *Partition, out *event.Buf) (event.ISRProposal, bo
 	if p.replica.LeaderAckEnd() < before && !due {
 		out.Hit("shard/handover-awaits-future")
 	}
+	if due && x.Intact && s.space.staysFull {
+		out.Hit("shard/full-leader-hands-over")
+	}
 	if due && x.Kind == event.ProposeHandover {
 		out.Hit("shard/handover-confirmed")
 	}

@@ -20,7 +20,6 @@ func (s *Set) serveFollowers(out *event.Buf) {
 	sendThrottled := s.throttles.maySend(s.now)
 	for _, f := range s.sessions {
 		if len(f.requests) > 0 && s.now >= s.releaseTime(f) {
-			f.hasTurn = f.awaitsBulk
 			f.requeueThrottled()
 		}
 	}
@@ -62,8 +61,10 @@ func (s *Set) releaseTime(f *session) event.Time {
 	switch {
 	case len(f.throttled) == 0:
 		return event.Never
+	case f.awaitsBulk && s.Limiter(event.Sending).IsWaiting(flow.Replica(f.node)):
+		return event.Never
 	case f.awaitsBulk:
-		return s.bulk.Send.ReadyAt(flow.Copies)
+		return s.now
 	case len(f.responses) > 0: // The leader throttle is charged when they are sent.
 		return event.Never
 	}
@@ -94,7 +95,7 @@ type pendingReplicaFetch struct {
 type readContext struct {
 	p     *Partition
 	epoch int32
-	bulk  int64 // the estimate that was charged as bulk traffic, in bytes
+	bulk  int64 // the estimate that was spent as bulk traffic, in bytes
 }
 
 // readTarget identifies the partition of a response that a store read belongs to.
@@ -140,8 +141,7 @@ func (s *Set) servePartitions(x *pendingReplicaFetch, sendThrottled bool, out *e
 	f := x.session
 	left = x.maxBytes
 	throttledLeft := s.throttles.allowance(sendThrottled, left)
-	hasTurn := f.hasTurn || s.now >= s.bulk.Send.ReadyAt(flow.Copies)
-	f.hasTurn = false
+	bulkLeft := int64(-1) // The leader asks for an allowance only once a partition needs one.
 
 	n := 0
 	for ; n < len(f.updated) && left > 0; n++ {
@@ -151,14 +151,17 @@ func (s *Set) servePartitions(x *pendingReplicaFetch, sendThrottled bool, out *e
 			continue // The position has been dropped.
 		}
 		throttled := s.throttles.limitsSending(p, f.node)
-		bulk := f.catchUp && s.isBehind(p, f, at.state.Offset)
+		bulk := f.catchUp && s.isBehind(p, f, at.state.Offset) && p.endFor(&at.state) > at.state.Offset
 		limit := left
 		if throttled {
 			limit = min(limit, throttledLeft)
 		}
-		if bulk && limit > 0 && !hasTurn {
-			limit = 0
-			f.awaitsBulk = true
+		if bulk && limit > 0 {
+			if bulkLeft < 0 {
+				bulkLeft = s.Limiter(event.Sending).Acquire(s.now, flow.Replica(f.node), x.maxBytes)
+			}
+			limit = min(limit, bulkLeft)
+			f.awaitsBulk = f.awaitsBulk || limit == 0
 		}
 		at.throttled = limit <= 0
 		if at.throttled {
@@ -171,6 +174,9 @@ func (s *Set) servePartitions(x *pendingReplicaFetch, sendThrottled bool, out *e
 		left -= used
 		if throttled {
 			throttledLeft -= used
+		}
+		if bulk {
+			bulkLeft = max(bulkLeft-used, 0)
 		}
 	}
 	f.updated = slices.Delete(f.updated, 0, n)
@@ -209,7 +215,7 @@ func (s *Set) servePartition(
 	i := len(x.contexts)
 	x.reply.Partitions = append(x.reply.Partitions, a)
 	x.contexts = append(x.contexts, readContext{})
-	if a.Code != event.CodeNone || log.End() <= st.Offset || redirects {
+	if a.Code != event.CodeNone || p.endFor(st) <= st.Offset || redirects {
 		return int64(len(a.Producers))
 	}
 	x.contexts[i] = readContext{p: p, epoch: p.replica.Epoch()}
@@ -234,7 +240,7 @@ func (s *Set) servePartition(
 	}
 	if a.Behind {
 		x.contexts[i].bulk = min(left, upper)
-		s.bulk.Send.Charge(s.now, flow.Copies, min(left, upper))
+		s.Limiter(event.Sending).Spend(flow.Replica(f.node), min(left, upper))
 	}
 	s.startRead(read, x, i, out)
 	return min(left, upper)
@@ -320,12 +326,20 @@ func (x *pendingReplicaFetch) onRead(s *Set, i int, done *store.ReadDone, out *e
 		a.HasStartEpoch = false
 		a.Producers = s.producerSnapshot(p, a.LogStart, s.store.MaxBatch())
 	}
-	if estimate := x.contexts[i].bulk; estimate > 0 {
-		s.bulk.Send.Charge(s.now, flow.Copies, recordBytes(a)-estimate)
-	}
+	x.countTraffic(s, i)
 	s.advanceStream(x.session, x.contexts[i].p, a, out)
 	x.reply.Held = append(x.reply.Held, done.Held...)
 	x.finish(s, out)
+}
+
+// countTraffic accounts for the records of partition i, and corrects what they have spent.
+func (x *pendingReplicaFetch) countTraffic(s *Set, i int) {
+	a, rc, gain := &x.reply.Partitions[i], &x.contexts[i], int64(0)
+	if at := rc.p.position(x.session); at != nil && rc.bulk > 0 {
+		gain = at.gain.measure(s.now, a)
+		s.Limiter(event.Sending).Spend(flow.Replica(x.session.node), gain-rc.bulk)
+	}
+	s.Limiter(event.Sending).Count(recordBytes(a), gain)
 }
 
 // finish marks one read as done, and sends the complete responses of the session in the order of their requests.
@@ -341,9 +355,6 @@ func (x *pendingReplicaFetch) finish(s *Set, out *event.Buf) {
 // records (REPL13).
 func (x *pendingReplicaFetch) send(s *Set, out *event.Buf) {
 	x.reply.Waited = s.now - x.arrived
-	if r := s.admission.follower(x.session.node); r != nil {
-		x.reply.Delayed = r.delayed
-	}
 	for i, rc := range x.contexts {
 		if a := &x.reply.Partitions[i]; rc.p != nil &&
 			(rc.p.set != s || rc.p.replica.Role() != replica.Leader || rc.p.replica.Epoch() != rc.epoch) {

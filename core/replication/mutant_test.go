@@ -18,6 +18,9 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.FetchesExceedDepth:    checkIdleFollowers,
 		mutant.OverloadShrinksISR:    checkBacklogKeepsISR,
 		mutant.StreamNeverRewinds:    checkDroppedRecords,
+		mutant.FullFollowerRefetches: checkFullFollower,
+		mutant.FullLeaderStays:       checkFullLeader,
+		mutant.FullSuccessorChosen:   checkFullLeader,
 		mutant.JoinNeverAwaited:      checkDistantFollowerJoins,
 	}
 	for _, m := range mutant.DetectedBy(mutant.ReplicationTests) {

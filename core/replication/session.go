@@ -41,7 +41,6 @@ type session struct {
 	updated    []*Partition            // partitions with an update for the follower, oldest first
 	throttled  []*Partition            // like updated, but waiting for the leader throttle or the limit of bulk traffic
 	awaitsBulk bool                    // one of those waits only for the latter
-	hasTurn    bool                    // the next response may have bulk traffic, whatever the other sessions have sent
 	watermarks lazyWatermarks
 	urgent     bool // respond at the end of this turn, or at notBefore
 }
@@ -65,6 +64,7 @@ type followerPosition struct {
 	listed    bool  // the partition is in session.updated
 	throttled bool  // the partition is listed, but was last found in session.throttled
 	deferred  bool  // the partition is in session.watermarks
+	gain      gainMeter
 }
 
 // OnFetch applies the positions that a follower reports. The response is sent at the end of a turn, once there
@@ -214,6 +214,7 @@ func (s *Set) cachePosition(f *session, p *Partition, st *event.ReplicaState) {
 		x.state.LogStart = st.LogStart
 		x.state.LastEpoch = st.LastEpoch
 	}
+	x.state.Space = st.Space
 	x.epoch = p.replica.Assignment().PartitionEpoch
 	x.credit = f.depth
 	s.markUpdated(p)
@@ -280,9 +281,9 @@ func (s *Set) notifySessions(p *Partition) {
 		switch st := &x.state; {
 		case p.replica.Epoch() != st.LeaderEpoch || x.credit == 0 || x.reading:
 			continue
-		case p.replica.Assignment().PartitionEpoch != x.epoch || log.End() > st.Offset || log.Start() > st.LogStart:
+		case p.replica.Assignment().PartitionEpoch != x.epoch || p.endFor(st) > st.Offset || log.Start() > st.LogStart:
 			x.session.urgent = x.session.urgent || !x.throttled
-		case p.replica.HighWatermark() <= st.HighWatermark:
+		case min(p.replica.HighWatermark(), p.endFor(st)) <= st.HighWatermark:
 			continue
 		case x.session.watermarks.allowed:
 			x.session.watermarks.add(s.now, p, x)
@@ -292,6 +293,14 @@ func (s *Set) notifySessions(p *Partition) {
 		}
 		x.session.list(p, x)
 	}
+}
+
+// endFor returns the end of the records that the leader p may send to a follower in state st.
+func (p *Partition) endFor(st *event.ReplicaState) int64 {
+	if st.Space == event.SpaceNone && !isPatchRequest(st) {
+		return st.Offset
+	}
+	return p.Log().End()
 }
 
 // list adds p, in which the follower is at position x, to the partitions of the next response.

@@ -15,10 +15,10 @@ type Config struct {
 	Node    event.NodeID  // this broker
 	Machine event.Machine // the shard, to which the responses to fetch requests go
 	Lag     event.Time    // how long a follower may lag before it is removed from the ISR
-	// FlowUnit is the unit of package flow in bytes. With 0, neither writes nor bulk traffic are paced.
-	FlowUnit      int64
-	Shards        int  // of the broker
-	BulkUnlimited bool // see EnableBulkLimits
+	// FlowUnit is the unit of package flow in bytes. With 0, writes are not paced.
+	FlowUnit int64
+	// Bandwidth is the initial flow.Limiter.Bandwidth.
+	Bandwidth int64
 	// FetchMemory limits the bytes that the fetchers ask for, and those that wait for the store. 0 means 64 MiB.
 	FetchMemory int64
 	// CatchUpBytes is the largest size of a catch-up fetch. A follower moves a partition to its catch-up fetcher if it
@@ -44,8 +44,9 @@ type Set struct {
 	ordered     []*Partition            // the same, in the store's order; nil after an addition or removal
 	truncating  []*Partition            // their assignments wait for a truncation
 	throttles   throttles
-	bulk        Bulk
+	limiters    [2]flow.Limiter // by event.Direction
 	damage      damageState
+	space       spaceState
 	stats       counts
 
 	// The leader's side.
@@ -79,8 +80,10 @@ func New(cfg Config, st *store.Store) *Set {
 		admission:   admission{leader: newReceiver(&cfg, cfg.Node)},
 	}
 	s.throttles.catchUp.SetRate(0, cfg.CatchUpRate)
-	s.bulk.send = flow.NewController(cfg.FlowUnit, max(cfg.Shards, 1))
-	s.bulk.receive = flow.NewController(cfg.FlowUnit, max(cfg.Shards, 1))
+	for d := range s.limiters {
+		s.limiters[d].Direction = event.Direction(d)
+		s.limiters[d].SetBandwidth(0, cfg.Bandwidth)
+	}
 	return s
 }
 
@@ -96,10 +99,10 @@ func (s *Set) ReplaceStore(st *store.Store) {
 // Begin sets the time for the other calls of one step.
 func (s *Set) Begin(now event.Time) { s.now = now }
 
-// OnTick adapts the limits of bulk traffic, checks the ISRs and probes the disk, if that is due.
+// OnTick checks the followers' space and the ISRs, and probes the disk, if that is due.
 func (s *Set) OnTick(out *event.Buf) {
-	if s.now >= s.bulk.deadline() {
-		s.PollBulk(out)
+	if s.now >= s.spaceDeadline() {
+		s.checkSpace(out)
 	}
 	if s.now >= s.isrCheckDeadline() {
 		s.shrinkOrExpandISRs(out)
@@ -155,7 +158,7 @@ func (s *Set) NeedsEndTurn() bool {
 // NextDeadline returns the time at which the Set next needs OnTick and EndTurn.
 func (s *Set) NextDeadline() event.Time {
 	return min(s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.probeDeadline(),
-		s.bulk.deadline())
+		s.spaceDeadline())
 }
 
 // notifyProgress runs after the offsets or the assignment of p change. It passes the change on to the producer state,

@@ -17,8 +17,8 @@ type Stats struct {
 	Lag             int64 // records that the slowest follower has not flushed, as of the last ISR check
 	Diverged        int   // followers that are stopped now, to keep their records
 
-	// BulkSendRate and BulkReceiveRate limit each kind of bulk traffic, in bytes per second. 0 means no limit.
-	BulkSendRate, BulkReceiveRate int64
+	// Congested is set while a commit is delayed by responses that wait in the network.
+	Congested bool
 
 	// These are totals since startup.
 	Shrinks, Expansions uint64 // ISR changes of led partitions
@@ -32,11 +32,10 @@ type Stats struct {
 	Mismatches         recent.List[Mismatch] // ranges in which a follower differs from this leader
 }
 
-// Stats returns the current metrics in constant time.
+// Stats returns the current metrics. It visits no partition.
 func (s *Set) Stats() Stats {
 	stats := s.stats.Stats
-	stats.BulkSendRate = s.bulk.Send.Rate()
-	stats.BulkReceiveRate = s.bulk.Receive.Rate()
+	stats.Congested = s.admission.isCongested(s.now)
 	return stats
 }
 

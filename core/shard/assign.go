@@ -72,7 +72,8 @@ func (s *Shard) applyShardSettings(m *event.ShardAssign) {
 	}
 	if m.Limits != nil {
 		s.cleaner.setLimits(s.now, m.Limits)
-		s.replicas.EnableBulkLimits(!m.Limits.BulkUnlimited)
+		s.sending().SetBandwidth(s.now, m.Limits.Bandwidth)
+		s.receiving().SetBandwidth(s.now, m.Limits.Bandwidth)
 		s.tier.SetCopyRate(m.Limits.CopyRate)
 		s.expiry.cfg.Expiration = m.Limits.ProducerExpiration
 	}

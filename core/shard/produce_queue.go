@@ -123,21 +123,36 @@ func (q *produceQueue) serve(s *Shard, w *pendingProduce, out *event.Buf) flow.O
 
 // admit reports whether the next batch of w may be appended as soon as the store has room.
 func (q *produceQueue) admit(s *Shard, w *pendingProduce, out *event.Buf) bool {
-	mirrored := w.response.Items[w.next].Mirrored && !isRejected(s, w, w.next)
-	if mirrored && s.now < mirrorReadyAt(s) {
-		out.Hit("shard/mirror-awaits-bulk-limit")
-		q.awaitsBulk = true
-		return false
-	}
 	if awaitsFollowers(s, w, w.next, q.awaitsFollower || s.verifier.awaitsFollower) {
 		out.Hit("shard/produce-awaits-followers")
 		q.awaitsFollower = true
 		return false
 	}
-	if mirrored { // The batch has come over the incoming link, and leaves over the outgoing one.
-		s.replicas.Bulk().Receive.Charge(s.now, flow.Mirrors, w.NextBytes())
-		s.replicas.Bulk().Send.Charge(s.now, flow.Mirrors, w.NextBytes())
+	item, bulk := &w.response.Items[w.next], int64(0)
+	if item.Mirrored && !isRejected(s, w, w.next) {
+		bulk = w.NextBytes()
+		acquired := acquireForMirror(s, bulk, len(s.partitions[item.TP].Replica().Assignment().ISR)-1)
+		if !acquired {
+			out.Hit("shard/mirror-awaits-bulk-limit")
+			q.awaitsBulk = true
+			return false
+		}
 	}
+	s.receiving().Count(w.NextBytes(), bulk)
+	return true
+}
+
+// acquireForMirror spends the allowances for a mirrored batch, and reports whether it has. The batch has come over the
+// incoming link, and leaves over the outgoing one for each follower.
+func acquireForMirror(s *Shard, bytes int64, followers int) bool {
+	sent := bytes * int64(followers)
+	s.receiving().Acquire(s.now, flow.Mirrors, bytes)
+	s.sending().Acquire(s.now, flow.Mirrors, sent)
+	if mirrorsWait(s) {
+		return false
+	}
+	s.receiving().Spend(flow.Mirrors, bytes)
+	s.sending().Spend(flow.Mirrors, sent)
 	return true
 }
 
@@ -159,9 +174,8 @@ func isRejected(s *Shard, w *pendingProduce, i int) bool {
 	return rejected || p.deleted
 }
 
-func mirrorReadyAt(s *Shard) event.Time {
-	bulk := s.replicas.Bulk()
-	return max(bulk.Send.ReadyAt(flow.Mirrors), bulk.Receive.ReadyAt(flow.Mirrors))
+func mirrorsWait(s *Shard) bool {
+	return s.sending().IsWaiting(flow.Mirrors) || s.receiving().IsWaiting(flow.Mirrors)
 }
 
 // deadline returns when a request can continue without any other event.
@@ -172,12 +186,10 @@ func (q *produceQueue) deadline(s *Shard) event.Time {
 	switch {
 	case q.Len() == 0 || q.first != nil:
 		return event.Never
-	case q.changes != s.replicas.AdmissionChanges():
+	case q.changes != s.replicas.AdmissionChanges(), q.awaitsBulk && !mirrorsWait(s):
 		return s.now
 	case q.incomplete:
 		return q.nextFullPass
-	case q.awaitsBulk:
-		return mirrorReadyAt(s)
 	}
 	return event.Never
 }

@@ -81,10 +81,14 @@ func (r *pacedHarness) expect(want ...string) {
 	}
 }
 
-// restore sends a batch of a restore from connection 1, while bulk traffic must pause.
+func (r *pacedHarness) setBandwidth(n int64) {
+	r.s.sending().SetBandwidth(r.now, n)
+	r.s.receiving().SetBandwidth(r.now, n)
+}
+
+// restore sends a batch of a restore from connection 1, which has to wait for a grant.
 func (r *pacedHarness) restore(topic int) {
-	r.message(0, 0, &event.BulkRates{Send: 8000})
-	r.s.replicas.Bulk().Send.Charge(r.now, flow.Mirrors, 1<<20)
+	r.setBandwidth(10_000)
 	r.message(1, 0, &event.ShardProduce{Acks: -1, Deadline: r.now + event.Second, Items: []event.ShardProduceItem{
 		{TP: partitionOf(topic), Batch: pacedBatch(), Internal: true, Mirrored: true, LeaderEpoch: r.epoch},
 	}})
@@ -133,6 +137,20 @@ func TestProduceQueue_DropsTheRequestsOfAClosedConnection(t *testing.T) {
 	r.close(1)
 	if got := r.s.Stats().Blocked; got != 0 {
 		t.Errorf("%d requests wait, want none", got)
+	}
+}
+
+func TestProduceQueue_MirroredBatchWaitsForBothDirections(t *testing.T) {
+	r := newPacedHarness(t)
+	r.restore(1)
+	for _, d := range []event.Direction{event.Receiving, event.Sending} {
+		if got := r.s.Stats().Blocked; got != 1 {
+			t.Fatalf("%d requests wait without a grant in direction %d, want 1", got, d)
+		}
+		r.message(0, 0, &event.BulkGrant{Direction: d, User: uint64(flow.Mirrors), Bytes: 1000})
+	}
+	if got := r.s.Stats().Blocked; got != 0 {
+		t.Errorf("%d requests wait after both grants, want none", got)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -72,9 +73,7 @@ type pendingRead struct {
 	remaining int
 	internal  bool             // see event.ShardRead
 	data      *event.ShardData // part of the request
-
-	history  []int // the items that are bulk traffic
-	deferred bool  // They have got no turn.
+	history   historyRead
 }
 
 // maxSpareContexts limits the items of the read that a shard keeps as Shard.spareRead.
@@ -105,22 +104,19 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 		from: ev.From, requestID: ev.RequestID, grants: m.Items, contexts: slices.Grow(w.contexts, n)[:n],
 		remaining: n + 1, data: &m.Data, internal: m.Internal,
 	}
-	lag := int64(0)
 	for i := range m.Items {
-		bytes := int64(0)
-		if !m.Internal {
-			bytes = historyBytes(s, &m.Items[i])
-		}
-		if bytes > 0 {
-			w.history = append(w.history, i)
-			lag += bytes
-		} else {
+		isHistory := !m.Internal && w.history.add(s, i, &m.Items[i])
+		if !isHistory {
 			s.beginRead(w, i, s.now+remoteReadWait, out)
 		}
 	}
-	if lag > 0 {
+	if len(w.history.items) > 0 {
 		out.Hit("shard/read-is-bulk")
-		s.bulkReads.add(s, w, lag, out)
+		w.history.user = flow.Connection(ev.RequestID.Conn)
+		if m.ShareGroup != "" {
+			w.history.user = flow.ShareGroup(m.ShareGroup)
+		}
+		s.bulkReads.submit(s, w, out)
 	}
 	if w.remaining == 1 { // Every item has completed in this step, so none needs revalidation.
 		w.contexts = event.Emptied(w.contexts)
@@ -294,7 +290,9 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 			}
 		}
 	}
-	w.settleHistory(s)
+	if !w.internal {
+		w.countTraffic(s)
+	}
 	w.data.MemoryExhausted = s.responseMemory.exhausted()
 	out.SendMachine(w.from, w.requestID, w.data)
 	*w = pendingRead{contexts: event.Emptied(w.contexts)}

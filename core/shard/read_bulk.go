@@ -1,150 +1,173 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/timer"
 )
 
 const (
-	// bulkReadWait is how long a read waits for its turn. It then returns without its history, so that the other
-	// partitions of the fetch are served.
+	// bulkReadWait is how long a read waits for its whole allowance. It then returns with less or none of its history,
+	// so that the other partitions of the fetch are served.
 	bulkReadWait = 500 * event.Millisecond
-	// maxSilence is how long a connection goes without a batch, because batch jobs take silence for the end of the log.
-	maxSilence = 2 * event.Second
-	// lagPeriod is the time over which a reader must fall behind to be reported.
-	lagPeriod = 10 * event.Second
-	// maxBulkReaders bounds bulkReads.readers.
-	maxBulkReaders = 1 << 14
+	// heldBackPeriod is for how long a limit must hold bulk traffic back before that is reported.
+	heldBackPeriod = 10 * event.Second
+	// maxLagSamples bounds bulkReads.lags.
+	maxLagSamples = 1 << 14
 )
 
-// bulkReads gives the clients' reads of history turns while bulk traffic is limited (ADR 0163). A turn is a whole
-// fetch, because a reader that is slow or distant cannot make up for small responses. No map is iterated in its
-// own order.
+// bulkReads holds the clients' reads of history until their users have an allowance (ADR 0172). No map is iterated in
+// its own order.
 type bulkReads struct {
-	waiting   map[uint64]*pendingRead // by their numbers in order of arrival
-	arrivals  uint64
-	turns     timer.Heap                  // their numbers by bulkReader.turnAt
-	deadlines timer.Heap                  // their numbers by the end of bulkReadWait
-	readers   map[event.ConnID]bulkReader // that have met a limit
-	heldUntil event.Time                  // see Stats.ReaderHeldBack
+	waiting   map[flow.User][]*pendingRead // in order of arrival
+	deadlines timer.Heap                   // of each user's first read
+	lags      map[flow.User]lagSample      // of those whose reads have had to wait
+	heldUntil event.Time                   // see Stats.ReaderHeldBack
 }
 
-// bulkReader is a connection that reads history. Its times begin with its first read.
-type bulkReader struct {
-	turnAt, servedAt, measuredAt event.Time // of its latest turn, batch and lag
-	lag                          int64      // see historyBytes
+// lagSample is how many bytes a user had yet to read at some time.
+type lagSample struct {
+	at    event.Time
+	bytes int64
 }
 
-// historyBytes returns how many bytes a client has yet to read if it reads history, and otherwise 0. Records in remote
-// storage count as one grant.
-func historyBytes(s *Shard, g *event.ShardGrant) int64 {
-	p := s.partitions[g.Item.TP]
-	switch {
-	case p == nil:
-		return 0
-	case p.isRemote(g.Item.Offset):
-		return max(g.Bytes, 1)
-	case !p.IsHistory(g.Item.Offset):
-		return 0
+// historyRead is the part of a pendingRead that is bulk traffic.
+type historyRead struct {
+	items    []int
+	user     flow.User
+	wanted   int64 // an estimate of the bytes that the items return
+	lag      int64 // the bytes from their offsets to the ends of their logs
+	deadline event.Time
+	spent    int64 // of the user's allowance
+}
+
+// add includes item i if it reads history, and reports whether it does. Records in remote storage count as two grants,
+// because more usually follow.
+func (h *historyRead) add(s *Shard, i int, g *event.ShardGrant) bool {
+	p, lag := s.partitions[g.Item.TP], max(2*g.Bytes, 1)
+	if p == nil {
+		return false
 	}
-	// A consumer that polls a quiet partition seldom is at the end of the log too.
-	st := s.fetchState(p, &g.Item, nil)
-	if st.Code != event.CodeNone || st.Bytes < s.cfg.Replication.FlowUnit/8 {
-		return 0
+	if !p.isRemote(g.Item.Offset) {
+		if !p.IsHistory(g.Item.Offset) {
+			return false
+		}
+		// A consumer that polls a quiet partition seldom is at the end of the log too.
+		st := s.fetchState(p, &g.Item, nil)
+		if st.Code != event.CodeNone || st.Bytes <= s.cfg.Replication.FlowUnit/8 {
+			return false
+		}
+		lag = st.Bytes + st.Slack
 	}
-	return st.Bytes
+	h.items = append(h.items, i)
+	h.wanted += min(max(g.Bytes, 1), lag)
+	h.lag += lag
+	return true
 }
 
-// add starts or queues the items in w.history, which have lag bytes to read.
-func (b *bulkReads) add(s *Shard, w *pendingRead, lag int64, out *event.Buf) {
-	if s.replicas.Bulk().Send.Rate() == 0 {
-		w.beginHistory(s, out)
+// submit starts or queues the history of w.
+func (b *bulkReads) submit(s *Shard, w *pendingRead, out *event.Buf) {
+	h := &w.history
+	if len(b.waiting[h.user]) == 0 && s.sending().Acquire(s.now, h.user, h.wanted) == h.wanted {
+		w.beginHistory(s, h.wanted, out)
 		return
 	}
-	if len(b.readers) >= maxBulkReaders {
-		clear(b.readers)
+	out.Hit("shard/read-awaits-bandwidth")
+	h.deadline = s.now + bulkReadWait
+	b.waiting[h.user] = append(b.waiting[h.user], w)
+	b.deadlines.Set(uint64(h.user), b.waiting[h.user][0].history.deadline)
+	b.sampleLag(s.now, h)
+}
+
+// sampleLag notes whether a user that has to wait has fallen further behind.
+func (b *bulkReads) sampleLag(now event.Time, h *historyRead) {
+	last, known := b.lags[h.user]
+	if known && now < last.at+heldBackPeriod {
+		return
 	}
-	r, known := b.readers[w.requestID.Conn]
-	if !known || s.now >= r.servedAt+2*lagPeriod {
-		r = bulkReader{s.now, s.now, s.now, lag}
+	if known && now < last.at+2*heldBackPeriod && h.lag > last.bytes {
+		b.heldUntil = now + 2*heldBackPeriod
 	}
-	if s.now >= r.measuredAt+lagPeriod && s.now < s.replicas.Bulk().Send.ReadyAt(flow.History) {
-		if lag > r.lag {
-			b.heldUntil = s.now + 2*lagPeriod
+	if len(b.lags) >= maxLagSamples {
+		clear(b.lags)
+	}
+	b.lags[h.user] = lagSample{at: now, bytes: h.lag}
+}
+
+// onUsage charges the link, and notes whether it has long had nothing left for those who wait.
+func (b *bulkReads) onUsage(s *Shard, m *event.BulkUsage) {
+	limiter := s.replicas.Limiter(m.Direction)
+	limiter.OnUsage(s.now, m)
+	if limiter.ExhaustedFor() >= heldBackPeriod {
+		b.heldUntil = max(b.heldUntil, s.now+heldBackPeriod)
+	}
+}
+
+// resume starts the reads of user that have their allowance, or have waited too long for it.
+func (b *bulkReads) resume(s *Shard, user flow.User, out *event.Buf) {
+	for len(b.waiting[user]) > 0 {
+		w := b.waiting[user][0]
+		allowed := s.sending().Acquire(s.now, user, w.history.wanted)
+		if allowed < w.history.wanted && s.now < w.history.deadline {
+			b.deadlines.Set(uint64(user), w.history.deadline)
+			return
 		}
-		r.measuredAt = s.now
-		r.lag = lag
+		b.waiting[user] = slices.Delete(b.waiting[user], 0, 1)
+		w.beginHistory(s, allowed, out)
 	}
-	b.readers[w.requestID.Conn] = r
-	b.arrivals++
-	b.waiting[b.arrivals] = w
-	b.turns.Set(b.arrivals, r.turnAt)
-	b.deadlines.Set(b.arrivals, s.now+bulkReadWait)
+	delete(b.waiting, user)
+	b.deadlines.Cancel(uint64(user))
 }
 
-// deadline returns the time at which a waiting read can next start or expire.
-func (b *bulkReads) deadline(s *Shard) event.Time {
-	if len(b.waiting) == 0 {
-		return event.Never
-	}
-	return min(b.deadlines.Next(), s.replicas.Bulk().Send.ReadyAt(flow.History))
-}
-
-// resume starts the reads whose connections have waited longest, and completes those that have waited too long.
-func (b *bulkReads) resume(s *Shard, out *event.Buf) {
-	limiter := &s.replicas.Bulk().Send
-	limiter.ObserveQueue(s.now, s.responseMemory.pinned > 0)
-	for s.now >= b.deadline(s) {
+// expire resumes the users whose first read has waited too long.
+func (b *bulkReads) expire(s *Shard, out *event.Buf) {
+	for s.now >= b.deadlines.Next() {
 		out.Touch(1)
-		hasTurn, order := s.now >= limiter.ReadyAt(flow.History), &b.deadlines
-		if hasTurn {
-			order = &b.turns
-		}
-		number, _ := order.Pop(s.now)
-		w := b.waiting[number]
-		delete(b.waiting, number)
-		b.turns.Cancel(number)
-		b.deadlines.Cancel(number)
-
-		r := b.readers[w.requestID.Conn]
-		if hasTurn {
-			r.turnAt = s.now
-		} else {
-			out.Hit("shard/bulk-read-passed-over")
-			w.deferHistory(s.now >= r.servedAt+maxSilence)
-		}
-		if !w.data.Loading {
-			r.servedAt = s.now
-		}
-		b.readers[w.requestID.Conn] = r
-		w.beginHistory(s, out)
+		user, _ := b.deadlines.Pop(s.now)
+		b.resume(s, flow.User(user), out)
 	}
 }
 
-// deferHistory takes back the grants of w.history. If overdue is set, it leaves the first batch of the fetch.
-func (w *pendingRead) deferHistory(overdue bool) {
-	w.deferred = true
-	for _, i := range w.history {
-		w.grants[i].Bytes = 0
-		w.grants[i].Whole = w.grants[i].Whole && overdue
+// beginHistory starts the reads of w.history, with at most the allowed bytes apart from a first batch.
+func (w *pendingRead) beginHistory(s *Shard, allowed int64, out *event.Buf) {
+	h := &w.history
+	h.spent = allowed
+	s.sending().Spend(h.user, allowed)
+	if h.lag > allowed { // The wait for the next allowance then overlaps with this transfer.
+		s.sending().Acquire(s.now, h.user, min(h.wanted, h.lag-allowed))
 	}
-	w.data.Loading = !w.grants[w.history[0]].Whole
-}
-
-// beginHistory charges the grants of w.history, and starts their reads.
-func (w *pendingRead) beginHistory(s *Shard, out *event.Buf) {
-	for _, i := range w.history {
-		s.replicas.Bulk().Send.Charge(s.now, flow.History, w.grants[i].Bytes)
+	if allowed == 0 {
+		out.Hit("shard/bulk-read-passed-over")
+		w.data.Loading = true
+	}
+	left := allowed
+	for _, i := range h.items {
+		if g := &w.grants[i]; allowed < h.wanted {
+			g.Bytes = min(g.Bytes, left)
+			g.Whole = g.Whole && allowed > 0
+			left -= min(g.Bytes, s.fetchState(s.partitions[g.Item.TP], &g.Item, nil).Bytes)
+		}
 		s.beginRead(w, i, s.now+remoteReadWait, out)
 	}
 }
 
-// settleHistory corrects the charge of a complete read to its real size.
-func (w *pendingRead) settleHistory(s *Shard) {
-	for _, i := range w.history {
-		r := &w.data.Results[i]
-		r.Deferred = w.deferred && r.Code == event.CodeNone && len(r.Records) == 0
-		s.replicas.Bulk().Send.Charge(s.now, flow.History, int64(r.Bytes())-w.grants[i].Bytes)
+// countTraffic accounts for a client's complete read, and corrects what its history has spent.
+func (w *pendingRead) countTraffic(s *Shard) {
+	h := &w.history
+	bytes, bulk := 0, 0
+	for i := range w.data.Results {
+		bytes += w.data.Results[i].Bytes()
 	}
+	for _, i := range h.items {
+		r := &w.data.Results[i]
+		r.Deferred = h.spent < h.wanted && r.Code == event.CodeNone && len(r.Records) == 0
+		bulk += r.Bytes()
+	}
+	s.sending().Spend(h.user, int64(bulk)-h.spent)
+	s.sending().Count(int64(bytes), int64(bulk))
 }
+
+func (s *Shard) sending() *flow.Limiter   { return s.replicas.Limiter(event.Sending) }
+func (s *Shard) receiving() *flow.Limiter { return s.replicas.Limiter(event.Receiving) }

@@ -119,8 +119,10 @@ func (s *Shard) releaseWaitingReads(out *event.Buf) {
 	for _, x := range s.responseMemory.waiting {
 		release(x.read)
 	}
-	for _, number := range slices.Sorted(maps.Keys(s.bulkReads.waiting)) {
-		release(s.bulkReads.waiting[number])
+	for _, user := range slices.Sorted(maps.Keys(s.bulkReads.waiting)) {
+		for _, w := range s.bulkReads.waiting[user] {
+			release(w)
+		}
 	}
 }
 

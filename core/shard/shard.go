@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/log/tier"
@@ -116,7 +117,6 @@ func New(cfg Config) *Shard {
 	cfg.Producers.Limit = cmp.Or(cfg.Producers.Limit, producer.DefaultLimit)
 	cfg.Store.NewDerived = cfg.Producers.newTable
 	cfg.Replication.Node = cfg.Node
-	cfg.Replication.Shards = cfg.Shards
 	cfg.Replication.Machine = cfg.Store.Machine
 	cfg.Replication.MaxFrame = cfg.Store.MaxFrame
 	cfg.Replication.PageBytes = cfg.Producers.PageBytes
@@ -138,8 +138,8 @@ func New(cfg Config) *Shard {
 	s.converter.create = cfg.NewConverter
 	cfg.Tier.Machine, cfg.Tier.Alloc = cfg.Store.Machine, cfg.Store.Alloc
 	s.replicas = replication.New(cfg.Replication, s.store)
-	s.bulkReads = bulkReads{waiting: map[uint64]*pendingRead{}, readers: map[event.ConnID]bulkReader{}}
-	cfg.Tier.Bulk = &s.replicas.Bulk().Send
+	s.bulkReads = bulkReads{waiting: map[flow.User][]*pendingRead{}, lags: map[flow.User]lagSample{}}
+	cfg.Tier.Bulk = s.sending()
 	s.tier = tier.New(cfg.Tier)
 	s.cleaner = newCleaner(s)
 	return s
@@ -162,9 +162,6 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		return
 	}
 	s.replicas.Begin(ev.Now)
-	if ev.Kind != event.KindTick {
-		s.replicas.PollBulk(out)
-	}
 	s.tier.Begin(ev, out)
 	switch ev.Kind {
 	case event.KindStart:
@@ -184,7 +181,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		invariant.Violated("H-2: shard received unexpected event kind %d", ev.Kind)
 	}
 	s.pollStore(out)
-	s.space.run(s.now, s.store, out)
+	s.space.run(s, out)
 	if s.cleaner.enabled {
 		s.cleaner.step(ev, out)
 	}
@@ -192,7 +189,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		if len(s.responseMemory.waiting) > 0 {
 			s.resumeReads(out)
 		}
-		s.bulkReads.resume(s, out)
+		s.bulkReads.expire(s, out)
 		s.tier.Run(ev.Kind == event.KindTick)
 	}
 	for !ev.More && !s.terminated {
@@ -205,6 +202,8 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.replicas.EndTurn(out)
 	}
 	s.space.announceShortage(s, out)
+	s.sending().Flush(s.now, out)
+	s.receiving().Flush(s.now, out)
 }
 
 // stepTerminated rejects new writes and times out the pending ones, because the broker keeps its connections until its
@@ -264,10 +263,13 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.store.JoinCheckpoint(ev.Now, out)
 	case *event.ShortageChanged:
 		s.space.onShortageChanged(s, ev.From.Index, m.Shortage)
-	case *event.BulkReport:
-		s.replicas.Bulk().OnReport(ev.From, m)
-	case *event.BulkRates:
-		s.replicas.Bulk().OnRates(s.now, m)
+	case *event.BulkUsage:
+		s.bulkReads.onUsage(s, m)
+	case *event.BulkRequest:
+		s.replicas.Limiter(m.Direction).OnRequest(s.now, ev.From, m)
+	case *event.BulkGrant:
+		s.replicas.Limiter(m.Direction).OnGrant(s.now, m)
+		s.bulkReads.resume(s, flow.User(m.User), out)
 	case *event.CacheLimit:
 		s.store.SetCacheBytes(m.Bytes, out)
 	case *event.ShardRead:
@@ -311,7 +313,8 @@ func (s *Shard) NextDeadline() event.Time {
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.replicas.NextDeadline(), s.expiry.deadline(s.store),
 		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now),
-		s.space.deadline(), s.assignmentDeadline(), s.blocked.deadline(s), s.bulkReads.deadline(s))
+		s.space.deadline(), s.assignmentDeadline(), s.blocked.deadline(s), s.bulkReads.deadlines.Next(),
+		s.sending().Deadline(), s.receiving().Deadline())
 }
 
 // NeedsEndTurn reports whether the shard may have work for the end of the turn that NextDeadline does not show.

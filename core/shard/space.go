@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// spaceMonitor tells the metadata manager that the disk stays full, so that it purges deleted topics. It also
-// exchanges shortages with the other shards of the disk.
+// spaceMonitor tells the metadata manager that the disk stays full, so that it purges deleted topics, and
+// tells the leaders, so that they hand over. It also exchanges shortages with the other shards of the disk.
 type spaceMonitor struct {
 	reportAt  event.Time // 0 while the store has space
 	announced event.Shortage
@@ -27,14 +27,16 @@ func (m *spaceMonitor) deadline() event.Time {
 	return m.reportAt
 }
 
-func (m *spaceMonitor) run(now event.Time, s *store.Store, out *event.Buf) {
+func (m *spaceMonitor) run(s *Shard, out *event.Buf) {
 	switch {
-	case !s.Full():
+	case !s.store.Full():
 		m.reportAt = 0
+		s.replicas.SetStaysFull(false)
 	case m.reportAt == 0:
-		m.reportAt = now + fullGrace
-	case now >= m.reportAt:
-		m.reportAt = now + fullGrace/4
+		m.reportAt = s.now + fullGrace
+	case s.now >= m.reportAt:
+		m.reportAt = s.now + fullGrace/4
+		s.replicas.SetStaysFull(true)
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.DiskFull{})
 	}
 }

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/recent"
 	"github.com/highwater-log/highwater/core/replication"
@@ -25,8 +26,10 @@ type Stats struct {
 	Blocked        int   // produce requests waiting for journal space
 	ResponseMemory int64 // bytes held by in-flight responses to clients
 	WaitingReads   int   // fetches waiting for response memory
-	// ReaderHeldBack is set while a consumer that waits for the limit of bulk traffic falls further behind.
+	// ReaderHeldBack is set while a consumer that waits for bandwidth falls further behind, or while other traffic
+	// leaves bulk traffic only its least rate.
 	ReaderHeldBack bool
+	Sent, Received flow.Traffic
 	// Totals since startup: produce requests that were blocked, and data appended as leader.
 	TotalBlocked   uint64
 	Batches        uint64
@@ -56,6 +59,8 @@ func (s *Shard) Stats() Stats {
 		ResponseMemory: s.responseMemory.pinned,
 		WaitingReads:   len(s.responseMemory.waiting),
 		ReaderHeldBack: s.now < s.bulkReads.heldUntil,
+		Sent:           s.sending().Traffic(),
+		Received:       s.receiving().Traffic(),
 		TotalBlocked:   s.count.blocked,
 		Batches:        s.count.batches,
 		Records:        s.count.records,

@@ -61,6 +61,18 @@ func (h *Heap) Next() event.Time {
 	return h.items[0].at
 }
 
+// First returns the key with the earliest deadline. The heap must not be empty.
+func (h *Heap) First() uint64 { return h.items[0].key }
+
+// Get returns the deadline of key, and whether it is armed.
+func (h *Heap) Get(key uint64) (at event.Time, armed bool) {
+	i, armed := h.index[key]
+	if !armed {
+		return 0, false
+	}
+	return h.items[i].at, true
+}
+
 // Pop removes and returns the first key that is due at now, ordered by deadline and then key.
 func (h *Heap) Pop(now event.Time) (key uint64, ok bool) {
 	if len(h.items) == 0 || h.items[0].at > now {

@@ -23,7 +23,7 @@ const (
 	streamTagSize = 2 + 1 + 4
 	maxFetchTop   = 5*4 + 1 + 5 + 1 + 1 + 1 + (1 + 1 + 13) + (2 + 1 + 3) + (2 + 5) + (2 + 1 + 9)
 	maxStateTopic = 16 + 5 + 1
-	maxState      = typicalState + (2 + 1 + 8)
+	maxState      = typicalState + (2 + 1 + 8) + (2 + 1 + 1)
 	rangeSize     = 16 + 4 + 3*8
 )
 
@@ -153,6 +153,10 @@ func appendReplicaState(p []byte, s *event.ReplicaState, maxBytes int32) []byte 
 		p = binary.BigEndian.AppendUint32(p, uint32(s.Stream))
 		p[tags]++
 	}
+	if s.Space != event.SpaceAmple {
+		p = append(binary.AppendUvarint(p, tagSpace), 1, byte(s.Space))
+		p[tags]++
+	}
 	return p
 }
 
@@ -222,6 +226,10 @@ func (w *scanner) replicaState(topic event.UUID) event.ReplicaState {
 			s.ProducersCursor = r.int64()
 		case tagStream:
 			s.Stream = r.int32()
+		case tagSpace:
+			if space := r.span(1); r.err == nil {
+				s.Space = min(event.Space(space[0]), event.SpaceNone)
+			}
 		case tagFlushed:
 			s.Flushed = r.int64()
 		}

@@ -66,14 +66,9 @@ func EncodeReplicaFetchResponse(h Header, r *event.ReplicaFetched) [][]byte {
 	e.buf = append(e.buf, 1)
 	e.tag(tagBrokerEpoch, 8)
 	e.int64(r.BrokerEpoch)
-	if r.Waited != 0 || r.Delayed {
-		delayed := byte(0)
-		if r.Delayed {
-			delayed = 1
-		}
-		e.tag(tagWaited, 4+1)
+	if r.Waited != 0 {
+		e.tag(tagWaited, 4)
 		e.microseconds(r.Waited)
-		e.buf = append(e.buf, delayed)
 		e.buf[tags]++
 	}
 	return e.finish()
@@ -150,7 +145,6 @@ func DecodeReplicaFetchResponse(h Header, body []byte) (*event.ReplicaFetched, e
 			r.BrokerEpoch, hasEpoch = v.int64(), v.err == nil
 		case tagWaited:
 			r.Waited = v.microseconds()
-			r.Delayed = slices.Equal(v.span(1), []byte{1})
 		}
 	})
 	if !hasEpoch {

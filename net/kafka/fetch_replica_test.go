@@ -48,6 +48,7 @@ func drawReplicaFetch(t *rapid.T) *event.ReplicaFetch {
 			HighWatermark: rapid.SampledFrom([]int64{-1, 0, 7, math.MaxInt64}).Draw(t, "high watermark"),
 		}
 		s.Stream = rapid.Int32().Draw(t, "stream")
+		s.Space = event.Space(rapid.IntRange(0, 2).Draw(t, "space"))
 		s.Flushed = s.Offset
 		if rapid.Bool().Draw(t, "behind") {
 			s.Flushed = rapid.Int64Range(math.MinInt64, s.Offset).Draw(t, "flushed")
@@ -122,6 +123,9 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 			int64Tag(&part.UnknownTags, tagFlushed, s.Flushed)
 		}
 		streamTag(&part.UnknownTags, s.Stream)
+		if s.Space != event.SpaceAmple {
+			part.UnknownTags.Set(tagSpace, []byte{byte(s.Space)})
+		}
 		n := len(req.Topics)
 		if n == 0 || req.Topics[n-1].TopicID != s.TP.Topic {
 			topic := kmsg.NewFetchRequestTopic()
@@ -249,7 +253,6 @@ func drawReplicaFetchResponse(t *rapid.T) *event.ReplicaFetched {
 	r := &event.ReplicaFetched{BrokerEpoch: rapid.Int64().Draw(t, "broker epoch")}
 	r.Code = rapid.SampledFrom([]event.Code{event.CodeNone, event.CodeFetchSessionIDNotFound}).Draw(t, "top-level code")
 	r.Waited = drawMicroseconds(t)
-	r.Delayed = rapid.Bool().Draw(t, "delayed")
 	for range rapid.IntRange(0, 12).Draw(t, "partitions") {
 		a := event.ReplicaResponse{
 			TP: drawTP(t), Code: event.Code(rapid.Int16().Draw(t, "code")),
@@ -282,8 +285,8 @@ func responseOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version, resp.ErrorCode = replicaHeader.Version, int16(r.Code)
 	int64Tag(&resp.UnknownTags, tagBrokerEpoch, r.BrokerEpoch)
-	if r.Waited != 0 || r.Delayed {
-		resp.UnknownTags.Set(tagWaited, append(appendMicroseconds(nil, r.Waited), map[bool]byte{true: 1}[r.Delayed]))
+	if r.Waited != 0 {
+		resp.UnknownTags.Set(tagWaited, appendMicroseconds(nil, r.Waited))
 	}
 	for i := range r.Partitions {
 		a := &r.Partitions[i]

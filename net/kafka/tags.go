@@ -30,7 +30,8 @@ const (
 	tagStream        = 10_110 // per partition, optional, int32: the stream
 	tagBehind        = 10_111 // per partition, optional and empty: the follower must use its catch-up session
 	tagPipeline      = 10_112 // optional, one byte and two int32: depth, and round trip and transit in microseconds
-	tagWaited        = 10_113 // optional, int32 and one byte: microseconds held, and whether commits are delayed
+	tagWaited        = 10_113 // optional, int32: microseconds for which the leader held the request
+	tagSpace         = 10_115 // per partition, optional, one byte: which records the follower's full disk can take
 )
 
 // Tagged fields with which a client copies a cluster (ADR 0081). Other implementations ignore them.

@@ -69,7 +69,7 @@ func parseCoreNumber(d *metadata.ConfigDef, text string) (n int64, err error) {
 		if whole < 0 && d.File.AnyNegative {
 			return -1, nil
 		}
-		if whole == 0 && d.File.ZeroIsDefault {
+		if whole == 0 && (d.File.ZeroIsDefault || d.Rule.OrZero) {
 			return 0, nil
 		}
 		text = strconv.FormatInt(whole, 10) // parseBytes does not accept -0

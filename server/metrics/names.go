@@ -100,8 +100,10 @@ var (
 
 	replicatedBytes = metric("replicated_bytes_total",
 		"Bytes of record batches replicated from partition leaders.", "shard")
-	bulkLimit = metric("bulk_limit_bytes_per_second",
-		"Rate that commits currently leave to each kind of bulk traffic; 0 for no limit.", "shard", "direction")
+	bulkBytes = metric("bulk_bytes_total",
+		"Bytes of history, copies, uploads and mirrors, which yield to other traffic.", "shard", "direction")
+	bulkWaiting = metric("bulk_waiting",
+		"Transfers that currently wait for bandwidth. The first shard reports them all.", "shard", "direction")
 
 	produceWaiting = metric("produce_waiting",
 		"Produce requests currently waiting for followers or journal space.", "shard")

@@ -80,6 +80,7 @@ func (s *Server) partitionCount() (n int) {
 type statusLogger struct {
 	server  *Server
 	workers []workerStatus
+	link    linkMonitor
 }
 
 // workerStatus records what has already been logged about one worker.
@@ -114,14 +115,13 @@ type damagedRange struct {
 
 // poll logs what has changed since the previous poll.
 func (w *statusLogger) poll(now time.Time) {
-	led, tierProblem, heldBack := 0, "", ""
+	led, tierProblem := 0, ""
+	var shards []shard.Stats
 	for i, c := range w.server.counters.Workers {
 		s := c.Read()
 		led += s.Shard.Replication.Led
 		tierProblem = cmp.Or(tierProblem, s.Shard.Tier.LastProblem)
-		if s.Shard.ReaderHeldBack {
-			heldBack = "its partitions grow faster than the limit of bulk traffic lets it read"
-		}
+		shards = append(shards, s.Shard)
 		w.workers[i].logNewDamage(w.server, &s)
 		w.workers[i].stops.report(w.server, &s)
 		w.workers[i].logReplicaProblems(w.server, &s)
@@ -134,7 +134,7 @@ func (w *statusLogger) poll(now time.Time) {
 		tierProblem = "" // A leader reports the problem with its partitions.
 	}
 	w.server.setCondition(finding.RemoteStorageUnusable, "remote.storage.url", tierProblem)
-	w.server.setCondition(finding.ReaderHeldBack, "a consumer", heldBack)
+	w.link.poll(w.server.setCondition, shards)
 }
 
 // logNewDamage logs damage and repairs that have not been logged yet.
@@ -292,11 +292,14 @@ func (c *workerStatus) logDiskState(server *Server, worker int, s *metrics.Snaps
 	case full && c.fullSince.IsZero():
 		c.fullSince = now
 		server.log.Error(
-			"file system is full: produce requests are rejected. Free disk space, or delete records or topics", "shard",
+			"file system is full: it takes no new records. Free disk space, or delete records or topics", "shard",
 			worker, "data", server.dirOf(worker).Path)
 	case !full && !c.fullSince.IsZero():
 		server.log.Info("file system has free space again", "shard", worker, "took",
 			now.Sub(c.fullSince).Round(time.Second))
 		c.fullSince = time.Time{}
+		server.conditions.Clear(finding.DiskFull, server.dirOf(worker).Path)
+	case s.Shard.Store.Full:
+		server.conditions.Report(finding.DiskFull, server.dirOf(worker).Path, "its replicas store no new records")
 	}
 }

@@ -1,6 +1,8 @@
 package capacity
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -8,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/load"
@@ -23,6 +26,9 @@ func TestBulk(t *testing.T) {
 		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 15*second)},
 		{"consumers-at-the-end", testsize.Short, setup{}, fanOut},
 		{"turned-off", testsize.CI, setup{}, turnedOff},
+		{"equal-bytes", testsize.Short, setup{shards: 12}, equalBytes},
+		{"told-half", testsize.CI, halfTold, toldHalf},
+		{"told-twice", testsize.CI, setup{told: 200}, toldTwice},
 		{"twelve-shards", testsize.CI, setup{shards: 12}, beside(wideHistory, 80*mB, 30*second)},
 		{"large-first-responses", testsize.CI, setup{}, largeFirstResponses},
 		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
@@ -50,6 +56,7 @@ func beside(prepare bulk, bytes int64, d event.Time) func(*testCluster) {
 		start()
 		c.measure("start", d/2)
 		c.wantStable(writes)
+		c.wantUnder("the p99 at the start", writes.Figures().P99, second)
 		// The followers of "orders" receive none of the bulk traffic.
 		sentToOthers := func() int64 {
 			return leader.Sent() - c.Host(c.b).Link.Received() - c.Host(c.c).Link.Received()
@@ -58,7 +65,7 @@ func beside(prepare bulk, bytes int64, d event.Time) func(*testCluster) {
 		c.measure("beside", d)
 		c.wantRate("goodput", writes.Figures().Rate, 95, w.Rate)
 		c.wantUnder("the p99", writes.Figures().P99, second)
-		c.wantRate("the other traffic", (sentToOthers()-before)/int64(d/second), 30, leader.Rate)
+		c.wantRate("the other traffic", (sentToOthers()-before)/int64(d/second), 70, leader.Rate/2)
 		c.wantStable(writes)
 	}
 }
@@ -78,7 +85,7 @@ func wideHistory(c *testCluster, bytes int64) func() {
 	return func() { c.read(load.Reads{Topic: "old", Clients: 6, History: true}) }
 }
 
-// largeFirstResponses has consumers whose first fetches, which no limit holds back, take the link for about 10 s.
+// largeFirstResponses has consumers whose first fetches together would take the link for about 10 s.
 func largeFirstResponses(c *testCluster) {
 	c.topic("old", on(8, c.a, c.b, c.c))
 	c.fill("old", 20*mB)
@@ -86,12 +93,78 @@ func largeFirstResponses(c *testCluster) {
 	writes := c.write(load.Writes{Rate: link / 4, Clients: 6})
 	c.measure("before", 3*second)
 	reads := c.read(load.Reads{Topic: "old", Clients: 11, History: true})
-	c.measure("start", 30*second)
-	c.measure("beside", 10*second)
+	c.measure("beside", 20*second)
 	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
-	// A turn is a whole response, which takes the link for 0.7 s, and a write can wait behind two and its own backlog.
-	c.wantUnder("the p99", writes.Figures().P99, 2*second)
-	c.wantRate("the reads", reads.Figures().Rate, 20, link)
+	c.wantUnder("the p99", writes.Figures().P99, second)
+	c.wantRate("the reads", reads.Figures().Rate, 70, link/2)
+}
+
+// equalBytes has greedy consumers with very different fetches, and one that needs less than its share.
+func equalBytes(c *testCluster) {
+	c.topic("wide", on(12, c.a, c.b, c.c))
+	c.fill("wide", 60*mB)
+	c.topic("narrow", on(1, c.a, c.b, c.c))
+	c.fill("narrow", 40*mB)
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	c.write(load.Writes{Rate: link / 4, Clients: 6})
+	greedy := []*load.Consumers{
+		c.read(load.Reads{Topic: "wide", History: true}),
+		c.read(load.Reads{Topic: "narrow", History: true}),
+		c.read(load.Reads{Topic: "narrow", History: true, PartitionBytes: kB, RoundTrip: 20 * ms}),
+		c.read(load.Reads{Topic: "wide", History: true, PartitionBytes: 150 * kB}),
+	}
+	modest := c.read(load.Reads{Topic: "narrow", History: true, PartitionBytes: kB, Processing: 400 * ms})
+	c.measure("start", 4*second)
+	c.measure("beside", 20*second)
+	var rates []int64
+	for _, reads := range greedy {
+		rates = append(rates, reads.Figures().Rate)
+	}
+	c.wantRate("the least-served consumer's rate", slices.Min(rates), 80, slices.Max(rates))
+	c.wantRate("the modest consumer's rate", modest.Figures().Rate, 85, 100*kB*int64(second)/int64(400*ms))
+}
+
+var halfTold = setup{link: 20 * mbit, told: 50}
+
+// toldHalf has writes that take more than the brokers believe their links to carry, in both directions. A follower that
+// was down must still rejoin.
+func toldHalf(c *testCluster) {
+	rate := c.Host(c.a).Link.Rate
+	history(1)(c, 3*mB)
+	c.topic("orders", spread(1))
+	c.topic("more", on(1, c.a, c.c), "min.insync.replicas=1")
+	writes := c.write(load.Writes{Rate: rate / 2, Clients: 6, Record: 10 * kB})
+	c.write(load.Writes{Topic: "more", Rate: rate / 5, Record: 10 * kB})
+	c.advance(second)
+	reads := c.read(load.Reads{Topic: "old", History: true})
+	c.measure("replay", 15*second)
+	c.wantRate("the replay", reads.Figures().Rate, 70, nominal(rate)/2/16)
+	if !c.anyShard(c.a, func(s shard.Stats) bool { return s.ReaderHeldBack }) {
+		c.missed("MISSED: no shard reports a reader that is held back, want one")
+	}
+	reads.Stop()
+	c.Restart(c.b, 3*second)
+	c.advance(3 * second)
+	took := c.measureUntil("catch-up", 120*second, c.inSync("orders"))
+	c.wantUnder("the time until the ISR is whole", took, 120*second)
+	c.wantRate("goodput", writes.Figures().Rate, 95, rate/2)
+}
+
+// toldTwice has a limit that is too high to have an effect. The leader must notice the delay.
+func toldTwice(c *testCluster) {
+	replay := history(16)(c, 40*mB)
+	c.topic("orders", on(2, c.a, c.b, c.c))
+	c.write(load.Writes{Rate: link / 4, Clients: 6})
+	replay()
+	congested := func() bool { return c.anyShard(c.a, func(s shard.Stats) bool { return s.Replication.Congested }) }
+	c.wantUnder("the time until the leader notices", c.measureUntil("replay", 10*second, congested), 10*second)
+	c.measure("later", 20*second)
+	c.wantBlamed()
+}
+
+// anyShard reports whether one of a broker's first two shards meets a condition.
+func (c *testCluster) anyShard(node int, meets func(shard.Stats) bool) bool {
+	return meets(c.Broker(node).Shard(0).Stats()) || meets(c.Broker(node).Shard(1).Stats())
 }
 
 // fanOut has consumers at the end of the log that ask for four times the link. They yield once they have fallen behind.
@@ -102,31 +175,28 @@ func fanOut(c *testCluster) {
 	reads := c.read(load.Reads{Topic: "orders", Clients: 16})
 	c.measure("start", 20*second)
 	c.wantStable(writes)
-	c.measure("beside", 40*second) // In a shorter time, the p99 is that of a single rise of the limit.
+	c.measure("beside", 10*second)
 	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
 	c.wantUnder("the p99", writes.Figures().P99, second)
 	c.wantRate("the reads", reads.Figures().Rate, 30, link)
-	if b := c.Broker(c.a); !b.Shard(0).Stats().ReaderHeldBack && !b.Shard(1).Stats().ReaderHeldBack {
+	if !c.anyShard(c.a, func(s shard.Stats) bool { return s.ReaderHeldBack }) {
 		c.missed("MISSED: no shard reports a reader that is held back, want one")
 	}
 }
 
 // turnedOff changes the setting while consumers are limited.
 func turnedOff(c *testCluster) {
-	history(16)(c, 40*mB)
+	history(16)(c, 60*mB)
 	c.topic("orders", on(2, c.a, c.b, c.c))
 	writes := c.write(load.Writes{Rate: link / 4, Clients: 6, Buffer: 500 * kB})
 	reads := c.read(load.Reads{Topic: "old", Clients: 16, History: true})
 	c.advance(10 * second)
-	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.BulkLimitEnable, "false")
+	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.NetworkBandwidth, "0")
 	c.advance(second)
-	if rate := c.Broker(c.a).Shard(0).Stats().Replication.BulkSendRate; rate > 0 {
-		c.missed("MISSED: the limit is %d bytes per second after it was turned off, want none", rate)
-	}
 	c.measure("off", 10*second)
 	c.wantRate("the reads", reads.Figures().Rate, 70, link)
-	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.BulkLimitEnable, "true")
-	c.advance(10 * second)
+	c.configure(kmsg.ConfigResourceTypeBroker, "", metadata.NetworkBandwidth, fmt.Sprint(nominal(link)))
+	c.advance(30 * second) // The responses in the sockets drain with the tenth of the link that the limit leaves.
 	c.measure("on", 10*second)
 	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
 }
@@ -169,8 +239,8 @@ func catchUpOnSlowDisks(c *testCluster) {
 }
 
 // catchUpOnASlowLink has a replica that can never catch up, because its partition grows faster than its link carries.
-// Its broker must be demoted although it has the most work, and its copies must then yield to the partitions that need
-// it for their minimum ISR.
+// Its broker must be demoted although it has the most work, and once it is told its bandwidth, its copies must yield
+// to the partitions that need it for their minimum ISR.
 func catchUpOnASlowLink(c *testCluster) {
 	c.topic("orders", append(on(2, c.b, c.c, c.a), on(2, c.c, c.b, c.a)...))
 	c.topic("pair", append(on(2, c.b, c.a), on(2, c.c, c.a)...), "min.insync.replicas=2")
@@ -178,7 +248,11 @@ func catchUpOnASlowLink(c *testCluster) {
 	pair := c.write(load.Writes{Topic: "pair", Rate: 600 * kB, Record: 10 * kB})
 	c.measure("before", 20*second)
 	c.slowDown(c.a)
-	c.measure("fault", 70*second)
+	c.measure("fault", 50*second)
+	c.measure("demoted", 20*second)
+	c.wantRate("the pair's goodput", pair.Figures().Rate, 90, 600*kB)
+	c.configure(kmsg.ConfigResourceTypeBroker, fmt.Sprint(c.a), metadata.NetworkBandwidth, fmt.Sprint(nominal(link/10)))
+	c.measure("told", 60*second)
 	c.measure("later", 20*second)
 	c.wantRate("goodput", writes.Figures().Rate, 90, 3*mB)
 	c.wantRate("the pair's goodput", pair.Figures().Rate, 95, 600*kB)
@@ -190,17 +264,19 @@ func catchUpOnASlowLink(c *testCluster) {
 func reassignment(c *testCluster, bytes int64) func() {
 	c.topic("old", on(4, c.a, c.b, c.c))
 	c.fill("old", bytes)
-	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: "old"}
-	for i, replicas := range on(4, c.a, 3, 4) {
+	return func() { c.reassign("old", on(4, c.a, 3, 4)) }
+}
+
+func (c *testCluster) reassign(name string, partitions [][]int32) {
+	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: name}
+	for i, replicas := range partitions {
 		topic.Partitions = append(topic.Partitions,
 			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(i), Replicas: replicas})
 	}
-	return func() {
-		response := c.request(&kmsg.AlterPartitionAssignmentsRequest{
-			TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{topic},
-		})
-		c.requireSuccess("the reassignment", response.(*kmsg.AlterPartitionAssignmentsResponse).ErrorCode)
-	}
+	response := c.request(&kmsg.AlterPartitionAssignmentsRequest{
+		TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{topic},
+	})
+	c.requireSuccess("the reassignment", response.(*kmsg.AlterPartitionAssignmentsResponse).ErrorCode)
 }
 
 func uploads(c *testCluster, bytes int64) func() {

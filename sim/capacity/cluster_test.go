@@ -42,6 +42,7 @@ const (
 	link = 100 * mbit // the default rate; one leader of three replicas commits half of it, and three leaders all of it
 
 	memory = 1 << 30 // memory.max.bytes
+	unset  = -1      // see setup.told
 )
 
 // scenario is one test, which runs from the given size on.
@@ -63,6 +64,8 @@ type setup struct {
 	disk     int64      // bytes per second; default 2 GB
 	twoDisks bool
 	tiered   bool
+	// told is the configured bandwidth, in percent of the link's. The default is 100, and unset leaves it unset.
+	told int64
 	// passive turns flow control and demotion off.
 	passive bool
 }
@@ -164,12 +167,19 @@ func (s setup) brokerConfig(start cluster.Start) broker.Config {
 			{Key: metadata.RemoteURL, Value: "s3://simulated"}, {Key: metadata.RemoteInterval, Value: "1000"},
 		}
 	}
+	if !s.passive && s.told != unset {
+		bandwidth := nominal(cmp.Or(s.link, link)) * cmp.Or(s.told, 100) / 100
+		c.Configs = append(c.Configs, event.ConfigEntry{Key: metadata.NetworkBandwidth, Value: fmt.Sprint(bandwidth)})
+	}
 	if s.passive {
 		c.FlowUnit = 0
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: metadata.HealingSlowFlush, Value: "0"})
 	}
 	return c
 }
+
+// nominal returns the bandwidth, including packet headers, of a link on which TCP carries rate.
+func nominal(rate int64) int64 { return rate / mbit * 125 * kB }
 
 // advance runs the cluster and its load for d.
 func (c *testCluster) advance(d event.Time) {
@@ -197,10 +207,6 @@ func (c *testCluster) describe() string {
 	for node := range c.NodeCount() {
 		l := &c.Host(node).Link
 		fmt.Fprintf(&text, " %.1f/%.1f", float64(l.Sent())/mB, float64(l.Received())/mB)
-		if b := c.Broker(node); b != nil {
-			stats := b.Shard(0).Stats().Replication
-			fmt.Fprintf(&text, " (limits %.2f/%.2f)", float64(stats.BulkSendRate)/mB, float64(stats.BulkReceiveRate)/mB)
-		}
 	}
 	for t := range c.Ledger().Image().Topics() {
 		fmt.Fprintf(&text, "; %s", t.Name)
@@ -233,7 +239,12 @@ func (c *testCluster) measureUntil(period string, limit event.Time, done func() 
 // request sends req to the first controller while the load continues.
 func (c *testCluster) request(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
-	exchange := c.Begin(c.c, "", req)
+	return c.requestTo(c.c, req)
+}
+
+func (c *testCluster) requestTo(node int, req kmsg.Request) kmsg.Response {
+	c.t.Helper()
+	exchange := c.Begin(node, "", req)
 	for end := c.Now() + 30*second; !exchange.Done() && c.Now() < end; {
 		c.advance(ms)
 	}
@@ -298,12 +309,17 @@ func (c *testCluster) read(r load.Reads) *load.Consumers {
 	return consumers
 }
 
-// fill writes to a topic at a rate that one leader can replicate. Faster links for this purpose would mislead brokers
-// that estimate their bandwidth.
+// fill writes to a topic at a rate that one leader can replicate.
 func (c *testCluster) fill(topic string, bytes int64) {
 	c.t.Helper()
+	c.fillWith(topic, bytes, 100*kB)
+}
+
+// fillWith is fill with batches of one record of the given size.
+func (c *testCluster) fillWith(topic string, bytes, batch int64) {
+	c.t.Helper()
 	rate := c.Host(c.a).Link.Rate * 4 / 10
-	p := c.load.Produce(load.Writes{Topic: topic, Rate: rate, Record: 100 * kB, Buffer: int(bytes)})
+	p := c.load.Produce(load.Writes{Topic: topic, Rate: rate, Record: int(batch), Batch: int(batch), Buffer: int(bytes)})
 	c.advance(event.Time(bytes*1000/rate) * ms)
 	p.SetRate(0)
 	c.advance(3 * second)

@@ -14,7 +14,8 @@ import (
 
 var cases = flag.Int("cases", 0, "the number of cases of TestHarmless, from -seed on; 0 follows TEST_SIZE")
 
-// On a healthy cluster, no client may fare much worse with flow control and demotion than without them.
+// On a healthy cluster, no client may fare much worse with flow control and demotion than without them. Where
+// bulk traffic asks for more than the link has left, the writes must fare as if it were not there.
 func TestHarmless(t *testing.T) {
 	count := *cases
 	if count == 0 {
@@ -22,6 +23,9 @@ func TestHarmless(t *testing.T) {
 	}
 	for i := range uint64(count) {
 		t.Run(fmt.Sprint(*seed+i), func(t *testing.T) { drawHealthyCase(*seed + i).check(t) })
+		if i%3 == 0 {
+			t.Run(fmt.Sprint("contended-", *seed+i), func(t *testing.T) { drawContendedCase(*seed + i).check(t) })
+		}
 	}
 }
 

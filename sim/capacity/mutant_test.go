@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/sim/load"
 )
 
 func TestMutants_AreFoundByDemotions(t *testing.T) {
@@ -40,14 +39,12 @@ func TestMutants_AreFoundByDemotions(t *testing.T) {
 
 func TestMutants_MissTargets(t *testing.T) {
 	scenarios := map[mutant.ID]scenario{
-		mutant.BulkNeverYields:    {run: beside(history(16), 80*mB, 15*second)},
-		mutant.BurstsLimitReaders: {run: readerBesideBursts(load.Reads{Processing: 200 * ms})},
-		mutant.FutileLimitStays:   {setup: fastLinks, run: readersBesideFullPaths},
-		mutant.ThroughputIgnored:  {run: historyUnderOverload},
-		mutant.BusyDiskBlamed:     {setup: slowDisks, run: hotPartition(3, 4, 5)},
-		mutant.LongerRouteBlamed:  {setup: fastLinks, run: longerRoute},
-		mutant.PeakWorkForgotten:  {run: unevenLoad(false)},
-		mutant.BurstsLookSlow:     {run: burstsAfterOverload},
+		mutant.BulkIgnoresOtherTraffic: {run: beside(history(16), 80*mB, 15*second)},
+		mutant.GrowthCountsAsBulk:      {setup: halfTold, run: toldHalf},
+		mutant.BusyDiskBlamed:          {setup: slowDisks, run: hotPartition(3, 4, 5)},
+		mutant.LongerRouteBlamed:       {setup: fastLinks, run: longerRoute},
+		mutant.PeakWorkForgotten:       {run: unevenLoad(false)},
+		mutant.BurstsLookSlow:          {run: burstsAfterOverload},
 	}
 	for _, m := range mutant.DetectedBy(mutant.CapacityTests) {
 		t.Run(m.String(), func(t *testing.T) {

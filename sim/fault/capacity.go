@@ -15,6 +15,8 @@ type Capacity struct {
 	DiskRate       int64      `json:"disk_rate,omitempty"` // bytes
 	DiskOperations int64      `json:"disk_operations,omitempty"`
 	StepTime       event.Time `json:"step_ns,omitempty"` // for each unit of a step's cost
+	// Bandwidth is what the brokers are told of their links, in bytes. With 0 they are told nothing.
+	Bandwidth int64 `json:"bandwidth,omitempty"`
 	// Delays has an entry for each of the first nodes. The one-way delay between two nodes is the larger of theirs.
 	Delays []event.Time `json:"delays_ns,omitempty"`
 
@@ -88,6 +90,9 @@ func DrawReaders(h *Header) {
 // HasOverload reports whether the run has an Overload.
 func (h *Header) HasOverload() bool { return h.Capacity != nil && h.Capacity.Overload != nil }
 
+// leastBandwidth is the lowest value of Capacity.Bandwidth that a broker accepts, apart from 0.
+const leastBandwidth = 125_000
+
 // drawCapacity gives finite hardware to one in eight of the runs that draw all features.
 func drawCapacity(h *Header, p *Profile) {
 	const ms = event.Millisecond
@@ -113,11 +118,15 @@ func drawCapacity(h *Header, p *Profile) {
 	case p.Replicated && h.BrokerCount() >= 3 && isUndisturbed && s.OneIn(2) && (!p.Unscripted || s.OneIn(4)):
 		c.Overload = &Overload{Producers: s.Between(6, 12), AcksOne: s.OneIn(3)}
 		makeLinksTheLimit(h)
+		c.Bandwidth = Pick(s, 0, c.LinkRate, c.LinkRate)
+		return
 	case h.PeerNet.Min < ms: // Otherwise all nodes are distant already.
 		for range h.NodeCount() {
 			c.Delays = append(c.Delays, Pick(s, 0, event.Time(s.LogBetween(5, 70))*ms/2))
 		}
 	}
+	// The little data of a run waits only for a setting that is far too low.
+	c.Bandwidth = Pick(s, 0, c.LinkRate, leastBandwidth, leastBandwidth)
 }
 
 // makeLinksTheLimit lowers the links' rate to one that is cheap to fill, and lifts the other limits above it.
@@ -139,6 +148,9 @@ func (c *Capacity) validate(h *Header) error {
 		within("a rate of the capacity", 0, 1<<40, c.LinkRate, c.DiskRate, c.DiskOperations),
 		within("a time of the capacity", 0, event.Second, append([]event.Time{c.Queue, c.StepTime}, c.Delays...)...),
 	)
+	if c.Bandwidth != 0 {
+		err = cmp.Or(err, within("bandwidth", leastBandwidth, 1<<39, c.Bandwidth))
+	}
 	if d := c.Degradation; d != nil {
 		err = cmp.Or(err,
 			oneOf("degradation kind", d.Kind, degradations),

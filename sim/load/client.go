@@ -104,8 +104,8 @@ func (k *conn) canSend(now event.Time, limit int) bool {
 	return true
 }
 
-// send sends a request of a version that is not flexible. done is called once, when response is filled in or the
-// connection has failed. The response is valid during that call.
+// send sends a request. done is called once, when response is filled in or the connection has failed. The response is
+// valid during that call.
 func (k *conn) send(now event.Time, request kmsg.Request, response kmsg.Response, done func(ok bool)) {
 	l := k.task.load
 	if k.socket == nil {
@@ -128,7 +128,7 @@ func (k *conn) send(now event.Time, request kmsg.Request, response kmsg.Response
 
 // receive completes the calls that have been answered or have failed.
 func (k *conn) receive(now event.Time) {
-	const prefix, header = 4, 8
+	const prefix = 4
 	if k.socket == nil {
 		return
 	}
@@ -140,6 +140,10 @@ func (k *conn) receive(now event.Time) {
 		}
 		c := k.calls[0]
 		k.calls = k.calls[1:]
+		header := prefix + 4
+		if c.response.IsFlexible() {
+			header++ // It has no tagged fields.
+		}
 		if err := c.response.ReadFrom(k.in[header:size]); err != nil {
 			panic(fmt.Sprintf("load: broker %d sent an invalid %T: %v", k.node, c.response, err))
 		}

@@ -1,6 +1,8 @@
 package load
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -16,6 +18,8 @@ type Reads struct {
 	RoundTrip event.Time
 	// Processing is the time between a response and the next fetch from that broker.
 	Processing event.Time
+	// PartitionBytes is max.partition.fetch.bytes. The default is 1 MiB.
+	PartitionBytes int32
 }
 
 // Consumers is a running Reads. Its meter has the age of each batch as its delay.
@@ -29,6 +33,7 @@ type consumer struct {
 	meter       *Meter
 	positions   []position
 	processing  event.Time
+	maxBytes    int32 // for each partition
 	pausedUntil event.Time
 }
 
@@ -45,7 +50,7 @@ func (l *Load) Consume(r Reads) *Consumers {
 		start = 0
 	}
 	for range max(1, r.Clients) {
-		c := &consumer{meter: g.Meter, processing: r.Processing}
+		c := &consumer{meter: g.Meter, processing: r.Processing, maxBytes: cmp.Or(r.PartitionBytes, 1<<20)}
 		c.client = client{task: l.start(c.run), topic: r.Topic, roundTrip: r.RoundTrip}
 		for i := range g.lastSuccess {
 			c.positions = append(c.positions, position{route{partition: int32(i)}, start})
@@ -98,7 +103,7 @@ func (c *consumer) fetch(now event.Time, k *conn) {
 			return
 		}
 		topic.Partitions = append(topic.Partitions, kmsg.FetchRequestTopicPartition{
-			Partition: p.partition, FetchOffset: p.offset, PartitionMaxBytes: 1 << 20, CurrentLeaderEpoch: -1,
+			Partition: p.partition, FetchOffset: p.offset, PartitionMaxBytes: c.maxBytes, CurrentLeaderEpoch: -1,
 		})
 	}
 	if len(topic.Partitions) == 0 {

@@ -239,8 +239,8 @@ func (v *Pass) describeStalls() {
 			moving := slices.Contains(p.Adding, s.Node) || slices.Contains(p.Removing, s.Node)
 			if s.lasted >= reportLifetime && !moving && !p.changed {
 				v.waitFor(WaitReplicaStalled, s.Node, 1, "the replica of %s on broker %d has not advanced for %s, and "+
-					"is due for replacement after %s. Check that broker's log, disks and network", p, s.Node,
-					formatTime(s.lasted), formatTime(v.stallTimeout))
+					"is due for replacement after %s. %s", p, s.Node, formatTime(s.lasted), formatTime(v.stallTimeout),
+					v.remedyOn(s.Node, p, "Check that broker's log, disks and network"))
 			}
 		}
 	}

@@ -119,7 +119,8 @@ func (v *Pass) waitsForTarget(p *partition, from, to event.NodeID, refusal plann
 	case refusal == planner.NoBroker:
 		v.out.Hit("heal/no-spare-broker")
 		v.waitFor(WaitNoBroker, from, 1, "%s should leave broker %d, but every other broker has it already, is "+
-			"down, slow or cordoned, or would weaken its spread over the racks. Add a broker", p, from)
+			"down, slow or cordoned, or would weaken its spread over the racks. %s", p, from,
+			v.remedyOn(from, p, "Add a broker"))
 	case refusal == planner.NoSpace:
 		v.out.Hit("heal/no-space")
 		v.waitFor(WaitNoSpace, from, 1, "%s should leave broker %d, but its %d bytes would bring any other disk too "+

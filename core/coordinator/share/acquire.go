@@ -60,7 +60,8 @@ func (r *request) read(it *item, offset int64) {
 	r.reading = true
 	p.reading = true
 	began := r.manager.now
-	call(r.manager, p.shard(), &event.ShardRead{Items: []event.ShardGrant{grant}}, func(data *event.ShardData) {
+	read := &event.ShardRead{Items: []event.ShardGrant{grant}, ShareGroup: r.group.name}
+	call(r.manager, p.shard(), read, func(data *event.ShardData) {
 		r.readTime += r.manager.now - began
 		r.onRead(it, &grant.Item, data)
 	})

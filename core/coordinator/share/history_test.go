@@ -5,18 +5,19 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// limitHistory fills a new topic with one old batch in each partition. It then makes the shard pace its bulk traffic,
-// and reads so much history that the next turn comes only after about two seconds.
+// limitHistory fills a new topic with one old batch in each partition. It then sets a bandwidth at which the first read
+// waits for over a second.
 func (f *fixture) limitHistory(partitions int32) (items []event.ShareFetchPartition) {
 	id := f.call(0, &event.CreateTopics{
 		TimeoutMs: 5000, Topics: []event.CreateTopic{{Name: "old", Partitions: partitions, Replicas: 1}},
 	}).(*event.CreateTopicsReply).Topics[0].ID
 	for i := range partitions {
 		b := record.NewBuilder()
-		b.Add(f.wall(), nil, make([]byte, 2000))
+		b.Add(f.wall(), nil, make([]byte, 15_000))
 		f.want(f.call(0, &event.Produce{Acks: -1, TimeoutMs: 5000, Partitions: []event.ProducePartition{
 			{Name: "old", Partition: i, Batch: b.Build(), Earliest: -1},
 		}}).(*event.ProduceReply).Partitions[0].Code, event.CodeNone)
@@ -24,11 +25,9 @@ func (f *fixture) limitHistory(partitions int32) (items []event.ShareFetchPartit
 	}
 	f.sleep(3 * event.Second)
 
-	rates := &event.BulkRates{Send: 1000}
-	f.queue = append(f.queue, event.Event{Kind: event.KindMessage, To: event.Shard0, Body: rates})
-	f.call(0, &event.Fetch{ReplicaID: -1, MaxBytes: 1 << 20, Partitions: []event.FetchPartition{
-		{Name: "old", CurrentEpoch: -1, LastFetchedEpoch: -1, MaxBytes: 1 << 20},
-	}})
+	f.want(f.alter(event.ResourceBroker, "", metadata.NetworkBandwidth+"=125000"), event.CodeNone)
+	usage := &event.BulkUsage{Bytes: 125_000}
+	f.queue = append(f.queue, event.Event{Kind: event.KindMessage, To: event.Shard0, Body: usage})
 	return items
 }
 

@@ -101,19 +101,25 @@ func (u *upload) awaitsStore() bool { return u.failing > 0 || u.cautious && u.pe
 
 // deadline returns when run has work.
 func (q *uploadQueue) deadline(m *Manager) event.Time {
-	if q.first() < 0 {
+	if q.first() < 0 || m.cfg.Bulk.IsWaiting(flow.Uploads) {
 		return event.Never
 	}
-	return max(q.notBefore, m.cfg.Bulk.ReadyAt(flow.Uploads))
+	return q.notBefore
 }
 
 // run reads one block, which keeps the step short.
 func (q *uploadQueue) run(m *Manager) {
-	if i := q.first(); i >= 0 && m.now >= q.deadline(m) {
-		u := q.ready[i]
-		q.ready = slices.Delete(q.ready, i, i+1)
-		u.readBlock()
+	if m.now < q.deadline(m) {
+		return
 	}
+	allowed := m.cfg.Bulk.Acquire(m.now, flow.Uploads, m.cfg.BlockBytes)
+	if allowed == 0 {
+		return
+	}
+	i := q.first()
+	u := q.ready[i]
+	q.ready = slices.Delete(q.ready, i, i+1)
+	u.readBlock()
 }
 
 // uploadEnd returns the offset up to which records are due for upload: the sealed segments that have reached the copy
@@ -314,11 +320,12 @@ func (u *upload) addBlock(batches [][]byte, aborted producer.Aborted) bool {
 	m.out.Touch(int(block.Length() / event.BlockSize))
 	duration := m.uploads.duration(m, block.Length())
 	m.uploads.notBefore = max(m.uploads.notBefore, m.now-pollInterval) + duration
-	m.cfg.Bulk.Charge(m.now, flow.Uploads, block.Length())
+	m.cfg.Bulk.Spend(flow.Uploads, block.Length())
+	m.cfg.Bulk.Count(block.Length(), block.Length())
 
-	// A put cannot be slowed down once it has begun, so a data object is smaller while the link has little room.
-	rate := m.cfg.Bulk.Rate()
-	if u.filled+m.cfg.BlockBytes > m.partBytes || rate > 0 && u.filled >= rate/4 {
+	// A put cannot be slowed down once it has begun, so a data object is smaller on a slow link.
+	bandwidth := m.cfg.Bulk.Bandwidth()
+	if u.filled+m.cfg.BlockBytes > m.partBytes || bandwidth > 0 && u.filled >= bandwidth/8 {
 		u.putPart()
 	}
 	return true

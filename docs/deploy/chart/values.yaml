@@ -15,6 +15,8 @@ shards: 2
 # Broker settings, as in server.properties, but a backslash stands for itself.
 config:
   memory.max.bytes: 75% # of the memory limit
+  # What one broker's link sustains, here 10 Gbit/s. Without it, replays and moves can slow down writes.
+  # network.bandwidth.bytes.per.second: "1250000000"
 
 # There is no CPU limit, because throttling delays heartbeats and flushes.
 resources:

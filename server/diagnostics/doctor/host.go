@@ -10,6 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/platform"
@@ -28,6 +29,9 @@ func hostChecks(c *config.Config, dataDirs []string) []check {
 		{id: "memory", probe: func() Result { return rateMemory(*c, config.AvailableMemory()) }},
 		{id: "clock", probe: func() Result { return rateClock(platform.ClockError()) }},
 		{id: "clock-source", probe: checkClockSource},
+		{id: "bandwidth", probe: func() Result {
+			return describeBandwidth(c.Value(metadata.NetworkBandwidth), os.DirFS("/sys/class/net"))
+		}},
 	}
 }
 

@@ -236,6 +236,13 @@ var (
 		Page:  "disks.md",
 		alert: Alert{Critical: true},
 	})
+	DiskFull = declare(Kind{
+		ID: "disk-full", Scope: ScopeBroker,
+		Meaning: "a disk is full, so its leaders hand over to replicas that have room, and its followers fall behind",
+		Remedy:  "Free or add space, or delete records or topics. The replicas then catch up by themselves.",
+		Page:    "disks.md#full-disk",
+		alert:   Alert{For: "1m"},
+	})
 	DirectoryUnused = declare(Kind{
 		ID: "directory-unused", Scope: ScopeBroker,
 		Meaning: "a directory of log.dirs has no shard",
@@ -470,11 +477,19 @@ var (
 	})
 	ReaderHeldBack = declare(Kind{
 		ID: "reader-held-back", Scope: ScopeBroker, Warning: true,
-		Meaning: "a consumer falls further behind while its reads yield to writes",
-		Remedy: "The broker's link cannot carry both. Add brokers, or let consumers read from followers. To slow the " +
-			"writes down instead, set bulk.limit.enable=false.",
-		Page:  "network.md#when-a-link-or-a-disk-is-full",
+		Meaning: "the configured bandwidth leaves too little for consumers or replicas that are behind",
+		Remedy: "If the link is faster than network.bandwidth.bytes.per.second says, raise that. Otherwise add " +
+			"brokers, or let consumers read from followers.",
+		Page:  "network.md#if-the-setting-is-wrong",
 		alert: Alert{For: "5m"},
+	})
+	LinkSaturated = declare(Kind{
+		ID: "link-saturated", Scope: ScopeBroker, Warning: true,
+		Meaning: "replays, copies or uploads fill a broker's link, and commits wait for it",
+		Remedy: "Set network.bandwidth.bytes.per.second to what the link carries, or lower it. `highwater doctor` " +
+			"shows the interface's speed.",
+		Page:  "network.md#if-the-setting-is-wrong",
+		alert: Alert{For: "1m"},
 	})
 	CanarySilent = declare(Kind{
 		ID: "canary-silent", Warning: true, noAlert: true,

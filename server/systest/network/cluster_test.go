@@ -98,6 +98,7 @@ func newCluster(t testing.TB, mbit float64, rtt time.Duration) *cluster {
 		data: map[int]string{}, brokers: map[int]*process.Broker{}, voters: target.Cluster{Binary: highwater},
 		properties: []string{
 			"memory.max.bytes=1GiB", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
+			fmt.Sprint("network.bandwidth.bytes.per.second=", int64(mbit*125_000)),
 		},
 	}
 	c.mount(c.dir, "-t", "tmpfs", "-o", "size=5G", "none")

@@ -78,7 +78,7 @@ func TestOverload_BackfillGetsTheRest(t *testing.T) {
 func TestOverload_HeldReadersAreReported(t *testing.T) {
 	c := startCluster(t, 100, near)
 	c.createTopic(orders, partitions(2, c.a, c.b, c.controller))
-	writes := c.write(load{clients: 6}, phase{4.5, 5}, phase{4.5, 25}, phase{4.5, 60})
+	writes := c.write(load{clients: 6}, phase{4.5, 5}, phase{4.5, 25}, phase{4.5, 90})
 	requireSetUp(t, writes.next().rate > 4, "over 4 MB/s")
 	c.read(orders, 16, kgo.NewOffset().AtStart())
 	writes.next()
@@ -91,6 +91,10 @@ func TestOverload_HeldReadersAreReported(t *testing.T) {
 		r := c.voters.Command(t, "consume", orders, "--number", "10", "--format", "%o\n")
 		return r.Code == 0 && strings.Contains(r.Stderr, "writes come before older records")
 	})
-	c.voters.Run(t, 0, "cluster config set bulk.limit.enable=false")
+	c.voters.Run(t, 0, "cluster config set network.bandwidth.bytes.per.second=0")
 	target.Until(t, 30*time.Second, "the end of the warning", func() bool { return !warns() })
+	target.Until(t, 30*time.Second, "the advice to set the bandwidth", func() bool {
+		r := c.voters.Command(t, "cluster", "status")
+		return strings.Contains(r.Stdout+r.Stderr, "link-saturated")
+	})
 }

@@ -28,8 +28,8 @@ const (
 	// lightDelay is how long the writes of a connection that sends little may usually wait: for the leader's window,
 	// but behind no other connection's requests.
 	lightDelay = event.Second
-	// bulkDivisor gives the least rate of the readers under overload, as a fraction of the link's. That is a third of
-	// the share that docs/operating/network.md describes.
+	// bulkDivisor gives the least rate of the readers under overload, as a fraction of the link's. That is three quarters
+	// of the share that docs/operating/network.md describes.
 	bulkDivisor = 21
 	// easedDivisor gives the rate of the writes on which the readers must gain, as a fraction of the link's.
 	easedDivisor = 32
@@ -67,6 +67,9 @@ const (
 // Configure implements scenario.Scenario.
 func (sc *Scenario) Configure(c *scenario.BrokerConfig) {
 	sc.room = c.Room()
+	if bandwidth := c.Header.Capacity.Bandwidth; bandwidth > 0 {
+		c.SetInt(metadata.NetworkBandwidth, bandwidth)
+	}
 	if h := c.Header; h.HasOverload() && h.Capacity.Overload.Readers != nil {
 		c.MaxResponseBytes = 0 // A tiny limit would make the readers slower than the writes.
 	}

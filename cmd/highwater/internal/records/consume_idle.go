@@ -60,7 +60,7 @@ func (c *consumer) explainWait(ctx context.Context, cl *kgo.Client, partition in
 	_, c.deferred = kafka.Tag(&result.UnknownTags, kafka.TagDeferred)
 	if c.deferred {
 		cli.Linef(c.stderr, "highwater: waiting for partition %d: its leader's link is full, and writes come before "+
-			"older records (bulk.limit.enable)", partition)
+			"older records (network.bandwidth.bytes.per.second)", partition)
 	}
 }
 
