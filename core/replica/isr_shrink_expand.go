@@ -34,13 +34,9 @@ func (c *isrChange) has(n event.NodeID) bool {
 // ProposeISRChange returns the ISR change that is due, if any, and marks it as in flight. The ISR itself changes only
 // when the controller commits it.
 //
-//   - ISR shrink: a member that has lagged for Config.Lag is removed, unless all lag; see overload.go.
-//   - ISR expand: a follower that satisfies canExpandISR is added (REPL4).
-//   - A follower with a slow disk is removed, and not added, while the leader can spare it.
-//   - A leader that is unfit or stalled, or whose own flushes lag, removes itself if another replica can take over,
-//     because it would otherwise block all commits. Only an unfit one gives up its place in the ELR.
-//   - A leader that may lose inherited records adds followers only to hand over to them, and leaves the ELR too.
-//   - Otherwise, a successor or a future replica that has caught up takes over; see handover.go.
+// A leader that cannot commit proposes an ISR without itself, so that the controller elects another replica. Any other
+// leader removes the followers that lag, and adds those that have caught up. If the ISR is right as it is, a planned
+// change may be due instead; see handover.go.
 //
 // Call it several times per Config.Lag. It may make the high watermark wait for a follower that trails it, and the
 // caller must then call ExpireJoinWaits at JoinDeadline.
@@ -49,52 +45,94 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 		return event.ISRProposal{}, false
 	}
 	r.expireHandover(now)
+	switch {
+	case r.mustStepDown(now):
+		r.proposeSteppingDown(now)
+	case r.mayOfferLeadershipToELR(now):
+		r.offeredAt = now
+		r.proposeSteppingDown(now)
+	case r.mayLoseInheritedRecords():
+		// No follower may join until the leader has flushed those records.
+	default:
+		r.proposeShrinkOrExpand(now)
+	}
+	return r.PendingProposal()
+}
+
+// mustStepDown reports whether this leader's own disk holds up all commits, and a follower can take over.
+func (r *Replica) mustStepDown(now event.Time) bool {
+	flushLags := now >= r.lagDeadline(r.log.Flushed())
+	return (r.unfit || r.stalled || flushLags) && r.hasSuccessor(now)
+}
+
+// mayOfferLeadershipToELR reports whether this leader cannot write, and only a member of the ELR could take over. Those
+// have all committed records, but only the controller knows whether one is alive. The leader asks once per Config.Lag.
+func (r *Replica) mayOfferLeadershipToELR(now event.Time) bool {
+	a := &r.assignment
+	return (r.unfit || r.stalled) && len(a.ISR) == 1 && len(a.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag
+}
+
+// proposeSteppingDown proposes an ISR of the followers that can take over. The leader stays in the ELR if it is sure to
+// keep all committed records.
+func (r *Replica) proposeSteppingDown(now event.Time) {
+	mayLoseRecords := r.mayLoseInheritedRecords()
+	r.pendingISR.inFlight = r.draftProposal(func(p *peer) bool {
+		switch {
+		case p == nil:
+			return false
+		case slices.Contains(r.assignment.ISR, p.node):
+			return r.staysInISR(now, p)
+		}
+		// After an unclean election, the leader is alone in the ISR, so its successor must join.
+		return mayLoseRecords && r.joinsISR(now, p)
+	})
+	r.pendingISR.p.Intact = !r.unfit && !mayLoseRecords
+}
+
+// proposeShrinkOrExpand proposes an ISR of the leader and the followers that are in sync, unless that is the current
+// one. It leaves out a follower with a slow disk while commits do not need it.
+func (r *Replica) proposeShrinkOrExpand(now event.Time) {
+	for i := range r.peers {
+		r.observeJoiningFollower(now, &r.peers[i])
+	}
+	changed := r.draftProposal(func(p *peer) bool {
+		switch {
+		case p == nil:
+			return true
+		case slices.Contains(r.assignment.ISR, p.node):
+			return r.staysInISR(now, p) && !r.canSpare(now, p.node)
+		}
+		return r.joinsISR(now, p) && !r.canSpare(now, p.node)
+	})
+	r.pendingISR.inFlight = changed || r.proposePlannedChange(now)
+}
+
+// draftProposal prepares a proposal of the replicas for which isMember holds, and reports whether those differ from the
+// ISR. It passes nil for the leader.
+func (r *Replica) draftProposal(isMember func(*peer) bool) (changed bool) {
+	a := &r.assignment
 	next := r.pendingISR.p.ISR[:0]
-	changed := false
-	blocked := r.unfit || r.stalled
-	stepDown := (blocked || now >= r.lagDeadline(r.log.Flushed())) && r.hasSuccessor(now)
-	if !stepDown && blocked && len(r.assignment.ISR) == 1 && len(r.assignment.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag {
-		stepDown, r.offeredAt = true, now // ELR members have all committed records; the controller picks one
-	}
-	expand, intact := !stepDown, stepDown && !r.unfit
-	if r.mayLoseInheritedRecords() {
-		expand, intact = stepDown, false
-	}
-	if expand && !stepDown {
-		for i := range r.peers {
-			r.observeJoiningFollower(now, &r.peers[i])
-		}
-	}
 	for _, n := range r.sortedReplicas() {
-		inISR := slices.Contains(r.assignment.ISR, n)
-		include := n == r.cfg.Self && !stepDown
-		epoch := r.brokerEpoch
-		if p := r.peer(n); p != nil {
-			epoch = p.brokerEpoch
-			if inISR {
-				include = r.staysInISR(now, p) // otherwise, ISR shrink
-			} else {
-				include = expand && r.canExpandISR(now, p) && r.isNextToJoin(now, p) // ISR expand
-			}
-			include = include && (stepDown || !r.canSpare(now, n))
+		member := event.ISRMember{Node: n, BrokerEpoch: r.brokerEpoch}
+		p := r.peer(n)
+		if p != nil {
+			member.BrokerEpoch = p.brokerEpoch
 		}
-		changed = changed || include != inISR
-		if include {
-			next = append(next, event.ISRMember{Node: n, BrokerEpoch: epoch})
+		included := isMember(p)
+		if included {
+			next = append(next, member)
 		}
+		changed = changed || included != slices.Contains(a.ISR, n)
 	}
 	r.pendingISR.p = event.ISRProposal{
-		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
-		ISR: next, Intact: intact,
+		TP: a.TP, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, ISR: next,
 	}
-	if !changed && expand {
-		changed = r.proposePlannedChange(now)
-	}
-	if !changed {
-		return event.ISRProposal{}, false
-	}
-	r.pendingISR.inFlight = true
-	return r.PendingProposal()
+	return changed
+}
+
+// joinsISR reports whether the next proposal adds p, which is not in the ISR (REPL4).
+func (r *Replica) joinsISR(now event.Time, p *peer) bool {
+	return r.canExpandISR(now, p) && r.isNextToJoin(now, p)
 }
 
 // mayLoseInheritedRecords reports whether this leader may have been elected uncleanly, and has not flushed the records
@@ -112,7 +150,7 @@ func (r *Replica) hasSuccessor(now event.Time) bool {
 		if slices.Contains(r.assignment.ISR, p.node) {
 			return now < r.shrinkISRDeadline(&p)
 		}
-		return fromOutsideISR && !p.isFuture() && r.canExpandISR(now, &p) && r.isNextToJoin(now, &p)
+		return fromOutsideISR && !p.isFuture() && r.joinsISR(now, &p)
 	})
 }
 
