@@ -23,6 +23,7 @@
 //	L-6  Segments are in offset order. Only the last may be empty, and an empty segment is never rolled.
 //	L-7  Compaction replaces only whole sealed segments, with one that covers the same offsets.
 //	L-8  Timestamps roll a bounded number of small segments ahead of the broker's clock.
+//	L-9  A new log has no negative setting or offset.
 //
 // Callers validate data from disk before applying it, and Decode returns an error for bad input, so corruption never
 // violates an invariant.

@@ -26,8 +26,12 @@ type Log struct {
 	rollDebt   rollDebt
 }
 
-// New returns an empty log that starts at offset base.
+// New returns an empty log that starts at offset base. It panics if base or a setting is negative.
 func New(settings Settings, base int64) *Log {
+	if min(settings.SegmentBytes, settings.SegmentMs, settings.IndexInterval, settings.EarlyRolls, base) < 0 {
+		invariant.Violated("L-9: log.New: the Settings are %+v and the base is %d: use 0 instead of a negative value",
+			settings, base)
+	}
 	return &Log{
 		settings: settings, start: base, flushed: base, end: base,
 		segments: []Segment{emptySegment(base)},
@@ -78,7 +82,7 @@ func (l *Log) NeedsRoll(size, maxTimestamp int64) bool {
 		return false
 	}
 	old := l.settings.SegmentMs > 0 && a.First >= 0 && maxTimestamp-a.First > l.settings.SegmentMs
-	return old || a.Size+size > l.settings.SegmentBytes
+	return old || l.settings.SegmentBytes > 0 && a.Size+size > l.settings.SegmentBytes
 }
 
 // Roll seals the active segment and starts a new one at the log end offset.

@@ -21,11 +21,12 @@ type Segment struct {
 	Revision uint32
 }
 
-// Settings controls segment rolling and index density.
+// Settings controls segment rolling and index density. With the zero value, a log has one segment and indexes every
+// batch. No field may be negative.
 //
 // Stable API: only SegmentBytes, SegmentMs and IndexInterval. The rest may change in any release.
 type Settings struct {
-	SegmentBytes  int64 // roll before a segment would exceed this size
+	SegmentBytes  int64 // roll before a segment would exceed this size; 0 means unlimited
 	SegmentMs     int64 // roll before its timestamps would span more milliseconds; 0 means unlimited
 	IndexInterval int64 // minimum bytes between index entries
 	EarlyRolls    int64 // small segments that timestamps may roll ahead of the broker's clock; 0 means unlimited

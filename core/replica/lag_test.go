@@ -48,7 +48,9 @@ func TestLagTracker_ErrorIsBounded(t *testing.T) {
 func TestNextDeadline_CountsInheritedRecords(t *testing.T) {
 	r := New(Config{Self: 1, Lag: event.Second}, log.New(log.Settings{}, 0), 0)
 	nodes := []event.NodeID{1, 2}
-	r.Assign(event.Second, event.Assignment{Leader: 1, Replicas: nodes, ISR: nodes}, 0)
+	r.Assign(event.Second, event.Assignment{
+		Leader: 1, Replicas: nodes, ISR: nodes, Limits: event.TopicLimits{MinInsyncReplicas: 1},
+	}, 0)
 	r.epochStart = 1
 	r.peer(2).matched = true
 	if got := r.NextDeadline(); got != 2*event.Second {

@@ -42,6 +42,9 @@ type peer struct {
 
 // OnFollowerFetch validates a fetch, checks for log divergence and records the follower's progress. If Code is
 // CodeNone and Diverging is false, the caller attaches the batches from Offset on, which need not be flushed yet.
+//
+// If the response would bring neither a batch nor a high watermark above the fetch's own, the caller should hold the
+// fetch: drop the response, and call OnFollowerFetch again once either has advanced or a timeout has passed.
 func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 	resp := FetchResponse{LeaderBrokerEpoch: r.brokerEpoch, ReplicaResponse: event.ReplicaResponse{
 		TP: f.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: f.Offset, LastEpoch: f.LastEpoch,

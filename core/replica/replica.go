@@ -44,9 +44,9 @@ func (r Role) String() string {
 
 // Config is the fixed configuration of a replica.
 type Config struct {
-	Self event.NodeID
+	Self event.NodeID // from 0
 	// Lag corresponds to replica.lag.time.max.ms: a follower is in sync at time t if it has flushed up to the
-	// leader's log end at t - Lag.
+	// leader's log end at t - Lag. It must be at least event.Millisecond.
 	Lag event.Time
 }
 
@@ -92,8 +92,16 @@ type Replica struct {
 }
 
 // New returns a replica that is offline until Assign is called. hw is the last persisted high watermark, which is
-// clamped to the log's range.
+// clamped to the log's range, or 0. New panics, and names the field, if cfg is invalid.
 func New(cfg Config, l Log, hw int64) *Replica {
+	switch {
+	case cfg.Self < 0:
+		invariant.Violated("R-10: replica.New: Config.Self is %d: number the nodes from 0", cfg.Self)
+	case cfg.Lag < event.Millisecond:
+		invariant.Violated("R-10: replica.New: Config.Lag is %d ns: set it to at least event.Millisecond", cfg.Lag)
+	case l == nil:
+		invariant.Violated("R-10: replica.New: the Log is nil: pass an empty one at the first start")
+	}
 	return &Replica{
 		cfg:               cfg,
 		log:               l,

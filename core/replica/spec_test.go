@@ -241,7 +241,7 @@ func TestReplica_DoesNotLeadEpochOfEarlierIncarnation(t *testing.T) {
 	}
 	r.Assign(0, event.Assignment{
 		Leader: 1, LeaderEpoch: 6, PartitionEpoch: 2, LeaderBrokerEpoch: 8,
-		Replicas: []event.NodeID{1}, ISR: []event.NodeID{1},
+		Replicas: []event.NodeID{1}, ISR: []event.NodeID{1}, Limits: event.TopicLimits{MinInsyncReplicas: 1},
 	}, 8)
 	if r.Role() != Leader {
 		t.Errorf("does not lead the epoch that was granted to it: %s", r.Reason())
@@ -415,7 +415,7 @@ func TestReplica_ResetsToLeaderLogStart(t *testing.T) {
 		}
 	}
 	fb.start, fb.recs, fb.flushed = 10, nil, 10
-	f = New(Config{Self: 1}, fb, 10)
+	f = New(Config{Self: 1, Lag: event.Second}, fb, 10)
 	f.Assign(0, a, 1)
 	if f.HighWatermark() != 10 {
 		t.Fatalf("got high watermark %d, want 10", f.HighWatermark())

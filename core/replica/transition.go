@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -13,6 +14,9 @@ import (
 //
 // After a restart, brokerEpoch must be higher than before, and a must be no older than any assignment applied before.
 // The replica could otherwise follow a deposed leader, and truncate committed records.
+//
+// If a names a leader, Assign panics if the ISR is empty, the Replicas lack the leader or a member of the ISR, or
+// Limits.MinInsyncReplicas is not positive. It also panics if the leader has changed without a new LeaderEpoch.
 func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) bool {
 	if a.UncleanEpoch > r.assignment.LeaderEpoch { // The election has decided which log continues.
 		r.fatal = false
@@ -20,6 +24,7 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 	if r.fatal || a.LeaderEpoch < r.assignment.LeaderEpoch || a.PartitionEpoch < r.assignment.PartitionEpoch {
 		return false
 	}
+	r.checkAssignment(&a)
 	sameEpoch := a.LeaderEpoch == r.assignment.LeaderEpoch
 	if sameEpoch && a.PartitionEpoch == r.assignment.PartitionEpoch && r.role != Offline {
 		if mutant.Enabled(mutant.StaleLimits) {
@@ -50,6 +55,25 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 	}
 	r.checkInvariants()
 	return true
+}
+
+// checkAssignment verifies R-10. Each omission would let a leader commit on too few disks, or never.
+func (r *Replica) checkAssignment(a *event.Assignment) {
+	isUnassigned := func(n event.NodeID) bool { return !slices.Contains(a.Replicas, n) }
+	switch old := &r.assignment; {
+	case a.Leader < 0:
+	case len(a.ISR) == 0:
+		invariant.Violated("R-10: Assignment.ISR is empty: list the replicas that have all committed records")
+	case isUnassigned(a.Leader) || slices.ContainsFunc(a.ISR, isUnassigned):
+		invariant.Violated("R-10: Assignment.Replicas is %v: include the leader %d and the ISR %v",
+			a.Replicas, a.Leader, a.ISR)
+	case a.Limits.MinInsyncReplicas < 1:
+		invariant.Violated("R-10: Assignment.Limits.MinInsyncReplicas is %d: set it to the number of disks that "+
+			"a commit needs, such as 2 of 3", a.Limits.MinInsyncReplicas)
+	case a.LeaderEpoch == old.LeaderEpoch && old.Leader >= 0 && a.Leader != old.Leader:
+		invariant.Violated("R-10: Assignment.LeaderEpoch is still %d, but the leader changes from %d to %d: raise it "+
+			"at each election", a.LeaderEpoch, old.Leader, a.Leader)
+	}
 }
 
 // roleIn returns the role that a assigns to this broker.

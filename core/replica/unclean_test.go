@@ -23,6 +23,7 @@ func TestReplica_EmptyFollowerResetsAfterUncleanElection(t *testing.T) {
 	for _, offset := range []int64{6, 15} {
 		a := event.Assignment{
 			Leader: 1, LeaderEpoch: 9, Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1}, Recovering: true,
+			Limits: event.TopicLimits{MinInsyncReplicas: 1},
 		}
 		leader := New(Config{Self: 1, Lag: event.Second}, filledLog{log.New(log.Settings{}, 5), 15}, 15)
 		leader.Assign(0, a, 0)
@@ -128,7 +129,10 @@ func TestCluster_UncleanLeaderExpandsOrHandsOver(t *testing.T) {
 
 //
 func TestReplica_StoppedFollowerResumesOnlyAfterAnUncleanElection(t *testing.T) {
-	a := event.Assignment{Leader: 1, LeaderEpoch: 3, UncleanEpoch: 3, Replicas: []event.NodeID{1, 2}}
+	a := event.Assignment{
+		Leader: 1, LeaderEpoch: 3, UncleanEpoch: 3, Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1},
+		Limits: event.TopicLimits{MinInsyncReplicas: 1},
+	}
 	r := New(Config{Self: 2, Lag: event.Second}, filledLog{log.New(log.Settings{}, 0), 300}, 300)
 	r.Assign(0, a, 0)
 	r.decideTruncation(0, FetchResponse{ReplicaResponse: event.ReplicaResponse{Diverging: true, DivergingEnd: 100}})

@@ -13,6 +13,7 @@ func TestPropose_UnfitLastMemberOffersLeadership(t *testing.T) {
 		r := New(Config{Self: 1, Lag: event.Second}, log.New(log.Settings{}, 0), 0)
 		r.Assign(0, event.Assignment{
 			Leader: 1, Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1}, ELR: []event.NodeID{2},
+			Limits: event.TopicLimits{MinInsyncReplicas: 1},
 		}, 0)
 		r.unfit = unfit
 		if p, ok := r.ProposeISRChange(2 * event.Second); ok != unfit || len(p.ISR) > 0 {
@@ -27,6 +28,7 @@ func TestPropose_OnlyStalledLeaderIsIntact(t *testing.T) {
 		r := New(Config{Self: 1, Lag: event.Second}, log.New(log.Settings{}, 0), 0)
 		r.Assign(0, event.Assignment{
 			Leader: 1, Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1}, ELR: []event.NodeID{2},
+			Limits: event.TopicLimits{MinInsyncReplicas: 1},
 		}, 0)
 		r.SetStalled(true)
 		r.SetUnfitToLead(unfit)

@@ -51,14 +51,14 @@
 //	E-11  The voter set changes by one member at a time, and only after the leader has committed a record of its
 //	      own epoch and the previous change.
 //	E-12  A snapshot covers only committed records, and extends at least to the log start offset.
+//	E-13  The configuration, the hard state and each voter set are complete, and the log matches its snapshot.
 //
 // Sources: Ongaro, Ousterhout, "In Search of an Understandable Consensus Algorithm" (2014), and Ongaro's thesis;
 // KIP-595 (pull-based replication), KIP-630 (snapshots), KIP-853 (directory IDs, voter changes), KIP-996 (pre-vote).
 //
-// The caller is responsible for I/O, addresses, snapshot contents and long polling (it may hold a fetch and pass it
-// to Receive again later).
+// The caller is responsible for I/O, addresses, snapshot contents and long polling (see RetryFetch).
 //
-// To use the package in another program, see docs/using/core.md.
+// To use the package in another program, see docs/using/core.md and example_test.go.
 //
 // Start with rules.go, raft.go and receive.go. The table's actions are in election.go, leader.go, follower.go and
 // snapshot.go. membership.go changes the voter set, transition.go changes roles, and output.go holds outputs until

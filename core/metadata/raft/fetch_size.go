@@ -5,7 +5,7 @@ import "github.com/highwater-log/highwater/core/fetchsize"
 // newFetchSize returns the limit on responses from the leader. If one takes longer than the retry interval, the
 // duplicate responses to the retries delay each one more than the last, until the follower makes no progress.
 // The limit outlives a change of role, which one slow response can cause.
-func newFetchSize(piece int32) fetchsize.Limit { return fetchsize.New(max(piece/64, 1), max(piece, 1)) }
+func newFetchSize(piece int32) fetchsize.Limit { return fetchsize.New(max(piece/64, 1), piece) }
 
 // recordBytes returns the limit of a Fetch request, or 0 to leave it to the leader.
 func (r *Raft) recordBytes() int32 {

@@ -7,8 +7,12 @@ type Log interface {
 	// Base returns the snapshot that precedes the log, which starts at Base().End. It is zero if the log starts at 0.
 	Base() event.SnapshotID
 	// Snapshot returns the latest durable snapshot, which is served to followers. It ends between the log start
-	// offset and the high watermark, and may be zero only if the log starts at 0. If a crash left a log that ends
-	// before it, the caller must reset the log to the snapshot before calling New.
+	// offset and the high watermark, and may be zero only if the log starts at 0. It equals Base if the caller deletes
+	// the records of each snapshot at once.
+	//
+	// A crash can come between storing a snapshot and replacing the log. Before calling New, the caller must therefore
+	// replace the log with an empty one that starts at the snapshot's End, unless the log already starts there, or has
+	// the record at End-1 in the snapshot's Epoch.
 	Snapshot() event.SnapshotID
 	// End returns the log end offset, and Flushed the offset after the last durable record. After a snapshot is
 	// installed, Flushed stays below End until the log reset is durable.

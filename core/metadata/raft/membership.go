@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
@@ -13,8 +14,9 @@ import (
 // in the snapshot. offset is that record's offset. If there is no such record, voters is nil, offset is -1, and the
 // bootstrap voters apply.
 //
-// Call it after New for each existing voters record in order, and whenever one is appended or truncated, before
-// LogChanged or any other input.
+// Call it after New for the voters of the snapshot, and then for each later voters record in order. Call it again
+// whenever such a record is appended or truncated, and after Install, before LogChanged or any other input. It panics
+// if a voter has no Directory, or two have the same Node.
 func (r *Raft) VotersChanged(now event.Time, offset int64, voters []event.VoterID) []Output {
 	r.now = now
 	if r.halted {
@@ -22,6 +24,9 @@ func (r *Raft) VotersChanged(now event.Time, offset int64, voters []event.VoterI
 	}
 	if voters == nil {
 		voters = r.cfg.Voters
+	}
+	if err := validateVoters("its list", voters); err != nil {
+		invariant.Violated("E-13: Raft.VotersChanged: %v", err)
 	}
 	switch {
 	case offset > r.votersOffset:
@@ -68,7 +73,9 @@ func (r *Raft) applyVoterSet() {
 
 // AddVoter asks the leader to promote an observer to voter. If reason is empty, the outputs append a voters record,
 // and the change is complete once the high watermark passes it. Otherwise nothing changed, and code and reason
-// explain why.
+// explain why. A refusal is normal until the observer has caught up and the previous change is committed, so retry.
+//
+// To replace a voter's disk, start the node with a new Directory, remove the old VoterID, and then add the new one.
 func (r *Raft) AddVoter(now event.Time, id event.VoterID) (outputs []Output, code event.Code, reason string) {
 	r.now = now
 	code, reason = r.checkAddition(id)

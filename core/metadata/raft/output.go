@@ -10,31 +10,37 @@ import (
 // OutputKind identifies an action that the caller must perform. Each kind documents the Output fields it uses.
 type OutputKind uint8
 
-// Output kinds.
+// Output kinds. The calls that they ask for are inputs, so make them only after applying all outputs of the list.
 const (
 	// Persist: make Hard durable, then call Persisted with Generation. A later Persist may supersede an unwritten
 	// one.
 	Persist OutputKind = iota
-	// Send: send Packet. It may be lost, delayed, duplicated or reordered. The caller attaches records to a
-	// QuorumFetchReply that has no error, divergence or snapshot. For a FetchSnapshotReply without an error it fills
-	// in the bytes and Size, or CodeSnapshotNotFound.
+	// Send: send Packet to the node Packet.To.Node. It may be lost, delayed, duplicated or reordered.
+	//
+	// To a QuorumFetchReply that has no error, divergence or snapshot, the caller attaches the records from FetchOffset
+	// on, or it holds the fetch; see RetryFetch. In a FetchSnapshotReply without an error, it sets Size to that of the
+	// snapshot, and Bytes to at most MaxBytes from Position on. If it no longer has that snapshot, it sets ErrorCode to
+	// CodeSnapshotNotFound.
 	Send
 	// AppendLeaderChange: before anything else, append the LeaderChange batch for Epoch at Offset, the log end.
 	// Granting lists the voters that elected the leader. Raft never reads the batch, so any record will do.
 	AppendLeaderChange
-	// AppendVoters: before anything else, append a voters record with Voters in Epoch at Offset, the log end, and
-	// call VotersChanged.
+	// AppendVoters: before anything else, append a record with Voters in Epoch at Offset, the log end, and call
+	// VotersChanged. The format is the caller's, but followers must be able to tell it from other records.
 	AppendVoters
 	// Append: append the records, if any, of the fetch response just received. Their epochs must not decrease or
-	// exceed Epoch.
+	// exceed Epoch. Call VotersChanged for each voters record among them, and then LogChanged even if there are no
+	// records.
 	Append
-	// Truncate: truncate the log and its epoch cache to Offset, even if Offset is the log end.
+	// Truncate: truncate the log and its epoch cache to Offset, even if Offset is the log end. Call VotersChanged if
+	// that removes a voters record, and then LogChanged.
 	Truncate
-	// StorePiece: store the bytes of the response just received at byte Offset of Snapshot, then call PieceStored.
-	// Offset 0 starts a new snapshot, and any other partial one may be discarded.
+	// StorePiece: store the bytes of the response just received at byte Offset of Snapshot, then call PieceStored with
+	// the position after them. Offset 0 starts a new snapshot, and any other partial one may be discarded.
 	StorePiece
-	// Install: replace the log with an empty one that starts at Snapshot.End. The old records must stay on disk until
-	// recovery is certain to find the snapshot.
+	// Install: replace the log with an empty one that starts at Snapshot.End, and the application's state with that of
+	// the snapshot. The old records must stay on disk until recovery is certain to find the snapshot. Call
+	// VotersChanged with the snapshot's voters and the offset of their record, and then LogChanged.
 	Install
 	// HighWatermark: everything below Offset is committed.
 	HighWatermark

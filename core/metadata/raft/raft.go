@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -11,29 +12,33 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// Config is the fixed configuration of a node.
+// Config is the fixed configuration of a node. Self, Voters, the three times and Rand are required.
 type Config struct {
-	Cluster event.UUID    // the same on all nodes
-	Self    event.VoterID // its Directory must not be zero
-	// Voters are the bootstrap voters, always identical on all nodes. VotersChanged reports later changes.
+	// Cluster must be the same on all nodes, which reject the packets of other clusters. It may be zero.
+	Cluster event.UUID
+	// Self identifies this node and its storage. Draw its Directory at random when the storage is created, and keep it
+	// there. A node that has lost any synced data must draw a new one, so that it does not vote as before.
+	Self event.VoterID
+	// Voters are the bootstrap voters, with their first directories. The list never changes, and is the same on all
+	// nodes, including those that join later. VotersChanged reports later changes.
 	Voters []event.VoterID
 	// Others are additional nodes to ask for the leader. After a long downtime, all voters in the local log may have
 	// been replaced.
 	Others []event.NodeID
 	// ElectionTimeout is the minimum wait before an election; a random delay of up to the same length is added. To
 	// avoid repeated split votes it must be several times the latency of a message plus a hard state write (Raft
-	// 5.6).
+	// 5.6). Like the other times, it must be at least event.Millisecond.
 	ElectionTimeout event.Time
 	// FetchTimeout is how long a follower waits for the leader, and the leader for a majority.
 	FetchTimeout event.Time
-	// Retry is the interval for resending requests that got no response and fetches that returned nothing.
+	// Retry is the interval for resending requests that got no response. It must be below FetchTimeout.
 	Retry event.Time
 	// BootstrapLeader makes this node run for election immediately in a new cluster, while the others wait.
 	BootstrapLeader bool
-	// SnapshotPiece is the maximum number of bytes requested per FetchSnapshot. On a slow link, FetchSnapshot and
-	// Fetch request a fraction of it.
+	// SnapshotPiece is the maximum number of bytes requested per FetchSnapshot, or 0 for 1 MiB. On a slow link,
+	// FetchSnapshot and Fetch request a fraction of it.
 	SnapshotPiece int32
-	// Rand draws the election timeouts. It is required, and each node needs a different seed.
+	// Rand draws the election timeouts. Each node needs a different seed.
 	Rand *rand.Source
 }
 
@@ -47,8 +52,8 @@ const (
 // Raft is the state machine of one voter or observer. Each input method returns outputs that the caller must apply in
 // order before the next input. Only disk writes may complete asynchronously. The next input reuses the slice.
 //
-// Stable API: only Tick, NextDeadline, Receive, Persisted, LogChanged, PieceStored, Role, Leader, Leads, HighWatermark,
-// Resign, AddVoter, RemoveVoter and VotersChanged. The rest may change in any release.
+// Stable API: only Tick, NextDeadline, Receive, RetryFetch, Persisted, LogChanged, PieceStored, Role, Leader, Leads,
+// HighWatermark, Resign, AddVoter, RemoveVoter and VotersChanged. The rest may change in any release.
 type Raft struct {
 	cfg    Config
 	log    Log
@@ -88,8 +93,14 @@ type Raft struct {
 }
 
 // New returns a state machine with no known leader. The log and the hard state must be durable (WAL10). hw is the
-// last persisted high watermark. Call Tick immediately to collect the first outputs.
+// last persisted high watermark, or 0. Call VotersChanged for the voters that the snapshot and the log record, if any,
+// and then Tick to collect the first outputs.
+//
+// New panics, and names the field, if cfg or hard is invalid, or if the log does not match its snapshot.
 func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
+	if err := cmp.Or(cfg.validate(), hard.validate(), validateLog(l)); err != nil {
+		invariant.Violated("E-13: raft.New: %v", err)
+	}
 	if mutant.Enabled(mutant.RaftLostStateAsZero) {
 		if hard.Lost {
 			hard = HardState{Epoch: max(0, l.LastEpoch())}
@@ -97,7 +108,7 @@ func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
 	}
 	r := &Raft{
 		cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), reportedRole: numRoles,
-		voterIDs: cfg.Voters, votersOffset: -1, fetchSize: newFetchSize(cfg.SnapshotPiece),
+		voterIDs: cfg.Voters, votersOffset: -1, fetchSize: newFetchSize(cmp.Or(cfg.SnapshotPiece, 1<<20)),
 	}
 	for _, id := range cfg.Voters {
 		r.voters = append(r.voters, newPeer(id))
@@ -122,7 +133,8 @@ func (r *Raft) Role() Role { return r.role }
 // Epoch returns the current epoch. It may not be durable yet, so it must not be sent to other nodes.
 func (r *Raft) Epoch() int32 { return r.hard.Epoch }
 
-// Leads reports whether the caller may append records, and under which epoch.
+// Leads reports whether the caller may append records, and under which epoch. A deposed leader may not know yet that it
+// is one, so a linearizable read must append a record and wait until that is committed.
 func (r *Raft) Leads() (epoch int32, yes bool) { return r.hard.Epoch, r.role == Leader && !r.resigning }
 
 // Leader returns the current epoch and its leader, if known.
@@ -153,7 +165,8 @@ func (r *Raft) Persisted(now event.Time, generation uint64) []Output {
 	return r.finish()
 }
 
-// LogChanged reports that the log was appended to, flushed, truncated or reset to a snapshot.
+// LogChanged reports that the log was appended to, flushed, truncated or reset to a snapshot. It also makes a follower
+// send its next fetch, so call it after every Append output, even one without records. Extra calls are harmless.
 func (r *Raft) LogChanged(now event.Time) []Output {
 	r.now = now
 	if r.role == Leader {

@@ -41,8 +41,12 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 	return r.finish()
 }
 
-// RetryFetch handles a fetch again whose response the caller has withheld for a long poll. Unlike Receive, it does not
-// count as contact with the sender, which may have failed since.
+// RetryFetch handles a QuorumFetch again, and so produces a current response. Unlike Receive, it does not count as
+// contact with the sender, which may have failed since.
+//
+// It lets the caller hold a fetch. Pass each fetch to Receive first, because it acknowledges records. If the response
+// would bring neither a record nor a high watermark above the fetch's own, drop it and keep p. Call RetryFetch once
+// either has advanced, Leads reports false, or half of Config.Retry has passed, and send that response.
 func (r *Raft) RetryFetch(now event.Time, p event.Packet) []Output {
 	r.retrying = true
 	outputs := r.Receive(now, p)

@@ -8,8 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
-// HardState is a voter's persistent election state. It must be saved atomically (WAL7): an epoch saved without its
-// vote would allow a second vote.
+// HardState is a voter's persistent election state. It must be saved whole and atomically (WAL7): an epoch saved
+// without its vote would allow a second vote.
 type HardState struct {
 	Epoch int32         // highest epoch entered; 0 in a new directory
 	Vote  event.VoterID // the candidate voted for in Epoch
