@@ -42,7 +42,8 @@ func TestConfig_WithoutEachField(t *testing.T) {
 			var c *cluster
 			got := refusal(func() {
 				c = newCluster(func(cfg *raft.Config) {
-					cfg.Others, cfg.BootstrapLeader, cfg.SnapshotPiece = []event.NodeID{0, 1, 2}, cfg.Self.Node == 1, 500
+					cfg.Others, cfg.SnapshotPiece = []event.NodeID{0, 1, 2}, 500
+					cfg.BootstrapLeader = cfg.Self.Node == 1
 					reflect.ValueOf(cfg).Elem().FieldByIndex(field.Index).SetZero()
 				})
 			})
@@ -169,7 +170,8 @@ func TestNew_RefusesByName(t *testing.T) {
 
 func TestVotersChanged_RefusesVoterWithoutDirectory(t *testing.T) {
 	r := newCluster(nil).nodes[0].raft
-	if got := refusal(func() { r.VotersChanged(0, 0, []event.VoterID{{Node: 1}}) }); !strings.Contains(got, "Directory") {
+	got := refusal(func() { r.VotersChanged(0, 0, []event.VoterID{{Node: 1}}) })
+	if !strings.Contains(got, "Directory") {
 		t.Errorf("got the refusal %q, want one that names Directory", got)
 	}
 }

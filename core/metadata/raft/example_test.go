@@ -133,8 +133,9 @@ func (n *node) tick(now event.Time) {
 	n.releaseFetches(now)
 }
 
-// write appends a value on the leader, and calls done once it is committed. If another leader's record takes its offset,
-// done is never called, so a client needs a timeout. A linearizable read is a write of "" that reads the state in done.
+// write appends a value on the leader, and calls done once it is committed. If another leader's record takes its
+// offset, done is never called, so a client needs a timeout. A linearizable read is a write of "" that reads the state
+// in done.
 func (n *node) write(now event.Time, value string, done func()) {
 	epoch, leads := n.raft.Leads()
 	if !leads {

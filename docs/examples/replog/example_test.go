@@ -1,6 +1,7 @@
 package replog
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -18,17 +19,26 @@ func Example() {
 	var now event.Time
 	var queue []Message
 	send := func(m Message) { queue = append(queue, m) }
+	newFile := func() File {
+		f, err := os.CreateTemp("", "replog")
+		check(err)
+		check(os.Remove(f.Name())) // A real node keeps its files, and syncs their directory.
+		return f
+	}
+	// An operator formats each node once, and then gives all of them the three results.
+	var states [3]File
+	var voters [3]event.VoterID
+	for id := range event.NodeID(3) {
+		var err error
+		states[id] = newFile()
+		voters[id], err = Format(states[id], id, rand.Reader)
+		check(err)
+	}
 	nodes := map[event.NodeID]*Node{}
 	for id := range event.NodeID(3) {
-		var files [3]File
-		for i := range files {
-			f, err := os.CreateTemp("", "replog")
-			check(err)
-			defer os.Remove(f.Name())
-			defer f.Close()
-			files[i] = f
-		}
-		n, err := Open(now, Config{ID: id, State: files[0], Metadata: files[1], Data: files[2], Send: send})
+		n, err := Open(now, Config{
+			Voters: voters, State: states[id], Metadata: newFile(), Data: newFile(), Send: send, Random: rand.Reader,
+		})
 		check(err)
 		nodes[id] = n
 	}

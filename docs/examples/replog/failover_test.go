@@ -12,28 +12,47 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// TestFailover checks that the log is linearizable under any faults, and that it serves requests once they have ended.
+// TestFailover checks that the log is linearizable under any faults, and that it recovers once they have ended.
 func TestFailover(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := newCluster(t, rapid.Uint64().Draw(t, "seed"))
-		faults := rapid.SliceOfN(rapid.Custom(drawFault), 1, 30).Draw(t, "faults")
-
-		h := &history{cluster: c}
-		h.awaitRead()
-		for _, f := range faults {
-			f.inject(c)
-			h.runClients(f.NextMs)
-		}
-		h.runClients(maxFaultMs)
-		final := h.awaitRead()
-
-		if !porcupine.CheckOperations(logModel, h.operations(final)) {
-			t.Fatalf("the history of %d requests is not linearizable; the final log is %v", len(h.requests), final)
-		}
+		checkFaults(t, rapid.Uint64().Draw(t, "seed"), rapid.SliceOfN(rapid.Custom(drawFault), 1, 30).Draw(t, "faults"))
 	})
 }
 
+// TestLostDisk does not leave it to chance that a node without the committed values asks to lead.
+func TestLostDisk(t *testing.T) {
+	for seed := range uint64(20) {
+		checkFaults(t, seed, []fault{
+			{Kind: "stalled disk", Hosts: []int{1}, ForMs: 10, NextMs: 1000},
+			{Kind: "wiped disk", Hosts: []int{0}, ForMs: 10, NextMs: 2500},
+			{Kind: "flipped bit", Hosts: []int{0}, ForMs: 10, NextMs: 2500},
+		})
+	}
+}
+
+func checkFaults(t failer, seed uint64, faults []fault) {
+	c := newCluster(t, seed)
+	h := &history{cluster: c}
+	h.awaitRead()
+	for _, f := range faults {
+		f.inject(c)
+		h.runClients(f.NextMs)
+	}
+	h.runClients(maxFaultMs)
+	final := h.awaitRead()
+	for deadline := c.now + 60*event.Second; !c.isRedundant(); c.step() {
+		if c.now > deadline {
+			t.Fatalf("the cluster has not replaced a lost disk in a minute without faults")
+		}
+	}
+	if !porcupine.CheckOperations(logModel, h.operations(final)) {
+		t.Fatalf("the history of %d requests is not linearizable; the final log is %v", len(h.requests), final)
+	}
+}
+
 const maxFaultMs = 4000
+
+var faultKinds = []string{"power loss", "isolation", "stalled disk", "no metadata", "wiped disk", "flipped bit"}
 
 type fault struct {
 	Kind   string
@@ -44,7 +63,7 @@ type fault struct {
 
 func drawFault(t *rapid.T) fault {
 	return fault{
-		Kind:   rapid.SampledFrom([]string{"power loss", "isolation", "stalled disk", "no metadata"}).Draw(t, "kind"),
+		Kind:   rapid.SampledFrom(faultKinds).Draw(t, "kind"),
 		Hosts:  rapid.SampledFrom([][]int{{0}, {1}, {2}, {0, 1, 2}, {1, 2}, {0, 1}}).Draw(t, "hosts"),
 		ForMs:  rapid.SampledFrom([]int{2000, 10, 600, maxFaultMs}).Draw(t, "for"),
 		NextMs: rapid.SampledFrom([]int{300, 1000, 50, 2500}).Draw(t, "next"),
@@ -63,6 +82,14 @@ func (f fault) inject(c *cluster) {
 			h.stalledUntil = until
 		case "no metadata": // The host still replicates values, under an assignment that grows stale.
 			h.noMetadataUntil = until
+		case "wiped disk":
+			c.damage(h, until, func(files *[3]memFile) { *files = [3]memFile{} })
+		case "flipped bit":
+			c.damage(h, until, func(files *[3]memFile) {
+				if data := files[c.rand.IntN(len(files))].durable; len(data) > 0 {
+					data[c.rand.IntN(len(data))] ^= 1 << c.rand.IntN(8)
+				}
+			})
 		}
 	}
 }

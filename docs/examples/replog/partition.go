@@ -33,7 +33,7 @@ func (n *Node) appendRecord(now event.Time, value []byte, done func()) error {
 		return err
 	}
 	n.replica.OnAppended(now)
-	return nil
+	return n.finish(now, nil)
 }
 
 // applyValues applies the records below the high watermark, and completes their requests.
@@ -55,23 +55,33 @@ func (n *Node) applyValues() error {
 }
 
 // sendFetch asks the leader for records, and tells it how far this follower has flushed.
-func (n *Node) sendFetch() {
+func (n *Node) sendFetch(now event.Time) {
 	if fetch, ok := n.replica.NextFetch(); ok {
-		n.cfg.Send(Message{To: n.assignment.Leader, Fetch: &fetch})
+		n.lastFetch = now
+		n.cfg.Send(Message{To: n.image.Leader, Fetch: &fetch})
 	}
 }
 
-func (n *Node) serveFetch(fetch replica.FetchState) (err error) {
+// serveFetch records a follower's progress, and responds. If mayHold is set, it waits until it has something new.
+func (n *Node) serveFetch(now event.Time, fetch replica.FetchState, mayHold bool) (err error) {
 	resp := n.replica.OnFollowerFetch(fetch)
 	m := Message{To: fetch.Node, Fetched: &resp}
 	if resp.Code == event.CodeNone && !resp.Diverging {
+		hasNews := func() bool { return n.data.End() > fetch.Offset || n.replica.HighWatermark() > fetch.HighWatermark }
+		if mayHold && !hasNews() {
+			n.hold(heldFetch{
+				from: fetch.Node, log: n.data, deadline: now + maxWait, hasNews: hasNews,
+				respond: func(now event.Time) error { return n.serveFetch(now, fetch, false) },
+			})
+			return nil
+		}
 		m.Batches, err = n.data.readBatches(resp.Offset, maxFetchRecords)
 		if err != nil {
 			return err
 		}
 	}
 	n.cfg.Send(m)
-	return n.applyValues()
+	return nil
 }
 
 func (n *Node) applyFetchResponse(now event.Time, resp replica.FetchResponse, fetched []byte) error {
@@ -80,15 +90,20 @@ func (n *Node) applyFetchResponse(now event.Time, resp replica.FetchResponse, fe
 	case replica.Drop:
 		return nil
 	case replica.Truncate:
-		return n.data.truncate(d.To)
+		if err := n.truncate(n.data, d.To); err != nil {
+			return err
+		}
 	case replica.Append:
 		n.lastContact = now
 		if err := n.data.writeBatches(batches...); err != nil {
 			return err
 		}
 		n.replica.UpdateHighWatermark(d.HighWatermark)
-		return n.applyValues()
 	default: // Only retention or an unclean election leads to Reset, and only a lost record to Stop.
-		return fmt.Errorf("node %d cannot follow its leader: %s: %s", n.cfg.ID, d.Action, d.Reason)
+		return fmt.Errorf("node %d cannot follow its leader: %s: %s", n.id, d.Action, d.Reason)
 	}
+	if n.data.Flushed() == n.data.End() { // Otherwise Flush fetches, and so acknowledges the new records.
+		n.sendFetch(now)
+	}
+	return nil
 }
