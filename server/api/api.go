@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -238,6 +239,11 @@ func (p *Pending) Key() kafka.Key { return p.header.Key }
 
 // Version returns the request's API version.
 func (p *Pending) Version() int16 { return p.header.Version }
+
+// HasRefusedItems reports whether Decode has refused some items, which the core's request and response then omit.
+func (p *Pending) HasRefusedItems() bool {
+	return p.refused != nil || slices.Contains(p.coreIndexes, -1)
+}
 
 // SetThrottle sets the throttle time of the response, in milliseconds.
 func (p *Pending) SetThrottle(ms int32) { p.header.ThrottleMs = ms }

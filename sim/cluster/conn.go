@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -122,19 +123,28 @@ type Call struct {
 	Request      event.Body
 }
 
-// Interceptor observes and changes the exchanges of a Conn, except those that the protocol layer answers alone. Its
-// methods run in the middle of a step, so they may use only Conn.Shape and the methods that read the cluster.
+// Interceptor observes and changes the exchanges of a Conn. Its methods run in the middle of a step, so they may use
+// only Conn.Shape and the methods that read the cluster.
 type Interceptor interface {
 	// OnRequest returns a response that the node sends without executing the request, or else nil.
 	OnRequest(call Call) event.Body
 	// OnResponse returns the response to send in place of reply, and its throttle time. If it returns nil, the node
 	// closes the connection. The checkers have already seen reply.
 	OnResponse(call Call, reply event.Body) (_ event.Body, throttleMs int32)
+	// OnDecided sees the frame of a response in which the protocol layer has decided the whole request, or else some of
+	// its items. Neither other method is called for a whole one.
+	OnDecided(api, version int16, frame []byte, whole bool)
+	// OnInvalid sees why the node closes the connection after input that it cannot decode.
+	OnInvalid(reason string)
 }
 
 // interceptRequest replaces a decoded request with the response of the link's Interceptor, if it has one.
-func (l *Link) interceptRequest(out *api.Outcome) {
+func (l *Link) interceptRequest(frame []byte, out *api.Outcome) {
 	in := l.interceptor
+	if in != nil && len(out.Response) > 0 {
+		key, version := binary.BigEndian.Uint16(frame), binary.BigEndian.Uint16(frame[2:])
+		in.OnDecided(int16(key), int16(version), slices.Concat(out.Response...), true)
+	}
 	if in == nil || out.Body == nil {
 		return
 	}

@@ -131,7 +131,7 @@ func (g *gate) read() bool {
 		g.uploaded += int64(n)
 	}
 	if err := l.server.Filled(n); err != nil {
-		l.reject("the broker rejected a network frame that should be valid: " + err.Error())
+		l.reject("network frame", err.Error())
 	}
 	return true
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
@@ -230,7 +231,7 @@ func (cl *Cluster) deliverToNode(l *Link) {
 	switch {
 	case !l.open:
 	case fault != nil:
-		l.reject("the broker rejected a network frame that should be valid: " + fault.Error())
+		l.reject("network frame", fault.Error())
 	case end != netsim.Open:
 		l.node.closeLink(l)
 	}
@@ -259,11 +260,11 @@ func (n *node) dispatchRequest(l *Link, seq uint64, frame []byte) {
 	t := event.RequestID{Conn: l.id, Seq: seq}
 	l.api.Screen = l.screen // The connections of a node share one API.
 	out := l.api.Decode(t, frame)
-	l.interceptRequest(&out)
+	l.interceptRequest(frame, &out)
 	l.gate.onDecoded(&out)
 	switch {
 	case out.Close:
-		l.reject("the broker rejected a request that should be valid: " + out.Reason)
+		l.reject("request", out.Reason)
 	case out.Response != nil:
 		l.server.Respond(seq, out.Response, nil)
 	default:
@@ -282,12 +283,15 @@ func (n *node) dispatchRequest(l *Link, seq uint64, frame []byte) {
 }
 
 // reject handles invalid input. Only untrusted clients may send any.
-func (l *Link) reject(reason string) {
+func (l *Link) reject(input, reason string) {
+	if l.interceptor != nil {
+		l.interceptor.OnInvalid(reason)
+	}
 	if l.cfg.Untrusted {
 		l.node.closeLink(l)
 		return
 	}
-	l.node.cl.Fail(property.Protocol, reason)
+	l.node.cl.Failf(property.Protocol, "the broker rejected a %s that should be valid: %s", input, reason)
 }
 
 // reply sends a response. It reports whether the process is still running.
@@ -315,7 +319,11 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 		return true
 	}
 	l.gate.onReply(t.Seq, r.pending, body)
+	refusedItems := l.interceptor != nil && r.pending.HasRefusedItems() && FirstError(sent) == event.CodeNone
 	bufs, closing := l.api.Encode(r.pending, sent)
+	if refusedItems && !closing {
+		l.interceptor.OnDecided(int16(r.pending.Key()), r.pending.Version(), slices.Concat(bufs...), false)
+	}
 	l.server.Respond(t.Seq, bufs, event.HeldBy(body))
 	if l.identity != nil {
 		l.server.Pace(n.now())

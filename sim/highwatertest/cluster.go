@@ -36,6 +36,7 @@ func (v *Violation) Error() string {
 // Cluster is a running cluster. It is safe for concurrent use.
 type Cluster struct {
 	cfg        Config
+	search     searchRun // nil outside a search
 	addrs      []string
 	began      time.Time  // when the cluster became ready
 	origin     event.Time // the simulation's time then
@@ -66,7 +67,7 @@ func Start(cfg Config) (*Cluster, error) { return start(cfg, nil) }
 
 // start is Start for a run of a search, or for nil.
 func start(cfg Config, run searchRun) (*Cluster, error) {
-	c := &Cluster{cfg: cfg, done: make(chan struct{}), finished: make(chan struct{})}
+	c := &Cluster{cfg: cfg, search: run, done: make(chan struct{}), finished: make(chan struct{})}
 	if err := c.boot(); err != nil {
 		c.closeListeners()
 		return nil, err

@@ -27,6 +27,7 @@ type Fault struct {
 	from            string
 	delay, duration time.Duration
 	optional        bool
+	generated       bool // no person wrote its names
 }
 
 const (
@@ -206,7 +207,8 @@ func (f Fault) From(client string) Fault { f.from = client; return f }
 
 // Optional returns f as a fault that need not fire, as suits a random schedule. If it has not fired ten seconds after
 // it was due, or by Close, it is only reported as Skipped. With On or Nth, it is not due until that occurrence. It is
-// still an error if the partition, group, transactional ID or client that it names never existed.
+// still an error if the partition, group, transactional ID or client that it names never existed. In a search of
+// package faultgen, it is enough that they exist in a run without faults.
 func (f Fault) Optional() Fault { f.optional = true; return f }
 
 // isRequestFault reports whether f acts on the requests of an API, which are then also its trigger.
@@ -239,6 +241,7 @@ func (f Fault) String() string {
 	option(f.delay != 0, "after=", f.delay)
 	option(f.duration != 0, "for=", f.duration)
 	option(f.optional, "optional", "")
+	option(f.generated, "generated", "")
 	return strings.Join(words, " ")
 }
 

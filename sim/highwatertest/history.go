@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -134,7 +135,7 @@ func (h *history) onEvent(e Event) {
 	if e.Fault.target.isClient() {
 		entry.victim = e.Fault.target.name
 	}
-	e.Fault.optional = false
+	e.Fault.optional, e.Fault.generated = false, false
 	_, entry.Text, _ = strings.Cut(e.String(), " ") // without the time
 	switch e.Kind {
 	case Violated:
@@ -238,6 +239,42 @@ func (h *history) onResponse(k *conn, call cluster.Call, reply event.Body) {
 	default:
 		h.note(k, EntryError, nil, "gets %s for %s%s", code, kmsg.Key(call.API).Name(), h.subject(call.Request))
 	}
+}
+
+// onDecided records the first error in a response that the protocol layer has decided.
+func (h *history) onDecided(k *conn, api kmsg.Key, version int16, frame []byte) {
+	resp, header := api.Response(), 8 // the length and the correlation ID
+	resp.SetVersion(version)
+	if resp.IsFlexible() && api != kmsg.ApiVersions {
+		header++ // It has no tagged fields.
+	}
+	if resp.ReadFrom(frame[header:]) != nil {
+		return // The broker answers an unknown version of ApiVersions in version 0, as a step of the negotiation.
+	}
+	if code, reason := firstError(reflect.ValueOf(resp).Elem()); code != event.CodeNone {
+		h.note(k, EntryError, nil, "gets %s for %s%s", code, api.Name(), reason)
+	}
+}
+
+// firstError returns the first error code in a part of a kmsg response, and its message as a suffix.
+func firstError(v reflect.Value) (code event.Code, reason string) {
+	switch v.Kind() {
+	case reflect.Struct:
+		if f := v.FieldByName("ErrorCode"); f.IsValid() && f.Int() != 0 {
+			if message := v.FieldByName("ErrorMessage"); message.IsValid() && !message.IsZero() {
+				reason = ": " + reflect.Indirect(message).String()
+			}
+			return event.Code(f.Int()), reason
+		}
+		for i := 0; i < v.NumField() && code == event.CodeNone; i++ {
+			code, reason = firstError(v.Field(i))
+		}
+	case reflect.Slice:
+		for i := 0; i < v.Len() && code == event.CodeNone; i++ {
+			code, reason = firstError(v.Index(i))
+		}
+	}
+	return code, reason
 }
 
 // subject returns what a failed request was about, as a suffix of its name.

@@ -411,7 +411,7 @@ func (in *injector) skip(j *injection, invalid bool) {
 	case len(in.errs)+len(in.unknown) >= maxFaults:
 	case invalid || !j.optional:
 		in.errs = append(in.errs, fmt.Errorf("fault %q %w: %w", j.Fault, ErrNotFired, j.obstacle))
-	case in.checkNames(j.Fault) != nil:
+	case !j.generated && in.checkNames(j.Fault) != nil:
 		in.unknown = append(in.unknown, j.Fault)
 	}
 }
@@ -423,9 +423,17 @@ func (in *injector) stop() error {
 		in.skip(j, false)
 	}
 	in.pending = nil
-	for _, f := range in.unknown {
+	check := func(f Fault) error {
 		if err := in.checkNames(f); err != nil {
-			in.errs = append(in.errs, fmt.Errorf("fault %q %w: %w", f, ErrNotFired, err))
+			return fmt.Errorf("fault %q %w: %w", f, ErrNotFired, err)
+		}
+		return nil
+	}
+	if search := in.cluster.search; search != nil {
+		search.CheckNames(in.unknown, check)
+	} else {
+		for _, f := range in.unknown {
+			in.errs = append(in.errs, check(f))
 		}
 	}
 	return errors.Join(in.errs...)

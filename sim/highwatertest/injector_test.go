@@ -1,11 +1,32 @@
 package highwatertest
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// The cases that `sim serve` draws reach it again as text, in a run that may not use the same names.
+func TestClose_ChecksOnlyNamesThatAPersonWrote(t *testing.T) {
+	for option, want := range map[string]error{"optional": ErrNotFired, "generated": nil} {
+		synctest.Test(t, func(t *testing.T) {
+			f, err := ParseFault("pause transaction-coordinator:unused "+option, 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c, err := Start(Config{Brokers: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.Inject(f)
+			if err := c.Close(); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", option, err, want)
+			}
+		})
+	}
+}
 
 // A search drops the faults that did not fire from its case, which must not change what a power loss destroys.
 func TestInject_SeedOfAFaultIgnoresFaultsThatAreNeverDue(t *testing.T) {

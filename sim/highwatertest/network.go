@@ -325,6 +325,25 @@ func (i *interceptor) OnResponse(call cluster.Call, reply event.Body) (_ event.B
 	return reply, 0
 }
 
+// OnDecided implements cluster.Interceptor.
+func (i *interceptor) OnDecided(key, version int16, frame []byte, whole bool) {
+	k, api := (*conn)(i), kmsg.Key(key)
+	if whole {
+		k.answering = k.exchanges.advance(api, stageWritten)
+		if k.answering != nil {
+			k.answering.stage = stageAnswered
+		}
+		defer func() { k.answering = nil }()
+	}
+	k.cluster.history.onDecided(k, api, version, frame)
+}
+
+// OnInvalid implements cluster.Interceptor.
+func (i *interceptor) OnInvalid(reason string) {
+	k := (*conn)(i)
+	k.cluster.history.note(k, EntryError, nil, "is disconnected, because its request is malformed: %s", reason)
+}
+
 // isEmptyFetch reports whether reply is a response of Fetch or ShareFetch without records.
 func isEmptyFetch(reply event.Body) bool {
 	switch resp := reply.(type) {

@@ -134,7 +134,7 @@ func (c *Cluster) faultTracks() (tracks []timeline.Track) {
 			continue
 		}
 		f := j.Fault
-		f.optional = false
+		f.optional, f.generated = false, false
 		tracks = append(tracks, timeline.Track{Name: "fault", Caption: f.String(), Periods: []timeline.Period{p}})
 	}
 	slices.SortStableFunc(tracks, func(a, b timeline.Track) int {

@@ -24,7 +24,7 @@ const FaultSyntax = `  kill|pause TARGET [OPTION...]
   API      a Kafka API name, such as Produce or OffsetCommit
   CODE     a Kafka error name, such as NOT_COORDINATOR
   OPTION   on=TRIGGER, nth=NUMBER, from=NAME, after=DURATION, for=DURATION, optional,
-           name=LABEL or when=EVENT
+           generated, name=LABEL or when=EVENT
   TRIGGER  request:API, response:API or rebalance:GROUP
   EVENT    fired:LABEL or ended:LABEL; after= and on= then count from that event of the named fault`
 
@@ -116,9 +116,11 @@ func (f *Fault) parseOption(word string) (err error) {
 		f.duration, err = time.ParseDuration(value)
 	case word == "optional":
 		f.optional = true
+	case word == "generated":
+		f.optional, f.generated = true, true
 	default:
 		err = fmt.Errorf("unknown option %q: use on=TRIGGER, nth=NUMBER, from=NAME, after=DURATION, for=DURATION, "+
-			"optional, name=LABEL or when=EVENT", word)
+			"optional, generated, name=LABEL or when=EVENT", word)
 	}
 	return err
 }

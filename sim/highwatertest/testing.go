@@ -37,6 +37,10 @@ type searchRun interface {
 	// search calls it only for the run that it reports, with the message of the failure, the output of the run, and
 	// the KEY=VALUE that makes the test repeat it.
 	DeferReport(report func(message, output, env string) string)
+	// CheckNames receives the optional faults that did not fire and may name something that never existed, and a
+	// function that returns an error for any such fault. That is no failure of this run, because its other faults may
+	// have kept the application from using the name.
+	CheckNames(suspects []Fault, check func(Fault) error)
 }
 
 // ArtifactsEnv is the environment variable that names the directory for the pages of failed tests. The default is a

@@ -30,7 +30,7 @@ const CaseEnv = "HIGHWATERTEST_CASE"
 // Check runs test for random cases, and shrinks the first that fails. A case is a seed, which replaces cfg.Seed, and a
 // schedule of faults. Each run has a new cluster, into which the faults have been injected. Check logs the final case
 // without the faults that did not fire, how often that fails in 20 more runs, and its output. A search in which no
-// fault fires fails.
+// fault fires fails, and so does one whose schedule names something that not even a run without faults uses.
 //
 // The cases run one after another in virtual time, each in its own synctest bubble. So that a case repeats, GOMAXPROCS
 // is 1 while it runs, which also applies to parallel tests. If a goroutine stops the virtual clock, as those of sarama
@@ -211,6 +211,7 @@ func (s *search) explore(schedule *rapid.Generator[[]ht.Fault], seed uint64, cas
 		return err
 	}
 	var passed, fired, skipped, leaked int
+	var suspects []ht.Fault
 	for i, o := range s.runCases(cases, func(i int) testCase { return s.draw(generate, seed, i) }) {
 		switch {
 		case o.failed():
@@ -225,6 +226,11 @@ func (s *search) explore(schedule *rapid.Generator[[]ht.Fault], seed uint64, cas
 			passed++
 			fired += o.fired
 		}
+		for _, f := range o.unknown {
+			if schedule != nil || !slices.Contains(o.testCase.faults, f) { // A person wrote its names.
+				suspects = append(suspects, f)
+			}
+		}
 		if o.leaked {
 			leaked++
 		}
@@ -238,7 +244,15 @@ func (s *search) explore(schedule *rapid.Generator[[]ht.Fault], seed uint64, cas
 	switch {
 	case err != nil:
 		return fmt.Errorf("only %d of %d cases of -rapid.seed=%d passed, and %w", passed, cases, seed, err)
-	case fired == 0:
+	case len(suspects) > 0:
+		switch o := s.runWithoutFaults(suspects); {
+		case o.failed():
+			return fmt.Errorf("the test fails without faults:\n%s", s.describe(o))
+		case o.nameErr != nil:
+			return fmt.Errorf("%w; a run without faults does not use that name either", o.nameErr)
+		}
+	}
+	if fired == 0 {
 		return errNoFault
 	}
 	s.t.Logf("faultgen: %d cases of -rapid.seed=%d passed, in which %d faults fired", passed, seed, fired)
@@ -258,6 +272,7 @@ type testCase struct {
 	checksum string // of that input; empty unless the case is described or parsed
 	faults   []ht.Fault
 	realTime bool
+	suspects []ht.Fault // not injected, but checked for names that never exist
 }
 
 func (c testCase) withSeedOffset(n int) testCase {
@@ -340,11 +355,7 @@ func (s *search) generator(schedule *rapid.Generator[[]ht.Fault]) (generator, er
 	if schedule != nil {
 		return func(rng *rand.Source) []ht.Fault { return schedule.Example(int(rng.Uint64())) }, nil
 	}
-	var c testCase
-	if s.samples != nil {
-		c.input = s.samples[len(s.samples)*3/4]
-	}
-	o := s.runCases(1, func(int) testCase { return c })[0]
+	o := s.runWithoutFaults(nil)
 	switch {
 	case o.failed():
 		return nil, fmt.Errorf("the test fails without faults, so there is no search:\n%s", s.describe(o))
@@ -358,6 +369,15 @@ func (s *search) generator(schedule *rapid.Generator[[]ht.Fault]) (generator, er
 		return nil, err
 	}
 	return func(rng *rand.Source) []ht.Fault { return slices.Concat(b.Draw(rng)...) }, nil
+}
+
+// runWithoutFaults runs the test with one of the larger inputs, and checks the names in the suspects.
+func (s *search) runWithoutFaults(suspects []ht.Fault) *outcome {
+	c := testCase{suspects: suspects}
+	if s.samples != nil {
+		c.input = s.samples[len(s.samples)*3/4]
+	}
+	return s.runCases(1, func(int) testCase { return c })[0]
 }
 
 // measure runs a failed case again, and returns a failure whose log begins with how often it repeated.

@@ -22,8 +22,10 @@ type outcome struct {
 	log      string
 
 	activity []ht.Activity
-	fired    int   // the number of faults
-	idle     []int // the indexes of the faults of the case that did not fire
+	fired    int        // the number of faults
+	idle     []int      // the indexes of the faults of the case that did not fire
+	unknown  []ht.Fault // optional faults that name something that never existed in this run
+	nameErr  error      // for the first of those
 	skipped  bool
 	leaked   bool                                       // goroutines were left in the bubble
 	reports  []func(message, output, env string) string // one for each cluster of a failed run
@@ -135,6 +137,17 @@ func (r *recorder) WatchClock(check func() error) {
 // DeferReport is called by the cleanup function of highwatertest.New.
 func (r *recorder) DeferReport(report func(message, output, env string) string) {
 	r.update(func(o *outcome) { o.reports = append(o.reports, report) })
+}
+
+// CheckNames notes which of the suspects, and of those of the case, name something that never existed.
+func (r *recorder) CheckNames(suspects []ht.Fault, check func(ht.Fault) error) {
+	r.update(func(o *outcome) {
+		for _, f := range slices.Concat(o.testCase.suspects, suspects) {
+			if err := check(f); err != nil {
+				o.unknown, o.nameErr = append(o.unknown, f), cmp.Or(o.nameErr, err)
+			}
+		}
+	})
 }
 
 func (r *recorder) fail(message string) {

@@ -69,7 +69,15 @@ func TestExplore_PassesOnlyWhatItRan(t *testing.T) {
 		"leak":     {search{test: func(testing.TB, *ht.Cluster) { go func() { select {} }() }}, firing, nil},
 		"no fault": {search{test: idle}, rapid.Just([]ht.Fault{ht.DropResponse(kmsg.EndTxn).Optional()}), errNoFault},
 		"heal":     {search{test: idle}, rapid.Just([]ht.Fault{ht.Heal()}), errNoFault},
-		"skipped":  {search{test: func(t testing.TB, _ *ht.Cluster) { t.SkipNow() }}, firing, errNoFault},
+		"typo": {search{test: idle}, rapid.Just([]ht.Fault{
+			ht.Pause(ht.Broker(0)), ht.Kill(ht.Client("typo")).Optional(),
+		}), ht.ErrNotFired},
+		"name that a fault keeps from being used": {search{test: func(t testing.TB, c *ht.Cluster) {
+			if len(c.Faults()) == 0 {
+				c.Run("rare", func(ctx context.Context, _ *ht.Process) error { <-ctx.Done(); return nil })
+			}
+		}}, rapid.Just([]ht.Fault{ht.Pause(ht.Broker(0)), ht.Kill(ht.Client("rare")).Optional()}), nil},
+		"skipped": {search{test: func(t testing.TB, _ *ht.Cluster) { t.SkipNow() }}, firing, errNoFault},
 		"hang": {search{
 			test:        func(t testing.TB, _ *ht.Cluster) { <-t.Context().Done() },
 			concurrency: 2,

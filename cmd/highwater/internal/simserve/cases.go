@@ -46,7 +46,7 @@ func (c *control) cases(w http.ResponseWriter, r *http.Request) error {
 		for _, chain := range b.Draw(rng) {
 			var texts []string
 			for _, f := range chain {
-				texts = append(texts, f.String())
+				texts = append(texts, f.String()+" generated") // Another run need not use the same names.
 			}
 			cases[i].Chains = append(cases[i].Chains, texts)
 		}
