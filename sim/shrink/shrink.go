@@ -29,6 +29,8 @@ type Stats struct {
 	OpsAfter     int `json:"operations_after"`
 	FaultsBefore int `json:"faults_before"`
 	FaultsAfter  int `json:"faults_after"`
+	// Unfinished is set if Config.Continue ended the search, so that a smaller plan may exist.
+	Unfinished bool `json:"unfinished,omitempty"`
 }
 
 // Shrink returns ErrPasses if the plan does not fail, and ErrUnstable if two runs of it differ. It returns ErrLimit
@@ -81,7 +83,12 @@ type shrinker struct {
 	stats   Stats
 }
 
-func (s *shrinker) more() bool { return s.Continue == nil || s.Continue() }
+func (s *shrinker) more() bool {
+	if s.Continue != nil && !s.Continue() {
+		s.stats.Unfinished = true
+	}
+	return !s.stats.Unfinished
+}
 
 func (s *shrinker) size() int { return len(s.best.Ops) + len(s.best.Faults) }
 

@@ -88,10 +88,10 @@ func TestShrink_RejectsPassingOrUnstablePlan(t *testing.T) {
 
 func TestShrink_StopsEarly(t *testing.T) {
 	left := 20
-	got, _, err := Shrink(plan(500, 5), Config{
+	got, stats, err := Shrink(plan(500, 5), Config{
 		Run: failsOn(1, 2, 3), Continue: func() bool { left--; return left > 0 },
 	})
-	if err != nil || len(got.Ops) >= 500 || len(got.Ops) < 2 {
-		t.Fatalf("got %d ops and error %v, want a partly shrunk plan", len(got.Ops), err)
+	if err != nil || len(got.Ops) >= 500 || len(got.Ops) < 2 || !stats.Unfinished {
+		t.Fatalf("got %d ops, %+v and error %v, want a partly shrunk plan", len(got.Ops), stats, err)
 	}
 }

@@ -87,6 +87,10 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 	world.SortHistory(r.History)
 	replay := fmt.Sprintf("# The original run, with a build of %s:\n%s\n# The shrunk run:\nhighwater sim replay %s%s\n",
 		m.Commit, f.Replay, shrunkPlan, via.arguments())
+	if stats.Unfinished {
+		replay += unfinishedNote(stats, shrunkPlan+via.arguments()) + "\n"
+		f.Continue = "highwater sim shrink --for 10m " + in(shrunkPlan) + via.arguments()
+	}
 	err = errors.Join(
 		os.WriteFile(in(replayFile), []byte(replay), 0o644),
 		writePlan(in(shrunkPlan), small),

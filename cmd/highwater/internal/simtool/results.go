@@ -88,6 +88,7 @@ type failure struct {
 	Signature string        `json:"signature"`
 	Replay    string        `json:"replay"` // a command line
 	Bundle    string        `json:"bundle,omitempty"`
+	Continue  string        `json:"continue_shrinking,omitempty"` // a command line, if shrinking ran out of time
 }
 
 // failureGroup lists the seeds whose failures have one signature.
@@ -123,6 +124,9 @@ func (f *failure) details() string {
 	text := f.Text + "\nreplay: " + f.Replay
 	if f.Bundle != "" {
 		text += "\ntimeline: " + filepath.Join(f.Bundle, timelineText)
+	}
+	if f.Continue != "" {
+		text += "\nshrinking ran out of time; to continue: " + f.Continue
 	}
 	return text
 }

@@ -65,6 +65,9 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 					to, stats.OpsBefore, stats.OpsAfter,
 					stats.FaultsBefore, stats.FaultsAfter, stats.Runs,
 					small.Verdict.Checker, small.Verdict.Text)
+				if stats.Unfinished {
+					cli.Linef(w, "%s", unfinishedNote(stats, to+via.arguments()))
+				}
 			})
 			return errors.Join(err, interrupted(cmd))
 		},
@@ -75,6 +78,12 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 	cmd.Flags().DurationVar(&budget, "for", time.Minute,
 		"time limit, after which the smallest plan so far is written")
 	return cmd
+}
+
+// unfinishedNote says that shrinking ran out of time, and gives the command that continues with the given arguments.
+func unfinishedNote(stats shrink.Stats, arguments string) string {
+	return fmt.Sprintf("# Shrinking ran out of time after %d runs, with %d operations and %d faults left. "+
+		"To continue:\nhighwater sim shrink --for 10m %s", stats.Runs, stats.OpsAfter, stats.FaultsAfter, arguments)
 }
 
 // shrinkBudget is the time for shrinking one plan, and the number of concurrent runs.

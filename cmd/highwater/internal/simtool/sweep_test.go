@@ -232,6 +232,10 @@ func TestSweep_WritesResultsBeforeShrinking(t *testing.T) {
 		t.Fatalf("got error %v and shrunk=%t, want a failed seed that is shrunk", err, shrunk)
 	}
 	checkFiles(t, map[string]string{"r": `"bundle": `, "j": timelineText})
+	checkFiles(t, map[string]string{
+		"j":                                 "shrinking ran out of time",
+		"sim-failures/calm-2/" + replayFile: "sim shrink --for 10m shrunk.plan --strict",
+	})
 }
 
 func TestSweep_ColdProbesFailEveryOutput(t *testing.T) {
