@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/sim/check/committed"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -155,7 +156,7 @@ func (r *restore) report(name property.Name, logs []*committed.Log, format strin
 	for _, l := range logs {
 		scopes = append(scopes, l.Partition.Loss())
 	}
-	report(r.cl, violated(name, "%s: %s", r.name, fmt.Sprintf(format, args...)), scopes...)
+	report(r.cl, violated(name, "%s: %s", r.name, pretty.Sprintf(format, args...)), scopes...)
 }
 
 func (r *restore) check() {

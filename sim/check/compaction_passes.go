@@ -183,7 +183,9 @@ func (c *passChecker) checkReplacement(
 		return violated(property.CompactionBounds, "has replaced the offsets below %d, but reports only those below %d",
 			max(g.End, last.state.Rewritten), state.Rewritten)
 	case state.Clean > max(g.End, last.state.Clean) || state.Tombstones > max(g.End, last.state.Tombstones):
-		return violated(property.CompactionBounds, "has the state %+v after a pass up to offset %d", state, g.End)
+		return violated(property.CompactionBounds, "has the state %+v after a pass up to offset %d, which allows "+
+			"Clean up to %d and Tombstones up to %d", state, g.End, max(g.End, last.state.Clean),
+			max(g.End, last.state.Tombstones))
 	}
 	if f := pass.checkBounds(); f.Text != "" {
 		return f

@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -169,7 +170,7 @@ func (s *trialStore) verifyEnd(p *store.Partition, history *ledger.Partition) st
 	for next < l.End() && len(p.Damaged()) == 0 {
 		done := s.read(store.Read{TP: p.TP(), From: next, To: l.End(), Bytes: 1 << 20, Whole: true, Beyond: true})
 		if len(done.Batches) == 0 {
-			return fmt.Sprintf("a read at offset %d got code %s and no batches: %+v", next, done.Code, p.Damaged())
+			return pretty.Sprintf("a read at offset %d got code %s and no batches: %+v", next, done.Code, p.Damaged())
 		}
 		for b := range record.Batches(done.Batches) {
 			next = b.NextOffset()
@@ -182,7 +183,7 @@ func (s *trialStore) verifyEnd(p *store.Partition, history *ledger.Partition) st
 		}
 	}
 	if len(p.Damaged()) > 0 {
-		return fmt.Sprintf("recovery reports %+v, expected no damage", p.Damaged())
+		return pretty.Sprintf("recovery reports %+v, expected no damage", p.Damaged())
 	}
 	return ""
 }

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // producerStateChecker checks that each replica's producer state equals a replay of its log. It compares them after
@@ -105,7 +105,7 @@ func diffProducers(
 			continue
 		}
 		if windows[b.Producer] == nil {
-			return fmt.Sprintf("producer state has batch %+v, expected only batches that are in the log", b)
+			return pretty.Sprintf("producer state has batch %+v, expected only batches that are in the log", b)
 		}
 		state[b.Producer] = append(state[b.Producer], b)
 	}
@@ -121,7 +121,7 @@ func diffProducers(
 			want = want[1:]
 		}
 		if !slices.EqualFunc(got, want, func(a producer.Batch, b appendedBatch) bool { return a == b.Batch }) {
-			return fmt.Sprintf("producer state has %+v, expected %+v from a replay of the log", got, want)
+			return pretty.Sprintf("producer state has %+v, expected %+v from a replay of the log", got, want)
 		}
 	}
 	return ""

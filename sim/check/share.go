@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
@@ -80,7 +81,7 @@ func attachShare(r *run) cluster.Hooks {
 // failf reports a violation about a record. Only the loss of the record, of the group's state or of a dead letter
 // explains it, at or after event number since.
 func (c *shareChecker) failf(name property.Name, at shareOffset, since uint64, format string, args ...any) {
-	report(c.cl, at.violated(name, fmt.Sprintf(format, args...)), c.losses(at, since)...)
+	report(c.cl, at.violated(name, pretty.Sprintf(format, args...)), c.losses(at, since)...)
 }
 
 func (at shareOffset) violated(name property.Name, text string) violation {

@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // storeTrial recovers copies of a running shard's store, first intact and then with one bad block each
@@ -170,7 +171,7 @@ func (t *storeTrial) diffLive(got, live *store.Partition) string {
 		t.hit("check/displaced-batch-forgotten")
 		return ""
 	}
-	return fmt.Sprintf("recovered producer state %+v, expected %+v", recovered, running)
+	return pretty.Sprintf("recovered producer state %+v, expected %+v", recovered, running)
 }
 
 // neededFrames returns the consecutive frames that recovery replays, and the bound below which they are known to have
@@ -240,7 +241,7 @@ func (t *storeTrial) damage(d *disk.Disk, frames []journal.ScannedFrame, durable
 		// A later frame may have reused the chunk. A header can have several blocks.
 		bad.refuse = bad.refuse || file.Kind == event.FileChunk && f.Offset == 0 && header
 	}
-	bad.text += fmt.Sprintf(" at byte %d of %s, in frame %d with %+v", at, file.Path(), f.Seq, f.Entries)
+	bad.text += pretty.Sprintf(" at byte %d of %s, in frame %d with %+v", at, file.Path(), f.Seq, f.Entries)
 	return bad
 }
 
@@ -335,7 +336,7 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 		case hit >= 0 && len(got.Damaged()) > 0 && !keeps:
 			from := min(bad.lowestOffset(want.TP()), want.Log().End()) // an earlier write may be torn in both copies
 			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < from {
-				text = fmt.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block",
+				text = pretty.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block",
 					got.Log().End(), got.Damaged(), want.Log().End())
 			}
 		default:
@@ -364,7 +365,7 @@ func (t *storeTrial) truncates(tp event.TP) bool {
 // batches.
 func (t *storeTrial) checkSegments(d *disk.Disk, p *store.Partition) string {
 	if len(p.Damaged()) > 0 {
-		return fmt.Sprintf("recovery reports %+v, expected no damage", p.Damaged())
+		return pretty.Sprintf("recovery reports %+v, expected no damage", p.Damaged())
 	}
 	segments := p.Log().Segments()
 	for i := max(0, len(segments)-2); i < len(segments); i++ {
@@ -389,7 +390,7 @@ func diffPartitions(got, want *store.Partition, producers bool) string {
 			a.Start(), a.End(), a.Epochs(), b.Start(), b.End(), b.Epochs())
 	}
 	if x, y := producerBatches(got), producerBatches(want); producers && !slices.Equal(x, y) {
-		return fmt.Sprintf("recovered producer state %+v, expected %+v", x, y)
+		return pretty.Sprintf("recovered producer state %+v, expected %+v", x, y)
 	}
 	return ""
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -61,7 +62,7 @@ func attachTier(r *run) cluster.Hooks {
 }
 
 func (c *tierChecker) failf(name property.Name, tp event.TP, format string, args ...any) {
-	c.cl.Fail(name, fmt.Sprintf("%s, broker %d: ", tp, c.node)+fmt.Sprintf(format, args...))
+	c.cl.Fail(name, fmt.Sprintf("%s, broker %d: ", tp, c.node)+pretty.Sprintf(format, args...))
 }
 
 func (c *tierChecker) log(tp event.TP) *tieredLog {
@@ -163,7 +164,7 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 }
 
 func (c *tierChecker) failUnlessDamaged(name property.Name, p *ledger.Partition, format string, args ...any) {
-	report(c.cl, violated(name, "%s, broker %d: %s", p, c.node, fmt.Sprintf(format, args...)),
+	report(c.cl, violated(name, "%s, broker %d: %s", p, c.node, pretty.Sprintf(format, args...)),
 		p.Damage())
 }
 

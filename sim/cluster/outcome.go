@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // Outcome is what a cluster has recorded about its run.
@@ -75,6 +75,9 @@ func (cl *Cluster) Fail(name property.Name, text string) {
 		return
 	}
 	cl.check(name).Violated = true
+	if start, lacksReason := strings.CutSuffix(text, ": "); lacksReason {
+		text = start + ", and gave no reason"
+	}
 	v := Violation{name, cl.nameTopics(text), cl.event}
 	if cl.cfg.Lenient && name.Describe().Class == property.Prediction {
 		o.Warnings = append(o.Warnings, v)
@@ -85,7 +88,7 @@ func (cl *Cluster) Fail(name property.Name, text string) {
 
 // Failf is Fail with a formatted description.
 func (cl *Cluster) Failf(name property.Name, format string, args ...any) {
-	cl.Fail(name, fmt.Sprintf(format, args...))
+	cl.Fail(name, pretty.Sprintf(format, args...))
 }
 
 // FailOnPanic fails the cluster if recovered, a result of recover, is not nil.

@@ -4,33 +4,44 @@ package pretty
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// maxItems is the number of elements or differences after which a list is cut short.
-const maxItems = 6
+const (
+	maxDifferences = 6  // after which a Diff is cut short
+	maxItems       = 32 // after which a list is cut short
+	maxPointers    = 3  // to structs, that are followed in a row
+)
 
-// Sprintf is fmt.Sprintf, but first replaces each struct, pointer and slice among args with its Value.
+var verbs = regexp.MustCompile(`%[^%a-zA-Z]*[%a-zA-Z]`)
+
+// Sprintf is fmt.Sprintf, but first replaces with its Value each struct, pointer or list that fmt would dump. The
+// format must have no * and no explicit indexes.
 func Sprintf(format string, args ...any) string {
 	args = slices.Clone(args)
-	for i, arg := range args {
-		if kind := reflect.ValueOf(arg).Kind(); kind == reflect.Struct || kind == reflect.Pointer ||
-			kind == reflect.Slice {
+	used := slices.DeleteFunc(verbs.FindAllString(format, -1), func(verb string) bool { return verb == "%%" })
+	for i, arg := range args[:min(len(args), len(used))] {
+		_, isError := arg.(error)
+		_, isBytes := arg.([]byte)
+		kind := reflect.ValueOf(arg).Kind()
+		isComposite := kind == reflect.Struct || kind == reflect.Pointer || kind == reflect.Slice
+		if isComposite && !isError && (used[i] == "%v" || used[i] == "%+v" || used[i] == "%s" && !isBytes) {
 			args[i] = Value(arg)
 		}
 	}
 	return fmt.Sprintf(format, args...)
 }
 
-// Value formats x, which must have no cycles. It follows pointers, and omits the fields that are empty or false. A
-// pointer to a struct, such as a request, is preceded by the name of the struct.
+// Value formats x. It follows pointers, and omits the fields that are empty or false. A pointer
+// to a struct, such as a request, is preceded by the name of the struct.
 func Value(x any) string {
 	v := reflect.ValueOf(x)
 	if _, named := x.(fmt.Stringer); !named && v.Kind() == reflect.Pointer && v.Elem().Kind() == reflect.Struct {
-		return Name(x) + render(v)
+		return Name(x) + render(v, 0)
 	}
-	return render(v)
+	return render(v, 0)
 }
 
 // Name returns the name of the type of x, without its package.
@@ -48,7 +59,8 @@ func stringer(v reflect.Value) fmt.Stringer {
 	return s
 }
 
-func render(v reflect.Value) string {
+// render formats v, which was reached through the given number of pointers.
+func render(v reflect.Value, pointers int) string {
 	indirect := v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface
 	if !v.IsValid() || indirect && v.IsNil() {
 		return "none"
@@ -57,10 +69,15 @@ func render(v reflect.Value) string {
 		return s.String()
 	}
 	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		return render(v.Elem())
+	case reflect.Interface:
+		return render(v.Elem(), pointers)
+	case reflect.Pointer:
+		if pointers >= maxPointers && v.Elem().Kind() == reflect.Struct {
+			return "{...}"
+		}
+		return render(v.Elem(), pointers+1)
 	case reflect.Struct:
-		return "{" + strings.Join(fields(v), " ") + "}"
+		return "{" + strings.Join(fields(v, pointers), " ") + "}"
 	case reflect.String:
 		return fmt.Sprintf("%q", v.String())
 	case reflect.Slice:
@@ -69,32 +86,32 @@ func render(v reflect.Value) string {
 		}
 		items := make([]string, v.Len())
 		for i := range items {
-			items[i] = render(v.Index(i))
+			items[i] = render(v.Index(i), pointers)
 		}
-		return "[" + join(items, " ") + "]"
+		return "[" + join(items, " ", maxItems) + "]"
 	}
 	return fmt.Sprint(v)
 }
 
 // fields formats the fields of a struct, including those of embedded structs. A number is shown even if it is 0.
-func fields(v reflect.Value) (list []string) {
+func fields(v reflect.Value, pointers int) (list []string) {
 	for i := range v.NumField() {
 		switch f, field := v.Field(i), v.Type().Field(i); {
 		case field.Anonymous && f.Kind() == reflect.Struct && stringer(f) == nil:
-			list = append(list, fields(f)...)
+			list = append(list, fields(f, pointers)...)
 		case f.Kind() == reflect.Slice && f.Len() == 0:
 		case !f.IsZero() || f.CanInt() && stringer(f) == nil:
-			list = append(list, field.Name+":"+render(f))
+			list = append(list, field.Name+":"+render(f, pointers))
 		}
 	}
 	return list
 }
 
-func join(items []string, separator string) string {
-	if len(items) <= maxItems {
+func join(items []string, separator string, limit int) string {
+	if len(items) <= limit {
 		return strings.Join(items, separator)
 	}
-	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:maxItems], separator), separator, len(items)-maxItems)
+	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:limit], separator), separator, len(items)-limit)
 }
 
 // Diff names the fields in which two structs differ, such as "Epoch 2 -> 3", or returns "nothing".
@@ -103,7 +120,7 @@ func Diff[T any](from, to T) string {
 	if len(list) == 0 {
 		return "nothing"
 	}
-	return join(list, ", ")
+	return join(list, ", ", maxDifferences)
 }
 
 func differences(path string, from, to reflect.Value) (list []string) {
@@ -117,7 +134,7 @@ func differences(path string, from, to reflect.Value) (list []string) {
 			list = append(list, differences(inner, from.Field(i), to.Field(i))...)
 		}
 	case from.Kind() != reflect.Slice || from.Type().Elem().Kind() != reflect.Struct:
-		if a, b := render(from), render(to); a != b {
+		if a, b := render(from, 0), render(to, 0); a != b {
 			list = append(list, fmt.Sprintf("%s %s -> %s", path, a, b))
 		}
 	case from.Len() == to.Len():
@@ -134,10 +151,10 @@ func differences(path string, from, to reflect.Value) (list []string) {
 func missing(prefix string, all, some reflect.Value) (list []string) {
 	present := map[string]bool{}
 	for i := range some.Len() {
-		present[render(some.Index(i))] = true
+		present[render(some.Index(i), 0)] = true
 	}
 	for i := range all.Len() {
-		if text := render(all.Index(i)); !present[text] {
+		if text := render(all.Index(i), 0); !present[text] {
 			list = append(list, prefix+text)
 		}
 	}

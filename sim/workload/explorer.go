@@ -2,7 +2,6 @@ package workload
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // DoExplore sends the request that Op.Variant selects.
@@ -68,7 +68,8 @@ func (e *explorer) run() {
 		event.CodeNotLeaderOrFollower:
 	default:
 		if x.want != nil && !slices.Contains(x.want, code) {
-			e.c.fail(fmt.Sprintf("%s got error %s, expected one of %v: %+v", api.Name, code, x.want, x.req))
+			e.c.fail(pretty.Sprintf("%s got %s, expected one of %v; the request was %+v",
+				api.Name, code, x.want, x.req))
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package external
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -10,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -23,7 +22,7 @@ type Violation struct {
 
 // Violated returns a violation with a formatted description.
 func Violated(name property.Name, format string, args ...any) Violation {
-	return Violation{name, fmt.Sprintf(format, args...)}
+	return Violation{name, pretty.Sprintf(format, args...)}
 }
 
 // Report reports f, if it is a violation, with the scopes in which a loss would explain it. It returns whether f was

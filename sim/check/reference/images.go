@@ -2,7 +2,6 @@ package reference
 
 import (
 	"cmp"
-	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -96,12 +96,12 @@ func (m *Model) diffImages(a, b *metadata.Image) string {
 	for x := range a.Brokers() {
 		if y := b.Broker(x.Node); !sameBroker(x, y) ||
 			!sameConfigs(a, b, event.ResourceBroker, strconv.Itoa(int(x.Node))) {
-			return fmt.Sprintf("broker %+v or its configs, expected %+v", y, x)
+			return pretty.Sprintf("broker %+v or its configs, expected %+v", y, x)
 		}
 	}
 	if x, y := a.QuorumGoal(), b.QuorumGoal(); !slices.Equal(x.Voters, y.Voters) ||
 		!slices.Equal(x.Removed, y.Removed) {
-		return fmt.Sprintf("quorum goal %+v, expected %+v", y, x)
+		return pretty.Sprintf("quorum goal %+v, expected %+v", y, x)
 	}
 	if len(a.Trash()) != len(b.Trash()) {
 		return "number of deleted topics"
@@ -139,7 +139,7 @@ func (m *Model) diffPartitions(t, o *metadata.Topic, passed *equalTopic) string 
 			continue
 		}
 		if p.Number != got[i].Number || !samePartition(p, got[i]) {
-			return fmt.Sprintf("topic %s has %+v, expected %+v", t.Name, got[i], p)
+			return pretty.Sprintf("topic %s has %+v, expected %+v", t.Name, got[i], p)
 		}
 		local := slices.Contains(p.Replicas, m.node.id)
 		if !local && i < len(passed.partitions[0]) {

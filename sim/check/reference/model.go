@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -213,7 +214,7 @@ func (r reporter) failf(name property.Name, format string, args ...any) {
 	if name == property.QuorumRules || name == property.InheritedState {
 		scopes = append(scopes, waiver.Of(waiver.Quorum))
 	}
-	r.m.cl.Report(name, fmt.Sprintf("broker %d: ", r.m.node.id)+fmt.Sprintf(format, args...), scopes...)
+	r.m.cl.Report(name, fmt.Sprintf("broker %d: ", r.m.node.id)+pretty.Sprintf(format, args...), scopes...)
 }
 
 // local returns the scope of a loss on the current node.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // The rules in this file keep the copies of a partition. They hold for every change of the metadata, whether an
@@ -24,7 +25,7 @@ func (c partitionChange) name() event.PartitionNamed {
 }
 
 func (c partitionChange) String() string {
-	return fmt.Sprintf("%s-%d changes from %+v to %+v", c.topic.Name, c.next.Number, c.old, c.next)
+	return pretty.Sprintf("%s-%d changes from %+v to %+v", c.topic.Name, c.next.Number, c.old, c.next)
 }
 
 // minISR returns the number of in-sync replicas that the changed partition needs under the configs of im.

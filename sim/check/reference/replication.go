@@ -23,9 +23,13 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 		return
 	}
 	m.cl.Count(property.ReplicationRules)
-	if len(s.isr) < s.minISR || s.HW > s.Flushed {
-		m.failf(property.ReplicationRules,
-			"%s: high watermark advanced below the minimum ISR size or before the flush: %s", r, s)
+	switch {
+	case len(s.isr) < s.minISR:
+		m.failf(property.ReplicationRules, "%s: high watermark advanced with fewer than %d replicas in the ISR: %s",
+			r, s.minISR, s)
+	case s.HW > s.Flushed:
+		m.failf(property.ReplicationRules, "%s: high watermark advanced past the flushed offset %d: %s",
+			r, s.Flushed, s)
 	}
 	for _, id := range s.isr {
 		if got := r.on(id).reported[s.Epoch]; id != m.node.id && got < s.HW {
@@ -180,11 +184,14 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 			m.failf(property.ReplicationRules, "%s: leader with a damaged log asks to stay eligible: %s", r, s)
 		}
 		for _, member := range q.ISR {
-			if got := r.on(member.Node).reported[s.Epoch]; !slices.Contains(s.isr, member.Node) &&
-				got < max(s.HW, s.epochStart) {
+			bound, name := s.HW, "high watermark"
+			if s.epochStart > s.HW {
+				bound, name = s.epochStart, "start of its epoch"
+			}
+			if got := r.on(member.Node).reported[s.Epoch]; !slices.Contains(s.isr, member.Node) && got < bound {
 				m.failf(property.ReplicationRules,
-					"%s: leader adds broker %d to the ISR at offset %d, but its epoch starts at %d: %s", r, member.Node,
-					got, s.epochStart, s)
+					"%s: leader adds broker %d to the ISR at offset %d, below the %s, %d: %s",
+					r, member.Node, got, name, bound, s)
 			}
 		}
 		for _, id := range s.isr {

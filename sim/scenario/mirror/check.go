@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // gapChecker watches the target's appends for skipped offsets, which a later trim would hide from readers
@@ -146,7 +147,7 @@ func compare(got *contents, branches [][]entry, compacted, forced bool) (checker
 	for _, e := range got.records {
 		has[e.offset] = true
 		if e != history[e.offset] {
-			return property.MirrorPrefix, fmt.Sprintf("has %+v, but the source has %+v", e, history[e.offset])
+			return property.MirrorPrefix, pretty.Sprintf("has %+v, but the source has %+v", e, history[e.offset])
 		}
 	}
 	aborted, superseded := classify(history)

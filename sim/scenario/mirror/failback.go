@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/scenario/mirror/model"
 )
 
@@ -381,9 +382,9 @@ func (s *standby) checkConverged(a *client, at place, divergence int64) {
 		case offsets[at].Offset > divergence:
 			return fmt.Sprintf("%s diverges at offset %d, but a group is at %d", at, divergence, offsets[at].Offset)
 		case hasForeignMetadata(offsets[at]):
-			return fmt.Sprintf("%s: a group has the metadata of another offset: %+v", at, offsets[at])
+			return pretty.Sprintf("%s: a group has the metadata of another offset: %+v", at, offsets[at])
 		case got.end != want.end || got.stable != got.end:
-			return fmt.Sprintf("%s ends at offset %d and is stable up to %d, but the standby's ends at %d: %+v", at,
+			return pretty.Sprintf("%s ends at offset %d and is stable up to %d, but the standby's ends at %d: %+v", at,
 				got.end, got.stable, want.end, a.offsets(a.target, metadata.MirrorGroupPrefix+failbackName)[at])
 		}
 		return s.compareRecords(a, at, got, want)
@@ -402,12 +403,12 @@ func (s *standby) compareRecords(a *client, at place, got, want *contents) strin
 		// The standby may also have copied a filler, if the target's leader had compacted more than this replica.
 		removed := e.offset < max(want.start, copied.Rewritten, own.Rewritten)
 		if found && want.records[i] != e || !found && !removed {
-			return fmt.Sprintf("%s has %+v, which the standby does not", at, e)
+			return pretty.Sprintf("%s has %+v, which the standby does not", at, e)
 		}
 	}
 	for _, e := range want.records {
 		if e.offset >= max(got.start, own.Rewritten) && !slices.Contains(got.records, e) {
-			return fmt.Sprintf("%s lacks %+v", at, e)
+			return pretty.Sprintf("%s lacks %+v", at, e)
 		}
 	}
 	return ""

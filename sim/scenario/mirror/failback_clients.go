@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 const (
@@ -191,7 +192,8 @@ func (c *runningClients) check(a *client, at place, listed accepted) {
 	a.retry(property.FailbackFenced, func() string {
 		for _, id := range groups {
 			if got := a.stableOffsets(a.target, id); got == nil || got[at].Offset > listed.Divergence {
-				return fmt.Sprintf("%s diverges at offset %d, but group %s has %+v", at, listed.Divergence, id, got[at])
+				return pretty.Sprintf("%s diverges at offset %d, but group %s has %+v",
+					at, listed.Divergence, id, got[at])
 			}
 		}
 		return ""

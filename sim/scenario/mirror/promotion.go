@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 const (
@@ -49,7 +50,7 @@ func (o *operator) finish() {
 		}
 		o.restoreState()
 		o.repair()
-		return fmt.Sprintf("the mirror is %s, not promoted: %+v", o.mirror().State, o.mirror().Status)
+		return pretty.Sprintf("the mirror is %s, not promoted: %+v", o.mirror().State, o.mirror().Status)
 	})
 	o.source.Hit("mirroring/promoted")
 	if late {
@@ -282,7 +283,7 @@ func (o *operator) reportedEnds(revision int64) (ends map[place]int64, obstacle 
 	for _, at := range o.places(o.target) {
 		c := parseCheckpoint(o.target.topic(at.topic), checkpoints[at])
 		if !c.Paused || !c.Settled || c.Revision != revision {
-			return nil, fmt.Sprintf("%s has not reported its last offset: %+v", at, c)
+			return nil, pretty.Sprintf("%s has not reported its last offset: %+v", at, c)
 		}
 		ends[at] = c.End
 	}

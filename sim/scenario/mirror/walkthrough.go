@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // The mirror of the scenario, and what it must not copy.
@@ -168,7 +169,7 @@ func (s *walkthrough) replaceTransaction() {
 	s.write(l, "blocked", []byte("value"))
 	s.expect(property.MirrorStatus, func() string {
 		if c := s.checkpoint(at); c.Cause != event.StopHanging {
-			return fmt.Sprintf("%s has a transaction that will never end, but reports %+v", at, c)
+			return pretty.Sprintf("%s has a transaction that will never end, but reports %+v", at, c)
 		}
 		return s.compareStoppedMetric(1)
 	})
@@ -197,7 +198,7 @@ func (s *walkthrough) deleteTopic() {
 			return fmt.Sprintf("the source has deleted topic %s, but no problem names it", s.orders.name)
 		}
 		if c := s.checkpoint(place{s.orders.name, 0}); c.Failure != event.FailMissing {
-			return fmt.Sprintf("the source has deleted topic %s, but its copy reports %+v", s.orders.name, c)
+			return pretty.Sprintf("the source has deleted topic %s, but its copy reports %+v", s.orders.name, c)
 		}
 		return s.compareStatus(s.orders, mirror.Failing)
 	})

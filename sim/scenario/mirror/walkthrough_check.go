@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // currentState returns the state of the mirror, or "" if it does not exist.
@@ -48,7 +49,7 @@ func (s *walkthrough) compareTopic(t *scriptedTopic) string {
 		at := place{t.name, int32(i)}
 		got := s.read(s.target, at)
 		if got == nil || got.start != l.start || got.end != l.end || !slices.Equal(got.records, want) {
-			return fmt.Sprintf("%s has %+v, but the source has %+v in [%d, %d)", at, got, want, l.start, l.end)
+			return pretty.Sprintf("%s has %+v, but the source has %+v in [%d, %d)", at, got, want, l.start, l.end)
 		}
 	}
 	return ""
@@ -73,7 +74,7 @@ func (s *walkthrough) compareStatus(t *scriptedTopic, state string) string {
 		c := s.checkpoint(at)
 		end := s.target.highWatermark(at)
 		if c.State != state || (c.Remedy() == "") != (c.Reason == "") || !isAccurate(&c, end, l.end, s.wallMs()) {
-			return fmt.Sprintf("%s should be %s at offset %d of %d, but reports %+v", at, state, end, l.end, c)
+			return pretty.Sprintf("%s should be %s at offset %d of %d, but reports %+v", at, state, end, l.end, c)
 		}
 	}
 	return ""

@@ -20,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -125,7 +126,7 @@ func (c *checker) fail(
 	name property.Name, cmd *Command, scopes []waiver.Scope, format string, args ...any,
 ) {
 	text := fmt.Sprintf("%s from %s to %s: ", cmd.Line.Do, time.Duration(cmd.Began), time.Duration(cmd.Ended))
-	c.cl.Report(name, text+fmt.Sprintf(format, args...), append(scopes, ledger.MetadataLoss())...)
+	c.cl.Report(name, text+pretty.Sprintf(format, args...), append(scopes, ledger.MetadataLoss())...)
 }
 
 func (c *checker) check(cl *cluster.Cluster) {

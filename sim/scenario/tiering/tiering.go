@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/scenario"
 )
 
@@ -175,10 +176,10 @@ func describeUploadLag(r *scenario.Run, tp event.TP, p *metadata.Partition) stri
 		return "has not applied remote.storage.enable"
 	case !p.Tier.Active || len(held.Damage) > 0:
 	case !limits.CopyDisabled && p.Tier.End < due && (l.Start() < due || p.Tier.End < sealed):
-		return fmt.Sprintf("is uploaded up to offset %d, but %+v requires that up to %d", p.Tier.End, *limits, due)
+		return pretty.Sprintf("is uploaded up to offset %d, but %+v requires that up to %d", p.Tier.End, *limits, due)
 	case l.Start() < expiredBelow(l, min(stable, p.Tier.End), limits.LocalBytes, limits.LocalMs, wall):
-		return fmt.Sprintf("keeps offset %d locally, beyond %+v, although it is uploaded up to %d", l.Start(), *limits,
-			p.Tier.End)
+		return pretty.Sprintf("keeps offset %d locally, beyond %+v, although it is uploaded up to %d",
+			l.Start(), *limits, p.Tier.End)
 	}
 	return ""
 }

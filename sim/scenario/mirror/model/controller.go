@@ -2,7 +2,6 @@ package model
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"reflect"
 	"regexp"
@@ -111,7 +110,7 @@ func (d *decision) checkMirror(request event.Body, code event.Code) {
 		d.want.id = cmp.Or(old.id, d.want.revision)
 	}
 	if !reflect.DeepEqual(got, d.want) {
-		d.failf(property.MirrorAdministration, "%v results in %s", request, fmt.Sprintf("%#v, not %#v", got, d.want))
+		d.failf(property.MirrorAdministration, "%v results in %+v, not %+v", request, got, d.want)
 	}
 }
 
