@@ -65,7 +65,7 @@ func (c *Controller) copyOrigin(
 	record := &metadata.OriginRecord{
 		Topic: fresh, Origin: req.Origin, Copy: event.CopyState{FirstEpoch: epoch, MinEpoch: epoch},
 	}
-	// A snapshot of an earlier release does not tell which IDs have been removed.
+	// A snapshot from before commit 1e2a1d89 does not tell which IDs have been removed.
 	used := im.MayHaveUsed(id) || req.Origin.SourceCluster() == im.ClusterID()
 	if !used && !req.Renamed && !id.IsZero() && !metadata.ReservedID(id) {
 		record.Topic = id

@@ -80,7 +80,7 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 			First: d.int64(),
 		}
 		idle := d.int64()
-		if idle < -1 { // Earlier builds stored a reading of the wall clock, which is ignored.
+		if idle < -1 { // Builds before commit f4488a1f stored a reading of the wall clock, which is ignored.
 			s.idle = idleTime{end: s.End, ms: -1 - idle}
 		}
 		s.Sum = d.uint64()

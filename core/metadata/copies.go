@@ -12,7 +12,7 @@ import (
 // This file has the state that lets the clients of another cluster continue with a copy of its topics (ADR 0101).
 
 // MinProducerID is the lowest producer ID that a cluster allocates. Lower ones are left to clusters that count from 0,
-// as Kafka does and earlier releases did.
+// as Kafka does and builds before commit 1e2a1d89 did.
 const MinProducerID = 1 << 40
 
 // HasCopies reports whether a mirror or a restore has written any stored topic.

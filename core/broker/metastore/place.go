@@ -124,7 +124,7 @@ func (p *placer) result(dir int, r Replacement) Placement {
 }
 
 // isConfirmed reports whether the broker may have registered with the current store. It saves the incarnations of its
-// shards first, which is all that tells a replacement of an earlier release.
+// shards first, which is all that tells a replacement that was made before commit f60e09dc.
 func (d Dir) isConfirmed() bool { return !d.Marked && len(d.Current.Hard.ShardIncarnations) > 0 }
 
 func (p *placer) add(a Action, dir int, reason string) {
@@ -213,7 +213,7 @@ func (p *placer) shouldRestore(best, earlier int, retry bool) bool {
 	if retry || best < 0 || p.dirs[best].Marked {
 		return retry
 	}
-	// Earlier releases let the replacements create a cluster of their own, which then refused the shards.
+	// Before commit f60e09dc, the replacements could create a cluster of their own, which then refused the shards.
 	now, before := p.dirs[best].Current.Hard.Cluster, p.dirs[earlier].SetAside.Hard.Cluster
 	return !now.IsZero() && !before.IsZero() && now != before
 }

@@ -17,8 +17,8 @@ import (
 //
 // Each move writes the new key before it deletes the old one, so the next coordinator can finish an interrupted move.
 
-// parkedPrefix starts a parkedName. Development builds used one "@", in records of type keyOffset. Such a key is just
-// another old name, so its offset moves and its record gets a tombstone of the same type.
+// parkedPrefix starts a parkedName. Builds before commit c0724efd used one "@", in records of type keyOffset. Such a
+// key is just another old name, so its offset moves and its record gets a tombstone of the same type.
 const parkedPrefix = "@@"
 
 // parkedName returns the name under which the offsets of a topic are kept while it has none of its own.

@@ -116,8 +116,8 @@ func (t *transaction) wasProducer(p event.Producer) bool { return p == t.previou
 // canBump reports whether the epoch can increase now. The last epoch needs a new producer ID.
 func (t *transaction) canBump() bool { return t.producer.Epoch < lastEpoch || t.coordinator.hasID() }
 
-// needsNewID reports whether the next producer cannot keep the producer ID. An earlier release allocated the same IDs
-// as the source of a copy may have, whose producers can move here (ADR 0101).
+// needsNewID reports whether the next producer cannot keep the producer ID. Builds before commit 1e2a1d89 allocated
+// the same IDs as the source of a copy may have, whose producers can move here (ADR 0101).
 func (t *transaction) needsNewID() bool {
 	mayCollide := t.producer.ID < metadata.MinProducerID && t.coordinator.runtime.Image().HasCopies()
 	return t.producer.Epoch >= lastEpoch || mayCollide

@@ -73,8 +73,8 @@ func (c *call) writable() error {
 	return nil
 }
 
-// checkNotWildcard refuses a subject that looks like a pattern for all contexts, which only lists accept. One that an
-// earlier release has given versions stays usable.
+// checkNotWildcard refuses a subject that looks like a pattern for all contexts, which only lists accept. One that a
+// build before commit f3f58026 has given versions stays usable.
 func (c *call) checkNotWildcard() error {
 	_, name := schema.SplitSubject(c.subject)
 	if strings.HasPrefix(name, schema.AllContexts) && len(c.st.subjects[c.subject].Versions) == 0 {

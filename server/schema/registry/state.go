@@ -50,7 +50,7 @@ type storedSchema struct {
 	schema.Definition
 	GUID        schema.GUID   `json:"guid"`
 	FormerGUIDs []schema.GUID `json:"formerGuids,omitempty"` // replaced by imports, but records may contain them
-	// Digest is the GUID of the compiled schema. It is zero for some schemas of earlier releases: see hasText.
+	// Digest is the GUID of the compiled schema. It may be zero if stored before commit 81956bff: see hasText.
 	Digest schema.GUID `json:"digest,omitzero"`
 	entry  entry
 }
@@ -59,7 +59,7 @@ func schemaEntry(context string, id int32) entry {
 	return entry{Kind: kindSchema, Context: context, ID: id}
 }
 
-// parseSchema also reads the entries of earlier releases. Those could have any object as metadata or rules, and their
+// parseSchema also reads the entries of commit dbf40078. Those could have any object as metadata or rules, and their
 // GUID was a digest of the whole definition.
 func parseSchema(e entry, value []byte) (*storedSchema, error) {
 	var fields struct {
