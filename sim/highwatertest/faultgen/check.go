@@ -189,7 +189,7 @@ func (s *search) replay(text string) error {
 	}
 	for i, f := range c.faults {
 		fired := func(o *outcome) bool { return !o.skipped && !slices.Contains(o.idle, i) }
-		if err == nil && !slices.ContainsFunc(outcomes, fired) {
+		if err == nil && !slices.ContainsFunc(outcomes, fired) && !s.isPreempted(f, outcomes[0]) {
 			err = fmt.Errorf("fault %q %w in %d runs, so the case no longer tests what it did: edit it, or search "+
 				"for another", f, ht.ErrNotFired, len(outcomes))
 		}
@@ -198,6 +198,12 @@ func (s *search) replay(text string) error {
 		s.t.Logf("faultgen: the case passed %d of %d runs", len(outcomes)-skipped, len(outcomes))
 	}
 	return err
+}
+
+// isPreempted reports whether f is an optional fault of CaseEnv whose names the test uses without faults, but not in o.
+// A regression test has no such excuse, because it must keep testing what it did.
+func (s *search) isPreempted(f ht.Fault, o *outcome) bool {
+	return os.Getenv(CaseEnv) != "" && slices.Contains(o.unknown, f) && s.runWithoutFaults([]ht.Fault{f}).nameErr == nil
 }
 
 var errNoFault = errors.New("no fault has fired, so the test shows nothing about failures: check the triggers, and " +

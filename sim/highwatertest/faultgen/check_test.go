@@ -1,6 +1,8 @@
 package faultgen
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"html"
 	"os"
@@ -115,6 +117,23 @@ func TestReplay_FailsIfTheGeneratorHasChanged(t *testing.T) {
 	err := searchWithInputs(t, oneBroker, rapid.IntRange(101, 200), idle).replay(text)
 	if !strings.Contains(fmt.Sprint(err), "its generator has changed") {
 		t.Errorf("%s: got %v with another generator, want an error that says so", text, err)
+	}
+}
+
+func TestReplay_SkipsAFaultWhoseNameTheOthersKeepFromBeingUsed(t *testing.T) {
+	s := &search{t: t, cfg: oneBroker, test: func(_ testing.TB, c *ht.Cluster) {
+		if len(c.Faults()) == 0 {
+			c.Run("rare", func(ctx context.Context, _ *ht.Process) error { <-ctx.Done(); return nil })
+		}
+	}}
+	for _, c := range []struct {
+		env, client string
+		want        error
+	}{{"set", "rare", nil}, {"set", "typo", ht.ErrNotFired}, {"", "rare", ht.ErrNotFired}} {
+		t.Setenv(CaseEnv, c.env)
+		if err := s.replay("seed=1; pause broker:0; kill client:" + c.client + " optional"); !errors.Is(err, c.want) {
+			t.Errorf("with %s=%q and the client %s, got %v, want %v", CaseEnv, c.env, c.client, err, c.want)
+		}
 	}
 }
 
