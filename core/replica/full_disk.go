@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -16,17 +17,37 @@ func (r *Replica) shouldLeaveFullDisk() bool {
 	if mutant.Enabled(mutant.FullLeaderStays) {
 		return false
 	}
-	isSuccessor := func(p peer) bool { return slices.Contains(r.assignment.ISR, p.node) && r.maySucceedFullLeader(&p) }
-	lacksRecords := func(p peer) bool { return isSuccessor(p) && (!p.matched || p.flushed < r.log.End()) }
-	return r.full && slices.ContainsFunc(r.peers, isSuccessor) && !slices.ContainsFunc(r.peers, lacksRecords)
+	if !r.full {
+		return false
+	}
+	found := false
+	for i := range r.peers {
+		if p := &r.peers[i]; r.isMemberWithRoom(p) {
+			if !p.matched || p.flushed < r.log.End() {
+				return false
+			}
+			found = true
+		}
+	}
+	return found
 }
 
-// maySucceedFullLeader reports whether p has room, as far as this leader knows.
-func (r *Replica) maySucceedFullLeader(p *peer) bool {
-	if mutant.Enabled(mutant.FullSuccessorChosen) {
-		return true
+// proposeLeavingFullDisk proposes an ISR of the members that have room.
+func (r *Replica) proposeLeavingFullDisk() {
+	r.pendingISR.inFlight = r.draftProposal(func(p *peer) bool { return p != nil && r.isMemberWithRoom(p) })
+	r.pendingISR.p.Intact = !r.unfit
+	if len(r.pendingISR.p.ISR) == 0 {
+		invariant.Violated("R-11: a leader leaves its full disk, but no member of the ISR %v has room", r.assignment.ISR)
 	}
-	return !p.full
+}
+
+// isMemberWithRoom reports whether p is in the ISR, and has not reported a full disk.
+func (r *Replica) isMemberWithRoom(p *peer) bool {
+	full := p.full
+	if mutant.Enabled(mutant.FullSuccessorChosen) {
+		full = false
+	}
+	return !full && slices.Contains(r.assignment.ISR, p.node)
 }
 
 // staysOutWhileFull reports whether p is kept out of the ISR for its full disk. As a member it would stall the next
