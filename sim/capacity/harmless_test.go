@@ -80,6 +80,7 @@ func drawHealthyCase(seed uint64) healthyCase {
 		h.setup.disk = max(8*mB, 4*h.writes.Rate)
 		h.partitions = 1
 	}
+	h.setup.told = pick[int64](s, 100, unset)
 	return h
 }
 
@@ -148,17 +149,29 @@ func (h healthyCase) check(t *testing.T) {
 	if writes.Rate < passiveWrites.Rate*2/3 || writes.P99 > 2*passiveWrites.P99+second {
 		t.Errorf("MISSED: the writes have %v, want about %v", writes, passiveWrites)
 	}
-	// If the writes gain, readers compete with them and come second. They then get less, the more is written.
-	// Otherwise they lose at most a trial or two, which is up to a third of so short a run.
-	percent := int64(66)
-	if writes.Rate > passiveWrites.Rate*21/20 || writes.P50 < passiveWrites.P50*3/4 {
-		percent = 50 * passiveWrites.Rate / max(writes.Rate, passiveWrites.Rate)
-	}
 	for i, got := range reads {
-		t.Logf("reader %d gets %d%% of its rate without flow control", i, 100*got.Rate/max(passiveReads[i].Rate, 1))
-		if want := passiveReads[i].Rate * percent / 100; got.Rate < want {
-			t.Errorf("MISSED: reader %d gets %d bytes a second, want %d, or %d%% of its rate without flow control",
-				i, got.Rate, want, percent)
+		due, percent := passiveReads[i].Rate, int64(90)
+		if share := h.share(i, writes.Rate); h.setup.told != unset && share < 2*due {
+			// Readers use what they are granted with a delay, which is up to a third of so short a run.
+			due, percent = min(due, share), 66
+		}
+		t.Logf("reader %d gets %d%% of its due, and needs %d%%", i, 100*got.Rate/max(due, 1), percent)
+		if got.Rate < due*percent/100 {
+			t.Errorf("MISSED: reader %d gets %d bytes a second, want %d%% of %d", i, got.Rate, percent, due)
 		}
 	}
+}
+
+// share returns the bytes per second that docs/operating/network.md promises to group i of the readers, if the brokers
+// know their bandwidth.
+func (h healthyCase) share(i int, written int64) int64 {
+	leaders, clients := int64(min(h.partitions, h.setup.brokers)), 0
+	if h.oneLeader {
+		leaders = 1
+	}
+	for _, r := range h.reads {
+		clients += r.Clients
+	}
+	bandwidth := leaders * nominal(h.setup.link)
+	return max(bandwidth*85/100-2*written, bandwidth/16) * int64(h.reads[i].Clients) / int64(clients)
 }

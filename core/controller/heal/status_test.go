@@ -58,3 +58,14 @@ func TestStatus_DoesNotTakeSilenceForRecovery(t *testing.T) {
 		})
 	}
 }
+
+func TestStatus_NamesAFullDiskAsTheCause(t *testing.T) {
+	x := newCluster(t, "abc", on(1, 2, 3))
+	x.fence(3, true)
+	x.fence(3, false)
+	x.other[3] = 95
+	x.lag(0, nil)
+	x.run(timeout)
+	x.expectText("racks. Its disk there is 9")
+	x.expectText("free or add space. Check that broker's log")
+}

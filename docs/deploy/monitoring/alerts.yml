@@ -58,12 +58,6 @@ groups:
         annotations:
           summary: A disk of {{ $labels.instance }} has returned corrupt data
           description: Check the disk, even if the data was repaired. A restart clears this alert.
-      - alert: HighwaterDiskFull
-        expr: max without (store) (highwater_disk_full) == 1
-        labels: {severity: critical}
-        annotations:
-          summary: A disk of {{ $labels.instance }} is full
-          description: Produce requests are rejected. Delete records, purge topics, or lower the retention.
       - alert: HighwaterDiskSpaceLow
         expr: highwater_disk_free_bytes / highwater_disk_size_bytes < 0.15
         for: 5m
@@ -366,6 +360,14 @@ groups:
           summary: "{{ $labels.instance }}: a disk has not completed a read or write for 10s"
           description: "Check the device and the kernel log. Partitions move to other in-sync replicas when they are written; the others wait for the disk."
           finding: disk-stalled
+      - alert: HighwaterDiskFull
+        expr: 'max without (store) (highwater_disk_full) == 1'
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} is full"
+          description: "Free or add space, or delete records or topics. The replicas then catch up by themselves."
+          finding: disk-full
       - alert: HighwaterDirectoryUnused
         expr: 'highwater_finding{finding="directory-unused"} > 0'
         for: 1m
@@ -555,9 +557,17 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: a consumer falls further behind while its reads yield to writes"
-          description: "The broker's link cannot carry both. Add brokers, or let consumers read from followers. To slow the writes down instead, set bulk.limit.enable=false."
+          summary: "{{ $labels.instance }}: the configured bandwidth leaves too little for consumers or replicas that are behind"
+          description: "If the link is faster than network.bandwidth.bytes.per.second says, raise that. Otherwise add brokers, or let consumers read from followers."
           finding: reader-held-back
+      - alert: HighwaterLinkSaturated
+        expr: 'highwater_finding{finding="link-saturated"} > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: replays, copies or uploads fill a broker's link, and commits wait for it"
+          description: "Set network.bandwidth.bytes.per.second to what the link carries, or lower it. `highwater doctor` shows the interface's speed."
+          finding: link-saturated
       - alert: HighwaterChecksIncomplete
         expr: 'max by (job) (highwater_finding{finding="checks-incomplete"}) > 0'
         for: 15m

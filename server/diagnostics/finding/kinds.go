@@ -241,7 +241,10 @@ var (
 		Meaning: "a disk is full, so its leaders hand over to replicas that have room, and its followers fall behind",
 		Remedy:  "Free or add space, or delete records or topics. The replicas then catch up by themselves.",
 		Page:    "disks.md#full-disk",
-		alert:   Alert{For: "1m"},
+		alert: Alert{
+			Critical: true, Expr: "max without (store) (highwater_disk_full) == 1",
+			Summary: "A disk of {{ $labels.instance }} is full",
+		},
 	})
 	DirectoryUnused = declare(Kind{
 		ID: "directory-unused", Scope: ScopeBroker,
