@@ -127,7 +127,7 @@ var policy = []row{
 		"replication knows no client request, tier, mirror or metadata image"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/log/producer " +
-			"core/flow core/quorum " +
+			"core/flow core/quorum core/rand " +
 			"core/wait core/log/compact core/log/tier core/fair core/recent core/replication", "",
 		"a shard sees metadata only through its assignments"},
 	{"core/broker/metastore", "core/invariant core/store", "", "the choice depends only on the control files"},

@@ -36,22 +36,26 @@ func Replica(node event.NodeID) User { return replica | User(uint32(node)) }
 // isOwn reports whether u is the broker's own traffic, and not a client's.
 func (u User) isOwn() bool { return u >= replica }
 
-// accountLifetime is how long a shard keeps the allowance and the request of a user that does not return.
-const accountLifetime = 5 * event.Second
+const (
+	// accountLifetime is how long a shard keeps the allowance and the request of a user that does not return.
+	accountLifetime = 5 * event.Second
+	// heldBackPeriod is for how long the limit must hold bulk traffic back before that is reported.
+	heldBackPeriod = 10 * event.Second
+)
 
 // Limiter limits the bulk traffic of one shard in one direction. A user may transfer what the first shard has granted
 // it, so the shards share the link without sharing memory:
 //
 //	any shard                            first shard
-//	Count    --- event.BulkUsage ---->   takes tokens for the traffic that had no grant
+//	Count    --- event.BulkUsage ---->   charges the link for the traffic that had no grant
 //	Acquire  --- event.BulkRequest -->   queues the request
-//	Spend    <-- event.BulkGrant -----   when it has the tokens
+//	Spend    <-- event.BulkGrant -----   when the link has room for it
 //
-// The zero value limits nothing. The owner must call Flush at the end of each step.
+// The owner must call Flush at the end of each step.
 type Limiter struct {
-	Direction event.Direction
-
+	direction  event.Direction
 	traffic    Traffic
+	heldUntil  event.Time        // see Traffic.HeldBack
 	accounts   map[User]*account // lookups only
 	expiry     timer.Heap
 	unreported int64 // the bytes that were transferred, less those that the link has been charged for
@@ -64,16 +68,26 @@ type account struct {
 	balance int64 // negative after a batch that was larger than the allowance
 	wanted  int64 // from the latest Acquire
 	asked   bool  // A request is at the first shard.
+	lag     Lag   // from the ObserveLag at lagAt
+	lagAt   event.Time
 }
 
-// Bandwidth returns the bandwidth of the link in bytes per second, or 0 if there is no limit.
-func (l *Limiter) Bandwidth() int64 { return l.link.bandwidth }
+// Lag is how many bytes a user has yet to read of some partitions, which a hash identifies.
+type Lag struct {
+	Partitions uint64
+	Bytes      int64
+}
 
-// SetBandwidth changes Bandwidth.
+// NewLimiter returns a Limiter without a limit.
+func NewLimiter(d event.Direction) *Limiter {
+	return &Limiter{direction: d, accounts: map[User]*account{}, link: link{requests: map[uint64]request{}}}
+}
+
+// SetBandwidth sets the bandwidth of the link in bytes per second. With 0, there is no limit.
 func (l *Limiter) SetBandwidth(now event.Time, bandwidth int64) {
-	l.link.refill(now)
-	l.link.bandwidth = bandwidth
-	l.link.charge(0)
+	l.traffic.Bandwidth = bandwidth
+	l.link.usable.SetRate(now, bandwidth*usablePercent/100)
+	l.link.least.SetRate(now, bandwidth/leastDivisor)
 }
 
 // Count records a transfer, of whose bytes bulk are bulk traffic.
@@ -83,7 +97,7 @@ func (l *Limiter) Count(bytes, bulk int64) {
 	if mutant.Enabled(mutant.BulkIgnoresOtherTraffic) {
 		bytes = bulk
 	}
-	if l.Bandwidth() > 0 {
+	if l.traffic.Bandwidth > 0 {
 		l.unreported += bytes
 	}
 }
@@ -91,15 +105,12 @@ func (l *Limiter) Count(bytes, bulk int64) {
 // Acquire returns how many of the wanted bytes user may transfer now, and asks for the others. The result is 0 until
 // it is worth a transfer.
 func (l *Limiter) Acquire(now event.Time, user User, wanted int64) int64 {
-	if l.Bandwidth() == 0 {
+	if l.traffic.Bandwidth == 0 {
 		return wanted
 	}
 	a := l.accounts[user]
 	if a == nil {
 		a = &account{}
-		if l.accounts == nil {
-			l.accounts = map[User]*account{}
-		}
 		l.accounts[user] = a
 	}
 	a.wanted = wanted
@@ -113,16 +124,16 @@ func (l *Limiter) Acquire(now event.Time, user User, wanted int64) int64 {
 
 // ask requests what a lacks, unless a request is still waiting.
 func (l *Limiter) ask(user User, a *account) {
-	if bytes := min(a.wanted-a.balance, turn(l.Bandwidth())); bytes > 0 && !a.asked {
+	if bytes := min(a.wanted-a.balance, l.link.turn()); bytes > 0 && !a.asked {
 		a.asked = true
-		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.Direction, User: uint64(user), Bytes: bytes})
+		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.direction, User: uint64(user), Bytes: bytes})
 	}
 }
 
 // IsWaiting reports whether Acquire will return 0 for user until the next grant.
 func (l *Limiter) IsWaiting(user User) bool {
 	a := l.accounts[user]
-	return a != nil && a.asked && l.Bandwidth() > 0 && a.balance < min(a.wanted, turn(l.Bandwidth()))
+	return a != nil && a.asked && l.traffic.Bandwidth > 0 && a.balance < min(a.wanted, l.link.turn())
 }
 
 // Spend takes bytes from the allowance of user. Negative bytes correct an earlier estimate. The caller must also Count
@@ -132,6 +143,19 @@ func (l *Limiter) Spend(user User, bytes int64) {
 		l.unreported -= max(a.balance, 0) - max(a.balance-bytes, 0)
 		a.balance -= bytes
 	}
+}
+
+// ObserveLag records the lag of a user that Acquire has made wait.
+func (l *Limiter) ObserveLag(now event.Time, user User, lag Lag) {
+	a := l.accounts[user]
+	if a == nil || now < a.lagAt+heldBackPeriod && a.lag != (Lag{}) {
+		return
+	}
+	if lag.Partitions == a.lag.Partitions && lag.Bytes > a.lag.Bytes {
+		l.heldUntil = now + 2*heldBackPeriod
+	}
+	a.lag = lag
+	a.lagAt = now
 }
 
 // OnGrant adds to the allowance of a user.
@@ -152,14 +176,15 @@ func (l *Limiter) OnGrant(now event.Time, m *event.BulkGrant) {
 
 // OnRequest queues the request of a shard. Only the first shard gets one.
 func (l *Limiter) OnRequest(now event.Time, from event.Machine, m *event.BulkRequest) {
-	l.link.refill(now)
-	l.link.ask(from.Index, User(m.User), m.Bytes)
+	l.link.ask(now, from.Index, User(m.User), m.Bytes)
 }
 
 // OnUsage charges the link for the traffic of a shard. Only the first shard gets one.
 func (l *Limiter) OnUsage(now event.Time, m *event.BulkUsage) {
-	l.link.refill(now)
-	l.link.charge(m.Bytes)
+	l.link.charge(now, m.Bytes)
+	if l.link.order.Len() > 0 && now >= l.link.hadRoomAt+heldBackPeriod {
+		l.heldUntil = now + 2*heldBackPeriod
+	}
 }
 
 // Deadline returns when Flush is next due.
@@ -168,17 +193,16 @@ func (l *Limiter) Deadline() event.Time { return min(l.expiry.Next(), l.link.dea
 // Flush sends the messages that are due, and drops the accounts that have expired.
 func (l *Limiter) Flush(now event.Time, out *event.Buf) {
 	for now >= l.link.deadline() {
-		l.link.refill(now)
-		r := l.link.grant()
-		grant := &event.BulkGrant{Direction: l.Direction, User: uint64(r.user), Bytes: r.bytes}
+		r := l.link.grant(now)
+		grant := &event.BulkGrant{Direction: l.direction, User: uint64(r.user), Bytes: r.bytes}
 		out.SendMachine(event.Machine{Role: event.RoleShard, Index: r.shard}, event.RequestID{}, grant)
 	}
 	for now >= l.expiry.Next() {
 		user, _ := l.expiry.Pop(now)
 		l.expire(User(user), out)
 	}
-	if l.unreported > turn(l.Bandwidth())/leastDivisor {
-		l.outbox = append(l.outbox, &event.BulkUsage{Direction: l.Direction, Bytes: l.unreported})
+	if l.unreported > l.link.turn()/leastDivisor {
+		l.outbox = append(l.outbox, &event.BulkUsage{Direction: l.direction, Bytes: l.unreported})
 		l.unreported = 0
 	}
 	for _, m := range l.outbox {
@@ -196,28 +220,24 @@ func (l *Limiter) expire(user User, out *event.Buf) {
 	}
 	if asked {
 		out.Hit("flow/request-withdrawn")
-		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.Direction, User: uint64(user)})
+		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.direction, User: uint64(user)})
 	}
 	delete(l.accounts, user)
 }
 
 // Traffic describes one direction of a shard.
 type Traffic struct {
-	Bandwidth   int64 // see Limiter.Bandwidth
+	Bandwidth   int64 // see Limiter.SetBandwidth
 	Bytes, Bulk int64 // the totals of Limiter.Count
 	Waiting     int   // the requests of all shards that wait for the link; 0 except on the first shard
+	// HeldBack is set while a user that waits falls further behind, or while those who wait get only the least rate.
+	HeldBack bool
 }
 
 // Traffic returns the current figures.
-func (l *Limiter) Traffic() Traffic {
-	return Traffic{Bandwidth: l.Bandwidth(), Bytes: l.traffic.Bytes, Bulk: l.traffic.Bulk, Waiting: l.link.order.Len()}
-}
-
-// ExhaustedFor returns for how long other traffic has used up the bandwidth, if a request waits. It is 0 except on the
-// first shard.
-func (l *Limiter) ExhaustedFor() event.Time {
-	if l.link.order.Len() == 0 {
-		return 0
-	}
-	return l.link.updatedAt - l.link.hadTokens
+func (l *Limiter) Traffic(now event.Time) Traffic {
+	t := l.traffic
+	t.Waiting = l.link.order.Len()
+	t.HeldBack = now < l.heldUntil && t.Bandwidth > 0
+	return t
 }

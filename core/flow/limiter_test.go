@@ -19,7 +19,7 @@ const (
 // testBroker is the limiters of a broker's shards, and their users. Messages take no time.
 type testBroker struct {
 	now     event.Time
-	shards  []Limiter
+	shards  []*Limiter
 	readers []*reader
 	other   int64 // bytes per second that are not bulk traffic
 }
@@ -37,7 +37,10 @@ type reader struct {
 }
 
 func newTestBroker(shards int) *testBroker {
-	b := &testBroker{now: event.Second, shards: make([]Limiter, shards)}
+	b := &testBroker{now: event.Second}
+	for range shards {
+		b.shards = append(b.shards, NewLimiter(event.Sending))
+	}
 	b.setBandwidth(bandwidth)
 	return b
 }
@@ -61,7 +64,7 @@ func (b *testBroker) run(d event.Time) (rate int64) {
 	for end := b.now + d; b.now < end; b.now += ms {
 		b.shards[len(b.shards)-1].Count(b.other/1000, 0)
 		for _, r := range b.readers {
-			r.step(b.now, &b.shards[r.shard])
+			r.step(b.now, b.shards[r.shard])
 		}
 		b.deliver()
 	}
@@ -122,8 +125,8 @@ func TestLimiter_GivesBulkTrafficWhatIsLeft(t *testing.T) {
 		if got := b.run(10 * event.Second); !isNear(got, want) {
 			t.Errorf("beside %d bytes per second, bulk traffic gets %d, want %d", other, got, want)
 		}
-		if got, want := b.shards[0].ExhaustedFor() > 10*event.Second, other >= usable; got != want {
-			t.Errorf("beside %d bytes per second, the link counts as exhausted: %t, want %t", other, got, want)
+		if got, want := b.shards[0].Traffic(b.now).HeldBack, other >= usable; got != want {
+			t.Errorf("beside %d bytes per second, bulk traffic counts as held back: %t, want %t", other, got, want)
 		}
 		b.other = 0
 		b.run(1500 * ms)
@@ -218,7 +221,7 @@ func TestLimiter_ForgetsUsersThatHaveGone(t *testing.T) {
 	b.readers = nil
 	b.run(accountLifetime + ms)
 	for i := range b.shards {
-		l := &b.shards[i]
+		l := b.shards[i]
 		if len(l.accounts)+len(l.link.requests)+l.link.users.Len() > 0 || l.Deadline() != event.Never {
 			t.Errorf("shard %d has %d accounts, %d requests and the deadline %s, want none", i, len(l.accounts),
 				len(l.link.requests), l.Deadline())
@@ -242,5 +245,5 @@ func TestLimiter_FollowsAChangeOfTheBandwidth(t *testing.T) {
 
 func TestLink_RejectsAMiscountedUser(t *testing.T) {
 	l := link{ownUsers: 1}
-	violation.Expect(t, "FL-4", func() { l.ask(0, Connection(1), 0) })
+	violation.Expect(t, "FL-4", func() { l.ask(0, 0, Connection(1), 0) })
 }

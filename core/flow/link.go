@@ -15,14 +15,13 @@ const (
 	leastDivisor = 16
 )
 
-// link grants the bytes that other traffic leaves of one direction of a broker's link. A token bucket decides when the
-// next request is granted, and weighted fair queueing decides which one (Demers, Keshav and Shenker, 1989).
+// link grants the bytes that other traffic leaves of one direction of a broker's link. A request is granted once the
+// link has been idle for long enough to carry it. Weighted fair queueing decides which request is next (Demers, Keshav
+// and Shenker, 1989).
 type link struct {
-	bandwidth int64 // in bytes per second; 0 grants everything
-	tokens    int64 // the bytes that the link has left; negative while it carries earlier traffic
-	least     int64 // the bytes that bulk traffic may send without tokens
-	updatedAt event.Time
-	hadTokens event.Time // the latest update at which tokens was not negative
+	usable    Pacer      // for all traffic
+	least     Pacer      // for the bulk traffic that does not wait for usable
+	hadRoomAt event.Time // the latest time at which usable was found idle
 
 	// Virtual time is the cost that each user would have been served if all were served at once. The heaps hold
 	// virtual times, and not deadlines.
@@ -42,33 +41,22 @@ type request struct {
 }
 
 // turn returns the most that one request asks for, which is also what an idle link saves up.
-func turn(bandwidth int64) int64 { return perInterval(bandwidth, Interval) }
+func (l *link) turn() int64 { return MulDiv(l.usable.rate, int64(Interval), int64(event.Second)) }
 
-func perInterval(rate int64, t event.Time) int64 { return MulDiv(rate, int64(t), int64(event.Second)) }
-
-func (l *link) rate() int64      { return l.bandwidth * usablePercent / 100 }
-func (l *link) leastRate() int64 { return l.bandwidth / leastDivisor }
-
-// refill adds the tokens of the time since the previous call.
-func (l *link) refill(now event.Time) {
-	elapsed := min(now-l.updatedAt, 3600*event.Second)
-	l.updatedAt = now
-	l.tokens += perInterval(l.rate(), elapsed)
-	l.least += perInterval(l.leastRate(), elapsed)
-	if l.order.Len() == 0 {
-		l.least = 0
+// charge accounts for traffic. It forgets all but a second of it, so that bulk traffic resumes soon after an overload.
+func (l *link) charge(now event.Time, bytes int64) {
+	if l.usable.readyAt <= now {
+		l.hadRoomAt = now
 	}
-	l.tokens = min(l.tokens, turn(l.bandwidth))
-	if l.tokens >= 0 {
-		l.hadTokens = now
-	}
+	l.usable.Charge(now-Interval, bytes)
+	l.usable.readyAt = min(l.usable.readyAt, now+event.Second)
 }
 
-// charge takes tokens. The debt is at most a second of the link, so that bulk traffic resumes soon after an overload.
-func (l *link) charge(bytes int64) { l.tokens = max(l.tokens-bytes, -l.bandwidth) }
-
 // ask replaces the request that a shard has made for a user. With 0 bytes, it only withdraws that request.
-func (l *link) ask(shard uint8, user User, bytes int64) {
+func (l *link) ask(now event.Time, shard uint8, user User, bytes int64) {
+	if l.order.Len() == 0 {
+		l.least.readyAt = now
+	}
 	key := uint64(user)<<8 | uint64(shard)
 	l.remove(key)
 	if bytes == 0 {
@@ -88,9 +76,6 @@ func (l *link) ask(shard uint8, user User, bytes int64) {
 		end = l.virtual
 	}
 	l.order.Set(key, end)
-	if l.requests == nil {
-		l.requests = map[uint64]request{}
-	}
 	l.requests[key] = r
 }
 
@@ -133,25 +118,16 @@ func (l *link) deadline() event.Time {
 	if l.order.Len() == 0 {
 		return event.Never
 	}
-	// A request that was made before the bandwidth fell can be larger than the bucket.
-	bytes := min(l.requests[l.order.First()].bytes, turn(l.bandwidth))
-	return l.updatedAt + min(timeFor(bytes-l.tokens, l.rate()), timeFor(bytes-l.least, l.leastRate()))
-}
-
-// timeFor returns the time after which a rate has yielded at least the given bytes.
-func timeFor(bytes, rate int64) event.Time {
-	if bytes <= 0 || rate == 0 {
-		return 0
-	}
-	return event.Time(MulDiv(bytes, int64(event.Second), rate)) + 1
+	bytes := min(l.requests[l.order.First()].bytes, l.turn()) // It is more only if the bandwidth has fallen.
+	return min(l.usable.readyAt+l.usable.duration(bytes), l.least.readyAt+l.least.duration(bytes))
 }
 
 // grant removes and returns the first request, which must be due.
-func (l *link) grant() request {
+func (l *link) grant(now event.Time) request {
 	key := l.order.First()
 	r := l.requests[key]
 	l.remove(key)
-	l.charge(r.bytes)
-	l.least = max(l.least-r.bytes, 0)
+	l.charge(now, r.bytes)
+	l.least.readyAt = min(l.least.readyAt+l.least.duration(r.bytes), now)
 	return r
 }

@@ -17,18 +17,19 @@ func (p *Pacer) Rate() int64 { return p.rate }
 // ReadyAt returns the earliest time for the next transfer.
 func (p *Pacer) ReadyAt() event.Time { return p.readyAt }
 
-// Charge accounts for a transfer that has begun at the given time, or else after the previous one. Negative bytes
-// correct an earlier estimate.
+// Charge accounts for a transfer that has begun at the given time, or else after the previous one.
 func (p *Pacer) Charge(begun event.Time, bytes int64) {
-	if p.rate == 0 || bytes == 0 {
-		return
+	if p.rate > 0 && bytes > 0 {
+		p.readyAt = min(max(p.readyAt, begun)+p.duration(bytes), begun+maxPause)
 	}
-	duration := min(event.Time(MulDiv(max(bytes, -bytes), int64(event.Second), p.rate)), maxPause)
-	if bytes < 0 {
-		p.readyAt = max(p.readyAt-duration, 0)
-		return
+}
+
+// duration returns the time that bytes take at the rate, or 0 without one.
+func (p *Pacer) duration(bytes int64) event.Time {
+	if p.rate == 0 {
+		return 0
 	}
-	p.readyAt = min(max(p.readyAt, begun)+duration, begun+maxPause)
+	return min(event.Time(MulDiv(bytes, int64(event.Second), p.rate)), maxPause)
 }
 
 // SetRate changes the rate, also for the bytes whose pause has not ended.

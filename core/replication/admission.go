@@ -174,18 +174,15 @@ func (a *admission) setCopiers(p *Partition, n int) {
 
 // onFetch takes a follower's measurements of the network.
 func (a *admission) onFetch(now event.Time, m *event.ReplicaFetch) {
-	if r := a.follower(m.Node); r != nil && !m.CatchUp {
-		r.ObserveRoundTrip(now, m.RoundTrip)
-		r.transit = m.Transit
-		a.leader.ObserveRoundTrip(now, a.longestRoundTrip())
-	}
-}
-
-func (a *admission) longestRoundTrip() (longest event.Time) {
+	longest := event.Time(0)
 	for _, r := range a.followers {
+		if r.node == m.Node && !m.CatchUp {
+			r.ObserveRoundTrip(now, m.RoundTrip)
+			r.transit = m.Transit
+		}
 		longest = max(longest, r.LatestRoundTrip())
 	}
-	return longest
+	a.leader.ObserveRoundTrip(now, longest)
 }
 
 // isCongested reports whether a commit is delayed by a follower whose responses wait in the network.

@@ -9,10 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Limiter returns the limiter of the shard's bulk traffic in one direction. The Set uses it for its own copies, and the
-// caller must pass it its messages and flush it.
-func (s *Set) Limiter(d event.Direction) *flow.Limiter { return &s.limiters[d] }
-
 // gainMeter finds the part of a replica's copies that is bulk traffic. That is only what it gains on its leader. It
 // would get its partition's growth in the ISR too, and a limit below that growth would keep it behind for ever.
 type gainMeter struct {

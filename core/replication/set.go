@@ -17,7 +17,7 @@ type Config struct {
 	Lag     event.Time    // how long a follower may lag before it is removed from the ISR
 	// FlowUnit is the unit of package flow in bytes. With 0, writes are not paced.
 	FlowUnit int64
-	// Bandwidth is the initial flow.Limiter.Bandwidth.
+	// Bandwidth is that of the broker's link at the start; see flow.Limiter.SetBandwidth.
 	Bandwidth int64
 	// FetchMemory limits the bytes that the fetchers ask for, and those that wait for the store. 0 means 64 MiB.
 	FetchMemory int64
@@ -44,7 +44,7 @@ type Set struct {
 	ordered     []*Partition            // the same, in the store's order; nil after an addition or removal
 	truncating  []*Partition            // their assignments wait for a truncation
 	throttles   throttles
-	limiters    [2]flow.Limiter // by event.Direction
+	limiters    [2]*flow.Limiter // by event.Direction
 	damage      damageState
 	space       spaceState
 	stats       counts
@@ -81,7 +81,7 @@ func New(cfg Config, st *store.Store) *Set {
 	}
 	s.throttles.catchUp.SetRate(0, cfg.CatchUpRate)
 	for d := range s.limiters {
-		s.limiters[d].Direction = event.Direction(d)
+		s.limiters[d] = flow.NewLimiter(event.Direction(d))
 		s.limiters[d].SetBandwidth(0, cfg.Bandwidth)
 	}
 	return s
@@ -95,6 +95,10 @@ func (s *Set) ReplaceStore(st *store.Store) {
 	}
 	s.store = st
 }
+
+// Limiter returns the limiter of the shard's bulk traffic in one direction. The Set uses it for its own copies, and the
+// caller must pass it its messages and flush it.
+func (s *Set) Limiter(d event.Direction) *flow.Limiter { return s.limiters[d] }
 
 // Begin sets the time for the other calls of one step.
 func (s *Set) Begin(now event.Time) { s.now = now }

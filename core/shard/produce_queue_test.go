@@ -88,7 +88,7 @@ func (r *pacedHarness) setBandwidth(n int64) {
 
 // restore sends a batch of a restore from connection 1, which has to wait for a grant.
 func (r *pacedHarness) restore(topic int) {
-	r.setBandwidth(10_000)
+	r.setBandwidth(11_000)
 	r.message(1, 0, &event.ShardProduce{Acks: -1, Deadline: r.now + event.Second, Items: []event.ShardProduceItem{
 		{TP: partitionOf(topic), Batch: pacedBatch(), Internal: true, Mirrored: true, LeaderEpoch: r.epoch},
 	}})

@@ -5,32 +5,19 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-const (
-	// bulkReadWait is how long a read waits for its whole allowance. It then returns with less or none of its history,
-	// so that the other partitions of the fetch are served.
-	bulkReadWait = 500 * event.Millisecond
-	// heldBackPeriod is for how long a limit must hold bulk traffic back before that is reported.
-	heldBackPeriod = 10 * event.Second
-	// maxLagSamples bounds bulkReads.lags.
-	maxLagSamples = 1 << 14
-)
+// bulkReadWait is how long a read waits for its whole allowance. It then returns with less or none of its history, so
+// that the other partitions of the fetch are served.
+const bulkReadWait = 500 * event.Millisecond
 
 // bulkReads holds the clients' reads of history until their users have an allowance (ADR 0172). No map is iterated in
 // its own order.
 type bulkReads struct {
 	waiting   map[flow.User][]*pendingRead // in order of arrival
 	deadlines timer.Heap                   // of each user's first read
-	lags      map[flow.User]lagSample      // of those whose reads have had to wait
-	heldUntil event.Time                   // see Stats.ReaderHeldBack
-}
-
-// lagSample is how many bytes a user had yet to read at some time.
-type lagSample struct {
-	at    event.Time
-	bytes int64
 }
 
 // historyRead is the part of a pendingRead that is bulk traffic.
@@ -38,7 +25,7 @@ type historyRead struct {
 	items    []int
 	user     flow.User
 	wanted   int64 // an estimate of the bytes that the items return
-	lag      int64 // the bytes from their offsets to the ends of their logs
+	lag      flow.Lag
 	deadline event.Time
 	spent    int64 // of the user's allowance
 }
@@ -63,7 +50,8 @@ func (h *historyRead) add(s *Shard, i int, g *event.ShardGrant) bool {
 	}
 	h.items = append(h.items, i)
 	h.wanted += min(max(g.Bytes, 1), lag)
-	h.lag += lag
+	h.lag.Bytes += lag
+	h.lag.Partitions += rand.Mix2(uint64(g.Item.TP.Topic[0]), uint64(g.Item.TP.Partition))
 	return true
 }
 
@@ -78,31 +66,7 @@ func (b *bulkReads) submit(s *Shard, w *pendingRead, out *event.Buf) {
 	h.deadline = s.now + bulkReadWait
 	b.waiting[h.user] = append(b.waiting[h.user], w)
 	b.deadlines.Set(uint64(h.user), b.waiting[h.user][0].history.deadline)
-	b.sampleLag(s.now, h)
-}
-
-// sampleLag notes whether a user that has to wait has fallen further behind.
-func (b *bulkReads) sampleLag(now event.Time, h *historyRead) {
-	last, known := b.lags[h.user]
-	if known && now < last.at+heldBackPeriod {
-		return
-	}
-	if known && now < last.at+2*heldBackPeriod && h.lag > last.bytes {
-		b.heldUntil = now + 2*heldBackPeriod
-	}
-	if len(b.lags) >= maxLagSamples {
-		clear(b.lags)
-	}
-	b.lags[h.user] = lagSample{at: now, bytes: h.lag}
-}
-
-// onUsage charges the link, and notes whether it has long had nothing left for those who wait.
-func (b *bulkReads) onUsage(s *Shard, m *event.BulkUsage) {
-	limiter := s.replicas.Limiter(m.Direction)
-	limiter.OnUsage(s.now, m)
-	if limiter.ExhaustedFor() >= heldBackPeriod {
-		b.heldUntil = max(b.heldUntil, s.now+heldBackPeriod)
-	}
+	s.sending().ObserveLag(s.now, h.user, h.lag)
 }
 
 // resume starts the reads of user that have their allowance, or have waited too long for it.
@@ -135,8 +99,8 @@ func (w *pendingRead) beginHistory(s *Shard, allowed int64, out *event.Buf) {
 	h := &w.history
 	h.spent = allowed
 	s.sending().Spend(h.user, allowed)
-	if h.lag > allowed { // The wait for the next allowance then overlaps with this transfer.
-		s.sending().Acquire(s.now, h.user, min(h.wanted, h.lag-allowed))
+	if h.lag.Bytes > allowed { // The wait for the next allowance then overlaps with this transfer.
+		s.sending().Acquire(s.now, h.user, min(h.wanted, h.lag.Bytes-allowed))
 	}
 	if allowed == 0 {
 		out.Hit("shard/bulk-read-passed-over")
@@ -168,6 +132,3 @@ func (w *pendingRead) countTraffic(s *Shard) {
 	s.sending().Spend(h.user, int64(bulk)-h.spent)
 	s.sending().Count(int64(bytes), int64(bulk))
 }
-
-func (s *Shard) sending() *flow.Limiter   { return s.replicas.Limiter(event.Sending) }
-func (s *Shard) receiving() *flow.Limiter { return s.replicas.Limiter(event.Receiving) }

@@ -17,7 +17,7 @@ func newHistoryHarness(t testing.TB) *pacedHarness {
 		r.produce(9, i, 1, pacedBatch(), 2)
 		r.drainIO()
 	}
-	r.setBandwidth(20_000)
+	r.setBandwidth(23_500)
 	r.take()
 	return r
 }
@@ -56,7 +56,7 @@ func TestBulkReads_TakeWhatTheyHaveAtTheirDeadline(t *testing.T) {
 func TestBulkReads_WaitIsBoundedAndReportedIfTheLagGrows(t *testing.T) {
 	for _, grows := range []bool{false, true} {
 		r := newHistoryHarness(t)
-		for i := range heldBackPeriod/bulkReadWait + 1 {
+		for i := range 10*event.Second/bulkReadWait + 1 {
 			r.read(1, 0, false)
 			r.wait(bulkReadWait)
 			data := lastMessage[*event.ShardData](r.harness)
@@ -69,12 +69,12 @@ func TestBulkReads_WaitIsBoundedAndReportedIfTheLagGrows(t *testing.T) {
 			}
 			r.take()
 		}
-		if got := r.s.Stats().ReaderHeldBack; got != grows {
-			t.Errorf("ReaderHeldBack is %t, want %t", got, grows)
+		if got := r.s.Stats().Sent.HeldBack; got != grows {
+			t.Errorf("HeldBack is %t, want %t", got, grows)
 		}
-		r.wait(2 * heldBackPeriod)
-		if r.s.Stats().ReaderHeldBack {
-			t.Error("ReaderHeldBack is set without a reader, want it cleared")
+		r.wait(20 * event.Second)
+		if r.s.Stats().Sent.HeldBack {
+			t.Error("HeldBack is set without a reader, want it cleared")
 		}
 	}
 }

@@ -138,12 +138,15 @@ func New(cfg Config) *Shard {
 	s.converter.create = cfg.NewConverter
 	cfg.Tier.Machine, cfg.Tier.Alloc = cfg.Store.Machine, cfg.Store.Alloc
 	s.replicas = replication.New(cfg.Replication, s.store)
-	s.bulkReads = bulkReads{waiting: map[flow.User][]*pendingRead{}, lags: map[flow.User]lagSample{}}
+	s.bulkReads.waiting = map[flow.User][]*pendingRead{}
 	cfg.Tier.Bulk = s.sending()
 	s.tier = tier.New(cfg.Tier)
 	s.cleaner = newCleaner(s)
 	return s
 }
+
+func (s *Shard) sending() *flow.Limiter   { return s.replicas.Limiter(event.Sending) }
+func (s *Shard) receiving() *flow.Limiter { return s.replicas.Limiter(event.Receiving) }
 
 // Step handles one event and appends the resulting effects to out.
 func (s *Shard) Step(ev *event.Event, out *event.Buf) {
@@ -264,7 +267,7 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShortageChanged:
 		s.space.onShortageChanged(s, ev.From.Index, m.Shortage)
 	case *event.BulkUsage:
-		s.bulkReads.onUsage(s, m)
+		s.replicas.Limiter(m.Direction).OnUsage(s.now, m)
 	case *event.BulkRequest:
 		s.replicas.Limiter(m.Direction).OnRequest(s.now, ev.From, m)
 	case *event.BulkGrant:

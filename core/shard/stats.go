@@ -26,9 +26,6 @@ type Stats struct {
 	Blocked        int   // produce requests waiting for journal space
 	ResponseMemory int64 // bytes held by in-flight responses to clients
 	WaitingReads   int   // fetches waiting for response memory
-	// ReaderHeldBack is set while a consumer that waits for bandwidth falls further behind, or while other traffic
-	// leaves bulk traffic only its least rate.
-	ReaderHeldBack bool
 	Sent, Received flow.Traffic
 	// Totals since startup: produce requests that were blocked, and data appended as leader.
 	TotalBlocked   uint64
@@ -58,9 +55,8 @@ func (s *Shard) Stats() Stats {
 		Blocked:        s.blocked.Len(),
 		ResponseMemory: s.responseMemory.pinned,
 		WaitingReads:   len(s.responseMemory.waiting),
-		ReaderHeldBack: s.now < s.bulkReads.heldUntil,
-		Sent:           s.sending().Traffic(),
-		Received:       s.receiving().Traffic(),
+		Sent:           s.sending().Traffic(s.now),
+		Received:       s.receiving().Traffic(s.now),
 		TotalBlocked:   s.count.blocked,
 		Batches:        s.count.batches,
 		Records:        s.count.records,

@@ -26,7 +26,7 @@ func (m *linkMonitor) poll(report func(kind *finding.Kind, subject, problem stri
 		sent.Bytes += s.Sent.Bytes
 		sent.Bulk += s.Sent.Bulk
 		congested = congested || s.Replication.Congested
-		if s.ReaderHeldBack {
+		if s.Sent.HeldBack || s.Received.HeldBack {
 			heldBack = fmt.Sprintf("%s=%d leaves it too little, and may be too low", metadata.NetworkBandwidth,
 				s.Sent.Bandwidth)
 		}

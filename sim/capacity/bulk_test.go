@@ -139,7 +139,7 @@ func toldHalf(c *testCluster) {
 	reads := c.read(load.Reads{Topic: "old", History: true})
 	c.measure("replay", 15*second)
 	c.wantRate("the replay", reads.Figures().Rate, 70, nominal(rate)/2/16)
-	if !c.anyShard(c.a, func(s shard.Stats) bool { return s.ReaderHeldBack }) {
+	if !c.anyShard(c.a, func(s shard.Stats) bool { return s.Sent.HeldBack }) {
 		c.missed("MISSED: no shard reports a reader that is held back, want one")
 	}
 	reads.Stop()
@@ -179,7 +179,7 @@ func fanOut(c *testCluster) {
 	c.wantRate("goodput", writes.Figures().Rate, 95, link/4)
 	c.wantUnder("the p99", writes.Figures().P99, second)
 	c.wantRate("the reads", reads.Figures().Rate, 30, link)
-	if !c.anyShard(c.a, func(s shard.Stats) bool { return s.ReaderHeldBack }) {
+	if !c.anyShard(c.a, func(s shard.Stats) bool { return s.Sent.HeldBack }) {
 		c.missed("MISSED: no shard reports a reader that is held back, want one")
 	}
 }

@@ -103,7 +103,7 @@ type request struct {
 // New returns a Manager without partitions.
 func New(cfg Config) *Manager {
 	cfg.Interval = cmp.Or(cfg.Interval, 30*event.Second)
-	cfg.Bulk = cmp.Or(cfg.Bulk, &flow.Limiter{})
+	cfg.Bulk = cmp.Or(cfg.Bulk, flow.NewLimiter(event.Sending))
 	cfg.PageKeys = cmp.Or(cfg.PageKeys, 1000)
 	cfg.Memory = cmp.Or(cfg.Memory, 128<<20)
 	cfg.BlockBytes = cmp.Or(cfg.BlockBytes, 1<<20)

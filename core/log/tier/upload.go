@@ -324,7 +324,7 @@ func (u *upload) addBlock(batches [][]byte, aborted producer.Aborted) bool {
 	m.cfg.Bulk.Count(block.Length(), block.Length())
 
 	// A put cannot be slowed down once it has begun, so a data object is smaller on a slow link.
-	bandwidth := m.cfg.Bulk.Bandwidth()
+	bandwidth := m.cfg.Bulk.Traffic(m.now).Bandwidth
 	if u.filled+m.cfg.BlockBytes > m.partBytes || bandwidth > 0 && u.filled >= bandwidth/8 {
 		u.putPart()
 	}
