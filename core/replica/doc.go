@@ -41,7 +41,7 @@
 //	R-8  At most one ISR change is in flight, and the maximal ISR applies until it is resolved. (by construction)
 //	R-9  A leader proposes a handover only to a replica that has flushed every acknowledged record, and
 //	     acknowledges no uncommitted record until that proposal is resolved.
-//	R-10  The configuration is complete, and so is each assignment that names a leader. An epoch has one leader.
+//	R-10  The configuration is complete, and so is the leader's assignment. An epoch has one leader.
 //
 // Sources: KIP-101, KIP-279, KIP-320 (epochs and truncation), KIP-207 (latest offset after an election), KIP-497
 // (AlterPartition), KIP-841 and KIP-903 (ISR eligibility), KIP-966 (strict min ISR).

@@ -15,8 +15,8 @@ import (
 // After a restart, brokerEpoch must be higher than before, and a must be no older than any assignment applied before.
 // The replica could otherwise follow a deposed leader, and truncate committed records.
 //
-// If a names a leader, Assign panics if the ISR is empty, the Replicas lack the leader or a member of the ISR, or
-// Limits.MinInsyncReplicas is not positive. It also panics if the leader has changed without a new LeaderEpoch.
+// Assign panics if the leader has changed without a new LeaderEpoch. On the leader, it also panics if the ISR is empty,
+// the Replicas lack the leader or a member of the ISR, or Limits.MinInsyncReplicas is not positive.
 func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) bool {
 	if a.UncleanEpoch > r.assignment.LeaderEpoch { // The election has decided which log continues.
 		r.fatal = false
@@ -61,7 +61,10 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 func (r *Replica) checkAssignment(a *event.Assignment) {
 	isUnassigned := func(n event.NodeID) bool { return !slices.Contains(a.Replicas, n) }
 	switch old := &r.assignment; {
-	case a.Leader < 0:
+	case a.LeaderEpoch == old.LeaderEpoch && min(a.Leader, old.Leader) >= 0 && a.Leader != old.Leader:
+		invariant.Violated("R-10: Assignment.LeaderEpoch is still %d, but the leader changes from %d to %d: raise it "+
+			"at each election", a.LeaderEpoch, old.Leader, a.Leader)
+	case r.roleIn(*a) != Leader: // Only a leader uses the other fields. A future replica may see an empty ISR.
 	case len(a.ISR) == 0:
 		invariant.Violated("R-10: Assignment.ISR is empty: list the replicas that have all committed records")
 	case isUnassigned(a.Leader) || slices.ContainsFunc(a.ISR, isUnassigned):
@@ -70,9 +73,6 @@ func (r *Replica) checkAssignment(a *event.Assignment) {
 	case a.Limits.MinInsyncReplicas < 1:
 		invariant.Violated("R-10: Assignment.Limits.MinInsyncReplicas is %d: set it to the number of disks that "+
 			"a commit needs, such as 2 of 3", a.Limits.MinInsyncReplicas)
-	case a.LeaderEpoch == old.LeaderEpoch && old.Leader >= 0 && a.Leader != old.Leader:
-		invariant.Violated("R-10: Assignment.LeaderEpoch is still %d, but the leader changes from %d to %d: raise it "+
-			"at each election", a.LeaderEpoch, old.Leader, a.Leader)
 	}
 }
 

@@ -211,6 +211,9 @@ func (c *cluster) forge(to event.NodeID) {
 func (c *cluster) alterPartition(r *harness, m *event.AlterPartition) {
 	for i := range m.Partitions {
 		p := &m.Partitions[i]
+		if len(p.ISR) == 0 { // The report of a diverged follower, for example, changes no ISR.
+			continue
+		}
 		for _, x := range c.topics {
 			if partitionOf(x.topic) == p.TP && x.partitionEpoch == p.PartitionEpoch {
 				x.partitionEpoch, x.isr = x.partitionEpoch+1, nil

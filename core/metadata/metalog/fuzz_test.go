@@ -15,8 +15,8 @@ import (
 // someVoters returns a record with rejoining nodes, and with voters that have and lack an address.
 func someVoters() votersRecord {
 	return votersRecord{
-		voters: []event.Voter{voter(1), {VoterID: event.VoterID{Node: 2}}, {
-			VoterID: event.VoterID{Node: 3}, Address: "[::1]:9093",
+		voters: []event.Voter{voter(1), {VoterID: voter(2).VoterID}, {
+			VoterID: voter(3).VoterID, Address: "[::1]:9093",
 		}},
 		rejoining: []event.NodeID{4, 1 << 30},
 	}

@@ -168,10 +168,10 @@ func TestNew_RefusesByName(t *testing.T) {
 	}
 }
 
-func TestVotersChanged_RefusesVoterWithoutDirectory(t *testing.T) {
-	r := newCluster(nil).nodes[0].raft
-	got := refusal(func() { r.VotersChanged(0, 0, []event.VoterID{{Node: 1}}) })
-	if !strings.Contains(got, "Directory") {
-		t.Errorf("got the refusal %q, want one that names Directory", got)
+func TestVotersChanged_HaltsForVoterWithoutDirectory(t *testing.T) {
+	got := newCluster(nil).nodes[0].raft.VotersChanged(0, 0, []event.VoterID{{Node: 1}})
+	refuses := func(o raft.Output) bool { return o.Kind == raft.Halt && strings.Contains(o.Reason, "Directory") }
+	if !slices.ContainsFunc(got, refuses) {
+		t.Errorf("got %v, want a Halt that names Directory", got)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 )
@@ -15,7 +14,7 @@ import (
 // bootstrap voters apply.
 //
 // Call it after New for the voters of the snapshot, and then for each later voters record in order. Call it again
-// whenever such a record is appended or truncated, and after Install, before LogChanged or any other input. It panics
+// whenever such a record is appended or truncated, and after Install, before LogChanged or any other input. Raft halts
 // if a voter has no Directory, or two have the same Node.
 func (r *Raft) VotersChanged(now event.Time, offset int64, voters []event.VoterID) []Output {
 	r.now = now
@@ -25,8 +24,9 @@ func (r *Raft) VotersChanged(now event.Time, offset int64, voters []event.VoterI
 	if voters == nil {
 		voters = r.cfg.Voters
 	}
-	if err := validateVoters("its list", voters); err != nil {
-		invariant.Violated("E-13: Raft.VotersChanged: %v", err)
+	if err := validateVoters("the voters record", voters); err != nil { // It may come from a peer, so do not panic.
+		r.halt(err.Error())
+		return r.finish()
 	}
 	switch {
 	case offset > r.votersOffset:

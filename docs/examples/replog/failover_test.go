@@ -23,6 +23,11 @@ func TestFailover(t *testing.T) {
 func TestLostDisk(t *testing.T) {
 	for seed := range uint64(20) {
 		checkFaults(t, seed, []fault{
+			{Kind: "stalled disk", Hosts: []int{1}, ForMs: 10, NextMs: 1000},
+			{Kind: "wiped disk", Hosts: []int{0}, ForMs: 10, NextMs: 2500},
+			{Kind: "flipped bit", Hosts: []int{0}, ForMs: 10, NextMs: 2500},
+		})
+		checkFaults(t, seed, []fault{
 			{Kind: "isolation", Hosts: []int{1}, ForMs: 10, NextMs: 1000},
 			{Kind: "wiped disk", Hosts: []int{0}, ForMs: 10},
 			{Kind: "power loss", Hosts: []int{0, 1, 2}, ForMs: 10, NextMs: maxFaultMs},
