@@ -50,7 +50,8 @@ func TestCrashBeforeCommit(t *testing.T) {
 
 func bill(ctx context.Context, p *ht.Process) error {
 	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(p.Addrs()...), kgo.Dialer(p.Dial),
-		kgo.TransactionalID("biller"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+		kgo.TransactionalID("biller"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart())) // A deposed leader may report OFFSET_OUT_OF_RANGE.
 	if err != nil {
 		return err
 	}

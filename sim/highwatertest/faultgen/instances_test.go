@@ -35,7 +35,8 @@ func TestCheck_PassesTwoCorrectInstances(t *testing.T) {
 func bill(id string) func(context.Context, *ht.Process) error {
 	return func(ctx context.Context, p *ht.Process) error {
 		s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(p.Addrs()...), kgo.Dialer(p.Dial),
-			kgo.TransactionalID(id), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+			kgo.TransactionalID(id), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
+			kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart())) // A deposed leader may report OFFSET_OUT_OF_RANGE.
 		if err != nil {
 			return err
 		}
