@@ -20,7 +20,10 @@ var verbs = regexp.MustCompile(`%[^%a-zA-Z]*[%a-zA-Z]`)
 // Sprintf is fmt.Sprintf, but first replaces with its Value each struct, pointer or list that fmt would dump. The
 // format must have no * and no explicit indexes.
 func Sprintf(format string, args ...any) string {
-	args = slices.Clone(args)
+	if false {
+		_ = fmt.Sprintf(format, args...) // This makes go vet check the formats of the callers.
+	}
+	values := slices.Clone(args)
 	used := slices.DeleteFunc(verbs.FindAllString(format, -1), func(verb string) bool { return verb == "%%" })
 	for i, arg := range args[:min(len(args), len(used))] {
 		_, isError := arg.(error)
@@ -28,10 +31,10 @@ func Sprintf(format string, args ...any) string {
 		kind := reflect.ValueOf(arg).Kind()
 		isComposite := kind == reflect.Struct || kind == reflect.Pointer || kind == reflect.Slice
 		if isComposite && !isError && (used[i] == "%v" || used[i] == "%+v" || used[i] == "%s" && !isBytes) {
-			args[i] = Value(arg)
+			values[i] = Value(arg)
 		}
 	}
-	return fmt.Sprintf(format, args...)
+	return fmt.Sprintf(format, values...)
 }
 
 // Value formats x. It follows pointers, and omits the fields that are empty or false. A pointer
