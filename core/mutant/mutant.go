@@ -57,6 +57,7 @@ const (
 	CheckpointUnsynced          // a checkpoint is written before the data it covers is synced (WAL6)
 	ImageUnsynced               // the checkpoint file is not synced
 	UnreadableImageKept         // recovery rewrites blocks that an unreadable checkpoint covers, and keeps it (WAL4)
+	UnpublishedImageUsed        // recovery continues from a checkpoint that the hard state does not name (WAL4)
 	CutWriteNotAwaited          // a checkpoint does not wait for a write that a truncation has cut (WAL4)
 	DirUnsynced                 // a segment's directory entry is not synced
 	ErrorIgnored                // the store treats a failed disk operation as successful
@@ -219,6 +220,7 @@ const (
 	PreallocationNotReleased   // a disk that fills keeps its preallocated space
 	UnwrittenExceedsReserve    // a disk fills with more in the journal than recovery can copy
 	JournalGrowthUncounted     // new chunks of the journal do not count against the free space
+	NewJournalWaitsAlone       // a store without room for its first journal chunk does not tell the others
 	FullPerShard               // a store takes the space that another on its disk has released
 	FullDiskNotCompacted       // commits keep the space of the reserves on a full disk
 	EssentialTakesReserve      // offset commits take the space that recovery needs
@@ -295,6 +297,7 @@ const (
 	TierCommitUnfenced    // the controller accepts a deposed leader's commit
 	TierCountsTwice       // retention.bytes counts records that are both local and remote twice
 	TierUploadStartsOver  // one failed request discards the progress of an upload
+	TierUploadsIntoDamage // a leader keeps uploading the start of a segment whose rest is damaged
 	TierCheckStopsUploads // a failed check of the owner discards the progress of all uploads
 	TierDivergenceIgnored // an unclean leader reuses offsets that remote storage holds
 

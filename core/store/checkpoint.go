@@ -257,7 +257,7 @@ func (c *checkpointer) publish(image []byte, change func(*HardState), then func(
 		then(out)
 	}
 	announce := func(out *event.Buf) {
-		c.hard.prepareSidecar(generation, func(out *event.Buf) {
+		c.hard.writeSidecar(generation, func(out *event.Buf) {
 			c.hard.save(func(h *HardState) {
 				h.Generation = generation
 				change(h)
@@ -373,7 +373,6 @@ func (c *checkpointer) nextDeadline() event.Time {
 func (c *checkpointer) restore(v *validation) {
 	c.generation = v.hard.Generation
 	if v.image != nil {
-		c.generation = max(c.generation, v.image.generation)
 		c.nextCopy = 1 - v.copy
 	}
 }

@@ -26,8 +26,8 @@ import (
 // truncated to size and synced before the image is published.
 //
 // A crash during the write can leave any mix of new, old and torn halves, and the old size. Recovery takes the newest
-// intact half, but accepts an unpublished image only if both halves hold it (validateDir). Otherwise it uses the
-// other file, whose frames the journal still has.
+// intact half. Until the hard state has published the image, recovery uses the other file, whose frames the journal
+// still has (validateDir).
 
 // half is the data or the read error of one half of a checkpoint file.
 type half struct {
@@ -48,9 +48,9 @@ type checkpointCopy struct {
 // isUnmirrored reports whether only one half holds the image.
 func (c *checkpointCopy) isUnmirrored() bool { return c.halfErrs[0] != nil || c.halfErrs[1] != nil }
 
-// mayHideImage reports whether a later read of the file could find an image that this one has not.
-func (c *checkpointCopy) mayHideImage() bool {
-	return c.size > 0 && (c.image == nil || c.isUnmirrored())
+// mayHoldNewerImage reports whether this or a later read of the file could find an image above the given generation.
+func (c *checkpointCopy) mayHoldNewerImage(generation uint64) bool {
+	return c.size > 0 && (c.image == nil || c.isUnmirrored() || c.image.generation > generation)
 }
 
 // supersedes reports whether recovery prefers the image of c to that of other. Two can have the same generation: if

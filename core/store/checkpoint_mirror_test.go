@@ -151,13 +151,13 @@ func TestDecodeMirrored_TornFiles(t *testing.T) {
 	}
 }
 
-// An unpublished image in only one half is a torn write, so the other checkpoint file is used.
-func TestValidateDir_UnpublishedImageNeedsBothHalves(t *testing.T) {
+// Recovery uses the checkpoint that the hard state names, however far the next one has come.
+func TestValidateDir_IgnoresUnpublishedImage(t *testing.T) {
 	directory := event.UUID{1}
 	for _, c := range []struct {
 		side, use  uint64
 		unmirrored bool
-	}{{4, 5, false}, {4, 4, true}, {5, 5, true}} {
+	}{{4, 4, false}, {4, 4, true}, {5, 4, false}, {5, 4, true}} {
 		e := &dirContents{chunks: 1}
 		for i := range 2 {
 			e.hard[i].value = HardState{Directory: directory, Generation: 4}

@@ -153,6 +153,26 @@ func checkReserveIsShared(t testing.TB) error {
 	return nil
 }
 
+// checkNewJournalAsksForSpace opens a new store on a disk that has room only for its control files.
+func checkNewJournalAsksForSpace(t testing.TB) error {
+	w := newWorld(t, 1)
+	w.cfg.DiskReserve = 128 << 10
+	w.disk.limit = w.cfg.ChunkSize
+	w.start()
+	w.runFor(2 * event.Second)
+	if state, got := w.store.State(), w.store.Shortage(); state != Opening || got != event.ShortageTotal {
+		return fmt.Errorf("without a journal: got state %v and shortage %d, want an opening store with shortage %d",
+			state, got, event.ShortageTotal)
+	}
+
+	w.disk.limit = 0
+	w.runFor(2 * event.Second)
+	if state, got := w.store.State(), w.store.Shortage(); state != Ready || got != event.ShortageNone {
+		return fmt.Errorf("with free space: got state %v and shortage %d, want a ready store without one", state, got)
+	}
+	return nil
+}
+
 func TestStore_DividesScarceSpace(t *testing.T) {
 	for name, check := range map[string]func(testing.TB) error{
 		"preallocation is bounded":      checkPreallocationIsBounded,
@@ -161,6 +181,7 @@ func TestStore_DividesScarceSpace(t *testing.T) {
 		"recovery fits padded frames":   checkRecoveryFitsPaddedFrames,
 		"essential appends are bounded": checkEssentialAppendsAreBounded,
 		"the reserve is shared":         checkReserveIsShared,
+		"a new journal asks for space":  checkNewJournalAsksForSpace,
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := check(t); err != nil {

@@ -33,9 +33,16 @@ type reserveState struct {
 // minimumReserve returns the bytes that a full store holds for its next recovery before it admits essential appends.
 func (e *env) minimumReserve() int64 { return ceilBlock(e.cfg.DiskReserve / 4) }
 
-// Shortage returns how much of its reserve the store is waiting for.
+// Shortage returns how much of its reserve the store is waiting for. A new store that has no room for its first journal
+// chunk lacks all of it: the broker cannot start, and so frees nothing, until the other stores shrink theirs.
 func (s *Store) Shortage() event.Shortage {
+	lacksJournal := s.state == Opening && !s.journal.Ready() && s.journal.Starved()
+	if mutant.Enabled(mutant.NewJournalWaitsAlone) {
+		lacksJournal = false
+	}
 	switch r := &s.disk.reserve; {
+	case lacksJournal:
+		return event.ShortageTotal
 	case !r.released || s.state != Opening && s.state != Ready && s.state != Stopping:
 		return event.ShortageNone
 	case r.hasMinimum:

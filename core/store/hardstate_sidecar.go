@@ -33,22 +33,13 @@ type sidecarState struct {
 	other      int    // slot to write next; it may hold an older generation
 }
 
-// prepareSidecar writes generation to one slot, before the hard state is saved. It does nothing if a slot already has
-// it, because the second slot must not get ahead of the hard state.
-func (hs *hardStateWriter) prepareSidecar(generation uint64, then func(*event.Buf), out *event.Buf) {
-	if hs.sidecar.generation == generation {
-		then(out)
-		return
-	}
-	hs.writeSidecar(generation, then, out)
-}
-
 // commitSidecar writes the second slot, after the hard state is saved. From then on, an older hard state can only be
 // a stale copy, not the result of a crash (WAL8).
 func (hs *hardStateWriter) commitSidecar(then func(*event.Buf), out *event.Buf) {
 	hs.writeSidecar(hs.sidecar.generation, then, out)
 }
 
+// writeSidecar writes generation to the slot that was not written last.
 func (hs *hardStateWriter) writeSidecar(generation uint64, then func(*event.Buf), out *event.Buf) {
 	file := event.File{Kind: event.FileSidecar, Store: hs.cfg.Machine}
 	slot := format.Wrap(format.MagicSidecar,

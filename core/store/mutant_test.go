@@ -152,6 +152,7 @@ func TestMutants_MisuseOfScarceSpaceIsFound(t *testing.T) {
 		mutant.JournalGrowthUncounted:   checkRecoveryFitsPaddedFrames,
 		mutant.EssentialTakesReserve:    checkEssentialAppendsAreBounded,
 		mutant.FullPerShard:             checkReserveIsShared,
+		mutant.NewJournalWaitsAlone:     checkNewJournalAsksForSpace,
 	} {
 		mutant.Enable(m)
 		if check(t) == nil {
@@ -163,8 +164,9 @@ func TestMutants_MisuseOfScarceSpaceIsFound(t *testing.T) {
 func TestMutants_UnprotectedRewritesAreFound(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for id, check := range map[mutant.ID]func(testing.TB){
-		mutant.UnreadableImageKept: tearBelowUnreadableCheckpoint,
-		mutant.CutWriteNotAwaited:  tearTruncatedWrite,
+		mutant.UnreadableImageKept:  tearBelowUnreadableCheckpoint,
+		mutant.UnpublishedImageUsed: tearBelowInterruptedRecovery,
+		mutant.CutWriteNotAwaited:   tearTruncatedWrite,
 	} {
 		mutant.Enable(id)
 		reason := captureFailure(func() { check(panicTB{t}) })

@@ -217,7 +217,7 @@ func (r *recovery) advance(out *event.Buf) {
 	case recoveryReconciling:
 		r.step = recoverySyncing
 		r.waiting++
-		r.disk.syncFs(r.resetOtherCheckpoint, out)
+		r.disk.syncFs(r.settleSlots, out)
 	case recoverySyncing:
 		r.step = recoveryRecording
 		r.proveRecovered(out)

@@ -189,15 +189,32 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 	p.busy = slices.Clone(p.files)
 }
 
-// resetOtherCheckpoint durably empties the checkpoint file that recovery does not use, if it could not read all of it.
-// The file may hold a newer image, which covers blocks that the replay is about to rewrite. If that image became
-// readable after a power loss had torn such a block, the next recovery would skip the frames that restore it (WAL4).
+// settleSlots gives all slots of the hard state and the sidecar the generation that recovery has chosen, before it
+// changes any other file. That undoes the publication of a checkpoint that had not reached the hard state, and
+// completes one that had. Otherwise a slot that is lost or readable again would make the next recovery choose another.
+func (r *recovery) settleSlots(out *event.Buf) {
+	if !r.validated.unsettled {
+		r.resetOtherCheckpoint(out)
+		return
+	}
+	out.Hit("store/recovery-interrupted")
+	r.hard.save(func(*HardState) {}, func(out *event.Buf) {
+		r.hard.writeSidecar(r.hard.durable.Generation, func(out *event.Buf) {
+			r.hard.commitSidecar(r.resetOtherCheckpoint, out)
+		}, out)
+	}, out)
+}
+
+// resetOtherCheckpoint durably empties the checkpoint file that recovery does not use, if it may hold a newer image.
+// That image covers blocks that the replay is about to rewrite. If a later recovery used it after a power loss had torn
+// such a block, it would skip the frames that restore the block (WAL4). Even an unpublished image could be used: the
+// next checkpoint has its generation, and a lost write would leave it in one half.
 func (r *recovery) resetOtherCheckpoint(out *event.Buf) {
-	other, generation := 1-r.validated.copy, r.hard.durable.Generation
+	other := 1 - r.validated.copy
 	file := event.File{Kind: event.FileCheckpoint, Store: r.cfg.Machine, Base: int64(other)}
-	sync := func(out *event.Buf) { r.disk.syncFs(r.finishInterruptedCheckpoint, out) }
-	// No image is newer than one that the hard state has yet to publish.
-	mayBeNewer := r.contents.images[other].mayHideImage() && r.ckpt.generation == generation
+	done := func(*event.Buf) { r.waiting-- }
+	sync := func(out *event.Buf) { r.disk.syncFs(done, out) }
+	mayBeNewer := r.validated.older || r.contents.images[other].mayHoldNewerImage(r.hard.durable.Generation)
 	if mutant.Enabled(mutant.UnreadableImageKept) {
 		mayBeNewer = false
 	}
@@ -206,29 +223,10 @@ func (r *recovery) resetOtherCheckpoint(out *event.Buf) {
 		r.disk.create(file, sync, out)
 	case r.validated.image != nil && mayBeNewer:
 		out.Hit("store/checkpoint-discarded")
-		// An unreadable slot may announce that image, so the steps of its publication are undone in reverse order.
-		r.hard.save(func(*HardState) {}, func(out *event.Buf) {
-			r.hard.writeSidecar(generation, func(out *event.Buf) { r.disk.truncate(file, 0, sync, out) }, out)
-		}, out)
+		r.disk.truncate(file, 0, sync, out)
 	default:
-		r.finishInterruptedCheckpoint(out)
-	}
-}
-
-// finishInterruptedCheckpoint brings the sidecar and hard state up to a checkpoint whose publication a crash
-// interrupted. Otherwise repeated crashes could leave them more than one generation apart.
-func (r *recovery) finishInterruptedCheckpoint(out *event.Buf) {
-	generation := r.ckpt.generation
-	done := func(*event.Buf) { r.waiting-- }
-	if generation == r.hard.durable.Generation {
 		done(out)
-		return
 	}
-	out.Hit("store/recovery-interrupted")
-	r.hard.prepareSidecar(generation, func(out *event.Buf) {
-		commit := func(out *event.Buf) { r.hard.commitSidecar(done, out) }
-		r.hard.save(func(h *HardState) { h.Generation = generation }, commit, out)
-	}, out)
 }
 
 // markOrphan queues the files of a segment that is not in the log for removal. It assumes that an index file exists,

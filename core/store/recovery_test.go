@@ -329,12 +329,14 @@ func TestValidateDir_GenerationCombinations(t *testing.T) {
 		refuse event.HaltCode
 	}{
 		{copies: [2]uint64{0, 0}, side: 0, hard: 0},
-		{copies: [2]uint64{1, 0}, side: 0, hard: 0, use: 1},
-		{copies: [2]uint64{1, 0}, side: 1, begun: true, hard: 0, use: 1},
+		{copies: [2]uint64{1, 0}, side: 0, hard: 0},
+		{copies: [2]uint64{1, 0}, side: 1, begun: true, hard: 0},
 		{copies: [2]uint64{1, 0}, side: 1, hard: 1, use: 1},
 		{copies: [2]uint64{3, 4}, side: 4, hard: 4, use: 4},
-		{copies: [2]uint64{5, 4}, side: 4, hard: 4, use: 5},
-		{copies: [2]uint64{5, 4}, side: 5, begun: true, hard: 4, use: 5},
+		{copies: [2]uint64{5, 4}, side: 4, hard: 4, use: 4},
+		{copies: [2]uint64{5, 4}, side: 5, begun: true, hard: 4, use: 4},
+		{copies: [2]uint64{5, 3}, side: 5, begun: true, hard: 4, use: 3, older: true},
+		{copies: [2]uint64{5, 0}, side: 5, begun: true, hard: 4, refuse: event.HaltLost},
 		{copies: [2]uint64{5, 4}, side: 5, begun: true, hard: 5, use: 5},
 		{copies: [2]uint64{5, 4}, side: 5, hard: 5, use: 5},
 		{copies: [2]uint64{1, 0}, side: 1, hard: 0, refuse: event.HaltRefused},

@@ -1,10 +1,12 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
@@ -18,6 +20,9 @@ type dirContents struct {
 	partitions int  // partition directories, including tombstones
 	hasForeign bool // the top-level directory has unrecognized entries
 }
+
+// errOtherGeneration is why recovery cannot use a checkpoint that is intact.
+var errOtherGeneration = errors.New("the hard state names another generation")
 
 // slot is the decoded value, or the error, of one slot of a mirrored file.
 type slot[T any] struct {
@@ -36,6 +41,7 @@ type validation struct {
 	copy        int    // checkpoint file that holds image
 	older       bool   // the newest checkpoint is unusable; the journal must still continue this one
 	slotCorrupt bool   // one slot was unusable and the other was used
+	unsettled   bool   // the slots of the hard state or the sidecar differ, or one is unusable
 	hardFirst   int    // the unused hard state slot, which the next save writes first
 	sidecar     sidecarState
 }
@@ -51,6 +57,10 @@ type validation struct {
 //
 // Anything else means a foreign, stale or corrupt file. In particular, "g+1 g+1|g+1 g" means that an old hard state
 // was restored, and a journal restored with it would lack acknowledged records.
+//
+// The hard state publishes a checkpoint, and recovery uses none that it has not published. Such an image may come from a
+// recovery that misread the last frames. Those frames lack the partial blocks that the image ends in, so replaying them
+// over it would rewrite the blocks unprotected (WAL4).
 //
 // If the newest checkpoint is corrupt, C = g-1 is accepted here, and validateJournal checks that the journal still
 // continues it.
@@ -84,6 +94,7 @@ func validateDir(e *dirContents) validation {
 	}
 	v.hard, v.save, v.slotCorrupt = hard.value, hard.save, hard.otherCorrupt || side.otherCorrupt
 	v.hardFirst, v.sidecar = 1-hard.index, sidecarState{generation: side.value.generation, other: 1 - side.index}
+	newest := uint64(0)
 	for i := range e.images {
 		c := &e.images[i]
 		c.selectDirectory(hard.value.Directory)
@@ -93,17 +104,26 @@ func validateDir(e *dirContents) validation {
 		if c.image == nil || c.image.directory != hard.value.Directory {
 			continue
 		}
-		published := c.image.generation <= max(hard.value.Generation, side.value.generation)
-		if (published || !c.isUnmirrored()) && (v.image == nil || c.supersedes(&e.images[v.copy])) {
+		newest = max(newest, c.image.generation)
+		published := c.image.generation <= hard.value.Generation
+		if mutant.Enabled(mutant.UnpublishedImageUsed) {
+			published = true
+		}
+		if published && (v.image == nil || c.supersedes(&e.images[v.copy])) {
 			v.image, v.copy = c.image, i
 		}
 	}
-	settled := e.sidecar[0].err == nil && e.sidecar[1].err == nil && e.sidecar[0].save == e.sidecar[1].save
+	v.unsettled = !isSettled(e.hard) || !isSettled(e.sidecar)
 	sidecarGeneration := side.value.generation
 	if side.otherCorrupt && sidecarGeneration+1 == hard.value.Generation {
 		sidecarGeneration++ // a crash after the hard state, and the newer sidecar slot is unreadable
 	}
-	return validateGenerations(e, v, sidecarGeneration, settled)
+	return validateGenerations(e, v, newest, sidecarGeneration)
+}
+
+// isSettled reports whether both slots are intact and come from the same save.
+func isSettled[T any](slots [2]slot[T]) bool {
+	return slots[0].err == nil && slots[1].err == nil && slots[0].save == slots[1].save
 }
 
 // rejectForeignSlots invalidates a slot whose directory ID differs from that of the other three. It came from a
@@ -142,9 +162,9 @@ func validateUnformatted(e *dirContents) (validation, bool) {
 	return validation{needsFormat: true}, true
 }
 
-// validateGenerations compares C, S and H (see validateDir) and checks that the journal exists. settled means that
-// both sidecar slots agree.
-func validateGenerations(e *dirContents, v validation, side uint64, settled bool) validation {
+// validateGenerations compares C, S and H (see validateDir) and checks that the journal exists. newest is C, whether
+// or not it is published.
+func validateGenerations(e *dirContents, v validation, newest, side uint64) validation {
 	have := uint64(0)
 	if v.image != nil {
 		have = v.image.generation
@@ -155,18 +175,19 @@ func validateGenerations(e *dirContents, v validation, side uint64, settled bool
 		return refuseDir(e,
 			"its segments have generation %d, but its journal has generation %d: the segments are an older copy. "+
 				"Restore the segments that belong to this journal", side, h)
-	case side > h+1 || side > h && (settled || have < side):
+	case side > h+1 || side > h && (isSettled(e.sidecar) || newest < side):
 		return refuseDir(e,
 			"its segments have generation %d, but its journal has generation %d: the journal is an older copy. "+
 				"Restore the journal that belongs to these segments", side, h)
-	case have > h+1:
+	case newest > h+1:
 		return refuseDir(e,
 			"its checkpoint has generation %d, but its hard state has generation %d: the hard state is an older "+
-				"copy. Restore the one that belongs to this checkpoint", have, h)
+				"copy. Restore the one that belongs to this checkpoint", newest, h)
 	case have == 0 && h > 0 || have+1 < h:
 		return refuseDataLoss(e,
 			"both checkpoint copies are missing or damaged (%v; %v), so the logs cannot be recovered. Restore the "+
-				"directory, or give the broker an empty one", e.images[0].err, e.images[1].err)
+				"directory, or give the broker an empty one", cmp.Or(e.images[0].err, errOtherGeneration),
+			cmp.Or(e.images[1].err, errOtherGeneration))
 	case have < h && len(v.image.retained.Sets) > 0: // the journal may have recycled chunks that this image lists
 		return refuseDataLoss(e,
 			"checkpoint %d is damaged, and checkpoint %d does not show which journal chunks are in use now. Restore "+

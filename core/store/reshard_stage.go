@@ -58,7 +58,7 @@ func (m *Reshard) redistributeShard(i int, s *Store) string {
 		return v.refusal.Text
 	case v.needsFormat || v.image == nil:
 		return dir + " is missing, or holds no store"
-	case !clean || v.older || v.image.generation != v.hard.Generation:
+	case !clean || v.older:
 		return dir + " was not stopped cleanly"
 	case slices.ContainsFunc(v.image.retained.Segments, func(g retained.Segment) bool { return len(g.Ranges) > 0 }):
 		return dir + " has records in journal chunks that could not be copied to their segments, because they are " +

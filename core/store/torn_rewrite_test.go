@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 
@@ -146,3 +147,59 @@ func tearTruncatedWrite(t testing.TB) {
 }
 
 func TestCheckpoint_WaitsForATruncatedWrite(t *testing.T) { tearTruncatedWrite(t) }
+
+// tearBelowInterruptedRecovery lets one recovery misread the last frame, and crash once it has written its checkpoint.
+// The next one reads that frame, which has no copy of the partial block that this checkpoint ends in. Its rewrite of
+// that block is torn.
+func tearBelowInterruptedRecovery(t testing.TB) {
+	w := newIndexedWorld(t, 3, 900)
+	w.crash(true)
+	chunk := event.File{Kind: event.FileChunk, Store: event.Shard0}
+	intact := slices.Clone(w.disk.durable[chunk])
+	lastFrame := bytes.LastIndex(intact, []byte("HWJF"))
+	w.modifyFile(chunk, corrupt(lastFrame, lastFrame+64))
+	w.start()
+	w.cutPowerAtWrite(event.FileSidecar)
+
+	w.modifyFile(chunk, func([]byte) []byte { return slices.Clone(intact) })
+	w.start()
+	w.tearAndVerify(w.holdSegmentWrite())
+}
+
+func TestOpen_SurvivesTheReturnOfAMisreadFrame(t *testing.T) { tearBelowInterruptedRecovery(t) }
+
+// A crash has left the newest generation in one slot of the hard state. If recovery overwrote the previous checkpoint
+// before the other slot, the loss of that one slot would leave a hard state without its checkpoint.
+func TestOpen_SurvivesTheLossOfTheOnlyPublishingSlot(t *testing.T) {
+	w := newIndexedWorld(t, 3, 900)
+	slot := w.store.hard.firstSlot * slotSize
+	w.store.ckpt.begin(&w.out)
+	w.turn()
+	isSecondSlot := func(x inFlightOp) bool { return x.effect.File == hardFile && x.effect.Offset != int64(slot) }
+	for w.store.ckpt.phase != checkpointSaving || !slices.ContainsFunc(w.disk.inFlight, isSecondSlot) {
+		w.step()
+	}
+	w.disk.inFlight = nil
+	w.crash(true)
+
+	w.start()
+	for w.store.ckpt.phase != checkpointSaving {
+		w.step()
+	}
+	w.cutPowerAtWrite(event.FileHardState)
+	w.modifyFile(hardFile, corrupt(slot, slot+64))
+	w.reopenAndVerify()
+}
+
+// Recovery's checkpoint gets the generation of the unpublished one, so no write of that one may remain in the file.
+func TestOpen_EmptiesAnUnpublishedCheckpoint(t *testing.T) {
+	w := newIndexedWorld(t, 3, 900)
+	next := w.interruptCheckpoint(event.FileHardState)
+	w.start()
+	for w.store.ckpt.phase == checkpointIdle {
+		w.step()
+	}
+	if size := len(w.disk.durable[next]); size != 0 {
+		t.Errorf("got %d bytes in the file of the unpublished checkpoint, want none", size)
+	}
+}

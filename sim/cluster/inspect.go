@@ -15,13 +15,14 @@ import (
 
 // Status is the state of a node's process.
 type Status struct {
-	Running   bool // It has booted and not been terminated, although it may have halted.
-	Halted    bool
-	Listening bool // It accepts connections.
-	Ready     bool // It has recovered.
-	Stopping  bool // It has been asked to shut down before the stop phase.
-	Healthy   bool // No fault keeps it from taking part in the metadata quorum.
-	Workers   int
+	Running     bool // It has booted and not been terminated, although it may have halted.
+	Halted      bool
+	Listening   bool // It accepts connections.
+	Ready       bool // It has recovered.
+	Stopping    bool // It has been asked to shut down before the stop phase.
+	Healthy     bool // No fault keeps it from taking part in the metadata quorum.
+	Workers     int
+	Incarnation int // counts the boots of the node, starting at 1
 	// PausedUntil is the end of the latest pause of the whole process, and ManagerPausedUntil that of the worker with
 	// the metadata manager.
 	PausedUntil, ManagerPausedUntil event.Time
@@ -32,7 +33,7 @@ func (cl *Cluster) Status(node int) Status {
 	n := cl.nodes[node]
 	s := Status{
 		Running: n.up, Halted: n.halted != 0, Listening: n.listening(), Ready: n.ready, Healthy: n.healthy(),
-		Stopping: n.stopping, Workers: len(n.workers), PausedUntil: n.pausedUntil,
+		Stopping: n.stopping, Workers: len(n.workers), Incarnation: n.incarnation, PausedUntil: n.pausedUntil,
 	}
 	if len(n.workers) > 0 {
 		s.ManagerPausedUntil = n.workers[0].pausedUntil

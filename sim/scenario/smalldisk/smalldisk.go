@@ -147,6 +147,7 @@ func (sc *Scenario) Step(r *scenario.Run) {
 		sc.fill(r)
 	case sc.stage == full && r.Now() >= sc.since+r.Header().SmallDisk.CrashAfter:
 		sc.enter(r, restarting)
+		sc.enlargeForNewShards(r)
 		r.Inject(&fault.Fault{Do: fault.DoKill, For: event.Millisecond, Seed: r.Event()}, cluster.On(0))
 	case sc.stage == full || !r.Status(0).Ready || !r.ClientsDone():
 	case sc.stage == restarting:
@@ -162,6 +163,19 @@ func (sc *Scenario) Step(r *scenario.Run) {
 		sc.capacity *= 1000
 		r.Heal()
 	}
+}
+
+// enlargeForNewShards gives the disk the least space that each shard needs which the next start adds: one journal chunk
+// and a quarter of its reserve.
+func (sc *Scenario) enlargeForNewShards(r *scenario.Run) {
+	h := r.Header()
+	added := h.WorkersOf(r.Status(0).Incarnation+1) - r.Shards(0)
+	if added <= 0 {
+		return
+	}
+	sc.capacity += int64(added) * (h.Store.ChunkSize + reserveBytes/4)
+	free := sc.capacity - r.Disk(0).Used()
+	r.Inject(&fault.Fault{Do: fault.DoFull, BytesLeft: free, For: 10 * cluster.SettleTime}, cluster.On(0))
 }
 
 // describeCanaries describes what the unfinished canaries of the stage have last met.
