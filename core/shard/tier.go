@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/log/tier"
@@ -138,8 +140,14 @@ func (r tieredReplica) Local() tier.Local {
 	for _, trim := range p.trims {
 		local.DeleteBefore = max(local.DeleteBefore, trim.start)
 	}
-	if damage := p.Stored().Damaged(); len(damage) > 0 {
+	damage := p.Stored().Damaged()
+	if len(damage) > 0 {
 		local.DamageEnd = damage[0].To
+	}
+	next := max(p.tier.state.End, local.Log.Start())
+	if i := slices.IndexFunc(damage, func(d store.Damage) bool { return d.To > next }); i >= 0 {
+		local.Unreadable = max(damage[i].From, next)
+		local.HasUnreadable = true
 	}
 	return local
 }

@@ -28,7 +28,8 @@ type rig struct {
 	hangs   bool
 
 	producers *producer.Table
-	diverged  bool // Prepare waits
+	diverged  bool  // Prepare waits
+	damaged   int64 // an offset that cannot be read; 0 for none
 }
 
 func newRig(t *testing.T) *rig {
@@ -56,10 +57,17 @@ func (*rig) Trim(int64, *event.Buf) bool { return true }
 func (*rig) OnRemoteData()               {}
 
 func (r *rig) Local() Local {
-	return Local{Log: r.log, Start: r.log.Start(), Committed: r.log.End(), Stable: r.log.End(), Producers: r.producers}
+	return Local{
+		Log: r.log, Start: r.log.Start(), Committed: r.log.End(), Stable: r.log.End(), Producers: r.producers,
+		Unreadable: r.damaged, HasUnreadable: r.damaged > 0,
+	}
 }
 
 func (r *rig) Read(from, _, _ int64, then func([][]byte, producer.Aborted), _ *event.Buf) {
+	if r.damaged > 0 && from == r.damaged {
+		then(nil, nil)
+		return
+	}
 	then([][]byte{r.batches[from]}, nil)
 }
 
@@ -164,6 +172,27 @@ func TestUpload_TakesTheActiveSegmentOncePerInterval(t *testing.T) {
 	if len(r.p.manifest.Segments) > 5 {
 		t.Errorf("three intervals of writes made %d segments", len(r.p.manifest.Segments))
 	}
+}
+
+func TestUpload_WaitsForTheRepairOfItsSegment(t *testing.T) {
+	r := newRig(t)
+	for range 3 {
+		r.produce()
+	}
+	r.damaged = 2
+	r.fails = func(q *event.ObjectRequest) bool {
+		if q.Op == event.ObjectPut {
+			t.Errorf("got a put of %s, want none before the repair", q.Key)
+		}
+		return false
+	}
+	r.run(3 * event.Second)
+	r.wantProblem("offset 2 of the local log is damaged")
+
+	r.damaged, r.fails = 0, nil
+	r.run(3 * event.Second)
+	r.wantProblem("")
+	r.wantEnd(3)
 }
 
 func TestOwner_EmptiedStoreIsNotClaimedAgain(t *testing.T) {

@@ -37,6 +37,22 @@ type Local struct {
 	Stable       int64 // the last stable offset, at most Committed
 	DeleteBefore int64 // the highest offset of a waiting DeleteRecords request, or 0
 	DamageEnd    int64 // end of the first damaged range, or 0
+	// Unreadable is the first damaged offset that is not uploaded. It is valid if HasUnreadable is set.
+	Unreadable    int64
+	HasUnreadable bool
+}
+
+// readableEnd returns the offset at which uploads must stop: the start of the first segment with damage that is not
+// uploaded, or else the log end offset. An upload of that segment would fail at the damage, and each attempt would first
+// write, and then delete, all that precedes it.
+func (l *Local) readableEnd() int64 {
+	if mutant.Enabled(mutant.TierUploadsIntoDamage) {
+		return l.Log.End()
+	}
+	if !l.HasUnreadable {
+		return l.Log.End()
+	}
+	return l.Log.Segments()[l.Log.Find(l.Unreadable)].Base
 }
 
 // Partition is tiered storage for one partition during one leader epoch.
@@ -395,6 +411,10 @@ func (p *Partition) nextTask(local *Local) func() {
 	}
 
 	end := p.uploadEnd(local)
+	if readable := local.readableEnd(); readable < end {
+		p.manager.out.Hit("tier/upload-awaits-repair")
+		end = readable
+	}
 	if !p.needsUpload(end) {
 		p.taskProblem = "" // the task that failed is no longer needed
 	}
@@ -481,6 +501,10 @@ func (p *Partition) problem(local *Local) string {
 		return fmt.Sprintf("offsets [%d, %d) are neither local nor in the committed manifest, as after a loss of "+
 			"metadata: restore the topic under another name, or give up the older records with DeleteRecords",
 			p.state.End, local.Start)
+	}
+	if local.HasUnreadable && local.readableEnd() < p.uploadEnd(local) {
+		return fmt.Sprintf("uploads have stopped, because offset %d of the local log is damaged: bring back a replica "+
+			"that can repair it, or give up the damaged records with DeleteRecords", local.Unreadable)
 	}
 	return cmp.Or(p.readers.problem(p), p.taskProblem, p.sweep.problem)
 }
