@@ -51,6 +51,7 @@ type node struct {
 	diskTime         fault.Rand
 	heap             *heap
 	killed           bool                     // the last crash was a kill, so recovery may read unflushed data
+	readFailed       bool                     // a read of this process has failed
 	failing          map[event.IOID]ioFailure // operations that will fail; never iterated
 
 	syncFsOps    []event.IOID   // syncfs operations of this incarnation
@@ -119,6 +120,7 @@ func (n *node) boot() {
 	n.diskTime = fault.NewRand(seed, fault.StreamDiskTime, randKey)
 	n.failing = map[event.IOID]ioFailure{}
 	n.stopping, n.noSpace, n.readOnly, n.syncFsFailed, n.syncFsOps = false, false, false, false, nil
+	n.readFailed = false
 	n.pausedUntil = 0
 	if n.crashed {
 		n.crashed = false
@@ -198,6 +200,7 @@ func (n *node) completeIO(incarnation uint64, io event.IOID) {
 	}
 	n.noSpace = n.noSpace || ev.Status == event.StatusNoSpace
 	op, durable := n.disk.Last()
+	n.readFailed = n.readFailed || op == event.OpReadFile && ev.Status == event.StatusIOError
 	if n.cl.hooks.OnComplete != nil {
 		n.cl.hooks.OnComplete(n.cl, n.id, ev)
 	}

@@ -99,6 +99,10 @@ func (n *node) hasCauseFor(r *broker.Restart, code event.HaltCode, attended bool
 			(n.dirs.access.unreadableIn == n.incarnation || n.badDiskDamaged() && n.mayHalt())
 	case attended:
 		return false
+	case code == event.HaltClean && n.dirs.damaged != 0 && n.readFailed:
+		// The broker cannot tell whether it has refused the shard for what it failed to read, so it tries again.
+		n.cl.Hit("world/damaged-shard-retried")
+		return true
 	case code == event.HaltClean:
 		return len(n.failing) > 0 || n.damaged || n.dirs.metadata.replacement.CanRetry
 	}

@@ -56,6 +56,8 @@ func (w *worker) apply(ev *event.Event) bool {
 	}
 	if len(effects) > 0 {
 		w.emptyTicks = 0
+	} else if ev.Kind == event.KindTick {
+		w.emptyTicks++
 	}
 	cl.collectProbes()
 	if cl.hooks.OnStepped != nil {

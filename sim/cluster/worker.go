@@ -36,7 +36,7 @@ type worker struct {
 	messagesSent uint64
 	tasks        []*event.Task // in flight
 	idle         idleSteps
-	emptyTicks   int // turns in a row that have had no effect and have left a deadline due
+	emptyTicks   int // ticks since the last effect, while a deadline has stayed due
 }
 
 // pipe carries messages from one worker to another.
@@ -215,20 +215,20 @@ func (w *worker) checkEarlyTick(ev *event.Event, effects []event.Effect) {
 		w.index, (w.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path())
 }
 
-// maxEmptyTicks is far more turns than any work needs that a worker divides among turns without an effect.
+// maxEmptyTicks is far more ticks than any work needs that a worker divides among ticks without an effect.
 const maxEmptyTicks = 200
 
-// checkBusyLoop reports a deadline that stays due although its ticks do nothing. The server would spin on it.
+// checkBusyLoop reports a deadline that stays due although its ticks do nothing. The server would spin on it. Other
+// events do not count, because after a pause the tick waits behind any number of them.
 func (w *worker) checkBusyLoop() {
 	if w.deadline > w.n.now() {
 		w.emptyTicks = 0
 		return
 	}
 	w.n.cl.Count(property.BusyLoop)
-	w.emptyTicks++
-	if w.emptyTicks == maxEmptyTicks {
+	if w.emptyTicks >= maxEmptyTicks {
 		w.n.cl.Failf(property.BusyLoop,
-			"broker %d, worker %d: a deadline is still due after %d turns without an effect",
+			"broker %d, worker %d: a deadline is still due after %d ticks without an effect",
 			w.n.id, w.index, maxEmptyTicks)
 	}
 }

@@ -60,10 +60,10 @@ func (e *explorer) ifBrokersUp(want ...event.Code) []event.Code {
 	return append(want, event.CodeInvalidReplicaAssignment, event.CodeInvalidReplicationFactor)
 }
 
-// ifHealing returns the errors that only a reassignment of ScratchTopic can cause, if the controller may start one.
-// Package reference checks that it has.
-func (e *explorer) ifHealing(list ...event.Code) []event.Code {
-	if e.header.Healing == nil {
+// ifMoved returns the errors that only a reassignment of ScratchTopic can cause, if the controller's self-healing or
+// the operator's drains and rebalances may start one.
+func (e *explorer) ifMoved(list ...event.Code) []event.Code {
+	if e.header.Healing == nil && e.header.Operator == nil {
 		return nil
 	}
 	return list
@@ -227,7 +227,7 @@ func (e *explorer) createPartitions(count int32) experiment {
 	default:
 		want = e.ifBrokersUp(event.CodeNone, event.CodeInvalidPartitions)
 	}
-	want = append(want, e.ifHealing(event.CodeReassignmentInProgress)...)
+	want = append(want, e.ifMoved(event.CodeReassignmentInProgress)...)
 	return experiment{req: req, want: want, outcome: func(r kmsg.Response) int16 {
 		return r.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode
 	}}
@@ -236,7 +236,7 @@ func (e *explorer) createPartitions(count int32) experiment {
 // reassign requests a reassignment that must be rejected, or cancels one.
 func (e *explorer) reassign() experiment {
 	var p kmsg.AlterPartitionAssignmentsRequestTopicPartition
-	want := append(e.ifHealing(event.CodeNone, event.CodeInvalidReplicaAssignment), event.CodeNoReassignmentInProgress)
+	want := append(e.ifMoved(event.CodeNone, event.CodeInvalidReplicaAssignment), event.CodeNoReassignmentInProgress)
 	switch e.Below(3) {
 	case 0:
 		p.Partition, want = 1000, codes(event.CodeUnknownTopicOrPartition)
