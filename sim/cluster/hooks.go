@@ -83,12 +83,10 @@ type Interruption struct {
 
 // interruptionOf returns what f does to the service of its node. It returns false if the node keeps serving.
 func interruptionOf(f *fault.Fault) (Interruption, bool) {
-	switch {
-	case f.Do == fault.DoKill, f.Do == fault.DoStop, f.Do == fault.DoPowerLoss:
-		return Interruption{
-			Clean: f.Do == fault.DoStop, Silent: f.Do == fault.DoPowerLoss, Restart: true, For: f.For,
-		}, true
-	case f.Do == fault.DoPause && f.Worker == 0, f.Do == fault.DoPartition && f.Isolate:
+	switch s := f.Kind().Service; {
+	case s.Restarts():
+		return Interruption{Clean: s == fault.Stops, Silent: s == fault.LosesPower, Restart: true, For: f.For}, true
+	case s == fault.Suspended && f.Worker == 0, s == fault.Isolated && f.Isolate:
 		return Interruption{Silent: true, For: f.For}, true
 	}
 	return Interruption{}, false

@@ -28,8 +28,12 @@ func (n *node) faultPoint(p fault.Occurrence) bool {
 // after f.For, unless that is event.Never.
 func (cl *Cluster) Inject(f *fault.Fault, at fault.Occurrence) (applied bool) {
 	n := cl.nodes[at.Node]
+	kind := f.Kind()
+	if kind.Disturbs == 0 {
+		panic("cluster: the action " + f.Do + " has no row in the table of package fault")
+	}
 	cl.injections++
-	cl.hasLasting = cl.hasLasting || isLasting(f)
+	cl.hasLasting = cl.hasLasting || kind.Lasting
 	if f.Do == fault.DoUnreadableStart {
 		cl.makeMetadataUnreadable(f)
 		kill := *f

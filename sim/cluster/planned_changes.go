@@ -10,21 +10,12 @@ import (
 // shutdownHandoverTime is how long docs/operating/fault-model.md lets a stopping broker wait for its successors.
 const shutdownHandoverTime = 5 * event.Second
 
-// disturbance orders the faults of a run by the changes of leader that they can explain.
-type disturbance uint8
-
-const (
-	noFault       disturbance = iota // Brokers have at most stopped cleanly, which explains no loss.
-	crashes                          // A leader whose process has ended cannot hand over.
-	partialFaults                    // A fault of a disk or a link can also depose a leader whose broker runs.
-)
-
 // PlannedChanges finds the partitions whose leaders have changed only as planned. They must keep the records that were
 // acknowledged with acks=1. A partition that has been without a leader is judged only in runs without a fault. Its maps
 // are never iterated.
 type PlannedChanges struct {
-	worst      disturbance // of the faults so far
-	healed     bool        // The replicas have converged, so the final restart of all brokers explains no loss.
+	worst      fault.Disturbance // of the faults so far; 0 for none
+	healed     bool              // The replicas have converged, so the final restart of all brokers explains no loss.
 	failedOver map[event.TP]bool
 	confirmed  map[event.TP]int32          // the partition epoch of the last handover that a leader has confirmed
 	stoppingAt map[event.NodeID]event.Time // when each running process was asked to stop
@@ -43,7 +34,7 @@ func (c *PlannedChanges) Attach(disturbed bool) Hooks {
 		failedOver: map[event.TP]bool{}, confirmed: map[event.TP]int32{}, stoppingAt: map[event.NodeID]event.Time{},
 	}
 	if disturbed {
-		c.worst = partialFaults
+		c.worst = fault.PartialFault
 	}
 	return Hooks{
 		OnFault: c.onFault, OnRequest: c.onRequest, OnStepped: c.onStepped,
@@ -53,15 +44,10 @@ func (c *PlannedChanges) Attach(disturbed bool) Hooks {
 }
 
 func (c *PlannedChanges) onFault(cl *Cluster, node int, f *fault.Fault) {
-	switch f.Do {
-	case fault.DoStop, fault.DoAddDisk:
-		if _, stopping := c.stoppingAt[event.NodeID(node)]; !stopping {
-			c.stoppingAt[event.NodeID(node)] = cl.Now()
-		}
-	case fault.DoKill, fault.DoPowerLoss, fault.DoClockJump, fault.DoClockFreeze:
-		c.worst = max(c.worst, crashes)
-	default:
-		c.worst = partialFaults
+	disturbs := f.Kind().Disturbs
+	c.worst = max(c.worst, disturbs)
+	if _, stopping := c.stoppingAt[event.NodeID(node)]; disturbs == fault.CleanStop && !stopping {
+		c.stoppingAt[event.NodeID(node)] = cl.Now()
 	}
 }
 
@@ -104,9 +90,9 @@ func (c *PlannedChanges) isFailover(cl *Cluster, tp event.TP, was, p *metadata.P
 		return true // An operator or the topic's config has given them up.
 	}
 	switch c.worst {
-	case noFault:
+	case 0, fault.CleanStop:
 		return false
-	case crashes:
+	case fault.LeaderCrash:
 		return c.isGone(cl.Now(), was)
 	}
 	epoch, confirmed := c.confirmed[tp]

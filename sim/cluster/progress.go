@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
 )
 
@@ -46,16 +45,6 @@ func (cl *Cluster) noteIdle(d event.Time) {
 	if cl.hooks.OnIdle != nil {
 		cl.hooks.OnIdle(cl, d)
 	}
-}
-
-// isLasting reports whether only the heal phase ends the effect of f.
-func isLasting(f *fault.Fault) bool {
-	switch f.Do {
-	case fault.DoFailDisk, fault.DoUnmount, fault.DoDenyAccess, fault.DoUnreadableStart, fault.DoReadError,
-		fault.DoSwap, fault.DoRestore, fault.DoExchangeAddresses:
-		return true
-	}
-	return false
 }
 
 // isWork reports whether an item of kind k is in flight, as opposed to a timer.

@@ -23,16 +23,16 @@ func (n *node) scope(loss waiver.Loss) waiver.Scope { return waiver.Of(loss).On(
 
 // waiveFault issues the waivers that depend only on the action of a fault that has taken effect.
 func (n *node) waiveFault(f *fault.Fault) {
-	switch f.Do {
-	case fault.DoClockJump, fault.DoClockFreeze:
+	waives := f.Kind().Waives
+	if waives&fault.WaivesClock != 0 {
 		// The waiver covers only the change. Checkers ask whether one lies between the two readings that they compare.
 		n.cl.waive(waiver.ClockFault, n.scope(waiver.Clock)).Close(n.cl.event)
-	case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFailDisk:
+	}
+	if waives&fault.WaivesDisk != 0 {
 		n.waiveDisk()
+	}
+	if waives&fault.WaivesWrites != 0 {
 		n.waiveWrites()
-	case fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError, fault.DoTruncate,
-		fault.DoDeleteFile, fault.DoRestore, fault.DoFull:
-		n.waiveDisk()
 	}
 }
 

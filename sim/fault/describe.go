@@ -6,54 +6,13 @@ import (
 	"time"
 )
 
-// actions maps each valid Fault.Do to a description.
-var actions = map[string]string{
-	DoKill:              "process killed",
-	DoPowerLoss:         "power lost",
-	DoStop:              "shutdown requested",
-	DoPause:             "process paused",
-	DoReset:             "connections reset",
-	DoSilence:           "responses dropped",
-	DoClog:              "requests delayed",
-	DoPartition:         "network partitioned",
-	DoBlock:             "connections blocked",
-	DoSlow:              "disk slowed down",
-	DoStall:             "disk operations stalled",
-	DoExchangeAddresses: "restarted at another broker's address",
-	DoFull:              "disk full",
-	DoDenyAccess:        "files are inaccessible",
-	DoUnreadableStart:   "all restart with unreadable metadata",
-	DoDeadDisk:          "disk rejects all writes",
-	DoReadError:         "unreadable block",
-	DoWriteError:        "write fails",
-	DoSyncError:         "sync fails and drops data",
-	DoBitFlip:           "bit flipped",
-	DoZero:              "block zeroed",
-	DoStale:             "write lost",
-	DoMisdirect:         "write misdirected",
-	DoTruncate:          "file truncated",
-	DoDeleteFile:        "file deleted",
-	DoBackup:            "backup taken",
-	DoRestore:           "stale backup restored",
-	DoFailDisk:          "one disk failed",
-	DoUnmount:           "one disk missing",
-	DoAddDisk:           "a disk added",
-	DoLoseJournal:       "a journal deleted",
-	DoNewDisk:           "one disk replaced",
-	DoNewMetadata:       "metadata store lost",
-	DoWipe:              "disk wiped",
-	DoSwap:              "disk swapped with another broker's",
-	DoClockJump:         "wall clock jumps",
-	DoClockFreeze:       "wall clock stopped",
-	DoDrift:             "monotonic clock drifts",
-}
-
 // Describe says what f does, as in "network partitioned between brokers [0] and [1 2] for 1.5s".
 func (f *Fault) Describe() string {
+	kind := f.Kind()
+	text := kind.Text
 	if f.Do == DoOutage {
-		return "mirror cut off from its source for " + time.Duration(f.For).String()
+		return text + " for " + time.Duration(f.For).String()
 	}
-	text := actions[f.Do]
 	switch {
 	case f.Rack && f.All:
 		text += " on all brokers of this rack"
@@ -86,7 +45,7 @@ func (f *Fault) Describe() string {
 		text += " (one way)"
 	}
 	if f.For > 0 {
-		if f.Do == DoKill || f.Do == DoPowerLoss || f.Do == DoStop {
+		if kind.Service.Restarts() {
 			text += ", down"
 		}
 		text += " for " + time.Duration(f.For).Round(100*time.Microsecond).String()

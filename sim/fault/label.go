@@ -7,7 +7,7 @@ func Label(h *Header, faults []Fault) string {
 		switch f := &faults[i]; {
 		case f.DestroysData() && !h.HasBadDisk(f.On.Node):
 			return LabelDetect
-		case f.blocksService():
+		case f.Kind().MayBlock:
 			label = LabelUnavailable
 		}
 	}
@@ -18,15 +18,10 @@ func Label(h *Header, faults []Fault) string {
 // mirrored, and indexes can be rebuilt. The two checkpoint files do not back each other up, because the older one is
 // usable only while the journal reaches back to it.
 func (f *Fault) DestroysData() bool {
-	switch f.Do {
-	case DoBitFlip, DoZero, DoStale:
-	case DoReadError:
-		if f.Times >= 0 {
-			return false
-		}
-	case DoMisdirect, DoTruncate, DoDeleteFile:
+	switch damage := f.Kind().Damage; {
+	case damage == DamagesAnything:
 		return true
-	default:
+	case damage == 0, damage == DamagesBlockForever && f.Times >= 0:
 		return false
 	}
 	switch f.Where {
@@ -37,7 +32,3 @@ func (f *Fault) DestroysData() bool {
 	}
 	return true
 }
-
-// blocksService reports whether f can make the broker unavailable without losing data. A full disk can halt it
-// (docs/using/kafka-compatibility.md), and stale files keep it from starting until the current ones are restored.
-func (f *Fault) blocksService() bool { return f.Do == DoFull || f.Do == DoRestore }

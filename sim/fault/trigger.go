@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -252,18 +253,7 @@ func (s *Scheduler) fillArmed(cached *armed, p *Occurrence) {
 
 // overdue reports whether f has reached its fallback event number and can fire at p.
 func (f *faultState) overdue(p *Occurrence) bool {
-	return f.fallback != 0 && p.Event >= f.fallback && isFallbackPoint(f.Do, p.Point)
-}
-
-// isFallbackPoint reports whether an overdue fault with the given action can fire at p.
-func isFallbackPoint(do string, p Point) bool {
-	switch do {
-	case DoWriteError, DoSyncError, DoStall:
-		return p == AtSubmit
-	case DoRestore, DoTruncate, DoDeleteFile, DoWipe, DoSwap, DoUnmount, DoNewDisk, DoNewMetadata, DoLoseJournal:
-		return p == AtBoot
-	}
-	return p == AtEvent
+	return f.fallback != 0 && p.Event >= f.fallback && p.Point == cmp.Or(f.Kind().Point, AtEvent)
 }
 
 func (s *Scheduler) matchesNode(f *faultState, p *Occurrence) bool {

@@ -23,7 +23,7 @@ const (
 
 // The valid values of a fault's names.
 var (
-	actionNames = slices.Sorted(maps.Keys(actions))
+	actionNames = plannedActions()
 	roles       = []string{"", RoleLeader, RoleFollower, RoleLastInSync}
 	points      = []Point{
 		AtSubmit, AtSubmitted, AtCompleted, AtEvent, AtDelivered, AtRequest, AtProduce, AtReply, AtReplied, AtBoot,
@@ -182,10 +182,8 @@ func (f *Fault) validate(h *Header) error {
 
 // checkAction returns an error if f lacks something that its action needs.
 func (f *Fault) checkAction() error {
-	for _, point := range []Point{AtBoot, AtSubmit} {
-		if isFallbackPoint(f.Do, point) && f.On.Point != point {
-			return fmt.Errorf("action %q needs the trigger point %q, not %q", f.Do, point, f.On.Point)
-		}
+	if point := f.Kind().Point; point != "" && f.On.Point != point {
+		return fmt.Errorf("action %q needs the trigger point %q, not %q", f.Do, point, f.On.Point)
 	}
 	if f.Do == DoPartition && !f.Isolate && (len(f.Side) == 0 || len(f.Other) == 0) {
 		return fmt.Errorf("action %q separates no brokers: set isolate, or both side and other", f.Do)
