@@ -444,7 +444,8 @@ above as ` + "`assertion-J-4`" + `.
 
 A violated promise or invariant fails the run. A prediction describes the current implementation, and its violation is
 [a warning](../testing/sweeps.md#failures-and-warnings) unless the run is strict. The floor is the least number of
-default seeds in 1,000 in which the [check must apply](sweep-coverage.md#how-often-each-check-applies).
+default seeds in which the [check must apply](sweep-coverage.md#how-often-each-check-applies), for each 1,000 that are
+not dense.
 
 | property | class | floor | statement | checked in |
 |---|---|--:|---|---|

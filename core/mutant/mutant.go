@@ -200,6 +200,8 @@ const (
 	ThroughputIgnored          // bulk traffic takes any part of an overloaded link
 	BacklogTakenForGain        // a limit of bulk traffic stays because commits were faster while they caught up
 	FetchesStaySmall           // a follower keeps its fetches at the least size although that does not end their delay
+	ReducedISRCommitsLate      // while a replica is out of the ISR, the leader's own flush commits nothing
+	ReducedISRAcksLate         // while a replica is out of the ISR, only the next write releases the committed ones
 	QueuedWriteNotResumed      // a write that waits for its followers continues only when another one arrives
 	BusyDiskBlamed             // a disk is compared with those of brokers that write much less
 	LongerRouteBlamed          // a broker that keeps up is demoted before its new round trip is known

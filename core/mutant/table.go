@@ -231,6 +231,8 @@ func All() []Info {
 		{ThroughputIgnored, "throughput-ignored", CapacityTests, ""},
 		{BacklogTakenForGain, "backlog-taken-for-gain", FlowTests, ""},
 		{FetchesStaySmall, "fetches-stay-small", FlowTests, ""},
+		{ReducedISRCommitsLate, "reduced-isr-commits-late", Simulator, "dense"},
+		{ReducedISRAcksLate, "reduced-isr-acks-late", Simulator, "dense"},
 		{QueuedWriteNotResumed, "queued-write-not-resumed", Simulator, "mixed"},
 		{BusyDiskBlamed, "busy-disk-blamed", CapacityTests, ""},
 		{LongerRouteBlamed, "longer-route-blamed", CapacityTests, ""},

@@ -27,5 +27,7 @@ type View interface {
 	IsReadReplica(now event.Time, n event.NodeID, offset int64) bool
 	LaggingFollowers(now event.Time) []event.FollowerOffset
 	FollowerMatches(n event.NodeID, brokerEpoch, to int64) bool
+	FollowerFlushed(n event.NodeID) int64
+	JoinDeadline() event.Time
 	PendingProposal() (event.ISRProposal, bool)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/flow"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -118,7 +119,13 @@ func (s *Set) PollFlushes(out *event.Buf) {
 			continue
 		}
 		p.replica.OnTrimmed()
-		p.replica.OnFlushed()
+		commits := true
+		if mutant.Enabled(mutant.ReducedISRCommitsLate) {
+			commits = len(p.replica.Assignment().ISR) == len(p.replica.Assignment().Replicas)
+		}
+		if commits {
+			p.replica.OnFlushed()
+		}
 		s.admission.onFlushed(s.now, p)
 		s.notifyProgress(p, out)
 		if p.unflushed {

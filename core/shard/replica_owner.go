@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // replicaOwner implements replication.Owner. It passes the changes of a replica on to the requests that wait for it.
@@ -38,7 +39,13 @@ func (o replicaOwner) OnAssigned(a *event.Assignment, deposed bool, out *event.B
 func (o replicaOwner) OnProgress(out *event.Buf) {
 	s, p := o.shard, o.partition
 	s.releaseFlushed(p, out)
-	s.releaseCommitted(p, out)
+	releases := true
+	if mutant.Enabled(mutant.ReducedISRAcksLate) {
+		releases = len(p.Replica().Assignment().ISR) == len(p.Replica().Assignment().Replicas)
+	}
+	if releases {
+		s.releaseCommitted(p, out)
+	}
 	s.releaseTrims(p, out)
 	if p.Producers().Transactional() {
 		s.txnMonitor.wake(s.now)

@@ -58,9 +58,9 @@ type validation struct {
 // Anything else means a foreign, stale or corrupt file. In particular, "g+1 g+1|g+1 g" means that an old hard state
 // was restored, and a journal restored with it would lack acknowledged records.
 //
-// The hard state publishes a checkpoint, and recovery uses none that it has not published. Such an image may come from a
-// recovery that misread the last frames. Those frames lack the partial blocks that the image ends in, so replaying them
-// over it would rewrite the blocks unprotected (WAL4).
+// The hard state publishes a checkpoint, and recovery uses none that it has not published. Such an image may come from
+// a recovery that misread the last frames. Those frames lack the partial blocks that the image ends in, so replaying
+// them over it would rewrite the blocks unprotected (WAL4).
 //
 // If the newest checkpoint is corrupt, C = g-1 is accepted here, and validateJournal checks that the journal still
 // continues it.

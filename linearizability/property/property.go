@@ -32,8 +32,8 @@ type Property struct {
 	// independent of the core's assertions: of what clients see, of the disks and memory of the process, or against the
 	// reference model.
 	KillsMutants bool
-	// Floor is the least number of default seeds in 1,000 in which the simulator must check the property, or else a
-	// strict sweep fails. It is 0 for a property that they seldom or never check.
+	// Floor is the least number of default seeds in which the simulator must check the property, for each 1,000 that
+	// are not dense, or else a strict sweep fails. It is 0 for a property that they seldom or never check.
 	Floor int
 	// Statement says in full sentences what must hold.
 	Statement string

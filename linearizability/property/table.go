@@ -699,7 +699,9 @@ var table = []Property{
 		Statement: "Once faults end, clients and shutdowns keep making progress until they have finished."},
 	{Name: TimelyProgress, Class: Prediction, KillsMutants: true, Floor: 400,
 		Statement: "While all brokers serve and no work is in flight, no flush, copy, commit, handover or response " +
-			"to a write waits for as long as a long poll, and a replica that has caught up returns to the ISR."},
+			"to a write waits for as long as a long poll, and a replica that has caught up returns to the ISR. In " +
+			"dense runs, even during faults, a leader commits and acknowledges within 200 ms what it knows to be " +
+			"flushed."},
 	{Name: IdleAtRest, Class: Prediction, KillsMutants: true, Floor: 120,
 		Statement: "Once the clients have finished and the replicas have caught up, every queue, window and " +
 			"reservation of a broker becomes empty, and it only polls, sends heartbeats and checks its disks."},

@@ -79,7 +79,7 @@ func TestCombinedProfiles_RunBothKindsOfClient(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates up to 40 runs")
 	for profile, want := range map[string][]string{
 		fault.GroupsShare: {"member commit", "share delivery"},
-		fault.GroupsTransactions: {
+		fault.Mixed: {
 			"member commit", "commit in shared",
 			"commit in " + workload.ClassicProcessors, "zombie in " + workload.ClassicProcessors,
 			"commit in " + workload.ConsumerProcessors, "zombie in " + workload.ConsumerProcessors,
@@ -88,8 +88,13 @@ func TestCombinedProfiles_RunBothKindsOfClient(t *testing.T) {
 		t.Run(profile, func(t *testing.T) {
 			const maxSeeds = 20
 			seen, missing := activity{}, want
-			for seed := uint64(1); seed <= maxSeeds && len(missing) > 0; seed++ {
+			for seed, runs := uint64(1), 0; runs < maxSeeds && len(missing) > 0; seed++ {
 				p := plan(t, seed, profile)
+				h := &p.Header
+				if profile == fault.Mixed && (!h.Groups || h.Transactions == nil || h.Operator != nil || p.IsMirror()) {
+					continue
+				}
+				runs++
 				p.Faults = nil // these runs are shorter
 				seen.observe(t, p)
 				missing = slices.DeleteFunc(missing, func(what string) bool { return seen[what] })

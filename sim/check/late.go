@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
@@ -41,14 +42,19 @@ type lateChecker struct {
 	faultsEnd         event.Time          // at the last look
 	previous, current map[task]event.Time // since when each task has been ready
 	writes            [][]event.RequestID // by node: the Produce requests that wait only for their partitions
+
+	// See late_leader.go.
+	leadersAt            event.Time                // of the next look
+	previousKnown, known map[leaderTask]event.Time // since when each task has been ready
 }
 
 func attachLateness(r *run) cluster.Hooks {
 	c := &lateChecker{
 		run: r, previous: map[task]event.Time{}, current: map[task]event.Time{},
-		writes: make([][]event.RequestID, r.header.NodeCount()),
+		writes:        make([][]event.RequestID, r.header.NodeCount()),
+		previousKnown: map[leaderTask]event.Time{}, known: map[leaderTask]event.Time{},
 	}
-	return cluster.Hooks{
+	hooks := cluster.Hooks{
 		OnBoot:  func(_ *cluster.Cluster, node int) { c.writes[node] = nil },
 		OnEvent: c.onEvent,
 		OnIdle:  c.onIdle,
@@ -56,6 +62,10 @@ func attachLateness(r *run) cluster.Hooks {
 			c.writes[node] = slices.DeleteFunc(c.writes[node], func(w event.RequestID) bool { return w == id })
 		},
 	}
+	if r.header.Profile == fault.Dense {
+		hooks.OnStepped = c.lookAtLeaders
+	}
+	return hooks
 }
 
 func (c *lateChecker) onEvent(_ *cluster.Cluster, node int, ev *event.Event) {

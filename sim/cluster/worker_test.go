@@ -25,7 +25,7 @@ func (m *dueMachine) NextDeadline() event.Time {
 func TestWorker_BacklogIsNoBusyLoop(t *testing.T) {
 	for spins, want := range map[bool]property.Name{false: "", true: property.BusyLoop} {
 		cl := newTestCluster(1)
-		cl.cfg.Turn = 1
+		cl.cfg.Turn, cl.cfg.CoalescedTicks = 1, false
 		cl.Boot(0)
 		w := cl.nodes[0].workers[0]
 		w.machine = &dueMachine{spins: spins}

@@ -46,6 +46,7 @@ const (
 	RackLoss        Family = "rack-loss"      // all nodes of a rack crash, or are cut off
 	Address         Family = "address"        // two nodes restart at each other's addresses
 	QuorumChurn     Family = "quorum-churn"   // quick changes of the quorum leader that leave divergent logs
+	Repeated        Family = "repeated"       // the faults of the profile Dense, which no other profile can enable
 )
 
 // familySpec describes how to generate a family.

@@ -129,7 +129,7 @@ func TestProfiles(t *testing.T) {
 
 func TestMixed_EnablesEveryFamily(t *testing.T) {
 	runs := map[Family]int{}
-	for seed := range uint64(1000) {
+	for seed := range uint64(2000) {
 		p, _ := ProfileOf(seed, Mixed)
 		for _, f := range families {
 			if p.Enabled(seed, f.family) {
@@ -139,7 +139,7 @@ func TestMixed_EnablesEveryFamily(t *testing.T) {
 	}
 	for _, f := range families {
 		if runs[f.family] < 10 {
-			t.Errorf("family %s is enabled for %d of 1000 seeds, want at least 10", f.family, runs[f.family])
+			t.Errorf("family %s is enabled for %d of 2000 seeds, want at least 10", f.family, runs[f.family])
 		}
 	}
 }

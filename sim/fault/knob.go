@@ -44,6 +44,9 @@ const (
 	KnobRest              Knob = 220
 	KnobSmallDisk         Knob = 221
 	KnobReaders           Knob = 222
+	KnobShape             Knob = 230 // whether a default seed is dense
+	KnobDense             Knob = 231
+	KnobDenseClients      Knob = 232
 	KnobLargeSize         Knob = 1080
 	KnobLargeHeader       Knob = 1081
 	KnobLargeFaults       Knob = 1082

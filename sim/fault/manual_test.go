@@ -29,7 +29,7 @@ func TestProfiles_AreInTheManual(t *testing.T) {
 	}
 	var rows strings.Builder
 	for i := range profiles {
-		if p := &profiles[i]; p.base == ownFaults && !slices.Contains([]string{Mirror, Large, Aged}, p.Name) {
+		if p := &profiles[i]; p.base == ownFaults && !slices.Contains([]string{Mirror, Large, Aged, Dense}, p.Name) {
 			rows.WriteString(formatRow(p))
 		}
 	}

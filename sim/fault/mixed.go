@@ -45,7 +45,7 @@ func drawMixed(seed uint64, name string) Profile {
 	p := Profile{Name: name, ServerDefaults: true, ByProgress: NewRand(seed, StreamProfile, 77).Below(0, 14) > 0}
 	p.Unscripted = name == Mixed && KnobScripted.Rand(seed).Seq().OneIn(2)
 	p.drawTopology(s)
-	needsThree := name == Unclean || name == FiniteCapacity || name == Dense
+	needsThree := name == Unclean || name == FiniteCapacity
 	if name == Mirror || needsThree && (!p.Replicated || p.Nodes < 3) {
 		p.Nodes, p.Controllers, p.Cluster, p.Replicated = 3, 0, true, true
 	}
@@ -65,17 +65,10 @@ func drawMixed(seed uint64, name string) Profile {
 		p.LogDirs = s.OneIn(3)
 		p.Upgrade = s.OneIn(9)
 	}
-	if name == Dense {
-		p.addFeatures(s)
-	}
 	p.LargeJournal = p.Cluster && !s.OneIn(4)
 	// Only the files of stopped brokers show whether compaction has kept every latest value.
 	p.NoFinalRestart = p.Cluster && !p.Compacted && s.OneIn(2)
-	if name == Dense {
-		p.drawDenseFamilies(s)
-	} else {
-		p.drawFamilies(s)
-	}
+	p.drawFamilies(s)
 	p.Erratic = s.OneIn(2)
 	p.Streams = NewRand(seed, StreamProfile, 1071).Below(0, 5) == 0
 	p.Retained = p.Retained || name == Retained || NewRand(seed, StreamProfile, 85).Seq().OneIn(2)
@@ -83,19 +76,9 @@ func drawMixed(seed uint64, name string) Profile {
 	return p
 }
 
-// addFeatures gives features a second chance, so that the rare ones meet in most runs.
-func (p *Profile) addFeatures(s *Seq) {
-	for _, enabled := range []*bool{
-		&p.Transactions, &p.Share, &p.Compacted, &p.Tiered, &p.Policies, &p.LogDirs, &p.Trash, &p.Retained,
-	} {
-		*enabled = *enabled || s.OneIn(2)
-	}
-	p.Upgrade = p.Upgrade || s.OneIn(5)
-}
-
 // drawsAllFeatures reports whether p is Mixed, or differs from it only in its chances.
 func (p *Profile) drawsAllFeatures() bool {
-	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.Name == FiniteCapacity || p.Name == Dense
+	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.Name == FiniteCapacity
 }
 
 func (p *Profile) drawTopology(s *Seq) {
@@ -133,36 +116,15 @@ func (p *Profile) drawFamilies(s *Seq) {
 	}
 	switch {
 	case p.Name == Unclean:
-		p.addLostCopies(lostCopies, 1)
+		p.addLostCopies(1)
 	case p.Name == Damage, !p.Cluster && s.OneIn(3), p.Replicated && s.OneIn(24):
 		p.addAnyDamage()
 	case p.Replicated && p.Nodes >= 3 && p.Controllers != 1 && s.OneIn(6):
 		p.addBadDisk()
 	case p.Replicated:
-		p.addLostCopies(lostCopies, staleLeaderOneIn)
+		p.addLostCopies(staleLeaderOneIn)
 	case p.Cluster:
 		p.Families = append(p.Families, Chance{Wipe, 1, 4}, Chance{Swap, 1, 8})
-	}
-}
-
-// drawDenseFamilies gives all families of a cluster the same chance. Two families that meet in one of a hundred runs
-// of Mixed then meet in one of six.
-func (p *Profile) drawDenseFamilies(s *Seq) {
-	for _, f := range mixedFamilies {
-		switch {
-		case p.Upgrade && f.family == Rolling:
-			p.Families = append(p.Families, Chance{f.family, 1, 1})
-		case f.cluster > 0:
-			p.Families = append(p.Families, Chance{f.family, 2, 5})
-		}
-	}
-	switch kind := s.Below(4); {
-	case kind == 0:
-		p.addAnyDamage()
-	case kind == 1 && p.Controllers != 1:
-		p.addBadDisk()
-	default:
-		p.addLostCopies([]Chance{{Wipe, 2, 5}, {Swap, 2, 5}, {ReplicaDamage, 2, 5}}, 2)
 	}
 }
 
@@ -181,8 +143,8 @@ func (p *Profile) addBadDisk() {
 }
 
 // addLostCopies adds the families that destroy some of the copies in a replicated cluster.
-func (p *Profile) addLostCopies(chances []Chance, staleLeaderOneIn uint64) {
-	p.Families = append(p.Families, chances...)
+func (p *Profile) addLostCopies(staleLeaderOneIn uint64) {
+	p.Families = append(p.Families, lostCopies...)
 	p.Families = append(p.Families, Chance{StaleLeader, 1, staleLeaderOneIn})
 	if p.LogDirs {
 		p.Families = append(p.Families, Chance{DiskLoss, 1, 2}, Chance{DiskChange, 1, 2})

@@ -87,7 +87,6 @@ const (
 	Share               = "share"
 	Tier                = "tier"
 	TierCluster         = "tier-clusters"
-	GroupsTransactions  = "groups-transactions"
 	GroupsShare         = "groups-share"
 	Streams             = "streams"
 	Growth              = "growth"
@@ -104,7 +103,7 @@ const (
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
 // state is lost too. The order of those with a weight decides which one a seed selects.
 var profiles = []Profile{
-	{Name: Mixed, summary: "any topology, workloads, features and faults, each drawn separately", base: anyOfMix},
+	{Name: Mixed, summary: "any topology, workloads, features and faults; half of its seeds are dense", base: anyOfMix},
 	{
 		Name: AnySingle, summary: "a single-broker fault profile, chosen by the seed",
 		base: singleBroker,
@@ -170,10 +169,6 @@ var profiles = []Profile{
 		},
 	},
 	{
-		Name: "quorum-calm", summary: "a cluster with unreplicated topics, no faults",
-		Weight: 1, Cluster: true,
-	},
-	{
 		Name: "quorum", summary: "a cluster with unreplicated topics: crashes, partitions, wiped disks",
 		Weight: 6, Cluster: true, Families: []Chance{
 			{Crash, 7, 8}, {Partition, 3, 4}, {PeerNet, 1, 2}, {Net, 1, 8}, {Clock, 1, 4}, {Pause, 1, 4},
@@ -189,10 +184,6 @@ var profiles = []Profile{
 			{BootCrash, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4}, {RedundantDamage, 1, 4},
 			{NoSpace, 1, 6}, {Boundary, 1, 8}, {RarePath, 1, 2}, {BrokenLink, 1, 4},
 		},
-	},
-	{
-		Name: "replicas-calm", summary: "a cluster with replicated topics, no faults",
-		Weight: 1, Cluster: true, Replicated: true,
 	},
 	{
 		Name: "replicas", summary: "a cluster with replicated topics: crashes, partitions, wiped disks",
@@ -235,14 +226,6 @@ var profiles = []Profile{
 		Name: Upgrade, summary: "like disk-loss, with rolling upgrades, rollbacks and finalization",
 		Cluster: true, Replicated: true, LogDirs: true, Upgrade: true, Families: []Chance{
 			{Rolling, 1, 1}, {DiskLoss, 1, 2}, {Crash, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4},
-		},
-	},
-	{
-		Name:    "replicas-corruption",
-		summary: "a cluster with corruption on any disk, which must be detected",
-		Weight:  1, Cluster: true, Replicated: true, Families: []Chance{
-			{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {ReplicaDamage, 1, 4}, {BitFlip, 1, 3},
-			{FatalDamage, 1, 3}, {Truncation, 1, 3}, {DirectDamage, 1, 4}, {StaleRestore, 1, 4},
 		},
 	},
 	{
@@ -300,10 +283,6 @@ var profiles = []Profile{
 		base: replicatedCluster, Features: Features{Tiered: true}, vary: varyTier,
 	},
 	{
-		Name: GroupsTransactions, summary: "a cluster, consumer groups, and transactions with and without a group",
-		base: replicatedCluster, Features: Features{Groups: true, Transactions: true}, vary: varyTransactions,
-	},
-	{
 		Name: GroupsShare, summary: "a cluster, consumer groups and a share group",
 		base: replicatedCluster, Features: Features{Groups: true, Share: true}, vary: varyShare,
 	},
@@ -343,7 +322,10 @@ var profiles = []Profile{
 	{Name: Damage, summary: "like mixed, often one broker, with corruption that may hit the last copy", base: anyOfMix},
 	{Name: Unclean, summary: "like mixed, always with faults that lead to unclean elections", base: anyOfMix},
 	{Name: FiniteCapacity, summary: "like mixed, on three or more brokers with finite links and disks", base: anyOfMix},
-	{Name: Dense, summary: "like mixed, on three or more brokers, with more features and faults", base: anyOfMix},
+	{
+		Name: Dense, summary: "a cluster with one plain topic, steady writes and a few kinds of fault that repeat",
+		Cluster: true, Replicated: true,
+	},
 	{
 		Name: Large, summary: "up to 30 brokers and 30,000 partitions, with bounds on failover and on costs",
 		Cluster: true, Replicated: true,
@@ -371,6 +353,9 @@ func DescribeProfiles() string {
 // ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle.
 func ProfileOf(seed uint64, name string) (Profile, bool) {
 	name = cmp.Or(name, AnySingle)
+	if name == Mixed && KnobShape.Rand(seed).Seq().OneIn(2) { // These seeds take about a quarter of the time.
+		name = Dense
+	}
 	i := slices.IndexFunc(profiles, func(p Profile) bool { return p.Name == name })
 	if i < 0 {
 		return Profile{}, false

@@ -556,6 +556,7 @@ var Names = []string{
 	"world/damage-repaired",
 	"world/damaged-shard-retried",
 	"world/dedicated-controller-lost",
+	"world/dense-run",
 	"world/disk-error-freezes",
 	"world/disk-error-halts",
 	"world/disk-wiped",

@@ -22,7 +22,7 @@ var Optional = map[string]string{
 	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
 	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",
 	"broker/hung-controller-resigns":         "rare; see TestCluster_AControllerWithAHungDiskResigns",
-	"tier/upload-awaits-repair":              "needs lasting damage in a tiered log; see TestUpload_WaitsForTheRepairOfItsSegment",
+	"tier/upload-awaits-repair":              "rare; see TestUpload_WaitsForTheRepairOfItsSegment",
 	"world/damaged-shard-retried":            "rare; the witness of a plan in sim/regress",
 	"world/slow-catch-up":                    "rare; the witness of a plan in sim/regress",
 

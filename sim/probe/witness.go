@@ -175,6 +175,11 @@ var Witnesses = map[string][]Witness{
 		{"failback", "mirroring/failed-back", 10, false},
 		{"failback-truncation", "shard/failback-truncated", 10, false},
 	},
+	"dense": {
+		{"divergence", "shard/replica-truncated", 250, false},
+		{"divergence-of-the-metadata", "metalog/truncated", 150, false},
+		{"wiped-disk", "world/disk-wiped", 80, false},
+	},
 	"healing":  {{"lasting-fault", "world/lasting-fault-healed", 200, false}},
 	"backup":   {{"backup", "operator/backup-created", 500, false}},
 	"mirror":   {{"mirroring", "mirroring/records-compared", 400, false}},
@@ -221,6 +226,9 @@ func (c Checks) Add(name property.Name, key string, seeds int) {
 // Applied returns the number of seeds in which the named property held or was violated.
 func (c Checks) Applied(name property.Name) int { return c[name][Held] + c[name][Violated] }
 
+// DenseRun is the probe that counts the dense seeds of a sweep.
+const DenseRun = "world/dense-run"
+
 // Vacuous describes each scenario and each check of a profile that did too little in a sweep of the given number of
 // seeds. reached counts the runs by probe.
 func Vacuous(profile string, seeds int, reached map[string]int, checks Checks) (vacuous []string) {
@@ -234,6 +242,9 @@ func Vacuous(profile string, seeds int, reached map[string]int, checks Checks) (
 				subject, count, seeds, 100*chance))
 		}
 	}
+	if profile == "mixed" {
+		seeds -= reached[DenseRun] // Its rates are those of the other seeds.
+	}
 	for _, w := range Witnesses[profile] {
 		require("scenario "+w.Scenario+" reached "+w.Probe, reached[w.Probe], w.Rate)
 	}
@@ -246,7 +257,7 @@ func Vacuous(profile string, seeds int, reached map[string]int, checks Checks) (
 }
 
 // SeedsForAllPairs is the number of seeds of the default profile in which every pair of features must meet.
-const SeedsForAllPairs = 10_000
+const SeedsForAllPairs = 20_000
 
 // Pairs returns the pairs of features that both did something in a run with the given probes, as in "groups+tiering".
 func Pairs(probes []string) []string {

@@ -36,6 +36,12 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.AddBursts(plan)
 		return plan, nil
 	}
+	if p.Name == fault.Dense {
+		plan, work := fault.NewDensePlan(seed)
+		plan.Header.Disk.HealedTail = healedDiskTail
+		workload.AddDenseClients(plan, work)
+		return plan, nil
+	}
 	plan := &fault.Plan{Header: fault.NewHeader(seed, p)}
 	size, want := workload.DefaultSize, expected
 	if plan.Header.NodeCount() > 1 {

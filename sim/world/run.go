@@ -94,6 +94,9 @@ func Run(plan *fault.Plan, opt Options) *Result {
 	w.addPlannedClients(source.Ops)
 
 	w.Count(property.InvalidPlan, property.Panic, property.Crash, property.CPULimit, property.MemoryLimit)
+	if source.Header.Profile == fault.Dense {
+		w.Hit("world/dense-run")
+	}
 	w.run()
 	if w.HaltReason() != "" {
 		w.Exempt(property.Liveness, "halted")

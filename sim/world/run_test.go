@@ -15,10 +15,17 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
+// calmQuorum returns a plan of a cluster with unreplicated topics and no faults.
+func calmQuorum(t *testing.T, seed uint64) *fault.Plan {
+	p := plan(t, seed, "quorum")
+	p.Faults = nil
+	return p
+}
+
 // withoutOps returns a fault-free plan of three brokers and no client operations.
 func withoutOps(t *testing.T) *fault.Plan {
 	for seed := uint64(1); ; seed++ {
-		if p := plan(t, seed, "quorum-calm"); p.Header.NodeCount() == 3 {
+		if p := calmQuorum(t, seed); p.Header.NodeCount() == 3 {
 			return &fault.Plan{Header: p.Header}
 		}
 	}
@@ -68,7 +75,7 @@ func TestHeal_EventLimitIgnoresHowMessagesAreSplit(t *testing.T) {
 // A role trigger hits the node that has the role, and a fault with All crashes every node at once.
 func TestFaults_TargetRoleOrAllNodes(t *testing.T) {
 	for seed := range seedCount(6) {
-		p := plan(t, seed, "quorum-calm")
+		p := calmQuorum(t, seed)
 		if p.Header.NodeCount() == 1 {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"flag"
+	"reflect"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -14,7 +15,6 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 func plan(t testing.TB, seed uint64, profile string) *fault.Plan {
@@ -83,7 +83,7 @@ func TestRun_ToleratesDeletedPlanLines(t *testing.T) {
 // Brokers configured with only each other's addresses form a cluster, and clients can bootstrap from any of them.
 func TestRun_NodesFormCluster(t *testing.T) {
 	for seed := range seedCount(12) {
-		p := plan(t, seed, "quorum-calm")
+		p := calmQuorum(t, seed)
 		r := Run(p, Options{Hooks: cluster.Hooks{OnStopped: func(cl *cluster.Cluster) {
 			for node := range p.Header.NodeCount() {
 				if cl.Image(node).TopicNamed("alpha") == nil {
@@ -168,19 +168,28 @@ func BenchmarkSeed(b *testing.B) {
 	b.ReportMetric(float64(events)/b.Elapsed().Seconds(), "events/s")
 }
 
-func TestDense_FaultsWaitForRecords(t *testing.T) {
-	appended, fired := false, 0
-	p := plan(t, 1, fault.Dense)
-	r := Run(p, Options{Hooks: cluster.Hooks{
-		OnAppend: func(*cluster.Cluster, ledger.Append) { appended = true },
-		OnFault: func(_ *cluster.Cluster, _ int, f *fault.Fault) {
-			fired++
-			if !appended {
-				t.Errorf("fault %d fired before the first append", f.ID)
-			}
-		},
-	}})
-	if r.Verdict != VerdictOK || fired < 5 {
-		t.Errorf("got verdict %s %q after %d faults, want a pass after at least 5", r.Verdict, r.Text, fired)
+func TestDense_RepeatsFaultsUnderLoad(t *testing.T) {
+	r := Run(plan(t, 1, fault.Dense), Options{})
+	if r.Verdict != VerdictOK || r.Faults < 10 || r.Acked < 100 {
+		t.Errorf("got verdict %s %q after %d faults and %d acknowledged batches, want a pass after at least 10 and 100",
+			r.Verdict, r.Text, r.Faults, r.Acked)
+	}
+}
+
+// A failure of a dense default seed must also repeat under the profile that its plan names.
+func TestMixed_HalfOfTheSeedsAreDense(t *testing.T) {
+	dense := 0
+	for seed := range uint64(100) {
+		p := plan(t, seed, fault.Mixed)
+		if p.Header.Profile != fault.Dense {
+			continue
+		}
+		dense++
+		if !reflect.DeepEqual(p, plan(t, seed, fault.Dense)) {
+			t.Errorf("seed %d: got different plans from the profiles mixed and dense, want the same", seed)
+		}
+	}
+	if dense < 35 || dense > 65 {
+		t.Errorf("got %d dense seeds of 100, want about half", dense)
 	}
 }

@@ -43,8 +43,8 @@ type Local struct {
 }
 
 // readableEnd returns the offset at which uploads must stop: the start of the first segment with damage that is not
-// uploaded, or else the log end offset. An upload of that segment would fail at the damage, and each attempt would first
-// write, and then delete, all that precedes it.
+// uploaded, or else the log end offset. An upload of that segment would fail at the damage, and each attempt would
+// first write, and then delete, all that precedes it.
 func (l *Local) readableEnd() int64 {
 	if mutant.Enabled(mutant.TierUploadsIntoDamage) {
 		return l.Log.End()
