@@ -219,9 +219,8 @@ func (c *checker) checkCreate(cmd *Command) {
 }
 
 // wasAvailable reports whether the cluster has responded to a backup, has had a controller, and has kept its topics.
-// The configs of a broker that is down are not needed.
 func (c *checker) wasAvailable(cmd *Command) bool {
-	if slices.ContainsFunc(cmd.Unanswered, func(k kmsg.Key) bool { return k != kmsg.DescribeConfigs }) ||
+	if slices.ContainsFunc(cmd.Unanswered, isNeededForBackup) ||
 		slices.ContainsFunc(c.refusals, func(at event.Time) bool { return cmd.Began <= at && at <= cmd.Ended }) {
 		return false
 	}
@@ -231,6 +230,15 @@ func (c *checker) wasAvailable(cmd *Command) bool {
 	return len(images) > 0 && !slices.ContainsFunc(images, func(im *metadata.Image) bool {
 		return !slices.EqualFunc(slices.Collect(im.Topics()), slices.Collect(images[0].Topics()), sameTopic) ||
 			!slices.ContainsFunc(slices.Collect(im.Brokers()), serves)
+	})
+}
+
+// isNeededForBackup reports whether a backup may fail if req gets no response. Only the configs of a single broker,
+// which may be down, are optional.
+func isNeededForBackup(req kmsg.Request) bool {
+	describe, ok := req.(*kmsg.DescribeConfigsRequest)
+	return !ok || slices.ContainsFunc(describe.Resources, func(r kmsg.DescribeConfigsRequestResource) bool {
+		return r.ResourceType != kmsg.ConfigResourceTypeBroker || r.ResourceName == ""
 	})
 }
 

@@ -94,7 +94,7 @@ func (c *client) exchange(ctx context.Context, node int32, req kmsg.Request) (km
 	}
 	c.proc.step()
 	if !trip.Complete() {
-		c.proc.command.Unanswered = append(c.proc.command.Unanswered, kmsg.Key(req.Key()))
+		c.proc.command.Unanswered = append(c.proc.command.Unanswered, req)
 		return nil, errors.Join(ctx.Err(), fmt.Errorf("broker %d: %w", node, actor.ErrNoResponse))
 	}
 	return trip.Response()

@@ -38,7 +38,7 @@ type Command struct {
 	Err             error // ErrKilled if it was killed
 	// Disturbed is set if it has had a mishap or an error of the object store, or continues a command that has.
 	Disturbed  bool
-	Unanswered []kmsg.Key // its requests that got no response
+	Unanswered []kmsg.Request // its requests that got no response
 
 	// Before and After are the backups that the location had at its start and its end, for the commands that use it.
 	Before, After    []backup.Entry

@@ -1,0 +1,33 @@
+package operator
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+func TestChecker_BackupNeedsAllConfigsButThoseOfOneBroker(t *testing.T) {
+	im := controller.Draft(metadata.New(event.UUID{1}), []metadata.Record{&metadata.RegisterBrokerRecord{}})
+	c := &checker{images: []timed[*metadata.Image]{{0, im}}}
+	for _, x := range []struct {
+		kind kmsg.ConfigResourceType
+		name string
+		want bool
+	}{
+		{kmsg.ConfigResourceTypeBroker, "1", true},
+		{kmsg.ConfigResourceTypeBroker, "", false},
+		{kmsg.ConfigResourceTypeTopic, "alpha", false},
+	} {
+		req := &kmsg.DescribeConfigsRequest{
+			Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: x.kind, ResourceName: x.name}},
+		}
+		cmd := &Command{Began: 1, Ended: 2, Unanswered: []kmsg.Request{req}}
+		if got := c.wasAvailable(cmd); got != x.want {
+			t.Errorf("without the configs of %s %q: got available %t, want %t", x.kind, x.name, got, x.want)
+		}
+	}
+}
