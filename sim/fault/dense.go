@@ -33,7 +33,7 @@ func NewDensePlan(seed uint64) (*Plan, DenseWork) {
 	h := newDenseHeader(seed, s)
 	work := DenseWork{Load: Pick(s, SingleWrite, SingleWrite, SteadyWrites, SteadyWrites, SteadyWrites, DistantBroker)}
 	g := &generator{Seq: s, spec: &familySpec{family: Repeated}, nodes: h.Nodes}
-	faults := denseFaults{generator: g, partitions: int(h.Topics[0].Partitions), gapMs: Pick(s, 1500, 2500, 4000)}
+	faults := denseFaults{generator: g, partitions: int(h.Topics[0].Partitions), gapMs: Pick(s, 1500, 1500, 2500)}
 	switch s.Below(4) {
 	case 0:
 		h.VoterChanges = true

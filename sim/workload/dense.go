@@ -19,11 +19,11 @@ func AddDenseClients(p *fault.Plan, work fault.DenseWork) {
 	d := denseClients{fault.KnobDenseClients.Rand(p.Header.Seed).Seq(), p}
 	switch work.Load {
 	case fault.SingleWrite:
-		d.addProducer(fault.Client{Idempotent: true, InFlight: 1, Timeout: 5 * event.Second}, 150, -1)
+		d.addProducer(fault.Client{Idempotent: true, InFlight: 1, Timeout: 5 * event.Second}, 70, -1)
 	case fault.SteadyWrites:
 		timeout := event.Time(d.Between(1000, 3000)) * event.Millisecond
-		d.addProducer(fault.Client{Idempotent: true, InFlight: 5, Timeout: timeout}, 200, -1)
-		d.addProducer(fault.Client{InFlight: 5, Timeout: event.Second}, 200, 1)
+		d.addProducer(fault.Client{Idempotent: true, InFlight: 5, Timeout: timeout}, 80, -1)
+		d.addProducer(fault.Client{InFlight: 5, Timeout: event.Second}, 80, 1)
 	case fault.DistantBroker:
 		d.addProducer(fault.Client{Idempotent: true, InFlight: 5, Timeout: 3 * event.Second}, 25, -1)
 	}
@@ -43,7 +43,7 @@ func AddDenseClients(p *fault.Plan, work fault.DenseWork) {
 		})
 	}
 	if d.OneIn(2) { // The metadata log grows too.
-		d.add(admin, 300, func() fault.Op {
+		d.add(admin, 500, func() fault.Op {
 			return fault.Op{Do: DoAlterConfig, Key: "flush.ms", Value: fault.Pick(d.Seq, "1", "77", "78", "79")}
 		})
 	}
