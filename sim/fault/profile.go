@@ -353,7 +353,7 @@ func DescribeProfiles() string {
 // ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle.
 func ProfileOf(seed uint64, name string) (Profile, bool) {
 	name = cmp.Or(name, AnySingle)
-	if name == Mixed && KnobShape.Rand(seed).Seq().OneIn(2) { // These seeds take about a quarter of the time.
+	if name == Mixed && KnobShape.Rand(seed).Seq().OneIn(2) { // These seeds take about a third of the time.
 		name = Dense
 	}
 	i := slices.IndexFunc(profiles, func(p Profile) bool { return p.Name == name })

@@ -168,11 +168,19 @@ func BenchmarkSeed(b *testing.B) {
 	b.ReportMetric(float64(events)/b.Elapsed().Seconds(), "events/s")
 }
 
+// One seed may lose a controller so often that few writes succeed, so the test counts several.
 func TestDense_RepeatsFaultsUnderLoad(t *testing.T) {
-	r := Run(plan(t, 1, fault.Dense), Options{})
-	if r.Verdict != VerdictOK || r.Faults < 10 || r.Acked < 100 {
-		t.Errorf("got verdict %s %q after %d faults and %d acknowledged batches, want a pass after at least 10 and 100",
-			r.Verdict, r.Text, r.Faults, r.Acked)
+	faults, acked := 0, 0
+	for seed := range uint64(4) {
+		r := Run(plan(t, seed, fault.Dense), Options{})
+		if r.Verdict != VerdictOK {
+			t.Errorf("%s: %s", r.Line(), r.Text)
+		}
+		faults += r.Faults
+		acked += r.Acked
+	}
+	if faults < 80 || acked < 600 {
+		t.Errorf("got %d faults and %d acknowledged batches, want at least 80 and 600", faults, acked)
 	}
 }
 
