@@ -17,6 +17,9 @@ var (
 	ErrInvalidConfig = errors.New("the configuration is invalid")
 	// ErrDirectoryInUse means that another broker, in this process or another, has locked a data directory.
 	ErrDirectoryInUse = errors.New("a data directory is in use")
+	// ErrDuplicateID means that another process is running with this node.id, or that the data directory is a copy of
+	// such a process's. The caller should not start the broker again.
+	ErrDuplicateID = errors.New("another broker has this node.id")
 	// ErrStorage means that the broker has refused the contents of a data directory, has found acknowledged data
 	// missing, or has stopped because a disk failed.
 	ErrStorage = errors.New("the storage is unusable")
@@ -41,6 +44,9 @@ func classify(err error, c *config.Config) error {
 	h, ok := errors.AsType[*node.Halted](err)
 	if !ok {
 		return err
+	}
+	if h.Code == event.HaltDuplicate || h.Code == event.HaltCopy {
+		return classifiedError{err, ErrDuplicateID}
 	}
 	unusable := h.Code == event.HaltLost || h.Code == event.HaltRefused
 	if unusable && len(c.Quorum) > 1 {

@@ -67,8 +67,8 @@ SIGTERM or SIGINT starts a clean shutdown; a second signal exits immediately. Ac
 survive both, as well as power loss. SIGHUP reloads the TLS certificates. SIGUSR1 prints a trace of
 the broker's recent events and effects to standard error.
 
-The exit code is 78 if the configuration is invalid. A supervisor should restart the broker after
-any other failure.`,
+The exit code is 78 if the configuration is invalid, or if another process is running with the same
+node ID. A supervisor should restart the broker after any other failure.`,
 		Example: `  highwater serve
   highwater serve --data /var/lib/highwater --listen 0.0.0.0:9092
   highwater serve --config server.properties
@@ -94,7 +94,7 @@ func serve(cmd *cobra.Command, file string) error {
 	signal.Notify(hangup, syscall.SIGHUP)
 	signal.Notify(trace, syscall.SIGUSR1)
 	signal.Ignore(syscall.SIGPIPE) // the broker outlives the reader of its log
-	stderr := blocking.NewWriter(cmd.ErrOrStderr())
+	stderr := blocking.NewWriter(withPriorities(cmd.ErrOrStderr()))
 	cmd.Root().SetErr(stderr)
 	properties := map[string]string{}
 	for _, f := range propertyFlags {
@@ -118,7 +118,7 @@ func serve(cmd *cobra.Command, file string) error {
 	case errors.Is(err, context.Canceled):
 		return nil
 	case err != nil:
-		return err
+		return withExitCode(err)
 	}
 	started.Store(b)
 	slog.SetDefault(b.Logger()) // for code that is not given a logger
@@ -129,12 +129,20 @@ func serve(cmd *cobra.Command, file string) error {
 	}
 	select {
 	case <-b.Done():
-		return b.Wait()
+		return withExitCode(b.Wait())
 	case <-ctx.Done():
 		b.Logger().Info("stopping", "reason", context.Cause(ctx).Error())
 		notifySystemd(daemon.SdNotifyStopping)
 		return b.Stop(running)
 	}
+}
+
+// withExitCode keeps a supervisor from restarting a duplicate, which would take the broker's place when that stops.
+func withExitCode(err error) error {
+	if errors.Is(err, server.ErrDuplicateID) {
+		return cli.WithCode(cli.ExitConfig, "%w", err)
+	}
+	return err
 }
 
 // nameFlags makes the configuration problems in err name the flags that caused them.

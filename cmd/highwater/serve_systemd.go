@@ -1,12 +1,17 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"fmt"
+	"io"
 	"log/slog"
 	"os"
+	"regexp"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/coreos/go-systemd/v22/journal"
 
 	"github.com/highwater-log/highwater/server"
 )
@@ -46,4 +51,34 @@ func reportToSystemd(ctx context.Context, started func() *server.Broker) {
 			return
 		}
 	}
+}
+
+// withPriorities returns w, or a priorityWriter if w is a standard error that leads to the journal.
+func withPriorities(w io.Writer) io.Writer {
+	if isJournal, _ := journal.StderrIsJournalStream(); isJournal && w == os.Stderr {
+		return priorityWriter{w}
+	}
+	return w
+}
+
+// priorityWriter puts the syslog priority before each line, as sd-daemon(3) describes. Each write must be whole lines.
+type priorityWriter struct{ out io.Writer }
+
+// levelField matches the start of a log line in either format.
+var levelField = regexp.MustCompile(`^(?:time=\S+ level=|\{"time":"[^"]+","level":")([A-Z]+)`)
+
+func (w priorityWriter) Write(p []byte) (int, error) {
+	priorities := map[string]journal.Priority{
+		"DEBUG": journal.PriDebug, "INFO": journal.PriInfo, "WARN": journal.PriWarning, "ERROR": journal.PriErr,
+	}
+	var marked []byte
+	for line := range bytes.Lines(p) {
+		priority := journal.PriErr // Any other line says why the broker exits, or is part of a trace.
+		if level := levelField.FindSubmatch(line); level != nil {
+			priority = priorities[string(level[1])]
+		}
+		marked = fmt.Appendf(marked, "<%d>%s", priority, line)
+	}
+	_, err := w.out.Write(marked)
+	return len(p), err
 }

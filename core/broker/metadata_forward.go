@@ -129,6 +129,10 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 		out.Reply(ev.RequestID, reply)
 		return
 	}
+	if q, ok := ev.Body.(*event.RegisterBroker); ok && q.Broker == mm.node {
+		mm.onClaim(ev.RequestID, q, out)
+		return
+	}
 	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
 		out.CloseConn(ev.RequestID.Conn, "this broker is starting, stopping or has a failed disk")
 		return
@@ -159,6 +163,9 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 	if mm.shutdownDeadline > 0 {
 		mm.trackReachability(ev)
+	}
+	if ev.RequestID.Seq == mm.claim.seq {
+		mm.claim.seq = 0
 	}
 	_, introduced := ev.Body.(*event.Introduced)
 	if (introduced || ev.Body == nil) && (mm.active.OnPingResponse(ev, out) || mm.onProbeResponse(ev)) {

@@ -78,6 +78,7 @@ type metadataManager struct {
 	ready            []*event.ShardReady // by shard; nil until recovered
 	stopped          []bool              // by shard
 	registration     registration
+	claim            idClaim
 	heartbeats       heartbeatTimer
 	suspects         suspects
 	freshness        freshness
@@ -243,6 +244,9 @@ func (mm *metadataManager) NextDeadline() event.Time {
 	if mm.phase == discovering && mm.store.State() == store.Ready { // Otherwise poll starts no round of discovery.
 		next = min(next, mm.discovery.next)
 	}
+	if mm.claim.seq != 0 && mm.claim.deadline > mm.now {
+		next = min(next, mm.claim.deadline)
+	}
 	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
 		return next
 	}
@@ -329,12 +333,18 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 	case discovering:
 		return mm.discoverCluster(out)
 	case savingIdentity:
-		return mm.store.HardSaves() >= mm.awaitedSave && mm.joinQuorum(out)
+		return mm.store.HardSaves() >= mm.awaitedSave && !mm.awaitsClaimAsVoter(out) && mm.joinQuorum(out)
 	case stopping:
 		mm.stopStore(out)
 		return false
 	}
-	if mm.applyCommitted(out) || mm.adoptLevel(out) || mm.runController(out) {
+	if mm.applyCommitted(out) || mm.adoptLevel(out) {
+		return true
+	}
+	if mm.awaitsClaimAsLeader(out) {
+		return false
+	}
+	if mm.runController(out) {
 		return true
 	}
 	mm.maybeSnapshot(out)

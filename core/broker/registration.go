@@ -15,10 +15,6 @@ type registration struct {
 	next      event.Time // next attempt; Never once committed
 	committed bool
 	upTo      int64 // offset of the registration's last record, if committed
-
-	// rival is the latest quorum leader with this broker's ID that a voter has named, and claimAt is when to ask it.
-	rival   event.Leader
-	claimAt event.Time
 }
 
 const registrationRetry = 500 * event.Millisecond
@@ -74,47 +70,25 @@ func (mm *metadataManager) sendRegistration(out *event.Buf) (queued bool) {
 	return leads
 }
 
-// claimLeadersID sends a registration to the quorum's leader if the response p shows that it has this broker's ID. This
-// broker could never catch up with it, and would otherwise wait unnoticed until it can take its place. The request has
-// no previous epoch, so it can only be refused.
-func (mm *metadataManager) claimLeadersID(p *event.Packet, out *event.Buf) {
-	reply, ok := p.Message.(event.QuorumFetchReply)
-	if !ok || mm.phase != catchingUp || reply.Node != mm.node || p.LeaderAddress == "" {
-		return
-	}
-	switch r := &mm.registration; {
-	case r.rival != reply.Leader: // The voters may have yet to notice that this broker's previous process has exited.
-		r.rival = reply.Leader
-		r.claimAt = mm.now + 3*mm.times.fetch
-	case mm.now >= r.claimAt:
-		r.claimAt = mm.now + registrationRetry
-		mm.requestSeq++
-		q := mm.lifecycle.Registration(mm.cluster, []event.UUID{mm.store.Hard().Directory})
-		out.SendRequest(mm.node, p.LeaderAddress, mm.requestSeq, q)
-	}
-}
-
 // onRegistration handles the registration of another process.
 func (mm *metadataManager) onRegistration(id event.RequestID, req *event.RegisterBroker, out *event.Buf) {
-	q := active.Request{From: req.Broker, ID: id, Body: req}
-	if req.Broker == mm.node {
-		q.From = event.NoNode // The response must not be taken for this broker's own.
-		if mm.phase != serving {
-			mm.Reject(q, out)
-			return
-		}
+	if req.Refused {
+		mm.active.NoteDuplicate(mm.controllerInput(), req)
+		out.Reply(id, &event.RegisterBrokerReply{Code: event.CodeNotController, Epoch: -1}) // The sender ignores it.
+		return
 	}
-	mm.active.Submit(mm.controllerInput(), q, out)
+	mm.active.Submit(mm.controllerInput(), active.Request{From: req.Broker, ID: id, Body: req}, out)
 }
 
 // onRegistered handles a registration response, which may belong to a much earlier attempt.
 func (mm *metadataManager) onRegistered(a *event.RegisterBrokerReply, out *event.Buf) {
 	r := &mm.registration
-	claimRefused := mm.phase == catchingUp && a.Code == event.CodeDuplicateBrokerRegistration
 	switch {
-	case mm.phase != registering && !claimRefused || a.Code == event.CodeNotController:
-	case a.Code == event.CodeBrokerIDNotRegistered: // the ID's previous holder has not timed out yet
-		r.next = mm.now + registrationRetry
+	case a.Code == event.CodeDuplicateBrokerRegistration && mm.phase < serving && !r.committed:
+		mm.haltAsDuplicate(a, out)
+	case mm.phase != registering || r.committed || a.Code == event.CodeNotController:
+	case a.Code == event.CodeBrokerIDNotRegistered: // The controller does not know yet if the ID's holder has exited.
+		r.next = mm.now + mm.times.retry/4
 	case a.Code == event.CodeStaleBrokerEpoch: // an earlier incarnation registered late; catch up and retry
 		r.next = mm.now + registrationRetry
 	case a.Code != event.CodeNone:

@@ -114,3 +114,20 @@ func TestCluster_ReportsDuplicatesForAWhile(t *testing.T) {
 		t.Errorf("got %v two minutes after their last attempts, want none", got)
 	}
 }
+
+// The copy has not reached its original, which stays registered until it has exited.
+func TestCluster_ControllerRefusesACopy(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	controller := c.controller()
+	meta := c.at(1 + controller.broker.manager.node%3).broker.manager
+	second := meta.lifecycle.Registration(meta.cluster, meta.directories())
+	second.Incarnation, second.Previous = event.UUID{4, 5, 6}, meta.image.Broker(meta.node).Epoch
+	for _, want := range []event.Code{event.CodeBrokerIDNotRegistered, event.CodeDuplicateBrokerRegistration} {
+		if got := call[*event.RegisterBrokerReply](controller, second); got.Code != want || !got.Copy {
+			t.Errorf("got the response %+v, want %s for a copy", got, want)
+		}
+		next := controller.now + 2*meta.times.session
+		c.run(func() bool { return controller.now >= next })
+	}
+}

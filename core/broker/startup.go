@@ -39,9 +39,9 @@ func (mm *metadataManager) checkDirectory(out *event.Buf) bool {
 func (mm *metadataManager) identityMismatch(hard *store.HardState) string {
 	switch n := int(hard.Shards); {
 	case hard.Node != mm.node:
-		return fmt.Sprintf("the data directory belongs to broker %d, but this is broker %d. Start with node.id=%d, "+
-			"or choose another directory",
-			hard.Node, mm.node, hard.Node)
+		return fmt.Sprintf("the data directory belongs to broker %d, but this is broker %d. If it is a copy, as on a "+
+			"cloned machine, use an empty directory. Only if it is that broker's own disk, start with node.id=%[1]d",
+			hard.Node, mm.node)
 	case hard.Level > mm.level.supported:
 		return mm.level.refusal(hard.Level)
 	case hard.ReshardTo != 0:

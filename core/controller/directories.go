@@ -61,9 +61,9 @@ func checkLayout(r *event.RegisterBroker) string {
 	return ""
 }
 
-// sharesStore reports whether r has any of b's stores. If so, b's process has exited, because only one process can use
-// a directory.
-func sharesStore(b *metadata.Broker, r *event.RegisterBroker) bool {
+// SharesStore reports whether r has the ID of any of b's stores. Its sender is then b's next process, or runs on a copy
+// of b's disk.
+func SharesStore(b *metadata.Broker, r *event.RegisterBroker) bool {
 	return slices.ContainsFunc(r.Directories, func(id event.UUID) bool {
 		return slices.Contains(b.Directories, id) && !slices.Contains(r.Offline, id)
 	})

@@ -36,16 +36,14 @@ func (c *Controller) bootstrapRecords(im *metadata.Image, n event.NodeID) (recor
 // Register registers a broker incarnation; the broker epoch is the offset of the record. A broker with the same
 // directory has lost no data, and keeps its ISR and ELR memberships. Every partition that it leads or takes over gets
 // a new leader epoch (C-3). A retry by the same incarnation returns only the records still missing.
+//
+// If the registered broker is not fenced and shares a store with r, the caller must know that its process has exited.
 func (c *Controller) Register(
 	im *metadata.Image, r *event.RegisterBroker,
 ) ([]metadata.Record, *event.RegisterBrokerReply) {
 	old := im.Broker(r.Broker)
-	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !sharesStore(old, r) {
-		return nil, &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1,
-			Reason: fmt.Sprintf(
-				"broker %d is already running with another data directory. Give this broker a unique node.id, or "+
-					"stop the other",
-				r.Broker)}
+	if old != nil && old.Incarnation != r.Incarnation && !old.Fenced && !SharesStore(old, r) {
+		return nil, RefuseDuplicate(old, r)
 	}
 	if old != nil && old.Incarnation != r.Incarnation && r.Previous < old.Epoch {
 		// A delayed request from an earlier process must not replace the current registration.
@@ -94,6 +92,18 @@ func (c *Controller) Register(
 		records = append(records, deactivateBroker(Draft(im, records), r.Broker)...)
 	}
 	return append(records, activateBroker(Draft(im, records), r.Broker)...), &event.RegisterBrokerReply{Epoch: epoch}
+}
+
+// RefuseDuplicate returns the response to r, which comes from a second process with the ID of the running broker b.
+func RefuseDuplicate(b *metadata.Broker, r *event.RegisterBroker) *event.RegisterBrokerReply {
+	reply := &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1, Copy: SharesStore(b, r)}
+	cause := "with another data directory. Give this broker a unique node.id, or stop the other"
+	if reply.Copy {
+		cause = "and this data directory is a copy of its own. To add a broker, use an empty directory and a unique " +
+			"node.id"
+	}
+	reply.Reason = fmt.Sprintf("broker %d is already running at %s, %s", b.Node, b.PeerAddress(), cause)
+	return reply
 }
 
 // removeFromISRAndELR handles the loss of broker n's data. If n was the last electable replica, the partition stays

@@ -63,10 +63,12 @@ type HaltCode uint8
 
 // Halt codes.
 const (
-	HaltClean   HaltCode = iota + 1 // requested shutdown; all data is durable and checkpointed
-	HaltRefused                     // the data directory is unusable and was left unchanged
-	HaltDisk                        // a write or flush failed; nothing later was acknowledged (DISK6)
-	HaltLost                        // acknowledged data is lost, and the loss is not confined to known partitions
+	HaltClean     HaltCode = iota + 1 // requested shutdown; all data is durable and checkpointed
+	HaltRefused                       // the data directory is unusable and was left unchanged
+	HaltDisk                          // a write or flush failed; nothing later was acknowledged (DISK6)
+	HaltLost                          // acknowledged data is lost, and the loss is not confined to known partitions
+	HaltDuplicate                     // another process is running with this broker's ID
+	HaltCopy                          // like HaltDuplicate, and the data directory is a copy of that process's
 )
 
 // Effect is one action for the I/O layer. Each Op documents the fields it uses.

@@ -65,6 +65,8 @@ type Introduced struct {
 	BootstrapVoters []Voter `wire:"3"`
 	// Padding makes the response to a probe fill a packet, as replicated records do. Its contents have no meaning.
 	Padding []byte `wire:"4"`
+	// Incarnation identifies the responding process, as in its registration.
+	Incarnation UUID `wire:"5"`
 }
 
 // PeerListener is the name of the inter-broker listener, following Kafka's convention.
@@ -99,6 +101,8 @@ type RegisterBroker struct {
 	Offline     []UUID     `wire:"8"`  // those of Directories that are missing or have failed
 	Previous    int64      `wire:"9"`  // the latest epoch of this broker in its own metadata; 0 for none
 	Layout      *Layout    `wire:"10"` // nil if the broker registers none
+	// Refused makes the request a report: the running broker has refused this process, and passes its request on.
+	Refused bool `wire:"11"`
 }
 
 // RegisterBrokerReply is the response to RegisterBroker, sent once the registration is committed.
@@ -109,6 +113,8 @@ type RegisterBrokerReply struct {
 	Reason string `wire:"2"`
 	Epoch  int64  `wire:"3"` // broker epoch; -1 on error
 	Offset int64  `wire:"4"` // metadata offset that the broker must apply before serving
+	// Copy is set with CodeDuplicateBrokerRegistration if the sender runs on a copy of the running broker's disk.
+	Copy bool `wire:"5"`
 }
 
 // Fail implements ControllerReply. It always reports NOT_CONTROLLER, so that the broker retries; registration is

@@ -151,6 +151,10 @@ func (h HaltCode) String() string {
 		return "disk"
 	case HaltLost:
 		return "lost"
+	case HaltDuplicate:
+		return "duplicate"
+	case HaltCopy:
+		return "copy"
 	}
 	return "halt" + strconv.Itoa(int(h))
 }

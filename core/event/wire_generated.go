@@ -913,6 +913,7 @@ func (m *Introduced) WireFields(c *wire.Codec) {
 	wire.Field(c, 2, &m.Cluster, wire.UUID)
 	wire.List(c, 3, &m.BootstrapVoters, wire.Nested)
 	wire.Field(c, 4, &m.Padding, wire.Bytes)
+	wire.Field(c, 5, &m.Incarnation, wire.UUID)
 }
 func (*Introduced) WireName() string { return "Introduced" }
 func (*Introduced) body()            {}
@@ -1220,6 +1221,7 @@ func (m *RegisterBroker) WireFields(c *wire.Codec) {
 	wire.List(c, 8, &m.Offline, wire.UUID)
 	wire.Field(c, 9, &m.Previous, wire.Int)
 	wire.Optional(c, 10, &m.Layout, wire.Nested)
+	wire.Field(c, 11, &m.Refused, wire.Bool)
 }
 func (*RegisterBroker) WireName() string { return "RegisterBroker" }
 func (*RegisterBroker) body()            {}
@@ -1229,6 +1231,7 @@ func (m *RegisterBrokerReply) WireFields(c *wire.Codec) {
 	wire.Field(c, 2, &m.Reason, wire.String)
 	wire.Field(c, 3, &m.Epoch, wire.Int)
 	wire.Field(c, 4, &m.Offset, wire.Int)
+	wire.Field(c, 5, &m.Copy, wire.Bool)
 }
 func (*RegisterBrokerReply) WireName() string { return "RegisterBrokerReply" }
 func (*RegisterBrokerReply) body()            {}

@@ -85,6 +85,7 @@ const (
 	WipedLeads         // a broker that lost its data directory leads its old partitions
 	VoterAddressesOnly // followers cannot reach a partition leader that is not a voter
 	SnapshotSkips      // replay after a metadata snapshot skips one record
+	CopyIsTrusted      // a process with the directory IDs of a running broker takes its place
 	AddressIsIdentity  // a broker accepts a connection that is meant for another broker
 	ServeBehind        // a restarted broker serves before it has caught up on metadata
 
@@ -433,6 +434,7 @@ const (
 	ShareExpiryUnsaved       // a share partition does not save the expiry of a lock
 	GroupListIgnoresStates   // ListGroups ignores its filter of states
 	TxnInitIgnoresEpoch      // InitProducerID accepts any epoch of the current producer ID
+	TxnRecentIDExpires       // a full pool expires a transactional ID that was used a moment ago
 	TxnIDExpiresEarly        // an idle transactional ID expires after half of its time
 	ShareAcksAnyLock         // a member may acknowledge records that another one holds
 	CompactPurgesEarly       // tombstones are removed without waiting for delete.retention.ms

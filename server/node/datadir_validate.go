@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -58,10 +60,34 @@ func (s *Server) validateDataDir(shards int) error {
 // checkOwner rejects the metadata store of another broker.
 func checkOwner(meta *store.HardState, node event.NodeID) error {
 	if !meta.Cluster.IsZero() && meta.Node != node {
-		return dataDirError("it belongs to broker %d, but this is broker %d. Start with --node-id %d, or choose "+
-			"another directory with --data or log.dirs", meta.Node, node, meta.Node)
+		return dataDirError("it belongs to broker %d, but this is broker %d. If it is a copy, as on a cloned "+
+			"machine, choose an empty directory with --data or log.dirs. Only if it is that broker's own disk, start "+
+			"with --node-id %[1]d", meta.Node, node)
 	}
 	return nil
+}
+
+// copyMarker is the name of a file in a data directory that was refused as a copy. The directory lacks what the broker
+// has acknowledged since, so it must not take the broker's place when that stops, however often it is started.
+const copyMarker = "refused-copy"
+
+// markIfCopy creates the copyMarker if h is the refusal of a copy.
+func (s *Server) markIfCopy(h *Halted) error {
+	if h.Code != event.HaltCopy {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(s.dirs.Home().Root(), copyMarker), []byte(h.Text+"\n"), 0o600)
+}
+
+// checkCopyMarker rejects a data directory that has the copyMarker.
+func (s *Server) checkCopyMarker() error {
+	path := filepath.Join(s.dirs.Home().Root(), copyMarker)
+	if _, err := os.Stat(path); err != nil {
+		return nil
+	}
+	return &Halted{Code: event.HaltCopy, Text: fmt.Sprintf("this data directory was refused before, as a copy of a "+
+		"running broker's. Use an empty directory. If the original is lost and has had no writes since the copy was "+
+		"made, delete %s", path)}
 }
 
 // FindStoreMismatch returns why a broker would reject the data directory root even if each store is valid on its own:

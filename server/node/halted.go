@@ -24,6 +24,8 @@ func (h *Halted) Error() string {
 		return "a disk operation failed, and no writes were acknowledged after the failure: " + h.Text
 	case event.HaltLost:
 		return "acknowledged data is missing or damaged: " + h.Text
+	case event.HaltDuplicate, event.HaltCopy:
+		return "duplicate broker ID: " + h.Text
 	}
 	return "stopped: " + h.Text
 }

@@ -217,7 +217,7 @@ func (s *Server) newPeers() *peers.Peers {
 	c := peers.Config{
 		Now:     func() event.Time { now, _ := s.clock.read(); return now },
 		Deliver: s.deliverResponse, Memory: s.limits.Memory,
-		Recover: s.recoverFatal, Log: s.log,
+		Recover: s.recoverFatal, Log: s.log, Self: event.NodeID(s.config.NodeID),
 	}
 	if s.peerListener != nil {
 		c.TLS = s.peerListener.tls
@@ -233,6 +233,9 @@ func (s *Server) deliverResponse(ev event.Event) {
 
 // openBroker validates the data directory, opens the disk loop, reshards if needed and creates the broker.
 func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*broker.Broker, error) {
+	if err := s.checkCopyMarker(); err != nil {
+		return nil, err
+	}
 	hard, err := readMetadataHardState(s.dirs.Home().Root())
 	if err != nil {
 		return nil, err
@@ -347,7 +350,7 @@ func (s *Server) run() {
 		s.dirs.RememberStores(s.registeredID)
 		s.dropPageCache(halted)
 		restart, err = s.prepareRestart(halted)
-		return errors.Join(err, s.dirs.Close())
+		return errors.Join(err, s.markIfCopy(halted), s.dirs.Close())
 	})
 	if !errors.Is(err, errNotReleased) {
 		halted.Restart = restart

@@ -34,6 +34,8 @@
 //	AC-6  A round's responses report success only after all its records are committed. In a cluster, a round with
 //	      responses but no records commits a no-op, unless it is a voter change.
 //	AC-7  No session, queued request or decision of one quorum epoch is used in another.
+//	AC-8  A process replaces a remote broker that is not fenced only if it has responded at that broker's address, and
+//	      the broker's heartbeats have ended. (by construction)
 //
 // The package does no I/O and applies no committed record. core/broker does both, forwards requests to the leader, and
 // sends heartbeats, probes and load reports.

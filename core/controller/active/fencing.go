@@ -80,6 +80,7 @@ func (c *Controller) NoteLeader(n event.NodeID) { c.previous = n }
 func (c *Controller) OnConnClosed(conn event.ConnID) {
 	for i := range c.epoch.sessions {
 		if s := &c.epoch.sessions[i]; s.conn == conn && s.contacted {
+			s.connected = false
 			s.needsPing = true
 		}
 	}
@@ -107,8 +108,10 @@ func (c *Controller) OnPingResponse(ev *event.Event, out *event.Buf) bool {
 	}
 	s := &c.epoch.sessions[i]
 	s.pingSeq = 0
+	reply, responded := ev.Body.(*event.Introduced)
 	switch {
-	case ev.Body != nil:
+	case responded:
+		s.responder = reply.Incarnation
 	case ev.Status != event.StatusNotFound:
 		out.Hit("broker/introduce-failed")
 		s.needsPing = true

@@ -95,6 +95,9 @@ func (c *Controller) decideRequest(out *event.Buf) bool {
 		return true
 	}
 	reply := c.prepareRequest(&allowed, out)
+	if reply == nil {
+		reply = c.refuseCopy(im, allowed, out)
+	}
 	var decided []metadata.Record
 	var waiting []event.TP
 	finish := func(records []metadata.Record, out *event.Buf) {

@@ -32,6 +32,7 @@ import (
 //	unreachable N A...        let N name A... as unreachable from now on
 //	close N                   close the connection of N's heartbeats
 //	ping N ok|lost|refused    complete the ping of N
+//	ping N restarted          complete it from the process that `register N 0` would register
 //	fetch N DISK              let N catch up on the log with that disk
 //	shutdown                  begin the controlled shutdown of broker 1
 //	can-stop                  print whether broker 1 can stop
@@ -167,8 +168,10 @@ func (p *player) brokerCommand(verb string, words []string) {
 	case "close":
 		p.c.OnConnClosed(event.ConnID(p.number(words[0])))
 	case "ping":
+		next := registration(p.log.image, p.node(words[0]), 0)
 		ev := map[string]event.Event{
-			"ok": {Body: &event.Introduced{}}, "lost": {}, "refused": {Status: event.StatusNotFound},
+			"restarted": {Body: &event.Introduced{Incarnation: next.Incarnation}},
+			"ok":        {Body: &event.Introduced{}}, "lost": {}, "refused": {Status: event.StatusNotFound},
 		}[words[1]]
 		ev.RequestID.Seq = uint64(p.number(words[0]))
 		awaited := p.c.OnPingResponse(&ev, &p.out)

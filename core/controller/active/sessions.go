@@ -14,12 +14,14 @@ type session struct {
 	contacted bool         // The broker has contacted this controller.
 	gone      bool         // The broker has announced its exit or is not listening.
 	conn      event.ConnID // the connection of the last heartbeat
+	connected bool         // That connection is open.
 	// commitsOnly is set while the broker says that it has received no write with acks=1.
 	commitsOnly bool
 
 	needsPing  bool
 	pingSeq    uint64 // the sequence number of the ping in flight; 0 for none
 	pingSentAt event.Time
+	responder  event.UUID // the incarnation that has responded to the last ping, or zero
 
 	diskFailure *event.BrokerHeartbeat // a report of offline shards that the next round must record
 
@@ -60,6 +62,7 @@ func (c *Controller) OnHeartbeat(in Input, conn event.ConnID, h *event.BrokerHea
 	c.renewSession(s)
 	s.gone = h.WantShutdown && !b.IsActive()
 	s.conn = conn
+	s.connected = true
 	s.commitsOnly = !h.LeaderAcks
 	s.unreachable = h.Unreachable
 	if b.Fenced { // A ping that was postponed during the outage is obsolete now.

@@ -15,6 +15,8 @@ import (
 
 // Config holds the dependencies of Peers.
 type Config struct {
+	// Self is the ID of this broker.
+	Self event.NodeID
 	// Now reads the workers' monotonic clock.
 	Now func() event.Time
 	// Deliver receives each request's response or failure. It must not block, and may call Send.
@@ -132,10 +134,11 @@ const (
 		"repeats, check its log, address and release; " + api.OlderBrokerRemedy
 )
 
-// logFailure logs a warning about a peer, unless it repeats the previous one.
+// logFailure logs a warning about a peer, unless it repeats the previous one. A broker that starts also calls the
+// addresses that its own ID has had, where it expects no response.
 func (p *Peers) logFailure(to event.NodeID, address, warning, reason string) {
 	p.mu.Lock()
-	changed := p.warned[to] != warning && !p.closed
+	changed := p.warned[to] != warning && !p.closed && to != p.config.Self
 	p.warned[to] = warning
 	p.mu.Unlock()
 	if changed {
@@ -150,7 +153,7 @@ func (p *Peers) logRecovery(to event.NodeID, address string) {
 	_, warned := p.warned[to]
 	delete(p.warned, to)
 	p.mu.Unlock()
-	if warned {
+	if warned && to != p.config.Self {
 		p.config.Log.Info("broker reachable again", "broker", to, "address", address)
 	}
 }

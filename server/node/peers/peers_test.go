@@ -23,8 +23,8 @@ func newPeers(t *testing.T) (*Peers, chan event.Event) {
 	events, begun := make(chan event.Event, 100), time.Now()
 	p := New(Config{
 		Now: func() event.Time { return event.Time(time.Since(begun)) }, Deliver: func(ev event.Event) { events <- ev },
-		Recover: func() {},
-		Log:     slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Recover: func() {}, Self: event.NoNode,
+		Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	t.Cleanup(p.Close)
 	return p, events
