@@ -120,9 +120,10 @@ type Config struct {
 	SessionIdle event.Time
 	// The simulator uses these to reach limits in a short run; zero keeps the defaults. See shard.ProducerConfig and
 	// txn.Config.
-	AbortedIndex       int
-	ProducerPageBytes  int64
-	FirstProducerEpoch int16
+	AbortedIndex           int
+	ProducerPageBytes      int64
+	FirstProducerEpoch     int16
+	MinTransactionalIDIdle event.Time
 	// OffsetsRetentionMs overrides offsets.retention.minutes, whose minimum no simulated run reaches. Zero does not.
 	OffsetsRetentionMs int64
 	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not

@@ -35,6 +35,7 @@ func (p Pool) String() string {
 func (w *Worker) shortages() (s [poolCount]fair.Shortage) {
 	s[PoolGroupBytes], s[PoolGroups] = w.groups.Shortages()
 	s[PoolTransactionBytes], s[PoolTransactionalIDs] = w.txns.Shortages()
+	s[PoolTransactionBytes].Lasts = false // The pool stays full, but makes room for new IDs.
 	s[PoolShareBytes], s[PoolShareSessions] = w.shares.Shortages()
 	s[PoolShardProducers], s[PoolPartitionProducers] = w.shard.ProducerShortages()
 	return s

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/coordinator/relay"
 	"github.com/highwater-log/highwater/core/coordinator/txn"
@@ -16,6 +18,7 @@ const txnWriteTimeout = 5 * event.Second
 func (c *Config) txnMachines(i int, s *metadata.Settings) (*coordinator.Runtime, *relay.Relay) {
 	cfg := txn.NewConfig(s)
 	cfg.FirstEpoch = c.FirstProducerEpoch
+	cfg.MinIdle = cmp.Or(c.MinTransactionalIDIdle, cfg.MinIdle)
 	runtime := coordinator.New(coordinator.Config{
 		Node: c.Node, Role: event.RoleTransactions, Shard: uint8(i), Shards: len(c.Shards),
 		Topic:    metadata.TransactionsTopic,

@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Loaded yields the partitions that serve calls. It is for the simulator's checkers, which must not modify them.
+// Loaded yields the partitions that serve calls. The simulator's checkers must not modify them.
 func (r *Runtime) Loaded() iter.Seq[*Partition] {
 	return func(yield func(*Partition) bool) {
 		for _, p := range r.partitions {

@@ -2,9 +2,11 @@ package coordinator
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -19,6 +21,9 @@ type Account struct {
 
 // Bytes returns the account's current charge.
 func (a *Account) Bytes() int { return a.bytes }
+
+// Owner returns the principal that the account counts against, or "".
+func (a *Account) Owner() string { return a.principal }
 
 // charges is what the State of one Partition has charged.
 type charges struct {
@@ -66,9 +71,9 @@ func (p *Partition) releaseCharges() {
 	p.charges = charges{bytes: map[string]int64{}}
 }
 
-// CanGrow reports whether an object may grow by the given bytes, within Config.MaxBytes and its principal's share. Only
-// requests are subject to the limit: whatever is in the log is loaded.
-func (p *Partition) CanGrow(a *Account, bytes int) bool {
+// HasRoomFor reports whether an object may grow by the given bytes, within Config.MaxBytes and its principal's share.
+// Only requests are subject to the limit: whatever is in the log is loaded.
+func (p *Partition) HasRoomFor(a *Account, bytes int) bool {
 	memory := &p.rt.memory
 	if bytes <= 0 || memory.Limit == 0 {
 		return true
@@ -78,35 +83,72 @@ func (p *Partition) CanGrow(a *Account, bytes int) bool {
 	if principal != a.principal {
 		held += int64(a.bytes)
 	}
-	fits := int64(bytes) <= p.rt.room(memory, principal, held)
+	return int64(bytes) <= p.rt.room(memory, principal, held)
+}
+
+// CanGrow is HasRoomFor for a caller that refuses the request otherwise. It records the shortage.
+func (p *Partition) CanGrow(a *Account, bytes int) bool {
+	fits := p.HasRoomFor(a, bytes)
 	if !fits {
-		memory.RecordShortage(principal)
+		p.rt.memory.RecordShortage(cmp.Or(p.charges.actor, a.principal))
 	}
 	return fits
 }
 
-// CanAddKey reports whether the State may add a group or transactional ID, given that the partition may have limit of
-// them. The last quarter of a principal's memory is kept for its existing ones, so that a flood of new keys does not
-// stop them.
-func (p *Partition) CanAddKey(limit int) bool {
-	keys, memory, principal := &p.charges.keys, &p.rt.memory, p.charges.actor
+// HasFreeKey reports whether the principal of the current operation may have another of the partition's limit keys.
+func (p *Partition) HasFreeKey(limit int) bool {
+	keys := &p.charges.keys
 	keys.Limit = int64(limit)
-	if p.rt.room(keys, principal, keys.Held(principal)) < 1 {
-		p.rt.keyShortage.Record(principal, keys.Limit, keys.Used(), keys.Held(principal))
-		return false
-	}
-	if memory.Limit == 0 {
-		return true
-	}
-	held := memory.Held(principal)
+	return p.rt.room(keys, p.charges.actor, keys.Held(p.charges.actor)) >= 1
+}
+
+// HasMemoryForKey reports whether that principal has the memory for another key. The last quarter of its memory is kept
+// for its existing ones, so that a flood of new keys does not stop them.
+func (p *Partition) HasMemoryForKey() bool {
+	memory := &p.rt.memory
+	held := memory.Held(p.charges.actor)
 	if p.rt.share.IsWhole() {
 		held = memory.Used()
 	}
-	fits := p.rt.room(memory, principal, held) > held/3
-	if !fits {
-		memory.RecordShortage(principal)
+	return memory.Limit == 0 || p.rt.room(memory, p.charges.actor, held) > held/3
+}
+
+// CanAddKey reports whether the State may add a group or transactional ID, given that the partition may have limit of
+// them. If not, it records the shortage.
+func (p *Partition) CanAddKey(limit int) bool {
+	keys, principal := &p.charges.keys, p.charges.actor
+	switch {
+	case !p.HasFreeKey(limit):
+		p.rt.keyShortage.Record(principal, keys.Limit, keys.Used(), keys.Held(principal))
+	case !p.HasMemoryForKey():
+		p.rt.memory.RecordShortage(principal)
+	default:
+		return true
 	}
-	return fits
+	return false
+}
+
+// Reclaimable returns the owners whose objects in the partition from the current operation of p may delete to make
+// room. A principal with a share can take only its own objects and those without an owner, unless the memory is nearly
+// exhausted, as after a failover. Its share would not help it then.
+func (p *Partition) Reclaimable(from *Partition) []string {
+	memory := &p.rt.memory
+	exhausted := memory.Limit > 0 && memory.Used() > memory.Limit-memory.Limit/8
+	if p.rt.share.Limits(p.charges.actor) && !exhausted {
+		return []string{p.charges.actor, ""}
+	}
+	return slices.Sorted(maps.Keys(from.charges.bytes))
+}
+
+// Neighbors returns the loaded partitions that share their memory with p, including p.
+func (p *Partition) Neighbors() iter.Seq[*Partition] { return p.rt.Loaded() }
+
+// Warn logs a warning, unless a partition of this runtime has logged one in the last hour.
+func (p *Partition) Warn(message, detail string) {
+	if p.rt.now >= p.rt.nextWarning {
+		p.rt.nextWarning = p.rt.now + 3600*event.Second
+		p.rt.out.Audit(event.Audit{Request: message, Detail: detail})
+	}
 }
 
 // room returns how much more of pool a principal that holds held may take.

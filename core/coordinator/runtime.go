@@ -59,6 +59,7 @@ type Runtime struct {
 	share        fair.Share    // as of image
 	memory       fair.Pool     // bytes charged by all States
 	keyShortage  fair.Shortage // of any partition
+	nextWarning  event.Time    // see Partition.Warn
 
 	// The current step.
 	now  event.Time

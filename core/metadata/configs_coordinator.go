@@ -100,7 +100,8 @@ func transactionConfigs() []ConfigDef {
 		intConfig("transaction.state.log.segment.bytes", "104857600", event.BlockSize,
 			"Segment size with which __transaction_state is created, in bytes."),
 		intConfig(TransactionalIDExpiration, "604800000", 1,
-			"Milliseconds after its last transaction at which a transactional ID is deleted."),
+			"Milliseconds after its last transaction at which a transactional ID is deleted. When their pool is full, "+
+				"the longest-idle IDs are deleted earlier."),
 		{
 			Name: MaxTransactionalIDsConfig, Type: event.ConfigTypeInt, Default: "100000", Rule: atLeast(1),
 			NotInKafka: true, Doc: "Maximum number of transactional IDs in one partition of __transaction_state.",

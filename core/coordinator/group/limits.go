@@ -14,14 +14,16 @@ func (c *Coordinator) creationFailure(id event.GroupID, code event.Code) event.F
 		return failure(code, "The group ID has %d bytes, but at most %d are allowed.", len(id), c.maxGroupID())
 	case len(c.groups) >= c.cfg.maxGroups:
 		return failure(code, "Group %s cannot be created, because its coordinator has %d groups and %s=%d: delete "+
-			"unused groups, or raise the limit.", id, len(c.groups), metadata.MaxGroupsConfig, c.cfg.maxGroups)
+			"unused groups with `highwater group delete`, or raise the limit.",
+			id, len(c.groups), metadata.MaxGroupsConfig, c.cfg.maxGroups)
 	}
 	return outOfMemory(code, string(id))
 }
 
 func outOfMemory(code event.Code, groupID string) event.Failure {
 	return failure(code, "The coordinator of group %s is full, or the principal has used up its share of it: delete "+
-		"unused groups, or raise memory.max.bytes. `highwater cluster status` names the limit.", groupID)
+		"unused groups with `highwater group delete`, or raise memory.max.bytes. `highwater cluster status` names the "+
+		"limit.", groupID)
 }
 
 // tooManyMembers is the error for a new member of a group that has reached the limit in the named config.

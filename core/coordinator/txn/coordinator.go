@@ -13,7 +13,8 @@ import (
 
 // Config holds the broker's transaction settings. metadata.CoordinatorConfigs describes them.
 type Config struct {
-	FirstEpoch int16 // of a new transactional ID; 0 outside the simulator
+	FirstEpoch int16      // of a new transactional ID; 0 outside the simulator
+	MinIdle    event.Time // see DefaultMinIdle
 
 	maxTimeoutMs, expirationMs int32
 	maxIDs                     int
@@ -23,6 +24,7 @@ type Config struct {
 // NewConfig reads the transaction settings.
 func NewConfig(s *metadata.Settings) *Config {
 	return &Config{
+		MinIdle:           DefaultMinIdle,
 		maxTimeoutMs:      s.Int32(metadata.TransactionMaxTimeout),
 		expirationMs:      s.Int32(metadata.TransactionalIDExpiration),
 		maxIDs:            int(s.Int32(metadata.MaxTransactionalIDsConfig)),
@@ -39,6 +41,9 @@ type Coordinator struct {
 
 	byProducer map[int64]*transaction // by producer ID, once loaded; lookups only
 
+	oldestIdle   map[string]*transaction // by owner: its least recently used idle ID; lookups only
+	awaitingRoom waitList                // calls for a new ID that wait until another may expire
+
 	ids          event.PIDBlock // unused producer IDs
 	idsRequested bool           // a request for the next block is in flight
 	awaitingIDs  waitList       // calls that need a producer ID
@@ -50,7 +55,7 @@ type Coordinator struct {
 func New(cfg *Config, runtime *coordinator.Partition) *Coordinator {
 	return &Coordinator{
 		cfg: cfg, runtime: runtime, txns: map[event.TransactionalID]*transaction{},
-		byProducer: map[int64]*transaction{},
+		byProducer: map[int64]*transaction{}, oldestIdle: map[string]*transaction{},
 	}
 }
 
@@ -73,6 +78,7 @@ func (c *Coordinator) Loaded() {
 		}
 		t.sendMarkers()
 	}
+	c.orderIdle()
 }
 
 // Handle implements coordinator.State.
@@ -154,34 +160,34 @@ const (
 	maxWaiting = 4096
 )
 
-// hold adds call to list. All calls on the list fail maxWait after the first was added, unless it is released before.
-func (c *Coordinator) hold(list *waitList, call *coordinator.Call) {
-	if len(list.calls) >= maxWaiting {
+// hold adds call to a list. All calls on it fail maxWait after the first was added, unless it is released before.
+func (c *Coordinator) hold(waiting *waitList, call *coordinator.Call) {
+	if len(waiting.calls) >= maxWaiting {
 		c.failAsBusy(call)
 		return
 	}
-	list.calls = append(list.calls, call)
-	if len(list.calls) == 1 {
-		c.runtime.Schedule(&list.timer, maxWait, func() { c.giveUp(list) })
+	waiting.calls = append(waiting.calls, call)
+	if len(waiting.calls) == 1 {
+		c.runtime.Schedule(&waiting.timer, maxWait, func() { c.giveUp(waiting) })
 	}
 }
 
-// giveUp fails the calls of list. A deposed coordinator may wait for markers or producer IDs for as long as it is cut
+// giveUp fails the waiting calls. A deposed coordinator may wait for markers or producer IDs for as long as it is cut
 // off, and clients retry CONCURRENT_TRANSACTIONS without looking for its successor, so it must not respond with that.
-func (c *Coordinator) giveUp(list *waitList) {
+func (c *Coordinator) giveUp(waiting *waitList) {
 	c.runtime.ConfirmLeader()
-	c.release(list, c.failAsBusy)
+	c.release(waiting, c.failAsBusy)
 }
 
 func (c *Coordinator) failAsBusy(call *coordinator.Call) {
 	c.fail(call, event.CodeConcurrentTransactions)
 }
 
-// release empties list and passes its calls to serve, which may hold them again.
-func (c *Coordinator) release(list *waitList, serve func(*coordinator.Call)) {
-	calls := list.calls
-	list.calls = nil
-	c.runtime.Cancel(&list.timer)
+// release empties waiting and passes its calls to serve, which may hold them again.
+func (c *Coordinator) release(waiting *waitList, serve func(*coordinator.Call)) {
+	calls := waiting.calls
+	waiting.calls = nil
+	c.runtime.Cancel(&waiting.timer)
 	for _, call := range calls {
 		serve(call)
 	}

@@ -12,8 +12,9 @@
 //	                                   timeout, failback, or InitProducerID
 //
 // The two Complete states behave like Empty: adding a partition starts the next transaction, InitProducerID leads to
-// Empty with a new epoch, and an idle ID is deleted after transactional.id.expiration.ms. A version 2 client (KIP-890)
-// may also abort in these three states, which leads to PrepareAbort without partitions.
+// Empty with a new epoch, and an idle ID is deleted after transactional.id.expiration.ms, or earlier to make room
+// (idle.go). A version 2 client (KIP-890) may also abort in these three states, which leads to PrepareAbort without
+// partitions.
 //
 // # Durability
 //

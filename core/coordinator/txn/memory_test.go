@@ -73,3 +73,76 @@ func TestKeyLimit_ShareSurvivesFailover(t *testing.T) {
 		h.is("IDs, and those of the principal", fmt.Sprint(len(h.c.txns), keys.Held), "48 48")
 	}
 }
+
+// The IDs "a" and "b" have been idle for different times, and "x" has an open transaction.
+func TestFullPool_ExpiresTheLongestIdleID(t *testing.T) {
+	for _, reload := range []bool{false, true} {
+		h := newHarness(t)
+		h.c.cfg.maxIDs = 3
+		h.c.cfg.MinIdle = 3 * event.Second
+		start := func(id string) event.Body {
+			req := initAs(noProducer())
+			req.TransactionalID = id
+			r := h.Call(req)
+			h.settle()
+			h.Advance(maxWait)
+			return r.Reply
+		}
+		h.do(h.write(0, true))
+		start("b")
+		start("a")
+		h.is("a new ID while all were used recently", start("c"), "&{CONCURRENT_TRANSACTIONS -1 -1}")
+		h.Advance(3 * event.Second)
+		if reload {
+			h.Reload()
+		}
+		h.is("a new ID later", start("c"), "&{NONE 103 0}")
+		h.is("the IDs", h.c.IDs(), "[a c x]")
+
+		old := &event.EndTxn{TransactionalID: "b", Producer: event.Producer{ID: 101}, Commit: true}
+		h.is("the expired producer", h.do(old), "&{INVALID_PRODUCER_ID_MAPPING -1 -1}")
+		h.is("its successor", start("b"), "&{NONE 104 0}")
+		h.is("the expired producer after that", h.do(old), "&{INVALID_PRODUCER_ID_MAPPING -1 -1}")
+		takeOver := &event.InitProducerID{TransactionalID: "b", TimeoutMs: 1, ProducerID: 101}
+		h.is("its attempt to take over", h.do(takeOver), "&{PRODUCER_FENCED -1 -1}")
+		h.Reload()
+		h.is("the IDs in the log", h.c.IDs(), "[b c x]")
+		h.is("the open transaction", h.state(), "Ongoing")
+	}
+}
+
+func TestFullPool_TakesNoIDOfAnotherPrincipal(t *testing.T) {
+	h := newHarness(t)
+	h.AddUsers()
+	h.Principal = "tenant"
+	h.do(initAs(noProducer()))
+	h.c.cfg.maxIDs = 64
+	h.c.cfg.MinIdle = 0
+	h.Principal = "hostile"
+	for i := range 200 {
+		req := initAs(noProducer())
+		req.TransactionalID = fmt.Sprint(i)
+		h.is("a new ID", h.do(req).(*event.InitProducerIDReply).Code, event.CodeNone)
+	}
+	h.is("the tenant's ID", h.state(), "Empty")
+}
+
+// A failover can load more IDs than the memory allows.
+func TestFullPool_LetsATransactionGrow(t *testing.T) {
+	h := newHarness(t)
+	h.c.cfg.maxIDs = 3
+	h.c.cfg.MinIdle = 0
+	h.do(&event.InitProducerID{TransactionalID: "large", TimeoutMs: 1, ProducerID: -1, ProducerEpoch: -1})
+	h.c.runtime.ChargeKey(&h.c.txns["large"].charged, coordinatortest.MaxBytes)
+	h.is("a write of the older ID", h.do(h.write(0, true)), "&{NONE 0}")
+	h.is("the IDs", h.c.IDs(), "[x]")
+}
+
+func TestFullPool_RefusesANewIDWhileAllAreInUse(t *testing.T) {
+	h := newHarness(t)
+	h.c.cfg.maxIDs = 1
+	h.c.cfg.MinIdle = 0
+	h.do(h.write(0, true))
+	h.is("a new ID", h.do(&event.InitProducerID{TransactionalID: "z", TimeoutMs: 1}), "&{POLICY_VIOLATION -1 -1}")
+	h.is("the IDs", h.c.IDs(), "[x]")
+}

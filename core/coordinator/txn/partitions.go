@@ -128,7 +128,11 @@ func (c *Coordinator) lookup(p partition) (*metadata.Topic, *metadata.Partition)
 func (t *transaction) add(partitions ...partition) event.Code {
 	all := t.partitions.union(partitions)
 	growth := all.footprint() - t.partitions.footprint()
-	if maxRecordSize(t.id, all) > t.runtime.MaxRecord() || !t.runtime.CanGrow(&t.charged, growth) {
+	if maxRecordSize(t.id, all) > t.runtime.MaxRecord() {
+		return event.CodePolicyViolation
+	}
+	t.makeRoomToGrow(growth)
+	if !t.runtime.CanGrow(&t.charged, growth) {
 		return event.CodePolicyViolation
 	}
 

@@ -66,6 +66,7 @@ func (t *transaction) store() {
 	}
 	t.recharge()
 	t.updatedAt = t.runtime.Date()
+	t.markUsed()
 
 	key := appendKey(c.buf[:0], t.id)
 	c.buf = t.appendValue(key)

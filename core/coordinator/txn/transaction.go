@@ -43,6 +43,7 @@ type transaction struct {
 	unsent          []partition         // markers to send again
 	backoff         timer.Backoff
 	charged         coordinator.Account // see recharge
+	idle            idlePosition
 }
 
 func (c *Coordinator) newTransaction(id event.TransactionalID) *transaction {
@@ -82,7 +83,7 @@ func (t *transaction) setState(next event.TxnState) {
 func (t *transaction) canChangeState(next event.TxnState) bool {
 	switch next {
 	case event.TxnEmpty, event.TxnOngoing:
-		return t.state == event.TxnEmpty || t.completed()
+		return t.isIdle()
 	case event.TxnPrepareCommit:
 		return t.state == event.TxnOngoing
 	case event.TxnPrepareAbort:
@@ -167,18 +168,19 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 
 // initFirstProducer is initProducer for a transactional ID that does not exist yet.
 func (c *Coordinator) initFirstProducer(call *coordinator.Call, req *event.InitProducerID) {
-	if !c.runtime.CanAddKey(c.cfg.maxIDs) {
+	retry := c.makeRoomForID()
+	switch fits := c.runtime.CanAddKey(c.cfg.maxIDs); {
+	case !fits && retry:
+		c.hold(&c.awaitingRoom, call)
+	case !fits:
 		c.fail(call, event.CodePolicyViolation)
-		return
-	}
-	if !c.hasID() {
+	case !c.hasID():
 		c.awaitIDs(call)
-		return
+	default:
+		t := c.newTransaction(event.TransactionalID(req.TransactionalID))
+		c.txns[t.id] = t
+		t.grant(call, req, event.Producer{ID: c.takeID(), Epoch: c.cfg.FirstEpoch})
 	}
-
-	t := c.newTransaction(event.TransactionalID(req.TransactionalID))
-	c.txns[t.id] = t
-	t.grant(call, req, event.Producer{ID: c.takeID(), Epoch: c.cfg.FirstEpoch})
 }
 
 // grant makes the caller of InitProducerID the producer p.
@@ -326,5 +328,6 @@ func (t *transaction) expire() {
 	t.runtime.Write(appendKey(nil, t.id), nil)
 	delete(t.coordinator.txns, t.id)
 	t.unindex()
+	t.leaveIdle()
 	t.runtime.Charge(&t.charged, 0)
 }

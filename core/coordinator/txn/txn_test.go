@@ -27,6 +27,7 @@ type harness struct {
 
 func newHarness(t *testing.T) *harness {
 	h, cfg := &harness{t: t, nextID: 100}, &Config{maxTimeoutMs: 10_000, expirationMs: 60_000, maxIDs: 2}
+	cfg.MinIdle = DefaultMinIdle
 	h.Harness = coordinatortest.New(func(p *coordinator.Partition) coordinator.State {
 		h.c = New(cfg, p)
 		return h.c
@@ -229,7 +230,6 @@ func TestBadInput_ChangesNothing(t *testing.T) {
 	for req, want := range map[event.Rejectable]string{
 		&event.InitProducerID{TransactionalID: "x", TimeoutMs: 10_001}:        "&{INVALID_TRANSACTION_TIMEOUT ",
 		&event.InitProducerID{TransactionalID: "x"}:                           "&{INVALID_TRANSACTION_TIMEOUT ",
-		&event.InitProducerID{TransactionalID: "z", TimeoutMs: 1}:             "&{POLICY_VIOLATION ",
 		&event.InitProducerID{TransactionalID: strings.Repeat("z", 1<<15)}:    "&{INVALID_REQUEST ",
 		&event.EndTxn{TransactionalID: "x", Producer: noProducer()}:           "&{INVALID_PRODUCER_ID_MAPPING ",
 		&event.AddOffsetsToTxn{TransactionalID: "z"}:                          "&{INVALID_PRODUCER_ID_MAPPING ",
