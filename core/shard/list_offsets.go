@@ -157,7 +157,7 @@ func lookupReplicaOffset(p *partition, special int64, r *event.ListOffsetsPartit
 		r.Offset = log.Start()
 	case special == event.TimestampDivergence:
 		if offset, stopped := p.Replica().Divergence(); stopped {
-			r.Offset = offset
+			r.Offset, r.Epoch = offset, p.Replica().Epoch()
 		}
 	case special != event.TimestampLatest:
 		r.Code = event.CodeUnsupportedVersion

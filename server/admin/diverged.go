@@ -14,8 +14,9 @@ import (
 
 // stoppedReplica is a follower that has committed records from an offset on, which its leader lacks.
 type stoppedReplica struct {
-	node int32
-	from int64
+	node  int32
+	from  int64
+	epoch int32 // of the leader that lacked them, which may have been replaced since; -1 if unknown
 }
 
 // findStopped asks the given brokers which of their replicas have stopped. It returns those by partition, and the
@@ -41,7 +42,7 @@ func findStopped(
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
 					if at := (Selector{t.Topic, p.Partition}); p.ErrorCode == 0 && p.Offset >= 0 {
-						stopped[at] = append(stopped[at], stoppedReplica{node, p.Offset})
+						stopped[at] = append(stopped[at], stoppedReplica{node, p.Offset, p.LeaderEpoch})
 					}
 				}
 			}
@@ -186,12 +187,19 @@ func (p *Partition) planReconciliation(stopped []stoppedReplica, minISR int, kee
 		r.To = longest.Node
 	}
 
+	// A later leader may have the records again, as when its real disk is back. Records from an epoch before the
+	// followers stopped were not written in place of theirs.
+	isPrefix := func(l ReplicaLog) bool {
+		stoppedBefore := func(s stoppedReplica) bool { return s.epoch <= l.Epoch }
+		return !keepLeader && l.Epoch == longest.Epoch && l.End <= longest.End &&
+			!slices.ContainsFunc(stopped, stoppedBefore)
+	}
 	lose := func(format string, args ...any) { r.Losses = append(r.Losses, fmt.Sprintf(format, args...)) }
 	for _, l := range p.Logs {
 		switch onOtherSide := hasStopped(l.Node) == keepLeader; {
 		case l.Error != "":
 			lose("the log of broker %d cannot be compared (%s)", l.Node, l.Error)
-		case onOtherSide && l.End > r.DivergesAt:
+		case onOtherSide && l.End > r.DivergesAt && !isPrefix(l):
 			lose("broker %d loses its records at the offsets [%d, %d)", l.Node, r.DivergesAt, l.End)
 		case !keepLeader && (l.Epoch > longest.Epoch || l.End > longest.End):
 			lose("broker %d loses records of leader epoch %d", l.Node, l.Epoch)
