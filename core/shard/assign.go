@@ -74,6 +74,9 @@ func (s *Shard) applyShardSettings(m *event.ShardAssign) {
 		s.cleaner.setLimits(s.now, m.Limits)
 		s.replicas.EnableBulkLimits(!m.Limits.BulkUnlimited)
 		s.tier.SetCopyRate(m.Limits.CopyRate)
+		if m.Limits.ProducerExpiration < s.expiry.cfg.Expiration { // An operator may be waiting for room.
+			s.expiry.at = s.now
+		}
 		s.expiry.cfg.Expiration = m.Limits.ProducerExpiration
 	}
 }

@@ -46,6 +46,12 @@ func (x *producerExpiry) deadline(s *store.Store) event.Time {
 	return x.at
 }
 
+// interval returns the time between two passes. It takes two passes to expire a producer, so a short expiration must
+// shorten the interval to free a full pool in time.
+func (x *producerExpiry) interval() event.Time {
+	return min(x.cfg.Check, max(x.cfg.Expiration, event.Second))
+}
+
 // run runs one step, which must be due.
 func (x *producerExpiry) run(s *Shard, out *event.Buf) {
 	now, stats := s.now, &s.count.producers
@@ -70,5 +76,5 @@ func (x *producerExpiry) run(s *Shard, out *event.Buf) {
 		x.largest = max(x.largest, table.Len())
 	}
 	stats.Largest = x.largest
-	x.from, x.at, x.largest = event.TP{}, now+x.cfg.Check, 0
+	x.from, x.at, x.largest = event.TP{}, now+x.interval(), 0
 }

@@ -423,7 +423,7 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 		Directory: hard.Directory, Incarnation: hard.Super.Incarnation, Found: found,
 	})
 	s.retention.at = s.now + s.retention.period
-	s.expiry.at = s.now + s.cfg.Producers.Check
+	s.expiry.at = s.now + s.expiry.interval()
 	s.applyAssignments(out)
 }
 

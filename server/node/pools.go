@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -22,10 +23,52 @@ func (s *Server) PrincipalShare() fair.Share {
 	return s.poolPolicy.Share
 }
 
-// ReportShortage makes `cluster status` report that the named pool has no room for a principal.
+// ReportShortage makes `cluster status` and the log report that the named pool has no room for a principal.
 func (s *Server) ReportShortage(pool string, shortage fair.Shortage) {
-	s.conditions.Report(finding.PoolFull, pool, fmt.Sprintf("no room for %.100s, which holds %d; %d of %d are in use",
+	s.reportFullPool(pool, fmt.Sprintf("no room for %.100s, which holds %d; %d of %d are in use",
 		cmp.Or(shortage.Principal, "a client"), shortage.Held, shortage.Used, shortage.Limit))
+}
+
+// reportFullPool renews the finding for a pool, and logs it when it begins.
+func (s *Server) reportFullPool(pool, detail string) {
+	detail += ". " + poolRemedy(pool)
+	began := s.conditions.Report(finding.PoolFull, pool, detail)
+	if began {
+		s.log.Warn("a pool is full, so a client is refused", "pool", pool, "detail", detail)
+	}
+}
+
+// poolRemedy says what makes room in a pool. Stopping the client frees only what its connections hold.
+func poolRemedy(pool string) string {
+	const (
+		deleteGroups = "Delete unused groups with 'highwater group delete --regex EXPRESSION', or raise "
+		awaitExpiry  = "IDs that have been idle for 30 s make room by themselves. If this lasts, reuse IDs, or raise "
+		expireSooner = "Reuse producers. Expire the idle ones with 'highwater cluster config set " +
+			metadata.ProducerExpiration + "=MS', where MS exceeds every delivery.timeout.ms, or raise "
+		memory = "memory.max.bytes"
+	)
+	switch pool {
+	case broker.PoolGroupBytes.String():
+		return deleteGroups + memory
+	case broker.PoolGroups.String():
+		return deleteGroups + metadata.MaxGroupsConfig
+	case broker.PoolTransactionBytes.String():
+		return awaitExpiry + memory
+	case broker.PoolTransactionalIDs.String():
+		return awaitExpiry + metadata.MaxTransactionalIDsConfig
+	case broker.PoolShardProducers.String():
+		return expireSooner + memory
+	case broker.PoolPartitionProducers.String():
+		return expireSooner + metadata.MaxProducerIDs
+	case broker.PoolShareSessions.String():
+		return "Stop the client, or raise group.share.max.share.sessions"
+	case "bytes of schemas":
+		return "Delete unused subjects with 'highwater schema delete SUBJECT', and then again with --permanent, or " +
+			"raise " + memory
+	case connectionPool:
+		return "Stop the client, or raise " + config.MaxConns
+	}
+	return "Stop the client, or raise " + memory
 }
 
 // shortagePoller reports the shortages of the pools that do not report their own. It holds the last count of each.
@@ -111,5 +154,5 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 // reportConnectionsFull reports a connection that was rejected at max.connections, before its principal was known.
 func (s *Server) reportConnectionsFull() {
 	detail := fmt.Sprintf("all %d are in use (%s)", s.clients.limit.Load(), config.MaxConns)
-	s.conditions.Report(finding.PoolFull, connectionPool, detail)
+	s.reportFullPool(connectionPool, detail)
 }

@@ -41,10 +41,10 @@ type entry struct {
 	expires   time.Time
 }
 
-// Report starts or renews the condition of the given kind and subject.
-func (t *Table) Report(kind *finding.Kind, subject, detail string) {
+// Report starts or renews the condition of the given kind and subject, and reports whether it has started it.
+func (t *Table) Report(kind *finding.Kind, subject, detail string) (began bool) {
 	if t == nil {
-		return
+		return false
 	}
 	subject, detail = truncate(subject), truncate(detail)
 	t.mu.Lock()
@@ -59,13 +59,14 @@ func (t *Table) Report(kind *finding.Kind, subject, detail string) {
 		}
 		if e.condition.Subject == subject {
 			e.condition.Detail, e.expires = detail, now.Add(Lifetime)
-			return
+			return false
 		}
 		subjects++
 	}
 	if subjects < maxSubjects {
 		t.entries = append(t.entries, entry{Condition{kind, subject, detail, now}, now.Add(Lifetime)})
 	}
+	return subjects < maxSubjects
 }
 
 // Clear ends the condition of the given kind and subject, if there is one.

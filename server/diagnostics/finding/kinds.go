@@ -396,9 +396,8 @@ var (
 	PoolFull = declare(Kind{
 		ID: "pool-full", Scope: ScopeBroker,
 		Meaning: "a client is refused, because a pool of memory, connections or groups is full",
-		Remedy: "Stop the client that holds the pool, or delete its unused groups or subjects. If the load is " +
-			"intended, raise memory.max.bytes, principal.max.pool.percent or the pool's own limit: see " +
-			"docs/operating/quotas.md.",
+		Remedy: "Each pool has its own remedy, which 'highwater cluster status' and the broker's log name. If the " +
+			"pool is not full, the client has reached principal.max.pool.percent: see docs/operating/quotas.md.",
 		Page: "quotas.md#shared-pools",
 	})
 	ConnectionsExhausted = declare(Kind{

@@ -58,7 +58,10 @@ func asUser(user string) kgo.Opt {
 
 // command runs a command as admin, and returns all that it prints.
 func (c *securedCluster) command(t testing.TB, line string) (output string, code int) {
-	cmd := process.Command(t.Context(), highwater, append(strings.Fields(line), "-b", c.Bootstrap())...)
+	cmd := process.Command(t.Context(), highwater, strings.Fields(line)...)
+	if !strings.HasPrefix(line, "schema") {
+		cmd.Args = append(cmd.Args, "-b", c.Bootstrap())
+	}
 	cmd.Env = append(cmd.Env, "HIGHWATER_CLIENT_SECURITY_PROTOCOL=SASL_PLAINTEXT",
 		"HIGHWATER_CLIENT_SASL_MECHANISM=PLAIN", "HIGHWATER_CLIENT_SASL_USERNAME=admin",
 		"HIGHWATER_CLIENT_SASL_PASSWORD="+poolPassword)
