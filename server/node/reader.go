@@ -44,7 +44,8 @@ func (c *connection) readLoop() error {
 		return err
 	}
 	defer leave()
-	c.startMetering()
+	stopMetering := c.startMetering()
+	defer stopMetering()
 	for {
 		taken, err := c.nextRequests()
 		if err != nil {

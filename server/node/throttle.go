@@ -32,8 +32,10 @@ func (c *connection) awaitConnectionQuota() error {
 	return nil
 }
 
-// startMetering subjects an identified client to quotas. Brokers are exempt.
-func (c *connection) startMetering() {
+// startMetering subjects an identified client to quotas. Brokers are exempt. The caller must call stop when the
+// connection ends.
+func (c *connection) startMetering() (stop func()) {
+	stop = func() {}
 	if c.identity != nil && c.identity.Principal != event.BrokerPrincipal {
 		c.quota = c.server.quotas.NewClient(c.identity.Principal)
 		if policy := c.server.policy; policy != nil {
@@ -41,9 +43,10 @@ func (c *connection) startMetering() {
 				return policy.Operations(im, c.identity, event.ACLTopic, name).Has(event.ACLDescribe)
 			}
 		}
-		c.usage = c.server.counters.Principals.Of(c.identity.Principal)
+		c.usage, stop = c.server.counters.Principals.Attach(c.identity.Principal)
 		c.beginActivity()
 	}
+	return stop
 }
 
 // quotaImage returns the current image, or nil if no quota can apply to c.

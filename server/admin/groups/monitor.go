@@ -1,8 +1,8 @@
 package groups
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"net"
 	"slices"
 	"time"
@@ -19,6 +19,7 @@ import (
 const (
 	maxMonitoredName    = 255 // bytes
 	maxMonitoredOffsets = 100_000
+	maxSkippedOffsets   = 1_000_000 // of the groups that do not fit
 	maxMonitorRead      = 256 << 20 // bytes of records
 	monitorGroupsAtOnce = 10        // limits the offsets fetched beyond maxMonitoredOffsets
 	monitorRetryTimeout = 2 * time.Second
@@ -34,6 +35,8 @@ type Monitor struct {
 	MaxSeries int
 
 	known map[position]*lookup // from the last measurement, so that a stopped group causes no reads
+	// wasActive tells which groups of the last measurement have had members during it or an earlier one.
+	wasActive map[string]bool
 }
 
 // Report is the result of a measurement.
@@ -49,8 +52,8 @@ type Series struct {
 	Lag
 }
 
-// Measure measures groups in the order of their names, until it reaches a limit. It leaves out names that are unfit
-// for metric labels. It fails only if it cannot list the groups.
+// Measure measures the groups that fit its limits, first those with members. It leaves out names that are unfit for
+// metric labels. It fails only if it cannot list the groups.
 func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 	cl, err := m.connect(ctx)
 	if err != nil {
@@ -67,13 +70,11 @@ func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 	listed.Groups = slices.DeleteFunc(listed.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
 		return belongsToMirror(g.Group)
 	})
-	types := map[string]string{}
+	var groups []monitoredGroup
 	for _, g := range listed.Groups {
-		if len(g.Group) <= maxMonitoredName && utf8.ValidString(g.Group) {
-			types[g.Group] = g.GroupType
-		}
+		groups = append(groups, monitoredGroup{g.Group, g.GroupType, g.GroupState})
 	}
-	described, times := m.fetchWithinLimits(ctx, cl, types), newTimestamps(m.known, maxMonitorRead)
+	described, times := m.fetchWithinLimits(ctx, cl, groups), newTimestamps(m.known, maxMonitorRead)
 	measure(ctx, cl, described, times)
 	m.known = times.lookups
 
@@ -99,13 +100,11 @@ func (m *Monitor) MeasureCluster(ctx context.Context) (series []Series) {
 	}
 	defer cl.Close()
 	list, _ := List(ctx, cl, Pattern{})
-	types := map[string]string{}
+	var groups []monitoredGroup
 	for _, l := range list {
-		if len(l.Group) <= maxMonitoredName {
-			types[l.Group] = l.Type
-		}
+		groups = append(groups, monitoredGroup{l.Group, l.Type, l.State})
 	}
-	described := m.fetchWithinLimits(ctx, cl, types)
+	described := m.fetchWithinLimits(ctx, cl, groups)
 	measure(ctx, cl, described, newTimestamps(nil, 0))
 	for i := range described {
 		for topic, partitions := range byTopic(described[i].Partitions) {
@@ -120,26 +119,104 @@ func (m *Monitor) connect(ctx context.Context) (*kgo.Client, error) {
 		kgo.RetryTimeout(monitorRetryTimeout))
 }
 
-// fetchWithinLimits returns the offsets of as many leading groups as fit. types has the type of each group.
+// monitoredGroup is a group as ListGroups describes it.
+type monitoredGroup struct{ name, kind, state string }
+
+// The ranks order the groups by how much their lag matters.
+const (
+	rankActive  = iota // The group has members.
+	rankStopped        // It has lost its members, so its lag is about to raise an alert.
+	rankIdle
+)
+
+func (m *Monitor) rank(g monitoredGroup) int {
+	switch {
+	case hasMembers(g.state):
+		return rankActive
+	case m.wasActive[g.name]:
+		return rankStopped
+	}
+	return rankIdle
+}
+
+// hasMembers reports whether a group in the given state has members.
+func hasMembers(state string) bool { return state != "Empty" && state != "Dead" }
+
+// ActiveFirst moves the groups with members to the front of list, for a caller that shows only a part of it.
+func ActiveFirst(list []Listing) []Listing {
+	empty := slices.DeleteFunc(slices.Clone(list), func(l Listing) bool { return hasMembers(l.State) })
+	return append(slices.DeleteFunc(list, func(l Listing) bool { return !hasMembers(l.State) }), empty...)
+}
+
+// fetchWithinLimits returns the offsets of the groups that fit, in the order of their rank. Within a rank, the
+// largest groups are left out first. It reorders groups.
 func (m *Monitor) fetchWithinLimits(
-	ctx context.Context, cl *kgo.Client, types map[string]string,
+	ctx context.Context, cl *kgo.Client, groups []monitoredGroup,
 ) (described []Description) {
-	series, offsets := 0, 0
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(types)), monitorGroupsAtOnce) {
-		next := make([]Description, len(names))
-		for i, name := range names {
-			next[i].Group, next[i].Type = name, types[name]
+	groups = slices.DeleteFunc(groups, func(g monitoredGroup) bool {
+		return len(g.name) > maxMonitoredName || !utf8.ValidString(g.name)
+	})
+	slices.SortFunc(groups, func(a, b monitoredGroup) int {
+		return cmp.Or(cmp.Compare(m.rank(a), m.rank(b)), cmp.Compare(a.name, b.name))
+	})
+	var kept []fetchedGroup
+	series, offsets, skippedGroups, skippedOffsets := 0, 0, 0, 0
+	for chunk := range slices.Chunk(groups, monitorGroupsAtOnce) {
+		if skippedGroups >= m.MaxSeries || skippedOffsets >= maxSkippedOffsets {
+			break
+		}
+		next := make([]Description, len(chunk))
+		for i, g := range chunk {
+			next[i].Group, next[i].Type = g.name, g.kind
 		}
 		fetchOffsets(ctx, cl, next)
-		for _, d := range next {
-			series, offsets = series+len(byTopic(d.Partitions)), offsets+max(len(d.Partitions), 1)
-			if series > m.MaxSeries || offsets > maxMonitoredOffsets {
-				return described
+		for i, d := range next {
+			g := fetchedGroup{&d, m.rank(chunk[i]), len(byTopic(d.Partitions)), max(len(d.Partitions), 1)}
+			if g.series > m.MaxSeries || g.offsets > maxMonitoredOffsets {
+				skippedOffsets += g.offsets
+				continue
 			}
-			described = append(described, d)
+			kept = append(kept, g)
+			series += g.series
+			offsets += g.offsets
+		}
+		for series > m.MaxSeries || offsets > maxMonitoredOffsets {
+			last := leastImportant(kept, series > m.MaxSeries)
+			series -= kept[last].series
+			offsets -= kept[last].offsets
+			skippedGroups++
+			skippedOffsets += kept[last].offsets
+			kept = slices.Delete(kept, last, last+1)
 		}
 	}
+	m.wasActive = map[string]bool{}
+	for _, g := range kept {
+		m.wasActive[g.Group] = g.rank != rankIdle
+		described = append(described, *g.Description)
+	}
 	return described
+}
+
+// fetchedGroup is a group with its cost against the limits.
+type fetchedGroup struct {
+	*Description
+	rank, series, offsets int
+}
+
+// leastImportant returns the index of the largest group of the last rank, by its series or else by its offsets.
+func leastImportant(groups []fetchedGroup, bySeries bool) (last int) {
+	size := func(g fetchedGroup) int {
+		if bySeries {
+			return g.series
+		}
+		return g.offsets
+	}
+	for i, g := range groups {
+		if cmp.Or(cmp.Compare(g.rank, groups[last].rank), cmp.Compare(size(g), size(groups[last]))) >= 0 {
+			last = i
+		}
+	}
+	return last
 }
 
 // byTopic splits sorted partitions by topic.

@@ -30,7 +30,7 @@ func listConsumers(r *gateway.Request) (any, error) {
 	defer cancel()
 	list, listErr := groups.List(listCtx, r.Kafka(), groups.Pattern{})
 	// DESCRIBE on the cluster lists all groups. A denial for each of them would be written to the audit log.
-	names := groups.Names(list)
+	names := groups.Names(groups.ActiveFirst(list))
 	listed := len(names)
 	names = slices.DeleteFunc(names,
 		func(name string) bool { return !r.Allowed(event.ACLGroup, name, event.ACLDescribe) })

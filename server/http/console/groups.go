@@ -26,7 +26,7 @@ func listGroups(r *gateway.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout/2)
 	defer cancel()
 	list, err := groups.List(ctx, r.Kafka(), groups.Pattern{})
-	found := filterRows(r, list, listedGroups, func(l groups.Listing) string { return l.Group })
+	found := filterRows(r, groups.ActiveFirst(list), listedGroups, func(l groups.Listing) string { return l.Group })
 	described, warnings := measureGroups(r, groups.Names(found.Rows)...)
 	rows := make([]row, len(described))
 	for i, d := range described {

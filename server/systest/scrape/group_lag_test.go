@@ -105,3 +105,56 @@ func testGroupLag(t *testing.T, brokers []*harness) {
 	brokers = append(brokers[:leader], brokers[leader+1:]...)
 	await("incomplete:4")
 }
+
+// The case is that of https://github.com/redpanda-data/redpanda/issues/23054: each start of an application leaves a
+// group behind.
+func TestGroupLag_KeepsTheGroupsThatMatter(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, "--config", process.ConfigFile(t, "offsets.topic.num.partitions=1", "group.lag.interval.ms=100",
+		"group.lag.max.series=4", "group.initial.rebalance.delay.ms=0"))
+	h.Start(t)
+	connect := func(opts ...kgo.Opt) *kgo.Client {
+		cl := target.Value(kgo.NewClient(append(opts, kgo.SeedBrokers(h.Address))...))
+		t.Cleanup(cl.Close)
+		return cl
+	}
+	adm, topics := kadm.NewClient(connect()), []string{"t0", "t1", "t2", "t3", "t4"}
+	target.Value(adm.CreateTopics(t.Context(), 1, 1, nil, topics...))
+	commit := func(group string, n int) {
+		var offsets kadm.Offsets
+		for _, topic := range topics[:n] {
+			offsets.AddOffset(topic, 0, 0, -1)
+		}
+		target.Must(t, adm.CommitAllOffsets(t.Context(), group, offsets))
+	}
+	await := func(want ...string) {
+		t.Helper()
+		target.Eventually(t, time.Minute, func() error {
+			series := h.scrape(t)
+			for _, group := range want {
+				if _, ok := series[`highwater_group_lag_offsets{group="`+group+`",topic="t0"}`]; !ok {
+					return fmt.Errorf("the group %s has no lag series, want one for each of %v", group, want)
+				}
+			}
+			return nil
+		})
+	}
+	commit("a-too-large", 5)
+	commit("b-takes-all", 4)
+	commit("shop", 1)
+	await("shop")
+
+	member := connect(kgo.ConsumerGroup("shop"), kgo.ConsumeTopics("t0"), kgo.DisableAutoCommit())
+	target.Until(t, time.Minute, "the member to join", func() bool {
+		_, generation := member.GroupMetadata()
+		return generation > 0
+	})
+	for i := range 20 {
+		commit(fmt.Sprintf("c-abandoned-%02d", i), 1)
+	}
+	await("shop", "c-abandoned-02")
+
+	member.Close()
+	commit("c-abandoned", 1)
+	await("shop", "c-abandoned")
+}
