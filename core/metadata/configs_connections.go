@@ -27,7 +27,7 @@ func connectionConfigs() []ConfigDef {
 				"NAME. sets a further limit for one listener.",
 		},
 		intConfig(MaxConnectionsPerIP, "2147483647", 0,
-			"Maximum number of client connections per IP address (per /64 network for IPv6). Further connections "+
+			"Maximum number of client connections per IP address. Further connections "+
 				"are closed immediately. 0 admits only the hosts in "+ConnectionOverrides+". For the broker's own "+
 				"address, a dynamic limit counts as at least 16 so that it can be changed again."),
 		{

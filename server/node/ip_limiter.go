@@ -27,26 +27,28 @@ type ipLimits struct {
 	rate        int                // new connections per second; 0 means no limit
 }
 
-// ipLimiter enforces the per-address limits on open connections and connection rate. When its table is full it evicts
-// idle addresses; if none are idle, new addresses share one overflow entry.
+// ipLimiter enforces the per-address limits on open connections and connection rate. When its table of rates is full it
+// evicts idle addresses; if none are idle, new addresses share one overflow entry.
 type ipLimiter struct {
 	mu        sync.Mutex
 	limits    ipLimits
+	open      map[netip.Addr]int // connections; bounded by their total, because no entry is 0
 	byAddr    map[netip.Addr]*ipState
 	overflow  ipState
 	evictedAt event.Time
 }
 
-// ipState is the state of one IPv4 address or IPv6 /64 network, or of an IPv6 address with an override.
+// ipState is the rate of one IPv4 address or IPv6 /64 network, or of an IPv6 address with an override.
 type ipState struct {
-	open int
 	// usedUntil is the time up to which the rate allowance is spent. It may be up to burstWindow in the future.
 	usedUntil event.Time
 }
 
 // newIPLimiter returns a limiter that admits every connection until setLimits is called.
 func newIPLimiter() *ipLimiter {
-	return &ipLimiter{limits: ipLimits{open: math.MaxInt32}, byAddr: make(map[netip.Addr]*ipState)}
+	return &ipLimiter{
+		limits: ipLimits{open: math.MaxInt32}, open: map[netip.Addr]int{}, byAddr: map[netip.Addr]*ipState{},
+	}
 }
 
 // setLimits changes the limits for new connections.
@@ -71,8 +73,8 @@ func canonicalIP(addr net.Addr) netip.Addr {
 	return at.AddrPort().Addr().Unmap().WithZone("")
 }
 
-// sourceOf returns the address that a connection counts against. IPv6 addresses are reduced to their /64, because one
-// host can use any address in it.
+// sourceOf returns the address whose rates a connection counts against. IPv6 addresses are reduced to their /64,
+// because one host can use any address in it.
 func sourceOf(ip netip.Addr) netip.Addr {
 	if ip.Is4() || ip.IsLoopback() {
 		return ip
@@ -84,9 +86,9 @@ func sourceOf(ip netip.Addr) netip.Addr {
 	return network.Addr()
 }
 
-// admit counts a new connection, and returns the source to pass to release. Otherwise it returns the reason for
-// rejecting the connection.
-func (s *ipLimiter) admit(from remoteHost, now event.Time) (source netip.Addr, reason metrics.RejectReason, ok bool) {
+// admit counts a new connection, which the caller must release. Otherwise it returns the reason for rejecting it. As in
+// Kafka, each address has its own limit on open connections.
+func (s *ipLimiter) admit(from remoteHost, now event.Time) (reason metrics.RejectReason, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	source, limit := sourceOf(from.ip), s.limits.open
@@ -97,30 +99,28 @@ func (s *ipLimiter) admit(from remoteHost, now event.Time) (source netip.Addr, r
 	if from.isOwn {
 		limit = max(limit, s.limits.leastForOwn)
 	}
-	x := s.find(source, now)
-	if limit == 0 || x.open >= limit && x != &s.overflow {
-		return source, metrics.TooManyPerIP, false
+	if s.open[from.ip] >= limit {
+		return metrics.TooManyPerIP, false
 	}
 	if s.limits.rate > 0 && !from.ip.IsLoopback() && !from.hasQuota {
-		interval := event.Second / event.Time(s.limits.rate)
+		x, interval := s.find(source, now), event.Second/event.Time(s.limits.rate)
 		x.usedUntil = max(x.usedUntil, now)
 		if x.usedUntil-now > burstWindow-interval {
-			return source, metrics.RateLimited, false
+			return metrics.RateLimited, false
 		}
 		x.usedUntil += interval
 	}
-	x.open++
-	return source, 0, true
+	s.open[from.ip]++
+	return 0, true
 }
 
 // release records that a connection from an address has closed.
 func (s *ipLimiter) release(from netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if x := s.byAddr[from]; x != nil && x.open > 0 {
-		x.open--
-	} else {
-		s.overflow.open--
+	s.open[from]--
+	if s.open[from] == 0 {
+		delete(s.open, from)
 	}
 }
 
@@ -131,7 +131,7 @@ func (s *ipLimiter) find(from netip.Addr, now event.Time) *ipState {
 	}
 	if len(s.byAddr) >= maxTrackedIPs && now-s.evictedAt >= event.Second {
 		s.evictedAt = now
-		maps.DeleteFunc(s.byAddr, func(_ netip.Addr, x *ipState) bool { return x.open == 0 && x.usedUntil <= now })
+		maps.DeleteFunc(s.byAddr, func(_ netip.Addr, x *ipState) bool { return x.usedUntil <= now })
 	}
 	if len(s.byAddr) >= maxTrackedIPs {
 		return &s.overflow

@@ -18,27 +18,27 @@ func TestIPLimiter_LimitsRate(t *testing.T) {
 	one, other := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	admitted := 0
 	for range 1000 {
-		if _, _, ok := s.admit(remoteHost{ip: one}, 0); ok {
+		if _, ok := s.admit(remoteHost{ip: one}, 0); ok {
 			admitted++
 		}
 	}
 	if admitted != 600 { // a minute at 10 per second
 		t.Errorf("admitted a burst of %d, want 600", admitted)
 	}
-	if _, reason, ok := s.admit(remoteHost{ip: one}, 0); ok || reason != metrics.RateLimited {
+	if reason, ok := s.admit(remoteHost{ip: one}, 0); ok || reason != metrics.RateLimited {
 		t.Errorf("got reason %s, admitted %v, want a rate limit rejection", reason, ok)
 	}
-	if _, _, ok := s.admit(remoteHost{ip: other}, 0); !ok {
+	if _, ok := s.admit(remoteHost{ip: other}, 0); !ok {
 		t.Error("a different address was rate limited")
 	}
-	if _, _, ok := s.admit(remoteHost{ip: one}, 100*event.Millisecond); !ok {
+	if _, ok := s.admit(remoteHost{ip: one}, 100*event.Millisecond); !ok {
 		t.Error("first connection after 100ms was rejected")
 	}
-	if _, _, ok := s.admit(remoteHost{ip: one}, 100*event.Millisecond); ok {
+	if _, ok := s.admit(remoteHost{ip: one}, 100*event.Millisecond); ok {
 		t.Error("second connection after 100ms was admitted")
 	}
 	for range 1000 {
-		if _, _, ok := s.admit(remoteHost{ip: netip.MustParseAddr("127.0.0.1")}, 0); !ok {
+		if _, ok := s.admit(remoteHost{ip: netip.MustParseAddr("127.0.0.1")}, 0); !ok {
 			t.Fatal("loopback was rate limited")
 		}
 	}
@@ -48,13 +48,25 @@ func TestIPLimiter_LimitsOpenConnections(t *testing.T) {
 	s := limiterWith(ipLimits{open: 2})
 	one := netip.MustParseAddr("10.0.0.1")
 	for i := range 3 {
-		if _, reason, ok := s.admit(remoteHost{ip: one}, 0); ok != (i < 2) || !ok && reason != metrics.TooManyPerIP {
+		if reason, ok := s.admit(remoteHost{ip: one}, 0); ok != (i < 2) || !ok && reason != metrics.TooManyPerIP {
 			t.Errorf("connection %d: admitted %v (%s), want only the first two admitted", i, ok, reason)
 		}
 	}
 	s.release(one)
-	if _, _, ok := s.admit(remoteHost{ip: one}, 0); !ok {
+	if _, ok := s.admit(remoteHost{ip: one}, 0); !ok {
 		t.Error("connection rejected after another one closed")
+	}
+}
+
+// The case is a variant of https://github.com/strimzi/strimzi-kafka-operator/issues/11246.
+func TestIPLimiter_CountsEachIPv6Address(t *testing.T) {
+	s := limiterWith(ipLimits{open: 3, rate: 200})
+	for _, host := range []string{"fd11::10", "fd11::11"} {
+		for i := range 4 {
+			if _, ok := s.admit(remoteHost{ip: netip.MustParseAddr(host)}, 0); ok != (i < 3) {
+				t.Errorf("connection %d from %s: admitted %v, want only the first three admitted", i, host, ok)
+			}
+		}
 	}
 }
 
@@ -64,16 +76,16 @@ func TestIPLimiter_BoundsTable(t *testing.T) {
 	connect := func(from uint32, now event.Time) {
 		var ip [4]byte
 		binary.BigEndian.PutUint32(ip[:], from)
-		if _, _, ok := s.admit(remoteHost{ip: netip.AddrFrom4(ip)}, now); ok {
+		if _, ok := s.admit(remoteHost{ip: netip.AddrFrom4(ip)}, now); ok {
 			s.release(netip.AddrFrom4(ip))
 		}
 	}
 	for i := range uint32(2 * maxTrackedIPs) {
 		connect(10<<24+i, 0)
 	}
-	if len(s.byAddr) != maxTrackedIPs || s.overflow.open != 0 {
-		t.Errorf("got %d addresses and %d overflow connections, want a full table and 0",
-			len(s.byAddr), s.overflow.open)
+	if len(s.byAddr) != maxTrackedIPs || len(s.open) != 0 {
+		t.Errorf("got %d addresses and %d with connections, want a full table and 0",
+			len(s.byAddr), len(s.open))
 	}
 	connect(20<<24, 2*event.Second)
 	if len(s.byAddr) != 1 {
@@ -115,7 +127,7 @@ func limiterWith(limits ipLimits) *ipLimiter {
 // admitAll opens n connections at one instant, and returns how many were admitted.
 func admitAll(s *ipLimiter, from remoteHost, n int) (admitted int) {
 	for range n {
-		if _, _, ok := s.admit(from, 0); ok {
+		if _, ok := s.admit(from, 0); ok {
 			admitted++
 		}
 	}

@@ -151,7 +151,8 @@ func (s *Server) admit(c *connection) (reason metrics.RejectReason, ok bool) {
 		now, _ := s.clock.read()
 		from := s.remoteHostOf(c.socket)
 		c.isOwn = from.isOwn
-		c.source, reason, ok = s.ipLimits.admit(from, now)
+		c.source = from.ip
+		reason, ok = s.ipLimits.admit(from, now)
 		if !ok {
 			return reason, false
 		}
