@@ -63,10 +63,12 @@ func preferredLeader(p *metadata.Partition) event.NodeID {
 	return except(p.Replicas, p.Removing)[0]
 }
 
-// canElectPreferred reports whether the preferred leader is active, not slow and in the ISR, but does not lead.
+// canElectPreferred reports whether the preferred leader is active, neither slow nor stopping, and in the ISR, but does
+// not lead.
 func canElectPreferred(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) bool {
 	n := preferredLeader(p)
-	return p.Leader != n && slices.Contains(p.ISR, n) && canHost(im, n, t.TP(p.Number)) && !avoidsSlow(im, n)
+	return p.Leader != n && slices.Contains(p.ISR, n) && canHost(im, n, t.TP(p.Number)) && !avoidsSlow(im, n) &&
+		!im.IsStopping(n)
 }
 
 func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) *rejection {
@@ -75,7 +77,7 @@ func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.
 		return checkUncleanElection(im, t, p, event.NoNode)
 	case p.Leader == n:
 		return reject(event.CodeElectionNotNeeded, "Preferred replica %d is already the leader.", n)
-	case !im.Broker(n).IsActive():
+	case !im.Broker(n).IsActive() || im.IsStopping(n):
 		return reject(event.CodePreferredLeaderNotAvailable, "Preferred replica %d is fenced or shutting down.", n)
 	case avoidsSlow(im, n):
 		return reject(event.CodePreferredLeaderNotAvailable,

@@ -35,10 +35,11 @@ func (s *partitionChange) beginHandover(n event.NodeID) {
 	}
 }
 
-// completeHandover elects the successor. If that is no longer active, it cancels the handover.
+// completeHandover elects the successor. If that is no longer active, or stops before the leader, it cancels the
+// handover.
 func (s *partitionChange) completeHandover(im *metadata.Image) {
 	s.handover = &event.Handover{}
-	if to := s.old.Handover.To; s.canHost(im, to) {
+	if to := s.old.Handover.To; s.canHost(im, to) && (!im.IsStopping(to) || im.IsStopping(s.leader)) {
 		s.electLeader(im, []event.NodeID{to})
 		if !slices.Contains(s.placement.removing, to) {
 			s.maybeCompleteReassignment(im)

@@ -139,3 +139,35 @@ func TestAwaitISRs_SkipReplaceableReplicas(t *testing.T) {
 		}
 	}
 }
+
+// Broker 2 is stopping, and is the next replica after the leader 1.
+func TestStoppingBroker_LeadsOnlyAsTheLastResort(t *testing.T) {
+	c, plain := controller(), replicatedCluster(t, "2")
+	slow := Draft(plain, []metadata.Record{c.MarkSlow(plain.Broker(1), true)})
+	stopping := func(im *metadata.Image) *metadata.Image { return im.WithStopping([]event.NodeID{2}) }
+	im, topic := stopping(plain), plain.TopicNamed("t")
+	handovers, _, _ := PlanHandovers(plain, c.AvoidSlowLeader(slow, topic, topic.Partition(0), Links{}))
+	pending, last := stopping(Draft(plain, handovers)), stopping(applyEvents(t, plain, "-3"))
+	shutdown, _ := c.HandOverAll(im, []Stopping{{Node: 1, Since: im}, {Node: 2, Since: im}}, 0)
+	for name, x := range map[string]struct {
+		im     *metadata.Image
+		leader event.NodeID
+	}{
+		"failover":         {applyEvents(t, im, "-1"), 3},
+		"slow leader":      {Draft(im, c.AvoidSlowLeader(stopping(slow), topic, topic.Partition(0), Links{})), 3},
+		"shutdown":         {Draft(Draft(im, shutdown), confirmHandovers(Draft(im, shutdown))), 3},
+		"earlier handover": {Draft(pending, confirmHandovers(pending)), 1},
+		"last replica":     {applyEvents(t, last, "-1"), 2},
+	} {
+		if got := x.im.TopicNamed("t").Partition(0).Leader; got != x.leader {
+			t.Errorf("%s: got the leader %d, want %d", name, got, x.leader)
+		}
+	}
+
+	moved := Draft(plain, c.AvoidSlowLeader(slow, topic, topic.Partition(0), Links{}))
+	for _, nodes := range [][]event.NodeID{nil, {1}} {
+		if got := c.Rebalance(moved.WithStopping(nodes), moved, Links{}, 1); len(got) != 1-len(nodes) {
+			t.Errorf("stopping brokers %v: got %d preferred elections, want %d", nodes, len(got), 1-len(nodes))
+		}
+	}
+}

@@ -61,7 +61,8 @@ func (c *Controller) AvoidSlowLeader(
 ) []metadata.Record {
 	s := newPartitionChange(im.MinISR(), t, p)
 	for _, n := range slices.Concat(TargetReplicas(p), p.Removing) {
-		if slices.Contains(p.ISR, n) && s.canHost(im, n) && !im.Broker(n).Slow && links.canLead(im, s, n) {
+		if slices.Contains(p.ISR, n) && s.canHost(im, n) && !im.Broker(n).Slow && !im.IsStopping(n) &&
+			links.canLead(im, s, n) {
 			s.leader = n
 			break
 		}

@@ -109,12 +109,10 @@ func (l Links) canLead(im *metadata.Image, s *partitionChange, n event.NodeID) b
 // AvoidBrokenLinks moves each leadership that links do not allow to an ISR or ELR member that they do allow (C-15). A
 // partition without such a replica keeps its leader, unless only a demoted replica can commit. Replicas that cannot
 // reach the new leader, or will not learn of it, leave the ISR at once, because commits would otherwise wait for them.
-// The brokers in stopping get no leadership, because HandOverAll would return it at once.
-func (c *Controller) AvoidBrokenLinks(
-	im *metadata.Image, links Links, stopping ...event.NodeID,
-) (records []metadata.Record) {
+// A stopping broker gets no leadership, because HandOverAll would return it at once.
+func (c *Controller) AvoidBrokenLinks(im *metadata.Image, links Links) (records []metadata.Record) {
 	if mutant.Enabled(mutant.LinksElectStopping) {
-		stopping = nil
+		im = im.WithStopping(nil)
 	}
 	minISR := im.MinISR()
 	for t := range im.StoredTopics() {
@@ -123,11 +121,11 @@ func (c *Controller) AvoidBrokenLinks(
 			if p.Leader == metadata.NoLeader || links.canLead(im, s, p.Leader) {
 				continue
 			}
-			cannotLead := func(n event.NodeID) bool { return !links.canLead(im, s, n) }
-			s.electLeader(im, slices.DeleteFunc(except(p.Replicas, stopping), cannotLead))
-			cutOff := func(n event.NodeID) bool { return !links.isConnected(im, s, n) }
-			if s.leader == metadata.NoLeader && cutOff(p.Leader) {
-				s.electLeader(im, slices.DeleteFunc(except(p.Replicas, stopping), cutOff))
+			cannotLead := func(n event.NodeID) bool { return im.IsStopping(n) || !links.canLead(im, s, n) }
+			s.electLeader(im, slices.DeleteFunc(slices.Clone(p.Replicas), cannotLead))
+			if s.leader == metadata.NoLeader && !links.isConnected(im, s, p.Leader) {
+				cannotCommit := func(n event.NodeID) bool { return im.IsStopping(n) || !links.isConnected(im, s, n) }
+				s.electLeader(im, slices.DeleteFunc(slices.Clone(p.Replicas), cannotCommit))
 			}
 			if s.leader == metadata.NoLeader {
 				continue

@@ -56,7 +56,8 @@ func findReturnedLeaderships(t *testing.T) (failures []string) {
 		"3 [2 3] []": inSync,
 		"1 [1 2] []": proposeISR(t, inSync, 1, 2),
 	} {
-		if got := formatLeadership(Draft(im, controller().AvoidBrokenLinks(im, links, 2))); got != want {
+		im = im.WithStopping([]event.NodeID{2})
+		if got := formatLeadership(Draft(im, controller().AvoidBrokenLinks(im, links))); got != want {
 			failures = append(failures, fmt.Sprintf("got %s, want %s", got, want))
 		}
 	}

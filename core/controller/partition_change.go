@@ -113,11 +113,16 @@ func without(set []event.NodeID, n event.NodeID) []event.NodeID {
 }
 
 // electLeader picks the first active candidate in the ISR or, failing that, in the ELR. A leader from the ELR becomes
-// the only ISR member. If no candidate qualifies, or the partition awaits its ISR, it has no leader.
+// the only ISR member. If no candidate qualifies, or the partition awaits its ISR, it has no leader. A stopping
+// broker comes last, because it would have to hand over again.
 func (s *partitionChange) electLeader(im *metadata.Image, candidates []event.NodeID) {
 	if mutant.Enabled(mutant.VariantLastLeads) {
 		candidates = slices.Clone(candidates)
 		slices.Reverse(candidates)
+	}
+	if slices.ContainsFunc(candidates, im.IsStopping) {
+		staying := slices.DeleteFunc(slices.Clone(candidates), im.IsStopping)
+		candidates = append(staying, except(candidates, staying)...)
 	}
 	s.leader = metadata.NoLeader
 	sets := [2][]event.NodeID{s.isr, s.elr}

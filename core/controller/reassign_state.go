@@ -98,8 +98,8 @@ func (s *partitionChange) maybeCompleteReassignment(im *metadata.Image) {
 		handsOver = false
 	}
 	if handsOver {
-		if !s.old.Handover.Pending {
-			s.beginHandover(s.successorAmong(im, to))
+		if n := s.successorAmong(im, to); !s.old.Handover.Pending && !im.IsStopping(n) {
+			s.beginHandover(n)
 		}
 		return
 	}

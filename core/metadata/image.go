@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -36,7 +37,24 @@ type Image struct {
 	quotas      sorted[quotaKey, *QuotaRecord]
 	mirrors     sorted[string, *Mirror]
 	backup      event.BackupStatus
+
+	stopping []event.NodeID // see WithStopping
 }
+
+// WithStopping returns im with the given brokers, and no others, marked as stopping: they have asked for a controlled
+// shutdown, but are still active. No record holds that, so only the active controller's drafts have it. The image and
+// those derived from it retain nodes.
+func (im *Image) WithStopping(nodes []event.NodeID) *Image {
+	if slices.Equal(im.stopping, nodes) {
+		return im
+	}
+	marked := *im
+	marked.stopping = nodes
+	return &marked
+}
+
+// IsStopping reports whether WithStopping has marked broker n.
+func (im *Image) IsStopping(n event.NodeID) bool { return slices.Contains(im.stopping, n) }
 
 // resource identifies the topic or broker that a config belongs to.
 type resource struct {

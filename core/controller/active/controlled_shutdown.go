@@ -58,14 +58,27 @@ func (c *Controller) queueShutdown(b *metadata.Broker, report *event.StopReport)
 	}
 }
 
+// isPending reports whether the process that has made the request q is still active in im.
+func (q shutdownRequest) isPending(im *metadata.Image) bool {
+	b := im.Broker(q.node)
+	return b.IsActive() && b.Epoch == q.epoch
+}
+
+// stoppingBrokers returns the brokers that are handing over their leaderships. Every decision gets them in its draft.
+func (c *Controller) stoppingBrokers() (nodes []event.NodeID) {
+	for _, q := range c.epoch.shutdowns {
+		if q.isPending(c.epoch.round.draft) {
+			nodes = append(nodes, q.node)
+		}
+	}
+	return nodes
+}
+
 // decideShutdown advances the next scheduled shutdown that may make progress, and reports whether there was one. The
 // broker stays active until it has handed over. It repeats its request meanwhile, so the deadline needs no timer.
 func (c *Controller) decideShutdown(out *event.Buf) bool {
 	e := &c.epoch
-	e.shutdowns = slices.DeleteFunc(e.shutdowns, func(q shutdownRequest) bool {
-		b := e.round.draft.Broker(q.node)
-		return !b.IsActive() || b.Epoch != q.epoch // The broker's next process is not shutting down.
-	})
+	e.shutdowns = slices.DeleteFunc(e.shutdowns, func(q shutdownRequest) bool { return !q.isPending(e.round.draft) })
 	var stopping []controller.Stopping
 	for _, q := range e.shutdowns {
 		stopping = append(stopping, controller.Stopping{Node: q.node, Since: q.since})

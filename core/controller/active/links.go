@@ -54,14 +54,8 @@ func (c *Controller) avoidBrokenLinks(out *event.Buf) {
 	}
 	l.checked = c.in.Image
 	links := l.Links
-	var stopping []event.NodeID
-	for _, q := range c.epoch.shutdowns {
-		if b := draft.Broker(q.node); b != nil && b.Epoch == q.epoch {
-			stopping = append(stopping, q.node)
-		}
-	}
 	c.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
-		records := c.decider.AvoidBrokenLinks(im, links, stopping...)
+		records := c.decider.AvoidBrokenLinks(im, links)
 		if len(records) > 0 {
 			notes.Hit("broker/leaders-demoted")
 		}

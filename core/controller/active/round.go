@@ -201,7 +201,7 @@ type decision struct {
 // decide adds next to the round, now or when its task has returned. Any decision may visit every partition.
 func (c *Controller) decide(next decision, out *event.Buf) {
 	r := &c.epoch.round
-	draft, wallMs, maxBatch := r.draft, c.in.WallMs, c.maxBatch()
+	draft, wallMs, maxBatch := r.draft.WithStopping(c.stoppingBrokers()), c.in.WallMs, c.maxBatch()
 	var records []metadata.Record
 	var batches []record.Batch
 	work := func(notes *event.Buf) {

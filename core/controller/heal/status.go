@@ -122,6 +122,9 @@ func (v *Pass) publish() {
 			continue
 		}
 		w.AtMs = v.WallMs
+		if b := v.Image.Broker(w.Broker); w.Kind == WaitOutage && b != nil && b.InControlledShutdown {
+			continue // A planned stop needs no warning.
+		}
 		v.out.Audit(event.Audit{Request: "self-healing waits: " + w.Kind, Detail: w.Detail})
 	}
 	v.h.status = new(v.status)

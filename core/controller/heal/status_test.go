@@ -58,3 +58,18 @@ func TestStatus_DoesNotTakeSilenceForRecovery(t *testing.T) {
 		})
 	}
 }
+
+func TestLog_WarnsOfAnOutageUnlessItIsPlanned(t *testing.T) {
+	for _, planned := range []bool{false, true} {
+		x := newCluster(t, "aaaa", on(1, 2, 3))
+		if planned {
+			x.apply(x.c.BeginControlledShutdown(x.im, 3)...)
+		}
+		x.fence(3, true)
+		x.run(3)
+		x.expectText("broker 3 has been down")
+		if warned := len(x.log) > 0; warned == planned {
+			t.Errorf("planned: %v: got the log %q, want a warning only for a crash", planned, x.log)
+		}
+	}
+}
