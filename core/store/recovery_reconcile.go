@@ -206,6 +206,10 @@ func (r *recovery) resetOtherCheckpoint(out *event.Buf) {
 		r.disk.create(file, sync, out)
 	case r.validated.image != nil && mayBeNewer:
 		out.Hit("store/checkpoint-discarded")
+		out.Audit(event.Audit{
+			Request: "recovery discards a checkpoint that it cannot read: check the disk",
+			Detail:  file.Path() + " is emptied, and the other checkpoint and the journal replace it",
+		})
 		// An unreadable slot may announce that image, so the steps of its publication are undone in reverse order.
 		r.hard.save(func(*HardState) {}, func(out *event.Buf) {
 			r.hard.writeSidecar(generation, func(out *event.Buf) { r.disk.truncate(file, 0, sync, out) }, out)
