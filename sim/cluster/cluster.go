@@ -36,6 +36,7 @@ type Cluster struct {
 	converter converter
 	conns     []*Conn
 	dials     uint64
+	copy      *diskCopy // nil unless one runs
 
 	phase      Phase
 	faultsEnd  event.Time // see FaultsEnd

@@ -29,6 +29,9 @@ func (n *node) faultPoint(p fault.Occurrence) bool {
 func (cl *Cluster) Inject(f *fault.Fault, at fault.Occurrence) (applied bool) {
 	n := cl.nodes[at.Node]
 	cl.injections++
+	if f.Do != fault.DoStartCopy {
+		cl.endCopy()
+	}
 	cl.hasLasting = cl.hasLasting || isLasting(f)
 	if f.Do == fault.DoUnreadableStart {
 		cl.makeMetadataUnreadable(f)
@@ -104,6 +107,8 @@ func (n *node) applyFault(f *fault.Fault, op event.Op, io event.IOID) (applied b
 		return n.addDisk(f)
 	case fault.DoLoseJournal:
 		return n.loseJournal(f)
+	case fault.DoStartCopy:
+		return n.startCopy(f)
 	case fault.DoSwap:
 		return n.swapDisks(f)
 	case fault.DoPartition:

@@ -24,6 +24,7 @@ type PeerConn struct {
 	dialing  bool
 	due      event.Time // earliest scheduled tick, or event.Never
 	dialRand fault.Rand
+	copy     *diskCopy // the process that uses the connection; nil for the node's own
 }
 
 // tcpTimeout is how long the kernel keeps a connection without TCP acknowledgements, as configured by
@@ -36,16 +37,21 @@ func (n *node) sendRequest(e *event.Effect) {
 		n.callMirror(e.RequestID, call)
 		return
 	}
-	pc := n.peerConnTo(e.Peer, peer.LaneOf(e.Body))
-	if pc.address != e.Text {
-		pc.client.Close(n.now()) // the peer's address changed
-		pc.address = e.Text
-	}
-	pc.client.Send(n.now(), e.RequestID, api.NewPeerRequest(e.RequestID, e.Body))
-	pc.tick()
+	pc := n.peerConnTo(e.Peer, peer.LaneOf(e.Body), nil)
+	pc.send(e)
 	if cl := n.cl; cl.hooks.OnPeerRequest != nil {
 		cl.hooks.OnPeerRequest(cl, n.id, pc, e.Body)
 	}
+}
+
+// send sends the request of e.
+func (pc *PeerConn) send(e *event.Effect) {
+	if pc.address != e.Text {
+		pc.client.Close(pc.n.now()) // the peer's address changed
+		pc.address = e.Text
+	}
+	pc.client.Send(pc.n.now(), e.RequestID, api.NewPeerRequest(e.RequestID, e.Body))
+	pc.tick()
 }
 
 // Lane returns the class of the requests that pc carries.
@@ -63,10 +69,10 @@ func (pc *PeerConn) Close() {
 	pc.tick()
 }
 
-// peerConnTo returns the connection to a broker on a lane, creating it if needed.
-func (n *node) peerConnTo(to event.NodeID, lane peer.Lane) *PeerConn {
+// peerConnTo returns the connection to a broker on a lane, creating it if needed. from is nil for the node's process.
+func (n *node) peerConnTo(to event.NodeID, lane peer.Lane, from *diskCopy) *PeerConn {
 	for _, pc := range n.peerConns {
-		if pc.to == to && pc.lane == lane {
+		if pc.to == to && pc.lane == lane && pc.copy == from {
 			return pc
 		}
 	}
@@ -75,7 +81,7 @@ func (n *node) peerConnTo(to event.NodeID, lane peer.Lane) *PeerConn {
 		limits.Memory = poisonPool{}
 	}
 	pc := &PeerConn{
-		n: n, index: len(n.peerConns), to: to, lane: lane, due: event.Never,
+		n: n, index: len(n.peerConns), to: to, lane: lane, due: event.Never, copy: from,
 		client: peer.New(to, limits),
 		dialRand: fault.NewRand(n.cl.cfg.Seed, fault.StreamPeers,
 			rand.Mix3(uint64(n.id)<<32|uint64(n.incarnation), uint64(to), uint64(lane))),
@@ -99,7 +105,7 @@ func (pc *PeerConn) tick() {
 	pc.performActions()
 	if silent {
 		for _, other := range n.peerConns {
-			if other.to == pc.to && other != pc {
+			if other.to == pc.to && other != pc && other.copy == pc.copy {
 				n.cl.Hit("world/peer-request-abandoned")
 				other.client.Close(n.now())
 				other.performActions()
@@ -124,7 +130,11 @@ func (pc *PeerConn) performActions() {
 		pc.link.Send(actions.Send)
 	}
 	for _, ev := range pc.client.TakeCompleted() {
-		n.workers[broker.WorkerOf(ev.RequestID.Sender())].push(ev)
+		if pc.copy != nil {
+			pc.copy.push(broker.WorkerOf(ev.RequestID.Sender()), ev)
+		} else {
+			n.workers[broker.WorkerOf(ev.RequestID.Sender())].push(ev)
+		}
 	}
 	if d := pc.client.NextDeadline(); d != event.Never {
 		if at := max(n.cl.now+event.Microsecond, n.clock.simulatedTime(d)); at < pc.due {

@@ -193,3 +193,13 @@ func (g *generator) addAddressExchanges() {
 		On: Trigger{Point: AtEvent, Nth: g.within(g.want.Events/2/g.nodes, 0, 1)},
 	})
 }
+
+// addCopies starts copies of running nodes, as when a machine is cloned.
+func (g *generator) addCopies() {
+	for i := 0; i < 6 && g.nodes > 1; i++ {
+		g.add(Fault{
+			Do: DoStartCopy, Seed: g.Next(), For: 5 * event.Second,
+			On: Trigger{Point: AtEvent, Nth: g.within(g.want.Events/2/g.nodes, i, 6)},
+		})
+	}
+}

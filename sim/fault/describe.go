@@ -20,6 +20,7 @@ var actions = map[string]string{
 	DoSlow:              "disk slowed down",
 	DoStall:             "disk operations stalled",
 	DoExchangeAddresses: "restarted at another broker's address",
+	DoStartCopy:         "a copy of its disk started",
 	DoFull:              "disk full",
 	DoDenyAccess:        "files are inaccessible",
 	DoUnreadableStart:   "all restart with unreadable metadata",

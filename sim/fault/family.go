@@ -46,6 +46,7 @@ const (
 	RackLoss        Family = "rack-loss"      // all nodes of a rack crash, or are cut off
 	Address         Family = "address"        // two nodes restart at each other's addresses
 	QuorumChurn     Family = "quorum-churn"   // quick changes of the quorum leader that leave divergent logs
+	Copy            Family = "copy"           // a second process on a copy of a running node's disk
 )
 
 // familySpec describes how to generate a family.
@@ -99,6 +100,7 @@ var families = []familySpec{
 	{RackLoss, StreamRackLoss, 19_100, (*generator).addRackLosses},
 	{Address, StreamAddress, 19_200, (*generator).addAddressExchanges},
 	{QuorumChurn, StreamQuorumChurn, 19_300, (*generator).addQuorumChurn},
+	{Copy, StreamCopy, 19_400, (*generator).addCopies},
 }
 
 func specOf(f Family) *familySpec {

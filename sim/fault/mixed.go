@@ -21,7 +21,7 @@ var mixedFamilies = []struct {
 	{SyncError, 20, 12}, {RedundantDamage, 20, 12}, {NoSpace, 20, 12}, {StaleRestore, 80, 0},
 	{Replica, 0, 60}, {Partition, 0, 45}, {Blackout, 0, 35}, {PeerNet, 0, 35}, {Leader, 0, 25}, {VoteCrash, 0, 12},
 	{Churn, 0, 25}, {ReplicaCut, 0, 30}, {BrokenLink, 0, 25}, {Rolling, 0, 4}, {Stall, 50, 40}, {RackLoss, 0, 25},
-	{Address, 0, 12}, {QuorumChurn, 0, 25},
+	{Address, 0, 12}, {QuorumChurn, 0, 25}, {Copy, 0, 35},
 }
 
 // The families that destroy data. A run has those of at most one list, because each list has its own guarantee.

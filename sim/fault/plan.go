@@ -454,6 +454,9 @@ const (
 	// DoExchangeAddresses restarts two nodes, each at the other's address. Their names lead to the old addresses until
 	// Fault.For has passed.
 	DoExchangeAddresses = "exchange-addresses"
+	// DoStartCopy starts a second process on a copy of a running node's disk. It lasts until it is refused, for at most
+	// Fault.For, and until the next fault.
+	DoStartCopy = "start-copy"
 )
 
 // Fault targets, the values of Fault.Where.

@@ -6,6 +6,8 @@ import "github.com/highwater-log/highwater/core/event"
 const (
 	PoolKeys  = 128 // groups or transactional IDs in a partition
 	PoolShare = 25  // percent
+	// PoolMinIdle is how long a transactional ID is safe from an early expiry.
+	PoolMinIdle = 2 * event.Second
 	// Hoarder is the principal and client ID of the clients that create ever more groups and transactional IDs. It is
 	// also the prefix of those.
 	Hoarder = "User:hoarder"

@@ -74,6 +74,7 @@ const (
 	StreamAddress
 	StreamQuorumChurn
 	StreamCapacity
+	StreamCopy
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

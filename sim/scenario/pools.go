@@ -26,6 +26,7 @@ type Pools struct {
 // Configure implements Scenario.
 func (*Pools) Configure(c *BrokerConfig) {
 	c.Pools = fair.Policy{Share: fault.PoolShare}
+	c.MinTransactionalIDIdle = fault.PoolMinIdle
 	c.SetInt(metadata.MaxGroupsConfig, fault.PoolKeys)
 	c.SetInt(metadata.MaxTransactionalIDsConfig, fault.PoolKeys)
 }

@@ -6,11 +6,13 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/pretty"
 )
@@ -56,6 +58,9 @@ func (c *checker) txnsStepped(p *coordinator.Partition, ev *event.Event) {
 		tp = c.loadTxns(p, state)
 	}
 	c.txnLogs[p.TP()].advance(p)
+	if c.header.Pools && ev.Kind != event.KindTick && p.Progress().Written != tp.written {
+		c.checkEarlyExpiries(tp, state)
+	}
 	req := requestFor(ev, p.TP())
 	keyed, isKeyed := req.(event.KeyedRequest)
 	list, isList := req.(*event.ListTransactions)
@@ -76,6 +81,28 @@ func (c *checker) txnsStepped(p *coordinator.Partition, ev *event.Event) {
 	c.compareShadow(p, tp.differsFromReplay)
 	tp.written = p.Progress().Written
 	tp.writable = p.Unwritable().Code == event.CodeNone
+}
+
+// checkEarlyExpiries checks the IDs that a request has deleted. Only the hoarder fills its share of the pool, and may
+// lose those of its IDs that have been idle for long enough.
+func (c *checker) checkEarlyExpiries(tp *txnPartition, state *txn.Coordinator) {
+	for _, id := range slices.Sorted(maps.Keys(tp.ids)) {
+		t, after := tp.ids[id], state.View(id)
+		if !t.view.Exists || after.Exists {
+			continue
+		}
+		c.cl.Hit("lifetime/transactional-id-early")
+		usedAt := t.earliest - millis(c.lifetime(&t.view))
+		open := t.view.State == event.TxnOngoing || isPrepared(&t.view)
+		if open || c.now < usedAt+fault.PoolMinIdle || !strings.HasPrefix(id, fault.Hoarder) {
+			c.failf(property.TransactionLifetime, "a request has deleted the transactional ID %q in state %s, %d ns "+
+				"after its last use; expected an idle ID of the hoarder after at least %d ns", id, t.view.State,
+				c.now-usedAt, fault.PoolMinIdle)
+		}
+		t.view = after
+		c.noteChange(tp.runtime, id, tp.written)
+		c.txnLogs[tp.runtime.TP()].add(tp.runtime, id, after)
+	}
 }
 
 func (tp *txnPartition) track(id string) *trackedTxn {
