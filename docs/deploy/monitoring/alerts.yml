@@ -516,7 +516,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: a client is refused, because a pool of memory, connections or groups is full"
-          description: "Stop the client that holds the pool, or delete its unused groups or subjects. If the load is intended, raise memory.max.bytes, principal.max.pool.percent or the pool's own limit: see docs/operating/quotas.md."
+          description: "Each pool has its own remedy, which 'highwater cluster status' and the broker's log name. If the pool is not full, the client has reached principal.max.pool.percent: see docs/operating/quotas.md."
           finding: pool-full
       - alert: HighwaterConnectionsExhausted
         expr: 'highwater_finding{finding="connections-exhausted"} > 0'
