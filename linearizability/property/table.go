@@ -293,7 +293,7 @@ var table = []Property{
 			"(WAL8)."},
 	{Name: NoFalseStaleness, Floor: 400,
 		Statement: "No crash makes a shard look like a stale copy of itself (K-8)."},
-	{Name: ForeignDisk, Floor: 17,
+	{Name: ForeignDisk, KillsMutants: true, Floor: 17,
 		Statement: "A broker never serves from another broker's disk, or from a copy of a running broker's."},
 	{Name: StoreRecovery, KillsMutants: true, Floor: 450,
 		Statement: "A copy of a running store recovers the same logs. With one bad block in its journal or direct " +
