@@ -63,12 +63,10 @@ func preferredLeader(p *metadata.Partition) event.NodeID {
 	return except(p.Replicas, p.Removing)[0]
 }
 
-// canElectPreferred reports whether the preferred leader is active, neither slow nor stopping, and in the ISR, but does
-// not lead.
+// canElectPreferred reports whether the preferred leader is active, not slow and in the ISR, but does not lead.
 func canElectPreferred(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) bool {
 	n := preferredLeader(p)
-	return p.Leader != n && slices.Contains(p.ISR, n) && canHost(im, n, t.TP(p.Number)) && !avoidsSlow(im, n) &&
-		!im.IsStopping(n)
+	return p.Leader != n && slices.Contains(p.ISR, n) && canHost(im, n, t.TP(p.Number)) && !avoidsSlow(im, n)
 }
 
 func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) *rejection {
@@ -77,7 +75,7 @@ func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.
 		return checkUncleanElection(im, t, p, event.NoNode)
 	case p.Leader == n:
 		return reject(event.CodeElectionNotNeeded, "Preferred replica %d is already the leader.", n)
-	case !im.Broker(n).IsActive() || im.IsStopping(n):
+	case !im.Broker(n).IsActive():
 		return reject(event.CodePreferredLeaderNotAvailable, "Preferred replica %d is fenced or shutting down.", n)
 	case avoidsSlow(im, n):
 		return reject(event.CodePreferredLeaderNotAvailable,
@@ -151,7 +149,7 @@ func electPreferred(minISR metadata.MinISR, t *metadata.Topic, p *metadata.Parti
 
 // Rebalance elects the preferred leaders of at most limit partitions. To avoid flapping brokers, a preferred leader
 // must also have been electable in the earlier image before, and must not have restarted since. It skips those that
-// links do not allow to lead.
+// are stopping, or that links do not allow to lead.
 func (c *Controller) Rebalance(im, before *metadata.Image, links Links, limit int) (records []metadata.Record) {
 	minISR := im.MinISR()
 	for t := range im.Topics() {
@@ -163,7 +161,7 @@ func (c *Controller) Rebalance(im, before *metadata.Image, links Links, limit in
 				continue
 			}
 			n := preferredLeader(p)
-			if !links.canLead(im, newPartitionChange(minISR, t, p), n) {
+			if im.IsStopping(n) || !links.canLead(im, newPartitionChange(minISR, t, p), n) {
 				continue
 			}
 			_, old := before.Partition(event.TP{Topic: t.ID, Partition: p.Number})
