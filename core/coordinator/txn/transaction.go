@@ -169,7 +169,8 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 // initFirstProducer is initProducer for a transactional ID that does not exist yet.
 func (c *Coordinator) initFirstProducer(call *coordinator.Call, req *event.InitProducerID) {
 	retry := c.makeRoomForID()
-	switch fits := c.runtime.CanAddKey(c.cfg.maxIDs); {
+	fits := c.runtime.CanAddKey(c.cfg.maxIDs)
+	switch {
 	case !fits && retry:
 		c.hold(&c.awaitingRoom, call)
 	case !fits:
