@@ -48,8 +48,11 @@ func (mm *metadataManager) awaitsClaim(address string, out *event.Buf) bool {
 }
 
 // awaitsClaimAsVoter is awaitsClaim for the address that the configuration gives this voter. A process must not join
-// the quorum before it returns false.
+// the quorum before it returns false. A directory that has seen no election is new, and needs no claim.
 func (mm *metadataManager) awaitsClaimAsVoter(out *event.Buf) bool {
+	if mm.store.Hard().Term == 0 {
+		return false
+	}
 	for _, v := range mm.quorum {
 		if v.Node == mm.node {
 			return mm.awaitsClaim(v.Address, out)
