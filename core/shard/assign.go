@@ -75,6 +75,9 @@ func (s *Shard) applyShardSettings(m *event.ShardAssign) {
 		s.sending().SetBandwidth(s.now, m.Limits.Bandwidth)
 		s.receiving().SetBandwidth(s.now, m.Limits.Bandwidth)
 		s.tier.SetCopyRate(m.Limits.CopyRate)
+		if m.Limits.ProducerExpiration < s.expiry.cfg.Expiration { // An operator may be waiting for room.
+			s.expiry.at = s.now
+		}
 		s.expiry.cfg.Expiration = m.Limits.ProducerExpiration
 	}
 }

@@ -33,6 +33,9 @@ func (cl *Cluster) Inject(f *fault.Fault, at fault.Occurrence) (applied bool) {
 		panic("cluster: the action " + f.Do + " has no row in the table of package fault")
 	}
 	cl.injections++
+	if f.Do != fault.DoStartCopy {
+		cl.endCopy()
+	}
 	cl.hasLasting = cl.hasLasting || kind.Lasting
 	if f.Do == fault.DoUnreadableStart {
 		cl.makeMetadataUnreadable(f)
@@ -108,6 +111,8 @@ func (n *node) applyFault(f *fault.Fault, op event.Op, io event.IOID) (applied b
 		return n.addDisk(f)
 	case fault.DoLoseJournal:
 		return n.loseJournal(f)
+	case fault.DoStartCopy:
+		return n.startCopy(f)
 	case fault.DoSwap:
 		return n.swapDisks(f)
 	case fault.DoPartition:

@@ -75,6 +75,7 @@ var kinds = map[string]Kind{
 	DoPause:             {Text: "process paused", Disturbs: PartialFault, Service: Suspended},
 	DoExchangeAddresses: {Text: "restarted at another broker's address", Disturbs: PartialFault, Lasting: true},
 	DoUnreadableStart:   {Text: "all restart with unreadable metadata", Disturbs: LeaderCrash, Lasting: true},
+	DoStartCopy:         {Text: "a copy of its disk started", Disturbs: PartialFault},
 
 	DoReset:     {Text: "connections reset", Disturbs: PartialFault},
 	DoSilence:   {Text: "responses dropped", Disturbs: PartialFault},
