@@ -27,6 +27,10 @@ func (n *node) startCopy(f *fault.Fault) (applied bool) {
 	if cl.copy != nil || len(cl.nodes) == 1 || !cl.CanAct() || cl.hasLasting || cl.cfg.LogDirs || !n.isUndisturbed() {
 		return false
 	}
+	// Until it is refused, the copy of an observer makes its original look caught up to a change of voters (ADR 0180).
+	if e := &cl.cfg.Faults; e.ChangeVoters || e.HealVoters || n.wiped {
+		return false
+	}
 	config := cl.TrialConfig(n.id, f.Seed)
 	if f.Seed%2 == 0 { // Otherwise it advertises the addresses of the original.
 		config.Address = "copy:9093"
