@@ -191,3 +191,39 @@ func TestValidateDir_IgnoresAbandonedImageOfSameGeneration(t *testing.T) {
 		}
 	}
 }
+
+// The sidecar announces checkpoint 5 in its first slot, and the hard state names checkpoint 4.
+func TestValidateDir_AnnouncedCheckpoint(t *testing.T) {
+	directory := event.UUID{1}
+	for name, c := range map[string]struct {
+		slotLost, imageLost bool
+		use                 uint64 // 0 for a refusal
+		writeFirst          int    // the slot of the sidecar
+	}{
+		"it is rolled back":                         {use: 4},
+		"a write of the rollback was lost":          {imageLost: true, use: 4},
+		"the hard state may be a stale copy":        {slotLost: true, use: 5, writeFirst: 1},
+		"the hard state and the image may be stale": {slotLost: true, imageLost: true},
+	} {
+		e := &dirContents{chunks: 1}
+		for i := range 2 {
+			generation := uint64(5 - i)
+			e.hard[i].value = HardState{Directory: directory, Generation: 4}
+			e.sidecar[i] = slot[sidecar]{value: sidecar{directory: directory, generation: generation}, save: generation}
+			e.images[i].image = &image{directory: directory, generation: generation}
+		}
+		if c.slotLost {
+			e.sidecar[1].err = errOtherGeneration
+		}
+		if c.imageLost {
+			e.images[0] = checkpointCopy{}
+		}
+		switch v := validateDir(e); {
+		case c.use == 0 && v.image != nil:
+			t.Errorf("%s: got checkpoint %d, want a refusal", name, v.image.generation)
+		case c.use != 0 && (v.image == nil || v.image.generation != c.use || v.hard.Generation != c.use ||
+			v.sidecar.other != c.writeFirst):
+			t.Errorf("%s: got %+v, want checkpoint %d, and slot %d written first", name, v, c.use, c.writeFirst)
+		}
+	}
+}

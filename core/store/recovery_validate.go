@@ -94,6 +94,10 @@ func validateDir(e *dirContents) validation {
 	}
 	v.hard, v.save, v.slotCorrupt = hard.value, hard.save, hard.otherCorrupt || side.otherCorrupt
 	v.hardFirst, v.sidecar = 1-hard.index, sidecarState{generation: side.value.generation, other: 1 - side.index}
+	announced := side.value.generation == hard.value.Generation+1
+	if announced && !side.otherCorrupt {
+		v.sidecar.other = side.index // If the other slot were torn first, the checkpoint would count as published.
+	}
 	newest := uint64(0)
 	for i := range e.images {
 		c := &e.images[i]
@@ -105,7 +109,11 @@ func validateDir(e *dirContents) validation {
 			continue
 		}
 		newest = max(newest, c.image.generation)
-		published := c.image.generation <= hard.value.Generation
+		if announced && side.otherCorrupt && c.image.generation == side.value.generation {
+			// The lost slot may have shown that the hard state is a stale copy, and the journal has moved on.
+			v.hard.Generation = c.image.generation
+		}
+		published := c.image.generation <= v.hard.Generation
 		if mutant.Enabled(mutant.UnpublishedImageUsed) {
 			published = true
 		}
@@ -117,6 +125,9 @@ func validateDir(e *dirContents) validation {
 	sidecarGeneration := side.value.generation
 	if side.otherCorrupt && sidecarGeneration+1 == hard.value.Generation {
 		sidecarGeneration++ // a crash after the hard state, and the newer sidecar slot is unreadable
+	}
+	if announced && !side.otherCorrupt && !isSettled(e.sidecar) {
+		sidecarGeneration-- // The other slot shows that the publication has not ended, whatever became of its image.
 	}
 	return validateGenerations(e, v, newest, sidecarGeneration)
 }
@@ -175,7 +186,7 @@ func validateGenerations(e *dirContents, v validation, newest, side uint64) vali
 		return refuseDir(e,
 			"its segments have generation %d, but its journal has generation %d: the segments are an older copy. "+
 				"Restore the segments that belong to this journal", side, h)
-	case side > h+1 || side > h && (isSettled(e.sidecar) || newest < side):
+	case side > h:
 		return refuseDir(e,
 			"its segments have generation %d, but its journal has generation %d: the journal is an older copy. "+
 				"Restore the journal that belongs to these segments", side, h)
