@@ -28,9 +28,11 @@ const (
 	// lightDelay is how long the writes of a connection that sends little may usually wait: for the leader's window,
 	// but behind no other connection's requests.
 	lightDelay = event.Second
-	// bulkDivisor gives the least rate of the readers under overload, as a fraction of the link's. That is three quarters
-	// of the share that docs/operating/network.md describes.
+	// bulkDivisor gives the least rate of the readers under overload, as a fraction of the link's.
 	bulkDivisor = 21
+	// limitedDivisor replaces it if the bandwidth is set. docs/operating/network.md then promises a sixteenth, which is
+	// three grants in readTime (ADR 0172). Each of the two readers may still hold one at the end.
+	limitedDivisor = 50
 	// easedDivisor gives the rate of the writes on which the readers must gain, as a fraction of the link's.
 	easedDivisor = 32
 )
@@ -212,9 +214,13 @@ func (sc *Scenario) endStage(r *scenario.Run) {
 			Topic: workload.OverloadTopic, Clients: 2, History: true, RoundTrip: x.RoundTrip, Processing: x.Processing,
 		})
 	case overloadRead:
-		if got := sc.readers.Figures(); got.Rate < c.LinkRate/bulkDivisor {
+		least := c.LinkRate / bulkDivisor
+		if c.Bandwidth > 0 {
+			least = c.Bandwidth / limitedDivisor
+		}
+		if got := sc.readers.Figures(); got.Rate < least {
 			r.Failf(property.Overload, "consumers of history beside an overload got %v, expected at least %d bytes "+
-				"per second", got, c.LinkRate/bulkDivisor)
+				"per second", got, least)
 		}
 		sc.producers.Stop()
 		sc.producers = sc.load.Produce(load.Writes{
