@@ -97,6 +97,7 @@ func (l *loadReporter) onShardLoad(store event.UUID, m *event.ShardLoad) {
 	l.measured.Flush = max(l.measured.Flush, m.Flush)
 	l.measured.Partitions = append(l.measured.Partitions, m.Partitions...)
 	l.measured.Diverged = l.measured.Diverged || m.Diverged
+	l.measured.Full = l.measured.Full || m.Full
 	addWork(&l.measured.Work, &m.Work)
 	if m.Hung > 0 {
 		l.measured.Hung = append(l.measured.Hung, event.HungStore{Store: store, For: m.Hung})

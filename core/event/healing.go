@@ -35,6 +35,7 @@ type ShardLoad struct {
 	Partitions []PartitionLoad
 	Hung       Time // as in HungStore; 0 if the disk responds
 	Diverged   bool
+	Full       bool
 	Trash      []PartitionLoad // the measured replicas of deleted topics, whether or not they lead
 	Work       Work
 	SpareBytes int64 // disk space that was kept for reuse
@@ -55,6 +56,8 @@ type LoadReport struct {
 	// Diverged is set if a follower has stopped, because it has committed records that its leader lacks.
 	Diverged bool `wire:"5"`
 	Work     Work `wire:"6"`
+	// Full is set if a shard waits for free disk space.
+	Full bool `wire:"7"`
 }
 
 // Work is what a broker or a shard has done since its previous report.

@@ -423,6 +423,9 @@ type BulkRequest struct {
 // BulkGrant is the response to a BulkRequest, once the link has room for it.
 type BulkGrant BulkRequest
 
+// ReaderGone tells a shard that the connection of its RequestID has closed. A router sends it if the bandwidth is set.
+type ReaderGone struct{}
+
 // CacheLimit resizes a shard's read cache. The I/O layer sends it as the other uses of memory grow and shrink.
 type CacheLimit struct{ Bytes int64 }
 
@@ -509,4 +512,5 @@ func (*CacheLimit) body()          {}
 func (*CheckpointBegun) body()     {}
 func (*BulkUsage) body()           {}
 func (*BulkRequest) body()         {}
+func (*ReaderGone) body()          {}
 func (*BulkGrant) body()           {}

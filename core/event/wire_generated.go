@@ -988,6 +988,7 @@ func (m *LoadReport) WireFields(c *wire.Codec) {
 	wire.List(c, 4, &m.Hung, wire.Nested)
 	wire.Field(c, 5, &m.Diverged, wire.Bool)
 	wire.Field(c, 6, &m.Work, wire.Nested)
+	wire.Field(c, 7, &m.Full, wire.Bool)
 }
 
 func (m *LogDir) WireFields(c *wire.Codec) {

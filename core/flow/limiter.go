@@ -139,7 +139,7 @@ func (l *Limiter) IsWaiting(user User) bool {
 // Spend takes bytes from the allowance of user. Negative bytes correct an earlier estimate. The caller must also Count
 // the transfer.
 func (l *Limiter) Spend(user User, bytes int64) {
-	if a := l.accounts[user]; a != nil {
+	if a := l.accounts[user]; a != nil && l.traffic.Bandwidth > 0 {
 		l.unreported -= max(a.balance, 0) - max(a.balance-bytes, 0)
 		a.balance -= bytes
 	}
@@ -199,7 +199,10 @@ func (l *Limiter) Flush(now event.Time, out *event.Buf) {
 	}
 	for now >= l.expiry.Next() {
 		user, _ := l.expiry.Pop(now)
-		l.expire(User(user), out)
+		// A client that waits calls Acquire with each fetch. The broker's own users wait for their grant without a call.
+		if !l.accounts[User(user)].asked || !User(user).isOwn() {
+			l.Forget(User(user), out)
+		}
 	}
 	if l.unreported > l.link.turn()/leastDivisor {
 		l.outbox = append(l.outbox, &event.BulkUsage{Direction: l.direction, Bytes: l.unreported})
@@ -211,18 +214,14 @@ func (l *Limiter) Flush(now event.Time, out *event.Buf) {
 	l.outbox = event.Emptied(l.outbox)
 }
 
-// expire drops an account. A client that waits calls Acquire with each fetch, so one that does not has gone. The
-// broker's own users wait for their grant without a call.
-func (l *Limiter) expire(user User, out *event.Buf) {
-	asked := l.accounts[user].asked
-	if asked && user.isOwn() {
-		return
-	}
-	if asked {
+// Forget drops the allowance of a user, and withdraws its request.
+func (l *Limiter) Forget(user User, out *event.Buf) {
+	if a := l.accounts[user]; a != nil && a.asked {
 		out.Hit("flow/request-withdrawn")
 		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.direction, User: uint64(user)})
 	}
 	delete(l.accounts, user)
+	l.expiry.Cancel(uint64(user))
 }
 
 // Traffic describes one direction of a shard.

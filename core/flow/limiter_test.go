@@ -234,6 +234,8 @@ func TestLimiter_FollowsAChangeOfTheBandwidth(t *testing.T) {
 	r := b.add(reader{user: Uploads, shard: 1, size: 1_000_000})
 	for _, n := range []int64{125_000, 0, bandwidth, 1_000_000} {
 		b.run(50 * ms)
+		b.setBandwidth(0) // What a user transfers meanwhile is no debt.
+		b.run(event.Second)
 		b.setBandwidth(n)
 		b.run(10 * event.Second)
 		got, want := b.run(10*event.Second), n*usablePercent/100

@@ -12,34 +12,35 @@ import (
 // gainMeter finds the part of a replica's copies that is bulk traffic. That is only what it gains on its leader. It
 // would get its partition's growth in the ISR too, and a limit below that growth would keep it behind for ever.
 type gainMeter struct {
-	leastLag int64      // in offsets, after the latest gain
+	leastLag int64      // after the latest gain
 	until    event.Time // when leastLag is forgotten
 }
 
 // gainMemory limits the growth that a replica can make up for without a limit, after something else has held it back.
 const gainMemory = 60 * event.Second
 
-// measure returns the bytes of a by which the replica gains. It takes all records to be equally large.
-func (g *gainMeter) measure(now event.Time, a *event.ReplicaResponse) int64 {
-	if len(a.Records) == 0 {
-		return 0
-	}
-	end := a.Offset + 1
-	for b := range record.Batches(a.Records[len(a.Records)-1:]) {
-		end = max(end, b.NextOffset())
-	}
+// measure returns how much of a transfer is a gain, given the lag after it. Both are in bytes, or both in offsets.
+func (g *gainMeter) measure(now event.Time, transferred, lag int64) (gain int64) {
 	if mutant.Enabled(mutant.GrowthCountsAsBulk) {
 		g.until = 0
 	}
-	lag, gained := a.HighWatermark-end, end-a.Offset
+	gain = transferred
 	if now < g.until && g.leastLag > 0 {
-		gained = min(g.leastLag-lag, gained)
+		gain = min(max(g.leastLag-lag, 0), transferred)
 	}
-	if gained <= 0 {
-		return 0
+	if gain > 0 {
+		*g = gainMeter{leastLag: lag, until: now + gainMemory}
 	}
-	*g = gainMeter{leastLag: lag, until: now + gainMemory}
-	return flow.MulDiv(recordBytes(a), gained, end-a.Offset)
+	return gain
+}
+
+// endOf returns the offset after the records of a.
+func endOf(a *event.ReplicaResponse) int64 {
+	end := a.Offset
+	for b := range record.Batches(a.Records[max(len(a.Records)-1, 0):]) {
+		end = max(end, b.NextOffset())
+	}
+	return end
 }
 
 // measureGain returns the bulk traffic in the response to a catch-up fetch. That includes the growth of the partitions
@@ -49,8 +50,8 @@ func (s *Set) measureGain(m *event.ReplicaFetched) (gain int64) {
 		a := &m.Partitions[i]
 		if p := s.partitions[a.TP]; p == nil || slices.Contains(p.replica.Assignment().Slow, s.cfg.Node) {
 			gain += recordBytes(a)
-		} else {
-			gain += p.gain.measure(s.now, a)
+		} else if end := endOf(a); end > a.Offset { // Only the leader knows the lag in bytes.
+			gain += flow.MulDiv(recordBytes(a), p.gain.measure(s.now, end-a.Offset, a.HighWatermark-end), end-a.Offset)
 		}
 	}
 	return gain

@@ -336,7 +336,7 @@ func (x *pendingReplicaFetch) onRead(s *Set, i int, done *store.ReadDone, out *e
 func (x *pendingReplicaFetch) countTraffic(s *Set, i int) {
 	a, rc, gain := &x.reply.Partitions[i], &x.contexts[i], int64(0)
 	if at := rc.p.position(x.session); at != nil && rc.bulk > 0 {
-		gain = at.gain.measure(s.now, a)
+		gain = at.gain.measure(s.now, recordBytes(a), rc.p.Log().BytesBetween(endOf(a), a.HighWatermark))
 		s.Limiter(event.Sending).Spend(flow.Replica(x.session.node), gain-rc.bulk)
 	}
 	s.Limiter(event.Sending).Count(recordBytes(a), gain)

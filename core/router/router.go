@@ -54,6 +54,7 @@ type Router struct {
 	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
 
 	selectsByRack bool // a leader may redirect a consumer to a follower
+	limitsBulk    bool // the bandwidth is set, as of image
 
 	watches   messagePool[event.ShardWatch, *event.ShardWatch]
 	reads     messagePool[event.ShardRead, *event.ShardRead]
@@ -324,6 +325,7 @@ func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 	rt.image = im
 	rt.imageSeq++
 	rt.poolShare = rt.cfg.Pools.At(im)
+	rt.limitsBulk = rt.cfg.Settings.At(im, rt.cfg.Node).Int64(metadata.NetworkBandwidth) > 0
 	rt.startup.serve(rt, now, out)
 	rt.serveCaughtUp(now, out)
 }
@@ -340,6 +342,9 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 		out.Hit("router/cancelled")
 		delete(rt.screened, left.RequestID)
 		left.Payload.cancel(rt, out)
+	}
+	for i := 0; rt.limitsBulk && i < rt.cfg.Shards; i++ {
+		out.SendMachine(rt.shard(i), event.RequestID{Conn: c}, &event.ReaderGone{})
 	}
 }
 

@@ -81,6 +81,7 @@ func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *eve
 	load.Flush = s.store.TakeFlushTime()
 	load.Hung = l.measureHang(s)
 	load.Diverged = s.replicas.Stats().Diverged > 0
+	load.Full = s.store.Full()
 	load.Work = l.measureReplication(s)
 	load.SpareBytes = s.store.SpareBytes()
 	load.PreallocatedBytes = max(s.store.PreallocatedBytes()-load.SpareBytes, 0)

@@ -49,7 +49,11 @@ func (h *historyRead) add(s *Shard, i int, g *event.ShardGrant) bool {
 		lag = st.Bytes + st.Slack
 	}
 	h.items = append(h.items, i)
-	h.wanted += min(max(g.Bytes, 1), lag)
+	wanted := max(g.Bytes, 1)
+	if g.Whole { // Otherwise a client could ask for a byte, and take a whole batch.
+		wanted = max(wanted, p.batchBytes)
+	}
+	h.wanted += min(wanted, lag)
 	h.lag.Bytes += lag
 	h.lag.Partitions += rand.Mix2(uint64(g.Item.TP.Topic[0]), uint64(g.Item.TP.Partition))
 	return true
@@ -66,7 +70,6 @@ func (b *bulkReads) submit(s *Shard, w *pendingRead, out *event.Buf) {
 	h.deadline = s.now + bulkReadWait
 	b.waiting[h.user] = append(b.waiting[h.user], w)
 	b.deadlines.Set(uint64(h.user), b.waiting[h.user][0].history.deadline)
-	s.sending().ObserveLag(s.now, h.user, h.lag)
 }
 
 // resume starts the reads of user that have their allowance, or have waited too long for it.
@@ -78,11 +81,23 @@ func (b *bulkReads) resume(s *Shard, user flow.User, out *event.Buf) {
 			b.deadlines.Set(uint64(user), w.history.deadline)
 			return
 		}
+		if s.now >= w.history.deadline-bulkReadWait+flow.Interval { // An idle link grants a request sooner.
+			s.sending().ObserveLag(s.now, user, w.history.lag)
+		}
 		b.waiting[user] = slices.Delete(b.waiting[user], 0, 1)
 		w.beginHistory(s, allowed, out)
 	}
 	delete(b.waiting, user)
 	b.deadlines.Cancel(uint64(user))
+}
+
+// drop completes the reads of a user that has gone, and leaves its share to the others.
+func (b *bulkReads) drop(s *Shard, user flow.User, out *event.Buf) {
+	for _, w := range b.waiting[user] {
+		w.beginHistory(s, 0, out)
+	}
+	delete(b.waiting, user)
+	s.sending().Forget(user, out)
 }
 
 // expire resumes the users whose first read has waited too long.
@@ -128,6 +143,9 @@ func (w *pendingRead) countTraffic(s *Shard) {
 		r := &w.data.Results[i]
 		r.Deferred = h.spent < h.wanted && r.Code == event.CodeNone && len(r.Records) == 0
 		bulk += r.Bytes()
+		if p := s.partitions[w.grants[i].Item.TP]; p != nil && len(r.Records) > 0 {
+			p.batchBytes = int64(len(firstBatch(r.Records)))
+		}
 	}
 	s.sending().Spend(h.user, int64(bulk)-h.spent)
 	s.sending().Count(int64(bytes), int64(bulk))

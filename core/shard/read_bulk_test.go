@@ -124,3 +124,25 @@ func BenchmarkBulkReads(b *testing.B) {
 		})
 	}
 }
+
+func TestBulkReads_ClosedConnectionGivesUpItsPlace(t *testing.T) {
+	r := newHistoryHarness(t)
+	r.read(1, 0, false)
+	r.take()
+	r.message(1, 0, &event.ReaderGone{})
+	if got := lastMessage[*event.BulkRequest](r.harness); got.Bytes != 0 || len(r.s.bulkReads.waiting) > 0 {
+		t.Errorf("got the request %+v and %d waiting users, want a withdrawal and none", got, len(r.s.bulkReads.waiting))
+	}
+}
+
+func TestBulkReads_TinyFetchAsksForAWholeBatch(t *testing.T) {
+	r := newHistoryHarness(t)
+	item := event.ShardFetchItem{TP: partitionOf(2), CurrentEpoch: -1, LastFetchedEpoch: -1}
+	r.message(1, 0, &event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: 1, Whole: true}}})
+	r.grant(1, 1)
+	r.expect("c1/0 data 0:4 [0,1)e0")
+	r.message(2, 0, &event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: 1, Whole: true}}})
+	if got, want := lastMessage[*event.BulkRequest](r.harness).Bytes, int64(len(pacedBatch())); got != want {
+		t.Errorf("a new connection asks for %d bytes, want the %d of a batch", got, want)
+	}
+}

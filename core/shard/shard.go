@@ -102,6 +102,7 @@ type partition struct {
 	tier       tiering
 	inquiry    *inquiry // leader: about the oldest open transaction; may be nil or outdated
 	traffic    trafficMeter
+	batchBytes int64      // of the first batch in the latest read of history
 	rollAt     event.Time // earliest time of the next roll for max.compaction.lag.ms
 	eraseAt    event.Time // when to erase the batches below the log start offset; 0 if none are known
 
@@ -273,6 +274,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.BulkGrant:
 		s.replicas.Limiter(m.Direction).OnGrant(s.now, m)
 		s.bulkReads.resume(s, flow.User(m.User), out)
+	case *event.ReaderGone:
+		s.bulkReads.drop(s, flow.Connection(ev.RequestID.Conn), out)
 	case *event.CacheLimit:
 		s.store.SetCacheBytes(m.Bytes, out)
 	case *event.ShardRead:

@@ -61,6 +61,7 @@ func (c *Controller) markDamagedLeaders(req *event.AlterPartitionReassignments) 
 // recordLoad passes the load of broker b to the Healer, as soon as no pass is using that.
 func (c *Controller) recordLoad(b *metadata.Broker, load *event.LoadReport) {
 	h := &c.epoch.healing
+	c.session(b.Node).diskFull = load.Full
 	if h.healer == nil {
 		h.healer = heal.New(c.decider, c.in.Now)
 	}

@@ -37,6 +37,11 @@ func (c *Controller) rebalanceLeaders(out *event.Buf) {
 	r.lastImage = c.in.Image
 	enabled := c.settingsAt(c.epoch.round.draft).Bool(metadata.AutoLeaderRebalance)
 	links := controller.Links{Broken: c.epoch.links.Broken, Demoted: c.recentlyDemoted()}
+	for i := range c.epoch.sessions {
+		if s := &c.epoch.sessions[i]; s.diskFull { // It would hand each leadership over again.
+			links.Demoted = append(links.Demoted, s.node)
+		}
+	}
 	if mutant.Enabled(mutant.RebalanceIgnoresLinks) {
 		links = controller.Links{}
 	}

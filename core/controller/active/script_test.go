@@ -28,7 +28,7 @@ import (
 //	run MS N...               advance the time in steps of 500 ms, each with heartbeats from N... and a commit
 //	show                      print the partition, the sessions and the next deadline
 //
-//	heartbeat N [FLAG]        send a heartbeat; the flags are acks, shutdown, both, offline, behind and stale
+//	heartbeat N [FLAG]        send a heartbeat; the flags are acks, shutdown, both, offline, behind, stale, full and free
 //	unreachable N A...        let N name A... as unreachable from now on
 //	close N                   close the connection of N's heartbeats
 //	ping N ok|lost|refused    complete the ping of N
@@ -37,7 +37,7 @@ import (
 //	shutdown                  begin the controlled shutdown of broker 1
 //	can-stop                  print whether broker 1 can stop
 //
-//	create TOPIC              submit CreateTopics
+//	create TOPIC [N...]       submit CreateTopics
 //	register N DISK           submit the registration of a new process of N
 //	unregister|add|remove N   submit UnregisterBroker, AddVoter or RemoveVoter
 //	describe                  submit DescribeQuorum
@@ -198,6 +198,9 @@ func (p *player) brokerCommand(verb string, words []string) {
 func (p *player) request(verb string, words []string) event.Body {
 	switch verb {
 	case "create":
+		if len(words) > 1 {
+			return createTopic(words[0], p.nodes(words[1:])...)
+		}
 		return createTopic(words[0], 1)
 	case "register":
 		return registration(p.log.image, p.node(words[0]), byte(p.number(words[1])))
@@ -251,6 +254,8 @@ func (p *player) heartbeat(n event.NodeID, flag string) {
 		h.WantShutdown = true
 	case "offline":
 		h.Offline = b.Directories[1:]
+	case "full", "free":
+		h.Load = &event.LoadReport{Full: flag == "full"}
 	case "behind":
 		h.Offset = 0
 	case "stale":

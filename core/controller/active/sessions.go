@@ -30,6 +30,8 @@ type session struct {
 	linksCountFrom event.Time     // Link reports by and about the broker are ignored until then.
 	demotedUntil   event.Time     // The broker gets no leaderships back until then.
 
+	diskFull bool // from the last load report
+
 	claims []claim // the other processes that have tried to register with this ID, the most recent last
 }
 

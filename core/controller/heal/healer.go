@@ -50,6 +50,7 @@ type report struct {
 	wasInSync bool
 	hung      []event.HungStore
 	diverged  bool
+	full      bool
 }
 
 const (
@@ -78,6 +79,7 @@ func (h *Healer) Report(now event.Time, b *metadata.Broker, load *event.LoadRepo
 	}
 	r.at, r.disks = now, load.Disks
 	r.hung, r.diverged = load.Hung, load.Diverged
+	r.full = load.Full
 	r.work.observe(now, &load.Work, b.Slow)
 	if load.Flush > 0 {
 		r.speed.flush, r.speed.measuredAt = load.Flush, now

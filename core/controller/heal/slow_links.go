@@ -263,6 +263,7 @@ func (v *Pass) linkSymptom(n *node) symptom {
 	w.delays = cmp.Or(n.delays, w.delays)
 	// Leaders measure only ISR members, so the evidence ends if the links are so slow that n leaves the ISRs.
 	slow := n.delays.own > 0 || w.slowFor > timeout/5 && v.isFarBehind(n)
+	slow = slow && !n.report.full // A follower that cannot store records looks late too.
 	if mutant.Enabled(mutant.SlowLinksIgnored) {
 		slow = false
 	}

@@ -321,3 +321,15 @@ func TestSlowDisk_OnlyMuchMoreWorkExplainsIt(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowLinks_AreNotBlamedForAFullDisk(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	x.replicate(linksOf("21 31", 1e6, 300, 2), 0)
+	amend := x.amend
+	x.amend = func(b *metadata.Broker, report *event.LoadReport) {
+		amend(b, report)
+		report.Full = b.Node == 1
+	}
+	x.run(120)
+	x.expectDegraded()
+}
