@@ -149,6 +149,11 @@ func TestNew_RefusesByName(t *testing.T) {
 		{func(in *input) { in.log.latest = event.SnapshotID{End: 11, Epoch: 3} }, "lacks its last record"},
 		{func(in *input) { in.log.base = event.SnapshotID{End: 2, Epoch: 1} }, "before Log.Base"},
 		{func(in *input) { in.log.base.End, in.log.latest.End = 2, 2 }, "Log.Base has the Epoch 0"},
+		// The same leader has deleted only the records below the end of that snapshot.
+		{func(in *input) {
+			in.log.base = event.SnapshotID{End: 6, Epoch: 2}
+			in.log.latest = in.log.base
+		}, "in the earlier epoch 1"},
 	} {
 		d := format(0)
 		d.entries = append(slices.Repeat([]entry{{Epoch: 1}}, 8), entry{Epoch: 3}, entry{Epoch: 3})
@@ -165,6 +170,28 @@ func TestNew_RefusesByName(t *testing.T) {
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("got the refusal %q, want %q", got, c.want)
 		}
+	}
+}
+
+// A caller that replaces a disk is likely to update its list of IDs in place.
+func TestNew_CopiesVoters(t *testing.T) {
+	c := newCluster(nil)
+	r := c.nodes[0].raft
+	c.voters[0] = format(0).self
+	r.VotersChanged(c.now, -1, nil)
+	if r.Role() == raft.Observer {
+		t.Error("a change of the caller's list has made the node an observer, want it to stay a voter")
+	}
+}
+
+// No packet may leave a hard state that keeps the node from starting again.
+func TestNew_AcceptsHardStateAfterVoteInEpochZero(t *testing.T) {
+	c := newCluster(nil)
+	c.nodes[0].receive(c.now, event.Packet{
+		Cluster: event.UUID{1}, From: c.voters[1], To: c.voters[0], Message: event.Vote{LastOffsetEpoch: -1},
+	})
+	if got := refusal(func() { c.start(c.nodes[0].disk) }); got != "" {
+		t.Errorf("got the refusal %q, want none", got)
 	}
 }
 

@@ -15,6 +15,9 @@ func (r *Raft) handleVote(p *event.Packet) {
 	v := p.Message.(event.Vote)
 	notVoted := r.hard.Vote.IsZero()
 	switch {
+	case v.ReplicaEpoch == 0: // New would refuse the hard state after a restart (E-13).
+		r.reject(p, event.CodeInvalidRequest, "epoch 0 has no election")
+		return
 	case !notVoted && r.hard.Vote != p.From:
 		r.reject(p, event.CodeNone, "already voted for another candidate")
 		return

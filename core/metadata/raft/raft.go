@@ -96,11 +96,13 @@ type Raft struct {
 // last persisted high watermark, or 0. Call VotersChanged for the voters that the snapshot and the log record, if any,
 // and then Tick to collect the first outputs.
 //
-// New panics, and names the field, if cfg or hard is invalid, or if the log does not match its snapshot.
+// New panics, and names the field, if cfg or hard is invalid, or if the log does not match its snapshot. If the log has
+// a later epoch than hard, the node sets HardState.Lost and only observes.
 func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
 	if err := cmp.Or(cfg.validate(), hard.validate(), validateLog(l)); err != nil {
 		invariant.Violated("E-13: raft.New: %v", err)
 	}
+	cfg.Voters, cfg.Others = slices.Clone(cfg.Voters), slices.Clone(cfg.Others) // The caller may edit its lists.
 	if mutant.Enabled(mutant.RaftLostStateAsZero) {
 		if hard.Lost {
 			hard = HardState{Epoch: max(0, l.LastEpoch())}

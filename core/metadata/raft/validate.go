@@ -80,6 +80,10 @@ func validateLog(l Log) error {
 		return fmt.Errorf("Log.Snapshot ends at offset %d in epoch %d, but the log lacks its last record: replace the "+
 			"log with an empty one that starts at that offset", latest.End, latest.Epoch)
 	}
+	if epoch, end := l.EndOffsetFor(base.Epoch - 1); end > base.End {
+		return fmt.Errorf("Log.Base has the Epoch %d, but the log continues it in the earlier epoch %d: when a "+
+			"snapshot replaces the log, delete its later records too", base.Epoch, epoch)
+	}
 	return nil
 }
 
