@@ -86,7 +86,7 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 	}
 	w.watch(rt, out)
 	if w.unreported == 0 {
-		w.fillReply(out)
+		w.fillReply(rt, out)
 		out.Reply(t, w.buildReply(rt, out))
 		return
 	}
@@ -189,7 +189,7 @@ func (w *fetchWait) watch(rt *Router, out *event.Buf) {
 }
 
 // fillReply gives the response an entry for each item, with the state that its shard has reported.
-func (w *fetchWait) fillReply(out *event.Buf) {
+func (w *fetchWait) fillReply(rt *Router, out *event.Buf) {
 	w.reply.Partitions = slices.Grow(w.reply.Partitions[:0], len(w.items))[:len(w.items)]
 	for i, item := range w.items {
 		item.position = i
@@ -210,6 +210,9 @@ func (w *fetchWait) fillReply(out *event.Buf) {
 		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
 			out.Hit("router/offset-not-available")
 			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
+		case rt.stale != nil && s.Code == event.CodeOffsetOutOfRange && item.want.Offset > s.HighWatermark:
+			// A successor may have that offset. The consumer would reset its position, and repeat or skip records.
+			r.Code = event.CodeNotLeaderOrFollower
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (x *fetchItem) share(left int64) (grant, charge int64) {
 // partition with data returns at least one whole batch (KIP-74).
 func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 	left, first := w.max, true
-	w.fillReply(out)
+	w.fillReply(rt, out)
 	for i, item := range w.items {
 		if item.at.code != event.CodeNone {
 			continue

@@ -77,6 +77,30 @@ func TestStaleImage_SendsTransactionsElsewhere(t *testing.T) {
 	}
 }
 
+// A replaced leader lacks the offsets that a consumer has read from its successor.
+func TestStaleImage_DoesNotResetConsumers(t *testing.T) {
+	for _, tc := range []struct {
+		stale  bool
+		offset int64 // The log starts at 7, and the high watermark is 77.
+		want   event.Code
+	}{
+		{false, 100, event.CodeOffsetOutOfRange},
+		{true, 100, event.CodeNotLeaderOrFollower},
+		{true, 6, event.CodeOffsetOutOfRange},
+	} {
+		s := ready(t)
+		s.from(event.MetadataManager, event.RequestID{}, &event.ImageStale{Stale: tc.stale})
+		requestID := s.request(&event.Fetch{ReplicaID: -1, MaxBytes: 1000, Partitions: []event.FetchPartition{
+			{Name: "a", Offset: tc.offset, CurrentEpoch: -1, MaxBytes: 1000},
+		}})
+		s.watched(1)
+		s.state(shardOf(0), requestID, 0, event.CodeOffsetOutOfRange, 0)
+		if got := s.reply[requestID].(*event.FetchReply).Partitions[0].Code; got != tc.want {
+			t.Errorf("stale=%t, offset %d: got %s, want %s", tc.stale, tc.offset, got, tc.want)
+		}
+	}
+}
+
 // A replaced leader gets no more records, and its consumers get no error that would make them look for the new one.
 func TestStaleImage_DisconnectsIdleConsumers(t *testing.T) {
 	const wait = 600 * event.Millisecond

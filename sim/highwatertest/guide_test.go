@@ -50,8 +50,7 @@ func TestCrashBeforeCommit(t *testing.T) {
 
 func bill(ctx context.Context, p *ht.Process) error {
 	s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(p.Addrs()...), kgo.Dialer(p.Dial),
-		kgo.TransactionalID("biller"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart())) // A deposed leader may report OFFSET_OUT_OF_RANGE.
+		kgo.TransactionalID("biller"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 	if err != nil {
 		return err
 	}

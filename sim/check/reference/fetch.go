@@ -110,8 +110,8 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 			"Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
 	case !m.timedOut(q, req.MaxWaitMs) && f.available < int64(min(req.MinBytes, req.MaxBytes)):
 		m.failf(property.FetchResponse,
-			"Fetch of %+v returned before max_wait_ms with %d bytes available, expected min_bytes=%d", q.parts,
-			f.available, req.MinBytes)
+			"Fetch of %+v returned before max_wait_ms with %d bytes available, expected %d", q.parts,
+			f.available, min(req.MinBytes, req.MaxBytes))
 	}
 }
 
@@ -139,6 +139,10 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 	states, ok := m.explain(property.FetchResponse, f.q, at, got.Code, func(r *replicaModel, w window) bool {
 		if got.Code == event.CodeNotLeaderOrFollower && w.interrupted() {
 			return true
+		}
+		if got.Code == event.CodeNotLeaderOrFollower && m.node.workers[m.worker].staleUntil > f.q.clock &&
+			w.any(func(s *state) bool { return p.Offset > s.End || p.LastFetchedEpoch > s.Epoch }) {
+			return true // A leader that may have been replaced cannot know that the position does not exist.
 		}
 		if !w.any(func(s *state) bool { return s.explainsFetch(p, got, at.anyReplica) }) {
 			return false

@@ -89,6 +89,7 @@ type worker struct {
 	// undecidedSince is when the shard first proposed an ISR change that the controller has not decided, or 0.
 	undecidedSince event.Time
 	proposedAt     event.Time // of the latest AlterPartition request
+	staleUntil     uint64     // the last step at which the router's image was stale
 	// withoutController is the last step at which the proposals had been undecided for the replica lag time.
 	withoutController uint64
 	// followerProgress is when each follower last advanced in any partition, which may have been deleted since.

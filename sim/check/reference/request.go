@@ -2,6 +2,7 @@ package reference
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -40,6 +41,12 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 		w.images = append(w.images, update.Image.(*metadata.Image))
 		m.forgetImages()
 		m.checkAssignments(w.images[len(w.images)-1])
+	}
+	if notice, ok := ev.Body.(*event.ImageStale); ok {
+		w.staleUntil = m.clock
+		if notice.Stale {
+			w.staleUntil = math.MaxUint64
+		}
 	}
 	if ev.Kind == event.KindRequest {
 		q := &request{
