@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -229,7 +231,7 @@ func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 			want := h.records[recordID{b.LeaderEpoch(), got.offset}]
 			if want == nil || want.checksum != got.checksum || want.timestamp != got.timestamp ||
 				last != nil && got.offset <= last.offset {
-				return nil, nil, fmt.Errorf("has record %+v, expected %+v in offset order", got, want)
+				return nil, nil, errors.New(pretty.Sprintf("has record %v, expected %v in offset order", got, want))
 			}
 			if got.batch != want.batch {
 				return nil, nil, fmt.Errorf("has offset %d in a batch with the header %+v, expected %+v", got.offset,

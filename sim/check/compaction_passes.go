@@ -176,9 +176,12 @@ func (c *passChecker) checkReplacement(
 			g.End, pass.next)
 	case !r.Limits.Compacted && !erasure:
 		return violated(property.CompactionDelay, "is compacted, although cleanup.policy does not ask for that")
-	case pass.undecided > 0 || g.End > r.Flushed:
-		return violated(property.CompactionDelay, "is compacted up to offset %d, but flushed up to %d, and the "+
-			"record before offset %d is not stable", g.End, r.Flushed, pass.undecided)
+	case pass.undecided > 0:
+		return violated(property.CompactionDelay, "is compacted up to offset %d, but the record at %d is not stable",
+			g.End, pass.undecided-1)
+	case g.End > r.Flushed:
+		return violated(property.CompactionDelay, "is compacted up to offset %d, but flushed only up to %d",
+			g.End, r.Flushed)
 	case state.Rewritten < max(g.End, last.state.Rewritten) && state.Rewritten < r.End:
 		return violated(property.CompactionBounds, "has replaced the offsets below %d, but reports only those below %d",
 			max(g.End, last.state.Rewritten), state.Rewritten)

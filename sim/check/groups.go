@@ -272,14 +272,14 @@ func (g *observedGroup) checkOwners(cl *cluster.Cluster, ops []workload.GroupOp,
 			var f violation
 			switch laterCommit := b.Do == workload.DoCommit && b.Return != 0 && b.Invoke > a.Return; {
 			case generationsIncrease && b.Do == workload.DoHeartbeat && b.Generation == a.Generation:
-				f = violated(property.SingleOwner, "a partition has two owners in one generation: %+v and %+v", a, b)
+				f = violated(property.SingleOwner, "a partition has two owners in one generation: %s and %s", a, b)
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
-				f = violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
+				f = violated(property.CommitFencing, "the stale %s was accepted after the %s", b, a)
 			case laterCommit && b.Assigned < a.Invoke && g.mayHaveDropped(ops, b.Assigned):
 				cl.Hit("check/assigned-before-topic")
 				cl.Exempt(property.PartitionHandover, "assigned-before-topic")
 			case laterCommit && b.Assigned < a.Invoke && !g.mayBeCurrent(&b):
-				f = violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b, a)
+				f = violated(property.PartitionHandover, "the %s was accepted after the later %s", b, a)
 			}
 			replaced := g.partition.Replacement().During(min(a.Invoke, b.Invoke), max(a.Return, b.Return))
 			if f.Text != "" && !report(cl, f, replaced) {

@@ -150,7 +150,10 @@ func diffFlushed(got, live *store.Partition) string {
 		return "it is missing"
 	}
 	l, last := got.Log(), want.Flushed()-1
-	if l.Start() < want.Start() || l.Start() > live.StagedStart() || l.End() <= last ||
+	if l.Start() > live.StagedStart() {
+		return fmt.Sprintf("recovered a log that starts at %d, expected at most %d", l.Start(), live.StagedStart())
+	}
+	if l.Start() < want.Start() || l.End() <= last ||
 		l.Start() <= last && log.EpochAt(l.Epochs(), last) != log.EpochAt(want.Epochs(), last) {
 		return fmt.Sprintf("recovered [%d, %d) with epochs %v, expected the flushed records [%d, %d) with %v",
 			l.Start(), l.End(), l.Epochs(), want.Start(), want.Flushed(), want.Epochs())

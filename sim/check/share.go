@@ -194,11 +194,15 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 			for at := (shareOffset{p.TP.Partition, a.First}); at.offset <= a.Last; at.offset++ {
 				c.cl.Count(property.ShareResponse, property.ShareLock)
 				acquired++
-				if sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
-					a.Deliveries < 1 || int(a.Deliveries) > c.header.Share.Deliveries {
-					c.failf(property.ShareResponse, at, c.cl.Event(),
-						"delivery %d is record %d of at most %d, and is in %d batches of the response", a.Deliveries,
-						acquired, req.MaxRecords, sent[at.offset])
+				switch limit := c.header.Share.Deliveries; {
+				case sent[at.offset] != 1:
+					c.failf(property.ShareResponse, at, c.cl.Event(), "is in %d batches of the response, expected 1",
+						sent[at.offset])
+				case req.Strict && acquired > req.MaxRecords:
+					c.failf(property.ShareResponse, at, c.cl.Event(), "exceeds the limit of %d records", req.MaxRecords)
+				case a.Deliveries < 1 || int(a.Deliveries) > limit:
+					c.failf(property.ShareResponse, at, c.cl.Event(), "has the delivery count %d, expected 1 to %d",
+						a.Deliveries, limit)
 				}
 				c.onDelivery(now, req, at)
 			}

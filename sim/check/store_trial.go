@@ -336,8 +336,8 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 		case hit >= 0 && len(got.Damaged()) > 0 && !keeps:
 			from := min(bad.lowestOffset(want.TP()), want.Log().End()) // an earlier write may be torn in both copies
 			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < from {
-				text = pretty.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block",
-					got.Log().End(), got.Damaged(), want.Log().End())
+				text = pretty.Sprintf("log ends at %d with damage %+v, expected end %d and no damage below %d",
+					got.Log().End(), got.Damaged(), want.Log().End(), from)
 			}
 		default:
 			// A recovery that reports no damage must also have the producers of the batches in the block, even if those

@@ -292,8 +292,8 @@ func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segmen
 	}
 	if h := c.header; s.Uploaded < h.WallMs-h.ClockSpreadMs() || s.Uploaded > m.Written {
 		report(c.cl, violated(property.UploadedRecords,
-			"%s: the manifest of time %d lists %+v, but the run began at %d",
-			tp, m.Written, *s, h.WallMs), waiver.Of(waiver.Clock))
+			"%s: the manifest lists an upload at time %d, expected one from the start of the run, %d, to its own, %d",
+			tp, s.Uploaded, h.WallMs-h.ClockSpreadMs(), m.Written), waiver.Of(waiver.Clock))
 	}
 	return keys
 }

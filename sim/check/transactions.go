@@ -247,7 +247,7 @@ func (s staleRejections) explains(op *history.Op) bool {
 func checkProgress(op *history.Op, stale staleRejections) violation {
 	switch code := event.Code(op.Code); {
 	case code == event.CodeOutOfOrderSequence && !stale.explains(op):
-		return violated(property.Idempotence, "a batch in sequence got OUT_OF_ORDER_SEQUENCE_NUMBER: %+v", *op)
+		return violated(property.Idempotence, "a batch in sequence got OUT_OF_ORDER_SEQUENCE_NUMBER: %s", op)
 	case !op.Final || code == event.CodeNone || code == event.CodeOffsetOutOfRange:
 		return violation{}
 	case op.Kind == history.Transaction:

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -49,6 +50,16 @@ type GroupOp struct {
 	Assigned              uint64 // for a member's commit: the Return of the assignment that it relies on
 	Rejected              bool
 	Stable                bool // a fetch with RequireStable
+}
+
+// String describes the operation for a verdict.
+func (op GroupOp) String() string {
+	action := fmt.Sprintf("%s of offset %d", op.Do, op.Offset)
+	if op.Do == DoHeartbeat {
+		action = "assignment"
+	}
+	return fmt.Sprintf("%s (group %s, partition %d, member %q, generation %d, broker %d, events %d to %d)",
+		action, op.Group, op.Partition, op.Member, op.Generation, op.Node, op.Invoke, op.Return)
 }
 
 // GroupHistory returns the group operations of the client.

@@ -124,9 +124,13 @@ func (s *groupStep) checkOverdue() {
 		}
 		t := s.tracked.timers[m.MemberID]
 		s.cl.Count(property.CoordinatorSchedule)
-		if t.touched+s.session(s.after, m) < s.ticked || t.revokeBy != 0 && t.revokeBy < s.ticked {
-			s.failf(property.CoordinatorSchedule, "member %s remains at %d ns, with the timeouts %v", m.MemberID,
-				s.ticked, *t)
+		deadline, name := t.touched+s.session(s.after, m), "session"
+		if t.revokeBy != 0 && t.revokeBy < deadline {
+			deadline, name = t.revokeBy, "time to revoke partitions"
+		}
+		if deadline < s.ticked {
+			s.failf(property.CoordinatorSchedule, "member %s remains at %d ns, but its %s ended at %d ns", m.MemberID,
+				s.ticked, name, deadline)
 		}
 	}
 }

@@ -252,8 +252,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 			}
 			if rule != "" {
 				m.unless(causes...).failf(property.ElectionRules,
-					"%s at metadata offset %d: %s: it changed from %+v to %+v",
-					part.String(), im.Offset(), rule, old, p)
+					"%s at metadata offset %d: %s: it %s", part.String(), im.Offset(), rule, describeChange(old, p))
 			}
 		}
 	}
@@ -357,7 +356,7 @@ func (m *Model) checkAssignments(im *metadata.Image) {
 		t, p := im.StoredPartition(r.TP)
 		if p == nil || !slices.Contains(p.Replicas, m.node.id) || s.leader != p.Leader || s.Epoch != p.LeaderEpoch ||
 			s.PartitionEpoch != p.PartitionEpoch || !slices.Equal(s.isr, p.ISR) {
-			m.failf(property.ElectionRules, "%s: the shard has %s, but the metadata has %+v", r, s, p)
+			m.failf(property.ElectionRules, "%s: the shard has %s, but the metadata has %s", r, s, describePartition(p))
 			continue
 		}
 		configs.topic = im.Configs(event.ResourceTopic, t.Name)
@@ -387,7 +386,8 @@ func (m *Model) checkLimits(r *replicaModel, configs dynamicConfigs, t *metadata
 		return
 	}
 	if want := limitsOf(configs, t, p, in.limits); want != in.limits {
-		m.failf(property.ElectionRules, "%s: the shard enforces %+v, but the configs give %+v", r, in.limits, want)
+		m.failf(property.ElectionRules, "%s: the shard's limits differ from the configs: %s",
+			r, pretty.Diff(want, in.limits))
 		return
 	}
 	r.passedLimits = in

@@ -161,13 +161,15 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 	if hw := l.HighWatermark(); hw > q.committed && hw > v.hw {
 		m.cl.Count(property.QuorumRules)
 		last := log.EpochAt(local.Epochs(), hw-1)
-		if leader, known := q.leaders[last]; !known || leader != m.node.id || leads && last != epoch ||
-			!majority(func(id event.VoterID) bool {
-				return q.fetched[ballot{id, last}] >= hw || id.Node == m.node.id && local.Flushed() >= hw
-			}) {
-			m.failf(property.QuorumRules,
-				"commits metadata offset %d of epoch %d in epoch %d, expected that epoch's leader and a majority of %v",
-				hw, last, epoch, l.Voters())
+		hasFlushed := func(id event.VoterID) bool {
+			return q.fetched[ballot{id, last}] >= hw || id.Node == m.node.id && local.Flushed() >= hw
+		}
+		switch leader, known := q.leaders[last]; {
+		case !known || leader != m.node.id || leads && last != epoch:
+			m.failf(property.QuorumRules, "commits metadata offset %d of epoch %d in epoch %d, expected only the "+
+				"leader of that epoch to commit it", hw, last, epoch)
+		case !majority(hasFlushed):
+			m.failf(property.QuorumRules, "commits metadata offset %d before a majority of %v has it", hw, l.Voters())
 		}
 		q.committed = hw
 	}

@@ -25,7 +25,23 @@ func (c partitionChange) name() event.PartitionNamed {
 }
 
 func (c partitionChange) String() string {
-	return pretty.Sprintf("%s-%d changes from %+v to %+v", c.topic.Name, c.next.Number, c.old, c.next)
+	return fmt.Sprintf("%s-%d %s", c.topic.Name, c.next.Number, describeChange(c.old, c.next))
+}
+
+// describeChange gives the state of a partition before a change, which may be nil, and the fields that differ after it.
+func describeChange(old, next *metadata.Partition) string {
+	if old == nil {
+		return "is created with " + describePartition(next)
+	}
+	return fmt.Sprintf("had %s, and changes %s", describePartition(old), pretty.Diff(*old, *next))
+}
+
+func describePartition(p *metadata.Partition) string {
+	if p == nil {
+		return "no such partition"
+	}
+	return fmt.Sprintf("leader %d in epoch %d, partition epoch %d, replicas %v, ISR %v and ELR %v",
+		p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.Replicas, p.ISR, p.ELR)
 }
 
 // minISR returns the number of in-sync replicas that the changed partition needs under the configs of im.

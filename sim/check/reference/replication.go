@@ -123,7 +123,9 @@ func (m *Model) checkReport(f *event.ReplicaFetch) {
 		s := r.current()
 		if got.Flushed > s.Flushed || got.LeaderEpoch != s.Epoch ||
 			!s.Damaged && (got.LogStart > s.Start || got.HighWatermark > s.HW) {
-			m.failf(property.ReplicationRules, "%s: follower reports %+v, but its state is %s", r, got, s)
+			m.failf(property.ReplicationRules, "%s: follower reports epoch %d, log start %d, flushed %d and high "+
+				"watermark %d, but its state is %s", r, got.LeaderEpoch, got.LogStart, got.Flushed, got.HighWatermark,
+				s)
 		}
 		// A request for a page counts as no progress, which keeps the follower out of the ISR. A follower whose disk
 		// is full cannot store a page, and needs the leader's log start offset to free space.

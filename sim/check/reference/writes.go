@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -93,7 +94,7 @@ func (m *Model) Saved(owner event.Machine, state any) {
 	if old := &s.saved; want.Term < old.Term || want.Generation < old.Generation ||
 		want.Super.Incarnation < old.Super.Incarnation ||
 		want.Term == old.Term && !old.VoteDirectory.IsZero() && want.VoteDirectory != old.VoteDirectory {
-		m.failf(property.WriteOrder, "hard state of %s went back from %+v to %+v", owner, *old, want)
+		m.failf(property.WriteOrder, "hard state of %s went back: %s", owner, pretty.Diff(*old, want))
 	}
 	s.saved = want
 	file := event.File{Kind: event.FileHardState, Store: owner}

@@ -332,7 +332,8 @@ func (a *client) checkOffsets() {
 		end := a.target.highWatermark(at) // a deposed leader's response may be lower
 		if latest != nil && latest.Partitions[0].Code == event.CodeNone &&
 			o.Offset > max(end, latest.Partitions[0].Offset) {
-			a.fail(property.MirrorOffsets, "%s: the group's offset is %d, but the copy ends at %d", at, o.Offset, end)
+			a.fail(property.MirrorOffsets, "%s: the group's offset is %d, but the copy ends at %d", at, o.Offset,
+				max(end, latest.Partitions[0].Offset))
 		}
 	}
 }
