@@ -25,8 +25,11 @@ type isrState struct {
 	joinDeadline event.Time
 }
 
-// isrChecksPerLag is the number of ISR checks per Config.Lag.
-const isrChecksPerLag = 16
+const (
+	isrChecksPerLag = 16 // the number of ISR checks per Config.Lag
+	// A check also adds followers and notices a hung disk, and a long Config.Lag must delay neither.
+	maxISRCheckInterval = 2 * event.Second
+)
 
 // onRoleChanged runs whenever the role or the assignment of p may have changed. It takes constant time, and
 // leaves it to the next ISR check to list the led partitions.
@@ -68,7 +71,7 @@ func (s *Set) isrCheckDeadline() event.Time {
 
 // shrinkOrExpandISRs runs the ISR check, if it is due, and proposes the resulting changes to the controller.
 func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
-	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
+	next := s.now + min(max(s.cfg.Lag/isrChecksPerLag, event.Millisecond), maxISRCheckInterval)
 	s.listLedPartitions(out)
 	out.Touch(len(s.isr.led))
 	s.expireJoinWaits(out)

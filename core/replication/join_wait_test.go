@@ -41,6 +41,21 @@ func TestJoinWait_ADistantFollowerRejoins(t *testing.T) {
 	writeWithDistantFollower(t, func(c *cluster, _ *Partition) bool { return slices.Contains(c.assignment.ISR, 3) })
 }
 
+func TestISRCheck_AddsFollowerSoonDespiteALongLagTime(t *testing.T) {
+	c := newCluster(2)
+	c.node(1).set.cfg.Lag = 3600 * event.Second
+	c.node(2).stalled = true
+	c.elect(1, 1)
+	c.node(1).append(batchOfSize(10))
+	c.run(event.Second)
+	c.node(2).stalled = false
+	c.node(2).completeIO()
+	c.run(5 * event.Second)
+	if !slices.Contains(c.assignment.ISR, 2) {
+		t.Errorf("the ISR is %v 5 s after follower 2 has returned, want it to be included", c.assignment.ISR)
+	}
+}
+
 // No write, fetch or ISR check follows the hang of the follower, so only the deadline can acknowledge the records.
 func TestJoinWait_EndsWhileTheControllerIsSilent(t *testing.T) {
 	c, p := writeWithDistantFollower(t, func(_ *cluster, p *Partition) bool {
