@@ -44,7 +44,7 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	}
 	if notice, ok := ev.Body.(*event.ImageStale); ok {
 		w.staleUntil = m.clock
-		if notice.Stale {
+		if *notice == (event.ImageStale{Stale: true}) {
 			w.staleUntil = math.MaxUint64
 		}
 	}
