@@ -75,8 +75,13 @@ func (mm *metadataManager) awaitsClaimAsLeader(out *event.Buf) bool {
 // claimLeadersID sends a claim to the quorum's leader if the response p shows that it has this broker's ID. This broker
 // could never catch up with it, and would otherwise wait unnoticed until it can take its place.
 func (mm *metadataManager) claimLeadersID(p *event.Packet, out *event.Buf) {
-	reply, ok := p.Message.(event.QuorumFetchReply)
-	if ok && mm.phase == catchingUp && reply.Node == mm.node && p.LeaderAddress != "" && mm.now >= mm.claim.deadline {
+	reply, ok := p.Message.(interface{ Hint() event.Leader })
+	if !ok || reply.Hint().Node != mm.node || mm.phase != catchingUp || p.LeaderAddress == "" {
+		return
+	}
+	// A copy of the leader never fetches, and only asks for votes. So does a leader that has restarted at its address.
+	_, fetched := p.Message.(event.QuorumFetchReply)
+	if (fetched || p.LeaderAddress != mm.address) && mm.now >= mm.claim.deadline {
 		mm.sendClaim(p.LeaderAddress, out)
 	}
 }
