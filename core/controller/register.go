@@ -99,8 +99,8 @@ func RefuseDuplicate(b *metadata.Broker, r *event.RegisterBroker) *event.Registe
 	reply := &event.RegisterBrokerReply{Code: event.CodeDuplicateBrokerRegistration, Epoch: -1, Copy: SharesStore(b, r)}
 	cause := "with another data directory. Give this broker a unique node.id, or stop the other"
 	if reply.Copy {
-		cause = "and this data directory is a copy of its own. To add a broker, use an empty directory and a unique " +
-			"node.id"
+		cause = "and one of the two data directories is a copy of the other. Empty neither until you know which: " +
+			"see docs/operating/cluster.md"
 	}
 	reply.Reason = fmt.Sprintf("broker %d is already running at %s, %s", b.Node, b.PeerAddress(), cause)
 	return reply

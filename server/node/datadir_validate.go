@@ -67,8 +67,9 @@ func checkOwner(meta *store.HardState, node event.NodeID) error {
 	return nil
 }
 
-// copyMarker is the name of a file in a data directory that was refused as a copy. The directory lacks what the broker
-// has acknowledged since, so it must not take the broker's place when that stops, however often it is started.
+// copyMarker is the name of a file in a data directory that was refused as a copy. The directory lacks what the running
+// broker has acknowledged since, so it must not take that broker's place, however often it is started. Only the
+// operator knows which of the two is the original.
 const copyMarker = "refused-copy"
 
 // markIfCopy creates the copyMarker if h is the refusal of a copy.
@@ -85,9 +86,9 @@ func (s *Server) checkCopyMarker() error {
 	if _, err := os.Stat(path); err != nil {
 		return nil
 	}
-	return &Halted{Code: event.HaltCopy, Text: fmt.Sprintf("this data directory was refused before, as a copy of a "+
-		"running broker's. Use an empty directory. If the original is lost and has had no writes since the copy was "+
-		"made, delete %s", path)}
+	return &Halted{Code: event.HaltCopy, Text: fmt.Sprintf("this data directory was refused before, because "+
+		"another process was running on a copy of it or on its original. If this is the copy, use an empty "+
+		"directory and a unique node.id. If it is the original, stop the other process and delete %s", path)}
 }
 
 // FindStoreMismatch returns why a broker would reject the data directory root even if each store is valid on its own:

@@ -2,7 +2,9 @@ package healing
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,11 +62,20 @@ func TestCopy_DoesNotDisplaceItsOriginal(t *testing.T) {
 	expectExit(t, copies[3], 5, voters, process.FreeAddress(t), 1, "If it is a copy")
 
 	for i, data := range copies {
-		address := expectExit(t, data, int32(i+1), voters, process.FreeAddress(t), 78, "is a copy of its own")
+		address := expectExit(t, data, int32(i+1), voters, process.FreeAddress(t), 78, "is a copy of the other")
 		target.Eventually(t, maxWait, func() error {
 			_, err := c.Try(t, 10, "cluster status", "duplicate-broker-id", address)
 			return err
 		})
+	}
+	// A cloned machine may have put its own address into the list of voters. One of these is a copy of the controller.
+	for i, data := range copies[:3] {
+		if err := os.Remove(data + "/refused-copy"); err != nil {
+			t.Fatal(err)
+		}
+		id, listener := fmt.Sprint(i+1, "@"), process.FreeAddress(t)
+		others := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return strings.HasPrefix(v, id) })
+		expectExit(t, data, int32(i+1), append(others, id+listener), listener, 78, "is a copy of the other")
 	}
 	after := awaitStatus(t, c, "a status", func(*admin.Cluster) bool { return true })
 	if got := epochsOf(c, after); got != epochs {
@@ -90,7 +101,7 @@ func TestCopy_OfTheOnlyVoter(t *testing.T) {
 	addObserver(t, c)
 	data := copyOf(t, voter)
 	listener = process.FreeAddress(t)
-	expectExit(t, data, 1, []string{"1@" + listener}, listener, 78, "is a copy of its own")
+	expectExit(t, data, 1, []string{"1@" + listener}, listener, 78, "is a copy of the other")
 	c.Run(t, 0, "topic create after --replication-factor 2")
 	c.Run(t, 10, "cluster status", "duplicate-broker-id")
 }
