@@ -102,7 +102,7 @@ var policy = []row{
 	{"core/coordinator/streams", "core/event core/rand core/metadata", "", "topologies and assignments have no state"},
 	{"core/coordinator/group core/coordinator/txn",
 		"core/event core/invariant core/rand core/timer core/wire core/metadata core/coordinator core/acl " +
-			"core/coordinator/streams",
+			"core/coordinator/streams core/coordinator/share",
 		"", "a coordinator reaches the log only through its runtime"},
 	{"core/controller core/broker/lifecycle",
 		"core/event core/invariant core/record core/timer core/log core/log/producer core/quorum core/wait core/rand " +

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -236,7 +237,10 @@ func (c *Coordinator) describeShareOffsets(
 		}
 	}
 
-	query := &lagQuery{runtime: c.runtime, call: call, reply: reply, ends: map[event.TP]int64{}}
+	query := &lagQuery{
+		runtime: c.runtime, call: call, reply: reply,
+		states: map[event.TP]event.ShareState{}, ends: map[event.TP]int64{},
+	}
 	for tp, o := range offsetsOf(reply) {
 		state, found := states[tp]
 		if !found || state.Start < 0 {
@@ -246,7 +250,7 @@ func (c *Coordinator) describeShareOffsets(
 		o.Start = state.Start
 		o.LeaderEpoch = state.LeaderEpoch
 		o.Blocked = state.Blocked
-		o.Lag = -state.Start - state.Finished // respond adds the high watermark
+		query.states[tp] = state
 		query.requestEnd(tp)
 	}
 
@@ -261,8 +265,9 @@ type lagQuery struct {
 	runtime   *coordinator.Partition
 	call      *coordinator.Call
 	reply     *event.ShareOffsetsReply
-	ends      map[event.TP]int64 // high watermarks; -1 until known
-	waiting   int                // requests without a result
+	states    map[event.TP]event.ShareState // as of the request
+	ends      map[event.TP]int64            // high watermarks; -1 until known
+	waiting   int                           // requests without a result
 	timeout   coordinator.Timer
 	responded bool
 }
@@ -293,7 +298,7 @@ func (q *lagQuery) respond() {
 		if end := q.ends[tp]; end < 0 || o.Start < 0 {
 			o.Lag = -1
 		} else {
-			o.Lag = max(o.Lag+end, 0)
+			o.Lag = share.Lag(new(q.states[tp]), end)
 		}
 	}
 	q.runtime.Reply(q.call, q.reply)

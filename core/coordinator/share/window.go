@@ -250,3 +250,18 @@ func restore(saved *event.ShareState, now clocks) (window, error) {
 	}
 	return w, nil
 }
+
+// Lag returns the number of offsets below end that are not finished in saved, or -1 if that is malformed. After an
+// unclean election, saved can have finished offsets beyond the end of the log.
+func Lag(saved *event.ShareState, end int64) (lag int64) {
+	w, err := restore(saved, clocks{})
+	if err != nil {
+		return -1
+	}
+	for first, s := range w.between(0, end) {
+		if s.state != finished {
+			lag += s.end - first
+		}
+	}
+	return lag
+}

@@ -76,3 +76,15 @@ func TestRestore_RejectsMalformedSpans(t *testing.T) {
 		}
 	}
 }
+
+// An unclean election can move the end of the log below offsets that are finished.
+func TestLag_CountsOnlyOffsetsInTheLog(t *testing.T) {
+	w := newWindow(5)
+	w.set(6, 30, status{state: finished})
+	saved := w.snapshot(clocks{})
+	for _, c := range []struct{ end, want int64 }{{0, 0}, {5, 0}, {6, 1}, {20, 1}, {30, 1}, {33, 4}} {
+		if got := Lag(&saved, c.end); got != c.want {
+			t.Errorf("got the lag %d at the end offset %d, want %d", got, c.end, c.want)
+		}
+	}
+}

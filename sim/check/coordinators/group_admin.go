@@ -204,7 +204,9 @@ func (s *groupStep) checkShareOffsets(req *event.ShareOffsets, reply *event.Shar
 			case req.Action == event.AlterOffsets: // the leader's copy must be fenced, and no progress may remain
 				differs = differs || state.Start != p.Start || state.Token != 0 || len(state.Spans) > 0
 			default:
-				differs = differs || state.Start != p.Start || p.Lag > 0 && !s.partition.ends[p.Lag+finishedEnd(state)]
+				explains := func(end int64) bool { return unfinishedBelow(state, end) == p.Lag }
+				differs = differs || state.Start != p.Start ||
+					p.Lag > 0 && !slices.ContainsFunc(slices.Sorted(maps.Keys(s.partition.ends)), explains)
 			}
 		}
 		if differs {
@@ -213,16 +215,16 @@ func (s *groupStep) checkShareOffsets(req *event.ShareOffsets, reply *event.Shar
 	}
 }
 
-// finishedEnd returns the high watermark at which a share group with the given state has no lag.
-func finishedEnd(state *event.ShareState) int64 {
-	end, first := state.Start, state.Start
+// unfinishedBelow returns the lag of a share group with the given state at the high watermark end.
+func unfinishedBelow(state *event.ShareState, end int64) int64 {
+	lag, first := end-state.Start, state.Start
 	for _, span := range share.SavedSpans(state) {
 		if span.State == share.Finished {
-			end += span.End - first
+			lag -= min(span.End, end) - min(first, end)
 		}
 		first = span.End
 	}
-	return end
+	return lag
 }
 
 // checkShareOp is the rule for the loads and saves of a partition's leader.

@@ -39,7 +39,7 @@ type groupPartition struct {
 	inTransaction map[int64]bool
 	written       int64 // records before the step
 	expiryPasses  int
-	// ends has the high watermarks that partition leaders have reported for share groups. It is never iterated.
+	// ends has the high watermarks that partition leaders have reported for share groups.
 	ends map[int64]bool
 }
 
