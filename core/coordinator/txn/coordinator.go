@@ -41,8 +41,8 @@ type Coordinator struct {
 
 	byProducer map[int64]*transaction // by producer ID, once loaded; lookups only
 
-	oldestIdle   map[string]*transaction // by owner: its least recently used idle ID; lookups only
-	awaitingRoom waitList                // calls for a new ID that wait until another may expire
+	idle         map[idleClass]idleRing // lookups only
+	awaitingRoom waitList               // calls for a new ID that wait until another may expire
 
 	ids          event.PIDBlock // unused producer IDs
 	idsRequested bool           // a request for the next block is in flight
@@ -55,7 +55,7 @@ type Coordinator struct {
 func New(cfg *Config, runtime *coordinator.Partition) *Coordinator {
 	return &Coordinator{
 		cfg: cfg, runtime: runtime, txns: map[event.TransactionalID]*transaction{},
-		byProducer: map[int64]*transaction{}, oldestIdle: map[string]*transaction{},
+		byProducer: map[int64]*transaction{}, idle: map[idleClass]idleRing{},
 	}
 }
 

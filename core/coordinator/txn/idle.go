@@ -22,11 +22,30 @@ const DefaultMinIdle = 30 * event.Second
 // maxEarlyExpiries limits the work and the writes of one request.
 const maxEarlyExpiries = 256
 
-// idlePosition is the place of a transactional ID in the ring of its owner's idle IDs. It is zero for any other.
+// idleClass identifies one ring of idle IDs.
+type idleClass struct {
+	owner  string
+	reused bool // see transaction.isReused
+}
+
+// idleRing holds the idle IDs of one class, in the order of their last use.
+type idleRing struct {
+	oldest *transaction
+	count  int
+}
+
+// idlePosition is the place of a transactional ID in its idleRing. It is zero for an ID that is not idle.
 type idlePosition struct {
-	owner        string
+	class        idleClass
 	usedAt       event.Time
 	older, newer *transaction // The oldest ID follows the newest.
+}
+
+// isReused reports whether the epoch of t has increased for another reason than the end of its first transaction. Only
+// such an ID can have a fenced producer, which could initialize it again after an expiry.
+func (t *transaction) isReused() bool {
+	bumps := t.producer.Epoch - t.coordinator.cfg.FirstEpoch
+	return bumps != 0 && (bumps != 1 || !t.completed() || !t.bumped)
 }
 
 // isIdle reports whether t has no transaction that is ongoing or prepared.
@@ -38,27 +57,31 @@ func (t *transaction) markUsed() {
 	if !t.isIdle() {
 		return
 	}
-	t.idle = idlePosition{owner: t.charged.Owner(), usedAt: t.runtime.Now(), older: t, newer: t}
-	oldest := t.coordinator.oldestIdle[t.idle.owner]
-	if oldest == nil {
-		t.coordinator.oldestIdle[t.idle.owner] = t
-		return
+	class := idleClass{owner: t.charged.Owner(), reused: t.isReused()}
+	t.idle = idlePosition{class: class, usedAt: t.runtime.Now(), older: t, newer: t}
+	ring := t.coordinator.idle[class]
+	t.coordinator.idle[class] = idleRing{oldest: cmp.Or(ring.oldest, t), count: ring.count + 1}
+	if ring.oldest != nil {
+		t.idle.older, t.idle.newer = ring.oldest.idle.older, ring.oldest
+		t.idle.older.idle.newer = t
+		ring.oldest.idle.older = t
 	}
-	t.idle.older, t.idle.newer = oldest.idle.older, oldest
-	t.idle.older.idle.newer = t
-	oldest.idle.older = t
 }
 
 // leaveIdle removes t from the idle IDs, if it is one.
 func (t *transaction) leaveIdle() {
-	at, oldestIdle := t.idle, t.coordinator.oldestIdle
-	switch {
-	case at.newer == nil:
+	at := t.idle
+	if at.newer == nil {
 		return
-	case at.newer == t:
-		delete(oldestIdle, at.owner)
-	case oldestIdle[at.owner] == t:
-		oldestIdle[at.owner] = at.newer
+	}
+	ring := t.coordinator.idle[at.class]
+	ring.count--
+	if ring.oldest == t {
+		ring.oldest = at.newer
+	}
+	t.coordinator.idle[at.class] = ring
+	if ring.count == 0 {
+		delete(t.coordinator.idle, at.class)
 	}
 	at.older.idle.newer = at.newer
 	at.newer.idle.older = at.older
@@ -78,20 +101,32 @@ func (c *Coordinator) orderIdle() {
 }
 
 // longestIdle returns the longest-idle ID that the current request may take, or nil. It looks at all partitions that
-// share the memory if anywhere is set, and otherwise at its own.
-func (c *Coordinator) longestIdle(anywhere bool) (oldest *transaction) {
+// share the memory if anywhere is set, and otherwise at its own. It takes a reused ID only if those are the majority,
+// so that a flood of IDs for single transactions makes the coordinator forget no fenced producer.
+func (c *Coordinator) longestIdle(anywhere bool) *transaction {
+	var once, reused idleRing
 	for p := range c.runtime.Neighbors() {
 		if p != c.runtime && !anywhere || p.Unwritable().Code != event.CodeNone {
 			continue
 		}
+		idle := p.State().(*Coordinator).idle
 		for _, owner := range c.runtime.Reclaimable(p) {
-			t := p.State().(*Coordinator).oldestIdle[owner]
-			if t != nil && (oldest == nil || t.idle.usedAt < oldest.idle.usedAt) {
-				oldest = t
-			}
+			once.include(idle[idleClass{owner: owner}])
+			reused.include(idle[idleClass{owner: owner, reused: true}])
 		}
 	}
-	return oldest
+	if reused.count > once.count {
+		return reused.oldest
+	}
+	return once.oldest
+}
+
+// include makes r describe the IDs of other too.
+func (r *idleRing) include(other idleRing) {
+	r.count += other.count
+	if other.oldest != nil && (r.oldest == nil || other.oldest.idle.usedAt < r.oldest.idle.usedAt) {
+		r.oldest = other.oldest
+	}
 }
 
 // makeRoom expires idle IDs until fits returns true; see longestIdle for anywhere. It reports whether the request

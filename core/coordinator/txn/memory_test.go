@@ -146,3 +146,31 @@ func TestFullPool_RefusesANewIDWhileAllAreInUse(t *testing.T) {
 	h.is("a new ID", h.do(&event.InitProducerID{TransactionalID: "z", TimeoutMs: 1}), "&{POLICY_VIOLATION -1 -1}")
 	h.is("the IDs", h.c.IDs(), "[x]")
 }
+
+// After an expiry, the fenced producer of "x" could initialize it again, and fence its successor.
+func TestFullPool_KeepsAReusedIDBesideIDsForOneTransaction(t *testing.T) {
+	for _, reload := range []bool{false, true} {
+		h := newHarness(t)
+		h.c.cfg.maxIDs = 4
+		h.c.cfg.MinIdle = 0
+		h.do(initAs(noProducer()))
+		h.do(initAs(noProducer()))
+		if reload {
+			h.Reload()
+		}
+		flood := func(prefix string, inits int) {
+			for i := range 20 * inits {
+				req := initAs(noProducer())
+				req.TransactionalID = fmt.Sprint(prefix, i/inits)
+				h.is("a new ID", h.do(req).(*event.InitProducerIDReply).Code, event.CodeNone)
+				h.Advance(event.Millisecond)
+			}
+		}
+		flood("once", 1)
+		h.is("the reused ID", h.state(), "Empty")
+		flood("twice", 2)
+		if h.c.txns["x"] != nil {
+			t.Error("the oldest ID remains in a pool of reused ones, want it to make room")
+		}
+	}
+}
