@@ -47,7 +47,8 @@ func batchIDOf(b record.Batch) batchID {
 	return batchID{b.BaseOffset(), b.NextOffset(), record.Checksum(b[positionBytes:]), fingerprintOf(b)}
 }
 
-// read fills c with every log of a ready broker.
+// read fills c with every log of a ready broker, up to where recovery ended it. The coordinators load during the read,
+// and may append the markers of prepared transactions. Those batches are new, and differ from one trial to the next.
 func (c *content) read(t *trial) {
 	all, _ := t.roundTrip(&event.Metadata{All: true}).(*event.MetadataReply)
 	if all == nil {
@@ -55,7 +56,11 @@ func (c *content) read(t *trial) {
 	}
 	for i := range all.Topics {
 		for n := range all.Topics[i].Partitions {
-			c.logs = append(c.logs, t.readLog(&all.Topics[i], all.Topics[i].Partitions[n].Partition))
+			l := t.readLog(&all.Topics[i], all.Topics[i].Partitions[n].Partition)
+			if end, ok := t.recoveredEnds[l.tp]; ok {
+				l.truncate(end)
+			}
+			c.logs = append(c.logs, l)
 		}
 	}
 	slices.SortFunc(c.logs, func(a, b logContent) int { return a.tp.Compare(b.tp) })
@@ -125,6 +130,12 @@ func appendBatches(dst []batchID, piece []byte) []batchID {
 		dst, piece = append(dst, batchIDOf(b)), rest
 	}
 	return dst
+}
+
+// truncate removes the offsets from end on.
+func (l *logContent) truncate(end int64) {
+	l.end = min(l.end, end)
+	l.batches = slices.DeleteFunc(l.batches, func(b batchID) bool { return b.base >= end })
 }
 
 // damaged reports whether the broker returned a storage error for l.

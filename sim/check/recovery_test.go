@@ -42,6 +42,45 @@ func TestRecovery_ReadsLogsWithoutAffectingRun(t *testing.T) {
 	}
 }
 
+// A coordinator that finds a prepared transaction appends its markers, which are not a result of recovery.
+func TestContentRead_OmitsBatchesAppendedAfterRecovery(t *testing.T) {
+	grown := 0
+	onBoot := func(cl *cluster.Cluster, node int) {
+		run := newTrial(cl.Disk(node).Clone(), cl.TrialConfig(node, 1), cl.WallMs(), 0)
+		if !run.start(-1) {
+			return
+		}
+		recovered := run.logEnds()
+		for until := run.now + 10*event.Millisecond; run.running() && run.now < until; {
+			run.advance()
+		}
+		var c content
+		c.read(run)
+		ends := run.logEnds()
+		for _, l := range c.logs {
+			want := recovered[l.tp]
+			if ends[l.tp] == want || l.code != event.CodeNone {
+				continue
+			}
+			grown++
+			if l.end != want || l.readableEnd() > want {
+				t.Errorf("%s: got the end %d and batches up to %d, want the recovered end %d",
+					l.label(), l.end, l.readableEnd(), want)
+			}
+		}
+	}
+	const first, seeds = 119000169, 1000
+	for seed := uint64(first); grown == 0 && seed < first+seeds; seed++ {
+		p := plan(t, seed, "mixed")
+		if h := &p.Header; h.NodeCount() == 1 && h.Tier == nil && h.Transactions != nil {
+			RunUnchecked(p, cluster.Hooks{OnBoot: onBoot})
+		}
+	}
+	if grown == 0 {
+		t.Fatal("got no log that grew after recovery, want at least one")
+	}
+}
+
 // atLastBoot calls f at the boot after the clean shutdown of a fault-free run, when all data is on disk.
 func atLastBoot(t *testing.T, f func(cl *cluster.Cluster, b *recoveryHarness)) {
 	t.Helper()

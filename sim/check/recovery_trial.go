@@ -29,6 +29,8 @@ type trial struct {
 	wall     int64
 	out      event.Buf
 	messages []event.Event // in flight between workers, in send order
+	// recoveredEnds has the end offset of each log when the broker became ready. It is never iterated.
+	recoveredEnds map[event.TP]int64
 
 	steps      int
 	done       int // completed disk operations
@@ -86,7 +88,22 @@ func (t *trial) start(operations int) bool {
 	for t.running() && !t.broker.Ready() && t.done != operations {
 		t.advance()
 	}
-	return t.running() && t.broker.Ready()
+	if !t.running() || !t.broker.Ready() {
+		return false
+	}
+	t.recoveredEnds = t.logEnds()
+	return true
+}
+
+// logEnds returns the end offset of each log.
+func (t *trial) logEnds() map[event.TP]int64 {
+	ends := map[event.TP]int64{}
+	for i := range t.broker.Workers() {
+		for held := range t.broker.Shard(i).Replicas() {
+			ends[held.TP] = held.Log.End()
+		}
+	}
+	return ends
 }
 
 func (t *trial) running() bool { return t.halted == "" && t.violation == (violation{}) }
