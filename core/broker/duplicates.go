@@ -24,8 +24,9 @@ type idClaim struct {
 	deadline event.Time // when the startup stops waiting for the response, which still counts later
 }
 
-// claimTimeout is what an address that drops packets adds to a restart.
-const claimTimeout = 250 * event.Millisecond
+// claimTimeout is what an address that drops packets adds to a restart. It allows for the TCP and TLS handshakes and
+// the request to an original on another continent.
+const claimTimeout = event.Second
 
 // sendClaim sends a registration to address. It has no previous epoch, so it can only be refused.
 func (mm *metadataManager) sendClaim(address string, out *event.Buf) {

@@ -131,3 +131,31 @@ func TestCluster_ControllerRefusesACopy(t *testing.T) {
 		c.run(func() bool { return controller.now >= next })
 	}
 }
+
+// The original of a copy may be far away, where a new connection and a request take more than half a second.
+func TestCluster_StartupWaitsForADistantOriginal(t *testing.T) {
+	const roundTrips = 600 * event.Millisecond
+	c := newCluster(t, 3)
+	c.start()
+	victim := c.at(1 + c.controller().broker.manager.node%3)
+	id := victim.broker.manager.node
+	c.kill(victim, false)
+	victim.boot()
+	claimed := event.Never
+	c.run(func() bool {
+		c.packets = slices.DeleteFunc(c.packets, func(l packet) bool {
+			isClaim := l.isRequest && l.from == id && l.to == id
+			if isClaim {
+				claimed = min(claimed, victim.now)
+			}
+			return isClaim
+		})
+		return slices.ContainsFunc(c.packets, func(l packet) bool { return l.isRequest && l.from == id })
+	})
+	if claimed == event.Never {
+		t.Fatal("got a request to the quorum without a claim, want the claim first")
+	}
+	if got := victim.now - claimed; got < roundTrips {
+		t.Errorf("got a request to the quorum %v after an unanswered claim, want at least %v", got, roundTrips)
+	}
+}
