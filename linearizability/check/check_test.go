@@ -204,3 +204,25 @@ func TestCheck_StaleReadsAfterLeaderChange(t *testing.T) {
 		t.Fatal("stale read of a wrong value was not detected")
 	}
 }
+
+// A new leader may return an old high watermark even in a final read, but never an old latest offset.
+func TestCheck_FinalReadsFromNewLeader(t *testing.T) {
+	v := history.NewValue
+	moved := Options{LeaderChanged: func(string, int32) bool { return true }}
+	listed := final(&history.Op{
+		Kind: history.ListOffsets, Topic: "t", Invoke: 7, Return: 8, Outcome: history.OK, Timestamp: latest, Offset: 2,
+	})
+	ops := []*history.Op{
+		produce(0, 0, 2, 1, 2, 0), final(fetch(3, 4, 0, 1, v(0, 0))), final(fetch(5, 6, 1, 2, v(0, 1))), listed,
+	}
+	if got := Check(ops, moved).Violations; len(got) > 0 {
+		t.Errorf("old high watermark from a new leader: got %v, want no violation", got)
+	}
+	if len(Check(ops, Options{}).Violations) == 0 {
+		t.Error("old high watermark without a leader change: got no violation, want one")
+	}
+	listed.Offset = 1
+	if len(Check(ops, moved).Violations) == 0 {
+		t.Error("old latest offset from a new leader: got no violation, want one")
+	}
+}

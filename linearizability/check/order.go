@@ -44,7 +44,9 @@ func (l *partition) checkOrder(intactEnd int64) {
 			}
 		}
 		visible := min(max(committed, exposed), intactEnd) // records from intactEnd on were reported as lost
-		if l.mayBeStale(op) {
+		// Even in the final reads, a new leader serves fetches before its high watermark has caught up. It lists no
+		// offset until then (KIP-207).
+		if l.mayBeStale(op) || l.leaderChanged && op.Kind == history.Fetch {
 			visible = 0
 		}
 		l.checkOpOrder(op, appended, visible)

@@ -77,8 +77,11 @@ func (r *finalReader) readPartition(index int, partition int32) {
 			failures = 0
 			reachedEnd = *position >= op.HighWatermark
 		}
-		ended = op.Kind == history.ListOffsets && op.Timestamp == event.TimestampLatest &&
-			(op.Outcome == history.OK || event.Code(op.Code) == event.CodeKafkaStorageError)
+		if op.Kind == history.ListOffsets && op.Timestamp == event.TimestampLatest {
+			// A new leader may have served the last fetch before its high watermark caught up.
+			reachedEnd = op.Outcome != history.OK || *position >= op.Offset
+			ended = op.Outcome == history.OK && reachedEnd || event.Code(op.Code) == event.CodeKafkaStorageError
+		}
 	}
 	r.leaderless %= maxFinalReadErrors
 }
