@@ -199,7 +199,7 @@ func (l *Limiter) Flush(now event.Time, out *event.Buf) {
 	}
 	for now >= l.expiry.Next() {
 		user, _ := l.expiry.Pop(now)
-		// A client that waits calls Acquire with each fetch. The broker's own users wait for their grant without a call.
+		// A client that waits calls Acquire with each fetch. The broker's own users wait without a call.
 		if !l.accounts[User(user)].asked || !User(user).isOwn() {
 			l.Forget(User(user), out)
 		}

@@ -116,7 +116,8 @@ func isNear(got, want int64) bool { return want*9/10 <= got && got <= want*11/10
 
 func TestLimiter_GivesBulkTrafficWhatIsLeft(t *testing.T) {
 	for other, want := range map[int64]int64{
-		0: usable, 6_000_000: usable - 6_000_000, usable: bandwidth / leastDivisor, 3 * bandwidth: bandwidth / leastDivisor,
+		0: usable, 6_000_000: usable - 6_000_000,
+		usable: bandwidth / leastDivisor, 3 * bandwidth: bandwidth / leastDivisor,
 	} {
 		b := newTestBroker(3)
 		b.other = other
@@ -240,7 +241,8 @@ func TestLimiter_FollowsAChangeOfTheBandwidth(t *testing.T) {
 		b.run(10 * event.Second)
 		got, want := b.run(10*event.Second), n*usablePercent/100
 		if n == 0 && r.waited > 0 || n > 0 && !isNear(got, want) {
-			t.Errorf("with a bandwidth of %d, got %d bytes per second and waited for %s, want %d", n, got, r.waited, want)
+			t.Errorf("with a bandwidth of %d, got %d bytes per second and waited for %s, want %d",
+				n, got, r.waited, want)
 		}
 	}
 }

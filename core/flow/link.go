@@ -109,7 +109,7 @@ func (l *link) remove(key uint64) {
 		}
 	}
 	if l.ownUsers != 0 {
-		invariant.Violated("FL-4: no user of the link has a backlog, but %d of the broker's own are counted", l.ownUsers)
+		invariant.Violated("FL-4: no user has a backlog, but %d of the broker's own are counted", l.ownUsers)
 	}
 }
 

@@ -79,8 +79,9 @@ func checkFullLeader(*testing.T) error {
 		c.run(10 * event.Second)
 		if a := &c.assignment; a.Leader != test.leader || len(a.ISR) < test.isr || a.LeaderEpoch > 1 ||
 			len(test.full) == 1 && len(a.ISR) != test.isr {
-			return fmt.Errorf("with the disks %d full, got leader %d in epoch %d and the ISR %d; want leader %d after at "+
-				"most one election, and %d members", test.full, a.Leader, a.LeaderEpoch, a.ISR, test.leader, test.isr)
+			return fmt.Errorf("with the disks %d full, got leader %d in epoch %d and the ISR %d; want leader %d "+
+				"after at most one election, and %d members",
+				test.full, a.Leader, a.LeaderEpoch, a.ISR, test.leader, test.isr)
 		}
 	}
 	return nil

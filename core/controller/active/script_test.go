@@ -28,7 +28,7 @@ import (
 //	run MS N...               advance the time in steps of 500 ms, each with heartbeats from N... and a commit
 //	show                      print the partition, the sessions and the next deadline
 //
-//	heartbeat N [FLAG]        send a heartbeat; the flags are acks, shutdown, both, offline, behind, stale, full and free
+//	heartbeat N [FLAG]        send a heartbeat; FLAG is acks, shutdown, both, offline, behind, stale, full or free
 //	unreachable N A...        let N name A... as unreachable from now on
 //	close N                   close the connection of N's heartbeats
 //	ping N ok|lost|refused    complete the ping of N

@@ -103,13 +103,14 @@ func (v *Pass) diskOf(id event.NodeID, p *partition) *disk {
 	return nil
 }
 
-// remedyOn returns the remedy for the replica of p on broker id. If its disk is full, that is the cause, and comes first.
+// remedyOn returns the remedy for the replica of p on broker id. A full disk is the cause, and comes first.
 func (v *Pass) remedyOn(id event.NodeID, p *partition, otherwise string) string {
 	d := v.diskOf(id, p)
 	if d == nil || d.used() <= v.fullAt(d, replaceMargin) {
 		return otherwise
 	}
-	return fmt.Sprintf("Its disk there is %d%% full: free or add space. %s if that does not help", d.percent(), otherwise)
+	return fmt.Sprintf("Its disk there is %d%% full: free or add space. %s if that does not help",
+		d.percent(), otherwise)
 }
 
 // targetDisk implements planner.Cluster.DiskOf.

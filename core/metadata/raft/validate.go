@@ -10,14 +10,14 @@ import (
 
 // validate returns an error if c would make the node unsafe, or keep it from electing a leader.
 func (c *Config) validate() error {
-	const tooShort = "Config.%s is %d ns: set it to at least event.Millisecond"
+	const tooShort = "%s is %d ns: set it to at least event.Millisecond"
 	switch {
 	case c.ElectionTimeout < event.Millisecond:
-		return fmt.Errorf(tooShort, "ElectionTimeout", c.ElectionTimeout)
+		return fmt.Errorf(tooShort, "Config.ElectionTimeout", c.ElectionTimeout)
 	case c.FetchTimeout < event.Millisecond:
-		return fmt.Errorf(tooShort, "FetchTimeout", c.FetchTimeout)
+		return fmt.Errorf(tooShort, "Config.FetchTimeout", c.FetchTimeout)
 	case c.Retry < event.Millisecond:
-		return fmt.Errorf(tooShort, "Retry", c.Retry)
+		return fmt.Errorf(tooShort, "Config.Retry", c.Retry)
 	case c.Retry >= c.FetchTimeout:
 		return fmt.Errorf("Config.Retry is %v: set it below FetchTimeout, %v, or one lost fetch causes an election",
 			c.Retry, c.FetchTimeout)
