@@ -150,12 +150,12 @@ func TestCluster_StartupWaitsForADistantOriginal(t *testing.T) {
 			}
 			return isClaim
 		})
-		return slices.ContainsFunc(c.packets, func(l packet) bool { return l.isRequest && l.from == id })
+		return victim.broker.manager.log != nil
 	})
 	if claimed == event.Never {
-		t.Fatal("got a request to the quorum without a claim, want the claim first")
+		t.Fatal("got no claim before the broker joined the quorum, want one")
 	}
 	if got := victim.now - claimed; got < roundTrips {
-		t.Errorf("got a request to the quorum %v after an unanswered claim, want at least %v", got, roundTrips)
+		t.Errorf("the broker joined the quorum %v after an unanswered claim, want at least %v", got, roundTrips)
 	}
 }

@@ -45,7 +45,7 @@ var Optional = map[string]string{
 
 	"shard/join-wait-expired": "needs seconds of steady writes to a partition with a distant follower outside the " +
 		"ISR; see TestJoinWait_EndsWhileTheControllerIsSilent",
-	"shard/mirror-awaits-bulk-limit": "needs a mirror that copies enough to keep a limit of bulk traffic in force; " +
+	"shard/mirror-awaits-bulk-limit": "needs a mirror that copies more than a set bandwidth allows; " +
 		"see TestProduceQueue_DropsTheRequestsOfAClosedConnection",
 	"router/stalled-lookup-abandoned": "simulated consumers give up within 3 s; see " +
 		"TestStalledReads_EndWhenTheLeadershipMoves",
