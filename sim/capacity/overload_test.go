@@ -144,7 +144,8 @@ func greedyAndModest(c *testCluster) {
 	c.wantStable(greedy, modest)
 }
 
-// historyUnderOverload has consumers of history on a leader that is offered twice its limit.
+// historyUnderOverload has consumers of history on a leader that is offered twice its limit. They share a sixteenth of
+// the link in whole fetches, so a round of all eight takes 11.5 s, and their two partitions take turns.
 func historyUnderOverload(c *testCluster) {
 	c.topic("old", on(2, c.a, c.b, c.c))
 	c.fill("old", 10*mB)
@@ -154,13 +155,13 @@ func historyUnderOverload(c *testCluster) {
 	for range 8 {
 		consumers = append(consumers, c.read(load.Reads{Topic: "old", History: true}))
 	}
-	c.measure("start", 6*second) // The first responses have no limit.
-	c.measure("overload", 10*second)
+	c.measure("start", 6*second)
+	c.measure("overload", 24*second)
 	total := int64(0)
 	for _, reads := range consumers {
 		total += reads.Figures().Rate
-		c.wantUnder("a consumer's longest stall", reads.Figures().Stall, 5*second)
+		c.wantUnder("a partition's longest stall", reads.Figures().Stall, 25*second)
 	}
-	c.wantRate("the history that is read", total, 10, 2*writes.Figures().Rate)
+	c.wantRate("the history that is read", total, 90, link/16)
 	c.wantRate("goodput", writes.Figures().Rate, 80, link/2)
 }

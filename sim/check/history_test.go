@@ -205,7 +205,7 @@ func TestCheckHistory_ContinuesAfterUncleanElection(t *testing.T) {
 	}{
 		"replaced record":       {[]*history.Op{kept, lost, produceOp(2, 40, 1), finalRead(2, v(0), v(2))}, ""},
 		"deposed leader":        {[]*history.Op{kept, produceOp(1, 25, 1), finalRead(1, v(0))}, ""},
-		"loss below the branch": {[]*history.Op{kept, lost, finalRead(0)}, property.CommittedReads},
+		"loss below the branch": {[]*history.Op{kept, lost, finalRead(0)}, property.LostRecord},
 		"loss on the branch": {
 			[]*history.Op{kept, produceOp(2, 40, 1), finalRead(1, v(0))}, property.CommittedReads,
 		},
