@@ -151,6 +151,9 @@ func (h healthyCase) check(t *testing.T) {
 	}
 	for i, got := range reads {
 		due, percent := passiveReads[i].Rate, int64(90)
+		if writes.Rate < passiveWrites.Rate { // Readers can only get what has been written.
+			due = due * writes.Rate / passiveWrites.Rate
+		}
 		if share := h.share(i, writes.Rate); h.setup.told != unset && share < 2*due {
 			// Readers use what they are granted with a delay, which is up to a third of so short a run.
 			due, percent = min(due, share), 66
