@@ -62,9 +62,9 @@ func dynamicBrokerConfigs() []ConfigDef {
 			Name: NetworkBandwidth, Type: event.ConfigTypeLong, Default: "0", NotInKafka: true,
 			Rule: Rule{Bounded: true, Min: 125_000, Max: 1_000_000_000_000, OrZero: true},
 			File: FileSyntax{Bytes: true},
-			Doc: "Bytes per second that the broker's link carries in each direction: 1 Gbit/s is 125000000. Consumers " +
-				"that are behind, copies, uploads and mirrors then get what the other traffic leaves. With 0, they " +
-				"compete with replication, as in Kafka.",
+			Doc: "Bytes per second that the broker's link carries in each direction: 1 Gbit/s is 125000000. " +
+				"Consumers that are behind, copies, uploads and mirrors then get what the other traffic leaves. " +
+				"With 0, they compete with replication, as in Kafka.",
 		},
 		rate("replica.alter.log.dirs.io.max.bytes.per.second", FileSyntax{},
 			ignored+"a replica that moves between directories is fetched from its leader, under "+

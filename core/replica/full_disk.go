@@ -37,7 +37,7 @@ func (r *Replica) proposeLeavingFullDisk() {
 	r.pendingISR.inFlight = r.draftProposal(func(p *peer) bool { return p != nil && r.isMemberWithRoom(p) })
 	r.pendingISR.p.Intact = !r.unfit
 	if len(r.pendingISR.p.ISR) == 0 {
-		invariant.Violated("R-11: a leader leaves its full disk, but no member of the ISR %v has room", r.assignment.ISR)
+		invariant.Violated("R-11: a leader leaves its full disk, but none of the ISR %v has room", r.assignment.ISR)
 	}
 }
 

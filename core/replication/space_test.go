@@ -45,7 +45,7 @@ func checkFullFollower(*testing.T) error {
 	leader.step(func(out *event.Buf) { leader.set.Trim(leader.p, stored/2, out) })
 	c.run(2 * event.Second)
 	if got := leader.sent - before; got > 0 || slices.Contains(c.assignment.ISR, 3) {
-		return fmt.Errorf("a full follower gets %d bytes, and the ISR is %d; want none, and [1 2]", got, c.assignment.ISR)
+		return fmt.Errorf("a full follower gets %d bytes with the ISR %d, want 0 and [1 2]", got, c.assignment.ISR)
 	}
 	if got := follower.p.Log().Start(); got != stored/2 {
 		return fmt.Errorf("the log of a full follower starts at %d, want %d", got, stored/2)

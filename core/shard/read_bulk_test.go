@@ -131,7 +131,8 @@ func TestBulkReads_ClosedConnectionGivesUpItsPlace(t *testing.T) {
 	r.take()
 	r.message(1, 0, &event.ReaderGone{})
 	if got := lastMessage[*event.BulkRequest](r.harness); got.Bytes != 0 || len(r.s.bulkReads.waiting) > 0 {
-		t.Errorf("got the request %+v and %d waiting users, want a withdrawal and none", got, len(r.s.bulkReads.waiting))
+		t.Errorf("got the request %+v and %d waiting users, want a withdrawal and none",
+			got, len(r.s.bulkReads.waiting))
 	}
 }
 

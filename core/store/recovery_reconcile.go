@@ -225,7 +225,8 @@ func (r *recovery) resetOtherCheckpoint(out *event.Buf) {
 		out.Hit("store/checkpoint-discarded")
 		if c := &r.contents.images[other]; c.image == nil || c.isUnmirrored() {
 			out.Audit(event.Audit{
-				Request: "recovery discards a checkpoint that it cannot read: unless a crash has torn it, check the disk",
+				Request: "recovery discards a checkpoint that it cannot read: " +
+					"unless a crash has torn it, check the disk",
 				Detail:  file.Path() + " is emptied, and the other checkpoint and the journal replace it",
 			})
 		}

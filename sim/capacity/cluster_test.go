@@ -319,7 +319,9 @@ func (c *testCluster) fill(topic string, bytes int64) {
 func (c *testCluster) fillWith(topic string, bytes, batch int64) {
 	c.t.Helper()
 	rate := c.Host(c.a).Link.Rate * 4 / 10
-	p := c.load.Produce(load.Writes{Topic: topic, Rate: rate, Record: int(batch), Batch: int(batch), Buffer: int(bytes)})
+	p := c.load.Produce(load.Writes{
+		Topic: topic, Rate: rate, Record: int(batch), Batch: int(batch), Buffer: int(bytes),
+	})
 	c.advance(event.Time(bytes*1000/rate) * ms)
 	p.SetRate(0)
 	c.advance(3 * second)

@@ -205,7 +205,7 @@ func TestCheckHistory_ContinuesAfterUncleanElection(t *testing.T) {
 	}{
 		"replaced record":       {[]*history.Op{kept, lost, produceOp(2, 40, 1), finalRead(2, v(0), v(2))}, ""},
 		"deposed leader":        {[]*history.Op{kept, produceOp(1, 25, 1), finalRead(1, v(0))}, ""},
-		"loss below the branch": {[]*history.Op{kept, lost, finalRead(0)}, property.LostRecord},
+		"loss below the branch": {[]*history.Op{kept, lost, finalRead(0)}, property.CommittedReads},
 		"loss on the branch": {
 			[]*history.Op{kept, produceOp(2, 40, 1), finalRead(1, v(0))}, property.CommittedReads,
 		},
@@ -280,7 +280,7 @@ func TestRelaxLeaderAcks(t *testing.T) {
 		"there":                        {false, []*history.Op{all, leaderOnly, finalRead(2, v(0), v(1))}, ""},
 		"at another offset": {false, []*history.Op{all, leaderOnly, finalRead(3, v(0), v(7), v(1))},
 			property.StableOffsets},
-		"acks=all batch lost": {false, []*history.Op{all, finalRead(0)}, property.CommittedReads},
+		"acks=all batch lost": {false, []*history.Op{all, finalRead(0)}, property.LostRecord},
 	} {
 		if got := checked(tc.steady, tc.ops...); got != tc.want {
 			t.Errorf("%s: got violation %q, want %q", name, got, tc.want)
