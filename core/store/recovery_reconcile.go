@@ -227,7 +227,7 @@ func (r *recovery) resetOtherCheckpoint(out *event.Buf) {
 			out.Audit(event.Audit{
 				Request: "recovery discards a checkpoint that it cannot read: " +
 					"unless a crash has torn it, check the disk",
-				Detail:  file.Path() + " is emptied, and the other checkpoint and the journal replace it",
+				Detail: file.Path() + " is emptied, and the other checkpoint and the journal replace it",
 			})
 		}
 		r.disk.truncate(file, 0, sync, out)
