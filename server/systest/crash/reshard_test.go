@@ -47,7 +47,9 @@ func killDuringReshard(t *testing.T, loop string) {
 	defer p.Close()
 	target.Must(t, p.CreateTopic(ctx))
 	changes, interrupted := 0, 0
-	for range n {
+	// A fast disk can finish every change of a round before its kills, so the test adds rounds until one is in time.
+	const extraRounds = 5
+	for round := 0; round < n || interrupted == 0 && round < n+extraRounds; round++ {
 		for _, want := range shards {
 			produceAcrossKill(ctx, t, p, b)
 			if rand.N(2) == 0 {
@@ -60,7 +62,9 @@ func killDuringReshard(t *testing.T, loop string) {
 			for kill := range 6 {
 				b.Launch(t)
 				if kill%2 == 0 && b.AwaitOutput(2*time.Second, reshardMessage, "listening on") == reshardMessage {
-					time.Sleep(rand.N(20 * time.Millisecond))
+					if interrupted > 0 {
+						time.Sleep(rand.N(20 * time.Millisecond))
+					}
 				} else {
 					time.Sleep(rand.N(160 * time.Millisecond))
 				}
