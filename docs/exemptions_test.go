@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A reader can judge a passing sweep only if the page names every reason for which a check leaves out a case.
+// A reader can trust a passing sweep only if the page names every reason for which a check leaves out a case.
 func TestSweepCoverage_ListsEveryExemption(t *testing.T) {
 	page, err := os.ReadFile("internals/sweep-coverage.md")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 )
 
-// This file judges each broker by what it knows (timely-progress, ADR 0188). That needs no model of the faults, so it
+// This file checks each broker against its own state (timely-progress, ADR 0188). That needs no fault model, so it
 // also applies during them. It is only for dense runs, in which no budget, quota or transaction makes a write wait.
 
 const (
