@@ -122,9 +122,11 @@ func (l *Limiter) Acquire(now event.Time, user User, wanted int64) int64 {
 	return min(a.balance, wanted)
 }
 
-// ask requests what a lacks, unless a request is still waiting.
+// ask requests what a lacks, unless a request is still waiting. A request covers a debt of up to a second besides its
+// turn. Otherwise many users would first repay their debts, and then all transfer at once.
 func (l *Limiter) ask(user User, a *account) {
-	if bytes := min(a.wanted-a.balance, l.link.turn()); bytes > 0 && !a.asked {
+	bytes := min(a.wanted-a.balance, l.link.turn()+max(-a.balance, 0), l.link.usable.rate)
+	if bytes > 0 && !a.asked {
 		a.asked = true
 		l.outbox = append(l.outbox, &event.BulkRequest{Direction: l.direction, User: uint64(user), Bytes: bytes})
 	}
@@ -133,7 +135,11 @@ func (l *Limiter) ask(user User, a *account) {
 // IsWaiting reports whether Acquire will return 0 for user until the next grant.
 func (l *Limiter) IsWaiting(user User) bool {
 	a := l.accounts[user]
-	return a != nil && a.asked && l.traffic.Bandwidth > 0 && a.balance < min(a.wanted, l.link.turn())
+	if a == nil || !a.asked || l.traffic.Bandwidth == 0 {
+		return false
+	}
+	// Replicas that saved up on many shards would spend together. A client must save, or it could leave its debt.
+	return a.balance <= 0 || !user.isOwn() && a.balance < min(a.wanted, l.link.turn())
 }
 
 // Spend takes bytes from the allowance of user. Negative bytes correct an earlier estimate. The caller must also Count

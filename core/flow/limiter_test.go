@@ -200,6 +200,21 @@ func TestLimiter_HoldsFromTheFirstSecondWithManyUsers(t *testing.T) {
 	}
 }
 
+// Each batch overdraws a small allowance. The replicas must not all repay first, and then all transfer.
+func TestLimiter_SpacesLargeBatchesOfManyShards(t *testing.T) {
+	const batch = 900_000
+	b := newTestBroker(12)
+	for i := range 36 {
+		b.add(reader{user: Replica(event.NodeID(i % 3)), shard: i / 3, size: 50_000, batch: batch})
+	}
+	b.run(5 * event.Second) // The size of the batches is unknown at first.
+	for second := range 30 {
+		if got := b.run(event.Second); got > usable+3*batch {
+			t.Errorf("in second %d, the replicas get %d bytes, want at most %d", second, got, usable+3*batch)
+		}
+	}
+}
+
 func TestLimiter_LeavesHalfToTheBrokersOwnUsers(t *testing.T) {
 	b := newTestBroker(2)
 	for i := range event.ConnID(30) {

@@ -40,7 +40,7 @@ type request struct {
 	cost  event.Time
 }
 
-// turn returns the most that one request asks for, which is also what an idle link saves up.
+// turn returns the most that a request adds to an allowance, which is also what an idle link saves up.
 func (l *link) turn() int64 { return MulDiv(l.usable.rate, int64(Interval), int64(event.Second)) }
 
 // charge accounts for traffic. It forgets all but a second of it, so that bulk traffic resumes soon after an overload.
@@ -118,8 +118,8 @@ func (l *link) deadline() event.Time {
 	if l.order.Len() == 0 {
 		return event.Never
 	}
-	bytes := min(l.requests[l.order.First()].bytes, l.turn()) // It is more only if the bandwidth has fallen.
-	return min(l.usable.readyAt+l.usable.duration(bytes), l.least.readyAt+l.least.duration(bytes))
+	bytes := min(l.requests[l.order.First()].bytes, l.usable.rate) // It is more only if the bandwidth has fallen.
+	return min(l.usable.readyAt+min(l.usable.duration(bytes), Interval), l.least.readyAt+l.least.duration(bytes))
 }
 
 // grant removes and returns the first request, which must be due.
