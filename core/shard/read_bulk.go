@@ -62,14 +62,9 @@ func (h *historyRead) add(s *Shard, i int, g *event.ShardGrant) bool {
 // submit starts or queues the history of w.
 func (b *bulkReads) submit(s *Shard, w *pendingRead, out *event.Buf) {
 	h := &w.history
-	if len(b.waiting[h.user]) == 0 && s.sending().Acquire(s.now, h.user, h.wanted) == h.wanted {
-		w.beginHistory(s, h.wanted, out)
-		return
-	}
-	out.Hit("shard/read-awaits-bandwidth")
 	h.deadline = s.now + bulkReadWait
 	b.waiting[h.user] = append(b.waiting[h.user], w)
-	b.deadlines.Set(uint64(h.user), b.waiting[h.user][0].history.deadline)
+	b.resume(s, h.user, out)
 }
 
 // resume starts the reads of user that have their allowance, or have waited too long for it.
@@ -77,7 +72,10 @@ func (b *bulkReads) resume(s *Shard, user flow.User, out *event.Buf) {
 	for len(b.waiting[user]) > 0 {
 		w := b.waiting[user][0]
 		allowed := s.sending().Acquire(s.now, user, w.history.wanted)
-		if allowed < w.history.wanted && s.now < w.history.deadline {
+		// An estimate can be far too high. A read whose allowance a wait cannot double does not wait.
+		enough := flow.MulDiv(s.sending().Traffic(s.now).Bandwidth, int64(bulkReadWait), int64(event.Second))
+		if allowed < min(w.history.wanted, enough) && s.now < w.history.deadline {
+			out.Hit("shard/read-awaits-bandwidth")
 			b.deadlines.Set(uint64(user), w.history.deadline)
 			return
 		}
