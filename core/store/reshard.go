@@ -10,7 +10,7 @@ import (
 // only emits effects. After a crash, the old stores are either unchanged or the next Reshard finishes the job.
 //
 //	reshardScanning     read and validate the old checkpoints; assign their partitions with Place
-//	reshardStaging      write the new images to checkpoint-2 and checkpoint-3, which Open ignores
+//	reshardStaging      remove the reserves; write the new images to checkpoint-2 and -3, which Open ignores
 //	reshardCommitting   SyncFs; save Set and ReshardTo = m in home/hard-state: the commit point
 //	reshardReading      read the staged images back
 //	reshardCreating     write new control files

@@ -89,6 +89,11 @@ func (m *Reshard) redistributeShard(i int, s *Store) string {
 // writeStaged writes two copies of each new image, under names that Open ignores.
 func (m *Reshard) writeStaged(out *event.Buf) {
 	m.step = reshardStaging
+	// These stores are not open, so none would shrink its reserve for another. The next start allocates them again.
+	for _, s := range m.shards[:m.from] {
+		m.waiting++
+		s.disk.removeReserve(func(*event.Buf) { m.waiting-- }, out)
+	}
 	for i, img := range m.images {
 		s := m.shards[i]
 		data := format.Wrap(format.MagicCheckpoint, img.encode())

@@ -281,6 +281,28 @@ func TestReshard_SurvivesCrashAtEveryStep(t *testing.T) {
 	t.Logf("%d crashes", crashes)
 }
 
+// A new shard has no reserve of its own, so it needs those of the old shards.
+func TestReshard_FinishesOnAFullDisk(t *testing.T) {
+	f := newReshardFixture(t, 1, 1)
+	w := f.shard(0)
+	w.cfg.DiskReserve = 1 << 20
+	w.start()
+	w.runUntil(Ready)
+	for !w.store.disk.reserve.exists {
+		w.turn()
+		w.step()
+	}
+	f.stop(w)
+
+	f.disk.limit = f.disk.used()
+	m, out := f.begin(3)
+	if !f.run(m, out, 10_000) {
+		t.Fatalf("the reshard is at step %d after %d writes found no space, want it done", m.step, f.disk.noSpaceErrors)
+	}
+	f.disk.limit = 0
+	f.check(3)
+}
+
 // One of the two staged images may be corrupted at any point.
 func TestReshard_OneStagedCopyIsEnough(t *testing.T) {
 	testsize.Require(t, testsize.CI, "recovers many damaged copies")
