@@ -93,6 +93,17 @@ func (g *Producers) SetRate(rate int64) {
 	g.task.wake()
 }
 
+// Finish ends the writes. The producers drop the records that they have not sent yet, and wait for the others.
+func (g *Producers) Finish() {
+	g.SetRate(0)
+	for _, p := range g.clients {
+		for _, part := range p.partitions {
+			p.buffered -= len(part.records) * g.config.Record
+			part.records = nil
+		}
+	}
+}
+
 // Backlog returns the bytes that are buffered or in flight.
 func (g *Producers) Backlog() (bytes int64) {
 	for _, p := range g.clients {

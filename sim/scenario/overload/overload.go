@@ -25,6 +25,8 @@ const (
 	overloadGoodput = 80
 	// readTime is the length of each stage with readers.
 	readTime = 4 * event.Second
+	// finishTime is for the requests that are in flight when the overload ends. They take up to 20 s of the link.
+	finishTime = 40 * event.Second
 	// lightDelay is how long the writes of a connection that sends little may usually wait: for the leader's window,
 	// but behind no other connection's requests.
 	lightDelay = event.Second
@@ -60,8 +62,9 @@ const (
 	overloadNotStarted overloadStage = iota
 	overloadSetup                    // the topic is being created
 	overloadActive
-	overloadRead  // the readers compete with it
-	overloadEased // the producers send little, so the readers must gain on them
+	overloadRead      // the readers compete with it
+	overloadFinishing // the leader appends the requests that it has received
+	overloadEased     // the producers send little, so the readers must gain on them
 	overloadDraining
 	overloadOver
 )
@@ -181,7 +184,7 @@ func awaitsPreferredLeader(t *metadata.Topic) bool {
 func (sc *Scenario) driveOverload(r *scenario.Run) {
 	r.RenewLimits()
 	sc.load.Step()
-	if r.Now() >= sc.stageEnd {
+	if r.Now() >= sc.stageEnd || sc.stage == overloadFinishing && sc.producers.Backlog() == 0 {
 		sc.endStage(r)
 	}
 	if next := sc.load.Next(); sc.isLoaded() && (next < sc.wakeAt || sc.wakeAt <= r.Now()) {
@@ -221,6 +224,15 @@ func (sc *Scenario) endStage(r *scenario.Run) {
 		if got := sc.readers.Figures(); got.Rate < least {
 			r.Failf(property.Overload, "consumers of history beside an overload got %v, expected at least %d bytes "+
 				"per second", got, least)
+		}
+		sc.producers.Finish()
+		sc.stage = overloadFinishing
+		sc.stageEnd = r.Now() + finishTime
+		return
+	case overloadFinishing:
+		if backlog := sc.producers.Backlog(); backlog > 0 {
+			r.Failf(property.Overload, "writes of %d bytes have no response %s after an overload, expected none",
+				backlog, finishTime)
 		}
 		sc.producers.Stop()
 		sc.producers = sc.load.Produce(load.Writes{
