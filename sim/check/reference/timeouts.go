@@ -62,7 +62,7 @@ func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 type followerProgress struct {
 	at      event.Time // when the follower last advanced, by that leader's clock
 	epochs  int32      // one more than the latest leader epoch in which it has reported
-	flushed int64      // the highest offset that it has reported to that leader in that epoch
+	flushed int64      // the latest offset that it has reported to that leader in that epoch
 }
 
 func (m *Model) noteFetch(f *event.ReplicaFetch) {
@@ -71,7 +71,8 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 			r := p.on(f.Node)
 			// A broker that does not lead in that epoch yet learns nothing from the fetch.
 			if s := p.on(m.node.id).current(); s.Role == replica.Leader && s.Epoch == got.LeaderEpoch {
-				if known := r.progress[m.node.id]; got.Flushed > known.flushed || known.epochs <= s.Epoch {
+				// A lower offset is work too: the follower has truncated records that the leader lacks.
+				if known := r.progress[m.node.id]; got.Flushed != known.flushed || known.epochs <= s.Epoch {
 					r.progress[m.node.id] = followerProgress{at: m.now, epochs: s.Epoch + 1, flushed: got.Flushed}
 					p.on(m.node.id).worker.followerProgress[f.Node] = m.now
 					if known.epochs > s.Epoch && got.Flushed <= r.received[s.Epoch] {
