@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/api"
@@ -164,11 +166,14 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 }
 
 // TrialConfig returns a configuration for running a broker on a copy of a node's disk. It has the node's sizes, IDs
-// derived from seed and its own allocator. Retention and scrubbing are off, so that two recoveries of one disk can be
-// compared.
+// derived from seed and its own allocator. Retention, scrubbing and the limit on reads of history are off, so that two
+// recoveries of one disk can be compared.
 func (cl *Cluster) TrialConfig(node int, seed uint64) broker.Config {
 	c := cl.nodes[node].config(seed, false)
 	c.RebuildsShards = cl.nodes[node].dirs.damaged != 0 // A trial must show the refusal of a bad disk.
+	c.Configs = slices.DeleteFunc(slices.Clone(c.Configs), func(e event.ConfigEntry) bool {
+		return e.Key == metadata.NetworkBandwidth
+	})
 	for _, s := range Stores(&c) {
 		s.Alloc = func(size int) *event.Buffer {
 			b := cl.cfg.Arena.Take(size)
