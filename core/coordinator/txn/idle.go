@@ -104,21 +104,21 @@ func (c *Coordinator) orderIdle() {
 // share the memory if anywhere is set, and otherwise at its own. It takes a reused ID only if those are the majority,
 // so that a flood of IDs for single transactions makes the coordinator forget no fenced producer.
 func (c *Coordinator) longestIdle(anywhere bool) *transaction {
-	var once, reused idleRing
+	var candidates, reused idleRing
 	for p := range c.runtime.Neighbors() {
 		if p != c.runtime && !anywhere || p.Unwritable().Code != event.CodeNone {
 			continue
 		}
 		idle := p.State().(*Coordinator).idle
 		for _, owner := range c.runtime.Reclaimable(p) {
-			once.include(idle[idleClass{owner: owner}])
+			candidates.include(idle[idleClass{owner: owner}])
 			reused.include(idle[idleClass{owner: owner, reused: true}])
 		}
 	}
-	if reused.count > once.count {
-		return reused.oldest
+	if reused.count > candidates.count {
+		candidates.include(reused)
 	}
-	return once.oldest
+	return candidates.oldest
 }
 
 // include makes r describe the IDs of other too.

@@ -174,3 +174,20 @@ func TestFullPool_KeepsAReusedIDBesideIDsForOneTransaction(t *testing.T) {
 		}
 	}
 }
+
+// Live producers are idle between their transactions, but never for long enough to expire early.
+func TestFullPool_TakesAnAbandonedIDBesideBusyReusedOnes(t *testing.T) {
+	h := newHarness(t)
+	h.c.cfg.maxIDs = 3
+	initID := func(id string) event.Body {
+		req := initAs(noProducer())
+		req.TransactionalID = id
+		return h.do(req)
+	}
+	initID("abandoned")
+	h.Advance(DefaultMinIdle)
+	for _, id := range []string{"a", "a", "b", "b", "new"} {
+		initID(id)
+	}
+	h.is("the IDs", h.c.IDs(), "[a b new]")
+}
