@@ -1,6 +1,7 @@
 package check
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -51,8 +52,15 @@ func TestContentRead_OmitsBatchesAppendedAfterRecovery(t *testing.T) {
 			return
 		}
 		recovered := run.logEnds()
+		noticed := false // by a trial whose broker had become ready only now
 		for until := run.now + 10*event.Millisecond; run.running() && run.now < until; {
 			run.advance()
+			late := trial{broker: run.broker}
+			late.checkNothingAppended()
+			noticed = noticed || !late.running()
+		}
+		if !maps.Equal(run.logEnds(), recovered) && !noticed {
+			t.Error("got no violation from checkNothingAppended while a log grew, want one")
 		}
 		var c content
 		c.read(run)

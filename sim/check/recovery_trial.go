@@ -92,7 +92,23 @@ func (t *trial) start(operations int) bool {
 		return false
 	}
 	t.recoveredEnds = t.logEnds()
-	return true
+	t.checkNothingAppended()
+	return t.running()
+}
+
+// checkNothingAppended checks that the logs of a broker that has just become ready hold only recovered records, which
+// are durable (WAL10). A coordinator starts at its worker's first image, and advance delivers those images before it
+// completes another disk operation. A record that a coordinator had appended would therefore not be durable yet.
+func (t *trial) checkNothingAppended() {
+	for i := range t.broker.Workers() {
+		for held := range t.broker.Shard(i).Replicas() {
+			if flushed, end := held.Log.Flushed(), held.Log.End(); flushed < end {
+				t.violation = violated(property.RepeatableRecovery,
+					"%s ends at %d when the broker becomes ready, expected only the recovered records below %d",
+					held.TP, end, flushed)
+			}
+		}
+	}
 }
 
 // logEnds returns the end offset of each log.
