@@ -45,7 +45,8 @@ type Options struct {
 	HasRetention func(topicID string, partition int32) bool
 	// LeaderChanged reports whether a partition had more than one leader. A deposed leader may return a stale high
 	// watermark or log start offset, so the properties append-order, committed-reads and log-start are relaxed, except
-	// for final reads. Nil means false for all partitions.
+	// for final reads. A new leader may return an old high watermark even in those, so only a final ListOffsets must
+	// show the current end. Nil means false for all partitions.
 	LeaderChanged func(topicID string, partition int32) bool
 	// OnTxnViolation, if not nil, is called for every violation by transactions, including those beyond the limit of a
 	// Result.
