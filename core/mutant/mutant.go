@@ -39,6 +39,7 @@ const (
 	LateReportTakenForFirst     // a fetch that watches again takes a report of its earlier watch for the first
 	SessionKeepsLocations       // a session does not locate its partitions again in a new image
 	ReadReusedBeforeResponse    // the router uses a ShardRead again while the shard has it
+	StaleBrokerResetsReaders    // a broker with stale metadata tells a consumer that its position does not exist
 	ReadAbandonedEarly          // the router responds without a read that has taken a millisecond
 	ReadIgnoresMemory           // a first batch is read although response memory is exhausted
 	BudgetByLowerBound          // a fetch is charged the least that each read may return

@@ -94,6 +94,7 @@ func All() []Info {
 		{LateReportTakenForFirst, "late-report-taken-for-first", RouterTests, ""},
 		{SessionKeepsLocations, "session-keeps-locations", RouterTests, ""},
 		{ReadReusedBeforeResponse, "read-reused-before-response", RouterTests, ""},
+		{StaleBrokerResetsReaders, "stale-broker-resets-readers", RouterTests, ""},
 		{ReadAbandonedEarly, "read-abandoned-early", Simulator, ""},
 		{BudgetByLowerBound, "budget-by-lower-bound", Simulator, ""},
 		{CacheChargesBatches, "cache-charges-batches", Simulator, ""},

@@ -30,5 +30,10 @@ func (rt *Router) findEpochEnds(t event.RequestID, req *event.OffsetForLeaderEpo
 }
 
 func (w *epochEndsWait) onFound(rt *Router, _ *event.Event, m *event.ShardFoundEpochEnds, out *event.Buf) {
+	for i := range m.Results {
+		if r := &m.Results[i]; r.Code == event.CodeNone && r.End < 0 {
+			r.Code = rt.stale.reviseUnknownPosition(r.Code, out)
+		}
+	}
 	collect(rt, &w.gather, w.ends, m.Index, m.Results, out)
 }

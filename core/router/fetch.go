@@ -210,9 +210,8 @@ func (w *fetchWait) fillReply(rt *Router, out *event.Buf) {
 		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
 			out.Hit("router/offset-not-available")
 			r.Code = event.CodeOffsetNotAvailable // this follower's high watermark lags
-		case rt.stale != nil && s.Code == event.CodeOffsetOutOfRange && item.want.Offset > s.HighWatermark:
-			// A successor may have that offset. The consumer would reset its position, and repeat or skip records.
-			r.Code = event.CodeNotLeaderOrFollower
+		case s.Code == event.CodeOffsetOutOfRange && item.want.Offset > s.HighWatermark:
+			r.Code = rt.stale.reviseUnknownPosition(s.Code, out)
 		}
 	}
 }

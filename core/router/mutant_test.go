@@ -8,11 +8,11 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-func TestMutants_BreakRulesOfReuse(t *testing.T) {
+func TestMutants_BreakRulesOfFetches(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, m := range mutant.DetectedBy(mutant.RouterTests) {
 		mutant.Enable(m)
-		killed := false
+		killed := checkStaleImageKeepsPositions(t) != nil
 		for _, check := range reuseChecks {
 			killed = killed || check(t) != nil
 		}

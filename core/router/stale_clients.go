@@ -65,6 +65,20 @@ func (s *staleClients) revise(r event.ProducePartitionReply) event.ProducePartit
 	return r
 }
 
+// reviseUnknownPosition returns the code for a consumer whose offset or leader epoch is beyond the log. A leader that
+// has been replaced without learning of it lacks what its successor has written. The given code would make the
+// consumer reset its position, and repeat or skip records.
+func (s *staleClients) reviseUnknownPosition(code event.Code, out *event.Buf) event.Code {
+	if mutant.Enabled(mutant.StaleBrokerResetsReaders) {
+		return code
+	}
+	if s == nil {
+		return code
+	}
+	out.Hit("router/stale-position")
+	return event.CodeNotLeaderOrFollower
+}
+
 // countLookup notes a Metadata or FindCoordinator request, and closes its connection if it has sent too many.
 func (s *staleClients) countLookup(now event.Time, c event.ConnID, out *event.Buf) {
 	if mutant.Enabled(mutant.StaleBrokerKeepsClients) {

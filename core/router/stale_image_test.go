@@ -1,6 +1,7 @@
 package router
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -77,8 +78,14 @@ func TestStaleImage_SendsTransactionsElsewhere(t *testing.T) {
 	}
 }
 
-// A replaced leader lacks the offsets that a consumer has read from its successor.
 func TestStaleImage_DoesNotResetConsumers(t *testing.T) {
+	if err := checkStaleImageKeepsPositions(t); err != nil {
+		t.Error(err)
+	}
+}
+
+// A replaced leader lacks the offsets that a consumer has read from its successor.
+func checkStaleImageKeepsPositions(t *testing.T) error {
 	for _, tc := range []struct {
 		stale  bool
 		offset int64 // The log starts at 7, and the high watermark is 77.
@@ -96,7 +103,32 @@ func TestStaleImage_DoesNotResetConsumers(t *testing.T) {
 		s.watched(1)
 		s.state(shardOf(0), requestID, 0, event.CodeOffsetOutOfRange, 0)
 		if got := s.reply[requestID].(*event.FetchReply).Partitions[0].Code; got != tc.want {
-			t.Errorf("stale=%t, offset %d: got %s, want %s", tc.stale, tc.offset, got, tc.want)
+			return fmt.Errorf("stale=%t, offset %d: got %s, want %s", tc.stale, tc.offset, got, tc.want)
+		}
+	}
+	return nil
+}
+
+// A consumer validates its position before it fetches, and resets it if the leader does not know its epoch (KIP-320).
+func TestStaleImage_DoesNotDenyEpochs(t *testing.T) {
+	for _, tc := range []struct {
+		stale bool
+		end   int64
+		want  event.Code
+	}{
+		{false, -1, event.CodeNone},
+		{true, -1, event.CodeNotLeaderOrFollower},
+		{true, 7, event.CodeNone},
+	} {
+		s := ready(t)
+		s.from(event.MetadataManager, event.RequestID{}, &event.ImageStale{Stale: tc.stale})
+		requestID := s.request(&event.OffsetForLeaderEpoch{
+			Partitions: []event.EpochPartition{{Name: "a", CurrentEpoch: -1, Epoch: 9}},
+		})
+		m, e := take[*event.ShardFindEpochEnds](s)
+		s.from(e.To, requestID, &event.ShardFoundEpochEnds{Index: m.Index, Results: []event.EpochEnd{{End: tc.end}}})
+		if got := s.reply[requestID].(*event.OffsetForLeaderEpochReply).Partitions[0].Code; got != tc.want {
+			t.Errorf("stale=%t, end %d: got %s, want %s", tc.stale, tc.end, got, tc.want)
 		}
 	}
 }

@@ -280,6 +280,7 @@ var Names = []string{
 	"router/session-refused",
 	"router/stale-fetches",
 	"router/stale-lookups",
+	"router/stale-position",
 	"router/stalled-lookup-abandoned",
 	"router/stalled-read-abandoned",
 	"router/start-too-long",

@@ -121,6 +121,9 @@ func (q *request) mayAbandonRead(now event.Time) bool {
 	return q.reading > 0 && len(q.parts) > q.reading && now >= q.readAt+3*event.Second
 }
 
+// wasStaleDuring reports whether the router's image has been stale at some time since q arrived.
+func (m *Model) wasStaleDuring(q *request) bool { return m.node.workers[m.worker].staleUntil > q.clock }
+
 // fetchCheck accumulates what is known of one Fetch response.
 type fetchCheck struct {
 	q           *request
@@ -140,7 +143,7 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 		if got.Code == event.CodeNotLeaderOrFollower && w.interrupted() {
 			return true
 		}
-		if got.Code == event.CodeNotLeaderOrFollower && m.node.workers[m.worker].staleUntil > f.q.clock &&
+		if got.Code == event.CodeNotLeaderOrFollower && m.wasStaleDuring(f.q) &&
 			w.any(func(s *state) bool { return p.Offset > s.End || p.LastFetchedEpoch > s.Epoch }) {
 			return true // A leader that may have been replaced cannot know that the position does not exist.
 		}

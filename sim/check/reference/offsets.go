@@ -46,6 +46,10 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 				if want.Code == event.CodeNone {
 					want.Epoch, want.End = s.epochEnd(p.Epoch)
 				}
+				if want.Code == event.CodeNone && want.End < 0 && got.Code == event.CodeNotLeaderOrFollower &&
+					m.wasStaleDuring(q) {
+					return true // A leader that may have been replaced cannot know that the epoch does not exist.
+				}
 				return got == want ||
 					want.Code == event.CodeNone && got.Code == event.CodeOffsetNotAvailable && s.needsManifest(p.Epoch)
 			})
