@@ -258,3 +258,14 @@ func TestLogContentDiff_IgnoresOnlyWhenDamageWasFound(t *testing.T) {
 		}
 	}
 }
+
+// With a limit of bulk traffic, a broker defers a trial's fetch. The empty response does not mean that the log ends.
+func TestRecovery_RepeatsDeferredFetches(t *testing.T) {
+	p := plan(t, 938, "mixed")
+	r := recoveryChecker{wallMs: p.Header.WallMs}
+	RunUnchecked(p, cluster.Hooks{OnBoot: func(cl *cluster.Cluster, node int) {
+		if _, f := r.check(cl, node); f.Property == property.RepeatableRecovery {
+			t.Errorf("got %q, want no violation", f.Text)
+		}
+	}})
+}
