@@ -45,6 +45,11 @@ func (mm *metadataManager) awaitsClaim(address string, out *event.Buf) bool {
 	if address != "" && address != mm.claim.address {
 		mm.sendClaim(address, out)
 	}
+	return mm.claimIsPending()
+}
+
+// claimIsPending reports whether the latest claim has neither a response nor timed out.
+func (mm *metadataManager) claimIsPending() bool {
 	return mm.claim.seq != 0 && mm.now < mm.claim.deadline
 }
 

@@ -74,7 +74,9 @@ func (b *Broker) Quorum() (*metalog.Log, *store.Store) { return b.manager.log, b
 // ControllerIdle reports whether the controller is running and has no decision waiting to be committed. Call it on
 // worker 0's thread.
 func (b *Broker) ControllerIdle() bool {
-	return b.manager.phase != stopping && b.manager.active.IsIdle()
+	mm := b.manager
+	notStarted := mm.phase == catchingUp && mm.claimIsPending() // see awaitsClaimAsLeader
+	return mm.phase != stopping && !notStarted && mm.active.IsIdle()
 }
 
 // Image returns the immutable image that the worker serves requests from, or nil if it is not ready.

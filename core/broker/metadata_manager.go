@@ -244,7 +244,7 @@ func (mm *metadataManager) NextDeadline() event.Time {
 	if mm.phase == discovering && mm.store.State() == store.Ready { // Otherwise poll starts no round of discovery.
 		next = min(next, mm.discovery.next)
 	}
-	if mm.claim.seq != 0 && mm.claim.deadline > mm.now {
+	if mm.claimIsPending() {
 		next = min(next, mm.claim.deadline)
 	}
 	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {

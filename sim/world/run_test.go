@@ -146,3 +146,10 @@ func TestRun_RejectsAnOperatorThatItCannotRun(t *testing.T) {
 		t.Errorf("got %s %q, want %s with the remedy", r.Checker, r.Text, property.InvalidPlan)
 	}
 }
+
+// A broker that elects itself starts the sessions only when its claim has had a response, and so must the model.
+func TestRun_SessionsBeginAfterTheClaim(t *testing.T) {
+	if r := Run(plan(t, 666, "mixed"), Options{}); r.Verdict != VerdictOK {
+		t.Errorf("%s: %s", r.Line(), r.Text)
+	}
+}
