@@ -1,6 +1,7 @@
 package check
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -51,8 +52,15 @@ func TestContentRead_OmitsBatchesAppendedAfterRecovery(t *testing.T) {
 			return
 		}
 		recovered := run.logEnds()
+		noticed := false // by a trial whose broker had become ready only now
 		for until := run.now + 10*event.Millisecond; run.running() && run.now < until; {
 			run.advance()
+			late := trial{broker: run.broker}
+			late.checkNothingAppended()
+			noticed = noticed || !late.running()
+		}
+		if !maps.Equal(run.logEnds(), recovered) && !noticed {
+			t.Error("got no violation from checkNothingAppended while a log grew, want one")
 		}
 		var c content
 		c.read(run)
@@ -249,4 +257,15 @@ func TestLogContentDiff_IgnoresOnlyWhenDamageWasFound(t *testing.T) {
 			t.Errorf("%s: got the difference %q, want none: %t", name, d, tt.equal)
 		}
 	}
+}
+
+// With a limit of bulk traffic, a broker defers a trial's fetch. The empty response does not mean that the log ends.
+func TestRecovery_RepeatsDeferredFetches(t *testing.T) {
+	p := plan(t, 938, "mixed")
+	r := recoveryChecker{wallMs: p.Header.WallMs}
+	RunUnchecked(p, cluster.Hooks{OnBoot: func(cl *cluster.Cluster, node int) {
+		if _, f := r.check(cl, node); f.Property == property.RepeatableRecovery {
+			t.Errorf("got %q, want no violation", f.Text)
+		}
+	}})
 }
