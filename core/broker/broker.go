@@ -96,35 +96,6 @@ func (b *Broker) Cluster() event.UUID {
 	return b.manager.cluster
 }
 
-// Status is a summary of a broker's state for operators.
-type Status struct {
-	State      string // name of the lifecycle.State
-	Reason     string // why the broker stopped
-	Cluster    string // cluster ID; "" until known
-	Epoch      int64  // broker epoch; -1 until registered
-	Term       int32  // metadata leader epoch; -1 until known
-	Offset     int64  // last applied metadata offset; -1 for none
-	Topics     int
-	Partitions int
-}
-
-// Status returns the current status. Call it on worker 0's thread.
-func (b *Broker) Status() Status {
-	h := b.manager
-	s := Status{State: h.lifecycle.State().String(), Reason: h.lifecycle.Reason(), Epoch: -1, Term: -1, Offset: -1}
-	if h.image == nil {
-		return s
-	}
-	s.Cluster, s.Term, s.Offset, s.Topics = h.image.ClusterID(), h.image.Epoch(), h.image.Offset(), h.image.TopicCount()
-	if me := h.image.Broker(h.node); me != nil && me.Incarnation == h.incarnation {
-		s.Epoch = me.Epoch
-	}
-	for t := range h.image.Topics() {
-		s.Partitions += int(t.Count())
-	}
-	return s
-}
-
 func (c *Config) producerConfig(s *metadata.Settings) shard.ProducerConfig {
 	return shard.ProducerConfig{
 		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes, MaxBytes: c.ProducerBytes,

@@ -69,7 +69,6 @@ type BatchInspection struct {
 	Epoch      int32
 	Records    int32
 	Bytes      int
-	Segment    int64
 	Pos        int64
 	Seq        uint64
 	Batch      record.Batch // set only for batches recovered from the journal
@@ -279,7 +278,7 @@ func inspectPartition(
 	}
 	for _, b := range p.tail.live() {
 		y := describeBatch(b.batch)
-		y.Segment, y.Pos, y.Seq, y.Batch = b.file.base, b.pos, frameOf(frames, p.tp, b.base), b.batch
+		y.Pos, y.Seq, y.Batch = b.pos, frameOf(frames, p.tp, b.base), b.batch
 		x.Journal = append(x.Journal, y)
 	}
 	return x
@@ -322,32 +321,4 @@ func describeBatch(b record.Batch) BatchInspection {
 	return BatchInspection{
 		Base: b.BaseOffset(), Next: b.NextOffset(), Epoch: b.LeaderEpoch(), Records: b.Count(), Bytes: len(b),
 	}
-}
-
-// InspectSegment verifies the batches in the first seg.Written bytes of data, the segment file's contents, and stops
-// at the first invalid one. Later bytes are recovered from the journal and are not checked.
-func InspectSegment(seg *SegmentInspection, data []byte) (batches []BatchInspection, findings []Finding) {
-	if int64(len(data)) < seg.Written {
-		findings = append(findings, Finding{seg.File, int64(len(data)),
-			fmt.Sprintf("file is too short: %d bytes are missing", seg.Written-int64(len(data)))})
-	}
-	data = data[:min(int64(len(data)), seg.Written)]
-	pos, next := int64(0), seg.Base
-	for len(data) > 0 {
-		b, rest, err := record.Parse(data)
-		if err == nil {
-			err = record.Verify(b)
-		}
-		if err == nil && b.BaseOffset() != next {
-			err = fmt.Errorf("found offset %d, expected %d", b.BaseOffset(), next)
-		}
-		if err != nil {
-			return batches, append(findings, Finding{seg.File, pos, err.Error()})
-		}
-		y := describeBatch(b)
-		y.Segment, y.Pos = seg.Base, pos
-		batches = append(batches, y)
-		pos, next, data = pos+int64(len(b)), b.NextOffset(), rest
-	}
-	return batches, findings
 }

@@ -223,3 +223,45 @@ func table() string {
 	}
 	return s.String()
 }
+
+// describe returns the action's label and legend text for the generated documentation.
+func (a action) describe() (word, sentence string) {
+	w := [...][2]string{
+		unarmed: {"", "the timer is not armed"},
+		stale:   {"stale", "takes no action: the message no longer applies"},
+		noop:    {"-", "only uses the epoch and leader in the response"},
+		vote: {"vote",
+			"grants the vote if it has not voted for another candidate and the candidate's log is up to date"},
+		preVote: {"pre-vote", "grants the pre-vote if the sender's log is up to date; changes no state"},
+		followerPreVote: {"pre-vote if no contact",
+			"rejects the pre-vote if it has heard from its leader; otherwise handles it normally"},
+		observerVote: {"vote as observer", "responds like a voter, which it may be without knowing; rejects if " +
+			"it has a leader or lost its hard state"},
+		rejectVoted:     {"no: voted", "rejects: it voted for itself"},
+		rejectHasLeader: {"no: has leader", "rejects: the epoch has a leader"},
+		rejectIsLeader:  {"no: is leader", "rejects: it is the leader"},
+		rejectOwnEpoch:  {"no: own epoch", "rejects: it was elected in this epoch"},
+		rejectFetch:     {"no: not leader", "rejects, and names the leader if known"},
+		follow:          {"follow", "follows the sender"},
+		confirmLeader: {"confirm leader", "rejects unless the sender is its leader; resets the fetch timeout if it " +
+			"is waiting for its own disk"},
+		endEpoch: {"end epoch", "drops the leader; the first preferred successor starts a pre-vote " +
+			"immediately, the others after a timeout"},
+		dropLeader:    {"drop leader", "asks random peers for a new leader, unless it waits for its own disk"},
+		serveFetch:    {"serve", "records the fetch offset, advances the high watermark and responds"},
+		serveSnapshot: {"serve snapshot", "responds with a piece of the snapshot"},
+		countVote:     {"count", "counts the vote; with a majority, becomes Candidate or Leader"},
+		recordContact: {"record contact",
+			"records the contact if the follower is waiting for its disk; resets the fetch timeout once a majority " +
+				"has been in contact"},
+		applyFetch:      {"apply", "appends the records, truncates a diverged log, or starts a snapshot download"},
+		storePiece:      {"store", "stores the piece and requests the next; installs the snapshot after the last"},
+		startPreVote:    {"start pre-vote", "becomes Prospective and requests pre-votes"},
+		schedulePreVote: {"schedule pre-vote", "becomes Prospective and requests pre-votes after a random delay"},
+		requestVotes:    {"request votes", "requests votes from voters that have not responded"},
+		beginEpoch:      {"announce", "sends BeginQuorumEpoch to voters that have not fetched recently"},
+		fetch:           {"fetch", "fetches from its log end, once the log is flushed"},
+		resign:          {"resign", "becomes Resigned and sends EndQuorumEpoch"},
+	}[a]
+	return w[0], w[1]
+}
