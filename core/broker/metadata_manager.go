@@ -376,6 +376,6 @@ func (mm *metadataManager) halt(code event.HaltCode, text string, out *event.Buf
 		return
 	}
 	mm.phase = stopping
-	mm.lifecycle.Stop(text)
+	mm.lifecycle.Stop()
 	out.Halt(code, text)
 }

@@ -253,7 +253,7 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		if e := &effects[i]; e.Op == event.OpHalt {
 			w.halting = true
 			if w.manager != nil {
-				w.manager.lifecycle.Stop(e.Text)
+				w.manager.lifecycle.Stop()
 			}
 		}
 	}

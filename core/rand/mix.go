@@ -32,9 +32,6 @@ func Mix2(a, b uint64) uint64 { return absorb(absorb(2, a), b) }
 // Mix3 is Mix(a, b, c), for hot paths.
 func Mix3(a, b, c uint64) uint64 { return absorb(absorb(absorb(3, a), b), c) }
 
-// Mix4 is Mix(a, b, c, d), for hot paths.
-func Mix4(a, b, c, d uint64) uint64 { return absorb(absorb(absorb(absorb(4, a), b), c), d) }
-
 // Label hashes a name to a key with FNV-1a.
 func Label(name string) uint64 {
 	h := uint64(fnvOffset)

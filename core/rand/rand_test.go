@@ -45,9 +45,8 @@ func TestDraws_NeverChange(t *testing.T) {
 
 func TestMix_FixedArityIsTheSame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		k := rapid.SliceOfN(rapid.Uint64(), 4, 4).Draw(t, "keys")
-		if Mix(k[:2]...) != Mix2(k[0], k[1]) || Mix(k[:3]...) != Mix3(k[0], k[1], k[2]) ||
-			Mix(k...) != Mix4(k[0], k[1], k[2], k[3]) {
+		k := rapid.SliceOfN(rapid.Uint64(), 3, 3).Draw(t, "keys")
+		if Mix(k[:2]...) != Mix2(k[0], k[1]) || Mix(k[:3]...) != Mix3(k[0], k[1], k[2]) {
 			t.Fatal("Mix and its fixed forms differ")
 		}
 	})
@@ -123,7 +122,7 @@ func TestUniform(t *testing.T) {
 	var stream, keyed [buckets]int
 	for i := range uint64(draws) {
 		stream[s.IntN(buckets)]++
-		keyed[Scale(Mix4(3, 1, i%10, i/10), buckets)]++
+		keyed[Scale(Mix(3, 1, i%10, i/10), buckets)]++
 	}
 	for i := range buckets {
 		if stream[i] < 800 || stream[i] > 1200 || keyed[i] < 800 || keyed[i] > 1200 {
@@ -136,7 +135,7 @@ func TestDraws_DoNotAllocate(t *testing.T) {
 	s := New(1)
 	var sum uint64
 	if n := testing.AllocsPerRun(100, func() {
-		sum += s.Uint64() + Mix4(1, 2, 3, sum) + Mix(1, 2, 3, sum) + Label("disk")
+		sum += s.Uint64() + Mix3(1, 2, sum) + Mix(1, 2, 3, sum) + Label("disk")
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

@@ -120,12 +120,6 @@ func (r *Reader) UUID() (id [16]byte) {
 // Uvarint reads an unsigned varint of 32 bits.
 func (r *Reader) Uvarint() uint32 { return uint32(r.varint(32)) }
 
-// Varint reads a zigzag varint of 32 bits.
-func (r *Reader) Varint() int32 {
-	u := uint32(r.varint(32))
-	return int32(u>>1) ^ -int32(u&1)
-}
-
 // Varlong reads a zigzag varint of 64 bits.
 func (r *Reader) Varlong() int64 {
 	u := r.varint(64)

@@ -22,8 +22,8 @@ func TestWriter_KnownBytes(t *testing.T) {
 		{"bool", func(w *Writer) { w.Bool(true); w.Bool(false) }, []byte{1, 0}},
 		{"uvarint 300", func(w *Writer) { w.Uvarint(300) }, []byte{0xac, 0x02}},
 		{"uvarint max", func(w *Writer) { w.Uvarint(math.MaxUint32) }, []byte{0xff, 0xff, 0xff, 0xff, 0x0f}},
-		{"varint -1", func(w *Writer) { w.Varint(-1) }, []byte{1}},
-		{"varint min", func(w *Writer) { w.Varint(math.MinInt32) }, []byte{0xff, 0xff, 0xff, 0xff, 0x0f}},
+		{"varint -1", func(w *Writer) { w.Varlong(-1) }, []byte{1}},
+		{"varint min", func(w *Writer) { w.Varlong(math.MinInt32) }, []byte{0xff, 0xff, 0xff, 0xff, 0x0f}},
 		{"compact string", func(w *Writer) { w.CompactString("ab") }, []byte{3, 'a', 'b'}},
 		{"empty string", func(w *Writer) { w.CompactString("") }, []byte{1}},
 		{"null string", func(w *Writer) { w.CompactNullableString("x", true) }, []byte{0}},
@@ -51,7 +51,7 @@ func TestReader_RejectsMalformedInput(t *testing.T) {
 		{"varint cut off", func(r *Reader) { r.Uvarint() }, []byte{0x80}, ErrShort},
 		{"varint of six bytes", func(r *Reader) { r.Uvarint() }, []byte{0xff, 0xff, 0xff, 0xff, 0x8f, 0}, ErrVarint},
 		{"varint beyond 32 bits", func(r *Reader) { r.Uvarint() }, []byte{0xff, 0xff, 0xff, 0xff, 0x1f}, ErrVarint},
-		{"padded varint", func(r *Reader) { r.Varint() }, []byte{0x81, 0}, ErrVarint},
+		{"padded varint", func(r *Reader) { r.Varlong() }, []byte{0x81, 0}, ErrVarint},
 		{"varlong of eleven bytes", func(r *Reader) {
 			r.Varlong()
 		}, append(bytes.Repeat([]byte{0xff}, 10), 1), ErrVarint},
@@ -142,7 +142,6 @@ func values() *rapid.Generator[value] {
 			{func(w *Writer) { w.Int64(i) }, func(r *Reader) bool { return r.Int64() == i }},
 			{func(w *Writer) { w.UUID(id) }, func(r *Reader) bool { return r.UUID() == id }},
 			{func(w *Writer) { w.Uvarint(uint32(i)) }, func(r *Reader) bool { return r.Uvarint() == uint32(i) }},
-			{func(w *Writer) { w.Varint(int32(i)) }, func(r *Reader) bool { return r.Varint() == int32(i) }},
 			{func(w *Writer) { w.Varlong(i) }, func(r *Reader) bool { return r.Varlong() == i }},
 			{func(w *Writer) { w.CompactString(s) }, func(r *Reader) bool { return r.CompactString() == s }},
 			{func(w *Writer) {

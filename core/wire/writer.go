@@ -50,9 +50,6 @@ func (w *Writer) UUID(id [16]byte) { w.p = append(w.p, id[:]...) }
 // Uvarint writes an unsigned varint of 32 bits.
 func (w *Writer) Uvarint(v uint32) { w.p = binary.AppendUvarint(w.p, uint64(v)) }
 
-// Varint writes a zigzag varint of 32 bits.
-func (w *Writer) Varint(v int32) { w.Varlong(int64(v)) }
-
 // Varlong writes a zigzag varint of 64 bits.
 func (w *Writer) Varlong(v int64) { w.p = binary.AppendVarint(w.p, v) }
 

@@ -50,9 +50,8 @@ type Identity struct {
 
 // Lifecycle is the state of this incarnation.
 type Lifecycle struct {
-	id     Identity
-	state  State
-	reason string
+	id    Identity
+	state State
 }
 
 // New returns a Lifecycle in the Starting state.
@@ -60,9 +59,6 @@ func New(id Identity) *Lifecycle { return &Lifecycle{id: id} }
 
 // State returns the current state.
 func (l *Lifecycle) State() State { return l.state }
-
-// Reason returns the reason passed to Stop, or "" before then.
-func (l *Lifecycle) Reason() string { return l.reason }
 
 // TransitionTo enters s, which must be the next state or a later Stopping or Stopped (Y-1).
 func (l *Lifecycle) TransitionTo(s State) {
@@ -72,13 +68,8 @@ func (l *Lifecycle) TransitionTo(s State) {
 	l.state = s
 }
 
-// Stop enters Stopped from any state. Repeated calls keep the first reason.
-func (l *Lifecycle) Stop(reason string) {
-	if l.state == Stopped {
-		return
-	}
-	l.state, l.reason = Stopped, reason
-}
+// Stop enters Stopped from any state.
+func (l *Lifecycle) Stop() { l.state = Stopped }
 
 // shardsFeature carries the shard count in a registration. Kafka's schema has no field for it, and brokers need it to
 // find the shard that owns a partition on a peer.

@@ -14,9 +14,9 @@ func TestLifecycle_StatesFollowEachOther(t *testing.T) {
 			t.Errorf("got %s, want %s", l.State(), s)
 		}
 	}
-	l.Stop("asked")
-	l.Stop("again")
-	if l.State() != Stopped || l.Reason() != "asked" {
+	l.Stop()
+	l.Stop()
+	if l.State() != Stopped {
 		t.Errorf("%+v", l)
 	}
 }

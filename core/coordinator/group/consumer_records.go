@@ -24,10 +24,7 @@ func (*consumerGroup) encodeMetadata(m *memberMetadata) []byte {
 	w.CompactNullableString(m.rack, m.rack == "")
 	w.CompactString(m.client.ClientID)
 	w.CompactString(m.client.ClientHost)
-	w.CompactArray(len(m.topics))
-	for _, name := range m.topics {
-		w.CompactString(name)
-	}
+	putList(w, m.topics, w.CompactString)
 
 	w.CompactString(m.regex)
 	w.Int32(m.rebalanceMs)
@@ -58,9 +55,7 @@ func readMetadata(id string, d decoder) memberMetadata {
 		client: event.Client{ClientID: d.string(), ClientHost: d.string()},
 	}
 
-	for range d.count(1) {
-		m.topics = append(m.topics, d.string())
-	}
+	m.topics = readList(d, 1, d.string)
 	m.regex = d.string()
 	m.rebalanceMs = d.Int32()
 	m.assignor = d.string()

@@ -34,10 +34,7 @@ func (g *shareGroup) writeMember(m *shareMember) {
 	w.CompactNullableString(m.rack, m.rack == "")
 	w.CompactString(m.client.ClientID)
 	w.CompactString(m.client.ClientHost)
-	w.CompactArray(len(m.topics))
-	for _, name := range m.topics {
-		w.CompactString(name)
-	}
+	putList(w, m.topics, w.CompactString)
 	w.Tags()
 	g.group.write(groupKey(keyShareMember, g.group.id, m.MemberID), w.Bytes())
 }
@@ -106,9 +103,7 @@ func (g *group) replayShare(kind int16, key decoder, value []byte) error {
 		m.MemberID = key.string()
 		m.rack = d.string()
 		m.client = event.Client{ClientID: d.string(), ClientHost: d.string()}
-		for range d.count(1) {
-			m.topics = append(m.topics, d.string())
-		}
+		m.topics = readList(d, 1, d.string)
 		share.members[m.MemberID] = m
 	case keyShareState:
 		tp := event.TP{Topic: key.UUID(), Partition: key.Int32()}
