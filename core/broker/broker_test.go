@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -409,7 +410,7 @@ func TestBroker_RecreatedTopicGetsNewID(t *testing.T) {
 	id := w.create("a", 1).Topics[0].ID
 	w.produce("a", 0, "old")
 	w.start() // recovery writes the segment
-	if !w.disk.HasTopic(id) {
+	if !hasTopic(w.disk, id) {
 		t.Fatal("test setup: the topic has no files on disk")
 	}
 	if r := call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000,
@@ -427,7 +428,7 @@ func TestBroker_RecreatedTopicGetsNewID(t *testing.T) {
 		t.Errorf("recreated topic: got base offset %d, want 0", r.BaseOffset)
 	}
 	call[*event.AdminReply](w, &event.PurgeTopic{Name: "a", ID: id})
-	w.run(func() bool { return !w.disk.HasTopic(id) })
+	w.run(func() bool { return !hasTopic(w.disk, id) })
 	w.start()
 	if got := w.fetch("a", 0, 0); !slices.Equal(got, []string{"new"}) {
 		t.Errorf("after a restart: %v", got)
@@ -593,13 +594,13 @@ func TestBroker_RefusesStaleMetadata(t *testing.T) {
 	w.change = shards(2)
 	w.start()
 	w.create("a", 2)
-	older := w.disk.Clone()
+	older := cloneDisk(w.disk)
 	w.start()
 	w.create("b", 1)
 	w.produce("a", 1, "x")
 	w.produce("b", 0, "y")
-	right := w.disk.Clone()
-	w.disk.Swap(event.MetadataManager, older)
+	right := cloneDisk(w.disk)
+	swapStore(w.disk, event.MetadataManager, older)
 	for i := range 4 {
 		w.boot()
 		w.run(func() bool { return w.halted != nil || w.broker.Ready() })
@@ -607,7 +608,7 @@ func TestBroker_RefusesStaleMetadata(t *testing.T) {
 			t.Fatalf("start %d with stale metadata: got %+v, want a refusal", i, w.halted)
 		}
 	}
-	w.disk.Swap(event.MetadataManager, right)
+	swapStore(w.disk, event.MetadataManager, right)
 	w.start()
 	if a, b := w.fetch("a", 1, 0), w.fetch("b", 0, 0); !slices.Equal(a, []string{"x"}) ||
 		!slices.Equal(b, []string{"y"}) {
@@ -622,7 +623,7 @@ func TestBroker_DetectsStaleShard(t *testing.T) {
 	w.change = shards(2)
 	w.start()
 	w.create("a", 2)
-	older := w.disk.Clone()
+	older := cloneDisk(w.disk)
 	second := event.Machine{Role: event.RoleShard, Index: 1}
 	reason := func() string {
 		meta, shardHard := w.hard(), w.hardOf(second)
@@ -635,7 +636,7 @@ func TestBroker_DetectsStaleShard(t *testing.T) {
 		}
 		return w.broker.Ready()
 	})
-	w.disk.Swap(second, older)
+	swapStore(w.disk, second, older)
 	if got := reason(); !strings.Contains(got, "shard-1 is stale") {
 		t.Fatalf("got %q, want a stale shard error", got)
 	}
@@ -889,4 +890,46 @@ func (b *Broker) Status() Status {
 		s.Partitions += int(t.Count())
 	}
 	return s
+}
+
+// cloneDisk returns a deep copy of d.
+func cloneDisk(d *memdisk.Disk) *memdisk.Disk {
+	c := memdisk.New()
+	for f, content := range d.Files {
+		c.Files[f] = slices.Clone(content)
+	}
+	maps.Copy(c.Dirs, d.Dirs)
+	return c
+}
+
+// swapStore replaces the store of state machine m with a copy of that store from another disk.
+func swapStore(d *memdisk.Disk, m event.Machine, from *memdisk.Disk) {
+	of := func(f event.File) bool { return f.Store == m }
+	maps.DeleteFunc(d.Files, func(f event.File, _ []byte) bool { return of(f) })
+	maps.DeleteFunc(d.Dirs, func(f event.File, _ bool) bool { return of(f) })
+	for f, content := range from.Files {
+		if of(f) {
+			d.Files[f] = slices.Clone(content)
+		}
+	}
+	for f := range from.Dirs {
+		if of(f) {
+			d.Dirs[f] = true
+		}
+	}
+}
+
+// hasTopic reports whether any file or directory of topic exists.
+func hasTopic(d *memdisk.Disk, topic event.UUID) bool {
+	for f := range d.Files {
+		if f.Topic == topic {
+			return true
+		}
+	}
+	for f := range d.Dirs {
+		if f.Topic == topic {
+			return true
+		}
+	}
+	return false
 }

@@ -82,13 +82,13 @@ func TestCluster_ReassignsPartition(t *testing.T) {
 		c.write("a", want[10*round:]...)
 		before := c.partition("a").Replicas
 		c.run(func() bool {
-			return !slices.ContainsFunc(before, func(n event.NodeID) bool { return !c.at(n).disk.HasTopic(tp.Topic) })
+			return !slices.ContainsFunc(before, func(n event.NodeID) bool { return !hasTopic(c.at(n).disk, tp.Topic) })
 		})
 		c.reassign(c.at(1+event.NodeID(round)%4), "a", to...)
 		gone := func(n event.NodeID) bool { _, held := c.at(n).broker.Replica(tp); return !held }
 		for _, n := range before {
 			if !slices.Contains(to, n) {
-				c.run(func() bool { return gone(n) && !c.at(n).disk.HasTopic(tp.Topic) })
+				c.run(func() bool { return gone(n) && !hasTopic(c.at(n).disk, tp.Topic) })
 			}
 		}
 		leader := c.partition("a").Leader

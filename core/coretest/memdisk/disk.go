@@ -1,7 +1,6 @@
 package memdisk
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -16,33 +15,6 @@ type Disk struct {
 
 // New returns an empty disk.
 func New() *Disk { return &Disk{Files: map[event.File][]byte{}, Dirs: map[event.File]bool{}} }
-
-// Clone returns a deep copy.
-func (d *Disk) Clone() *Disk {
-	c := New()
-	for f, content := range d.Files { //pure:ok test-only code
-		c.Files[f] = slices.Clone(content)
-	}
-	maps.Copy(c.Dirs, d.Dirs)
-	return c
-}
-
-// Swap replaces the store of state machine m with a copy of that store from another disk.
-func (d *Disk) Swap(m event.Machine, from *Disk) {
-	of := func(f event.File) bool { return f.Store == m }
-	maps.DeleteFunc(d.Files, func(f event.File, _ []byte) bool { return of(f) })
-	maps.DeleteFunc(d.Dirs, func(f event.File, _ bool) bool { return of(f) })
-	for f, content := range from.Files { //pure:ok test-only code
-		if of(f) {
-			d.Files[f] = slices.Clone(content)
-		}
-	}
-	for f := range from.Dirs { //pure:ok test-only code
-		if of(f) {
-			d.Dirs[f] = true
-		}
-	}
-}
 
 // Do executes one disk effect and returns its completion.
 func (d *Disk) Do(e *event.Effect) event.Event {
@@ -169,19 +141,4 @@ func (d *Disk) list(dir event.File) []event.FileInfo {
 	}
 	slices.SortFunc(out, func(a, b event.FileInfo) int { return strings.Compare(a.File.Path(), b.File.Path()) })
 	return out
-}
-
-// HasTopic reports whether any file or directory of topic exists.
-func (d *Disk) HasTopic(topic event.UUID) bool {
-	for f := range d.Files { //pure:ok test-only code
-		if f.Topic == topic {
-			return true
-		}
-	}
-	for f := range d.Dirs { //pure:ok test-only code
-		if f.Topic == topic {
-			return true
-		}
-	}
-	return false
 }
