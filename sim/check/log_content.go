@@ -106,9 +106,6 @@ func (t *trial) fetch(tp event.TP, at int64) ([][]byte, event.Code) {
 	}
 	// A reader that kept its buffers would exhaust response memory. The messages are delivered in the next round trip.
 	event.Return(reply.Held, func(back event.Event) { t.messages = append(t.messages, back) })
-	if p := &reply.Partitions[0]; p.Deferred && len(p.Records) == 0 { // The limit of bulk traffic has held them back.
-		return t.fetch(tp, at)
-	}
 	return reply.Partitions[0].Records, cmp.Or(reply.Code, reply.Partitions[0].Code)
 }
 
