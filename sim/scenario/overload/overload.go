@@ -183,6 +183,7 @@ func awaitsPreferredLeader(t *metadata.Topic) bool {
 
 func (sc *Scenario) driveOverload(r *scenario.Run) {
 	r.RenewLimits()
+	r.RestartCatchUp()
 	sc.load.Step()
 	if r.Now() >= sc.stageEnd || sc.stage == overloadFinishing && sc.producers.Backlog() == 0 {
 		sc.endStage(r)
