@@ -205,6 +205,7 @@ var Names = []string{
 	"lifetime/transactional-id",
 	"lifetime/transactional-id-early",
 	"lifetime/trash",
+	"metalog/canceled-download-dropped",
 	"metalog/created",
 	"metalog/elected",
 	"metalog/leader-gone",

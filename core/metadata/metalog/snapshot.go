@@ -137,7 +137,8 @@ func (l *Log) deleteUnusedSnapshots(out *event.Buf) {
 // BeginSnapshot starts a snapshot of the committed records below id.End, the last of which has epoch id.Epoch. It
 // returns false if a snapshot cannot be started now.
 func (l *Log) BeginSnapshot(id event.SnapshotID, out *event.Buf) bool {
-	if l.draft != nil || id.End <= l.latest.id.End || l.base != l.latest.id {
+	inProgress := l.draft != nil && (l.draft.local || l.draft.id == l.raft.Downloading())
+	if inProgress || id.End <= l.latest.id.End || l.base != l.latest.id {
 		return false
 	}
 	first := snapshotHeader(0, 0, l.wall)
@@ -148,6 +149,10 @@ func (l *Log) BeginSnapshot(id event.SnapshotID, out *event.Buf) bool {
 		return false
 	}
 	out.Hit("metalog/snapshot-begun")
+	if l.draft != nil { // A change of leader has canceled this download, and the new leader has sent its log instead.
+		out.Hit("metalog/canceled-download-dropped")
+		l.dropDraft(out)
+	}
 	l.deferred = deferredPiece{}
 	l.draft = l.newDraft(id, out)
 	l.draft.local = true

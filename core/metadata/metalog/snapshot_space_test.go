@@ -56,3 +56,24 @@ func TestLog_SnapshotPieceWaitsForFreeSlot(t *testing.T) {
 		t.Errorf("got snapshot %+v after a restart, want %+v", m.log.Base(), want)
 	}
 }
+
+// A change of leader cancels a download, and the new leader may send its log instead. The rest of that download must
+// not keep the member from writing snapshots, which trim the log and repair its damage.
+func TestLog_SnapshotReplacesCanceledDownload(t *testing.T) {
+	m := newMember(t)
+	download := event.SnapshotID{End: 1 << 20, Epoch: 1}
+	m.log.piece = event.FetchSnapshotReply{Size: 1000, Bytes: batch(download.End, download.Epoch, "x")}
+	m.do(func(out *event.Buf) { m.log.storePiece(download, 0, out) })
+	m.becomeLeader()
+
+	id := event.SnapshotID{End: m.log.End(), Epoch: m.log.part.Log().LastEpoch()}
+	m.do(func(out *event.Buf) {
+		if !m.log.BeginSnapshot(id, out) {
+			t.Fatalf("snapshot %+v cannot begin beside the canceled download of %+v", id, m.log.draft.id)
+		}
+		m.log.EndSnapshot(out)
+	})
+	if got := m.log.latest.id; got != id {
+		t.Errorf("got the latest snapshot %+v, want %+v", got, id)
+	}
+}

@@ -36,6 +36,9 @@ func (r *Raft) needsSnapshot(f event.QuorumFetch) bool {
 		f.FetchOffset == b.End && f.LastFetchedEpoch != b.Epoch
 }
 
+// Downloading returns the snapshot that is being fetched, or the zero ID.
+func (r *Raft) Downloading() event.SnapshotID { return r.download.id }
+
 // startDownload starts fetching the offered snapshot. It halts if that would discard committed records (E-7).
 func (r *Raft) startDownload(id event.SnapshotID) {
 	if id.End < r.hw {
