@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replication"
@@ -106,6 +107,18 @@ func (p Process) String() string {
 
 // Process returns a node's current or most recent process.
 func (cl *Cluster) Process(node int) Process { return Process{node, cl.nodes[node].incarnation} }
+
+// ImagesAdopted reports whether every worker serves requests from its broker's latest image.
+func (cl *Cluster) ImagesAdopted() bool {
+	for _, n := range cl.nodes {
+		im := cl.Image(n.id)
+		isBehind := func(w *broker.Worker) bool { return w.Image() != im }
+		if im == nil || slices.ContainsFunc(n.broker.Workers(), isBehind) {
+			return false
+		}
+	}
+	return true
+}
 
 // MetadataConverged reports whether all nodes have the same metadata, none is fenced or shutting down, and
 // exactly one leads the quorum.

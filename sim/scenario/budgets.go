@@ -75,6 +75,8 @@ func (sc *Abuse) Pending(r *Run) string {
 	case sc.stage == abuseSetup:
 		sc.stage = abuseWarmUp
 		sc.addCanary(r, workload.CanaryProduce)
+	case !r.ImagesAdopted():
+		return "every worker must know the abusers' quota"
 	default:
 		sc.stage = abuseActive
 		sc.startAbuse(r)
