@@ -28,10 +28,9 @@ import (
 // decompress. If nothing matches, the offset and timestamp are -1 with no error.
 func listOffsets() handler {
 	return handler{
-		key:     kafka.KeyListOffsets,
-		request: func() kmsg.Request { return kmsg.NewPtrListOffsetsRequest() },
-		decode:  decodeListOffsets,
-		encode:  encodeListOffsets,
+		key:    kafka.KeyListOffsets,
+		decode: decodeListOffsets,
+		encode: encodeListOffsets,
 	}
 }
 

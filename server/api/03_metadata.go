@@ -30,10 +30,9 @@ import (
 // Fenced brokers are omitted. Duplicate topics are described once, as in Kafka.
 func metadata() handler {
 	return handler{
-		key:     kafka.KeyMetadata,
-		request: func() kmsg.Request { return kmsg.NewPtrMetadataRequest() },
-		decode:  decodeMetadata,
-		encode:  encodeMetadata,
+		key:    kafka.KeyMetadata,
+		decode: decodeMetadata,
+		encode: encodeMetadata,
 	}
 }
 

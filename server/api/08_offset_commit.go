@@ -19,10 +19,9 @@ import (
 //	v10  topics by id
 func offsetCommit() handler {
 	return handler{
-		key:     kafka.KeyOffsetCommit,
-		request: func() kmsg.Request { return kmsg.NewPtrOffsetCommitRequest() },
-		decode:  decodeOffsetCommit,
-		encode:  encodeOffsetCommit,
+		key:    kafka.KeyOffsetCommit,
+		decode: decodeOffsetCommit,
+		encode: encodeOffsetCommit,
 	}
 }
 

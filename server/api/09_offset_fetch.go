@@ -25,10 +25,9 @@ import (
 // Duplicate groups and partitions get one result, because each can carry kilobytes of metadata.
 func offsetFetch() handler {
 	return handler{
-		key:     kafka.KeyOffsetFetch,
-		request: func() kmsg.Request { return kmsg.NewPtrOffsetFetchRequest() },
-		decode:  decodeOffsetFetch,
-		encode:  encodeOffsetFetch,
+		key:    kafka.KeyOffsetFetch,
+		decode: decodeOffsetFetch,
+		encode: encodeOffsetFetch,
 	}
 }
 

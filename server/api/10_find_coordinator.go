@@ -22,10 +22,9 @@ import (
 // Duplicate keys get one result.
 func findCoordinator() handler {
 	return handler{
-		key:     kafka.KeyFindCoordinator,
-		request: func() kmsg.Request { return kmsg.NewPtrFindCoordinatorRequest() },
-		decode:  decodeFindCoordinator,
-		encode:  encodeFindCoordinator,
+		key:    kafka.KeyFindCoordinator,
+		decode: decodeFindCoordinator,
+		encode: encodeFindCoordinator,
 	}
 }
 

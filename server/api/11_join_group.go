@@ -23,10 +23,9 @@ import (
 //	v9   skip assignment (KIP-814)
 func joinGroup() handler {
 	return handler{
-		key:     kafka.KeyJoinGroup,
-		request: func() kmsg.Request { return kmsg.NewPtrJoinGroupRequest() },
-		decode:  decodeJoinGroup,
-		encode:  encodeJoinGroup,
+		key:    kafka.KeyJoinGroup,
+		decode: decodeJoinGroup,
+		encode: encodeJoinGroup,
 	}
 }
 

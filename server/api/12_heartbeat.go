@@ -14,10 +14,9 @@ import (
 //	v4   flexible
 func heartbeat() handler {
 	return handler{
-		key:     kafka.KeyHeartbeat,
-		request: func() kmsg.Request { return kmsg.NewPtrHeartbeatRequest() },
-		decode:  decodeHeartbeat,
-		encode:  encodeHeartbeat,
+		key:    kafka.KeyHeartbeat,
+		decode: decodeHeartbeat,
+		encode: encodeHeartbeat,
 	}
 }
 

@@ -16,10 +16,9 @@ import (
 //	v5   reason, which is ignored
 func leaveGroup() handler {
 	return handler{
-		key:     kafka.KeyLeaveGroup,
-		request: func() kmsg.Request { return kmsg.NewPtrLeaveGroupRequest() },
-		decode:  decodeLeaveGroup,
-		encode:  encodeLeaveGroup,
+		key:    kafka.KeyLeaveGroup,
+		decode: decodeLeaveGroup,
+		encode: encodeLeaveGroup,
 	}
 }
 

@@ -17,10 +17,9 @@ import (
 //	v5   protocol type and name (KIP-559)
 func syncGroup() handler {
 	return handler{
-		key:     kafka.KeySyncGroup,
-		request: func() kmsg.Request { return kmsg.NewPtrSyncGroupRequest() },
-		decode:  decodeSyncGroup,
-		encode:  encodeSyncGroup,
+		key:    kafka.KeySyncGroup,
+		decode: decodeSyncGroup,
+		encode: encodeSyncGroup,
 	}
 }
 

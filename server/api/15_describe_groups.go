@@ -17,10 +17,9 @@ import (
 //	v6   GROUP_ID_NOT_FOUND and an error message (KIP-1043)
 func describeGroups() handler {
 	return handler{
-		key:     kafka.KeyDescribeGroups,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeGroupsRequest() },
-		decode:  decodeDescribeGroups,
-		encode:  encodeDescribeGroups,
+		key:    kafka.KeyDescribeGroups,
+		decode: decodeDescribeGroups,
+		encode: encodeDescribeGroups,
 	}
 }
 

@@ -18,10 +18,9 @@ import (
 //	v5   group types, and a filter on them (KIP-848)
 func listGroups() handler {
 	return handler{
-		key:     kafka.KeyListGroups,
-		request: func() kmsg.Request { return kmsg.NewPtrListGroupsRequest() },
-		decode:  decodeListGroups,
-		encode:  encodeListGroups,
+		key:    kafka.KeyListGroups,
+		decode: decodeListGroups,
+		encode: encodeListGroups,
 	}
 }
 

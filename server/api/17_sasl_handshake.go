@@ -11,8 +11,7 @@ import (
 // here. Other listeners reject it.
 func saslHandshake() handler {
 	return handler{
-		key:     kafka.KeySASLHandshake,
-		request: func() kmsg.Request { return kmsg.NewPtrSASLHandshakeRequest() },
+		key: kafka.KeySASLHandshake,
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			resp := response(p, kmsg.NewPtrSASLHandshakeResponse)
 			resp.ErrorCode = int16(event.CodeIllegalSASLState)

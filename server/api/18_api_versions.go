@@ -20,10 +20,9 @@ import (
 // the supported range, so that the client can retry (KIP-511). The response header is always version 0.
 func apiVersions() handler {
 	return handler{
-		key:     kafka.KeyAPIVersions,
-		request: func() kmsg.Request { return kmsg.NewPtrApiVersionsRequest() },
-		decode:  decodeAPIVersions,
-		encode:  encodeAPIVersions,
+		key:    kafka.KeyAPIVersions,
+		decode: decodeAPIVersions,
+		encode: encodeAPIVersions,
 	}
 }
 

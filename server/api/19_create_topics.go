@@ -21,10 +21,9 @@ import (
 // Every occurrence of a duplicate topic name is rejected, because the request is ambiguous.
 func createTopics() handler {
 	return handler{
-		key:     kafka.KeyCreateTopics,
-		request: func() kmsg.Request { return kmsg.NewPtrCreateTopicsRequest() },
-		decode:  decodeCreateTopics,
-		encode:  encodeCreateTopics,
+		key:    kafka.KeyCreateTopics,
+		decode: decodeCreateTopics,
+		encode: encodeCreateTopics,
 	}
 }
 

@@ -21,10 +21,9 @@ import (
 // A topic is rejected if it is a duplicate or does not have exactly one of name and ID.
 func deleteTopics() handler {
 	return handler{
-		key:     kafka.KeyDeleteTopics,
-		request: func() kmsg.Request { return kmsg.NewPtrDeleteTopicsRequest() },
-		decode:  decodeDeleteTopics,
-		encode:  encodeDeleteTopics,
+		key:    kafka.KeyDeleteTopics,
+		decode: decodeDeleteTopics,
+		encode: encodeDeleteTopics,
 	}
 }
 

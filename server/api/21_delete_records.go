@@ -18,10 +18,9 @@ import (
 // The low watermark in the response is the durable log start offset, or -1 on error.
 func deleteRecords() handler {
 	return handler{
-		key:     kafka.KeyDeleteRecords,
-		request: func() kmsg.Request { return kmsg.NewPtrDeleteRecordsRequest() },
-		decode:  decodeDeleteRecords,
-		encode:  encodeDeleteRecords,
+		key:    kafka.KeyDeleteRecords,
+		decode: decodeDeleteRecords,
+		encode: encodeDeleteRecords,
 	}
 }
 

@@ -19,10 +19,9 @@ import (
 // An empty transactional ID is rejected, as is a producer ID without an epoch or vice versa.
 func initProducerID() handler {
 	return handler{
-		key:     kafka.KeyInitProducerID,
-		request: func() kmsg.Request { return kmsg.NewPtrInitProducerIDRequest() },
-		decode:  decodeInitProducerID,
-		encode:  encodeInitProducerID,
+		key:    kafka.KeyInitProducerID,
+		decode: decodeInitProducerID,
+		encode: encodeInitProducerID,
 	}
 }
 

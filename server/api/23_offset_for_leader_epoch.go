@@ -19,10 +19,9 @@ import (
 // divergence through Fetch instead.
 func offsetForLeaderEpoch() handler {
 	return handler{
-		key:     kafka.KeyOffsetForLeaderEpoch,
-		request: func() kmsg.Request { return kmsg.NewPtrOffsetForLeaderEpochRequest() },
-		decode:  decodeOffsetForLeaderEpoch,
-		encode:  encodeOffsetForLeaderEpoch,
+		key:    kafka.KeyOffsetForLeaderEpoch,
+		decode: decodeOffsetForLeaderEpoch,
+		encode: encodeOffsetForLeaderEpoch,
 	}
 }
 

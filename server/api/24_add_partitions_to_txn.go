@@ -15,10 +15,9 @@ import (
 //	v5   no change in layout
 func addPartitionsToTxn() handler {
 	return handler{
-		key:     kafka.KeyAddPartitionsToTxn,
-		request: func() kmsg.Request { return kmsg.NewPtrAddPartitionsToTxnRequest() },
-		decode:  decodeAddPartitionsToTxn,
-		encode:  encodeAddPartitionsToTxn,
+		key:    kafka.KeyAddPartitionsToTxn,
+		decode: decodeAddPartitionsToTxn,
+		encode: encodeAddPartitionsToTxn,
 	}
 }
 

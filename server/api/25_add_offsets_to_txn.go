@@ -14,10 +14,9 @@ import (
 //	v4   no change in layout
 func addOffsetsToTxn() handler {
 	return handler{
-		key:     kafka.KeyAddOffsetsToTxn,
-		request: func() kmsg.Request { return kmsg.NewPtrAddOffsetsToTxnRequest() },
-		decode:  decodeAddOffsetsToTxn,
-		encode:  encodeAddOffsetsToTxn,
+		key:    kafka.KeyAddOffsetsToTxn,
+		decode: decodeAddOffsetsToTxn,
+		encode: encodeAddOffsetsToTxn,
 	}
 }
 

@@ -14,10 +14,9 @@ import (
 //	v5   bumps the epoch, and returns the next producer id and epoch (KIP-890)
 func endTxn() handler {
 	return handler{
-		key:     kafka.KeyEndTxn,
-		request: func() kmsg.Request { return kmsg.NewPtrEndTxnRequest() },
-		decode:  decodeEndTxn,
-		encode:  encodeEndTxn,
+		key:    kafka.KeyEndTxn,
+		decode: decodeEndTxn,
+		encode: encodeEndTxn,
 	}
 }
 

@@ -12,10 +12,9 @@ import (
 //	v2   transaction version
 func writeTxnMarkers() handler {
 	return handler{
-		key:     kafka.KeyWriteTxnMarkers,
-		request: func() kmsg.Request { return kmsg.NewPtrWriteTxnMarkersRequest() },
-		decode:  decodeWriteTxnMarkers,
-		encode:  encodeWriteTxnMarkers,
+		key:    kafka.KeyWriteTxnMarkers,
+		decode: decodeWriteTxnMarkers,
+		encode: encodeWriteTxnMarkers,
 	}
 }
 

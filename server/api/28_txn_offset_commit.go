@@ -16,10 +16,9 @@ import (
 //	v6   topics by id; the errors of KIP-848
 func txnOffsetCommit() handler {
 	return handler{
-		key:     kafka.KeyTxnOffsetCommit,
-		request: func() kmsg.Request { return kmsg.NewPtrTxnOffsetCommitRequest() },
-		decode:  decodeTxnOffsetCommit,
-		encode:  encodeTxnOffsetCommit,
+		key:    kafka.KeyTxnOffsetCommit,
+		decode: decodeTxnOffsetCommit,
+		encode: encodeTxnOffsetCommit,
 	}
 }
 

@@ -10,10 +10,9 @@ import (
 // DescribeAcls (key 29), versions 1 to 3 (KIP-140). Version 2 is flexible, and 3 adds user resources.
 func describeACLs() handler {
 	return handler{
-		key:     kafka.KeyDescribeACLs,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeACLsRequest() },
-		decode:  decodeDescribeACLs,
-		encode:  encodeDescribeACLs,
+		key:    kafka.KeyDescribeACLs,
+		decode: decodeDescribeACLs,
+		encode: encodeDescribeACLs,
 	}
 }
 

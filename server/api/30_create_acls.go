@@ -10,10 +10,9 @@ import (
 // CreateAcls (key 30), versions 1 to 3 (KIP-140). Version 2 is flexible, and 3 adds user resources.
 func createACLs() handler {
 	return handler{
-		key:     kafka.KeyCreateACLs,
-		request: func() kmsg.Request { return kmsg.NewPtrCreateACLsRequest() },
-		decode:  decodeCreateACLs,
-		encode:  encodeCreateACLs,
+		key:    kafka.KeyCreateACLs,
+		decode: decodeCreateACLs,
+		encode: encodeCreateACLs,
 	}
 }
 

@@ -10,10 +10,9 @@ import (
 // DeleteAcls (key 31), versions 1 to 3 (KIP-140). Version 2 is flexible, and 3 adds user resources.
 func deleteACLs() handler {
 	return handler{
-		key:     kafka.KeyDeleteACLs,
-		request: func() kmsg.Request { return kmsg.NewPtrDeleteACLsRequest() },
-		decode:  decodeDeleteACLs,
-		encode:  encodeDeleteACLs,
+		key:    kafka.KeyDeleteACLs,
+		decode: decodeDeleteACLs,
+		encode: encodeDeleteACLs,
 	}
 }
 

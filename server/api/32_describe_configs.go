@@ -22,10 +22,9 @@ import (
 // resources get one result.
 func describeConfigs() handler {
 	return handler{
-		key:     kafka.KeyDescribeConfigs,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeConfigsRequest() },
-		decode:  decodeDescribeConfigs,
-		encode:  encodeDescribeConfigs,
+		key:    kafka.KeyDescribeConfigs,
+		decode: decodeDescribeConfigs,
+		encode: encodeDescribeConfigs,
 	}
 }
 

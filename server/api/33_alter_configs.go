@@ -20,10 +20,9 @@ import (
 // rejected.
 func alterConfigs() handler {
 	return handler{
-		key:     kafka.KeyAlterConfigs,
-		request: func() kmsg.Request { return kmsg.NewPtrAlterConfigsRequest() },
-		decode:  decodeAlterConfigs,
-		encode:  encodeAlterConfigs,
+		key:    kafka.KeyAlterConfigs,
+		decode: decodeAlterConfigs,
+		encode: encodeAlterConfigs,
 	}
 }
 

@@ -10,10 +10,9 @@ import (
 // AlterReplicaLogDirs (key 34), versions 1 and 2 (KIP-113).
 func alterReplicaLogDirs() handler {
 	return handler{
-		key:     kafka.KeyAlterReplicaLogDirs,
-		request: func() kmsg.Request { return kmsg.NewPtrAlterReplicaLogDirsRequest() },
-		decode:  decodeAlterReplicaLogDirs,
-		encode:  encodeAlterReplicaLogDirs,
+		key:    kafka.KeyAlterReplicaLogDirs,
+		decode: decodeAlterReplicaLogDirs,
+		encode: encodeAlterReplicaLogDirs,
 	}
 }
 

@@ -18,10 +18,9 @@ import (
 //	v5   whether a directory is cordoned (KIP-1066)
 func describeLogDirs() handler {
 	return handler{
-		key:     kafka.KeyDescribeLogDirs,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeLogDirsRequest() },
-		decode:  decodeDescribeLogDirs,
-		encode:  encodeDescribeLogDirs,
+		key:    kafka.KeyDescribeLogDirs,
+		decode: decodeDescribeLogDirs,
+		encode: encodeDescribeLogDirs,
 	}
 }
 

@@ -10,8 +10,7 @@ import (
 // SaslAuthenticate (key 36), versions 0 to 2; see saslHandshake.
 func saslAuthenticate() handler {
 	return handler{
-		key:     kafka.KeySASLAuthenticate,
-		request: func() kmsg.Request { return kmsg.NewPtrSASLAuthenticateRequest() },
+		key: kafka.KeySASLAuthenticate,
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			resp := response(p, kmsg.NewPtrSASLAuthenticateResponse)
 			resp.ErrorCode, resp.ErrorMessage = int16(event.CodeIllegalSASLState),

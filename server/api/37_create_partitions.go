@@ -19,10 +19,9 @@ import (
 // Every occurrence of a duplicate topic is rejected, because the request is ambiguous.
 func createPartitions() handler {
 	return handler{
-		key:     kafka.KeyCreatePartitions,
-		request: func() kmsg.Request { return kmsg.NewPtrCreatePartitionsRequest() },
-		decode:  decodeCreatePartitions,
-		encode:  encodeCreatePartitions,
+		key:    kafka.KeyCreatePartitions,
+		decode: decodeCreatePartitions,
+		encode: encodeCreatePartitions,
 	}
 }
 

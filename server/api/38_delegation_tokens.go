@@ -43,8 +43,7 @@ func describeDelegationToken() handler {
 // tokensDisabled returns a handler that answers every request with DELEGATION_TOKEN_AUTH_DISABLED.
 func tokensDisabled(key kafka.Key, failure func(code int16) kmsg.Response) handler {
 	return handler{
-		key:     key,
-		request: func() kmsg.Request { return kmsg.RequestForKey(int16(key)) },
+		key: key,
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			resp := failure(delegationTokenAuthDisabled)
 			resp.SetVersion(p.header.Version)

@@ -13,10 +13,9 @@ import (
 //	v3   error message, which is null for the errors returned here, as in Kafka
 func deleteGroups() handler {
 	return handler{
-		key:     kafka.KeyDeleteGroups,
-		request: func() kmsg.Request { return kmsg.NewPtrDeleteGroupsRequest() },
-		decode:  decodeDeleteGroups,
-		encode:  encodeDeleteGroups,
+		key:    kafka.KeyDeleteGroups,
+		decode: decodeDeleteGroups,
+		encode: encodeDeleteGroups,
 	}
 }
 

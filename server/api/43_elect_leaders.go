@@ -18,10 +18,9 @@ import (
 // An unclean election must name the new leader in a custom tagged field; the controller never chooses one itself.
 func electLeaders() handler {
 	return handler{
-		key:     kafka.KeyElectLeaders,
-		request: func() kmsg.Request { return kmsg.NewPtrElectLeadersRequest() },
-		decode:  decodeElectLeaders,
-		encode:  encodeElectLeaders,
+		key:    kafka.KeyElectLeaders,
+		decode: decodeElectLeaders,
+		encode: encodeElectLeaders,
 	}
 }
 

@@ -15,10 +15,9 @@ import (
 // Unlisted keys are unchanged. Every occurrence of a duplicate resource is rejected.
 func incrementalAlterConfigs() handler {
 	return handler{
-		key:     kafka.KeyIncrementalAlterConfigs,
-		request: func() kmsg.Request { return kmsg.NewPtrIncrementalAlterConfigsRequest() },
-		decode:  decodeIncrementalAlterConfigs,
-		encode:  encodeIncrementalAlterConfigs,
+		key:    kafka.KeyIncrementalAlterConfigs,
+		decode: decodeIncrementalAlterConfigs,
+		encode: encodeIncrementalAlterConfigs,
 	}
 }
 

@@ -15,10 +15,9 @@ import (
 // Errors are reported per partition. A denial also sets the top-level error.
 func alterPartitionReassignments() handler {
 	return handler{
-		key:     kafka.KeyAlterReassignments,
-		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionAssignmentsRequest() },
-		decode:  decodeReassignments,
-		encode:  encodeReassignments,
+		key:    kafka.KeyAlterReassignments,
+		decode: decodeReassignments,
+		encode: encodeReassignments,
 	}
 }
 

@@ -10,8 +10,7 @@ import (
 // ListPartitionReassignments (key 46), version 0, flexible (KIP-455). The response lists only ongoing reassignments.
 func listPartitionReassignments() handler {
 	return handler{
-		key:     kafka.KeyListReassignments,
-		request: func() kmsg.Request { return kmsg.NewPtrListPartitionReassignmentsRequest() },
+		key: kafka.KeyListReassignments,
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			req := p.request.(*kmsg.ListPartitionReassignmentsRequest)
 			body := &event.ListPartitionReassignments{All: req.Topics == nil}

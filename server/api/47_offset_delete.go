@@ -10,10 +10,9 @@ import (
 // OffsetDelete (key 47), version 0 (KIP-496).
 func offsetDelete() handler {
 	return handler{
-		key:     kafka.KeyOffsetDelete,
-		request: func() kmsg.Request { return kmsg.NewPtrOffsetDeleteRequest() },
-		decode:  decodeOffsetDelete,
-		encode:  encodeOffsetDelete,
+		key:    kafka.KeyOffsetDelete,
+		decode: decodeOffsetDelete,
+		encode: encodeOffsetDelete,
 	}
 }
 

@@ -12,10 +12,9 @@ import (
 // DescribeClientQuotas (key 48), versions 0 and 1 (KIP-546). Version 1 is flexible.
 func describeQuotas() handler {
 	return handler{
-		key:     kafka.KeyDescribeQuotas,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeClientQuotasRequest() },
-		decode:  decodeDescribeQuotas,
-		encode:  encodeDescribeQuotas,
+		key:    kafka.KeyDescribeQuotas,
+		decode: decodeDescribeQuotas,
+		encode: encodeDescribeQuotas,
 	}
 }
 

@@ -12,10 +12,9 @@ import (
 // AlterClientQuotas (key 49), versions 0 and 1 (KIP-546). Version 1 is flexible.
 func alterQuotas() handler {
 	return handler{
-		key:     kafka.KeyAlterQuotas,
-		request: func() kmsg.Request { return kmsg.NewPtrAlterClientQuotasRequest() },
-		decode:  decodeAlterQuotas,
-		encode:  encodeAlterQuotas,
+		key:    kafka.KeyAlterQuotas,
+		decode: decodeAlterQuotas,
+		encode: encodeAlterQuotas,
 	}
 }
 

@@ -10,10 +10,9 @@ import (
 // DescribeUserScramCredentials (key 50), version 0 (KIP-554).
 func describeCredentials() handler {
 	return handler{
-		key:     kafka.KeyDescribeCredentials,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeUserSCRAMCredentialsRequest() },
-		decode:  decodeDescribeCredentials,
-		encode:  encodeDescribeCredentials,
+		key:    kafka.KeyDescribeCredentials,
+		decode: decodeDescribeCredentials,
+		encode: encodeDescribeCredentials,
 	}
 }
 

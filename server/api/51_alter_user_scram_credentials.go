@@ -13,10 +13,9 @@ import (
 // AlterUserScramCredentials (key 51), version 0 (KIP-554). The response has one result for each user.
 func alterCredentials() handler {
 	return handler{
-		key:     kafka.KeyAlterCredentials,
-		request: func() kmsg.Request { return kmsg.NewPtrAlterUserSCRAMCredentialsRequest() },
-		decode:  decodeAlterCredentials,
-		encode:  encodeAlterCredentials,
+		key:    kafka.KeyAlterCredentials,
+		decode: decodeAlterCredentials,
+		encode: encodeAlterCredentials,
 	}
 }
 

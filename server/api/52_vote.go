@@ -13,10 +13,9 @@ import (
 //	v2   pre-vote (KIP-996)
 func vote() handler {
 	return handler{
-		key:     kafka.KeyVote,
-		request: func() kmsg.Request { return kmsg.NewPtrVoteRequest() },
-		decode:  decodeVote,
-		encode:  encodeVote,
+		key:    kafka.KeyVote,
+		decode: decodeVote,
+		encode: encodeVote,
 		senders: []sender{{
 			accepts: isQuorum[event.Vote],
 			request: voteRequest,

@@ -11,10 +11,9 @@ import (
 // address.
 func beginQuorumEpoch() handler {
 	return handler{
-		key:     kafka.KeyBeginQuorumEpoch,
-		request: func() kmsg.Request { return kmsg.NewPtrBeginQuorumEpochRequest() },
-		decode:  decodeBeginQuorumEpoch,
-		encode:  encodeBeginQuorumEpoch,
+		key:    kafka.KeyBeginQuorumEpoch,
+		decode: decodeBeginQuorumEpoch,
+		encode: encodeBeginQuorumEpoch,
 		senders: []sender{{
 			accepts: isQuorum[event.BeginQuorumEpoch],
 			request: beginQuorumEpochRequest,

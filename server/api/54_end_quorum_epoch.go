@@ -11,10 +11,9 @@ import (
 // receiver. Preferred successors are identified by node ID only.
 func endQuorumEpoch() handler {
 	return handler{
-		key:     kafka.KeyEndQuorumEpoch,
-		request: func() kmsg.Request { return kmsg.NewPtrEndQuorumEpochRequest() },
-		decode:  decodeEndQuorumEpoch,
-		encode:  encodeEndQuorumEpoch,
+		key:    kafka.KeyEndQuorumEpoch,
+		decode: decodeEndQuorumEpoch,
+		encode: encodeEndQuorumEpoch,
 		senders: []sender{{
 			accepts: isQuorum[event.EndQuorumEpoch],
 			request: endQuorumEpochRequest,

@@ -17,10 +17,9 @@ import (
 // locally known voters.
 func describeQuorum() handler {
 	return handler{
-		key:     kafka.KeyDescribeQuorum,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeQuorumRequest() },
-		decode:  decodeDescribeQuorum,
-		encode:  encodeDescribeQuorum,
+		key:    kafka.KeyDescribeQuorum,
+		decode: decodeDescribeQuorum,
+		encode: encodeDescribeQuorum,
 	}
 }
 

@@ -16,10 +16,9 @@ import (
 // Updates are atomic, so in older versions every feature has the same result.
 func updateFeatures() handler {
 	return handler{
-		key:     kafka.KeyUpdateFeatures,
-		request: func() kmsg.Request { return kmsg.NewPtrUpdateFeaturesRequest() },
-		decode:  decodeUpdateFeatures,
-		encode:  encodeUpdateFeatures,
+		key:    kafka.KeyUpdateFeatures,
+		decode: decodeUpdateFeatures,
+		encode: encodeUpdateFeatures,
 	}
 }
 

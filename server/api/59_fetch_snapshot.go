@@ -10,10 +10,9 @@ import (
 // FetchSnapshot (key 59), version 1, between brokers (KIP-630). A custom tagged field identifies the receiver.
 func fetchSnapshot() handler {
 	return handler{
-		key:     kafka.KeyFetchSnapshot,
-		request: func() kmsg.Request { return kmsg.NewPtrFetchSnapshotRequest() },
-		decode:  decodeFetchSnapshot,
-		encode:  encodeFetchSnapshot,
+		key:    kafka.KeyFetchSnapshot,
+		decode: decodeFetchSnapshot,
+		encode: encodeFetchSnapshot,
 		senders: []sender{{
 			accepts: isQuorum[event.FetchSnapshot],
 			request: fetchSnapshotRequest,

@@ -19,10 +19,9 @@ import (
 // Only the broker endpoint type is supported. The API also carries Highwater's own operations (ADR 0095).
 func describeCluster() handler {
 	return handler{
-		key:     kafka.KeyDescribeCluster,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeClusterRequest() },
-		decode:  decodeDescribeCluster,
-		encode:  encodeDescribeCluster,
+		key:    kafka.KeyDescribeCluster,
+		decode: decodeDescribeCluster,
+		encode: encodeDescribeCluster,
 	}
 }
 

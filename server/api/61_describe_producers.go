@@ -10,10 +10,9 @@ import (
 // DescribeProducers (key 61), version 0 (KIP-664). Followers respond too, from their own log.
 func describeProducers() handler {
 	return handler{
-		key:     kafka.KeyDescribeProducers,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeProducersRequest() },
-		decode:  decodeDescribeProducers,
-		encode:  encodeDescribeProducers,
+		key:    kafka.KeyDescribeProducers,
+		decode: decodeDescribeProducers,
+		encode: encodeDescribeProducers,
 	}
 }
 

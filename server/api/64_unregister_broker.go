@@ -10,8 +10,7 @@ import (
 // UnregisterBroker (key 64), version 0, flexible (KIP-631). It removes a decommissioned broker.
 func unregisterBroker() handler {
 	return handler{
-		key:     kafka.KeyUnregisterBroker,
-		request: func() kmsg.Request { return kmsg.NewPtrUnregisterBrokerRequest() },
+		key: kafka.KeyUnregisterBroker,
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			return &event.UnregisterBroker{
 				Broker: event.NodeID(p.request.(*kmsg.UnregisterBrokerRequest).BrokerID),

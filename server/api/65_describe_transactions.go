@@ -10,10 +10,9 @@ import (
 // DescribeTransactions (key 65), version 0 (KIP-664). Duplicate IDs get one result.
 func describeTransactions() handler {
 	return handler{
-		key:     kafka.KeyDescribeTransactions,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeTransactionsRequest() },
-		decode:  decodeDescribeTransactions,
-		encode:  encodeDescribeTransactions,
+		key:    kafka.KeyDescribeTransactions,
+		decode: decodeDescribeTransactions,
+		encode: encodeDescribeTransactions,
 	}
 }
 

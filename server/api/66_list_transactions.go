@@ -15,10 +15,9 @@ import (
 //	v2   filter by a pattern of the transactional id (KIP-1152)
 func listTransactions() handler {
 	return handler{
-		key:     kafka.KeyListTransactions,
-		request: func() kmsg.Request { return kmsg.NewPtrListTransactionsRequest() },
-		decode:  decodeListTransactions,
-		encode:  encodeListTransactions,
+		key:    kafka.KeyListTransactions,
+		decode: decodeListTransactions,
+		encode: encodeListTransactions,
 	}
 }
 

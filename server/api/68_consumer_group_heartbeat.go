@@ -15,10 +15,9 @@ import (
 //	v1   the client generates it (KIP-1082); subscription by regular expression
 func consumerGroupHeartbeat() handler {
 	return handler{
-		key:     kafka.KeyConsumerGroupHeartbeat,
-		request: func() kmsg.Request { return kmsg.NewPtrConsumerGroupHeartbeatRequest() },
-		decode:  decodeConsumerGroupHeartbeat,
-		encode:  encodeConsumerGroupHeartbeat,
+		key:    kafka.KeyConsumerGroupHeartbeat,
+		decode: decodeConsumerGroupHeartbeat,
+		encode: encodeConsumerGroupHeartbeat,
 	}
 }
 

@@ -13,10 +13,9 @@ import (
 //	v1   member type: 0 classic, 1 consumer (KIP-1099)
 func consumerGroupDescribe() handler {
 	return handler{
-		key:     kafka.KeyConsumerGroupDescribe,
-		request: func() kmsg.Request { return kmsg.NewPtrConsumerGroupDescribeRequest() },
-		decode:  decodeConsumerGroupDescribe,
-		encode:  encodeConsumerGroupDescribe,
+		key:    kafka.KeyConsumerGroupDescribe,
+		decode: decodeConsumerGroupDescribe,
+		encode: encodeConsumerGroupDescribe,
 	}
 }
 

@@ -13,8 +13,7 @@ import (
 //	v1   resources of any type (KIP-1142)
 func listConfigResources() handler {
 	return handler{
-		key:     kafka.KeyListConfigResources,
-		request: func() kmsg.Request { return kmsg.NewPtrListConfigResourcesRequest() },
+		key: kafka.KeyListConfigResources,
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			req := p.request.(*kmsg.ListConfigResourcesRequest)
 			if req.Version == 0 {

@@ -17,10 +17,9 @@ import (
 // marks partitions that are recovering from an unclean leader election.
 func describeTopicPartitions() handler {
 	return handler{
-		key:     kafka.KeyDescribeTopicPartitions,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeTopicPartitionsRequest() },
-		decode:  decodeDescribeTopicPartitions,
-		encode:  encodeDescribeTopicPartitions,
+		key:    kafka.KeyDescribeTopicPartitions,
+		decode: decodeDescribeTopicPartitions,
+		encode: encodeDescribeTopicPartitions,
 	}
 }
 

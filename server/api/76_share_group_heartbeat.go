@@ -13,10 +13,9 @@ import (
 // ShareGroupHeartbeat (key 76), version 1 (KIP-932).
 func shareGroupHeartbeat() handler {
 	return handler{
-		key:     kafka.KeyShareGroupHeartbeat,
-		request: func() kmsg.Request { return kmsg.NewPtrShareGroupHeartbeatRequest() },
-		decode:  decodeShareGroupHeartbeat,
-		encode:  encodeShareGroupHeartbeat,
+		key:    kafka.KeyShareGroupHeartbeat,
+		decode: decodeShareGroupHeartbeat,
+		encode: encodeShareGroupHeartbeat,
 	}
 }
 

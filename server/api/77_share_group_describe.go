@@ -10,10 +10,9 @@ import (
 // ShareGroupDescribe (key 77), version 1 (KIP-932).
 func shareGroupDescribe() handler {
 	return handler{
-		key:     kafka.KeyShareGroupDescribe,
-		request: func() kmsg.Request { return kmsg.NewPtrShareGroupDescribeRequest() },
-		decode:  decodeShareGroupDescribe,
-		encode:  encodeShareGroupDescribe,
+		key:    kafka.KeyShareGroupDescribe,
+		decode: decodeShareGroupDescribe,
+		encode: encodeShareGroupDescribe,
 	}
 }
 

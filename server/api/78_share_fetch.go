@@ -18,10 +18,9 @@ import (
 // BatchSize is only a hint, and is ignored.
 func shareFetch() handler {
 	return handler{
-		key:     kafka.KeyShareFetch,
-		request: func() kmsg.Request { return kmsg.NewPtrShareFetchRequest() },
-		decode:  decodeShareFetch,
-		encode:  encodeShareFetch,
+		key:    kafka.KeyShareFetch,
+		decode: decodeShareFetch,
+		encode: encodeShareFetch,
 	}
 }
 

@@ -13,10 +13,9 @@ import (
 //	v2   lock renewal (KIP-1222)
 func shareAcknowledge() handler {
 	return handler{
-		key:     kafka.KeyShareAcknowledge,
-		request: func() kmsg.Request { return kmsg.NewPtrShareAcknowledgeRequest() },
-		decode:  decodeShareAcknowledge,
-		encode:  encodeShareFetch,
+		key:    kafka.KeyShareAcknowledge,
+		decode: decodeShareAcknowledge,
+		encode: encodeShareFetch,
 	}
 }
 

@@ -14,9 +14,8 @@ import (
 // The listener named CONTROLLER is used if present, and otherwise the first.
 func addRaftVoter() handler {
 	return handler{
-		key:     kafka.KeyAddRaftVoter,
-		request: func() kmsg.Request { return kmsg.NewPtrAddRaftVoterRequest() },
-		decode:  decodeAddRaftVoter,
+		key:    kafka.KeyAddRaftVoter,
+		decode: decodeAddRaftVoter,
 		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 			r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)

@@ -10,8 +10,7 @@ import (
 // RemoveRaftVoter (key 81), version 0, flexible (KIP-853): a voter of the metadata quorum becomes an observer.
 func removeRaftVoter() handler {
 	return handler{
-		key:     kafka.KeyRemoveRaftVoter,
-		request: func() kmsg.Request { return kmsg.NewPtrRemoveRaftVoterRequest() },
+		key: kafka.KeyRemoveRaftVoter,
 		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			req := p.request.(*kmsg.RemoveRaftVoterRequest)
 			return &event.RemoveVoter{

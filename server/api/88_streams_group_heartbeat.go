@@ -17,10 +17,9 @@ import (
 //	v1   acceptable recovery lag; the status MISSING_CLIENT_TAGS
 func streamsGroupHeartbeat() handler {
 	return handler{
-		key:     kafka.KeyStreamsGroupHeartbeat,
-		request: func() kmsg.Request { return kmsg.NewPtrStreamsGroupHeartbeatRequest() },
-		decode:  decodeStreamsGroupHeartbeat,
-		encode:  encodeStreamsGroupHeartbeat,
+		key:    kafka.KeyStreamsGroupHeartbeat,
+		decode: decodeStreamsGroupHeartbeat,
+		encode: encodeStreamsGroupHeartbeat,
 	}
 }
 

@@ -13,10 +13,9 @@ import (
 //	v1   assignor; a description of the processors, which Highwater never stores
 func streamsGroupDescribe() handler {
 	return handler{
-		key:     kafka.KeyStreamsGroupDescribe,
-		request: func() kmsg.Request { return kmsg.NewPtrStreamsGroupDescribeRequest() },
-		decode:  decodeStreamsGroupDescribe,
-		encode:  encodeStreamsGroupDescribe,
+		key:    kafka.KeyStreamsGroupDescribe,
+		decode: decodeStreamsGroupDescribe,
+		encode: encodeStreamsGroupDescribe,
 	}
 }
 

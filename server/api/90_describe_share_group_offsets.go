@@ -17,10 +17,9 @@ import (
 // Unlike in Kafka, a partition without an error has an error message while its dead letters cannot be written.
 func describeShareGroupOffsets() handler {
 	return handler{
-		key:     kafka.KeyDescribeShareGroupOffsets,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeShareGroupOffsetsRequest() },
-		decode:  decodeDescribeShareGroupOffsets,
-		encode:  encodeDescribeShareGroupOffsets,
+		key:    kafka.KeyDescribeShareGroupOffsets,
+		decode: decodeDescribeShareGroupOffsets,
+		encode: encodeDescribeShareGroupOffsets,
 	}
 }
 

@@ -12,10 +12,9 @@ import (
 // AlterShareGroupOffsets (key 91), version 0 (KIP-932).
 func alterShareGroupOffsets() handler {
 	return handler{
-		key:     kafka.KeyAlterShareGroupOffsets,
-		request: func() kmsg.Request { return kmsg.NewPtrAlterShareGroupOffsetsRequest() },
-		decode:  decodeAlterShareGroupOffsets,
-		encode:  encodeAlterShareGroupOffsets,
+		key:    kafka.KeyAlterShareGroupOffsets,
+		decode: decodeAlterShareGroupOffsets,
+		encode: encodeAlterShareGroupOffsets,
 	}
 }
 

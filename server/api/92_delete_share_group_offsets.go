@@ -10,10 +10,9 @@ import (
 // DeleteShareGroupOffsets (key 92), version 0 (KIP-932).
 func deleteShareGroupOffsets() handler {
 	return handler{
-		key:     kafka.KeyDeleteShareGroupOffsets,
-		request: func() kmsg.Request { return kmsg.NewPtrDeleteShareGroupOffsetsRequest() },
-		decode:  decodeDeleteShareGroupOffsets,
-		encode:  encodeDeleteShareGroupOffsets,
+		key:    kafka.KeyDeleteShareGroupOffsets,
+		decode: decodeDeleteShareGroupOffsets,
+		encode: encodeDeleteShareGroupOffsets,
 	}
 }
 

@@ -63,10 +63,8 @@ type API struct {
 // handler declares all wire handling of one API.
 type handler struct {
 	key kafka.Key
-	// direct, if set, decodes and bounds-checks the request body without kmsg, in place of request and decode.
+	// direct, if set, decodes and bounds-checks the request body without kmsg, in place of decode.
 	direct func(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome
-	// request returns an empty kmsg request.
-	request func() kmsg.Request
 	// decode returns either the core's form of p's request or an immediate response. It returns neither for an
 	// invalid inter-broker request, which closes the connection.
 	decode func(a *API, p *Pending) (event.Body, kmsg.Response)
@@ -269,7 +267,7 @@ func (a *API) decodeMessage(t event.RequestID, header kafka.Header, body []byte)
 	if err := kafka.Check(header, body); err != nil {
 		return malformed(header, err)
 	}
-	p := &Pending{RequestID: t, header: header, request: h.request()}
+	p := &Pending{RequestID: t, header: header, request: kmsg.RequestForKey(int16(header.Key))}
 	p.request.SetVersion(header.Version)
 	if err := p.request.ReadFrom(body); err != nil {
 		return malformed(header, err)

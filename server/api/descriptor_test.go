@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/coretest/memdisk"
@@ -23,7 +25,7 @@ func TestHandlers_MatchVersionTables(t *testing.T) {
 		for _, row := range a.table {
 			h := a.handlers.lookup(row.Key)
 			if h == nil || (h.encode == nil) != bypassesCore(row.Key) ||
-				h.direct == nil && (h.request == nil || h.decode == nil) {
+				h.direct == nil && (kmsg.RequestForKey(int16(row.Key)) == nil || h.decode == nil) {
 				t.Errorf("%s: handler is missing or incomplete", row.Name)
 				continue
 			}
