@@ -27,9 +27,7 @@ import (
 // With acks=0 there is no response, and a failure closes the connection.
 //
 // This is a hot path, so it uses a dedicated codec in net/kafka instead of kmsg, and small requests share allocations.
-func produce() handler {
-	return handler{key: kafka.KeyProduce, direct: decodeProduce, encode: encodeProduce}
-}
+var produce = handler{key: kafka.KeyProduce, direct: decodeProduce, encode: encodeProduce}
 
 // BatchScreen adds the rules of a batch's topic to its validation.
 type BatchScreen interface {

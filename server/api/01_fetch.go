@@ -32,9 +32,7 @@ import (
 //
 // This is a hot path, so it uses a dedicated codec in net/kafka instead of kmsg, and later requests use the memory of
 // earlier ones (ADR 0158).
-func fetch() handler {
-	return handler{key: kafka.KeyFetch, direct: decodeFetch, encode: encodeFetch}
-}
+var fetch = handler{key: kafka.KeyFetch, direct: decodeFetch, encode: encodeFetch}
 
 // fetchCall holds the memory of one Fetch, from its decoding until its response has been sent.
 type fetchCall struct {

@@ -14,17 +14,15 @@ import (
 //
 // Each pair of shards exchanges thousands of these per second, so they use a dedicated codec in net/kafka instead of
 // kmsg. The core manages the session that determines which partitions a response may include.
-func brokerFetch() handler {
-	return handler{
-		key:    kafka.KeyFetch,
-		direct: decodeBrokerFetch,
-		encode: encodeBrokerFetch,
-		senders: []sender{quorumFetchSender(), {
-			accepts: isType[*event.ReplicaFetch],
-			encode:  replicaFetchRequest,
-			decode:  parseReplicaFetchResponse,
-		}},
-	}
+var brokerFetch = handler{
+	key:    kafka.KeyFetch,
+	direct: decodeBrokerFetch,
+	encode: encodeBrokerFetch,
+	senders: []sender{quorumFetchSender(), {
+		accepts: isType[*event.ReplicaFetch],
+		encode:  replicaFetchRequest,
+		decode:  parseReplicaFetchResponse,
+	}},
 }
 
 func decodeBrokerFetch(_ *API, t event.RequestID, h kafka.Header, body []byte) Outcome {

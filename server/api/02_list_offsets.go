@@ -26,12 +26,10 @@ import (
 //
 // For a lookup by time, the core finds the batch and this package finds the record, because the core does not
 // decompress. If nothing matches, the offset and timestamp are -1 with no error.
-func listOffsets() handler {
-	return handler{
-		key:    kafka.KeyListOffsets,
-		decode: decodeListOffsets,
-		encode: encodeListOffsets,
-	}
+var listOffsets = handler{
+	key:    kafka.KeyListOffsets,
+	decode: decodeListOffsets,
+	encode: encodeListOffsets,
 }
 
 // sinceVersion returns the first API version that supports timestamp, or the maximum int16 for an undefined negative

@@ -28,12 +28,10 @@ import (
 //	v13  top-level error (KIP-1102)
 //
 // Fenced brokers are omitted. Duplicate topics are described once, as in Kafka.
-func metadata() handler {
-	return handler{
-		key:    kafka.KeyMetadata,
-		decode: decodeMetadata,
-		encode: encodeMetadata,
-	}
+var metadata = handler{
+	key:    kafka.KeyMetadata,
+	decode: decodeMetadata,
+	encode: encodeMetadata,
 }
 
 func decodeMetadata(_ *API, p *Pending) (event.Body, kmsg.Response) {

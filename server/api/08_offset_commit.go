@@ -17,12 +17,10 @@ import (
 //	v8   flexible
 //	v9   member epochs (KIP-848)
 //	v10  topics by id
-func offsetCommit() handler {
-	return handler{
-		key:    kafka.KeyOffsetCommit,
-		decode: decodeOffsetCommit,
-		encode: encodeOffsetCommit,
-	}
+var offsetCommit = handler{
+	key:    kafka.KeyOffsetCommit,
+	decode: decodeOffsetCommit,
+	encode: encodeOffsetCommit,
 }
 
 func decodeOffsetCommit(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -23,12 +23,10 @@ import (
 //	v10  topics by id
 //
 // Duplicate groups and partitions get one result, because each can carry kilobytes of metadata.
-func offsetFetch() handler {
-	return handler{
-		key:    kafka.KeyOffsetFetch,
-		decode: decodeOffsetFetch,
-		encode: encodeOffsetFetch,
-	}
+var offsetFetch = handler{
+	key:    kafka.KeyOffsetFetch,
+	decode: decodeOffsetFetch,
+	encode: encodeOffsetFetch,
 }
 
 func decodeOffsetFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -20,12 +20,10 @@ import (
 //	v6   key type 2, share groups (KIP-932)
 //
 // Duplicate keys get one result.
-func findCoordinator() handler {
-	return handler{
-		key:    kafka.KeyFindCoordinator,
-		decode: decodeFindCoordinator,
-		encode: encodeFindCoordinator,
-	}
+var findCoordinator = handler{
+	key:    kafka.KeyFindCoordinator,
+	decode: decodeFindCoordinator,
+	encode: encodeFindCoordinator,
 }
 
 // batchedVersion is the first version that accepts several keys.

@@ -21,12 +21,10 @@ import (
 //	v7   protocol type in the response; nullable protocol (KIP-559)
 //	v8   reason, which is ignored
 //	v9   skip assignment (KIP-814)
-func joinGroup() handler {
-	return handler{
-		key:    kafka.KeyJoinGroup,
-		decode: decodeJoinGroup,
-		encode: encodeJoinGroup,
-	}
+var joinGroup = handler{
+	key:    kafka.KeyJoinGroup,
+	decode: decodeJoinGroup,
+	encode: encodeJoinGroup,
 }
 
 func decodeJoinGroup(_ *API, p *Pending) (event.Body, kmsg.Response) {

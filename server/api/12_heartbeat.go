@@ -12,12 +12,10 @@ import (
 //	v1   throttle time
 //	v3   instance id (KIP-345)
 //	v4   flexible
-func heartbeat() handler {
-	return handler{
-		key:    kafka.KeyHeartbeat,
-		decode: decodeHeartbeat,
-		encode: encodeHeartbeat,
-	}
+var heartbeat = handler{
+	key:    kafka.KeyHeartbeat,
+	decode: decodeHeartbeat,
+	encode: encodeHeartbeat,
 }
 
 func decodeHeartbeat(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -14,12 +14,10 @@ import (
 //	v3   several members, with instance ids (KIP-345)
 //	v4   flexible
 //	v5   reason, which is ignored
-func leaveGroup() handler {
-	return handler{
-		key:    kafka.KeyLeaveGroup,
-		decode: decodeLeaveGroup,
-		encode: encodeLeaveGroup,
-	}
+var leaveGroup = handler{
+	key:    kafka.KeyLeaveGroup,
+	decode: decodeLeaveGroup,
+	encode: encodeLeaveGroup,
 }
 
 func decodeLeaveGroup(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -15,12 +15,10 @@ import (
 //	v3   instance id (KIP-345)
 //	v4   flexible
 //	v5   protocol type and name (KIP-559)
-func syncGroup() handler {
-	return handler{
-		key:    kafka.KeySyncGroup,
-		decode: decodeSyncGroup,
-		encode: encodeSyncGroup,
-	}
+var syncGroup = handler{
+	key:    kafka.KeySyncGroup,
+	decode: decodeSyncGroup,
+	encode: encodeSyncGroup,
 }
 
 func decodeSyncGroup(_ *API, p *Pending) (event.Body, kmsg.Response) {

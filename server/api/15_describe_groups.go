@@ -15,12 +15,10 @@ import (
 //	v4   instance ids (KIP-345)
 //	v5   flexible
 //	v6   GROUP_ID_NOT_FOUND and an error message (KIP-1043)
-func describeGroups() handler {
-	return handler{
-		key:    kafka.KeyDescribeGroups,
-		decode: decodeDescribeGroups,
-		encode: encodeDescribeGroups,
-	}
+var describeGroups = handler{
+	key:    kafka.KeyDescribeGroups,
+	decode: decodeDescribeGroups,
+	encode: encodeDescribeGroups,
 }
 
 func decodeDescribeGroups(_ *API, p *Pending) (event.Body, kmsg.Response) {

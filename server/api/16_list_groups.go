@@ -16,12 +16,10 @@ import (
 //	v3   flexible
 //	v4   states, and a filter on them (KIP-518)
 //	v5   group types, and a filter on them (KIP-848)
-func listGroups() handler {
-	return handler{
-		key:    kafka.KeyListGroups,
-		decode: decodeListGroups,
-		encode: encodeListGroups,
-	}
+var listGroups = handler{
+	key:    kafka.KeyListGroups,
+	decode: decodeListGroups,
+	encode: encodeListGroups,
 }
 
 func decodeListGroups(_ *API, p *Pending) (event.Body, kmsg.Response) {

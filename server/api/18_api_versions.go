@@ -18,12 +18,10 @@ import (
 //
 // The core is involved only to check those IDs. A newer version gets a version 0 response with UNSUPPORTED_VERSION and
 // the supported range, so that the client can retry (KIP-511). The response header is always version 0.
-func apiVersions() handler {
-	return handler{
-		key:    kafka.KeyAPIVersions,
-		decode: decodeAPIVersions,
-		encode: encodeAPIVersions,
-	}
+var apiVersions = handler{
+	key:    kafka.KeyAPIVersions,
+	decode: decodeAPIVersions,
+	encode: encodeAPIVersions,
 }
 
 func decodeAPIVersions(a *API, p *Pending) (event.Body, kmsg.Response) {

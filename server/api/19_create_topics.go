@@ -19,12 +19,10 @@ import (
 //	v7   topic id in the reply
 //
 // Every occurrence of a duplicate topic name is rejected, because the request is ambiguous.
-func createTopics() handler {
-	return handler{
-		key:    kafka.KeyCreateTopics,
-		decode: decodeCreateTopics,
-		encode: encodeCreateTopics,
-	}
+var createTopics = handler{
+	key:    kafka.KeyCreateTopics,
+	decode: decodeCreateTopics,
+	encode: encodeCreateTopics,
 }
 
 func decodeCreateTopics(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -12,17 +12,15 @@ import (
 // Message (key 20100), version 0, between brokers; a Highwater extension (docs/internals/protocol/brokers.md). The
 // bodies of the request and the response are each one event.WireMessage. The codec accepts any value of any such type,
 // so message_checks.go decides what may reach the core.
-func message() handler {
-	return handler{
-		key:    kafka.KeyMessage,
-		direct: decodePeerMessage,
-		encode: encodePeerMessage,
-		senders: []sender{{
-			accepts: isPeerMessage,
-			encode:  peerMessageRequest,
-			decode:  parsePeerMessageResponse,
-		}},
-	}
+var message = handler{
+	key:    kafka.KeyMessage,
+	direct: decodePeerMessage,
+	encode: encodePeerMessage,
+	senders: []sender{{
+		accepts: isPeerMessage,
+		encode:  peerMessageRequest,
+		decode:  parsePeerMessageResponse,
+	}},
 }
 
 func peerMessageRequest(h kafka.Header, sent event.Body) []byte {

@@ -19,12 +19,10 @@ import (
 //	v6   topics by name or by id (KIP-516)
 //
 // A topic is rejected if it is a duplicate or does not have exactly one of name and ID.
-func deleteTopics() handler {
-	return handler{
-		key:    kafka.KeyDeleteTopics,
-		decode: decodeDeleteTopics,
-		encode: encodeDeleteTopics,
-	}
+var deleteTopics = handler{
+	key:    kafka.KeyDeleteTopics,
+	decode: decodeDeleteTopics,
+	encode: encodeDeleteTopics,
 }
 
 // deletionCount returns the number of topics in req. Versions before 6 use a different field.

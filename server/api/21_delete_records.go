@@ -16,12 +16,10 @@ import (
 //	v2   flexible
 //
 // The low watermark in the response is the durable log start offset, or -1 on error.
-func deleteRecords() handler {
-	return handler{
-		key:    kafka.KeyDeleteRecords,
-		decode: decodeDeleteRecords,
-		encode: encodeDeleteRecords,
-	}
+var deleteRecords = handler{
+	key:    kafka.KeyDeleteRecords,
+	decode: decodeDeleteRecords,
+	encode: encodeDeleteRecords,
 }
 
 func decodeDeleteRecords(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -17,12 +17,10 @@ import (
 //	v5   no change in layout (KIP-890)
 //
 // An empty transactional ID is rejected, as is a producer ID without an epoch or vice versa.
-func initProducerID() handler {
-	return handler{
-		key:    kafka.KeyInitProducerID,
-		decode: decodeInitProducerID,
-		encode: encodeInitProducerID,
-	}
+var initProducerID = handler{
+	key:    kafka.KeyInitProducerID,
+	decode: decodeInitProducerID,
+	encode: encodeInitProducerID,
 }
 
 func decodeInitProducerID(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -17,12 +17,10 @@ import (
 //
 // Consumers use it after a leader change to detect truncation. Every client is treated as a consumer; followers detect
 // divergence through Fetch instead.
-func offsetForLeaderEpoch() handler {
-	return handler{
-		key:    kafka.KeyOffsetForLeaderEpoch,
-		decode: decodeOffsetForLeaderEpoch,
-		encode: encodeOffsetForLeaderEpoch,
-	}
+var offsetForLeaderEpoch = handler{
+	key:    kafka.KeyOffsetForLeaderEpoch,
+	decode: decodeOffsetForLeaderEpoch,
+	encode: encodeOffsetForLeaderEpoch,
 }
 
 func decodeOffsetForLeaderEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -13,12 +13,10 @@ import (
 //	v3   flexible
 //	v4   several transactions at once, and verification; meant for brokers (KIP-890)
 //	v5   no change in layout
-func addPartitionsToTxn() handler {
-	return handler{
-		key:    kafka.KeyAddPartitionsToTxn,
-		decode: decodeAddPartitionsToTxn,
-		encode: encodeAddPartitionsToTxn,
-	}
+var addPartitionsToTxn = handler{
+	key:    kafka.KeyAddPartitionsToTxn,
+	decode: decodeAddPartitionsToTxn,
+	encode: encodeAddPartitionsToTxn,
 }
 
 func decodeAddPartitionsToTxn(_ *API, p *Pending) (event.Body, kmsg.Response) {

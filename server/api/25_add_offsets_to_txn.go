@@ -12,12 +12,10 @@ import (
 //	v2   PRODUCER_FENCED (KIP-588)
 //	v3   flexible
 //	v4   no change in layout
-func addOffsetsToTxn() handler {
-	return handler{
-		key:    kafka.KeyAddOffsetsToTxn,
-		decode: decodeAddOffsetsToTxn,
-		encode: encodeAddOffsetsToTxn,
-	}
+var addOffsetsToTxn = handler{
+	key:    kafka.KeyAddOffsetsToTxn,
+	decode: decodeAddOffsetsToTxn,
+	encode: encodeAddOffsetsToTxn,
 }
 
 func decodeAddOffsetsToTxn(_ *API, p *Pending) (event.Body, kmsg.Response) {

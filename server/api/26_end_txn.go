@@ -12,12 +12,10 @@ import (
 //	v2   PRODUCER_FENCED (KIP-588)
 //	v3   flexible
 //	v5   bumps the epoch, and returns the next producer id and epoch (KIP-890)
-func endTxn() handler {
-	return handler{
-		key:    kafka.KeyEndTxn,
-		decode: decodeEndTxn,
-		encode: encodeEndTxn,
-	}
+var endTxn = handler{
+	key:    kafka.KeyEndTxn,
+	decode: decodeEndTxn,
+	encode: encodeEndTxn,
 }
 
 func decodeEndTxn(_ *API, p *Pending) (event.Body, kmsg.Response) {

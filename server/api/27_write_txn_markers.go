@@ -10,12 +10,10 @@ import (
 // WriteTxnMarkers (key 27), versions 1 and 2, both flexible. Only operators' tools send it; brokers use RelayTxn.
 //
 //	v2   transaction version
-func writeTxnMarkers() handler {
-	return handler{
-		key:    kafka.KeyWriteTxnMarkers,
-		decode: decodeWriteTxnMarkers,
-		encode: encodeWriteTxnMarkers,
-	}
+var writeTxnMarkers = handler{
+	key:    kafka.KeyWriteTxnMarkers,
+	decode: decodeWriteTxnMarkers,
+	encode: encodeWriteTxnMarkers,
 }
 
 func decodeWriteTxnMarkers(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -14,12 +14,10 @@ import (
 //	v4   TRANSACTION_ABORTABLE (KIP-890)
 //	v5   needs no AddOffsetsToTxn (KIP-890)
 //	v6   topics by id; the errors of KIP-848
-func txnOffsetCommit() handler {
-	return handler{
-		key:    kafka.KeyTxnOffsetCommit,
-		decode: decodeTxnOffsetCommit,
-		encode: encodeTxnOffsetCommit,
-	}
+var txnOffsetCommit = handler{
+	key:    kafka.KeyTxnOffsetCommit,
+	decode: decodeTxnOffsetCommit,
+	encode: encodeTxnOffsetCommit,
 }
 
 func decodeTxnOffsetCommit(_ *API, p *Pending) (event.Body, kmsg.Response) {

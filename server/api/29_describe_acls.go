@@ -8,12 +8,10 @@ import (
 )
 
 // DescribeAcls (key 29), versions 1 to 3 (KIP-140). Version 2 is flexible, and 3 adds user resources.
-func describeACLs() handler {
-	return handler{
-		key:    kafka.KeyDescribeACLs,
-		decode: decodeDescribeACLs,
-		encode: encodeDescribeACLs,
-	}
+var describeACLs = handler{
+	key:    kafka.KeyDescribeACLs,
+	decode: decodeDescribeACLs,
+	encode: encodeDescribeACLs,
 }
 
 func decodeDescribeACLs(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -8,12 +8,10 @@ import (
 )
 
 // CreateAcls (key 30), versions 1 to 3 (KIP-140). Version 2 is flexible, and 3 adds user resources.
-func createACLs() handler {
-	return handler{
-		key:    kafka.KeyCreateACLs,
-		decode: decodeCreateACLs,
-		encode: encodeCreateACLs,
-	}
+var createACLs = handler{
+	key:    kafka.KeyCreateACLs,
+	decode: decodeCreateACLs,
+	encode: encodeCreateACLs,
 }
 
 func decodeCreateACLs(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -8,12 +8,10 @@ import (
 )
 
 // DeleteAcls (key 31), versions 1 to 3 (KIP-140). Version 2 is flexible, and 3 adds user resources.
-func deleteACLs() handler {
-	return handler{
-		key:    kafka.KeyDeleteACLs,
-		decode: decodeDeleteACLs,
-		encode: encodeDeleteACLs,
-	}
+var deleteACLs = handler{
+	key:    kafka.KeyDeleteACLs,
+	decode: decodeDeleteACLs,
+	encode: encodeDeleteACLs,
 }
 
 func decodeDeleteACLs(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -20,12 +20,10 @@ import (
 //
 // Null keys select all keys of a resource; an empty list selects none. Password values are never returned. Duplicate
 // resources get one result.
-func describeConfigs() handler {
-	return handler{
-		key:    kafka.KeyDescribeConfigs,
-		decode: decodeDescribeConfigs,
-		encode: encodeDescribeConfigs,
-	}
+var describeConfigs = handler{
+	key:    kafka.KeyDescribeConfigs,
+	decode: decodeDescribeConfigs,
+	encode: encodeDescribeConfigs,
 }
 
 func decodeDescribeConfigs(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -18,12 +18,10 @@ import (
 //
 // The given values replace the resource's whole dynamic configuration. Every occurrence of a duplicate resource is
 // rejected.
-func alterConfigs() handler {
-	return handler{
-		key:    kafka.KeyAlterConfigs,
-		decode: decodeAlterConfigs,
-		encode: encodeAlterConfigs,
-	}
+var alterConfigs = handler{
+	key:    kafka.KeyAlterConfigs,
+	decode: decodeAlterConfigs,
+	encode: encodeAlterConfigs,
 }
 
 func decodeAlterConfigs(a *API, p *Pending) (event.Body, kmsg.Response) {

@@ -8,12 +8,10 @@ import (
 )
 
 // AlterReplicaLogDirs (key 34), versions 1 and 2 (KIP-113).
-func alterReplicaLogDirs() handler {
-	return handler{
-		key:    kafka.KeyAlterReplicaLogDirs,
-		decode: decodeAlterReplicaLogDirs,
-		encode: encodeAlterReplicaLogDirs,
-	}
+var alterReplicaLogDirs = handler{
+	key:    kafka.KeyAlterReplicaLogDirs,
+	decode: decodeAlterReplicaLogDirs,
+	encode: encodeAlterReplicaLogDirs,
 }
 
 func decodeAlterReplicaLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {

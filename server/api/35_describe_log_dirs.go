@@ -16,12 +16,10 @@ import (
 //	v3   top-level error (KIP-784)
 //	v4   total and usable bytes (KIP-827)
 //	v5   whether a directory is cordoned (KIP-1066)
-func describeLogDirs() handler {
-	return handler{
-		key:    kafka.KeyDescribeLogDirs,
-		decode: decodeDescribeLogDirs,
-		encode: encodeDescribeLogDirs,
-	}
+var describeLogDirs = handler{
+	key:    kafka.KeyDescribeLogDirs,
+	decode: decodeDescribeLogDirs,
+	encode: encodeDescribeLogDirs,
 }
 
 // DescribeShards makes a broker describe each of its shards as a directory, whose path AlterReplicaLogDirs accepts.

@@ -8,14 +8,12 @@ import (
 )
 
 // SaslAuthenticate (key 36), versions 0 to 2; see saslHandshake.
-func saslAuthenticate() handler {
-	return handler{
-		key: kafka.KeySASLAuthenticate,
-		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
-			resp := response(p, kmsg.NewPtrSASLAuthenticateResponse)
-			resp.ErrorCode, resp.ErrorMessage = int16(event.CodeIllegalSASLState),
-				text("No SASL exchange is in progress.")
-			return nil, resp
-		},
-	}
+var saslAuthenticate = handler{
+	key: kafka.KeySASLAuthenticate,
+	decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
+		resp := response(p, kmsg.NewPtrSASLAuthenticateResponse)
+		resp.ErrorCode, resp.ErrorMessage = int16(event.CodeIllegalSASLState),
+			text("No SASL exchange is in progress.")
+		return nil, resp
+	},
 }

@@ -17,12 +17,10 @@ import (
 //	v3   allows THROTTLING_QUOTA_EXCEEDED (KIP-599), which is never returned
 //
 // Every occurrence of a duplicate topic is rejected, because the request is ambiguous.
-func createPartitions() handler {
-	return handler{
-		key:    kafka.KeyCreatePartitions,
-		decode: decodeCreatePartitions,
-		encode: encodeCreatePartitions,
-	}
+var createPartitions = handler{
+	key:    kafka.KeyCreatePartitions,
+	decode: decodeCreatePartitions,
+	encode: encodeCreatePartitions,
 }
 
 func decodeCreatePartitions(_ *API, p *Pending) (event.Body, kmsg.Response) {

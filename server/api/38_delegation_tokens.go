@@ -14,31 +14,23 @@ import (
 // delegationTokenAuthDisabled is an error code that the core never returns.
 const delegationTokenAuthDisabled = 61
 
-func createDelegationToken() handler {
-	return tokensDisabled(kafka.KeyCreateDelegationToken, func(code int16) kmsg.Response {
-		return &kmsg.CreateDelegationTokenResponse{
-			ErrorCode: code, IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1,
-		}
-	})
-}
+var createDelegationToken = tokensDisabled(kafka.KeyCreateDelegationToken, func(code int16) kmsg.Response {
+	return &kmsg.CreateDelegationTokenResponse{
+		ErrorCode: code, IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1,
+	}
+})
 
-func renewDelegationToken() handler {
-	return tokensDisabled(kafka.KeyRenewDelegationToken, func(code int16) kmsg.Response {
-		return &kmsg.RenewDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1}
-	})
-}
+var renewDelegationToken = tokensDisabled(kafka.KeyRenewDelegationToken, func(code int16) kmsg.Response {
+	return &kmsg.RenewDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1}
+})
 
-func expireDelegationToken() handler {
-	return tokensDisabled(kafka.KeyExpireDelegationToken, func(code int16) kmsg.Response {
-		return &kmsg.ExpireDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1}
-	})
-}
+var expireDelegationToken = tokensDisabled(kafka.KeyExpireDelegationToken, func(code int16) kmsg.Response {
+	return &kmsg.ExpireDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1}
+})
 
-func describeDelegationToken() handler {
-	return tokensDisabled(kafka.KeyDescribeDelegationToken, func(code int16) kmsg.Response {
-		return &kmsg.DescribeDelegationTokenResponse{ErrorCode: code}
-	})
-}
+var describeDelegationToken = tokensDisabled(kafka.KeyDescribeDelegationToken, func(code int16) kmsg.Response {
+	return &kmsg.DescribeDelegationTokenResponse{ErrorCode: code}
+})
 
 // tokensDisabled returns a handler that answers every request with DELEGATION_TOKEN_AUTH_DISABLED.
 func tokensDisabled(key kafka.Key, failure func(code int16) kmsg.Response) handler {

@@ -11,12 +11,10 @@ import (
 //
 //	v2   flexible
 //	v3   error message, which is null for the errors returned here, as in Kafka
-func deleteGroups() handler {
-	return handler{
-		key:    kafka.KeyDeleteGroups,
-		decode: decodeDeleteGroups,
-		encode: encodeDeleteGroups,
-	}
+var deleteGroups = handler{
+	key:    kafka.KeyDeleteGroups,
+	decode: decodeDeleteGroups,
+	encode: encodeDeleteGroups,
 }
 
 func decodeDeleteGroups(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -16,12 +16,10 @@ import (
 //	v2   flexible
 //
 // An unclean election must name the new leader in a custom tagged field; the controller never chooses one itself.
-func electLeaders() handler {
-	return handler{
-		key:    kafka.KeyElectLeaders,
-		decode: decodeElectLeaders,
-		encode: encodeElectLeaders,
-	}
+var electLeaders = handler{
+	key:    kafka.KeyElectLeaders,
+	decode: decodeElectLeaders,
+	encode: encodeElectLeaders,
 }
 
 // Election types.

@@ -13,12 +13,10 @@ import (
 //	v1  flexible
 //
 // Unlisted keys are unchanged. Every occurrence of a duplicate resource is rejected.
-func incrementalAlterConfigs() handler {
-	return handler{
-		key:    kafka.KeyIncrementalAlterConfigs,
-		decode: decodeIncrementalAlterConfigs,
-		encode: encodeIncrementalAlterConfigs,
-	}
+var incrementalAlterConfigs = handler{
+	key:    kafka.KeyIncrementalAlterConfigs,
+	decode: decodeIncrementalAlterConfigs,
+	encode: encodeIncrementalAlterConfigs,
 }
 
 func decodeIncrementalAlterConfigs(a *API, p *Pending) (event.Body, kmsg.Response) {

@@ -13,12 +13,10 @@ import (
 //	v1   option to forbid replication factor changes (KIP-860)
 //
 // Errors are reported per partition. A denial also sets the top-level error.
-func alterPartitionReassignments() handler {
-	return handler{
-		key:    kafka.KeyAlterReassignments,
-		decode: decodeReassignments,
-		encode: encodeReassignments,
-	}
+var alterPartitionReassignments = handler{
+	key:    kafka.KeyAlterReassignments,
+	decode: decodeReassignments,
+	encode: encodeReassignments,
 }
 
 func decodeReassignments(_ *API, p *Pending) (event.Body, kmsg.Response) {

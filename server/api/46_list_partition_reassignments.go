@@ -8,19 +8,17 @@ import (
 )
 
 // ListPartitionReassignments (key 46), version 0, flexible (KIP-455). The response lists only ongoing reassignments.
-func listPartitionReassignments() handler {
-	return handler{
-		key: kafka.KeyListReassignments,
-		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
-			req := p.request.(*kmsg.ListPartitionReassignmentsRequest)
-			body := &event.ListPartitionReassignments{All: req.Topics == nil}
-			for i := range req.Topics {
-				body.Partitions = appendPartitions(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
-			}
-			return body, nil
-		},
-		encode: encodeListReassignments,
-	}
+var listPartitionReassignments = handler{
+	key: kafka.KeyListReassignments,
+	decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
+		req := p.request.(*kmsg.ListPartitionReassignmentsRequest)
+		body := &event.ListPartitionReassignments{All: req.Topics == nil}
+		for i := range req.Topics {
+			body.Partitions = appendPartitions(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
+		}
+		return body, nil
+	},
+	encode: encodeListReassignments,
 }
 
 func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {

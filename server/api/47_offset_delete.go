@@ -8,12 +8,10 @@ import (
 )
 
 // OffsetDelete (key 47), version 0 (KIP-496).
-func offsetDelete() handler {
-	return handler{
-		key:    kafka.KeyOffsetDelete,
-		decode: decodeOffsetDelete,
-		encode: encodeOffsetDelete,
-	}
+var offsetDelete = handler{
+	key:    kafka.KeyOffsetDelete,
+	decode: decodeOffsetDelete,
+	encode: encodeOffsetDelete,
 }
 
 func decodeOffsetDelete(_ *API, p *Pending) (event.Body, kmsg.Response) {

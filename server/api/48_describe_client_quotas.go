@@ -10,12 +10,10 @@ import (
 )
 
 // DescribeClientQuotas (key 48), versions 0 and 1 (KIP-546). Version 1 is flexible.
-func describeQuotas() handler {
-	return handler{
-		key:    kafka.KeyDescribeQuotas,
-		decode: decodeDescribeQuotas,
-		encode: encodeDescribeQuotas,
-	}
+var describeQuotas = handler{
+	key:    kafka.KeyDescribeQuotas,
+	decode: decodeDescribeQuotas,
+	encode: encodeDescribeQuotas,
 }
 
 func decodeDescribeQuotas(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -10,12 +10,10 @@ import (
 )
 
 // AlterClientQuotas (key 49), versions 0 and 1 (KIP-546). Version 1 is flexible.
-func alterQuotas() handler {
-	return handler{
-		key:    kafka.KeyAlterQuotas,
-		decode: decodeAlterQuotas,
-		encode: encodeAlterQuotas,
-	}
+var alterQuotas = handler{
+	key:    kafka.KeyAlterQuotas,
+	decode: decodeAlterQuotas,
+	encode: encodeAlterQuotas,
 }
 
 func decodeAlterQuotas(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -8,12 +8,10 @@ import (
 )
 
 // DescribeUserScramCredentials (key 50), version 0 (KIP-554).
-func describeCredentials() handler {
-	return handler{
-		key:    kafka.KeyDescribeCredentials,
-		decode: decodeDescribeCredentials,
-		encode: encodeDescribeCredentials,
-	}
+var describeCredentials = handler{
+	key:    kafka.KeyDescribeCredentials,
+	decode: decodeDescribeCredentials,
+	encode: encodeDescribeCredentials,
 }
 
 func decodeDescribeCredentials(_ *API, p *Pending) (event.Body, kmsg.Response) {

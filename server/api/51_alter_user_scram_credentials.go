@@ -11,12 +11,10 @@ import (
 )
 
 // AlterUserScramCredentials (key 51), version 0 (KIP-554). The response has one result for each user.
-func alterCredentials() handler {
-	return handler{
-		key:    kafka.KeyAlterCredentials,
-		decode: decodeAlterCredentials,
-		encode: encodeAlterCredentials,
-	}
+var alterCredentials = handler{
+	key:    kafka.KeyAlterCredentials,
+	decode: decodeAlterCredentials,
+	encode: encodeAlterCredentials,
 }
 
 func decodeAlterCredentials(_ *API, p *Pending) (event.Body, kmsg.Response) {

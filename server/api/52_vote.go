@@ -11,17 +11,15 @@ import (
 //
 //	v1   directories of candidate and voter (KIP-853)
 //	v2   pre-vote (KIP-996)
-func vote() handler {
-	return handler{
-		key:    kafka.KeyVote,
-		decode: decodeVote,
-		encode: encodeVote,
-		senders: []sender{{
-			accepts: isQuorum[event.Vote],
-			request: voteRequest,
-			parse:   parseVoteResponse,
-		}},
-	}
+var vote = handler{
+	key:    kafka.KeyVote,
+	decode: decodeVote,
+	encode: encodeVote,
+	senders: []sender{{
+		accepts: isQuorum[event.Vote],
+		request: voteRequest,
+		parse:   parseVoteResponse,
+	}},
 }
 
 func voteRequest(sent event.Body) kmsg.Request {

@@ -9,17 +9,15 @@ import (
 
 // BeginQuorumEpoch (key 53), version 1, between brokers. Custom tagged fields carry the leader's directory ID and
 // address.
-func beginQuorumEpoch() handler {
-	return handler{
-		key:    kafka.KeyBeginQuorumEpoch,
-		decode: decodeBeginQuorumEpoch,
-		encode: encodeBeginQuorumEpoch,
-		senders: []sender{{
-			accepts: isQuorum[event.BeginQuorumEpoch],
-			request: beginQuorumEpochRequest,
-			parse:   parseBeginQuorumEpochResponse,
-		}},
-	}
+var beginQuorumEpoch = handler{
+	key:    kafka.KeyBeginQuorumEpoch,
+	decode: decodeBeginQuorumEpoch,
+	encode: encodeBeginQuorumEpoch,
+	senders: []sender{{
+		accepts: isQuorum[event.BeginQuorumEpoch],
+		request: beginQuorumEpochRequest,
+		parse:   parseBeginQuorumEpochResponse,
+	}},
 }
 
 func beginQuorumEpochRequest(sent event.Body) kmsg.Request {

@@ -9,17 +9,15 @@ import (
 
 // EndQuorumEpoch (key 54), version 1, between brokers. Custom tagged fields carry the leader's directory ID and the
 // receiver. Preferred successors are identified by node ID only.
-func endQuorumEpoch() handler {
-	return handler{
-		key:    kafka.KeyEndQuorumEpoch,
-		decode: decodeEndQuorumEpoch,
-		encode: encodeEndQuorumEpoch,
-		senders: []sender{{
-			accepts: isQuorum[event.EndQuorumEpoch],
-			request: endQuorumEpochRequest,
-			parse:   parseEndQuorumEpochResponse,
-		}},
-	}
+var endQuorumEpoch = handler{
+	key:    kafka.KeyEndQuorumEpoch,
+	decode: decodeEndQuorumEpoch,
+	encode: encodeEndQuorumEpoch,
+	senders: []sender{{
+		accepts: isQuorum[event.EndQuorumEpoch],
+		request: endQuorumEpochRequest,
+		parse:   parseEndQuorumEpochResponse,
+	}},
 }
 
 func endQuorumEpochRequest(sent event.Body) kmsg.Request {

@@ -15,12 +15,10 @@ import (
 //
 // Any other topic yields a top-level UNKNOWN_TOPIC_OR_PARTITION. Without a leader, the response has an error and the
 // locally known voters.
-func describeQuorum() handler {
-	return handler{
-		key:    kafka.KeyDescribeQuorum,
-		decode: decodeDescribeQuorum,
-		encode: encodeDescribeQuorum,
-	}
+var describeQuorum = handler{
+	key:    kafka.KeyDescribeQuorum,
+	decode: decodeDescribeQuorum,
+	encode: encodeDescribeQuorum,
 }
 
 func decodeDescribeQuorum(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -14,12 +14,10 @@ import (
 //	v2   top-level error only
 //
 // Updates are atomic, so in older versions every feature has the same result.
-func updateFeatures() handler {
-	return handler{
-		key:    kafka.KeyUpdateFeatures,
-		decode: decodeUpdateFeatures,
-		encode: encodeUpdateFeatures,
-	}
+var updateFeatures = handler{
+	key:    kafka.KeyUpdateFeatures,
+	decode: decodeUpdateFeatures,
+	encode: encodeUpdateFeatures,
 }
 
 func decodeUpdateFeatures(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -8,17 +8,15 @@ import (
 )
 
 // FetchSnapshot (key 59), version 1, between brokers (KIP-630). A custom tagged field identifies the receiver.
-func fetchSnapshot() handler {
-	return handler{
-		key:    kafka.KeyFetchSnapshot,
-		decode: decodeFetchSnapshot,
-		encode: encodeFetchSnapshot,
-		senders: []sender{{
-			accepts: isQuorum[event.FetchSnapshot],
-			request: fetchSnapshotRequest,
-			parse:   parseFetchSnapshotResponse,
-		}},
-	}
+var fetchSnapshot = handler{
+	key:    kafka.KeyFetchSnapshot,
+	decode: decodeFetchSnapshot,
+	encode: encodeFetchSnapshot,
+	senders: []sender{{
+		accepts: isQuorum[event.FetchSnapshot],
+		request: fetchSnapshotRequest,
+		parse:   parseFetchSnapshotResponse,
+	}},
 }
 
 func fetchSnapshotRequest(sent event.Body) kmsg.Request {

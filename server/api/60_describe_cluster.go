@@ -17,12 +17,10 @@ import (
 //	v2   fenced brokers, on request (KIP-1073)
 //
 // Only the broker endpoint type is supported. The API also carries Highwater's own operations (ADR 0095).
-func describeCluster() handler {
-	return handler{
-		key:    kafka.KeyDescribeCluster,
-		decode: decodeDescribeCluster,
-		encode: encodeDescribeCluster,
-	}
+var describeCluster = handler{
+	key:    kafka.KeyDescribeCluster,
+	decode: decodeDescribeCluster,
+	encode: encodeDescribeCluster,
 }
 
 // Endpoint types of the request.

@@ -8,12 +8,10 @@ import (
 )
 
 // DescribeProducers (key 61), version 0 (KIP-664). Followers respond too, from their own log.
-func describeProducers() handler {
-	return handler{
-		key:    kafka.KeyDescribeProducers,
-		decode: decodeDescribeProducers,
-		encode: encodeDescribeProducers,
-	}
+var describeProducers = handler{
+	key:    kafka.KeyDescribeProducers,
+	decode: decodeDescribeProducers,
+	encode: encodeDescribeProducers,
 }
 
 func countProducersPartitions(req *kmsg.DescribeProducersRequest) (n int) {

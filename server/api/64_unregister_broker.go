@@ -8,18 +8,16 @@ import (
 )
 
 // UnregisterBroker (key 64), version 0, flexible (KIP-631). It removes a decommissioned broker.
-func unregisterBroker() handler {
-	return handler{
-		key: kafka.KeyUnregisterBroker,
-		decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
-			return &event.UnregisterBroker{
-				Broker: event.NodeID(p.request.(*kmsg.UnregisterBrokerRequest).BrokerID),
-			}, nil
-		},
-		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-			r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrUnregisterBrokerResponse)
-			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
-			return p.reply(resp, 0)
-		},
-	}
+var unregisterBroker = handler{
+	key: kafka.KeyUnregisterBroker,
+	decode: func(_ *API, p *Pending) (event.Body, kmsg.Response) {
+		return &event.UnregisterBroker{
+			Broker: event.NodeID(p.request.(*kmsg.UnregisterBrokerRequest).BrokerID),
+		}, nil
+	},
+	encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
+		r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrUnregisterBrokerResponse)
+		resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
+		return p.reply(resp, 0)
+	},
 }

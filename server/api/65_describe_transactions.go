@@ -8,12 +8,10 @@ import (
 )
 
 // DescribeTransactions (key 65), version 0 (KIP-664). Duplicate IDs get one result.
-func describeTransactions() handler {
-	return handler{
-		key:    kafka.KeyDescribeTransactions,
-		decode: decodeDescribeTransactions,
-		encode: encodeDescribeTransactions,
-	}
+var describeTransactions = handler{
+	key:    kafka.KeyDescribeTransactions,
+	decode: decodeDescribeTransactions,
+	encode: encodeDescribeTransactions,
 }
 
 func decodeDescribeTransactions(_ *API, p *Pending) (event.Body, kmsg.Response) {

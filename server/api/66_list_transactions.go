@@ -13,12 +13,10 @@ import (
 //
 //	v1   filter by duration (KIP-994)
 //	v2   filter by a pattern of the transactional id (KIP-1152)
-func listTransactions() handler {
-	return handler{
-		key:    kafka.KeyListTransactions,
-		decode: decodeListTransactions,
-		encode: encodeListTransactions,
-	}
+var listTransactions = handler{
+	key:    kafka.KeyListTransactions,
+	decode: decodeListTransactions,
+	encode: encodeListTransactions,
 }
 
 func decodeListTransactions(_ *API, p *Pending) (event.Body, kmsg.Response) {

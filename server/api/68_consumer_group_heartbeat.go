@@ -13,12 +13,10 @@ import (
 //
 //	v0   the coordinator generates the member id
 //	v1   the client generates it (KIP-1082); subscription by regular expression
-func consumerGroupHeartbeat() handler {
-	return handler{
-		key:    kafka.KeyConsumerGroupHeartbeat,
-		decode: decodeConsumerGroupHeartbeat,
-		encode: encodeConsumerGroupHeartbeat,
-	}
+var consumerGroupHeartbeat = handler{
+	key:    kafka.KeyConsumerGroupHeartbeat,
+	decode: decodeConsumerGroupHeartbeat,
+	encode: encodeConsumerGroupHeartbeat,
 }
 
 func decodeConsumerGroupHeartbeat(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -11,12 +11,10 @@ import (
 //
 //	v0   members, their assignments and authorized operations
 //	v1   member type: 0 classic, 1 consumer (KIP-1099)
-func consumerGroupDescribe() handler {
-	return handler{
-		key:    kafka.KeyConsumerGroupDescribe,
-		decode: decodeConsumerGroupDescribe,
-		encode: encodeConsumerGroupDescribe,
-	}
+var consumerGroupDescribe = handler{
+	key:    kafka.KeyConsumerGroupDescribe,
+	decode: decodeConsumerGroupDescribe,
+	encode: encodeConsumerGroupDescribe,
 }
 
 func decodeConsumerGroupDescribe(_ *API, p *Pending) (event.Body, kmsg.Response) {

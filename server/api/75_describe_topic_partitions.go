@@ -15,12 +15,10 @@ import (
 //
 // An empty topic list selects all topics; otherwise the list must include the cursor's topic. A custom tagged field
 // marks partitions that are recovering from an unclean leader election.
-func describeTopicPartitions() handler {
-	return handler{
-		key:    kafka.KeyDescribeTopicPartitions,
-		decode: decodeDescribeTopicPartitions,
-		encode: encodeDescribeTopicPartitions,
-	}
+var describeTopicPartitions = handler{
+	key:    kafka.KeyDescribeTopicPartitions,
+	decode: decodeDescribeTopicPartitions,
+	encode: encodeDescribeTopicPartitions,
 }
 
 // maxPagePartitions limits the partitions per response, like Kafka's max.request.partition.size.limit.

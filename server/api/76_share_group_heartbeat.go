@@ -11,12 +11,10 @@ import (
 )
 
 // ShareGroupHeartbeat (key 76), version 1 (KIP-932).
-func shareGroupHeartbeat() handler {
-	return handler{
-		key:    kafka.KeyShareGroupHeartbeat,
-		decode: decodeShareGroupHeartbeat,
-		encode: encodeShareGroupHeartbeat,
-	}
+var shareGroupHeartbeat = handler{
+	key:    kafka.KeyShareGroupHeartbeat,
+	decode: decodeShareGroupHeartbeat,
+	encode: encodeShareGroupHeartbeat,
 }
 
 func decodeShareGroupHeartbeat(_ *API, p *Pending) (event.Body, kmsg.Response) {

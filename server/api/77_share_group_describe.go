@@ -8,12 +8,10 @@ import (
 )
 
 // ShareGroupDescribe (key 77), version 1 (KIP-932).
-func shareGroupDescribe() handler {
-	return handler{
-		key:    kafka.KeyShareGroupDescribe,
-		decode: decodeShareGroupDescribe,
-		encode: encodeShareGroupDescribe,
-	}
+var shareGroupDescribe = handler{
+	key:    kafka.KeyShareGroupDescribe,
+	decode: decodeShareGroupDescribe,
+	encode: encodeShareGroupDescribe,
 }
 
 func decodeShareGroupDescribe(_ *API, p *Pending) (event.Body, kmsg.Response) {

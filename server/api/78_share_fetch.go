@@ -16,12 +16,10 @@ import (
 //	v2   a strict record limit (KIP-1206); lock renewal (KIP-1222)
 //
 // BatchSize is only a hint, and is ignored.
-func shareFetch() handler {
-	return handler{
-		key:    kafka.KeyShareFetch,
-		decode: decodeShareFetch,
-		encode: encodeShareFetch,
-	}
+var shareFetch = handler{
+	key:    kafka.KeyShareFetch,
+	decode: decodeShareFetch,
+	encode: encodeShareFetch,
 }
 
 func decodeShareFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {

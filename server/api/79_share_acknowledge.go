@@ -11,12 +11,10 @@ import (
 //
 //	v1   acknowledgement in a share session (KIP-932)
 //	v2   lock renewal (KIP-1222)
-func shareAcknowledge() handler {
-	return handler{
-		key:    kafka.KeyShareAcknowledge,
-		decode: decodeShareAcknowledge,
-		encode: encodeShareFetch,
-	}
+var shareAcknowledge = handler{
+	key:    kafka.KeyShareAcknowledge,
+	decode: decodeShareAcknowledge,
+	encode: encodeShareFetch,
 }
 
 func decodeShareAcknowledge(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -12,16 +12,14 @@ import (
 //	v1   allows a response before the commit; this broker always waits
 //
 // The listener named CONTROLLER is used if present, and otherwise the first.
-func addRaftVoter() handler {
-	return handler{
-		key:    kafka.KeyAddRaftVoter,
-		decode: decodeAddRaftVoter,
-		encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
-			r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
-			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
-			return p.reply(resp, 0)
-		},
-	}
+var addRaftVoter = handler{
+	key:    kafka.KeyAddRaftVoter,
+	decode: decodeAddRaftVoter,
+	encode: func(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
+		r, resp := as[*event.AdminReply](p, reply), response(p, kmsg.NewPtrAddRaftVoterResponse)
+		resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
+		return p.reply(resp, 0)
+	},
 }
 
 func decodeAddRaftVoter(_ *API, p *Pending) (event.Body, kmsg.Response) {

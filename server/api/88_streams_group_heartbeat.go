@@ -15,12 +15,10 @@ import (
 //
 //	v0   topology, tasks, statuses and endpoints
 //	v1   acceptable recovery lag; the status MISSING_CLIENT_TAGS
-func streamsGroupHeartbeat() handler {
-	return handler{
-		key:    kafka.KeyStreamsGroupHeartbeat,
-		decode: decodeStreamsGroupHeartbeat,
-		encode: encodeStreamsGroupHeartbeat,
-	}
+var streamsGroupHeartbeat = handler{
+	key:    kafka.KeyStreamsGroupHeartbeat,
+	decode: decodeStreamsGroupHeartbeat,
+	encode: encodeStreamsGroupHeartbeat,
 }
 
 // convert returns f of each element of list. The result is nil only if list is.

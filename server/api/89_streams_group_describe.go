@@ -11,12 +11,10 @@ import (
 //
 //	v0   topology, members, their tasks and authorized operations
 //	v1   assignor; a description of the processors, which Highwater never stores
-func streamsGroupDescribe() handler {
-	return handler{
-		key:    kafka.KeyStreamsGroupDescribe,
-		decode: decodeStreamsGroupDescribe,
-		encode: encodeStreamsGroupDescribe,
-	}
+var streamsGroupDescribe = handler{
+	key:    kafka.KeyStreamsGroupDescribe,
+	decode: decodeStreamsGroupDescribe,
+	encode: encodeStreamsGroupDescribe,
 }
 
 // descriptionNotStored is the TopologyDescriptionStatus of a group without a description.

@@ -15,12 +15,10 @@ import (
 //	v1   lag (KIP-1226)
 //
 // Unlike in Kafka, a partition without an error has an error message while its dead letters cannot be written.
-func describeShareGroupOffsets() handler {
-	return handler{
-		key:    kafka.KeyDescribeShareGroupOffsets,
-		decode: decodeDescribeShareGroupOffsets,
-		encode: encodeDescribeShareGroupOffsets,
-	}
+var describeShareGroupOffsets = handler{
+	key:    kafka.KeyDescribeShareGroupOffsets,
+	decode: decodeDescribeShareGroupOffsets,
+	encode: encodeDescribeShareGroupOffsets,
 }
 
 func decodeDescribeShareGroupOffsets(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -10,12 +10,10 @@ import (
 )
 
 // AlterShareGroupOffsets (key 91), version 0 (KIP-932).
-func alterShareGroupOffsets() handler {
-	return handler{
-		key:    kafka.KeyAlterShareGroupOffsets,
-		decode: decodeAlterShareGroupOffsets,
-		encode: encodeAlterShareGroupOffsets,
-	}
+var alterShareGroupOffsets = handler{
+	key:    kafka.KeyAlterShareGroupOffsets,
+	decode: decodeAlterShareGroupOffsets,
+	encode: encodeAlterShareGroupOffsets,
 }
 
 func decodeAlterShareGroupOffsets(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -8,12 +8,10 @@ import (
 )
 
 // DeleteShareGroupOffsets (key 92), version 0 (KIP-932).
-func deleteShareGroupOffsets() handler {
-	return handler{
-		key:    kafka.KeyDeleteShareGroupOffsets,
-		decode: decodeDeleteShareGroupOffsets,
-		encode: encodeDeleteShareGroupOffsets,
-	}
+var deleteShareGroupOffsets = handler{
+	key:    kafka.KeyDeleteShareGroupOffsets,
+	decode: decodeDeleteShareGroupOffsets,
+	encode: encodeDeleteShareGroupOffsets,
 }
 
 func decodeDeleteShareGroupOffsets(_ *API, p *Pending) (event.Body, kmsg.Response) {
