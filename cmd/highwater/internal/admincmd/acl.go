@@ -39,8 +39,7 @@ matches.`,
 }
 
 type aclOptions struct {
-	cli.Client
-	cli.Output
+	options
 	user, principal, host                    string
 	operations, topics, groups, transactions []string
 	cluster, prefixed, deny                  bool
@@ -60,8 +59,7 @@ func newACLSubcommand(
 	f.BoolVar(&o.cluster, "cluster", false, "the cluster itself")
 	f.BoolVar(&o.prefixed, "prefixed", false, "the names are prefixes")
 	f.BoolVar(&o.deny, "deny", false, "ACLs that deny, which override those that allow")
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	if cmd.Name() == "delete" {
 		o.AddDryRunFlag(cmd, "print the ACLs that would be deleted")
 	}

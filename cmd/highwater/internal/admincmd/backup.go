@@ -29,8 +29,7 @@ func newBackup() *cobra.Command {
 
 // backupOptions has the flags that the backup commands share.
 type backupOptions struct {
-	cli.Client
-	cli.Output
+	options
 	location objectstore.Config
 	flag     string // that has the location's URL
 	retryFor time.Duration

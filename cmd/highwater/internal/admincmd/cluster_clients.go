@@ -20,8 +20,7 @@ import (
 
 // clientListing holds the flags of `cluster clients`.
 type clientListing struct {
-	cli.Client
-	out    cli.Output
+	options
 	filter event.ClientFilter
 	window time.Duration
 	broker int32
@@ -43,8 +42,7 @@ are listed and the exit code is 10.`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return l.run(cmd) },
 	}
-	l.AddClientFlags(cmd)
-	l.out.AddOutputFlag(cmd)
+	l.addCommonFlags(cmd)
 	cmd.Flags().DurationVar(&l.window, "window", 2*time.Second, "how long to measure the rates")
 	cmd.Flags().Int32Var(&l.broker, "broker", 0, "list only the clients of `BROKER`")
 	cmd.Flags().StringVar(&l.filter.Principal, "principal", "", "list only the clients of `User:NAME`")
@@ -71,7 +69,7 @@ func (l *clientListing) run(cmd *cobra.Command) error {
 	report := struct {
 		Brokers []admin.BrokerClients `json:"brokers"`
 	}{list}
-	if err := l.out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printClients(w, list) }); err != nil {
+	if err := l.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printClients(w, list) }); err != nil {
 		return err
 	}
 	for _, b := range list {

@@ -41,14 +41,12 @@ after a restart. A value for one broker takes precedence over that for all.`,
 
 // configOptions holds the flags of the `cluster config` commands.
 type configOptions struct {
-	cli.Client
-	cli.Output
+	options
 	broker string
 }
 
 func (o *configOptions) addFlags(cmd *cobra.Command) {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Flags().StringVar(&o.broker, "broker", "", "only the broker with this `NODE` ID (default all)")
 }
 

@@ -49,9 +49,9 @@ The broker is cordoned first, so it gets no new replica, even after a restart, u
 				}
 				if planOnly {
 					plan := admin.ReassignmentPlan{Version: 1, Partitions: moves}
-					return r.out.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { printMoves(w, node, all, moves) })
+					return r.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { printMoves(w, node, all, moves) })
 				}
-				if r.out.IsDryRun() {
+				if r.IsDryRun() {
 					return r.submit(cmd, ctx, cl, moves)
 				}
 				return r.drain(cmd, ctx, cl, node)
@@ -64,9 +64,8 @@ The broker is cordoned first, so it gets no new replica, even after a restart, u
 			})
 		},
 	}
-	r.AddClientFlags(cmd)
-	r.out.AddOutputFlag(cmd)
-	r.out.AddDryRunFlag(cmd, "show the replicas that each partition would have and lose")
+	r.addCommonFlags(cmd)
+	r.AddDryRunFlag(cmd, "show the replicas that each partition would have and lose")
 	cmd.Flags().BoolVar(&planOnly, "plan", false, "print the reassignments without starting them")
 	addWaitFlag(cmd, &r.wait)
 	return cmd

@@ -14,8 +14,7 @@ import (
 )
 
 func newClusterElect() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	var unclean int32
 	cmd := &cobra.Command{
 		Use:   "elect [TOPIC[:PARTITION]]...",
@@ -40,19 +39,19 @@ and compare their logs with 'topic describe'.`,
 			if cmd.Flags().Changed("unclean-leader") && (len(list) == 0 || unclean < 0) {
 				return cli.Usagef("--unclean-leader requires a broker ID and explicit topics or partitions")
 			}
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				if out.IsDryRun() {
-					return previewElections(ctx, cl, cmd.OutOrStdout(), &out, list, unclean)
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if o.IsDryRun() {
+					return previewElections(ctx, cl, cmd.OutOrStdout(), &o.Output, list, unclean)
 				}
 				leader := "its preferred replica"
 				if unclean >= 0 {
 					leader = fmt.Sprintf("broker %d", unclean)
 				}
-				results, err := admin.ElectLeaders(ctx, cl, c.Timeout, list, unclean)
+				results, err := admin.ElectLeaders(ctx, cl, o.Timeout, list, unclean)
 				if err != nil {
 					return err
 				}
-				err = out.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
+				err = o.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
 					if admin.ResultsError(results, "") == nil {
 						cli.Linef(w, "every requested partition is led by %s", leader)
 					}
@@ -64,9 +63,8 @@ and compare their logs with 'topic describe'.`,
 			})
 		},
 	}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
-	out.AddDryRunFlag(cmd, "show the changes of leader and, for an unclean election, where each replica's log ends")
+	o.addCommonFlags(cmd)
+	o.AddDryRunFlag(cmd, "show the changes of leader and, for an unclean election, where each replica's log ends")
 	cmd.Flags().Int32Var(&unclean, "unclean-leader", -1,
 		"make `BROKER` the leader of offline partitions, even if committed records are lost")
 	return cmd

@@ -14,8 +14,7 @@ import (
 )
 
 func newClusterExport() *cobra.Command {
-	var client cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{
 		Use:   "export",
 		Short: "Print the brokers, racks, voters, configs and topics as a file to simulate",
@@ -29,7 +28,7 @@ If something cannot be read, the file and the error say what, and the exit code 
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var r *export.Result
-			err := client.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) (err error) {
+			err := o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) (err error) {
 				r, err = export.Read(ctx, cl)
 				return err
 			})
@@ -41,7 +40,7 @@ If something cannot be read, the file and the error say what, and the exit code 
 				"file": text, "missing": append([]string{}, r.File.Incomplete...),
 				"omitted": append([]string{}, r.Omitted...),
 			}
-			err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
+			err = o.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
 				cli.Linef(w, "%s", strings.TrimSuffix(text, "\n"))
 			})
 			if err == nil && len(r.File.Incomplete) > 0 {
@@ -51,8 +50,7 @@ If something cannot be read, the file and the error say what, and the exit code 
 			return err
 		},
 	}
-	client.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 

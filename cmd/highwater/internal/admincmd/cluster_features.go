@@ -14,25 +14,19 @@ import (
 
 // newClusterFeatures returns the features command.
 func newClusterFeatures() *cobra.Command {
-	var client cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{
 		Use:     "features",
 		Short:   "Show the finalized feature level and what each running broker supports",
 		Example: "  highwater cluster features",
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return client.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				levels, err := admin.DescribeLevels(ctx, cl)
-				if err != nil {
-					return err
-				}
-				return out.Print(cmd.OutOrStdout(), levels, func(w io.Writer) { printFeatureLevels(w, levels) })
-			})
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (admin.Levels, error) {
+				return admin.DescribeLevels(ctx, cl)
+			}, printFeatureLevels)
 		},
 	}
-	client.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 
@@ -48,8 +42,7 @@ func printFeatureLevels(w io.Writer, levels admin.Levels) {
 
 // newClusterFinalize returns the finalize command.
 func newClusterFinalize() *cobra.Command {
-	var client cli.Client
-	var out cli.Output
+	var o options
 	var report struct {
 		Level  int16 `json:"level"`
 		DryRun bool  `json:"dry_run"`
@@ -62,7 +55,7 @@ The level cannot be lowered, and older releases then refuse to start. See docs/o
 		Example: "  highwater cluster finalize --dry-run",
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return client.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				if err := admin.Finalize(ctx, cl, event.Level(report.Level), report.DryRun); err != nil {
 					return err
 				}
@@ -70,7 +63,7 @@ The level cannot be lowered, and older releases then refuse to start. See docs/o
 				if report.DryRun {
 					verb = "can be"
 				}
-				return out.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
+				return o.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
 					cli.Linef(w, "%s %s finalized at level %d", event.LevelFeature, verb, report.Level)
 				})
 			})
@@ -78,7 +71,6 @@ The level cannot be lowered, and older releases then refuse to start. See docs/o
 	}
 	cmd.Flags().Int16Var(&report.Level, "level", int16(event.MaxLevel), "feature `LEVEL` to finalize")
 	cmd.Flags().BoolVar(&report.DryRun, "dry-run", false, "only check that every broker supports the level")
-	client.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }

@@ -16,8 +16,7 @@ import (
 
 // newClusterLogDirs returns the log-dirs command.
 func newClusterLogDirs() *cobra.Command {
-	var client cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{
 		Use:     "log-dirs",
 		Short:   "Show the state and usage of each data directory",
@@ -26,13 +25,13 @@ func newClusterLogDirs() *cobra.Command {
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var dirs []admin.LogDir
-			err := client.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) (err error) {
+			err := o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) (err error) {
 				dirs, err = admin.DescribeLogDirs(ctx, cl)
 				return err
 			})
 			if err == nil {
 				report := map[string]any{"dirs": dirs}
-				err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printLogDirs(w, dirs) })
+				err = o.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printLogDirs(w, dirs) })
 			}
 			if err == nil && slices.ContainsFunc(dirs, func(d admin.LogDir) bool { return d.Offline }) {
 				return cli.WithCode(cli.ExitFinding, "a data directory is offline: see docs/operating/disks.md")
@@ -40,8 +39,7 @@ func newClusterLogDirs() *cobra.Command {
 			return err
 		},
 	}
-	client.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	cmd.AddCommand(newLogDirsBalance())
 	return cmd
 }

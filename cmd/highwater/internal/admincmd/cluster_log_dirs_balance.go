@@ -15,8 +15,7 @@ import (
 )
 
 type diskBalancer struct {
-	cli.Client
-	out      cli.Output
+	options
 	brokers  []int32
 	execute  bool
 	maxMoves int
@@ -46,8 +45,7 @@ Exits with code 10 if a move was skipped or has failed. After an interruption, r
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
 	}
-	c.AddClientFlags(cmd)
-	c.out.AddOutputFlag(cmd)
+	c.addCommonFlags(cmd)
 	f := cmd.Flags()
 	f.Int32SliceVar(&c.brokers, "broker", nil, "balance only these `BROKERS`")
 	f.BoolVar(&c.execute, "execute", false, "run the plan, one broker at a time, and wait until it completes")
@@ -65,7 +63,7 @@ func (c *diskBalancer) run(cmd *cobra.Command) error {
 		return err
 	})
 	if err == nil {
-		err = c.out.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { c.print(w, plan) })
+		err = c.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { c.print(w, plan) })
 	}
 	if err != nil || !c.execute {
 		return err
@@ -122,14 +120,14 @@ func (c *diskBalancer) print(w io.Writer, plan diskPlan) {
 		cli.Table(w, func(row func(...any)) {
 			row("BROKER", "PARTITION", "FROM", "TO", "SIZE")
 			for _, m := range plan.Moves {
-				row(m.Broker, m.String(), m.From, m.To, formatPlanSize(m.Bytes))
+				row(m.Broker, m.String(), m.From, m.To, formatBytes(m.Bytes))
 			}
 		})
 	}
 	for _, m := range plan.Moves {
 		bytes += m.Bytes
 	}
-	cli.Linef(w, "%d move(s), %s to copy", len(plan.Moves), formatPlanSize(bytes))
+	cli.Linef(w, "%d move(s), %s to copy", len(plan.Moves), formatBytes(bytes))
 	if plan.Fixed > 0 {
 		cli.Linef(w, "%d replica(s) cannot move: they are the only ones of their partitions, or in the trash. See "+
 			"docs/operating/disks.md.", plan.Fixed)

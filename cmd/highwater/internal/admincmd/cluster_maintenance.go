@@ -52,10 +52,9 @@ to extend it. A broker that is still down afterwards is replaced without further
 
 // newMaintenanceCommand returns a command that calls run, and prints until when maintenance lasts afterwards.
 func newMaintenanceCommand(run func(context.Context, *kgo.Client) (time.Time, error)) *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{Args: cli.ExactArgs(0), RunE: func(cmd *cobra.Command, _ []string) error {
-		return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 			until, err := run(ctx, cl)
 			if err != nil {
 				return err
@@ -65,11 +64,10 @@ func newMaintenanceCommand(run func(context.Context, *kgo.Client) (time.Time, er
 				result = maintenance{true, &until}
 				text = "self-healing is paused for maintenance until " + until.Format(time.RFC3339)
 			}
-			return out.Print(cmd.OutOrStdout(), result, func(w io.Writer) { cli.Linef(w, "%s", text) })
+			return o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { cli.Linef(w, "%s", text) })
 		})
 	}}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 
@@ -91,7 +89,7 @@ func printHealing(w io.Writer, h *admin.Healing) {
 		cli.Linef(w, "self-healing is paused %s", describe(*h.Paused))
 	}
 	if h.Moves > 0 {
-		cli.Linef(w, "self-healing is moving %d partition(s) with %s", h.Moves, formatPlanSize(h.MoveBytes))
+		cli.Linef(w, "self-healing is moving %d partition(s) with %s", h.Moves, formatBytes(h.MoveBytes))
 	}
 	for _, n := range h.Waits {
 		cli.Linef(w, "self-healing waits %s", describe(n))

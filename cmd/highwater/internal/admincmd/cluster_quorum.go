@@ -15,19 +15,18 @@ import (
 )
 
 func newClusterQuorum() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{
 		Use:   "quorum",
 		Short: "Describe the metadata quorum's voters, observers and replication lag",
 		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				q, err := admin.DescribeQuorum(ctx, cl)
 				if err != nil {
 					return err
 				}
-				err = out.Print(cmd.OutOrStdout(), q, func(w io.Writer) { printQuorum(w, &q) })
+				err = o.Print(cmd.OutOrStdout(), q, func(w io.Writer) { printQuorum(w, &q) })
 				if err != nil || q.Leader >= 0 {
 					return err
 				}
@@ -35,8 +34,7 @@ func newClusterQuorum() *cobra.Command {
 			})
 		},
 	}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 
@@ -106,8 +104,7 @@ voters or were removed. A voter that lost its data directory regains its vote au
 }
 
 func newClusterRemoveVoter() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	var m admin.MemberID
 	cmd := &cobra.Command{
 		Use:   "remove-voter NODE",
@@ -121,9 +118,9 @@ few of the remaining voters are reachable to form a majority.`,
 			if err != nil {
 				return err
 			}
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				report, text := map[string]any{"node": m.Node}, fmt.Sprintf("node %d is no longer a voter", m.Node)
-				if out.IsDryRun() {
+				if o.IsDryRun() {
 					var voters []admin.QuorumMember
 					voters, err = admin.PreviewRemoveVoter(ctx, cl, m)
 					report["remaining_voters"] = voters
@@ -135,20 +132,18 @@ few of the remaining voters are reachable to form a majority.`,
 				if err != nil {
 					return err
 				}
-				return out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { cli.Linef(w, "%s", text) })
+				return o.Print(cmd.OutOrStdout(), report, func(w io.Writer) { cli.Linef(w, "%s", text) })
 			})
 		},
 	}
-	out.AddOutputFlag(cmd)
-	out.AddDryRunFlag(cmd, "show the voters that would remain")
-	c.AddClientFlags(cmd)
+	o.addCommonFlags(cmd)
+	o.AddDryRunFlag(cmd, "show the voters that would remain")
 	addDirectoryFlag(cmd, &m)
 	return cmd
 }
 
 func newClusterUnregister() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{
 		Use:   "unregister-broker NODE",
 		Short: "Unregister a broker that has been permanently shut down",
@@ -161,9 +156,9 @@ remove-voter.`,
 			if err != nil {
 				return err
 			}
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				report, text := map[string]any{"node": node}, fmt.Sprintf("unregistered broker %d", node)
-				if out.IsDryRun() {
+				if o.IsDryRun() {
 					var partitions []string
 					partitions, err = admin.PreviewUnregister(ctx, cl, node)
 					report["partitions"] = partitions
@@ -175,13 +170,12 @@ remove-voter.`,
 				if err != nil {
 					return err
 				}
-				return out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { cli.Linef(w, "%s", text) })
+				return o.Print(cmd.OutOrStdout(), report, func(w io.Writer) { cli.Linef(w, "%s", text) })
 			})
 		},
 	}
-	out.AddOutputFlag(cmd)
-	out.AddDryRunFlag(cmd, "check the broker, and count the partitions that would lack their replica on it")
-	c.AddClientFlags(cmd)
+	o.addCommonFlags(cmd)
+	o.AddDryRunFlag(cmd, "check the broker, and count the partitions that would lack their replica on it")
 	return cmd
 }
 

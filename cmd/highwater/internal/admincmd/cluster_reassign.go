@@ -53,8 +53,7 @@ func parseMove(arg string) (m admin.Move, err error) {
 
 // reassigner holds the state of `cluster reassign` and `cluster drain`.
 type reassigner struct {
-	cli.Client
-	out          cli.Output
+	options
 	plan         string
 	list, cancel bool
 	wait         time.Duration
@@ -87,9 +86,8 @@ started; --wait waits for completion.
 			})
 		},
 	}
-	r.AddClientFlags(cmd)
-	r.out.AddOutputFlag(cmd)
-	r.out.AddDryRunFlag(cmd, "show the replicas that each partition would have and lose")
+	r.addCommonFlags(cmd)
+	r.AddDryRunFlag(cmd, "show the replicas that each partition would have and lose")
 	cmd.Flags().StringVar(&r.plan, "plan", "", "read target assignments from a JSON `FILE`")
 	cmd.Flags().BoolVar(&r.list, "list", false, "list reassignments in progress")
 	cmd.Flags().BoolVar(&r.cancel, "cancel", false,
@@ -119,7 +117,7 @@ func (r *reassigner) run(cmd *cobra.Command, args []string) error {
 			if err != nil {
 				return err
 			}
-			return r.out.Print(cmd.OutOrStdout(), list, func(w io.Writer) { printReassignments(w, list, lagging) })
+			return r.Print(cmd.OutOrStdout(), list, func(w io.Writer) { printReassignments(w, list, lagging) })
 		})
 	case r.cancel:
 		return r.runCancel(cmd, args)
@@ -168,14 +166,14 @@ func (r *reassigner) runCancel(cmd *cobra.Command, args []string) error {
 
 // submit starts the reassignments and prints the results.
 func (r *reassigner) submit(cmd *cobra.Command, ctx context.Context, cl *kgo.Client, moves []admin.Assignment) error {
-	if r.out.IsDryRun() {
+	if r.IsDryRun() {
 		return r.preview(ctx, cl, cmd.OutOrStdout(), moves)
 	}
 	results, err := admin.Reassign(ctx, cl, r.Timeout, moves)
 	if err != nil {
 		return err
 	}
-	err = r.out.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
+	err = r.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
 		rejected := 0
 		for _, v := range results {
 			if v.Error != "" {
@@ -198,7 +196,7 @@ func (r *reassigner) preview(ctx context.Context, cl *kgo.Client, w io.Writer, m
 	if err != nil {
 		return err
 	}
-	return r.out.Print(w, previews, func(w io.Writer) {
+	return r.Print(w, previews, func(w io.Writer) {
 		cli.Table(w, func(row func(columns ...any)) {
 			row("PARTITION", "REPLICAS", "NEW REPLICAS", "DELETED FROM")
 			for _, p := range previews {

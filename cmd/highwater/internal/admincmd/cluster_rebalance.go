@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -20,8 +19,7 @@ import (
 )
 
 type rebalancer struct {
-	cli.Client
-	out             cli.Output
+	options
 	execute, cancel bool
 	file, throttle  string
 	exclude         []int32
@@ -52,8 +50,7 @@ command fails if an excluded broker still has replicas at the end, such as those
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd) },
 	}
-	c.AddClientFlags(cmd)
-	c.out.AddOutputFlag(cmd)
+	c.addCommonFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&c.execute, "execute", false, "run the plan and wait until it completes")
 	f.BoolVar(&c.cancel, "cancel", false, "cancel all reassignments in progress and remove the throttles")
@@ -86,7 +83,7 @@ func (c *rebalancer) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	err = c.out.Print(cmd.OutOrStdout(), plan, func(w io.Writer) {
+	err = c.Print(cmd.OutOrStdout(), plan, func(w io.Writer) {
 		printRebalancePlan(w, plan)
 		if !c.execute && len(plan.Moves) > 0 {
 			cli.Linef(w, "Nothing was changed. To run the plan, add --execute.")
@@ -143,7 +140,7 @@ func (c *rebalancer) runCancel(cmd *cobra.Command) error {
 		if err != nil {
 			return err
 		}
-		return c.out.Print(cmd.OutOrStdout(), map[string]int{"canceled": n}, func(w io.Writer) {
+		return c.Print(cmd.OutOrStdout(), map[string]int{"canceled": n}, func(w io.Writer) {
 			cli.Linef(w, "canceled %d reassignment(s) and removed the throttles", n)
 		})
 	})
@@ -199,14 +196,12 @@ func readRebalancePlan(file string) (*rebalance.Plan, error) {
 	return plan, nil
 }
 
-func formatPlanSize(n int64) string { return humanize.IBytes(uint64(max(0, n))) }
-
 func printRebalancePlan(w io.Writer, plan *rebalance.Plan) {
 	if len(plan.Moves) > 0 {
 		cli.Table(w, func(row func(...any)) {
 			row("PARTITION", "REPLICAS", "NEW REPLICAS", "COPIES")
 			for _, m := range plan.Moves {
-				row(m.String(), m.From, m.Replicas, formatPlanSize(m.Bytes))
+				row(m.String(), m.From, m.Replicas, formatBytes(m.Bytes))
 			}
 		})
 		cli.Linef(w, "")
@@ -214,17 +209,17 @@ func printRebalancePlan(w io.Writer, plan *rebalance.Plan) {
 	if len(plan.Brokers) > 0 { // a plan from another tool has none
 		printBrokerLoads(w, plan)
 	}
-	cli.Linef(w, "%d move(s), %s to copy", len(plan.Moves), formatPlanSize(plan.Bytes()))
+	cli.Linef(w, "%d move(s), %s to copy", len(plan.Moves), formatBytes(plan.Bytes()))
 }
 
 func printBrokerLoads(w io.Writer, plan *rebalance.Plan) {
 	cli.Table(w, func(row func(...any)) {
 		row("BROKER", "RACK", "SIZE", "REPLICAS", "LEADERS", "TRAFFIC/S")
 		for _, b := range plan.Brokers {
-			row(b.Node, cli.Text(b.Rack), formatPlanSize(b.Before.Bytes)+" -> "+formatPlanSize(b.After.Bytes),
+			row(b.Node, cli.Text(b.Rack), formatBytes(b.Before.Bytes)+" -> "+formatBytes(b.After.Bytes),
 				fmt.Sprint(b.Before.Replicas, " -> ", b.After.Replicas),
 				fmt.Sprint(b.Before.Leaders, " -> ", b.After.Leaders),
-				formatPlanSize(b.Before.Traffic)+" -> "+formatPlanSize(b.After.Traffic))
+				formatBytes(b.Before.Traffic)+" -> "+formatBytes(b.After.Traffic))
 		}
 	})
 	before, after := plan.Deviation()
@@ -241,8 +236,8 @@ func newRebalanceReporter(w io.Writer, plan *rebalance.Plan) func(rebalance.Prog
 		if quiet := time.Since(last); quiet < time.Second || p.Moves == shown && quiet < 30*time.Second {
 			return
 		}
-		line := fmt.Sprintf("%d of %d moves and %s of %s done", p.Moves, len(plan.Moves), formatPlanSize(p.Bytes),
-			formatPlanSize(plan.Bytes()))
+		line := fmt.Sprintf("%d of %d moves and %s of %s done", p.Moves, len(plan.Moves), formatBytes(p.Bytes),
+			formatBytes(plan.Bytes()))
 		if p.Moves == shown && len(p.Moving) > 0 {
 			line += fmt.Sprintf("; waiting for %d, such as %s to brokers %v", len(p.Moving), &p.Moving[0],
 				p.Moving[0].Adding)

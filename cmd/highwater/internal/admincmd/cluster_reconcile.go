@@ -13,8 +13,7 @@ import (
 )
 
 func newClusterReconcile() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	var opt admin.ReconcileOptions
 	cmd := &cobra.Command{
 		Use:   "reconcile [TOPIC[:PARTITION]]...",
@@ -35,8 +34,8 @@ partition are aborted.`,
 			if err != nil {
 				return err
 			}
-			opt.DryRun = out.IsDryRun()
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			opt.DryRun = o.IsDryRun()
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				done, err := admin.Reconcile(ctx, cl, list, opt)
 				if err != nil {
 					return err
@@ -45,14 +44,13 @@ partition are aborted.`,
 				for _, r := range done {
 					results = append(results, r.PartitionResult)
 				}
-				err = out.Print(cmd.OutOrStdout(), done, func(w io.Writer) { printReconciliations(w, done) })
+				err = o.Print(cmd.OutOrStdout(), done, func(w io.Writer) { printReconciliations(w, done) })
 				return cmp.Or(err, admin.ResultsError(results, "stay diverged"))
 			})
 		},
 	}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
-	out.AddDryRunFlag(cmd, "show where each replica's log ends, which one would continue, and what would be lost")
+	o.addCommonFlags(cmd)
+	o.AddDryRunFlag(cmd, "show where each replica's log ends, which one would continue, and what would be lost")
 	cmd.Flags().BoolVar(&opt.KeepLeader, "keep-leader", false, "continue from the current leader's log instead")
 	cmd.Flags().BoolVar(&opt.Force, "force", false, "permanently discard the records that the chosen log lacks")
 	return cmd

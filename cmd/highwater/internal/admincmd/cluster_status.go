@@ -19,8 +19,7 @@ import (
 
 // statusCheck holds the flags of `cluster status`.
 type statusCheck struct {
-	cli.Client
-	out     cli.Output
+	options
 	restart int32
 	wait    time.Duration
 }
@@ -57,8 +56,7 @@ not work after its next start:
 			return s.run(cmd, s.checkRestart)
 		},
 	}
-	s.AddClientFlags(cmd)
-	s.out.AddOutputFlag(cmd)
+	s.addCommonFlags(cmd)
 	cmd.Flags().Int32Var(&s.restart, "restart", 0, "check whether `BROKER` is safe to restart")
 	cmd.Flags().DurationVar(&s.wait, "wait", 0, "how long to repeat the check until it passes")
 	return cmd
@@ -123,7 +121,7 @@ func (s *statusCheck) checkHealth(ctx context.Context, cl *kgo.Client, w io.Writ
 	if err != nil {
 		return err
 	}
-	if err := s.out.Print(w, f, func(w io.Writer) { printClusterStatus(w, f) }); err != nil {
+	if err := s.Print(w, f, func(w io.Writer) { printClusterStatus(w, f) }); err != nil {
 		return err
 	}
 	return healthError(f)
@@ -145,7 +143,7 @@ func (s *statusCheck) checkRestart(ctx context.Context, cl *kgo.Client, w io.Wri
 	if err != nil {
 		return err
 	}
-	err = s.out.Print(w, r, func(w io.Writer) {
+	err = s.Print(w, r, func(w io.Writer) {
 		if r.Safe {
 			cli.Linef(w, "broker %d is safe to restart", r.Node)
 		} else {
@@ -196,19 +194,18 @@ func printFindings(w io.Writer, findings []admin.Finding) {
 }
 
 func newClusterDescribe() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{
 		Use:   "describe",
 		Short: "List a cluster's brokers with their roles and partition counts",
 		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				f, err := admin.DescribeCluster(ctx, cl)
 				if err != nil {
 					return err
 				}
-				if err := out.Print(cmd.OutOrStdout(), f, func(w io.Writer) { printCluster(w, f) }); err != nil {
+				if err := o.Print(cmd.OutOrStdout(), f, func(w io.Writer) { printCluster(w, f) }); err != nil {
 					return err
 				}
 				if err := admin.CheckSeesAllTopics(ctx, cl); err != nil {
@@ -218,8 +215,7 @@ func newClusterDescribe() *cobra.Command {
 			})
 		},
 	}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 

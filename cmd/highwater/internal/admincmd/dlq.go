@@ -19,15 +19,7 @@ func newDLQ() *cobra.Command {
 	return cli.Group("dlq", "List dead letters and return them to their topics", newDLQList(), newDLQRedrive())
 }
 
-type dlqOptions struct {
-	cli.Client
-	cli.Output
-}
-
-func (o *dlqOptions) addFlags(cmd *cobra.Command) {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
-}
+type dlqOptions struct{ options }
 
 func (o *dlqOptions) run(cmd *cobra.Command, fn func(deadletters.Client) error) error {
 	cl, err := o.Open(cmd.Context(), deadletters.ClientOptions()...)
@@ -73,7 +65,7 @@ func newDLQList() *cobra.Command {
 			})
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	addLetterSelection(cmd, &s, 1000)
 	return cmd
 }
@@ -124,7 +116,7 @@ highwater-redrive.GROUP, so a second run continues after the first.`,
 			})
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	addLetterSelection(cmd, &r.Selection, 0)
 	cmd.Flags().StringVar(&r.To, "to", "", "write to this `TOPIC` instead of the original")
 	cmd.Flags().BoolVar(&r.SkipMissing, "skip-missing", false, "pass over dead letters whose records no longer exist")
@@ -184,7 +176,7 @@ cannot skip a second record.`,
 			})
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Flags().StringVar(&s.To, "to", "", "the dead-letter `TOPIC`")
 	cmd.Flags().Int64Var(&s.Source.Offset, "offset", -1, "fail unless the record has this `OFFSET`")
 	cmd.Flags().BoolVar(&s.Uncommitted, "read-uncommitted", false, "the group also reads aborted transactions")

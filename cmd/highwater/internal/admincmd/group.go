@@ -22,14 +22,12 @@ func newGroup() *cobra.Command {
 
 // groupOptions holds the flags that all subcommands have.
 type groupOptions struct {
-	cli.Client
-	cli.Output
+	options
 	regex string
 }
 
 func (o *groupOptions) addFlags(cmd *cobra.Command) {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Flags().StringVar(&o.regex, "regex", "", "select the groups whose whole name matches this `EXPRESSION` (RE2)")
 }
 

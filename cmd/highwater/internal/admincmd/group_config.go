@@ -53,8 +53,7 @@ func newGroupConfig() *cobra.Command {
 			})
 		},
 	}
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Flags().StringArrayVar(&remove, "delete", nil, "`KEY` to reset to the broker's default; repeatable")
 	return cmd
 }

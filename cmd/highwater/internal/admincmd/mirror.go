@@ -34,16 +34,14 @@ func newMirror() *cobra.Command {
 }
 
 type mirrorOptions struct {
-	cli.Client
-	cli.Output
+	options
 
 	clientOptions []kgo.Opt
 }
 
 // command adds the common flags to cmd, and makes it call run with the mirror's name, if it takes one.
 func (o *mirrorOptions) command(cmd *cobra.Command, run func(c mirrors.Client, name string) error) *cobra.Command {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Args = cli.ExactArgs(strings.Count(cmd.Use, " NAME"))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		// The client outlives an interruption, after which a promotion is withdrawn.

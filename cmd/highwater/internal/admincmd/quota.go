@@ -41,8 +41,7 @@ connection_creation_rate.`,
 var quotaEntityTypes = []string{event.QuotaUser, event.QuotaClientID, event.QuotaIP}
 
 type quotaOptions struct {
-	cli.Client
-	cli.Output
+	options
 	names    [3]string // parallel to entityTypes
 	defaults [3]bool
 }
@@ -53,8 +52,7 @@ func newQuotaSubcommand(cmd *cobra.Command) *cobra.Command {
 		cmd.Flags().StringVar(&o.names[i], kind, "", "the "+kind+" with this `NAME`")
 		cmd.Flags().BoolVar(&o.defaults[i], "default-"+kind, false, "each "+kind+" without a quota of its own")
 	}
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	if cmd.Name() == "delete" {
 		o.AddDryRunFlag(cmd, "show the quotas that would be deleted")
 	}

@@ -25,14 +25,8 @@ func newTier() *cobra.Command {
 }
 
 type tierOptions struct {
-	cli.Client
-	cli.Output
+	options
 	from objectstore.Config
-}
-
-func (o *tierOptions) addFlags(cmd *cobra.Command) {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
 }
 
 func (o *tierOptions) addStoreFlags(cmd *cobra.Command, usage string) {
@@ -113,7 +107,7 @@ code is 10 if uploads or remote reads are failing, or a leader does not respond.
 			})
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 

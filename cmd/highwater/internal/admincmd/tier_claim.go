@@ -38,7 +38,7 @@ with the credentials in its own environment.`,
 			})
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 

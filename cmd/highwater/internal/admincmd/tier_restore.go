@@ -66,7 +66,7 @@ is 10 if objects are missing or corrupt.`,
 			return o.Explain(o.run(cmd, args))
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	o.addStoreFlags(cmd, "copy the topics from the store at this `URL`")
 	flags := cmd.Flags()
 	flags.StringVar(&o.name, "as", "", "give the restored topic this `NAME`")

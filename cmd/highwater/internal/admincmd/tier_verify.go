@@ -49,7 +49,7 @@ if an object is missing or corrupt.`,
 			return err
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	o.addStoreFlags(cmd, "check the store at this `URL` instead of a cluster's")
 	cmd.Flags().BoolVar(&v.Quick, "quick", false, "check only the sizes of data objects, without downloading them")
 	return cmd

@@ -70,30 +70,28 @@ func parseConfigs(pairs []string) (map[string]*string, error) {
 }
 
 func newTopicList() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	var internal, deleted bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the topics",
 		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				if deleted {
-					return listDeleted(ctx, cl, cmd.OutOrStdout(), &out)
+					return listDeleted(ctx, cl, cmd.OutOrStdout(), &o.Output)
 				}
 				topics, err := admin.ListTopics(ctx, cl, internal)
 				if err != nil {
 					return err
 				}
-				return out.Print(cmd.OutOrStdout(), topics, func(w io.Writer) { printTopics(w, topics) })
+				return o.Print(cmd.OutOrStdout(), topics, func(w io.Writer) { printTopics(w, topics) })
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&internal, "internal", false, "also list internal topics, such as __consumer_offsets")
 	cmd.Flags().BoolVar(&deleted, "deleted", false, "list the deleted topics that can be undeleted instead")
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 

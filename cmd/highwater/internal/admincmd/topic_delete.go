@@ -18,17 +18,13 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 )
 
-type topicOptions struct {
-	cli.Client
-	cli.Output
-}
+type topicOptions struct{ options }
 
 // command adds the common flags to cmd, and makes it call run with the name of its topic.
 func (o *topicOptions) command(
 	cmd *cobra.Command, run func(ctx context.Context, cl *kgo.Client, name string) error,
 ) *cobra.Command {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	o.AddDryRunFlag(cmd, "check the request and show the topic's size, but change nothing")
 	cmd.Args = cli.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -15,8 +15,7 @@ import (
 )
 
 func newTopicDeleteRecords() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	var before string
 	var partitions []int32
 	cmd := &cobra.Command{
@@ -30,15 +29,15 @@ func newTopicDeleteRecords() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				if out.IsDryRun() {
-					return previewDeleteRecords(ctx, cl, cmd.OutOrStdout(), &out, args[0], offset, partitions)
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if o.IsDryRun() {
+					return previewDeleteRecords(ctx, cl, cmd.OutOrStdout(), &o.Output, args[0], offset, partitions)
 				}
 				report, err := admin.DeleteRecords(ctx, cl, args[0], offset, partitions)
 				if err != nil {
 					return cli.TopicError(err, args[0])
 				}
-				err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printStartOffsets(w, report) })
+				err = o.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printStartOffsets(w, report) })
 				if err != nil {
 					return err
 				}
@@ -51,9 +50,8 @@ func newTopicDeleteRecords() *cobra.Command {
 			})
 		},
 	}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
-	out.AddDryRunFlag(cmd, "show how many offsets each partition would lose")
+	o.addCommonFlags(cmd)
+	o.AddDryRunFlag(cmd, "show how many offsets each partition would lose")
 	cmd.Flags().StringVar(&before, "before", "", "delete records before this `OFFSET`; end means the high watermark")
 	cmd.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to delete from (default: all)")
 	return cmd

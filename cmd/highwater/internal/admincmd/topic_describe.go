@@ -14,8 +14,7 @@ import (
 )
 
 func newTopicDescribe() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	cmd := &cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Describe a topic: partitions, leaders, replicas, offsets, configuration",
@@ -27,17 +26,13 @@ func newTopicDescribe() *cobra.Command {
   LAG   records by which each follower trails the leader, or ? if unknown; log end offsets if there is no leader`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (admin.Topic, error) {
 				t, err := admin.DescribeTopic(ctx, cl, args[0])
-				if err != nil {
-					return cli.TopicError(err, args[0])
-				}
-				return out.Print(cmd.OutOrStdout(), t, func(w io.Writer) { printTopic(w, t) })
-			})
+				return t, cli.TopicError(err, args[0])
+			}, printTopic)
 		},
 	}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 

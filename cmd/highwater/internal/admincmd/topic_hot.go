@@ -17,8 +17,7 @@ import (
 
 // newTopicHot returns the `topic hot` command.
 func newTopicHot() *cobra.Command {
-	var c cli.Client
-	var out cli.Output
+	var o options
 	var window time.Duration
 	cmd := &cobra.Command{
 		Use:   "hot TOPIC",
@@ -31,17 +30,16 @@ A partition is hot if it has at least 100 records, and twice the mean of the oth
 			if window <= 0 {
 				return cli.Usagef("--window must be positive, not %s", window)
 			}
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				s, err := logs.FindHot(ctx, cl, args[0], window)
 				if err != nil {
 					return cli.TopicError(err, args[0])
 				}
-				return out.Print(cmd.OutOrStdout(), s, func(w io.Writer) { printSkew(w, s, window) })
+				return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) { printSkew(w, s, window) })
 			})
 		},
 	}
-	c.AddClientFlags(cmd)
-	out.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Flags().DurationVar(&window, "window", 5*time.Minute, "how far back to count records")
 	return cmd
 }

@@ -20,34 +20,10 @@ func newTxn() *cobra.Command {
 	return cli.Group("txn", "Inspect and abort transactions", newTxnList(), newTxnDescribe(), newTxnAbort())
 }
 
-// txnOptions holds the flags that all subcommands have.
-type txnOptions struct {
-	cli.Client
-	cli.Output
-}
-
-func (o *txnOptions) addFlags(cmd *cobra.Command) {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
-}
-
-// reportTxn prints the result of get, as JSON or with text.
-func reportTxn[T any](
-	cmd *cobra.Command, o *txnOptions, get func(context.Context, *kgo.Client) (T, error), text func(io.Writer, T),
-) error {
-	return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-		result, err := get(ctx, cl)
-		if err != nil {
-			return err
-		}
-		return o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { text(w, result) })
-	})
-}
-
 const txnStates = "Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort"
 
 func newTxnList() *cobra.Command {
-	var o txnOptions
+	var o options
 	var filter transactions.Filter
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -64,12 +40,12 @@ func newTxnList() *cobra.Command {
 			if _, err := regexp.Compile(filter.Pattern); err != nil {
 				return cli.Usagef("--regex: %w", err)
 			}
-			return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) ([]transactions.Transaction, error) {
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) ([]transactions.Transaction, error) {
 				return transactions.List(ctx, cl, filter)
 			}, printTransactions)
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Flags().StringSliceVar(&filter.States, "state", nil, "list only these states: "+txnStates)
 	cmd.Flags().StringVar(&filter.Pattern, "regex", "", "list only IDs that wholly match this `EXPRESSION` (RE2)")
 	return cmd
@@ -101,7 +77,7 @@ func checkTxnTarget(cmd *cobra.Command, args []string, topic string) error {
 }
 
 func newTxnDescribe() *cobra.Command {
-	var o txnOptions
+	var o options
 	var topic string
 	cmd := &cobra.Command{
 		Use:   "describe [ID]",
@@ -116,17 +92,17 @@ a user with DESCRIBE on all transactional IDs can tell that.`,
 				return err
 			}
 			if topic != "" {
-				return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) ([]transactions.Open, error) {
+				return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) ([]transactions.Open, error) {
 					open, err := transactions.OpenIn(ctx, cl, topic)
 					return open, cli.TopicError(err, topic)
 				}, printOpenTransactions)
 			}
-			return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Transaction, error) {
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Transaction, error) {
 				return transactions.Describe(ctx, cl, args[0])
 			}, printTransaction)
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	cmd.Flags().StringVar(&topic, "topic", "", "show the open transactions of this `TOPIC`")
 	return cmd
 }
@@ -152,7 +128,7 @@ func printOpenTransactions(w io.Writer, open []transactions.Open) {
 }
 
 func newTxnAbort() *cobra.Command {
-	var o txnOptions
+	var o options
 	var at transactions.Open
 	cmd := &cobra.Command{
 		Use:   "abort [ID]",
@@ -170,7 +146,7 @@ refuses to do that to a transaction that a coordinator still knows.`,
 			case (at.Topic == "") != (at.Partition < 0) || (at.Topic == "") != (at.StartOffset < 0):
 				return cli.Usagef("txn abort: give --topic, --partition and --start-offset together")
 			case at.Topic != "":
-				return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Open, error) {
+				return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Open, error) {
 					return transactions.AbortHanging(ctx, cl, at.Topic, at.Partition, at.StartOffset, o.IsDryRun())
 				}, func(w io.Writer, t transactions.Open) {
 					verb := "Aborted"
@@ -181,7 +157,7 @@ refuses to do that to a transaction that a coordinator still knows.`,
 						verb, t.ProducerID, t.Topic, t.Partition)
 				})
 			}
-			return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Transaction, error) {
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Transaction, error) {
 				return transactions.Abort(ctx, cl, args[0], o.IsDryRun())
 			}, func(w io.Writer, t transactions.Transaction) {
 				if !o.IsDryRun() {
@@ -195,7 +171,7 @@ refuses to do that to a transaction that a coordinator still knows.`,
 			})
 		},
 	}
-	o.addFlags(cmd)
+	o.addCommonFlags(cmd)
 	o.AddDryRunFlag(cmd, "show the transaction that would be aborted")
 	cmd.Flags().StringVar(&at.Topic, "topic", "", "`TOPIC` of a hanging transaction")
 	cmd.Flags().Int32Var(&at.Partition, "partition", -1, "its partition")

@@ -20,14 +20,10 @@ func newUser() *cobra.Command {
 	return cli.Group("user", "Manage the users of SASL listeners", newUserSet(), newUserList(), newUserDelete())
 }
 
-type userOptions struct {
-	cli.Client
-	cli.Output
-}
+type userOptions struct{ options }
 
 func (o *userOptions) addFlags(cmd *cobra.Command) *cobra.Command {
-	o.AddClientFlags(cmd)
-	o.AddOutputFlag(cmd)
+	o.addCommonFlags(cmd)
 	return cmd
 }
 
@@ -102,13 +98,9 @@ func newUserList() *cobra.Command {
 		Short:   "List users and their mechanisms",
 		Example: "  highwater user list",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				users, err := admin.Users(ctx, cl, names...)
-				if err != nil {
-					return err
-				}
-				return o.Print(cmd.OutOrStdout(), users, func(w io.Writer) { printUsers(w, users) })
-			})
+			return printResult(cmd, &o.options, func(ctx context.Context, cl *kgo.Client) ([]admin.User, error) {
+				return admin.Users(ctx, cl, names...)
+			}, printUsers)
 		},
 	})
 }

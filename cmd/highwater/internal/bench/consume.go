@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"io"
 	"math"
 	"slices"
 
@@ -56,13 +55,7 @@ altered records are reported with exit code 11. With --from memory only the firs
 			if err := l.parseFlags(cmd); err != nil {
 				return err
 			}
-			l.progress = cmd.ErrOrStderr()
-			report, v, err := l.consume(cmd.Context())
-			if err = l.close(err); err != nil {
-				return err
-			}
-			err = l.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
-			return errors.Join(verificationError(v), err)
+			return l.execute(cmd, l.consume)
 		},
 	}
 	l.addFlags(cmd)

@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -41,13 +40,7 @@ broker is a separate process.`,
 				return cli.Usagef("--compression requires --client kgo: the raw client cannot write send times into " +
 					"compressed batches")
 			}
-			l.progress = cmd.ErrOrStderr()
-			report, v, err := l.run(cmd.Context())
-			if err = l.close(err); err != nil {
-				return err
-			}
-			err = l.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
-			return errors.Join(verificationError(v), err)
+			return l.execute(cmd, l.run)
 		},
 	}
 	l.addFlags(cmd)

@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -40,13 +39,7 @@ Lost, duplicated, reordered or altered records are reported with exit code 11.`,
 			if err := l.parseFlags(cmd.Flags()); err != nil {
 				return err
 			}
-			l.progress = cmd.ErrOrStderr()
-			report, v, err := l.produce(cmd.Context())
-			if err = l.close(err); err != nil {
-				return err
-			}
-			err = l.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
-			return errors.Join(verificationError(v), err)
+			return l.execute(cmd, l.produce)
 		},
 	}
 	l.addFlags(cmd)

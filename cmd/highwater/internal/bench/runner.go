@@ -567,6 +567,17 @@ func mergeVerifiers(all []*load.Verifier, wrote []load.Chain) *load.Verifier {
 }
 
 // verificationError returns an error if v found a discrepancy. v may be nil.
+// execute runs a benchmark, cleans up and prints the report. It fails if the Verifier has found a problem.
+func (r *runner) execute(cmd *cobra.Command, run func(context.Context) (*load.Report, *load.Verifier, error)) error {
+	r.progress = cmd.ErrOrStderr()
+	report, v, err := run(cmd.Context())
+	if err = r.close(err); err != nil {
+		return err
+	}
+	err = r.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
+	return errors.Join(verificationError(v), err)
+}
+
 func verificationError(v *load.Verifier) error {
 	if v == nil || v.OK() {
 		return nil
