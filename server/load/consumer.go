@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/wire"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -32,8 +33,7 @@ type consumer struct {
 	plan        *Plan
 	opts        *ConsumeOptions
 	conn        *brokerConn // nil if the assigned leader was down
-	window      Window
-	cursors     []*cursor // partitions still being read from conn
+	cursors     []*cursor   // partitions still being read from conn
 	all         []*cursor
 	frame       *fetchFrame
 	buf         []byte
@@ -44,10 +44,7 @@ type consumer struct {
 	correlation int32
 
 	requests, responses atomic.Int64
-	gauge
-	counts  Counts
-	total   Counts
-	latency Histogram // from scheduled send time to receipt, for batches that carry a send time
+	meter
 }
 
 // cursor is a consumer's position in one partition.
@@ -118,8 +115,6 @@ func (c *consumer) encodeRequest() {
 	c.frame = newFetchFrame(c.plan.Topic, partitions, 500, 1, fetchBytes, partitionBytes)
 }
 
-func (c *consumer) setWindow(w Window)               { c.window = w }
-func (c *consumer) progress() (bytes, records int64) { return c.bytes.Load(), c.records.Load() }
 func (c *consumer) pollState() (awaited bool, done int64) {
 	return c.requests.Load() > c.responses.Load(), c.responses.Load()
 }
@@ -132,9 +127,7 @@ func (c *consumer) close() error {
 }
 
 func (c *consumer) collect(r *Result) {
-	r.Add(c.counts)
-	r.Total.Add(c.total)
-	r.Latency.Merge(&c.latency)
+	c.meter.collect(r)
 	if c.verifier != nil {
 		r.Verifiers = append(r.Verifiers, c.verifier)
 	}
@@ -266,26 +259,26 @@ func (c *consumer) updateRequest(responseBytes int) {
 
 // handleResponse processes a Fetch v11 response.
 func (c *consumer) handleResponse(p []byte, now int64) error {
-	r := &replyReader{rest: p}
-	if number := r.int32(); number != c.correlation {
+	r := wire.NewReader(p)
+	if number := r.Int32(); number != c.correlation {
 		return fmt.Errorf("response has correlation ID %d, expected %d", number, c.correlation)
 	}
-	r.int32() // throttle
-	if code := r.int16(); code != 0 {
+	r.Int32() // throttle
+	if code := r.Int16(); code != 0 {
 		return kerr.ErrorForCode(code)
 	}
-	r.int32() // session
-	for topics := r.int32(); topics > 0 && !r.short; topics-- {
-		r.take(int(r.int16())) // the topic
-		for i := range int(r.int32()) {
-			partition, code := r.int32(), r.int16()
-			r.take(8 + 8 + 8) // high watermark, last stable offset, log start
-			if aborted := r.int32(); aborted > 0 {
-				r.take(int(aborted) * 16)
+	r.Int32() // session
+	for topics := r.Int32(); topics > 0 && r.Err() == nil; topics-- {
+		r.Raw(int(r.Int16())) // the topic
+		for i := range int(r.Int32()) {
+			partition, code := r.Int32(), r.Int16()
+			r.Raw(8 + 8 + 8) // high watermark, last stable offset, log start
+			if aborted := r.Int32(); aborted > 0 {
+				r.Raw(int(aborted) * 16)
 			}
-			r.int32() // preferred replica
-			records := r.take(int(max(0, r.int32())))
-			if r.short {
+			r.Int32() // preferred replica
+			records := r.Raw(int(max(0, r.Int32())))
+			if r.Err() != nil {
 				return io.ErrUnexpectedEOF
 			}
 			if code != 0 {
@@ -304,7 +297,7 @@ func (c *consumer) handleResponse(p []byte, now int64) error {
 			}
 		}
 	}
-	if r.short {
+	if r.Err() != nil {
 		return io.ErrUnexpectedEOF
 	}
 	return nil
@@ -416,34 +409,4 @@ func (c *consumer) sampleFirstRecord(b record.Batch, now int64) error {
 		c.latency.Record(now - v.sent())
 	}
 	return nil
-}
-
-// replyReader decodes a response. Reading past the end returns zeros and sets short.
-type replyReader struct {
-	rest  []byte
-	short bool
-}
-
-func (r *replyReader) take(n int) []byte {
-	if n < 0 || n > len(r.rest) {
-		r.short, r.rest = true, nil
-		return nil
-	}
-	p := r.rest[:n]
-	r.rest = r.rest[n:]
-	return p
-}
-
-func (r *replyReader) int16() int16 {
-	if p := r.take(2); p != nil {
-		return int16(binary.BigEndian.Uint16(p))
-	}
-	return 0
-}
-
-func (r *replyReader) int32() int32 {
-	if p := r.take(4); p != nil {
-		return int32(binary.BigEndian.Uint32(p))
-	}
-	return 0
 }

@@ -31,11 +31,10 @@ func (e *GroupError) Unwrap() error { return e.Err }
 // A groupConsumer is the only member of a consumer group. It reads and verifies the whole topic, and commits on
 // franz-go's default schedule.
 type groupConsumer struct {
-	plan   *Plan
-	poll   time.Duration
-	cl     *kgo.Client
-	abort  context.CancelFunc // fails the requests of cl
-	window Window
+	plan  *Plan
+	poll  time.Duration
+	cl    *kgo.Client
+	abort context.CancelFunc // fails the requests of cl
 
 	reading     context.Context // ends with stopReading
 	stopReading context.CancelFunc
@@ -44,7 +43,7 @@ type groupConsumer struct {
 	next    map[int32]int64 // offset by partition
 	markers int             // end markers that have been read
 	result  GroupResult
-	latency Histogram
+	meter   // It counts no records.
 }
 
 // JoinGroups creates n consumer groups of one member, waits until each owns all partitions, and adds their names to
@@ -123,12 +122,10 @@ func (c *groupConsumer) awaitAssignment(ctx context.Context) error {
 	return nil
 }
 
-func (c *groupConsumer) setWindow(w Window)                    { c.window = w }
-func (c *groupConsumer) progress() (bytes, records int64)      { return 0, 0 }
 func (c *groupConsumer) pollState() (awaited bool, done int64) { return false, 0 }
 
 func (c *groupConsumer) collect(r *Result) {
-	r.Latency.Merge(&c.latency)
+	c.meter.collect(r)
 	r.Groups = append(r.Groups, c.result)
 }
 

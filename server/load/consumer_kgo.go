@@ -13,7 +13,6 @@ import (
 type kgoConsumer struct {
 	opts      *ConsumeOptions
 	cl        *kgo.Client
-	window    Window
 	cursors   map[int32]*cursor
 	left      int // partitions not yet read to the end
 	verifier  *Verifier
@@ -21,9 +20,7 @@ type kgoConsumer struct {
 	topic     string
 
 	done atomic.Int64
-	gauge
-	counts, total Counts
-	latency       Histogram
+	meter
 }
 
 // NewKgoConsumers creates franz-go consumers. The caller must close the Run.
@@ -69,8 +66,6 @@ func (c *kgoConsumer) offsets() map[string]map[int32]kgo.Offset {
 	return map[string]map[int32]kgo.Offset{c.topic: at}
 }
 
-func (c *kgoConsumer) setWindow(w Window)                    { c.window = w }
-func (c *kgoConsumer) progress() (bytes, records int64)      { return c.bytes.Load(), c.records.Load() }
 func (c *kgoConsumer) pollState() (awaited bool, done int64) { return !c.opts.Follow, c.done.Load() }
 func (c *kgoConsumer) close() error {
 	c.cl.Close()
@@ -78,9 +73,7 @@ func (c *kgoConsumer) close() error {
 }
 
 func (c *kgoConsumer) collect(r *Result) {
-	r.Add(c.counts)
-	r.Total.Add(c.total)
-	r.Latency.Merge(&c.latency)
+	c.meter.collect(r)
 	if c.verifier != nil {
 		r.Verifiers = append(r.Verifiers, c.verifier)
 	}

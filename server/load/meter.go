@@ -37,8 +37,23 @@ type Result struct {
 	Groups    []GroupResult // set by consumer groups
 }
 
-// gauge publishes a worker's running totals for progress reports.
-type gauge struct{ bytes, records atomic.Int64 }
+// meter holds what a worker measures.
+type meter struct {
+	window         Window
+	bytes, records atomic.Int64 // running totals for progress reports
+	counts         Counts       // in the window
+	total          Counts
+	latency        Histogram // from the scheduled send time to the acknowledgement or the receipt
+}
+
+func (m *meter) setWindow(w Window)               { m.window = w }
+func (m *meter) progress() (bytes, records int64) { return m.bytes.Load(), m.records.Load() }
+
+func (m *meter) collect(r *Result) {
+	r.Add(m.counts)
+	r.Total.Add(m.total)
+	r.Latency.Merge(&m.latency)
+}
 
 // ReportProgress writes a progress line and calls each once per second, until ctx is done or each fails. Lines before
 // begin are marked as warm-up.

@@ -10,9 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // A producer is one connection of the raw client, with a writer and a reader goroutine.
@@ -24,7 +25,6 @@ import (
 type producer struct {
 	plan      *Plan
 	conn      *brokerConn
-	window    Window
 	chains    []*Chain // one per partition
 	templates []*template
 	frames    []*produceFrame // one per template, whose batch aliases the frame
@@ -39,10 +39,7 @@ type producer struct {
 	ring  []pending     // in-flight requests, indexed by request number modulo the length
 	out   []byte        // small frames buffered for one write
 
-	gauge
-	counts  Counts // in the window
-	total   Counts
-	latency Histogram
+	meter
 }
 
 // pending describes an in-flight request.
@@ -58,9 +55,9 @@ const (
 	coalesceBytes = 256 << 10
 )
 
-func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ *producer, err error) {
+func newProducer(ctx context.Context, plan *Plan, number int) (_ *producer, err error) {
 	p := &producer{
-		plan: plan, window: window, wake: make(chan struct{}, 1), ring: make([]pending, plan.InFlight), id: -1,
+		plan: plan, wake: make(chan struct{}, 1), ring: make([]pending, plan.InFlight), id: -1,
 		epoch: -1,
 	}
 	address, partitions, err := plan.assignPartitions(number, plan.Producers)

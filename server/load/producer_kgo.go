@@ -15,19 +15,15 @@ import (
 type kgoProducer struct {
 	plan   *Plan
 	cl     *kgo.Client
-	window Window
 	chains []*Chain             // indexed by partition if the plan is keyed
 	byKey  kgo.TopicPartitioner // hashes keys like the Java client
 
 	sent, done atomic.Int64
-	gauge
+	meter
 
-	mu      sync.Mutex    // guards the fields below; callbacks run on franz-go's goroutines
-	free    []*kgo.Record // completed records available for reuse
-	counts  Counts
-	total   Counts
-	latency Histogram
-	failed  error
+	mu     sync.Mutex    // guards meter and the fields below; callbacks run on franz-go's goroutines
+	free   []*kgo.Record // completed records available for reuse
+	failed error
 }
 
 // NewKgoProducers creates franz-go producers. The caller must close the Run.
@@ -83,8 +79,6 @@ func (p *Plan) producedPartitions(i int) (partitions []int32, err error) {
 	return partitions, nil
 }
 
-func (p *kgoProducer) setWindow(w Window)               { p.window = w }
-func (p *kgoProducer) progress() (bytes, records int64) { return p.bytes.Load(), p.records.Load() }
 func (p *kgoProducer) pollState() (awaited bool, done int64) {
 	return p.done.Load() < p.sent.Load(), p.done.Load()
 }
@@ -97,9 +91,7 @@ func (p *kgoProducer) close() error {
 func (p *kgoProducer) collect(r *Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r.Add(p.counts)
-	r.Total.Add(p.total)
-	r.Latency.Merge(&p.latency)
+	p.meter.collect(r)
 	for _, c := range p.chains {
 		r.Chains = append(r.Chains, *c)
 	}

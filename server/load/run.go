@@ -30,28 +30,21 @@ type worker interface {
 func NewProducers(ctx context.Context, plan *Plan) (*Run, error) {
 	r := &Run{plan: plan}
 	for i := range plan.Producers {
-		p, err := newProducer(ctx, plan, i, Window{})
+		p, err := newProducer(ctx, plan, i)
 		if err != nil {
 			return nil, errors.Join(err, r.Close())
 		}
-		r.workers = append(r.workers, rawProducer{p})
+		r.workers = append(r.workers, p)
 	}
 	return r, nil
 }
 
-// rawProducer adapts a producer to the worker interface.
-type rawProducer struct{ *producer }
-
-func (p rawProducer) setWindow(w Window)               { p.window = w }
-func (p rawProducer) progress() (bytes, records int64) { return p.bytes.Load(), p.records.Load() }
-func (p rawProducer) pollState() (awaited bool, done int64) {
+func (p *producer) pollState() (awaited bool, done int64) {
 	return p.acked.Load() < p.sent.Load(), p.acked.Load()
 }
-func (p rawProducer) close() error { return p.conn.Close() }
-func (p rawProducer) collect(r *Result) {
-	r.Add(p.counts)
-	r.Total.Add(p.total)
-	r.Latency.Merge(&p.latency)
+func (p *producer) close() error { return p.conn.Close() }
+func (p *producer) collect(r *Result) {
+	p.meter.collect(r)
 	for _, c := range p.chains {
 		r.Chains = append(r.Chains, *c)
 	}
@@ -133,7 +126,7 @@ func (r *Run) End(ctx context.Context, mark bool) error {
 	for _, w := range r.workers {
 		var err error
 		switch p := w.(type) {
-		case rawProducer:
+		case *producer:
 			if err = p.confirmDelivery(); err == nil && mark {
 				err = p.writeEndMarkers()
 			}

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -258,15 +259,8 @@ func (v *Verifier) Finish(wrote []Chain) {
 	for _, at := range v.partitions {
 		v.endGroup(at)
 	}
-	keys := make([]chainKey, 0, len(v.chains))
-	for key := range v.chains {
-		keys = append(keys, key)
-	}
-	slices.SortFunc(keys, func(a, b chainKey) int {
-		if a.partition != b.partition {
-			return int(a.partition - b.partition)
-		}
-		return int(int64(a.producer) - int64(b.producer))
+	keys := slices.SortedFunc(maps.Keys(v.chains), func(a, b chainKey) int {
+		return cmp.Or(cmp.Compare(a.partition, b.partition), cmp.Compare(a.producer, b.producer))
 	})
 	known := map[chainKey]bool{}
 	for _, w := range wrote {
