@@ -160,7 +160,7 @@ func (o *Outcome) trySaved(c *Config) bool {
 // sweep runs seeds starting at next and returns the first plan that kills the mutant, or nil.
 func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 	var done atomic.Bool
-	_, err = sweep.Seeds(sweep.Config{
+	err = sweep.Seeds(sweep.Config{
 		Seeds: sweep.List{{From: next, To: math.MaxUint64}}, Jobs: c.Jobs, Profile: c.Profile, Run: c.Run,
 		Skip:     func(p *fault.Plan) bool { return cannotTrigger(o.Mutant, p) },
 		Continue: func() bool { return !done.Load() && (c.Continue == nil || c.Continue()) },

@@ -2,7 +2,7 @@
 // possible crash point (enumerate.go).
 //
 //	seeds --> worker --plan--> ---world.Run---- --> Result --+
-//	      \-> worker --plan--> ---world.Run---- --> Result --+--> in seed order --> Stats, failures, probes
+//	      \-> worker --plan--> ---world.Run---- --> Result --+--> in seed order --> Config.OnResult
 //
 // Runs share no state. Results are delivered in seed order, so the output does not depend on the number of cores.
 package sweep

@@ -4,9 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -29,51 +27,16 @@ type Config struct {
 	OnResult func(*fault.Plan, *world.Result)
 }
 
-// Stats holds the totals of a sweep.
-type Stats struct {
-	Seeds     int
-	Acked     int
-	Crashes   int
-	Faults    int
-	Loaded    int // the faults that fired after fault.LoadedAcks acknowledged batches
-	Stale     int
-	Detect    int // runs labeled fault.LabelDetect
-	Halted    int // those of them that ended early because a broker halted
-	Events    uint64
-	Simulated event.Time
-	Checks    probe.Checks
-	Costs     []int          // highest step cost, by event kind
-	Peaks     world.Peaks    // see world.Result
-	Probes    map[string]int // runs that reached each probe
-	Labels    map[string]int // runs by label
-	Pairs     map[string]int // runs with replicated topics, by pair of features; see probe.Pairs
-	Injected  map[string]int // faults that fired, by action
-	Excused   map[string]int // tolerated failures, by kind
-}
-
 // Seeds runs the seeds of a shard. If stopped early, it has run a prefix of them. It returns an error
 // if the profile is unknown.
-func Seeds(c Config) (Stats, error) {
+func Seeds(c Config) error {
 	if _, err := world.Generate(1, c.Profile); err != nil {
-		return Stats{}, err
-	}
-	stats := Stats{
-		Probes: map[string]int{}, Labels: map[string]int{}, Injected: map[string]int{}, Excused: map[string]int{},
-		Pairs: map[string]int{}, Checks: probe.Checks{},
+		return err
 	}
 	var (
 		next  atomic.Uint64
 		order = newSequencer(func(d finishedRun) {
-			if d.result == nil {
-				return // skipped
-			}
-			stats.add(d.result)
-			if d.plan.Header.Replicated() {
-				for _, pair := range probe.Pairs(d.result.Probes) {
-					stats.Pairs[pair]++
-				}
-			}
-			if c.OnResult != nil {
+			if d.result != nil && c.OnResult != nil {
 				c.OnResult(d.plan, d.result)
 			}
 		})
@@ -106,57 +69,7 @@ func Seeds(c Config) (Stats, error) {
 		})
 	}
 	workers.Wait()
-	return stats, nil
-}
-
-func (s *Stats) add(r *world.Result) {
-	s.Seeds++
-	s.Acked += r.Acked
-	s.Crashes += r.Crashes
-	s.Faults += r.Faults
-	s.Loaded += r.LoadedFaults
-	s.Stale += len(r.Stale)
-	for name, c := range r.Checks {
-		if c.Violated {
-			s.Checks.Add(name, probe.Violated, 1)
-		} else if c.Cases > 0 {
-			s.Checks.Add(name, probe.Held, 1)
-		}
-		for _, reason := range c.Exemptions {
-			s.Checks.Add(name, reason, 1)
-		}
-	}
-	if r.Checker != "" && !r.Checks[r.Checker].Violated { // The run has ended without a result of its own.
-		s.Checks.Add(r.Checker, probe.Violated, 1)
-	}
-	s.Events += r.Events
-	s.Simulated += r.Simulated
-	if r.Label == fault.LabelDetect {
-		s.Detect++
-		if r.HaltReason != "" {
-			s.Halted++
-		}
-	}
-	for kind, cost := range r.Costs {
-		if kind == len(s.Costs) {
-			s.Costs = append(s.Costs, 0)
-		}
-		s.Costs[kind] = max(s.Costs[kind], cost)
-	}
-	s.Peaks.Merge(r.Peaks)
-	for _, p := range r.Probes {
-		s.Probes[p]++
-	}
-	s.Labels[r.Label]++
-	AddCounts(s.Injected, r.Injected)
-	AddCounts(s.Excused, r.Excused)
-}
-
-// AddCounts adds the counts in more to those in sum.
-func AddCounts(sum, more map[string]int) {
-	for name, n := range more {
-		sum[name] += n
-	}
+	return nil
 }
 
 // finishedRun is a plan and its result. Both are nil for a skipped seed.

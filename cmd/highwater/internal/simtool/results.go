@@ -55,8 +55,8 @@ type sweepReport struct {
 	Faults       int            `json:"faults"`
 	LoadedFaults int            `json:"loaded_faults"` // those that fired after fault.LoadedAcks acknowledged batches
 	Stale        int            `json:"stale"`
-	Detect       int            `json:"detect"`
-	Ended        int            `json:"ended"`
+	Detect       int            `json:"detect"` // runs labeled fault.LabelDetect
+	Ended        int            `json:"ended"`  // those of them that ended early because a broker halted
 	Events       uint64         `json:"events"`
 	Simulated    float64        `json:"simulated_s"`
 	CPU          float64        `json:"cpu_s"`
@@ -175,6 +175,58 @@ func (r *sweepReport) failureOf(seed uint64) *failure {
 	return nil
 }
 
+// addRun adds the counters of one run, apart from its simulated time.
+func (r *sweepReport) addRun(p *fault.Plan, run *world.Result) {
+	r.Seeds++
+	r.Acked += run.Acked
+	r.Crashes += run.Crashes
+	r.Faults += run.Faults
+	r.LoadedFaults += run.LoadedFaults
+	r.Stale += len(run.Stale)
+	for name, c := range run.Checks {
+		if c.Violated {
+			r.Checks.Add(name, probe.Violated, 1)
+		} else if c.Cases > 0 {
+			r.Checks.Add(name, probe.Held, 1)
+		}
+		for _, reason := range c.Exemptions {
+			r.Checks.Add(name, reason, 1)
+		}
+	}
+	if run.Checker != "" && !run.Checks[run.Checker].Violated { // The run has ended without a result of its own.
+		r.Checks.Add(run.Checker, probe.Violated, 1)
+	}
+	r.Events += run.Events
+	if run.Label == fault.LabelDetect {
+		r.Detect++
+		if run.HaltReason != "" {
+			r.Ended++
+		}
+	}
+	for kind, cost := range costReport(run.Costs) {
+		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	r.Peaks.Merge(run.Peaks)
+	for _, name := range run.Probes {
+		r.Probes[name]++
+	}
+	if p.Header.Replicated() {
+		for _, pair := range probe.Pairs(run.Probes) {
+			r.Pairs[pair]++
+		}
+	}
+	r.Labels[run.Label]++
+	addCounts(r.FaultsByKind, run.Injected)
+	addCounts(r.Excused, run.Excused)
+}
+
+// addCounts adds the counts in more to those in sum.
+func addCounts(sum, more map[string]int) {
+	for name, n := range more {
+		sum[name] += n
+	}
+}
+
 // addTotals adds the counters of a sweep that ran in parallel with r.
 func (r *sweepReport) addTotals(o *sweepReport) {
 	r.Seeds += o.Seeds
@@ -195,10 +247,10 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	r.CPU += o.CPU
 	r.Wall = max(r.Wall, o.Wall)
 	r.EventsPerSec = float64(r.Events) / max(r.Wall, 1e-9)
-	sweep.AddCounts(r.Probes, o.Probes)
-	sweep.AddCounts(r.Labels, o.Labels)
-	sweep.AddCounts(r.FaultsByKind, o.FaultsByKind)
-	sweep.AddCounts(r.Excused, o.Excused)
+	addCounts(r.Probes, o.Probes)
+	addCounts(r.Labels, o.Labels)
+	addCounts(r.FaultsByKind, o.FaultsByKind)
+	addCounts(r.Excused, o.Excused)
 	r.Peaks.Merge(o.Peaks)
 	for kind, cost := range o.Costs {
 		r.Costs[kind] = max(r.Costs[kind], cost)
@@ -208,7 +260,7 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	}
 	maps.Copy(r.Digests, o.Digests)
 	r.Cold = probe.Cold(r.Probes)
-	sweep.AddCounts(r.Pairs, o.Pairs)
+	addCounts(r.Pairs, o.Pairs)
 	r.UnmetPairs = probe.UnmetPairs(r.Pairs)
 	r.Vacuous = append([]string{}, probe.Vacuous(r.Profile, r.Seeds, r.Probes, r.Checks)...)
 	if r.Profile == fault.Mixed && r.Seeds >= probe.SeedsForAllPairs {

@@ -146,7 +146,10 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		inTime := s.budget == 0 || time.Since(began) < s.budget
 		return inTime && cmd.Context().Err() == nil && failures.Load() < int64(s.maxFailures) && s.via.err() == nil
 	}
-	s.OnResult = func(_ *fault.Plan, r *world.Result) {
+	var simulated event.Time
+	s.OnResult = func(p *fault.Plan, r *world.Result) {
+		report.addRun(p, r)
+		simulated += r.Simulated
 		if s.digests {
 			report.Digests[r.Seed] = formatDigest(r)
 		}
@@ -165,14 +168,14 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		}
 		progress.Step()
 	}
-	stats, err := sweep.Seeds(s.Config)
+	err := sweep.Seeds(s.Config)
 	progress.Clear()
 	if err != nil {
 		return nil, err
 	}
 	s.via.pool.Close() // the CPU time of a child counts once it has ended
 	switch {
-	case uint64(stats.Seeds) == s.Seeds.Len(s.Shard):
+	case uint64(report.Seeds) == s.Seeds.Len(s.Shard):
 	case cmd.Context().Err() != nil, s.via.err() != nil:
 		report.Stopped = stoppedByInterrupt
 	case len(report.Failures) >= s.maxFailures:
@@ -181,11 +184,8 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		report.Stopped = stoppedByTime
 	}
 	report.addTotals(&sweepReport{
-		Seeds: stats.Seeds, Acked: stats.Acked, Crashes: stats.Crashes, Faults: stats.Faults, Stale: stats.Stale,
-		Detect: stats.Detect, Ended: stats.Halted, Events: stats.Events, Simulated: float64(stats.Simulated) / 1e9,
-		CPU: (simproc.CPUTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Probes: stats.Probes,
-		Costs: costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected, Excused: stats.Excused,
-		Pairs: stats.Pairs, LoadedFaults: stats.Loaded, Checks: stats.Checks, Peaks: stats.Peaks,
+		Simulated: float64(simulated) / 1e9, CPU: (simproc.CPUTime() - cpu).Seconds(),
+		Wall: time.Since(began).Seconds(),
 	})
 	return report, nil
 }
