@@ -1,5 +1,7 @@
 package conn
 
+import "cmp"
+
 // Limits bounds the resources of one connection. Zero fields use their defaults.
 type Limits struct {
 	// Frame is the largest frame, in bytes excluding the length prefix (socket.request.max.bytes). Default 100 MiB.
@@ -40,16 +42,11 @@ func (heapMemory) Take(size int) []byte { return make([]byte, size) }
 func (heapMemory) Give([]byte)          {}
 
 func (l Limits) withDefaults() Limits {
-	or := func(v *int, def int) {
-		if *v == 0 {
-			*v = def
-		}
-	}
-	or(&l.Frame, 100<<20)
-	or(&l.InFlight, 64)
-	or(&l.Held, 32<<20)
-	or(&l.Responses, 8<<20)
-	or(&l.Spare, defaultChunk)
+	l.Frame = cmp.Or(l.Frame, 100<<20)
+	l.InFlight = cmp.Or(l.InFlight, 64)
+	l.Held = cmp.Or(l.Held, 32<<20)
+	l.Responses = cmp.Or(l.Responses, 8<<20)
+	l.Spare = cmp.Or(l.Spare, defaultChunk)
 	if l.EstimateResponse == nil {
 		l.EstimateResponse = func([]byte) int { return 0 }
 	}

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -31,16 +32,11 @@ type Limits struct {
 }
 
 func (l Limits) withDefaults() Limits {
-	or := func(v *int, def int) {
-		if *v == 0 {
-			*v = def
-		}
-	}
-	or(&l.Ratio, 100)
-	or(&l.Floor, 16<<20)
-	or(&l.Inflated, MaxInflated)
-	or(&l.Request, l.Inflated)
-	or(&l.Window, 8<<20)
+	l.Ratio = cmp.Or(l.Ratio, 100)
+	l.Floor = cmp.Or(l.Floor, 16<<20)
+	l.Inflated = cmp.Or(l.Inflated, MaxInflated)
+	l.Request = cmp.Or(l.Request, l.Inflated)
+	l.Window = cmp.Or(l.Window, 8<<20)
 	return l
 }
 

@@ -183,8 +183,7 @@ func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	if !e.flexible {
 		return
 	}
-	tags := len(e.buf)
-	e.buf = append(e.buf, 0)
+	tags := e.beginTags()
 	if p.Diverging {
 		e.diverging(p.DivergingEpoch, p.DivergingEnd)
 		e.buf[tags]++
@@ -198,8 +197,7 @@ func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 		e.buf[tags]++
 	}
 	if e.copying && p.Deferred {
-		e.tag(TagDeferred, 0)
-		e.buf[tags]++
+		e.addTag(tags, TagDeferred, 0)
 	}
 }
 
@@ -210,7 +208,7 @@ const (
 )
 
 // diverging writes DivergingEpoch: the last epoch that both logs may share, and its end offset.
-func (e *fetchEncoder) diverging(epoch int32, end int64) {
+func (e *encoder) diverging(epoch int32, end int64) {
 	e.tag(tagDivergingEpoch, 4+8+1)
 	e.int32(epoch)
 	e.int64(end)
@@ -218,7 +216,7 @@ func (e *fetchEncoder) diverging(epoch int32, end int64) {
 }
 
 // leader writes the CurrentLeader field.
-func (e *fetchEncoder) leader(l event.Leader) {
+func (e *encoder) leader(l event.Leader) {
 	e.tag(tagCurrentLeader, 4+4+1)
 	e.int32(int32(l.Node))
 	e.int32(l.Epoch)

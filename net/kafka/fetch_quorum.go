@@ -121,16 +121,12 @@ func EncodeQuorumFetchResponse(h Header, p *event.Packet, m *event.QuorumFetchRe
 func (e *encoder) quorumResponseTags(m *event.QuorumFetchReply) {
 	tags := e.beginTags()
 	if m.Diverging {
-		e.addTag(tags, tagDivergingEpoch, 4+8+1)
-		e.int32(m.DivergingEpoch)
-		e.int64(m.DivergingEnd)
-		e.tagsEnd()
+		e.diverging(m.DivergingEpoch, m.DivergingEnd)
+		e.buf[tags]++
 	}
 	if m.Leader != (event.Leader{Node: -1, Epoch: -1}) {
-		e.addTag(tags, tagCurrentLeader, 4+4+1)
-		e.int32(int32(m.Node))
-		e.int32(m.Epoch)
-		e.tagsEnd()
+		e.leader(m.Leader)
+		e.buf[tags]++
 	}
 	if m.Snapshot != (event.SnapshotID{}) {
 		e.addTag(tags, tagSnapshotID, 8+4+1)

@@ -84,8 +84,7 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 		e.ranges(b.Ranges)
 	}
 	if b.Depth != 0 || b.RoundTrip != 0 || b.Transit != 0 {
-		e.buf[tags]++
-		e.tag(tagPipeline, 1+4+4)
+		e.addTag(tags, tagPipeline, 1+4+4)
 		e.buf = append(e.buf, b.Depth)
 		e.microseconds(b.RoundTrip)
 		e.microseconds(b.Transit)

@@ -62,14 +62,12 @@ func EncodeReplicaFetchResponse(h Header, r *event.ReplicaFetched) [][]byte {
 		e.tagsEnd()
 		rest = rest[n:]
 	}
-	tags := len(e.buf)
-	e.buf = append(e.buf, 1)
-	e.tag(tagBrokerEpoch, 8)
+	tags := e.beginTags()
+	e.addTag(tags, tagBrokerEpoch, 8)
 	e.int64(r.BrokerEpoch)
 	if r.Waited != 0 {
-		e.tag(tagWaited, 4)
+		e.addTag(tags, tagWaited, 4)
 		e.microseconds(r.Waited)
-		e.buf[tags]++
 	}
 	return e.finish()
 }
@@ -84,8 +82,7 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 	e.int32(-1)  // preferred read replica
 	e.length(sizeOf(a.Records))
 	e.splice(a.Records)
-	tags := len(e.buf)
-	e.buf = append(e.buf, 0)
+	tags := e.beginTags()
 	if a.Diverging {
 		e.diverging(a.DivergingEpoch, a.DivergingEnd)
 		e.buf[tags]++
@@ -94,35 +91,29 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 		e.leader(event.Leader{Node: event.NoNode, Epoch: a.LeaderEpoch}) // followers use only the epoch
 		e.buf[tags]++
 	}
-	e.tag(tagFetchPosition, 8+4)
+	e.addTag(tags, tagFetchPosition, 8+4)
 	e.int64(a.Offset)
 	e.int32(a.LastEpoch)
-	e.buf[tags]++
 	if a.Producers != nil { // An empty page tells the follower to ask for the state later.
-		e.tag(tagProducers, len(a.Producers))
+		e.addTag(tags, tagProducers, len(a.Producers))
 		e.buf = append(e.buf, a.Producers...)
-		e.buf[tags]++
 	}
 	if c := a.Compaction; c != (event.Compaction{}) {
-		e.tag(tagCompaction, 3*8)
+		e.addTag(tags, tagCompaction, 3*8)
 		e.int64(c.Purged)
 		e.int64(c.Clean)
 		e.int64(c.Rewritten)
-		e.buf[tags]++
 	}
 	if a.HasStartEpoch {
-		e.tag(tagStartEpoch, 4)
+		e.addTag(tags, tagStartEpoch, 4)
 		e.int32(a.StartEpoch)
-		e.buf[tags]++
 	}
 	if a.Stream != 0 {
-		e.tag(tagStream, 4)
+		e.addTag(tags, tagStream, 4)
 		e.int32(a.Stream)
-		e.buf[tags]++
 	}
 	if a.Behind {
-		e.tag(tagBehind, 0)
-		e.buf[tags]++
+		e.addTag(tags, tagBehind, 0)
 	}
 }
 
@@ -210,9 +201,7 @@ func (w *scanner) replicaResponse(topic event.UUID) event.ReplicaResponse {
 				w.fail(errCompaction)
 			}
 		}
-		if r.err != nil {
-			w.fail(r.err)
-		}
+		w.adopt(r.err)
 	})
 	if !hasPosition {
 		w.fail(errNoFetchPosition)

@@ -1,6 +1,10 @@
 package peer
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // Limits holds the size limits and timeouts of a Client. Zero fields use their defaults.
 type Limits struct {
@@ -31,21 +35,11 @@ type Memory interface {
 }
 
 func (l Limits) withDefaults() Limits {
-	number := func(v *int, def int) {
-		if *v == 0 {
-			*v = def
-		}
-	}
-	span := func(v *event.Time, def event.Time) {
-		if *v == 0 {
-			*v = def
-		}
-	}
-	number(&l.MaxPending, 64)
-	number(&l.Response, 128<<20)
-	span(&l.Dial, event.Second)
-	span(&l.Timeout, 2*event.Second)
-	span(&l.MinBackoff, 4*event.Millisecond)
-	span(&l.MaxBackoff, 128*event.Millisecond)
+	l.MaxPending = cmp.Or(l.MaxPending, 64)
+	l.Response = cmp.Or(l.Response, 128<<20)
+	l.Dial = cmp.Or(l.Dial, event.Second)
+	l.Timeout = cmp.Or(l.Timeout, 2*event.Second)
+	l.MinBackoff = cmp.Or(l.MinBackoff, 4*event.Millisecond)
+	l.MaxBackoff = cmp.Or(l.MaxBackoff, 128*event.Millisecond)
 	return l
 }
