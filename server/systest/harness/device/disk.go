@@ -57,7 +57,7 @@ func NewSized(t testing.TB, kind string, size int64) *Disk {
 			d.Release()
 			d.PowerOff(t)
 		}
-		call("Destroy", Ref{d.device}, &Empty{})
+		call("Destroy", Args{Device: d.device}, &Empty{})
 	})
 	if err := d.format(); err != nil {
 		t.Fatal(err)
@@ -89,10 +89,10 @@ func (d *Disk) format() error {
 
 // beginBoot powers the device on.
 func (d *Disk) beginBoot() {
-	call("PowerOn", Ref{d.device}, &d.boot)
+	call("PowerOn", Args{Device: d.device}, &d.boot)
 	powerLost := make(chan struct{})
 	d.powerLost = powerLost
-	waiting := supervisor.Go(serviceName+".AwaitPowerLoss", Ref{d.device}, &Empty{}, nil)
+	waiting := supervisor.Go(serviceName+".AwaitPowerLoss", Args{Device: d.device}, &Empty{}, nil)
 	go func() {
 		<-waiting.Done // if the supervisor exited, the next call reports it
 		close(powerLost)
@@ -127,26 +127,26 @@ func (d *Disk) TryPowerOn() error {
 }
 
 // Arm schedules a power loss during the n-th write or flush from now, before that request is acknowledged.
-func (d *Disk) Arm(n int, loss Loss) { call("Arm", ArmArgs{d.device, n, loss}, &Empty{}) }
+func (d *Disk) Arm(n int, loss Loss) { call("Arm", Args{Device: d.device, N: n, Loss: loss}, &Empty{}) }
 
 // PowerLost returns a channel that is closed when the current boot loses power.
 func (d *Disk) PowerLost() <-chan struct{} { return d.powerLost }
 
 // LosePower cuts the power now, if it is on. All requests then block until Release.
-func (d *Disk) LosePower(loss Loss) { call("Arm", ArmArgs{d.device, 0, loss}, &Empty{}) }
+func (d *Disk) LosePower(loss Loss) { call("Arm", Args{Device: d.device, Loss: loss}, &Empty{}) }
 
 // Release fails the requests blocked by a power loss with an I/O error.
-func (d *Disk) Release() { call("Release", Ref{d.device}, &Empty{}) }
+func (d *Disk) Release() { call("Release", Args{Device: d.device}, &Empty{}) }
 
 // DropFlushes sets whether the device acknowledges flushes without performing them.
 func (d *Disk) DropFlushes(dropFlushes bool) {
-	call("DropFlushes", DropFlushesArgs{d.device, dropFlushes}, &Empty{})
+	call("DropFlushes", Args{Device: d.device, Drop: dropFlushes}, &Empty{})
 }
 
 // SetDelay adds latency to every read, write and flush, including those in flight. The delay is reset at the end of
 // the test, before earlier cleanups run, because a process blocked on disk I/O cannot be killed.
 func (d *Disk) SetDelay(t testing.TB, delay time.Duration) {
-	call("SetDelay", DelayArgs{d.device, delay}, &Empty{})
+	call("SetDelay", Args{Device: d.device, Delay: delay}, &Empty{})
 	if delay > 0 {
 		t.Cleanup(func() { d.SetDelay(t, 0) })
 	}
@@ -158,7 +158,7 @@ const Hang = 24 * time.Hour
 // FailWrite makes the next write that contains content fail with an I/O error. Choosing it by content spares the file
 // system's own journal, whose failure would last until the next mount.
 func (d *Disk) FailWrite(content string) {
-	call("FailWrite", FailWriteArgs{d.device, []byte(content)}, &Empty{})
+	call("FailWrite", Args{Device: d.device, Content: []byte(content)}, &Empty{})
 }
 
 // MakeUnreadable makes reads of the block at byte offset at of path fail with an I/O error until the block is
@@ -172,13 +172,13 @@ func (d *Disk) MakeUnreadable(t testing.TB, path string, at int64) {
 		t.Fatal(err)
 	}
 	d.PowerOff(t)
-	call("MakeUnreadable", BlockArgs{d.device, n * block}, &Empty{})
+	call("MakeUnreadable", Args{Device: d.device, At: n * block}, &Empty{})
 	d.PowerOn(t)
 }
 
 // Stats returns the device's request counts across all boots, and its unflushed bytes.
 func (d *Disk) Stats() (f Stats) {
-	call("Stats", Ref{d.device}, &f)
+	call("Stats", Args{Device: d.device}, &f)
 	return f
 }
 

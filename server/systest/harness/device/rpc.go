@@ -22,44 +22,21 @@ type service struct {
 // Empty is an empty RPC argument or reply.
 type Empty struct{}
 
-// Ref identifies a device in an RPC.
-type Ref struct{ Device int }
+// Args identifies a device in an RPC. Each method reads at most the fields that name it.
+type Args struct {
+	Device  int
+	N       int           // Arm: the power fails during the N-th request from now, or immediately if N is 0
+	Loss    Loss          // Arm
+	Drop    bool          // DropFlushes
+	Delay   time.Duration // SetDelay
+	Content []byte        // FailWrite: some bytes of the write
+	At      int64         // MakeUnreadable: a byte offset in the block
+}
 
 // CreateArgs gives the FUSE mount point and the size in bytes of a new device.
 type CreateArgs struct {
 	Dir  string
 	Size int64
-}
-
-// ArmArgs schedules a power loss during the N-th request from now, or immediately if N is 0.
-type ArmArgs struct {
-	Device int
-	N      int
-	Loss   Loss
-}
-
-// DropFlushesArgs sets whether a device ignores flushes.
-type DropFlushesArgs struct {
-	Device int
-	Drop   bool
-}
-
-// DelayArgs sets the latency added to each request.
-type DelayArgs struct {
-	Device int
-	Delay  time.Duration
-}
-
-// FailWriteArgs selects a write by some of its bytes.
-type FailWriteArgs struct {
-	Device  int
-	Content []byte
-}
-
-// BlockArgs identifies a device block by its byte offset.
-type BlockArgs struct {
-	Device int
-	At     int64
 }
 
 // Stats holds a device's request counters and its unflushed bytes.
@@ -72,6 +49,15 @@ func (s *service) image(device int) *image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.images[device]
+}
+
+// locked calls do with the image of a device, and holds its lock meanwhile. It returns nil, as the result of an RPC.
+func (s *service) locked(a Args, do func(*image)) error {
+	m := s.image(a.Device)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	do(m)
+	return nil
 }
 
 // Create creates an empty device and mounts its backing file.
@@ -92,22 +78,22 @@ func (s *service) Create(p CreateArgs, device *int) error {
 }
 
 // Destroy unmounts a device's backing file and frees its memory.
-func (s *service) Destroy(w Ref, _ *Empty) error {
+func (s *service) Destroy(a Args, _ *Empty) error {
 	s.mu.Lock()
-	m, f := s.images[w.Device], s.served[w.Device]
+	m, f := s.images[a.Device], s.served[a.Device]
 	s.mu.Unlock()
 	m.shutDown()
 	return errors.Join(f.close(), m.close())
 }
 
 // PowerOn starts a boot and returns its number.
-func (s *service) PowerOn(w Ref, boot *int) error {
-	*boot = s.image(w.Device).powerOn()
+func (s *service) PowerOn(a Args, boot *int) error {
+	*boot = s.image(a.Device).powerOn()
 	return nil
 }
 
 // Arm schedules or triggers a power loss.
-func (s *service) Arm(a ArmArgs, _ *Empty) error {
+func (s *service) Arm(a Args, _ *Empty) error {
 	m := s.image(a.Device)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -122,8 +108,8 @@ func (s *service) Arm(a ArmArgs, _ *Empty) error {
 }
 
 // AwaitPowerLoss blocks until the current boot loses power.
-func (s *service) AwaitPowerLoss(w Ref, _ *Empty) error {
-	m := s.image(w.Device)
+func (s *service) AwaitPowerLoss(a Args, _ *Empty) error {
+	m := s.image(a.Device)
 	m.mu.Lock()
 	powerLost := m.powerLost
 	m.mu.Unlock()
@@ -132,12 +118,8 @@ func (s *service) AwaitPowerLoss(w Ref, _ *Empty) error {
 }
 
 // Release fails the requests blocked by a power loss.
-func (s *service) Release(w Ref, _ *Empty) error {
-	m := s.image(w.Device)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.release()
-	return nil
+func (s *service) Release(a Args, _ *Empty) error {
+	return s.locked(a, func(m *image) { m.release() })
 }
 
 // shutDown cuts the power of all devices and fails their blocked requests.
@@ -150,48 +132,28 @@ func (s *service) shutDown() {
 }
 
 // DropFlushes sets whether the device ignores flushes.
-func (s *service) DropFlushes(l DropFlushesArgs, _ *Empty) error {
-	m := s.image(l.Device)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.dropFlushes = l.Drop
-	return nil
+func (s *service) DropFlushes(a Args, _ *Empty) error {
+	return s.locked(a, func(m *image) { m.dropFlushes = a.Drop })
 }
 
 // SetDelay sets the latency added to each request.
-func (s *service) SetDelay(d DelayArgs, _ *Empty) error {
-	m := s.image(d.Device)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.setDelay(d.Delay)
-	return nil
+func (s *service) SetDelay(a Args, _ *Empty) error {
+	return s.locked(a, func(m *image) { m.setDelay(a.Delay) })
 }
 
 // FailWrite makes one write fail.
-func (s *service) FailWrite(a FailWriteArgs, _ *Empty) error {
-	m := s.image(a.Device)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.failing = a.Content
-	return nil
+func (s *service) FailWrite(a Args, _ *Empty) error {
+	return s.locked(a, func(m *image) { m.failing = a.Content })
 }
 
 // MakeUnreadable makes a block unreadable until it is overwritten.
-func (s *service) MakeUnreadable(at BlockArgs, _ *Empty) error {
-	m := s.image(at.Device)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.bad[at.At/block] = true
-	return nil
+func (s *service) MakeUnreadable(a Args, _ *Empty) error {
+	return s.locked(a, func(m *image) { m.bad[a.At/block] = true })
 }
 
 // Stats returns the device's statistics.
-func (s *service) Stats(w Ref, f *Stats) error {
-	m := s.image(w.Device)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	*f = Stats{Counts: m.count, Unflushed: m.held}
-	return nil
+func (s *service) Stats(a Args, f *Stats) error {
+	return s.locked(a, func(m *image) { *f = Stats{Counts: m.count, Unflushed: m.held} })
 }
 
 // supervisor is the connection to the process that serves the devices.
