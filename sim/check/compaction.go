@@ -245,10 +245,7 @@ func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 
 // onFetch checks that a response skips only tombstones, markers and obsolete records (compacted-reads).
 func (c *compactionChecker) onFetch(cl *cluster.Cluster, node int, req *event.Fetch, resp *event.FetchReply) violation {
-	about := resp.Named
-	if about == nil {
-		about = req.Partitions
-	}
+	about := cluster.FetchedPartitions(req, resp)
 	for i := range resp.Partitions {
 		if len(resp.Partitions[i].Records) == 0 {
 			continue

@@ -352,10 +352,7 @@ func (c *tierChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, 
 		return
 	}
 	resp := reply.(*event.FetchReply)
-	named := resp.Named
-	if named == nil {
-		named = req.Partitions
-	}
+	named := cluster.FetchedPartitions(req, resp)
 	for i, got := range resp.Partitions {
 		t := external.TopicOn(cl, node, named[i].Name, named[i].ID)
 		if t == nil || c.header.TopicNamed(t.Name).Tiered == nil || c.header.TopicNamed(t.Name).ToDelete {

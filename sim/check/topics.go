@@ -95,10 +95,7 @@ func (t *topicChecker) onReply(eventNum uint64, requestID event.RequestID, reque
 			}
 		}
 	case *event.FetchReply:
-		about := resp.Named
-		if about == nil {
-			about = request.(*event.Fetch).Partitions
-		}
+		about := cluster.FetchedPartitions(request.(*event.Fetch), resp)
 		for i := range resp.Partitions {
 			p := &about[i]
 			if f := t.check(arrivedAt, worker, p.Name, p.ID, p.Partition, resp.Partitions[i].Code); f != (violation{}) {

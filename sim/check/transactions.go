@@ -133,10 +133,7 @@ func (c txnChecker) onReply(cl *cluster.Cluster, node int, _ event.RequestID, re
 	switch req := request.(type) {
 	case *event.Fetch:
 		resp := reply.(*event.FetchReply)
-		about := resp.Named
-		if about == nil {
-			about = req.Partitions
-		}
+		about := cluster.FetchedPartitions(req, resp)
 		for i, got := range resp.Partitions {
 			r := external.ReplicaOn(cl, node, about[i].Name, about[i].ID, about[i].Partition)
 			if r != nil && req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {

@@ -191,3 +191,12 @@ func FirstError(reply event.Body) event.Code {
 type firstError struct{ code event.Code }
 
 func (f *firstError) Count(code event.Code) { f.code = cmp.Or(f.code, code) }
+
+// FetchedPartitions returns the partitions that the items of a response are about. In a fetch session, they may differ
+// from those of the request.
+func FetchedPartitions(req *event.Fetch, reply *event.FetchReply) []event.FetchPartition {
+	if reply.Named != nil {
+		return reply.Named
+	}
+	return req.Partitions
+}

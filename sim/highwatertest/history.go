@@ -338,10 +338,7 @@ func (h *history) onFetched(k *conn, req *event.Fetch, resp *event.FetchReply) {
 
 // fetched returns the records in a response.
 func (h *history) fetched(req *event.Fetch, resp *event.FetchReply) (spans []span) {
-	named := resp.Named
-	if named == nil {
-		named = req.Partitions
-	}
+	named := cluster.FetchedPartitions(req, resp)
 	for i := range min(len(named), len(resp.Partitions)) {
 		asked := &named[i]
 		end := asked.Offset
@@ -533,7 +530,7 @@ func (h *history) onAppend(a ledger.Append) (client string) {
 		}
 		h.transactions.set(txn, written)
 	}
-	if isInternal(p.Name) {
+	if metadata.IsCoordinatorTopic(p.Name) {
 		return ""
 	}
 	e.Text = fmt.Sprintf("writes %s: %s", s, h.sample(b))

@@ -105,10 +105,7 @@ func describeProduce(req *event.Produce, p *event.ProducePartition) string {
 }
 
 func (r *Recorder) onFetchReply(node int, req *event.Fetch, resp *event.FetchReply) {
-	asked := resp.Named
-	if asked == nil {
-		asked = req.Partitions
-	}
+	asked := cluster.FetchedPartitions(req, resp)
 	for i := range min(len(asked), len(resp.Partitions)) {
 		p, result := &asked[i], &resp.Partitions[i]
 		returned, text := span{p.Offset, p.Offset}, "no records"

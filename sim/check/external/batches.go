@@ -62,10 +62,7 @@ func (l *seenBatches) onProduce(cl *cluster.Cluster, node int, req *event.Produc
 }
 
 func (l *seenBatches) onFetch(cl *cluster.Cluster, node int, req *event.Fetch, resp *event.FetchReply) {
-	named := resp.Named
-	if named == nil {
-		named = req.Partitions
-	}
+	named := cluster.FetchedPartitions(req, resp)
 	for i := range resp.Partitions {
 		p, got := &named[i], &resp.Partitions[i]
 		t, next := TopicOn(cl, node, p.Name, p.ID), p.Offset

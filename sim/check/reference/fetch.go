@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -79,10 +80,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 		}
 		return
 	}
-	named := reply.Named
-	if named == nil {
-		named = req.Partitions
-	}
+	named := cluster.FetchedPartitions(req, reply)
 	f := fetchCheck{q: q, req: req, empty: true}
 	for i := range reply.Partitions {
 		got := &reply.Partitions[i]
