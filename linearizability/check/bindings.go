@@ -1,6 +1,9 @@
 package check
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -59,7 +62,7 @@ func (l *partition) checkValues() {
 		epoch int16
 	}
 	last := make(map[producer]history.Value)
-	for _, offset := range sortedKeys(l.valueAt) {
+	for _, offset := range slices.Sorted(maps.Keys(l.valueAt)) {
 		v := l.valueAt[offset]
 		if v == history.Foreign {
 			continue

@@ -1,8 +1,6 @@
 package check
 
 import (
-	"slices"
-
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
@@ -75,13 +73,4 @@ func (l *partition) checkFinal(intactEnd int64) {
 			}
 		}
 	}
-}
-
-func sortedKeys(m map[int64]history.Value) []int64 {
-	keys := make([]int64, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -68,9 +69,7 @@ func searchRegister(ops []RegisterOp) bool { return searchRegisterWithin(ops, 0)
 func searchRegisterWithin(ops []RegisterOp, timeout time.Duration) Verdict {
 	var calls []porcupine.Operation
 	for _, op := range ops {
-		if op.Return == 0 {
-			op.Return = math.MaxInt64
-		}
+		op.Return = cmp.Or(op.Return, math.MaxInt64)
 		calls = append(calls, porcupine.Operation{Input: op, Call: int64(op.Invoke), Return: int64(op.Return)})
 	}
 	return verdictOf(porcupine.CheckOperationsTimeout(porcupine.Model{

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"net"
@@ -118,9 +119,7 @@ type failoverHook struct{ client *kgo.Client }
 
 // OnNewClient implements kgo.HookNewClient. It ignores the clients that are built from the first one's options.
 func (h *failoverHook) OnNewClient(cl *kgo.Client) {
-	if h.client == nil {
-		h.client = cl
-	}
+	h.client = cmp.Or(h.client, cl)
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.

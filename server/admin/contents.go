@@ -40,8 +40,8 @@ func Measure(ctx context.Context, cl *kgo.Client, topics ...Topic) []Contents {
 	for i, t := range topics {
 		c := Contents{Partitions: len(t.Partitions), LocalBytes: sizes[t.Name], Unknown: slices.Clone(unknownSizes)}
 		for _, p := range t.Partitions {
-			start, hasStart := starts[partitionKey{t.Name, p.Partition}]
-			end, hasEnd := ends[partitionKey{t.Name, p.Partition}]
+			start, hasStart := starts[Selector{t.Name, p.Partition}]
+			end, hasEnd := ends[Selector{t.Name, p.Partition}]
 			if hasStart && hasEnd {
 				c.Offsets += end - start
 			} else {
@@ -79,14 +79,9 @@ func OffsetsBefore(ctx context.Context, cl *kgo.Client, t Topic, timestamp int64
 	return count
 }
 
-type partitionKey struct {
-	topic     string
-	partition int32
-}
-
 // listOffsets asks the leaders of topics for the offsets of a timestamp, and leaves out those that fail. The latest
 // offset is the end of the leader's log.
-func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp int64) map[partitionKey]int64 {
+func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp int64) map[Selector]int64 {
 	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	leaders := map[int32]bool{}
@@ -97,7 +92,7 @@ func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp 
 	}
 	delete(leaders, -1)
 
-	offsets := map[partitionKey]int64{}
+	offsets := map[Selector]int64{}
 	var mu sync.Mutex
 	var requests sync.WaitGroup
 	for leader := range leaders {
@@ -115,7 +110,7 @@ func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp 
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
 					if p.ErrorCode == 0 {
-						offsets[partitionKey{t.Topic, p.Partition}] = p.Offset
+						offsets[Selector{t.Topic, p.Partition}] = p.Offset
 					}
 				}
 			}

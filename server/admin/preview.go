@@ -200,19 +200,19 @@ func PreviewElections(ctx context.Context, cl *kgo.Client, list []Selector, uncl
 		return nil, err
 	}
 	moving, _ := ListReassignments(ctx, cl) // unlike an election, this needs DESCRIBE on the cluster
-	selected, removing := map[partitionKey]bool{}, map[partitionKey][]int32{}
+	selected, removing := map[Selector]bool{}, map[Selector][]int32{}
 	for _, a := range chosen {
-		selected[partitionKey{a.Topic, a.Partition}] = true
+		selected[Selector{a.Topic, a.Partition}] = true
 	}
 	for _, r := range moving {
-		removing[partitionKey{r.Topic, r.Partition}] = r.Removing
+		removing[Selector{r.Topic, r.Partition}] = r.Removing
 	}
 
 	previews := []ElectionPreview{}
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p, to := &t.Partitions[i], unclean
-			key := partitionKey{t.Name, p.Partition}
+			key := Selector{t.Name, p.Partition}
 			if staying := except(p.Replicas, removing[key]); unclean < 0 && len(staying) > 0 {
 				to = staying[0]
 			}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,9 +32,7 @@ func CreateTopic(
 	err := Retry(ctx, Every(100*time.Millisecond), func() (again bool, err error) {
 		attempts++
 		resp, err = kadm.NewClient(cl).CreateTopic(ctx, partitions, replicas, configs, topic)
-		if err == nil {
-			err = resp.Err
-		}
+		err = cmp.Or(err, resp.Err)
 		return errors.Is(err, kerr.RequestTimedOut), err
 	})
 	if attempts > 1 && errors.Is(err, kerr.TopicAlreadyExists) {

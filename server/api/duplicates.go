@@ -1,6 +1,9 @@
 package api
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // duplicates finds equal items among n. again[i] is set if an equal item precedes item i, and shared[i] if any other
 // item equals it. Both are nil if all items are distinct. It sorts 4-byte indexes rather than building a map, to
@@ -14,10 +17,7 @@ func duplicates(n int, compare func(i, j int) int) (again, shared []bool) {
 		order[i] = int32(i)
 	}
 	slices.SortFunc(order, func(i, j int32) int {
-		if c := compare(int(i), int(j)); c != 0 {
-			return c
-		}
-		return int(i) - int(j)
+		return cmp.Or(compare(int(i), int(j)), cmp.Compare(i, j))
 	})
 	for k := 1; k < n; k++ {
 		before, at := order[k-1], order[k]

@@ -27,13 +27,9 @@ func setString(tags *kmsg.Tags, number uint32, s string) {
 	}
 }
 
-func taggedString(tags *kmsg.Tags, number uint32) (s string) {
-	tags.Each(func(key uint32, value []byte) {
-		if key == number {
-			s = string(value)
-		}
-	})
-	return s
+func taggedString(tags *kmsg.Tags, number uint32) string {
+	field, _ := kafka.Tag(tags, number)
+	return string(field)
 }
 
 func setUUID(tags *kmsg.Tags, number uint32, id event.UUID) { tags.Set(number, id[:]) }

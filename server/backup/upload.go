@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -86,9 +87,7 @@ func (u *uploader) send() {
 	u.running.Go(func() {
 		err := u.repository.transfer(u.ctx, func() error { return u.repository.Store.Put(u.ctx, key, data, options) })
 		u.mu.Lock()
-		if u.err == nil {
-			u.err = err
-		}
+		u.err = cmp.Or(u.err, err)
 		u.mu.Unlock()
 		u.free <- data[:0]
 	})

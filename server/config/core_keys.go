@@ -147,8 +147,5 @@ func typeName(d *metadata.ConfigDef) string {
 	case event.ConfigTypeList:
 		return strings.TrimSuffix("list of "+choices, " of ")
 	}
-	if choices == "" {
-		return "string"
-	}
-	return choices
+	return cmp.Or(choices, "string")
 }

@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -9,9 +10,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/platform"
-	"golang.org/x/sys/unix"
 )
 
 // Mode is how files in a data directory are written. It is detected with a real write, because on network and overlay
@@ -100,19 +102,12 @@ func ProbeFileWith(
 	}
 	got := Alloc(event.BlockSize)
 	if n, err := read(fd, got); err != nil || n != len(got) {
-		return fmt.Errorf("read %s (%s): %d bytes: %w", path, m, n, orUnexpectedEOF(err))
+		return fmt.Errorf("read %s (%s): %d bytes: %w", path, m, n, cmp.Or(err, io.ErrUnexpectedEOF))
 	}
 	if !bytes.Equal(got, want) {
 		return fmt.Errorf("read %s (%s): data differs from what was written", path, m)
 	}
 	return nil
-}
-
-func orUnexpectedEOF(err error) error {
-	if err == nil {
-		return io.ErrUnexpectedEOF
-	}
-	return err
 }
 
 // DropPageCache evicts the clean pages of the files under root. After a failed writeback, Linux marks pages as clean

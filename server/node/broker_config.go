@@ -138,9 +138,7 @@ func (s *Server) baseShardCount(hard store.HardState) int {
 // advertisedAddress completes the address that the clients of l receive in responses.
 func (s *Server) advertisedAddress(at config.Address, l *listener) config.Address {
 	host, bound := event.HostPort(l.Addr().String())
-	if at.Port == 0 {
-		at.Port = int32(bound)
-	}
+	at.Port = cmp.Or(at.Port, int32(bound))
 	if !at.IsWildcard() {
 		return at
 	}

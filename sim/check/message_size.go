@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -36,9 +37,7 @@ func (s *configChecker) recordBatches(batches []fingerprint) {
 		s.batches.first, s.batches.sent = map[fingerprint]uint64{}, map[event.RequestID]uint64{}
 	}
 	for _, key := range batches {
-		if s.batches.first[key] == 0 {
-			s.batches.first[key] = s.clock
-		}
+		s.batches.first[key] = cmp.Or(s.batches.first[key], s.clock)
 	}
 }
 

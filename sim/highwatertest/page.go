@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/sim/timeline"
 )
 
@@ -75,7 +76,7 @@ func (t *Timeline) chartedPartition(failure *Entry) string {
 			return e.spans[0].partition.String()
 		}
 	}
-	if len(failure.spans) > 0 && !isInternal(failure.spans[0].topic) {
+	if len(failure.spans) > 0 && !metadata.IsCoordinatorTopic(failure.spans[0].topic) {
 		return failure.spans[0].partition.String()
 	}
 	for _, e := range t.Entries {

@@ -153,13 +153,9 @@ func (s *recordStore) ofTopic(l *ledger.Ledger, name string) (records []Record, 
 	return records, nil
 }
 
-func isInternal(topic string) bool {
-	return topic == metadata.OffsetsTopic || topic == metadata.TransactionsTopic
-}
-
 func userTopics(im *metadata.Image) (names []string) {
 	for t := range im.Topics() {
-		if !isInternal(t.Name) {
+		if !metadata.IsCoordinatorTopic(t.Name) {
 			names = append(names, t.Name)
 		}
 	}

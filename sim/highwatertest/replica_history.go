@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/timeline"
@@ -34,11 +35,11 @@ func (h *history) onChange(c ledger.Change) {
 	}
 	if changed && r.Role == replica.Leader && len(r.Partition.Elections) > 1 {
 		h.add(Entry{
-			Kind: EntryElection, Broker: int(r.Node), internal: isInternal(name.topic),
+			Kind: EntryElection, Broker: int(r.Node), internal: metadata.IsCoordinatorTopic(name.topic),
 			Text: fmt.Sprintf("broker %d leads %s in epoch %d", r.Node, name, r.Epoch),
 		})
 	}
-	if isInternal(name.topic) {
+	if metadata.IsCoordinatorTopic(name.topic) {
 		h.replicas.set(r, position{progress: r.Progress})
 		return
 	}

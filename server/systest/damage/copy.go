@@ -2,6 +2,7 @@ package damage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -40,11 +41,7 @@ func copyFile(from, to string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if e := target.Close(); err == nil {
-			err = e
-		}
-	}()
+	defer func() { err = cmp.Or(err, target.Close()) }()
 	size, content, zeros := int64(0), make([]byte, copyBufferSize), make([]byte, copyBufferSize)
 	for {
 		n, err := io.ReadFull(source, content)

@@ -1,6 +1,7 @@
 package damage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -49,8 +50,5 @@ func (p Location) write(data string, b []byte) error {
 		return err
 	}
 	_, err = f.WriteAt(b, p.At)
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	return err
+	return cmp.Or(err, f.Close())
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,9 +52,7 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 	}
 	d.denials = denialsOf(ctx)
 	d.denials.setBroker(d, c.Bootstrap[first])
-	if c.dialer == nil {
-		c.dialer = d
-	}
+	c.dialer = cmp.Or(c.dialer, d)
 	return d.responding(slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first])), d, nil
 }
 

@@ -2,6 +2,7 @@ package devcluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -161,9 +162,7 @@ func (p *prefixWriter) Write(b []byte) (int, error) {
 		if n == 0 && len(p.partial) < maxLineBytes {
 			return len(b), nil
 		}
-		if n == 0 {
-			n = len(p.partial)
-		}
+		n = cmp.Or(n, len(p.partial))
 		p.print(p.partial[:n])
 		p.partial = p.partial[:copy(p.partial, p.partial[n:])]
 	}

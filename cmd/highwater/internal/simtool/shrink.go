@@ -139,9 +139,7 @@ The search is exhaustive.`,
 					report.ByPoint[string(e.Point)]++
 					if e.Result.Verdict != world.VerdictOK {
 						report.Failed++
-						if first == nil {
-							first = &e
-						}
+						first = cmp.Or(first, &e)
 					}
 					return cmd.Context().Err() == nil
 				})

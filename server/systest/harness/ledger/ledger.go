@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,9 +73,7 @@ func (l *Ledger) Close() {
 // CreateTopic creates the topic with the default replication factor.
 func (l *Ledger) CreateTopic(ctx context.Context) error {
 	created, err := kadm.NewClient(l.clients[0].kafka).CreateTopic(ctx, int32(l.Partitions), -1, l.Settings, l.Topic)
-	if err == nil {
-		err = created.Err
-	}
+	err = cmp.Or(err, created.Err)
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w", l.Topic, err)
 	}
@@ -199,10 +198,7 @@ type client struct {
 }
 
 func newClient(c *Config, number int) (*client, error) {
-	tries := c.Tries
-	if tries == 0 {
-		tries = 1 << 30
-	}
+	tries := cmp.Or(c.Tries, 1<<30)
 	cl, err := Connect(c.Address, append([]kgo.Opt{
 		kgo.DefaultProduceTopic(c.Topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
