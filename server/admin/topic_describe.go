@@ -187,21 +187,13 @@ func (t *Topic) readLogs(ctx context.Context, cl Client) {
 // readBrokerLogs returns one broker's log end offsets by partition. It uses Kafka's debugging replica ID, to which
 // followers also respond.
 func (t *Topic) readBrokerLogs(ctx context.Context, cl Client, node int32) map[int32]ReplicaLog {
-	const end = -1
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	req, topic := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopic()
-	topic.Topic = t.Name
-	logs := map[int32]ReplicaLog{}
-	for i := range t.Partitions {
-		if p := &t.Partitions[i]; slices.Contains(p.Replicas, node) {
-			part := kmsg.NewListOffsetsRequestTopicPartition()
-			part.Partition, part.Timestamp = p.Partition, end
-			topic.Partitions = append(topic.Partitions, part)
-			logs[p.Partition] = ReplicaLog{Node: node, End: -1, Epoch: -1}
-		}
+	isHosted := func(p *Partition) bool { return slices.Contains(p.Replicas, node) }
+	req, logs := probeMatching([]Topic{*t}, isHosted, event.TimestampLatest), map[int32]ReplicaLog{}
+	for _, p := range req.Topics[0].Partitions {
+		logs[p.Partition] = ReplicaLog{Node: node, End: -1, Epoch: -1}
 	}
-	req.ReplicaID, req.Topics = debuggingReplicaID, append(req.Topics, topic)
 	resp, err := req.RequestWith(ctx, To(cl, node))
 	if err != nil {
 		for n := range logs {

@@ -110,3 +110,11 @@ type reporter func(f violation, scopes ...waiver.Scope) (waived bool)
 func reporterOf(cl *cluster.Cluster) reporter {
 	return func(f violation, scopes ...waiver.Scope) bool { return report(cl, f, scopes...) }
 }
+
+// put sets an entry of a map, which it creates if necessary, so that the zero value of a checker is ready for use.
+func put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
+}

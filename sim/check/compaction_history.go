@@ -269,10 +269,7 @@ func (s *logScan) remainingOffsets(b record.Batch, appended *keyedBatch) ([]int6
 			offsets = append(offsets, offset)
 		}
 	}
-	if appended.subsets == nil {
-		appended.subsets = map[uint32][]int64{}
-	}
-	appended.subsets[b.CRC()] = offsets
+	put(&appended.subsets, b.CRC(), offsets)
 	return offsets, nil
 }
 

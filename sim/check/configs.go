@@ -117,10 +117,7 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 		c.upper = max(c.upper, s.names.partitionCount(req.ID), 1) // The request may have only a name.
 	case *event.AlterConfigs:
 		s.clock++
-		if s.requestedAt == nil {
-			s.requestedAt = map[event.RequestID]uint64{}
-		}
-		s.requestedAt[t] = s.clock
+		put(&s.requestedAt, t, s.clock)
 		s.addPending(t.Conn, nil, req)
 	}
 }
@@ -249,10 +246,7 @@ func (s *configChecker) topic(name string) *partitionBounds {
 	if known := s.topics[name]; known != nil {
 		return known
 	}
-	if s.topics == nil {
-		s.topics = map[string]*partitionBounds{}
-	}
-	s.topics[name] = &partitionBounds{}
+	put(&s.topics, name, &partitionBounds{})
 	return s.topics[name]
 }
 
@@ -332,10 +326,7 @@ func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.Metadat
 		if t.Code != event.CodeNone || t.Internal {
 			continue
 		}
-		if s.batches.names == nil {
-			s.batches.names = map[event.UUID]string{}
-		}
-		s.batches.names[t.ID] = t.Name
+		put(&s.batches.names, t.ID, t.Name)
 		c, n := s.topic(t.Name), int32(len(t.Partitions))
 		s.cl.Count(property.PartitionCount)
 		if lower := max(c.lower, c.reported[conn]); n < lower && !c.deleted || n > c.upper {
@@ -343,10 +334,7 @@ func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.Metadat
 				"Metadata reports topic %s with %d partitions, expected at least %d (already reported or "+
 					"acknowledged) and at most %d (requested)", t.Name, n, lower, c.upper)
 		}
-		if c.reported == nil {
-			c.reported = map[event.ConnID]int32{}
-		}
-		c.reported[conn] = n
+		put(&c.reported, conn, n)
 	}
 	return violation{}
 }

@@ -244,10 +244,7 @@ func (o *originalWrites) valueOf(write *history.Op, r history.Record) history.Va
 			number := firstNumber + numbersPerWrite*uint64(len(o.ops)) + uint64(n)
 			original.Values = append(original.Values, history.NewValue(write.Client, number))
 		}
-		if o.index == nil {
-			o.index = map[storedWrite]*history.Op{}
-		}
-		o.index[at] = original
+		put(&o.index, at, original)
 		o.ops = append(o.ops, original)
 	}
 	return o.index[at].Values[i]

@@ -122,12 +122,11 @@ func (t *trial) listOffset(tp event.TP, timestamp int64) (int64, event.Code) {
 // appendBatches parses part of a fetch response. It stops at the first invalid batch, which makes the log appear to
 // end early.
 func appendBatches(dst []batchID, piece []byte) []batchID {
-	for len(piece) > 0 {
-		b, rest, err := record.Parse(piece)
-		if err != nil || record.Verify(b) != nil {
+	for b := range record.Batches([][]byte{piece}) {
+		if record.Verify(b) != nil {
 			break
 		}
-		dst, piece = append(dst, batchIDOf(b)), rest
+		dst = append(dst, batchIDOf(b))
 	}
 	return dst
 }

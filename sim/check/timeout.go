@@ -22,10 +22,7 @@ func (p *timeoutChecker) onEvent(ev *event.Event) {
 	}
 	switch ev.Body.(type) {
 	case *event.Fetch, *event.Produce:
-		if p.arrived == nil {
-			p.arrived = map[event.RequestID]event.Time{}
-		}
-		p.arrived[ev.RequestID] = ev.Now
+		put(&p.arrived, ev.RequestID, ev.Now)
 	}
 }
 

@@ -18,8 +18,8 @@ const (
 // wasteChecker checks that a broker pauses between attempts that achieve nothing (wasted-work). Unlike the counts of an
 // idle cluster, that also holds during faults. Its maps are never iterated.
 type wasteChecker struct {
-	fetches map[fetcherOf]attempts // in which a follower has had nothing to report
-	writes  map[storeOn]attempts   // that have found the disk full
+	fetches map[fetcherOf]attempts   // in which a follower has had nothing to report
+	writes  map[storeOnNode]attempts // that have found the disk full
 }
 
 // fetcherOf identifies the requests with which one shard follows another.
@@ -27,12 +27,6 @@ type fetcherOf struct {
 	node, leader event.NodeID
 	from, to     uint8
 	catchUp      bool
-}
-
-// storeOn identifies a store of a node.
-type storeOn struct {
-	node  int
-	store event.Machine
 }
 
 // attempts counts those of the current period.
@@ -51,7 +45,7 @@ func (a attempts) add(now event.Time) attempts {
 }
 
 func attachWaste(*run) cluster.Hooks {
-	c := &wasteChecker{fetches: map[fetcherOf]attempts{}, writes: map[storeOn]attempts{}}
+	c := &wasteChecker{fetches: map[fetcherOf]attempts{}, writes: map[storeOnNode]attempts{}}
 	return cluster.Hooks{OnEffect: c.onEffect, OnComplete: c.onComplete}
 }
 
@@ -79,7 +73,7 @@ func (c *wasteChecker) onComplete(cl *cluster.Cluster, node int, ev *event.Event
 	if ev.Status != event.StatusNoSpace {
 		return
 	}
-	key := storeOn{node, ev.IO.Machine()}
+	key := storeOnNode{node, ev.IO.Machine()}
 	a := c.writes[key].add(cl.Now())
 	c.writes[key] = a
 	cl.Count(property.WastedWork)

@@ -242,13 +242,8 @@ func electsUncleanly(old, p *metadata.Partition) bool {
 
 // segmentSize returns the total size of a segment's batches.
 func (n *node) segmentSize(f event.File) (size int64) {
-	rest := SegmentImage(n.disk, f)
-	for len(rest) > 0 {
-		b, next, err := record.Parse(rest)
-		if err != nil {
-			break
-		}
-		size, rest = size+int64(len(b)), next
+	for b := range record.Batches([][]byte{SegmentImage(n.disk, f)}) {
+		size += int64(len(b))
 	}
 	return size
 }

@@ -34,9 +34,7 @@ func Cluster(brokers int) *Plan {
 		},
 	}
 	for i := range h.Clients {
-		for broker := range brokers {
-			h.Clients[i].Bootstrap = append(h.Clients[i].Bootstrap, broker)
-		}
+		h.Clients[i].Bootstrap = UpTo(brokers)
 	}
 	return &Plan{Header: h}
 }

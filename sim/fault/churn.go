@@ -42,10 +42,7 @@ func (g *generator) addCutOffsAt(probe string, after int) {
 // addCutOff isolates a node so that nothing which it appends from then on reaches another. It returns the ID of its
 // last fault.
 func (g *generator) addCutOff(length event.Time, on Trigger) int {
-	all := make([]int, g.nodes)
-	for i := range all {
-		all[i] = i
-	}
+	all := UpTo(g.nodes)
 	isolated := g.add(Fault{Do: DoPartition, Isolate: true, For: length, On: on}).ID
 	// A partition only delays traffic, so the waiting fetches must end too.
 	return g.add(Fault{

@@ -497,3 +497,11 @@ func (p *Plan) DeletesData() bool {
 	}
 	return false
 }
+
+// UpTo returns the numbers from 0 to n-1, such as those of all nodes or partitions.
+func UpTo[T int | int32](n T) (list []T) {
+	for i := T(0); i < n; i++ {
+		list = append(list, i)
+	}
+	return list
+}

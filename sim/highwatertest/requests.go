@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 func createTopic(w *simulation, name string, partitions int) error {
@@ -38,9 +39,7 @@ func fetchOffsets(w *simulation, group string) {
 		req := &kmsg.OffsetFetchRequest{Version: 5, Group: group}
 		for t := range w.LatestImage().Topics() {
 			topic := kmsg.OffsetFetchRequestTopic{Topic: t.Name}
-			for p := range t.Count() {
-				topic.Partitions = append(topic.Partitions, p)
-			}
+			topic.Partitions = fault.UpTo(t.Count())
 			req.Topics = append(req.Topics, topic)
 		}
 		resp, ok := w.Request(coordinator[0], req).(*kmsg.OffsetFetchResponse)

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // Aged reports disk space as the server does, and suspends all hosts as the plan says (ADR 0109). It replaces
@@ -40,9 +41,7 @@ func (sc *Aged) Step(r *Run) {
 	for node := range r.NodeCount() {
 		if s := r.Status(node); s.Listening && s.Ready {
 			dir := event.DirSpace{Size: size, Free: size - r.Disk(node).Used()}
-			for shard := range s.Workers {
-				dir.Shards = append(dir.Shards, shard)
-			}
+			dir.Shards = fault.UpTo(s.Workers)
 			r.ReportSpace(node, dir)
 		}
 	}

@@ -73,9 +73,7 @@ func (d denseClients) addProducer(c fault.Client, periodMs int, acks int16) {
 func (d denseClients) add(c fault.Client, periodMs int, draw func() fault.Op) {
 	h := &d.plan.Header
 	c.Backoff = event.Time(d.Between(50, 200)) * event.Millisecond
-	for node := range h.Nodes {
-		c.Bootstrap = append(c.Bootstrap, node)
-	}
+	c.Bootstrap = fault.UpTo(h.Nodes)
 	h.Clients = append(h.Clients, c)
 	if draw == nil {
 		return

@@ -129,9 +129,7 @@ func (e *explorer) choose(c *Client, m Moment, op *fault.Op) (experiment, int) {
 
 // partitions returns the partitions of t, and sometimes one that does not exist.
 func (e *explorer) partitions(t *topic) (list []int32) {
-	for n := range max(1, t.count) {
-		list = append(list, n)
-	}
+	list = fault.UpTo(max(1, t.count))
 	if e.OneIn(8) {
 		list = append(list, fault.Pick(e.Seq, -1, int32(len(list))))
 	}

@@ -141,9 +141,7 @@ func drawMemberOp(s *fault.Seq, group string) string {
 
 func memberSpec(h *fault.Header, group string) fault.Client {
 	spec := fault.Client{Role: fault.Member, Group: group, Timeout: event.Second, Backoff: 50 * event.Millisecond}
-	for n := range h.BrokerCount() {
-		spec.Bootstrap = append(spec.Bootstrap, n)
-	}
+	spec.Bootstrap = fault.UpTo(h.BrokerCount())
 	return spec
 }
 

@@ -1,17 +1,13 @@
 package workload
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func allPartitions() (list []int32) {
-	for p := range int32(fault.GroupPartitions) {
-		list = append(list, p)
-	}
-	return list
-}
+func allPartitions() []int32 { return fault.UpTo[int32](fault.GroupPartitions) }
 
 // commit commits one of the partitions of as. The offset's metadata is do.
 func (g *member) commit(do string, as MemberState) {

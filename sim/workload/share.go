@@ -7,10 +7,11 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Operations of share consumers, besides DoHeartbeat, DoLeave and DoVanish. DoFetch also acknowledges the records that
@@ -226,9 +227,7 @@ func (s *shareConsumer) heartbeat(epoch int32) bool {
 
 func (s *shareConsumer) describe() bool {
 	t := kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: s.c.topics[0].Name}
-	for p := range s.c.topics[0].Partitions {
-		t.Partitions = append(t.Partitions, p)
-	}
+	t.Partitions = fault.UpTo(s.c.topics[0].Partitions)
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{
 		{GroupID: ShareGroup, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{t}},
 	}}

@@ -104,12 +104,7 @@ func readSegments(cl *cluster.Cluster, node int) map[event.TP][]storedBatch {
 			continue
 		}
 		data := cluster.SegmentImage(cl.Disk(node), f)
-		for len(data) > 0 {
-			b, rest, err := record.Parse(data)
-			if err != nil {
-				break
-			}
-			data = rest
+		for b := range record.Batches([][]byte{data}) {
 			logs[f.TP()] = append(logs[f.TP()], storedBatchOf(b))
 		}
 	}

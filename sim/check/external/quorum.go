@@ -181,12 +181,10 @@ func (q *Quorum) onStopped(cl *cluster.Cluster) {
 				continue
 			}
 			data, _ := cl.Disk(node).Image(info.File)
-			for len(data) > 0 {
-				b, rest, err := record.Parse(data)
-				if err != nil || b.NextOffset() > int64(committed) {
+			for b := range record.Batches([][]byte{data}) {
+				if b.NextOffset() > int64(committed) {
 					break
 				}
-				data = rest
 				got := metadataBatch{b.LeaderEpoch(), b.CRC(), node}
 				prev, known := log[b.BaseOffset()]
 				if known {

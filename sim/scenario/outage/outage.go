@@ -304,10 +304,7 @@ func (sc *Scenario) witness(r *scenario.Run) {
 
 func (sc *Scenario) inject(r *scenario.Run) {
 	o := r.Header().Outage
-	var all []int
-	for id := range r.NodeCount() {
-		all = append(all, id)
-	}
+	all := fault.UpTo(r.NodeCount())
 	for _, id := range sc.broken {
 		self, others := []int{id}, slices.Delete(slices.Clone(all), id, id+1)
 		x := &fault.Fault{

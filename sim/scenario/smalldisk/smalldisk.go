@@ -197,9 +197,7 @@ func (sc *Scenario) reportSpace(r *scenario.Run) {
 	sc.reportAt = r.Now() + event.LoadInterval
 	r.Schedule(sc.reportAt, nil)
 	dir := event.DirSpace{Size: sc.capacity, Free: sc.capacity - r.Disk(0).Used()}
-	for shard := range s.Workers {
-		dir.Shards = append(dir.Shards, shard)
-	}
+	dir.Shards = fault.UpTo(s.Workers)
 	r.ReportSpace(0, dir)
 }
 

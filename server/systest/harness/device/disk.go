@@ -176,10 +176,10 @@ func (d *Disk) MakeUnreadable(t testing.TB, path string, at int64) {
 	d.PowerOn(t)
 }
 
-// Stats returns the device's request counts across all boots, and its unflushed bytes.
-func (d *Disk) Stats() (f Stats) {
-	call("Stats", Args{Device: d.device}, &f)
-	return f
+// Stats returns the device's request counts across all boots.
+func (d *Disk) Stats() (c Counts) {
+	call("Stats", Args{Device: d.device}, &c)
+	return c
 }
 
 // PowerOff unmounts the file system and waits for the loop device to detach. After a power loss and Release, this

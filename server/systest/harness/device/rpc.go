@@ -39,12 +39,6 @@ type CreateArgs struct {
 	Size int64
 }
 
-// Stats holds a device's request counters and its unflushed bytes.
-type Stats struct {
-	Counts
-	Unflushed int64
-}
-
 func (s *service) image(device int) *image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,9 +145,9 @@ func (s *service) MakeUnreadable(a Args, _ *Empty) error {
 	return s.locked(a, func(m *image) { m.bad[a.At/block] = true })
 }
 
-// Stats returns the device's statistics.
-func (s *service) Stats(a Args, f *Stats) error {
-	return s.locked(a, func(m *image) { *f = Stats{Counts: m.count, Unflushed: m.held} })
+// Stats returns the device's request counters.
+func (s *service) Stats(a Args, c *Counts) error {
+	return s.locked(a, func(m *image) { *c = m.count })
 }
 
 // supervisor is the connection to the process that serves the devices.
