@@ -87,13 +87,6 @@ func (d *Dir) CloseIdle() {
 	closeAll(cold)
 }
 
-// OpenFiles counts the files that the cache holds open.
-func (d *Dir) OpenFiles() int {
-	d.cache.mu.Lock()
-	defer d.cache.mu.Unlock()
-	return len(d.cache.open)
-}
-
 func (c *cache) get(f event.File) *Handle {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,9 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/event"
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 func open(t *testing.T) *Dir {
@@ -438,4 +439,11 @@ func TestOpen_RejectsForeignDirectory(t *testing.T) {
 			}
 		})
 	}
+}
+
+// OpenFiles counts the files that the cache holds open.
+func (d *Dir) OpenFiles() int {
+	d.cache.mu.Lock()
+	defer d.cache.mu.Unlock()
+	return len(d.cache.open)
 }

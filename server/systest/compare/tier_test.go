@@ -161,7 +161,7 @@ func download(t *testing.T, endpoint string) float64 {
 
 // TestTierColdRead measures sequential reads and seeks of records that are only in the store.
 func TestTierColdRead(t *testing.T) {
-	proxy, records := newTierServer(t).NewProxy(t), tierRecords(2<<30)
+	proxy, records := newCountingProxy(t, newTierServer(t).Address), tierRecords(2<<30)
 	b := startTier(t, 1, proxy.Endpoint)
 	b.create("cold", records, "remote.storage.enable=true", "local.retention.bytes=0", "segment.bytes=134217728")
 	b.awaitLocal("cold", 0)
@@ -277,4 +277,55 @@ func TestTierAddReplica(t *testing.T) {
 	}
 	fmt.Printf("compare: adding a replica of %d MiB, s: tiered %.2f, untiered %.2f, speedup %.3g\n",
 		records*tierRecord>>20, seconds["tiered"], seconds["untiered"], seconds["untiered"]/seconds["tiered"])
+}
+
+// countingProxy forwards connections to a server. It counts HTTP requests and can delay them.
+type countingProxy struct {
+	Endpoint string
+	Delay    atomic.Int64 // nanoseconds added to each request
+	Requests atomic.Int64
+}
+
+// newCountingProxy returns a proxy for a server that runs until the test ends.
+func newCountingProxy(t testing.TB, address string) *countingProxy {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() }) // only ends the loop below
+	p := &countingProxy{Endpoint: "http://" + l.Addr().String()}
+	go func() {
+		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+			go p.forward(client, address)
+		}
+	}()
+	return p
+}
+
+func (p *countingProxy) forward(client net.Conn, address string) {
+	defer func() { _ = client.Close() }() // errors end the connection anyway, here and below
+	server, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer func() { _ = server.Close() }()
+	go func() {
+		_, _ = io.Copy(client, server)
+		_ = client.Close()
+	}()
+	for buf := make([]byte, 256<<10); ; {
+		n, err := client.Read(buf)
+		if err != nil {
+			return
+		}
+		// A client sends a request only after the previous response, so a request always starts a read.
+		if start := string(buf[:min(n, 5)]); start == "GET /" || start == "PUT /" || start == "POST " {
+			p.Requests.Add(1)
+			time.Sleep(time.Duration(p.Delay.Load()))
+		}
+		if _, err := server.Write(buf[:n]); err != nil {
+			return
+		}
+	}
 }

@@ -27,20 +27,6 @@ func Zero(data string, p Location) error {
 	return replace(data, p, b, make([]byte, len(b)))
 }
 
-// Overwrite replaces block p of data with block other of the data directory from. It simulates a misdirected or lost
-// write.
-func Overwrite(data string, p Location, from string, other Location) error {
-	b, err := p.Read(data)
-	if err != nil {
-		return err
-	}
-	c, err := other.Read(from)
-	if err != nil {
-		return err
-	}
-	return replace(data, p, b, c[:min(len(b), len(c))])
-}
-
 func replace(data string, p Location, old, b []byte) error {
 	if bytes.Equal(old[:len(b)], b) {
 		return ErrUnchanged

@@ -16,7 +16,7 @@
 // With -update, the test runs all rows and generates docs/operating/damage.md. Otherwise it fails if a verdict is WRONG
 // or worse than the documented one. Below the nightly size it runs only a subset.
 //
-// server/systest/powercut calls InjectRandom after a power loss. Unreadable blocks are injected by
+// server/systest/powercut damages random blocks after a power loss. Unreadable blocks are injected by
 // server/systest/harness/device. Combined faults and damage to a running broker are left to the simulator (sim/disk).
 //
 // The parsers here follow docs/internals/formats and share no code with the broker.

@@ -2,6 +2,7 @@ package damage
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -167,4 +168,43 @@ func (p *fixture) frames(t *testing.T, store string) ([]Frame, uint64) {
 		t.Fatal(err)
 	}
 	return frames, covered
+}
+
+// Overwrite replaces block p of data with block other of the data directory from. It simulates a misdirected or lost
+// write.
+func Overwrite(data string, p Location, from string, other Location) error {
+	b, err := p.Read(data)
+	if err != nil {
+		return err
+	}
+	c, err := other.Read(from)
+	if err != nil {
+		return err
+	}
+	return replace(data, p, b, c[:min(len(b), len(c))])
+}
+
+// ReplayStart returns the sequence of the first journal frame that the store's newest checkpoint does not cover
+// (docs/internals/formats/checkpoint.md).
+func ReplayStart(data, store string) (uint64, error) {
+	generation, covered := uint64(0), uint64(0)
+	for i := range 2 {
+		content, err := os.ReadFile(filepath.Join(data, store, fmt.Sprintf("checkpoint-%d", i)))
+		if err != nil {
+			return 0, err
+		}
+		if len(content) < 52 {
+			continue // never written
+		}
+		le := binary.LittleEndian
+		if g := le.Uint64(content[36:]); g >= generation {
+			generation, covered = g, le.Uint64(content[44:])
+		}
+	}
+	return covered, nil
+}
+
+// Has reports whether a frame has an entry of the kind.
+func (f *Frame) Has(kind byte) bool {
+	return slices.ContainsFunc(f.Entries, func(e Entry) bool { return e.Kind == kind })
 }

@@ -33,11 +33,6 @@ type Entry struct {
 	Base, End int64
 }
 
-// Has reports whether a frame has an entry of the kind.
-func (f *Frame) Has(kind byte) bool {
-	return slices.ContainsFunc(f.Entries, func(e Entry) bool { return e.Kind == kind })
-}
-
 // Frames returns the journal frames of the latest incarnation of a store ("home", "shard-0"), in sequence order. It
 // does not verify checksums, so the data directory must be undamaged.
 func Frames(data, store string) ([]Frame, error) {
@@ -104,24 +99,4 @@ func frameAt(file string, content []byte, at int) (incarnation uint64, f Frame, 
 			Base: int64(be.Uint64(e[32:])), End: int64(be.Uint64(e[40:]))})
 	}
 	return be.Uint64(b[16:]), f, true
-}
-
-// ReplayStart returns the sequence of the first journal frame that the store's newest checkpoint does not cover
-// (docs/internals/formats/checkpoint.md).
-func ReplayStart(data, store string) (uint64, error) {
-	generation, covered := uint64(0), uint64(0)
-	for i := range 2 {
-		content, err := os.ReadFile(filepath.Join(data, store, fmt.Sprintf("checkpoint-%d", i)))
-		if err != nil {
-			return 0, err
-		}
-		if len(content) < 52 {
-			continue // never written
-		}
-		le := binary.LittleEndian
-		if g := le.Uint64(content[36:]); g >= generation {
-			generation, covered = g, le.Uint64(content[44:])
-		}
-	}
-	return covered, nil
 }

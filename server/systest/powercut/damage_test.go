@@ -37,7 +37,7 @@ func (h *harness) runDamageTrial(t *testing.T) (err error) {
 	if err := damage.Copy(h.brokers[0].Data, b.Data); err != nil {
 		return err
 	}
-	what, err := damage.InjectRandom(b.Data, h.rand)
+	what, err := injectRandom(b.Data, h.rand)
 	if errors.Is(err, damage.ErrNoBlock) {
 		t.Logf("nothing to damage: %v", err)
 		return nil

@@ -4,12 +4,9 @@ package s3
 import (
 	"bytes"
 	"context"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -185,56 +182,5 @@ func (s *Server) Kill() {
 		_ = s.cmd.Process.Kill() // it may have exited
 		_ = s.cmd.Wait()         // reports the signal
 		s.cmd = nil
-	}
-}
-
-// Proxy forwards connections to a server. It counts HTTP requests and can delay them.
-type Proxy struct {
-	Endpoint string
-	Delay    atomic.Int64 // nanoseconds added to each request
-	Requests atomic.Int64
-}
-
-// NewProxy returns a proxy for s that runs until the test ends.
-func (s *Server) NewProxy(t testing.TB) *Proxy {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() }) // only ends the loop below
-	p := &Proxy{Endpoint: "http://" + l.Addr().String()}
-	go func() {
-		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			go p.forward(client, s.Address)
-		}
-	}()
-	return p
-}
-
-func (p *Proxy) forward(client net.Conn, address string) {
-	defer func() { _ = client.Close() }() // errors end the connection anyway, here and below
-	server, err := net.Dial("tcp", address)
-	if err != nil {
-		return
-	}
-	defer func() { _ = server.Close() }()
-	go func() {
-		_, _ = io.Copy(client, server)
-		_ = client.Close()
-	}()
-	for buf := make([]byte, 256<<10); ; {
-		n, err := client.Read(buf)
-		if err != nil {
-			return
-		}
-		// A client sends a request only after the previous response, so a request always starts a read.
-		if start := string(buf[:min(n, 5)]); start == "GET /" || start == "PUT /" || start == "POST " {
-			p.Requests.Add(1)
-			time.Sleep(time.Duration(p.Delay.Load()))
-		}
-		if _, err := server.Write(buf[:n]); err != nil {
-			return
-		}
 	}
 }
