@@ -18,8 +18,8 @@ const (
 const deferredTag = 2 + 1
 
 // compaction writes TagCompaction.
-func (e *fetchEncoder) compaction(p *event.FetchPartitionReply) {
-	e.tag(TagCompaction, compactionSize)
+func (e *fetchEncoder) compaction(section int, p *event.FetchPartitionReply) {
+	e.addTag(section, TagCompaction, compactionSize)
 	e.int64(p.Clean)
 	e.int64(p.Purged)
 }

@@ -185,16 +185,13 @@ func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	}
 	tags := e.beginTags()
 	if p.Diverging {
-		e.diverging(p.DivergingEpoch, p.DivergingEnd)
-		e.buf[tags]++
+		e.diverging(tags, p.DivergingEpoch, p.DivergingEnd)
 	}
 	if p.Leader.Node >= 0 && p.Code.WrongLeader() {
-		e.leader(p.Leader)
-		e.buf[tags]++
+		e.leader(tags, p.Leader)
 	}
 	if e.copying && (p.Clean > 0 || p.Purged > 0) {
-		e.compaction(p)
-		e.buf[tags]++
+		e.compaction(tags, p)
 	}
 	if e.copying && p.Deferred {
 		e.addTag(tags, TagDeferred, 0)
@@ -208,16 +205,16 @@ const (
 )
 
 // diverging writes DivergingEpoch: the last epoch that both logs may share, and its end offset.
-func (e *encoder) diverging(epoch int32, end int64) {
-	e.tag(tagDivergingEpoch, 4+8+1)
+func (e *encoder) diverging(section int, epoch int32, end int64) {
+	e.addTag(section, tagDivergingEpoch, 4+8+1)
 	e.int32(epoch)
 	e.int64(end)
 	e.tagsEnd()
 }
 
 // leader writes the CurrentLeader field.
-func (e *encoder) leader(l event.Leader) {
-	e.tag(tagCurrentLeader, 4+4+1)
+func (e *encoder) leader(section int, l event.Leader) {
+	e.addTag(section, tagCurrentLeader, 4+4+1)
 	e.int32(int32(l.Node))
 	e.int32(l.Epoch)
 	e.tagsEnd()

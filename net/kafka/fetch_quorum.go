@@ -121,12 +121,10 @@ func EncodeQuorumFetchResponse(h Header, p *event.Packet, m *event.QuorumFetchRe
 func (e *encoder) quorumResponseTags(m *event.QuorumFetchReply) {
 	tags := e.beginTags()
 	if m.Diverging {
-		e.diverging(m.DivergingEpoch, m.DivergingEnd)
-		e.buf[tags]++
+		e.diverging(tags, m.DivergingEpoch, m.DivergingEnd)
 	}
 	if m.Leader != (event.Leader{Node: -1, Epoch: -1}) {
-		e.leader(m.Leader)
-		e.buf[tags]++
+		e.leader(tags, m.Leader)
 	}
 	if m.Snapshot != (event.SnapshotID{}) {
 		e.addTag(tags, tagSnapshotID, 8+4+1)

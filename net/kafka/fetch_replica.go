@@ -80,8 +80,7 @@ func EncodeReplicaFetch(h Header, b *event.ReplicaFetch) []byte {
 		e.buf = append(e.buf, b.From, b.To)
 	}
 	if len(b.Ranges) > 0 {
-		e.buf[tags]++
-		e.ranges(b.Ranges)
+		e.ranges(tags, b.Ranges)
 	}
 	if b.Depth != 0 || b.RoundTrip != 0 || b.Transit != 0 {
 		e.addTag(tags, tagPipeline, 1+4+4)
@@ -113,8 +112,8 @@ func fetcherFlags(b *event.ReplicaFetch) (flags byte) {
 	return flags
 }
 
-func (e *encoder) ranges(list []event.RangeChecksum) {
-	e.tag(tagRanges, len(list)*rangeSize)
+func (e *encoder) ranges(section int, list []event.RangeChecksum) {
+	e.addTag(section, tagRanges, len(list)*rangeSize)
 	for i := range list {
 		x := &list[i]
 		e.buf = append(e.buf, x.TP.Topic[:]...)

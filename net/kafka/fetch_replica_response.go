@@ -84,12 +84,10 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 	e.splice(a.Records)
 	tags := e.beginTags()
 	if a.Diverging {
-		e.diverging(a.DivergingEpoch, a.DivergingEnd)
-		e.buf[tags]++
+		e.diverging(tags, a.DivergingEpoch, a.DivergingEnd)
 	}
 	if a.LeaderEpoch != -1 { // Kafka's default
-		e.leader(event.Leader{Node: event.NoNode, Epoch: a.LeaderEpoch}) // followers use only the epoch
-		e.buf[tags]++
+		e.leader(tags, event.Leader{Node: event.NoNode, Epoch: a.LeaderEpoch}) // followers use only the epoch
 	}
 	e.addTag(tags, tagFetchPosition, 8+4)
 	e.int64(a.Offset)
