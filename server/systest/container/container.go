@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 //go:embed container.sh
@@ -39,9 +40,7 @@ func Start(t testing.TB) *Container {
 		cache.Run(t, dir, "bash", "-c", script, "container.sh", "build", dir)
 	})
 	dir, err := os.MkdirTemp("", "highwater-container-") //nolint:usetesting // The container cannot enter t.TempDir.
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	c := &Container{dir: dir}
 	t.Cleanup(func() {
 		if out, err := c.command(context.Background(), "stop").CombinedOutput(); err != nil {
@@ -50,9 +49,7 @@ func Start(t testing.TB) *Container {
 			t.Error(err)
 		}
 	})
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, os.Chmod(dir, 0o755))
 	if out, err := c.command(t.Context(), "start", template).CombinedOutput(); err != nil {
 		t.Fatalf("starting a container: %v\n%s", err, out)
 	}
@@ -101,9 +98,7 @@ func (c *Container) Try(ctx context.Context, script string) (string, error) {
 func (c *Container) Run(t testing.TB, script string) string {
 	t.Helper()
 	out, err := c.Try(t.Context(), script)
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	return out
 }
 
@@ -117,9 +112,7 @@ func (c *Container) Copy(t testing.TB, source, dir string) {
 	if err == nil {
 		err = pack.Start()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	unpack.Stdin = archive
 	if out, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("copying %s to %s: %v\n%s", source, dir, err, out)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 const garageConfig = `metadata_dir = "%[1]s/metadata"
@@ -28,9 +29,7 @@ api_bind_addr = %[4]q
 func (s *Server) configureGarage(t testing.TB, program, dir string) {
 	config := filepath.Join(dir, "garage.toml")
 	text := fmt.Sprintf(garageConfig, dir, process.FreeAddress(t), Secret, s.Address)
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, os.WriteFile(config, []byte(text), 0o600))
 	s.args = []string{program, "-c", config, "server"}
 	garage := func(ctx context.Context, line string) (string, error) {
 		args := append([]string{"-c", config}, strings.Fields(line)...)

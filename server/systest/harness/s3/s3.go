@@ -15,6 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // The implementations, as conda-forge packages.
@@ -62,9 +63,7 @@ func New(t testing.TB, implementation string) *Server {
 func NewIsolated(t testing.TB, implementation string) *Server {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "highwater-s3-") //nolint:usetesting // t.TempDir is on disk
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a failure leaves only a temporary directory
 	return newServer(t, implementation, dir, "nice", "-n", "19")
 }
@@ -106,9 +105,7 @@ func newServer(t testing.TB, implementation, dir string, wrapper ...string) *Ser
 	s.client, err = minio.New(s.Address, &minio.Options{
 		Creds: credentials.NewStaticV4(Key, Secret, ""), Region: "us-east-1", MaxRetries: 1,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	t.Cleanup(s.Kill)
 	s.Start(t)
 	return s
@@ -121,18 +118,14 @@ func (s *Server) Endpoint() string { return "http://" + s.Address }
 func (s *Server) Start(t testing.TB) {
 	t.Helper()
 	log, err := os.Create(s.log)
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	defer func() { _ = log.Close() }() // the child has its own descriptor
 	s.cmd = exec.Command(s.args[0], s.args[1:]...)
 	s.cmd.Stdout, s.cmd.Stderr, s.cmd.Dir, s.cmd.Env = log, log, filepath.Dir(s.log), []string{
 		"HOME=" + filepath.Dir(s.log), "MINIO_ROOT_USER=" + Key, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_BROWSER=off",
 		"MINIO_UPDATE=off", "AWS_ACCESS_KEY_ID=" + Key, "AWS_SECRET_ACCESS_KEY=" + Secret,
 	}
-	if err := process.StartChild(s.cmd); err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, process.StartChild(s.cmd))
 	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		if err = s.ready(t.Context()); err == nil {
 			return
