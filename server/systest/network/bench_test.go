@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/highwater-log/highwater/server/systest/harness/links"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -106,7 +105,7 @@ func BenchmarkDegraded(b *testing.B) {
 			windows := slices.Repeat([]phase{{offered, window}}, limit/window+1)
 			writes := c.write(producers, append([]phase{{offered, 2}}, windows...)...)
 			writes.next()
-			c.network.SetLink(c.a, links.Shape{Mbit: 10})
+			c.network.SetLink(c.a, Shape{Mbit: 10})
 			r, after := writes.next(), 0
 			for after < limit && (r.rate < 0.9*offered || r.p99 >= 2*time.Second) {
 				r = writes.next()

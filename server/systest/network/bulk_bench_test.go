@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/highwater-log/highwater/server/systest/harness/links"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -85,7 +84,7 @@ func measureBulk(b *testing.B, c *cluster, receiver int, start func()) {
 
 // startObjectStore starts MinIO, and returns an endpoint on externalHost that leads to it.
 func (c *cluster) startObjectStore() string {
-	target.Must(c.t, links.Outside(func() { s3.Install(c.t, s3.MinIO) }))
+	target.Must(c.t, Outside(func() { s3.Install(c.t, s3.MinIO) }))
 	store := s3.New(c.t, s3.MinIO)
 	return "http://" + c.serve(externalHost, func(client net.Conn) {
 		server, err := net.Dial("tcp", store.Address)

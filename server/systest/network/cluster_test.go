@@ -22,7 +22,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
-	"github.com/highwater-log/highwater/server/systest/harness/links"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -37,7 +36,7 @@ var skipReason string
 func TestMain(m *testing.M) {
 	if !testsize.AtLeast(testsize.Nightly) {
 		skipReason = "needs TEST_SIZE=nightly: runs brokers on slow links for minutes"
-	} else if err := links.Isolate(); err != nil {
+	} else if err := Isolate(); err != nil {
 		skipReason = err.Error()
 	}
 	if skipReason != "" {
@@ -71,7 +70,7 @@ const orders = "orders"
 // cluster is the brokers of one test and their network.
 type cluster struct {
 	t       testing.TB
-	network *links.Network
+	network *Network
 	mbit    float64
 	rtt     time.Duration
 
@@ -94,7 +93,7 @@ func newCluster(t testing.TB, mbit float64, rtt time.Duration) *cluster {
 	}
 	_, _ = syscall.Setsid() // The scheduler shares the CPU between sessions. Only the first call can succeed.
 	c := &cluster{
-		t: t, network: links.New(t, clientHost), mbit: mbit, rtt: rtt, dir: t.TempDir(),
+		t: t, network: newNetwork(t, clientHost), mbit: mbit, rtt: rtt, dir: t.TempDir(),
 		data: map[int]string{}, brokers: map[int]*process.Broker{}, voters: target.Cluster{Binary: highwater},
 		properties: []string{
 			"memory.max.bytes=1GiB", "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
@@ -116,8 +115,8 @@ func startCluster(t testing.TB, mbit float64, rtt time.Duration) *cluster {
 // shape gives the brokers' links a rate and a queue of at least one round trip. Clients have no delay.
 func (c *cluster) shape(mbit float64, rtt time.Duration) {
 	for host := 1; host <= observerHost; host++ {
-		c.network.SetLink(host, links.Shape{Mbit: mbit, Queue: max(rtt, 20*time.Millisecond)})
-		c.network.SetPaths(host, links.Shape{Delay: rtt / 2}, 1, 2, 3, observerHost)
+		c.network.SetLink(host, Shape{Mbit: mbit, Queue: max(rtt, 20*time.Millisecond)})
+		c.network.SetPaths(host, Shape{Delay: rtt / 2}, 1, 2, 3, observerHost)
 	}
 }
 
@@ -128,10 +127,10 @@ func (c *cluster) launch(host int) *process.Broker {
 	}
 	b := process.New(c.t, c.network.Program(c.t, host, highwater), c.data[host], "--node-id", fmt.Sprint(host),
 		"--shards", "2", "--http", "127.0.0.1:9644", "--config", process.ConfigFile(c.t, c.properties...))
-	b.Address = links.IP(host) + ":9092"
+	b.Address = hostIP(host) + ":9092"
 	if host != externalHost {
-		b.AddArgs("--listen", b.Address+",CONTROLLER://"+links.IP(host)+":9093",
-			"--quorum", fmt.Sprintf("1@%s:9093,2@%s:9093,3@%s:9093", links.IP(1), links.IP(2), links.IP(3)))
+		b.AddArgs("--listen", b.Address+",CONTROLLER://"+hostIP(host)+":9093",
+			"--quorum", fmt.Sprintf("1@%s:9093,2@%s:9093,3@%s:9093", hostIP(1), hostIP(2), hostIP(3)))
 	}
 	b.Launch(c.t)
 	c.brokers[host] = b

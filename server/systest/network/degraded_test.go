@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/systest/harness/device"
-	"github.com/highwater-log/highwater/server/systest/harness/links"
 )
 
 // Packets above 1,400 bytes are dropped between one broker and the others, as with a wrong MTU on a tunnel.
@@ -18,7 +17,7 @@ func TestDegraded_LargePacketsDropped(t *testing.T) {
 	c.createTopic(orders, spread(1))
 	writes := c.write(load{}, phase{0.5, 4}, phase{0.5, 30})
 	requireSetUp(t, writes.next().stall < 2*time.Second, "no stall of 2s")
-	c.network.SetPaths(c.a, links.Shape{Delay: near / 2, MTU: 1400}, c.b, c.controller)
+	c.network.SetPaths(c.a, Shape{Delay: near / 2, MTU: 1400}, c.b, c.controller)
 	if r := writes.next(); r.stall >= 10*time.Second {
 		t.Errorf("a partition took no write for %s, want under 10s", r.stall)
 	}
@@ -31,7 +30,7 @@ func TestDegraded_SlowFollower(t *testing.T) {
 	c.createTopic(orders, layout{{c.b, c.controller, c.a}, {c.controller, c.b, c.a}})
 	writes := c.write(load{buffer: 8e6}, phase{3, 4}, phase{3, 35}, phase{3, 15})
 	requireSetUp(t, writes.next().rate > 2.7, "over 2.7 MB/s")
-	c.network.SetLink(c.a, links.Shape{Mbit: 10})
+	c.network.SetLink(c.a, Shape{Mbit: 10})
 	writes.next()
 	if c.logStatus() == 0 {
 		t.Error("got a healthy status after 35s, want a finding")
@@ -47,7 +46,7 @@ func TestDegraded_SlowLeader(t *testing.T) {
 	c.createTopic(orders, spread(2))
 	writes := c.write(load{clients: 2}, phase{3, 4}, phase{3, 40}, phase{3, 15})
 	requireSetUp(t, writes.next().rate > 2.7, "over 2.7 MB/s")
-	c.network.SetLink(c.a, links.Shape{Mbit: 10})
+	c.network.SetLink(c.a, Shape{Mbit: 10})
 	writes.next()
 	c.logStatus()
 	if r := writes.next(); r.rate <= 2.7 || r.p99 >= 2*time.Second {
@@ -62,7 +61,7 @@ func TestDegraded_BusiestLeader(t *testing.T) {
 		append(partitions(4, c.a, c.b, c.controller), layout{{c.b, c.controller, c.a}, {c.controller, c.b, c.a}}...))
 	writes := c.write(load{buffer: 8e6}, phase{3, 20}, phase{3, 45}, phase{3, 15})
 	requireSetUp(t, writes.next().rate > 2.7, "over 2.7 MB/s")
-	c.network.SetLink(c.a, links.Shape{Mbit: 10})
+	c.network.SetLink(c.a, Shape{Mbit: 10})
 	writes.next()
 	if c.logStatus() == 0 {
 		t.Error("got a healthy status after 45s, want a finding")

@@ -3,14 +3,12 @@ package network
 import (
 	"testing"
 	"time"
-
-	"github.com/highwater-log/highwater/server/systest/harness/links"
 )
 
 // Two brokers are close, and the third is 70 ms away. It restarts under 200 small writes a second.
 func TestDistance_FollowerRejoins(t *testing.T) {
 	c := startCluster(t, 1000, 0)
-	c.network.SetPaths(c.a, links.Shape{Delay: far / 2}, c.b, c.controller)
+	c.network.SetPaths(c.a, Shape{Delay: far / 2}, c.b, c.controller)
 	c.createTopic(orders, partitions(1, c.b, c.controller, c.a))
 	writes := c.write(load{clients: 10, size: 200}, phase{0.04, 5}, phase{0.04, 120})
 	requireSetUp(t, writes.next().isrShrinks == 0, "no ISR shrink")

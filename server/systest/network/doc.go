@@ -12,5 +12,5 @@
 //
 // The suite does not check the records; the suites torture and verify do.
 //
-// Start reading at overload_test.go, then cluster_test.go and load_test.go.
+// Start reading at overload_test.go, then cluster_test.go and load_test.go. links_test.go has the links.
 package network

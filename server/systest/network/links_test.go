@@ -1,4 +1,4 @@
-package links
+package network
 
 import (
 	"fmt"
@@ -13,6 +13,19 @@ import (
 
 	"golang.org/x/sys/unix"
 )
+
+// The files links*_test.go join network namespaces by links with a rate, a queue and a delay.
+//
+//	host 1 --TUN--> its link, outbound --> the path from 1 to 2 --> 2's link, inbound --TUN--> host 2
+//
+// TCP is the kernel's, with CUBIC. A goroutine of the test relays the packets, so the kernel needs no netem.
+//
+// TestMain calls Isolate and then starts the tests in a new process, as device.Main does. newNetwork creates the hosts
+// of one test. The last host is the namespace of the test process, so ordinary clients reach the others. Program, Dial
+// and Listen act on any host. The hosts disappear when the test ends.
+//
+// No host has a route to the outside or a name in the file system. The relay passes only TCP over IPv4, and
+// does not reorder or corrupt packets. Tests that use it cannot run in parallel.
 
 // Shape describes one direction of a link or a path. The zero value has no limit and no delay.
 type Shape struct {
@@ -40,11 +53,11 @@ type host struct {
 	paths          []stage // by destination
 }
 
-// IP returns the address of a host, from the range that RFC 5737 reserves for examples.
-func IP(host int) string { return fmt.Sprintf("192.0.2.%d", host) }
+// hostIP returns the address of a host, from the range that RFC 5737 reserves for examples.
+func hostIP(host int) string { return fmt.Sprintf("192.0.2.%d", host) }
 
-// New creates up to 254 hosts with unlimited links, until the test ends. The test process is on the last one.
-func New(t testing.TB, hosts int) *Network {
+// newNetwork creates up to 254 hosts with unlimited links, until the test ends. The test process is on the last one.
+func newNetwork(t testing.TB, hosts int) *Network {
 	t.Helper()
 	n := &Network{began: time.Now()}
 	var relay sync.WaitGroup
@@ -61,9 +74,9 @@ func New(t testing.TB, hosts int) *Network {
 		n.hosts = append(n.hosts, h)
 		var err error
 		if number == hosts {
-			err = h.attach(IP(number))
+			err = h.attach(hostIP(number))
 		} else {
-			err = inNamespace(newNamespace, func() error { return h.attach(IP(number)) })
+			err = inNamespace(newNamespace, func() error { return h.attach(hostIP(number)) })
 		}
 		if err != nil {
 			t.Fatalf("create host %d: %v", number, err)
@@ -144,7 +157,7 @@ func (n *Network) Dial(host int, address string) (c net.Conn, err error) {
 // Listen listens on a free TCP port of a host. The caller closes the listener.
 func (n *Network) Listen(host int) (l net.Listener, err error) {
 	err = inNamespace(n.hosts[host-1].namespace, func() error {
-		l, err = net.Listen("tcp4", IP(host)+":0")
+		l, err = net.Listen("tcp4", hostIP(host)+":0")
 		return err
 	})
 	return l, err

@@ -1,4 +1,4 @@
-package links
+package network
 
 import (
 	"errors"
@@ -62,7 +62,7 @@ func Isolate() error {
 func Outside(install func()) error {
 	namespace, err := strconv.Atoi(os.Getenv(outsideVariable))
 	if err != nil {
-		return fmt.Errorf("call links.Isolate from TestMain: %w", err)
+		return fmt.Errorf("call Isolate from TestMain: %w", err)
 	}
 	return inNamespace(namespace, func() error {
 		install()
@@ -106,7 +106,7 @@ func (h *host) attach(address string) (err error) {
 	own, _ := os.Readlink(threadNamespace) // After an error, the check below fails.
 	outside, err := os.Readlink("/proc/self/fd/" + os.Getenv(outsideVariable))
 	if err != nil || own == "" || own == outside {
-		return errors.New("the tests have no network namespace: call links.Isolate, and run them in a new process")
+		return errors.New("the tests have no network namespace: call Isolate, and run them in a new process")
 	}
 	h.tun, err = unix.Open(tunDevice, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -125,7 +125,7 @@ func (h *host) attach(address string) (err error) {
 	}
 	ip := exec.Command("ip", "-batch", "-")
 	ip.Stdin = strings.NewReader(fmt.Sprintf("link set lo up\nlink set eth0 txqueuelen 10000 up\n"+
-		"address add %s/32 dev eth0\nroute add %s/24 dev eth0 congctl cubic\n", address, IP(0)))
+		"address add %s/32 dev eth0\nroute add %s/24 dev eth0 congctl cubic\n", address, hostIP(0)))
 	if output, err := ip.CombinedOutput(); err != nil {
 		return fmt.Errorf("configure eth0: %w: %s", err, output)
 	}
