@@ -1,6 +1,7 @@
 package clusterfile
 
 import (
+	"cmp"
 	"maps"
 	"path"
 	"slices"
@@ -114,9 +115,7 @@ func (f *File) Expectation(topic string) Expectation {
 		if r.Topics != nil && !slices.ContainsFunc(r.Topics, func(p string) bool { return matches(p, topic) }) {
 			continue
 		}
-		if r.Acks != "" {
-			e.Acks = r.Acks
-		}
+		e.Acks = cmp.Or(r.Acks, e.Acks)
 		if r.NoLoss != nil && len(r.NoLoss) == 0 {
 			e.NoLoss = []Failure{}
 		}

@@ -490,12 +490,8 @@ func (p *Plan) DeletesData() bool {
 			return true
 		}
 	}
-	for i := range p.Ops {
-		if p.Ops[i].Do == "delete-records" || p.Ops[i].Do == "delete-topic" || p.Ops[i].Operator {
-			return true
-		}
-	}
-	return false
+	deletes := func(op Op) bool { return op.Do == "delete-records" || op.Do == "delete-topic" || op.Operator }
+	return slices.ContainsFunc(p.Ops, deletes)
 }
 
 // UpTo returns the numbers from 0 to n-1, such as those of all nodes or partitions.

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"math"
 	"strconv"
 
@@ -24,9 +25,7 @@ func (*Erratic) Configure(c *BrokerConfig) {
 			c.SetInt(key, int64(most))
 		}
 	}
-	if limits.FirstEpoch != 0 {
-		c.FirstProducerEpoch = limits.FirstEpoch
-	}
+	c.FirstProducerEpoch = cmp.Or(limits.FirstEpoch, c.FirstProducerEpoch)
 	if limits.OffsetsRetentionMs != 0 && c.Start.Background {
 		c.OffsetsRetentionMs = limits.OffsetsRetentionMs
 		c.Set(metadata.OffsetsRetentionCheck, "150")

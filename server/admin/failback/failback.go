@@ -236,10 +236,8 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 //
 // It begins no sooner than quiet after accepted was made, so that it discards nothing from a cluster that is in use.
 func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duration) error {
-	select {
-	case <-time.After(time.Until(accepted.examined.Add(quiet))):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := admin.Sleep(ctx, time.Until(accepted.examined.Add(quiet))); err != nil {
+		return err
 	}
 	defined := false
 	return f.retry(ctx, func() error {

@@ -248,10 +248,7 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Conte
 		if len(pending) == 0 {
 			return r.Do(cmd.Context(), goal)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		_ = admin.Sleep(ctx, time.Second) // The next iteration reports the end of ctx.
 	}
 }
 

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -87,9 +88,7 @@ func (b *consumeBench) parseFlags(cmd *cobra.Command) error {
 	if b.existing && (len(b.bootstrap) == 0 || b.topic == "") {
 		return cli.Usagef("--existing requires -b and --topic")
 	}
-	if b.fill == "" {
-		b.fill = map[string]string{"memory": fillMemory, "disk": fillDisk}[b.from]
-	}
+	b.fill = cmp.Or(b.fill, map[string]string{"memory": fillMemory, "disk": fillDisk}[b.from])
 	n, err := cli.ParseSize("fill", b.fill, 1, 1<<44)
 	if err != nil {
 		return err

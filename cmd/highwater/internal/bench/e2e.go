@@ -89,18 +89,7 @@ func (b *e2eBench) run(ctx context.Context) (*load.Report, *load.Verifier, error
 	report.SetResult(wrote, cost)
 	report.Acknowledged = wrote.Total.Records
 	report.Ack, report.Latency = report.Latency, load.QuantilesOf(&read.Latency)
-	var v *load.Verifier
-	if b.verify {
-		v, err = b.readBack(ctx, wrote.Chains)
-		if err != nil {
-			return nil, nil, err
-		}
-		addVerification(report, v)
-	}
-	if err := b.finish(ctx); err != nil {
-		return nil, nil, err
-	}
-	addLimits(report, b.limits)
+	v, err := b.complete(ctx, report, wrote)
 	report.FloorRatio, report.Floor = nil, nil
-	return report, v, nil
+	return report, v, err
 }

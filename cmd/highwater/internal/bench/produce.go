@@ -70,17 +70,22 @@ func (r *runner) produce(ctx context.Context) (*load.Report, *load.Verifier, err
 	}
 	report.SetResult(result, cost)
 	report.Acknowledged = result.Total.Records
-	var v *load.Verifier
+	v, err := r.complete(ctx, report, result)
+	return report, v, err
+}
+
+// complete verifies what was written if --verify is set, finishes the run, and adds the outcome to report.
+func (r *runner) complete(ctx context.Context, report *load.Report, wrote *load.Result) (v *load.Verifier, err error) {
 	if r.verify {
-		v, err = r.readBack(ctx, result.Chains)
+		v, err = r.readBack(ctx, wrote.Chains)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		addVerification(report, v)
 	}
 	if err := r.finish(ctx); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	addLimits(report, r.limits)
-	return report, v, nil
+	return v, nil
 }

@@ -176,9 +176,7 @@ func (r *runner) parseFlags(flags *pflag.FlagSet) error {
 	if r.remote && !flags.Changed("limits-for") {
 		r.limitsFor = 0 // This host's disk does not limit the cluster.
 	}
-	if r.topic == "" {
-		r.topic = fmt.Sprintf("bench-%08x", rand.Uint32())
-	}
+	r.topic = cmp.Or(r.topic, fmt.Sprintf("bench-%08x", rand.Uint32()))
 	r.plan = load.Plan{
 		Seeds: r.bootstrap, Topic: r.topic, Partitions: r.partitions, Replicas: r.replicas, Acks: acks,
 		Idempotent: r.idempotent, Timeout: r.timeout, Producers: r.connections,

@@ -131,6 +131,9 @@ const (
 	allocatedHeap = "/memory/classes/heap/objects:bytes"
 )
 
+// LiveHeap returns the bytes that the last garbage collection found in use.
+func LiveHeap() uint64 { return readMetric(liveHeap) }
+
 func readMetric(name string) uint64 {
 	sample := []metrics.Sample{{Name: name}}
 	metrics.Read(sample)

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
 
@@ -262,7 +263,7 @@ type faultStatus struct {
 func (c *control) status(w http.ResponseWriter, _ *http.Request) error {
 	s := status{
 		Bootstrap: strings.Join(c.cluster.Addrs(), ","), Clients: append([]string{}, c.cluster.Clients()...),
-		Faults: []faultStatus{}, HeapBytes: liveHeap(),
+		Faults: []faultStatus{}, HeapBytes: simproc.LiveHeap(),
 	}
 	for _, f := range c.cluster.Faults() {
 		s.Faults = append(s.Faults, faultStatus{f.Fault.String(), f.State, f.FiredAt.Seconds(), f.Brokers, f.Reason})

@@ -41,9 +41,7 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 			if err != nil {
 				return err
 			}
-			if to == "" {
-				to = strings.TrimSuffix(filepath.Clean(args[0]), ".plan") + ".min.plan"
-			}
+			to = cmp.Or(to, strings.TrimSuffix(filepath.Clean(args[0]), ".plan")+".min.plan")
 			cli.Linef(cmd.ErrOrStderr(), "shrinking %d lines for up to %s", len(p.Ops)+len(p.Faults), budget)
 			limit := shrinkBudget{budget, runtime.GOMAXPROCS(0)}
 			small, stats, err := via.forShrinking(p).shrink(cmd.Context(), p, limit)

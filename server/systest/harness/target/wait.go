@@ -57,10 +57,8 @@ func Retry(ctx context.Context, timeout time.Duration, check func() error) error
 		if err == nil || waited > timeout {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !Sleep(ctx, min(10*time.Millisecond+waited/5, 500*time.Millisecond)) {
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
-		case <-time.After(min(10*time.Millisecond+waited/5, 500*time.Millisecond)):
 		}
 	}
 }
