@@ -141,7 +141,7 @@ func groupWarmUp(c *target.Cluster) time.Duration {
 
 func brokersCPU(t *testing.T, c *target.Cluster) (total time.Duration) {
 	for _, n := range c.Nodes {
-		total += process.CPU(t, n.PID())
+		total += cpuTime(t, n.PID())
 	}
 	return total
 }

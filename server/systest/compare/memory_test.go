@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -148,11 +149,22 @@ func measureIdle(t *testing.T, name string, pid int) {
 	const period = 11 * time.Second // longer than the age at which a checkpoint begins
 	used := period
 	for tries := 0; used > period/50 && tries < 12; tries++ {
-		before := process.CPU(t, pid)
+		before := cpuTime(t, pid)
 		time.Sleep(period)
-		used = process.CPU(t, pid) - before
+		used = cpuTime(t, pid) - before
 	}
 	resident, peak := process.Memory(t, pid)
 	checkMemory(t, fmt.Sprintf("%s, idle at %.1f%% of a core, after a peak of %d MiB", name,
 		100*used.Seconds()/period.Seconds(), peak>>20), resident, 1<<30)
+}
+
+// cpuTime returns the user and system time that a running process has used.
+func cpuTime(t testing.TB, pid int) time.Duration {
+	t.Helper()
+	var used unix.Timespec
+	// The clock ID is what clock_getcpuclockid(3) returns on Linux.
+	if err := unix.ClockGettime(int32(^pid<<3|2), &used); err != nil {
+		t.Fatalf("CPU time of process %d: %v", pid, err)
+	}
+	return time.Duration(used.Nano())
 }

@@ -57,7 +57,7 @@ func TestSchemaValidation(t *testing.T) {
 		batch, rates, cpu := builder.Build(), map[string][]float64{}, map[string]time.Duration{}
 		for i := range rounds * len(modes) {
 			mode, began := modes[(i+i/len(modes))%len(modes)], time.Now()
-			cpu[mode] -= process.CPU(t, c.Nodes[0].PID())
+			cpu[mode] -= cpuTime(t, c.Nodes[0].PID())
 			var producers sync.WaitGroup
 			for p, client := range clients {
 				producers.Go(func() {
@@ -76,7 +76,7 @@ func TestSchemaValidation(t *testing.T) {
 				})
 			}
 			producers.Wait()
-			cpu[mode] += process.CPU(t, c.Nodes[0].PID())
+			cpu[mode] += cpuTime(t, c.Nodes[0].PID())
 			rates[mode] = append(rates[mode], float64(len(clients)*batches*len(batch))/1e6/time.Since(began).Seconds())
 		}
 		rate := func(mode string) float64 { return slices.Sorted(slices.Values(rates[mode]))[rounds/2] }

@@ -16,7 +16,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/api/authztest"
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -70,12 +69,12 @@ func TestACLCost(t *testing.T) {
 	var requests, seconds, cpu [2]float64
 	for round := range rounds {
 		i := (round + 1) / 2 % 2
-		began, before := time.Now(), process.CPU(t, clusters[i].Nodes[0].PID())
+		began, before := time.Now(), cpuTime(t, clusters[i].Nodes[0].PID())
 		acked, stop := flood(t, clients[i], topic, 300)
 		time.Sleep(500 * time.Millisecond)
 		stop()
 		requests[i], seconds[i] = requests[i]+float64(acked.Load()), seconds[i]+time.Since(began).Seconds()
-		cpu[i] += (process.CPU(t, clusters[i].Nodes[0].PID()) - before).Seconds()
+		cpu[i] += (cpuTime(t, clusters[i].Nodes[0].PID()) - before).Seconds()
 	}
 	report := func(name string, with, without float64) {
 		fmt.Printf("compare: %s: 10,000 ACLs %.2f, no authorizer %.2f, ratio %.3f\n", name, with, without, with/without)

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,17 +26,6 @@ func Memory(t testing.TB, pid int) (resident, peak int64) {
 		return kib
 	}
 	return field("VmRSS") << 10, field("VmHWM") << 10
-}
-
-// CPU returns the user and system time that a running process has used.
-func CPU(t testing.TB, pid int) time.Duration {
-	t.Helper()
-	var used unix.Timespec
-	// The clock ID is what clock_getcpuclockid(3) returns on Linux.
-	if err := unix.ClockGettime(int32(^pid<<3|2), &used); err != nil {
-		t.Fatalf("CPU time of process %d: %v", pid, err)
-	}
-	return time.Duration(used.Nano())
 }
 
 // DiskUse returns the bytes that are allocated to the files below the directories. A broker may be running in them,
