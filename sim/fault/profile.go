@@ -74,21 +74,12 @@ const (
 	Mixed               = "mixed"
 	AnySingle           = "single-broker"
 	AnyCluster          = "clusters"
-	Disks               = "disk-loss"
-	Upgrade             = "upgrade"
-	Compaction          = "compaction"
-	CompactionCluster   = "compaction-clusters"
-	Policies            = "policies"
-	PoliciesCluster     = "policies-clusters"
-	Groups              = "groups"
 	Transactions        = "transactions"
 	TransactionsCluster = "transactions-clusters"
 	TransactionsUnclean = "transactions-unclean"
-	Share               = "share"
 	Tier                = "tier"
 	TierCluster         = "tier-clusters"
 	GroupsShare         = "groups-share"
-	Streams             = "streams"
 	Growth              = "growth"
 	Mirror              = "mirror"
 	Backup              = "backup"
@@ -204,7 +195,7 @@ var profiles = []Profile{
 		},
 	},
 	{
-		Name: Disks, summary: "a cluster with several disks per broker, which fail or are replaced",
+		Name: "disk-loss", summary: "a cluster with several disks per broker, which fail or are replaced",
 		Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
 			{DiskLoss, 1, 1}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {Leader, 1, 4}, {Stop, 1, 4},
 			{BootCrash, 1, 4},
@@ -223,7 +214,7 @@ var profiles = []Profile{
 		Families: []Chance{{Rolling, 2, 3}, {Crash, 1, 4}},
 	},
 	{
-		Name: Upgrade, summary: "like disk-loss, with rolling upgrades, rollbacks and finalization",
+		Name: "upgrade", summary: "like disk-loss, with rolling upgrades, rollbacks and finalization",
 		Cluster: true, Replicated: true, LogDirs: true, Upgrade: true, Families: []Chance{
 			{Rolling, 1, 1}, {DiskLoss, 1, 2}, {Crash, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4},
 		},
@@ -237,23 +228,23 @@ var profiles = []Profile{
 	},
 
 	{
-		Name: Compaction, summary: "one broker, compacted topics",
+		Name: "compaction", summary: "one broker, compacted topics",
 		base: singleBroker, Features: Features{Compacted: true},
 	},
 	{
-		Name: CompactionCluster, summary: "a cluster, compacted topics",
+		Name: "compaction-clusters", summary: "a cluster, compacted topics",
 		base: replicatedCluster, Features: Features{Compacted: true},
 	},
 	{
-		Name: Policies, summary: "one broker, unusual topic configs, such as codecs and batch limits",
+		Name: "policies", summary: "one broker, unusual topic configs, such as codecs and batch limits",
 		base: singleBroker, Features: Features{Policies: true}, vary: varyPolicies,
 	},
 	{
-		Name: PoliciesCluster, summary: "a cluster, codecs, large batches, throttles and unclean elections",
+		Name: "policies-clusters", summary: "a cluster, codecs, large batches, throttles and unclean elections",
 		base: replicatedCluster, Features: Features{Policies: true}, vary: varyPolicies,
 	},
 	{
-		Name: Groups, summary: "one broker, consumer groups",
+		Name: "groups", summary: "one broker, consumer groups",
 		base: singleBroker, Features: Features{Groups: true},
 	},
 	{
@@ -271,7 +262,7 @@ var profiles = []Profile{
 		vary: varyForcedElections,
 	},
 	{
-		Name: Share, summary: "one broker, a share group with a dead-letter topic",
+		Name: "share", summary: "one broker, a share group with a dead-letter topic",
 		base: singleBroker, Features: Features{Share: true}, vary: varyShare,
 	},
 	{
@@ -291,7 +282,7 @@ var profiles = []Profile{
 		base: singleBroker, Features: Features{Erratic: true},
 	},
 	{
-		Name: Streams, summary: "one broker, a streams group whose members often act on outdated knowledge",
+		Name: "streams", summary: "one broker, a streams group whose members often act on outdated knowledge",
 		base: singleBroker, Features: Features{Streams: true},
 	},
 	{
