@@ -41,12 +41,11 @@ func voteRequest(sent event.Body) kmsg.Request {
 func decodeVote(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.VoteRequest)
 	cluster, ok := parseClusterID(value(req.ClusterID))
-	topic, one := only(req.Topics)
-	if !ok || !one || topic.Topic != quorumTopic {
+	if !ok || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 		return nil, nil
 	}
-	part, one := only(topic.Partitions)
-	if !one || part.Partition != 0 {
+	part := &req.Topics[0].Partitions[0]
+	if req.Topics[0].Topic != quorumTopic || part.Partition != 0 {
 		return nil, nil
 	}
 	return &event.Packet{
@@ -75,14 +74,10 @@ func encodeVote(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bo
 
 func parseVoteResponse(sent event.Body, result kmsg.Response) event.Body {
 	resp, m := result.(*kmsg.VoteResponse), sent.(*event.Packet).Message.(event.Vote)
-	topic, one := only(resp.Topics)
-	if !one {
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil
 	}
-	part, one := only(topic.Partitions)
-	if !one {
-		return nil
-	}
+	part := &resp.Topics[0].Partitions[0]
 	return quorumReply(&resp.UnknownTags, event.VoteReply{
 		ErrorCode: event.Code(part.ErrorCode), ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote,
 		VoteGranted: part.VoteGranted,

@@ -39,12 +39,11 @@ func decodeBeginQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.BeginQuorumEpochRequest)
 	cluster, ok := parseClusterID(value(req.ClusterID))
 	directory, known := taggedUUID(&req.UnknownTags, kafka.TagDirectory)
-	topic, one := only(req.Topics)
-	if !ok || !known || !one || topic.Topic != quorumTopic {
+	if !ok || !known || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 		return nil, nil
 	}
-	part, one := only(topic.Partitions)
-	if !one || part.Partition != 0 {
+	part := &req.Topics[0].Partitions[0]
+	if req.Topics[0].Topic != quorumTopic || part.Partition != 0 {
 		return nil, nil
 	}
 	return &event.Packet{
@@ -73,14 +72,10 @@ func encodeBeginQuorumEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte
 
 func parseBeginQuorumEpochResponse(sent event.Body, result kmsg.Response) event.Body {
 	resp := result.(*kmsg.BeginQuorumEpochResponse)
-	topic, one := only(resp.Topics)
-	if !one {
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil
 	}
-	part, one := only(topic.Partitions)
-	if !one {
-		return nil
-	}
+	part := &resp.Topics[0].Partitions[0]
 	_, fetching := tagged(&resp.UnknownTags, kafka.TagFetching, 0)
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
 		Fetching:     fetching,

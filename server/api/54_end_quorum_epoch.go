@@ -44,12 +44,11 @@ func decodeEndQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	cluster, ok := parseClusterID(value(req.ClusterID))
 	directory, known := taggedUUID(&req.UnknownTags, kafka.TagDirectory)
 	receiver, named := taggedVoter(&req.UnknownTags, kafka.TagReceiver)
-	topic, one := only(req.Topics)
-	if !ok || !known || !named || !one || topic.Topic != quorumTopic {
+	if !ok || !known || !named || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 		return nil, nil
 	}
-	part, one := only(topic.Partitions)
-	if !one || part.Partition != 0 {
+	part := &req.Topics[0].Partitions[0]
+	if req.Topics[0].Topic != quorumTopic || part.Partition != 0 {
 		return nil, nil
 	}
 	m := event.EndQuorumEpoch{LeaderEpoch: part.LeaderEpoch}
@@ -76,14 +75,10 @@ func encodeEndQuorumEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 
 func parseEndQuorumEpochResponse(sent event.Body, result kmsg.Response) event.Body {
 	resp := result.(*kmsg.EndQuorumEpochResponse)
-	topic, one := only(resp.Topics)
-	if !one {
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil
 	}
-	part, one := only(topic.Partitions)
-	if !one {
-		return nil
-	}
+	part := &resp.Topics[0].Partitions[0]
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
 		ErrorCode:    event.Code(part.ErrorCode),
 		RequestEpoch: sent.(*event.Packet).Message.(event.EndQuorumEpoch).LeaderEpoch,

@@ -23,8 +23,8 @@ var describeQuorum = handler{
 
 func decodeDescribeQuorum(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeQuorumRequest)
-	if t, ok := only(req.Topics); ok && t.Topic == quorumTopic {
-		if part, ok := only(t.Partitions); ok && part.Partition == 0 {
+	if len(req.Topics) == 1 && req.Topics[0].Topic == quorumTopic {
+		if parts := req.Topics[0].Partitions; len(parts) == 1 && parts[0].Partition == 0 {
 			return &event.DescribeQuorum{}, nil
 		}
 	}

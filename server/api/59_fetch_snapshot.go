@@ -38,12 +38,11 @@ func decodeFetchSnapshot(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.FetchSnapshotRequest)
 	cluster, ok := parseClusterID(value(req.ClusterID))
 	receiver, named := taggedVoter(&req.UnknownTags, kafka.TagReceiver)
-	topic, one := only(req.Topics)
-	if !ok || !named || !one || topic.Topic != quorumTopic {
+	if !ok || !named || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 		return nil, nil
 	}
-	part, one := only(topic.Partitions)
-	if !one || part.Partition != 0 {
+	part := &req.Topics[0].Partitions[0]
+	if req.Topics[0].Topic != quorumTopic || part.Partition != 0 {
 		return nil, nil
 	}
 	return &event.Packet{
@@ -72,14 +71,10 @@ func encodeFetchSnapshot(_ *API, p *Pending, reply event.Body) (bufs [][]byte, c
 
 func parseFetchSnapshotResponse(sent event.Body, result kmsg.Response) event.Body {
 	resp := result.(*kmsg.FetchSnapshotResponse)
-	topic, one := only(resp.Topics)
-	if !one {
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil
 	}
-	part, one := only(topic.Partitions)
-	if !one {
-		return nil
-	}
+	part := &resp.Topics[0].Partitions[0]
 	return quorumReply(&resp.UnknownTags, event.FetchSnapshotReply{
 		ErrorCode:    event.Code(part.ErrorCode),
 		RequestEpoch: sent.(*event.Packet).Message.(event.FetchSnapshot).CurrentLeaderEpoch,

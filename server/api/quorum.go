@@ -10,14 +10,6 @@ import (
 // quorumTopic is the topic of the metadata log. Quorum messages address its partition 0.
 const quorumTopic = "__cluster_metadata"
 
-// only returns the sole element of list. ok is false unless there is exactly one.
-func only[T any](list []T) (one *T, ok bool) {
-	if len(list) != 1 {
-		return nil, false
-	}
-	return &list[0], true
-}
-
 // quorumReply wraps m in a Packet with the sender and cluster from tags, or returns nil if they are missing.
 // PeerRequest.Response fills in the receiver and request ID.
 func quorumReply(tags *kmsg.Tags, m event.QuorumMessage) event.Body {
