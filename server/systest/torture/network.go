@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // Network is a fault-injecting TCP proxy for all inter-broker traffic. Brokers are numbered from 1.
@@ -33,9 +35,7 @@ func NewNetwork(t testing.TB) *Network {
 // Route implements process.Route. It starts a proxy for connections from broker from to broker to.
 func (n *Network) Route(from, to int, address string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	process.Must(n.t, err)
 	l := &link{listener: listener, to: address, forward: n.pipe(from, to), reverse: n.pipe(to, from)}
 	l.firewall = &pipe{changed: make(chan struct{})}
 	l.restore()

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 //go:embed pom.xml
@@ -23,9 +24,7 @@ var pom []byte
 func ClassPath(t testing.TB) string {
 	t.Helper()
 	return filepath.Join(cache.Dir(t, "kafka", pom, func(dir string) {
-		if err := os.WriteFile(filepath.Join(dir, "pom.xml"), pom, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		process.Must(t, os.WriteFile(filepath.Join(dir, "pom.xml"), pom, 0o644))
 		cache.Run(t, dir, "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory="+dir)
 	}), "*")
 }
@@ -48,9 +47,7 @@ func Tool(t testing.TB, class string, args ...string) *exec.Cmd {
 func Source(t testing.TB, file string, args ...string) *exec.Cmd {
 	t.Helper()
 	source, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	process.Must(t, err)
 	class, jars := strings.TrimSuffix(filepath.Base(file), ".java"), ClassPath(t)
 	classes := cache.Dir(t, class, append(source, pom...), func(dir string) {
 		cache.Run(t, ".", "javac", "-proc:none", "-cp", jars, "-d", dir, file)

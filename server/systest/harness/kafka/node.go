@@ -51,9 +51,7 @@ func Cluster(t testing.TB, n int, properties ...string) []*Node {
 		}
 		config := strings.NewReplacer("{id}", strconv.Itoa(i+1), "{address}", node.Address,
 			"{controller}", controllers[i], "{data}", node.Data).Replace(template)
-		if err := os.WriteFile(node.config, []byte(config), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		process.Must(t, os.WriteFile(node.config, []byte(config), 0o600))
 		format := Java(t, "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format", "-t", clusterID,
 			"-c", node.config)
 		if out, err := format.CombinedOutput(); err != nil {
@@ -116,18 +114,14 @@ func (n *Node) Start(t testing.TB) time.Duration {
 func (n *Node) launch(t testing.TB) {
 	t.Helper()
 	log, err := os.OpenFile(n.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
+	process.Must(t, err)
 	defer func() { _ = log.Close() }() // the child has its own descriptor
 
 	// The heap size and pause goal are those of Kafka's start script.
 	cmd, exited := Java(t, "-Xms1G", "-XX:MaxGCPauseMillis=20", "kafka.Kafka", n.config), make(chan struct{})
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Cancel = nil // the node must outlive the cleanup of its clients
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	process.Must(t, cmd.Start())
 	n.cmd, n.exited = cmd, exited
 	go func() {
 		_ = cmd.Wait() // any exit status is fine

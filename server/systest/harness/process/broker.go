@@ -48,9 +48,7 @@ func New(t testing.TB, binary, data string, args ...string) *Broker {
 	b := &Broker{Data: data, Address: FreeAddress(t), binary: binary, args: args}
 	var err error
 	b.log, err = os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	t.Cleanup(func() {
 		b.EnsureKilled()
 		if t.Failed() {
@@ -109,9 +107,7 @@ func (b *Broker) Start(t testing.TB) time.Duration {
 	t.Helper()
 	begun := time.Now()
 	b.Launch(t)
-	if err := b.AwaitReady(); err != nil {
-		t.Fatal(err)
-	}
+	Must(t, b.AwaitReady())
 	return time.Since(begun)
 }
 
@@ -236,9 +232,7 @@ func (b *Broker) Kill(t testing.TB) {
 // Stop sends SIGTERM and waits for a clean exit.
 func (b *Broker) Stop(t testing.TB) {
 	t.Helper()
-	if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	Must(t, b.cmd.Process.Signal(syscall.SIGTERM))
 	err := b.cmd.Wait()
 	b.cmd = nil
 	if err != nil {

@@ -75,9 +75,7 @@ func BuildMutants(t testing.TB) string {
 	t.Helper()
 	testsize.Require(t, testsize.Nightly, "builds the binary with mutants")
 	path, err := Build(t.TempDir(), "mutants")
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	return path
 }
 

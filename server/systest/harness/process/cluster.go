@@ -53,9 +53,7 @@ func Cluster(t testing.TB, binary string, data []string, route Route, args ...st
 		brokers = append(brokers, b)
 	}
 	for _, b := range brokers {
-		if err := b.AwaitReady(); err != nil {
-			t.Fatal(err)
-		}
+		Must(t, b.AwaitReady())
 	}
 	return brokers
 }

@@ -51,9 +51,7 @@ func hashLogs(t testing.TB, b *Broker) map[string]logDigest {
 	t.Helper()
 	// sorted, hence in offset order
 	paths, err := filepath.Glob(filepath.Join(b.Data, "shard-*", "topics", "*", "*.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	hashes, found := map[string]hash.Hash{}, map[string]logDigest{}
 	for _, file := range paths {
 		name := filepath.Base(filepath.Dir(file))

@@ -50,8 +50,14 @@ func OutputDir(t testing.TB, suite string) string {
 	if err == nil {
 		err = os.MkdirAll(dir, 0o755)
 	}
+	Must(t, err)
+	return dir
+}
+
+// Must ends the test if err is not nil.
+func Must(t testing.TB, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return dir
 }

@@ -15,9 +15,7 @@ import (
 func Memory(t testing.TB, pid int) (resident, peak int64) {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	field := func(name string) (kib int64) {
 		_, rest, _ := strings.Cut(string(status), name+":")
 		if _, err := fmt.Sscan(rest, &kib); err != nil {

@@ -5,15 +5,12 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // Must ends the test if err is not nil.
-func Must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var Must = process.Must
 
 // Value returns v, and panics if err is not nil. It is Must for a call that has a result, because Go cannot pass the
 // test together with the results of a call.
