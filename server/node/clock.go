@@ -16,3 +16,13 @@ func (c clock) read() (event.Time, int64) {
 	now := time.Now()
 	return event.Time(now.Sub(c.start)), now.UnixMilli()
 }
+
+// sleep waits for d. It returns false if done is closed first.
+func sleep(done <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-done:
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

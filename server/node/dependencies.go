@@ -19,12 +19,7 @@ const logBlockedAfter = 5 * time.Second
 func (s *Server) watchDependencies(logOutput *blocking.Writer) {
 	defer s.recoverFatal()
 	stalled := make([]bool, len(s.disks))
-	for {
-		select {
-		case <-s.done:
-			return
-		case <-time.After(pollInterval):
-		}
+	for sleep(s.done, pollInterval) {
 		for i, d := range s.disks {
 			problem := d.problem()
 			s.setCondition(finding.DiskStalled, d.path, problem)

@@ -94,9 +94,7 @@ func (s *Server) confirmDirs() {
 			return
 		}
 		s.log.Warn("cannot update the marker files of the data directories", "error", err)
-		select {
-		case <-time.After(delay):
-		case <-s.state.halt:
+		if !sleep(s.state.halt, delay) {
 			return
 		}
 	}
@@ -145,12 +143,7 @@ func (s *Server) discardShard(shard int) error {
 
 // removeDiscardedShards deletes each damaged store that was set aside, once it is no longer a useful copy.
 func (s *Server) removeDiscardedShards() {
-	for shards := s.dirs.Discarded(); len(shards) > 0; {
-		select {
-		case <-s.state.halt:
-			return
-		case <-time.After(pollInterval):
-		}
+	for shards := s.dirs.Discarded(); len(shards) > 0 && sleep(s.state.halt, pollInterval); {
 		shards = slices.DeleteFunc(shards, func(shard int) bool {
 			if !s.mayRemoveDiscarded(shard) {
 				return false

@@ -57,12 +57,7 @@ const offlineCheckInterval = time.Second
 
 // awaitDirectory tells the core when an offline directory has returned.
 func (s *Server) awaitDirectory(hasReturned func() bool) {
-	for {
-		select {
-		case <-s.state.halt:
-			return
-		case <-time.After(offlineCheckInterval):
-		}
+	for sleep(s.state.halt, offlineCheckInterval) {
 		if hasReturned() {
 			s.log.Info("an offline data directory is usable again")
 			s.enqueue(event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: &event.ShardWritable{}})

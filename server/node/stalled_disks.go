@@ -48,12 +48,7 @@ func (s *Server) stalledDisk() *Halted {
 
 // limitShutdown halts the broker if a stalled disk keeps a clean shutdown from finishing. That is as safe as a crash.
 func (s *Server) limitShutdown() {
-	for wait := stopGrace; ; wait = pollInterval {
-		select {
-		case <-s.state.halt:
-			return
-		case <-time.After(wait):
-		}
+	for wait := stopGrace; sleep(s.state.halt, wait); wait = pollInterval {
 		if reason := s.stalledDisk(); reason != nil {
 			s.state.haltAll(reason)
 		}

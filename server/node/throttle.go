@@ -111,9 +111,7 @@ func (c *connection) awaitUnmuted() {
 		}
 		wait = min(wait, quota.Recheck)
 		c.usage.ThrottledNanos.Add(uint64(wait))
-		select {
-		case <-time.After(wait):
-		case <-c.done:
+		if !sleep(c.done, wait) {
 			return
 		}
 	}

@@ -54,12 +54,9 @@ func (c *resourceChecker) onEvent(cl *cluster.Cluster, k *fault.Store, node int,
 			}
 		}
 	case *event.Fetch:
-		if c.fetches == nil {
-			c.fetches = map[request]*fetchCost{}
-		}
-		c.fetches[key] = &fetchCost{
+		put(&c.fetches, key, &fetchCost{
 			limit: int64(max(m.MaxBytes, 0)), reported: map[int]event.ShardFetchState{}, granted: map[int]int64{},
-		}
+		})
 	case *event.ShardState:
 		if f := c.fetches[key]; f != nil && len(f.granted) == 0 {
 			for i := range m.Items {

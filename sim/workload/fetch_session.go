@@ -2,10 +2,12 @@ package workload
 
 import (
 	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // session is the client's side of a fetch session (KIP-227). With the zero value, the next fetch creates a session.
@@ -62,10 +64,7 @@ func (s *session) fillRequest(c *Client, req *kmsg.FetchRequest, parts []fetchPa
 	}
 	if s.id != 0 {
 		for _, p := range s.parts {
-			gone := true
-			for i := range kept {
-				gone = gone && kept[i].partitionRef != p.partitionRef
-			}
+			gone := !slices.ContainsFunc(kept, func(k sessionPart) bool { return k.partitionRef == p.partitionRef })
 			if t := &c.topics[p.topic]; gone {
 				req.ForgottenTopics = append(req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{
 					Topic: t.Name, TopicID: t.id, Partitions: []int32{p.partition},

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -91,11 +90,6 @@ func (c *Client) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		kgo.RetryTimeout(c.Timeout), kgo.RetryBackoffFn(backoff.Pause),
 	}
 	return admin.NewClient(ctx, clientID, append(base, opts...)...)
-}
-
-// DoAdmin is like Do, with a kadm client.
-func (c *Client) DoAdmin(ctx context.Context, fn func(ctx context.Context, adm *kadm.Client) error) error {
-	return c.Do(ctx, func(ctx context.Context, cl *kgo.Client) error { return fn(ctx, kadm.NewClient(cl)) })
 }
 
 // Do connects to the cluster, calls fn under the timeout, and passes its error through Explain.

@@ -31,8 +31,7 @@ func OnlySubcommands(cmd *cobra.Command) {
 
 // FlagError converts a flag parsing error to a usage error, suggesting the closest name for an unknown flag.
 func FlagError(cmd *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		if unknown.GetSpecifiedShortnames() != "" {
 			return Usagef("%sunknown flag -%s", errorPrefix(cmd), unknown.GetSpecifiedName())
 		}

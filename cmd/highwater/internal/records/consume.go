@@ -119,7 +119,7 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	}
 	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLTopic, c.topic)
 	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLGroup, c.group)
-	if err := c.DoAdmin(cmd.Context(), c.resolveOffsets); err != nil {
+	if err := c.Do(cmd.Context(), c.resolveOffsets); err != nil {
 		return err
 	}
 	c.stable = map[int32]int64{}
@@ -163,7 +163,8 @@ func (c *consumer) printer() (printer, error) {
 }
 
 // resolveOffsets determines the offset range to read in each partition.
-func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
+func (c *consumer) resolveOffsets(ctx context.Context, cl *kgo.Client) error {
+	adm := kadm.NewClient(cl)
 	starts, err := adm.ListStartOffsets(ctx, c.topic)
 	if err == nil {
 		err = starts.Error()
