@@ -9,18 +9,15 @@ import (
 
 // EndQuorumEpoch (key 54), version 1, between brokers. Custom tagged fields carry the leader's directory ID and the
 // receiver. Preferred successors are identified by node ID only.
-func endQuorumEpoch() handler {
-	return handler{
-		key:     kafka.KeyEndQuorumEpoch,
-		request: func() kmsg.Request { return kmsg.NewPtrEndQuorumEpochRequest() },
-		decode:  decodeEndQuorumEpoch,
-		encode:  encodeEndQuorumEpoch,
-		senders: []sender{{
-			accepts: isQuorum[event.EndQuorumEpoch],
-			request: endQuorumEpochRequest,
-			parse:   parseEndQuorumEpochResponse,
-		}},
-	}
+var endQuorumEpoch = handler{
+	key:    kafka.KeyEndQuorumEpoch,
+	decode: decodeEndQuorumEpoch,
+	encode: encodeEndQuorumEpoch,
+	senders: []sender{{
+		accepts: isQuorum[event.EndQuorumEpoch],
+		request: endQuorumEpochRequest,
+		parse:   parseEndQuorumEpochResponse,
+	}},
 }
 
 func endQuorumEpochRequest(sent event.Body) kmsg.Request {
@@ -47,12 +44,11 @@ func decodeEndQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	cluster, ok := parseClusterID(value(req.ClusterID))
 	directory, known := taggedUUID(&req.UnknownTags, kafka.TagDirectory)
 	receiver, named := taggedVoter(&req.UnknownTags, kafka.TagReceiver)
-	topic, one := only(req.Topics)
-	if !ok || !known || !named || !one || topic.Topic != quorumTopic {
+	if !ok || !known || !named || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
 		return nil, nil
 	}
-	part, one := only(topic.Partitions)
-	if !one || part.Partition != 0 {
+	part := &req.Topics[0].Partitions[0]
+	if req.Topics[0].Topic != quorumTopic || part.Partition != 0 {
 		return nil, nil
 	}
 	m := event.EndQuorumEpoch{LeaderEpoch: part.LeaderEpoch}
@@ -79,14 +75,10 @@ func encodeEndQuorumEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 
 func parseEndQuorumEpochResponse(sent event.Body, result kmsg.Response) event.Body {
 	resp := result.(*kmsg.EndQuorumEpochResponse)
-	topic, one := only(resp.Topics)
-	if !one {
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil
 	}
-	part, one := only(topic.Partitions)
-	if !one {
-		return nil
-	}
+	part := &resp.Topics[0].Partitions[0]
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
 		ErrorCode:    event.Code(part.ErrorCode),
 		RequestEpoch: sent.(*event.Packet).Message.(event.EndQuorumEpoch).LeaderEpoch,

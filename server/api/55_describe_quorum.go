@@ -15,19 +15,16 @@ import (
 //
 // Any other topic yields a top-level UNKNOWN_TOPIC_OR_PARTITION. Without a leader, the response has an error and the
 // locally known voters.
-func describeQuorum() handler {
-	return handler{
-		key:     kafka.KeyDescribeQuorum,
-		request: func() kmsg.Request { return kmsg.NewPtrDescribeQuorumRequest() },
-		decode:  decodeDescribeQuorum,
-		encode:  encodeDescribeQuorum,
-	}
+var describeQuorum = handler{
+	key:    kafka.KeyDescribeQuorum,
+	decode: decodeDescribeQuorum,
+	encode: encodeDescribeQuorum,
 }
 
 func decodeDescribeQuorum(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeQuorumRequest)
-	if t, ok := only(req.Topics); ok && t.Topic == quorumTopic {
-		if part, ok := only(t.Partitions); ok && part.Partition == 0 {
+	if len(req.Topics) == 1 && req.Topics[0].Topic == quorumTopic {
+		if parts := req.Topics[0].Partitions; len(parts) == 1 && parts[0].Partition == 0 {
 			return &event.DescribeQuorum{}, nil
 		}
 	}

@@ -490,10 +490,14 @@ func (p *Plan) DeletesData() bool {
 			return true
 		}
 	}
-	for i := range p.Ops {
-		if p.Ops[i].Do == "delete-records" || p.Ops[i].Do == "delete-topic" || p.Ops[i].Operator {
-			return true
-		}
+	deletes := func(op Op) bool { return op.Do == "delete-records" || op.Do == "delete-topic" || op.Operator }
+	return slices.ContainsFunc(p.Ops, deletes)
+}
+
+// UpTo returns the numbers from 0 to n-1, such as those of all nodes or partitions.
+func UpTo[T int | int32](n T) (list []T) {
+	for i := T(0); i < n; i++ {
+		list = append(list, i)
 	}
-	return false
+	return list
 }

@@ -1,9 +1,9 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
 	"math"
 	"slices"
 
@@ -56,13 +56,7 @@ altered records are reported with exit code 11. With --from memory only the firs
 			if err := l.parseFlags(cmd); err != nil {
 				return err
 			}
-			l.progress = cmd.ErrOrStderr()
-			report, v, err := l.consume(cmd.Context())
-			if err = l.close(err); err != nil {
-				return err
-			}
-			err = l.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
-			return errors.Join(verificationError(v), err)
+			return l.execute(cmd, l.consume)
 		},
 	}
 	l.addFlags(cmd)
@@ -94,9 +88,7 @@ func (b *consumeBench) parseFlags(cmd *cobra.Command) error {
 	if b.existing && (len(b.bootstrap) == 0 || b.topic == "") {
 		return cli.Usagef("--existing requires -b and --topic")
 	}
-	if b.fill == "" {
-		b.fill = map[string]string{"memory": fillMemory, "disk": fillDisk}[b.from]
-	}
+	b.fill = cmp.Or(b.fill, map[string]string{"memory": fillMemory, "disk": fillDisk}[b.from])
 	n, err := cli.ParseSize("fill", b.fill, 1, 1<<44)
 	if err != nil {
 		return err

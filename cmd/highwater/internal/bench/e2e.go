@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -41,13 +40,7 @@ broker is a separate process.`,
 				return cli.Usagef("--compression requires --client kgo: the raw client cannot write send times into " +
 					"compressed batches")
 			}
-			l.progress = cmd.ErrOrStderr()
-			report, v, err := l.run(cmd.Context())
-			if err = l.close(err); err != nil {
-				return err
-			}
-			err = l.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
-			return errors.Join(verificationError(v), err)
+			return l.execute(cmd, l.run)
 		},
 	}
 	l.addFlags(cmd)
@@ -96,18 +89,7 @@ func (b *e2eBench) run(ctx context.Context) (*load.Report, *load.Verifier, error
 	report.SetResult(wrote, cost)
 	report.Acknowledged = wrote.Total.Records
 	report.Ack, report.Latency = report.Latency, load.QuantilesOf(&read.Latency)
-	var v *load.Verifier
-	if b.verify {
-		v, err = b.readBack(ctx, wrote.Chains)
-		if err != nil {
-			return nil, nil, err
-		}
-		addVerification(report, v)
-	}
-	if err := b.finish(ctx); err != nil {
-		return nil, nil, err
-	}
-	addLimits(report, b.limits)
+	v, err := b.complete(ctx, report, wrote)
 	report.FloorRatio, report.Floor = nil, nil
-	return report, v, nil
+	return report, v, err
 }

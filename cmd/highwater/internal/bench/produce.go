@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -40,13 +39,7 @@ Lost, duplicated, reordered or altered records are reported with exit code 11.`,
 			if err := l.parseFlags(cmd.Flags()); err != nil {
 				return err
 			}
-			l.progress = cmd.ErrOrStderr()
-			report, v, err := l.produce(cmd.Context())
-			if err = l.close(err); err != nil {
-				return err
-			}
-			err = l.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
-			return errors.Join(verificationError(v), err)
+			return l.execute(cmd, l.produce)
 		},
 	}
 	l.addFlags(cmd)
@@ -77,17 +70,22 @@ func (r *runner) produce(ctx context.Context) (*load.Report, *load.Verifier, err
 	}
 	report.SetResult(result, cost)
 	report.Acknowledged = result.Total.Records
-	var v *load.Verifier
+	v, err := r.complete(ctx, report, result)
+	return report, v, err
+}
+
+// complete verifies what was written if --verify is set, finishes the run, and adds the outcome to report.
+func (r *runner) complete(ctx context.Context, report *load.Report, wrote *load.Result) (v *load.Verifier, err error) {
 	if r.verify {
-		v, err = r.readBack(ctx, result.Chains)
+		v, err = r.readBack(ctx, wrote.Chains)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		addVerification(report, v)
 	}
 	if err := r.finish(ctx); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	addLimits(report, r.limits)
-	return report, v, nil
+	return v, nil
 }

@@ -176,9 +176,7 @@ func (r *runner) parseFlags(flags *pflag.FlagSet) error {
 	if r.remote && !flags.Changed("limits-for") {
 		r.limitsFor = 0 // This host's disk does not limit the cluster.
 	}
-	if r.topic == "" {
-		r.topic = fmt.Sprintf("bench-%08x", rand.Uint32())
-	}
+	r.topic = cmp.Or(r.topic, fmt.Sprintf("bench-%08x", rand.Uint32()))
 	r.plan = load.Plan{
 		Seeds: r.bootstrap, Topic: r.topic, Partitions: r.partitions, Replicas: r.replicas, Acks: acks,
 		Idempotent: r.idempotent, Timeout: r.timeout, Producers: r.connections,
@@ -567,6 +565,17 @@ func mergeVerifiers(all []*load.Verifier, wrote []load.Chain) *load.Verifier {
 }
 
 // verificationError returns an error if v found a discrepancy. v may be nil.
+// execute runs a benchmark, cleans up and prints the report. It fails if the Verifier has found a problem.
+func (r *runner) execute(cmd *cobra.Command, run func(context.Context) (*load.Report, *load.Verifier, error)) error {
+	r.progress = cmd.ErrOrStderr()
+	report, v, err := run(cmd.Context())
+	if err = r.close(err); err != nil {
+		return err
+	}
+	err = r.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printReport(w, report) })
+	return errors.Join(verificationError(v), err)
+}
+
 func verificationError(v *load.Verifier) error {
 	if v == nil || v.OK() {
 		return nil

@@ -4,12 +4,9 @@ package s3
 import (
 	"bytes"
 	"context"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // The implementations, as conda-forge packages.
@@ -65,9 +63,7 @@ func New(t testing.TB, implementation string) *Server {
 func NewIsolated(t testing.TB, implementation string) *Server {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "highwater-s3-") //nolint:usetesting // t.TempDir is on disk
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a failure leaves only a temporary directory
 	return newServer(t, implementation, dir, "nice", "-n", "19")
 }
@@ -109,9 +105,7 @@ func newServer(t testing.TB, implementation, dir string, wrapper ...string) *Ser
 	s.client, err = minio.New(s.Address, &minio.Options{
 		Creds: credentials.NewStaticV4(Key, Secret, ""), Region: "us-east-1", MaxRetries: 1,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	t.Cleanup(s.Kill)
 	s.Start(t)
 	return s
@@ -124,18 +118,14 @@ func (s *Server) Endpoint() string { return "http://" + s.Address }
 func (s *Server) Start(t testing.TB) {
 	t.Helper()
 	log, err := os.Create(s.log)
-	if err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, err)
 	defer func() { _ = log.Close() }() // the child has its own descriptor
 	s.cmd = exec.Command(s.args[0], s.args[1:]...)
 	s.cmd.Stdout, s.cmd.Stderr, s.cmd.Dir, s.cmd.Env = log, log, filepath.Dir(s.log), []string{
 		"HOME=" + filepath.Dir(s.log), "MINIO_ROOT_USER=" + Key, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_BROWSER=off",
 		"MINIO_UPDATE=off", "AWS_ACCESS_KEY_ID=" + Key, "AWS_SECRET_ACCESS_KEY=" + Secret,
 	}
-	if err := process.StartChild(s.cmd); err != nil {
-		t.Fatal(err)
-	}
+	target.Must(t, process.StartChild(s.cmd))
 	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		if err = s.ready(t.Context()); err == nil {
 			return
@@ -185,56 +175,5 @@ func (s *Server) Kill() {
 		_ = s.cmd.Process.Kill() // it may have exited
 		_ = s.cmd.Wait()         // reports the signal
 		s.cmd = nil
-	}
-}
-
-// Proxy forwards connections to a server. It counts HTTP requests and can delay them.
-type Proxy struct {
-	Endpoint string
-	Delay    atomic.Int64 // nanoseconds added to each request
-	Requests atomic.Int64
-}
-
-// NewProxy returns a proxy for s that runs until the test ends.
-func (s *Server) NewProxy(t testing.TB) *Proxy {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() }) // only ends the loop below
-	p := &Proxy{Endpoint: "http://" + l.Addr().String()}
-	go func() {
-		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			go p.forward(client, s.Address)
-		}
-	}()
-	return p
-}
-
-func (p *Proxy) forward(client net.Conn, address string) {
-	defer func() { _ = client.Close() }() // errors end the connection anyway, here and below
-	server, err := net.Dial("tcp", address)
-	if err != nil {
-		return
-	}
-	defer func() { _ = server.Close() }()
-	go func() {
-		_, _ = io.Copy(client, server)
-		_ = client.Close()
-	}()
-	for buf := make([]byte, 256<<10); ; {
-		n, err := client.Read(buf)
-		if err != nil {
-			return
-		}
-		// A client sends a request only after the previous response, so a request always starts a read.
-		if start := string(buf[:min(n, 5)]); start == "GET /" || start == "PUT /" || start == "POST " {
-			p.Requests.Add(1)
-			time.Sleep(time.Duration(p.Delay.Load()))
-		}
-		if _, err := server.Write(buf[:n]); err != nil {
-			return
-		}
 	}
 }
