@@ -166,7 +166,6 @@ var policy = []row{
 		"tests that also run on Apache Kafka use only the Kafka protocol, and certificates"},
 	{"server/systest/harness/s3", "server/systest/harness/*", "github.com/minio/minio-go",
 		"the S3 servers of tests are independent of the broker"},
-	{"server/systest/harness/links", "", "golang.org/x/sys", "the links of tests are independent of the broker"},
 	{"server/systest/network", "server/systest/harness/*", "github.com/twmb/franz-go golang.org/x/sys",
 		"the tests on finite links use only clients and the binary"},
 	{"server/systest/smoke", "server/systest/harness/*", "", "the smoke tests use only clients and the binary"},

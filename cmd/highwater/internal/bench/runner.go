@@ -564,7 +564,6 @@ func mergeVerifiers(all []*load.Verifier, wrote []load.Chain) *load.Verifier {
 	return sum
 }
 
-// verificationError returns an error if v found a discrepancy. v may be nil.
 // execute runs a benchmark, cleans up and prints the report. It fails if the Verifier has found a problem.
 func (r *runner) execute(cmd *cobra.Command, run func(context.Context) (*load.Report, *load.Verifier, error)) error {
 	r.progress = cmd.ErrOrStderr()
@@ -576,6 +575,7 @@ func (r *runner) execute(cmd *cobra.Command, run func(context.Context) (*load.Re
 	return errors.Join(verificationError(v), err)
 }
 
+// verificationError returns an error if v found a discrepancy. v may be nil.
 func verificationError(v *load.Verifier) error {
 	if v == nil || v.OK() {
 		return nil
