@@ -110,9 +110,14 @@ func (r *Raft) requestVotes() {
 
 // handleVoteResponse records a vote or pre-vote response.
 func (r *Raft) handleVoteResponse(p *event.Packet) {
-	v := r.voterByID(p.From)
+	v, reply := r.voterByID(p.From), p.Message.(event.VoteReply)
 	v.responded = true
-	v.granted = v.granted || p.Message.(event.VoteReply).VoteGranted
+	v.granted = v.granted || reply.VoteGranted
+	// This node cannot follow a leader of an earlier epoch. If that leader has removed it, the voters ignore the epoch of
+	// its vote requests, and only a fetch brings them to that epoch.
+	if !reply.VoteGranted && reply.Leader.Node == p.From.Node && reply.Leader.Epoch < r.hard.Epoch {
+		r.sendFetch()
+	}
 	r.tallyVotes()
 }
 

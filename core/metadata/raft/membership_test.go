@@ -193,6 +193,34 @@ func TestThesis4_2_2_RemovedLeaderResignsAfterCommit(t *testing.T) {
 	}
 }
 
+// A candidate that is removed during its election is alone in its epoch. It still serves clients as a broker, so it
+// must get the log again, whether or not it has its own removal.
+func TestRaft_RemovedNodeInAHigherEpochCatchesUp(t *testing.T) {
+	for _, knowsRemoval := range []bool{false, true} {
+		w := newWorld(3)
+		w.log = func(string, ...any) {}
+		w.runConnected(allNodes, 50)
+		at := slices.IndexFunc(w.nodes, func(n *node) bool { return n.raft.Role() == Leader })
+		leader, removed := w.nodes[at], w.nodes[(at+1)%3]
+		others := allNodes &^ (1 << ((at + 1) % 3))
+		outputs, _, reason := leader.raft.RemoveVoter(w.now, removed.id)
+		if reason != "" {
+			t.Fatal(reason)
+		}
+		w.applyOutputs(leader, outputs, nil)
+		if knowsRemoval {
+			others = allNodes
+		}
+		w.runConnected(others, 10)
+
+		w.crash(removed)
+		removed.hard = HardState{Epoch: leader.raft.Epoch() + 1, Vote: removed.id}
+		if err := w.checkLiveness(1<<len(w.nodes) - 1); err != nil {
+			t.Errorf("the node knows of its removal: %t: %v", knowsRemoval, err)
+		}
+	}
+}
+
 // KIP-853: "candidate replicas don't need to be in the voters' voter set to receive a vote". A node that does not yet
 // know it is a voter must vote too, or elections could stall forever. However, vote requests from a node that is
 // unaware of its removal must not depose the leader.

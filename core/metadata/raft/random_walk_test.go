@@ -279,8 +279,7 @@ func (w *world) checkLiveness(mask int) error {
 	return fmt.Errorf("nodes did not converge%s", s.String())
 }
 
-// converged reports whether the nodes have one leader and identical, fully committed logs. It skips a removed voter
-// in a higher epoch, which cannot follow until the others reach that epoch.
+// converged reports whether the nodes have one leader and identical, fully committed logs.
 func converged(nodes []*node) bool {
 	leads := func(n *node) bool { return n.raft.Role() == Leader }
 	at := slices.IndexFunc(nodes, leads)
@@ -289,9 +288,6 @@ func converged(nodes []*node) bool {
 	}
 	leader := nodes[at]
 	for _, n := range nodes {
-		if n.raft.Epoch() > leader.raft.Epoch() && leader.raft.voterByID(n.id) == nil {
-			continue
-		}
 		if n.lastHW != n.log.End() || !slices.Equal(n.log.recs, leader.log.recs) {
 			return false
 		}

@@ -28,10 +28,6 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 	case epoch < r.hard.Epoch:
 		r.reject(&p, event.CodeFencedLeaderEpoch, "stale epoch")
 		return r.finish()
-	case epoch > r.hard.Epoch && (in == OnFetch || in == OnFetchSnapshot):
-		// Never adopt an epoch from a fetch, or any observer could depose the leader.
-		r.reject(&p, event.CodeUnknownLeaderEpoch, "unknown epoch")
-		return r.finish()
 	case epoch > r.hard.Epoch && in != OnPreVote:
 		r.advanceEpoch(epoch, event.NoNode)
 	}
