@@ -56,6 +56,9 @@ func (s *Server) reshard(shards int, stop <-chan struct{}) error {
 		if err != nil {
 			return dataDirError("%v", err)
 		}
+		if err := s.checkSpaceForReshard(hard, c.Shards); err != nil {
+			return err
+		}
 		began := time.Now()
 		halted := s.runReshard(m, hard.ReshardTo != 0, stop)
 		select {
@@ -73,6 +76,21 @@ func (s *Server) reshard(shards int, stop <-chan struct{}) error {
 		s.log.Info("resharding finished", "from", from, "to", to, "moved", moved, "took",
 			time.Since(began).Round(time.Millisecond))
 	}
+}
+
+// checkSpaceForReshard refuses to begin a reshard whose added shards could not start. The way back would need a broker
+// that has started with them.
+func (s *Server) checkSpaceForReshard(hard store.HardState, shards []store.Config) error {
+	free, _, err := s.dirs.Home().Space()
+	if err != nil || hard.ReshardTo != 0 {
+		return err
+	}
+	from := recordedShards(hard)
+	if need := int64(len(shards)-from) * (2*shards[0].ChunkSize + shards[0].DiskReserve/4); free < need {
+		return dataDirError("cannot change the shard count from %d to %d: the added shards need %d bytes, and %s has %d "+
+			"free. Make room, or start with %s=%d", from, len(shards), need, s.dirs.Home().Root(), free, config.Shards, from)
+	}
+	return nil
 }
 
 // runReshard runs m to completion on an event loop without connections.

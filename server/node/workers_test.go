@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -124,6 +126,19 @@ func TestStart_ChangesTheNumberOfShards(t *testing.T) {
 		had += 50
 		cl.Close()
 		stopServer(t, s)
+	}
+}
+
+func TestReshard_NeedsSpaceForTheAddedShards(t *testing.T) {
+	s := startServer(t, t.TempDir(), "num.shards=1")
+	huge := slices.Repeat([]store.Config{{ChunkSize: 1 << 58}}, 3)
+	for hard, refused := range map[*store.HardState]bool{
+		{Shards: 2}: true, {Shards: 3}: false, {Shards: 4}: false, {Shards: 2, ReshardTo: 3}: false,
+	} {
+		if err := s.checkSpaceForReshard(*hard, huge); (err != nil) != refused {
+			t.Errorf("from %d shards to 3, resuming %d: got %v, want a refusal: %t",
+				hard.Shards, hard.ReshardTo, err, refused)
+		}
 	}
 }
 
