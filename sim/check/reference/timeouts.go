@@ -71,8 +71,12 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 			r := p.on(f.Node)
 			// A broker that does not lead in that epoch yet learns nothing from the fetch.
 			if s := p.on(m.node.id).current(); s.Role == replica.Leader && s.Epoch == got.LeaderEpoch {
-				// A lower offset is work too: the follower has truncated records that the leader lacks.
-				if known := r.progress[m.node.id]; got.Flushed != known.flushed || known.epochs <= s.Epoch {
+				known := r.progress[m.node.id]
+				if 0 <= got.Flushed && got.Flushed < known.flushed { // It has truncated records that the leader lacks.
+					known.flushed = got.Flushed
+					r.progress[m.node.id] = known
+				}
+				if got.Flushed > known.flushed || known.epochs <= s.Epoch {
 					r.progress[m.node.id] = followerProgress{at: m.now, epochs: s.Epoch + 1, flushed: got.Flushed}
 					p.on(m.node.id).worker.followerProgress[f.Node] = m.now
 					if known.epochs > s.Epoch && got.Flushed <= r.received[s.Epoch] {
