@@ -102,8 +102,8 @@ func (l *Limiter) Count(bytes, bulk int64) {
 	}
 }
 
-// Acquire returns how many of the wanted bytes user may transfer now, and asks for the others. The result is 0 until
-// it is worth a transfer.
+// Acquire returns how many of the wanted bytes user may transfer now, and asks for the others. The result is 0 while
+// IsWaiting holds.
 func (l *Limiter) Acquire(now event.Time, user User, wanted int64) int64 {
 	if l.traffic.Bandwidth == 0 {
 		return wanted

@@ -16,8 +16,8 @@ const (
 )
 
 // link grants the bytes that other traffic leaves of one direction of a broker's link. A request is granted once the
-// link has been idle for long enough to carry it. Weighted fair queueing decides which request is next (Demers, Keshav
-// and Shenker, 1989).
+// link has been idle for long enough to carry it, or a turn of it. Weighted fair queueing decides which request is next
+// (Demers, Keshav and Shenker, 1989).
 type link struct {
 	usable    Pacer      // for all traffic
 	least     Pacer      // for the bulk traffic that does not wait for usable

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/timer"
 )
 
-// bulkReadWait is how long a read waits for its whole allowance. It then returns with less or none of its history, so
+// bulkReadWait is the longest wait of a read for its allowance. It then returns with less or none of its history, so
 // that the other partitions of the fetch are served.
 const bulkReadWait = 500 * event.Millisecond
 
@@ -67,7 +67,7 @@ func (b *bulkReads) submit(s *Shard, w *pendingRead, out *event.Buf) {
 	b.resume(s, h.user, out)
 }
 
-// resume starts the reads of user that have their allowance, or have waited too long for it.
+// resume starts the reads of user that have enough allowance, or have waited too long for it.
 func (b *bulkReads) resume(s *Shard, user flow.User, out *event.Buf) {
 	for len(b.waiting[user]) > 0 {
 		w := b.waiting[user][0]
