@@ -221,6 +221,22 @@ func TestRaft_RemovedNodeInAHigherEpochCatchesUp(t *testing.T) {
 	}
 }
 
+// The leader that has removed this node may have become a voter without its knowledge, so that only followers respond.
+func TestRaft_FetchesIfAVoterFollowsAnEarlierEpoch(t *testing.T) {
+	r, _ := newTestRaft(3, HardState{Epoch: 5})
+	for r.role != Prospective {
+		r.Tick(r.NextDeadline())
+	}
+	got := sent(receiveFrom(r, 2, event.VoteReply{
+		ReplicaEpoch: 5, PreVote: true, Leader: event.Leader{Node: 4, Epoch: 4},
+	}))
+	if len(got) != 1 || got[0] != (event.QuorumFetch{
+		CurrentLeaderEpoch: 5, LastFetchedEpoch: r.lastEpoch(), MaxBytes: r.recordBytes(),
+	}) {
+		t.Errorf("got %+v, want a fetch in epoch 5", got)
+	}
+}
+
 // KIP-853: "candidate replicas don't need to be in the voters' voter set to receive a vote". A node that does not yet
 // know it is a voter must vote too, or elections could stall forever. However, vote requests from a node that is
 // unaware of its removal must not depose the leader.
