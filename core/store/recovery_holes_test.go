@@ -47,3 +47,45 @@ func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
 		t.Error("no hole was persisted")
 	}
 }
+
+// A segment that lacks only the block of which the journal has a copy has lost nothing.
+func TestRecovery_RestoresAMissingLastBlockFromTheJournal(t *testing.T) {
+	for name, shorten := range map[string]func(*world, event.File){
+		"truncated": func(w *world, f event.File) { w.modifyFile(f, func(p []byte) []byte { return p[:10] }) },
+		"deleted": func(w *world, f event.File) {
+			delete(w.disk.volatile, f)
+			delete(w.disk.durable, f)
+		},
+	} {
+		w := newWorld(t, 1)
+		w.cfg.CheckpointAge = 1000 * event.Second
+		w.start()
+		w.runUntil(Ready)
+		for range 2 { // The recovery in the second round writes the first batch, and the journal gets its block.
+			w.crash(true)
+			w.reopen()
+			if w.model()[testTP(0)] == nil {
+				w.do(op{kind: "create", tp: testTP(0)})
+			}
+			w.do(op{kind: "append", tp: testTP(0), batch: w.batch(w.model()[testTP(0)], 400)})
+			w.turn()
+			for range 50 {
+				w.step()
+			}
+		}
+		w.crash(true)
+		for f := range w.disk.volatile {
+			if f.Kind == event.FileSegment {
+				shorten(w, f)
+			}
+		}
+		if state := w.reopen(); state != Ready {
+			t.Fatalf("%s: got the state %v, want Ready: %s", name, state, w.store.Refusal().Text)
+		}
+		p := w.store.Get(testTP(0))
+		if len(p.Damaged()) > 0 || len(w.model()[testTP(0)].batches) != 2 {
+			t.Fatalf("%s: got damage %+v and the end offset %d, want two intact batches", name, p.Damaged(), p.Log().End())
+		}
+		w.verify()
+	}
+}

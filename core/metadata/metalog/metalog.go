@@ -149,6 +149,9 @@ func (l *Log) Poll(now event.Time, wall int64, out *event.Buf) {
 func (l *Log) HandleRequest(now event.Time, p event.Packet, out *event.Buf) {
 	l.now = now
 	if f, ok := p.Message.(event.QuorumFetch); ok {
+		if epoch, leads := l.raft.Leads(); leads && f.CurrentLeaderEpoch > epoch {
+			out.Hit("metalog/fetch-deposes-leader")
+		}
 		l.fetches = append(l.fetches, pendingFetch{packet: p, request: f, deadline: l.now + l.fetchMaxWait()})
 	}
 	l.receive(p, out)
