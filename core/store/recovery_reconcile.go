@@ -173,11 +173,7 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 			f.Shrink(f.Length())
 			f.ShrinkToUnknown()
 		}
-		needed := f.Written()
-		if f.HeadSuspect() { // The last block is rewritten from its copy in the journal.
-			needed = floorBlock(needed)
-		}
-		if needed > 0 && (!f.exists || f.Length() < needed) {
+		if f.Written() > 0 && (!f.exists || f.Length() < f.Written()) {
 			out.Hit("store/segment-missing")
 			missing := Damage{From: g.Base, To: max(g.End, g.Base+1), Kept: true, Reason: fmt.Sprintf(
 				"are not in their segment: %s has %d of %d bytes",
@@ -185,8 +181,6 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 			p.markDamaged(missing)
 			r.holes = append(r.holes, hole{tp: p.tp, damage: missing})
 			f.LoseHead()
-		} else if f.Length() < f.Written() {
-			out.Hit("store/last-block-restored")
 		}
 		if !f.staleIndex {
 			f.reusableBelow = 0

@@ -24,6 +24,7 @@ type logContent struct {
 	name       string
 	code       event.Code // the error that stopped the read, if any
 	start, end int64
+	recovered  int64 // the end offset when the broker became ready, which a damaged log has too
 	rewritten  int64 // batches below this offset may be compacted
 	batches    []batchID
 }
@@ -59,6 +60,7 @@ func (c *content) read(t *trial) {
 			l := t.readLog(&all.Topics[i], all.Topics[i].Partitions[n].Partition)
 			if end, ok := t.recoveredEnds[l.tp]; ok {
 				l.truncate(end)
+				l.recovered = end
 			}
 			c.logs = append(c.logs, l)
 		}
@@ -170,6 +172,23 @@ func diffContent(prev, got *content) string {
 		}
 	}
 	return ""
+}
+
+// withRepairsOf returns c with the logs of later in place of its damaged ones, if they are whole and agree with what c
+// could read. A broker reads damaged segments again, and an interrupted recovery may have left one long enough for the
+// journal's copy of its last block to apply. It reports whether there was such a log.
+func (c *content) withRepairsOf(later *content) (repaired *content, found bool) {
+	repaired = &content{halted: c.halted, logs: slices.Clone(c.logs)}
+	for i := range c.logs {
+		old := &c.logs[i]
+		l, _ := later.find(old.tp)
+		if old.damaged() && l.code == event.CodeNone && l.end == old.recovered && l.findGap() == "" &&
+			l.diffIntactPrefix(old, old) == "" {
+			repaired.logs[i] = *l
+			found = true
+		}
+	}
+	return repaired, found
 }
 
 // diffBounds checks that got has everything in lower and nothing beyond upper. It describes the first violation, or

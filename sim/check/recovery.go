@@ -19,7 +19,7 @@ import (
 //	recover                               -> first: what the node will serve
 //	recover, kill, recover                -> same as first (WAL9)
 //	recover, power loss, recover          -> same as first, unless first refused to start (WAL10)
-//	kill during recovery, recover         -> same as first (WAL9)
+//	kill during recovery, recover         -> same as first (WAL9), but damage may have ended
 //	power loss, recover                   -> lower
 //	power loss during recovery, recover   -> between lower and first
 type recoveryChecker struct {
@@ -41,6 +41,9 @@ func (r *recoveryChecker) check(cl *cluster.Cluster, node int) (*content, violat
 	if b.haltCleared {
 		cl.Hit("check/halt-cleared-by-power-loss")
 	}
+	if b.damageEnded {
+		cl.Hit("check/damage-ended-by-kill")
+	}
 	return c, v
 }
 
@@ -56,6 +59,7 @@ type recoveryHarness struct {
 	trials uint64
 
 	haltCleared bool // a power loss changed the outcome of a recovery that had halted
+	damageEnded bool // a log that the first recovery found damaged was whole after an interrupted one
 }
 
 // newTrial returns a broker on d with its own random IDs. Every trial but the first completes disk operations in
@@ -127,6 +131,7 @@ func (b *recoveryHarness) checkInterrupted(first *content, operations int) viola
 		t.disk.Kill(disk.Crash{Seed: draw, InFlight: disk.KeepSome})
 		c, violated := b.recoverDisk(t.disk)
 		what := fmt.Sprintf("kill after %d of %d disk operations of recovery", at, operations)
+		first, b.damageEnded = first.withRepairsOf(c)
 		return b.evaluate(what, c, violated, diffContent(first, c))
 	}
 	keep := disk.Keep(draw >> 33 % 2) // KeepNone or KeepSome

@@ -241,6 +241,27 @@ func TestDiffContentAndBounds(t *testing.T) {
 	}
 }
 
+func TestWithRepairsOf_AcceptsOnlyAWholeLog(t *testing.T) {
+	a, b, c := batch(-1, -1, "a"), batch(-1, -1, "b"), batch(-1, -1, "c")
+	damaged := with(contentOf(a, b), func(l *logContent) {
+		l.code, l.batches, l.recovered = event.CodeKafkaStorageError, l.batches[:1], l.end
+	})
+	for name, tt := range map[string]struct {
+		later *content
+		want  bool
+	}{
+		"whole":         {contentOf(a, b), true},
+		"shorter":       {contentOf(a), false},
+		"other records": {contentOf(c, b), false},
+		"a gap":         {with(contentOf(a, b), func(l *logContent) { l.batches = l.batches[:1] }), false},
+	} {
+		repaired, _ := damaged.withRepairsOf(tt.later)
+		if d := diffContent(repaired, tt.later); (d == "") != tt.want {
+			t.Errorf("%s: got the difference %q, want none: %t", name, d, tt.want)
+		}
+	}
+}
+
 func TestLogContentDiff_IgnoresOnlyWhenDamageWasFound(t *testing.T) {
 	const damaged = event.CodeKafkaStorageError
 	foundLate := &logContent{end: 46, code: damaged}

@@ -20,7 +20,7 @@ var Optional = map[string]string{
 	"shard/follower-read-overtaken":          "rare; the witness of a plan in sim/regress",
 	"shard/produce-timed-out-for-space":      "rare; the witness of a plan in sim/regress",
 	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
-	"store/last-block-restored":              "rare; the witness of a plan in sim/regress",
+	"check/damage-ended-by-kill":             "rare; the witness of a plan in sim/regress",
 	"metalog/fetch-deposes-leader":           "rare; the witness of a plan in sim/regress",
 	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",
 	"broker/hung-controller-resigns":         "rare; see TestCluster_AControllerWithAHungDiskResigns",
