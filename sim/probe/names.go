@@ -237,6 +237,7 @@ var Names = []string{
 	"mirroring/truncated",
 	"operator/address-reused",
 	"operator/backup-created",
+	"operator/backup-id-reused",
 	"operator/backup-partial",
 	"operator/backup-pruned",
 	"operator/backup-refused-other-cluster",

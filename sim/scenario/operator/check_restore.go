@@ -369,6 +369,12 @@ func (r *restoreCheck) checkSettings() {
 		if made.Began > r.cmd.Ended || i < 0 || !slices.Contains(backupsIn(made.Written), r.result.Backup) {
 			continue
 		}
+		// A backup gets the ID of one that was made and pruned earlier in the same second.
+		isOther := func(e backup.Entry) bool { return e.ID == r.result.Backup && !e.Time.Equal(made.After[i].Time) }
+		if slices.ContainsFunc(r.cmd.Before, isOther) {
+			r.cl.Hit("operator/backup-id-reused")
+			continue
+		}
 		wanted := func(key string) bool {
 			return !made.Options.(backup.CreateOptions).WithoutUsers || !strings.HasPrefix(key, "user ")
 		}
