@@ -87,8 +87,9 @@ func (s *Server) checkSpaceForReshard(hard store.HardState, shards []store.Confi
 	}
 	from := recordedShards(hard)
 	if need := int64(len(shards)-from) * (2*shards[0].ChunkSize + shards[0].DiskReserve/4); free < need {
-		return dataDirError("cannot change the shard count from %d to %d: the added shards need %d bytes, and %s has %d "+
-			"free. Make room, or start with %s=%d", from, len(shards), need, s.dirs.Home().Root(), free, config.Shards, from)
+		return dataDirError("cannot change the shard count from %d to %d: the added shards need %d bytes, and %s "+
+			"has %d free. Make room, or start with %s=%d",
+			from, len(shards), need, s.dirs.Home().Root(), free, config.Shards, from)
 	}
 	return nil
 }
