@@ -115,7 +115,7 @@ func (r *Raft) handleVoteResponse(p *event.Packet) {
 	v.granted = v.granted || reply.VoteGranted
 	// This node cannot follow a leader of an earlier epoch. If that leader has removed it, the voters ignore the epoch
 	// of its vote requests, and only a fetch brings them to that epoch.
-	if !reply.VoteGranted && reply.Leader.Node != event.NoNode && reply.Leader.Epoch < r.hard.Epoch {
+	if !reply.VoteGranted && reply.Node != event.NoNode && reply.Epoch < r.hard.Epoch {
 		r.sendFetch()
 	}
 	r.tallyVotes()
