@@ -102,9 +102,12 @@ var inProgress = map[string]string{
 	"wait.TaskSlot":         "task",
 }
 
-// liveWhile names, by type, a field that is zero while the others mean nothing. A stale reference may keep a removed
-// partition, with the state that it had then. The free space of a metadata store is not measured.
-var liveWhile = map[string]string{"replication.Partition": "set", "store.spaceBudget": "known"}
+// liveWhile names, by type, a field that is zero while the others mean nothing, or with "!" one that is set then. A
+// stale reference or the record of a deletion may keep a removed partition, with the state that it had then. The free
+// space of a metadata store is not measured.
+var liveWhile = map[string]string{
+	"replication.Partition": "set", "store.Partition": "!deleted", "store.spaceBudget": "known",
+}
 
 // corePath is the import path below which findInUse looks.
 var corePath = path.Dir(reflect.TypeFor[event.Time]().PkgPath())
@@ -145,7 +148,7 @@ func (w *walker) walk(v reflect.Value) {
 		}
 	case reflect.Struct:
 		l := layoutOf(v.Type())
-		if l.live != nil && v.FieldByIndex(l.live).IsZero() {
+		if l.live != nil && v.FieldByIndex(l.live).IsZero() != l.negated {
 			return
 		}
 		for _, f := range l.listed {
@@ -174,6 +177,7 @@ func mayLead(t reflect.Type) bool {
 // layout is what a walker needs to know of a struct type.
 type layout struct {
 	live    []int // see liveWhile; may be nil
+	negated bool
 	listed  []field
 	leading []int // the fields for which mayLead holds
 }
@@ -211,7 +215,8 @@ func layoutOf(t reflect.Type) *layout {
 		}
 		return f.Index
 	}
-	l := &layout{live: indexOf(liveWhile[typeName])}
+	live, negated := strings.CutPrefix(liveWhile[typeName], "!")
+	l := &layout{live: indexOf(live), negated: negated}
 	for entry := range strings.FieldsSeq(inProgress[typeName]) {
 		name, other, _ := strings.Cut(entry, "=")
 		l.listed = append(l.listed, field{typeName + "." + name, indexOf(name), indexOf(other)})

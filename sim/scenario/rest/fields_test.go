@@ -4,12 +4,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/flow"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // A run notices a field that no longer exists, but would silently skip a type that has been renamed.
@@ -46,5 +48,23 @@ func TestFindInUse_FindsBytesLeftInAWindow(t *testing.T) {
 	w.Discard(40)
 	if got := findInUse(root); len(got) > 0 {
 		t.Errorf("with no bytes in flight: got %v, want none", got)
+	}
+}
+
+// A store keeps a deleted partition until its next checkpoint, with the trims that the deletion has overtaken.
+func TestFindInUse_SkipsADeletedPartition(t *testing.T) {
+	var p store.Partition
+	field := func(name string) reflect.Value {
+		f := reflect.ValueOf(&p).Elem().FieldByName(name)
+		return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
+	}
+	trims := field("trims")
+	trims.Set(reflect.MakeSlice(trims.Type(), 1, 1))
+	if got, want := findInUse(&p), []string{"store.Partition.trims"}; !slices.Equal(got, want) {
+		t.Errorf("got %v in use, want %v", got, want)
+	}
+	field("deleted").SetBool(true)
+	if got := findInUse(&p); len(got) > 0 {
+		t.Errorf("got %v in use in a deleted partition, want nothing", got)
 	}
 }
