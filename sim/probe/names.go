@@ -47,6 +47,7 @@ var Names = []string{
 	"check/displaced-batch-forgotten",
 	"check/divergence-awaits-manifest",
 	"check/fetch-starved",
+	"check/fetch-under-fast-clock",
 	"check/follower-starts-above-leader",
 	"check/future-timestamp-deleted",
 	"check/growth-ended",

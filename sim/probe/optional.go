@@ -23,6 +23,7 @@ var Optional = map[string]string{
 	"check/damage-ended-by-kill":             "rare; the witness of a plan in sim/regress",
 	"metalog/fetch-deposes-leader":           "rare; the witness of a plan in sim/regress",
 	"operator/backup-id-reused":              "rare; the witness of a plan in sim/regress",
+	"check/fetch-under-fast-clock":           "rare; the witness of a plan in sim/regress",
 	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",
 	"broker/hung-controller-resigns":         "rare; see TestCluster_AControllerWithAHungDiskResigns",
 	"tier/upload-awaits-repair":              "rare; see TestUpload_WaitsForTheRepairOfItsSegment",

@@ -265,13 +265,15 @@ func (m *Model) checkWakeUp(q *request) {
 		return
 	}
 	due := m.now // The fetch is late for the records from before this time.
+	var gained event.Time
 	if len(m.node.workers) > 1 {
-		// The factor of two allows for the drift of the broker's clock.
-		if m.cl.Now()-2*(m.now-q.arrived) <= m.cl.PausedUntil(int(m.node.id)) {
+		if q.arrivedTrue <= m.cl.PausedUntil(int(m.node.id)) {
 			m.cl.Exempt(property.FetchSchedule, "worker-paused")
 			return
 		}
-		due -= 4*m.header.MessageDelay + 10*event.Millisecond
+		// The messages take true time, and the broker's clock may run faster.
+		gained = max(m.now-q.arrived-(m.cl.Now()-q.arrivedTrue), 0)
+		due -= 4*m.header.MessageDelay + 10*event.Millisecond + gained
 	}
 	for i := range q.parts {
 		p := &q.parts[i]
@@ -292,6 +294,8 @@ func (m *Model) checkWakeUp(q *request) {
 		if late > 0 {
 			m.failf(name, "%s: Fetch from offset %d kept waiting for %d us although records were available: %s",
 				r, p.Offset, late/event.Microsecond, w.last())
+		} else if late+gained > 0 {
+			m.cl.Hit("check/fetch-under-fast-clock")
 		}
 	}
 }

@@ -19,16 +19,18 @@ type request struct {
 	conn    event.ConnID
 	worker  int
 	clock   uint64
-	event   uint64 // event number on arrival
-	arrived event.Time
-	wall    int64
-	image   int                    // index of the router's image on arrival
-	latest  int                    // index of the latest committed image on arrival
-	watched event.Time             // when a fetch reached the shards
-	reading int                    // the shards that have yet to return records to a fetch
-	readAt  event.Time             // when the router asked them
-	parts   []event.FetchPartition // of a fetch, including those in its session
-	starved bool                   // a shard has deferred it, or waited in vain for memory that other reads held
+	event   uint64     // event number on arrival
+	arrived event.Time // by the broker's clock
+	// arrivedTrue is the same moment in the simulator's time.
+	arrivedTrue event.Time
+	wall        int64
+	image       int                    // index of the router's image on arrival
+	latest      int                    // index of the latest committed image on arrival
+	watched     event.Time             // when a fetch reached the shards
+	reading     int                    // the shards that have yet to return records to a fetch
+	readAt      event.Time             // when the router asked them
+	parts       []event.FetchPartition // of a fetch, including those in its session
+	starved     bool                   // a shard has deferred it, or waited in vain for memory that other reads held
 
 	restricted string   // the principal, if ACLs restrict it
 	aclFloor   int      // of the node, on arrival
@@ -51,7 +53,7 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	if ev.Kind == event.KindRequest {
 		q := &request{
 			body: ev.Body, conn: ev.RequestID.Conn, clock: m.clock, arrived: m.now, wall: m.wall, worker: m.worker,
-			event: m.cl.Event(), image: len(w.images) - 1, latest: max(0, len(m.images)-1),
+			event: m.cl.Event(), image: len(w.images) - 1, latest: max(0, len(m.images)-1), arrivedTrue: m.cl.Now(),
 		}
 		if ev.Client != nil && ev.Client.Principal != event.Anonymous && ev.Client.Principal != fault.Hoarder {
 			q.restricted, q.aclFloor = ev.Client.Principal, n.aclFloor
