@@ -234,7 +234,5 @@ func (c *healingChecker) timeoutHasPassed(cl *cluster.Cluster, since event.Time)
 }
 
 func hasPassed(cl *cluster.Cluster, since event.Time, ms int64) bool {
-	elapsed := cl.Now() - since
-	elapsed += elapsed * event.Time(cl.MaxDrift()) / 1_000_000
-	return since != 0 && elapsed >= event.Time(ms)*event.Millisecond
+	return since != 0 && cl.OnFastestClock(cl.Now()-since) >= event.Time(ms)*event.Millisecond
 }

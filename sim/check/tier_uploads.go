@@ -79,8 +79,7 @@ func (c *tierChecker) checkEndedPurges(next *metadata.Image) {
 // after that wait (deletion-schedule).
 func (c *tierChecker) checkPurged(topic event.UUID) {
 	since, known := c.purging[topic]
-	waited := max(0, c.cl.FoundEmptyAt(tier.TopicPrefix(topic))-since)
-	waited += waited*event.Time(c.cl.MaxDrift())/1_000_000 + event.Millisecond
+	waited := c.cl.OnFastestClock(max(0, c.cl.FoundEmptyAt(tier.TopicPrefix(topic))-since)) + event.Millisecond
 	if interval := event.Time(c.header.Tier.IntervalMs) * event.Millisecond; known &&
 		waited < purgeIntervals*interval {
 		c.cl.Failf(property.DeletionSchedule, "the purge of topic %s ends, but no listing found it empty "+

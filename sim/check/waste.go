@@ -9,7 +9,7 @@ import (
 
 // The most that may happen in one long poll's time without anything to show for it.
 const (
-	// maxEmptyFetches allows for a fast clock, and for responses that carry only a high watermark.
+	// maxEmptyFetches allows for responses that carry only a high watermark.
 	maxEmptyFetches = 2 * flow.MaxDepth
 	// maxFailedWrites allows for all operations that are in flight when a disk fills.
 	maxFailedWrites = 200
@@ -35,10 +35,13 @@ type attempts struct {
 	count int
 }
 
-// add returns a with one more attempt.
-func (a attempts) add(now event.Time) attempts {
-	if now >= a.since+longPoll {
-		a = attempts{since: now}
+// add returns a with one more attempt. Brokers measure their pauses by their own clocks, so the fastest ends a period.
+func (a attempts) add(cl *cluster.Cluster) attempts {
+	if cl.OnFastestClock(cl.Now()-a.since) >= longPoll {
+		if a.count > 1 && cl.Now()-a.since < longPoll/2 {
+			cl.Hit("check/attempts-under-fast-clock")
+		}
+		a = attempts{since: cl.Now()}
 	}
 	a.count++
 	return a
@@ -59,7 +62,7 @@ func (c *wasteChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) 
 		c.fetches[key] = attempts{}
 		return
 	}
-	a := c.fetches[key].add(cl.Now())
+	a := c.fetches[key].add(cl)
 	c.fetches[key] = a
 	cl.Count(property.WastedWork)
 	if a.count == maxEmptyFetches+1 {
@@ -74,7 +77,7 @@ func (c *wasteChecker) onComplete(cl *cluster.Cluster, node int, ev *event.Event
 		return
 	}
 	key := storeOnNode{node, ev.IO.Machine()}
-	a := c.writes[key].add(cl.Now())
+	a := c.writes[key].add(cl)
 	c.writes[key] = a
 	cl.Count(property.WastedWork)
 	if a.count == maxFailedWrites+1 {

@@ -139,6 +139,11 @@ func (cl *Cluster) DiskOwner(node int) int { return cmp.Or(cl.nodes[node].swappe
 // MaxDrift returns the highest rate at which a monotonic clock has run fast so far, in parts per million.
 func (cl *Cluster) MaxDrift() int64 { return cl.maxDrift }
 
+// OnFastestClock returns the most that any monotonic clock can have advanced in the true time d, rounded up.
+func (cl *Cluster) OnFastestClock(d event.Time) event.Time {
+	return d + (d+999_999)/1_000_000*event.Time(cl.maxDrift)
+}
+
 // WallMs returns the correct wall time in Unix milliseconds.
 func (cl *Cluster) WallMs() int64 { return cl.cfg.WallMs + int64(cl.now/event.Millisecond) }
 

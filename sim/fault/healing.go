@@ -119,6 +119,10 @@ func DrawHealing(h *Header, p *Profile) {
 		// The controller has a choice of racks here, which can be judged only if nothing else limits it.
 		x.Then, x.Balance, x.Cramped, x.TightPercent = "", false, nil, 0
 	}
+	if x.Cramped != nil || x.TightPercent > 0 {
+		// A broker counts its spare segments as room, but the disks that such a run reports do not contain them.
+		h.Store.SparePercent = 0
+	}
 	h.Healing = x
 }
 

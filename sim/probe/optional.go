@@ -9,6 +9,8 @@ var Optional = map[string]string{
 	"world/bad-disk-replaced-late":           "rare; the witness of a plan in sim/regress",
 	"world/bad-disk-replaced-early":          "rare; the witness of a plan in sim/regress",
 	"check/ignored-report-repeated":          "rare; the witness of a plan in sim/regress",
+	"check/reset-may-be-undone":              "rare; the witness of a plan in sim/regress",
+	"check/attempts-under-fast-clock":        "rare; the witness of a plan in sim/regress",
 	"check/assigned-before-topic":            "needs a consumer group; the witness of a plan in sim/regress",
 	"check/displaced-batch-forgotten":        "rare; see TestStoreTrial_TruncatedBatchesDisplaceDeletedOnes",
 	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",

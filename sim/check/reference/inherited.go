@@ -64,7 +64,12 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 		return
 	}
 	table := m.storeOf(r.TP).Get(r.TP).Derived().(*producer.Table)
-	for _, b := range s.Path.Below(s.Start) {
+	deleted := s.Path.Below(s.Start)
+	if r.reset.log != nil && r.reset.log != s.Log && s.Start == s.End {
+		m.cl.Hit("check/reset-may-be-undone")
+		deleted = deleted.Below(r.reset.from)
+	}
+	for _, b := range deleted {
 		id := b.Header.ProducerID()
 		if id < 0 || r.newest[id] != b || b.Header.Control() {
 			continue

@@ -58,8 +58,9 @@ type replicaModel struct {
 	trimmed  []epochLogStart // of all copies on this node, by ascending epoch
 	expired  expiry
 	received map[int32]int64                   // the part of reported that reached the leader
-	progress map[event.NodeID]followerProgress // by leader
+	progress map[event.NodeID]followerProgress // by follower, in this incarnation
 	stall    commitStall
+	reset    unconfirmedReset
 	placed   map[event.ConnID]placement // the last acknowledged batch in this incarnation; never iterated
 
 	passedLimits limitInputs // see checkLimits
@@ -72,6 +73,25 @@ func (r *replicaModel) restart() {
 	r.mayLag = false
 	r.stall = commitStall{}
 	clear(r.placed)
+	clear(r.progress)
+}
+
+// unconfirmedReset is a reset that has replaced records of another branch, and that a crash may still undo. Recovery
+// can then find an empty log that ends at the same offset, so nothing tells whose producer state it should have.
+type unconfirmedReset struct {
+	log  *log.Log // that the latest reset has created; nil if the follower has reported its position since
+	from int64    // the first offset that may differ
+}
+
+// noteReset records that a reset has replaced the log in state prev.
+func (r *replicaModel) noteReset(prev, s *state) {
+	shared := s.Path.Common(prev.Path).End()
+	switch {
+	case r.reset.log != nil:
+		r.reset = unconfirmedReset{s.Log, min(r.reset.from, shared)}
+	case shared < prev.Path.End():
+		r.reset = unconfirmedReset{s.Log, shared}
+	}
 }
 
 // epochLogStart is the highest log start offset that a replica had in a leader epoch.
@@ -191,6 +211,9 @@ func (m *Model) onChange(_ *cluster.Cluster, c ledger.Change) {
 	}
 	if s.Log != prev.Log { // A leader that restarts its log at the end of remote storage begins its epoch there.
 		s.epochStart = s.End
+	}
+	if c.NewLog && prev.Log != nil {
+		r.noteReset(prev, s)
 	}
 	r.states = append(r.states, s)
 	switch {

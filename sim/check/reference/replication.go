@@ -135,6 +135,9 @@ func (m *Model) checkReport(f *event.ReplicaFetch) {
 				"%s: follower asks for producer state from cursor %d, but lacks it from cursor %d: %s",
 				r, got.ProducersCursor, s.PageCursor, s)
 		}
+		if reportsPosition {
+			r.reset = unconfirmedReset{}
+		}
 	}
 }
 

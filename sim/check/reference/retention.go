@@ -93,8 +93,7 @@ func (m *Model) mayBeExpired(s *state, g *log.Segment) bool {
 	if len(held) == 0 {
 		return false
 	}
-	age := m.cl.Now() - held[len(held)-1].AppendedAt
-	age += (age/1_000_000 + 1) * event.Time(m.cl.MaxDrift()) // The broker's monotonic clock may run that fast.
+	age := m.cl.OnFastestClock(m.cl.Now() - held[len(held)-1].AppendedAt)
 	return int64(age/event.Millisecond) >= s.Limits.RetentionMs
 }
 

@@ -58,34 +58,48 @@ func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 	})
 }
 
-// followerProgress is what one leader has heard from a follower. A deposed leader can still receive old fetches.
+// followerProgress is the latest position that a leader has accepted from a follower.
 type followerProgress struct {
-	at      event.Time // when the follower last advanced, by that leader's clock
-	epochs  int32      // one more than the latest leader epoch in which it has reported
-	flushed int64      // the latest offset that it has reported to that leader in that epoch
+	at      event.Time // when it last changed
+	epoch   int32
+	flushed int64
 }
 
+// noteFetch records the positions in a fetch that the current node has just handled. A deposed leader can still receive
+// old fetches.
 func (m *Model) noteFetch(f *event.ReplicaFetch) {
-	for _, got := range f.Partitions {
+	for i := range f.Partitions {
+		got := &f.Partitions[i]
 		if p := m.partitions[got.TP]; p != nil {
-			r := p.on(f.Node)
-			// A broker that does not lead in that epoch yet learns nothing from the fetch.
-			if s := p.on(m.node.id).current(); s.Role == replica.Leader && s.Epoch == got.LeaderEpoch {
-				known := r.progress[m.node.id]
-				if 0 <= got.Flushed && got.Flushed < known.flushed { // It has truncated records that the leader lacks.
-					known.flushed = got.Flushed
-					r.progress[m.node.id] = known
-				}
-				if got.Flushed > known.flushed || known.epochs <= s.Epoch {
-					r.progress[m.node.id] = followerProgress{at: m.now, epochs: s.Epoch + 1, flushed: got.Flushed}
-					p.on(m.node.id).worker.followerProgress[f.Node] = m.now
-					if known.epochs > s.Epoch && got.Flushed <= r.received[s.Epoch] {
-						m.cl.Hit("check/ignored-report-repeated")
-					}
-				}
-			}
-			r.received[got.LeaderEpoch] = max(r.received[got.LeaderEpoch], got.Flushed)
+			m.noteProgress(p, f, got)
+			received := p.on(f.Node).received
+			received[got.LeaderEpoch] = max(received[got.LeaderEpoch], got.Flushed)
 		}
+	}
+}
+
+// noteProgress records that a follower works, if the leader has accepted a new position from it. A leader rejects the
+// position of a log that has diverged, and a fetch that is out of sequence. The follower then has to report again, and
+// that report shows that it still works, even if its offset is no higher.
+func (m *Model) noteProgress(p *partition, f *event.ReplicaFetch, got *event.ReplicaState) {
+	leader := p.on(m.node.id)
+	view, hosted := m.broker().Shard(m.worker).Replica(got.TP)
+	if s := leader.current(); !hosted || s.Role != replica.Leader || s.Epoch != got.LeaderEpoch || got.Flushed < 0 {
+		return
+	}
+	if slices.Contains(view.Replica.Assignment().Futures, event.FutureReplica{Node: f.Node, Shard: f.From}) {
+		leader.worker.followerProgress[f.Node] = m.now // The offsets of a copy between disks are not modelled.
+		return
+	}
+	known, isKnown := leader.progress[f.Node]
+	isNew := !isKnown || known.epoch != got.LeaderEpoch || known.flushed != got.Flushed
+	if !isNew || view.Replica.FollowerFlushed(f.Node) != got.Flushed {
+		return
+	}
+	leader.progress[f.Node] = followerProgress{at: m.now, epoch: got.LeaderEpoch, flushed: got.Flushed}
+	leader.worker.followerProgress[f.Node] = m.now
+	if 0 < got.Flushed && got.Flushed <= p.on(f.Node).received[got.LeaderEpoch] {
+		m.cl.Hit("check/ignored-report-repeated")
 	}
 }
 
@@ -138,7 +152,7 @@ func (m *Model) mayDelayCommits(r *replicaModel, s *state, id event.NodeID) bool
 		r.stall = commitStall{s.Epoch, s.PartitionEpoch, s.HW, m.now}
 	}
 	flushed := r.on(id).received[s.Epoch]
-	advancedAt := r.on(id).progress[m.node.id].at
+	advancedAt := r.progress[id].at
 	stalls := flushed <= s.HW && m.now >= max(r.stall.since, advancedAt+replicaLag)+maxCommitStall
 	waitsInVain := flushed < m.endBefore(r, s, maxAvoidableWait) &&
 		committableWithout(r, s, id) >= max(s.epochStart, m.endBefore(r, s, promptCommit))
