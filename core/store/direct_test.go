@@ -149,6 +149,29 @@ func TestDirect_CorruptBlocksAreDamageOrTornTail(t *testing.T) {
 	}
 }
 
+// A segment that ends before a direct write looks like a torn write, wherever it was cut. Once a seal has proven the
+// write, recovery must report it as damage and keep its offsets.
+func TestDirect_ShortSegmentIsDamageOnceSealed(t *testing.T) {
+	for _, kept := range []float64{0, 0.3, 0.6, 0.9} {
+		w := newDirectWorld(t, 3, func(*Config) {})
+		w.drainAndKill()
+		batches := w.model()[testTP(0)].batches
+		last := batches[len(batches)-1]
+		w.modifyFile(segmentOf(0), func(p []byte) []byte {
+			return p[:int(kept*float64(bytes.Index(p, last[5000:5040])))]
+		})
+		if state := w.reopen(); state != Ready {
+			t.Fatalf("%v of the segment: got the state %v, want Ready: %s", kept, state, w.store.Refusal().Text)
+		}
+		p := w.store.Get(testTP(0))
+		if damage := p.Damaged(); len(damage) == 0 || damage[len(damage)-1].To != last.NextOffset() ||
+			p.Log().End() != last.NextOffset() {
+			t.Errorf("%v of the segment: got damage %+v and the end offset %d, want both to end at %d", kept, damage,
+				p.Log().End(), last.NextOffset())
+		}
+	}
+}
+
 // A read error is retried and then reported as damage, never as a torn write.
 func TestDirect_UnreadableIsNeverTorn(t *testing.T) {
 	const entries = 2
