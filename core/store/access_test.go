@@ -144,6 +144,32 @@ func TestWriteCheck_RepeatsAFailedCreation(t *testing.T) {
 	}
 }
 
+// The test write must not overlap an operation on the reserve file that began before the store failed.
+func TestWriteCheck_WaitsForEarlierOperations(t *testing.T) {
+	w := newIndexedWorld(t, 100, 400)
+	w.stopOnly()
+	w.cfg.RecheckAfter = event.Second
+	w.cfg.DiskReserve = 4 * block
+	w.reopen()
+	w.runFor(10 * event.Second)
+	w.store.disk.releaseReserve(&w.out)
+	w.store.fail("the test has failed it", &w.out)
+	w.turn()
+	slow := w.disk.inFlight
+	w.disk.inFlight = nil
+	w.disk.watch = func(e *event.Effect) {
+		t.Errorf("got operation %d on %s while the reserve is being removed, want none", e.Op, e.File.Path())
+	}
+	w.runFor(30 * event.Second)
+	w.disk.watch, w.disk.inFlight = nil, slow
+	w.step()
+	w.disk.durable[w.store.reserveFile()] = make([]byte, block) // The fake disk lets no durable write extend a file.
+	w.runFor(30 * event.Second)
+	if !w.store.TakeWritable() {
+		t.Error("the store does not ask to be reopened although the removal has completed")
+	}
+}
+
 func TestDamage_EndsWhenTheBytesVerify(t *testing.T) {
 	tp := testTP(0)
 	for _, name := range []string{"read", "last block", "last block in a checkpoint", "corrupt last block"} {

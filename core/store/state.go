@@ -47,6 +47,7 @@ func (s *Store) fail(text string, out *event.Buf) {
 		out.Hit("store/read-only")
 		s.state = ReadOnly
 		s.disk.cancelRetries()
+		s.disk.check.failedAfter = event.NewIOID(s.cfg.Machine, s.disk.lastID)
 		s.disk.check.schedule(s.now, s.cfg.RecheckAfter)
 		s.ckpt.cancelCapture()
 		s.journal.Fail(text)

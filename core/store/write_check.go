@@ -7,6 +7,7 @@ import "github.com/highwater-log/highwater/core/event"
 type writeCheck struct {
 	at           event.Time // of the next attempt; 0 for none
 	delay        event.Time
+	failedAfter  event.IOID // the last operation that the store had begun when it failed
 	passed       bool
 	inaccessible bool // the store has failed because it could not reach a file
 	// repeat, unless it is nil, emits an operation that must reach that file first. Recovery would fail without it.
@@ -45,8 +46,13 @@ func (c *writeCheck) run(d *diskIO, out *event.Buf) {
 		return
 	}
 	c.at = 0
-	out.Hit("store/write-checked")
 	retry := func() { c.schedule(d.now, min(2*c.delay, maxWriteCheckDelay)) }
+	if len(d.pending) > 0 && d.pending[0].id <= c.failedAfter { // That operation may use the same file.
+		out.Hit("store/write-check-postponed")
+		retry()
+		return
+	}
+	out.Hit("store/write-checked")
 	if c.repeat == nil {
 		c.write(d, retry, out)
 		return

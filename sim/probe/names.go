@@ -522,6 +522,7 @@ var Names = []string{
 	"store/window-failed",
 	"store/window-read",
 	"store/window-shared",
+	"store/write-check-postponed",
 	"store/write-checked",
 	"streams/standby-promoted",
 	"tier/cache-full",
