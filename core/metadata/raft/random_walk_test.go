@@ -32,6 +32,11 @@ func randomWalk(draw draw) error {
 	var trace []func() string // formatted only on failure
 	n, changes := []int{3, 3, 3, 4, 5}[draw("nodes", 5)], draw("changes", 2)
 	w := newWorldOf(n, n-changes*[]int{0, 0, 1, 2}[draw("observers", 4)])
+	// A node that finds an unknown node in Config.Others fetches during its elections, which hides a missing fetch.
+	w.unlisted = []int{0, allNodes, draw("unlisted", 1<<n)}[draw("others", 3)]
+	for _, n := range w.nodes {
+		w.start(n)
+	}
 	w.log = func(format string, args ...any) {
 		trace = append(trace, func() string { return fmt.Sprintf("\n"+format, args...) })
 	}
@@ -55,13 +60,13 @@ func randomWalk(draw draw) error {
 	return fmt.Errorf("%w\nafter%s", err, s.String())
 }
 
-// stepKinds returns the steps to draw from, weighted by repetition. changes adds voter changes, snapshots and disk
-// replacement.
+// stepKinds returns the steps to draw from, weighted by repetition. changes adds voter changes, snapshots, disk
+// replacement and interrupted elections.
 func stepKinds(changes bool) []string {
 	all := "deliver deliver deliver deliver deliver deliver connect connect connect time timeout persist persist " +
 		"flush flush append append append power power resign"
 	if changes {
-		all += " change change change change compact compact replace"
+		all += " change change change change compact compact replace campaign"
 	}
 	return strings.Fields(all)
 }
@@ -117,6 +122,14 @@ func (w *world) step(draw draw, kinds []string) {
 			w.log("the hard state of %d cannot be read", n.id.Node)
 		}
 		w.start(n)
+	case "campaign":
+		// The node restarts as if it had won a pre-vote and lost power before it could request votes. The other steps
+		// almost never leave a node alone in a higher epoch while the leader stays.
+		if n.raft.Role() != Observer && !n.hard.Lost {
+			w.crash(n)
+			n.hard = HardState{Epoch: n.hard.Epoch + 1, Vote: n.id}
+			w.start(n)
+		}
 	case "replace":
 		if n.id.Directory[1] == 0 && w.toleratesLossOf(n) {
 			w.crash(n)

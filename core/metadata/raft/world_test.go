@@ -177,6 +177,7 @@ type world struct {
 	now             event.Time
 	nodes           []*node
 	bootstrapVoters set
+	unlisted        int  // mask of the nodes that Config.Others omits
 	changed         bool // the voter set has changed
 	packets         []packet
 	leaders         []leadership // by epoch
@@ -213,9 +214,13 @@ func newWorldOf(n, voters int) *world {
 func (w *world) node(id event.NodeID) *node { return w.nodes[id-1] }
 
 func (w *world) config(n *node) Config {
+	// A new disk knows only the bootstrap voters, so its configuration must name the nodes that have replaced them.
+	replaced := n.id.Directory[1] != 0
 	var others []event.NodeID
-	for _, n := range w.nodes {
-		others = append(others, n.id.Node)
+	for i, n := range w.nodes {
+		if w.unlisted>>i&1 == 0 || replaced {
+			others = append(others, n.id.Node)
+		}
 	}
 	return Config{
 		Cluster: event.UUID{0xc}, Self: n.id, Voters: w.bootstrapVoters.voters(), Others: others,
