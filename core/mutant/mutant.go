@@ -343,6 +343,7 @@ const (
 	RaftRemovedCounts     // a leader that removed itself still counts towards the majority
 	RaftWipedVotes        // a voter with a new disk grants votes addressed to its old directory
 	RaftSnapshotOffByOne  // a follower one record short of the leader's log gets no snapshot
+	RaftFetchEpochIgnored // a fetch with a higher epoch is rejected, so a removed candidate stays alone in its epoch
 
 	// Replica mutants, detected by the randomized tests in core/replica, which use the real controller.
 	ReplicaUnflushed           // the leader counts a follower's unflushed records

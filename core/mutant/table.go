@@ -349,6 +349,7 @@ func All() []Info {
 		{RaftRemovedCounts, "raft-removed-counts", RaftTests, "quorum"},
 		{RaftWipedVotes, "raft-wiped-votes", RaftTests, "quorum"},
 		{RaftSnapshotOffByOne, "raft-snapshot-off-by-one", RaftTests, "quorum"},
+		{RaftFetchEpochIgnored, "raft-fetch-epoch-ignored", RaftTests, "quorum"},
 		{ReplicaUnflushed, "replica-unflushed", ReplicaTests, "replicas"},
 		{ReplicaLeaderUnflushed, "replica-leader-unflushed", ReplicaTests, "replicas"},
 		{ReplicaJoiningUncounted, "replica-joining-uncounted", ReplicaTests, "replicas"},

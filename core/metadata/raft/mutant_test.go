@@ -51,13 +51,13 @@ func TestMutants_AreFoundByWalks(t *testing.T) {
 	}
 }
 
-// The exhaustive search kills every mutant except those that need pre-votes or disk replacement.
+// The exhaustive search kills every mutant except those that need pre-votes, disk replacement or a liveness check.
 func TestMutants_AreFoundInHistories(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, c := range mutant.DetectedBy(mutant.RaftTests) {
 		b := bounds{epoch: 3, crashes: 1, hardStateLosses: 1}
 		switch c {
-		case mutant.RaftPreVoteWaits, mutant.RaftWipedVotes:
+		case mutant.RaftPreVoteWaits, mutant.RaftWipedVotes, mutant.RaftFetchEpochIgnored:
 			continue
 		case mutant.RaftVotersOnCommit, mutant.RaftTwoChanges, mutant.RaftRemovedCounts:
 			b = bounds{epoch: 2, changes: 2}

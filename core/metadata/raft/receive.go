@@ -24,6 +24,12 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 			epoch = r.hard.Epoch
 		}
 	}
+	if mutant.Enabled(mutant.RaftFetchEpochIgnored) {
+		if epoch > r.hard.Epoch && (in == OnFetch || in == OnFetchSnapshot) {
+			r.reject(&p, event.CodeUnknownLeaderEpoch, "unknown epoch")
+			return r.finish()
+		}
+	}
 	switch {
 	case epoch < r.hard.Epoch:
 		r.reject(&p, event.CodeFencedLeaderEpoch, "stale epoch")
