@@ -237,6 +237,39 @@ func TestRaft_FetchesIfAVoterFollowsAnEarlierEpoch(t *testing.T) {
 	}
 }
 
+// A removed node may return after every other voter in its log has got a new disk. It does not count their responses
+// to its pre-votes, but must still learn the leader from them.
+func TestRaft_RemovedNodeFindsVotersWithNewDisks(t *testing.T) {
+	w := newWorldOf(5, 3)
+	w.log = func(string, ...any) {}
+	w.unlisted = 0b11000 // The configuration lists only the bootstrap voters.
+	w.runConnected(allNodes, 50)
+	change := func(target *node) {
+		w.runConnected(allNodes, 60)
+		w.change(w.node(w.leaders[len(w.leaders)-1].node), target)
+		w.runConnected(allNodes, 60)
+	}
+	removed := w.nodes[2]
+	w.crash(removed)
+	change(w.nodes[3])
+	change(w.nodes[4])
+	change(removed)
+	for _, n := range w.nodes[:2] {
+		w.crash(n)
+		w.wipe(n)
+		w.start(n)
+		change(n) // This removes the old directory.
+		change(n)
+	}
+	want := setOf([]event.VoterID{w.nodes[0].id, w.nodes[1].id, id(4), id(5)})
+	if got := w.voters(); got != want {
+		t.Fatalf("got the voters %v, want %v", got, want)
+	}
+	if err := w.checkLiveness(1<<len(w.nodes) - 1); err != nil {
+		t.Error(err)
+	}
+}
+
 // KIP-853: "candidate replicas don't need to be in the voters' voter set to receive a vote". A node that does not yet
 // know it is a voter must vote too, or elections could stall forever. However, vote requests from a node that is
 // unaware of its removal must not depose the leader.

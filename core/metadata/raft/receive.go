@@ -14,6 +14,11 @@ func (r *Raft) Receive(now event.Time, p event.Packet) []Output {
 	in, epoch := classifyMessage(p.Message)
 	if code, reason := r.validatePacket(&p, in); reason != "" {
 		r.reject(&p, code, reason)
+		if code == event.CodeInconsistentVoterSet && in == OnPreVoteResponse && r.role == Prospective {
+			// Every other voter in the local log may have a new directory. The response to a fetch is accepted from any
+			// node, and names the leader.
+			r.sendFetch()
+		}
 		return r.finish()
 	}
 	if a, ok := p.Message.(interface{ Hint() event.Leader }); ok {
