@@ -142,6 +142,10 @@ func (l *Limiter) IsWaiting(user User) bool {
 	return a.balance <= 0 || !user.isOwn() && a.balance < min(a.wanted, l.link.turn())
 }
 
+// waitsSilently reports whether user is still there although it does not call Acquire. The broker's own users wait
+// without a call, whereas a client makes one with each fetch.
+func (l *Limiter) waitsSilently(user User) bool { return user.isOwn() && l.IsWaiting(user) }
+
 // Spend takes bytes from the allowance of user. Negative bytes correct an earlier estimate. The caller must also Count
 // the transfer.
 func (l *Limiter) Spend(user User, bytes int64) {
@@ -171,12 +175,12 @@ func (l *Limiter) OnGrant(now event.Time, m *event.BulkGrant) {
 	if a == nil {
 		return
 	}
+	if l.waitsSilently(user) {
+		l.expiry.Set(m.User, now+accountLifetime)
+	}
 	l.unreported -= min(m.Bytes, max(-a.balance, 0)) // The link has been charged for a debt already.
 	a.balance += m.Bytes
 	a.asked = false
-	if user.isOwn() {
-		l.expiry.Set(m.User, now+accountLifetime)
-	}
 	l.ask(user, a)
 }
 
@@ -205,8 +209,7 @@ func (l *Limiter) Flush(now event.Time, out *event.Buf) {
 	}
 	for now >= l.expiry.Next() {
 		user, _ := l.expiry.Pop(now)
-		// A client that waits calls Acquire with each fetch. The broker's own users wait without a call.
-		if !l.accounts[User(user)].asked || !User(user).isOwn() {
+		if !l.waitsSilently(User(user)) {
 			l.Forget(User(user), out)
 		}
 	}

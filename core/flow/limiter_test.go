@@ -245,6 +245,29 @@ func TestLimiter_ForgetsUsersThatHaveGone(t *testing.T) {
 	}
 }
 
+// A replica that has caught up must not go on saving for a fetch that takes the link a minute.
+func TestLimiter_ForgetsAReplicaThatSavesUp(t *testing.T) {
+	b := newTestBroker(2)
+	b.add(reader{user: Replica(1), shard: 1, size: 60 * bandwidth})
+	b.run(100 * ms)
+	b.readers = nil
+	b.run(accountLifetime + event.Second)
+	if accounts, requests := len(b.shards[1].accounts), len(b.shards[0].link.requests); accounts+requests > 0 {
+		t.Errorf("got %d accounts and %d requests, want none", accounts, requests)
+	}
+}
+
+func TestLimiter_KeepsAReplicaThatWaits(t *testing.T) {
+	b := newTestBroker(2)
+	l := b.shards[1]
+	l.Acquire(b.now, Replica(1), bandwidth)
+	l.Spend(Replica(1), 10*usable)
+	b.run(9 * event.Second)
+	if !l.IsWaiting(Replica(1)) {
+		t.Error("a debt of 10 s has ended after 9 s")
+	}
+}
+
 func TestLimiter_FollowsAChangeOfTheBandwidth(t *testing.T) {
 	b := newTestBroker(2)
 	r := b.add(reader{user: Uploads, shard: 1, size: 1_000_000})
