@@ -182,8 +182,8 @@ func (s *Set) notifyProgress(p *Partition, out *event.Buf) {
 	}
 	if len(p.replica.Assignment().Replicas) > 1 {
 		s.store.HighWater(p.stored, hw, out)
-		s.markUpdated(p)
 	}
+	s.markUpdated(p)
 	p.owner.OnProgress(out)
 }
 
