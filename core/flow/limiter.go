@@ -65,11 +65,12 @@ type Limiter struct {
 
 // account is the allowance of one user on one shard.
 type account struct {
-	balance int64 // negative after a batch that was larger than the allowance
-	wanted  int64 // from the latest Acquire
-	asked   bool  // A request is at the first shard.
-	lag     Lag   // from the ObserveLag at lagAt
-	lagAt   event.Time
+	balance  int64 // negative after a batch that was larger than the allowance
+	wanted   int64 // from the Acquire at wantedAt
+	wantedAt event.Time
+	asked    bool // A request is at the first shard.
+	lag      Lag  // from the ObserveLag at lagAt
+	lagAt    event.Time
 }
 
 // Lag is how many bytes a user has yet to read of some partitions, which a hash identifies.
@@ -114,6 +115,7 @@ func (l *Limiter) Acquire(now event.Time, user User, wanted int64) int64 {
 		l.accounts[user] = a
 	}
 	a.wanted = wanted
+	a.wantedAt = now
 	l.expiry.Set(uint64(user), now+accountLifetime)
 	l.ask(user, a)
 	if l.IsWaiting(user) {
@@ -142,10 +144,6 @@ func (l *Limiter) IsWaiting(user User) bool {
 	return a.balance <= 0 || !user.isOwn() && a.balance < min(a.wanted, l.link.turn())
 }
 
-// waitsSilently reports whether user is still there although it does not call Acquire. The broker's own users wait
-// without a call, whereas a client makes one with each fetch.
-func (l *Limiter) waitsSilently(user User) bool { return user.isOwn() && l.IsWaiting(user) }
-
 // Spend takes bytes from the allowance of user. Negative bytes correct an earlier estimate. The caller must also Count
 // the transfer.
 func (l *Limiter) Spend(user User, bytes int64) {
@@ -169,18 +167,22 @@ func (l *Limiter) ObserveLag(now event.Time, user User, lag Lag) {
 }
 
 // OnGrant adds to the allowance of a user.
-func (l *Limiter) OnGrant(now event.Time, m *event.BulkGrant) {
+func (l *Limiter) OnGrant(now event.Time, m *event.BulkGrant, out *event.Buf) {
 	user := User(m.User)
 	a := l.accounts[user]
 	if a == nil {
 		return
 	}
-	if l.waitsSilently(user) {
-		l.expiry.Set(m.User, now+accountLifetime)
-	}
 	l.unreported -= min(m.Bytes, max(-a.balance, 0)) // The link has been charged for a debt already.
 	a.balance += m.Bytes
 	a.asked = false
+	if user.isOwn() {
+		l.expiry.Set(m.User, now+accountLifetime)
+	}
+	if a.balance > 0 && now >= a.wantedAt+accountLifetime { // A user that has gone must not save up at others' expense.
+		out.Hit("flow/saving-ended")
+		return
+	}
 	l.ask(user, a)
 }
 
@@ -209,7 +211,8 @@ func (l *Limiter) Flush(now event.Time, out *event.Buf) {
 	}
 	for now >= l.expiry.Next() {
 		user, _ := l.expiry.Pop(now)
-		if !l.waitsSilently(User(user)) {
+		// A client that waits calls Acquire with each fetch. The broker's own users wait without a call.
+		if !l.accounts[User(user)].asked || !User(user).isOwn() {
 			l.Forget(User(user), out)
 		}
 	}

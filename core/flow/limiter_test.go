@@ -105,7 +105,7 @@ func (b *testBroker) deliver() {
 				case *event.BulkRequest:
 					b.shards[0].OnRequest(b.now, event.Machine{Role: event.RoleShard, Index: uint8(i)}, m)
 				case *event.BulkGrant:
-					b.shards[e.Machine.Index].OnGrant(b.now, m)
+					b.shards[e.Machine.Index].OnGrant(b.now, m, &event.Buf{})
 				}
 			}
 		}
@@ -251,7 +251,7 @@ func TestLimiter_ForgetsAReplicaThatSavesUp(t *testing.T) {
 	b.add(reader{user: Replica(1), shard: 1, size: 60 * bandwidth})
 	b.run(100 * ms)
 	b.readers = nil
-	b.run(accountLifetime + event.Second)
+	b.run(2*accountLifetime + event.Second)
 	if accounts, requests := len(b.shards[1].accounts), len(b.shards[0].link.requests); accounts+requests > 0 {
 		t.Errorf("got %d accounts and %d requests, want none", accounts, requests)
 	}
@@ -265,6 +265,18 @@ func TestLimiter_KeepsAReplicaThatWaits(t *testing.T) {
 	b.run(9 * event.Second)
 	if !l.IsWaiting(Replica(1)) {
 		t.Error("a debt of 10 s has ended after 9 s")
+	}
+}
+
+// A follower learns the size of a batch only from the response, which a slow link can delay beyond accountLifetime.
+func TestLimiter_ChargesAReplicaForALateResponse(t *testing.T) {
+	b := newTestBroker(2)
+	l := b.shards[1]
+	l.Acquire(b.now, Replica(1), 60*bandwidth)
+	b.run(accountLifetime + 2*event.Second)
+	l.Spend(Replica(1), 60*bandwidth)
+	if got := l.Acquire(b.now, Replica(1), bandwidth); got != 0 || l.accounts[Replica(1)].balance >= 0 {
+		t.Errorf("got an allowance of %d and a balance of %d, want a debt", got, l.accounts[Replica(1)].balance)
 	}
 }
 

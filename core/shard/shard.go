@@ -272,7 +272,7 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.BulkRequest:
 		s.replicas.Limiter(m.Direction).OnRequest(s.now, ev.From, m)
 	case *event.BulkGrant:
-		s.replicas.Limiter(m.Direction).OnGrant(s.now, m)
+		s.replicas.Limiter(m.Direction).OnGrant(s.now, m, out)
 		s.bulkReads.resume(s, flow.User(m.User), out)
 	case *event.ReaderGone:
 		s.bulkReads.drop(s, flow.Connection(ev.RequestID.Conn), out)

@@ -149,6 +149,7 @@ var Names = []string{
 	"fencing/txn-commit-producer-epoch",
 	"fencing/txn-offset-superseded",
 	"flow/request-withdrawn",
+	"flow/saving-ended",
 	"heal/balanced",
 	"heal/broker-demoted",
 	"heal/broker-restored",
