@@ -1,13 +1,13 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -20,34 +20,28 @@ import (
 func (c *Cluster) readCanaries(ctx context.Context, cl Client) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	received := make([][]diagnostics.ReceivedReport, len(c.Brokers))
-	responded, failures := make([]bool, len(c.Brokers)), make([]error, len(c.Brokers))
-	queries := process.NewGroup(ctx)
-	for i, b := range c.Brokers {
-		if !b.mayDescribe || b.Error != "" {
-			continue
+	var responded atomic.Bool
+	nodes := c.nodesWhere((*Broker).mayBeAsked)
+	received, err := askBrokers(ctx, nodes, func(node int32) (reports []diagnostics.ReceivedReport, err error) {
+		content, err := Diagnose(ctx, To(cl, node), &diagnostics.Query{Subject: diagnostics.SubjectCanaries})
+		if err == nil {
+			err = json.Unmarshal(content, &reports)
 		}
-		queries.Go(func() {
-			q := &diagnostics.Query{Subject: diagnostics.SubjectCanaries}
-			content, err := Diagnose(ctx, To(cl, b.Node), q)
-			if err == nil {
-				err = json.Unmarshal(content, &received[i])
-			}
-			responded[i] = err == nil
-			if err != nil {
-				received[i] = nil
-				failures[i] = fmt.Errorf("ask broker %d for the reports of canaries: %w", b.Node, err)
-			}
-		})
-	}
-	queries.Wait()
-	if !slices.Contains(responded, true) { // One response is enough, because all brokers have the same reports.
-		c.noteFailure(finding.CanaryViolation.ID, cmp.Or(failures...))
+		if err != nil {
+			return nil, fmt.Errorf("ask broker %d for the reports of canaries: %w", node, err)
+		}
+		responded.Store(true)
+		return reports, nil
+	})
+	if !responded.Load() { // One response is enough, because all brokers have the same reports.
+		c.noteFailure(finding.CanaryViolation.ID, err)
 	}
 	newest := map[string]diagnostics.ReceivedReport{}
-	for _, r := range slices.Concat(received...) {
-		if old, known := newest[r.Topic]; !known || r.AgeMs < old.AgeMs {
-			newest[r.Topic] = r
+	for _, node := range nodes {
+		for _, r := range received[node] {
+			if old, known := newest[r.Topic]; !known || r.AgeMs < old.AgeMs {
+				newest[r.Topic] = r
+			}
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(newest)) {

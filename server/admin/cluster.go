@@ -102,11 +102,9 @@ func describeCluster(ctx context.Context, cl Client, asksNodes bool) (*Cluster, 
 		Recovering: []string{}, Unwritable: []string{}, Findings: []Finding{}, Warnings: []Finding{},
 	}
 	for _, b := range cluster.Brokers {
-		one := Broker{Node: b.NodeID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), Fenced: b.IsFenced}
-		if b.Rack != nil {
-			one.Rack = *b.Rack
-		}
-		c.Brokers = append(c.Brokers, one)
+		address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		c.Brokers = append(c.Brokers,
+			Broker{Node: b.NodeID, Address: address, Rack: message(b.Rack), Fenced: b.IsFenced})
 	}
 	c.Topics = len(topics)
 	minISR, err := readMinISR(ctx, view.source, topics, func(p Partition) bool { return len(p.ISR) < len(p.Replicas) })

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -84,39 +83,28 @@ func OffsetsBefore(ctx context.Context, cl *kgo.Client, t Topic, timestamp int64
 func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp int64) map[Selector]int64 {
 	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
-	leaders := map[int32]bool{}
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			leaders[p.Leader] = true
+	leaders := slices.DeleteFunc(leadersOf(topics), func(node int32) bool { return node == -1 })
+	responses, _ := askBrokers(ctx, leaders, func(leader int32) ([]kmsg.ListOffsetsResponseTopic, error) {
+		req := probeRequest(leader, topics, timestamp)
+		if timestamp != event.TimestampLatest { // only a consumer's request searches the log and remote storage
+			req.ReplicaID = -1
 		}
-	}
-	delete(leaders, -1)
-
+		resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
+		if err != nil {
+			return nil, err
+		}
+		return resp.Topics, nil
+	})
 	offsets := map[Selector]int64{}
-	var mu sync.Mutex
-	var requests sync.WaitGroup
-	for leader := range leaders {
-		requests.Go(func() {
-			req := probeRequest(leader, topics, timestamp)
-			if timestamp != event.TimestampLatest { // only a consumer's request searches the log and remote storage
-				req.ReplicaID = -1
-			}
-			resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			for _, t := range resp.Topics {
-				for _, p := range t.Partitions {
-					if p.ErrorCode == 0 {
-						offsets[Selector{t.Topic, p.Partition}] = p.Offset
-					}
+	for _, listed := range responses {
+		for _, t := range listed {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 {
+					offsets[Selector{t.Topic, p.Partition}] = p.Offset
 				}
 			}
-		})
+		}
 	}
-	requests.Wait()
 	return offsets
 }
 

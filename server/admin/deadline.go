@@ -5,9 +5,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/highwater-log/highwater/server/admin/process"
 )
 
@@ -22,11 +19,4 @@ func timeoutMillis(ctx context.Context) int32 {
 	left := deadline.Sub(process.Now(ctx))
 	left -= min(left/10, time.Second)
 	return int32(min(max(left.Milliseconds(), 1), math.MaxInt32))
-}
-
-// withDeadline returns a client whose next request has the timeout of timeoutMillis.
-func withDeadline(ctx context.Context, cl *kgo.Client) *kadm.Client {
-	adm := kadm.NewClient(cl)
-	adm.SetTimeoutMillis(timeoutMillis(ctx))
-	return adm
 }

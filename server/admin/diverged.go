@@ -5,7 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
@@ -26,31 +27,23 @@ func findStopped(
 ) (stopped map[Selector][]stoppedReplica, failed error) {
 	ctx, cancel := process.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
+	responses, failed := askBrokers(ctx, nodes, func(node int32) ([]kmsg.ListOffsetsResponseTopic, error) {
+		hosted := func(p *Partition) bool { return slices.Contains(p.Replicas, node) }
+		resp, err := probeMatching(topics, hosted, event.TimestampDivergence).RequestWith(ctx, To(cl, node))
+		if err != nil {
+			return nil, fmt.Errorf("ask broker %d for its stopped replicas: %w", node, err)
+		}
+		return resp.Topics, nil
+	})
 	stopped = map[Selector][]stoppedReplica{}
-	var mu sync.Mutex
-	probes := process.NewGroup(ctx)
-	for _, node := range nodes {
-		probes.Go(func() {
-			hosted := func(p *Partition) bool { return slices.Contains(p.Replicas, node) }
-			resp, err := probeMatching(topics, hosted, event.TimestampDivergence).RequestWith(ctx, To(cl, node))
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed = cmp.Or(failed, fmt.Errorf("ask broker %d for its stopped replicas: %w", node, err))
-				return
-			}
-			for _, t := range resp.Topics {
-				for _, p := range t.Partitions {
-					if at := (Selector{t.Topic, p.Partition}); p.ErrorCode == 0 && p.Offset >= 0 {
-						stopped[at] = append(stopped[at], stoppedReplica{node, p.Offset, p.LeaderEpoch})
-					}
+	for _, node := range slices.Sorted(slices.Values(nodes)) {
+		for _, t := range responses[node] {
+			for _, p := range t.Partitions {
+				if at := (Selector{t.Topic, p.Partition}); p.ErrorCode == 0 && p.Offset >= 0 {
+					stopped[at] = append(stopped[at], stoppedReplica{node, p.Offset, p.LeaderEpoch})
 				}
 			}
-		})
-	}
-	probes.Wait()
-	for _, list := range stopped {
-		slices.SortFunc(list, func(a, b stoppedReplica) int { return cmp.Compare(a.node, b.node) })
+		}
 	}
 	return stopped, failed
 }

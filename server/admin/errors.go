@@ -17,17 +17,17 @@ var (
 
 // brokerError is a Kafka error with the broker's message in place of the code's generic description.
 type brokerError struct {
-	code    *kerr.Error
-	message string
+	code *kerr.Error
+	text string
 }
 
-func (e *brokerError) Error() string { return e.code.Message + ": " + e.message }
+func (e *brokerError) Error() string { return e.text }
 func (e *brokerError) Unwrap() error { return e.code }
 
 // withMessage attaches the broker's message, if any, to a Kafka error. It returns other errors and nil unchanged.
 func withMessage(err error, message string) error {
 	if code, ok := errors.AsType[*kerr.Error](err); ok && message != "" {
-		return &brokerError{code, message}
+		return &brokerError{code, code.Message + ": " + message}
 	}
 	return err
 }
@@ -35,18 +35,11 @@ func withMessage(err error, message string) error {
 // ResponseError converts a response's error code to an error, preferring the broker's message to the generic one.
 func ResponseError(code int16, reason *string) error {
 	err := kerr.ErrorForCode(code)
-	var known *kerr.Error
-	if err == nil || reason == nil || *reason == "" || !errors.As(err, &known) {
-		return err
+	if known, ok := errors.AsType[*kerr.Error](err); ok && message(reason) != "" {
+		return &brokerError{known, *reason + " (" + known.Message + ")"}
 	}
-	return &reasonError{known, *reason}
+	return err
 }
-
-// reasonError is a Kafka error whose text is the broker's message, followed by the name of the code.
-type reasonError brokerError
-
-func (e *reasonError) Error() string { return e.message + " (" + e.code.Message + ")" }
-func (e *reasonError) Unwrap() error { return e.code }
 
 // PartitionResult is the outcome of a request for one partition. Error is empty on success.
 type PartitionResult struct {

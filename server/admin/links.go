@@ -23,19 +23,16 @@ func (c *Cluster) checkLinks(ctx context.Context, cl Client) {
 	if c.Quorum.Leader < 0 {
 		return
 	}
-	cutOff := make([]bool, len(c.Brokers))
-	probes := process.NewGroup(ctx)
-	for i := range c.Brokers {
-		if b := &c.Brokers[i]; b.Fenced && b.Node != c.Quorum.Leader {
-			probes.Go(func() { cutOff[i] = c.lacksController(ctx, cl, b) })
-		}
-	}
-	probes.Wait()
+	fenced := c.nodesWhere(func(b *Broker) bool { return b.Fenced && b.Node != c.Quorum.Leader })
+	cutOff, _ := askBrokers(ctx, fenced, func(node int32) (bool, error) {
+		i := slices.IndexFunc(c.Brokers, func(b Broker) bool { return b.Node == node })
+		return c.lacksController(ctx, cl, &c.Brokers[i]), nil
+	})
 	var links []string
-	for i := range c.Brokers {
-		if cutOff[i] {
+	for _, node := range fenced {
+		if cutOff[node] {
 			links = append(links, fmt.Sprintf("broker %d cannot reach broker %d (the active controller)",
-				c.Brokers[i].Node, c.Quorum.Leader))
+				node, c.Quorum.Leader))
 		}
 	}
 	for _, l := range c.Quorum.brokenLinks {

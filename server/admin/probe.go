@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,6 +72,17 @@ func (c *Cluster) probeBrokers(ctx context.Context, cl Client, topics []Topic) {
 	}
 	probes.Wait()
 	c.Unwritable = append(c.Unwritable, slices.Concat(unwritable...)...)
+}
+
+// leadersOf returns the leaders of topics in ascending order, including -1 if a partition has none.
+func leadersOf(topics []Topic) []int32 {
+	leaders := map[int32]bool{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			leaders[p.Leader] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(leaders))
 }
 
 func probeRequest(leader int32, topics []Topic, timestamp int64) *kmsg.ListOffsetsRequest {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 
@@ -52,15 +51,9 @@ func DescribeTiering(ctx context.Context, cl Client, topics []Topic) *Tiering {
 	defer cancel()
 	t := &Tiering{Partitions: []TieredPartition{}, Unknown: []string{}, Findings: []Finding{}}
 	t.Incomplete = map[string]bool{}
-	leaders := map[int32]bool{}
-	for _, topic := range topics {
-		for _, p := range topic.Partitions {
-			leaders[p.Leader] = true
-		}
-	}
 	var mu sync.Mutex
 	probes := process.NewGroup(ctx)
-	for _, leader := range slices.Sorted(maps.Keys(leaders)) {
+	for _, leader := range leadersOf(topics) {
 		probes.Go(func() {
 			found, unknown, err := describeLed(ctx, cl, leader, topics)
 			mu.Lock()

@@ -70,13 +70,15 @@ type TopicChange struct {
 func AlterTopic(ctx context.Context, cl *kgo.Client, topic string, change TopicChange) error {
 	validation := change
 	validation.ValidateOnly = true
-	if err := validation.send(ctx, withDeadline(ctx, cl), topic); err != nil || change.ValidateOnly {
+	if err := validation.send(ctx, cl, topic); err != nil || change.ValidateOnly {
 		return err
 	}
-	return change.send(ctx, withDeadline(ctx, cl), topic)
+	return change.send(ctx, cl, topic)
 }
 
-func (c TopicChange) send(ctx context.Context, adm *kadm.Client, topic string) error {
+func (c TopicChange) send(ctx context.Context, cl *kgo.Client, topic string) error {
+	adm := kadm.NewClient(cl)
+	adm.SetTimeoutMillis(timeoutMillis(ctx))
 	updatePartitions, alterConfigs := adm.UpdatePartitions, adm.AlterTopicConfigs
 	if c.ValidateOnly {
 		updatePartitions, alterConfigs = adm.ValidateUpdatePartitions, adm.ValidateAlterTopicConfigs

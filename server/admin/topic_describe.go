@@ -69,11 +69,11 @@ type ReplicaLog struct {
 // DescribeTopic returns a topic's metadata, offsets, replica logs and configuration. Unreachable brokers are reported
 // in the Error fields of the result. A missing topic yields kerr.UnknownTopicOrPartition.
 func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (Topic, error) {
-	found, err := readTopics(ctx, cl, name)
+	t, err := FindTopic(ctx, cl, name)
 	if err != nil {
-		return Topic{}, err
+		return t, err
 	}
-	t, adm := found[0], kadm.NewClient(cl)
+	adm := kadm.NewClient(cl)
 	starts, err := adm.ListStartOffsets(ctx, name)
 	if !hasResults(err) {
 		return t, err
@@ -98,7 +98,13 @@ func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (Topic, err
 		}
 	}
 	t.readLogs(ctx, cl)
-	t.Configs, err = readTopicConfigs(ctx, adm, name)
+	described, err := adm.DescribeTopicConfigs(ctx, name)
+	for _, r := range described {
+		if r.Err != nil {
+			return t, r.Err
+		}
+		t.Configs = TopicOverrides(r.Configs)
+	}
 	return t, err
 }
 
@@ -211,22 +217,6 @@ func (t *Topic) readBrokerLogs(ctx context.Context, cl Client, node int32) map[i
 		}
 	}
 	return logs
-}
-
-// readTopicConfigs returns the topic-level configuration overrides.
-func readTopicConfigs(ctx context.Context, adm *kadm.Client, topic string) (map[string]string, error) {
-	described, err := adm.DescribeTopicConfigs(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	set := make(map[string]string)
-	for _, resource := range described {
-		if resource.Err != nil {
-			return nil, resource.Err
-		}
-		set = TopicOverrides(resource.Configs)
-	}
-	return set, nil
 }
 
 // TopicOverrides returns those of a topic's configs that it does not inherit, including the ones that Highwater has

@@ -85,11 +85,7 @@ func alterCredentials(ctx context.Context, cl *kgo.Client, req *kmsg.AlterUserSC
 		return err
 	}
 	for _, r := range resp.Results {
-		failure := kerr.ErrorForCode(r.ErrorCode)
-		if r.ErrorMessage != nil {
-			failure = withMessage(failure, *r.ErrorMessage)
-		}
-		err = errors.Join(err, failure)
+		err = errors.Join(err, withMessage(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage)))
 	}
 	return err
 }

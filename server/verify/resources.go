@@ -89,14 +89,7 @@ func (t *topic) find(resp *kmsg.MetadataResponse) (*logs.Topic, error) {
 	case len(from.Partitions) < int(t.partitions):
 		return nil, errShrunk
 	}
-	found := &logs.Topic{Name: t.name, ID: from.TopicID}
-	for _, p := range from.Partitions {
-		found.Partitions = append(found.Partitions, logs.Partition{
-			Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR,
-		})
-	}
-	slices.SortFunc(found.Partitions, func(a, b logs.Partition) int { return cmp.Compare(a.Partition, b.Partition) })
-	return found, nil
+	return logs.NewTopic(t.name, &from), nil
 }
 
 // retry repeats attempt until it succeeds, fails for good or ctx is done.

@@ -130,42 +130,25 @@ func (c Client) write(ctx context.Context, l *Letter, r *kgo.Record) error {
 
 // ensureTopic creates a dead-letter topic, or checks that an existing one keeps every letter.
 func (c Client) ensureTopic(ctx context.Context, l *Letter) (partitions int32, err error) {
-	adm, name := kadm.NewClient(c.Kafka), l.Topic
-	topic, err := logs.Lookup(ctx, c.Kafka, name)
+	topic, err := logs.Lookup(ctx, c.Kafka, l.Topic)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		configs := map[string]*string{"cleanup.policy": new("delete"), metadata.DeadLetterEnable: new("true")}
-		if limit := batchLimit(ctx, adm, l.Source.Topic); limit > 0 { // size is a common reason for failing
+		source, _ := admin.TopicConfigs(ctx, c.Kafka, l.Source.Topic) // The broker's default is the fallback.
+		limit, _ := strconv.ParseInt(source["max.message.bytes"], 10, 64)
+		if limit > 0 { // size is a common reason for failing
 			configs["max.message.bytes"] = new(fmt.Sprint(min(limit+headerBytes, math.MaxInt32)))
 		}
-		created, err := adm.CreateTopic(ctx, -1, -1, configs, name)
+		created, err := kadm.NewClient(c.Kafka).CreateTopic(ctx, -1, -1, configs, l.Topic)
 		return created.NumPartitions, err
 	} else if err != nil {
 		return 0, err
 	}
-	described, err := adm.DescribeTopicConfigs(ctx, name)
-	for _, d := range described {
-		err = cmp.Or(err, d.Err)
-		for _, config := range d.Configs {
-			if config.Key == "cleanup.policy" && strings.Contains(config.MaybeValue(), "compact") {
-				err = errors.New("compaction would delete dead letters: set cleanup.policy=delete on it")
-			}
-		}
+	configs, err := admin.TopicConfigs(ctx, c.Kafka, l.Topic)
+	if strings.Contains(configs["cleanup.policy"], "compact") {
+		err = errors.New("compaction would delete dead letters: set cleanup.policy=delete on it")
 	}
 	return int32(len(topic.Partitions)), err
 }
 
 // headerBytes is room for the headers of a letter, with the longest group ID.
 const headerBytes = 64 << 10
-
-// batchLimit returns the max.message.bytes of a topic, or 0 if the caller cannot read it.
-func batchLimit(ctx context.Context, adm *kadm.Client, topic string) (limit int64) {
-	described, _ := adm.DescribeTopicConfigs(ctx, topic) // the broker's default is the fallback
-	for _, d := range described {
-		for _, config := range d.Configs {
-			if config.Key == "max.message.bytes" {
-				limit, _ = strconv.ParseInt(config.MaybeValue(), 10, 64)
-			}
-		}
-	}
-	return limit
-}

@@ -70,9 +70,9 @@ func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 	listed.Groups = slices.DeleteFunc(listed.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
 		return belongsToMirror(g.Group)
 	})
-	var groups []monitoredGroup
+	var groups []Listing
 	for _, g := range listed.Groups {
-		groups = append(groups, monitoredGroup{g.Group, g.GroupType, g.GroupState})
+		groups = append(groups, Listing{Group: g.Group, Type: g.GroupType, State: g.GroupState})
 	}
 	described, times := m.fetchWithinLimits(ctx, cl, groups), newTimestamps(m.known, maxMonitorRead)
 	measure(ctx, cl, described, times)
@@ -100,11 +100,7 @@ func (m *Monitor) MeasureCluster(ctx context.Context) (series []Series) {
 	}
 	defer cl.Close()
 	list, _ := List(ctx, cl, Pattern{})
-	var groups []monitoredGroup
-	for _, l := range list {
-		groups = append(groups, monitoredGroup{l.Group, l.Type, l.State})
-	}
-	described := m.fetchWithinLimits(ctx, cl, groups)
+	described := m.fetchWithinLimits(ctx, cl, list)
 	measure(ctx, cl, described, newTimestamps(nil, 0))
 	for i := range described {
 		for topic, partitions := range byTopic(described[i].Partitions) {
@@ -119,9 +115,6 @@ func (m *Monitor) connect(ctx context.Context) (*kgo.Client, error) {
 		kgo.RetryTimeout(monitorRetryTimeout))
 }
 
-// monitoredGroup is a group as ListGroups describes it.
-type monitoredGroup struct{ name, kind, state string }
-
 // The ranks order the groups by how much their lag matters.
 const (
 	rankActive  = iota // The group has members.
@@ -129,11 +122,11 @@ const (
 	rankIdle
 )
 
-func (m *Monitor) rank(g monitoredGroup) int {
+func (m *Monitor) rank(g Listing) int {
 	switch {
-	case hasMembers(g.state):
+	case hasMembers(g.State):
 		return rankActive
-	case m.wasActive[g.name]:
+	case m.wasActive[g.Group]:
 		return rankStopped
 	}
 	return rankIdle
@@ -150,14 +143,12 @@ func ActiveFirst(list []Listing) []Listing {
 
 // fetchWithinLimits returns the offsets of the groups that fit, in the order of their rank. Within a rank, the
 // largest groups are left out first. It reorders groups.
-func (m *Monitor) fetchWithinLimits(
-	ctx context.Context, cl *kgo.Client, groups []monitoredGroup,
-) (described []Description) {
-	groups = slices.DeleteFunc(groups, func(g monitoredGroup) bool {
-		return len(g.name) > maxMonitoredName || !utf8.ValidString(g.name)
+func (m *Monitor) fetchWithinLimits(ctx context.Context, cl *kgo.Client, groups []Listing) (described []Description) {
+	groups = slices.DeleteFunc(groups, func(g Listing) bool {
+		return len(g.Group) > maxMonitoredName || !utf8.ValidString(g.Group)
 	})
-	slices.SortFunc(groups, func(a, b monitoredGroup) int {
-		return cmp.Or(cmp.Compare(m.rank(a), m.rank(b)), cmp.Compare(a.name, b.name))
+	slices.SortFunc(groups, func(a, b Listing) int {
+		return cmp.Or(cmp.Compare(m.rank(a), m.rank(b)), cmp.Compare(a.Group, b.Group))
 	})
 	var kept []fetchedGroup
 	series, offsets, skippedGroups, skippedOffsets := 0, 0, 0, 0
@@ -167,7 +158,7 @@ func (m *Monitor) fetchWithinLimits(
 		}
 		next := make([]Description, len(chunk))
 		for i, g := range chunk {
-			next[i].Group, next[i].Type = g.name, g.kind
+			next[i].Group, next[i].Type = g.Group, g.Type
 		}
 		fetchOffsets(ctx, cl, next)
 		for i, d := range next {

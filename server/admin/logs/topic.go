@@ -71,15 +71,20 @@ func lookup(ctx context.Context, b *kgo.Broker, want []kmsg.MetadataRequestTopic
 		if err := kerr.ErrorForCode(from.ErrorCode); err != nil {
 			return nil, err
 		}
-		t := &Topic{Name: *from.Topic, ID: from.TopicID, Internal: from.IsInternal}
-		for _, p := range from.Partitions {
-			t.Partitions = append(t.Partitions,
-				Partition{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, append([]int32{}, p.ISR...)})
-		}
-		slices.SortFunc(t.Partitions, func(a, b Partition) int { return cmp.Compare(a.Partition, b.Partition) })
-		topics = append(topics, t)
+		topics = append(topics, NewTopic(*from.Topic, &from))
 	}
 	return topics, nil
+}
+
+// NewTopic converts the named topic of a Metadata response.
+func NewTopic(name string, from *kmsg.MetadataResponseTopic) *Topic {
+	t := &Topic{Name: name, ID: from.TopicID, Internal: from.IsInternal}
+	for _, p := range from.Partitions {
+		t.Partitions = append(t.Partitions,
+			Partition{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, append([]int32{}, p.ISR...)})
+	}
+	slices.SortFunc(t.Partitions, func(a, b Partition) int { return cmp.Compare(a.Partition, b.Partition) })
+	return t
 }
 
 // Check fails unless t has the partition.

@@ -1,11 +1,9 @@
 package canary
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -53,13 +51,7 @@ func readView(ctx context.Context, source kmsg.Requestor, topic string) (*view, 
 		case err != nil:
 			return v, fmt.Errorf("describe the topic: %w", explain(err))
 		}
-		v.topic = &logs.Topic{Name: topic, ID: t.TopicID}
-		for _, p := range t.Partitions {
-			v.topic.Partitions = append(v.topic.Partitions,
-				logs.Partition{Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas})
-		}
-		slices.SortFunc(v.topic.Partitions,
-			func(a, b logs.Partition) int { return cmp.Compare(a.Partition, b.Partition) })
+		v.topic = logs.NewTopic(topic, &t)
 	}
 	return v, nil
 }
