@@ -9,9 +9,7 @@ func Now() int64 { return int64(time.Since(started)) }
 
 // sleepUntil sleeps until Now reaches at.
 func sleepUntil(at int64) {
-	if d := at - Now(); d > 0 {
-		time.Sleep(time.Duration(d))
-	}
+	time.Sleep(time.Duration(at - Now()))
 }
 
 // Window is the measured interval [Begin, End) of a run, on the clock of Now. The time before Begin is warm-up.
@@ -19,6 +17,3 @@ type Window struct{ Begin, End int64 }
 
 // Contains reports whether at is in the window.
 func (w Window) Contains(at int64) bool { return at >= w.Begin && at < w.End }
-
-// Seconds is the length of the window.
-func (w Window) Seconds() float64 { return float64(w.End-w.Begin) / 1e9 }

@@ -38,9 +38,7 @@ func (p *Plan) dial(ctx context.Context, address string) (*brokerConn, error) {
 		return nil, err
 	}
 	w := &brokerConn{Conn: c, timeout: p.Timeout}
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = 0
-	resp, err := w.roundTrip(req)
+	resp, err := w.roundTrip(&kmsg.ApiVersionsRequest{Version: 0})
 	if err == nil {
 		err = kerr.ErrorForCode(resp.(*kmsg.ApiVersionsResponse).ErrorCode)
 	}
@@ -80,7 +78,7 @@ func (w *brokerConn) authenticate(ctx context.Context, address string, mechanism
 	return err
 }
 
-// roundTrip sends one request and waits for its response.
+// roundTrip sends one request and waits for its response. The version of req must not be flexible.
 func (w *brokerConn) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	w.correlation++
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, w.correlation)
@@ -94,11 +92,7 @@ func (w *brokerConn) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if req.IsFlexible() && req.Key() != 18 && len(body) > 0 {
-		body = body[1:] // skip the empty tagged fields
-	}
 	resp := req.ResponseKind()
-	resp.SetVersion(req.GetVersion())
 	if err := resp.ReadFrom(body); err != nil {
 		return nil, fmt.Errorf("decode %s response: %w", kmsg.NameForKey(req.Key()), err)
 	}

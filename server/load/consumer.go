@@ -37,7 +37,6 @@ type consumer struct {
 	all         []*cursor
 	frame       *fetchFrame
 	buf         []byte
-	verifier    *Verifier
 	verifying   bool // verify every record in this pass
 	codec       *kafka.Codec
 	plain       []byte // decompression buffer
@@ -124,13 +123,6 @@ func (c *consumer) close() error {
 		return nil
 	}
 	return c.conn.Close()
-}
-
-func (c *consumer) collect(r *Result) {
-	c.meter.collect(r)
-	if c.verifier != nil {
-		r.Verifiers = append(r.Verifiers, c.verifier)
-	}
 }
 
 // run fetches up to the end offsets or, with Follow or Repeat, until the window ends.

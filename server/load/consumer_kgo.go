@@ -14,8 +14,7 @@ type kgoConsumer struct {
 	opts      *ConsumeOptions
 	cl        *kgo.Client
 	cursors   map[int32]*cursor
-	left      int // partitions not yet read to the end
-	verifier  *Verifier
+	left      int  // partitions not yet read to the end
 	verifying bool // verify every record in this pass
 	topic     string
 
@@ -70,13 +69,6 @@ func (c *kgoConsumer) pollState() (awaited bool, done int64) { return !c.opts.Fo
 func (c *kgoConsumer) close() error {
 	c.cl.Close()
 	return nil
-}
-
-func (c *kgoConsumer) collect(r *Result) {
-	c.meter.collect(r)
-	if c.verifier != nil {
-		r.Verifiers = append(r.Verifiers, c.verifier)
-	}
 }
 
 func (c *kgoConsumer) run(ctx context.Context) error {

@@ -35,7 +35,7 @@ func FuzzFetched(f *testing.F) {
 		for _, verifying := range []bool{false, true} {
 			fuzz.Memory{Floor: 16 << 20}.Check(t, len(p), func() { // allows for decompression windows
 				c := &consumer{
-					correlation: 7, verifying: verifying, verifier: NewVerifier(), codec: codec,
+					correlation: 7, verifying: verifying, meter: meter{verifier: NewVerifier()}, codec: codec,
 					cursors: []*cursor{{end: 1 << 40}},
 				}
 				_ = c.handleResponse(p, 1)

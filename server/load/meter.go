@@ -44,6 +44,9 @@ type meter struct {
 	counts         Counts       // in the window
 	total          Counts
 	latency        Histogram // from the scheduled send time to the acknowledgement or the receipt
+
+	chains   []*Chain  // of a producer, one per partition; indexed by partition if the plan is keyed
+	verifier *Verifier // of a consumer that verifies, or nil
 }
 
 func (m *meter) setWindow(w Window)               { m.window = w }
@@ -53,6 +56,12 @@ func (m *meter) collect(r *Result) {
 	r.Add(m.counts)
 	r.Total.Add(m.total)
 	r.Latency.Merge(&m.latency)
+	for _, c := range m.chains {
+		r.Chains = append(r.Chains, *c)
+	}
+	if m.verifier != nil {
+		r.Verifiers = append(r.Verifiers, m.verifier)
+	}
 }
 
 // ReportProgress writes a progress line and calls each once per second, until ctx is done or each fails. Lines before

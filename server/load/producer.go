@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +26,6 @@ import (
 type producer struct {
 	plan      *Plan
 	conn      *brokerConn
-	chains    []*Chain // one per partition
 	templates []*template
 	frames    []*produceFrame // one per template, whose batch aliases the frame
 	reply     produceReply
@@ -114,14 +114,13 @@ func (p *producer) run(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = p.conn.SetDeadline(time.Unix(1, 0)) }) // wakes both goroutines
 	defer stop()
 	var readErr error
-	read := make(chan struct{})
-	go func() {
-		defer close(read)
+	var reading sync.WaitGroup
+	reading.Go(func() {
 		readErr = p.read()
 		if readErr != nil {
 			cancel(readErr)
 		}
-	}()
+	})
 	err := p.write(ctx)
 	if err == nil {
 		err = p.drain(ctx)
@@ -129,11 +128,11 @@ func (p *producer) run(ctx context.Context) error {
 	p.ended.Store(true)
 	if err != nil {
 		cancel(err) // no effect if the reader failed first
-		<-read
+		reading.Wait()
 		return context.Cause(ctx)
 	}
 	_ = p.conn.SetReadDeadline(time.Unix(1, 0)) // unblock the idle reader
-	<-read
+	reading.Wait()
 	if readErr != nil {
 		return readErr
 	}
@@ -262,11 +261,8 @@ func (p *producer) complete(number, now int64) {
 	}
 }
 
-// drain waits for all outstanding responses.
+// drain waits for all outstanding responses. With acks=0 there are none, and confirmDelivery checks later.
 func (p *producer) drain(ctx context.Context) error {
-	if p.plan.Acks == 0 {
-		return nil // confirmDelivery checks later
-	}
 	for p.acked.Load() < p.sent.Load() {
 		select {
 		case <-p.wake:
@@ -360,8 +356,6 @@ func (p *producer) confirmDelivery() error {
 	if p.plan.Acks != 0 {
 		return nil
 	}
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = 0
-	_, err := p.conn.roundTrip(req)
+	_, err := p.conn.roundTrip(&kmsg.ApiVersionsRequest{Version: 0})
 	return err
 }

@@ -13,10 +13,9 @@ import (
 
 // A kgoProducer produces one record at a time through franz-go, which does the batching.
 type kgoProducer struct {
-	plan   *Plan
-	cl     *kgo.Client
-	chains []*Chain             // indexed by partition if the plan is keyed
-	byKey  kgo.TopicPartitioner // hashes keys like the Java client
+	plan  *Plan
+	cl    *kgo.Client
+	byKey kgo.TopicPartitioner // hashes keys like the Java client
 
 	sent, done atomic.Int64
 	meter
@@ -92,9 +91,6 @@ func (p *kgoProducer) collect(r *Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.meter.collect(r)
-	for _, c := range p.chains {
-		r.Chains = append(r.Chains, *c)
-	}
 }
 
 // run produces until the window ends, at least one record. Without keys it switches partitions about once per batch,

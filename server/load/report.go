@@ -116,10 +116,9 @@ func (f *Report) SetResult(r *Result, c Cost) {
 	f.ClientCores = c.Client.Seconds() / r.Seconds
 	if c.Known {
 		f.ServerCores = new(c.Server.CPU.Seconds() / r.Seconds)
-		cpu := c.Server.CPU.Seconds() / float64(r.Bytes) * 1e9
-		wrote := float64(c.Server.DiskWritten) / float64(r.Bytes)
-		read := float64(c.Server.DiskRead) / float64(r.Bytes)
-		f.ServerCPU, f.DiskWrites, f.DiskReads = &cpu, &wrote, &read
+		f.ServerCPU = new(c.Server.CPU.Seconds() / float64(r.Bytes) * 1e9)
+		f.DiskWrites = new(float64(c.Server.DiskWritten) / float64(r.Bytes))
+		f.DiskReads = new(float64(c.Server.DiskRead) / float64(r.Bytes))
 	}
 }
 

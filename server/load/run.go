@@ -43,12 +43,6 @@ func (p *producer) pollState() (awaited bool, done int64) {
 	return p.acked.Load() < p.sent.Load(), p.acked.Load()
 }
 func (p *producer) close() error { return p.conn.Close() }
-func (p *producer) collect(r *Result) {
-	p.meter.collect(r)
-	for _, c := range p.chains {
-		r.Chains = append(r.Chains, *c)
-	}
-}
 
 // Progress returns the value bytes and records acknowledged or consumed so far. It may be called during Do.
 func (r *Run) Progress() (bytes, records int64) {
@@ -68,12 +62,10 @@ func (r *Run) Do(ctx context.Context, window Window) (*Result, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var group, watching sync.WaitGroup
-	failed := make([]error, len(r.workers))
-	for i, w := range r.workers {
+	for _, w := range r.workers {
 		group.Go(func() {
-			failed[i] = w.run(ctx)
-			if failed[i] != nil {
-				cancel(failed[i])
+			if err := w.run(ctx); err != nil {
+				cancel(err)
 			}
 		})
 	}
@@ -86,7 +78,7 @@ func (r *Run) Do(ctx context.Context, window Window) (*Result, error) {
 		return nil, err
 	}
 	window.End = min(window.End, Now()) // the run may finish before the window does
-	result := &Result{Seconds: window.Seconds()}
+	result := &Result{Seconds: float64(window.End-window.Begin) / 1e9}
 	for _, w := range r.workers {
 		w.collect(result)
 	}

@@ -22,7 +22,6 @@ type Verifier struct {
 
 	partitions map[int32]*partitionCheck
 	chains     map[chainKey]*chainCheck
-	finished   bool // Finish was called
 }
 
 // maxFindings limits Findings, but not the counters.
@@ -250,12 +249,8 @@ func (v *Verifier) endGroup(at *partitionCheck) {
 }
 
 // Finish checks that every chain is complete and has an end marker. wrote lists the acknowledged chains, which must
-// match exactly, or is nil if they are unknown.
+// match exactly, or is nil if they are unknown. Finish must be called only once.
 func (v *Verifier) Finish(wrote []Chain) {
-	if v.finished {
-		return
-	}
-	v.finished = true
 	for _, at := range v.partitions {
 		v.endGroup(at)
 	}
@@ -325,13 +320,3 @@ func (v *Verifier) Add(other *Verifier) {
 
 // HasPartition reports whether v has seen a record of the partition.
 func (v *Verifier) HasPartition(partition int32) bool { return v.partitions[partition] != nil }
-
-// MarkLost counts chains as entirely lost. It is for partitions from which no record was read.
-func (v *Verifier) MarkLost(wrote []Chain) {
-	for _, w := range wrote {
-		if w.Groups > 0 {
-			v.addFinding(&v.Lost, int64(w.Groups), "lost: partition %d: all %d groups of producer %d",
-				w.Partition, w.Groups, w.Producer)
-		}
-	}
-}

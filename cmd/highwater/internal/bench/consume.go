@@ -68,10 +68,9 @@ altered records are reported with exit code 11. With --from memory only the firs
 	f.StringVar(&l.fill, "fill", "",
 		"bytes of record values to write first (default "+fillMemory+" for memory, "+fillDisk+" for disk)")
 	f.BoolVar(&l.existing, "existing", false, "read an existing topic and write nothing; requires -b and --topic")
-	if v := f.Lookup("verify"); v != nil {
-		v.DefValue, v.Usage = "true", "verify the hash chain in the records"
-		l.verify = true
-	}
+	v := f.Lookup("verify")
+	v.DefValue, v.Usage = "true", "verify the hash chain in the records"
+	l.verify = true
 	return cmd
 }
 
@@ -176,9 +175,7 @@ func (b *consumeBench) fillTopic(ctx context.Context) ([]load.Chain, error) {
 	}
 	result, _, err := b.runLoad(ctx, run, "written", load.Window{Begin: load.Now(), End: math.MaxInt64})
 	if err == nil {
-		if err = run.End(ctx, true); err != nil {
-			err = b.explain(err)
-		}
+		err = b.explain(run.End(ctx, true))
 	}
 	if err = errors.Join(err, run.Close()); err != nil {
 		return nil, err

@@ -76,9 +76,7 @@ func (b *e2eBench) run(ctx context.Context) (*load.Report, *load.Verifier, error
 		return err
 	})
 	if err == nil {
-		if err = writers.End(ctx, b.verify || b.keep); err != nil {
-			err = b.explain(err)
-		}
+		err = b.explain(writers.End(ctx, b.verify || b.keep))
 	}
 	report := b.newReport("e2e")
 	report.Consumers = b.consumers

@@ -153,9 +153,7 @@ func (m *limitMeter) close() error {
 	if m.duration == 0 || m.disk.fd < 0 {
 		return nil
 	}
-	fd := m.disk.fd
-	m.disk.fd = -1
-	return unix.Close(fd)
+	return unix.Close(m.disk.fd)
 }
 
 // measureLargeReads returns the throughput of 1 MiB reads at a queue depth, in bytes per second. It bypasses the page

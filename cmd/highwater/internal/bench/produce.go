@@ -59,9 +59,7 @@ func (r *runner) produce(ctx context.Context) (*load.Report, *load.Verifier, err
 	}
 	result, cost, err := r.runLoad(ctx, run, "acknowledged", r.window())
 	if err == nil {
-		if err = run.End(ctx, r.verify || r.keep); err != nil {
-			err = r.explain(err)
-		}
+		err = r.explain(run.End(ctx, r.verify || r.keep))
 	}
 	report := r.newReport("produce")
 	addProcessStats(report, r)

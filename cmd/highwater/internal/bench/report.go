@@ -63,11 +63,9 @@ func addLimits(f *load.Report, m *limitMeter) {
 }
 
 func addVerification(f *load.Report, v *load.Verifier) {
-	if v != nil {
-		f.Verified = &load.Verification{
-			Records: v.Records, Chains: v.Chains(), Lost: v.Lost, Duplicated: v.Duplicated, Reordered: v.Reordered,
-			Altered: v.Altered, Unexpected: v.Unexpected, Findings: v.Findings,
-		}
+	f.Verified = &load.Verification{
+		Records: v.Records, Chains: v.Chains(), Lost: v.Lost, Duplicated: v.Duplicated, Reordered: v.Reordered,
+		Altered: v.Altered, Unexpected: v.Unexpected, Findings: v.Findings,
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -128,7 +129,6 @@ func setDefaults(flags *pflag.FlagSet, defaults map[string]string) {
 
 // parseFlags validates the flags and builds the load plan.
 func (r *runner) parseFlags(flags *pflag.FlagSet) error {
-	r.progress = os.Stderr
 	for _, b := range r.bootstrap {
 		if _, err := config.ParseAddress(b); err != nil {
 			return cli.Usagef("--bootstrap-server: %w", err)
@@ -343,13 +343,10 @@ func (r *runner) close(err error) error {
 }
 
 func (r *runner) createTopic(ctx context.Context) error {
-	if err := r.plan.Prepare(ctx, true); err != nil {
-		return r.explain(err)
-	}
-	return nil
+	return r.explain(r.plan.Prepare(ctx, true))
 }
 
-// explain adds a remedy or an exit code to err.
+// explain adds a remedy or an exit code to err. It returns nil if err is nil.
 func (r *runner) explain(err error) error {
 	c := cli.Client{Bootstrap: r.plan.Seeds, Timeout: r.timeout}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -399,19 +396,18 @@ func (r *runner) readDuring(
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var readErr error
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	var reading sync.WaitGroup
+	reading.Go(func() {
 		read, readErr = readers.Do(ctx, window)
 		if readErr != nil {
 			cancel(readErr)
 		}
-	}()
+	})
 	err = write(ctx)
 	if err != nil {
 		cancel(err)
 	}
-	<-done
+	reading.Wait()
 	if err == nil && readErr != nil {
 		err = r.explain(readErr)
 	}
@@ -430,18 +426,15 @@ func (r *runner) pids() []int {
 func (r *runner) monitor(
 	ctx context.Context, cancel context.CancelCauseFunc, run *load.Run, what string, w load.Window, c *load.Cost,
 ) {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
 	progress, stop := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	defer stop()
+	reporting.Go(func() {
 		if err := load.ReportProgress(progress, r.progress, what, w.Begin, run.Progress, r.checkFreeSpace); err != nil {
 			cancel(err)
 		}
-	}()
-	defer func() {
-		stop()
-		<-done
-	}()
+	})
 	if !waitUntil(ctx, w.Begin) {
 		return
 	}
@@ -460,13 +453,8 @@ func (r *runner) monitor(
 
 // waitUntil blocks until load.Now reaches at. It returns false if ctx is done first.
 func waitUntil(ctx context.Context, at int64) bool {
-	wait := at - load.Now()
-	if at == math.MaxInt64 {
-		<-ctx.Done()
-		return false
-	}
 	select {
-	case <-time.After(time.Duration(wait)):
+	case <-time.After(time.Duration(at - load.Now())):
 		return true
 	case <-ctx.Done():
 		return false
@@ -503,18 +491,15 @@ func (r *runner) runLoad(
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var c load.Cost
-	watched := make(chan struct{})
+	var monitoring sync.WaitGroup
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	go func() {
-		defer close(watched)
-		r.monitor(watching, cancel, run, what, w, &c)
-	}()
+	monitoring.Go(func() { r.monitor(watching, cancel, run, what, w, &c) })
 	result, err := run.Do(ctx, w)
 	if err != nil || w.End == math.MaxInt64 {
 		stop()
 	}
-	<-watched
+	monitoring.Wait()
 	if err != nil {
 		return nil, c, r.explain(err)
 	}
@@ -556,11 +541,12 @@ func mergeVerifiers(all []*load.Verifier, wrote []load.Chain) *load.Verifier {
 		v.Finish(own)
 		sum.Add(v)
 	}
-	if wrote != nil {
-		sum.MarkLost(slices.DeleteFunc(slices.Clone(wrote), func(c load.Chain) bool {
-			return slices.ContainsFunc(all, func(v *load.Verifier) bool { return v.HasPartition(c.Partition) })
-		}))
-	}
+	// A verifier that has seen nothing counts the chains of the unread partitions as lost.
+	unread := load.NewVerifier()
+	unread.Finish(slices.DeleteFunc(slices.Clone(wrote), func(c load.Chain) bool {
+		return slices.ContainsFunc(all, func(v *load.Verifier) bool { return v.HasPartition(c.Partition) })
+	}))
+	sum.Add(unread)
 	return sum
 }
 
