@@ -113,24 +113,20 @@ func (o *backupRestoreOptions) runCancel(cmd *cobra.Command, topics []string) er
 	if len(topics) > 0 {
 		return cli.Usagef("backup restore: --cancel applies to all unfinished restores, so name no topics")
 	}
-	return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-		canceled, err := backup.Cancel(ctx, backup.Cluster{Client: cl, Timeout: o.Timeout}, o.restore.DryRun)
-		if err != nil {
-			return err
+	return printResult(cmd, &o.options, func(ctx context.Context, cl *kgo.Client) ([]backup.Canceled, error) {
+		return backup.Cancel(ctx, backup.Cluster{Client: cl, Timeout: o.Timeout}, o.restore.DryRun)
+	}, func(w io.Writer, canceled []backup.Canceled) {
+		verb := "deleted"
+		if o.restore.DryRun {
+			verb = "would delete"
 		}
-		return o.Print(cmd.OutOrStdout(), canceled, func(w io.Writer) {
-			verb := "deleted"
-			if o.restore.DryRun {
-				verb = "would delete"
-			}
-			for _, c := range canceled {
-				cli.Linef(w, "%s %s and its %d topic(s): %s",
-					verb, c.Mirror, len(c.Topics), strings.Join(c.Topics, ", "))
-			}
-			if len(canceled) == 0 {
-				cli.Linef(w, "no restore is unfinished")
-			}
-		})
+		for _, c := range canceled {
+			cli.Linef(w, "%s %s and its %d topic(s): %s",
+				verb, c.Mirror, len(c.Topics), strings.Join(c.Topics, ", "))
+		}
+		if len(canceled) == 0 {
+			cli.Linef(w, "no restore is unfinished")
+		}
 	})
 }
 

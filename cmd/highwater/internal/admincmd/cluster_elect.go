@@ -56,10 +56,7 @@ and compare their logs with 'topic describe'.`,
 						cli.Linef(w, "every requested partition is led by %s", leader)
 					}
 				})
-				if err == nil {
-					err = admin.ResultsError(results, "are not led by "+leader)
-				}
-				return err
+				return cmp.Or(err, admin.ResultsError(results, "are not led by "+leader))
 			})
 		},
 	}

@@ -21,9 +21,7 @@ func newClusterFeatures() *cobra.Command {
 		Example: "  highwater cluster features",
 		Args:    cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (admin.Levels, error) {
-				return admin.DescribeLevels(ctx, cl)
-			}, printFeatureLevels)
+			return printResult(cmd, &o, admin.DescribeLevels, printFeatureLevels)
 		},
 	}
 	o.addCommonFlags(cmd)

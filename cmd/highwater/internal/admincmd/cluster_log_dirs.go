@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -45,12 +44,6 @@ func newClusterLogDirs() *cobra.Command {
 }
 
 func printLogDirs(w io.Writer, dirs []admin.LogDir) {
-	size := func(n int64) string {
-		if n < 0 {
-			return "-"
-		}
-		return humanize.IBytes(uint64(n))
-	}
 	cli.Table(w, func(row func(...any)) {
 		row("BROKER", "DIRECTORY", "STATE", "REPLICAS", "SIZE", "PREALLOCATED", "RESERVED", "FREE", "TOTAL")
 		for _, d := range dirs {
@@ -60,8 +53,9 @@ func printLogDirs(w io.Writer, dirs []admin.LogDir) {
 			} else if d.Cordoned {
 				state = "cordoned"
 			}
-			row(d.Broker, cmp.Or(d.Path, "-"), state, d.Replicas, size(d.Bytes), size(d.PreallocatedBytes),
-				size(d.ReservedBytes), size(d.FreeBytes), size(d.TotalBytes))
+			row(d.Broker, cmp.Or(d.Path, "-"), state, d.Replicas, formatSize(d.Bytes),
+				formatSize(d.PreallocatedBytes), formatSize(d.ReservedBytes), formatSize(d.FreeBytes),
+				formatSize(d.TotalBytes))
 		}
 	})
 }

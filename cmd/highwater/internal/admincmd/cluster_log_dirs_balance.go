@@ -101,13 +101,11 @@ func (c *diskBalancer) plan(ctx context.Context, cl *kgo.Client) (diskPlan, erro
 		if err != nil {
 			return plan, err
 		}
+		plan.Moves = append(plan.Moves, disks.Plan(id, shards)...)
 		for _, s := range shards {
 			if s.Cordoned {
 				plan.cordoned += len(s.Replicas)
 			}
-		}
-		plan.Moves = append(plan.Moves, disks.Plan(id, shards)...)
-		for _, s := range shards {
 			plan.Fixed += len(slices.DeleteFunc(s.Replicas, func(r disks.Replica) bool { return !r.Fixed }))
 		}
 	}

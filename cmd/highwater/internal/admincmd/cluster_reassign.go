@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -184,11 +185,8 @@ func (r *reassigner) submit(cmd *cobra.Command, ctx context.Context, cl *kgo.Cli
 			"reassignment accepted for %d partition(s)\nCheck progress with: highwater cluster reassign --list",
 			len(results)-rejected)
 	})
-	if err == nil {
-		err = admin.ResultsError(results, "could not be reassigned")
-	}
 	r.submitted = moves
-	return err
+	return cmp.Or(err, admin.ResultsError(results, "could not be reassigned"))
 }
 
 func (r *reassigner) preview(ctx context.Context, cl *kgo.Client, w io.Writer, moves []admin.Assignment) error {

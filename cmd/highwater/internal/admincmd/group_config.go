@@ -14,7 +14,7 @@ import (
 )
 
 func newGroupConfig() *cobra.Command {
-	var o groupOptions
+	var o options
 	var remove []string
 	cmd := &cobra.Command{
 		Use:   "config GROUP [KEY=VALUE]...",
@@ -40,16 +40,12 @@ func newGroupConfig() *cobra.Command {
 			for _, key := range remove {
 				changes = append(changes, change{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})
 			}
-			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				values, err := admin.GroupConfigs(ctx, cl, args[0], changes)
-				if err != nil {
-					return err
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (map[string]string, error) {
+				return admin.GroupConfigs(ctx, cl, args[0], changes)
+			}, func(w io.Writer, values map[string]string) {
+				for _, key := range cli.SortedKeys(values) {
+					cli.Linef(w, "%s", cli.Text(key+"="+values[key]))
 				}
-				return o.Print(cmd.OutOrStdout(), values, func(w io.Writer) {
-					for _, key := range cli.SortedKeys(values) {
-						cli.Linef(w, "%s", cli.Text(key+"="+values[key]))
-					}
-				})
 			})
 		},
 	}

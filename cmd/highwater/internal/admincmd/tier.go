@@ -119,7 +119,7 @@ func printTierStatus(w io.Writer, t *admin.Tiering) {
 			row("TOPIC", "PARTITION", "LEADER", "START", "LOCAL START", "REMOTE END", "END", "REMOTE", "PENDING")
 			for _, p := range t.Partitions {
 				row(p.Topic, p.Partition, p.Leader, p.LogStart, p.LocalStart, p.RemoteEnd, p.HighWatermark,
-					formatTierSize(p.RemoteBytes), formatTierSize(p.PendingBytes))
+					formatSize(p.RemoteBytes), formatSize(p.PendingBytes))
 			}
 		})
 	}
@@ -131,7 +131,7 @@ func printTierStatus(w io.Writer, t *admin.Tiering) {
 	}
 }
 
-func formatTierSize(bytes int64) string {
+func formatSize(bytes int64) string {
 	if bytes < 0 {
 		return "-"
 	}
@@ -147,7 +147,7 @@ func printTierReports(w io.Writer, reports []tiered.Report) {
 		row("TOPIC", "PARTITION", "START", "END", "SEGMENTS", "SIZE", "UNREFERENCED", "PROBLEMS")
 		for _, r := range reports {
 			row(cli.Text(r.Topic), r.Partition, r.Start, r.End, r.Segments,
-				formatTierSize(r.Bytes), r.Orphans, len(r.Problems))
+				formatSize(r.Bytes), r.Orphans, len(r.Problems))
 		}
 	})
 	for _, r := range reports {

@@ -121,7 +121,7 @@ func verifyTierCluster(
 	for i, p := range state.Partitions {
 		if p.RemoteBytes > 64<<20 {
 			cli.Linef(cmd.ErrOrStderr(), "verifying %s-%d (%s), partition %d of %d", p.Topic, p.Partition,
-				formatTierSize(p.RemoteBytes), i+1, len(state.Partitions))
+				formatSize(p.RemoteBytes), i+1, len(state.Partitions))
 		}
 		topic := topics[slices.IndexFunc(topics, func(t admin.Topic) bool { return t.Name == p.Topic })]
 		r, err := v.VerifyLive(ctx, cl, topic, p.Partition)

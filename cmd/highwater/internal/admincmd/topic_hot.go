@@ -30,13 +30,10 @@ A partition is hot if it has at least 100 records, and twice the mean of the oth
 			if window <= 0 {
 				return cli.Usagef("--window must be positive, not %s", window)
 			}
-			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (*logs.Skew, error) {
 				s, err := logs.FindHot(ctx, cl, args[0], window)
-				if err != nil {
-					return cli.TopicError(err, args[0])
-				}
-				return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) { printSkew(w, s, window) })
-			})
+				return s, cli.TopicError(err, args[0])
+			}, func(w io.Writer, s *logs.Skew) { printSkew(w, s, window) })
 		},
 	}
 	o.addCommonFlags(cmd)

@@ -20,13 +20,6 @@ func newUser() *cobra.Command {
 	return cli.Group("user", "Manage the users of SASL listeners", newUserSet(), newUserList(), newUserDelete())
 }
 
-type userOptions struct{ options }
-
-func (o *userOptions) addFlags(cmd *cobra.Command) *cobra.Command {
-	o.addCommonFlags(cmd)
-	return cmd
-}
-
 // userResult is the output of a change.
 type userResult struct {
 	Name     string `json:"name"`
@@ -34,7 +27,7 @@ type userResult struct {
 }
 
 type userSetOptions struct {
-	userOptions
+	options
 	file       string
 	generate   bool
 	iterations int32
@@ -55,7 +48,8 @@ authenticated until connections.max.reauth.ms has passed.`,
 	cmd.Flags().StringVar(&o.file, "password-file", "", "`FILE` with the password, or - for standard input")
 	cmd.Flags().BoolVar(&o.generate, "generate", false, "generate a random password and print it")
 	cmd.Flags().Int32Var(&o.iterations, "iterations", sasl.DefaultIterations, "`NUMBER` of hash iterations")
-	return o.addFlags(cmd)
+	o.addCommonFlags(cmd)
+	return cmd
 }
 
 func (o *userSetOptions) run(cmd *cobra.Command, name string) (err error) {
@@ -92,17 +86,19 @@ func (o *userSetOptions) run(cmd *cobra.Command, name string) (err error) {
 }
 
 func newUserList() *cobra.Command {
-	o := &userOptions{}
-	return o.addFlags(&cobra.Command{
+	var o options
+	cmd := &cobra.Command{
 		Use:     "list [NAME...]",
 		Short:   "List users and their mechanisms",
 		Example: "  highwater user list",
 		RunE: func(cmd *cobra.Command, names []string) error {
-			return printResult(cmd, &o.options, func(ctx context.Context, cl *kgo.Client) ([]admin.User, error) {
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) ([]admin.User, error) {
 				return admin.Users(ctx, cl, names...)
 			}, printUsers)
 		},
-	})
+	}
+	o.addCommonFlags(cmd)
+	return cmd
 }
 
 func printUsers(w io.Writer, users []admin.User) {
@@ -117,8 +113,8 @@ func printUsers(w io.Writer, users []admin.User) {
 }
 
 func newUserDelete() *cobra.Command {
-	o := &userOptions{}
-	cmd := o.addFlags(&cobra.Command{
+	var o options
+	cmd := &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a user",
 		Long: `Delete the user's credentials. Open connections stay authenticated until
@@ -128,7 +124,7 @@ connections.max.reauth.ms has passed.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				if o.IsDryRun() {
-					return o.previewDelete(ctx, cl, cmd.OutOrStdout(), args[0])
+					return previewDeleteUser(ctx, cl, cmd.OutOrStdout(), &o.Output, args[0])
 				}
 				if err := admin.DeleteUser(ctx, cl, args[0]); err != nil {
 					return err
@@ -138,12 +134,13 @@ connections.max.reauth.ms has passed.`,
 				})
 			})
 		},
-	})
+	}
+	o.addCommonFlags(cmd)
 	o.AddDryRunFlag(cmd, "show the credentials that would be deleted")
 	return cmd
 }
 
-func (o *userOptions) previewDelete(ctx context.Context, cl *kgo.Client, w io.Writer, name string) error {
+func previewDeleteUser(ctx context.Context, cl *kgo.Client, w io.Writer, out *cli.Output, name string) error {
 	users, err := admin.Users(ctx, cl, name)
 	if err != nil {
 		return err
@@ -151,7 +148,7 @@ func (o *userOptions) previewDelete(ctx context.Context, cl *kgo.Client, w io.Wr
 	if len(users) == 0 {
 		return fmt.Errorf("user %q does not exist", name)
 	}
-	return o.Print(w, users[0], func(w io.Writer) {
+	return out.Print(w, users[0], func(w io.Writer) {
 		cli.Linef(w, "would delete user %s and its %d credential(s)", name, len(users[0].Credentials))
 	})
 }

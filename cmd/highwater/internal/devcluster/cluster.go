@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"os"
 	"os/signal"
@@ -107,7 +108,7 @@ func (c *cluster) run(cmd *cobra.Command) error {
 	defer close(hangups)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	out := &lineWriter{w: cmd.ErrOrStderr()}
+	out := log.New(cmd.ErrOrStderr(), "", 0) // It keeps the lines of the brokers apart, and ends each.
 	env := c.brokerEnv(os.Environ(), config.AvailableMemory())
 	nodes := make([]*brokerProcess, c.nodes)
 	var running sync.WaitGroup

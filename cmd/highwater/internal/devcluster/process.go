@@ -5,17 +5,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
+	"log"
 	"net/http"
 	"os"
 	"os/exec"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/platform"
 )
 
@@ -29,7 +28,7 @@ type brokerProcess struct {
 	args   []string
 	env    []string
 	http   string // address of its health endpoints
-	out    *lineWriter
+	out    *log.Logger
 	exited chan struct{} // closed when run returns
 	err    error         // exit reason; valid once exited is closed
 
@@ -52,13 +51,11 @@ func (n *brokerProcess) run(ctx context.Context, restart bool) {
 		}
 		if !restart {
 			n.err = fmt.Errorf("broker %d exited: %w", n.id, err)
-			n.out.line("broker %d exited; the others keep running: %s", n.id, err)
+			n.out.Printf("broker %d exited; the others keep running: %s", n.id, err)
 			return
 		}
-		n.out.line("broker %d exited; restarting: %s", n.id, err)
-		select {
-		case <-time.After(restartDelay):
-		case <-ctx.Done():
+		n.out.Printf("broker %d exited; restarting: %s", n.id, err)
+		if admin.Sleep(ctx, restartDelay) != nil {
 			return
 		}
 	}
@@ -70,11 +67,11 @@ func (n *brokerProcess) run(ctx context.Context, restart bool) {
 func (n *brokerProcess) runOnce(ctx context.Context) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	log := &prefixWriter{to: n.out, prefix: fmt.Appendf(nil, "%d | ", n.id)}
-	defer log.flush()
+	stderr := &prefixWriter{to: n.out, prefix: fmt.Appendf(nil, "%d | ", n.id)}
+	defer stderr.flush()
 	cmd := exec.CommandContext(ctx, n.binary, n.args...)
 	cmd.Env = n.env
-	cmd.Stderr = log // stdout carries only the single-broker banner and is discarded
+	cmd.Stderr = stderr // stdout carries only the single-broker banner and is discarded
 	cmd.SysProcAttr = platform.ChildAttributes(syscall.SIGTERM)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	if err := cmd.Start(); err != nil {
@@ -132,21 +129,9 @@ func (n *brokerProcess) awaitReady(ctx context.Context) bool {
 	}
 }
 
-// lineWriter serializes whole lines from several brokers.
-type lineWriter struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (s *lineWriter) line(format string, args ...any) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	cli.Linef(s.w, format, args...)
-}
-
 // prefixWriter splits its input into lines and writes each with a prefix.
 type prefixWriter struct {
-	to      *lineWriter
+	to      *log.Logger
 	prefix  []byte
 	partial []byte // the current unterminated line
 }
@@ -163,7 +148,7 @@ func (p *prefixWriter) Write(b []byte) (int, error) {
 			return len(b), nil
 		}
 		n = cmp.Or(n, len(p.partial))
-		p.print(p.partial[:n])
+		p.to.Printf("%s%s", p.prefix, p.partial[:n])
 		p.partial = p.partial[:copy(p.partial, p.partial[n:])]
 	}
 }
@@ -171,11 +156,7 @@ func (p *prefixWriter) Write(b []byte) (int, error) {
 // flush writes any unterminated line.
 func (p *prefixWriter) flush() {
 	if len(p.partial) > 0 {
-		p.print(p.partial)
+		p.to.Printf("%s%s", p.prefix, p.partial)
 		p.partial = nil
 	}
-}
-
-func (p *prefixWriter) print(line []byte) {
-	p.to.line("%s%s", p.prefix, bytes.TrimSuffix(line, []byte("\n")))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"log"
 	"strings"
 	"sync"
 	"testing"
@@ -32,22 +33,22 @@ func (w *watchWriter) Write(p []byte) (int, error) {
 func TestBrokerProcess_ReportsExit(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		ctx, stop := context.WithCancel(t.Context())
-		log := &watchWriter{
+		output := &watchWriter{
 			want: "restarting: exit status 3\n7 | one\n7 | two\n7 | last\nbroker 7", seen: make(chan struct{}),
 		}
 		n := &brokerProcess{
 			id: 7, binary: "/bin/sh", args: []string{"-c", "printf 'one\\ntw' >&2; printf 'o\\nlast' >&2; exit 3"},
-			out: &lineWriter{w: log}, exited: make(chan struct{}),
+			out: log.New(output, "", 0), exited: make(chan struct{}),
 		}
 		if restart {
 			go func() {
-				<-log.seen
+				<-output.seen
 				stop()
 			}()
 		}
 		n.run(ctx, restart)
 		stop()
-		text := log.text.String()
+		text := output.text.String()
 		if !strings.HasPrefix(text, "7 | one\n7 | two\n7 | last\nbroker 7 exited; ") ||
 			!strings.Contains(text, "exit status 3") {
 			t.Errorf("restart %v: unexpected output %q", restart, text)
@@ -59,12 +60,12 @@ func TestBrokerProcess_ReportsExit(t *testing.T) {
 }
 
 func TestPrefixWriter_SplitsLongLines(t *testing.T) {
-	var log bytes.Buffer
-	p := &prefixWriter{to: &lineWriter{w: &log}, prefix: []byte("1 | ")}
+	var output bytes.Buffer
+	p := &prefixWriter{to: log.New(&output, "", 0), prefix: []byte("1 | ")}
 	if _, err := io.Copy(p, io.LimitReader(zeros{}, 3*maxLineBytes)); err != nil {
 		t.Fatal(err)
 	}
-	if lines := strings.Count(log.String(), "\n"); lines < 2 || len(p.partial) > maxLineBytes {
+	if lines := strings.Count(output.String(), "\n"); lines < 2 || len(p.partial) > maxLineBytes {
 		t.Errorf("%d lines, %d bytes kept", lines, len(p.partial))
 	}
 }

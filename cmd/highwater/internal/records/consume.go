@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -180,16 +181,14 @@ func (c *consumer) resolveOffsets(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	wanted := make(map[int32]bool)
 	for _, p := range c.partitions {
 		if _, ok := starts.Lookup(c.topic, p); !ok {
 			return fmt.Errorf("topic %q has no partition %d", c.topic, p)
 		}
-		wanted[p] = true
 	}
 	c.start, c.next, c.end = make(map[int32]int64), make(map[int32]int64), make(map[int32]int64)
 	starts.Each(func(start kadm.ListedOffset) {
-		if len(wanted) > 0 && !wanted[start.Partition] {
+		if len(c.partitions) > 0 && !slices.Contains(c.partitions, start.Partition) {
 			return
 		}
 		end, _ := ends.Lookup(c.topic, start.Partition)

@@ -52,6 +52,5 @@ func textOrBytes(p []byte) (*string, []byte) {
 	if !utf8.Valid(p) {
 		return nil, p
 	}
-	text := string(p)
-	return &text, nil
+	return new(string(p)), nil
 }

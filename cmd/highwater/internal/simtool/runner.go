@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -93,7 +94,7 @@ func (r *runner) arguments() (text string) {
 // loadPlan reads a plan file, or the shrunk plan of a bundle. For a bundle, r adopts each recorded limit that no flag
 // sets. Its errors are usage errors.
 func (r *runner) loadPlan(name string) (*fault.Plan, error) {
-	if !isDirectory(name) {
+	if info, err := os.Stat(name); err != nil || !info.IsDir() {
 		return readPlan(name)
 	}
 	m, err := verifyBundle(name)

@@ -42,11 +42,6 @@ func runChecked(p *fault.Plan, opt world.Options) *world.Result {
 	return world.Run(p, opt)
 }
 
-// replayCommand returns the command line that repeats the run of a seed. arguments is from runner.arguments.
-func replayCommand(seed uint64, profile, arguments string) string {
-	return fmt.Sprintf("highwater sim run --seed %d --profile %s%s", seed, profile, arguments)
-}
-
 // runOptions holds the output file flags of `sim run` and `sim replay`.
 type runOptions struct {
 	trace   string
@@ -288,11 +283,6 @@ func readPlan(name string) (*fault.Plan, error) {
 		return nil, cli.Usagef("%s: %w", name, err)
 	}
 	return p, nil
-}
-
-func isDirectory(name string) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.IsDir()
 }
 
 func writePlan(name string, p *fault.Plan) error {

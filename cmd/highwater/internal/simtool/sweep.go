@@ -156,7 +156,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		if s.digests && !s.JSON() {
 			cli.Linef(cmd.OutOrStdout(), "seed=%d digest=%016x", r.Seed, r.Digest)
 		}
-		replay := replayCommand(r.Seed, s.Profile, arguments)
+		replay := fmt.Sprintf("highwater sim run --seed %d --profile %s%s", r.Seed, s.Profile, arguments)
 		for _, w := range r.Warnings {
 			report.addWarning(warningGroup{Checker: w.Checker, Count: 1, Seed: r.Seed, Text: w.Text, Replay: replay})
 		}
