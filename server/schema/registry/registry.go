@@ -92,12 +92,7 @@ func New(c Config) *Registry {
 }
 
 func (g *Registry) refresh() {
-	for {
-		select {
-		case <-g.ctx.Done():
-			return
-		case <-time.After(refreshInterval):
-		}
+	for admin.Sleep(g.ctx, refreshInterval) == nil {
 		ctx, cancel := context.WithTimeout(g.ctx, time.Minute)
 		if _, err := g.store.sync(ctx, time.Now()); err != nil && g.ctx.Err() == nil && g.config.Image() != nil {
 			g.config.Log.Warn("cannot read the schema registry", "error", err)

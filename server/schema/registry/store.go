@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
@@ -29,20 +30,6 @@ const (
 	// reloadAfter is half of the topic's delete.retention.ms. A reader that pauses for longer could miss a tombstone.
 	reloadAfter = 12 * time.Hour
 )
-
-// semaphore limits concurrency to its capacity.
-type semaphore chan struct{}
-
-func (s semaphore) acquire(ctx context.Context) error {
-	select {
-	case s <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (s semaphore) release() { <-s }
 
 // store keeps a copy of the registry's topic and appends to it. It is safe for concurrent use.
 type store struct {
@@ -56,17 +43,18 @@ type store struct {
 	writing  *schema.Pool // guards attempts
 	attempts int
 
-	reading   semaphore // guards the rest
-	loading   *state    // not published until it reaches the log end, because a compacted prefix is inconsistent
-	synced    time.Time // when the last successful read began
-	reached   time.Time // when the leader last responded
+	reading   *schema.Pool // guards the rest
+	loading   *state       // not published until it reaches the log end, because a compacted prefix is inconsistent
+	synced    time.Time    // when the last successful read began
+	reached   time.Time    // when the leader last responded
 	fetchSize fetchsize.Limit
 }
 
 func newStore(c Config, client *kgo.Client) *store {
 	s := &store{
 		image: c.Image, client: client, voters: c.Voters, process: cryptorand.Text(),
-		writing: schema.NewPool(1, nil, nil), reading: make(semaphore, 1), fetchSize: fetchsize.New(16<<10, 1<<20),
+		writing: schema.NewPool(1, nil, nil), reading: schema.NewPool(1, nil, nil),
+		fetchSize: fetchsize.New(16<<10, 1<<20),
 	}
 	s.current.Store(newState())
 	return s
@@ -74,12 +62,7 @@ func newStore(c Config, client *kgo.Client) *store {
 
 // backOff waits for a random time that grows with attempt. It returns false if ctx ends first.
 func backOff(ctx context.Context, attempt int) bool {
-	select {
-	case <-time.After(rand.N(8 * time.Millisecond << min(attempt, 6))):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
+	return admin.Sleep(ctx, rand.N(8*time.Millisecond<<min(attempt, 6))) == nil
 }
 
 func unavailable(err error) error {
@@ -89,10 +72,10 @@ func unavailable(err error) error {
 
 // sync returns a state with the writes that the leader had committed by the given time. Concurrent calls share a read.
 func (s *store) sync(ctx context.Context, since time.Time) (*state, error) {
-	if err := s.reading.acquire(ctx); err != nil {
+	if err := s.reading.Acquire(ctx, event.BrokerPrincipal, 1); err != nil {
 		return nil, unavailable(err)
 	}
-	defer s.reading.release()
+	defer s.reading.Release(event.BrokerPrincipal, 1)
 	for attempt := 0; s.synced.Before(since); attempt++ {
 		began := time.Now()
 		if err := s.read(ctx); err == nil {
