@@ -150,10 +150,7 @@ func serverKeys() []Key {
 			Doc: "Period in which all segments are read once to detect corruption, in milliseconds. 0 disables " +
 				"scrubbing.",
 			set: func(c *Config, v string) error {
-				var n int64
-				err := parseInt(&n, v, 0, math.MaxInt64/int64(time.Millisecond)/2)
-				c.ScrubPeriod = time.Duration(n) * time.Millisecond
-				return err
+				return parseMillisIn(&c.ScrubPeriod, v, 0, math.MaxInt64/int64(time.Millisecond)/2)
 			}},
 		{Name: ScrubRate, Type: "bytes", Default: strconv.Itoa(broker.ScrubRate),
 			Doc: "Maximum scrub read rate per broker, in bytes per second.",
@@ -193,7 +190,16 @@ func serverKeys() []Key {
 				"without them.",
 			set: func(c *Config, v string) error {
 				v, c.https = strings.CutPrefix(v, "https://")
-				return parseOptionalAddress(&c.HTTP, strings.TrimPrefix(v, "http://"))
+				v = strings.TrimPrefix(v, "http://")
+				c.HTTP = nil
+				if v == "off" {
+					return nil
+				}
+				a, err := ParseAddress(v)
+				if err == nil {
+					c.HTTP = &a
+				}
+				return err
 			}},
 		{Name: "group.lag.interval.ms", Type: "milliseconds", Default: "30000",
 			Doc: "Milliseconds between measurements of consumer group lag for /metrics.",
@@ -260,33 +266,16 @@ func parseEnum(to *string, value string, allowed ...string) error {
 }
 
 func parseMillis(to *time.Duration, value string) error {
+	return parseMillisIn(to, value, 1, math.MaxInt64/int64(time.Millisecond))
+}
+
+// parseMillisIn parses a number of milliseconds from lo to hi.
+func parseMillisIn(to *time.Duration, value string, lo, hi int64) error {
 	var n int64
-	if err := parseInt(&n, value, 1, math.MaxInt64/int64(time.Millisecond)); err != nil {
+	if err := parseInt(&n, value, lo, hi); err != nil {
 		return err
 	}
 	*to = time.Duration(n) * time.Millisecond
-	return nil
-}
-
-func parsePath(to *string, value string) error {
-	if value == "" || strings.Contains(value, ",") {
-		return fmt.Errorf("%q must name exactly one directory", value)
-	}
-	*to = value
-	return nil
-}
-
-// parseOptionalAddress parses an address, or "off" as nil.
-func parseOptionalAddress(to **Address, value string) error {
-	*to = nil
-	if value == "off" {
-		return nil
-	}
-	a, err := ParseAddress(value)
-	if err != nil {
-		return err
-	}
-	*to = &a
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // MetadataLogDir is the key of Config.MetadataDir.
@@ -13,11 +14,11 @@ func metadataDirKey() Key {
 	return Key{Name: MetadataLogDir, Type: "path", Kafka: MetadataLogDir,
 		Doc: "The directory in which the metadata log is created. Defaults to the first of log.dirs.",
 		set: func(c *Config, v string) error {
-			c.MetadataDir = ""
-			if v == "" {
-				return nil
+			if strings.Contains(v, ",") {
+				return fmt.Errorf("%q must name exactly one directory", v)
 			}
-			return parsePath(&c.MetadataDir, v)
+			c.MetadataDir = v
+			return nil
 		}}
 }
 

@@ -74,30 +74,15 @@ func topologyKeyTable() []Key {
 			}},
 		{Name: "replica.lag.time.max.ms", Type: "milliseconds", Default: "2000", Kafka: "replica.lag.time.max.ms",
 			Doc: "Milliseconds for which a follower may lag before it leaves the ISR. Commits wait for it that long.",
-			set: func(c *Config, v string) error {
-				if err := parseInt(new(int64), v, 500, 1<<40); err != nil {
-					return err
-				}
-				return parseMillis(&c.ReplicaLag, v)
-			}},
+			set: func(c *Config, v string) error { return parseMillisIn(&c.ReplicaLag, v, 500, 1<<40) }},
 		{Name: SessionTimeout, Type: "milliseconds", Default: "1500", Kafka: SessionTimeout,
 			Doc: "Milliseconds without a heartbeat after which a broker is fenced. The partitions that a hung broker " +
 				"leads wait that long. Give every node the same value.",
-			set: func(c *Config, v string) error {
-				if err := parseInt(new(int64), v, 300, math.MaxInt32); err != nil {
-					return err
-				}
-				return parseMillis(&c.SessionTimeout, v)
-			}},
+			set: func(c *Config, v string) error { return parseMillisIn(&c.SessionTimeout, v, 300, math.MaxInt32) }},
 		{Name: heartbeatInterval, Type: "milliseconds", Default: "500", Kafka: heartbeatInterval,
 			Doc: "Longest time between the heartbeats of a broker, in milliseconds. It sends at least two per " +
 				"second, and three per session timeout. Give every node the same value.",
-			set: func(c *Config, v string) error {
-				if err := parseInt(new(int64), v, 10, math.MaxInt32); err != nil {
-					return err
-				}
-				return parseMillis(&c.Heartbeat, v)
-			}},
+			set: func(c *Config, v string) error { return parseMillisIn(&c.Heartbeat, v, 10, math.MaxInt32) }},
 	}
 }
 
