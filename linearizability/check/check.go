@@ -89,9 +89,7 @@ func Check(ops []*history.Op, opt Options) Result {
 		res.Violations = append(res.Violations, l.violations...)
 	}
 	checkTransactions(ops, &res, opt.OnTxnViolation)
-	if len(res.Violations) > maxViolations {
-		res.Violations = res.Violations[:maxViolations]
-	}
+	res.Violations = res.Violations[:min(len(res.Violations), maxViolations)]
 	return res
 }
 

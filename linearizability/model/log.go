@@ -55,7 +55,6 @@ func logModel(first state) porcupine.Model {
 			}
 			return o.offset == st.tail && (!o.chained || o.chain == st.chain), st
 		},
-		Equal: func(a, b any) bool { return a == b },
 		DescribeOperation: func(in, out any) string {
 			if i := in.(input); len(i.values) > 0 {
 				return fmt.Sprintf("append %v -> %d", i.values, out.(output).offset)

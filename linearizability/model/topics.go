@@ -39,14 +39,8 @@ func CheckTopics(ops []*history.Op, exists func(topic string) bool, timeout time
 	var out []TopicResult
 	for _, name := range names {
 		list := topicOps(byName[name], exists(name))
-		n := TopicResult{Topic: name, Ops: len(list) - 1, Verdict: Legal}
-		switch porcupine.CheckOperationsTimeout(topicModel, list, cmp.Or(timeout, 2*time.Second)) {
-		case porcupine.Illegal:
-			n.Verdict = Illegal
-		case porcupine.Unknown:
-			n.Verdict = Unknown
-		}
-		out = append(out, n)
+		result := porcupine.CheckOperationsTimeout(topicModel, list, cmp.Or(timeout, 2*time.Second))
+		out = append(out, TopicResult{Topic: name, Ops: len(list) - 1, Verdict: verdictOf(result)})
 	}
 	return out
 }
@@ -104,7 +98,6 @@ var topicModel = porcupine.Model{
 		st.exists = op.after
 		return st.creates <= op.creates && st.deletes <= op.deletes, st
 	},
-	Equal: func(a, b any) bool { return a == b },
 	DescribeOperation: func(in, _ any) string {
 		op := in.(topicOp)
 		return fmt.Sprintf("exists: %t -> %t", op.before, op.after)

@@ -241,7 +241,10 @@ func (l *resolved) window(first int, opt Options) Window {
 		})
 	}
 	w.To = max(w.To, appended) // The window includes the appends that the final log lacks.
-	renumber(ops)
+	// Each operation gets its own client ID, because a client's pipelined calls overlap.
+	for i := range ops {
+		ops[i].ClientId = i
+	}
 	w.searched = ops
 	w.Verdict = verdictOf(porcupine.CheckOperationsTimeout(logModel(w.start), ops, opt.Timeout))
 	return w
@@ -259,10 +262,3 @@ func verdictOf(result porcupine.CheckResult) Verdict {
 
 // end returns the end offset of the final log.
 func (l *resolved) end() int64 { return l.start + int64(len(l.values)) }
-
-// renumber gives each operation its own client ID, because a client's pipelined calls overlap.
-func renumber(ops []porcupine.Operation) {
-	for i := range ops {
-		ops[i].ClientId = i
-	}
-}
