@@ -2,9 +2,11 @@ package device
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -107,10 +109,7 @@ func newImage(size int64) (*image, error) {
 }
 
 func (m *image) close() error {
-	if err := m.cached.Close(); err != nil {
-		return err
-	}
-	return m.medium.Close()
+	return errors.Join(m.cached.Close(), m.medium.Close())
 }
 
 // powerOn starts a boot and returns its number.
@@ -258,9 +257,7 @@ func (m *image) persist(n int) error {
 		}
 		m.held -= int64(len(w.data))
 	}
-	left := copy(m.log, m.log[n:])
-	clear(m.log[left:])
-	m.log = m.log[:left]
+	m.log = slices.Delete(m.log, 0, n)
 	return nil
 }
 

@@ -15,7 +15,6 @@ const serviceName = "Device"
 // system on its own devices: it could deadlock in uninterruptible I/O.
 type service struct {
 	mu     sync.Mutex
-	images []*image
 	served []*server
 }
 
@@ -42,7 +41,7 @@ type CreateArgs struct {
 func (s *service) image(device int) *image {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.images[device]
+	return s.served[device].image
 }
 
 // locked calls do with the image of a device, and holds its lock meanwhile. It returns nil, as the result of an RPC.
@@ -66,18 +65,18 @@ func (s *service) Create(p CreateArgs, device *int) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	*device = len(s.images)
-	s.images, s.served = append(s.images, m), append(s.served, f)
+	*device = len(s.served)
+	s.served = append(s.served, f)
 	return nil
 }
 
 // Destroy unmounts a device's backing file and frees its memory.
 func (s *service) Destroy(a Args, _ *Empty) error {
 	s.mu.Lock()
-	m, f := s.images[a.Device], s.served[a.Device]
+	f := s.served[a.Device]
 	s.mu.Unlock()
-	m.shutDown()
-	return errors.Join(f.close(), m.close())
+	f.image.shutDown()
+	return errors.Join(f.close(), f.image.close())
 }
 
 // PowerOn starts a boot and returns its number.
@@ -88,17 +87,15 @@ func (s *service) PowerOn(a Args, boot *int) error {
 
 // Arm schedules or triggers a power loss.
 func (s *service) Arm(a Args, _ *Empty) error {
-	m := s.image(a.Device)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	switch {
-	case m.off:
-	case a.N == 0:
-		m.losePower(a.Loss)
-	default:
-		m.left, m.loss = a.N, a.Loss
-	}
-	return nil
+	return s.locked(a, func(m *image) {
+		switch {
+		case m.off:
+		case a.N == 0:
+			m.losePower(a.Loss)
+		default:
+			m.left, m.loss = a.N, a.Loss
+		}
+	})
 }
 
 // AwaitPowerLoss blocks until the current boot loses power.
@@ -120,8 +117,8 @@ func (s *service) Release(a Args, _ *Empty) error {
 func (s *service) shutDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, m := range s.images {
-		m.shutDown()
+	for _, f := range s.served {
+		f.image.shutDown()
 	}
 }
 

@@ -58,9 +58,7 @@ func Replicas(ctx context.Context, topic, broker string) ([]kmsg.MetadataRespons
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // the broker may hang
 	defer cancel()
-	req, reqTopic := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
-	reqTopic.Topic = &topic
-	req.Topics = append(req.Topics, reqTopic)
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
 	resp, err := cl.SeedBrokers()[0].Request(ctx, req) // cl.Request would pick any broker
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", broker, err)

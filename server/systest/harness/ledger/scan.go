@@ -57,7 +57,6 @@ func (l *Ledger) Scan(ctx context.Context, address string) ([]PartitionScan, err
 
 // scanner is the state of one Scan.
 type scanner struct {
-	topic    string
 	reader   *kgo.Client
 	results  []PartitionScan
 	expected []map[int64]entry // by partition: the acknowledged records that were not read yet, by offset
@@ -69,7 +68,7 @@ type scanner struct {
 type entry struct{ client, n int }
 
 func (l *Ledger) newScanner(address string) (*scanner, error) {
-	s := &scanner{topic: l.Topic, ledger: l, ends: map[int32]int64{}}
+	s := &scanner{ledger: l, ends: map[int32]int64{}}
 	from := map[int32]kgo.Offset{}
 	for p := range l.Partitions {
 		from[int32(p)] = kgo.NewOffset().At(0)
@@ -99,12 +98,12 @@ func (l *Ledger) newScanner(address string) (*scanner, error) {
 
 // loadEndOffsets lists the end offsets. A partition whose end is unavailable is read until a fetch fails.
 func (s *scanner) loadEndOffsets(ctx context.Context) error {
-	listed, err := kadm.NewClient(s.reader).ListEndOffsets(ctx, s.topic)
+	listed, err := kadm.NewClient(s.reader).ListEndOffsets(ctx, s.ledger.Topic)
 	if err != nil {
 		return fmt.Errorf("list end offsets: %w", err)
 	}
 	for p := range s.results {
-		switch end, ok := listed.Lookup(s.topic, int32(p)); {
+		switch end, ok := listed.Lookup(s.ledger.Topic, int32(p)); {
 		case !ok:
 			s.fail(int32(p), errors.New("the topic has no such partition"))
 		case errors.Is(end.Err, kerr.UnknownTopicOrPartition):

@@ -1,7 +1,6 @@
 package process
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -136,12 +135,9 @@ func (b *Broker) Launch(t testing.TB) {
 // "" on timeout.
 func (b *Broker) AwaitOutput(timeout time.Duration, texts ...string) string {
 	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(time.Millisecond) {
-		output, err := os.ReadFile(b.log.Name())
-		if err != nil {
-			continue
-		}
+		output := b.Output()
 		for _, text := range texts {
-			if bytes.Contains(output[min(b.launchOffset, len(output)):], []byte(text)) {
+			if strings.Contains(output, text) {
 				return text
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash"
-	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -27,17 +26,16 @@ func SameLogs(t testing.TB, brokers ...*Broker) (bytes int64) {
 		t.Error("there is no log to compare")
 	}
 	for i, b := range brokers[1:] {
-		if other := hashLogs(t, b); !maps.Equal(first, other) {
-			for name := range first {
-				if first[name] != other[name] {
-					t.Errorf("partition %s: broker 1 has %d bytes %.4x, broker %d has %d bytes %.4x",
-						name, first[name].bytes, first[name].sum, i+2,
-						other[name].bytes, other[name].sum)
-				}
+		other := hashLogs(t, b)
+		for name := range first {
+			if first[name] != other[name] {
+				t.Errorf("partition %s: broker 1 has %d bytes %.4x, broker %d has %d bytes %.4x",
+					name, first[name].bytes, first[name].sum, i+2,
+					other[name].bytes, other[name].sum)
 			}
-			if len(first) != len(other) {
-				t.Errorf("broker 1 has %d partitions, broker %d has %d", len(first), i+2, len(other))
-			}
+		}
+		if len(first) != len(other) {
+			t.Errorf("broker 1 has %d partitions, broker %d has %d", len(first), i+2, len(other))
 		}
 	}
 	for _, c := range first {
