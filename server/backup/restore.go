@@ -300,11 +300,8 @@ func (x *restoration) selectAccess(ctx context.Context) error {
 // apply changes the cluster. The ACLs come before the records that they protect, and the users after everything that
 // their applications need. state is that of the mirror, or "" if it does not exist.
 func (x *restoration) apply(ctx context.Context, state string) error {
-	m, cl := x.manifest, x.cluster.Client
-	step := func(do func(context.Context) error) error { return x.repository.retry(ctx, x.cluster, do) }
-	if err := inSteps(m.ACLs, step, func(ctx context.Context, part []admin.ACL) error {
-		return access.PutACLs(ctx, cl, part)
-	}); err != nil {
+	m := x.manifest
+	if err := inSteps(ctx, x, m.ACLs, access.PutACLs); err != nil {
 		return err
 	}
 	if state != metadata.MirrorPromoted {
@@ -312,26 +309,27 @@ func (x *restoration) apply(ctx context.Context, state string) error {
 			return err
 		}
 	}
-	if err := inSteps(m.Quotas, step, func(ctx context.Context, part []admin.Quota) error {
-		return access.PutQuotas(ctx, cl, part)
-	}); err != nil {
+	if err := inSteps(ctx, x, m.Quotas, access.PutQuotas); err != nil {
 		return err
 	}
-	if err := inSteps(m.Users, step, func(ctx context.Context, part []access.User) error {
+	if err := inSteps(ctx, x, m.Users, func(ctx context.Context, cl admin.Client, part []access.User) error {
 		return access.PutUsers(ctx, cl, part)
 	}); err != nil {
 		return err
 	}
-	return step(func(ctx context.Context) error { return deleteMirror(ctx, x.cluster, x.mirror) })
+	return x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
+		return deleteMirror(ctx, x.cluster, x.mirror)
+	})
 }
 
 // inSteps calls put for a few items at a time, so that each step fits within the timeout.
 func inSteps[T any](
-	items []T, step func(func(context.Context) error) error, put func(context.Context, []T) error,
+	ctx context.Context, x *restoration, items []T, put func(context.Context, admin.Client, []T) error,
 ) error {
 	const itemsPerStep = 100
 	for part := range slices.Chunk(items, itemsPerStep) {
-		if err := step(func(ctx context.Context) error { return put(ctx, part) }); err != nil {
+		step := func(ctx context.Context) error { return put(ctx, x.cluster.Client, part) }
+		if err := x.repository.retry(ctx, x.cluster, step); err != nil {
 			return err
 		}
 	}

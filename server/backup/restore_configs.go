@@ -170,8 +170,7 @@ func (x *restoration) notePolicies() {
 
 func (x *restoration) setConfigs(ctx context.Context, resources []configResource, validateOnly bool) error {
 	resources = slices.DeleteFunc(slices.Clone(resources), func(r configResource) bool { return len(r.Values) == 0 })
-	step := func(do func(context.Context) error) error { return x.repository.retry(ctx, x.cluster, do) }
-	return inSteps(resources, step, func(ctx context.Context, part []configResource) error {
+	return inSteps(ctx, x, resources, func(ctx context.Context, cl admin.Client, part []configResource) error {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.ValidateOnly = validateOnly
 		for _, r := range part {
@@ -184,7 +183,7 @@ func (x *restoration) setConfigs(ctx context.Context, resources []configResource
 			}
 			req.Resources = append(req.Resources, to)
 		}
-		resp, err := req.RequestWith(ctx, x.cluster.Client)
+		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {
 			return err
 		}

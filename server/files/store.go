@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -208,10 +209,8 @@ func (r *storeReader) list(dir event.File, kinds ...event.FileKind) (found []eve
 			foreign = true
 			continue
 		}
-		for _, kind := range kinds {
-			if f.Kind == kind {
-				found = append(found, f)
-			}
+		if slices.Contains(kinds, f.Kind) {
+			found = append(found, f)
 		}
 	}
 	return found, foreign

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -44,7 +45,7 @@ func Listen(address string, maxConnections int) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for metrics and health checks: %w", err)
 	}
-	limiter := newLimitListener(l, maxConnections)
+	limiter := &limitListener{Listener: l, limit: maxConnections, classes: map[connClass]*list.List{}}
 	return &Server{limiter: limiter, listener: limiter}, nil
 }
 

@@ -122,20 +122,12 @@ func (f Gauges) collect(to chan<- prometheus.Metric) {
 	gauge(to, bufferBytes, f.BuffersUsed, "used")
 	gauge(to, bufferBytes, f.BuffersFree, "free")
 	gauge(to, memoryBudget, f.MemoryBudget)
-	exceeded := 0
-	if f.MemoryExceeded {
-		exceeded = 1
-	}
-	gauge(to, memoryExceeded, exceeded)
+	gauge(to, memoryExceeded, boolToInt(f.MemoryExceeded))
 	if f.DiskKnown {
 		gauge(to, diskFree, f.DiskFree)
 		gauge(to, diskSize, f.DiskSize)
 	}
-	ready := 0
-	if f.Ready {
-		ready = 1
-	}
-	gauge(to, readyNow, ready)
+	gauge(to, readyNow, boolToInt(f.Ready))
 }
 
 // collect emits the per-shard metrics.

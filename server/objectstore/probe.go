@@ -2,6 +2,7 @@ package objectstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -31,10 +32,7 @@ func NewProbe(store Store) Probe { return Probe{store, ProbePrefix + rand.Text()
 func (p Probe) Run(ctx context.Context) error {
 	err := p.writeTwice(ctx)
 	deleteErr := p.store.Delete(ctx, []string{p.key})
-	if err == nil {
-		return deleteErr
-	}
-	return err
+	return cmp.Or(err, deleteErr)
 }
 
 func (p Probe) writeTwice(ctx context.Context) error {

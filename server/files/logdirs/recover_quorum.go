@@ -3,6 +3,8 @@ package logdirs
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -75,7 +77,11 @@ func logPosition(in *store.Inspection) MetadataPosition {
 // RecoveryEpoch returns the value for broker.Config.RecoveryEpoch.
 func (s *Set) RecoveryEpoch() (epoch int32) {
 	var id string
-	if !readMarker(s.home.Path, recoveryName, recoveryFormat, &id, &epoch) || id != s.hard.Directory.String() {
+	text, err := os.ReadFile(filepath.Join(s.home.Path, recoveryName))
+	if err == nil {
+		_, err = fmt.Sscanf(string(text), recoveryFormat, &id, &epoch)
+	}
+	if err != nil || id != s.hard.Directory.String() {
 		return 0
 	}
 	return epoch

@@ -48,9 +48,13 @@ func (h *trafficHistory) get(r *gateway.Request) (any, error) {
 		return nil, err
 	}
 	end := time.Now().Add(-samplingTime)
-	reported, missing, err := readTraffic(r.Context(), r.Kafka())
+	contents, missing, err := askBrokers(r.Context(), r.Kafka(), diagnostics.SubjectTraffic)
 	if err != nil {
 		return nil, err
+	}
+	reported := map[int32][]metrics.Traffic{}
+	for node, content := range contents {
+		reported[node] = metrics.DecodeTraffic(content)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -61,18 +65,6 @@ func (h *trafficHistory) get(r *gateway.Request) (any, error) {
 	busiest := h.samples.highest(func(t *metrics.Traffic) float64 { return float64(t.In) })
 	slowest := h.samples.highest(func(t *metrics.Traffic) float64 { return *cmp.Or(t.ProduceSeconds(0.99), new(0.0)) })
 	return map[string]any{"busiest": busiest, "slowest": slowest}, nil
-}
-
-// readTraffic asks every registered broker for its samples. missing lists those that are down, or too old to have any.
-func readTraffic(
-	ctx context.Context, cl *kgo.Client,
-) (reported map[int32][]metrics.Traffic, missing []int32, err error) {
-	contents, missing, err := askBrokers(ctx, cl, diagnostics.SubjectTraffic)
-	reported = map[int32][]metrics.Traffic{}
-	for node, content := range contents {
-		reported[node] = metrics.DecodeTraffic(content)
-	}
-	return reported, missing, err
 }
 
 // askBrokers sends a query to every registered broker. missing lists those that do not answer it.

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"slices"
 	"strings"
 )
 
@@ -27,9 +26,4 @@ func Reasons(checks []Check) string {
 		}
 	}
 	return strings.Join(reasons, "; ")
-}
-
-// allOK reports whether all checks passed.
-func allOK(checks []Check) bool {
-	return !slices.ContainsFunc(checks, func(c Check) bool { return !c.OK })
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -18,7 +19,7 @@ func Handler(good string, checks func() []Check) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		found := checks()
 		code, status := http.StatusOK, good
-		if !allOK(found) {
+		if slices.ContainsFunc(found, func(c Check) bool { return !c.OK }) {
 			code, status = http.StatusServiceUnavailable, "not "+good
 		}
 		w.Header().Set("Cache-Control", "no-store")
