@@ -1,7 +1,6 @@
 package api
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,10 +39,8 @@ func decodeElectLeaders(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		TimeoutMs: max(req.TimeoutMillis, 0), Unclean: req.ElectionType == electUnclean, Leader: event.NoNode,
 		All: req.Topics == nil,
 	}
-	if field, named := tagged(&req.UnknownTags, kafka.TagUnclean, 8); named {
-		if n := int64(binary.BigEndian.Uint64(field)); n == int64(int32(n)) {
-			body.Leader = event.NodeID(n)
-		}
+	if n, named := taggedInt64(&req.UnknownTags, kafka.TagUnclean); named && n == int64(int32(n)) {
+		body.Leader = event.NodeID(n)
 	}
 	for i := range req.Topics {
 		body.Partitions = appendPartitions(body.Partitions, req.Topics[i].Topic, req.Topics[i].Partitions)
@@ -62,7 +59,7 @@ func appendPartitions(list []event.PartitionNamed, topic string, partitions []in
 // ElectUnclean turns req into an unclean election of node, even if that replica lacks committed records.
 func ElectUnclean(req *kmsg.ElectLeadersRequest, node int32) {
 	req.ElectionType = electUnclean
-	req.UnknownTags.Set(kafka.TagUnclean, binary.BigEndian.AppendUint64(nil, uint64(node)))
+	setInt64(&req.UnknownTags, kafka.TagUnclean, int64(node))
 }
 
 func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {

@@ -54,6 +54,18 @@ func taggedVoter(tags *kmsg.Tags, number uint32) (v event.VoterID, ok bool) {
 	return v, ok
 }
 
+func setInt64(tags *kmsg.Tags, number uint32, n int64) {
+	tags.Set(number, binary.BigEndian.AppendUint64(nil, uint64(n)))
+}
+
+func taggedInt64(tags *kmsg.Tags, number uint32) (n int64, ok bool) {
+	field, ok := tagged(tags, number, 8)
+	if ok {
+		n = int64(binary.BigEndian.Uint64(field))
+	}
+	return n, ok
+}
+
 func setDetails(tags *kmsg.Tags, m event.WireMessage) {
 	tags.Set(kafka.TagDetails, event.Marshal(nil, m))
 }

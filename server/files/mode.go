@@ -116,11 +116,15 @@ func ProbeFileWith(
 func DropPageCache(root string) {
 	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error { // The function never fails.
 		if err == nil && entry.Type().IsRegular() {
-			if fd, err := openRetry(path, unix.O_RDONLY|unix.O_CLOEXEC); err == nil {
-				_ = platform.DropPages(fd) // It fails only for an invalid descriptor.
-				_ = unix.Close(fd)         // Nothing was written.
-			}
+			dropPages(path)
 		}
 		return nil
 	})
+}
+
+func dropPages(path string) {
+	if fd, err := openRetry(path, unix.O_RDONLY|unix.O_CLOEXEC); err == nil {
+		_ = platform.DropPages(fd) // It fails only for an invalid descriptor.
+		_ = unix.Close(fd)         // Nothing was written.
+	}
 }

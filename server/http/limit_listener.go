@@ -46,6 +46,10 @@ type limitConn struct {
 	closed     bool
 }
 
+func newLimitListener(l net.Listener, limit int) *limitListener {
+	return &limitListener{Listener: l, limit: limit, classes: map[connClass]*list.List{}}
+}
+
 // Accept implements net.Listener.
 func (l *limitListener) Accept() (net.Conn, error) {
 	socket, err := l.Listener.Accept()

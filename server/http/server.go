@@ -1,7 +1,6 @@
 package http
 
 import (
-	"container/list"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -45,7 +44,7 @@ func Listen(address string, maxConnections int) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for metrics and health checks: %w", err)
 	}
-	limiter := &limitListener{Listener: l, limit: maxConnections, classes: map[connClass]*list.List{}}
+	limiter := newLimitListener(l, maxConnections)
 	return &Server{limiter: limiter, listener: limiter}, nil
 }
 

@@ -35,11 +35,11 @@ func Seeds(c Config) error {
 	}
 	var (
 		next  atomic.Uint64
-		order = &sequencer{pending: make(map[uint64]finishedRun), deliver: func(d finishedRun) {
+		order = newSequencer(func(d finishedRun) {
 			if d.result != nil && c.OnResult != nil {
 				c.OnResult(d.plan, d.result)
 			}
-		}}
+		})
 		workers sync.WaitGroup
 		aborted atomic.Bool
 	)
@@ -84,6 +84,10 @@ type sequencer struct {
 	next    uint64
 	pending map[uint64]finishedRun
 	deliver func(finishedRun)
+}
+
+func newSequencer(deliver func(finishedRun)) *sequencer {
+	return &sequencer{pending: make(map[uint64]finishedRun), deliver: deliver}
 }
 
 func (s *sequencer) put(index uint64, d finishedRun) {

@@ -22,6 +22,15 @@ func exists(root, name string) bool {
 	return err == nil
 }
 
+// readMarker parses a marker file and reports whether it is valid.
+func readMarker(root, name, format string, args ...any) bool {
+	text, err := os.ReadFile(filepath.Join(root, name))
+	if err == nil {
+		_, err = fmt.Sscanf(string(text), format, args...)
+	}
+	return err == nil
+}
+
 // writeMarker writes a marker file durably. A crash can leave it invalid, which is the same as missing.
 func writeMarker(root, name, text string) error {
 	const perm = 0o644 // the broker may run as another user than the command

@@ -3,8 +3,6 @@ package logdirs
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -77,11 +75,7 @@ func logPosition(in *store.Inspection) MetadataPosition {
 // RecoveryEpoch returns the value for broker.Config.RecoveryEpoch.
 func (s *Set) RecoveryEpoch() (epoch int32) {
 	var id string
-	text, err := os.ReadFile(filepath.Join(s.home.Path, recoveryName))
-	if err == nil {
-		_, err = fmt.Sscanf(string(text), recoveryFormat, &id, &epoch)
-	}
-	if err != nil || id != s.hard.Directory.String() {
+	if !readMarker(s.home.Path, recoveryName, recoveryFormat, &id, &epoch) || id != s.hard.Directory.String() {
 		return 0
 	}
 	return epoch

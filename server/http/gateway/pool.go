@@ -27,6 +27,9 @@ type client struct {
 	throttledUntil atomic.Pointer[time.Time]
 }
 
+// bind stops c when ctx ends, because a request's own context does not end the wait for a connection's first response.
+func (c *client) bind(ctx context.Context) { c.unbind = context.AfterFunc(ctx, c.cancel) }
+
 func (c *client) close() {
 	c.cancel()
 	c.Close()

@@ -36,7 +36,7 @@ type Request struct {
 func (r *Request) Kafka() *kgo.Client {
 	if r.client == nil {
 		r.client = r.gateway.pool.take(r.Caller)
-		r.client.unbind = context.AfterFunc(r.Context(), r.client.cancel)
+		r.client.bind(r.Context())
 	}
 	return r.client.Client
 }
