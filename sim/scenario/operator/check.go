@@ -167,6 +167,15 @@ func backupsIn(keys []string) (ids []string) {
 	return ids
 }
 
+// isSameBackup reports whether a and b describe one backup. The ID is not enough, because a backup gets the ID of one
+// that was made and pruned earlier in the same second.
+func isSameBackup(a, b backup.Summary) bool { return a.ID == b.ID && a.Time.Equal(b.Time) }
+
+// hasBackup reports whether entries contains the backup s.
+func hasBackup(entries []backup.Entry, s backup.Summary) bool {
+	return slices.ContainsFunc(entries, func(e backup.Entry) bool { return isSameBackup(e.Summary, s) })
+}
+
 // checkLocation checks what any command may do to the location of the backups, and find there.
 func (c *checker) checkLocation(cmd *Command) {
 	for _, key := range slices.Concat(cmd.Deleted, cmd.Written) {
@@ -280,10 +289,8 @@ func (c *checker) checkPrune(cmd *Command) {
 
 // checkLastCopies checks that a prune by rules has kept the newest backup that has all of each partition.
 func (c *checker) checkLastCopies(cmd *Command, removed []string) {
-	known := func(e backup.Entry) bool {
-		return slices.ContainsFunc(cmd.Before, func(old backup.Entry) bool { return old.ID == e.ID })
-	}
-	if len(removed) == 0 || slices.ContainsFunc(cmd.After, func(e backup.Entry) bool { return !known(e) }) {
+	isNew := func(e backup.Entry) bool { return !hasBackup(cmd.Before, e.Summary) }
+	if len(removed) == 0 || slices.ContainsFunc(cmd.After, isNew) {
 		return // It may have seen a newer backup.
 	}
 	for t := range c.imagesDuring(cmd.Began, cmd.Began)[0].Topics() {
@@ -317,7 +324,7 @@ func (c *checker) lastCopy(backups []backup.Entry, t *metadata.Topic, partition 
 	for _, e := range slices.Backward(backups) {
 		i := slices.IndexFunc(c.operator.Commands, func(cmd *Command) bool {
 			created, ok := cmd.Result.(*backup.Created)
-			return ok && created.ID == e.ID
+			return ok && isSameBackup(created.Summary, e.Summary)
 		})
 		if i < 0 {
 			return ""

@@ -84,7 +84,7 @@ func (r *restoreCheck) findBackups() {
 		return
 	}
 	for _, e := range r.cmd.Before {
-		if !slices.ContainsFunc(r.cmd.After, func(kept backup.Entry) bool { return kept.ID == e.ID }) {
+		if !hasBackup(r.cmd.After, e.Summary) {
 			continue
 		}
 		at := r.simulated(e.Time)
@@ -369,8 +369,9 @@ func (r *restoreCheck) checkSettings() {
 		if made.Began > r.cmd.Ended || i < 0 || !slices.Contains(backupsIn(made.Written), r.result.Backup) {
 			continue
 		}
-		// A backup gets the ID of one that was made and pruned earlier in the same second.
-		isOther := func(e backup.Entry) bool { return e.ID == r.result.Backup && !e.Time.Equal(made.After[i].Time) }
+		isOther := func(e backup.Entry) bool {
+			return e.ID == r.result.Backup && !isSameBackup(e.Summary, made.After[i].Summary)
+		}
 		if slices.ContainsFunc(r.cmd.Before, isOther) {
 			r.cl.Hit("operator/backup-id-reused")
 			continue
