@@ -145,7 +145,7 @@ var Witnesses = map[string][]Witness{
 		{"metadata-snapshot", "metalog/snapshot-installed", 300, false},
 		{"rack-loss", "world/rack-lost", 10, false},
 		{"exchanged-addresses", "world/wrong-broker-reached", 20, false},
-		{"disk-copy", "world/copy-refused", 20, false},
+		{"disk-copy", "world/copy-refused", 4, false},
 		{"dedicated-controllers", "world/dedicated-controller-lost", 10, false},
 
 		// Later phases, self-healing and mirrors.
