@@ -21,6 +21,14 @@ const (
 	moveMargin    = 10
 )
 
+// marginOf returns the margin that the target of a move with the given cause must keep.
+func marginOf(cause event.MoveCause) int64 {
+	if cause == event.MoveLostReplica {
+		return replaceMargin
+	}
+	return moveMargin
+}
+
 // IsFilling reports whether a disk is too full to receive replicas, other than in place of lost ones.
 func IsFilling(settings *metadata.Settings, d event.DirSpace) bool {
 	return d.Size > 0 && d.Size-d.Free >= d.Size/100*(settings.Int64(metadata.HealingFullPercent)-moveMargin)

@@ -197,16 +197,22 @@ func (v *Pass) redirectStalledMoves() {
 	if v.isPaused() || v.status.Moves == 0 {
 		return
 	}
+	v.redirectMoves(replaceMargin)
+	v.redirectMoves(moveMargin)
+}
+
+// redirectMoves redirects the stalled moves whose targets must keep the given margin of free space.
+func (v *Pass) redirectMoves(margin int64) {
 	var pl *planner.Planner
 	for i := range v.partitions {
 		p := &v.partitions[i]
 		stalled := func(id event.NodeID) bool { return v.isStalled(id, p) && !slices.Contains(p.ELR, id) }
 		k := slices.IndexFunc(p.Adding, stalled)
-		if k < 0 || !p.IsHealing() || p.changed {
+		if k < 0 || !p.IsHealing() || p.changed || marginOf(p.Cause) != margin {
 			continue
 		}
 		if pl == nil {
-			pl = v.newPlanner(moveMargin)
+			pl = v.newPlanner(margin)
 		}
 		from, choose := p.Adding[k], pl.Relieve
 		if p.Cause == event.MoveLostReplica {

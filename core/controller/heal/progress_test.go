@@ -104,6 +104,13 @@ func TestStalledMove(t *testing.T) {
 			t.Errorf("logged %q", x.log)
 		}
 	})
+	t.Run("the other broker has room only for a lost replica", func(t *testing.T) {
+		x := start(t)
+		x.other[5] = 84
+		x.lag(0, nil)
+		x.run(6 * timeout)
+		x.expect("[1 2 5]+", WaitStalled)
+	})
 	t.Run("the old replica returns, and has diverged", func(t *testing.T) {
 		x := start(t)
 		x.fence(3, false)
