@@ -60,6 +60,7 @@ type replicaModel struct {
 	received map[int32]int64                   // the part of reported that reached the leader
 	progress map[event.NodeID]followerProgress // by follower, in this incarnation
 	stall    commitStall
+	fullIn   int32 // one more than the last leader epoch in which a leader has received its report of a full disk
 	reset    unconfirmedReset
 	placed   map[event.ConnID]placement // the last acknowledged batch in this incarnation; never iterated
 

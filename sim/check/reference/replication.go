@@ -173,6 +173,17 @@ func (m *Model) sparesSlowFollower(r *replicaModel, q *event.ISRProposal, id eve
 	return ok && slices.Contains(held.Replica.Assignment().Slow, id) && len(q.ISR) >= max(2, held.Replica.MinISR())
 }
 
+// passesOverFullFollower reports whether q hands the leadership over because of a full disk, which follower id has
+// reported too. Only members with room may be elected then.
+func (m *Model) passesOverFullFollower(r *replicaModel, q *event.ISRProposal, id event.NodeID) bool {
+	leads := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == m.node.id })
+	if leads || !m.node.disks.anyWasFull || r.on(id).fullIn <= q.LeaderEpoch {
+		return false
+	}
+	m.cl.Hit("check/full-follower-passed-over")
+	return true
+}
+
 // checkProposals checks that a leader adds only caught-up followers to the ISR, and gives members time to catch up.
 func (m *Model) checkProposals(req *event.AlterPartition) {
 	for _, q := range req.Partitions {
@@ -201,7 +212,7 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 		}
 		for _, id := range s.isr {
 			stays := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == id })
-			if stays || id == m.node.id || m.sparesSlowFollower(r, &q, id) {
+			if stays || id == m.node.id || m.sparesSlowFollower(r, &q, id) || m.passesOverFullFollower(r, &q, id) {
 				continue
 			}
 			m.checkRemoval(r, s, id)

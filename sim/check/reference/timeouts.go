@@ -74,6 +74,9 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 			m.noteProgress(p, f, got)
 			received := p.on(f.Node).received
 			received[got.LeaderEpoch] = max(received[got.LeaderEpoch], got.Flushed)
+			if got.Space != event.SpaceAmple {
+				p.on(f.Node).fullIn = max(p.on(f.Node).fullIn, got.LeaderEpoch+1)
+			}
 		}
 	}
 }

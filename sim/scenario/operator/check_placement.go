@@ -92,15 +92,29 @@ func (c *checker) checkElections(cmd *Command, results []admin.PartitionResult) 
 			continue
 		}
 		c.cl.Hit("operator/leader-elected")
-		states, _ := c.statesDuring(cmd, r.Topic, r.Partition)
+		states, deleted := c.statesDuring(cmd, r.Topic, r.Partition)
 		preferred := func(p *metadata.Partition) bool { // A replica that is being removed loses its preference.
 			staying := func(id event.NodeID) bool { return !slices.Contains(p.Removing, id) }
 			return p.Leader == p.Replicas[slices.IndexFunc(p.Replicas, staying)]
 		}
-		if len(states) > 0 && !slices.ContainsFunc(states, preferred) {
+		switch {
+		case slices.ContainsFunc(states, preferred):
+		case deleted || skipsAnEpoch(states): // One commit can both elect a leader and end its epoch.
+			c.cl.Hit("operator/election-overtaken")
+		default:
 			c.fail(property.CommandOutcome, cmd, nil, "%s-%d has never had its preferred leader", r.Topic, r.Partition)
 		}
 	}
+}
+
+// skipsAnEpoch reports whether a partition has had a leader epoch that none of its states shows.
+func skipsAnEpoch(states []*metadata.Partition) bool {
+	for i := 1; i < len(states); i++ {
+		if states[i].LeaderEpoch > states[i-1].LeaderEpoch+1 {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *checker) checkDiskMoves(cmd *Command, moves []disks.Move) {
