@@ -21,14 +21,6 @@ const (
 	moveMargin    = 10
 )
 
-// marginOf returns the margin that the target of a move with the given cause must keep.
-func marginOf(cause event.MoveCause) int64 {
-	if cause == event.MoveLostReplica {
-		return replaceMargin
-	}
-	return moveMargin
-}
-
 // IsFilling reports whether a disk is too full to receive replicas, other than in place of lost ones.
 func IsFilling(settings *metadata.Settings, d event.DirSpace) bool {
 	return d.Size > 0 && d.Size-d.Free >= d.Size/100*(settings.Int64(metadata.HealingFullPercent)-moveMargin)
@@ -123,7 +115,7 @@ func (v *Pass) remedyOn(id event.NodeID, p *partition, otherwise string) string 
 
 // targetDisk implements planner.Cluster.DiskOf.
 func (v *Pass) targetDisk(n *node, p *partition) int {
-	if v.isDown(n, p) || slices.Contains(p.hold.stalledOn, n.id) ||
+	if v.isDown(n, p) || v.isStalled(n.id, p) || slices.Contains(p.hold.stalledOn, n.id) ||
 		len(n.shards) == 0 && len(controller.ShardChoices(v.Image, n.broker)) > 0 {
 		return -1
 	}

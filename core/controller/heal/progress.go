@@ -201,6 +201,16 @@ func (v *Pass) redirectStalledMoves() {
 	v.redirectMoves(moveMargin)
 }
 
+// marginOf returns the margin that a new target of the move of p must keep. Any move replaces a lost replica once its
+// source is lost.
+func (v *Pass) marginOf(p *partition) int64 {
+	isLost := func(id event.NodeID) bool { return v.isLost(id, p) }
+	if p.Cause == event.MoveLostReplica || slices.ContainsFunc(p.Removing, isLost) {
+		return replaceMargin
+	}
+	return moveMargin
+}
+
 // redirectMoves redirects the stalled moves whose targets must keep the given margin of free space.
 func (v *Pass) redirectMoves(margin int64) {
 	var pl *planner.Planner
@@ -208,14 +218,14 @@ func (v *Pass) redirectMoves(margin int64) {
 		p := &v.partitions[i]
 		stalled := func(id event.NodeID) bool { return v.isStalled(id, p) && !slices.Contains(p.ELR, id) }
 		k := slices.IndexFunc(p.Adding, stalled)
-		if k < 0 || !p.IsHealing() || p.changed || marginOf(p.Cause) != margin {
+		if k < 0 || !p.IsHealing() || p.changed || v.marginOf(p) != margin {
 			continue
 		}
 		if pl == nil {
 			pl = v.newPlanner(margin)
 		}
 		from, choose := p.Adding[k], pl.Relieve
-		if p.Cause == event.MoveLostReplica {
+		if margin == replaceMargin {
 			choose = pl.Replace
 		}
 		// Stalled copies may fill the leader's throttle, so this does not wait for other copies to finish.

@@ -111,6 +111,25 @@ func TestStalledMove(t *testing.T) {
 		x.run(6 * timeout)
 		x.expect("[1 2 5]+", WaitStalled)
 	})
+	t.Run("it relieves a disk whose broker is then lost", func(t *testing.T) {
+		x := newCluster(t, "aaaaa", on(1, 2, 3))
+		x.other[3], x.other[5] = 91, 83
+		x.run(timeout/2 + 2)
+		x.fence(3, true)
+		x.lag(0, nil)
+		x.run(6 * timeout)
+		x.expect("[1 2 5]+", WaitStalled)
+	})
+	t.Run("it does not return to a stalled replica", func(t *testing.T) {
+		x := newCluster(t, "aaaa", on(1, 2, 3))
+		x.fence(3, true)
+		x.fence(3, false)
+		x.lag(0, nil)
+		x.run(10 * timeout)
+		if got := x.logged("self-healing: " + ActionRedirect); got != 0 {
+			t.Errorf("got %d redirects, want none: %q", got, x.log)
+		}
+	})
 	t.Run("the old replica returns, and has diverged", func(t *testing.T) {
 		x := start(t)
 		x.fence(3, false)
