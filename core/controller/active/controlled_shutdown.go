@@ -122,11 +122,8 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 // report, because it may acknowledge more records before it learns that the quorum has ended.
 func (c *Controller) findLeaderAckHolders(node event.NodeID) (holders []controller.AckHolder) {
 	im := c.epoch.round.draft
-	spare := countSpareVoters(im, c.quorum.Voters())
-	if spare < 0 { // The shutdown that has ended the quorum has covered all brokers.
-		return nil
-	}
-	endsQuorum := spare == 0 && c.isVoter(im.Broker(node))
+	// A voter that has restarted counts as stopped until it registers, so the count can be negative.
+	endsQuorum := countSpareVoters(im, c.quorum.Voters()) <= 0 && c.isVoter(im.Broker(node))
 	for b := range im.Brokers() {
 		leaderAcks := !c.session(b.Node).commitsOnly
 		if b.Node == c.node {
