@@ -71,7 +71,15 @@ func (c *historyChecker) check(ops []*history.Op) {
 	}
 	for _, t := range c.header.Topics[c.header.TxnTopics():] {
 		for n := range max(t.Partitions, grown[t.Name]) {
-			if at := (partitionKey{t.Name, n}); !c.halted && !t.ToDelete && !complete[at] {
+			at := partitionKey{t.Name, n}
+			if c.halted || t.ToDelete {
+				continue
+			}
+			if byPartition[at] == nil { // No client has sent a request for it, so it may have no leader.
+				c.cl.Hit("check/partition-never-used")
+				complete[at] = c.checkPartition(at, nil)
+			}
+			if !complete[at] {
 				c.report(violated(property.LostRecord,
 					"%s/%d: expected the final read to reach the high watermark, but it stopped early (last error "+
 						"code %s)", t.Name, n, finalProgressOf(byPartition[at]).code))

@@ -163,7 +163,7 @@ func (cl *Cluster) describeDamagedLag(tp event.TP, p *metadata.Partition) lag {
 		held, ok := cl.Replica(n, tp)
 		return !ok || len(held.Damage) > 0
 	}
-	if cl.phase != PhaseRejoin || p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Replicas, knows) {
+	if p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Replicas, knows) {
 		return nil
 	}
 	leader, _ := cl.Replica(p.Leader, tp)
