@@ -26,9 +26,8 @@ type AckHolder struct {
 	Report *event.StopReport // nil if it has sent none
 }
 
-// AwaitISRs keeps the ELR from replacing holders (C-23). It applies to the partitions that had one of them in the ISR
-// of the earlier image since, and whose ELR still has a member from that time: that replica has not followed the
-// leader. A holder does not count for the partitions that it has reported as replaceable.
+// AwaitISRs keeps the ELR from replacing holders (C-23). It applies to the partitions that have an ELR, and had a
+// holder in the ISR of the earlier image since. A holder does not count for those that it has reported as replaceable.
 func (c *Controller) AwaitISRs(im, since *metadata.Image, holders []AckHolder) (records []metadata.Record) {
 	if mutant.Enabled(mutant.ShutdownLeavesELR) {
 		return nil
@@ -44,7 +43,7 @@ func (c *Controller) AwaitISRs(im, since *metadata.Image, holders []AckHolder) (
 			}
 			tp := t.TP(p.Number)
 			_, old := since.StoredPartition(tp)
-			if old == nil || len(intersect(old.ELR, p.ELR)) == 0 {
+			if old == nil {
 				continue
 			}
 			isNeeded := func(h AckHolder) bool {

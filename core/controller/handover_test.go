@@ -37,8 +37,8 @@ func TestAwaitISRs_KeepTheRecordsOfAStoppedLeader(t *testing.T) {
 	im = Draft(im, c.BeginControlledShutdown(im, 3))
 	withFollower := im
 	im = Draft(im, c.Fence(im, 2, true))
-	if got := c.AwaitISRs(im, withFollower, []AckHolder{{Node: 1}}); len(got) > 0 {
-		t.Errorf("got %d records for a follower that has left during the handover, want none", len(got))
+	if got := c.AwaitISRs(im, withFollower, []AckHolder{{Node: 1}}); len(got) != 1 {
+		t.Errorf("got %d records for a follower that has left before it caught up, want 1", len(got))
 	}
 	if got := c.AwaitISRs(im, im, []AckHolder{{Node: 3}}); len(got) > 0 {
 		t.Errorf("got %d records for a broker outside the ISR, want none", len(got))

@@ -223,12 +223,12 @@ type ShardDeletedRecords struct {
 	Results []DeleteRecordsPartitionReply
 }
 
-// VotersStopped says what clean stops have left of the quorum. Failed voters count as running.
+// VotersStopped says what the voters that are stopping or fenced have left of the quorum.
 type VotersStopped uint8
 
 // The states, in the order in which a cluster stops.
 const (
-	QuorumHasSpare   VotersStopped = iota // No voter has stopped, or another one can.
+	QuorumHasSpare   VotersStopped = iota // Another voter can stop.
 	QuorumHasNoSpare                      // Exactly a majority is left.
 	QuorumStopped                         // Less than a majority is left.
 )

@@ -60,6 +60,9 @@ func (s *Shard) queueAck(
 	case 0:
 		s.completeProduceItem(w, i, r, out)
 	case 1:
+		if s.votersStopped == event.QuorumHasNoSpare {
+			out.Hit("shard/leader-ack-without-spare-voter")
+		}
 		p.flushAcks.push(x)
 		s.releaseFlushed(p, out)
 	default:
@@ -69,13 +72,13 @@ func (s *Shard) queueAck(
 }
 
 // mayStopWithoutHandover reports whether clean stops alone could lead to the election of a replica that lacks the
-// uncommitted records of p. A follower that leaves an ISR of the minimum size stays electable, and if the quorum ends
-// with it, the leader can no longer hand over.
+// uncommitted records of p. The next stop may end the quorum before the leader learns of it. A follower that stops then
+// stays electable, and the leader can no longer hand over.
 func (s *Shard) mayStopWithoutHandover(p *partition) bool {
 	if s.stopExpected || s.votersStopped == event.QuorumStopped {
 		return true
 	}
-	return s.votersStopped == event.QuorumHasNoSpare && len(p.Replica().Assignment().ISR) == p.Replica().MinISR()
+	return s.votersStopped == event.QuorumHasNoSpare && p.Replica().EnoughReplicas()
 }
 
 // setVotersStopped adopts state, and sends the acknowledgements that no longer have to wait.

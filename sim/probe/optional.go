@@ -12,6 +12,7 @@ var Optional = map[string]string{
 	"check/reset-may-be-undone":              "rare; the witness of a plan in sim/regress",
 	"check/attempts-under-fast-clock":        "rare; the witness of a plan in sim/regress",
 	"store/write-check-postponed":            "rare; the witness of a plan in sim/regress",
+	"controller/running-leader-awaited":      "rare; the witness of a plan in sim/regress",
 	"check/partition-never-used":             "rare; the witness of a plan in sim/regress",
 	"check/full-follower-passed-over":        "rare; the witness of a plan in sim/regress",
 	"operator/election-overtaken":            "rare; the witness of a plan in sim/regress",

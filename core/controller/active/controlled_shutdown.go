@@ -93,6 +93,7 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 		}
 		e.shutdowns[i].checked = c.in.Image
 		holders := c.findLeaderAckHolders(q.node)
+		hadSpare := countSpareVoters(q.since, c.quorum.Voters()) > 0
 		c.decideByScan(func(im *metadata.Image, notes *event.Buf) []metadata.Record {
 			handovers, done := c.decider.HandOverAll(im, stopping, i)
 			if !done && !overdue {
@@ -110,11 +111,40 @@ func (c *Controller) decideShutdown(out *event.Buf) bool {
 			if len(awaited) > 0 {
 				notes.Hit("controller/isr-awaited")
 			}
-			return append(awaited, c.decider.BeginControlledShutdown(controller.Draft(im, awaited), q.node)...)
+			records := append(awaited, c.decider.BeginControlledShutdown(controller.Draft(im, awaited), q.node)...)
+			if hadSpare {
+				records = c.awaitRunningHolders(im, records, holders, notes)
+			}
+			return records
 		}, out)
 		return true
 	}
 	return false
+}
+
+// awaitRunningHolders adds to the records of a shutdown those for the partitions whose ELR the broker enters with it.
+// If voters stop together, the leaders have not waited for commits, and may not learn that the quorum has ended. The
+// additions precede the record that lets the broker exit.
+func (c *Controller) awaitRunningHolders(
+	im *metadata.Image, records []metadata.Record, holders []controller.AckHolder, notes *event.Buf,
+) []metadata.Record {
+	last := slices.IndexFunc(records, func(r metadata.Record) bool {
+		_, ok := r.(*metadata.BrokerRegistrationChangeRecord)
+		return ok
+	})
+	node := records[last].(*metadata.BrokerRegistrationChangeRecord).Broker
+	running := slices.DeleteFunc(slices.Clone(holders), func(h controller.AckHolder) bool {
+		return h.Node == node || h.Report != nil
+	})
+	if len(running) == 0 {
+		return records
+	}
+	left := controller.Draft(im, records[:last])
+	awaited := c.decider.AwaitISRs(left, left, running)
+	if len(awaited) > 0 {
+		notes.Hit("controller/running-leader-awaited")
+	}
+	return slices.Insert(records, last, awaited...)
 }
 
 // findLeaderAckHolders returns the brokers that have taken writes with acks=1, and cannot hand over once the shutdown
@@ -146,23 +176,24 @@ func (c *Controller) findStopReport(b *metadata.Broker) *event.StopReport {
 	return nil
 }
 
-// countSpareVoters returns how many more voters can stop cleanly before no majority is left.
+// countSpareVoters returns how many more voters can stop cleanly before no majority is left. A voter that has stopped
+// without a controller is only fenced.
 func countSpareVoters(im *metadata.Image, voters []event.Voter) int {
 	spare := len(voters) - quorum.Majority(len(voters))
 	for _, v := range voters {
-		if b := im.Broker(v.Node); b != nil && b.InControlledShutdown {
+		if b := im.Broker(v.Node); b != nil && !b.IsActive() {
 			spare--
 		}
 	}
 	return spare
 }
 
-// ClassifyStoppedVoters returns what the clean stops in im have left of the quorum.
+// ClassifyStoppedVoters returns what the stopped voters in im have left of the quorum.
 func ClassifyStoppedVoters(im *metadata.Image, voters []event.Voter) event.VotersStopped {
 	switch spare := countSpareVoters(im, voters); {
 	case spare < 0:
 		return event.QuorumStopped
-	case spare == 0 && len(voters) > quorum.Majority(len(voters)):
+	case spare == 0:
 		return event.QuorumHasNoSpare
 	}
 	return event.QuorumHasSpare
