@@ -54,6 +54,10 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 	r.Count(property.TierConvergence)
 	sc.lag = describeTierLag(r)
 	sc.goal.Observe(r.Cluster, sc.lag, 0) // The description names the first object or offset that is due.
+	if c := r.Header().Capacity; c != nil && c.Bandwidth > 0 {
+		// One manifest covers many segments, which a limited link carries one at a time.
+		sc.goal.Observe(r.Cluster, sc.lag, -int64(len(r.ObjectKeys())))
+	}
 	sc.checkAt = r.Now() + interval
 	if sc.lag != "" && sc.goal.IsStalled(r.Cluster, 300*interval+5*event.Second) {
 		r.Fail(property.TierConvergence, "tiered storage did not converge after faults ended: "+sc.lag)
