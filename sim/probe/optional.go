@@ -29,7 +29,7 @@ var Optional = map[string]string{
 	"shard/produce-timed-out-for-space":      "rare; the witness of a plan in sim/regress",
 	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
 	"check/damage-ended-by-kill":             "rare; the witness of a plan in sim/regress",
-	"metalog/fetch-deposes-leader":           "rare; the witness of a plan in sim/regress",
+	"metalog/fetch-deposes-leader":           "rare; see TestRaft_RemovedNodeInAHigherEpochCatchesUp",
 	"operator/backup-id-reused":              "rare; the witness of a plan in sim/regress",
 	"check/fetch-under-fast-clock":           "rare; the witness of a plan in sim/regress",
 	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",
