@@ -326,3 +326,26 @@ func produceTo(topic string, acks int16) *event.Produce {
 		Acks: acks, TimeoutMs: 1000, Partitions: []event.ProducePartition{{Name: topic, Batch: batch("x")}},
 	}
 }
+
+// A leader without a controller acknowledges acks=1 if it last knew of a spare voter, and otherwise redirects it.
+func TestCutOffLeader_RespondsToLeaderAcks(t *testing.T) {
+	for hadSpare, want := range map[bool]event.Code{true: event.CodeNone, false: event.CodeNotLeaderOrFollower} {
+		c := newCluster(t, 3)
+		c.start()
+		c.createOn("a", 3, 2, 1)
+		c.write("a", "committed")
+		if !hadSpare {
+			c.stop(1)
+			c.wait(event.Second)
+		}
+		c.kill(c.at(1), false)
+		c.kill(c.at(2), false)
+		leader, request := c.at(3), produceTo("a", 1)
+		request.TimeoutMs = 30_000
+		id := leader.send(request)
+		c.run(func() bool { return leader.replies[id] != nil })
+		if got := leader.replies[id].(*event.ProduceReply).Partitions[0].Code; got != want {
+			t.Errorf("with a spare voter %t: got %v, want %v", hadSpare, got, want)
+		}
+	}
+}

@@ -44,8 +44,8 @@ func (s *Set) PrepareStop(out *event.Buf) {
 // OnLeaderAck records that the leader p has acknowledged a write with acks=1 whose records end at the given offset.
 func (s *Set) OnLeaderAck(p *Partition, end int64) { p.replica.OnLeaderAck(end) }
 
-// ListReplaceable returns this shard's part of an event.StopReport. It omits the partitions without an ELR, which never
-// wait for a stopped broker.
+// ListReplaceable returns this shard's part of an event.StopReport. It omits the partitions without an ELR, so those
+// wait for this broker if a follower enters their ELR before it has stopped.
 func (s *Set) ListReplaceable(out *event.Buf) (list []event.PartitionInEpoch) {
 	out.Touch(len(s.partitions))
 	for _, p := range s.inOrder() {

@@ -58,12 +58,21 @@ func (o replicaOwner) OnDeposed(out *event.Buf) {
 	o.shard.failPending(o.partition, notLeaderReply(o.partition.Replica().LeaderHint()), out)
 }
 
-// OnCutOff fails the acks=all writes, so that clients look for a new leader instead of waiting for their timeout.
+// OnCutOff fails the writes that wait for a commit, so that clients look for a new leader instead of waiting for their
+// timeout.
 func (o replicaOwner) OnCutOff(out *event.Buf) {
+	o.redirect(&o.partition.commitAcks, out)
+	if o.shard.mayStopWithoutHandover(o.partition) {
+		o.redirect(&o.partition.flushAcks, out)
+	}
+}
+
+// redirect fails all writes in acks on behalf of a leader that is cut off.
+func (o replicaOwner) redirect(acks *ackQueue, out *event.Buf) {
 	reply := notLeaderReply(unknownLeader())
 	reply.CutOff = true
 	for {
-		x, ok := o.partition.commitAcks.pop(math.MaxInt64)
+		x, ok := acks.pop(math.MaxInt64)
 		if !ok {
 			return
 		}

@@ -220,7 +220,7 @@ func (m *Model) mayReject(q *request, r *replicaModel, w window, s *state, b rec
 	switch code {
 	case event.CodeNotLeaderOrFollower:
 		// The partition's own shard cannot reach the controller, and a follower has had the time to lag.
-		cutOff := req.Acks == -1 && s.HW < s.End && len(s.isr) > 1 && m.now >= s.epochSince+replicaLag &&
+		cutOff := req.Acks != 0 && s.HW < s.End && len(s.isr) > 1 && m.now >= s.epochSince+replicaLag &&
 			m.workerOf(r.TP).withoutController > q.clock
 		// A leader that is still restoring its producer state cannot recognize a duplicate.
 		undecided := s.Rebuilding && b.ProducerID() >= 0
