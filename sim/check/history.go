@@ -75,9 +75,9 @@ func (c *historyChecker) check(ops []*history.Op) {
 			if c.halted || t.ToDelete {
 				continue
 			}
-			if byPartition[at] == nil { // No client has sent a request for it, so it may have no leader.
+			if byPartition[at] == nil && c.checkPartition(at, nil) { // Clients send nothing without a leader.
 				c.cl.Hit("check/partition-never-used")
-				complete[at] = c.checkPartition(at, nil)
+				continue
 			}
 			if !complete[at] {
 				c.report(violated(property.LostRecord,
