@@ -31,6 +31,10 @@ func (n *node) startCopy(f *fault.Fault) (applied bool) {
 	if e := &cl.cfg.Faults; e.ChangeVoters || e.HealVoters || n.wiped {
 		return false
 	}
+	// The controller takes the copy of a fenced broker for its restart (ADR 0180).
+	if im := cl.ledger.Image(); im == nil || !im.Broker(event.NodeID(n.id)).IsActive() {
+		return false
+	}
 	config := cl.TrialConfig(n.id, f.Seed)
 	if f.Seed%2 == 0 { // Otherwise it advertises the addresses of the original.
 		config.Address = "copy:9093"

@@ -15,6 +15,9 @@ type voterChanges struct {
 	lastChange int64                       // the log end offset before the last change, or -1
 	changedAt  event.Time                  // of the election or the last change
 	heardAt    map[event.NodeID]event.Time // never iterated
+	// received is the highest offset of the fetches that have reached the leader in this epoch. The leader cannot tell
+	// an observer from a copy of its disk that has not been refused yet (ADR 0180). The map is never iterated.
+	received map[event.VoterID]int64
 }
 
 // voterTrialPeriod is the mean number of steps between two trials while the leader's log does not change.
@@ -29,12 +32,15 @@ func (m *Model) checkVoterChanges(l *metalog.Log, ev *event.Event) {
 	v, c := &m.node.voter, &m.node.voter.changes
 	switch {
 	case c.heardAt == nil || c.epoch != epoch:
-		*c = voterChanges{epoch, v.end, -1, ev.Now, map[event.NodeID]event.Time{}}
+		*c = voterChanges{epoch, v.end, -1, ev.Now, map[event.NodeID]event.Time{}, map[event.VoterID]int64{}}
 	case v.end != l.End() && len(v.voters) != len(l.Voters()):
 		c.lastChange, c.changedAt = v.end, ev.Now
 	}
 	if p, ok := ev.Body.(*event.Packet); ok {
 		c.heardAt[p.From.Node] = ev.Now
+		if f, fetches := p.Message.(event.QuorumFetch); fetches && f.CurrentLeaderEpoch == epoch {
+			c.received[p.From] = max(c.received[p.From], f.FetchOffset)
+		}
 	}
 	if v.end == l.End() && m.cl.Event()%voterTrialPeriod != 0 {
 		return
@@ -84,8 +90,7 @@ func (m *Model) voterDanger(l *metalog.Log, id event.VoterID, now event.Time) st
 	case add && slices.Contains(others, id.Node):
 		m.cl.Hit("decision/voter-refused-duplicate")
 		return "that node votes with another directory"
-	case add && (max(c.heardAt[id.Node], c.changedAt) < silentBefore ||
-		m.quorum.fetched[ballot{id, c.epoch}] < c.epochStart):
+	case add && (max(c.heardAt[id.Node], c.changedAt) < silentBefore || c.received[id] < c.epochStart):
 		m.cl.Hit("decision/voter-refused-behind")
 		return "that observer is silent or has not caught up"
 	case 2*silent >= size:
