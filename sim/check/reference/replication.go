@@ -181,6 +181,7 @@ func (m *Model) passesOverFullFollower(r *replicaModel, q *event.ISRProposal, id
 		return false
 	}
 	m.cl.Hit("check/full-follower-passed-over")
+	m.cl.Exempt(property.FailureDetection, "full-follower")
 	return true
 }
 

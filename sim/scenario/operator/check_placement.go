@@ -101,6 +101,7 @@ func (c *checker) checkElections(cmd *Command, results []admin.PartitionResult) 
 		case slices.ContainsFunc(states, preferred):
 		case deleted || skipsAnEpoch(states): // One commit can both elect a leader and end its epoch.
 			c.cl.Hit("operator/election-overtaken")
+			c.cl.Exempt(property.CommandOutcome, "election-overtaken")
 		default:
 			c.fail(property.CommandOutcome, cmd, nil, "%s-%d has never had its preferred leader", r.Topic, r.Partition)
 		}
