@@ -327,6 +327,15 @@ func produceTo(topic string, acks int16) *event.Produce {
 	}
 }
 
+// produceAt sends one write to w, and returns its result. The timeout is longer than any wait for a follower.
+func (c *cluster) produceAt(w *world, topic string, acks int16) event.Code {
+	request := produceTo(topic, acks)
+	request.TimeoutMs = 30_000
+	id := w.send(request)
+	c.run(func() bool { return w.replies[id] != nil })
+	return w.replies[id].(*event.ProduceReply).Partitions[0].Code
+}
+
 // A leader without a controller acknowledges acks=1 if it last knew of a spare voter, and otherwise redirects it.
 func TestCutOffLeader_RespondsToLeaderAcks(t *testing.T) {
 	for hadSpare, want := range map[bool]event.Code{true: event.CodeNone, false: event.CodeNotLeaderOrFollower} {
@@ -340,12 +349,54 @@ func TestCutOffLeader_RespondsToLeaderAcks(t *testing.T) {
 		}
 		c.kill(c.at(1), false)
 		c.kill(c.at(2), false)
-		leader, request := c.at(3), produceTo("a", 1)
-		request.TimeoutMs = 30_000
-		id := leader.send(request)
-		c.run(func() bool { return leader.replies[id] != nil })
-		if got := leader.replies[id].(*event.ProduceReply).Partitions[0].Code; got != want {
+		if got := c.produceAt(c.at(3), "a", 1); got != want {
 			t.Errorf("with a spare voter %t: got %v, want %v", hadSpare, got, want)
 		}
+	}
+}
+
+// A producer without an ID retries each redirected write, and the leader cannot recognize the retry.
+func TestCutOffLeader_DoesNotAppendRetries(t *testing.T) {
+	for _, acks := range []int16{1, -1} {
+		c := newCluster(t, 3)
+		c.start()
+		tp := c.createOn("a", 3, 2, 1)
+		c.write("a", "committed")
+		c.stop(1)
+		c.wait(event.Second)
+		c.kill(c.at(1), false)
+		c.kill(c.at(2), false)
+		leader := c.at(3)
+		for range 5 {
+			if got := c.produceAt(leader, "a", acks); got != event.CodeNotLeaderOrFollower {
+				t.Fatalf("acks=%d: got %v, want %v", acks, got, event.CodeNotLeaderOrFollower)
+			}
+		}
+		if held, _ := leader.broker.Replica(tp); held.Log.End() != 2 {
+			t.Errorf("acks=%d: the log ends at %d after one write and five attempts of another, want 2",
+				acks, held.Log.End())
+		}
+	}
+}
+
+// A handover holds acks=1 writes until the controller decides it, which may never happen.
+func TestCutOffLeader_RedirectsWritesThatAHandoverHolds(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	tp := c.createOn("a", 3, 2, 1)
+	c.write("a", "committed")
+	leader := c.at(3)
+	leader.send(&event.AlterPartitionReassignments{TimeoutMs: 20_000, Partitions: []event.Reassignment{
+		{PartitionNamed: event.PartitionNamed{Name: "a"}, Replicas: []event.NodeID{2, 1}},
+	}})
+	c.run(func() bool {
+		held, _ := leader.broker.Replica(tp)
+		return held.Replica.Assignment().Handover.Pending
+	})
+	c.kill(c.at(1), false)
+	c.kill(c.at(2), false)
+	c.wait(event.Second)
+	if got := c.produceAt(leader, "a", 1); got != event.CodeNotLeaderOrFollower {
+		t.Errorf("got %v, want %v", got, event.CodeNotLeaderOrFollower)
 	}
 }

@@ -162,14 +162,19 @@ func (s *Set) expireJoinWaits(out *event.Buf) {
 	}
 }
 
-// reportCutOff tells the owners of the partitions whose commits wait for a follower which this leader cannot remove
-// from the ISR, because the controller does not respond.
-func (s *Set) reportCutOff(out *event.Buf) {
+// CannotCommit reports whether the commits of p wait for a follower which this leader cannot remove from the ISR,
+// because the controller does not respond.
+func (s *Set) CannotCommit(p *Partition) bool {
 	if mutant.Enabled(mutant.CutOffLeaderWaits) {
-		return
+		return false
 	}
+	return s.isr.cutOff && p.replica.HasLaggingMember(s.now)
+}
+
+// reportCutOff tells the owners of the partitions that cannot commit.
+func (s *Set) reportCutOff(out *event.Buf) {
 	for _, p := range s.isr.led {
-		if p.replica.HasLaggingMember(s.now) {
+		if s.CannotCommit(p) {
 			out.Hit("shard/leader-cut-off")
 			p.owner.OnCutOff(out)
 		}

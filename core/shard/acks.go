@@ -94,11 +94,28 @@ func (s *Shard) setVotersStopped(state event.VotersStopped, out *event.Buf) {
 	}
 }
 
-func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
-	end := p.Replica().LeaderAckEnd()
+// leaderAckEnd returns the offset below which the leader p may acknowledge writes with acks=1.
+func (s *Shard) leaderAckEnd(p *partition) int64 {
 	if s.mayStopWithoutHandover(p) {
-		end = min(end, p.Replica().HighWatermark())
+		return min(p.Replica().LeaderAckEnd(), p.Replica().HighWatermark())
 	}
+	return p.Replica().LeaderAckEnd()
+}
+
+// awaitsFollowers reports whether a further write to p with these acks would wait behind records that are flushed, but
+// not committed.
+func (s *Shard) awaitsFollowers(p *partition, acks int16) bool {
+	switch acks {
+	case 0:
+		return false
+	case 1:
+		return s.leaderAckEnd(p) < p.Log().Flushed()
+	}
+	return p.Replica().HighWatermark() < p.Log().Flushed()
+}
+
+func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
+	end := s.leaderAckEnd(p)
 	for {
 		x, ok := p.flushAcks.pop(end)
 		if !ok {

@@ -102,6 +102,12 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	if batch == nil {
 		return true
 	}
+	// A leader that is cut off would fail the write after the append. Without a producer ID, each retry adds a copy.
+	if batch.ProducerID() < 0 && !item.Internal && s.replicas.CannotCommit(p.Partition) && s.awaitsFollowers(p, w.acks) {
+		out.Hit("shard/cut-off-leader-refuses")
+		s.completeProduceItem(w, i, cutOffReply(), out)
+		return true
+	}
 
 	admission := s.reserveSpace(p, w, item, batch, out)
 	if admission == store.NoSpace {
@@ -329,5 +335,12 @@ func unknownLeader() event.Leader { return event.Leader{Node: event.NoNode, Epoc
 func notLeaderReply(hint event.Leader) event.ProducePartitionReply {
 	r := errorReply(event.CodeNotLeaderOrFollower, "")
 	r.Leader = hint
+	return r
+}
+
+// cutOffReply returns the result with which a leader that is cut off sends the client to look for another leader.
+func cutOffReply() event.ProducePartitionReply {
+	r := notLeaderReply(unknownLeader())
+	r.CutOff = true
 	return r
 }

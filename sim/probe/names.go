@@ -307,6 +307,7 @@ var Names = []string{
 	"shard/compaction-rolled",
 	"shard/copied-in-bulk",
 	"shard/cut-off-leader",
+	"shard/cut-off-leader-refuses",
 	"shard/damage-deleted-by-leader",
 	"shard/damage-kept",
 	"shard/damaged-follower-resigns",
