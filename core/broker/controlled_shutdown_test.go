@@ -400,3 +400,48 @@ func TestCutOffLeader_RedirectsWritesThatAHandoverHolds(t *testing.T) {
 		t.Errorf("got %v, want %v", got, event.CodeNotLeaderOrFollower)
 	}
 }
+
+// A flush that hangs keeps the high watermark at the flushed end, although writes wait for a commit.
+func TestCutOffLeader_RedirectsWhileItsDiskHangs(t *testing.T) {
+	for _, acks := range []int16{1, -1} {
+		c := newCluster(t, 3)
+		c.start()
+		tp := c.createOn("a", 3, 2, 1)
+		c.write("a", "committed")
+		c.stop(1)
+		c.kill(c.at(1), false)
+		c.kill(c.at(2), false)
+		c.wait(3 * event.Second)
+		leader := c.at(3)
+		leader.hold = true
+		for range 3 {
+			if got := c.produceAt(leader, "a", acks); got != event.CodeNotLeaderOrFollower {
+				t.Fatalf("acks=%d: got %v, want %v", acks, got, event.CodeNotLeaderOrFollower)
+			}
+		}
+		if held, _ := leader.broker.Replica(tp); held.Log.End() != 2 {
+			t.Errorf("acks=%d: the log ends at %d, want 2", acks, held.Log.End())
+		}
+	}
+}
+
+// A redirect closes the connection. If it came at once, a producer that also writes to a working partition would
+// never get those acknowledgements.
+func TestCutOffLeader_AcknowledgesOtherPartitionsFirst(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	c.createOn("stalled", 3, 2, 1)
+	c.createOn("working", 3)
+	c.write("stalled", "committed")
+	c.write("working", "committed")
+	c.kill(c.at(1), false)
+	c.kill(c.at(2), false)
+	leader := c.at(3)
+	c.produceAt(leader, "stalled", -1)
+	leader.conn += 2
+	earlier := leader.send(produceTo("working", -1))
+	c.produceAt(leader, "stalled", -1)
+	if leader.replies[earlier] == nil {
+		t.Error("the redirect came before the acknowledgement of an earlier request, want it after")
+	}
+}

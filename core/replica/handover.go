@@ -24,14 +24,18 @@ type handover struct {
 	since  event.Time
 }
 
+// IsLeaving reports whether the leader hands over or resigns, and so may acknowledge only committed records.
+func (r *Replica) IsLeaving() bool {
+	if mutant.Enabled(mutant.HandoverKeepsAcking) {
+		return false
+	}
+	resigns := r.pendingISR.inFlight && len(r.pendingISR.p.ISR) > 0 && !r.pendingISR.has(r.cfg.Self)
+	return r.handover.active || resigns
+}
+
 // LeaderAckEnd returns the offset below which the leader may acknowledge writes with acks=1.
 func (r *Replica) LeaderAckEnd() int64 {
-	resigns := r.pendingISR.inFlight && len(r.pendingISR.p.ISR) > 0 && !r.pendingISR.has(r.cfg.Self)
-	leaves := r.handover.active || resigns
-	if mutant.Enabled(mutant.HandoverKeepsAcking) {
-		leaves = false
-	}
-	if leaves {
+	if r.IsLeaving() {
 		return min(r.hw, r.log.Flushed())
 	}
 	return r.log.Flushed()

@@ -17,7 +17,7 @@ type View interface {
 	EndOffsetFor(epoch int32) (int32, int64)
 
 	HighWatermark() int64
-	LeaderAckEnd() int64
+	IsLeaving() bool
 	LowWatermark() int64
 	LatestOffset() (int64, event.Code)
 

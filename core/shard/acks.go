@@ -94,28 +94,26 @@ func (s *Shard) setVotersStopped(state event.VotersStopped, out *event.Buf) {
 	}
 }
 
-// leaderAckEnd returns the offset below which the leader p may acknowledge writes with acks=1.
-func (s *Shard) leaderAckEnd(p *partition) int64 {
-	if s.mayStopWithoutHandover(p) {
-		return min(p.Replica().LeaderAckEnd(), p.Replica().HighWatermark())
+// awaitsCommit reports whether the leader p acknowledges a write with these acks only once it is committed.
+func (s *Shard) awaitsCommit(p *partition, acks int16) bool {
+	if acks == 1 {
+		return p.Replica().IsLeaving() || s.mayStopWithoutHandover(p)
 	}
-	return p.Replica().LeaderAckEnd()
+	return acks != 0
 }
 
-// awaitsFollowers reports whether a further write to p with these acks would wait behind records that are flushed, but
-// not committed.
-func (s *Shard) awaitsFollowers(p *partition, acks int16) bool {
-	switch acks {
-	case 0:
-		return false
-	case 1:
-		return s.leaderAckEnd(p) < p.Log().Flushed()
-	}
-	return p.Replica().HighWatermark() < p.Log().Flushed()
+// willRedirect reports whether a write to p with these acks would wait behind uncommitted records until OnCutOff
+// fails it.
+func (s *Shard) willRedirect(p *partition, acks int16) bool {
+	return s.replicas.CannotCommit(p.Partition) && s.awaitsCommit(p, acks) &&
+		p.Replica().HighWatermark() < p.Log().End()
 }
 
 func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
-	end := s.leaderAckEnd(p)
+	end := p.Log().Flushed()
+	if s.awaitsCommit(p, 1) {
+		end = min(end, p.Replica().HighWatermark())
+	}
 	for {
 		x, ok := p.flushAcks.pop(end)
 		if !ok {
@@ -136,7 +134,7 @@ func (s *Shard) releaseCommitted(p *partition, out *event.Buf) {
 	}
 }
 
-// acknowledge completes x successfully, after checking H-1.
+// acknowledge completes x with its result, after checking H-1.
 func (s *Shard) acknowledge(p *partition, x ack, out *event.Buf) {
 	if flushed := p.Log().Flushed(); x.end > flushed {
 		invariant.Violated("H-1: acknowledging a batch ending at %d, but the flushed end is %d", x.end, flushed)

@@ -102,10 +102,11 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	if batch == nil {
 		return true
 	}
-	// A leader that is cut off would fail the write after the append. Without a producer ID, each retry adds a copy.
-	if batch.ProducerID() < 0 && !item.Internal && s.replicas.CannotCommit(p.Partition) && s.awaitsFollowers(p, w.acks) {
+	if batch.ProducerID() < 0 && !item.Internal && s.willRedirect(p, w.acks) {
+		// Without a producer ID, each retry would add a copy. The error waits for the redirect, because that closes the
+		// connection, which may carry writes that other partitions are about to acknowledge.
 		out.Hit("shard/cut-off-leader-refuses")
-		s.completeProduceItem(w, i, cutOffReply(), out)
+		s.queueAck(p, w, i, notLeaderReply(unknownLeader()), p.Log().End(), out)
 		return true
 	}
 
@@ -335,12 +336,5 @@ func unknownLeader() event.Leader { return event.Leader{Node: event.NoNode, Epoc
 func notLeaderReply(hint event.Leader) event.ProducePartitionReply {
 	r := errorReply(event.CodeNotLeaderOrFollower, "")
 	r.Leader = hint
-	return r
-}
-
-// cutOffReply returns the result with which a leader that is cut off sends the client to look for another leader.
-func cutOffReply() event.ProducePartitionReply {
-	r := notLeaderReply(unknownLeader())
-	r.CutOff = true
 	return r
 }

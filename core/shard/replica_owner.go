@@ -62,20 +62,22 @@ func (o replicaOwner) OnDeposed(out *event.Buf) {
 // timeout.
 func (o replicaOwner) OnCutOff(out *event.Buf) {
 	o.redirect(&o.partition.commitAcks, out)
-	if o.shard.awaitsFollowers(o.partition, 1) {
+	if o.shard.awaitsCommit(o.partition, 1) {
 		o.redirect(&o.partition.flushAcks, out)
 	}
 }
 
 // redirect fails all writes in acks on behalf of a leader that is cut off.
 func (o replicaOwner) redirect(acks *ackQueue, out *event.Buf) {
+	reply := notLeaderReply(unknownLeader())
+	reply.CutOff = true
 	for {
 		x, ok := acks.pop(math.MaxInt64)
 		if !ok {
 			return
 		}
 		out.Hit("shard/cut-off-leader")
-		o.shard.completeProduceItem(x.w, x.i, cutOffReply(), out)
+		o.shard.completeProduceItem(x.w, x.i, reply, out)
 	}
 }
 
