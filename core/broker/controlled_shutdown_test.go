@@ -445,3 +445,29 @@ func TestCutOffLeader_AcknowledgesOtherPartitionsFirst(t *testing.T) {
 		t.Error("the redirect came before the acknowledgement of an earlier request, want it after")
 	}
 }
+
+// A write that a cut-off leader has refused must not make the partition wait for that leader after a clean stop.
+func TestCutOffLeader_DoesNotCountARefusalAsAnAcknowledgement(t *testing.T) {
+	c := startWithVoters(t, 3, 1)
+	c.createOn("a", 3, 2)
+	c.createOn("other", 3, 1)
+	c.write("a", "committed")
+	leader := c.at(3)
+	c.kill(c.at(2), false)
+	c.kill(c.at(1), false)
+	c.produceAt(leader, "a", -1)
+	c.at(1).boot()
+	for len(c.partition("a").ISR) != 1 {
+		leader.conn += 2
+		c.produceAt(leader, "a", 1)
+	}
+	c.wait(event.Second)
+	c.writeWithLeaderAck(3, "other")
+	c.stop(3)
+	c.at(2).boot()
+	c.run(c.ready)
+	c.wait(5 * event.Second)
+	if got := c.partition("a").Leader; got != 2 {
+		t.Errorf("the leader is %d, want 2", got)
+	}
+}

@@ -119,7 +119,9 @@ func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 		if !ok {
 			return
 		}
-		s.replicas.OnLeaderAck(p.Partition, x.end)
+		if x.r.Code != event.CodeNotLeaderOrFollower { // A write that was refused has no records.
+			s.replicas.OnLeaderAck(p.Partition, x.end)
+		}
 		s.acknowledge(p, x, out)
 	}
 }
