@@ -42,7 +42,7 @@ func ListAssignments(ctx context.Context, cl Client) (all []Assignment, err erro
 	}
 	targets := map[Selector][]int32{}
 	for _, m := range moving {
-		targets[Selector{m.Topic, m.Partition}] = except(m.Replicas, m.Removing)
+		targets[Selector{m.Topic, m.Partition}] = Except(m.Replicas, m.Removing)
 	}
 	for i, a := range all {
 		if target, ok := targets[Selector{a.Topic, a.Partition}]; ok {

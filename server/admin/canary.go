@@ -76,9 +76,7 @@ func (c *Cluster) checkCanaries() {
 		}
 	}
 	add := func(kind *finding.Kind, items []string, format string) {
-		if len(items) > 0 {
-			c.add(kind, len(items), fmt.Sprintf(format, printable(summarize(items))))
-		}
+		c.add(kind, len(items), fmt.Sprintf(format, printable(summarize(items))))
 	}
 	add(finding.CanaryViolation, violations, "%s. Unless an unclean election or a deletion of records "+
 		"explains this, run 'debug bundle' now and report it")

@@ -47,7 +47,7 @@ func Measure(ctx context.Context, cl *kgo.Client, topics ...Topic) []Contents {
 				c.Unknown = append(c.Unknown, fmt.Sprintf("partition %d has no leader that responds", p.Partition))
 			}
 		}
-		if down := except(t.brokers(), running); len(down) > 0 && len(running) > 0 {
+		if down := Except(t.brokers(), running); len(down) > 0 && len(running) > 0 {
 			c.Unknown = append(c.Unknown, fmt.Sprintf("the replicas on broker(s) %v are down, and not counted", down))
 		}
 		for _, p := range remote[t.Name] {

@@ -62,11 +62,9 @@ func (c *Cluster) checkDiverged(ctx context.Context, cl Client, topics []Topic) 
 			}
 		}
 	}
-	if len(stopped) > 0 {
-		c.add(finding.ReplicasDiverged, len(stopped), "followers have stopped, because they "+
-			"have committed records that their leader lacks, as after a restore of volume snapshots (run 'cluster "+
-			"reconcile' to continue from the longest log): "+summarize(reasons))
-	}
+	c.add(finding.ReplicasDiverged, len(stopped), "followers have stopped, because they "+
+		"have committed records that their leader lacks, as after a restore of volume snapshots (run 'cluster "+
+		"reconcile' to continue from the longest log): "+summarize(reasons))
 }
 
 // ReconcileOptions are the choices of Reconcile.

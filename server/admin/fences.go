@@ -16,7 +16,7 @@ func (c *Cluster) checkFailbacks(ctx context.Context, source kmsg.Requestor) {
 	defer cancel()
 	reply, err := Call[*event.ListFencesReply](ctx, source, &event.ListFences{})
 	c.noteFailure(finding.FailbackUnfinished.ID, err)
-	if err != nil || len(reply.Topics) == 0 {
+	if err != nil {
 		return
 	}
 	var names []string

@@ -69,9 +69,7 @@ func (c *Cluster) checkDegraded() {
 			details = append(details, w.Detail)
 		}
 	}
-	if len(brokers) > 0 {
-		c.add(finding.BrokerDegraded, len(brokers), summarize(details))
-	}
+	c.add(finding.BrokerDegraded, len(brokers), summarize(details))
 }
 
 // SetMaintenance pauses self-healing and balancing until the given time. The zero time ends the pause.

@@ -21,8 +21,11 @@ func newFinding(kind *finding.Kind, count int, reason string) Finding {
 	return Finding{ID: kind.ID, Count: count, Reason: reason}
 }
 
-// add adds a finding or a warning, as kind says.
+// add adds a finding or a warning, as kind says. It does nothing if count is zero.
 func (c *Cluster) add(kind *finding.Kind, count int, reason string) {
+	if count == 0 {
+		return
+	}
 	list := &c.Findings
 	if kind.Warning {
 		list = &c.Warnings
@@ -36,9 +39,7 @@ const maxVoterLagMs = 5000
 // checkHealth adds one finding for each kind of problem present.
 func (c *Cluster) checkHealth() {
 	add := func(kind *finding.Kind, count int, format string, args ...any) {
-		if count > 0 {
-			c.add(kind, count, fmt.Sprintf(format, args...))
-		}
+		c.add(kind, count, fmt.Sprintf(format, args...))
 	}
 	q := &c.Quorum
 	if q.Leader < 0 {

@@ -43,10 +43,8 @@ func (c *Cluster) checkLinks(ctx context.Context, cl Client) {
 			links = append(links, fmt.Sprintf("broker %d cannot reach broker %d", l.From, l.To))
 		}
 	}
-	if len(links) > 0 {
-		c.add(finding.LinkBroken, len(links),
-			summarize(links)+": check the network and the firewall rules for the inter-broker listener")
-	}
+	c.add(finding.LinkBroken, len(links),
+		summarize(links)+": check the network and the firewall rules for the inter-broker listener")
 }
 
 // lacksController reports whether the broker at address serves clients, but gets no response from the active

@@ -142,11 +142,11 @@ func PreviewReassign(ctx context.Context, cl *kgo.Client, moves []Assignment) ([
 		}
 		seen[m.String()] = true
 		if m.Replicas == nil { // a cancellation
-			p.Replicas = except(p.Before, adding[m.String()])
+			p.Replicas = Except(p.Before, adding[m.String()])
 		} else if err := p.checkReplicas(fenced); err != nil {
 			return nil, fmt.Errorf("partition %s cannot have the replicas %v: %w", &m, m.Replicas, err)
 		}
-		p.Deleted = except(p.Before, p.Replicas)
+		p.Deleted = Except(p.Before, p.Replicas)
 		previews = append(previews, p)
 	}
 	return previews, nil
@@ -170,7 +170,8 @@ func (p *MovePreview) checkReplicas(fenced map[int32]bool) error {
 	return nil
 }
 
-func except(nodes, excluded []int32) []int32 {
+// Except returns the nodes that are not in excluded. The result is never nil.
+func Except(nodes, excluded []int32) []int32 {
 	return slices.DeleteFunc(append([]int32{}, nodes...), func(n int32) bool { return slices.Contains(excluded, n) })
 }
 
@@ -213,7 +214,7 @@ func PreviewElections(ctx context.Context, cl *kgo.Client, list []Selector, uncl
 		for i := range t.Partitions {
 			p, to := &t.Partitions[i], unclean
 			key := Selector{t.Name, p.Partition}
-			if staying := except(p.Replicas, removing[key]); unclean < 0 && len(staying) > 0 {
+			if staying := Except(p.Replicas, removing[key]); unclean < 0 && len(staying) > 0 {
 				to = staying[0]
 			}
 			if !selected[key] || unclean < 0 && p.Leader == to {
@@ -298,7 +299,7 @@ func PreviewUnregister(ctx context.Context, cl *kgo.Client, node int32) (partiti
 				continue
 			}
 			partitions = append(partitions, fmt.Sprintf("%s-%d", t.Name, p.Partition))
-			if len(except(slices.Concat(p.ISR, p.ELR), []int32{node})) == 0 {
+			if len(Except(slices.Concat(p.ISR, p.ELR), []int32{node})) == 0 {
 				return nil, fmt.Errorf("broker %d is the only eligible replica of %s-%d: restart it, or delete and "+
 					"purge that topic first", node, t.Name, p.Partition)
 			}

@@ -23,12 +23,10 @@ func (c *Cluster) checkRacks(topics []Topic) {
 			}
 		}
 	}
-	if len(weak) > 0 {
-		c.add(finding.ReplicasShareRack, len(weak), fmt.Sprintf(
-			"%d partition(s) have more replicas in one rack than necessary: %s. Self-healing, unless it is paused, "+
-				"spreads those that it has moved once their rack is back. To spread all, run 'cluster rebalance "+
-				"--execute'", len(weak), summarize(weak)))
-	}
+	c.add(finding.ReplicasShareRack, len(weak), fmt.Sprintf(
+		"%d partition(s) have more replicas in one rack than necessary: %s. Self-healing, unless it is paused, "+
+			"spreads those that it has moved once their rack is back. To spread all, run 'cluster rebalance "+
+			"--execute'", len(weak), summarize(weak)))
 }
 
 // sharesRackNeedlessly reports whether a broker without a replica is in a rack that has two fewer than another.

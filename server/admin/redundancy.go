@@ -110,14 +110,10 @@ func (c *Cluster) addRedundancy(topics []Topic, r redundancy) {
 			others = append(others, name)
 		}
 	}
-	if len(internal) > 0 {
-		c.add(finding.InternalFewReplicas, len(internal), fmt.Sprintf(
-			"internal topics have too few replicas: %s. The controller adds more while enough brokers are up",
-			summarize(internal)))
-	}
-	if len(others) > 0 {
-		c.add(finding.FewReplicas, len(others), fmt.Sprintf(
-			"%d topic(s) have fewer than %d replicas: %s. Add replicas with 'cluster reassign', unless this is "+
-				"deliberate", len(others), expected, summarize(others)))
-	}
+	c.add(finding.InternalFewReplicas, len(internal), fmt.Sprintf(
+		"internal topics have too few replicas: %s. The controller adds more while enough brokers are up",
+		summarize(internal)))
+	c.add(finding.FewReplicas, len(others), fmt.Sprintf(
+		"%d topic(s) have fewer than %d replicas: %s. Add replicas with 'cluster reassign', unless this is "+
+			"deliberate", len(others), expected, summarize(others)))
 }

@@ -193,11 +193,9 @@ func (c *Cluster) addEmptyShards(topics []Topic, all shardsByBroker) {
 			nodes = append(nodes, b.Node)
 		}
 	}
-	if len(nodes) > 0 {
-		c.add(finding.ShardsUneven, len(nodes), fmt.Sprintf(
-			"some cores or disks of the brokers %v are idle, because their shards have no replica. To use them, run "+
-				"'cluster log-dirs balance --execute'", nodes))
-	}
+	c.add(finding.ShardsUneven, len(nodes), fmt.Sprintf(
+		"some cores or disks of the brokers %v are idle, because their shards have no replica. To use them, run "+
+			"'cluster log-dirs balance --execute'", nodes))
 }
 
 // addSkews warns about shards that have far more than their share of a topic, if a rebalance can change that.
@@ -227,11 +225,9 @@ func (c *Cluster) addSkews(topics []Topic, m *ShardMap) {
 		examples = append(examples, fmt.Sprintf("shard %d of broker %d %s %d partitions of %s where its share is %d",
 			p.Shard, s.Node, verb, s.Has, describeGroup(&topics[p.Topic], s), s.Share))
 	}
-	if len(examples) > 0 {
-		c.add(finding.ShardsUneven, len(examples), fmt.Sprintf(
-			"some cores and disks do far more work than others. For example, %s. To even them out, run 'cluster "+
-				"rebalance --execute'", strings.Join(examples, "; ")))
-	}
+	c.add(finding.ShardsUneven, len(examples), fmt.Sprintf(
+		"some cores and disks do far more work than others. For example, %s. To even them out, run 'cluster "+
+			"rebalance --execute'", strings.Join(examples, "; ")))
 }
 
 func describeGroup(t *Topic, s planner.Skew) string {

@@ -92,11 +92,10 @@ func (c *Cluster) checkDeadLetters(ctx context.Context, cl Client) {
 			}
 		}
 	}
-	if n := len(blocked); n > 0 {
-		slices.Sort(blocked)
-		c.add(finding.DeadLettersBlocked, n, fmt.Sprintf(
-			"share groups cannot finish records in %d partition(s): %s", n, summarize(slices.Compact(blocked))))
-	}
+	n := len(blocked)
+	slices.Sort(blocked)
+	c.add(finding.DeadLettersBlocked, n, fmt.Sprintf(
+		"share groups cannot finish records in %d partition(s): %s", n, summarize(slices.Compact(blocked))))
 }
 
 // GroupConfigs applies changes to a group's configs, if there are any, and returns the values of all its configs.

@@ -167,16 +167,14 @@ func (c *Cluster) checkTrash(ctx context.Context, source kmsg.Requestor) {
 		for _, p := range t.Partitions {
 			if p.Leader < 0 {
 				degraded = append(degraded, fmt.Sprintf("%s-%d (no leader)", t.Name, p.Partition))
-			} else if missing := except(p.Replicas, p.ISR); len(missing) > 0 {
+			} else if missing := Except(p.Replicas, p.ISR); len(missing) > 0 {
 				degraded = append(degraded, fmt.Sprintf("%s-%d (out of sync: %v)", t.Name, p.Partition, missing))
 			}
 		}
 	}
-	if len(degraded) > 0 {
-		c.add(finding.TrashDegraded, len(degraded), fmt.Sprintf(
-			"%d partition(s) of deleted topics lack replicas: %s. Start their brokers and wait, or run 'topic purge'",
-			len(degraded), summarize(degraded)))
-	}
+	c.add(finding.TrashDegraded, len(degraded), fmt.Sprintf(
+		"%d partition(s) of deleted topics lack replicas: %s. Start their brokers and wait, or run 'topic purge'",
+		len(degraded), summarize(degraded)))
 }
 
 // Undelete restores d under a name, and in the same step sets some of its configs. If that name is in use, the error

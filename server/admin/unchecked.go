@@ -18,11 +18,9 @@ func (c *Cluster) noteFailure(subject string, err error) {
 
 // addUnchecked warns about the incomplete checks.
 func (c *Cluster) addUnchecked() {
-	if len(c.unchecked) > 0 {
-		c.add(finding.ChecksIncomplete, len(c.unchecked), fmt.Sprintf(
-			"not checked for %s. Grant any permission that is missing, and repeat the check",
-			summarize(c.unchecked)))
-	}
+	c.add(finding.ChecksIncomplete, len(c.unchecked), fmt.Sprintf(
+		"not checked for %s. Grant any permission that is missing, and repeat the check",
+		summarize(c.unchecked)))
 }
 
 // IsIncomplete reports whether c has the warning finding.ChecksIncomplete.

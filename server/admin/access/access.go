@@ -14,6 +14,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -147,18 +148,15 @@ func PutQuotas(ctx context.Context, cl admin.Client, quotas []admin.Quota) error
 
 // QuotaKey returns a text that identifies the entity of q, such as: client-id=default user="alice".
 func QuotaKey(q admin.Quota) string {
-	key := ""
-	for i, kind := range slices.Sorted(maps.Keys(q.Entity)) {
+	var parts []string
+	for _, kind := range slices.Sorted(maps.Keys(q.Entity)) {
 		name := "default"
 		if q.Entity[kind] != nil {
 			name = strconv.Quote(*q.Entity[kind])
 		}
-		if i > 0 {
-			key += " "
-		}
-		key += kind + "=" + name
+		parts = append(parts, kind+"="+name)
 	}
-	return key
+	return strings.Join(parts, " ")
 }
 
 // Missing returns the elements of wanted whose keys no element of present has.

@@ -151,7 +151,7 @@ func (r *run) step(ctx context.Context) error {
 			continue
 		}
 		targets = append(targets, m.Assignment)
-		if adding := except(m.Replicas, from); len(adding) > 0 && r.Throttle > 0 {
+		if adding := admin.Except(m.Replicas, from); len(adding) > 0 && r.Throttle > 0 {
 			m.Replicas, topics[m.Topic] = slices.Concat(from, adding), true
 			moving = append(moving, admin.Reassignment{Assignment: m.Assignment, Adding: adding})
 		}
@@ -178,7 +178,7 @@ func (r *run) choose() (next []Move) {
 		if len(next)+len(r.Moving) >= maxBatch {
 			break
 		}
-		adding := except(m.Replicas, m.From)
+		adding := admin.Except(m.Replicas, m.From)
 		if r.started[idOf(&m.Assignment)] ||
 			slices.ContainsFunc(adding, func(node int32) bool { return copying[node] >= r.MaxMoves }) {
 			continue
@@ -201,7 +201,7 @@ func (r *run) refresh(ctx context.Context, moves []Move) (map[partitionID][]int3
 	}
 	targets := map[partitionID][]int32{}
 	for _, m := range r.Moving {
-		targets[idOf(&m.Assignment)] = except(m.Replicas, m.Removing)
+		targets[idOf(&m.Assignment)] = admin.Except(m.Replicas, m.Removing)
 	}
 	replicas, err := readReplicas(ctx, r.Client, moves)
 	if err != nil {

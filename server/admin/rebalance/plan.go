@@ -114,7 +114,7 @@ func NewPlan(c *Cluster, tolerance float64) (*Plan, error) {
 		if to := admin.NodeIDs[int32](pl.Replicas(i)); !slices.Equal(to, p.Replicas) {
 			plan.Moves = append(plan.Moves, Move{
 				Assignment: admin.Assignment{Topic: p.Topic, Partition: p.Partition, Replicas: to},
-				From:       p.Replicas, Bytes: p.Bytes * int64(len(except(to, p.Replicas))),
+				From:       p.Replicas, Bytes: p.Bytes * int64(len(admin.Except(to, p.Replicas))),
 			})
 		}
 	}
@@ -223,9 +223,4 @@ func (p *Plan) Deviation() (before, after float64) {
 		}
 	}
 	return before, after
-}
-
-// except returns the elements of list that are not in other.
-func except(list, other []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(list), func(n int32) bool { return slices.Contains(other, n) })
 }
