@@ -25,14 +25,14 @@ func (c *Config) normalize(given []Setting) (settings []Setting) {
 			s.Key = key
 		}
 	}
-	controller := strings.ToUpper(lookup(given, ControllerListeners).Value)
+	controller := strings.ToUpper(Lookup(given, ControllerListeners).Value)
 	for _, s := range given {
 		switch key := aliases[s.Key]; {
 		case s.Value == "-1" && (key == NodeID || s.Key == QueuedBytes),
-			s.Value == "-1" && s.Key == NodeID && lookup(given, "broker.id").Key != "":
+			s.Value == "-1" && s.Key == NodeID && Lookup(given, "broker.id").Key != "":
 			c.warnf(s, "no effect: -1 selects the default")
 			continue
-		case key != "" && lookup(given, key).Key != "" && lookup(given, key).Value != "-1":
+		case key != "" && Lookup(given, key).Key != "" && Lookup(given, key).Value != "-1":
 			c.warnf(s, "no effect: %s is set", key)
 			continue
 		case key != "":

@@ -18,20 +18,20 @@ func (c *Config) checkKafkaRules(settings []Setting, problems *Problems) {
 	for _, key := range metadata.RetentionTimeConfigs() {
 		if value, set := c.values[key]; set {
 			if reason := metadata.CheckDefaultRetention(key, value); reason != "" {
-				problems.add(lookup(settings, key), errors.New(reason))
+				problems.add(Lookup(settings, key), errors.New(reason))
 			}
 			break // the coarser units have no effect
 		}
 	}
 
-	switch s, url := lookup(settings, tieringSwitch), c.Value(metadata.RemoteURL); {
+	switch s, url := Lookup(settings, tieringSwitch), c.Value(metadata.RemoteURL); {
 	case strings.EqualFold(s.Value, "true") && url == "":
 		problems.add(s, fmt.Errorf("no records would leave the local disks: set %s", metadata.RemoteURL))
 	case strings.EqualFold(s.Value, "false") && url != "":
 		problems.add(s, fmt.Errorf("%s enables tiered storage: remove one of the two", metadata.RemoteURL))
 	}
 
-	if s := lookup(settings, FailureDelay); s.Key != "" && c.security.FailureDelay >= c.MaxIdle {
+	if s := Lookup(settings, FailureDelay); s.Key != "" && c.security.FailureDelay >= c.MaxIdle {
 		problems.add(s, fmt.Errorf("%s is not less than %s (%s), so the connection would close first: lower it",
 			c.security.FailureDelay, MaxIdle, c.MaxIdle))
 	}
@@ -62,7 +62,7 @@ func (c *Config) checkKerberos(settings []Setting, problems *Problems) {
 // checkNodeID refuses a file that gives node.id and broker.id different values, as Kafka does. A variable or a flag
 // may override either.
 func checkNodeID(file []Setting) error {
-	id, former := lookup(file, NodeID), lookup(file, "broker.id")
+	id, former := Lookup(file, NodeID), Lookup(file, "broker.id")
 	values := []string{strings.TrimSpace(id.Value), strings.TrimSpace(former.Value)}
 	if values[0] == values[1] || slices.Contains(values, "") || slices.Contains(values, "-1") {
 		return nil

@@ -174,7 +174,7 @@ func TestMigrationGuide_ExcludesOwnTopicConfigs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	patterns := splitList(lookup(settings, "config.properties.exclude").Value)
+	patterns := splitList(Lookup(settings, "config.properties.exclude").Value)
 	excluded := regexp.MustCompile("^(" + strings.Join(patterns, "|") + ")$")
 	for _, d := range append(metadata.TopicConfigs(), metadata.ConfigDef{Name: metadata.OriginConfig},
 		metadata.ConfigDef{Name: metadata.ImplicitConfigs}) {

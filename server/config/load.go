@@ -141,7 +141,7 @@ func merge(settings []Setting) (Config, error) {
 	}
 	c.checkKafkaRules(settings, &problems)
 	if c.Value(metadata.UncleanElection) == "true" {
-		c.warnf(lookup(settings, metadata.UncleanElection),
+		c.warnf(Lookup(settings, metadata.UncleanElection),
 			"acknowledged records are lost when all in-sync replicas of a partition are down")
 	}
 	return c, problems.orNil()
@@ -159,8 +159,8 @@ func (c *Config) apply(k *Key, s Setting) error {
 	return nil
 }
 
-// lookup returns the setting of key that takes precedence, or the zero Setting.
-func lookup(settings []Setting, key string) Setting {
+// Lookup returns the setting of key that takes precedence, or the zero Setting.
+func Lookup(settings []Setting, key string) Setting {
 	for _, s := range slices.Backward(settings) {
 		if s.Key == key {
 			return s

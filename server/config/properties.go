@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"unicode"
@@ -35,6 +36,15 @@ func ParseProperties(name, text string) ([]Setting, error) {
 		}
 	}
 	return settings, problems.orNil()
+}
+
+// ReadProperties reads a file and parses it with ParseProperties.
+func ReadProperties(name string) ([]Setting, error) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return ParseProperties(name, string(text))
 }
 
 func splitProperty(line string) (key, value string, ok bool) {

@@ -122,9 +122,9 @@ func (c *Config) checkInternalListener(settings []Setting, problems *Problems) {
 			"controllers: to choose one, add %s://:PORT to %s", event.PeerListener, Listeners)
 	}
 
-	s := lookup(settings, InterBrokerListener)
+	s := Lookup(settings, InterBrokerListener)
 	if s.Value == "" {
-		s = lookup(settings, InterBrokerProtocol)
+		s = Lookup(settings, InterBrokerProtocol)
 	}
 	switch name := c.internalListenerName(); {
 	case name == "" || strings.EqualFold(name, c.Value(ControllerListeners)):

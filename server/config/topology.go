@@ -95,19 +95,19 @@ const (
 // resolveTopology derives and checks what depends on several keys: the quorum, the roles and the listeners' security.
 func (c *Config) resolveTopology(settings []Setting) error {
 	var problems Problems
-	quorumErr := c.resolveBootstrapServers(lookup(settings, BootstrapServers))
-	problems.add(lookup(settings, BootstrapServers), quorumErr)
+	quorumErr := c.resolveBootstrapServers(Lookup(settings, BootstrapServers))
+	problems.add(Lookup(settings, BootstrapServers), quorumErr)
 	if quorumErr == nil {
-		problems.add(lookup(settings, Roles), c.resolveRoles())
+		problems.add(Lookup(settings, Roles), c.resolveRoles())
 		problems.add(Setting{}, c.checkQuorum())
 	}
-	if s := lookup(settings, "zookeeper.connect"); s.Value != "" && len(c.Quorum) == 0 {
+	if s := Lookup(settings, "zookeeper.connect"); s.Value != "" && len(c.Quorum) == 0 {
 		problems.add(s, fmt.Errorf("the broker would run alone, because it does not use ZooKeeper: set %s", Quorum))
 	}
 	problems.add(Setting{}, c.resolveSecurity(settings))
 	if peer := c.SecurityOf(event.PeerListener); peer != nil && len(c.Quorum) > 0 && !peer.Protocol.TLS() {
 		for _, key := range []string{InterBrokerListener, InterBrokerProtocol} {
-			problems.add(lookup(settings, key), c.requireUnsecured(lookup(settings, key).Value))
+			problems.add(Lookup(settings, key), c.requireUnsecured(Lookup(settings, key).Value))
 		}
 	}
 	if len(problems) == 0 {

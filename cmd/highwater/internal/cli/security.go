@@ -154,11 +154,7 @@ func (p Settings) security() (s security, err error) {
 // Read adds the settings of a file. It ignores keys that are about neither addresses nor security,
 // so that the file can be shared with other clients.
 func (p Settings) Read(file string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	settings, err := config.ParseProperties(file, string(text))
+	settings, err := config.ReadProperties(file)
 	for _, s := range settings {
 		if key := cmp.Or(librdkafkaKeys[s.Key], s.Key); slices.Contains(clientKeys, key) {
 			p[key] = s.Value

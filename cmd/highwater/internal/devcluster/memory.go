@@ -3,7 +3,6 @@ package devcluster
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -33,9 +32,8 @@ func (c *cluster) brokerEnv(env []string, available int64) []string {
 
 // setsBudget reports whether the environment or a configuration file sets the memory budget.
 func setsBudget(file string, env []string) bool {
-	text, _ := os.ReadFile(file) // the brokers report a file that is unreadable or invalid
-	settings, _ := config.ParseProperties(file, string(text))
+	settings, _ := config.ReadProperties(file) // the brokers report a file that is unreadable or invalid
 	prefix := config.EnvName(config.MemoryMax) + "="
-	return slices.ContainsFunc(settings, func(s config.Setting) bool { return s.Key == config.MemoryMax }) ||
+	return config.Lookup(settings, config.MemoryMax).Key != "" ||
 		slices.ContainsFunc(env, func(v string) bool { return strings.HasPrefix(v, prefix) })
 }

@@ -339,21 +339,14 @@ func (d directory) readNode(host string) (node, error) {
 	}
 	n.ID, n.Dedicated = c.NodeID, len(c.Listen) == 0
 	n.names = configuredNames(host, &c)
-	n.settings, err = readSettings(n)
+	n.settings, err = config.ReadProperties(filepath.Join(n.Dir, serverFile))
 	n.Rack = n.setting(config.Rack)
 	n.Voter = slices.ContainsFunc(n.voters(), n.isVoterEntry)
 	return n, err
 }
 
 // setting returns a value in the configuration file of an existing node, or "".
-func (n node) setting(key string) (value string) {
-	for _, s := range n.settings {
-		if s.Key == key {
-			value = s.Value
-		}
-	}
-	return value
-}
+func (n node) setting(key string) string { return config.Lookup(n.settings, key).Value }
 
 func splitList(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
@@ -392,15 +385,6 @@ func (d directory) takeNodeID(nodes []node) (int32, error) {
 	}
 	id := max(last, slices.MaxFunc(nodes, compareIDs).ID) + 1
 	return id, cli.ReplaceFile(path, fmt.Appendln(nil, id))
-}
-
-func readSettings(n node) ([]config.Setting, error) {
-	path := filepath.Join(n.Dir, serverFile)
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	return config.ParseProperties(path, string(text))
 }
 
 // add writes the directory of the broker n. It gets the configuration and the truststore of the broker like, with any
