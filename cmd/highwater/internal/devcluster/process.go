@@ -1,10 +1,10 @@
 package devcluster
 
 import (
-	"bytes"
-	"cmp"
+	"bufio"
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"net/http"
 	"os"
@@ -67,18 +67,20 @@ func (n *brokerProcess) run(ctx context.Context, restart bool) {
 func (n *brokerProcess) runOnce(ctx context.Context) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	stderr := &prefixWriter{to: n.out, prefix: fmt.Appendf(nil, "%d | ", n.id)}
-	defer stderr.flush()
 	cmd := exec.CommandContext(ctx, n.binary, n.args...)
 	cmd.Env = n.env
-	cmd.Stderr = stderr // stdout carries only the single-broker banner and is discarded
 	cmd.SysProcAttr = platform.ChildAttributes(syscall.SIGTERM)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	stderr, err := cmd.StderrPipe() // stdout carries only the single-broker banner and is discarded
+	if err != nil {
+		return err
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	n.process.Store(cmd.Process)
-	err := cmd.Wait()
+	n.logLines(stderr)
+	err = cmd.Wait()
 	if cmd.ProcessState != nil && cmd.ProcessState.Success() {
 		return nil // err can only report that ctx is done
 	}
@@ -110,8 +112,6 @@ func hasTerminal() bool {
 // awaitReady polls /readyz until the broker is ready. It returns false if the broker exits or ctx is done first.
 func (n *brokerProcess) awaitReady(ctx context.Context) bool {
 	client := http.Client{Timeout: 5 * time.Second}
-	ticker := time.NewTicker(50 * time.Millisecond)
-	defer ticker.Stop()
 	for {
 		if resp, err := client.Get("http://" + n.http + "/readyz"); err == nil {
 			_ = resp.Body.Close() // only the status matters
@@ -120,7 +120,7 @@ func (n *brokerProcess) awaitReady(ctx context.Context) bool {
 			}
 		}
 		select {
-		case <-ticker.C:
+		case <-time.After(50 * time.Millisecond):
 		case <-n.exited:
 			return false
 		case <-ctx.Done():
@@ -129,34 +129,17 @@ func (n *brokerProcess) awaitReady(ctx context.Context) bool {
 	}
 }
 
-// prefixWriter splits its input into lines and writes each with a prefix.
-type prefixWriter struct {
-	to      *log.Logger
-	prefix  []byte
-	partial []byte // the current unterminated line
-}
-
 // maxLineBytes is the length at which an unterminated line is written anyway.
 const maxLineBytes = 64 << 10
 
-// Write implements io.Writer.
-func (p *prefixWriter) Write(b []byte) (int, error) {
-	p.partial = append(p.partial, b...)
+// logLines writes each line of r after the ID of the broker, until r ends.
+func (n *brokerProcess) logLines(r io.Reader) {
+	lines := bufio.NewReaderSize(r, maxLineBytes)
 	for {
-		n := bytes.IndexByte(p.partial, '\n') + 1
-		if n == 0 && len(p.partial) < maxLineBytes {
-			return len(b), nil
+		line, _, err := lines.ReadLine()
+		if err != nil {
+			return
 		}
-		n = cmp.Or(n, len(p.partial))
-		p.to.Printf("%s%s", p.prefix, p.partial[:n])
-		p.partial = p.partial[:copy(p.partial, p.partial[n:])]
-	}
-}
-
-// flush writes any unterminated line.
-func (p *prefixWriter) flush() {
-	if len(p.partial) > 0 {
-		p.to.Printf("%s%s", p.prefix, p.partial)
-		p.partial = nil
+		n.out.Printf("%d | %s", n.id, line)
 	}
 }

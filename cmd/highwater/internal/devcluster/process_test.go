@@ -59,14 +59,12 @@ func TestBrokerProcess_ReportsExit(t *testing.T) {
 	}
 }
 
-func TestPrefixWriter_SplitsLongLines(t *testing.T) {
+func TestLogLines_SplitsLongLines(t *testing.T) {
 	var output bytes.Buffer
-	p := &prefixWriter{to: log.New(&output, "", 0), prefix: []byte("1 | ")}
-	if _, err := io.Copy(p, io.LimitReader(zeros{}, 3*maxLineBytes)); err != nil {
-		t.Fatal(err)
-	}
-	if lines := strings.Count(output.String(), "\n"); lines < 2 || len(p.partial) > maxLineBytes {
-		t.Errorf("%d lines, %d bytes kept", lines, len(p.partial))
+	n := &brokerProcess{id: 1, out: log.New(&output, "", 0)}
+	n.logLines(io.LimitReader(zeros{}, 3*maxLineBytes))
+	if lines := strings.Count(output.String(), "1 | "); lines != 3 {
+		t.Errorf("got %d lines, want 3", lines)
 	}
 }
 
