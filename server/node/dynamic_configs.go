@@ -47,15 +47,8 @@ func newConfigWatcher(s *Server, static *metadata.Settings, level *slog.LevelVar
 func (w *configWatcher) run() {
 	s := w.server
 	defer s.recoverFatal()
-	ticker := time.NewTicker(pollInterval)
-	defer ticker.Stop()
 	node, last := event.NodeID(s.config.NodeID), metadata.New(event.UUID{})
-	for {
-		select {
-		case <-s.done:
-			return
-		case <-ticker.C:
-		}
+	for sleep(s.done, pollInterval) {
 		im := s.loops[0].image.Load()
 		if im == nil || im == last && !w.isRetryDue() {
 			continue

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/groups"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -18,19 +19,9 @@ func (s *Server) monitorGroupLag() {
 	if s.config.HTTP == nil || s.config.GroupLagSeries == 0 {
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		<-s.done
-		cancel()
-	}()
 	m := &groups.Monitor{Address: InternalSeed, Dial: s.DialInternal, MaxSeries: s.config.GroupLagSeries}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(s.config.GroupLagInterval):
-			s.groupLag.Store(s.measureGroupLag(ctx, m))
-		}
+	for admin.Sleep(s.ctx, s.config.GroupLagInterval) == nil {
+		s.groupLag.Store(s.measureGroupLag(s.ctx, m))
 	}
 }
 

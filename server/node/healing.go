@@ -14,8 +14,6 @@ func (s *Server) reportDiskSpace() {
 	case <-s.state.halt:
 		return
 	}
-	ticker := time.NewTicker(time.Duration(event.LoadInterval))
-	defer ticker.Stop()
 	for {
 		space := &event.DiskSpace{}
 		for _, d := range s.dirs.Dirs() {
@@ -25,9 +23,7 @@ func (s *Server) reportDiskSpace() {
 			}
 		}
 		s.enqueue(event.Event{Kind: event.KindMessage, To: event.MetadataManager, Body: space})
-		select {
-		case <-ticker.C:
-		case <-s.state.halt:
+		if !sleep(s.state.halt, time.Duration(event.LoadInterval)) {
 			return
 		}
 	}

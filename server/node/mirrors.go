@@ -48,20 +48,15 @@ const mirrorWarningDelay = 5 * time.Second
 type mirrorLogger struct {
 	known      map[string]mirrorError
 	conditions *condition.Table
-	reported   map[mirrorCondition]bool
-}
-
-type mirrorCondition struct {
-	kind    *finding.Kind
-	subject string
+	reported   map[conditionKey]bool
 }
 
 // report replaces the conditions of the last poll with those of stats, which may be nil.
 func (m *mirrorLogger) report(stats *coremirror.Stats) {
 	ended := m.reported
-	m.reported = map[mirrorCondition]bool{}
+	m.reported = map[conditionKey]bool{}
 	for _, t := range cmp.Or(stats, &coremirror.Stats{}).Topics {
-		c := mirrorCondition{finding.MirrorFailing, "mirror " + t.Mirror}
+		c := conditionKey{finding.MirrorFailing, "mirror " + t.Mirror}
 		if t.Stopped > 0 {
 			c.kind = finding.MirrorStopped
 		} else if !m.known[t.Topic+"\nfailing"].logged {

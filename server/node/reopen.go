@@ -78,9 +78,7 @@ func storedID(root string, m event.Machine) event.UUID {
 // registeredID returns the ID with which the halted broker has registered a store, or zero. Unlike storedID, it knows
 // the stores that this run has created, and does not need the disk.
 func (s *Server) registeredID(_ string, m event.Machine) event.UUID {
-	select {
-	case <-s.state.ready:
-	default: // The registration may be that of an earlier run.
+	if !s.isReady() { // The registration may be that of an earlier run.
 		return event.UUID{}
 	}
 	return registeredIn(s.broker.Image(), event.NodeID(s.config.NodeID), m)
