@@ -119,11 +119,11 @@ func describedTopic(t *event.MetadataTopicReply, version int16) kmsg.MetadataRes
 	return to
 }
 
-// nodes converts node IDs to their wire type.
-func nodes(ids []event.NodeID) []int32 {
-	out := make([]int32, len(ids))
+// nodes converts node IDs to or from their wire type.
+func nodes[To, From ~int32](ids []From) []To {
+	out := make([]To, len(ids))
 	for i, id := range ids {
-		out[i] = int32(id)
+		out[i] = To(id)
 	}
 	return out
 }

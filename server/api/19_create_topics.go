@@ -52,10 +52,7 @@ func createTopic(t *kmsg.CreateTopicsRequestTopic) event.CreateTopic {
 		Configs:    make([]event.ConfigEntry, 0, len(t.Configs)),
 	}
 	for _, a := range t.ReplicaAssignment {
-		placed := event.PartitionAssignment{Partition: a.Partition, Replicas: make([]event.NodeID, len(a.Replicas))}
-		for i, id := range a.Replicas {
-			placed.Replicas[i] = event.NodeID(id)
-		}
+		placed := event.PartitionAssignment{Partition: a.Partition, Replicas: nodes[event.NodeID](a.Replicas)}
 		to.Assignment = append(to.Assignment, placed)
 	}
 	for _, c := range t.Configs {

@@ -43,9 +43,7 @@ func decodeDescribeLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	body := &event.DescribeLogDirs{All: req.Topics == nil}
 	_, body.ByShard = tagged(&req.UnknownTags, kafka.TagByShard, 0)
 	for _, topic := range req.Topics {
-		for _, n := range topic.Partitions {
-			body.Partitions = append(body.Partitions, event.PartitionNamed{Name: topic.Topic, Partition: n})
-		}
+		body.Partitions = appendPartitions(body.Partitions, topic.Topic, topic.Partitions)
 	}
 	return body, nil
 }

@@ -51,10 +51,7 @@ func createPartitionsTopic(t *kmsg.CreatePartitionsRequestTopic) event.CreatePar
 	}
 	to.Assignment = make([][]event.NodeID, len(t.Assignment))
 	for i, a := range t.Assignment {
-		to.Assignment[i] = make([]event.NodeID, len(a.Replicas))
-		for j, id := range a.Replicas {
-			to.Assignment[i][j] = event.NodeID(id)
-		}
+		to.Assignment[i] = nodes[event.NodeID](a.Replicas)
 	}
 	return to
 }

@@ -34,8 +34,8 @@ func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byt
 			n++
 		}
 		part := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		part.Partition, part.Replicas = from.Partition, nodes(from.Replicas)
-		part.AddingReplicas, part.RemovingReplicas = nodes(from.Adding), nodes(from.Removing)
+		part.Partition, part.Replicas = from.Partition, nodes[int32](from.Replicas)
+		part.AddingReplicas, part.RemovingReplicas = nodes[int32](from.Adding), nodes[int32](from.Removing)
 		resp.Topics[n].Partitions = append(resp.Topics[n].Partitions, part)
 	}
 	return p.reply(resp, len(moving))

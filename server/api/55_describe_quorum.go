@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -72,8 +74,5 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 // QuorumDetails returns the fields for which Kafka's response has no place: BrokenLinks, Healing and Duplicates. Each
 // is nil if the active controller has not reported it.
 func QuorumDetails(resp *kmsg.DescribeQuorumResponse) event.DescribeQuorumReply {
-	if r := details[*event.DescribeQuorumReply](&resp.UnknownTags); r != nil {
-		return *r
-	}
-	return event.DescribeQuorumReply{}
+	return *cmp.Or(details[*event.DescribeQuorumReply](&resp.UnknownTags), &event.DescribeQuorumReply{})
 }

@@ -81,8 +81,9 @@ func pagedPartition(from *event.MetadataPartition) kmsg.DescribeTopicPartitionsR
 	to := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	to.ErrorCode, to.Partition = int16(from.Code), from.Partition
 	to.LeaderID, to.LeaderEpoch = int32(from.Leader.Node), from.Leader.Epoch
-	to.Replicas, to.ISR, to.OfflineReplicas = nodes(from.Replicas), nodes(from.ISR), nodes(from.Offline)
-	to.EligibleLeaderReplicas, to.LastKnownELR = nodes(from.ELR), nodes(from.LastELR)
+	to.Replicas, to.ISR = nodes[int32](from.Replicas), nodes[int32](from.ISR)
+	to.OfflineReplicas = nodes[int32](from.Offline)
+	to.EligibleLeaderReplicas, to.LastKnownELR = nodes[int32](from.ELR), nodes[int32](from.LastELR)
 	if from.Recovering {
 		to.UnknownTags.Set(kafka.TagRecovering, nil)
 	}

@@ -46,9 +46,12 @@ func Dial(ctx context.Context, dialer *net.Dialer, c *tls.Config, network, addre
 	return (&tls.Dialer{NetDialer: dialer, Config: c}).DialContext(ctx, network, address)
 }
 
-// verifyChain returns the chains from a server's certificate to roots. Its errors give a remedy if they can.
-func verifyChain(roots *x509.CertPool, presented []*x509.Certificate) ([][]*x509.Certificate, error) {
-	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+// verifyChain returns the chains from a certificate to roots. Without usages, the certificate must be a server's. The
+// errors give a remedy if they can.
+func verifyChain(
+	roots *x509.CertPool, presented []*x509.Certificate, usages ...x509.ExtKeyUsage,
+) ([][]*x509.Certificate, error) {
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: usages}
 	for _, cert := range presented[1:] {
 		options.Intermediates.AddCert(cert)
 	}

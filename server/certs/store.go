@@ -251,14 +251,7 @@ func (s *Store) ServerConfig() *tls.Config {
 // TrustsClient reports whether a handshake would accept a client's certificates, leaf first. The caller must know that
 // the client has the leaf's private key.
 func (s *Store) TrustsClient(chain []*x509.Certificate) bool {
-	o := x509.VerifyOptions{
-		Roots: s.config().ClientCAs, Intermediates: x509.NewCertPool(),
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}
-	for _, cert := range chain[1:] {
-		o.Intermediates.AddCert(cert)
-	}
-	_, err := chain[0].Verify(o)
+	_, err := verifyChain(s.config().ClientCAs, chain, x509.ExtKeyUsageClientAuth)
 	return err == nil
 }
 

@@ -13,7 +13,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -28,7 +27,7 @@ type Server struct {
 	cmd    *exec.Cmd
 	exited chan struct{}
 	err    error // result of Wait; valid once exited is closed
-	stderr tail
+	stderr tail  // valid once exited is closed
 }
 
 // hostAndPort finds the first address in a line, whatever the words around it.
@@ -102,7 +101,7 @@ func (s *Server) ExitErr() error {
 
 // stderrError returns the end of the server's standard error as an error, or nil if it is empty.
 func (s *Server) stderrError() error {
-	if text := s.stderr.String(); text != "" {
+	if text := strings.TrimSpace(string(s.stderr.text)); text != "" {
 		return errors.New("server output:\n" + text)
 	}
 	return nil
@@ -129,22 +128,13 @@ func (s *Server) Stop(timeout time.Duration) error {
 
 // tail is a writer that keeps the last tailSize bytes.
 type tail struct {
-	mu   sync.Mutex
 	text []byte
 }
 
 const tailSize = 4 << 10
 
 func (t *tail) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	t.text = append(t.text, p...)
 	t.text = slices.Delete(t.text, 0, max(0, len(t.text)-tailSize))
 	return len(p), nil
-}
-
-func (t *tail) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return strings.TrimSpace(string(t.text))
 }

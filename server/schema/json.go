@@ -185,15 +185,10 @@ func compileDocuments(documents jsonDocuments, repair *jsonRepair) (_ *jsonSchem
 
 // visitSteps returns the cost of applying one subschema to v. Keywords such as minLength read all of v.
 func visitSteps(v any) int {
-	switch v := v.(type) {
-	case string:
-		return 1 + len(v)/1024
-	case []any:
-		return 1 + len(v)/32
-	case map[string]any:
-		return 1 + len(v)/32
+	if s, ok := v.(string); ok {
+		return 1 + len(s)/1024
 	}
-	return 1
+	return 1 + int(countItems(v))/32
 }
 
 // countSubschemas returns an upper bound.

@@ -255,13 +255,8 @@ func (s *protobufSchema) canonical() any {
 
 // marshalSorted sorts the fields of d's messages in place, and serializes it.
 func marshalSorted(d *descriptorpb.FileDescriptorProto) []byte {
-	_ = walk.DescriptorProtos(d, func(_ protoreflect.FullName, m proto.Message) error { // never fails
-		if m, ok := m.(*descriptorpb.DescriptorProto); ok {
-			slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int {
-				return cmp.Compare(a.GetNumber(), b.GetNumber())
-			})
-		}
-		return nil
+	eachScope(d, func(m *descriptorpb.DescriptorProto) {
+		sortBy(m.Field, (*descriptorpb.FieldDescriptorProto).GetNumber)
 	})
 	serialized, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
 	if err != nil {

@@ -61,18 +61,11 @@ func Cluster(t testing.TB, binary string, data []string, route Route, args ...st
 // Freeze pauses the process with SIGSTOP. Its connections stay open and the kernel still acknowledges packets.
 func (b *Broker) Freeze(t testing.TB) {
 	t.Helper()
-	b.signal(t, syscall.SIGSTOP)
+	Must(t, b.cmd.Process.Signal(syscall.SIGSTOP))
 }
 
 // Thaw resumes the process after Freeze.
 func (b *Broker) Thaw(t testing.TB) {
 	t.Helper()
-	b.signal(t, syscall.SIGCONT)
-}
-
-func (b *Broker) signal(t testing.TB, s syscall.Signal) {
-	t.Helper()
-	if err := b.cmd.Process.Signal(s); err != nil {
-		t.Fatalf("%s: %v", s, err)
-	}
+	Must(t, b.cmd.Process.Signal(syscall.SIGCONT))
 }
