@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -165,7 +166,7 @@ func printBanner(w io.Writer, b *server.Broker) {
 	summary := fmt.Sprintf("highwater %s: running as a controller, data in %s", version, data)
 	if len(at) > 0 {
 		summary = fmt.Sprintf("highwater %s: listening on %s, data in %s, %s, disk I/O via %s",
-			version, strings.Join(at, ","), data, formatShards(info.Shards), info.DiskIO)
+			version, strings.Join(at, ","), data, english.Plural(info.Shards, "shard", ""), info.DiskIO)
 	}
 	if _, isJSON := b.Logger().Handler().(*slog.JSONHandler); isJSON {
 		b.Logger().Info(summary)
@@ -183,13 +184,6 @@ func printBanner(w io.Writer, b *server.Broker) {
 	if info.HTTPAPI {
 		cli.Linef(w, "Console: %s/console/", info.HTTPURL)
 	}
-}
-
-func formatShards(n int) string {
-	if n == 1 {
-		return "1 shard"
-	}
-	return fmt.Sprintf("%d shards", n)
 }
 
 // fatal exits the process after a panic. Invariant violations have their own exit code.

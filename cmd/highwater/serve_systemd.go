@@ -14,6 +14,7 @@ import (
 	"github.com/coreos/go-systemd/v22/journal"
 
 	"github.com/highwater-log/highwater/server"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // statusInterval is the time between two status updates. The watchdog's timeout must be well above it.
@@ -32,8 +33,6 @@ func reportToSystemd(ctx context.Context, started func() *server.Broker) {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return
 	}
-	ticker := time.NewTicker(statusInterval)
-	defer ticker.Stop()
 	for {
 		b, state := started(), "STATUS=ready"
 		if b == nil {
@@ -45,9 +44,7 @@ func reportToSystemd(ctx context.Context, started func() *server.Broker) {
 			state += "\n" + daemon.SdNotifyWatchdog
 		}
 		_, _ = daemon.SdNotify(false, state) // repeated soon, and notifySystemd reports a broken socket
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if admin.Sleep(ctx, statusInterval) != nil {
 			return
 		}
 	}

@@ -24,6 +24,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/load"
 	"github.com/highwater-log/highwater/server/platform"
@@ -435,11 +436,11 @@ func (r *runner) monitor(
 			cancel(err)
 		}
 	})
-	if !waitUntil(ctx, w.Begin) {
+	if admin.Sleep(ctx, time.Duration(w.Begin-load.Now())) != nil {
 		return
 	}
 	client, server, err := r.usage()
-	waitUntil(ctx, w.End) // returns early if the run finishes first
+	_ = admin.Sleep(ctx, time.Duration(w.End-load.Now())) // returns early if the run finishes first
 	clientAfter, serverAfter, errAfter := r.usage()
 	c.Client = clientAfter - client
 	c.Known = err == nil && errAfter == nil && len(r.pids()) > 0
@@ -448,16 +449,6 @@ func (r *runner) monitor(
 			CPU: serverAfter.CPU - server.CPU, DiskWritten: serverAfter.DiskWritten - server.DiskWritten,
 			DiskRead: serverAfter.DiskRead - server.DiskRead,
 		}
-	}
-}
-
-// waitUntil blocks until load.Now reaches at. It returns false if ctx is done first.
-func waitUntil(ctx context.Context, at int64) bool {
-	select {
-	case <-time.After(time.Duration(at - load.Now())):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/highwater-log/highwater/core/record"
@@ -165,9 +166,7 @@ func (r *segmentReader) checkPadding() error {
 }
 
 func (r *segmentReader) readBatch(size int) (record.Batch, error) {
-	if cap(r.buf) < size {
-		r.buf = make([]byte, size)
-	}
+	r.buf = slices.Grow(r.buf[:0], size)
 	p := r.buf[:size]
 	if _, err := io.ReadFull(r.in, p); err != nil {
 		return nil, translateEOF(err)

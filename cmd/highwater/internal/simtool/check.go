@@ -1,7 +1,6 @@
 package simtool
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -64,7 +63,9 @@ Exit codes: 0 valid, 11 invariant violated, 14 search timed out.`,
 				return err
 			}
 			if page != "" {
-				if err := r.writeHTML(page); err != nil {
+				r.HTML = page
+				write := func(f *os.File) error { return viz.Write(f, r.History, r.Windows, renderTimeout) }
+				if err := writeFile(page, write); err != nil {
 					return err
 				}
 			}
@@ -117,16 +118,6 @@ func checkHistory(name string, windows int, moved bool) (*checkReport, error) {
 		r.Verdict = "unknown"
 	}
 	return r, nil
-}
-
-func (r *checkReport) writeHTML(name string) error {
-	f, err := os.Create(name)
-	if err != nil {
-		return err
-	}
-	r.HTML = name
-	err = viz.Write(f, r.History, r.Windows, renderTimeout)
-	return errors.Join(err, f.Close())
 }
 
 func (r *checkReport) printText(w io.Writer) {

@@ -188,13 +188,9 @@ func (s *sweepRun) runTrials(
 
 // runTrial runs one seed of a cluster file. A child that crashes is a bug, and one that is stopped gives no result.
 func (r *runner) runTrial(p *trial.Plan) (*trial.Result, error) {
-	defaults := defaultLimits
-	if len(p.File.Nodes) > 10 {
-		defaults = largeLimits
-	}
-	limits := simproc.Limits{CPU: cmp.Or(r.limits.CPU, defaults.CPU), Memory: cmp.Or(r.limits.Memory, defaults.Memory)}
+	j := job{Trial: p, Mutant: enabledMutant()}
 	var out outcome
-	err := r.pool.Call(limits, job{Trial: p, Mutant: enabledMutant()}, &out, nil)
+	err := r.pool.Call(forJob(r.limits, &j), j, &out, nil)
 	death, died := errors.AsType[*simproc.DeathError](err)
 	switch {
 	case !died:

@@ -28,7 +28,7 @@ var largeLimits = simproc.Limits{CPU: 10 * time.Minute, Memory: 4 << 30}
 // forJob returns limits, with the default for j in place of each that is 0.
 func forJob(limits simproc.Limits, j *job) simproc.Limits {
 	defaults := defaultLimits
-	if j.Plan.Header.Large != nil {
+	if j.Plan != nil && j.Plan.Header.Large != nil || j.Trial != nil && len(j.Trial.File.Nodes) > 10 {
 		defaults = largeLimits
 	}
 	return simproc.Limits{CPU: cmp.Or(limits.CPU, defaults.CPU), Memory: cmp.Or(limits.Memory, defaults.Memory)}
