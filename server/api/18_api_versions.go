@@ -2,7 +2,6 @@ package api
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"regexp"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -28,7 +27,7 @@ var apiVersions = handler{
 func decodeAPIVersions(a *API, p *Pending) (event.Body, kmsg.Response) {
 	switch req := p.request.(*kmsg.ApiVersionsRequest); {
 	case req.Version >= 3 &&
-		(!softwareName.MatchString(req.ClientSoftwareName) || !softwareName.MatchString(req.ClientSoftwareVersion)),
+		(!validSoftwareName(req.ClientSoftwareName) || !validSoftwareName(req.ClientSoftwareVersion)),
 		(req.ClusterID != nil) != (req.NodeID != -1):
 		return nil, a.apiVersionsResponse(p, event.CodeInvalidRequest)
 	case req.ClusterID != nil:
@@ -93,5 +92,17 @@ func versionRange(row kafka.API) kmsg.ApiVersionsResponseApiKey {
 	return k
 }
 
-// softwareName matches letters, digits, dots and dashes that begin and end with a letter or digit.
-var softwareName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$`)
+// validSoftwareName reports whether s is letters, digits, dots and dashes, and begins and ends with a letter or digit.
+func validSoftwareName(s string) bool {
+	for i := range len(s) {
+		inner := s[i] == '.' || s[i] == '-'
+		if !alphanumeric(s[i]) && (!inner || i == 0 || i == len(s)-1) {
+			return false
+		}
+	}
+	return len(s) > 0
+}
+
+func alphanumeric(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+}
