@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
@@ -63,11 +64,39 @@ func (c *orphanChecker) followsElection(tp event.TP) bool {
 	return p == nil || p.UncleanEpoch > 0
 }
 
-// checkOpenAtElection checks that a leader adds no batch to a transaction that was open at an unclean election, and
-// commits it only with the epoch that follows its own. Consumers would otherwise take it for part of a later one.
-func checkOpenAtElection(cl *cluster.Cluster, a ledger.Append) {
+// inDoubtChecker checks that a leader adds nothing to a transaction that was open at an unclean election, and commits
+// it only with the epoch that follows its own. Consumers would otherwise take it for part of a later one.
+type inDoubtChecker struct {
+	offsets map[writtenOffset]bool // never iterated
+	copies  map[*ledger.Batch]bool // never iterated
+}
+
+// writtenOffset is the value of an offset record in a transaction. The value includes the time of the request.
+type writtenOffset struct {
+	producer event.Producer
+	value    string
+}
+
+// addsOffsets records the offsets in the transactional batch b, and reports whether any of them is new. A group
+// coordinator repeats an offset under another key when its topic is deleted or undeleted.
+func (c *inDoubtChecker) addsOffsets(b record.Batch) bool {
+	before := len(c.offsets)
+	err := b.WalkStored(b.Records(), func(r *record.Record) error {
+		c.offsets[writtenOffset{event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}, string(r.Value)}] = true
+		return nil
+	})
+	return err != nil || len(c.offsets) > before
+}
+
+func (c *inDoubtChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
 	r := a.Replica
-	if r.Role != replica.Leader || len(r.Partition.Branches) == 1 || a.Batch == nil || !a.Data.Transactional() {
+	if r.Role != replica.Leader || a.Batch == nil || !a.Data.Transactional() {
+		return
+	}
+	if r.Partition.Name == metadata.OffsetsTopic && !a.Data.Control() && !c.addsOffsets(a.Data) {
+		c.copies[a.Batch] = true
+	}
+	if len(r.Partition.Branches) == 1 {
 		return
 	}
 	held, ok := cl.Replica(r.Node, r.Partition.TP)
@@ -76,12 +105,16 @@ func checkOpenAtElection(cl *cluster.Cluster, a ledger.Append) {
 	}
 	var last *ledger.Batch
 	for _, b := range a.Batch.Path.From(max(r.Start, r.Rewritten)) {
-		if b != a.Batch && b.Header.ProducerID() == a.Data.ProducerID() {
+		if b != a.Batch && !c.copies[b] && b.Header.ProducerID() == a.Data.ProducerID() {
 			last = b
 		}
 	}
 	isOpen := last != nil && last.Header.Transactional() && !last.Header.Control()
 	if !isOpen || last.Epoch >= held.Replica.Assignment().UncleanEpoch {
+		return
+	}
+	if c.copies[a.Batch] {
+		cl.Hit("check/offset-in-doubt-moved")
 		return
 	}
 	if m, isMarker := a.Data.Marker(); !isMarker || m.Commit && m.Producer.Epoch != last.Header.ProducerEpoch()+1 {

@@ -262,8 +262,9 @@ func checkProgress(op *history.Op, stale staleRejections) violation {
 func attachTransactions(r *run) cluster.Hooks {
 	c, stale := txnChecker{}, &staleRejections{}
 	orphans := &orphanChecker{aborted: abortedOrphans{}}
+	inDoubt := &inDoubtChecker{offsets: map[writtenOffset]bool{}, copies: map[*ledger.Batch]bool{}}
 	return cluster.Hooks{
-		OnAppend:  checkOpenAtElection,
+		OnAppend:  inDoubt.onAppend,
 		Observer:  orphans,
 		OnBoot:    func(cl *cluster.Cluster, _ int) { orphans.cl = cl },
 		OnStepped: external.OnTouched(c.checkReplica),

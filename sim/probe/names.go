@@ -68,6 +68,7 @@ var Names = []string{
 	"check/obsolete-file-paused",
 	"check/obsolete-file-timed",
 	"check/offset-beyond-32-bits",
+	"check/offset-in-doubt-moved",
 	"check/partition-never-used",
 	"check/producer-page-awaited",
 	"check/renamed-topic-deleted",
