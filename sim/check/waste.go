@@ -31,8 +31,8 @@ type fetcherOf struct {
 
 // attempts counts those of the current period.
 type attempts struct {
-	since event.Time
-	count int
+	since, last event.Time
+	count       int
 }
 
 // add returns a with one more attempt. Brokers measure their pauses by their own clocks, so the fastest ends a period.
@@ -43,6 +43,7 @@ func (a attempts) add(cl *cluster.Cluster) attempts {
 		}
 		a = attempts{since: cl.Now()}
 	}
+	a.last = cl.Now()
 	a.count++
 	return a
 }
@@ -62,7 +63,14 @@ func (c *wasteChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) 
 		c.fetches[key] = attempts{}
 		return
 	}
-	a := c.fetches[key].add(cl)
+	a := c.fetches[key]
+	if a.count > 0 && a.last == cl.Now() { // A second request at once deepens the pipeline, and repeats nothing.
+		if a.count > flow.MaxDepth/2 {
+			cl.Hit("check/pipeline-deepens-unreported")
+		}
+		return
+	}
+	a = a.add(cl)
 	c.fetches[key] = a
 	cl.Count(property.WastedWork)
 	if a.count == maxEmptyFetches+1 {

@@ -70,6 +70,7 @@ var Names = []string{
 	"check/offset-beyond-32-bits",
 	"check/offset-in-doubt-moved",
 	"check/partition-never-used",
+	"check/pipeline-deepens-unreported",
 	"check/producer-page-awaited",
 	"check/renamed-topic-deleted",
 	"check/reset-may-be-undone",
