@@ -7,11 +7,13 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -202,8 +204,23 @@ func (c *groupChecker) onReply(cl *cluster.Cluster, node int, req, reply event.B
 		(!replaced || latest.at < replacedAt): // A coordinator knows every admission before its replacement.
 		report(cl, violated(property.StaticFencing,
 			"group %s fenced %+v, but no other process has joined since", id, m),
-			g.partition.Replacement().Since(latest.at))
+			append(g.truncation(cl), g.partition.Replacement().Since(latest.at))...)
 	}
+}
+
+// truncation returns the scope of damage to the partition of g, if its leader has continued without committed records.
+// Recovery does that if the last writes of a journal are destroyed. Other damage stops a coordinator, and explains no
+// wrong response.
+func (g *observedGroup) truncation(cl *cluster.Cluster) []waiver.Scope {
+	p := g.partition
+	for _, r := range p.Replicas() {
+		isLeader := r.Role == replica.Leader && r.Epoch == p.LeaderEpoch
+		if isLeader && r.Known && !r.Path.HasPrefix(p.BranchAt(r.Epoch).Committed) {
+			cl.Hit("check/group-log-truncated")
+			return []waiver.Scope{p.Damage()}
+		}
+	}
+	return nil
 }
 
 // onEnd checks what the clients saw of each group and partition.
@@ -215,7 +232,7 @@ func (c *groupChecker) onEnd(cl *cluster.Cluster, all []workload.GroupOp) {
 			// Generations start again when a group is deleted. A conversion gives all members the same one.
 			g.checkOwners(cl, ops, id != workload.MigratingGroup && !c.header.GroupExpiry)
 			for i := range g.partition.Branches {
-				report(cl, c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:])))
+				report(cl, c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:])), g.truncation(cl)...)
 			}
 		}
 	}
@@ -282,7 +299,7 @@ func (g *observedGroup) checkOwners(cl *cluster.Cluster, ops []workload.GroupOp,
 				f = violated(property.PartitionHandover, "the %s was accepted after the later %s", b, a)
 			}
 			replaced := g.partition.Replacement().During(min(a.Invoke, b.Invoke), max(a.Return, b.Return))
-			if f.Text != "" && !report(cl, f, replaced) {
+			if f.Text != "" && !report(cl, f, append(g.truncation(cl), replaced)...) {
 				return
 			}
 		}

@@ -52,6 +52,7 @@ var Names = []string{
 	"check/follower-starts-above-leader",
 	"check/full-follower-passed-over",
 	"check/future-timestamp-deleted",
+	"check/group-log-truncated",
 	"check/growth-ended",
 	"check/growth-undone",
 	"check/halt-cleared-by-power-loss",
