@@ -615,6 +615,7 @@ var Names = []string{
 	"world/old-release-refused",
 	"world/only-copy-damaged",
 	"world/only-durable-slot-spared",
+	"world/only-voting-broker-lost",
 	"world/outage-after-damage",
 	"world/outage-skipped",
 	"world/outage-survived",

@@ -25,6 +25,7 @@ type state struct {
 	replicas []quorum.Replica
 	// skips reports whether a partition is too damaged to be healed.
 	skips func(tp event.TP) bool
+	hit   func(probe string)
 }
 
 // host is one node.
@@ -46,8 +47,8 @@ type diskUse struct {
 func (sc *Scenario) observe(r *scenario.Run) *state {
 	s := &state{
 		setup: r.Header().Healing, image: r.Ledger().Image(), victim: event.NodeID(sc.victims[0]),
-		voters: currentVoters(r),
-		skips:  func(tp event.TP) bool { return r.Skips(property.HealingConverges, r.CurrentDamage(tp)) },
+		voters: currentVoters(r), hit: r.Hit,
+		skips: func(tp event.TP) bool { return r.Skips(property.HealingConverges, r.CurrentDamage(tp)) },
 	}
 	if leader := r.ActiveController(); leader >= 0 {
 		log, _ := r.Broker(leader).Quorum()
@@ -225,10 +226,15 @@ func hasCanaryReplica(im *metadata.Image, node event.NodeID) bool {
 	return false
 }
 
-// spareVoters returns the working observers whose votes no operator has removed.
-func (s *state) spareVoters() (ids []event.NodeID) {
+// spareVoters returns the working observers whose votes no operator has removed. A broker qualifies only if a broker
+// other than lost, which may be event.NoNode, is a voter.
+func (s *state) spareVoters(lost event.NodeID) (ids []event.NodeID) {
 	taken := slices.Concat(s.voters, s.image.QuorumGoal().Removed)
-	brokersVote := slices.ContainsFunc(s.voters, func(id event.NodeID) bool { return !s.hosts[id].dedicated })
+	isOtherBroker := func(id event.NodeID) bool { return id != lost && !s.hosts[id].dedicated }
+	brokersVote := slices.ContainsFunc(s.voters, isOtherBroker)
+	if !brokersVote && lost != event.NoNode && !s.hosts[lost].dedicated {
+		s.hit("world/only-voting-broker-lost")
+	}
 	for node, h := range s.hosts {
 		if id := event.NodeID(node); s.works(id) && !slices.Contains(taken, id) && (brokersVote || h.dedicated) {
 			ids = append(ids, id)
@@ -246,7 +252,7 @@ func (s *state) describeLostVoter() string {
 	for _, m := range s.replicas {
 		id := m.ID.Node
 		lost := !s.hosts[id].running || !s.works(id) && m.End <= s.image.Offset()
-		if m.IsVoter && lost && (len(s.voters)%2 == 0 || len(s.spareVoters()) > 0) {
+		if m.IsVoter && lost && (len(s.voters)%2 == 0 || len(s.spareVoters(id)) > 0) {
 			return fmt.Sprintf("the lost broker %d is still one of %d voters", id, len(s.voters))
 		}
 	}
@@ -262,7 +268,7 @@ func (s *state) describeSharedRack(before *metadata.Image, votersBefore []event.
 			slices.ContainsFunc(spares, inOtherRack)
 	}
 	grown := len(s.voters) > len(votersBefore)
-	if len(votersBefore)%2 == 1 && (grown || isWeaker(s.voters, votersBefore, s.spareVoters())) {
+	if len(votersBefore)%2 == 1 && (grown || isWeaker(s.voters, votersBefore, s.spareVoters(event.NoNode))) {
 		return fmt.Sprintf("the voters %v have not returned to the racks of %v", s.voters, votersBefore)
 	}
 	for t := range s.image.StoredTopics() {

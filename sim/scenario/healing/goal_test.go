@@ -69,6 +69,7 @@ func TestState_Unhealed(t *testing.T) {
 		"no controller": {partitions{healed}, func(s *state) { s.voters = nil }, "no active controller"},
 	} {
 		s := &state{
+			hit:   func(string) {},
 			setup: &fault.HealingSetup{Fault: fault.HealLost, DiskBytes: 1000, LostPercent: 50}, voters: ids{1, 2, 3},
 			image: imageOf(metadata.RegisterBrokerRecord{Fenced: true}, tc.partitions...),
 			skips: func(event.TP) bool { return false },
