@@ -235,6 +235,7 @@ var Names = []string{
 	"mirroring/failback-changed",
 	"mirroring/failback-fenced",
 	"mirroring/failback-refused",
+	"mirroring/failback-rounds-are-slow",
 	"mirroring/failed-back",
 	"mirroring/forced",
 	"mirroring/late-commits",

@@ -196,11 +196,31 @@ func (s *standby) failBack(a *client) {
 	}
 }
 
-// repeatCommand runs the failback until it is complete. Like an operator, it excludes the topics that are refused, and
-// accepts a new plan if the topics have changed. It may cancel the failback once before that.
+// repeatCommand runs the failback until it is complete. The clients can change the topics until those are fenced, so
+// the first plan may be out of date. The operator may then cancel the failback once, which lets that happen again.
 func (s *standby) repeatCommand(a *client, planned map[place]accepted, refused map[string]bool) {
+	cancels, began := a.rand.IntN(3) == 0, a.now
+	done := s.runCommand(a, planned, refused, true)
+	if !done && cancels {
+		s.cancel(a)
+		a.sleep(100 * ms)
+		done = s.runCommand(a, planned, refused, true)
+	}
+	if !done {
+		a.sleep(100 * ms)
+		s.runCommand(a, planned, refused, false)
+	}
+	if a.now > began+retryLimit {
+		a.source.Hit("mirroring/failback-rounds-are-slow")
+	}
+}
+
+// runCommand tries the failback for retryLimit, and reports whether it is complete. Like an operator, it excludes the
+// topics that are refused. If the topics have changed, it returns if that is expected, or else takes a new plan.
+func (s *standby) runCommand(
+	a *client, planned map[place]accepted, refused map[string]bool, expectsChange bool,
+) (done bool) {
 	var plan *failback.Plan
-	cancels := a.rand.IntN(3) == 0
 	a.retry(property.Liveness, func() string {
 		request := s.request(a, refused)
 		if plan == nil {
@@ -223,18 +243,19 @@ func (s *standby) repeatCommand(a *client, planned map[place]accepted, refused m
 			err = fenced.Apply(request.Local)
 		}
 		if err == nil {
+			done = true
 			return ""
 		}
 		if errors.Is(err, failback.ErrChanged) {
 			a.source.Hit("mirroring/failback-changed")
-			plan = nil
-			if cancels {
-				s.cancel(a)
+			if expectsChange {
+				return ""
 			}
-			cancels = false
+			plan = nil
 		}
 		return err.Error()
 	})
+	return done
 }
 
 // cancel ends the failback, after which a topic that has not been truncated must take writes (failback-fenced).
