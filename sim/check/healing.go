@@ -21,6 +21,8 @@ type healingChecker struct {
 	hadRoom  []bool                        // by node: some report has shown room for a replica
 	disks    []diskWait                    // by node
 	lagging  map[placedReplica]*replicaLag // the replicas that are out of sync; never iterated
+	// stallEnded holds when each replica last joined the ISR after a stall that lasted for the timeout. Never iterated.
+	stallEnded map[placedReplica]event.Time
 	// byHand holds the partitions that an operator has reassigned, and that have lost no replica since.
 	byHand map[event.TP]bool
 }
@@ -55,6 +57,7 @@ func attachHealing(r *run) cluster.Hooks {
 		setup:   r.header.Healing,
 		outages: make([]firstOutage, nodes), hadRoom: make([]bool, nodes), disks: make([]diskWait, nodes),
 		byHand: map[event.TP]bool{}, activeAt: map[event.NodeID]event.Time{},
+		stallEnded: map[placedReplica]event.Time{},
 	}
 	return cluster.Hooks{OnEvent: c.onEvent, OnRequest: c.onRequest, OnStepped: c.onStepped}
 }
@@ -84,7 +87,7 @@ func (c *healingChecker) onRequest(cl *cluster.Cluster, _ int, ev *event.Event) 
 		// A leader takes no progress from a follower that has yet to match its log or inherit its producers.
 		matches := p.Offset >= 0 && p.ProducersCursor == 0
 		if l := c.lagging[placedReplica{p.TP, fetch.Node}]; l != nil && matches && p.Flushed > l.flushed {
-			*l = replicaLag{flushed: p.Flushed, since: cl.Now(), stalled: l.stalled || c.timeoutHasPassed(cl, l.since)}
+			*l = replicaLag{flushed: p.Flushed, since: cl.Now(), stalled: c.hasStalled(cl, l)}
 		}
 	}
 }
@@ -128,8 +131,16 @@ func (c *healingChecker) trackReplicas(cl *cluster.Cluster, im *metadata.Image) 
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			tp := t.TP(p.Number)
-			for _, id := range without(p.Replicas, p.ISR) {
-				lagging[placedReplica{tp, id}] = cmp.Or(c.lagging[placedReplica{tp, id}], &replicaLag{since: cl.Now()})
+			for _, id := range p.Replicas {
+				r := placedReplica{tp, id}
+				switch lag, inSync := c.lagging[r], slices.Contains(p.ISR, id); {
+				case !inSync && lag == nil:
+					lagging[r] = &replicaLag{since: cl.Now(), stalled: c.mayContinueStall(cl, r)}
+				case !inSync:
+					lagging[r] = lag
+				case lag != nil && c.hasStalled(cl, lag):
+					c.stallEnded[r] = cl.Now()
+				}
 			}
 			switch {
 			case p.Cause == event.MoveLostReplica:
@@ -140,6 +151,21 @@ func (c *healingChecker) trackReplicas(cl *cluster.Cluster, im *metadata.Image) 
 		}
 	}
 	c.lagging = lagging
+}
+
+// mayContinueStall reports whether r, which has just left the ISR, was stalled so recently that no load report need
+// have shown it in sync.
+func (c *healingChecker) mayContinueStall(cl *cluster.Cluster, r placedReplica) bool {
+	ended := c.stallEnded[r]
+	if ended == 0 || cl.Now()-ended >= event.LoadInterval {
+		return false
+	}
+	cl.Hit("check/stall-briefly-interrupted")
+	return true
+}
+
+func (c *healingChecker) hasStalled(cl *cluster.Cluster, lag *replicaLag) bool {
+	return lag.stalled || c.timeoutHasPassed(cl, lag.since)
 }
 
 func without(list, other []event.NodeID) []event.NodeID {
@@ -225,7 +251,7 @@ func (c *healingChecker) isOverdue(cl *cluster.Cluster, b *metadata.Broker, tp e
 	}
 	o, lag := c.outages[b.Node], c.lagging[placedReplica{tp, b.Node}]
 	return o.epoch == b.Epoch && c.timeoutHasPassed(cl, o.at) ||
-		!b.Fenced && (c.disks[b.Node].hung || lag != nil && (lag.stalled || c.timeoutHasPassed(cl, lag.since)))
+		!b.Fenced && (c.disks[b.Node].hung || lag != nil && c.hasStalled(cl, lag))
 }
 
 // timeoutHasPassed reports whether since, which is 0 for never, is a replacement timeout ago by any broker's clock.

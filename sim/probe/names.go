@@ -75,6 +75,7 @@ var Names = []string{
 	"check/producer-page-awaited",
 	"check/renamed-topic-deleted",
 	"check/reset-may-be-undone",
+	"check/stall-briefly-interrupted",
 	"check/test-level-journaled",
 	"controller/handover-expired",
 	"controller/isr-awaited",
