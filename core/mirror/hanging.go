@@ -82,6 +82,7 @@ func (p *partition) checkHanging(result *event.FetchPartitionReply, sourceEpoch 
 	if first, found := p.open.findHanging(result, sourceEpoch, p.position); found {
 		p.stop(event.StopHanging, fmt.Sprintf("a transaction from offset %d is open in the copy and blocks "+
 			"read_committed consumers, but the source is stable up to offset %d and has no marker for it: an unclean "+
-			"election has replaced it, or compaction has removed the marker", first, result.LastStable))
+			"election has replaced it, compaction has removed the marker, or the source has deleted its first "+
+			"records before it ended", first, result.LastStable))
 	}
 }

@@ -246,6 +246,7 @@ var Names = []string{
 	"mirroring/records-compared",
 	"mirroring/recreated",
 	"mirroring/tombstones-expired",
+	"mirroring/transaction-dropped",
 	"mirroring/truncated",
 	"operator/address-reused",
 	"operator/backup-created",

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -257,17 +258,28 @@ func (r *run) lacksRoom(at place, end int64) bool {
 }
 
 // countOpen returns how many transactions are open at offset end of a partition.
-func (c *site) countOpen(at place, end int64) int {
-	open := map[int64]bool{}
+func (c *site) countOpen(at place, end int64) int { return len(c.openAt(at, end)) }
+
+// openAt returns the first offsets of the transactions that are open at offset end of a partition, in order.
+func (c *site) openAt(at place, end int64) []int64 {
+	first := map[int64]int64{}
 	_, path := c.committed(at)
 	for _, b := range path.Below(end) {
-		if b.Header.Control() {
-			delete(open, b.Header.ProducerID())
-		} else if b.Header.Transactional() {
-			open[b.Header.ProducerID()] = true
+		id := b.Header.ProducerID()
+		if _, open := first[id]; b.Header.Control() {
+			delete(first, id)
+		} else if b.Header.Transactional() && !open {
+			first[id] = b.Base
 		}
 	}
-	return len(open)
+	return slices.Sorted(maps.Values(first))
+}
+
+// hasDeletedOpen reports whether the source has deleted the start of a transaction that is open at offset end. Its
+// last stable offset may then pass that start, although the marker has yet to come.
+func (r *run) hasDeletedOpen(at place, end int64) bool {
+	open := r.source.openAt(at, end)
+	return len(open) > 0 && open[0] < r.sourceLog(at).HighestStart()
 }
 
 // isOrphan reports whether the source has deleted the topic of a copy.
@@ -300,6 +312,8 @@ func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 	case c.Cause == event.StopDiverged && l.Forked(),
 		c.Cause == event.StopHanging && l.Forked() && o.target.countOpen(at, math.MaxInt64) > 0:
 		o.source.Hit("mirroring/truncated")
+	case c.Cause == event.StopHanging && o.hasDeletedOpen(at, c.End):
+		o.source.Hit("mirroring/transaction-dropped")
 	case c.Cause == event.StopRecreated && o.isOrphan(at.topic):
 		o.source.Hit("mirroring/recreated")
 	case c.Cause == event.StopRecreated && o.namesOtherTopic(at.topic, c.Reason):
