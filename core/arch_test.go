@@ -144,8 +144,6 @@ var policy = []row{
 	{"docs/examples/recipes", "sim/highwatertest sim/highwatertest/faultgen",
 		"github.com/twmb/franz-go github.com/IBM/sarama github.com/segmentio/kafka-go",
 		"the recipes are a separate module, so that the main one does not depend on these clients"},
-	{"server/systest/compare/nats", "server/load", "github.com/nats-io/nats.go",
-		"the NATS benchmark is a separate module that shares only the load generator"},
 
 	{"net/admission", "core/event core/fair core/mutant core/record net/kafka", "",
 		"admission is pure, because the simulator runs it too"},
