@@ -355,17 +355,23 @@ func TestCutOffLeader_RespondsToLeaderAcks(t *testing.T) {
 	}
 }
 
+// newClusterWithoutQuorum returns a cluster in which only broker 3 runs. It leads topic "a", which has one record, and
+// last knew of no spare voter.
+func newClusterWithoutQuorum(t *testing.T) (*cluster, event.TP) {
+	c := newCluster(t, 3)
+	c.start()
+	tp := c.createOn("a", 3, 2, 1)
+	c.write("a", "committed")
+	c.stop(1)
+	c.kill(c.at(1), false)
+	c.kill(c.at(2), false)
+	return c, tp
+}
+
 // A producer without an ID retries each redirected write, and the leader cannot recognize the retry.
 func TestCutOffLeader_DoesNotAppendRetries(t *testing.T) {
 	for _, acks := range []int16{1, -1} {
-		c := newCluster(t, 3)
-		c.start()
-		tp := c.createOn("a", 3, 2, 1)
-		c.write("a", "committed")
-		c.stop(1)
-		c.wait(event.Second)
-		c.kill(c.at(1), false)
-		c.kill(c.at(2), false)
+		c, tp := newClusterWithoutQuorum(t)
 		leader := c.at(3)
 		for range 5 {
 			if got := c.produceAt(leader, "a", acks); got != event.CodeNotLeaderOrFollower {
@@ -404,13 +410,7 @@ func TestCutOffLeader_RedirectsWritesThatAHandoverHolds(t *testing.T) {
 // A flush that hangs keeps the high watermark at the flushed end, although writes wait for a commit.
 func TestCutOffLeader_RedirectsWhileItsDiskHangs(t *testing.T) {
 	for _, acks := range []int16{1, -1} {
-		c := newCluster(t, 3)
-		c.start()
-		tp := c.createOn("a", 3, 2, 1)
-		c.write("a", "committed")
-		c.stop(1)
-		c.kill(c.at(1), false)
-		c.kill(c.at(2), false)
+		c, tp := newClusterWithoutQuorum(t)
 		c.wait(3 * event.Second)
 		leader := c.at(3)
 		leader.hold = true

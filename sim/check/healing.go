@@ -161,6 +161,7 @@ func (c *healingChecker) mayContinueStall(cl *cluster.Cluster, r placedReplica) 
 		return false
 	}
 	cl.Hit("check/stall-briefly-interrupted")
+	cl.Exempt(property.HealingCautious, "stall-interrupted")
 	return true
 }
 

@@ -115,6 +115,7 @@ func (c *inDoubtChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
 	}
 	if c.copies[a.Batch] {
 		cl.Hit("check/offset-in-doubt-moved")
+		cl.Exempt(property.TransactionFencing, "offset-moved")
 		return
 	}
 	if m, isMarker := a.Data.Marker(); !isMarker || m.Commit && m.Producer.Epoch != last.Header.ProducerEpoch()+1 {

@@ -314,6 +314,7 @@ func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 		o.source.Hit("mirroring/truncated")
 	case c.Cause == event.StopHanging && o.hasDeletedOpen(at, c.End):
 		o.source.Hit("mirroring/transaction-dropped")
+		o.source.Exempt(property.MirrorProgress, "open-transaction-deleted")
 	case c.Cause == event.StopRecreated && o.isOrphan(at.topic):
 		o.source.Hit("mirroring/recreated")
 	case c.Cause == event.StopRecreated && o.namesOtherTopic(at.topic, c.Reason):
