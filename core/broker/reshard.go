@@ -197,6 +197,9 @@ func (m *Reshard) stepOne(i int, ev *event.Event, out *event.Buf) {
 	for _, probe := range m.scratch.Probes() {
 		out.Hit(probe)
 	}
+	for _, entry := range m.scratch.Audits() {
+		out.Audit(entry)
+	}
 	out.Touch(m.scratch.Cost() - m.scratch.Len())
 	for _, e := range m.scratch.Effects() {
 		switch {

@@ -105,7 +105,7 @@ func (s *Server) runReshard(m *broker.Reshard, resumed bool, stop <-chan struct{
 	l := &loop{
 		machine: t, disk: s.disk, buffers: s.buffers, clients: newConnGroup(s.returnBuffers), queue: q, trace: &trace{},
 		clock: newClock(), state: newRunState(1), stats: loopStats{counters: &metrics.Worker{}, unmonitored: true},
-		onPanic: s.recoverFatal,
+		onPanic: s.recoverFatal, audit: auditLog{log: s.log},
 	}
 	l.loops = []*loop{l}
 	over := make(chan struct{})

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -126,6 +128,42 @@ func TestStart_ChangesTheNumberOfShards(t *testing.T) {
 		had += 50
 		cl.Close()
 		stopServer(t, s)
+	}
+}
+
+// The stores that a reshard opens have the same warnings for the operator as at any other start.
+func TestReshard_LogsADiscardedCheckpoint(t *testing.T) {
+	data := t.TempDir()
+	stopServer(t, startServer(t, data, "num.shards=1"))
+	hard, err := readMetadataHardState(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Generations alternate between the two files, so this is the one that the next checkpoint would use.
+	unused := event.File{Kind: event.FileCheckpoint, Store: event.MetadataManager, Base: int64(hard.Generation % 2)}
+	if err := os.WriteFile(filepath.Join(data, unused.Path()), make([]byte, 2*event.BlockSize), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	conf, err := config.Load("", nil, parseSettings([]string{
+		"log.dirs=" + data, "listeners=127.0.0.1:0", "num.shards=2", config.JournalSize + "=64MiB",
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	s, err := Start(conf, Options{Log: slog.New(slog.NewTextHandler(log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopServer(t, s)
+	got, err := os.ReadFile(log.Name())
+	if want := unused.Path() + " is emptied"; err != nil || !strings.Contains(string(got), want) {
+		t.Errorf("got this log and error %v, want it to contain %q:\n%s", err, want, got)
 	}
 }
 

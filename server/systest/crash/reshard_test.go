@@ -68,8 +68,7 @@ func killDuringReshard(t *testing.T, loop string) {
 				} else {
 					time.Sleep(rand.N(160 * time.Millisecond))
 				}
-				b.SendKill()
-				b.EnsureKilled()
+				b.Kill(t)
 				if r := process.Run(t, time.Minute, highwater, "log", "verify", b.Data); r.Code != 0 {
 					if !strings.Contains(r.Stderr, "is being resharded from") {
 						t.Errorf("log verify between two kills: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
