@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -66,8 +67,10 @@ func New(cfg Config) (*Broker, error) {
 	}
 	b.workers[0].manager = b.manager
 	b.workers[0].managerTurn.machine = b.manager
+	maxTimeout := event.Time(settings.Int32(metadata.TransactionMaxTimeout)) * event.Millisecond
 	b.workers[0].mirrors = mirror.New(mirror.Config{
 		Node: cfg.Node, Shards: len(cfg.Shards), Settings: settings, Memory: cfg.MirrorBytes,
+		MarkerWait: cmp.Or(cfg.MarkerWait, maxTimeout),
 	})
 	return b, nil
 }

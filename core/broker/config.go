@@ -118,12 +118,13 @@ type Config struct {
 	SessionBytes int64
 	// SessionIdle is how long a fetch session must be idle before it can be evicted (KIP-227).
 	SessionIdle event.Time
-	// The simulator uses these to reach limits in a short run; zero keeps the defaults. See shard.ProducerConfig and
-	// txn.Config.
+	// The simulator uses these to reach limits in a short run; zero keeps the defaults. See shard.ProducerConfig,
+	// txn.Config and mirror.Config.
 	AbortedIndex           int
 	ProducerPageBytes      int64
 	FirstProducerEpoch     int16
 	MinTransactionalIDIdle event.Time
+	MarkerWait             event.Time
 	// OffsetsRetentionMs overrides offsets.retention.minutes, whose minimum no simulated run reaches. Zero does not.
 	OffsetsRetentionMs int64
 	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not

@@ -13,6 +13,10 @@ import (
 // If an unclean election replaces copied records, and the source deletes those offsets before the next fetch, no leader
 // epoch is left to reveal the truncation. The copy deletes the offsets too. But a transaction that began among them
 // stays open, and blocks read_committed consumers. The source's last stable offset reveals that (ADR 0100).
+//
+// A source can also forget a transaction that is still open, because a replica that starts after its first records
+// never sees them. The two cases differ only in that the coordinator then still writes a marker, within the
+// transaction's timeout. So the copy waits that long if the source has deleted the first records.
 
 // openTransactions follows the transactions that are open at the end of a partition's queue.
 type openTransactions struct {
@@ -23,8 +27,9 @@ type openTransactions struct {
 // overdue is a transaction that is open in the copy, but not at the source. Usually its marker has yet to be fetched.
 type overdue struct {
 	first       int64
-	sourceEpoch int32 // of the leader that has reported it as ended; another leader may have lost the marker
-	markerBelow int64 // a high watermark of that leader after the report, or -1
+	sourceEpoch int32      // of the leader that has reported it as ended; another leader may have lost the marker
+	endsBy      event.Time // when it has timed out, if the source has only forgotten it
+	markerBelow int64      // a high watermark of that leader after the transaction has ended, or -1
 }
 
 func newOpenTransactions(open []event.ProducerState) openTransactions {
@@ -48,9 +53,9 @@ func (o *openTransactions) apply(b record.Batch) {
 }
 
 // findHanging returns the first offset of a transaction whose marker will never come. result is from the source's
-// leader in sourceEpoch, and has been queued up to position.
+// leader in sourceEpoch, and has been queued up to position. No transaction stays open for longer than timeout.
 func (o *openTransactions) findHanging(
-	result *event.FetchPartitionReply, sourceEpoch int32, position int64,
+	result *event.FetchPartitionReply, sourceEpoch int32, position int64, now, timeout event.Time,
 ) (first int64, found bool) {
 	offsets := slices.Sorted(maps.Values(o.first))
 	// A last stable offset is never below the log start offset, even if a transaction is open there.
@@ -60,7 +65,10 @@ func (o *openTransactions) findHanging(
 	}
 	if o.overdue == nil || o.overdue.first != offsets[0] || o.overdue.sourceEpoch != sourceEpoch {
 		// A source need not read the offsets of a response at one instant, so only the next one bounds the marker.
-		o.overdue = &overdue{first: offsets[0], sourceEpoch: sourceEpoch, markerBelow: -1}
+		o.overdue = &overdue{first: offsets[0], sourceEpoch: sourceEpoch, endsBy: now + timeout, markerBelow: -1}
+		return 0, false
+	}
+	if offsets[0] < result.LogStart && now < o.overdue.endsBy {
 		return 0, false
 	}
 	if o.overdue.markerBelow < 0 {
@@ -79,10 +87,14 @@ func (p *partition) checkHanging(result *event.FetchPartitionReply, sourceEpoch 
 		p.open.overdue = nil
 		return
 	}
-	if first, found := p.open.findHanging(result, sourceEpoch, p.position); found {
+	timeout := p.manager.cfg.MarkerWait
+	if mutant.Enabled(mutant.MirrorSkipsMarkerWait) {
+		timeout = 0
+	}
+	if first, found := p.open.findHanging(result, sourceEpoch, p.position, p.manager.now, timeout); found {
 		p.stop(event.StopHanging, fmt.Sprintf("a transaction from offset %d is open in the copy and blocks "+
 			"read_committed consumers, but the source is stable up to offset %d and has no marker for it: an unclean "+
 			"election has replaced it, compaction has removed the marker, or the source has deleted its first "+
-			"records before it ended", first, result.LastStable))
+			"records and has not ended it within the transaction timeout", first, result.LastStable))
 	}
 }

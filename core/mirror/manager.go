@@ -20,6 +20,8 @@ type Config struct {
 	// Memory limits the bytes being fetched or appended; 0 means defaultMemory. Each stream can exceed it by minFetch
 	// or one batch.
 	Memory int64
+	// MarkerWait is how long a copy waits for the marker of a transaction whose first records the source has deleted.
+	MarkerWait event.Time
 }
 
 const (

@@ -398,6 +398,7 @@ const (
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 	MirrorUnthrottled       // a mirror ignores its rate limit
 	MirrorKeepsHanging      // a copy continues with an open transaction that the source does not have
+	MirrorSkipsMarkerWait   // a copy stops at once at a transaction that the source may only have forgotten
 	MirrorKeepsConfigs      // a copy keeps its configs when the source's change
 	MirrorHidesDeletion     // the status omits that the source has deleted a topic
 	MirrorNeedsNoAlter      // AlterConfigs alone permits a failback, or a mirror of users and ACLs

@@ -398,6 +398,7 @@ func All() []Info {
 		{MirrorSkipsMarkers, "mirror-skips-markers", Simulator, "mirror"},
 		{MirrorUnthrottled, "mirror-unthrottled", Simulator, "mirror"},
 		{MirrorKeepsHanging, "mirror-keeps-hanging", Simulator, "mirror"},
+		{MirrorSkipsMarkerWait, "mirror-skips-marker-wait", Simulator, "mirror"},
 		{MirrorKeepsConfigs, "mirror-keeps-configs", Simulator, "mirror"},
 		{MirrorHidesDeletion, "mirror-hides-deletion", Simulator, "mirror"},
 		{MirrorNeedsNoAlter, "mirror-needs-no-alter", Simulator, "mirror"},

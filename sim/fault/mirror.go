@@ -58,6 +58,9 @@ const LongRetentionMs = 86_400_000
 // mirrorSpan is the part of a run over which the mirror's lines are spread.
 const mirrorSpan = 6 * event.Second
 
+// MarkerWait is how long a simulated mirror waits for the marker of a transaction that its source may have forgotten.
+const MarkerWait = 3 * event.Second
+
 // IsMirror reports whether p has a second cluster.
 func (p *Plan) IsMirror() bool { return p.Header.Mirror != nil }
 

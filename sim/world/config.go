@@ -109,6 +109,7 @@ func smallBroker(h *fault.Header, s cluster.Start, reserve int64) broker.Config 
 	c.MaxLevel = h.NewLevel()
 	c.SnapshotPiece, c.ChangesPerStep, c.LazyWatermarks = h.SnapshotPiece, h.ChangesPerStep, h.LazyWatermarks
 	c.SessionIdle = cmp.Or(h.SessionIdle, c.SessionIdle)
+	c.MarkerWait = fault.MarkerWait
 	c.SetShards(s.Shards, rand.New(rand.Mix2(s.Seed, rand.Label("shards"))))
 
 	k := &h.Store

@@ -260,26 +260,27 @@ func (r *run) lacksRoom(at place, end int64) bool {
 // countOpen returns how many transactions are open at offset end of a partition.
 func (c *site) countOpen(at place, end int64) int { return len(c.openAt(at, end)) }
 
-// openAt returns the first offsets of the transactions that are open at offset end of a partition, in order.
-func (c *site) openAt(at place, end int64) []int64 {
-	first := map[int64]int64{}
+// openAt returns the first batches of the transactions that are open at offset end of a partition, by producer ID.
+func (c *site) openAt(at place, end int64) map[int64]*ledger.Batch {
+	first := map[int64]*ledger.Batch{}
 	_, path := c.committed(at)
 	for _, b := range path.Below(end) {
 		id := b.Header.ProducerID()
-		if _, open := first[id]; b.Header.Control() {
+		if b.Header.Control() {
 			delete(first, id)
-		} else if b.Header.Transactional() && !open {
-			first[id] = b.Base
+		} else if b.Header.Transactional() && first[id] == nil {
+			first[id] = b
 		}
 	}
-	return slices.Sorted(maps.Values(first))
+	return first
 }
 
-// hasDeletedOpen reports whether the source has deleted the start of a transaction that is open at offset end. Its
-// last stable offset may then pass that start, although the marker has yet to come.
-func (r *run) hasDeletedOpen(at place, end int64) bool {
-	open := r.source.openAt(at, end)
-	return len(open) > 0 && open[0] < r.sourceLog(at).HighestStart()
+// hasDeletedExpired reports whether a transaction that is open at offset end has lost its first records at the source,
+// and is older than the longest timeout that the mirror allows for.
+func (r *run) hasDeletedExpired(at place, end int64) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.source.openAt(at, end))), func(b *ledger.Batch) bool {
+		return b.Base < r.sourceLog(at).HighestStart() && r.source.Now()-b.AppendedAt >= fault.MarkerWait
+	})
 }
 
 // isOrphan reports whether the source has deleted the topic of a copy.
@@ -312,9 +313,9 @@ func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 	case c.Cause == event.StopDiverged && l.Forked(),
 		c.Cause == event.StopHanging && l.Forked() && o.target.countOpen(at, math.MaxInt64) > 0:
 		o.source.Hit("mirroring/truncated")
-	case c.Cause == event.StopHanging && o.hasDeletedOpen(at, c.End):
+	case c.Cause == event.StopHanging && o.hasDeletedExpired(at, c.End):
 		o.source.Hit("mirroring/transaction-dropped")
-		o.source.Exempt(property.MirrorProgress, "open-transaction-deleted")
+		o.source.Exempt(property.MirrorProgress, "marker-after-timeout")
 	case c.Cause == event.StopRecreated && o.isOrphan(at.topic):
 		o.source.Hit("mirroring/recreated")
 	case c.Cause == event.StopRecreated && o.namesOtherTopic(at.topic, c.Reason):

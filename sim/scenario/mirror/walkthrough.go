@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/pretty"
 )
 
@@ -155,7 +156,8 @@ func (s *walkthrough) removeTombstone() {
 }
 
 // replaceTransaction has an unclean election replace an open transaction that has been copied, and deletes its offsets
-// before the mirror can notice. The copy must stop, because its read_committed consumers can never continue.
+// before the mirror can notice. The copy must stop, because its read_committed consumers can never continue. It must
+// first wait for a marker, because a source that has only forgotten the transaction looks the same.
 func (s *walkthrough) replaceTransaction() {
 	l, at := s.changes.partitions[0], place{s.changes.name, 0}
 	l.open = []openTransaction{{producer: 1, first: l.end}}
@@ -167,9 +169,13 @@ func (s *walkthrough) replaceTransaction() {
 	l.open = nil
 	l.start = l.end
 	s.write(l, "blocked", []byte("value"))
+	replacedAt := s.now
 	s.expect(property.MirrorStatus, func() string {
 		if c := s.checkpoint(at); c.Cause != event.StopHanging {
 			return pretty.Sprintf("%s has a transaction that will never end, but reports %+v", at, c)
+		}
+		if waited := s.now - replacedAt; waited < fault.MarkerWait {
+			s.fail(property.MirrorProgress, "%s has stopped after %d ms, while a marker could still come", at, waited/ms)
 		}
 		return s.compareStoppedMetric(1)
 	})
