@@ -67,6 +67,9 @@ func New(cfg Config) (*Broker, error) {
 	}
 	b.workers[0].manager = b.manager
 	b.workers[0].managerTurn.machine = b.manager
+	if cfg.draining {
+		return b, nil
+	}
 	maxTimeout := event.Time(settings.Int32(metadata.TransactionMaxTimeout)) * event.Millisecond
 	b.workers[0].mirrors = mirror.New(mirror.Config{
 		Node: cfg.Node, Shards: len(cfg.Shards), Settings: settings, Memory: cfg.MirrorBytes,

@@ -138,6 +138,9 @@ func (w *world) stepWorker(worker int, ev event.Event) {
 				Kind: event.KindMessage, From: e.From, To: e.Machine, RequestID: e.RequestID, Body: e.Body,
 			})
 		case event.OpSendRequest:
+			if e.RequestID.Sender().Role == event.RoleMirror {
+				break // The source never responds.
+			}
 			w.peers.packets = append(w.peers.packets, packet{
 				from: w.broker.manager.node, to: e.Peer, isRequest: true, requestID: e.RequestID, body: e.Body,
 				address: e.Text,

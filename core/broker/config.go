@@ -133,7 +133,7 @@ type Config struct {
 	// NewConverter returns a shard's converter for compression.type. If it is nil, batches keep their codec.
 	NewConverter func() shard.Converter
 
-	draining bool // the broker only runs to be stopped for resharding, without an object store
+	draining bool // the broker only runs to be stopped for resharding, without an object store or mirrors
 }
 
 func (c *Config) changesPerStep() int { return cmp.Or(c.ChangesPerStep, 2048) }

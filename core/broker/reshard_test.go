@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/store/journal"
@@ -59,7 +60,7 @@ func (w *world) reshard(shards, events int) *event.Effect {
 	var halted *event.Effect
 	for range events {
 		ev := event.Event{Kind: event.KindTick}
-		if len(todo) > 0 {
+		if len(todo) > 0 && (todo[0].Kind == event.KindStart || m.NextDeadline() > w.now) {
 			ev, todo = todo[0], todo[1:]
 			w.now += 20 * event.Microsecond
 		} else if next := m.NextDeadline(); next != event.Never {
@@ -75,7 +76,7 @@ func (w *world) reshard(shards, events int) *event.Effect {
 			case event.OpHalt:
 				halted = &event.Effect{Halt: e.Halt, Text: e.Text}
 			case event.OpRelease:
-			case event.OpSendMachine, event.OpReply, event.OpCloseConn:
+			case event.OpSendMachine, event.OpReply, event.OpCloseConn, event.OpSendRequest, event.OpObject:
 				w.t.Fatalf("unexpected effect during resharding: %s", &e)
 			default:
 				todo = append(todo, w.disk.Do(&out.Effects()[i]))
@@ -169,6 +170,23 @@ func TestReshard_FinishesInterruptedRunFirst(t *testing.T) {
 	if got := w.fetch("a", 3, 0); !slices.Equal(got, []string{"x"}) {
 		t.Fatalf("got %v", got)
 	}
+}
+
+// A reshard runs without connections, so it must not contact the source of a mirror.
+func TestReshard_LeavesMirrorsAlone(t *testing.T) {
+	w := newWorld(t)
+	w.start()
+	reply := call[*event.AdminReply](w, &event.CreateMirror{
+		Mirror: "east", State: metadata.MirrorRunning,
+		Configs: []event.ConfigEntry{
+			{Key: metadata.MirrorServers, Value: "east:9092"}, {Key: metadata.MirrorTopics, Value: ".*"},
+		},
+	})
+	if reply.Code != event.CodeNone {
+		t.Fatalf("create a mirror: got %+v, want success", reply)
+	}
+	w.stop()
+	w.reshardFully(3)
 }
 
 // WAL8: resharding runs the startup checks, so a lost store is not mistaken for an empty one.
