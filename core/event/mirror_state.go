@@ -124,7 +124,7 @@ type MirrorCheckpoint struct {
 	Settled   bool  `wire:"7"` // End is the end of the log, and no append is pending
 	// Drained is set if the source had nothing after End and no open transaction, in the promotion of Revision.
 	Drained bool           `wire:"8"`
-	Open    bool           `wire:"9"`  // the source had an open transaction
+	Open    bool           `wire:"9"`  // the copy was waiting for the source to end a transaction
 	Skipped SkippedOffsets `wire:"10"` // the last offsets that the copy skipped because the source had deleted them
 	// The source has removed no tombstone after End, unless delete.retention.ms has passed since SafeMs.
 	SafeMs    int64     `wire:"11"`

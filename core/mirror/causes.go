@@ -43,8 +43,8 @@ func (c *Checkpoint) Remedy() string {
 	case event.StopTooLarge:
 		return "A new copy stops there too, unless the source has deleted the batch. " + copyOrKeep
 	case event.StopHanging:
-		return "If the source may still end the transaction, use alter --skip-compacted to continue. " + copyOrKeep +
-			" That aborts the transaction."
+		return "If the source may still end the transaction, use alter --skip-compacted, and promote only after " +
+			"it has. " + copyOrKeep + " That aborts the transaction."
 	}
 	return copyOrKeep
 }

@@ -26,12 +26,13 @@ func TestFindHanging(t *testing.T) {
 		"forgotten":               {[]fetch{{6, 9, 9, 9, 0}, {6, 9, 9, 9, 0}}, 2 * event.Second, false},
 		"timed out":               {[]fetch{{6, 9, 9, 9, 0}, {6, 9, 9, 9, 0}, {6, 9, 9, 9, 0}}, 2 * event.Second, true},
 		"late marker not fetched": {[]fetch{{6, 9, 9, 9, 0}, {6, 9, 9, 9, 0}, {6, 10, 10, 9, 0}}, 2 * event.Second, false},
+		"emptied meanwhile":       {[]fetch{{6, 9, 9, 9, 0}, {9, 9, 9, 9, 0}, {9, 10, 10, 10, 1}, {9, 10, 10, 10, 1}}, 3 * event.Second, true},
 		"marker compacted":        {[]fetch{{5, 9, 9, 9, 0}, {5, 9, 9, 9, 0}}, 2 * event.Second, true},
 	} {
-		open := newOpenTransactions([]event.ProducerState{{TxnStart: 5}})
+		open := newOpenTransactions([]event.ProducerState{{TxnStart: 5}}, 0)
 		for i, f := range c.fetches {
 			result := &event.FetchPartitionReply{LogStart: f.start, LastStable: f.stable, HighWatermark: f.end}
-			_, got := open.findHanging(result, f.epoch, f.position, event.Time(i)*event.Second, c.timeout)
+			_, got := open.findHanging(result, f.epoch, f.position, event.Time(i)*event.Second-c.timeout)
 			if got != (c.want && i == len(c.fetches)-1) {
 				t.Errorf("%s: got %t at fetch %d", name, got, i)
 			}

@@ -172,7 +172,7 @@ func (p *partition) onProbed(log *event.MirrorProbed) {
 	p.position = log.End
 	p.lastEpoch = p.progress.Epoch
 	p.drainedAt = 0
-	p.open = newOpenTransactions(log.Open)
+	p.open = newOpenTransactions(log.Open, p.manager.now)
 	p.beginSkip(log.Open)
 	p.resumeTransactions(log.Open)
 	p.resumeStream()
@@ -236,7 +236,7 @@ func (p *partition) enqueue(batch record.Batch) {
 	}
 	p.queue = append(p.queue, batch)
 	p.queueEnd = batch.NextOffset()
-	p.open.apply(batch)
+	p.open.apply(batch, p.manager.now)
 	p.addBacklog(int64(len(batch)))
 }
 

@@ -110,7 +110,7 @@ func whyNotDrained(c *Checkpoint, current bool) string {
 	case current && c.LagRecords() > 0:
 		return fmt.Sprintf("is %d offsets behind", c.LagRecords())
 	case current && c.Open:
-		return "has an open transaction at the source"
+		return "has an open transaction, whose marker the source has yet to write"
 	}
 	return "is being checked by its leader"
 }

@@ -276,7 +276,8 @@ func (c *site) openAt(at place, end int64) map[int64]*ledger.Batch {
 }
 
 // hasDeletedExpired reports whether a transaction that is open at offset end has lost its first records at the source,
-// and is older than the longest timeout that the mirror allows for.
+// and is older than the longest timeout that the mirror allows for. The operator may look long after a stop, so
+// the walkthrough checks the wait more closely.
 func (r *run) hasDeletedExpired(at place, end int64) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(r.source.openAt(at, end))), func(b *ledger.Batch) bool {
 		return b.Base < r.sourceLog(at).HighestStart() && r.source.Now()-b.AppendedAt >= fault.MarkerWait

@@ -160,6 +160,7 @@ func (s *walkthrough) removeTombstone() {
 // first wait for a marker, because a source that has only forgotten the transaction looks the same.
 func (s *walkthrough) replaceTransaction() {
 	l, at := s.changes.partitions[0], place{s.changes.name, 0}
+	began := s.now
 	l.open = []openTransaction{{producer: 1, first: l.end}}
 	l.append(s.transactionalBatch(event.Producer{ID: 1}))
 	s.expect(property.MirrorFollows, func() string { return s.compareTopic(s.changes) })
@@ -169,12 +170,11 @@ func (s *walkthrough) replaceTransaction() {
 	l.open = nil
 	l.start = l.end
 	s.write(l, "blocked", []byte("value"))
-	replacedAt := s.now
 	s.expect(property.MirrorStatus, func() string {
 		if c := s.checkpoint(at); c.Cause != event.StopHanging {
 			return pretty.Sprintf("%s has a transaction that will never end, but reports %+v", at, c)
 		}
-		if waited := s.now - replacedAt; waited < fault.MarkerWait {
+		if waited := s.now - began; waited < fault.MarkerWait {
 			s.fail(property.MirrorProgress, "%s has stopped after %d ms, while a marker could still come", at, waited/ms)
 		}
 		return s.compareStoppedMetric(1)
