@@ -93,6 +93,10 @@ func (w *worker) apply(ev *event.Event) bool {
 // execute performs or schedules one effect. It reports whether the process is still running.
 func (w *worker) execute(e *event.Effect) bool {
 	n := w.n
+	if n.reshard != nil && (e.Op == event.OpSendRequest || e.Op == event.OpObject) {
+		n.cl.Failf(property.Panic, "resharding emitted %s, but the server has no connections until it ends", e)
+		return false
+	}
 	switch e.Op {
 	case event.OpSendMachine:
 		return w.sendMessage(e)
