@@ -70,10 +70,12 @@ func New(cfg Config) (*Broker, error) {
 	if cfg.draining {
 		return b, nil
 	}
+	// A coordinator only begins to abort a transaction at its timeout.
+	const abortTime = 60 * event.Second
 	maxTimeout := event.Time(settings.Int32(metadata.TransactionMaxTimeout)) * event.Millisecond
 	b.workers[0].mirrors = mirror.New(mirror.Config{
 		Node: cfg.Node, Shards: len(cfg.Shards), Settings: settings, Memory: cfg.MirrorBytes,
-		MarkerWait: cmp.Or(cfg.MarkerWait, maxTimeout),
+		MarkerWait: cmp.Or(cfg.MarkerWait, maxTimeout+abortTime),
 	})
 	return b, nil
 }

@@ -186,6 +186,13 @@ func TestReshard_LeavesMirrorsAlone(t *testing.T) {
 		t.Fatalf("create a mirror: got %+v, want success", reply)
 	}
 	w.stop()
+
+	// A shard that aborts a mirrored transaction addresses the result to the mirror manager.
+	m, err := NewReshard(w.config(3), w.hard())
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Step(&event.Event{Kind: event.KindMessage, To: event.MirrorManager(), Body: &event.ShardProduced{}}, &event.Buf{})
 	w.reshardFully(3)
 }
 

@@ -234,7 +234,9 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 	case m == w.addr(event.RoleShare):
 		w.shares.Step(ev, out)
 	case m == w.addr(event.RoleMirror):
-		w.mirrors.Step(ev, out)
+		if w.mirrors != nil { // A draining broker has none, but its shards still abort mirrored transactions.
+			w.mirrors.Step(ev, out)
+		}
 	case m == w.addr(event.RoleRelay):
 		w.relay.Step(ev, out)
 	default:

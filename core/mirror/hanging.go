@@ -13,11 +13,11 @@ import (
 
 // If an unclean election replaces copied records, and the source deletes those offsets before the next fetch, no leader
 // epoch is left to reveal the truncation. The copy deletes the offsets too. But a transaction that began among them
-// stays open, and blocks read_committed consumers. The source's last stable offset reveals that (ADR 0100).
+// stays open, and blocks read_committed consumers. The source's last stable offset reveals that.
 //
 // A source can also forget a transaction that is still open, because a replica that starts after its first records
-// never sees them. The two cases differ only in that the coordinator then still writes a marker, within the
-// transaction's timeout. So the copy waits that long if the source has deleted the first records.
+// never sees them. The two cases differ only in that the coordinator then still writes a marker, at the latest
+// soon after the transaction's timeout. So the copy waits that long if the source has deleted the first records.
 
 // openTransactions follows the transactions that are open at the end of a partition's queue.
 type openTransactions struct {
@@ -27,7 +27,7 @@ type openTransactions struct {
 
 type openTransaction struct {
 	first  int64
-	seenAt event.Time // when this leader learned of it, which is after its timeout began
+	seenAt event.Time // when it was queued or last probed, which is after its timeout began
 }
 
 // overdue is a transaction that is open in the copy, but not at the source. Usually its marker has yet to be fetched.
