@@ -30,6 +30,7 @@ type checker struct {
 
 	// The step in progress.
 	node    int
+	worker  uint8
 	process *process
 	now     event.Time
 	wall    int64
@@ -43,12 +44,21 @@ type process struct {
 	ticked   map[uint8]event.Time // by worker
 	open     []openCalls          // by worker
 	awaited  map[callKey]func(reply event.Body)
-	groups   map[event.TP]*groupPartition
-	txns     map[event.TP]*txnPartition
+	groups   map[workerPartition]*groupPartition
+	txns     map[workerPartition]*txnPartition
 	managers map[uint8]*shareManager // by worker
-	shadows  map[event.TP]*shadow
+	shadows  map[workerPartition]*shadow
 	feeds    map[callKey]*shadow // by the read that has no response yet
 }
+
+// workerPartition is a partition on one worker. When it moves to another disk, the coordinator on its old worker
+// briefly runs beside the new one.
+type workerPartition struct {
+	worker uint8
+	tp     event.TP
+}
+
+func (c *checker) onWorker(tp event.TP) workerPartition { return workerPartition{c.worker, tp} }
 
 // callKey identifies a CoordinatorCall.
 type callKey struct {
@@ -77,8 +87,8 @@ func Hooks(h *fault.Header) cluster.Hooks {
 func (c *checker) onBoot(_ *cluster.Cluster, node int) {
 	c.nodes[node] = &process{
 		ticked: map[uint8]event.Time{}, awaited: map[callKey]func(event.Body){},
-		groups: map[event.TP]*groupPartition{}, txns: map[event.TP]*txnPartition{},
-		managers: map[uint8]*shareManager{}, shadows: map[event.TP]*shadow{}, feeds: map[callKey]*shadow{},
+		groups: map[workerPartition]*groupPartition{}, txns: map[workerPartition]*txnPartition{},
+		managers: map[uint8]*shareManager{}, shadows: map[workerPartition]*shadow{}, feeds: map[callKey]*shadow{},
 	}
 }
 
@@ -96,6 +106,7 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 		return
 	}
 
+	c.worker = ev.To.Index
 	c.process.openCalls(ev.To.Index).track(ev, effects)
 	c.now, c.wall, c.ticked = ev.Now, ev.Wall, c.process.ticked[ev.To.Index]
 	groups, txns, shares := c.cl.Broker(c.node).Coordinators(int(ev.To.Index))

@@ -72,7 +72,7 @@ type groupStep struct {
 }
 
 func (c *checker) groupsStepped(p *coordinator.Partition, ev *event.Event) {
-	state, gp := p.State().(*group.Coordinator), c.process.groups[p.TP()]
+	state, gp := p.State().(*group.Coordinator), c.process.groups[c.onWorker(p.TP())]
 	if gp == nil || gp.runtime != p {
 		gp = c.loadGroups(p, state)
 	}
@@ -113,7 +113,7 @@ func (c *checker) loadGroups(p *coordinator.Partition, state *group.Coordinator)
 		offsets = offsetFactsByID
 	}
 	c.groupLogs[p.TP()].load(c, p, views, offsets, membershipFacts)
-	c.process.groups[p.TP()] = gp
+	c.process.groups[c.onWorker(p.TP())] = gp
 	return gp
 }
 

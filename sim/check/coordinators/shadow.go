@@ -42,13 +42,13 @@ func (c *checker) feedShadows(runtime *coordinator.Runtime, ev *event.Event, eff
 		key := callKey{to: ev.To, id: effects[i].RequestID}
 		switch body := effects[i].Body.(type) {
 		case *event.ShardListOffsets:
-			p.shadows[body.TP[0]] = &shadow{Shadow: runtime.NewShadow()}
+			p.shadows[c.onWorker(body.TP[0])] = &shadow{Shadow: runtime.NewShadow()}
 		case *event.ShardRead:
 			item := &body.Items[0].Item
 			if item.Offset == 0 { // The coordinator may have started its load again.
-				p.shadows[item.TP] = &shadow{Shadow: runtime.NewShadow()}
+				p.shadows[c.onWorker(item.TP)] = &shadow{Shadow: runtime.NewShadow()}
 			}
-			p.feeds[key] = p.shadows[item.TP]
+			p.feeds[key] = p.shadows[c.onWorker(item.TP)]
 		}
 	}
 }
@@ -57,7 +57,7 @@ func (c *checker) feedShadows(runtime *coordinator.Runtime, ev *event.Event, eff
 // one step, as between two timers of a tick. A successor may then load a state that p had only during that step, so
 // replayWrites adds the shadow's state to stored.
 func replayWrites[V any](c *checker, p *coordinator.Partition, effects []event.Effect, stored *storedViews[V]) {
-	s := c.process.shadows[p.TP()]
+	s := c.process.shadows[c.onWorker(p.TP())]
 	for i := range effects {
 		write, ok := effects[i].Body.(*event.ShardProduce)
 		if !ok || write.Items[0].TP != p.TP() {
@@ -89,7 +89,7 @@ type viewer[V any] interface {
 
 // noteChange marks a key of p for the next comparison. before is the number of records written before the step.
 func (c *checker) noteChange(p *coordinator.Partition, key string, before int64) {
-	s := c.process.shadows[p.TP()]
+	s := c.process.shadows[c.onWorker(p.TP())]
 	if !slices.Contains(s.changed, key) {
 		s.changed = append(s.changed, key)
 	}
@@ -104,7 +104,7 @@ func (c *checker) compareShadow(p *coordinator.Partition, differs func(replayed 
 	if progress := p.Progress(); progress.Committed < progress.Written {
 		return
 	}
-	s := c.process.shadows[p.TP()]
+	s := c.process.shadows[c.onWorker(p.TP())]
 	if s.Err != nil {
 		c.failf(property.CoordinatorLoading, "the records of %s cannot be replayed: %s", p.TP(), s.Err.Error())
 	}

@@ -53,7 +53,7 @@ func isPrepared(v *txn.View) bool {
 }
 
 func (c *checker) txnsStepped(p *coordinator.Partition, ev *event.Event) {
-	state, tp := p.State().(*txn.Coordinator), c.process.txns[p.TP()]
+	state, tp := p.State().(*txn.Coordinator), c.process.txns[c.onWorker(p.TP())]
 	if tp == nil || tp.runtime != p {
 		tp = c.loadTxns(p, state)
 	}
@@ -135,7 +135,7 @@ func (c *checker) loadTxns(p *coordinator.Partition, state *txn.Coordinator) *tx
 		}
 		return txnFacts(v)
 	})
-	c.process.txns[p.TP()] = tp
+	c.process.txns[c.onWorker(p.TP())] = tp
 	return tp
 }
 
@@ -226,7 +226,7 @@ func (s *txnStep) checkCompletion() {
 
 // checkMarkersSent checks that each marker for a transaction of p has its outcome, and follows its commit.
 func (c *checker) checkMarkersSent(p *coordinator.Partition, effects []event.Effect) {
-	tp := c.process.txns[p.TP()]
+	tp := c.process.txns[c.onWorker(p.TP())]
 	for i := range effects {
 		m, ok := effects[i].Body.(*event.WriteMarker)
 		if !ok {
