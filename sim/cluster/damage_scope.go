@@ -141,7 +141,9 @@ func (n *node) addFrameDamage(h *damage, at blockRef) {
 		case at.off < from:
 			h.mayHalt = true
 			for _, e := range append(f.Entries, f.Copy...) {
-				h.add(e.TP, e.Base)
+				if e.Kind != journal.EntrySeal { // A seal has no log, and a waiver without one would cover them all.
+					h.add(e.TP, e.Base)
+				}
 			}
 		default:
 			for _, e := range f.Entries {
