@@ -70,6 +70,7 @@ var Names = []string{
 	"check/obsolete-file-timed",
 	"check/offset-beyond-32-bits",
 	"check/offset-in-doubt-moved",
+	"check/old-coordinator-writes",
 	"check/partition-never-used",
 	"check/pipeline-deepens-unreported",
 	"check/producer-page-awaited",

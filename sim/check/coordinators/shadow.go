@@ -63,6 +63,10 @@ func replayWrites[V any](c *checker, p *coordinator.Partition, effects []event.E
 		if !ok || write.Items[0].TP != p.TP() {
 			continue
 		}
+		_, now := c.cl.Image(c.node).StoredPartition(p.TP())
+		if now != nil && int(now.Leader) == c.node && now.LeaderEpoch > write.Items[0].LeaderEpoch {
+			c.cl.Hit("check/old-coordinator-writes")
+		}
 		end := p.Progress().Committed
 		for j := range write.Items {
 			batch := record.Batch(write.Items[j].Batch)
