@@ -158,6 +158,9 @@ func (n *node) applyFault(f *fault.Fault, op event.Op, io event.IOID) (applied b
 	case fault.DoDrift:
 		n.clock.drift(cl.now, f.PPM, f.For)
 		cl.maxDrift = max(cl.maxDrift, f.PPM)
+		for _, w := range n.workers {
+			w.followDrift()
+		}
 	case fault.DoPause:
 		n.pause(f)
 	}

@@ -142,6 +142,24 @@ func (w *worker) scheduleTick() {
 	if n.cl.cfg.CoalescedTicks && at > w.busyAt+idleAfter {
 		at = n.idleTickAt(at)
 	}
+	w.tickBy(at)
+}
+
+// followDrift brings a scheduled tick forward if the node's clock now reaches the deadline sooner.
+func (w *worker) followDrift() {
+	n := w.n
+	if w.tickDueAt == event.Never || w.deadline == event.Never {
+		return
+	}
+	at := max(n.cl.now+event.Microsecond, n.clock.simulatedTime(w.deadline))
+	if at < w.tickDueAt {
+		n.cl.Hit("world/drift-moved-a-timer")
+		w.tickBy(at)
+	}
+}
+
+// tickBy schedules a tick at the given simulated time, unless one is due earlier.
+func (w *worker) tickBy(at event.Time) {
 	if at < w.tickDueAt {
 		w.tickDueAt = at
 		w.schedule(dueTick, at, uint64(w.index))

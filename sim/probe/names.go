@@ -590,6 +590,7 @@ var Names = []string{
 	"world/disk-error-halts",
 	"world/disk-wiped",
 	"world/disks-swapped",
+	"world/drift-moved-a-timer",
 	"world/election-awaits-repair",
 	"world/file-cut",
 	"world/file-lost",

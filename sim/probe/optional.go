@@ -17,6 +17,7 @@ var Optional = map[string]string{
 	"check/stall-briefly-interrupted":        "rare; the witness of a plan in sim/regress",
 	"mirroring/transaction-dropped":          "rare; the witness of a plan in sim/regress",
 	"check/old-coordinator-writes":           "rare; the witness of a plan in sim/regress",
+	"world/drift-moved-a-timer":              "the witness of a plan in sim/regress",
 	"check/reset-may-be-undone":              "rare; the witness of a plan in sim/regress",
 	"check/attempts-under-fast-clock":        "rare; the witness of a plan in sim/regress",
 	"store/write-check-postponed":            "rare; the witness of a plan in sim/regress",
