@@ -51,6 +51,7 @@ var Names = []string{
 	"check/fetch-under-fast-clock",
 	"check/follower-starts-above-leader",
 	"check/full-follower-passed-over",
+	"check/future-replica-has-files",
 	"check/future-timestamp-deleted",
 	"check/group-log-truncated",
 	"check/growth-ended",

@@ -18,6 +18,7 @@ var Optional = map[string]string{
 	"mirroring/transaction-dropped":          "rare; the witness of a plan in sim/regress",
 	"check/old-coordinator-writes":           "rare; the witness of a plan in sim/regress",
 	"world/drift-moved-a-timer":              "the witness of a plan in sim/regress",
+	"check/future-replica-has-files":         "rare; the witness of a plan in sim/regress",
 	"check/reset-may-be-undone":              "rare; the witness of a plan in sim/regress",
 	"check/attempts-under-fast-clock":        "rare; the witness of a plan in sim/regress",
 	"store/write-check-postponed":            "rare; the witness of a plan in sim/regress",

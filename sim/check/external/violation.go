@@ -67,8 +67,16 @@ func ReplicaOn(cl *cluster.Cluster, node int, name string, id event.UUID, partit
 // ReadLogFiles returns the contents of a partition's segment files, without most records below the log start offset,
 // which may be corrupt. A file that a clean stop should have removed shows up as repeated offsets.
 func ReadLogFiles(cl *cluster.Cluster, node int, tp event.TP, l *log.Log) (data []byte) {
+	future, isMoving := uint8(0), false
+	if _, p := cl.Ledger().Image().StoredPartition(tp); p != nil {
+		future, isMoving = p.FutureShard(event.NodeID(node))
+	}
 	for _, info := range cl.Disk(node).Files() {
-		if f := info.File; f.Kind == event.FileSegment && f.TP() == tp {
+		switch f := info.File; {
+		case f.Kind != event.FileSegment || f.TP() != tp:
+		case isMoving && f.Store.Index == future: // The move of a deleted topic stays unfinished.
+			cl.Hit("check/future-replica-has-files")
+		default:
 			data = append(data, cluster.SegmentImage(cl.Disk(node), f)...)
 		}
 	}
