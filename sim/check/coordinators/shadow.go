@@ -49,6 +49,11 @@ func (c *checker) feedShadows(runtime *coordinator.Runtime, ev *event.Event, eff
 				p.shadows[c.onWorker(item.TP)] = &shadow{Shadow: runtime.NewShadow()}
 			}
 			p.feeds[key] = p.shadows[c.onWorker(item.TP)]
+		case *event.ShardProduce:
+			_, now := c.cl.Image(c.node).StoredPartition(body.Items[0].TP)
+			if now != nil && int(now.Leader) == c.node && now.LeaderEpoch > body.Items[0].LeaderEpoch {
+				c.cl.Hit("check/old-coordinator-writes")
+			}
 		}
 	}
 }
@@ -62,10 +67,6 @@ func replayWrites[V any](c *checker, p *coordinator.Partition, effects []event.E
 		write, ok := effects[i].Body.(*event.ShardProduce)
 		if !ok || write.Items[0].TP != p.TP() {
 			continue
-		}
-		_, now := c.cl.Image(c.node).StoredPartition(p.TP())
-		if now != nil && int(now.Leader) == c.node && now.LeaderEpoch > write.Items[0].LeaderEpoch {
-			c.cl.Hit("check/old-coordinator-writes")
 		}
 		end := p.Progress().Committed
 		for j := range write.Items {

@@ -28,7 +28,7 @@ func TestReplayWrites_AddsTheStateAtTheEndOfABatch(t *testing.T) {
 	h := coordinatortest.New(func(*coordinator.Partition) coordinator.State { return &counter{} })
 	p := slices.Collect(h.Runtime.Loaded())[0]
 	s := &shadow{Shadow: h.Runtime.NewShadow()}
-	c := &checker{process: &process{shadows: map[event.TP]*shadow{p.TP(): s}}}
+	c := &checker{process: &process{shadows: map[workerPartition]*shadow{{tp: p.TP()}: s}}}
 	stored := &storedViews[int]{writer: p, versions: map[string][]version[int]{}}
 
 	for range 3 {
