@@ -175,7 +175,7 @@ func (s *walkthrough) replaceTransaction() {
 			return pretty.Sprintf("%s has a transaction that will never end, but reports %+v", at, c)
 		}
 		if waited := s.now - began; waited < fault.MarkerWait {
-			s.fail(property.MirrorProgress, "%s has stopped after %d ms, while a marker could still come", at, waited/ms)
+			s.fail(property.MirrorProgress, "%s has stopped after %d ms, but a marker could still come", at, waited/ms)
 		}
 		return s.compareStoppedMetric(1)
 	})
