@@ -219,7 +219,7 @@ func (b *Broker) Kill(t testing.TB) {
 		t.Fatalf("broker exited before the kill: %v", err)
 	}
 	_ = b.cmd.Wait() // the status is checked below
-	if !b.cmd.ProcessState.Sys().(syscall.WaitStatus).Signaled() {
+	if b.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 		t.Fatalf("broker exited before the kill: %s", b.cmd.ProcessState)
 	}
 	b.cmd = nil
