@@ -223,6 +223,33 @@ func TestDamage_EndsWhenTheBytesVerify(t *testing.T) {
 	}
 }
 
+// A worker omits the end of a turn for which the store reports no work, so the store must ask for a step to schedule
+// the next round of checks.
+func TestDamage_AChangeIsDueUntilARoundIsScheduled(t *testing.T) {
+	tp := testTP(0)
+	w := newIndexedWorld(t, 100, 400)
+	w.stopOnly()
+	w.cfg.RecheckAfter = event.Second
+	w.reopen()
+	w.disk.failReads = map[event.File]int{segmentOf(0): 1 << 30}
+	w.readNow(Read{TP: tp, To: 1 << 30, Bytes: 1 << 20, Whole: true})
+	w.do(op{kind: "delete", tp: tp}) // This changes the damage while a round is scheduled.
+	w.turn()
+	recheck := &w.store.patcher.recheck
+	due := recheck.dueAt
+	w.runFor(event.Second)
+
+	w.now = due
+	w.store.OnTick(w.now, &w.out)
+	if got := w.store.NextDeadline(); got > w.now {
+		t.Errorf("got the deadline %v after a round without damage, want %v", got, w.now)
+	}
+	w.store.OnTick(w.now, &w.out)
+	if got, want := recheck.nextDeadline(), w.now+4*w.cfg.RecheckAfter; got != want {
+		t.Errorf("got the next round at %v, want %v", got, want)
+	}
+}
+
 func TestRecovery_OutlastsPassingReadErrors(t *testing.T) {
 	w := newUsedWorld(t, 100)
 	w.crash(false)

@@ -36,10 +36,14 @@ func (rc *rechecker) isEnabled() bool {
 }
 
 func (rc *rechecker) nextDeadline() event.Time {
-	if rc.dueAt == 0 || rc.reading || !rc.isEnabled() {
-		return event.Never
+	switch {
+	case rc.reading || !rc.isEnabled():
+	case rc.dueAt != 0:
+		return rc.dueAt
+	case rc.seen != rc.parts.damageChanges:
+		return rc.now // The next step schedules a round.
 	}
-	return rc.dueAt
+	return event.Never
 }
 
 // advanceFirstRound reports whether the round of recovery has ended.
