@@ -16,6 +16,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -149,10 +150,28 @@ func measureStalls(t *testing.T, f stallFault, lasts time.Duration) (longest sta
 	network.Restore()
 	restored := time.Now()
 	target.Eventually(t, time.Minute, func() error {
+		status, err := admin.DescribeCluster(t.Context(), load.observer)
+		if err != nil {
+			return err
+		}
+		healed := len(status.Findings) == 0 || isFollowerDemoted(status, links)
+		return errors.Join(load.allSucceededSince(restored), target.Expect(healed, "got %+v", status.Findings))
+	})
+	// A demotion ends after a minute without a symptom.
+	target.Eventually(t, time.Minute+3*maxStall, func() error {
 		_, err := c.Try(t, 0, "cluster status")
-		return errors.Join(err, load.allSucceededSince(restored))
+		return err
 	})
 	return longest
+}
+
+// isFollowerDemoted reports whether a broker that could not fetch over a blocked link is demoted. That happens if its
+// leaders have measured the delay of the last writes that waited for it.
+func isFollowerDemoted(status *admin.Cluster, blocked [][2]int) bool {
+	return status.Healing != nil && slices.ContainsFunc(status.Healing.Waits, func(w admin.HealingNote) bool {
+		isFollower := slices.ContainsFunc(blocked, func(l [2]int) bool { return l[0] == int(w.Broker) })
+		return isFollower && (w.Kind == event.WaitSlowLinks || w.Kind == event.WaitDemoted)
+	})
 }
 
 // checkStatusNamesLinks checks that every broker leads to a report that names blocked links, and no other cause. It
@@ -182,6 +201,8 @@ func checkStatusNamesLinks(t *testing.T, c *target.Cluster, blocked [][2]int) {
 							return strings.HasPrefix(f.Reason, fmt.Sprintf("broker %d ", l[1]))
 						}) {
 							named++
+						} else if isFollowerDemoted(status, blocked) {
+							links-- // The demotion is a consequence, so the report must still name a link.
 						}
 					case finding.LinkBroken.ID:
 						links += f.Count
