@@ -203,7 +203,7 @@ func TestDamagedDirectories(t *testing.T) {
 		before := describeTree(t, p.killed)
 		expectStartFailure(t, process.Command(t.Context(), highwater, "serve", "--data", p.killed, "--node-id", "2",
 			"--listen", "127.0.0.1:0"),
-			"it belongs to broker 1, but this is broker 2. Start with --node-id 1")
+			"it belongs to broker 1, but this is broker 2", "choose an empty directory", "start with --node-id 1")
 		if after := describeTree(t, p.killed); after != before {
 			t.Errorf("before:\n%s\nafter:\n%s", before, after)
 		}
