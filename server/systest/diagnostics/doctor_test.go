@@ -30,8 +30,8 @@ func runDoctor(t *testing.T, args ...string) map[string]doctor.Result {
 			code = 10
 		}
 	}
-	if r.Code != code || len(results) != 11 {
-		t.Errorf("exit code %d with %d checks, want %d and 11:\n%s%s", r.Code, len(results), code, r.Stdout, r.Stderr)
+	if r.Code != code || len(results) != 12 {
+		t.Errorf("exit code %d with %d checks, want %d and 12:\n%s%s", r.Code, len(results), code, r.Stdout, r.Stderr)
 	}
 	return results
 }
