@@ -53,7 +53,7 @@ type checkpointer struct {
 	phase        checkpointPhase
 	nextCopy     int    // file to write next; never the one that recovery relies on
 	generation   uint64 // generation of the last durable checkpoint
-	requested    uint64 // generation that replaced segments wait for (rewrite.go)
+	requested    uint64 // generation that obsolete segments wait for (segmentFile.keepUntil)
 	expedited    uint64 // checkpoints up to this generation begin without delay
 	seq          uint64 // the image covers all frames below seq, and part of frame seq
 	last         uint64 // last frame from which the image includes any entry
@@ -278,6 +278,7 @@ func (c *checkpointer) finish(out *event.Buf) {
 	c.phase, c.retain.sets.Changed = checkpointIdle, true
 	switch {
 	case c.state == Opening:
+		c.releaseReplaced()
 		c.recovery.beginIncarnation(out)
 	case c.final:
 		c.finalDone = true

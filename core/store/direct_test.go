@@ -313,6 +313,60 @@ func TestDirect_ACrashInARecoveryMakesNoMoreDamage(t *testing.T) {
 	}
 }
 
+// A recovery that is repeated reads the moved batches from their original blocks again, so the first must neither
+// remove nor overwrite those.
+func TestDirect_MovedBatchesOutlastACrashInRecovery(t *testing.T) {
+	for name, c := range map[string]struct {
+		lost    int // the inline batch whose journal entry is corrupt
+		trim    bool
+		witness string
+	}{
+		"nothing precedes the damage": {lost: 0, witness: "store/moved-segment-kept"},
+		"the segment is trimmed":      {lost: 2, trim: true, witness: "store/moved-segment-kept"},
+		"the last block is shared":    {lost: 2, witness: "store/moved-block-kept"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tp, reached := testTP(0), 0
+			for steps, ended := 0, false; !ended; steps++ {
+				w := newDirectWorld(t, 1, func(*Config) {})
+				for _, size := range []int{100, 9000, 9000} {
+					w.appendAndFlush(size)
+				}
+				lost, moved := w.model()[tp].batches[c.lost], w.model()[tp].batches[c.lost+1:]
+				if c.trim {
+					w.do(op{kind: "trim", tp: tp, to: lost.NextOffset()})
+					w.turn()
+				}
+				w.drainAndKill()
+				if !w.flip(event.FileChunk, lost[:record.HeaderSize+20], record.HeaderSize+10) {
+					t.Fatalf("batch %d is not in the journal", c.lost)
+				}
+				w.start()
+				for range steps {
+					w.step()
+				}
+				ended = w.store.State() == Ready
+				w.crash(steps%2 == 0)
+				if state := w.reopen(); state != Ready {
+					t.Fatalf("%d steps: the store is %v: %s", steps, state, w.store.Refusal().Text)
+				}
+				w.runFor(event.Second)
+				if !bytes.HasPrefix(w.disk.volatile[segmentOf(lost.NextOffset())], slices.Concat(moved...)) {
+					t.Fatalf("%d steps: got the damage %+v, want every batch from offset %d in a new segment", steps,
+						w.store.Get(tp).Damaged(), lost.NextOffset())
+				}
+				if left := w.store.Get(tp).obsolete; len(left) > 0 {
+					t.Fatalf("%d steps: got %d obsolete segments after the recovery, want none", steps, len(left))
+				}
+				reached += w.disk.probes[c.witness]
+			}
+			if reached == 0 {
+				t.Fatalf("no recovery has reached %s", c.witness)
+			}
+		})
+	}
+}
+
 // newUnprovenWorld returns a store whose last two frames are acknowledged but not proven, because they were in flight
 // together. The first has direct entries for a large batch and a run. The second has the operations of removal.
 func newUnprovenWorld(t testing.TB, removal func(w *world)) *world {

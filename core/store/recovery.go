@@ -62,6 +62,7 @@ type recovery struct {
 	lastDirect map[event.TP]uint64
 	holes      []hole       // segments that are too short
 	gapped     []*Partition // partitions whose batches the replay found missing
+	movedFrom  []event.File // segments whose direct batches the replay has moved to another
 }
 
 // Open starts recovery, formatting the directory if it is empty. Recovery has ended when State is no longer Opening.

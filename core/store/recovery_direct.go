@@ -278,7 +278,30 @@ func (r *recovery) replayDirect(p *Partition, seq uint64, e *journal.Entry, payl
 		return
 	}
 	out.Hit("store/direct-moved")
-	if old := p.file(d.Segment); old != nil {
-		old.exact = false // damage moved the batches to a new segment; keep the originals for now
+	if source := r.path(p, event.FileSegment, d.Segment); !slices.Contains(r.movedFrom, source) {
+		r.movedFrom = append(r.movedFrom, source)
+	}
+	old := p.file(d.Segment)
+	if old == nil {
+		return
+	}
+	old.exact = false // damage moved the batches to a new segment; keep the originals for now
+	if old != f && d.From() < old.Size() {
+		// The write included the last bytes of the old segment. Writing them again would erase the rest of that block.
+		out.Hit("store/moved-block-kept")
+		old.ReplayExtent(d.From(), d.From()+event.BlockSize)
+		r.segments.advanceOverExtents(p, old, out)
+	}
+}
+
+// keepMovedSegments delays the removal of the obsolete segments of p from which batches have moved. Until the next
+// checkpoint is durable, a recovery that is repeated reads those batches from them.
+func (r *recovery) keepMovedSegments(p *Partition, out *event.Buf) {
+	for _, f := range p.obsolete {
+		if slices.Contains(r.movedFrom, r.pathOf(p, event.FileSegment, f)) {
+			out.Hit("store/moved-segment-kept")
+			f.keepUntil = r.ckpt.generation + 1
+			r.ckpt.requested = f.keepUntil
+		}
 	}
 }

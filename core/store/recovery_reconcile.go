@@ -356,6 +356,7 @@ func (r *recovery) maybeCheckpoint(out *event.Buf) {
 		p.applied = journalPosition{}
 		p.notePartialTrim(max(r.now, 1)) // The time of that trim is unknown.
 		p.active().unexamined = true
+		r.keepMovedSegments(p, out)
 		r.segments.enqueue(p)
 	}
 	r.parts.deleted = nil

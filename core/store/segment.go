@@ -40,7 +40,7 @@ type segmentFile struct {
 	reuseState
 	// revision is log.Segment.Revision.
 	revision uint32
-	// keepUntil is the checkpoint generation that an obsolete file waits for; 0 for none (rewrite.go).
+	// keepUntil is the checkpoint generation that an obsolete file waits for; 0 for none.
 	keepUntil uint64
 
 	createSeq    uint64 // frame of the create or roll entry; must be durable before the file is created

@@ -470,6 +470,8 @@ var Names = []string{
 	"store/move-failed",
 	"store/move-no-space",
 	"store/move-when-full",
+	"store/moved-block-kept",
+	"store/moved-segment-kept",
 	"store/no-space",
 	"store/no-space-ignored",
 	"store/nothing-to-rename",

@@ -22,6 +22,8 @@ var Optional = map[string]string{
 	"check/reset-may-be-undone":              "rare; the witness of a plan in sim/regress",
 	"check/attempts-under-fast-clock":        "rare; the witness of a plan in sim/regress",
 	"store/write-check-postponed":            "rare; the witness of a plan in sim/regress",
+	"store/moved-segment-kept":               "rare; the witness of a plan in sim/regress",
+	"store/moved-block-kept":                 "rare; see TestDirect_MovedBatchesOutlastACrashInRecovery",
 	"controller/running-leader-awaited":      "rare; the witness of a plan in sim/regress",
 	"check/partition-never-used":             "rare; the witness of a plan in sim/regress",
 	"check/full-follower-passed-over":        "rare; the witness of a plan in sim/regress",
