@@ -183,6 +183,10 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 			without.RevertBlock(at.file, at.off)
 			survives = survives && store.Examine(readControlFiles(without, file.Store)).Refusal == nil
 		}
+		if survives && !survivesWhenReadable(without, file.Store) {
+			n.cl.Hit("world/slot-of-hidden-store-spared")
+			survives = false
+		}
 		without.LosePower(disk.Crash{})
 		if survives { // the other slot may not be durable yet
 			survives = store.Examine(readControlFiles(without, file.Store)).Refusal == nil &&
@@ -196,6 +200,14 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 		}
 	}
 	return blockRef{}, false
+}
+
+// survivesWhenReadable reports whether a store opens once its read errors have ended. An unreadable hard state can make
+// a new store look unformatted, and so hide that it needs its only identity slot.
+func survivesWhenReadable(d *disk.Disk, m event.Machine) bool {
+	readable := d.Clone()
+	readable.ClearReadErrors()
+	return store.Examine(readControlFiles(readable, m)).Refusal == nil
 }
 
 // mayTear reports whether a power loss could leave a block with neither its old nor its new content.

@@ -645,6 +645,7 @@ var Names = []string{
 	"world/resume-with-answers-waiting",
 	"world/retained-block-picked",
 	"world/retained-corruption-awaited",
+	"world/slot-of-hidden-store-spared",
 	"world/slow-catch-up",
 	"world/slow-reader-closed",
 	"world/slow-upload-closed",

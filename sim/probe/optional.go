@@ -5,6 +5,7 @@ var Optional = map[string]string{
 	"check/halt-cleared-by-power-loss":       "rare; the witness of a plan in sim/regress",
 	"world/final-read-awaits-damaged-leader": "rare; the witness of a plan in sim/regress",
 	"world/only-durable-slot-spared":         "rare; the witness of a plan in sim/regress",
+	"world/slot-of-hidden-store-spared":      "rare; the witness of a plan in sim/regress",
 	"world/pause-outlasts-catch-up":          "rare; the witness of a plan in sim/regress",
 	"world/bad-disk-replaced-late":           "rare; the witness of a plan in sim/regress",
 	"world/bad-disk-replaced-early":          "rare; the witness of a plan in sim/regress",
