@@ -154,8 +154,13 @@ func measureStalls(t *testing.T, f stallFault, lasts time.Duration) (longest sta
 		if err != nil {
 			return err
 		}
-		healed := len(status.Findings) == 0 || isFollowerDemoted(status, links)
-		return errors.Join(load.allSucceededSince(restored), target.Expect(healed, "got %+v", status.Findings))
+		err = load.allSucceededSince(restored)
+		for _, f := range status.Findings {
+			isOfDemotion := f.ID == finding.BrokerDegraded.ID && f.Count == 1 || f.ID == finding.UnderReplicated.ID
+			expected := isOfDemotion && isFollowerDemoted(status, links)
+			err = errors.Join(err, target.Expect(expected, "got %+v, want only the findings of a demotion", f))
+		}
+		return err
 	})
 	// A demotion ends after a minute without a symptom.
 	target.Eventually(t, time.Minute+3*maxStall, func() error {
