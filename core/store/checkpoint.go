@@ -278,13 +278,13 @@ func (c *checkpointer) finish(out *event.Buf) {
 	c.phase, c.retain.sets.Changed = checkpointIdle, true
 	switch {
 	case c.state == Opening:
-		c.releaseReplaced()
+		c.releaseObsolete()
 		c.recovery.beginIncarnation(out)
 	case c.final:
 		c.finalDone = true
 	default:
 		c.releaseFrames(out)
-		c.releaseReplaced()
+		c.releaseObsolete()
 		c.finishRepairs()
 	}
 }

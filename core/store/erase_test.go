@@ -54,6 +54,47 @@ func TestEraser_ContinuesWhileATruncationIsUnresolved(t *testing.T) {
 	}
 }
 
+// Recovery moves the batches that follow damage to a new segment, and leaves their originals in the old one. A
+// truncation that removes the damage makes that segment the active one again.
+func TestEraser_ErasesTheOriginalsOfMovedBatches(t *testing.T) {
+	for name, c := range map[string]struct {
+		file       event.FileKind
+		lost, kept int // the corrupt batch, and how many batches the truncation keeps
+	}{
+		"up to a corrupt direct batch":  {event.FileSegment, 2, 2},
+		"before a corrupt direct batch": {event.FileSegment, 2, 1},
+		"up to a corrupt journal entry": {event.FileChunk, 3, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, tp := newDirectWorld(t, 2, func(*Config) {}), testTP(0)
+			for _, size := range []int{100, 9000, 9000} {
+				w.appendAndFlush(size)
+			}
+			batches := w.model()[tp].batches
+			w.drainAndKill()
+			if c.file == event.FileSegment {
+				w.corruptBatch(c.lost)
+			} else if !w.flip(c.file, batches[c.lost][:record.HeaderSize+20], record.HeaderSize+10) {
+				t.Fatalf("batch %d is not in the journal", c.lost)
+			}
+			w.cfg.CheckpointAge, w.cfg.EraseAfter = event.Second, event.Second
+			w.reopen()
+			if w.disk.probes["store/direct-moved"] == 0 {
+				t.Fatal("recovery has moved no batch, want those after the damage")
+			}
+			w.runFor(10 * w.cfg.EraseAfter)
+			w.do(op{kind: "truncate", tp: tp, to: batches[c.kept].BaseOffset(), epoch: batches[0].LeaderEpoch()})
+			w.turn()
+			w.runFor(10 * w.cfg.EraseAfter)
+			for _, b := range batches[c.kept:] {
+				if found := w.findRemoved(op{tp: tp, batch: b}); found != "" {
+					t.Errorf("%sWant it erased.", found)
+				}
+			}
+		})
+	}
+}
+
 // isRemoved reports whether the batch of an append is outside the segments of its log.
 func (w *world) isRemoved(o op) bool {
 	p := w.store.Get(o.tp)

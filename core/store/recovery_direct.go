@@ -286,6 +286,8 @@ func (r *recovery) replayDirect(p *Partition, seq uint64, e *journal.Entry, payl
 		return
 	}
 	old.exact = false // damage moved the batches to a new segment; keep the originals for now
+	// A truncation that removes the damage makes this the active segment again, and the eraser must then free them.
+	old.unexamined = true
 	if old != f && d.From() < old.Size() {
 		// The write included the last bytes of the old segment. Writing them again would erase the rest of that block.
 		out.Hit("store/moved-block-kept")

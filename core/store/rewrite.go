@@ -228,8 +228,8 @@ func (c *checkpointer) requestBothCopies() (generation uint64) {
 // expedite makes the checkpoints up to generation begin without delay.
 func (c *checkpointer) expedite(generation uint64) { c.expedited = max(c.expedited, generation) }
 
-// releaseReplaced runs after each checkpoint, and allows the removal of the obsolete files that have waited for it.
-func (c *checkpointer) releaseReplaced() {
+// releaseObsolete runs after each checkpoint, and allows the removal of the obsolete files that have waited for it.
+func (c *checkpointer) releaseObsolete() {
 	if c.generation > c.requested {
 		return
 	}
