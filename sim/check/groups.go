@@ -204,20 +204,20 @@ func (c *groupChecker) onReply(cl *cluster.Cluster, node int, req, reply event.B
 		(!replaced || latest.at < replacedAt): // A coordinator knows every admission before its replacement.
 		report(cl, violated(property.StaticFencing,
 			"group %s fenced %+v, but no other process has joined since", id, m),
-			append(g.truncation(cl), g.partition.Replacement().Since(latest.at))...)
+			append(g.truncation(cl, cl.Event()), g.partition.Replacement().Since(latest.at))...)
 	}
 }
 
-// truncation returns the scope of damage to the partition of g, if its leader has continued without committed records.
-// Recovery does that if the last writes of a journal are destroyed. Other damage stops a coordinator, and explains no
-// wrong response.
-func (g *observedGroup) truncation(cl *cluster.Cluster) []waiver.Scope {
+// truncation returns the scope of damage to the partition of g up to the event last, if its leader has continued
+// without committed records. Recovery does that if the last writes of a journal are destroyed. Other damage stops a
+// coordinator, and explains no wrong response.
+func (g *observedGroup) truncation(cl *cluster.Cluster, last uint64) []waiver.Scope {
 	p := g.partition
 	for _, r := range p.Replicas() {
 		isLeader := r.Role == replica.Leader && r.Epoch == p.LeaderEpoch
 		if isLeader && r.Known && !r.Path.HasPrefix(p.BranchAt(r.Epoch).Committed) {
 			cl.Hit("check/group-log-truncated")
-			return []waiver.Scope{p.Damage()}
+			return []waiver.Scope{p.Damage().During(0, last)}
 		}
 	}
 	return nil
@@ -232,7 +232,8 @@ func (c *groupChecker) onEnd(cl *cluster.Cluster, all []workload.GroupOp) {
 			// Generations start again when a group is deleted. A conversion gives all members the same one.
 			g.checkOwners(cl, ops, id != workload.MigratingGroup && !c.header.GroupExpiry)
 			for i := range g.partition.Branches {
-				report(cl, c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:])), g.truncation(cl)...)
+				f, at := c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:]))
+				report(cl, f, g.truncation(cl, at)...)
 			}
 		}
 	}
@@ -298,8 +299,9 @@ func (g *observedGroup) checkOwners(cl *cluster.Cluster, ops []workload.GroupOp,
 			case laterCommit && b.Assigned < a.Invoke && !g.mayBeCurrent(&b):
 				f = violated(property.PartitionHandover, "the %s was accepted after the later %s", b, a)
 			}
-			replaced := g.partition.Replacement().During(min(a.Invoke, b.Invoke), max(a.Return, b.Return))
-			if f.Text != "" && !report(cl, f, append(g.truncation(cl), replaced)...) {
+			last := max(a.Return, b.Return)
+			replaced := g.partition.Replacement().During(min(a.Invoke, b.Invoke), last)
+			if f.Text != "" && !report(cl, f, append(g.truncation(cl, last), replaced)...) {
 				return
 			}
 		}
@@ -314,7 +316,8 @@ func (g *observedGroup) mayHaveDropped(ops []workload.GroupOp, assigned uint64) 
 	})
 }
 
-func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {
+// checkOffsets also returns the number of the event at which the violation first showed.
+func (c *groupChecker) checkOffsets(ops []workload.GroupOp) (violation, uint64) {
 	var register []model.RegisterOp
 	for _, op := range ops {
 		r := model.RegisterOp{
@@ -331,14 +334,14 @@ func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {
 		register = append(register, r)
 	}
 	if len(register) == 0 {
-		return violation{}
+		return violation{}, 0
 	}
 	c.cl.Count(property.CommittedOffsets)
 	if !model.RegisterLinearizable(register) {
 		return violated(property.CommittedOffsets, "offsets of group %s, partition %d are not linearizable: %s",
-			ops[0].Group, ops[0].Partition, model.ExplainRegister(register))
+			ops[0].Group, ops[0].Partition, model.ExplainRegister(register)), model.RegisterViolatedAt(register)
 	}
-	return violation{}
+	return violation{}, 0
 }
 
 // earliestExpiry returns the first event at which some wall clock is retentionMs past a commit, or 0.

@@ -67,8 +67,8 @@ func (c *orphanChecker) followsElection(tp event.TP) bool {
 // inDoubtChecker checks that a leader adds nothing to a transaction that was open at an unclean election, and commits
 // it only with the epoch that follows its own. Consumers would otherwise take it for part of a later one.
 type inDoubtChecker struct {
-	offsets map[writtenOffset]bool // never iterated
-	copies  map[*ledger.Batch]bool // never iterated
+	offsets map[writtenOffset][]offsetRecord // never iterated
+	copies  map[*ledger.Batch]bool           // never iterated
 }
 
 // writtenOffset is the value of an offset record in a transaction. The value includes the time of the request.
@@ -77,15 +77,26 @@ type writtenOffset struct {
 	value    string
 }
 
-// addsOffsets records the offsets in the transactional batch b, and reports whether any of them is new. A group
-// coordinator repeats an offset under another key when its topic is deleted or undeleted.
-func (c *inDoubtChecker) addsOffsets(b record.Batch) bool {
-	before := len(c.offsets)
+// offsetRecord locates a record with a writtenOffset.
+type offsetRecord struct {
+	batch *ledger.Batch
+	key   string
+}
+
+// addsOffsets records the offsets in the transactional batch of a, and reports whether any of them is new to its log.
+// A group coordinator repeats an offset under another key when its topic is deleted or undeleted.
+func (c *inDoubtChecker) addsOffsets(a ledger.Append) (adds bool) {
+	b := a.Data
 	err := b.WalkStored(b.Records(), func(r *record.Record) error {
-		c.offsets[writtenOffset{event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}, string(r.Value)}] = true
+		o := writtenOffset{event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}, string(r.Value)}
+		isMoved := slices.ContainsFunc(c.offsets[o], func(old offsetRecord) bool {
+			return old.key != string(r.Key) && old.batch != a.Batch && a.Batch.Path.HasPrefix(old.batch.Path)
+		})
+		adds = adds || !isMoved
+		c.offsets[o] = append(c.offsets[o], offsetRecord{a.Batch, string(r.Key)})
 		return nil
 	})
-	return err != nil || len(c.offsets) > before
+	return err != nil || adds
 }
 
 func (c *inDoubtChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
@@ -93,7 +104,7 @@ func (c *inDoubtChecker) onAppend(cl *cluster.Cluster, a ledger.Append) {
 	if r.Role != replica.Leader || a.Batch == nil || !a.Data.Transactional() {
 		return
 	}
-	if r.Partition.Name == metadata.OffsetsTopic && !a.Data.Control() && !c.addsOffsets(a.Data) {
+	if r.Partition.Name == metadata.OffsetsTopic && !a.Data.Control() && !c.addsOffsets(a) {
 		c.copies[a.Batch] = true
 	}
 	if len(r.Partition.Branches) == 1 {

@@ -262,7 +262,7 @@ func checkProgress(op *history.Op, stale staleRejections) violation {
 func attachTransactions(r *run) cluster.Hooks {
 	c, stale := txnChecker{}, &staleRejections{}
 	orphans := &orphanChecker{aborted: abortedOrphans{}}
-	inDoubt := &inDoubtChecker{offsets: map[writtenOffset]bool{}, copies: map[*ledger.Batch]bool{}}
+	inDoubt := &inDoubtChecker{offsets: map[writtenOffset][]offsetRecord{}, copies: map[*ledger.Batch]bool{}}
 	return cluster.Hooks{
 		OnAppend:  inDoubt.onAppend,
 		Observer:  orphans,

@@ -33,6 +33,7 @@ type fetcherOf struct {
 type attempts struct {
 	since, last event.Time
 	count       int
+	paired      bool // whether a second request has left with the last attempt
 }
 
 // add returns a with one more attempt. Brokers measure their pauses by their own clocks, so the fastest ends a period.
@@ -43,7 +44,7 @@ func (a attempts) add(cl *cluster.Cluster) attempts {
 		}
 		a = attempts{since: cl.Now()}
 	}
-	a.last = cl.Now()
+	a.last, a.paired = cl.Now(), false
 	a.count++
 	return a
 }
@@ -64,7 +65,10 @@ func (c *wasteChecker) onEffect(cl *cluster.Cluster, node int, e *event.Effect) 
 		return
 	}
 	a := c.fetches[key]
-	if a.count > 0 && a.last == cl.Now() { // A second request at once deepens the pipeline, and repeats nothing.
+	// A second request at once deepens the pipeline, and repeats nothing. A third is another attempt.
+	if a.count > 0 && a.last == cl.Now() && !a.paired {
+		a.paired = true
+		c.fetches[key] = a
 		if a.count > flow.MaxDepth/2 {
 			cl.Hit("check/pipeline-deepens-unreported")
 		}
