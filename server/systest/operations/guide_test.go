@@ -96,9 +96,9 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// install runs the three blocks that take the first hosts from their packages to a healthy cluster.
+// install runs the four blocks that take the first hosts from their packages to a healthy cluster.
 func (s *site) install() {
-	for range 3 {
+	for range 4 {
 		s.Log(s.sh(s.guide.next(s, "Install three brokers")))
 	}
 }
