@@ -168,7 +168,8 @@ func compare(sc scenario, theirs, ours *session) (responses int, differences map
 	return responses, differences
 }
 
-// knownDifferences holds the patterns of a file such as testdata/known.txt, and whether each has matched.
+// knownDifferences holds the patterns of a file such as testdata/known.txt, and whether each has matched. A pattern
+// that follows "? " need not match, because Kafka shows that difference only in some runs.
 type knownDifferences map[*regexp.Regexp]bool
 
 func readKnown(t *testing.T, path string) knownDifferences {
@@ -183,7 +184,8 @@ func readKnown(t *testing.T, path string) knownDifferences {
 		}
 		for line := range strings.SplitSeq(paragraph, "\n") {
 			if !strings.HasPrefix(line, "#") {
-				known[regexp.MustCompile(line)] = false
+				pattern, byChance := strings.CutPrefix(line, "? ")
+				known[regexp.MustCompile(pattern)] = byChance
 			}
 		}
 	}
