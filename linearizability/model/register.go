@@ -27,28 +27,6 @@ type registerState struct {
 // RegisterLinearizable reports whether ops are linearizable.
 func RegisterLinearizable(ops []RegisterOp) bool { return searchRegister(withoutNeedlessWrites(ops)) }
 
-// RegisterViolatedAt returns the earliest time by which ops are not linearizable, or 0 if they are.
-func RegisterViolatedAt(ops []RegisterOp) uint64 {
-	for _, last := range slices.SortedFunc(slices.Values(ops), func(a, b RegisterOp) int {
-		return cmp.Compare(a.Return, b.Return)
-	}) {
-		var prefix []RegisterOp
-		for _, op := range ops {
-			switch {
-			case op.Return != 0 && op.Return <= last.Return:
-				prefix = append(prefix, op)
-			case op.Write && op.Invoke <= last.Return:
-				op.Return = 0
-				prefix = append(prefix, op)
-			}
-		}
-		if !RegisterLinearizable(prefix) {
-			return last.Return
-		}
-	}
-	return 0
-}
-
 // withoutNeedlessWrites omits the writes with an unknown outcome that can be ordered last, because each of them would
 // double the search. A write that no read returned can only explain a read of -1, by expiring. Each such read needs at
 // most one, and an earlier write serves it as well as a later one.

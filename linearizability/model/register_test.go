@@ -27,21 +27,6 @@ func TestRegisterLinearizable_AgreesWithTheFullSearch(t *testing.T) {
 	})
 }
 
-func TestRegisterViolatedAt_ReturnsTheFirstWrongRead(t *testing.T) {
-	ops := []RegisterOp{
-		{Value: -1, Invoke: 20, Return: 21},
-		{Write: true, Value: 1, Invoke: 1, Return: 9},
-		{Value: 1, Invoke: 2, Return: 3}, // The write is in progress.
-		{Value: -1, Invoke: 10, Return: 11},
-	}
-	if got := RegisterViolatedAt(ops); got != 11 {
-		t.Errorf("got the time %d, want 11", got)
-	}
-	if got := RegisterViolatedAt(ops[1:3]); got != 0 {
-		t.Errorf("got the time %d for linearizable operations, want 0", got)
-	}
-}
-
 func TestRegisterLinearizable_SearchesFewUnansweredWrites(t *testing.T) {
 	ops := []RegisterOp{{Write: true, Value: 0, Invoke: 1, Return: 2}, {Value: -1, Invoke: 100, Return: 101}}
 	for i := range uint64(50) {

@@ -339,9 +339,29 @@ func (c *groupChecker) checkOffsets(ops []workload.GroupOp) (violation, uint64) 
 	c.cl.Count(property.CommittedOffsets)
 	if !model.RegisterLinearizable(register) {
 		return violated(property.CommittedOffsets, "offsets of group %s, partition %d are not linearizable: %s",
-			ops[0].Group, ops[0].Partition, model.ExplainRegister(register)), model.RegisterViolatedAt(register)
+			ops[0].Group, ops[0].Partition, model.ExplainRegister(register)), findFirstViolation(register)
 	}
 	return violation{}, 0
+}
+
+// findFirstViolation returns the earliest event by which ops are not linearizable, or the largest number.
+func findFirstViolation(ops []model.RegisterOp) uint64 {
+	first := uint64(math.MaxUint64)
+	for _, last := range ops {
+		var prefix []model.RegisterOp
+		for _, op := range ops {
+			if op.Return > last.Return {
+				op.Return = 0
+			}
+			if op.Invoke <= last.Return && (op.Write || op.Return != 0) {
+				prefix = append(prefix, op)
+			}
+		}
+		if last.Return < first && !model.RegisterLinearizable(prefix) {
+			first = last.Return
+		}
+	}
+	return first
 }
 
 // earliestExpiry returns the first event at which some wall clock is retentionMs past a commit, or 0.
