@@ -114,6 +114,17 @@ func TestUnsafeSetups(t *testing.T) {
 	}
 }
 
+// Without a spare voter, a leader acknowledges few acks=1 writes before their commit, so a seed need not lose any.
+func TestAcksOne_WithoutASpareVoter(t *testing.T) {
+	for _, voters := range []string{"[2]", "[2, 3]"} {
+		f := parse(t, "brokers: 3\nvoters: "+voters+"\ntopics: {a: {placement: [[1, 2, 3]]}}\nexpect: [{acks: 1}]")
+		seed := seedOf(f, "disk 1 of broker 1 is destroyed")
+		if r, text := sweep(f, seed, seed, false); len(r.Bugs) > 0 {
+			t.Errorf("voters %s: got a bug, want none:\n%s", voters, text)
+		}
+	}
+}
+
 func TestCauses(t *testing.T) {
 	const disks = "brokers: [{id: 10, disks: 2}, {id: 20, disks: 2}, {id: 30, disks: 2}]\n"
 	for name, c := range map[string]struct{ file, failure, want string }{

@@ -55,7 +55,8 @@ func Predict(c *Case, class Class) (p Prediction) {
 		if c.Failure == clusterfile.Split && (survivors == 0 || !c.HasQuorum()) {
 			p.MustStall = false // The leader still runs, and its clients may never learn that it is fenced.
 		}
-		p.MustLose = c.Destroys() && (survivors == 0 || class.Acks != clusterfile.AcksAll)
+		// With one or two voters, acks=1 waits for the commit unless the partition is below its minimum ISR.
+		p.MustLose = c.Destroys() && (survivors == 0 || class.Acks != clusterfile.AcksAll && c.Voters > 2)
 	}
 	if !c.HasQuorum() { // Even a partition that keeps its leader then admits no new producer and no restarted broker.
 		p.Stall = append(p.Stall, quorumCause(c))
