@@ -69,8 +69,9 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 # The mutants tag also enables the expensive invariant checks, so the ordinary tests run once more here.
 invariants: ## run the tests of the core and the simulator with expensive invariants, and their tests of mutants
 	TEST_SIZE=short $(GOTEST) -tags mutants $$($(GO) list ./core/... | grep '/core/')
-	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/cluster ./sim/world ./sim/storefuzz ./sim/highwatertest) \
-		./cmd/highwater/internal/simtool
+	$(GOTEST) -tags mutants ./cmd/highwater/internal/simtool $(if $(is_nightly),$$($(GO) list ./sim/... | \
+		grep -Ev '/(capacity|shape)$$'),./sim/cluster ./sim/world ./sim/storefuzz ./sim/highwatertest)
+	$(if $(is_nightly),TEST_SIZE=ci $(GOTEST) -tags mutants ./sim/capacity ./sim/shape)
 	$(GOTEST) -tags mutants -run TestMutants ./sim/capacity
 
 mutant-plans: ## check that each saved plan kills its mutant, as CI does
