@@ -95,6 +95,7 @@ func TestDemotion(t *testing.T) {
 			}
 			t.Run(fmt.Sprintf("%s,controller=%t", d.name, controller), func(t *testing.T) {
 				testsize.Require(t, d.size, "simulates a minute of load")
+				t.Parallel()
 				if err := d.run(t, controller); err != nil {
 					t.Error(err)
 				}

@@ -22,9 +22,15 @@ func TestHarmless(t *testing.T) {
 		count = testsize.Pick(1, 6, 300)
 	}
 	for i := range uint64(count) {
-		t.Run(fmt.Sprint(*seed+i), func(t *testing.T) { drawHealthyCase(*seed + i).check(t) })
+		t.Run(fmt.Sprint(*seed+i), func(t *testing.T) {
+			t.Parallel()
+			drawHealthyCase(*seed + i).check(t)
+		})
 		if i%3 == 0 {
-			t.Run(fmt.Sprint("contended-", *seed+i), func(t *testing.T) { drawContendedCase(*seed + i).check(t) })
+			t.Run(fmt.Sprint("contended-", *seed+i), func(t *testing.T) {
+				t.Parallel()
+				drawContendedCase(*seed + i).check(t)
+			})
 		}
 	}
 }
