@@ -69,7 +69,9 @@ func TestRestoreBeforeFencing(t *testing.T) {
 	faultgen.Check(t, config(1, "invoices"), nil, func(t testing.TB, c *ht.Cluster) {
 		run(c, "numberer", Numberer{RestoreFirst: *bug}.Run)
 		publish(t, c, false)
-		c.Require(t, timeout, ht.FaultsEnded(), ht.ExactlyOnce("orders", "invoices"), ht.NoOpenTransactions())
+		// The numberer has no group, so ExactlyOnce holds only two minutes after the last fault.
+		c.Require(t, timeout+2*time.Minute, ht.FaultsEnded(), ht.ExactlyOnce("orders", "invoices"),
+			ht.NoOpenTransactions())
 	})
 }
 
