@@ -46,8 +46,8 @@ const truncatedTopic = "truncated"
 // readsToRejoin returns the MiB that a broker reads from its start until it has appended an idempotent batch as leader.
 // It must truncate its log after the first start, but not after the second.
 func readsToRejoin(t *testing.T, mib int) (truncating, plain float64) {
-	brokers := target.Highwater(t, highwater, members, fmt.Sprint("journal.bytes=", journalMiB<<20)).Brokers
-	first, second, third := brokers[0], brokers[1], brokers[2]
+	c := target.Highwater(t, highwater, members, fmt.Sprint("journal.bytes=", journalMiB<<20))
+	first, second, third := c.Brokers[0], c.Brokers[1], c.Brokers[2]
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Topics = []kmsg.CreateTopicsRequestTopic{{
 		Topic: truncatedTopic, NumPartitions: -1, ReplicationFactor: -1,
@@ -66,12 +66,17 @@ func readsToRejoin(t *testing.T, mib int) (truncating, plain float64) {
 	}
 	produceZeros(t, cl, 1, 100) // so that the next batch has no index entry
 
-	// The second broker stays eligible to lead, because nothing commits below min.insync.replicas.
+	// The second broker keeps every committed record, because nothing commits below min.insync.replicas.
 	second.Stop(t)
 	dropped := produceZeros(t, bulkClient(t, first, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck())),
 		1, 100)
 	first.Stop(t)
 	second.Start(t)
+	// The partition waits for the leader that has acknowledged that record, until an operator gives it up.
+	target.Eventually(t, timeout, func() error {
+		_, err := c.Try(t, 0, "cluster elect "+truncatedTopic+":0 --unclean-leader 2")
+		return err
+	})
 	awaitPreferredLeader(t, third, 2, 1)
 	first.Start(t)
 	awaitPreferredLeader(t, third, 1, 2)
