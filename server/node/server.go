@@ -338,7 +338,7 @@ func (s *Server) run() {
 	s.handshakes.trim(0)
 	s.clients.closeAll(metrics.BrokerStopped, "the broker stopped")
 	s.served.Wait()
-	var restart *broker.Restart // valid only if the release has finished
+	released := *halted // The release changes a copy, because other goroutines read the original.
 	err := s.awaitRelease(func() (err error) {
 		confirming.Wait()
 		s.disk.Close()
@@ -349,11 +349,11 @@ func (s *Server) run() {
 		s.dirsClosed = true
 		s.dirs.RememberStores(s.registeredID)
 		s.dropPageCache(halted)
-		restart, err = s.prepareRestart(halted)
-		return errors.Join(err, s.markIfCopy(halted), s.dirs.Close())
+		released.Restart, err = s.prepareRestart(&released)
+		return errors.Join(err, s.markIfCopy(&released), s.dirs.Close())
 	})
 	if !errors.Is(err, errNotReleased) {
-		halted.Restart = restart
+		halted = &released
 	}
 	errs = append(errs, err)
 	if halted.Code != event.HaltClean || halted.Restart != nil {
