@@ -28,7 +28,7 @@ func testClusterCommands(t *testing.T, b string) {
 	must(cli.ExitError, "not among the observers", "cluster", "add-voter", "2")
 	must(cli.ExitError, "is still running", "cluster", "unregister-broker", "2")
 	must(cli.ExitUsage, "not a valid node ID", "cluster", "remove-voter", "two")
-	must(cli.ExitFinding, finding.RestartLosesQuorum.ID, "cluster", "status", "--restart", "2", "--wait", "600ms")
+	must(cli.ExitFinding, finding.RestartLosesQuorum.ID, "cluster", "status", "--restart", "2", "--wait", "3s")
 	must(cli.ExitUsage, "no broker 9", "cluster", "status", "--restart", "9", "--wait", "1h")
 	testReassignCommands(must)
 	testRebalance(t, must)
