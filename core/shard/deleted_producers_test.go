@@ -120,6 +120,10 @@ func checkFullFollower(t *testing.T) error {
 	c.topics[0].isr, c.topics[0].partitionEpoch = []event.NodeID{1}, c.topics[0].partitionEpoch+1
 	c.publish(1)
 	c.produceAndDelete()
+	// A leader admits a follower with a full disk only below the minimum ISR.
+	leader.limits.MinInsyncReplicas = 2
+	c.topics[0].partitionEpoch++
+	c.publish(1)
 	c.run(5 * event.Second)
 	if p := follower.s.partitions[partitionOf(1)]; !follower.s.store.Full() || p.Producers().Missing() == 0 {
 		t.Fatal("the follower is not waiting for space for a page")
