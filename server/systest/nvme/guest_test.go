@@ -32,8 +32,9 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	// timeout limits every wait. It allows for emulation on a busy host.
-	timeout = 40 * time.Minute
+	// timeout limits every wait. It allows for emulation on a busy host, but lets a test report where it hangs before
+	// make nightly takes the silent suite for hung.
+	timeout = 8 * time.Minute
 	// diskBytes is the size of each disk, which is a sparse file.
 	diskBytes = 16 << 30
 )
@@ -233,8 +234,10 @@ func mount(t *testing.T, image, dir string) (unmount func(), err error) {
 		return nil, fmt.Errorf("mount %s: %w\n%s", image, err, out)
 	}
 	return func() {
-		if out, err := exec.Command("umount", dir).CombinedOutput(); err != nil {
-			t.Errorf("umount %s: %v\n%s", dir, err, out)
-		}
+		// The kernel releases the files of an io_uring only some time after its process has been killed.
+		target.Eventually(t, timeout, func() error {
+			out, err := exec.Command("umount", dir).CombinedOutput()
+			return target.Expect(err == nil, "umount %s: %v\n%s", dir, err, out)
+		})
 	}, nil
 }
