@@ -98,6 +98,13 @@ func (c *cluster) start(id event.NodeID) {
 			c.applied[id] = len(c.history) - 1
 		}
 	}
+	if id == c.uncleanWinner && n.r.Epoch() < c.uncleanEpoch {
+		// The winner has followed the old leader until now, and the high watermark that it has flushed still holds.
+		kept := n.log.disk[:min(int(n.log.hwDisk), len(n.log.disk))]
+		if hasPrefix(kept, c.committed) {
+			c.committed = slices.Clone(kept)
+		}
+	}
 	n.up, n.brokerEpoch, n.stopped = true, reply.Epoch, false
 	n.r = New(Config{Self: id, Lag: 2 * event.Second}, n.log, n.log.hwDisk)
 	c.lastHW[id] = 0

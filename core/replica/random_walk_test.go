@@ -30,6 +30,30 @@ func TestCluster_RandomWalk(t *testing.T) {
 func TestCluster_UncleanWinnerStillFollowsThePreviousOne(t *testing.T) {
 	const steps = "append 1, round 2, round 3, power 2, flush 1, fetch 3, order 1, order 1, flush 3, fence 3, " +
 		"wipe 2, unfence 3, power 1, wipe 1, elect-unclean 2, all 2, all 3, fence 2, elect-unclean 3, round 3"
+	c := runSteps(t, steps)
+	if end := c.node(3).log.End(); c.a.Leader != 3 || end != 0 {
+		t.Fatalf("node %d leads and the log of node 3 ends at %d, want 3 and 0", c.a.Leader, end)
+	}
+	if err := c.checkLiveness(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Node 2 wins an unclean election. Before it learns that, it copies a record from the old leader and restarts.
+func TestCluster_UncleanWinnerKeepsWhatItCopiesLate(t *testing.T) {
+	c := runSteps(t, "power 2, wipe 2, fence 3, append 1, all 1, fence 1, elect-unclean 2, flush 1, round 2, "+
+		"power 2, power 2")
+	if err := c.checkLiveness(); err != nil {
+		t.Fatal(err)
+	}
+	if end := c.node(2).log.End(); end != 1 {
+		t.Fatalf("the log of node 2 ends at %d, want 1", end)
+	}
+}
+
+// runSteps runs steps such as "append 1, flush 1" on a new cluster with a minimum ISR of 1, and checks each.
+func runSteps(t *testing.T, steps string) *cluster {
+	t.Helper()
 	c := newCluster(1)
 	for step := range strings.SplitSeq(steps, ", ") {
 		words := strings.Fields(step)
@@ -38,12 +62,7 @@ func TestCluster_UncleanWinnerStillFollowsThePreviousOne(t *testing.T) {
 			t.Fatalf("after %s: %v", step, err)
 		}
 	}
-	if end := c.node(3).log.End(); c.a.Leader != 3 || end != 0 {
-		t.Fatalf("node %d leads and the log of node 3 ends at %d, want 3 and 0", c.a.Leader, end)
-	}
-	if err := c.checkLiveness(); err != nil {
-		t.Fatal(err)
-	}
+	return c
 }
 
 // draw returns a value in [0, n). what labels the choice in failure reports.
