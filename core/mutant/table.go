@@ -292,7 +292,7 @@ func All() []Info {
 		{GroupIgnoresRelease, "group-ignores-release", Simulator, "groups"},
 		{GroupStaticIDUnwritten, "group-static-id-unwritten", Simulator, "groups"},
 		{GroupExpiresEarly, "group-expires-early", Simulator, "groups"},
-		{GroupAbandonsSync, "group-abandons-sync", Simulator, "groups"},
+		{GroupAbandonsSync, "group-abandons-sync", Simulator, "erratic"},
 		{CoordinatorDropsCall, "coordinator-drops-call", Simulator, "mixed"},
 		{StreamsSkipsRevocation, "streams-skips-revocation", Simulator, "streams"},
 		{StreamsSharesProcess, "streams-shares-process", Simulator, "streams"},
