@@ -211,6 +211,7 @@ const (
 	StreamNeverRewinds         // a follower that has dropped records does not ask for them again
 	ReportRewindsStream        // an acknowledgement makes the leader repeat the records in flight
 	JoinNeverAwaited           // the high watermark does not wait for a follower that is about to join
+	TruncatesBelowStoredHW     // after an unclean election, a follower truncates below its stored high watermark
 	FrameOvertakesZeros        // a frame is written while the zeros after the previous one are in flight
 	TruncationUnjournaled      // a file is truncated inside a block that the journal lacks
 	DirectHeadUnjournaled      // the block before a direct write is rewritten without its prefix

@@ -242,6 +242,7 @@ func All() []Info {
 		{StreamNeverRewinds, "stream-never-rewinds", ReplicationTests, ""},
 		{ReportRewindsStream, "report-rewinds-stream", ReplicationTests, ""},
 		{JoinNeverAwaited, "join-never-awaited", ReplicationTests, ""},
+		{TruncatesBelowStoredHW, "truncates-below-stored-hw", ReplicationTests, ""},
 		{FrameOvertakesZeros, "frame-overtakes-zeros", StoreTests, ""},
 		{TruncationUnjournaled, "truncation-unjournaled", StoreTests, ""},
 		{DirectHeadUnjournaled, "direct-head-unjournaled", Simulator, "crash"},

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"testing"
 
@@ -98,13 +97,6 @@ func (c *cluster) start(id event.NodeID) {
 			c.applied[id] = len(c.history) - 1
 		}
 	}
-	if id == c.uncleanWinner && n.r.Epoch() < c.uncleanEpoch {
-		// The winner has followed the old leader until now, and the high watermark that it has flushed still holds.
-		kept := n.log.disk[:min(int(n.log.hwDisk), len(n.log.disk))]
-		if hasPrefix(kept, c.committed) {
-			c.committed = slices.Clone(kept)
-		}
-	}
 	n.up, n.brokerEpoch, n.stopped = true, reply.Epoch, false
 	n.r = New(Config{Self: id, Lag: 2 * event.Second}, n.log, n.log.hwDisk)
 	c.lastHW[id] = 0
@@ -139,13 +131,10 @@ func (c *cluster) electUnclean(id event.NodeID) bool {
 		return false
 	}
 	c.commit(records...)
-	b := c.node(id).log
-	has, same := b.disk, int(min(b.hwDisk, int64(len(b.disk)))) // the new leader's high watermark still holds
-	for same < min(len(has), len(c.committed)) && has[same] == c.committed[same] {
-		same++
-	}
-	c.committed, c.uncleanEpoch = slices.Clone(has[:same]), c.a.LeaderEpoch
-	c.uncleanWinner = id
+	c.uncleanEpoch = c.a.LeaderEpoch
+	c.uncleanWinner = c.node(id)
+	c.beforeUnclean = c.committed
+	c.recordCommitted()
 	return true
 }
 

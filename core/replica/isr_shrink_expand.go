@@ -51,8 +51,8 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	case r.mayOfferLeadershipToELR(now):
 		r.offeredAt = now
 		r.proposeSteppingDown(now)
-	case r.mayLoseInheritedRecords():
-		// No follower may join until the leader has flushed those records.
+	case r.mayLoseInheritedLog():
+		// No follower may join until that log is durable.
 	case r.shouldLeaveFullDisk():
 		r.proposeLeavingFullDisk()
 	default:
@@ -77,7 +77,7 @@ func (r *Replica) mayOfferLeadershipToELR(now event.Time) bool {
 // proposeSteppingDown proposes an ISR of the followers that can take over. The leader stays in the ELR if it is sure to
 // keep all committed records.
 func (r *Replica) proposeSteppingDown(now event.Time) {
-	mayLoseRecords := r.mayLoseInheritedRecords()
+	mayLoseLog := r.mayLoseInheritedLog()
 	r.pendingISR.inFlight = r.draftProposal(func(p *peer) bool {
 		switch {
 		case p == nil:
@@ -86,9 +86,9 @@ func (r *Replica) proposeSteppingDown(now event.Time) {
 			return r.staysInISR(now, p)
 		}
 		// After an unclean election, the leader is alone in the ISR, so its successor must join.
-		return mayLoseRecords && r.joinsISR(now, p)
+		return mayLoseLog && r.joinsISR(now, p)
 	})
-	r.pendingISR.p.Intact = !r.unfit && !mayLoseRecords
+	r.pendingISR.p.Intact = !r.unfit && !mayLoseLog
 }
 
 // proposeShrinkOrExpand proposes an ISR of the leader and the followers that are in sync, unless that is the current
@@ -137,17 +137,23 @@ func (r *Replica) joinsISR(now event.Time, p *peer) bool {
 	return r.canExpandISR(now, p) && r.isNextToJoin(now, p)
 }
 
-// mayLoseInheritedRecords reports whether this leader may have been elected uncleanly, and has not flushed the records
-// that it had then. A follower's high watermark from before the election can cover those records. If both replicas
-// were electable, this one could lose power and be elected without them, and the follower would stop.
-func (r *Replica) mayLoseInheritedRecords() bool {
+// mayLoseInheritedLog reports whether this leader may have been elected uncleanly, and the log that it had then is not
+// durable. A power loss could remove records that a follower holds as committed, or restore committed records that a
+// follower lacks. If both were electable, the replica that has them would stop when the other is elected.
+func (r *Replica) mayLoseInheritedLog() bool {
 	a := &r.assignment
-	return a.Recovering && len(a.ISR) == 1 && len(a.ELR) == 0 && r.log.Flushed() < r.epochStart
+	// A flushed record proves that the reset before it is durable.
+	mayUndoReset := r.resetPending && r.log.Flushed() == r.log.Start()
+	return a.Recovering && len(a.ISR) == 1 && len(a.ELR) == 0 && (r.log.Flushed() < r.epochStart || mayUndoReset)
 }
+
+// SetResetPending records whether the last reset of the log may not be durable yet, which its offsets do not show. A
+// caller that allows unclean elections and flushes resets later must call it before ProposeISRChange.
+func (r *Replica) SetResetPending(yes bool) { r.resetPending = yes }
 
 // hasSuccessor reports whether a follower can take over from this leader.
 func (r *Replica) hasSuccessor(now event.Time) bool {
-	fromOutsideISR := r.mayLoseInheritedRecords()
+	fromOutsideISR := r.mayLoseInheritedLog()
 	return slices.ContainsFunc(r.peers, func(p peer) bool {
 		if slices.Contains(r.assignment.ISR, p.node) {
 			return now < r.shrinkISRDeadline(&p)

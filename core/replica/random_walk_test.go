@@ -51,6 +51,29 @@ func TestCluster_UncleanWinnerKeepsWhatItCopiesLate(t *testing.T) {
 	}
 }
 
+// Node 3 discards a record after one unclean election, and wins the next one before it has flushed that reset.
+const winsDuringReset = "append 1, flush 1, round 3, round 2, round 3, round 3, fence 3, fence 2, power 1, wipe 1, " +
+	"unfence 3, unfence 1, elect-unclean 1, all 1, all 3, fetch 3, order 1, order 1, fence 1, elect-unclean 3, all 3"
+
+func TestCluster_UncleanWinnerHasNotFlushedItsReset(t *testing.T) {
+	c := runSteps(t, winsDuringReset)
+	if l := c.node(3).log; c.a.Leader != 3 || l.End() != 0 || len(l.disk) != 1 {
+		t.Fatalf("node %d leads, and node 3 has%s with %d records on disk, want node 3, an empty log and 1 record",
+			c.a.Leader, l, len(l.disk))
+	}
+	if err := c.checkLiveness(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A power loss restores the discarded record, so node 1 must not have joined the ISR without it.
+func TestCluster_UncleanWinnerLosesItsReset(t *testing.T) {
+	c := runSteps(t, winsDuringReset+", unfence 1, all 1, all 3, round 1, propose 3, order 1, power 3, power 3")
+	if err := c.checkLiveness(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // runSteps runs steps such as "append 1, flush 1" on a new cluster with a minimum ISR of 1, and checks each.
 func runSteps(t *testing.T, steps string) *cluster {
 	t.Helper()

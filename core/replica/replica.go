@@ -70,6 +70,8 @@ type Replica struct {
 	stalled bool
 	// full is set while the disk has no room; see SetDiskFull.
 	full bool
+	// resetPending is set while a reset of the log is not durable; see SetResetPending.
+	resetPending bool
 	// offeredAt is when this replica, as the sole ISR member, last offered leadership to the ELR.
 	offeredAt event.Time
 	// offerRefused is set once the controller has found no live ELR member for such an offer in this leader epoch.

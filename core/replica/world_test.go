@@ -22,6 +22,7 @@ type memLog struct {
 	flushed int64
 	disk    []rec
 	hwDisk  int64
+	reset   bool // since the last flush
 }
 
 func (b *memLog) Start() int64   { return b.start }
@@ -52,10 +53,23 @@ func (b *memLog) truncate(to int64) {
 
 func (b *memLog) flush(hw int64) {
 	b.disk, b.flushed, b.hwDisk = slices.Clone(b.recs), b.End(), hw
+	b.reset = false
 }
 
-// losePower undoes unflushed appends and truncations.
-func (b *memLog) losePower() { b.recs, b.flushed = slices.Clone(b.disk), b.start+int64(len(b.disk)) }
+// losePower undoes unflushed appends, truncations and resets.
+func (b *memLog) losePower() {
+	b.recs = slices.Clone(b.disk)
+	b.flushed = b.End()
+	b.reset = false
+}
+
+// durablePartOf returns the committed records that the log has both in memory and on disk. A record is committed if it
+// is in history, or below the high watermark on disk.
+func (b *memLog) durablePartOf(history []rec) []rec {
+	durable := commonPrefix(b.recs, b.disk)
+	belowHW := min(int(b.hwDisk), len(durable))
+	return slices.Clone(durable[:max(belowHW, len(commonPrefix(durable, history)))])
+}
 
 func (b *memLog) String() string {
 	var s strings.Builder
@@ -109,7 +123,8 @@ type world struct {
 	committed       []rec
 	lastHW          map[event.NodeID]int64
 	uncleanEpoch    int32 // leader epoch of the last unclean election
-	uncleanWinner   event.NodeID
+	uncleanWinner   *node // nil once its log has replaced the committed history
+	beforeUnclean   []rec // the committed history before that election
 }
 
 func newWorld(nodes, minISR int) *world {
@@ -207,9 +222,12 @@ func (w *world) flush(id event.NodeID) {
 	n.r.OnFlushed()
 }
 
-// fetch sends a fetch from a follower to its leader.
+// fetch sends a fetch from a follower to its leader. As in core/replication, it sends none until a reset is durable.
 func (w *world) fetch(id event.NodeID) bool {
 	n := w.node(id)
+	if n.log.reset {
+		return false
+	}
 	f, ok := n.r.NextFetch()
 	if ok {
 		w.packets = append(w.packets, packet{from: id, to: n.r.Assignment().Leader, fetch: &f})
@@ -236,6 +254,7 @@ func (w *world) round(id event.NodeID) {
 // propose lets a leader send the ISR change that is due, or the one in flight again.
 func (w *world) propose(id event.NodeID) (event.ISRProposal, bool) {
 	n := w.node(id)
+	n.r.SetResetPending(n.log.reset)
 	p, ok := n.r.PendingProposal()
 	if !ok {
 		p, ok = n.r.ProposeISRChange(w.now)
@@ -302,15 +321,11 @@ func (w *world) onFetchResponse(n *node, p packet) string {
 		return fmt.Sprintf("truncate to %d", o.To)
 	case Reset:
 		n.log.start, n.log.recs, n.log.flushed = o.To, nil, o.To
+		n.log.reset = true
 		a := *n.r.Assignment()
 		n.r = New(n.r.cfg, n.log, o.To)
 		n.r.Assign(w.now, a, n.brokerEpoch)
 		w.lastHW[n.id] = 0
-		if n.id == w.uncleanWinner && n.r.Epoch() < w.uncleanEpoch && a.Recovering {
-			// An unclean election keeps what the winner has when it learns of it. Until then, it follows the winner
-			// of the previous one.
-			w.committed = nil
-		}
 		return fmt.Sprintf("reset to %d", o.To)
 	case Stop:
 		n.stopped = true
@@ -365,7 +380,18 @@ func formatResponse(a FetchResponse, n int) string {
 }
 
 // recordCommitted adds the records below each leader's high watermark to the committed history.
+//
+// An unclean election replaces that history with what the winner has when it learns of the election. Until then, the
+// winner follows an earlier leader, so its log can grow or be reset. While it is alone in the ISR, a power loss can
+// also undo such a reset.
 func (w *world) recordCommitted() {
+	if n := w.uncleanWinner; n != nil {
+		w.committed = n.log.durablePartOf(w.beforeUnclean)
+		mayUndo := n.log.reset && slices.Equal(w.a.ISR, []event.NodeID{n.id})
+		if n.r.Epoch() >= w.uncleanEpoch && !mayUndo {
+			w.uncleanWinner = nil
+		}
+	}
 	for _, n := range w.nodes {
 		for o := int64(len(w.committed)); n.up && n.r.Role() == Leader && n.r.Epoch() >= w.uncleanEpoch &&
 			o < n.r.HighWatermark(); o++ {
@@ -425,6 +451,14 @@ func (w *world) mayHoldDiscarded(n *node) bool {
 
 func hasPrefix(recs, committed []rec) bool {
 	return len(recs) >= len(committed) && slices.Equal(recs[:len(committed)], committed)
+}
+
+func commonPrefix(a, b []rec) []rec {
+	n := 0
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return a[:n]
 }
 
 // checkLogMatching checks that logs with the same epoch at an offset are identical up to that offset.

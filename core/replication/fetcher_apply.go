@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"fmt"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
@@ -56,6 +58,10 @@ func (s *Set) applyFetchResponse(
 	decision := p.replica.OnFetchResponse(s.now, replica.FetchResponse{
 		LeaderBrokerEpoch: leaderBrokerEpoch, ReplicaResponse: *resp,
 	}, batches)
+	if decision.Action == replica.Truncate && p.truncatesStoredCommits(decision.To) {
+		decision = replica.FetchDecision{Action: replica.Reset, To: resp.LogStart, Reason: fmt.Sprintf(
+			"stored high watermark %d: the leader's log diverges at offset %d", p.stored.HighWater(), decision.To)}
+	}
 	if decision.Action != replica.Append {
 		p.fetcher.pipeline.stop()
 	}

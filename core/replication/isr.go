@@ -96,6 +96,7 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 	for _, p := range s.isr.led {
 		p.replica.SetUnfitToLead(s.isImpaired(p))
 		p.replica.SetStalled(hung)
+		p.replica.SetResetPending(!s.logCreationDurable(p))
 		p.replica.SetDiskFull(s.space.staysFull)
 		if p.replica.FullyReplicated() {
 			continue

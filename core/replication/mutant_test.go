@@ -22,6 +22,8 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.FullLeaderStays:       checkFullLeader,
 		mutant.FullSuccessorChosen:   checkFullLeader,
 		mutant.JoinNeverAwaited:      checkDistantFollowerJoins,
+
+		mutant.TruncatesBelowStoredHW: checkFollowerWithLoweredHighWatermark,
 	}
 	for _, m := range mutant.DetectedBy(mutant.ReplicationTests) {
 		mutant.Enable(m)

@@ -40,6 +40,16 @@ func (s *Set) truncateFollower(p *Partition, to int64, resp *event.ReplicaRespon
 	}
 }
 
+// truncatesStoredCommits reports whether offset to is below the stored high watermark of p, which an unclean election
+// lowers only in memory. A power loss could undo that truncation after p has joined the ISR, so p must reset its log
+// instead: it reports no position until a reset is durable.
+func (p *Partition) truncatesStoredCommits(to int64) bool {
+	if mutant.Enabled(mutant.TruncatesBelowStoredHW) {
+		return false
+	}
+	return p.replica.MayDiscardCommitted() && to < p.stored.HighWater()
+}
+
 // awaitsTrim reports whether a truncation of p must wait, because it would expose a log start offset that is not
 // durable (H-7).
 func (p *Partition) awaitsTrim() bool {
