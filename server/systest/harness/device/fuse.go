@@ -54,9 +54,10 @@ func serve(m *image, dir string) (*server, error) {
 	return s, nil
 }
 
-// close unmounts lazily. Processes that still have the file open get I/O errors.
+// close cuts the power, aborts the FUSE connection and unmounts. Processes that have the file open get I/O errors.
 func (s *server) close() error {
-	if err := unix.Unmount(s.fuseDir, unix.MNT_DETACH); err != nil {
+	s.image.shutDown()
+	if err := unix.Unmount(s.fuseDir, unix.MNT_DETACH|unix.MNT_FORCE); err != nil {
 		return fmt.Errorf("unmount the device's file: %w", err)
 	}
 	return nil

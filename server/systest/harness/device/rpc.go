@@ -75,7 +75,6 @@ func (s *service) Destroy(a Args, _ *Empty) error {
 	s.mu.Lock()
 	f := s.served[a.Device]
 	s.mu.Unlock()
-	f.image.shutDown()
 	return errors.Join(f.close(), f.image.close())
 }
 
@@ -113,12 +112,12 @@ func (s *service) Release(a Args, _ *Empty) error {
 	return s.locked(a, func(m *image) { m.release() })
 }
 
-// shutDown cuts the power of all devices and fails their blocked requests.
+// shutDown cuts the power of all devices, and makes their blocked and future requests fail.
 func (s *service) shutDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.served {
-		f.image.shutDown()
+		_ = f.close() // The device may be gone already.
 	}
 }
 

@@ -34,12 +34,11 @@ const (
 //	go test --> Main --> supervisor: serves the devices; PID 1 of the namespace
 //	                       +--> the tests --> brokers
 //
-// When the tests end, even by panic, timeout or signal, the supervisor fails all blocked requests, waits for the test
+// When the tests end, even by panic, timeout or signal, the supervisor disconnects its devices, waits for the test
 // process and exits. The kernel then kills the remaining processes and removes the mounts and loop devices.
 //
-// Killing Main kills the supervisor. Blocked requests then fail, because only the supervisor holds the FUSE
-// descriptor. Rarely, a thread of the killed supervisor performs the unmount and deadlocks; TestCleanupAfterCrash
-// aborts the FUSE connection in that case.
+// Killing Main ends the tests in the same way. Do not kill the supervisor itself: its last thread may then unmount a
+// file system on a device that nothing serves, and hang until that FUSE connection is aborted.
 //
 // If namespaces are unavailable, the tests run in this process and New skips them.
 func Main(m interface{ Run() int }) int {
@@ -69,13 +68,13 @@ func Main(m interface{ Run() int }) int {
 	child := reexec(roleSupervisor)
 	child.Env = append(child.Env, "TMPDIR="+dir)
 	child.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
+		Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGTERM}
 	runtime.LockOSThread() // Pdeathsig fires when the thread that started the child exits
 	defer runtime.UnlockOSThread()
 	if err := child.Start(); err != nil {
 		return runHere(m, err.Error())
 	}
-	return await(child, os.Kill)
+	return await(child, syscall.SIGTERM)
 }
 
 // runSupervisor starts the test process and serves its devices until it exits.
@@ -102,13 +101,15 @@ func runSupervisor() int {
 	if err := child.Start(); err != nil {
 		return reportError(err)
 	}
+	defer devices.shutDown() // The tests may exit between two polls.
 	go func() {
 		for !dying(child.Process.Pid) {
 			time.Sleep(50 * time.Millisecond)
 		}
 		devices.shutDown()
 	}()
-	return await(child, syscall.SIGINT)
+	// Another signal could go to a thread that waits for a powered-off device, and never be handled.
+	return await(child, os.Kill)
 }
 
 // dying reports whether a process has exited or been killed. Threads blocked on a powered-off device cannot exit, so

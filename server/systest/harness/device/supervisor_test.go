@@ -46,12 +46,12 @@ func TestHang(t *testing.T) {
 	select {}
 }
 
-// No process, mount or loop device remains after the tests panic or are killed.
+// No process, mount or loop device remains after the tests panic, are terminated or are killed.
 func TestCleanupAfterCrash(t *testing.T) {
 	if reason := SkipReason("ext4"); reason != "" {
 		t.Skipf("test device unavailable: %s", reason)
 	}
-	for _, how := range []string{"panic", "kill"} {
+	for how, signal := range map[string]os.Signal{"panic": nil, "terminate": unix.SIGTERM, "kill": unix.SIGKILL} {
 		t.Run(how, func(t *testing.T) {
 			cmd := exec.Command("/proc/self/exe", "-test.run=^TestHang$", "-test.v")
 			for _, v := range os.Environ() {
@@ -81,17 +81,20 @@ func TestCleanupAfterCrash(t *testing.T) {
 			if loop == "" {
 				t.Fatal("helper process did not report that it hangs")
 			}
-			// A killed supervisor may deadlock while unmounting a device that it no longer serves.
+			// A supervisor that deadlocks would block every sync on this machine.
 			rescue := time.AfterFunc(20*time.Second, abort(t, dir))
 			defer rescue.Stop()
-			if how == "kill" {
-				if err := cmd.Process.Kill(); err != nil {
+			if signal != nil {
+				if err := cmd.Process.Signal(signal); err != nil {
 					t.Fatal(err)
 				}
 			}
 			// Every process in the namespace holds the pipe, so EOF means that all have exited.
 			if _, err := io.Copy(io.Discard, stdout); err != nil {
 				t.Fatal(err)
+			}
+			if !rescue.Stop() {
+				t.Error("the processes ended only when the FUSE connection was aborted, want them to end unaided")
 			}
 			if err := cmd.Wait(); err == nil {
 				t.Error("helper process succeeded, want a failure")
