@@ -93,14 +93,17 @@ func TestPowerCut_DetectsMissingFlushes(t *testing.T) {
 	r.mark(t)
 	stop()
 	failures := r.replay(t)
-	if len(failures) == 0 {
-		t.Fatal("every cut has passed")
+	if !errors.Is(errors.Join(failures...), errDamaged) {
+		t.Fatalf("no cut has shown lost or damaged records; the other failures are %.2000v", failures)
 	}
 	t.Logf("detected: %.1000s", errors.Join(failures...))
 	if strings.HasPrefix(failures[0].Error(), "mark 0, 0 entries later") {
 		t.Error("a cut failed while the file system still flushed")
 	}
 }
+
+// errDamaged marks a check that has run to its end and found a fault, unlike a failed mount or a timeout.
+var errDamaged = errors.New("lost or damaged data")
 
 // recording is a broker in a guest whose writes are logged.
 type recording struct {
@@ -229,10 +232,14 @@ func (r *recording) check(t *testing.T, disk string, acked []*ledger.Ledger) err
 		return err
 	}
 	defer unmount()
-	if verified := process.Run(t, timeout, highwater, "log", "verify", r.recovered.Data); verified.Code != 0 {
-		return fmt.Errorf("log verify: %.2000s", verified.Stdout+verified.Stderr)
+	verified := process.Run(t, timeout, highwater, "log", "verify", r.recovered.Data)
+	switch verified.Code {
+	case 0:
+		return checkRecovery(t, r.recovered, acked...)
+	case 10: // The check has found a problem.
+		return fmt.Errorf("log verify: %w: %.2000s", errDamaged, verified.Stdout+verified.Stderr)
 	}
-	return checkRecovery(t, r.recovered, acked...)
+	return fmt.Errorf("log verify exited with %d: %.2000s", verified.Code, verified.Stdout+verified.Stderr)
 }
 
 // checkRecovery starts a broker, checks its logs and kills it.
@@ -249,7 +256,7 @@ func checkRecovery(t *testing.T, b *process.Broker, acked ...*ledger.Ledger) err
 			return fmt.Errorf("topic %s: %w", l.Topic, err)
 		}
 		if !verdict.OK() {
-			return fmt.Errorf("topic %s: %s", l.Topic, verdict)
+			return fmt.Errorf("topic %s: %w: %s", l.Topic, errDamaged, verdict)
 		}
 	}
 	return nil
