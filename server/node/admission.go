@@ -56,13 +56,8 @@ func (c *connection) Uploaded() (bytes int64, complete bool) {
 	return c.uploaded.Load(), c.awaitsBudget.Load()
 }
 
-// Wake implements admission.Client.
-func (c *connection) Wake() {
-	select {
-	case c.granted <- struct{}{}:
-	default: // the connection has closed, and the reader left the previous signal
-	}
-}
+// Wake implements admission.Client. If the connection has closed, the reader may have left the previous signal.
+func (c *connection) Wake() { notify(c.granted) }
 
 // awaitGrant blocks the reader until a budget wakes it. It returns false if the connection closes first.
 func (c *connection) awaitGrant() bool {

@@ -166,15 +166,7 @@ func (c *connection) wakeWriter() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closed { // otherwise c.wake is closed
-		c.wakeLocked()
-	}
-}
-
-// wakeLocked is wakeWriter for a caller that holds mu and knows the connection is open.
-func (c *connection) wakeLocked() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
+		notify(c.wake)
 	}
 }
 
@@ -185,7 +177,7 @@ func (c *connection) enqueueReplies(batch []reply, wake bool) {
 	if !ended {
 		c.replies = append(c.replies, batch...)
 		if wake {
-			c.wakeLocked()
+			notify(c.wake)
 		}
 	}
 	c.mu.Unlock()

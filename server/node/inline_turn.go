@@ -40,7 +40,7 @@ func (l *loop) deliver(ev event.Event) {
 		}
 		l, ev.Kind = next, event.KindMessage
 	}
-	l.queue.wakeLoop()
+	notify(l.queue.wake)
 }
 
 // tryRunInline processes the queued events unless the worker is busy. If next is not nil, the caller must run or wake
@@ -60,7 +60,7 @@ func (l *loop) tryRunInline(kind event.Kind) (next *loop, ran bool) {
 	early := l.nextDeadline() < l.wakeAt && !l.armTimer()
 	l.ownerMu.Unlock()
 	if early || l.queue.hasEvents() {
-		l.queue.wakeLoop()
+		notify(l.queue.wake)
 	}
 	for _, c := range was.conns[:was.numConns] {
 		c.writeInline()
@@ -89,7 +89,7 @@ func (l *loop) sendTo(to *loop, events []event.Event) {
 	case l.inline.active && l.inline.next == nil:
 		l.inline.next = to
 	default:
-		to.queue.wakeLoop()
+		notify(to.queue.wake)
 	}
 }
 

@@ -25,7 +25,7 @@ func newQueue() *queue { return &queue{wake: make(chan struct{}, 1)} }
 // push appends events and wakes the loop if needed. A disk completion must be the only event.
 func (q *queue) push(events ...event.Event) {
 	if q.put(events...) {
-		q.wakeLoop()
+		notify(q.wake)
 	}
 }
 
@@ -45,9 +45,10 @@ func (q *queue) put(events ...event.Event) (needsWake bool) {
 	return first // otherwise an earlier caller is responsible for the wake-up
 }
 
-func (q *queue) wakeLoop() {
+// notify wakes the receiver of c, unless a wake-up is already pending. It does not block.
+func notify(c chan<- struct{}) {
 	select {
-	case q.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

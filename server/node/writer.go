@@ -84,7 +84,7 @@ func (c *connection) takeReplies(mayBlock bool) ([]reply, []request) {
 		return nil, nil
 	}
 	if !mayBlock && slices.ContainsFunc(c.replies, func(r reply) bool { return api.MayDecompress(r.body) }) {
-		c.wakeLocked()
+		notify(c.wake)
 		return nil, nil
 	}
 	replies := c.replies

@@ -43,13 +43,7 @@ func (g *generator) addFatalDamage() {
 		case InCheckpoint:
 			f.Copies = 2 * g.Between(1, 2)
 		}
-		f.On = Trigger{
-			Point: AtCompleted, Op: DurableWrite, Nth: g.Between(20, max(21, g.want.Writes)),
-			Event: uint64(g.within(g.want.Events, 0, 1)),
-		}
-		id := g.add(f).ID
-		crash := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
-		crash.On = Trigger{Point: AtEvent, Nth: g.LogBetween(1, 20), After: id}
+		g.addBeforeCrash(f, 20)
 	}
 }
 

@@ -168,13 +168,18 @@ func (g *generator) addSlowDisk() {
 // addBitFlip corrupts a file, then crashes the node so that recovery reads it.
 func (g *generator) addBitFlip() {
 	f := Fault{Do: DoBitFlip, Seed: g.Next(), Where: Pick(g.Seq, InJournal, InJournal, InSegment)}
+	g.addBeforeCrash(f, 100)
+}
+
+// addBeforeCrash adds f at a durable write, and a crash at most the given number of events later.
+func (g *generator) addBeforeCrash(f Fault, events int) {
 	f.On = Trigger{
 		Point: AtCompleted, Op: DurableWrite, Nth: g.Between(20, max(21, g.want.Writes)),
 		Event: uint64(g.within(g.want.Events, 0, 1)),
 	}
 	id := g.add(f).ID
 	crash := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
-	crash.On = Trigger{Point: AtEvent, Nth: g.LogBetween(1, 100), After: id}
+	crash.On = Trigger{Point: AtEvent, Nth: g.LogBetween(1, events), After: id}
 }
 
 // addReadErrors makes blocks unreadable for journal recovery or for fetches: once or twice, or occasionally until
