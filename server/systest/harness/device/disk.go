@@ -59,7 +59,8 @@ func NewSized(t testing.TB, kind string, size int64) *Disk {
 		}
 		call("Destroy", Args{Device: d.device}, &Empty{})
 	})
-	if err := d.format(); err != nil {
+	d.beginBoot()
+	if err := format(kind, d.file()); err != nil {
 		t.Fatal(err)
 	}
 	d.PowerOn(t)
@@ -72,14 +73,13 @@ var mkfsCommands = map[string][]string{
 	"xfs":  {"mkfs.xfs", "-q", "-f", "-K"},
 }
 
-func (d *Disk) format() error {
-	d.beginBoot()
-	name, fd, err := attach(d.file())
+func format(kind, file string) error {
+	name, fd, err := attach(file)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = unix.Close(fd) }() // mkfs has synced it
-	args := mkfsCommands[d.kind]
+	args := mkfsCommands[kind]
 	out, err := exec.Command(args[0], append(args[1:], name)...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%s: %w\n%s", args[0], err, out)

@@ -3,7 +3,6 @@ package device
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -19,7 +18,7 @@ func Mount(t testing.TB, kind string, size int64) string {
 		t.Skipf("test device unavailable: %s", reason)
 	}
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
-	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size)); err != nil {
+	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size), format(kind, image)); err != nil {
 		t.Fatal(err)
 	}
 	name, fd, err := attach(image)
@@ -27,10 +26,6 @@ func Mount(t testing.TB, kind string, size int64) string {
 		t.Fatal(err)
 	}
 	defer func() { _ = unix.Close(fd) }() // A successful mount holds its own reference.
-	args := mkfsCommands[kind]
-	if out, err := exec.Command(args[0], append(args[1:], name)...).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", args[0], err, out)
-	}
 	if err := unix.Mount(name, dir, kind, unix.MS_NOATIME, ""); err != nil {
 		t.Fatalf("mount %s on %s: %v", kind, name, err)
 	}

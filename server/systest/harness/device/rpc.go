@@ -38,15 +38,15 @@ type CreateArgs struct {
 	Size int64
 }
 
-func (s *service) image(device int) *image {
+func (s *service) server(device int) *server {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.served[device].image
+	return s.served[device]
 }
 
 // locked calls do with the image of a device, and holds its lock meanwhile. It returns nil, as the result of an RPC.
 func (s *service) locked(a Args, do func(*image)) error {
-	m := s.image(a.Device)
+	m := s.server(a.Device).image
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	do(m)
@@ -72,15 +72,13 @@ func (s *service) Create(p CreateArgs, device *int) error {
 
 // Destroy unmounts a device's backing file and frees its memory.
 func (s *service) Destroy(a Args, _ *Empty) error {
-	s.mu.Lock()
-	f := s.served[a.Device]
-	s.mu.Unlock()
+	f := s.server(a.Device)
 	return errors.Join(f.close(), f.image.close())
 }
 
 // PowerOn starts a boot and returns its number.
 func (s *service) PowerOn(a Args, boot *int) error {
-	*boot = s.image(a.Device).powerOn()
+	*boot = s.server(a.Device).image.powerOn()
 	return nil
 }
 
@@ -99,7 +97,7 @@ func (s *service) Arm(a Args, _ *Empty) error {
 
 // AwaitPowerLoss blocks until the current boot loses power.
 func (s *service) AwaitPowerLoss(a Args, _ *Empty) error {
-	m := s.image(a.Device)
+	m := s.server(a.Device).image
 	m.mu.Lock()
 	powerLost := m.powerLost
 	m.mu.Unlock()
