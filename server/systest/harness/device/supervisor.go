@@ -151,10 +151,10 @@ func reexec(as string) *exec.Cmd {
 }
 
 // await waits for child and returns its exit code. It forwards SIGQUIT, for stack dumps, and translates SIGINT and
-// SIGTERM to interrupt.
+// SIGTERM to interrupt. So it does with SIGPIPE, which would end the supervisor before it has disconnected its devices.
 func await(child *exec.Cmd, interrupt os.Signal) int {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGPIPE)
 	go func() {
 		for s := range signals {
 			if s != syscall.SIGQUIT {

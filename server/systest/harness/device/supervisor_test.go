@@ -2,6 +2,7 @@ package device
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -65,7 +66,13 @@ func TestCleanupAfterCrash(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := cmd.Start(); err != nil {
+			// A signal to the whole process group also ends whatever reads the errors.
+			reader, stderr, err := os.Pipe()
+			if err != nil {
+				t.Fatal(err)
+			}
+			cmd.Stderr = stderr
+			if err := errors.Join(reader.Close(), cmd.Start(), stderr.Close()); err != nil {
 				t.Fatal(err)
 			}
 			watchdog := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })
