@@ -74,17 +74,14 @@ var mkfsCommands = map[string][]string{
 }
 
 func format(kind, file string) error {
-	name, fd, err := attach(file)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = unix.Close(fd) }() // mkfs has synced it
-	args := mkfsCommands[kind]
-	out, err := exec.Command(args[0], append(args[1:], name)...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", args[0], err, out)
-	}
-	return nil
+	return withLoop(file, func(name string) error {
+		args := mkfsCommands[kind]
+		out, err := exec.Command(args[0], append(args[1:], name)...).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("%s: %w\n%s", args[0], err, out)
+		}
+		return nil
+	})
 }
 
 // beginBoot powers the device on.
@@ -113,17 +110,13 @@ func (d *Disk) PowerOn(t testing.TB) {
 // TryPowerOn is like PowerOn, but returns the error, for file systems that may be too damaged to mount.
 func (d *Disk) TryPowerOn() error {
 	d.beginBoot()
-	name, fd, err := attach(d.file())
-	if err != nil {
-		return err
-	}
-	err = unix.Mount(name, d.Dir, d.kind, unix.MS_NOATIME, "")
-	_ = unix.Close(fd) // a successful mount holds its own reference
-	if err != nil {
-		return fmt.Errorf("mount %s on %s: %w", d.kind, name, err)
-	}
-	d.loop, d.on = name, true
-	return nil
+	return withLoop(d.file(), func(name string) error {
+		if err := unix.Mount(name, d.Dir, d.kind, unix.MS_NOATIME, ""); err != nil {
+			return fmt.Errorf("mount %s on %s: %w", d.kind, name, err)
+		}
+		d.loop, d.on = name, true
+		return nil
+	})
 }
 
 // Arm schedules a power loss during the n-th write or flush from now, before that request is acknowledged.

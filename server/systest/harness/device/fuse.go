@@ -25,7 +25,6 @@ const maxWrite = 1 << 20
 type server struct {
 	fuse.RawFileSystem
 	image   *image
-	fuse    *fuse.Server
 	fuseDir string
 }
 
@@ -42,7 +41,7 @@ func serve(m *image, dir string) (*server, error) {
 		return nil, fmt.Errorf("mount the device's file: %w", errors.Join(err, unix.Close(fd)))
 	}
 	s := &server{RawFileSystem: fuse.NewDefaultRawFileSystem(), image: m, fuseDir: dir}
-	s.fuse, err = fuse.NewServer(s, fmt.Sprintf("/dev/fd/%d", fd), &fuse.MountOptions{
+	requests, err := fuse.NewServer(s, fmt.Sprintf("/dev/fd/%d", fd), &fuse.MountOptions{
 		Name: Prefix, MaxWrite: maxWrite, MaxBackground: 64, DisableXAttrs: true, DisableSplice: true,
 		Logger: log.New(io.Discard, "", 0), // it would log every I/O error after a power loss
 	})
@@ -50,7 +49,7 @@ func serve(m *image, dir string) (*server, error) {
 		return nil, fmt.Errorf("serve the device's file: %w",
 			errors.Join(err, unix.Unmount(dir, unix.MNT_DETACH), unix.Close(fd)))
 	}
-	go s.fuse.Serve()
+	go requests.Serve()
 	return s, nil
 }
 

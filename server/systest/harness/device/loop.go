@@ -10,17 +10,16 @@ import (
 // maxAttachAttempts limits retries when another process takes the free loop device first.
 const maxAttachAttempts = 50
 
-// attach creates a loop device backed by path. The device detaches automatically once fd is closed and no mount uses
-// it.
-func attach(path string) (name string, fd int, err error) {
+// withLoop calls use with a new loop device backed by path. The device then detaches, as soon as no mount uses it.
+func withLoop(path string, use func(name string) error) error {
 	file, err := unix.Open(path, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return "", -1, fmt.Errorf("open %s: %w", path, err)
+		return fmt.Errorf("open %s: %w", path, err)
 	}
 	defer func() { _ = unix.Close(file) }() // the loop device holds it now
 	control, err := unix.Open("/dev/loop-control", unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return "", -1, fmt.Errorf("open /dev/loop-control: %w", err)
+		return fmt.Errorf("open /dev/loop-control: %w", err)
 	}
 	defer func() { _ = unix.Close(control) }() // nothing was written
 	config := &unix.LoopConfig{Fd: uint32(file), Size: Sector}
@@ -29,21 +28,21 @@ func attach(path string) (name string, fd int, err error) {
 	for range maxAttachAttempts {
 		n, err := unix.IoctlRetInt(control, unix.LOOP_CTL_GET_FREE)
 		if err != nil {
-			return "", -1, fmt.Errorf("find a free loop device: %w", err)
+			return fmt.Errorf("find a free loop device: %w", err)
 		}
-		name = fmt.Sprintf("/dev/loop%d", n)
-		fd, err = unix.Open(name, unix.O_RDWR|unix.O_CLOEXEC, 0)
+		name := fmt.Sprintf("/dev/loop%d", n)
+		fd, err := unix.Open(name, unix.O_RDWR|unix.O_CLOEXEC, 0)
 		if err != nil {
-			return "", -1, fmt.Errorf("open %s: %w", name, err)
+			return fmt.Errorf("open %s: %w", name, err)
 		}
 		err = unix.IoctlLoopConfigure(fd, config)
 		if err == nil {
-			return name, fd, nil
+			return errors.Join(use(name), unix.Close(fd))
 		}
 		_ = unix.Close(fd) // we did not get this device
 		if !errors.Is(err, unix.EBUSY) {
-			return "", -1, fmt.Errorf("attach %s to %s: %w", path, name, err)
+			return fmt.Errorf("attach %s to %s: %w", path, name, err)
 		}
 	}
-	return "", -1, fmt.Errorf("no loop device is free after %d attempts", maxAttachAttempts)
+	return fmt.Errorf("no loop device is free after %d attempts", maxAttachAttempts)
 }

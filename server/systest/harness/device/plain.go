@@ -21,13 +21,9 @@ func Mount(t testing.TB, kind string, size int64) string {
 	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size), format(kind, image)); err != nil {
 		t.Fatal(err)
 	}
-	name, fd, err := attach(image)
+	err := withLoop(image, func(name string) error { return unix.Mount(name, dir, kind, unix.MS_NOATIME, "") })
 	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = unix.Close(fd) }() // A successful mount holds its own reference.
-	if err := unix.Mount(name, dir, kind, unix.MS_NOATIME, ""); err != nil {
-		t.Fatalf("mount %s on %s: %v", kind, name, err)
+		t.Fatalf("mount %s from %s: %v", kind, image, err)
 	}
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {

@@ -37,8 +37,8 @@ const (
 // When the tests end, even by panic, timeout or signal, the supervisor disconnects its devices, waits for the test
 // process and exits. The kernel then kills the remaining processes and removes the mounts and loop devices.
 //
-// Killing Main ends the tests in the same way. Do not kill the supervisor itself: its last thread may then unmount a
-// file system on a device that nothing serves, and hang until that FUSE connection is aborted.
+// Killing Main or its process group ends the tests in the same way. Do not kill the supervisor, which has its own
+// group: it may then unmount a file system on a device that nothing serves, and hang until that connection is aborted.
 //
 // If namespaces are unavailable, the tests run in this process and New skips them.
 func Main(m interface{ Run() int }) int {
@@ -68,7 +68,7 @@ func Main(m interface{ Run() int }) int {
 	child := reexec(roleSupervisor)
 	child.Env = append(child.Env, "TMPDIR="+dir)
 	child.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGTERM}
+		Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Setpgid: true, Pdeathsig: syscall.SIGTERM}
 	runtime.LockOSThread() // Pdeathsig fires when the thread that started the child exits
 	defer runtime.UnlockOSThread()
 	if err := child.Start(); err != nil {

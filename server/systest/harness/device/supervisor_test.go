@@ -29,10 +29,12 @@ func TestHang(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.LosePower(Loss{})
+	if !strings.HasSuffix(how, "-group") { // Without blocked threads, the supervisor is the last to exit, and unmounts.
+		d.LosePower(Loss{})
+	}
 	go func() {
 		_, err := f.WriteString("x") // into the page cache
-		fmt.Println(err, f.Sync())   // blocks uninterruptibly on the powered-off device
+		fmt.Println(err, f.Sync())   // blocks uninterruptibly if the device is powered off
 	}()
 	broker := exec.Command("sh", "-c", "cd "+d.Dir+"; exec sleep 1000") // deliberately leaked
 	broker.Stdout = os.Stdout
@@ -52,7 +54,13 @@ func TestCleanupAfterCrash(t *testing.T) {
 	if reason := SkipReason("ext4"); reason != "" {
 		t.Skipf("test device unavailable: %s", reason)
 	}
-	for how, signal := range map[string]os.Signal{"panic": nil, "terminate": unix.SIGTERM, "kill": unix.SIGKILL} {
+	for how, end := range map[string]func(pid int) error{
+		"panic":           func(int) error { return nil },
+		"terminate":       func(pid int) error { return unix.Kill(pid, unix.SIGTERM) },
+		"kill":            func(pid int) error { return unix.Kill(pid, unix.SIGKILL) },
+		"terminate-group": func(pid int) error { return unix.Kill(-pid, unix.SIGTERM) },
+		"kill-group":      func(pid int) error { return unix.Kill(-pid, unix.SIGKILL) },
+	} {
 		t.Run(how, func(t *testing.T) {
 			cmd := exec.Command("/proc/self/exe", "-test.run=^TestHang$", "-test.v")
 			for _, v := range os.Environ() {
@@ -62,6 +70,7 @@ func TestCleanupAfterCrash(t *testing.T) {
 			}
 			dir := t.TempDir()
 			cmd.Env = append(cmd.Env, hang+"="+how, "TMPDIR="+dir)
+			cmd.SysProcAttr = &unix.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGTERM}
 			stdout, err := cmd.StdoutPipe()
 			if err != nil {
 				t.Fatal(err)
@@ -91,10 +100,8 @@ func TestCleanupAfterCrash(t *testing.T) {
 			// A supervisor that deadlocks would block every sync on this machine.
 			rescue := time.AfterFunc(20*time.Second, abort(t, dir))
 			defer rescue.Stop()
-			if signal != nil {
-				if err := cmd.Process.Signal(signal); err != nil {
-					t.Fatal(err)
-				}
+			if err := end(cmd.Process.Pid); err != nil {
+				t.Fatal(err)
 			}
 			// Every process in the namespace holds the pipe, so EOF means that all have exited.
 			if _, err := io.Copy(io.Discard, stdout); err != nil {

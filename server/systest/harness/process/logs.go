@@ -2,7 +2,6 @@ package process
 
 import (
 	"crypto/sha256"
-	"fmt"
 	"hash"
 	"os"
 	"path/filepath"
@@ -56,10 +55,7 @@ func hashLogs(t testing.TB, b *Broker) map[string]logDigest {
 		if hashes[name] == nil {
 			hashes[name] = sha256.New()
 		}
-		data, err := readSegment(file)
-		if err != nil {
-			t.Fatal(fmt.Errorf("read a log: %w", err))
-		}
+		data := readSegment(t, file)
 		hashes[name].Write(data)
 		c := found[name]
 		c.bytes += int64(len(data))
@@ -70,18 +66,16 @@ func hashLogs(t testing.TB, b *Broker) map[string]logDigest {
 }
 
 // readSegment returns the bytes of the segment at path, including those in retained journal chunks.
-func readSegment(path string) ([]byte, error) {
+func readSegment(t testing.TB, path string) []byte {
+	t.Helper()
 	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
+	Must(t, err)
 	fill, err := files.FindRetained(path)
-	if err != nil {
-		return nil, err
-	}
+	Must(t, err)
 	if fill == nil {
-		return nil, fmt.Errorf("%s is not the path of a segment", path)
+		t.Fatalf("%s is not the path of a segment", path)
 	}
 	_, err = fill(data, 0)
-	return data, err
+	Must(t, err)
+	return data
 }
