@@ -9,7 +9,7 @@
 //  1. A partition spans as many racks as possible (KIP-36).
 //  2. The leaders of a topic are even over the shards and over the brokers.
 //  3. The second replicas of the partitions that a shard or a broker leads are even over the other brokers, because
-//     they become the leaders when it fails.
+//     they become the leaders when it fails. Where that leaves a shard a choice, its other topics count too.
 //  4. The replicas of a topic are even over the shards and over the brokers.
 //  5. The same holds for all topics together, which matters if they are small.
 //

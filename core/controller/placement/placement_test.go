@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -65,6 +66,15 @@ func (c *cluster) add(name string, partitions, replicas int) {
 		})
 	}
 	c.apply(records...)
+}
+
+// addTopics creates topics of random sizes with three replicas and the given number of partitions in all.
+func (c *cluster) addTopics(partitions int) {
+	for partitions > 0 {
+		n := min(partitions, 16+c.rand.IntN(200))
+		c.add(fmt.Sprint("t", partitions), n, 3)
+		partitions -= n
+	}
 }
 
 // loads counts the partitions that each shard and each broker leads and stores while one broker, or none, is down.
@@ -150,6 +160,40 @@ func TestPlace_SmallTopicsAreEvenTogether(t *testing.T) {
 		}
 		c.checkShares(t, 1)
 	})
+}
+
+// If each topic were even only by itself, many could fail over to the same shard.
+func TestPlace_ManyTopicsFailOverEvenly(t *testing.T) {
+	const brokers, shards, share = 12, 12, 8
+	for seed := range uint64(10) {
+		c := newEqualCluster(seed, brokers, shards, 3)
+		c.addTopics(share * brokers * shards)
+		for down := range event.NodeID(brokers) {
+			if got, want := slices.Max(c.loads(down).shardLeads), 13*share*brokers/10/(brokers-1); got > want {
+				t.Errorf("seed %d, broker %d down: a shard leads %d partitions, want at most %d", seed, down, got, want)
+			}
+		}
+	}
+}
+
+// No older topic fails over to a broker that has just been added, but a new topic must not make up for that.
+func TestPlace_AddedBrokersDoNotAttractAllSuccessors(t *testing.T) {
+	const brokers, shards, want = 12, 16, 4 // A broker's 16 partitions can fail over to 8 brokers in other racks.
+	for seed := range uint64(10) {
+		c := newEqualCluster(seed, brokers, shards, 3)
+		all := c.brokers
+		c.brokers = all[:9]
+		c.addTopics(1000)
+		c.brokers = all
+		c.add("new", brokers*shards, 3)
+		inherited := map[[2]event.NodeID]int{}
+		for p := range c.im.TopicNamed("new").Partitions() {
+			inherited[[2]event.NodeID(p.Replicas)]++
+		}
+		if got := slices.Max(slices.Collect(maps.Values(inherited))); got > want {
+			t.Errorf("seed %d: %d partitions fail over from one broker to another, want at most %d", seed, got, want)
+		}
+	}
 }
 
 // C-11: for any racks and shard counts, each partition spans as many racks as possible, and brokers get equal shares.

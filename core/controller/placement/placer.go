@@ -225,7 +225,7 @@ func (x *extension) chooseFollowers(p int, leader shard, replicas int) []shard {
 		x.inRack[x.brokers[list[len(list)-1].broker].rack]++
 		rate := (*tally).scoreFollower
 		if len(list) == 1 {
-			rate = func(t *tally, s shard) score { return t.scoreSuccessor(leader, s) }
+			rate = func(t *tally, s shard) score { return t.scoreSuccessor(leader, s, &x.cluster) }
 		}
 		list = append(list, x.best(p, list, rate))
 		x.addFollower(list, len(list)-1, 1)

@@ -61,8 +61,18 @@ func (t *tally) scoreFollower(s shard) score {
 	return score{excess + 2*onBroker, excess}
 }
 
-// scoreSuccessor adds up what it cannot all make even: giving precedence to one count would let the others drift.
-func (t *tally) scoreSuccessor(leader, s shard) score {
+// scoreSuccessor adds up what it cannot all make even: giving precedence to one count would let the others drift. The
+// sum includes the excess of the cluster's other topics. Without it, many topics could fail over to the same shard.
+func (t *tally) scoreSuccessor(leader, s shard, cluster *tally) score {
 	successors := t.brokers[leader.broker].successorsOn(s.broker)
-	return score{t.shards[leader.index].successorsOn(s.broker), successors + t.scoreFollower(s)[0]}
+	// A deficit does not count, because an empty shard has the largest one on the broker that already inherits the most.
+	others := max(0, cluster.excessSuccessors(leader, s)-t.excessSuccessors(leader, s))
+	return score{t.shards[leader.index].successorsOn(s.broker), successors + 2*others + t.scoreFollower(s)[0]}
+}
+
+// excessSuccessors returns how many more partitions fail over from leader to the broker of s than from an average shard
+// of the leader's broker. It is 0 for a broker that has just been added, which therefore does not attract them all.
+func (t *tally) excessSuccessors(leader, s shard) int32 {
+	average := t.brokers[leader.broker].successorsOn(s.broker) / leader.of
+	return t.shards[leader.index].successorsOn(s.broker) - average
 }
