@@ -30,8 +30,12 @@ func (r *recovery) persistHoles(out *event.Buf) {
 	out.Hit("store/holes-noted")
 	for _, h := range r.holes {
 		for i := range m.parts {
-			if m.parts[i].tp == h.tp {
-				m.parts[i].damage = append(m.parts[i].damage, h.damage)
+			if x := &m.parts[i]; x.tp == h.tp {
+				// Damage beyond the image would make loadImage skip batches that the journal has or verifies.
+				h.damage.To = min(h.damage.To, x.log.End())
+				p := Partition{log: x.log, damage: x.damage}
+				p.markDamaged(h.damage)
+				x.damage = p.damage
 			}
 		}
 	}

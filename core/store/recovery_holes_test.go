@@ -7,7 +7,7 @@ import (
 )
 
 // A segment file is too short, and the journal holds later batches. Wherever recovery crashes, the next one must
-// still report the hole, even if the file has regained its length.
+// still report the hole, even if the file has regained its length, and must still replay those batches.
 func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
 	noted := false
 	for steps := 0; ; steps++ {
@@ -20,6 +20,7 @@ func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
 		for range 50 {
 			w.step()
 		}
+		want := logBytes(w.store.Get(testTP(0)))
 		w.crash(true) // so that no unsynced write lands after the file is shortened
 		for f := range w.disk.volatile {
 			if f.Kind == event.FileSegment {
@@ -38,6 +39,9 @@ func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
 		if d := w.store.Get(testTP(0)).Damaged(); len(d) == 0 || d[0].From != 0 {
 			t.Fatalf("killed after %d steps: got damage %+v, want damage from offset 0", steps, d)
 		}
+		if got := logBytes(w.store.Get(testTP(0))); got != want {
+			t.Fatalf("killed after %d steps: the log has %d bytes, want %d", steps, got, want)
+		}
 		noted = noted || w.disk.probes["store/holes-noted"] > 0
 		if done {
 			break
@@ -46,4 +50,11 @@ func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
 	if !noted {
 		t.Error("no hole was persisted")
 	}
+}
+
+func logBytes(p *Partition) (n int64) {
+	for _, g := range p.Log().Segments() {
+		n += g.Size
+	}
+	return n
 }
