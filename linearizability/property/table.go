@@ -512,7 +512,7 @@ var table = []Property{
 			"log."},
 	{Name: ShardBalance, Class: Prediction,
 		Statement: "With four partitions per shard, no shard of a large cluster leads or stores more than 1.3 times " +
-			"its share, even after the failure of one broker."},
+			"its share plus one partition, or plus two after the failure of one broker."},
 	{Name: IdleMessages, Class: Prediction, KillsMutants: true,
 		Statement: "An idle broker of a large cluster sends 2 requests per second for each shard of a leader that it " +
 			"follows, and 8 for the metadata quorum. Its fetches list no partitions."},

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 )
 
-// The promise of docs/operating/scaling.md holds from this many partitions per shard, with this excess in percent.
+// The bound of docs/operating/scaling.md holds from this many partitions per shard, with this excess in percent.
 const (
 	balancedPartitions = 4
 	balanceExcess      = 30
@@ -77,7 +77,9 @@ func (c *balanceChecker) check(
 	if partitions < balancedPartitions*len(counts) {
 		return false
 	}
-	most, limit := slices.Max(counts), total*(100+balanceExcess)/100/(len(counts)-down*shards)
+	// The placer evens out each topic first and moves no replica, so whole partitions are left over. A shard can be
+	// assigned one more, and inherit another.
+	most, limit := slices.Max(counts), total*(100+balanceExcess)/100/(len(counts)-down*shards)+1+down
 	cl.Count(property.ShardBalance)
 	c.notePeak("partitions-per-shard", int64(most), int64(limit))
 	if at := slices.Index(counts, most); most > limit {
