@@ -199,12 +199,13 @@ func (o *operator) verify(step string) {
 	fmt.Printf("operations: %-22s %s longest-pause=%s\n", step, v, o.load.TakeLongestGap().Round(time.Millisecond))
 }
 
-// interruptRebalance leaves moves in progress that their throttle keeps from completing. The partitions of the
-// other topics are nearly empty, and move at once.
+// interruptRebalance leaves moves in progress that their throttle keeps from completing. A throttle always lets
+// the first batch pass, so a partition with no more than that moves at once. The script waits until nothing changes.
 func (o *operator) interruptRebalance() {
 	o.sh(`highwater cluster rebalance --execute --throttle 1KB --max-moves 2 &
-		until highwater cluster reassign --list | grep -E 'orders|archive'; do sleep 0.1; done
-		sleep 2; kill $!; if wait $!; then exit 1; fi`)
+		list() { highwater cluster reassign --list --output json; }
+		until grep -E 'orders|archive' <<<"${before:-}" && [ "$(list)" = "$before" ]; do before=$(list); sleep 2; done
+		kill $!; if wait $!; then exit 1; fi`)
 	var moving []admin.Reassignment
 	o.decode("cluster reassign --list", &moving)
 	if len(moving) == 0 || len(moving) > 2*2 {
