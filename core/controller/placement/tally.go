@@ -65,7 +65,7 @@ func (t *tally) scoreFollower(s shard) score {
 // sum includes the excess of the cluster's other topics. Without it, many topics could fail over to the same shard.
 func (t *tally) scoreSuccessor(leader, s shard, cluster *tally) score {
 	successors := t.brokers[leader.broker].successorsOn(s.broker)
-	// A deficit does not count, because an empty shard has the largest one on the broker that already inherits the most.
+	// A deficit does not count, because an empty shard has its largest on the broker that already inherits the most.
 	others := max(0, cluster.excessSuccessors(leader, s)-t.excessSuccessors(leader, s))
 	return score{t.shards[leader.index].successorsOn(s.broker), successors + 2*others + t.scoreFollower(s)[0]}
 }
