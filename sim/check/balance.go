@@ -26,7 +26,7 @@ type balanceChecker struct {
 
 func (c *balanceChecker) onStepped(cl *cluster.Cluster, _ int) {
 	im := cl.Ledger().Image()
-	if im != nil && !c.ended && cl.Phase() == cluster.PhaseStop {
+	if im != nil && !c.ended && cl.Phase() > cluster.PhaseHeal { // A run without a final restart skips PhaseStop.
 		c.ended = true
 		c.checkAssignment(cl, im)
 	}

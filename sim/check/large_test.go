@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -88,3 +89,24 @@ func TestLarge_TooManyConnectionsFail(t *testing.T) {
 }
 
 func runOf(h *fault.Header) *run { return &run{header: h, notePeak: func(string, int64, int64) {}} }
+
+// Without even second replicas, one neighbor inherits all partitions of a broker that fails.
+func TestLarge_FailoverToOneBrokerFails(t *testing.T) {
+	p := ShortLargePlan(SmallLarge)
+	c := &balanceChecker{run: runOf(&p.Header)}
+	leader := func(p *metadata.Partition) []event.NodeID { return []event.NodeID{max(p.Replicas[0], 1)} }
+	hooks := cluster.Hooks{OnStepped: func(cl *cluster.Cluster, _ int) {
+		if cl.Phase() > cluster.PhaseHeal {
+			c.check(cl, cl.Ledger().Image(), "leads", 1, leader)
+		}
+	}}
+	expectViolation(t, p, hooks, property.ShardBalance)
+}
+
+func TestLarge_AssignmentIsCheckedWithoutAFinalRestart(t *testing.T) {
+	p := ShortLargePlan(SmallLarge)
+	larger := p.Header // Half of its brokers have no partitions, so the others have twice their share.
+	larger.Nodes *= 2
+	hooks := cluster.Hooks{OnStepped: (&balanceChecker{run: runOf(&larger)}).onStepped}
+	expectViolation(t, p, hooks, property.ShardBalance)
+}
