@@ -68,6 +68,8 @@
 //	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
 //	K-22  A broker reopens its stores only through recovery, and never sooner than its backoff allows.
+//	K-23  ImageConfirmed follows an image that has every election from before its request, unless the peers have shown
+//	      that the cluster has no controller.
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker

@@ -126,6 +126,7 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 	if m, ok := ev.Body.(*event.Introduce); ok && mm.phase > opening && !mm.store.Hard().Directory.IsZero() {
 		reply := mm.introduce(m.Self.Node, out)
 		reply.Padding = probePadding(m)
+		mm.describeMetadata(m.Self.Node, reply)
 		out.Reply(ev.RequestID, reply)
 		return
 	}
@@ -168,7 +169,8 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 		mm.claim.seq = 0
 	}
 	_, introduced := ev.Body.(*event.Introduced)
-	if (introduced || ev.Body == nil) && (mm.active.OnPingResponse(ev, out) || mm.onProbeResponse(ev)) {
+	if (introduced || ev.Body == nil) &&
+		(mm.active.OnPingResponse(ev, out) || mm.onProbeResponse(ev) || mm.onSurveyResponse(ev, out)) {
 		return
 	}
 	if ev.Body == nil {

@@ -82,6 +82,8 @@ type metadataManager struct {
 	heartbeats       heartbeatTimer
 	suspects         suspects
 	freshness        freshness
+	survey           survey
+	rolledBack       bool               // see isRolledBack
 	shutdownDeadline event.Time         // end of controlled shutdown; 0 until it starts
 	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
 	pending          []localRequest     // local requests waiting for a controller
@@ -204,6 +206,8 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.AdminReply: // of an eviction, which is repeated if the disk stays full
 	case *event.LeaderAcksRequested:
 		mm.noteLeaderAcks()
+	case *event.ConfirmImage:
+		mm.onConfirmImage(ev, out)
 	case *event.PeerFailed:
 		mm.onPeerFailed(m.Peer)
 	case *event.ShardStopPrepared:
@@ -322,6 +326,9 @@ func (mm *metadataManager) poll(out *event.Buf) {
 		}
 	}
 	for mm.advance(out) {
+	}
+	if len(mm.survey.waiting) > 0 {
+		mm.releaseConfirmations(out)
 	}
 }
 

@@ -55,6 +55,8 @@ func (mm *metadataManager) sendRegistration(out *event.Buf) (queued bool) {
 	q := mm.lifecycle.Registration(mm.cluster, mm.directories())
 	q.Offline = mm.offlineStores()
 	q.Layout = mm.currentLayout()
+	q.Features = append(q.Features, mm.starts())
+	q.RolledBack = mm.rolledBack
 	if me := mm.image.Broker(mm.node); me != nil {
 		q.Previous = me.Epoch
 	}

@@ -15,6 +15,7 @@ type freshness struct {
 	counted     event.Time // confirmedAt at the previous heartbeat interval
 	// intervals counts the heartbeat intervals without a confirmation. Unlike a duration, it does not grow in a pause.
 	intervals int
+	announced event.ImageStale // the state that the other state machines have
 }
 
 // confirmImage notes how recent the published image is.
@@ -24,21 +25,30 @@ func (mm *metadataManager) confirmImage() {
 	}
 }
 
-// checkFreshness runs once per heartbeat interval. It tells the routers and share managers when their image becomes
-// stale or current.
+// checkFreshness runs once per heartbeat interval. It tells the routers, shards and share managers when their image
+// becomes stale or current.
 func (mm *metadataManager) checkFreshness(out *event.Buf) {
 	f := &mm.freshness
-	wasStale := mm.isStale()
 	f.intervals++
 	if f.confirmedAt > f.counted {
 		f.counted, f.intervals = f.confirmedAt, 0
 	}
-	if stale := mm.isStale(); stale != wasStale {
-		for i := range mm.shards {
-			for _, role := range []event.Role{event.RoleRouter, event.RoleShare} {
-				to := event.Machine{Role: role, Index: uint8(i)}
-				out.SendMachine(to, event.RequestID{}, &event.ImageStale{Stale: stale})
-			}
+	mm.continueSurvey(out)
+	state := event.ImageStale{Stale: mm.isStale(), CutOff: mm.isCutOff()}
+	if state == f.announced {
+		return
+	}
+	if state.Stale && !state.CutOff {
+		out.Hit("broker/stale-without-controller")
+	}
+	roles := []event.Role{event.RoleShard}
+	if state.Stale != f.announced.Stale {
+		roles = append(roles, event.RoleRouter, event.RoleShare)
+	}
+	f.announced = state
+	for i := range mm.shards {
+		for _, role := range roles {
+			out.SendMachine(event.Machine{Role: role, Index: uint8(i)}, event.RequestID{}, new(state))
 		}
 	}
 }

@@ -127,6 +127,10 @@ func (mm *metadataManager) saveIncarnations(out *event.Buf) bool {
 		return false
 	}
 	mm.warnIfReplaced(out)
+	mm.rolledBack = mm.isRolledBack()
+	if mm.rolledBack {
+		out.Hit("broker/rolled-back")
+	}
 	if me := mm.image.Broker(mm.node); me != nil && mm.gainsShards(me) {
 		out.Hit("broker/shards-added")
 	}

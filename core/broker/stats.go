@@ -32,6 +32,8 @@ type Stats struct {
 	Voters     []event.Voter
 	// AwaitsVote is set while this broker is a voter whose new directory has not replaced its old one.
 	AwaitsVote bool
+	// RolledBack is set if this process has started on a copy of its stores from before the previous start.
+	RolledBack bool
 	// Image is the current immutable metadata image, or nil early in startup.
 	Image *metadata.Image
 	// Mirrors is immutable, and nil if the cluster has no active mirror.
@@ -54,6 +56,7 @@ func (w *Worker) Stats() Stats {
 			w.manager.image
 		s.Healing, s.HealingActions = w.manager.active.Healing()
 		s.Reopen = w.manager.failures.status
+		s.RolledBack = w.manager.rolledBack
 		s.Controller = event.UnknownLeader()
 		if l := w.manager.log; l != nil {
 			s.Controller, s.Voters = l.Leader(), l.Voters()

@@ -84,6 +84,9 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 	}
 	switch q.Kind {
 	case event.ProposeISR:
+		if q.Successor != nil {
+			return validateSuccessor(im, q.TP, p, q.Successor)
+		}
 		return validateISR(im, q.TP, p, q.ISR)
 	case event.ProposeSwitch:
 		return validateSwitch(im, p, q.Future)
@@ -103,7 +106,7 @@ func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.IS
 func mayFollowerPropose(p *metadata.Partition, n event.NodeID, q *event.ISRProposal) bool {
 	switch q.Kind {
 	case event.ProposeISR:
-		return isFollowerLeavingISR(p, n, q)
+		return q.Successor == nil && isFollowerLeavingISR(p, n, q)
 	case event.ProposeNewEpoch:
 		_, moving := p.FutureShard(n)
 		return moving
@@ -192,11 +195,16 @@ func acceptProposal(
 		s.maybeCompleteReassignment(im)
 		return s.buildRecord()
 	}
+	if q.Successor != nil {
+		s.electSuccessor(q.Successor.Node)
+		return s.buildRecord()
+	}
 	isr := make([]event.NodeID, len(q.ISR))
 	for i, m := range q.ISR {
 		isr[i] = m.Node
 	}
 	s.setISR(isr)
+	s.elr = slices.DeleteFunc(s.elr, func(n event.NodeID) bool { return slices.Contains(q.Incomplete, n) })
 	if !slices.Contains(isr, proposer) {
 		s.bumpLeaderEpoch = true
 		if !q.Intact {

@@ -34,8 +34,8 @@ func (c *Controller) bootstrapRecords(im *metadata.Image, n event.NodeID) (recor
 }
 
 // Register registers a broker incarnation; the broker epoch is the offset of the record. A broker with the same
-// directory has lost no data, and keeps its ISR and ELR memberships. Every partition that it leads or takes over gets
-// a new leader epoch (C-3). A retry by the same incarnation returns only the records still missing.
+// directory keeps its ISR and ELR memberships, unless that was rolled back. Every partition that it leads or takes over
+// gets a new leader epoch (C-3). A retry by the same incarnation returns only the records still missing.
 //
 // If the registered broker is not fenced and shares a store with r, the caller must know that its process has exited.
 func (c *Controller) Register(
@@ -69,7 +69,7 @@ func (c *Controller) Register(
 		restarted = false
 	}
 	if restarted {
-		lost := func(tp event.TP) bool { return lostReplica(im, old, r, tp) }
+		lost := func(tp event.TP) bool { return r.RolledBack || lostReplica(im, old, r, tp) }
 		records = append(records, removeFromISRAndELR(im, r.Broker, lost)...) // while the old stores are on record
 	}
 	epoch := im.Offset() + 1 + int64(len(records))

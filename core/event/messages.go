@@ -389,9 +389,22 @@ type ImageUpdate struct{ Image any }
 // ImageAdopted acknowledges an ImageUpdate. The router's later responses use that image or a newer one.
 type ImageAdopted struct{}
 
-// ImageStale tells a router or a share manager whether the quorum has failed to confirm its image for longer than a
-// broker's session.
-type ImageStale struct{ Stale bool }
+// ImageStale tells a router, a shard or a share manager whether the quorum has failed to confirm the image for longer
+// than a broker's session.
+type ImageStale struct {
+	Stale bool
+	// CutOff is set if the image is stale although the cluster may have a controller, which then replaces this broker.
+	CutOff bool
+}
+
+// ConfirmImage asks the metadata manager for ImageConfirmed. A router gets none after MaxConfirmationTime.
+type ConfirmImage struct{}
+
+// ImageConfirmed follows an image or an assignment that has every election from before the ConfirmImage.
+type ImageConfirmed struct{}
+
+// MaxConfirmationTime is how long a client's request waits for ImageConfirmed.
+const MaxConfirmationTime = Second
 
 // CheckpointBegun notifies the other shards that a checkpoint is starting. They may start their own to share the cost
 // of the file system sync.
@@ -508,6 +521,8 @@ func (*CancelRequest) body()       {}
 func (*ShardAssigned) body()       {}
 func (*ImageAdopted) body()        {}
 func (*ImageStale) body()          {}
+func (*ConfirmImage) body()        {}
+func (*ImageConfirmed) body()      {}
 func (*CacheLimit) body()          {}
 func (*CheckpointBegun) body()     {}
 func (*BulkUsage) body()           {}

@@ -67,6 +67,10 @@ type Introduced struct {
 	Padding []byte `wire:"4"`
 	// Incarnation identifies the responding process, as in its registration.
 	Incarnation UUID `wire:"5"`
+	// MetadataEnd is the end offset of the responder's metadata log, or -1 if that is not open yet.
+	MetadataEnd int64 `wire:"6"`
+	// Stale is set if the responder has no contact with a controller, and knows of none that has fenced the sender.
+	Stale bool `wire:"7"`
 }
 
 // PeerListener is the name of the inter-broker listener, following Kafka's convention.
@@ -103,6 +107,8 @@ type RegisterBroker struct {
 	Layout      *Layout    `wire:"10"` // nil if the broker registers none
 	// Refused makes the request a report: the running broker has refused this process, and passes its request on.
 	Refused bool `wire:"11"`
+	// RolledBack is set if the stores are the registered ones, but from before that registration.
+	RolledBack bool `wire:"12"`
 }
 
 // RegisterBrokerReply is the response to RegisterBroker, sent once the registration is committed.

@@ -49,7 +49,8 @@ type VoteReply struct {
 	ReplicaEpoch int32 // from the request
 	PreVote      bool  // from the request
 	VoteGranted  bool
-	Leader       // the responder's current epoch and leader, as in every response
+	Unconfirmed  bool // the responder of a pre-vote has not caught up with a leader since it started
+	Leader            // the responder's current epoch and leader, as in every response
 }
 
 // BeginQuorumEpoch announces that the sender is the leader of LeaderEpoch.

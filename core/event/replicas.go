@@ -67,6 +67,10 @@ type ReplicaState struct {
 	// 0, the leader continues at Offset.
 	Stream int32
 	Space  Space
+	// PreviousEpoch is the leader epoch before LastEpoch in the follower's log, and PreviousEnd its end offset. Both
+	// are 0 if there is none, or if the log has records of the current epoch.
+	PreviousEpoch int32
+	PreviousEnd   int64
 }
 
 // Space says which records of a partition a follower can store.
@@ -143,6 +147,11 @@ type ISRProposal struct {
 	Kind   ProposalKind `wire:"6"`
 	// Future is the broker whose future replica has caught up, for ProposeSwitch.
 	Future ISRMember `wire:"7"`
+	// Successor, unless it is nil, is a follower that has more records than the leader and must replace it. ISR is then
+	// the current one.
+	Successor *ISRMember `wire:"8"`
+	// Incomplete lists the followers that lack committed records, which must not be in the ELR either.
+	Incomplete []NodeID `wire:"9"`
 }
 
 // ProposalKind is what an ISRProposal asks for. Only ProposeISR changes the members of the ISR.

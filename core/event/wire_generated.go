@@ -893,6 +893,8 @@ func (m *ISRProposal) WireFields(c *wire.Codec) {
 	wire.Field(c, 5, &m.Intact, wire.Bool)
 	wire.Field(c, 6, &m.Kind, wire.Int)
 	wire.Field(c, 7, &m.Future, wire.Nested)
+	wire.Optional(c, 8, &m.Successor, wire.Nested)
+	wire.List(c, 9, &m.Incomplete, wire.Int)
 }
 
 func (m *Identity) WireFields(c *wire.Codec) {
@@ -914,6 +916,8 @@ func (m *Introduced) WireFields(c *wire.Codec) {
 	wire.List(c, 3, &m.BootstrapVoters, wire.Nested)
 	wire.Field(c, 4, &m.Padding, wire.Bytes)
 	wire.Field(c, 5, &m.Incarnation, wire.UUID)
+	wire.Field(c, 6, &m.MetadataEnd, wire.Int)
+	wire.Field(c, 7, &m.Stale, wire.Bool)
 }
 func (*Introduced) WireName() string { return "Introduced" }
 func (*Introduced) body()            {}
@@ -1223,6 +1227,7 @@ func (m *RegisterBroker) WireFields(c *wire.Codec) {
 	wire.Field(c, 9, &m.Previous, wire.Int)
 	wire.Optional(c, 10, &m.Layout, wire.Nested)
 	wire.Field(c, 11, &m.Refused, wire.Bool)
+	wire.Field(c, 12, &m.RolledBack, wire.Bool)
 }
 func (*RegisterBroker) WireName() string { return "RegisterBroker" }
 func (*RegisterBroker) body()            {}

@@ -513,6 +513,17 @@ const (
 	RetryOvertaken           // a batch overtakes an earlier one whose schema validation timed out
 	RetryAwaitedForever      // later batches are rejected even after the retry has arrived
 
+	// Mutants of a broker that acts on what only it believes.
+	RestartedLogTrusted          // a leader serves the log that it has found at its start without comparing it
+	LeaderTruncatesFollowerAhead // a leader truncates a follower that has more records, instead of yielding to it
+	IncompleteFollowerStays      // a follower that has lost committed records stays in the ISR or the ELR
+	EarlierRunTrusted            // a broker on a snapshot from before its last start stays electable
+	RestartedVoterTrusted        // voters that have just started elect a leader without hearing the others
+	ReplacedLeaderReportsEnd     // a leader reports the end of its log without confirming that it still leads
+	CutOffLeaderAcknowledges     // a leader that is cut off acknowledges acks=1 writes before they are committed
+	PausedLeaderAcknowledges     // a leader does the same after a pause
+	LostQuorumIsCutOff           // acks=1 waits for the commit although most brokers agree that there is no controller
+
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes
 	VariantSmallGroups     // flush groups hold only a few entries

@@ -43,6 +43,8 @@
 //	     acknowledges no uncommitted record until that proposal is resolved.
 //	R-10  The configuration is complete, and so is the leader's assignment. An epoch has one leader.
 //	R-11  A leader leaves a full disk only for members of the ISR that have room and its whole log.
+//	R-12  With Config.DetectsRollback, a leader neither appends nor commits while a follower may have committed
+//	      records that it lacks. It gives up records of its own epoch only if that is certain.
 //
 // Sources: KIP-101, KIP-279, KIP-320 (epochs and truncation), KIP-207 (latest offset after an election), KIP-497
 // (AlterPartition), KIP-841 and KIP-903 (ISR eligibility), KIP-966 (strict min ISR).
@@ -52,5 +54,5 @@
 // To use the package in another program, see docs/using/core.md.
 //
 // Start with replica.go and transition.go. The leader is in leader.go, high_watermark.go, isr_shrink_expand.go and
-// join_wait.go; the follower is in follower.go and follower_truncation.go.
+// join_wait.go; the follower is in follower.go and follower_truncation.go. rollback.go handles restored disks.
 package replica

@@ -40,11 +40,17 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 	if r.role != Follower || r.assignment.Leader < 0 || r.leaderRestarted {
 		return FetchState{}, false
 	}
-	return FetchState{Node: r.cfg.Self, BrokerEpoch: r.brokerEpoch, ReplicaState: event.ReplicaState{
+	f = FetchState{Node: r.cfg.Self, BrokerEpoch: r.brokerEpoch, ReplicaState: event.ReplicaState{
 		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: r.log.End(),
 		LastEpoch: r.lastFetchedEpoch(), LogStart: r.log.Start(),
 		Flushed: r.log.Flushed(), HighWatermark: r.hw,
-	}}, true
+	}}
+	if r.cfg.DetectsRollback && 0 < f.LastEpoch && f.LastEpoch < f.LeaderEpoch {
+		if epoch, end := r.log.EndOffsetFor(f.LastEpoch - 1); epoch >= 0 && end > 0 {
+			f.PreviousEpoch, f.PreviousEnd = epoch, end
+		}
+	}
+	return f, true
 }
 
 // MayHaveStaleState reports whether the log is empty, and the records that it has deleted may be ones that an unclean
@@ -139,6 +145,7 @@ func (r *Replica) UpdateHighWatermark(leaderHW int64) {
 	if r.role != Follower {
 		return
 	}
+	r.confirmByLeader(leaderHW)
 	leaderHW = min(leaderHW, r.log.End())
 	if r.assignment.Recovering && r.MayDiscardCommitted() && leaderHW < r.hw {
 		r.hw = max(leaderHW, r.log.Start()) // an unclean election can lower the high watermark

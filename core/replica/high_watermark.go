@@ -25,7 +25,7 @@ func (r *Replica) EnoughReplicas() bool { return len(r.assignment.ISR) >= r.MinI
 // maximal ISR must have fetched with a matching log in this epoch. A follower that is about to join counts
 // like a proposed member; see join_wait.go.
 func (r *Replica) advanceHW() {
-	if r.role != Leader || !slices.Contains(r.assignment.ISR, r.cfg.Self) {
+	if r.role != Leader || !slices.Contains(r.assignment.ISR, r.cfg.Self) || r.IsComparing() {
 		return
 	}
 	r.members = append(r.members[:0], quorum.Member{Node: r.cfg.Self, Committed: true, Flushed: r.log.Flushed()})
@@ -57,6 +57,7 @@ func (r *Replica) advanceHW() {
 			hw, r.log.Flushed())
 	}
 	r.setHW(hw)
+	r.confirmByFollowers()
 }
 
 // LowWatermark returns the minimum log start offset in the maximal ISR, below which no future leader serves records.

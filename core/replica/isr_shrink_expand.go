@@ -46,11 +46,14 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	}
 	r.expireHandover(now)
 	switch {
+	case r.proposeYielding():
 	case r.mustStepDown(now):
 		r.proposeSteppingDown(now)
 	case r.mayOfferLeadershipToELR(now):
 		r.offeredAt = now
 		r.proposeSteppingDown(now)
+	case r.awaitsFollowers:
+		// A follower that joined the ISR would end the ELR, whose members may be ahead.
 	case r.mayLoseInheritedLog():
 		// No follower may join until that log is durable.
 	case r.shouldLeaveFullDisk():
@@ -83,7 +86,7 @@ func (r *Replica) proposeSteppingDown(now event.Time) {
 		case p == nil:
 			return false
 		case slices.Contains(r.assignment.ISR, p.node):
-			return r.staysInISR(now, p)
+			return r.staysInISR(now, p) && !p.log.incomplete
 		}
 		// After an unclean election, the leader is alone in the ISR, so its successor must join.
 		return mayLoseLog && r.joinsISR(now, p)
@@ -102,11 +105,11 @@ func (r *Replica) proposeShrinkOrExpand(now event.Time) {
 		case p == nil:
 			return true
 		case slices.Contains(r.assignment.ISR, p.node):
-			return r.staysInISR(now, p) && !r.canSpare(now, p.node)
+			return r.staysInISR(now, p) && !r.canSpare(now, p.node) && !p.log.incomplete
 		}
 		return r.joinsISR(now, p) && !r.canSpare(now, p.node)
 	})
-	r.pendingISR.inFlight = changed || r.proposePlannedChange(now)
+	r.pendingISR.inFlight = changed || r.pendingISR.p.Incomplete != nil || r.proposePlannedChange(now)
 }
 
 // draftProposal prepares a proposal of the replicas for which isMember holds, and reports whether those differ from the
@@ -128,6 +131,7 @@ func (r *Replica) draftProposal(isMember func(*peer) bool) (changed bool) {
 	}
 	r.pendingISR.p = event.ISRProposal{
 		TP: a.TP, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, ISR: next,
+		Incomplete: r.incompleteFollowers(),
 	}
 	return changed
 }
@@ -156,7 +160,7 @@ func (r *Replica) hasSuccessor(now event.Time) bool {
 	fromOutsideISR := r.mayLoseInheritedLog()
 	return slices.ContainsFunc(r.peers, func(p peer) bool {
 		if slices.Contains(r.assignment.ISR, p.node) {
-			return now < r.shrinkISRDeadline(&p)
+			return now < r.shrinkISRDeadline(&p) && !p.log.incomplete
 		}
 		return fromOutsideISR && !p.isFuture() && r.joinsISR(now, &p)
 	})
@@ -196,7 +200,7 @@ func (r *Replica) FullyReplicated() bool {
 		return false
 	}
 	for i := range r.peers {
-		if p := &r.peers[i]; !p.matched || p.flushed < r.log.End() {
+		if p := &r.peers[i]; !p.matched || p.flushed < r.log.End() || p.log.ahead || p.log.incomplete {
 			return false
 		}
 	}
@@ -311,6 +315,7 @@ func (r *Replica) updateAssignment(now event.Time, a event.Assignment) {
 	}
 	r.pendingISR.reset()
 	r.reconcilePeers()
+	r.confirmByFollowers()
 	r.applyAssignedHandover(now)
 	r.advanceHW()
 	r.checkInvariants()

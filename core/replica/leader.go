@@ -39,6 +39,7 @@ type peer struct {
 	activity    activity
 	join        joinAttempt
 	joinBackoff joinBackoff
+	log         comparison
 }
 
 // OnFollowerFetch validates a fetch, checks for log divergence and records the follower's progress. If Code is
@@ -63,6 +64,10 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 		resp.Code = event.CodeInvalidRequest
 	}
 	if resp.Code != event.CodeNone {
+		return resp
+	}
+	if r.compareLog(p, &f) {
+		resp.Code = event.CodeOffsetNotAvailable
 		return resp
 	}
 	if f.Offset < r.log.Start() || r.mayHaveDeletedOtherRecords(p, f) {
@@ -112,8 +117,9 @@ func (r *Replica) recordProgress(p *peer, f FetchState) {
 		p.brokerEpoch = max(p.brokerEpoch, f.BrokerEpoch)
 	}
 	if f.BrokerEpoch > p.brokerEpoch { // the follower restarted, so its earlier progress no longer counts
-		*p = peer{node: p.node, brokerEpoch: f.BrokerEpoch, joinBackoff: p.joinBackoff}
+		*p = peer{node: p.node, brokerEpoch: f.BrokerEpoch, joinBackoff: p.joinBackoff, log: p.log}
 	}
+	r.checkComplete(p, &f)
 	if mutant.Enabled(mutant.ReplicaUnflushed) {
 		f.Flushed = f.Offset
 	}
@@ -168,6 +174,9 @@ func (r *Replica) LaggingFollowers(now event.Time) (followers []event.FollowerOf
 func (r *Replica) OnAppended(now event.Time) {
 	if r.role != Leader {
 		invariant.Violated("R-3: append in role %s", r.role)
+	}
+	if r.IsComparing() {
+		invariant.Violated("R-12: the leader of %s appends while it compares its log", r.assignment.TP)
 	}
 	if r.log.LastEpoch() != r.assignment.LeaderEpoch {
 		invariant.Violated("R-3: leader of epoch %d appended with epoch %d",

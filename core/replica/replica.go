@@ -48,6 +48,9 @@ type Config struct {
 	// Lag corresponds to replica.lag.time.max.ms: a follower is in sync at time t if it has flushed up to the
 	// leader's log end at t - Lag. It must be at least event.Millisecond.
 	Lag event.Time
+	// DetectsRollback enables the rules for disks that are restored from a snapshot. The controller must then
+	// act on the Successor and Incomplete fields of a proposal, and the caller must use IsComparing.
+	DetectsRollback bool
 }
 
 // Replica is the state machine of one partition replica. Its methods are its only inputs.
@@ -72,6 +75,8 @@ type Replica struct {
 	full bool
 	// resetPending is set while a reset of the log is not durable; see SetResetPending.
 	resetPending bool
+	// unconfirmed is set while the log may lack committed records; see SetUnconfirmed.
+	unconfirmed bool
 	// offeredAt is when this replica, as the sole ISR member, last offered leadership to the ELR.
 	offeredAt event.Time
 	// offerRefused is set once the controller has found no live ELR member for such an offer in this leader epoch.
@@ -88,6 +93,8 @@ type Replica struct {
 	handover   handover
 	stopping   bool  // see PrepareStop
 	ackedEnd   int64 // see IsReplaceable
+	// awaitsFollowers is set while a leader with an unconfirmed log waits for the other replicas.
+	awaitsFollowers bool
 
 	// Follower state.
 	divergedAt        int64 // see Divergence

@@ -25,6 +25,7 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 		return false
 	}
 	r.checkAssignment(&a)
+	r.reviewConfirmation(&a)
 	sameEpoch := a.LeaderEpoch == r.assignment.LeaderEpoch
 	if sameEpoch && a.PartitionEpoch == r.assignment.PartitionEpoch && r.role != Offline {
 		if mutant.Enabled(mutant.StaleLimits) {
@@ -93,6 +94,7 @@ func (r *Replica) transitionTo(now event.Time, role Role, reason string) {
 	r.role, r.since, r.reason = role, now, reason
 	r.epochStart = 0
 	r.offerRefused = false
+	r.awaitsFollowers = false
 	r.lag.reset()
 	r.pendingISR.reset()
 	r.handover = handover{}
@@ -129,6 +131,8 @@ func (r *Replica) becomeLeader(now event.Time) {
 	}
 	r.epochStart = r.log.End()
 	r.reconcilePeers()
+	r.awaitsFollowers = r.unconfirmed
+	r.confirmByFollowers()
 	r.applyAssignedHandover(now)
 	r.advanceHW()
 }

@@ -18,6 +18,8 @@ type View interface {
 
 	HighWatermark() int64
 	IsLeaving() bool
+	IsComparing() bool
+	IsUnconfirmed() bool
 	LowWatermark() int64
 	LatestOffset() (int64, event.Code)
 

@@ -46,7 +46,12 @@ func (s *Set) Add(tp event.TP, owner Owner, out *event.Buf) *Partition {
 
 // openReplica gives p a new, unassigned replica on its current log.
 func (s *Set) openReplica(p *Partition, highWatermark int64) {
-	p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, p.Log(), highWatermark)
+	unconfirmed := p.replica != nil && p.replica.IsUnconfirmed()
+	cfg := replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag, DetectsRollback: true}
+	p.replica = replica.New(cfg, p.Log(), highWatermark)
+	if unconfirmed {
+		p.replica.SetUnconfirmed()
+	}
 	p.recency = flow.NewRecency(p.Log().End())
 }
 

@@ -15,8 +15,11 @@ func (s *Set) checkHandover(p *Partition) {
 // proposeChange returns the proposal that is due for the leader p, if any. If p abandons a handover, it lets the owner
 // send the acknowledgements that have waited for that.
 func (s *Set) proposeChange(p *Partition, out *event.Buf) (event.ISRProposal, bool) {
-	before := p.replica.LeaderAckEnd()
+	before, hw := p.replica.LeaderAckEnd(), p.replica.HighWatermark()
 	x, due := p.replica.ProposeISRChange(s.now)
+	if p.replica.HighWatermark() > hw {
+		s.notifyProgress(p, out)
+	}
 	if p.replica.LeaderAckEnd() > before {
 		out.Hit("shard/handover-abandoned")
 		p.owner.OnProgress(out)

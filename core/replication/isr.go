@@ -75,6 +75,7 @@ func (s *Set) shrinkOrExpandISRs(out *event.Buf) {
 	s.listLedPartitions(out)
 	out.Touch(len(s.isr.led))
 	s.expireJoinWaits(out)
+	s.expireComparisons(out)
 	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
 		s.isr.giveUpAt = next
 		s.isr.cutOff = true
@@ -181,6 +182,9 @@ func (s *Set) reportCutOff(out *event.Buf) {
 		}
 	}
 }
+
+// HasFollowers reports whether the shard leads a partition that has other replicas.
+func (s *Set) HasFollowers() bool { return s.stats.withFollowers > 0 }
 
 // IsCutOff reports whether the controller has left an ISR change undecided for longer than Config.Lag.
 func (s *Set) IsCutOff() bool { return s.isr.cutOff }

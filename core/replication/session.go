@@ -164,7 +164,11 @@ func (s *Set) applyFollowerPosition(f *session, st *event.ReplicaState, out *eve
 	before := p.replica.HighWatermark()
 	id := p.replica.FollowerID(f.node, f.shard)
 	flushed := p.replica.FollowerFlushed(id)
+	rollback := p.replica.RollbackOf(id)
 	a := p.replica.OnFollowerFetch(replica.FetchState{Node: id, BrokerEpoch: f.brokerEpoch, ReplicaState: *st})
+	if result := p.replica.RollbackOf(id); result != rollback {
+		s.onRollback(p, id, result, out)
+	}
 	if p.replica.FollowerFlushed(id) > flushed {
 		f.flushedAt = s.now
 		s.admission.onFlushed(s.now, p)

@@ -26,10 +26,11 @@ type Stats struct {
 	CompactionResets    uint64 // follower logs discarded because the leader had removed tombstones they lacked
 	IncompleteLeaders   uint64 // elections of a replica that was still inheriting producer state
 
-	Stopped            recent.List[Diverged] // followers that stopped because committed records diverged
-	UncleanTruncations recent.List[Diverged] // followers that discarded records after an unclean election (REPL8)
-	Repaired           recent.List[Repaired] // damage repaired from other replicas
-	Mismatches         recent.List[Mismatch] // ranges in which a follower differs from this leader
+	Stopped            recent.List[Diverged]   // followers that stopped because committed records diverged
+	UncleanTruncations recent.List[Diverged]   // followers that discarded records after an unclean election (REPL8)
+	Repaired           recent.List[Repaired]   // damage repaired from other replicas
+	Mismatches         recent.List[Mismatch]   // ranges in which a follower differs from this leader
+	RolledBack         recent.List[RolledBack] // replicas that this leader has found to lack committed records
 }
 
 // Stats returns the current metrics. It visits no partition.

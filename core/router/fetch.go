@@ -87,7 +87,7 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 	w.watch(rt, out)
 	if w.unreported == 0 {
 		w.fillReply(rt, out)
-		out.Reply(t, w.buildReply(rt, out))
+		w.respond(rt, out)
 		return
 	}
 	rt.purgatory.Park(t, w.deadline, w)
@@ -238,19 +238,32 @@ func mergeRepeated(parts []event.FetchPartition) []event.FetchPartition {
 	return merged
 }
 
-// buildReply applies the session's filter to the response and adds the endpoints for leader hints.
-func (w *fetchWait) buildReply(rt *Router, out *event.Buf) *event.FetchReply {
+// respond applies the session's filter to the response, adds the endpoints for leader hints, and sends it.
+func (w *fetchWait) respond(rt *Router, out *event.Buf) {
 	w.authorize(rt, out, func(i int, code event.Code) {
 		w.reply.Partitions[i] = event.NewFetchReply(1, code).Partitions[0]
 	})
+	var outOfRange []fetchItem // The filter keeps the errors in their order, but takes back the items.
+	for i, item := range w.items {
+		if w.reply.Partitions[i].Code == event.CodeOffsetOutOfRange {
+			outOfRange = append(outOfRange, *item)
+		}
+	}
 	if w.session != nil {
 		w.session.filterReply(w)
 	}
+	var claims []endClaim
 	for i := range w.reply.Partitions {
 		r := &w.reply.Partitions[i]
+		if r.Code == event.CodeOffsetOutOfRange {
+			if want := &outOfRange[0].want; want.Offset > r.HighWatermark {
+				claims = rt.claimEnd(claims, i, want.TP)
+			}
+			outOfRange = outOfRange[1:]
+		}
 		w.reply.Leaders = rt.addLeaderEndpoint(w.requestID, w.reply.Leaders, r.Code, r.Leader)
 	}
-	return w.reply
+	rt.replyConfirmed(w.requestID, w.reply, claims, out)
 }
 
 // onState handles a shard's first or updated report.

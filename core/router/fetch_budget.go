@@ -58,7 +58,8 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		}
 	}
 	if w.reading == 0 {
-		rt.finish(w.requestID, w.buildReply(rt, out), out)
+		rt.unpark(w.requestID)
+		w.respond(rt, out)
 		return
 	}
 	rt.awaitReads(w.requestID, w)
@@ -100,7 +101,8 @@ func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out 
 		return
 	}
 	w.enforceBudget(out)
-	rt.finish(w.requestID, w.buildReply(rt, out), out)
+	rt.unpark(w.requestID)
+	w.respond(rt, out)
 }
 
 // endsWait reports whether r has records, an error or a redirection, which the client must get before max_wait.

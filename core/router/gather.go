@@ -10,7 +10,8 @@ import (
 type gather struct {
 	requestID event.RequestID
 	reply     event.Body
-	shards    int // outstanding responses
+	shards    int        // outstanding responses
+	claims    []endClaim // the results that need a confirmed image
 }
 
 // scatter sends each non-nil part to its shard and parks w, which embeds g. If there are no parts it responds
@@ -43,7 +44,8 @@ func collect[R any](rt *Router, g *gather, all []R, index []int, results []R, ou
 	}
 	g.shards--
 	if g.shards == 0 {
-		rt.finish(g.requestID, g.reply, out)
+		rt.unpark(g.requestID)
+		rt.replyConfirmed(g.requestID, g.reply, g.claims, out)
 	}
 }
 

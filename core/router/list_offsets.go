@@ -1,6 +1,10 @@
 package router
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // listOffsetsWait is a ListOffsets request waiting for its shards.
 type listOffsetsWait struct {
@@ -16,6 +20,7 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 	reply := event.NewListOffsetsReply(len(req.Partitions), event.CodeNone)
 	parts := make([]*event.ShardListOffsets, rt.cfg.Shards)
 	var led []event.TP
+	var claims []endClaim
 	counts := map[partKey]int{}
 	for _, p := range req.Partitions {
 		counts[partKey{p.Name, p.ID, p.Partition}]++
@@ -39,6 +44,9 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 		reply.Partitions[i].Code = event.CodeNotLeaderOrFollower // until the shard responds
 		if !req.DebugReplica {
 			led = append(led, at.tp)
+			if p.Timestamp >= 0 || p.Timestamp == event.TimestampLatest || p.Timestamp == event.TimestampMax {
+				claims = rt.claimEnd(claims, i, at.tp)
+			}
 		}
 		if parts[at.shard] == nil {
 			parts[at.shard] = &event.ShardListOffsets{DebugReplica: req.DebugReplica, ReadCommitted: req.ReadCommitted}
@@ -46,7 +54,7 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 		m := parts[at.shard]
 		m.Index, m.TP, m.Items = append(m.Index, i), append(m.TP, at.tp), append(m.Items, p)
 	}
-	w := &listOffsetsWait{gather{requestID: t, reply: reply}, reply.Partitions, led}
+	w := &listOffsetsWait{gather{requestID: t, reply: reply, claims: claims}, reply.Partitions, led}
 	scatter(rt, w, &w.gather, parts, out)
 	if len(led) > 0 {
 		rt.awaitReads(t, w)
@@ -54,5 +62,9 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 }
 
 func (w *listOffsetsWait) onListed(rt *Router, _ *event.Event, m *event.ShardListedOffsets, out *event.Buf) {
+	w.claims = slices.DeleteFunc(w.claims, func(c endClaim) bool {
+		i, found := slices.BinarySearch(m.Index, c.index)
+		return found && m.Results[i].Code != event.CodeNone
+	})
 	collect(rt, &w.gather, w.offsets, m.Index, m.Results, out)
 }

@@ -270,6 +270,8 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 		out.SendMachine(ev.From, event.RequestID{}, &event.ImageAdopted{})
 	case *event.ImageStale:
 		rt.onImageStale(ev.Now, m)
+	case *event.ImageConfirmed:
+		deliver(rt, ev, out, (*confirmWait).onConfirmed, m)
 	case *event.PIDBlock:
 		rt.onPIDBlock(m, out)
 	case *event.ShardProduced:
@@ -350,10 +352,15 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 
 // finish removes a request from the purgatory and sends its response.
 func (rt *Router) finish(t event.RequestID, body event.Body, out *event.Buf) {
+	rt.unpark(t)
+	out.Reply(t, body)
+}
+
+// unpark removes a request from the purgatory, before its response.
+func (rt *Router) unpark(t event.RequestID) {
 	if _, parked := rt.purgatory.Take(t); !parked {
 		invariant.Violated("F-1: second response to request %d of connection %d", t.Seq, t.Conn)
 	}
-	out.Reply(t, body)
 }
 
 // shard returns the address of shard i.

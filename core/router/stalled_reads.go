@@ -44,7 +44,7 @@ func (w *fetchWait) checkStalledReads(rt *Router, out *event.Buf) {
 	}
 	out.Hit("router/stalled-read-abandoned")
 	w.enforceBudget(out)
-	out.Reply(w.requestID, w.buildReply(rt, out))
+	w.respond(rt, out)
 }
 
 // hasIdlePartitions reports whether the session has partitions on a shard that is not being read. A shard keeps
@@ -66,5 +66,5 @@ func (w *listOffsetsWait) expire(rt *Router, out *event.Buf) {
 		return
 	}
 	out.Hit("router/stalled-lookup-abandoned")
-	out.Reply(w.requestID, w.reply)
+	rt.replyConfirmed(w.requestID, w.reply, w.claims, out)
 }

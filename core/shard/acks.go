@@ -85,9 +85,13 @@ func (s *Shard) mayStopWithoutHandover(p *partition) bool {
 func (s *Shard) setVotersStopped(state event.VotersStopped, out *event.Buf) {
 	before := s.votersStopped
 	s.votersStopped = state
-	if state >= before {
-		return
+	if state < before {
+		s.releaseAllFlushed(out)
 	}
+}
+
+// releaseAllFlushed sends the acknowledgements for acks=1 that no longer have to wait for a commit.
+func (s *Shard) releaseAllFlushed(out *event.Buf) {
 	out.Touch(len(s.partitions))
 	for _, p := range s.orderedPartitions() {
 		s.releaseFlushed(p, out)
@@ -97,7 +101,7 @@ func (s *Shard) setVotersStopped(state event.VotersStopped, out *event.Buf) {
 // awaitsCommit reports whether the leader p acknowledges a write with these acks only once it is committed.
 func (s *Shard) awaitsCommit(p *partition, acks int16) bool {
 	if acks == 1 {
-		return p.Replica().IsLeaving() || s.mayStopWithoutHandover(p)
+		return p.Replica().IsLeaving() || s.leadership.mayBeReplaced() || s.mayStopWithoutHandover(p)
 	}
 	return acks != 0
 }

@@ -57,6 +57,7 @@ func (s *Shard) applyAssignments(out *event.Buf) {
 			return
 		}
 		s.removeUnassigned(a.message, out)
+		s.hasAssignment = true
 		s.setVotersStopped(a.message.VotersStopped, out)
 		s.trash.measure(s.partitions)
 		out.SendMachine(a.from, event.RequestID{}, &event.ShardAssigned{})
@@ -128,6 +129,9 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		p.Partition = s.replicas.Add(a.TP, replicaOwner{s, p}, out)
 		if p.Partition == nil {
 			return // The store is read-only, so the log is created after the next restart.
+		}
+		if !s.hasAssignment {
+			s.replicas.SetUnconfirmed(p.Partition)
 		}
 		s.partitions[a.TP] = p
 		s.ordered = nil

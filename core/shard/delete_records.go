@@ -118,7 +118,7 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64, mirrored bool) (in
 		return -1, codeNotHosted
 	case s.readOnly:
 		return -1, event.CodeKafkaStorageError
-	case s.store.State() != store.Ready || p.Replica().Role() != replica.Leader || p.divergesFromTier():
+	case s.store.State() != store.Ready || p.Replica().Role() != replica.Leader || p.isSuspended():
 		return -1, event.CodeNotLeaderOrFollower
 	case mirrored != (p.mirror == event.Mirrored),
 		p.mirror == event.FailingBack,

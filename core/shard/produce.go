@@ -259,7 +259,7 @@ func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProduceParti
 	switch code, reason := p.Stored().Offline(); {
 	case s.readOnly:
 		return s.storageErrorReply(), true
-	case s.store.State() != store.Ready || p.divergesFromTier():
+	case s.store.State() != store.Ready || p.isSuspended():
 		return notLeaderReply(p.Replica().LeaderHint()), true
 	case s.cfg.Store.Consolidate:
 		// The store is only open to be resharded. It may stay ready for long, and no client can reach the coordinators,
@@ -271,6 +271,10 @@ func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProduceParti
 		return r, true
 	case code != event.CodeNone:
 		return errorReply(code, reason), true
+	case acks == 1 && s.leadership.cutOff && !p.Replica().EnoughReplicas(): // It would wait for a commit in vain.
+		r := notLeaderReply(unknownLeader())
+		r.CutOff = true
+		return r, true
 	case acks == -1 && !p.Replica().EnoughReplicas():
 		return errorReply(event.CodeNotEnoughReplicas, fmt.Sprintf("ISR size %d is below min.insync.replicas (%d)",
 			len(p.Replica().Assignment().ISR), p.Replica().MinISR())), true

@@ -49,11 +49,13 @@ type Shard struct {
 	store         *store.Store
 	replicas      *replication.Set
 	now           event.Time
-	wall, date    int64        // see event.Event
-	readySent     bool         // ShardReady was sent
-	readOnly      bool         // the store is read-only, and pending writes have been failed
-	unrecoverable string       // why the store could not be opened, if the shard is offline for that reason
-	stopExpected  bool         // the broker is in a controlled shutdown
+	wall, date    int64  // see event.Event
+	readySent     bool   // ShardReady was sent
+	readOnly      bool   // the store is read-only, and pending writes have been failed
+	unrecoverable string // why the store could not be opened, if the shard is offline for that reason
+	stopExpected  bool   // the broker is in a controlled shutdown
+	leadership    leadership
+	hasAssignment bool         // the first assignment of this process has been applied
 	stopRequested bool         // ShardStop has arrived
 	terminated    bool         // the store refused to open, failed or stopped
 	assignments   []assignment // wait for the store to open, or are partly applied
@@ -160,6 +162,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 			return
 		}
 	}
+	s.notePause(ev.Now, out)
 	s.now, s.wall, s.date, s.out = ev.Now, ev.Wall, ev.Date(), out
 	if s.terminated {
 		s.stepTerminated(ev, out)
@@ -289,6 +292,10 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.onDeleteRecords(ev, m, out)
 	case *event.ShardAssign:
 		s.onAssign(ev.From, m, out)
+	case *event.ImageStale:
+		s.setCutOff(m.CutOff, out)
+	case *event.ImageConfirmed:
+		s.onImageConfirmed(out)
 	case *event.ShardPrepareStop:
 		s.stopExpected = true
 		s.replicas.PrepareStop(out)

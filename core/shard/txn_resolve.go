@@ -94,7 +94,7 @@ func (p *partition) awaitsResolver(item *event.ShardProduceItem) bool {
 // new inquiry starts at the given time, or at once after an unclean election.
 func (p *partition) updateInquiry(due event.Time) {
 	x, open := p.Producers().OldestOpen()
-	usable := p.Replica().Role() == replica.Leader && p.checkTxnState() == event.CodeNone && !p.divergesFromTier()
+	usable := p.Replica().Role() == replica.Leader && p.checkTxnState() == event.CodeNone && !p.isSuspended()
 	switch {
 	case !open || !usable || p.mirror == event.Mirrored || p.isLeftByMirror(x):
 		p.inquiry = nil

@@ -191,6 +191,11 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 			st.Bytes, st.Slack = known.size(p, item.Offset, readableEnd(item, &st))
 		}
 	}
+	resetsConsumer := st.Diverging || st.Code == event.CodeOffsetOutOfRange
+	if resetsConsumer && item.Offset > log.End() && p.Replica().IsUnconfirmed() {
+		// The consumer may have read records that only a stopped replica still has.
+		st.Code, st.Diverging = event.CodeOffsetNotAvailable, false
+	}
 	return st
 }
 
@@ -199,11 +204,14 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 // latter (KIP-951).
 func checkLeader(p *partition, current int32) event.Code {
 	code := p.Replica().CheckEpoch(current)
-	if p.Replica().Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch || p.divergesFromTier() {
+	if p.Replica().Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch || p.isSuspended() {
 		return event.CodeNotLeaderOrFollower
 	}
 	return code
 }
+
+// isSuspended reports whether p leads, but must serve no client because its log may lack committed records.
+func (p *partition) isSuspended() bool { return p.Replica().IsComparing() || p.divergesFromTier() }
 
 // refreshWatches recomputes the state of every watch on p.
 func (s *Shard) refreshWatches(p *partition) {

@@ -155,6 +155,12 @@ func appendReplicaState(p []byte, s *event.ReplicaState, maxBytes int32) []byte 
 		p = append(binary.AppendUvarint(p, tagSpace), 1, byte(s.Space))
 		p[tags]++
 	}
+	if s.PreviousEnd != 0 {
+		p = append(binary.AppendUvarint(p, tagPreviousEpoch), 12)
+		p = binary.BigEndian.AppendUint64(p, uint64(s.PreviousEnd))
+		p = binary.BigEndian.AppendUint32(p, uint32(s.PreviousEpoch))
+		p[tags]++
+	}
 	return p
 }
 
@@ -228,6 +234,9 @@ func (w *scanner) replicaState(topic event.UUID) event.ReplicaState {
 			if space := r.span(1); r.err == nil {
 				s.Space = min(event.Space(space[0]), event.SpaceNone)
 			}
+		case tagPreviousEpoch:
+			s.PreviousEnd = r.int64()
+			s.PreviousEpoch = r.int32()
 		case tagFlushed:
 			s.Flushed = r.int64()
 		}

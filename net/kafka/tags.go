@@ -14,6 +14,7 @@ const (
 	TagReceiver      = 10_003 // node and directory ID of the intended receiver
 	TagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
 	TagFetching      = 10_060 // empty: the follower is waiting for the response to a metadata fetch
+	TagUnconfirmed   = 10_116 // empty: the voter has not caught up with a leader since it started
 )
 
 // Tagged fields in replica fetches.
@@ -32,6 +33,7 @@ const (
 	tagPipeline      = 10_112 // optional, one byte and two int32: depth, and round trip and transit in microseconds
 	tagWaited        = 10_113 // optional, int32: microseconds for which the leader held the request
 	tagSpace         = 10_115 // per partition, optional, one byte: which records the follower's full disk can take
+	tagPreviousEpoch = 10_117 // per partition, optional, int64 and int32: end and number of the epoch before the last
 )
 
 // Tagged fields with which a client copies a cluster (ADR 0081). Other implementations ignore them.

@@ -69,6 +69,9 @@ func encodeVote(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bo
 	resp := response(p, kmsg.NewPtrVoteResponse)
 	resp.Topics = append(resp.Topics, topic)
 	setSenderTags(&resp.UnknownTags, packet)
+	if m.Unconfirmed {
+		resp.UnknownTags.Set(kafka.TagUnconfirmed, nil)
+	}
 	return p.reply(resp, 1)
 }
 
@@ -78,9 +81,10 @@ func parseVoteResponse(sent event.Body, result kmsg.Response) event.Body {
 		return nil
 	}
 	part := &resp.Topics[0].Partitions[0]
+	_, unconfirmed := tagged(&resp.UnknownTags, kafka.TagUnconfirmed, 0)
 	return quorumReply(&resp.UnknownTags, event.VoteReply{
 		ErrorCode: event.Code(part.ErrorCode), ReplicaEpoch: m.ReplicaEpoch, PreVote: m.PreVote,
-		VoteGranted: part.VoteGranted,
-		Leader:      event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
+		VoteGranted: part.VoteGranted, Unconfirmed: unconfirmed,
+		Leader: event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 	})
 }

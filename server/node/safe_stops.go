@@ -17,7 +17,8 @@ type stopReporter struct {
 	lasting    []conditionKey         // reported at the last poll
 	mismatches []replication.Mismatch // the first one of each follower, until either replica is removed
 	// The events that have been seen.
-	seenMismatches, seenOrphans int
+	seenMismatches, seenOrphans, seenRollbacks int
+	seenOwnRollback                            bool
 }
 
 type conditionKey struct {
@@ -62,6 +63,25 @@ func (r *stopReporter) report(server *Server, s *metrics.Snapshot) {
 		}
 	}
 	r.reportOrphans(server, s)
+	r.reportRollbacks(server, s)
+}
+
+// reportRollbacks names the brokers that have returned without records which they had acknowledged.
+func (r *stopReporter) reportRollbacks(server *Server, s *metrics.Snapshot) {
+	report := func(n event.NodeID, detail string) {
+		if server.conditions.Report(finding.DiskRolledBack, fmt.Sprintf("broker %d", n), detail) {
+			server.log.Warn("a broker has less data than it had acknowledged, and copies it from the other replicas",
+				"broker", n, "reason", detail)
+		}
+	}
+	if s.RolledBack && !r.seenOwnRollback {
+		r.seenOwnRollback = true
+		report(event.NodeID(server.config.NodeID), "its data directories are from before its previous start")
+	}
+	for _, x := range s.Shard.Replication.RolledBack.Since(r.seenRollbacks) {
+		report(x.Node, fmt.Sprintf("it lacked committed records of %s-%d", x.Name, x.TP.Partition))
+	}
+	r.seenRollbacks = s.Shard.Replication.RolledBack.Total
 }
 
 func (r *stopReporter) updateMismatches(server *Server, s *metrics.Snapshot) {

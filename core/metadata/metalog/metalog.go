@@ -103,6 +103,7 @@ func New(now event.Time, wall int64, cfg Config, s *store.Store, out *event.Buf)
 	l.raft = raft.New(now, raft.Config{
 		Cluster: cfg.Cluster, Self: cfg.Self, Voters: ids, Others: others, ElectionTimeout: cfg.ElectionTimeout,
 		FetchTimeout: cfg.FetchTimeout, Retry: cfg.Retry, SnapshotPiece: cfg.SnapshotPiece, Rand: cfg.Rand,
+		DetectsRollback: true,
 		BootstrapLeader: !slices.ContainsFunc(ids, func(v event.VoterID) bool { return v.Node < cfg.Self.Node }),
 	}, raft.HardState{
 		Epoch: h.Term, Vote: event.VoterID{Node: h.Vote, Directory: h.VoteDirectory}, Lost: h.LostHardState,

@@ -52,6 +52,8 @@
 //	      own epoch and the previous change.
 //	E-12  A snapshot covers only committed records, and extends at least to the log start offset.
 //	E-13  The configuration, the hard state and each voter set are complete, and the log matches its snapshot.
+//	E-14  With Config.DetectsRollback, a node whose majority depends on voters that have just started runs for
+//	      election only after it has heard the remaining voters, or has waited for them. (by construction)
 //
 // Sources: Ongaro, Ousterhout, "In Search of an Understandable Consensus Algorithm" (2014), and Ongaro's thesis;
 // KIP-595 (pull-based replication), KIP-630 (snapshots), KIP-853 (directory IDs, voter changes), KIP-996 (pre-vote).

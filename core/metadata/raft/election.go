@@ -62,7 +62,10 @@ func (r *Raft) handlePreVote(p *event.Packet) {
 	if mutant.Enabled(mutant.RaftPreVoteWaits) {
 		r.timers.Set(electionTimer, r.now+r.randomElectionTimeout())
 	}
-	r.reply(p, event.VoteReply{ReplicaEpoch: v.ReplicaEpoch, PreVote: true, VoteGranted: true, Leader: r.leaderHint()})
+	r.reply(p, event.VoteReply{
+		ReplicaEpoch: v.ReplicaEpoch, PreVote: true, VoteGranted: true, Unconfirmed: r.unconfirmed,
+		Leader: r.leaderHint(),
+	})
 }
 
 // candidateIsUpToDate reports whether the candidate's log is at least as up to date as the local one, comparing last
@@ -113,6 +116,7 @@ func (r *Raft) handleVoteResponse(p *event.Packet) {
 	v, reply := r.voterByID(p.From), p.Message.(event.VoteReply)
 	v.responded = true
 	v.granted = v.granted || reply.VoteGranted
+	v.unconfirmed = v.unconfirmed || reply.Unconfirmed
 	// This node cannot follow a leader of an earlier epoch. If that leader has removed it, the voters ignore the epoch
 	// of its vote requests, and only a fetch brings them to that epoch.
 	if !reply.VoteGranted && reply.Node != event.NoNode && reply.Epoch < r.hard.Epoch {
@@ -126,6 +130,7 @@ func (r *Raft) handleVoteResponse(p *event.Packet) {
 func (r *Raft) tallyVotes() {
 	if v := r.voterByID(r.cfg.Self); v != nil {
 		v.granted = r.hardStateDurable()
+		v.unconfirmed = r.unconfirmed
 	}
 	granted := 0
 	for i := range r.voters {
@@ -138,6 +143,9 @@ func (r *Raft) tallyVotes() {
 	}
 	if r.role == Candidate {
 		r.becomeLeader()
+		return
+	}
+	if r.awaitsOtherVoters() {
 		return
 	}
 	r.saveHardState(HardState{Epoch: r.hard.Epoch + 1, Vote: r.cfg.Self})
@@ -158,6 +166,7 @@ func (r *Raft) becomeLeader() {
 	}
 	r.transitionTo(Leader, r.cfg.Self.Node)
 	r.epochStart = r.log.End()
+	r.unconfirmed = false
 	r.emit(Output{Kind: AppendLeaderChange, Epoch: r.hard.Epoch, Offset: r.epochStart, Granting: granting})
 	r.sendBeginQuorumEpoch()
 }

@@ -193,6 +193,7 @@ func (r *Raft) updateFollowerHW() {
 	if hw := max(min(r.leaderHW, r.log.End()), r.log.Base().End); hw > r.hw {
 		r.setHW(hw)
 	}
+	r.confirmLog()
 }
 
 // truncateDiverged implements follower truncation for the metadata log (KIP-595, as in KIP-279). If the local log has

@@ -35,6 +35,9 @@ type Config struct {
 	Retry event.Time
 	// BootstrapLeader makes this node run for election immediately in a new cluster, while the others wait.
 	BootstrapLeader bool
+	// DetectsRollback makes an election that depends on voters which have just started wait for the remaining ones, in
+	// case a disk was restored from a snapshot. Set it on all nodes.
+	DetectsRollback bool
 	// SnapshotPiece is the maximum number of bytes requested per FetchSnapshot, or 0 for 1 MiB. On a slow link,
 	// FetchSnapshot and Fetch request a fraction of it.
 	SnapshotPiece int32
@@ -67,6 +70,8 @@ type Raft struct {
 	leaderResigned bool         // delayed messages must not reinstate this epoch's leader
 	hw             int64
 	halted         bool // see E-7
+	unconfirmed    bool // the log may lack records that this node has acknowledged (E-14)
+	voterWait      voterWait
 
 	voters       []peer          // state of the current voters
 	voterIDs     []event.VoterID // from the latest voters record
@@ -111,6 +116,7 @@ func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
 	r := &Raft{
 		cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), reportedRole: numRoles,
 		voterIDs: cfg.Voters, votersOffset: -1, fetchSize: newFetchSize(cmp.Or(cfg.SnapshotPiece, 1<<20)),
+		unconfirmed: cfg.DetectsRollback && hard.Epoch > 0,
 	}
 	for _, id := range cfg.Voters {
 		r.voters = append(r.voters, newPeer(id))

@@ -175,6 +175,9 @@ func (r *Raft) runAction(a action, p *event.Packet) {
 		r.schedulePreVote()
 	case requestVotes:
 		r.requestVotes()
+		if r.role == Prospective && r.voterWait.active {
+			r.tallyVotes()
+		}
 	case beginEpoch:
 		r.sendBeginQuorumEpoch()
 	case fetch:

@@ -37,6 +37,9 @@ func (r *Raft) transitionTo(role Role, leader event.NodeID) {
 	r.timers.Clear(fetchTimer)
 	r.timers.Clear(retryTimer)
 	r.role, r.leader = role, leader
+	if leader != event.NoNode {
+		r.voterWait = voterWait{}
+	}
 	r.heardFromLeader, r.fetchInFlight, r.leaderHW, r.resigning, r.download = false, false, 0, false, download{}
 	r.observers = nil
 	for i := range r.voters {

@@ -24,8 +24,9 @@ type peer struct {
 	id event.VoterID
 
 	// Tracked during elections.
-	responded bool
-	granted   bool
+	responded   bool
+	granted     bool
+	unconfirmed bool // see event.VoteReply
 
 	// Tracked by the leader. Times start as never.
 	end              int64 // end of its flushed, matching log; initially quorum.Unknown

@@ -144,6 +144,18 @@ var (
 			Summary: "A replica on {{ $labels.instance }} has committed records that its leader lacks",
 		},
 	})
+	DiskRolledBack = declare(Kind{
+		ID: "disk-rolled-back", Scope: ScopeBroker,
+		Meaning: "in the last 30s, a broker has returned with less data than it had acknowledged",
+		Remedy: "Keep the other brokers running: that broker copies the records from them. Unless you have restored " +
+			"its disk from a snapshot, check that the disk honours flushes.",
+		Page: "cluster.md#disks-restored-from-a-snapshot",
+		alert: Alert{
+			For:     "0s",
+			Expr:    "max_over_time(highwater_finding{finding=\"disk-rolled-back\"}[15m]) > 0",
+			Summary: "{{ $labels.instance }} has found a broker with less data than it had acknowledged",
+		},
+	})
 	ReplicaDamaged = declare(Kind{
 		ID: "replica-damaged", Scope: ScopeBroker,
 		Meaning: "a replica has lost or corrupt records that are not repaired yet",

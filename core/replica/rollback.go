@@ -1,0 +1,255 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// A disk that is restored from a snapshot looks intact, but lacks records that its broker has acknowledged. Only the
+// other replicas can reveal that. With Config.DetectsRollback, three rules apply:
+//
+//  1. The log that a process finds at its start is unconfirmed, until the replica has left the ISR and the ELR or has
+//     caught up with a leader. A leader with an unconfirmed log serves no client until it has compared that log with
+//     those of the other replicas, or MaxComparisonTime has passed.
+//  2. A leader does not truncate a follower that is ahead: one that has all committed records of the leader, and may
+//     have more. It asks the controller to elect that follower instead.
+//  3. A leader removes a follower from the ISR and the ELR as soon as it sees that it lacks committed records.
+
+// MaxComparisonTime is how long a leader with an unconfirmed log waits for replicas that do not fetch. It covers
+// brokers that start together, and is short enough for a partition to stay available if one of them does not return.
+const MaxComparisonTime = 3 * event.Second
+
+// maxYieldAttempts limits the proposals to elect one follower in a leader epoch. The controller refuses a follower that
+// it has fenced, and the leader serves no client while it tries.
+const maxYieldAttempts = 16
+
+// comparison is what the leader has learned from comparing a follower's log with its own.
+type comparison struct {
+	done bool // The follower is not ahead.
+	// ahead is set while the leader tries to have the follower elected, in the incarnation brokerEpoch.
+	ahead       bool
+	brokerEpoch int64
+	proven      bool // The follower knows that records which the leader lacks are committed.
+	attempts    int
+	// incomplete is set while a member of the ISR or the ELR lacks committed records.
+	incomplete bool
+}
+
+// SetUnconfirmed records that the log may lack committed records, because it dates from before this process. Call it
+// before the first Assign.
+func (r *Replica) SetUnconfirmed() {
+	if mutant.Enabled(mutant.RestartedLogTrusted) {
+		return
+	}
+	r.unconfirmed = r.cfg.DetectsRollback
+}
+
+// IsUnconfirmed reports whether no other replica has shown yet that this log has all committed records.
+func (r *Replica) IsUnconfirmed() bool { return r.unconfirmed }
+
+// IsComparing reports whether this replica leads, but must serve no client because another may have more committed
+// records. It still serves its followers.
+func (r *Replica) IsComparing() bool {
+	if r.role != Leader {
+		return false
+	}
+	return r.awaitsFollowers || r.isYielding() || slices.ContainsFunc(r.peers, func(p peer) bool { return p.log.ahead })
+}
+
+// isYielding reports whether the proposal in flight asks for the election of a follower.
+func (r *Replica) isYielding() bool { return r.pendingISR.inFlight && r.pendingISR.p.Successor != nil }
+
+// ExpireComparison lets the leader serve clients if it has waited for MaxComparisonTime, and reports whether the wait
+// has ended. The log stays unconfirmed, so the leader still yields to a follower that arrives later.
+func (r *Replica) ExpireComparison(now event.Time) (expired bool) {
+	if !r.awaitsFollowers || now < r.since+MaxComparisonTime {
+		return false
+	}
+	r.awaitsFollowers = false
+	r.advanceHW()
+	return true
+}
+
+// reviewConfirmation must be called before a replaces the assignment.
+func (r *Replica) reviewConfirmation(a *event.Assignment) {
+	old := &r.assignment
+	electable := slices.Contains(a.ISR, r.cfg.Self) || slices.Contains(a.ELR, r.cfg.Self)
+	wasOutside := old.LeaderEpoch >= 0 && !old.IsFuture && !r.inISROrELR() && !slices.Contains(old.Adding, r.cfg.Self)
+	switch {
+	case !electable || a.IsFuture: // It becomes electable again only with all committed records.
+		r.unconfirmed = false
+	case wasOutside && a.Leader == r.cfg.Self && a.UncleanEpoch <= old.LeaderEpoch:
+		// A leader has yielded to this replica, which is ahead of that leader but perhaps not of all others.
+		r.SetUnconfirmed()
+	}
+}
+
+// confirmByLeader confirms the log of a follower that has all committed records. A new leader's high watermark can be
+// stale, but a record of its epoch follows everything that earlier leaders have committed.
+func (r *Replica) confirmByLeader(leaderHW int64) {
+	if r.log.LastEpoch() == r.assignment.LeaderEpoch && r.log.End() >= leaderHW {
+		r.unconfirmed = false
+	}
+}
+
+// confirmByFollowers confirms the log of a leader once no replica that is sure to have all committed records can be
+// ahead of it. If no other replica is electable, the leader needs to hear from all of them.
+func (r *Replica) confirmByFollowers() {
+	if !r.unconfirmed || r.role != Leader {
+		return
+	}
+	a := &r.assignment
+	hasElectable := slices.ContainsFunc(r.peers, func(p peer) bool { return r.isElectable(p.node) })
+	isAwaited := func(p peer) bool {
+		mayBeAhead := !hasElectable && !a.Recovering && !p.isFuture() && !slices.Contains(a.Adding, p.node)
+		return p.log.ahead || !p.log.done && (r.isElectable(p.node) || mayBeAhead)
+	}
+	// Once the leader has committed records of its own, no other log can replace it.
+	if r.hw > r.epochStart || !slices.ContainsFunc(r.peers, isAwaited) {
+		r.unconfirmed = false
+		r.awaitsFollowers = false
+	}
+}
+
+func (r *Replica) isElectable(n event.NodeID) bool {
+	return slices.Contains(r.assignment.ISR, n) || slices.Contains(r.assignment.ELR, n)
+}
+
+// compareLog records how the log of follower p compares with the leader's. It reports whether the follower is ahead,
+// and must keep its records.
+func (r *Replica) compareLog(p *peer, f *FetchState) (ahead bool) {
+	if !r.cfg.DetectsRollback || p.isFuture() {
+		return false
+	}
+	ahead, proven := r.isAhead(p, f)
+	if mutant.Enabled(mutant.LeaderTruncatesFollowerAhead) {
+		ahead = false
+	}
+	ahead = ahead && (p.log.attempts < maxYieldAttempts || r.isYielding())
+	p.log.ahead, p.log.proven, p.log.brokerEpoch, p.log.done = ahead, proven, f.BrokerEpoch, !ahead
+	if r.unconfirmed {
+		r.confirmByFollowers()
+		r.advanceHW()
+	}
+	return ahead
+}
+
+// isAhead reports whether follower p has records that the leader lacks and that may be committed, and whether it can
+// lead without the loss of any that are. proven is set if the follower knows that those records are committed.
+//
+// A leader cannot tell whether its own disk was restored, so the follower must be a safe choice even if it was not.
+func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
+	a := &r.assignment
+	if f.LastEpoch == a.LeaderEpoch { // The follower has its last record from this leader.
+		return false, false
+	}
+	electable := r.isElectable(p.node)
+	mayHaveDiscardedRecords := a.UncleanEpoch > 0 && f.LastEpoch < a.UncleanEpoch ||
+		!electable && (a.Recovering || slices.Contains(a.Adding, p.node))
+	if mayHaveDiscardedRecords {
+		return false, false
+	}
+
+	// The logs have nothing in common from offset end on.
+	epoch, end := r.log.EndOffsetFor(f.LastEpoch)
+	switch {
+	case f.LastEpoch < 0:
+		end = r.epochStart
+	case epoch < 0:
+		end = r.log.Start()
+	}
+	hasLaterEpoch := end < r.epochStart // The leader was elected with records from after the follower's last epoch.
+	switch {
+	case r.hw > end || !electable && (hasLaterEpoch || f.Flushed < end):
+		return false, false // The follower may lack committed records.
+	case f.HighWatermark > end:
+		return true, true
+	case !r.unconfirmed || hasLaterEpoch || r.log.End() > r.epochStart:
+		// Without a proof, the leader does not give up records that it may have acknowledged with acks=1.
+		return false, false
+	}
+
+	isEmpty := r.log.Start() == r.log.End()
+	extends := f.Offset > end && (isEmpty || epoch == f.LastEpoch || epoch == f.PreviousEpoch && end <= f.PreviousEnd)
+	if extends {
+		return electable || f.LogStart >= r.log.Start(), false
+	}
+	// Each log has records that the other lacks. Those of the later epoch have replaced the others.
+	return electable && !isEmpty && epoch < f.LastEpoch && r.hw <= f.PreviousEnd, false
+}
+
+// proposeYielding makes the pending proposal one to elect a follower that is ahead, and reports whether there is one.
+func (r *Replica) proposeYielding() bool {
+	for i := range r.peers {
+		p := &r.peers[i]
+		if p.log.ahead && p.log.attempts == maxYieldAttempts {
+			p.log.ahead = false
+			r.advanceHW()
+		}
+		if !p.log.ahead {
+			continue
+		}
+		if !p.log.proven && r.log.End() > r.epochStart {
+			invariant.Violated("R-12: the leader of %s yields without a proof, but has appended up to offset %d",
+				r.assignment.TP, r.log.End())
+		}
+		p.log.attempts++
+		r.draftProposal(func(q *peer) bool { return q == nil || slices.Contains(r.assignment.ISR, q.node) })
+		r.pendingISR.p.Successor = &event.ISRMember{Node: p.node, BrokerEpoch: p.log.brokerEpoch}
+		r.pendingISR.inFlight = true
+		return true
+	}
+	return false
+}
+
+// checkComplete must be called with each fetch of p that matches the leader's log, before its progress is recorded. An
+// electable replica has flushed all committed records, so one that begins with fewer has lost some.
+func (r *Replica) checkComplete(p *peer, f *FetchState) {
+	if mutant.Enabled(mutant.IncompleteFollowerStays) {
+		return
+	}
+	switch {
+	case f.Flushed >= r.hw:
+		p.log.incomplete = false
+	case !p.matched && f.Offset < r.hw && r.cfg.DetectsRollback && r.isElectable(p.node):
+		p.log.incomplete = true
+	}
+}
+
+// incompleteFollowers returns the members of the ISR and the ELR that lack committed records.
+func (r *Replica) incompleteFollowers() (nodes []event.NodeID) {
+	for i := range r.peers {
+		if p := &r.peers[i]; p.log.incomplete && r.isElectable(p.node) {
+			nodes = append(nodes, p.node)
+		}
+	}
+	return nodes
+}
+
+// Rollback is what a leader knows about the loss of records on its own disk, or on that of a follower.
+type Rollback uint8
+
+// The results of a comparison.
+const (
+	NoRollback         Rollback = iota
+	LeaderMayBeBehind           // The follower has more records, which a crash of the leader can explain as well.
+	LeaderRolledBack            // The follower has committed records that the leader lacks.
+	FollowerRolledBack          // The follower is electable, but lacks committed records.
+)
+
+// RollbackOf returns what the leader has learned from the latest fetch of follower n.
+func (r *Replica) RollbackOf(n event.NodeID) Rollback {
+	switch p := r.peer(n); {
+	case p == nil:
+	case p.log.ahead && p.log.proven:
+		return LeaderRolledBack
+	case p.log.ahead:
+		return LeaderMayBeBehind
+	case p.log.incomplete:
+		return FollowerRolledBack
+	}
+	return NoRollback
+}

@@ -1,0 +1,45 @@
+package replication
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// RolledBack describes a replica that has returned without committed records, as from a snapshot of its disk.
+type RolledBack struct {
+	Name string // topic name
+	TP   event.TP
+	Node event.NodeID
+}
+
+// SetUnconfirmed records that p was assigned to this broker before its process started, so that its log, or the lack
+// of one, may come from a snapshot of the disk. It precedes the first Assign.
+func (s *Set) SetUnconfirmed(p *Partition) { p.replica.SetUnconfirmed() }
+
+// onRollback acts on a new result of comparing the log of the leader p with that of follower n.
+func (s *Set) onRollback(p *Partition, n event.NodeID, result replica.Rollback, out *event.Buf) {
+	switch result {
+	case replica.NoRollback:
+		return
+	case replica.LeaderMayBeBehind:
+		out.Hit("shard/follower-ahead")
+	case replica.LeaderRolledBack:
+		out.Hit("shard/leader-rolled-back")
+		s.stats.RolledBack.Add(RolledBack{Name: p.name, TP: p.tp, Node: s.cfg.Node})
+	case replica.FollowerRolledBack:
+		out.Hit("shard/follower-rolled-back")
+		s.stats.RolledBack.Add(RolledBack{Name: p.name, TP: p.tp, Node: n})
+	}
+	s.isr.nextCheck = min(s.isr.nextCheck, s.now)
+}
+
+// expireComparisons lets the leaders serve that have waited too long for another replica. Unlike the ISR check, it also
+// runs while the controller does not respond.
+func (s *Set) expireComparisons(out *event.Buf) {
+	for _, p := range s.isr.led {
+		if p.replica.ExpireComparison(s.now) {
+			out.Hit("shard/comparison-expired")
+			s.notifyProgress(p, out)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// A leader that has been replaced loses the records that it has not committed. While that is possible, it therefore
+// acknowledges acks=1 writes only once they are committed (H-31).
+
+// pauseGap is the time between two steps from which the shard may have been paused for long enough to be replaced.
+// The followers of a running leader fetch twice in that time.
+const pauseGap = event.Second
+
+// leadership is what the shard knows about whether it still leads the partitions that it was assigned.
+type leadership struct {
+	cutOff bool // see event.ImageStale
+	// paused is set from a pause until the response to ConfirmImage. pausedAgain is set if that request predates the
+	// latest pause.
+	paused, pausedAgain bool
+}
+
+// mayBeReplaced reports whether another broker may lead the partitions of this shard.
+func (l *leadership) mayBeReplaced() bool {
+	if mutant.Enabled(mutant.CutOffLeaderAcknowledges) {
+		return l.paused
+	}
+	return l.cutOff || l.paused
+}
+
+// notePause must be called before a step at the given time. After a pause, the shard gets the writes that have waited
+// in the sockets before the metadata manager can learn of an election.
+func (s *Shard) notePause(now event.Time, out *event.Buf) {
+	if now-s.now < pauseGap || !s.replicas.HasFollowers() {
+		return
+	}
+	if mutant.Enabled(mutant.PausedLeaderAcknowledges) {
+		return
+	}
+	out.Hit("shard/leader-resumed")
+	l := &s.leadership
+	if !l.paused {
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ConfirmImage{})
+	}
+	l.paused, l.pausedAgain = true, l.paused
+}
+
+// onImageConfirmed ends the wait after a pause. The shard has applied any election that has replaced it.
+func (s *Shard) onImageConfirmed(out *event.Buf) {
+	l := &s.leadership
+	l.paused, l.pausedAgain = l.pausedAgain, false
+	if l.paused {
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ConfirmImage{})
+		return
+	}
+	s.releaseAllFlushed(out)
+}
+
+func (s *Shard) setCutOff(cutOff bool, out *event.Buf) {
+	s.leadership.cutOff = cutOff
+	s.releaseAllFlushed(out)
+}
