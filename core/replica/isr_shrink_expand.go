@@ -52,8 +52,6 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	case r.mayOfferLeadershipToELR(now):
 		r.offeredAt = now
 		r.proposeSteppingDown(now)
-	case r.awaitsFollowers:
-		// A follower that joined the ISR would end the ELR, whose members may be ahead.
 	case r.mayLoseInheritedLog():
 		// No follower may join until that log is durable.
 	case r.shouldLeaveFullDisk():
@@ -385,6 +383,9 @@ func (r *Replica) isJoinCandidate(now event.Time, p *peer) bool {
 	}
 	if !p.matched || p.flushed < minOffset || p.logStart < r.log.Start() {
 		return false // as leader, it could lack committed records or expose deleted ones
+	}
+	if r.awaitsFollowers { // A larger ISR would end the ELR, whose members may be ahead.
+		return false
 	}
 	if r.staysOutWhileFull(p) {
 		return false

@@ -36,7 +36,7 @@ var scriptedMutants = map[mutant.ID]string{
 func TestMutants_AreFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, c := range mutant.DetectedBy(mutant.ReplicaTests) {
-		if scriptedMutants[c] != "" {
+		if scriptedMutants[c] != "" || c == mutant.IncompleteFollowerStays {
 			continue
 		}
 		mutant.Enable(c)
@@ -65,6 +65,14 @@ func TestMutants_AreFoundByScripts(t *testing.T) {
 		} else {
 			t.Logf("%v: %v", c, err)
 		}
+	}
+}
+
+func TestMutants_IncompleteFollowerIsFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	mutant.Enable(mutant.IncompleteFollowerStays)
+	if checkIncompleteFollowerLeaves() == nil {
+		t.Error("the mutant has survived")
 	}
 }
 

@@ -6,15 +6,16 @@ import (
 )
 
 // A leader that has been replaced without learning of it lacks what its successor has written. If it told a consumer
-// where the log ends, or that a position is beyond that end, the consumer would skip or repeat records. The router
-// therefore holds such a response until the image is confirmed, and sends those results only if this broker still
-// leads in the same epoch (F-7). The others become NOT_LEADER_OR_FOLLOWER, which clients retry.
+// where the log ends, that a position is beyond that end, or which offsets its group has committed, the consumer would
+// skip or repeat records. The router therefore holds such a response until the image is confirmed, and sends those
+// results only if this broker still leads in the same epoch (F-7). The others become errors that clients retry.
 
 // endClaim is a result that is right only if the log has no later records on another broker.
 type endClaim struct {
-	index int // in the response
-	tp    event.TP
-	epoch int32 // the leader epoch in the image from which the request was served
+	index   int // in the response
+	tp      event.TP
+	epoch   int32              // the leader epoch in the image from which the request was served
+	offsets *event.OffsetFetch // the request, if the result is a group's offsets
 }
 
 // confirmWait is a complete response that waits for ImageConfirmed.
@@ -50,7 +51,7 @@ func (w *confirmWait) onConfirmed(rt *Router, _ *event.Event, _ *event.ImageConf
 	for _, c := range w.claims {
 		if _, p := rt.image.StoredPartition(c.tp); p == nil || p.Leader != rt.cfg.Node || p.LeaderEpoch != c.epoch {
 			out.Hit("router/replaced-leader-withholds-end")
-			w.withdraw(c.index)
+			w.withdraw(c)
 		}
 	}
 	rt.finish(w.requestID, w.reply, out)
@@ -59,7 +60,7 @@ func (w *confirmWait) onConfirmed(rt *Router, _ *event.Event, _ *event.ImageConf
 func (w *confirmWait) expire(_ *Router, out *event.Buf) {
 	out.Hit("router/end-unconfirmed")
 	for _, c := range w.claims {
-		w.withdraw(c.index)
+		w.withdraw(c)
 	}
 	out.Reply(w.requestID, w.reply)
 }
@@ -68,10 +69,15 @@ func (w *confirmWait) cancel(_ *Router, out *event.Buf) {
 	event.Return(event.HeldBy(w.reply), func(back event.Event) { out.SendMachine(back.To, w.requestID, back.Body) })
 }
 
-// withdraw replaces result i with an error.
-func (w *confirmWait) withdraw(i int) {
+// withdraw replaces the result of c with an error.
+func (w *confirmWait) withdraw(c endClaim) {
 	const code = event.CodeNotLeaderOrFollower
-	switch reply := w.reply.(type) {
+	notCoordinator := event.Failure{Code: event.CodeNotCoordinator}
+	switch i := c.index; reply := w.reply.(type) {
+	case *event.OffsetFetchReply:
+		w.reply = c.offsets.ErrorReply(notCoordinator)
+	case *event.GroupBatchReply:
+		reply.Items[i] = c.offsets.ErrorReply(notCoordinator)
 	case *event.FetchReply:
 		reply.Partitions[i].Code = code
 	case *event.ListOffsetsReply:

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -79,6 +81,7 @@ type coordinatorWait struct {
 	results   []event.Body
 	remaining int
 	merge     func(results []event.Body) event.Body
+	claims    []endClaim
 }
 
 // sendToCoordinators passes each part of req to the worker that leads its partition of the named topic.
@@ -150,6 +153,13 @@ func (w *coordinatorWait) call(
 	out.SendMachine(event.Machine{Role: role, Index: shard}, w.requestID, &event.CoordinatorCall{
 		Index: len(w.results), Partition: p.Number, Request: req, Principal: rt.principal(w.requestID.Conn),
 	})
+	// For stable offsets, the coordinator confirms its leadership with a write.
+	if fetch, ok := req.(*event.OffsetFetch); ok && !fetch.RequireStable {
+		for _, c := range rt.claimEnd(nil, len(w.results), topic.TP(p.Number)) {
+			c.offsets = fetch
+			w.claims = append(w.claims, c)
+		}
+	}
 	w.results = append(w.results, nil)
 	w.remaining++
 }
@@ -179,9 +189,12 @@ func listErrorCode(code event.Code) event.Code {
 func (w *coordinatorWait) onResult(rt *Router, _ *event.Event, m *event.CoordinatorResult, out *event.Buf) {
 	w.results[m.Index] = m.Reply
 	w.remaining--
-	if w.remaining == 0 {
-		rt.finish(w.requestID, w.merge(w.results), out)
+	if w.remaining > 0 {
+		return
 	}
+	hasFailed := func(c endClaim) bool { return w.results[c.index].(*event.OffsetFetchReply).Code != event.CodeNone }
+	rt.unpark(w.requestID)
+	rt.replyConfirmed(w.requestID, w.merge(w.results), slices.DeleteFunc(w.claims, hasFailed), out)
 }
 
 func (w *coordinatorWait) expire(*Router, *event.Buf) {

@@ -29,8 +29,8 @@
 //	     or log start offset, an error, or the end of an error. The client sends only changes (KIP-227).
 //	F-6  Memory that fetches use again has one owner at a time: a message to a shard returns to the router only with
 //	     its response, and the items of a session are lent to one fetch.
-//	F-7  A client learns where a replicated log ends, or that its position is beyond that end, only from a broker that
-//	     has confirmed its leadership after the request arrived. (by construction)
+//	F-7  A client learns where a replicated log ends, that its position is beyond that end, or its group's offsets,
+//	     only from a broker that has confirmed its leadership after the request arrived. (by construction)
 //
 // The router holds no partition state, does not order responses within a connection (net/conn does), and knows no
 // wire format.

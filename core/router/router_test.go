@@ -14,6 +14,8 @@ import (
 // fixture runs a router while the test plays the shards and the metadata manager. Topic "a" has 8 partitions, on two
 // shards by default.
 type fixture struct {
+	withholdsConfirmations bool // Otherwise the fixture responds to ConfirmImage at once.
+
 	t      *testing.T
 	router *Router
 	im     *metadata.Image
@@ -104,6 +106,12 @@ func (s *fixture) step(ev event.Event) {
 		case e.Op == event.OpCloseConn:
 			s.reply[e.RequestID] = nil
 		}
+	}
+	i := slices.IndexFunc(s.sent, func(m event.Message) bool { _, ok := m.Body.(*event.ConfirmImage); return ok })
+	if i >= 0 && !s.withholdsConfirmations {
+		asked := s.sent[i]
+		s.sent = slices.Delete(s.sent, i, i+1)
+		s.from(asked.To, asked.RequestID, &event.ImageConfirmed{})
 	}
 }
 

@@ -29,6 +29,7 @@ var checkers = []struct {
 	{always, attachWaste},
 	{(*fault.Header).Replicated, attachPlannedChanges},
 	{always, attachFetchSize},
+	{func(h *fault.Header) bool { return h.Profile == fault.Dense }, attachReplacedLeaders},
 	{always, attachProducerState},
 	{always, attachCompaction},
 	// A copy of one disk has neither peers nor an object store to recover with.

@@ -56,7 +56,7 @@ func (c *lateChecker) lookAtLeader(node int) {
 		committed += hw
 		awaitsJoin := r.JoinDeadline() != event.Never && cl.NodeTime(node) < r.JoinDeadline()
 		flushed := min(held.Log.Flushed(), flushedByFollowers(r, event.NodeID(node)))
-		mayCommit := hw < flushed && r.EnoughReplicas() && !awaitsJoin
+		mayCommit := hw < flushed && r.EnoughReplicas() && !awaitsJoin && !r.IsComparing()
 		if mayCommit && c.isLate(leaderTask{node: node, tp: held.TP, offset: hw}) {
 			cl.Failf(property.TimelyProgress, "broker %d has known for %d ms that all in-sync replicas of %s have "+
 				"flushed up to offset %d, but its high watermark is %d", node, leaderLimit/event.Millisecond, held.TP,

@@ -60,6 +60,7 @@ type Cluster struct {
 	uncleanElected map[event.TP]bool // an unclean election was allowed since a disk was last replaced
 	electionsDue   bool              // see ChooseUncleanLeaders
 	lostCopies     []lostCopies
+	restoring      *node // see isRestoring
 
 	outcome    Outcome
 	probesSeen map[string]bool // never iterated

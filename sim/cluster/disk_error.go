@@ -124,7 +124,9 @@ func (n *node) restart(c disk.Crash, after event.Time) {
 
 // scheduleBoot boots the node after the given delay, unless that is event.Never or it has booted in the meantime.
 func (n *node) scheduleBoot(after event.Time) {
+	n.bootsAt = event.Never
 	if after != event.Never {
-		n.cl.schedule(item{at: n.cl.now + after, kind: dueBoot, a: uint64(n.incarnation), node: n})
+		n.bootsAt = n.cl.now + after
+		n.cl.schedule(item{at: n.bootsAt, kind: dueBoot, a: uint64(n.incarnation), node: n})
 	}
 }

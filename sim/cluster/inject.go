@@ -32,6 +32,9 @@ func (cl *Cluster) Inject(f *fault.Fault, at fault.Occurrence) (applied bool) {
 	if kind.Disturbs == 0 {
 		panic("cluster: the action " + f.Do + " has no row in the table of package fault")
 	}
+	if cl.isRestoring() {
+		return false
+	}
 	cl.injections++
 	if f.Do != fault.DoStartCopy {
 		cl.endCopy()
@@ -113,6 +116,10 @@ func (n *node) applyFault(f *fault.Fault, op event.Op, io event.IOID) (applied b
 		return n.loseJournal(f)
 	case fault.DoStartCopy:
 		return n.startCopy(f)
+	case fault.DoSnapshot:
+		return n.takeSnapshot()
+	case fault.DoRollBack:
+		return n.rollBack()
 	case fault.DoSwap:
 		return n.swapDisks(f)
 	case fault.DoPartition:

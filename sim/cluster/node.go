@@ -46,6 +46,9 @@ type node struct {
 	exchange         addressExchange
 	pausedUntil      event.Time     // end of a whole-process pause
 	wiped            bool           // the disk was replaced with an empty one at some point
+	snapshot         *diskSnapshot  // the latest, until the node has served from it
+	rolledBack       bool           // the disk was replaced with a snapshot at some point
+	bootsAt          event.Time     // when the latest downtime ends
 	swapped          *node          // the node whose disk this one has; nil normally
 	dropped          *waiver.Waiver // set if a sync has dropped data in this incarnation
 	diskTime         fault.Rand

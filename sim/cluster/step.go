@@ -71,6 +71,7 @@ func (w *worker) apply(ev *event.Event) bool {
 		cl.Count(property.UnexpectedHalt)
 		n.confirmDirs()
 		n.checkRestoreAccepted()
+		n.checkSnapshotNoticed()
 		if n.swapped != nil {
 			cl.Fail(property.ForeignDisk,
 				"the broker became ready on another broker's disk, expected it to refuse to start")

@@ -41,6 +41,8 @@ func NewDensePlan(seed uint64) (*Plan, DenseWork) {
 		work.ChangesMinISR = true
 	case 2:
 		faults.wipes = true
+	case 3:
+		faults.rollbacks = h.Topics[0].MinInsync > 1 // Otherwise one disk may have the only copy.
 	}
 	if work.Load == DistantBroker {
 		h.Capacity = &Capacity{Delays: make([]event.Time, h.Nodes)}
@@ -80,6 +82,7 @@ type denseFaults struct {
 	partitions int
 	gapMs      int // the mean time between two faults
 	wipes      bool
+	rollbacks  bool
 	at         event.Time // when the next fault may fire
 }
 
@@ -90,7 +93,14 @@ func (d *denseFaults) addAll() {
 			d.loseLeader, d.loseLeader, d.cutOffLeader, d.cutOffControllers, d.cutOffControllers, d.cutOffFollower,
 			d.crashReplica, d.crashReplica, d.pause, d.slowDown, d.crashAll, d.stop, d.interruptChange))
 	}
+	if d.OneIn(4) {
+		chosen = append(chosen, d.outlastLeader)
+	}
 	for d.at = 1500 * event.Millisecond; d.at < DenseHorizon; d.at += d.millis(0, 2*d.gapMs) {
+		if d.rollbacks && !d.OneIn(3) {
+			d.rollBack()
+			continue
+		}
 		Pick(d.Seq, chosen...)()
 		if d.wipes && d.OneIn(4) {
 			crash := d.crash(d.onReplica(), d.logMillis(10, 2000))
@@ -108,6 +118,39 @@ func (d *denseFaults) loseLeader() {
 
 func (d *denseFaults) cutOffLeader() {
 	d.addCutOff(d.millis(1500, 4000), d.onRole(RoleLeader, AtProduce))
+}
+
+// outlastLeader cuts off or pauses a partition's leader until long after it has been replaced.
+func (d *denseFaults) outlastLeader() {
+	lasts, on := d.millis(5000, 7000), d.onRole(RoleLeader, AtProduce)
+	if d.OneIn(2) {
+		d.addCutOff(lasts, on)
+	} else {
+		d.add(Fault{Do: DoPause, For: lasts, On: on})
+	}
+}
+
+// rollBack restores a replica's disk from a snapshot. Meanwhile its broker may have restarted, and another may have
+// fallen behind. The broker fails alone, or together with all others.
+func (d *denseFaults) rollBack() {
+	snapshot := d.add(Fault{Do: DoSnapshot, On: d.onReplica()}).ID
+	later := func(least, most int) Trigger {
+		d.at += d.millis(least, most)
+		return Trigger{SameNode: true, Point: AtEvent, Nth: 1, After: snapshot, NotBefore: d.at}
+	}
+	if d.OneIn(3) {
+		d.crash(later(10, 300), d.logMillis(10, 300))
+		d.at += event.Second
+	}
+	all := d.OneIn(2)
+	if all && d.OneIn(2) {
+		d.add(Fault{Do: DoPause, For: 6 * event.Second, On: d.onRole(RoleFollower, AtEvent)})
+		d.at += 2500 * event.Millisecond
+	}
+	crash := d.crash(later(100, 1500), d.logMillis(10, 400))
+	crash.All = all
+	d.add(Fault{Do: DoRollBack, On: Trigger{SameNode: true, Point: AtBoot, Nth: 1, After: crash.ID}})
+	d.at += 2 * event.Second
 }
 
 // cutOffControllers cuts off the leader of the metadata quorum at a write, and then its successor, which may crash.

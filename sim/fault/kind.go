@@ -123,6 +123,8 @@ var kinds = map[string]Kind{
 	DoNewMetadata: {Text: "metadata store lost", Disturbs: PartialFault, Point: AtBoot},
 	DoRemoveDisk:  {Text: "one disk removed", Disturbs: PartialFault, Internal: true},
 	DoWipe:        {Text: "disk wiped", Disturbs: PartialFault, Point: AtBoot},
+	DoSnapshot:    {Text: "snapshot of the disk taken", Disturbs: PartialFault},
+	DoRollBack:    {Text: "disk restored from its snapshot", Disturbs: PartialFault, Point: AtBoot},
 	DoSwap:        {Text: "disk swapped with another broker's", Disturbs: PartialFault, Point: AtBoot, Lasting: true},
 
 	DoClockJump:   {Text: "wall clock jumps", Disturbs: LeaderCrash, Waives: WaivesClock},

@@ -457,6 +457,10 @@ const (
 	// DoStartCopy starts a second process on a copy of a running node's disk. It lasts until it is refused, for at most
 	// Fault.For, and until the next fault.
 	DoStartCopy = "start-copy"
+	// DoSnapshot copies the disk of a running node, and DoRollBack lets the node boot from the latest such copy. That
+	// needs the other nodes to be free of faults, and no other fault fires until the node has recovered.
+	DoSnapshot = "snapshot"
+	DoRollBack = "roll-back"
 )
 
 // Fault targets, the values of Fault.Where.

@@ -38,6 +38,8 @@ type Progress struct {
 	Deleted                 bool // the topic is in the trash
 	Recovering              bool // its assignment shows an unclean election that some replica has yet to follow
 	HasManifest             bool // the leader knows the epochs of its remote records
+	Unconfirmed             bool // no other replica has shown that the log has all committed records
+	Comparing               bool // the leader serves only its followers
 }
 
 // Replica is a partition on one node. Only the ledger may modify it.
@@ -76,7 +78,8 @@ func countCurrent(list []*Replica, hosted []*shard.HostedReplica, stopping bool)
 			r.HW != p.Replica().HighWatermark() || r.Role != p.Replica().Role() ||
 			r.PageCursor != producers.Missing() || r.Producers != producers.Len() ||
 			r.Damaged != (len(stored.Damaged()) > 0) || r.Rebuilding != stored.Rebuilding() || r.Stopping != stopping ||
-			r.HasManifest != p.HasManifest() {
+			r.HasManifest != p.HasManifest() ||
+			r.Unconfirmed != p.Replica().IsUnconfirmed() || r.Comparing != p.Replica().IsComparing() {
 			return i
 		}
 	}
@@ -95,6 +98,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 		Epoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Role: view.Replica.Role(),
 		Damaged: len(view.Damage) > 0, Rebuilding: view.Rebuilding, Stopping: stopping, HasManifest: view.HasManifest,
 		Deleted: view.Deleted, Recovering: a.Recovering,
+		Unconfirmed: view.Replica.IsUnconfirmed(), Comparing: view.Replica.IsComparing(),
 	}
 	if now == r.Progress && *view.Tier == r.Tier && a.Limits == r.Limits {
 		return false

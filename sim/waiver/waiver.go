@@ -93,6 +93,7 @@ const (
 	Damaged         Kind = "damaged"          // a fault destroyed data that has no second copy on its disk
 	Corrupted       Kind = "corrupted"        // a fault corrupted records that another replica has
 	Wiped           Kind = "wiped"            // a disk was replaced with an empty one
+	RolledBack      Kind = "rolled-back"      // a disk was replaced with a snapshot of itself
 	DiskFault       Kind = "disk-fault"       // any other fault of a disk
 	StoreFault      Kind = "store-fault"      // the object store has failed a read or returned corrupt data
 	ClockFault      Kind = "clock-fault"

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // The failover property test must catch a new leader that has lost its producer state.
@@ -53,6 +54,8 @@ func TestMutants_AreFoundByCuts(t *testing.T) {
 		switch m {
 		case mutant.TierUploadStartsOver, mutant.TierCheckStopsUploads:
 			err = runBursts(t, 1, 1)
+		case mutant.LostQuorumIsCutOff:
+			err = runLostVoters(t, 3, fault.DoKill)
 		case mutant.QuotaCheckedOnArrival:
 			err = runGreedyFetches()
 		default:

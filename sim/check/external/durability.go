@@ -74,7 +74,7 @@ func (c *durability) checkAck(
 	}
 	part := topic.Partition(p.Partition)
 	want := c.minCopies(im, topic, part)
-	wiped := func(id event.NodeID) bool { return cl.WasWiped(int(id)) }
+	wiped := func(id event.NodeID) bool { return cl.WasWiped(int(id)) || cl.WasRolledBack(int(id)) }
 	if got := countCopies(event.NodeID(node), part, cl.NodeCount(), want, holds, wiped); got < want {
 		Report(cl, Violated(property.DurableBeforeAck, "broker %d: the batch for %s-%d at offset %d was acknowledged "+
 			"with acks=all while durable on %d replicas, expected at least %d", node, name, p.Partition, offset, got,
@@ -94,7 +94,7 @@ func (c *durability) minCopies(im *metadata.Image, t *metadata.Topic, p *metadat
 }
 
 // countCopies counts the nodes that hold a batch which leader has acknowledged, until it has enough. A replica whose
-// disk was wiped counts, since it may have held the batch.
+// disk was wiped or rolled back counts, since it may have held the batch.
 func countCopies(
 	leader event.NodeID, p *metadata.Partition, nodes, enough int, holds, wiped func(event.NodeID) bool,
 ) int {

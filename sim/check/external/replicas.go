@@ -126,12 +126,13 @@ func (r *Replicas) check(cl *cluster.Cluster, s *ledger.Replica, held *shard.Rep
 	Report(cl, f, scopes...)
 }
 
-// checkComplete checks that the newest leader has every record that is committed on its branch (lost-record). Unlike
-// the histories of clients, this covers the internal topics.
+// checkComplete checks that the newest leader has every record that is committed on its branch before it serves clients
+// (lost-record). Unlike the histories of clients, this covers the internal topics.
 func checkComplete(cl *cluster.Cluster, s *ledger.Replica) {
 	p := s.Partition
 	committed := p.BranchAt(s.Epoch).Committed
-	if s.Role == replica.Leader && s.Epoch == p.LeaderEpoch && !s.Damaged && !s.Path.HasPrefix(committed) && s.Known {
+	serves := s.Role == replica.Leader && !s.Comparing
+	if serves && s.Epoch == p.LeaderEpoch && !s.Damaged && !s.Path.HasPrefix(committed) && s.Known {
 		Report(cl, Violated(property.LostRecord,
 			"%s: broker %d leads epoch %d with the log [%d, %d), which lacks committed records below offset %d", p,
 			s.Node, s.Epoch, s.Start, s.End, committed.End()), cl.CurrentDamage(p.TP))

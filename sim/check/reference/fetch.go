@@ -122,6 +122,11 @@ func (q *request) mayAbandonRead(now event.Time) bool {
 // wasStaleDuring reports whether the router's image has been stale at some time since q arrived.
 func (m *Model) wasStaleDuring(q *request) bool { return m.node.workers[m.worker].staleUntil > q.clock }
 
+// mayBeReplaced reports whether the broker could not tell in time that it still leads.
+func (m *Model) mayBeReplaced(q *request) bool {
+	return m.wasStaleDuring(q) || m.now >= q.arrived+event.MaxConfirmationTime
+}
+
 // fetchCheck accumulates what is known of one Fetch response.
 type fetchCheck struct {
 	q           *request
@@ -141,7 +146,7 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 		if got.Code == event.CodeNotLeaderOrFollower && w.interrupted() {
 			return true
 		}
-		if got.Code == event.CodeNotLeaderOrFollower && m.wasStaleDuring(f.q) &&
+		if got.Code == event.CodeNotLeaderOrFollower && m.mayBeReplaced(f.q) &&
 			w.any(func(s *state) bool { return p.Offset > s.End || p.LastFetchedEpoch > s.Epoch }) {
 			return true // A leader that may have been replaced cannot know that the position does not exist.
 		}
@@ -220,6 +225,8 @@ func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartition
 		return true // The fetch ended while it waited for the manifest.
 	case s.needsManifest(p.LastFetchedEpoch) && p.Offset >= s.Start && got.Code == event.CodeOffsetNotAvailable:
 		return true
+	case s.Unconfirmed && p.Offset > s.End && got.Code == event.CodeOffsetNotAvailable:
+		return true // Another replica may have that offset.
 	case p.Offset < s.Visible || p.LastFetchedEpoch > s.Epoch:
 	case p.LastFetchedEpoch >= 0 && (epoch < p.LastFetchedEpoch || end < p.Offset):
 		return got.Code == event.CodeNone && got.Diverging && got.DivergingEpoch == epoch && got.DivergingEnd == end

@@ -90,6 +90,7 @@ type worker struct {
 	undecidedSince event.Time
 	proposedAt     event.Time // of the latest AlterPartition request
 	staleUntil     uint64     // the last step at which the router's image was stale
+	cutOffUntil    uint64     // the clock at which the shard last learned that it is no longer cut off
 	// withoutController is the last step at which the proposals had been undecided for the replica lag time.
 	withoutController uint64
 	// followerProgress is when each follower last advanced in any partition, which may have been deleted since.

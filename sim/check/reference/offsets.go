@@ -47,7 +47,7 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 					want.Epoch, want.End = s.epochEnd(p.Epoch)
 				}
 				if want.Code == event.CodeNone && want.End < 0 && got.Code == event.CodeNotLeaderOrFollower &&
-					m.wasStaleDuring(q) {
+					m.mayBeReplaced(q) {
 					return true // A leader that may have been replaced cannot know that the epoch does not exist.
 				}
 				return got == want ||
@@ -104,7 +104,8 @@ func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *even
 		code, got := reply.Partitions[i].Code, m.resolve(&reply.Partitions[i], p.Timestamp)
 		at := target{name: p.Name, id: p.ID, partition: p.Partition, anyReplica: req.DebugReplica}
 		if states, ok := m.explain(property.OffsetResponse, q, at, code, func(_ *replicaModel, w window) bool {
-			return code == event.CodeNotLeaderOrFollower && w.interrupted() || w.any(func(s *state) bool {
+			unconfirmed := m.now >= q.arrived+event.MaxConfirmationTime
+			return code == event.CodeNotLeaderOrFollower && (w.interrupted() || unconfirmed) || w.any(func(s *state) bool {
 				if req.DebugReplica && s.Log != nil {
 					return s.explainsReplicaLookup(p.Timestamp, code, got)
 				}

@@ -224,7 +224,10 @@ func (m *Model) mayReject(q *request, r *replicaModel, w window, s *state, b rec
 			m.workerOf(r.TP).withoutController > q.clock
 		// A leader that is still restoring its producer state cannot recognize a duplicate.
 		undecided := s.Rebuilding && b.ProducerID() >= 0
-		return s.Role != replica.Leader || s.Stopping || s.Epoch != w.first().Epoch || cutOff || undecided
+		// Without a controller and below the minimum ISR, a leader can neither commit nor rule out its replacement.
+		cutOff = cutOff || req.Acks == 1 && len(s.isr) < s.minISR && m.workerOf(r.TP).cutOffUntil > q.clock
+		return s.Role != replica.Leader || s.Comparing || s.Stopping || s.Epoch != w.first().Epoch || cutOff ||
+			undecided
 	case event.CodeRequestTimedOut:
 		return m.timedOut(q, req.TimeoutMs)
 	case event.CodeNotEnoughReplicas, event.CodeNotEnoughReplicasAfter:

@@ -2,6 +2,7 @@ package reference
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -156,6 +157,14 @@ func (m *Model) storeOf(tp event.TP) *store.Store { return m.broker().Shard(m.sh
 func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 	if sh := m.broker().Shard(m.worker); m.header.RetentionCheckMs > 0 && cluster.MayEndTurn(sh, ev) {
 		m.checkExpiry(m.node.workers[m.worker].replicas, sh.Store())
+	}
+	if notice, ok := ev.Body.(*event.ImageStale); ok {
+		w := &m.node.workers[m.worker]
+		if notice.CutOff {
+			w.cutOffUntil = math.MaxUint64
+		} else {
+			w.cutOffUntil = min(w.cutOffUntil, m.clock)
+		}
 	}
 	m.noteReplicaFetch(ev)
 	m.node.workers[m.worker].deletions.onStep(ev, effects, m.localReplica)

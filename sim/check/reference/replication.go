@@ -200,6 +200,10 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 		if q.Intact && s.Damaged {
 			m.failf(property.ReplicationRules, "%s: leader with a damaged log asks to stay eligible: %s", r, s)
 		}
+		for _, id := range q.Incomplete {
+			m.unless(m.lostCopy(id, r.partition).During(0, m.cl.Event())).failf(property.ReplicationRules,
+				"%s: leader claims that broker %d has lost committed records: %s", r, id, s)
+		}
 		for _, member := range q.ISR {
 			bound, name := s.HW, "high watermark"
 			if s.epochStart > s.HW {
@@ -214,6 +218,9 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 		for _, id := range s.isr {
 			stays := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == id })
 			if stays || id == m.node.id || m.sparesSlowFollower(r, &q, id) || m.passesOverFullFollower(r, &q, id) {
+				continue
+			}
+			if slices.Contains(q.Incomplete, id) {
 				continue
 			}
 			m.checkRemoval(r, s, id)

@@ -46,7 +46,7 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	}
 	if notice, ok := ev.Body.(*event.ImageStale); ok {
 		w.staleUntil = m.clock
-		if *notice == (event.ImageStale{Stale: true}) {
+		if notice.Stale {
 			w.staleUntil = math.MaxUint64
 		}
 	}
@@ -309,7 +309,7 @@ func (s *state) leaderCode(current int32) event.Code {
 	switch {
 	case s.Log != nil && current > s.Epoch:
 		return event.CodeUnknownLeaderEpoch
-	case s.Role != replica.Leader:
+	case s.Role != replica.Leader || s.Comparing:
 		return event.CodeNotLeaderOrFollower
 	case current >= 0 && current < s.Epoch:
 		return event.CodeFencedLeaderEpoch

@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// logOf returns a flushed log with one record for each of the given epochs.
+func logOf(epochs ...int32) *memLog {
+	l := &memLog{}
+	for _, e := range epochs {
+		l.recs = append(l.recs, rec{epoch: e})
+	}
+	l.flush(0)
+	return l
+}
+
+// restarted returns a replica of three that has just started, in leader epoch 9 under node 1.
+func restarted(self event.NodeID, l *memLog, hw int64, isr, elr []event.NodeID) *Replica {
+	r := New(Config{Self: self, Lag: 2 * event.Second, DetectsRollback: true}, l, hw)
+	r.SetUnconfirmed()
+	r.Assign(0, event.Assignment{
+		Leader: 1, LeaderEpoch: 9, LeaderBrokerEpoch: 1, Replicas: []event.NodeID{1, 2, 3}, ISR: isr, ELR: elr,
+		Limits: event.TopicLimits{MinInsyncReplicas: 2},
+	}, int64(self))
+	return r
+}
+
+func fetchOnce(leader, follower *Replica) FetchResponse {
+	f, _ := follower.NextFetch()
+	return leader.OnFollowerFetch(f)
+}
+
+func TestRollback_LeaderYieldsOnlyToASafeFollower(t *testing.T) {
+	type epochs = []int32
+	for _, tc := range []struct {
+		name                 string
+		leader, follower     epochs
+		leaderHW, followerHW int64
+		outside              bool // The follower is in neither the ISR nor the ELR.
+		appended             bool // The leader has served alone, and taken a write.
+		want                 Rollback
+	}{
+		{name: "equal logs", leader: epochs{1, 1}, follower: epochs{1, 1}},
+		{name: "shorter follower", leader: epochs{1, 2}, follower: epochs{1}},
+		{name: "longer follower", leader: epochs{1}, follower: epochs{1, 1}, want: LeaderMayBeBehind},
+		{name: "empty leader", follower: epochs{1}, outside: true, want: LeaderMayBeBehind},
+		{name: "committed records", leader: epochs{1}, follower: epochs{1, 1}, followerHW: 2, want: LeaderRolledBack},
+		{name: "outsider with a later epoch", leader: epochs{1}, follower: epochs{1, 1, 3}, outside: true,
+			want: LeaderMayBeBehind},
+		{name: "outsider that lacks the leader's tail", leader: epochs{1, 1}, follower: epochs{1, 3, 3}, outside: true},
+		{name: "member that has replaced that tail", leader: epochs{1, 1}, follower: epochs{1, 3},
+			want: LeaderMayBeBehind},
+		{name: "member that lacks a committed tail", leader: epochs{1, 1}, leaderHW: 2, follower: epochs{1, 3}},
+		{name: "old tail of a follower", leader: epochs{1, 3}, follower: epochs{1, 1, 1}},
+		{name: "writes outweigh a doubt", leader: epochs{1}, follower: epochs{1, 1}, appended: true},
+		{name: "a proof outweighs writes", leader: epochs{1}, follower: epochs{1, 1}, followerHW: 2, appended: true,
+			want: LeaderRolledBack},
+		{name: "two committed histories", leader: epochs{1, 3}, leaderHW: 2, follower: epochs{1, 1}, followerHW: 2},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			isr, elr := []event.NodeID{1}, []event.NodeID{2}
+			if tc.outside {
+				elr = []event.NodeID{3}
+			}
+			l := logOf(tc.leader...)
+			leader := restarted(1, l, tc.leaderHW, isr, elr)
+			if tc.appended {
+				leader.ExpireComparison(MaxComparisonTime)
+				l.recs = append(l.recs, rec{epoch: 9})
+				leader.OnAppended(MaxComparisonTime)
+			}
+			resp := fetchOnce(leader, restarted(2, logOf(tc.follower...), tc.followerHW, isr, elr))
+			if got := leader.RollbackOf(2); got != tc.want {
+				t.Fatalf("got result %d, want %d", got, tc.want)
+			}
+			p, _ := leader.ProposeISRChange(MaxComparisonTime)
+			if yields := p.Successor != nil; yields != (tc.want != NoRollback) {
+				t.Fatalf("the leader proposes %+v", p)
+			}
+			if p.Successor != nil && (*p.Successor != event.ISRMember{Node: 2, BrokerEpoch: 2} || resp.Diverging ||
+				!leader.IsComparing()) {
+				t.Errorf("successor %+v, response %+v, comparing=%t", p.Successor, resp, leader.IsComparing())
+			}
+		})
+	}
+}
+
+func TestRollback_LeaderWaitsForEveryElectableReplica(t *testing.T) {
+	isr := []event.NodeID{1, 2, 3}
+	leader := restarted(1, logOf(1), 0, isr, nil)
+	fetchOnce(leader, restarted(2, logOf(1), 0, isr, nil))
+	if !leader.IsComparing() || leader.ExpireComparison(MaxComparisonTime-1) {
+		t.Fatal("the leader serves before it has heard from node 3")
+	}
+	fetchOnce(leader, restarted(3, logOf(1), 0, isr, nil))
+	if leader.IsComparing() || leader.IsUnconfirmed() || leader.HighWatermark() != 1 {
+		t.Errorf("comparing=%t, unconfirmed=%t, high watermark %d, want false, false and 1",
+			leader.IsComparing(), leader.IsUnconfirmed(), leader.HighWatermark())
+	}
+}
+
+// A controller that does not elect the successor must not keep the partition unavailable.
+func TestRollback_LeaderStopsYielding(t *testing.T) {
+	isr := []event.NodeID{1, 2}
+	leader, follower := restarted(1, logOf(1), 0, isr, nil), restarted(2, logOf(1, 1), 0, isr, nil)
+	for range maxYieldAttempts {
+		fetchOnce(leader, follower)
+		if p, _ := leader.ProposeISRChange(0); p.Successor == nil {
+			t.Fatalf("the leader proposes %+v, want a successor", p)
+		}
+		a := *leader.Assignment()
+		a.PartitionEpoch++
+		leader.Assign(0, a, 1)
+	}
+	if resp := fetchOnce(leader, follower); !resp.Diverging || leader.IsComparing() {
+		t.Errorf("response %+v, comparing=%t, want a divergence from a leader that serves", resp, leader.IsComparing())
+	}
+}
+
+func TestRollback_IncompleteFollowerIsNotElectable(t *testing.T) {
+	if err := checkIncompleteFollowerLeaves(); err != nil {
+		t.Error(err)
+	}
+}
+
+func checkIncompleteFollowerLeaves() error {
+	for _, sets := range [][2][]event.NodeID{{{1, 2}, nil}, {{1}, {2}}} {
+		leader := restarted(1, logOf(1, 1), 2, sets[0], sets[1])
+		fetchOnce(leader, restarted(2, logOf(1), 1, sets[0], sets[1]))
+		p, due := leader.ProposeISRChange(0)
+		if !due || len(p.ISR) != 1 || !slices.Equal(p.Incomplete, []event.NodeID{2}) {
+			return fmt.Errorf("with ISR %v and ELR %v, the leader proposes %+v, want it without node 2",
+				sets[0], sets[1], p)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package check
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/quorum"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check/external"
+	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/ledger"
+)
+
+// This file checks what a leader tells clients after it has been replaced without learning of it. It is only for dense
+// runs, whose pauses stop whole processes and which have no unclean elections.
+
+// replacedAckLimit is for how long after its replacement a leader may accept a write and acknowledge it with acks=1. A
+// leader that is cut off notices that at about the time at which the controller replaces it.
+const replacedAckLimit = 2 * event.Second
+
+// replacedChecker's maps are never iterated.
+type replacedChecker struct {
+	// replacedAt is when a partition's successor began to lead, by the epoch of its predecessor.
+	replacedAt map[leaderEpoch]event.Time
+	epochs     map[event.TP]int32 // the latest that has had a leader
+	requests   []map[event.RequestID]arrival
+}
+
+type leaderEpoch struct {
+	tp    event.TP
+	epoch int32
+}
+
+// arrival is the state of the cluster when a request for one partition has arrived.
+type arrival struct {
+	partition *ledger.Partition
+	committed int64 // the end of the committed records
+	// replacedFor is the time since another leader has taken over from this broker, or 0.
+	replacedFor event.Time
+	noQuorum    bool
+}
+
+func attachReplacedLeaders(r *run) cluster.Hooks {
+	c := &replacedChecker{
+		replacedAt: map[leaderEpoch]event.Time{}, epochs: map[event.TP]int32{},
+		requests: make([]map[event.RequestID]arrival, r.header.NodeCount()),
+	}
+	return cluster.Hooks{
+		OnBoot:   func(_ *cluster.Cluster, node int) { c.requests[node] = nil },
+		OnChange: c.onChange, OnRequest: c.onRequest, OnReply: c.onReply,
+	}
+}
+
+func (c *replacedChecker) onChange(cl *cluster.Cluster, change ledger.Change) {
+	p := change.Replica.Partition
+	for ; c.epochs[p.TP] < p.LeaderEpoch; c.epochs[p.TP]++ {
+		c.replacedAt[leaderEpoch{p.TP, c.epochs[p.TP]}] = cl.Now()
+	}
+}
+
+func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Event) {
+	var name string
+	var id event.UUID
+	var number int32
+	switch req := ev.Body.(type) {
+	case *event.Produce:
+		if req.Acks != 1 || len(req.Partitions) != 1 {
+			return
+		}
+		name, id, number = req.Partitions[0].Name, req.Partitions[0].ID, req.Partitions[0].Partition
+	case *event.ListOffsets:
+		if len(req.Partitions) != 1 || req.Partitions[0].Timestamp != event.TimestampLatest || req.DebugReplica {
+			return
+		}
+		name, id, number = req.Partitions[0].Name, req.Partitions[0].ID, req.Partitions[0].Partition
+	default:
+		return
+	}
+	if cl.Broker(node).Image() == nil {
+		return
+	}
+	topic := external.TopicOn(cl, node, name, id)
+	if topic == nil || cl.Ledger().Partition(topic.TP(number)) == nil {
+		return
+	}
+	p := cl.Ledger().Partition(topic.TP(number))
+	a := arrival{partition: p, committed: p.BranchAt(p.LeaderEpoch).Committed.End(), noQuorum: lacksMajority(cl)}
+	if at, replaced := c.replacedAt[leaderEpoch{p.TP, p.On(event.NodeID(node)).Epoch}]; replaced {
+		a.replacedFor = cl.Now() - at
+	}
+	put(&c.requests[node], ev.RequestID, a)
+}
+
+// lacksMajority reports whether too few brokers run for any quorum. The last ones then serve the ends that they know.
+func lacksMajority(cl *cluster.Cluster) bool {
+	stopped := 0
+	for node := range cl.NodeCount() {
+		if !cl.Status(node).Listening {
+			stopped++
+		}
+	}
+	voters := cl.NodeCount()
+	for node := range cl.NodeCount() {
+		if cl.Status(node).Ready {
+			log, _ := cl.Broker(node).Quorum()
+			voters = min(voters, len(log.Voters()))
+		}
+	}
+	return voters-stopped < quorum.Majority(voters)
+}
+
+func (c *replacedChecker) onReply(cl *cluster.Cluster, node int, id event.RequestID, _, reply event.Body) {
+	a, known := c.requests[node][id]
+	delete(c.requests[node], id)
+	if !known {
+		return
+	}
+	switch reply := reply.(type) {
+	case *event.ListOffsetsReply:
+		got := &reply.Partitions[0]
+		if got.Code == event.CodeNone && got.Offset < a.committed && !a.noQuorum && !lacksMajority(cl) {
+			cl.Failf(property.AppendOrder, "%s: broker %d reports the latest offset %d, but the records below %d were "+
+				"committed before the request", a.partition, node, got.Offset, a.committed)
+		}
+	case *event.ProduceReply:
+		got, own := &reply.Partitions[0], a.partition.On(event.NodeID(node))
+		if got.Code == event.CodeNone && a.replacedFor > replacedAckLimit && own.Epoch < a.partition.LeaderEpoch &&
+			got.BaseOffset >= own.HW {
+			cl.Failf(property.LostRecord, "%s: broker %d acknowledges offset %d with acks=1, although another leader "+
+				"had taken over %d ms before the request", a.partition, node, got.BaseOffset,
+				a.replacedFor/event.Millisecond)
+		}
+	}
+}
