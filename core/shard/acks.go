@@ -117,6 +117,9 @@ func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 	end := p.Log().Flushed()
 	if s.awaitsCommit(p, 1) {
 		end = min(end, p.Replica().HighWatermark())
+		if q := &p.flushAcks; q.head < len(q.list) {
+			s.leadership.confirmAfterPause(out)
+		}
 	}
 	for {
 		x, ok := p.flushAcks.pop(end)

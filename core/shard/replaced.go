@@ -15,9 +15,10 @@ const pauseGap = event.Second
 // leadership is what the shard knows about whether it still leads the partitions that it was assigned.
 type leadership struct {
 	cutOff bool // see event.ImageStale
-	// paused is set from a pause until the response to ConfirmImage. pausedAgain is set if that request predates the
-	// latest pause.
-	paused, pausedAgain bool
+	// paused is set from a pause until the response to a later ConfirmImage.
+	paused bool
+	// asking is set while such a request is in flight, and askedBeforePause if that predates the latest pause.
+	asking, askedBeforePause bool
 }
 
 // mayBeReplaced reports whether another broker may lead the partitions of this shard.
@@ -30,29 +31,28 @@ func (l *leadership) mayBeReplaced() bool {
 
 // notePause must be called before a step at the given time. After a pause, the shard gets the writes that have waited
 // in the sockets before the metadata manager can learn of an election.
-func (s *Shard) notePause(now event.Time, out *event.Buf) {
+func (s *Shard) notePause(now event.Time) {
 	if now-s.now < pauseGap || !s.replicas.HasFollowers() {
 		return
 	}
 	if mutant.Enabled(mutant.PausedLeaderAcknowledges) {
 		return
 	}
-	out.Hit("shard/leader-resumed")
-	l := &s.leadership
-	if !l.paused {
+	s.leadership.paused, s.leadership.askedBeforePause = true, s.leadership.asking
+}
+
+// confirmAfterPause asks whether the shard still leads, for the writes that wait since a pause.
+func (l *leadership) confirmAfterPause(out *event.Buf) {
+	if l.paused && !l.asking {
+		out.Hit("shard/leader-resumed")
+		l.asking = true
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ConfirmImage{})
 	}
-	l.paused, l.pausedAgain = true, l.paused
 }
 
 // onImageConfirmed ends the wait after a pause. The shard has applied any election that has replaced it.
 func (s *Shard) onImageConfirmed(out *event.Buf) {
-	l := &s.leadership
-	l.paused, l.pausedAgain = l.pausedAgain, false
-	if l.paused {
-		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ConfirmImage{})
-		return
-	}
+	s.leadership = leadership{cutOff: s.leadership.cutOff, paused: s.leadership.askedBeforePause}
 	s.releaseAllFlushed(out)
 }
 

@@ -162,7 +162,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 			return
 		}
 	}
-	s.notePause(ev.Now, out)
+	s.notePause(ev.Now)
 	s.now, s.wall, s.date, s.out = ev.Now, ev.Wall, ev.Date(), out
 	if s.terminated {
 		s.stepTerminated(ev, out)

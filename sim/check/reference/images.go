@@ -324,15 +324,32 @@ func (m *Model) brokenTransition(
 	unclean := m.uncleanElection(part)
 	for _, id := range p.Replicas {
 		switch was := isElectable(old, id); {
+		case !was && id == p.Leader && old.Leader != metadata.NoLeader && part.hasAllRecordsOf(id, old.Leader):
+			// It is at least as safe as the leader that it replaces.
 		case !was && (id == p.Leader || slices.Contains(p.ELR, id)):
 			return "the leader or an ELR member was in neither the ISR nor the ELR", []waiver.Scope{unclean}
 		case was && !isElectable(p, id) && len(p.ISR) < minISR &&
 			(p.LeaderEpoch == old.LeaderEpoch || isFenced(im, id)) && im.Broker(id) != nil:
 			return "a replica with all committed records is missing from the ELR",
-				[]waiver.Scope{unclean, m.lostCopy(id, part), waiver.Of(waiver.Disk | waiver.Writes).On(id)}
+				append(m.rollback(id), unclean, m.lostCopy(id, part), waiver.Of(waiver.Disk|waiver.Writes).On(id))
 		}
 	}
 	return "", nil
+}
+
+// hasAllRecordsOf reports whether the replica on node id has flushed every committed record that the one on other has.
+func (p *partition) hasAllRecordsOf(id, other event.NodeID) bool {
+	s, o := p.on(id).last, p.on(other).last
+	return s != nil && o != nil && s.Path.Below(s.Flushed).HasPrefix(o.Path.Common(p.BranchAt(o.Epoch).Committed))
+}
+
+// rollback returns the loss of a node whose disk was restored from a snapshot, or nothing if it was not. Its effects on
+// the metadata can follow after the node has recovered.
+func (m *Model) rollback(id event.NodeID) []waiver.Scope {
+	if !m.cl.WasRolledBack(int(id)) {
+		return nil
+	}
+	return []waiver.Scope{waiver.Of(waiver.Copy).On(id)}
 }
 
 // checkAssignments checks that a worker's shard has applied the image that its router adopts.

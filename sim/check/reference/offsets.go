@@ -217,7 +217,7 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 				}
 				switch got.Code {
 				case event.CodeNotLeaderOrFollower:
-					return s.Role != replica.Leader || s.Stopping || s.Epoch != w.first().Epoch
+					return s.Role != replica.Leader || s.Comparing || s.Stopping || s.Epoch != w.first().Epoch
 				case event.CodeRequestTimedOut:
 					return m.timedOut(q, req.TimeoutMs)
 				case event.CodePolicyViolation:
