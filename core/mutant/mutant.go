@@ -375,6 +375,7 @@ const (
 	ControllerFencedLeads     // a fenced broker remains leader
 	ControllerEpochKept       // a restarted leader gets no new leader epoch
 	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
+	UnregisterKeepsAccess     // the certificate of an unregistered broker stays valid
 	UnregisterLastCopy        // a broker is unregistered with the last complete replica
 	ReassignToFenced          // a reassignment adds a replica on a fenced broker
 	UncleanDeposesLeader      // a requested unclean election replaces a leader

@@ -377,6 +377,7 @@ func All() []Info {
 		{ControllerFencedLeads, "standing-fenced-leads", ReplicaTests, "replicas"},
 		{ControllerEpochKept, "standing-epoch-kept", ReplicaTests, "replicas"},
 		{ControllerStaleMember, "standing-old-member", ReplicaTests, "replicas"},
+		{UnregisterKeepsAccess, "unregister-keeps-access", ControllerTests, ""},
 		{UnregisterLastCopy, "unregister-last-copy", Simulator, "replicas"},
 		{ReassignToFenced, "reassign-to-fenced", Simulator, "replicas"},
 		{UncleanDeposesLeader, "unclean-deposes-leader", Simulator, "replicas"},
