@@ -180,7 +180,10 @@ func (a access) createTopics(req *event.CreateTopics) Decision {
 			if item.Restore != nil { // it gives access to any records in remote storage
 				return cmp.Or(a.cluster(event.ACLAlter), a.create(item.Name))
 			}
-			return a.create(item.Name)
+			if f := a.create(item.Name); f.Code != event.CodeNone {
+				return f
+			}
+			return a.schemaContextIn(item.Name, item.Configs)
 		},
 		func(item *event.CreateTopic, f event.Failure) event.CreateTopicReply {
 			return event.CreateTopicReply{Code: f.Code, Reason: f.Reason, Name: item.Name}
@@ -282,7 +285,10 @@ func (a access) alterConfigs(req *event.AlterConfigs) Decision {
 		func(q *event.AlterConfigs) *[]event.ConfigAlteration { return &q.Resources },
 		func(p *event.AlterConfigsReply) *[]event.ConfigAlterationReply { return &p.Resources },
 		func(item *event.ConfigAlteration) event.Failure {
-			return a.config(event.ACLAlterConfigs, item.Type, item.Name)
+			if f := a.config(event.ACLAlterConfigs, item.Type, item.Name); f.Code != event.CodeNone {
+				return f
+			}
+			return a.schemaContextChange(item)
 		},
 		func(item *event.ConfigAlteration, f event.Failure) event.ConfigAlterationReply {
 			return event.ConfigAlterationReply{Code: f.Code, Reason: f.Reason, Type: item.Type, Name: item.Name}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // A deleted topic is governed by the ACLs of the name that it had.
@@ -27,9 +28,11 @@ func (a access) undelete(req *event.UndeleteTopic) event.Failure {
 	f := cmp.Or(a.purge(req.Name), a.create(req.NewName), a.replace(req.NewName, req.Replace))
 	if req.NewName != req.Name {
 		f = cmp.Or(f, a.topic(event.ACLRead, req.Name))
+		kept := a.image.Configs(event.ResourceTopic, metadata.TrashName(req.Name, req.ID))
+		f = cmp.Or(f, a.schemaContextIn(req.NewName, kept))
 	}
 	if len(req.Configs) > 0 {
-		f = cmp.Or(f, a.topic(event.ACLAlterConfigs, req.NewName))
+		f = cmp.Or(f, a.topic(event.ACLAlterConfigs, req.NewName), a.schemaContextIn(req.NewName, req.Configs))
 	}
 	return f
 }

@@ -63,12 +63,13 @@ func (im *Image) SchemaValidation(topic string) SchemaValidation {
 	return v
 }
 
-const schemaContextConfig = "confluent.schema.validation.context.name"
+// SchemaContextConfig is the topic config that names the context of the topic's schemas.
+const SchemaContextConfig = "confluent.schema.validation.context.name"
 
-// checkSchemaContext returns why a value of schemaContextConfig names no context that can have schemas, or "".
+// checkSchemaContext returns why a value of SchemaContextConfig names no context that can have schemas, or "".
 func checkSchemaContext(key, value string) string {
 	name := strings.TrimPrefix(strings.Trim(value, ":"), ".")
-	if key == schemaContextConfig && (strings.Contains(name, ":") || name == "*" || name == "__GLOBAL") {
+	if key == SchemaContextConfig && (strings.Contains(name, ":") || name == "*" || name == "__GLOBAL") {
 		return fmt.Sprintf("Invalid value %q for configuration %s: name one context, such as .prod, without a "+
 			"subject.", value, key)
 	}
@@ -77,11 +78,22 @@ func checkSchemaContext(key, value string) string {
 
 // SchemaContext returns the name of the context that has a topic's schemas, such as ".prod", or "" for the default one.
 func (im *Image) SchemaContext(topic string) string {
-	name, _ := valueOf(im.Configs(event.ResourceTopic, topic), schemaContextConfig)
+	name, _ := valueOf(im.Configs(event.ResourceTopic, topic), SchemaContextConfig)
 	if name == "default" {
 		return ""
 	}
 	return name
+}
+
+// SubjectPrefix returns what precedes the subjects of the context that a value of SchemaContextConfig names, such as
+// ":.prod:", or "" for the default context.
+func SubjectPrefix(value string) string {
+	value = strings.TrimSpace(value)
+	name := strings.TrimPrefix(strings.Trim(value, ":"), ".")
+	if name == "" || value == "default" {
+		return ""
+	}
+	return ":." + name + ":"
 }
 
 func schemaValidationConfig(part string) ConfigDef {

@@ -119,11 +119,15 @@ func (p *partition) writeBatch(topic *metadata.Topic, maxBytes int) {
 		maxBytes:    maxBytes,
 		remaining:   p.letters.queue,
 	}
-	if p.group.config.copyRecords {
-		batch.readRecords()
-		return
+	omitted := ""
+	if m := p.manager; p.group.config.copyRecords {
+		if m.guard.MayCopy(m.image, p.group.name, batch.sourceTopic, topic.Name) {
+			batch.readRecords()
+			return
+		}
+		omitted = omittedPrivate
 	}
-	batch.addReferences(noEnd, "")
+	batch.addReferences(noEnd, omitted)
 	batch.send()
 }
 

@@ -22,8 +22,9 @@ type fixture struct {
 	now    event.Time
 	seq    uint64
 	tp     event.TP
-	client *event.Identity // the sender of the next requests
-	hung   bool            // the disk completes nothing
+	client *event.Identity     // the sender of the next requests
+	static []event.ConfigEntry // further broker configs
+	hung   bool                // the disk completes nothing
 }
 
 func newFixture(t *testing.T, configs ...string) *fixture {
@@ -47,6 +48,7 @@ func (f *fixture) restart() {
 		{Key: "offsets.topic.num.partitions", Value: "1"}, {Key: "group.share.max.size", Value: "3"},
 		{Key: "group.share.max.share.sessions", Value: "3"},
 	}
+	cfg.Configs = append(cfg.Configs, f.static...)
 	b, err := broker.New(cfg)
 	if err != nil {
 		f.Fatal(err)

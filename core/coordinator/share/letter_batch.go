@@ -26,6 +26,7 @@ const (
 	omittedDeleted  = "the record was deleted from its topic"
 	omittedTooLarge = "the record exceeds the size limit of the dead-letter topic"
 	omittedEncoding = "the record cannot be decompressed"
+	omittedPrivate  = "a principal who may configure the group and read this topic lacks READ on the record's topic"
 )
 
 // lengthOverhead bounds the bytes that the length fields of a header add. Those of a record add at most twice as many.
