@@ -46,11 +46,19 @@ type Caller struct {
 	Host      string // IP address
 }
 
+// Login is the result of authenticating a request.
+type Login struct {
+	Principal string    // TYPE:NAME
+	Expires   time.Time // zero if the credentials do not expire
+	// Watch, unless it is nil, arranges for end to be called when the credentials are revoked. It fails if they
+	// already are.
+	Watch func(end func(error)) (stop func(), err error)
+}
+
 // Broker is the local broker, as server/node implements it.
 type Broker interface {
 	Ready() <-chan struct{}
-	// AuthenticateHTTP returns the principal of r, and when its credentials expire, or the zero time.
-	AuthenticateHTTP(r *http.Request) (principal string, expires time.Time, err error)
+	AuthenticateHTTP(r *http.Request) (Login, error)
 	DialAs(principal, host string) func(ctx context.Context, network, address string) (net.Conn, error)
 	Operations(principal, host string, kind event.ACLResource, name string) event.ACLOperations
 	// ExplicitOperations returns what the ACLs that name the resource and the client allow, and what they deny.
@@ -179,7 +187,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, limit time.Durat
 	if _, err := url.ParseQuery(r.URL.RawQuery); err != nil { // URL.Query would drop the parameter
 		return Invalidf("the query is malformed: %v", err)
 	}
-	caller, expires, err := g.authenticate(w, r)
+	caller, login, err := g.authenticate(w, r)
 	if err != nil {
 		return err
 	}
@@ -192,11 +200,21 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, limit time.Durat
 	if g.protect != nil {
 		defer g.protect(r.Context())()
 	}
-	if !expires.IsZero() {
-		limit = min(limit, time.Until(expires))
+	if !login.Expires.IsZero() {
+		limit = min(limit, time.Until(login.Expires))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
+	if login.Watch != nil {
+		stop, err := login.Watch(func(error) {
+			req.revoked.Store(true)
+			cancel()
+		})
+		if err != nil {
+			return ErrUnauthenticated
+		}
+		defer stop()
+	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + Timeout)) // a write reports any failure
 	req.Request = r.WithContext(ctx)
 	defer req.release()
@@ -206,25 +224,26 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, limit time.Durat
 	return h(w, req)
 }
 
-func (g *Gateway) authenticate(w http.ResponseWriter, r *http.Request) (c Caller, expires time.Time, err error) {
+func (g *Gateway) authenticate(w http.ResponseWriter, r *http.Request) (c Caller, login Login, err error) {
 	select {
 	case <-g.broker.Ready():
 	default:
-		return c, expires, ErrStarting
+		return c, login, ErrStarting
 	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
-		return c, expires, err
+		return c, login, err
 	}
 	c.Host = from.Addr().Unmap().WithZone("").String()
-	c.Principal, expires, err = g.broker.AuthenticateHTTP(r)
+	login, err = g.broker.AuthenticateHTTP(r)
+	c.Principal = login.Principal
 	if err == ErrUnauthenticated { //nolint:errorlint // never wrapped, so that the response gives no reason
 		if r.Header.Get("X-Requested-With") == "" { // a page has its own login form
 			w.Header().Add("WWW-Authenticate", `Basic realm="highwater", charset="UTF-8"`)
 		}
 		w.Header().Add("WWW-Authenticate", `Bearer realm="highwater"`)
 	}
-	return c, expires, err
+	return c, login, err
 }
 
 // noRouteWriter replaces the text of http.ServeMux's errors with JSON.

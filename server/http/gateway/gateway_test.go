@@ -23,8 +23,8 @@ func (openBroker) Ready() <-chan struct{} {
 	return ready
 }
 
-func (b openBroker) AuthenticateHTTP(*http.Request) (string, time.Time, error) {
-	return "User:a", b.expires, nil
+func (b openBroker) AuthenticateHTTP(*http.Request) (Login, error) {
+	return Login{Principal: "User:a", Expires: b.expires}, nil
 }
 
 func TestGateway_BoundsRequestsInProgress(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	strictjson "github.com/go-json-experiment/json"
@@ -28,6 +29,7 @@ type Request struct {
 	writer   http.ResponseWriter
 	client   *client
 	buffered int64
+	revoked  atomic.Bool   // the caller has lost its credentials during the request
 	done     chan struct{} // closed once the request has released its slot and its memory
 }
 
@@ -130,6 +132,8 @@ func (r *Request) ReadBody() ([]byte, error) {
 		n, err := r.Body.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
 		switch {
+		case r.revoked.Load(): // Otherwise a body that is held back could still be written.
+			return nil, ErrUnauthenticated
 		case int64(len(body)) > size:
 			return nil, errBodyTooLarge
 		case errors.Is(err, io.EOF):
