@@ -97,16 +97,45 @@ func (in *instance) listen() error {
 		}
 		l.UseTLS(in.certificates.ServerConfig())
 	}
-	if at, err := netip.ParseAddrPort(l.Address()); err == nil && !at.Addr().IsLoopback() && !security.Authenticates() {
+	open := !security.Authenticates() && !c.AuthenticatesClients() && c.MetricsPasswordFile == ""
+	if at, err := netip.ParseAddrPort(l.Address()); err == nil && !at.Addr().IsLoopback() && open {
 		log.Warn("metrics are readable from the network without authentication: see docs/operating/security.md",
 			"address", l.Address())
 	}
 	in.listener = l
 	in.warnIfExposed(log)
 	l.Serve(http.Endpoints{
-		Metrics: metrics.Handler(in.registry), Live: in.live, Ready: in.ready, InSync: in.inSync, Other: in,
+		Metrics: in.metrics(), Live: in.live, Ready: in.ready, InSync: in.inSync, Other: in,
+		ShowsNames: func(r *nethttp.Request) bool {
+			shown, _ := in.showsNames(r) // A probe is answered whatever its credentials are.
+			return shown
+		},
 	}, log)
 	return nil
+}
+
+// metrics returns the handler of /metrics. The two kinds of scrape have separate limits, so that anonymous callers
+// cannot keep a collector out.
+func (in *instance) metrics() nethttp.Handler {
+	all, restricted := metrics.BrokerHandler(in.registry, true), metrics.BrokerHandler(in.registry, false)
+	return nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
+		switch shown, err := in.showsNames(r); {
+		case err != nil:
+			w.Header().Set("WWW-Authenticate", `Basic realm="highwater", charset="UTF-8"`)
+			gateway.WriteError(w, r, err)
+		case shown:
+			all.ServeHTTP(w, r)
+		default:
+			restricted.ServeHTTP(w, r)
+		}
+	})
+}
+
+func (in *instance) showsNames(r *nethttp.Request) (bool, error) {
+	if s := in.broker.Load(); s != nil {
+		return s.ShowsNames(r)
+	}
+	return false, nil
 }
 
 func (in *instance) warnIfExposed(log *slog.Logger) {

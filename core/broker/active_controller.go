@@ -14,7 +14,7 @@ func newActiveController(cfg *Config, mm *metadataManager) *active.Controller {
 		Decisions: controller.Config{
 			Node: cfg.Node, Settings: mm.settings, Rand: cfg.Rand, MaxBytes: mm.maxBatch - record.HeaderSize,
 			MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser, MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(),
-			Voters: len(cfg.Quorum),
+			Voters: len(cfg.Quorum), NodeCertificates: cfg.NodeCertificates,
 		},
 		ErrorRand:         mm.rng.Split("rejections"),
 		ChangesPerStep:    cfg.changesPerStep(),

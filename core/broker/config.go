@@ -42,6 +42,8 @@ type Config struct {
 	Server metadata.ServerConfigs
 	// FirstUser is described in controller.Config.
 	FirstUser []metadata.Record
+	// NodeCertificates is described in controller.Config.
+	NodeCertificates bool
 	// Replicas is the default replication factor; 0 means 1. A new cluster's min.insync.replicas defaults to a
 	// majority of it.
 	Replicas int

@@ -269,7 +269,7 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		if r.Name == "" {
 			return nil
 		}
-		if brokerNamed(im, r.Name) == nil {
+		if brokerNamed(im, r.Name) == nil && !clearsFormerBroker(im, r) {
 			return reject(event.CodeInvalidRequest,
 				"No broker %q is registered: name a registered broker, or none for all brokers.",
 				r.Name)

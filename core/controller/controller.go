@@ -34,6 +34,8 @@ type Config struct {
 	MaxTopics int
 	// FirstUser holds credential records to append if a broker registers while there are no credentials.
 	FirstUser []metadata.Record
+	// NodeCertificates means that each broker proves its node ID with a certificate, which unregistering it revokes.
+	NodeCertificates bool
 }
 
 // Controller turns requests into metadata records. It has no state besides its configuration.

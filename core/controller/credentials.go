@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -40,7 +41,23 @@ func (c *Controller) AlterCredentials(
 		}
 		records, count = append(records, own...), count+added
 	}
+	if c.revivesFirstUser(im, records) {
+		for i := range reply.Users {
+			reply.Users[i].Failure = cmp.Or(reply.Users[i].Failure, event.Failure{
+				Code: event.CodePolicyViolation,
+				Reason: "Without any user, the next start of a broker would create the first one again: remove " +
+					"sasl.bootstrap.password.file from the voters and restart them, or create another user.",
+			})
+		}
+		return nil, reply
+	}
 	return records, reply
+}
+
+// revivesFirstUser reports whether records delete the last user, so that a registration would restore FirstUser.
+func (c *Controller) revivesFirstUser(im *metadata.Image, records []metadata.Record) bool {
+	return len(c.cfg.FirstUser) > 0 && len(records) > 0 && len(records) >= im.CredentialCount() &&
+		Draft(im, records).CredentialCount() == 0
 }
 
 // decoyKey returns the cluster's key, or a new one of 128 bits.

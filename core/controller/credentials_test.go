@@ -47,3 +47,19 @@ func TestDecoyKey_IsRandomAndOutlivesTheFirstUser(t *testing.T) {
 		t.Errorf("got %x, then %x, and %x in another cluster", string(first), string(later), string(other))
 	}
 }
+
+func TestAlterCredentials_DeletedFirstUserDoesNotReturn(t *testing.T) {
+	admin := []metadata.Record{&metadata.CredentialRecord{User: "admin", Mechanism: 1}}
+	im := Draft(metadata.New(event.UUID{1}), admin)
+	for want, first := range map[event.Code][]metadata.Record{event.CodeNone: nil, event.CodePolicyViolation: admin} {
+		c := New(Config{MaxBytes: 1000, Rand: &fixedRand{1, 2, 3, 4}, FirstUser: first})
+		records, reply := c.AlterCredentials(im, &event.AlterCredentials{
+			Changes: []event.CredentialChange{{User: "admin", Mechanism: 1, Delete: true}},
+		})
+		after := Draft(im, records)
+		deleted := Draft(after, c.bootstrapRecords(after, 1)).CredentialCount() == 0
+		if got := reply.Users[0].Code; got != want || deleted != (got == event.CodeNone) {
+			t.Errorf("got %v, want %v; after a registration, the user is gone: %t", got, want, deleted)
+		}
+	}
+}

@@ -14,7 +14,7 @@ func TestMutants_AreDetected(t *testing.T) {
 	for _, m := range mutant.DetectedBy(mutant.ControllerTests) {
 		mutant.Enable(m)
 		failures := slices.Concat(findDroppedCopies(t), findEarlyCompletions(t), findWrongDefaults(t), findLostState(t),
-			findMissedElections(t), findReturnedLeaderships(t))
+			findMissedElections(t), findReturnedLeaderships(t), findKeptAccess())
 		if len(failures) == 0 {
 			t.Errorf("%v has survived: every decision is still right", m)
 		}

@@ -29,6 +29,9 @@ func (c *Controller) UnregisterBroker(
 	// other replicas have all its data
 	records := removeFromISRAndELR(im, req.Broker, func(event.TP) bool { return true })
 	records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch})
+	if c.cfg.NodeCertificates && !mutant.Enabled(mutant.UnregisterKeepsAccess) {
+		records = append(records, metadata.RemovalRecord(req.Broker))
+	}
 	if encodedSize(records) > c.cfg.MaxBytes {
 		return nil, &event.AdminReply{
 			Code:   event.CodePolicyViolation,
@@ -36,6 +39,13 @@ func (c *Controller) UnregisterBroker(
 		}
 	}
 	return records, &event.AdminReply{}
+}
+
+// clearsFormerBroker reports whether r only deletes configs of a node ID that has some left. Deleting the cordon admits
+// that ID again.
+func clearsFormerBroker(im *metadata.Image, r *event.ConfigAlteration) bool {
+	sets := func(op event.ConfigOp) bool { return op.Op != event.ConfigDelete }
+	return len(im.Configs(r.Type, r.Name)) > 0 && !slices.ContainsFunc(r.Ops, sets)
 }
 
 // checkNotSoleReplica rejects the request if n hosts a partition that has no other ISR or ELR member.

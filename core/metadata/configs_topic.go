@@ -41,7 +41,7 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	schemaValidationConfig("key"), subjectStrategyConfig("key"),
 	{
-		Name: schemaContextConfig, Type: event.ConfigTypeString, Default: "default",
+		Name: SchemaContextConfig, Type: event.ConfigTypeString, Default: "default",
 		Doc: "The registry context that has the topic's subjects, such as .prod, for schema validation and ACLs.",
 	},
 	schemaValidationConfig("value"), subjectStrategyConfig("value"),

@@ -51,6 +51,17 @@ func (im *Image) IsDirCordoned(node event.NodeID, path string) bool {
 	return value == allDirs || value != "" && slices.Contains(strings.Split(value, ","), path)
 }
 
+// IsRemoved reports whether node is unregistered and still has a cordon. Its certificate then gives no access, until an
+// operator lifts the cordon.
+func (im *Image) IsRemoved(node event.NodeID) bool {
+	return im.Broker(node) == nil && im.Override(event.ResourceBroker, strconv.Itoa(int(node)), CordonedDirs) != ""
+}
+
+// RemovalRecord returns the record after which an unregistered node IsRemoved.
+func RemovalRecord(node event.NodeID) Record {
+	return &ConfigRecord{Type: event.ResourceBroker, Name: strconv.Itoa(int(node)), Key: CordonedDirs, Value: allDirs}
+}
+
 // OpenShards returns the shards of b that are not in a cordoned directory. b must have a Layout.
 func (im *Image) OpenShards(b *Broker) (shards []int) {
 	for _, d := range b.Layout.Dirs {

@@ -123,6 +123,25 @@ func (im *Image) DecoyKey() event.Secret {
 // CredentialCount counts the credentials.
 func (im *Image) CredentialCount() int { return im.credentials.count }
 
+// Account stands for a user from its first credential until the deletion of its last. It is comparable: a new password
+// keeps it, and a user that is deleted and created again gets another. Snapshots omit it, so an image from a snapshot
+// may have other accounts for the same users.
+type Account struct {
+	User string
+	// The offset and the key of the first credential. The key tells apart the users of different snapshots.
+	offset int64
+	key    event.Secret
+}
+
+// Account returns a user's account, or the zero value if the user has no credential.
+func (im *Image) Account(user string) Account {
+	a, _ := im.accounts.get(user)
+	return a
+}
+
+// SharesAccounts reports whether im is known to have the same accounts as other. It takes constant time.
+func (im *Image) SharesAccounts(other *Image) bool { return im.accounts.owner == other.accounts.owner }
+
 func (e *Edit) setCredential(r *CredentialRecord) error {
 	if ScramHash(r.Mechanism) == nil {
 		return fmt.Errorf("credential of user %q has unknown mechanism %d", r.User, r.Mechanism)
@@ -131,6 +150,9 @@ func (e *Edit) setCredential(r *CredentialRecord) error {
 		r = cmp.Or(e.im.Credential(r.User, r.Mechanism), r)
 	}
 	e.im.credentials.put(e.token, credentialKey{r.User, r.Mechanism}, r)
+	if e.im.Account(r.User) == (Account{}) {
+		e.im.accounts.put(e.token, r.User, Account{User: r.User, offset: e.im.offset, key: r.StoredKey})
+	}
 	return nil
 }
 
@@ -142,6 +164,9 @@ func (e *Edit) removeCredential(r *RemoveCredentialRecord) error {
 		return nil
 	}
 	e.im.credentials.remove(e.token, credentialKey{r.User, r.Mechanism})
+	if e.im.Credential(r.User, event.ScramSHA256) == nil && e.im.Credential(r.User, event.ScramSHA512) == nil {
+		e.im.accounts.remove(e.token, r.User)
+	}
 	return nil
 }
 

@@ -30,6 +30,7 @@ type Image struct {
 	copies       int // stored topics that have an origin
 
 	credentials sorted[credentialKey, *CredentialRecord]
+	accounts    sorted[string, Account]
 	acls        sorted[event.ACL, *ACLRecord]
 	aclIDs      sorted[event.UUID, *ACLRecord]
 	purges      sorted[event.UUID, event.UUID]
@@ -164,6 +165,7 @@ func New(cluster event.UUID) *Image {
 		features:   sorted[string, int16]{cmp: strings.Compare},
 
 		credentials: sorted[credentialKey, *CredentialRecord]{cmp: compareCredentials},
+		accounts:    sorted[string, Account]{cmp: strings.Compare},
 		acls:        sorted[event.ACL, *ACLRecord]{cmp: compareACLs},
 		aclIDs:      sorted[event.UUID, *ACLRecord]{cmp: event.UUID.Compare},
 		purges:      sorted[event.UUID, event.UUID]{cmp: event.UUID.Compare},

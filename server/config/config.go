@@ -51,6 +51,8 @@ type Config struct {
 	LoggingFormat string
 
 	BootstrapUser, BootstrapPasswordFile string
+	// MetricsPasswordFile has the password of MetricsUser, or is "".
+	MetricsPasswordFile string
 
 	QuotaWindows, QuotaWindowSeconds int
 

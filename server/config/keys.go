@@ -184,8 +184,8 @@ func serverKeys() []Key {
 				"closed. Above half the limit, so are those that do not read a response within ten seconds.",
 			set: func(c *Config, v string) error { return parseBytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: HTTPListener, Type: "[https://]HOST:PORT or off", Default: "127.0.0.1:9644",
-			Doc: "Address for /metrics, /livez and /readyz. They are unauthenticated unless the address starts " +
-				"with https:// and listener.name.http.ssl.client.auth is required. " +
+			Doc: "Address for /metrics, /livez and /readyz. If clients authenticate, they name topics, groups and " +
+				"users only to a caller with credentials: see " + MetricsPassword + ". " +
 				"If the key is unset and the default port is in use, the broker logs a warning and runs " +
 				"without them.",
 			set: func(c *Config, v string) error {

@@ -34,6 +34,7 @@ const (
 	UnverifiedAudience = "sasl.oauthbearer.allow.unverified.audience"
 	UnverifiedIssuer   = "sasl.oauthbearer.allow.unverified.issuer"
 	BootstrapUser      = "sasl.bootstrap.user"
+	MetricsPassword    = "http.metrics.password.file"
 	BootstrapPassword  = "sasl.bootstrap.password.file"
 )
 
@@ -94,6 +95,9 @@ func (s *Security) MaxSessionOf(mechanism string) time.Duration {
 	return s.MaxSession
 }
 
+// MetricsUser is the name that goes with MetricsPassword.
+const MetricsUser = "metrics"
+
 // SecurityOf returns the settings of a client listener, event.PeerListener or HTTPName.
 func (c *Config) SecurityOf(listener string) *Security { return c.byListener[baseName(listener)] }
 
@@ -115,6 +119,10 @@ func securityKeys() []Key {
 			Doc: "File with the password of the first user, which is created when a broker starts in a cluster that " +
 				"has no users. The active controller's value applies, so use the same on every voter.",
 			set: func(c *Config, v string) error { c.BootstrapPasswordFile = v; return nil }},
+		{Name: MetricsPassword, Type: "path",
+			Doc: "File with the password with which the HTTP user " + MetricsUser + " gets the metrics that name " +
+				"topics, groups and users. It gives no other access.",
+			set: func(c *Config, v string) error { c.MetricsPasswordFile = v; return nil }},
 	}, listenerKeys()...)
 }
 

@@ -15,5 +15,6 @@
 //	      header size, connection count and the duration of each step are limited.
 //	HT-2  At the connection limit, a new connection replaces one that is not protected, so probes are answered.
 //
-// The only authentication for metrics is mutual TLS. There is no pprof or other debugging endpoint.
+// The handlers decide which callers may see the names of topics, groups and users. There is no pprof or other
+// debugging endpoint.
 package http

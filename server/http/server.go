@@ -27,6 +27,8 @@ const (
 type Endpoints struct {
 	Metrics             http.Handler
 	Live, Ready, InSync func() []health.Check
+	// ShowsNames reports whether the caller of a health check may learn the names of topics. It may be nil.
+	ShowsNames func(*http.Request) bool
 	// Other, if not nil, serves all other paths. It must limit the bodies that it reads.
 	Other http.Handler
 }
@@ -58,9 +60,9 @@ func (s *Server) Address() string { return s.listener.Addr().String() }
 func (s *Server) Serve(p Endpoints, log *slog.Logger) {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", p.Metrics)
-	mux.Handle("GET /livez", health.Handler("alive", p.Live))
-	mux.Handle("GET /readyz", health.Handler("ready", p.Ready))
-	mux.Handle("GET /syncz", health.Handler("in sync", p.InSync))
+	mux.Handle("GET /livez", health.Handler("alive", p.Live, p.ShowsNames))
+	mux.Handle("GET /readyz", health.Handler("ready", p.Ready, p.ShowsNames))
+	mux.Handle("GET /syncz", health.Handler("in sync", p.InSync, p.ShowsNames))
 	if p.Other != nil {
 		mux.Handle("/", logPanics(p.Other, log))
 	}

@@ -54,7 +54,9 @@ func (c *connection) principal() (string, error) {
 	if !encrypted || len(secure.ConnectionState().PeerCertificates) == 0 {
 		return event.Anonymous, nil
 	}
-	subject := certs.Subject(secure.ConnectionState().PeerCertificates[0])
+	certificate := secure.ConnectionState().PeerCertificates[0]
+	c.credential = c.server.credentialOf(certificate)
+	subject := certs.Subject(certificate)
 	if name := c.listener.security.PrincipalRules.Apply(subject); name != "" {
 		return event.UserPrefix + name, nil
 	}

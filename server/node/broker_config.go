@@ -56,6 +56,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.Quorum = s.config.Quorum
 	if len(c.Quorum) > 0 {
 		c.Address = s.advertisedPeerAddress(advertised)
+		c.NodeCertificates = s.peerListener.tls != nil && s.peerListener.security.BrokerName == ""
 		s.log.Info("advertised addresses", "clients", config.URLs(advertised), "brokers", c.Address)
 	}
 	c.Replicas = s.config.DefaultReplicas()

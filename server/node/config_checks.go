@@ -54,6 +54,11 @@ func CheckConfig(c *config.Config) []error {
 	if _, err := bootstrapCredentials(c, 1); err != nil { // Health checks repeat this, so it must be cheap.
 		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
 	}
+	if c.MetricsPasswordFile != "" {
+		if _, err := sasl.ReadSecretFile(c.MetricsPasswordFile); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", config.MetricsPassword, err))
+		}
+	}
 	errs = slices.Concat(errs, c.CheckPorts(), checkDataDirs(c))
 	check := func(name string, node event.NodeID) {
 		if security := c.SecurityOf(name); security.Protocol.TLS() {

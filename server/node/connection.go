@@ -71,6 +71,7 @@ type connection struct {
 
 	// Owned by the reader goroutine.
 	session       *sasl.Session // nil without SASL
+	credential    credential    // whose revocation closes the connection
 	rejection     error         // a failed reauthentication whose response is being sent
 	taken         []request     // scratch
 	events        []event.Event // scratch: requests for the core

@@ -38,7 +38,7 @@ func (s *Server) Live() []health.Check {
 func (s *Server) Serving() []health.Check {
 	switch end := s.state.reason(); {
 	case end != nil && end.Code != event.HaltClean:
-		return []health.Check{health.Failed("broker", end.Error())}
+		return []health.Check{health.Failed("broker", end.Error()).WithPublic("broker has halted: see its log")}
 	case end != nil:
 		return []health.Check{health.Failed("broker", "broker has stopped")}
 	case s.stopping.Load():
@@ -97,7 +97,8 @@ func checkReplicas(im *metadata.Image, node event.NodeID) health.Check {
 		}
 	}
 	if behind > 0 {
-		return health.Failed("replicas", fmt.Sprintf("%d not in sync, starting with %s", behind, first))
+		count := fmt.Sprintf("%d not in sync", behind)
+		return health.Failed("replicas", count+", starting with "+first).WithPublic(count)
 	}
 	return health.Passed("replicas")
 }

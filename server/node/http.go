@@ -19,7 +19,7 @@ import (
 
 // AuthenticateHTTP implements gateway.Broker. It accepts only credentials that a client listener accepts,
 // and anonymous callers only if every client listener does.
-func (s *Server) AuthenticateHTTP(r *http.Request) (principal string, expires time.Time, err error) {
+func (s *Server) AuthenticateHTTP(r *http.Request) (gateway.Login, error) {
 	takesSASL := func(l *listener) bool { return l.sasl != nil }
 	if r.Header.Get("Authorization") != "" && slices.ContainsFunc(s.listeners, takesSASL) {
 		return s.verifyAuthorization(r)
@@ -29,15 +29,24 @@ func (s *Server) AuthenticateHTTP(r *http.Request) (principal string, expires ti
 		if l.security.Protocol != config.SSL || !l.trustsCertificate(r) {
 			continue
 		}
-		if name := l.security.PrincipalRules.Apply(certs.Subject(r.TLS.PeerCertificates[0])); name != "" {
-			return event.UserPrefix + name, expires, nil
+		certificate := r.TLS.PeerCertificates[0]
+		if name := l.security.PrincipalRules.Apply(certs.Subject(certificate)); name != "" {
+			return s.httpLogin(name, s.credentialOf(certificate), time.Time{})
 		}
 		anonymous = false
 	}
 	if anonymous {
-		return event.Anonymous, expires, nil
+		return gateway.Login{Principal: event.Anonymous}, nil
 	}
-	return "", expires, gateway.ErrUnauthenticated
+	return gateway.Login{}, gateway.ErrUnauthenticated
+}
+
+func (s *Server) httpLogin(user string, c credential, expires time.Time) (gateway.Login, error) {
+	if c.check(s.Image()) != nil {
+		return gateway.Login{}, gateway.ErrUnauthenticated
+	}
+	watch := func(end func(error)) (stop func(), err error) { return s.revocations.watch(c, end) }
+	return gateway.Login{Principal: event.UserPrefix + user, Expires: expires, Watch: watch}, nil
 }
 
 // trustsCertificate reports whether r has a client certificate that l accepts. The HTTP handshake does not prove that,
@@ -47,7 +56,7 @@ func (l *listener) trustsCertificate(r *http.Request) bool {
 		l.security.ClientAuth != tls.NoClientCert && l.tls.TrustsClient(r.TLS.PeerCertificates)
 }
 
-func (s *Server) verifyAuthorization(r *http.Request) (string, time.Time, error) {
+func (s *Server) verifyAuthorization(r *http.Request) (gateway.Login, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.FirstRequest)
 	defer cancel()
 	begun, failure := time.Now(), sasl.ErrScheme
@@ -57,9 +66,9 @@ func (s *Server) verifyAuthorization(r *http.Request) (string, time.Time, error)
 		if l.sasl == nil || l.security.ClientAuth == tls.RequireAndVerifyClientCert && !l.trustsCertificate(r) {
 			continue
 		}
-		user, expires, err := l.sasl.VerifyHTTP(ctx, source, s.loops[0].image.Load(), r)
+		proof, err := l.sasl.VerifyHTTP(ctx, source, s.loops[0].image.Load(), r)
 		if err == nil {
-			return event.UserPrefix + user, expires, nil
+			return s.httpLogin(proof.User, credential{account: proof.Account}, proof.Expires)
 		}
 		if !errors.Is(err, sasl.ErrScheme) {
 			failure = err
@@ -67,10 +76,10 @@ func (s *Server) verifyAuthorization(r *http.Request) (string, time.Time, error)
 	}
 	s.warnings.warn("http authentication", "HTTP authentication failed", "client", r.RemoteAddr, "reason", failure)
 	if sasl.IsUnavailable(failure) {
-		return "", time.Time{}, errors.New("cannot verify credentials now: retry")
+		return gateway.Login{}, errors.New("cannot verify credentials now: retry")
 	}
 	time.Sleep(s.config.SecurityOf(config.HTTPName).FailureDelay - time.Since(begun))
-	return "", time.Time{}, gateway.ErrUnauthenticated
+	return gateway.Login{}, gateway.ErrUnauthenticated
 }
 
 // Operations returns what the ACLs allow a client to do to a resource. The broker must be ready.

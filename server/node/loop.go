@@ -71,6 +71,7 @@ type loop struct {
 	afterStep    func()                         // runs before the effects of a step; may be nil
 	currentImage func() *metadata.Image         // may be nil
 	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
+	revocations  *revocations                   // nil except in worker 0
 
 	done    []event.Event // disk completions being processed
 	reads   []event.Event // completed reads being processed
@@ -232,6 +233,9 @@ func (l *loop) hasPassed(deadline event.Time) bool {
 // in effect on this broker before the change is acknowledged.
 func (l *loop) publishImage() {
 	if l.currentImage != nil && l.currentImage() != l.image.Load() {
+		if l.revocations != nil {
+			l.revocations.apply(l.currentImage())
+		}
 		l.image.Store(l.currentImage())
 	}
 }

@@ -85,6 +85,9 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 		if err != nil {
 			return nil, err
 		}
+		if err := nodeCredential(node).check(s.Image()); err != nil {
+			return nil, err
+		}
 	}
 	head, err := readHead(socket)
 	if err != nil {
@@ -100,7 +103,9 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 			return nil, err
 		}
 		if hello.Client != nil {
-			return newDelegatedConnection(socket, s, hello.Client), nil
+			c := newDelegatedConnection(socket, s, hello.Client)
+			c.credential = nodeCredential(node)
+			return c, nil
 		}
 		addressee = &hello.To
 		head, err = readHead(socket)
@@ -109,7 +114,7 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 		}
 	}
 	c := newConnection(socket, s, true)
-	c.certified, c.addressee, c.head = node, addressee, head
+	c.certified, c.credential, c.addressee, c.head = node, nodeCredential(node), addressee, head
 	if kafka.KeyOf(head[4:]) == kafka.KeyFetch {
 		return c, c.readFirstFetch()
 	}

@@ -39,6 +39,11 @@ func (c *connection) readLoop() error {
 			return err
 		}
 	}
+	stopWatching, err := c.server.revocations.watch(c.credential, c.fail)
+	if err != nil {
+		return err
+	}
+	defer stopWatching()
 	leave, err := c.joinConnectionPool()
 	if err != nil {
 		return err

@@ -51,6 +51,7 @@ func (c *connection) login() (string, error) {
 		}
 	}
 	c.markSpoken()
+	c.credential = credential{account: c.session.Account()}
 	return event.UserPrefix + c.session.User(), nil
 }
 
@@ -96,7 +97,7 @@ func (c *connection) loginStep(ctx context.Context) (response []byte, err error)
 func (c *connection) awaitImage(ctx context.Context) (*metadata.Image, error) {
 	select {
 	case <-c.server.Ready():
-		return c.worker.image.Load(), nil
+		return c.server.Image(), nil // the one that revocations follow
 	case <-ctx.Done():
 		return nil, errors.New("cannot authenticate clients: the broker is starting or stopping")
 	}
@@ -106,7 +107,7 @@ func (c *connection) awaitImage(ctx context.Context) (*metadata.Image, error) {
 func (c *connection) reauthenticate(r request) error {
 	ctx, cancel := c.loginContext(time.Now().Add(c.server.config.FirstRequest))
 	defer cancel()
-	response, err := c.session.Step(ctx, c.worker.image.Load(), r.frame)
+	response, err := c.session.Step(ctx, c.server.Image(), r.frame)
 	if err != nil {
 		if err = (&closeError{metrics.AuthenticationFailed, err.Error()}); response == nil {
 			return err

@@ -285,7 +285,11 @@ func (s *Server) checkStoresInPlace() []selfcheck.Problem {
 func (s *Server) checkDependencies() (checks []health.Check) {
 	for _, c := range s.describeHealth(s.ctx, false, true).Conditions {
 		if finding.Lookup(c.Kind).Blocks >= finding.BlocksRollout {
-			checks = append(checks, health.Failed(c.Kind, c.Subject+": "+c.Detail))
+			check := health.Failed(c.Kind, c.Subject+": "+c.Detail)
+			if c.Kind == finding.NextStartFailing.ID { // It quotes the configuration, and the paths of partitions.
+				check.Public = "'highwater cluster status' gives the reason"
+			}
+			checks = append(checks, check)
 		}
 	}
 	if len(checks) == 0 {

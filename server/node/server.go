@@ -58,6 +58,7 @@ type Server struct {
 	objects          *objectstore.Executor
 	handshakes       handshakeSet
 	clients          *clients
+	revocations      revocations
 	connectionShares connectionShares
 	ipLimits         *ipLimiter
 	converters       *converters
@@ -297,6 +298,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 	for _, l := range s.loops {
 		l.loops = s.loops
 	}
+	s.loops[0].revocations = &s.revocations
 	// The connections to other brokers must know the cluster before the first request of a member.
 	s.loops[0].afterStep = func() {
 		if cluster := b.Cluster(); !cluster.IsZero() {

@@ -23,11 +23,18 @@ var ErrScheme = errors.New("no SASL listener has a mechanism for the scheme of t
 // IsUnavailable reports whether err is a temporary failure to verify credentials, and not a rejection.
 func IsUnavailable(err error) bool { return errors.Is(err, errUnavailable) }
 
-// VerifyHTTP checks a password (RFC 7617) or a token (RFC 6750), if the listener accepts that kind of credential. It
-// returns the user, and when the proof expires, or the zero time. source is as for NewSession.
+// Proof is the result of VerifyHTTP.
+type Proof struct {
+	User    string
+	Expires time.Time        // zero for a password
+	Account metadata.Account // zero for a token
+}
+
+// VerifyHTTP checks a password (RFC 7617) or a token (RFC 6750), if the listener accepts that kind of credential.
+// source is as for NewSession.
 func (a *Authenticator) VerifyHTTP(
 	ctx context.Context, source netip.Addr, image *metadata.Image, r *http.Request,
-) (user string, expires time.Time, err error) {
+) (_ Proof, err error) {
 	var o outcome
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch user, password, basic := r.BasicAuth(); {
@@ -38,7 +45,7 @@ func (a *Authenticator) VerifyHTTP(
 	default:
 		err = ErrScheme
 	}
-	return o.user, o.expires, err
+	return Proof{User: o.user, Expires: o.expires, Account: o.account}, err
 }
 
 const maxVerifiedPasswords = 4096
@@ -63,7 +70,7 @@ func (a *Authenticator) cachedPlain(
 	known := v.hashes[hash]
 	v.mu.Unlock()
 	if known {
-		return outcome{user: c.User}, nil
+		return outcome{user: c.User, account: im.Account(c.User)}, nil
 	}
 	o, err := a.plain(ctx, source, im, message)
 	if err != nil {

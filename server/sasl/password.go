@@ -139,7 +139,7 @@ func newScram(m event.ScramMechanism) exchange {
 		if now := image.Credential(c.User, m); now == nil || *now != *c {
 			return outcome{}, fmt.Errorf("the credential of user %.100q changed during the exchange", c.User)
 		}
-		return outcome{challenge: challenge, user: c.User}, nil
+		return outcome{challenge: challenge, user: c.User, account: image.Account(c.User)}, nil
 	}
 }
 
@@ -165,5 +165,5 @@ func (a *Authenticator) plain(
 	if !hmac.Equal([]byte(metadata.NewCredential(offered).StoredKey), []byte(c.StoredKey)) {
 		return outcome{}, rejectPassword(c)
 	}
-	return outcome{user: c.User}, nil
+	return outcome{user: c.User, account: image.Account(c.User)}, nil
 }

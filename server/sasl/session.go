@@ -58,8 +58,9 @@ func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 // outcome is the result of one client message.
 type outcome struct {
 	challenge string
-	user      string    // set once the client has proved its identity
-	expires   time.Time // of the proof; zero if it does not expire
+	user      string           // set once the client has proved its identity
+	expires   time.Time        // of the proof; zero if it does not expire
+	account   metadata.Account // of a password; zero for a token
 }
 
 // exchange is the server side of one run of a mechanism.
@@ -94,6 +95,7 @@ type Session struct {
 	exchange  exchange // nil unless one is in progress
 	raw       bool     // after SaslHandshake version 0, messages have no request header
 	user      string
+	account   metadata.Account
 	expires   time.Time // zero for never
 	refused   bool      // a handshake named a mechanism that is not enabled
 	err       error
@@ -107,6 +109,9 @@ func (a *Authenticator) NewSession(source netip.Addr) *Session {
 
 // User returns the authenticated user's name, or "" before the first exchange succeeds. It never changes after that.
 func (s *Session) User() string { return s.user }
+
+// Account returns the account whose password the client has proved, or the zero value for a token.
+func (s *Session) Account() metadata.Account { return s.account }
 
 // InProgress returns the mechanism of the exchange that is in progress, or "" if there is none.
 func (s *Session) InProgress() string {
@@ -246,7 +251,7 @@ func (s *Session) advance(ctx context.Context, image *metadata.Image, message []
 	case s.user != "" && o.user != s.user:
 		return "", fmt.Errorf("user %.100q tried to reauthenticate as %.100q", s.user, o.user)
 	}
-	s.user, s.expires, s.exchange = o.user, o.expires, nil
+	s.user, s.account, s.expires, s.exchange = o.user, o.account, o.expires, nil
 	limit := s.listener.settings.MaxSessionOf(s.mechanism)
 	if limit > 0 && (o.expires.IsZero() || time.Until(o.expires) > limit) {
 		s.expires = time.Now().Add(limit)

@@ -9,6 +9,14 @@ type Check struct {
 	Name   string `json:"name"`
 	OK     bool   `json:"ok"`
 	Reason string `json:"reason,omitempty"` // set if the check failed
+	// Public, if it is set, replaces Reason for a caller who may not learn the names of topics, groups and users.
+	Public string `json:"-"`
+}
+
+// WithPublic returns c with the given Public.
+func (c Check) WithPublic(reason string) Check {
+	c.Public = reason
+	return c
 }
 
 // Passed returns a successful check.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -15,9 +16,16 @@ type report struct {
 }
 
 // Handler runs checks on every request. The reported status is good if all pass, and otherwise "not " + good.
-func Handler(good string, checks func() []Check) http.Handler {
+// showsNames may be nil, which stands for false.
+func Handler(good string, checks func() []Check, showsNames func(*http.Request) bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		found := checks()
+		if slices.ContainsFunc(found, func(c Check) bool { return c.Public != "" }) && (showsNames == nil || !showsNames(r)) {
+			found = slices.Clone(found)
+			for i, c := range found {
+				found[i].Reason = cmp.Or(c.Public, c.Reason)
+			}
+		}
 		code, status := http.StatusOK, good
 		if slices.ContainsFunc(found, func(c Check) bool { return !c.OK }) {
 			code, status = http.StatusServiceUnavailable, "not "+good

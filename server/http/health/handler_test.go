@@ -27,7 +27,7 @@ func TestHandler(t *testing.T) {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, c.target, nil)
 			r.Header.Set("Accept", c.accept)
 			w := httptest.NewRecorder()
-			Handler("ready", func() []Check { return c.checks }).ServeHTTP(w, r)
+			Handler("ready", func() []Check { return c.checks }, nil).ServeHTTP(w, r)
 			text := w.Body.String()
 			if w.Code != c.code || !strings.Contains(text, c.want) || c.never != "" && strings.Contains(text, c.never) {
 				t.Errorf("%d %q", w.Code, text)
@@ -39,5 +39,19 @@ func TestHandler(t *testing.T) {
 				t.Errorf("got %d checks, want %d", len(got.Checks), len(c.checks))
 			}
 		})
+	}
+}
+
+func TestHandler_KeepsNamesPrivate(t *testing.T) {
+	checks := func() []Check { return []Check{Failed("replicas", "payroll is behind").WithPublic("1 is behind")} }
+	for _, path := range []string{"/", "/?verbose"} {
+		for shown, want := range map[bool]string{true: "payroll is behind", false: "1 is behind"} {
+			w := httptest.NewRecorder()
+			Handler("ready", checks, func(*http.Request) bool { return shown }).
+				ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
+			if got := w.Body.String(); !strings.Contains(got, want) || strings.Contains(got, "payroll") != shown {
+				t.Errorf("%s, with names %t: got %q, want %q", path, shown, got, want)
+			}
+		}
 	}
 }

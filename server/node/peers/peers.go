@@ -131,7 +131,8 @@ const (
 	warnInvalid     = "broker sent an invalid response: check that the address is its inter-broker listener"
 	warnWrongBroker = "another broker responds at the address: check controller.quorum.voters and the name servers"
 	warnRefused     = "broker closed the connection without accepting it: it may have just stopped. If this " +
-		"repeats, check its log, address and release; " + api.OlderBrokerRemedy
+		"repeats, check its log, address and release, and whether this broker was unregistered; " +
+		api.OlderBrokerRemedy
 )
 
 // logFailure logs a warning about a peer, unless it repeats the previous one. A broker that starts also calls the

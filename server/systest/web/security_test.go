@@ -33,6 +33,7 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin
 connection.failed.authentication.delay.ms=0
 sasl.bootstrap.password.file=`+writeFile(t, "secret")+`
+http.metrics.password.file=`+writeFile(t, "scrape")+`
 sasl.oauthbearer.expected.issuer=issuer
 sasl.oauthbearer.expected.audience=kafka
 sasl.oauthbearer.jwks.endpoint.url=file://`+writeFile(t, keys),
@@ -133,7 +134,7 @@ func TestClientCertificate(t *testing.T) {
 	present(files)
 	c.want(200, "User:broker", "GET /console/api/session")
 	present(monitoring)
-	c.want(200, "", "GET /metrics")
+	c.want(200, "highwater_metrics_restricted 0", "GET /metrics")
 	c.want(401, "", "GET /console/api/session")
 }
 

@@ -147,9 +147,12 @@ func newClusterUnregister() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unregister-broker NODE",
 		Short: "Unregister a broker that has been permanently shut down",
-		Long: `The request is rejected while the broker is running or hosts the only replica of a partition. If
-restarted later, it registers as a new broker. This does not remove it from the metadata quorum: see
-remove-voter.`,
+		Long: `The request is rejected while the broker is running or hosts the only replica of a partition. This
+does not remove it from the metadata quorum: see remove-voter.
+
+If each broker has a certificate of its own, the others refuse that of NODE from now on. To admit the
+node ID again, run 'cluster config unset cordoned.log.dirs --broker NODE'. Without such certificates,
+the broker registers again if it is restarted.`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			node, err := parseNodeID(args[0])

@@ -117,8 +117,8 @@ func newUserDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a user",
-		Long: `Delete the user's credentials. Open connections stay authenticated until
-connections.max.reauth.ms has passed.`,
+		Long: `Delete the user's credentials. Every broker closes the connections and HTTP requests that have logged
+in with its password. Its ACLs stay.`,
 		Example: "  highwater user delete alice",
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -97,7 +97,7 @@ func useFilesBeside(file string, c *config.Config, notes io.Writer) {
 	if err != nil || filepath.Base(filepath.Dir(dir)) != "hosts" {
 		return
 	}
-	paths := []*string{&c.BootstrapPasswordFile}
+	paths := []*string{&c.BootstrapPasswordFile, &c.MetricsPasswordFile}
 	for _, l := range c.AllListeners() {
 		s := c.SecurityOf(l.Name)
 		paths = append(paths, &s.Keystore, &s.PrivateKey, &s.Truststore)

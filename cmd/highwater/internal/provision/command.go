@@ -83,8 +83,8 @@ brokers and then for each of its controllers, or one pattern with {id}.`,
 	f.StringVar(&o.etc, "config-dir", packageConfigDir, "`DIR` on each host to which you will copy its directory")
 	f.Uint16Var(&o.port, "port", 9092, "port for clients")
 	f.Uint16Var(&o.controllerPort, "controller-port", 9093, "port for other brokers")
-	f.Uint16Var(&o.httpPort, "https-port", 0, "serve the console, the schema registry and the metrics, which need no "+
-		"password, on this port of all addresses (default: only on 127.0.0.1:9644)")
+	f.Uint16Var(&o.httpPort, "https-port", 0, "serve the console, the schema registry and the metrics on this "+
+		"port of all addresses (default: only on 127.0.0.1:9644)")
 	return cmd
 }
 
@@ -378,6 +378,8 @@ func (o *options) print(w io.Writer, r *report) {
 		cli.Linef(w, "Then connect as the administrator:")
 		cli.Linef(w, "  highwater profile create NAME --from %s --use", r.ClientFile)
 		cli.Linef(w, "  highwater cluster status --wait 5m")
+		cli.Linef(w, "Prometheus logs in as %s, with the password in %s.", config.MetricsUser,
+			filepath.Join(filepath.Dir(r.ClientFile), metricsFile))
 	}
 	for _, warning := range r.Warnings {
 		cli.Linef(w, "warning: %s", warning)

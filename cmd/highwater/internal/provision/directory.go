@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,9 +30,10 @@ import (
 const (
 	adminDir         = "admin"
 	hostsDir         = "hosts"
-	authorityKeyFile = "ca.key"       // in adminDir, unless the authority is the user's own
-	lastIDFile       = "last-node-id" // in adminDir: the highest ID that has had a certificate
-	extraNamesFile   = "extra-names"  // in adminDir, from the operator: further names for every certificate
+	authorityKeyFile = "ca.key"           // in adminDir, unless the authority is the user's own
+	lastIDFile       = "last-node-id"     // in adminDir: the highest ID that has had a certificate
+	extraNamesFile   = "extra-names"      // in adminDir, from the operator: further names for every certificate
+	metricsFile      = "metrics.password" // in adminDir and on each host
 	keystoreFile     = "broker.pem"
 	serverFile       = "server.properties"
 )
@@ -96,6 +98,7 @@ func (s *site) serverProperties(n node, nodes []node) string {
 	}
 	etc := func(name string) string { return filepath.Join(s.etc, name) }
 	b.WriteString(BrokerSecurity(etc(keystoreFile), etc(TruststoreFile), etc(PasswordFile)))
+	add(config.MetricsPassword, etc(metricsFile))
 	for _, key := range cli.SortedKeys(n.configs) {
 		add(key, n.configs[key])
 	}
@@ -162,13 +165,14 @@ type issuer struct {
 }
 
 // writeHost writes the files of n to dir, and checks them. The host also trusts the authorities in trusted.
-func (ca *issuer) writeHost(dir string, n node, properties string, password, trusted []byte) error {
+// passwords has the contents of further files by their names.
+func (ca *issuer) writeHost(dir string, n node, properties string, passwords map[string][]byte, trusted []byte) error {
 	// The brokers trust no issuer of the authority, since a node's certificate from any of them gives full access.
-	err := writeFiles(dir, map[string][]byte{
-		serverFile: []byte(properties), PasswordFile: password,
-		TruststoreFile: certs.MergeTruststores(ca.PEM(), trusted),
-	})
-	if err != nil {
+	contents := map[string][]byte{
+		serverFile: []byte(properties), TruststoreFile: certs.MergeTruststores(ca.PEM(), trusted),
+	}
+	maps.Copy(contents, passwords)
+	if err := writeFiles(dir, contents); err != nil {
 		return err
 	}
 	c, err := config.Load(filepath.Join(dir, serverFile), nil, nil)
@@ -268,7 +272,9 @@ func (ca *issuer) check(n node, keystore []byte) error {
 // create writes a new cluster.
 func (d directory) create(s *site, nodes []node, ca *issuer) error {
 	password := rand.Text()
-	admin := map[string][]byte{TruststoreFile: ca.ChainPEM(), PasswordFile: []byte(password + "\n")}
+	passwords := map[string][]byte{PasswordFile: []byte(password + "\n"), metricsFile: []byte(rand.Text() + "\n")}
+	admin := maps.Clone(passwords)
+	admin[TruststoreFile] = ca.ChainPEM()
 	admin[lastIDFile] = fmt.Appendln(nil, slices.MaxFunc(nodes, compareIDs).ID)
 	if ca.isOwn {
 		key, err := ca.KeyPEM()
@@ -291,7 +297,7 @@ func (d directory) create(s *site, nodes []node, ca *issuer) error {
 	return writeAtomically(string(d), func(temporary string) error {
 		draft := directory(temporary)
 		for _, n := range nodes {
-			err := ca.writeHost(draft.host(n.Host), n, s.serverProperties(n, nodes), admin[PasswordFile], nil)
+			err := ca.writeHost(draft.host(n.Host), n, s.serverProperties(n, nodes), passwords, nil)
 			if err != nil {
 				return err
 			}
@@ -394,6 +400,13 @@ func (d directory) add(n, like node, logDirs []string, ca *issuer) (warnings []s
 	if err != nil {
 		return nil, fmt.Errorf("%w\nRestore it from the %s of any host", err, PasswordFile)
 	}
+	passwords := map[string][]byte{PasswordFile: []byte(password + "\n")}
+	if filepath.Base(like.setting(config.MetricsPassword)) == metricsFile {
+		passwords[metricsFile], err = os.ReadFile(filepath.Join(like.Dir, metricsFile))
+		if err != nil {
+			return nil, fmt.Errorf("%w\nRestore it from the %s of any host", err, metricsFile)
+		}
+	}
 	trusted, err := readOptional(filepath.Join(like.Dir, TruststoreFile))
 	if err != nil {
 		return nil, err
@@ -420,7 +433,7 @@ func (d directory) add(n, like node, logDirs []string, ca *issuer) (warnings []s
 		properties += cli.FormatProperty(s.Key, s.Value)
 	}
 	return warnings, writeAtomically(n.Dir, func(draft string) error {
-		return ca.writeHost(draft, n, properties, []byte(password+"\n"), trusted)
+		return ca.writeHost(draft, n, properties, passwords, trusted)
 	})
 }
 
