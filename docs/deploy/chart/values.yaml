@@ -29,15 +29,21 @@ storage:
   size: 100Gi # of each volume
   className: "" # empty for the cluster's default
 
+# TLS for clients and between brokers. It is off only with generate: false and no secret.
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt, which turns on TLS for clients and between brokers. The certificate needs
-  # the names NAME.NAMESPACE.svc and *.NAMESPACE.svc, and both server and client usage.
+  # Whether to generate the Secret NAME-tls, unless secret is set. Its certificate is valid for ten years.
+  generate: true
+  # A Secret of your own with tls.crt, tls.key and ca.crt. The certificate needs the names NAME.NAMESPACE.svc and
+  # *.NAMESPACE.svc, and both server and client usage.
   secret: ""
   # Another Secret with ca.crt, if the first has none.
   caSecret: ""
 
+# SCRAM for clients. It is off only with generate: false and no secret. A cluster without users creates the first one.
 sasl:
-  # A Secret with the key "password", which turns on SCRAM for clients. A new cluster creates the user with it.
+  # Whether to generate the Secret NAME-admin with that user's password, unless secret is set.
+  generate: true
+  # A Secret of your own with the key "password".
   secret: ""
   user: admin
   # Whether ACLs restrict the other users.
@@ -53,7 +59,7 @@ external:
   address: ""
   type: LoadBalancer # or NodePort, or ClusterIP behind a gateway of your own
   annotations: {} # of each Service; the values may contain {id}
-  # A Secret with tls.crt and tls.key for the external names, if the certificate in tls.secret lacks them.
+  # A Secret with tls.crt and tls.key for the external names, unless the certificate in tls.secret has them.
   tlsSecret: ""
   # Whether to allow the listener without SASL.
   allowAnonymous: false
@@ -73,6 +79,9 @@ disruptionBudget: true
 networkPolicy: true
 
 monitoring:
+  # A Secret with the keys "password" and "username", which must be "metrics". Prometheus needs it for the metrics that
+  # name topics, groups and users. With SASL, the default is to generate NAME-metrics.
+  secret: ""
   podMonitor: false # for the Prometheus Operator
   rules: false # the alert rules, as a PrometheusRule
   dashboard: false # a ConfigMap for Grafana's sidecar

@@ -17,6 +17,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready"
           description: The broker's /readyz gives the reason.
+      - alert: HighwaterMetricsRestricted
+        expr: highwater_metrics_restricted == 1 and on (job, instance) highwater_ready == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} withholds the metrics of topics, groups, users and mirrors"
+          description: >-
+            Their alerts cannot fire. Set http.metrics.password.file, and scrape as the user metrics with that password.
       - alert: HighwaterControllerUnreachable
         expr: highwater_controller_known == 0 and on (job) max by (job) (highwater_controller_known) == 1
         for: 2m

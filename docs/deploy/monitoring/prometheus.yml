@@ -7,6 +7,10 @@ rule_files: [alerts.yml]
 
 scrape_configs:
   - job_name: highwater
+    # If clients authenticate, add the password that `highwater cluster init` has written, and after --https-port, TLS:
+    #basic_auth: {username: metrics, password_file: metrics.password}
+    #scheme: https
+    #tls_config: {ca_file: ca.pem}
     static_configs:
       - targets: [b1.example.com:9644, b2.example.com:9644, b3.example.com:9644]
 

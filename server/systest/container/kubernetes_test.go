@@ -128,6 +128,7 @@ func TestKubernetes(t *testing.T) {
 		k.admin(t, "highwater consume kept"+bootstrap+" | cmp - <(seq 1000)")
 	}
 	k.Run(t, "helm uninstall highwater")
+	t.Run("SecureByDefault", k.testSecureByDefault)
 	t.Run("PlainManifest", k.testPlainManifest)
 }
 
@@ -256,18 +257,54 @@ func (k cluster) removeBroker(t *testing.T) {
 	k.Run(t, "kubectl delete pvc data-highwater-3 data-1-highwater-3")
 }
 
+// login makes the commands after it log in to the plain manifest, through port forwarding.
+const login = `export HIGHWATER_CLIENT_SECURITY_PROTOCOL=SASL_PLAINTEXT HIGHWATER_CLIENT_SASL_USERNAME=admin
+	export HIGHWATER_CLIENT_SASL_PASSWORD=$(kubectl get secret highwater-admin -o jsonpath={.data.password} | base64 -d)
+	`
+
+// A release without security gets the default one only by the documented step, and then keeps its Secrets.
+func (k cluster) testSecureByDefault(t *testing.T) {
+	const (
+		defaults = `helm upgrade --install highwater /opt/deploy/chart --timeout 10m --set image=localhost/highwater:test \
+			--set 'onePerNode=false,resources.requests.cpu=100m,resources.requests.memory=512Mi' \
+			--set 'config.memory\.max\.bytes=512MiB' `
+		inPod   = "kubectl exec -i highwater-0 -- highwater "
+		at      = " -b highwater-0.defaults.svc:9092"
+		secrets = "kubectl get secret highwater-tls highwater-admin highwater-metrics -o jsonpath='{.items[*].data}'"
+	)
+	k.Run(t, "kubectl create namespace defaults; kubectl config set-context --current --namespace defaults")
+	k.Run(t, defaults+"--set tls.generate=false,sasl.generate=false")
+	k.awaitPods(t, 3)
+	k.Run(t, inPod+"topic create t -p 1"+at+"; seq 100 | "+inPod+"produce t"+at)
+	expect(t, k.Run(t, "! "+defaults+" 2>&1"), "tls.generate=false", "sasl.generate=false", "delete statefulset")
+
+	k.Run(t, "kubectl delete statefulset highwater --cascade=foreground; "+defaults)
+	k.awaitPods(t, 3)
+	k.Run(t, inPod+"consume t"+at+" | cmp - <(seq 100)")
+	k.Run(t, "! highwater topic list --timeout 5s"+at)
+	before := k.Run(t, secrets)
+	if k.Run(t, defaults); k.Run(t, secrets) != before {
+		t.Error("an upgrade has changed the generated Secrets")
+	}
+	k.Run(t, "helm uninstall highwater")
+}
+
 // The plain manifest runs in any namespace, and serves clients through kubectl port-forward.
 func (k cluster) testPlainManifest(t *testing.T) {
 	k.Run(t, `kubectl create namespace plain; kubectl config set-context --current --namespace plain
+		cd /opt/keys
+		kubectl create secret generic highwater-tls --from-file tls.crt=plain.crt --from-file tls.key=plain.key \
+			--from-file ca.crt
+		for name in admin metrics; do kubectl create secret generic highwater-$name --from-literal password=$name; done
 		sed -e 's|image: .*|image: localhost/highwater:test|' -e 's|kubernetes.io/hostname|no-such-label|' \
 			-e 's/cpu: "2"/cpu: 100m/; s/memory: 4Gi/memory: 512Mi/; s/=75%/=512MiB/' /opt/deploy/kubernetes.yaml |
 			kubectl apply -f -`)
 	k.awaitPods(t, 3)
 	k.Run(t, `for i in 0 1 2; do
 		systemd-run -q -E HOME=/root /usr/local/bin/kubectl port-forward highwater-$i 4${i}92; done`)
-	k.await(t, "highwater cluster status -b localhost:4092")
-	k.Run(t, "highwater topic create t -p 6 -b localhost:4092; seq 100 | highwater produce t -b localhost:4192")
-	k.Run(t, "highwater consume t -b localhost:4292 | sort -n | cmp - <(seq 100)")
-	expect(t, k.Run(t, "kubectl exec highwater-0 -- highwater debug bundle - --cpu-profile 0 | tar -tz"),
-		"manifest.json")
+	k.await(t, login+"highwater cluster status -b localhost:4092")
+	k.Run(t, login+"highwater topic create t -p 6 -b localhost:4092; seq 100 | highwater produce t -b localhost:4192")
+	k.Run(t, login+"highwater consume t -b localhost:4292 | sort -n | cmp - <(seq 100)")
+	expect(t, k.Run(t, "kubectl exec highwater-0 -- highwater debug bundle - --cpu-profile 0 "+
+		"-b highwater-0.plain.svc:9092 | tar -tz"), "manifest.json")
 }

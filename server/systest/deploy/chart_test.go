@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"encoding/base64"
 	"errors"
 	"io"
 	"os"
@@ -59,8 +60,8 @@ func objects(t *testing.T, values string) map[string]map[string]any {
 }
 
 const manifestHeader = `# Three brokers on Kubernetes 1.29 or later. Set the image and the sizes before applying it.
-# Clients in the cluster bootstrap from highwater-0:9092,highwater-1:9092,highwater-2:9092.
-# See docs/operating/kubernetes.md.
+# It needs the Secrets highwater-tls, highwater-admin and highwater-metrics: see docs/operating/kubernetes.md.
+# Clients in the cluster bootstrap from highwater-0.NAMESPACE.svc:9092, with SASL_SSL.
 # Generated from the chart's defaults by: make system SUITE=deploy RUN=Chart ARGS=-update
 `
 
@@ -71,6 +72,8 @@ func TestChart_PlainManifestIsCurrent(t *testing.T) {
 		t.Fatal(r.Stderr)
 	}
 	manifest := regexp.MustCompile(`(?m)^(# Source: .*)?\n`).ReplaceAllString(r.Stdout, "")
+	// Keys and passwords that are published would protect nothing.
+	manifest = regexp.MustCompile(`---\napiVersion: v1\nkind: Secret\n([^-].*\n)+`).ReplaceAllString(manifest, "")
 	golden.File(t, "../../../docs/deploy/kubernetes.yaml", manifestHeader+manifest)
 }
 
@@ -103,7 +106,8 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 		"backup: {schedule: daily}":   "/backup/schedule",
 
 		"backup: {url: 'file:///backups/a'}":                      "backup.claim",
-		"external: {address: 'b{id}:9094'}":                       "without authentication",
+		"external: {address: 'b{id}:9094'}":                       "set external.tlsSecret",
+		"sasl: {generate: false}\nexternal: {address: 'b{id}:1'}": "without authentication",
 		sasl + "external: {address: 'b{id}'}":                     "/external/address",
 		sasl + "external: {address: 'b:9094'}":                    "the same for all brokers",
 		sasl + "external: {address: 'b{id}:1', type: NodePort}":   "{id} in its port",
@@ -134,6 +138,57 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 	}
 }
 
+func TestChart_IsSecureByDefault(t *testing.T) {
+	t.Parallel()
+	found, dir := objects(t, ""), t.TempDir()
+	set := string(target.Value(yaml.Marshal(found["StatefulSet/highwater"])))
+	for _, text := range []string{"INTERNAL:SASL_SSL,CONTROLLER:SSL,FORWARDED:SASL_PLAINTEXT", "StandardAuthorizer"} {
+		if !strings.Contains(set, text) {
+			t.Errorf("the StatefulSet lacks %q:\n%s", text, set)
+		}
+	}
+	again := objects(t, "")
+	for name, prefix := range map[string]string{"tls": "", "admin": "", "metrics": "metrics-"} {
+		data := found["Secret/highwater-"+name]["data"].(map[string]any)
+		if reflect.DeepEqual(data, again["Secret/highwater-"+name]["data"]) {
+			t.Errorf("two releases get the same Secret %s", name)
+		}
+		for key, value := range data {
+			content := target.Value(base64.StdEncoding.DecodeString(value.(string)))
+			target.Must(t, os.WriteFile(filepath.Join(dir, prefix+key), content, 0o600))
+		}
+	}
+
+	// The broker accepts the generated files with the settings of pod 0.
+	var pod struct {
+		Spec struct {
+			Template struct {
+				Metadata struct{ Annotations map[string]string }
+				Spec     struct {
+					Containers []struct {
+						Env []struct{ Name, Value string }
+					}
+				}
+			}
+		}
+	}
+	target.Must(t, yaml.Unmarshal([]byte(set), &pod))
+	local := strings.NewReplacer("/etc/highwater", dir, "/var/lib/highwater", t.TempDir(), "$(ID)", "0",
+		"$(NAMESPACE)", "logs")
+	var command []string
+	for _, v := range pod.Spec.Template.Spec.Containers[0].Env {
+		command = append(command, v.Name+"="+local.Replace(v.Value))
+	}
+	properties := local.Replace(pod.Spec.Template.Metadata.Annotations["highwater/server.properties"])
+	run(t, "env", append(command, highwater, "config", "check", "--strict", process.ConfigFile(t, properties))...)
+
+	for name := range objects(t, "tls: {generate: false}\nsasl: {generate: false}") {
+		if strings.HasPrefix(name, "Secret/") {
+			t.Errorf("a release without TLS and SASL has %s", name)
+		}
+	}
+}
+
 // These are the features that the suite container cannot run, because they need other software or a cloud.
 func TestChart_RendersIntegrations(t *testing.T) {
 	t.Parallel()
@@ -141,7 +196,7 @@ func TestChart_RendersIntegrations(t *testing.T) {
 sasl: {secret: admin}
 config: {log.retention.bytes: 100000000000, super.users: 'User:a\ops', sasl.enabled.mechanisms: "SCRAM-SHA-256,PLAIN"}
 resources: {requests: {memory: 2100M}, limits: {cpu: 2000m, memory: 2Gi}}
-external: {address: "b{id}.example.com:9094", annotations: {hostname: "b{id}.example.com"}}
+external: {address: "b{id}.example.com:9094", annotations: {hostname: "b{id}.example.com"}, tlsSecret: public}
 monitoring: {podMonitor: true, rules: true, dashboard: true, labels: {release: metrics}}
 backup: {url: "s3://bucket/a", endpoint: "https://s3.example.com", credentialsSecret: s3,
   schedule: "*/15 1-5,23 ? * MON-fri"}`)
@@ -152,8 +207,10 @@ backup: {url: "s3://bucket/a", endpoint: "https://s3.example.com", credentialsSe
 		},
 		"Service/highwater-external-2": {"type: LoadBalancer", "hostname: b2.example.com", "pod-name: highwater-2"},
 		"NetworkPolicy/highwater":      {"port: 9094"},
-		"PodMonitor/highwater":         {"release: metrics", "replacement: highwater/logs/highwater", "port: http"},
-		"CronJob/highwater-backup":     {"s3://bucket/a", "https://s3.example.com", "name: s3"},
+		"PodMonitor/highwater": {
+			"release: metrics", "replacement: highwater/logs/highwater", "port: http", "name: highwater-metrics",
+		},
+		"CronJob/highwater-backup": {"s3://bucket/a", "https://s3.example.com", "name: s3"},
 	} {
 		got := string(target.Value(yaml.Marshal(found[name])))
 		for _, text := range texts {

@@ -141,6 +141,23 @@ func TestMonitoring_Clients(t *testing.T) {
 	awaitAlerts(t, p, "GroupLagging", "GroupLagUnknown", "ProducersRejected")
 }
 
+// The shipped configuration gets the series with names once its commented login is in use.
+func TestMonitoring_Password(t *testing.T) {
+	t.Parallel()
+	password := filepath.Join(t.TempDir(), "metrics.password")
+	target.Must(t, os.WriteFile(password, []byte("secret\n"), 0o600))
+	b, http := newBroker(t, t.TempDir(), "http.metrics.password.file="+password)
+	b.Start(t)
+	target.Must(t, produce(t, b, &kgo.Record{Topic: "t"}, timeout))
+	awaitAlerts(t, prometheus.StartShipped(t, http), "MetricsRestricted")
+
+	config := strings.NewReplacer("#basic_auth", "basic_auth", "metrics.password", password).
+		Replace(shipped(t, "monitoring/prometheus.yml"))
+	p := prometheus.Start(t, config, shipped(t, "monitoring/alerts.yml"), http)
+	awaitData(t, p, `highwater_topic_produced_records_total{topic="t"}`)
+	awaitAlerts(t, p)
+}
+
 func TestMonitoring_Corruption(t *testing.T) {
 	t.Parallel()
 	b, http := newBroker(t, t.TempDir(), "log.scrub.period.ms=300")

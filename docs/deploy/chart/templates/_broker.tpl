@@ -4,24 +4,27 @@ and a container that restarts before its turn keeps its settings.
 */}}
 {{- define "highwater.properties" -}}
 {{- $v := .Values }}
+{{- $secrets := include "highwater.secrets" . | fromYaml }}
 {{- $own := dict "num.shards" $v.shards "logging.format" "json" }}
-{{- if $v.tls.secret }}
+{{- if $secrets.tls }}
 {{- $_ := set $own "ssl.keystore.location" "/etc/highwater/tls.crt" }}
 {{- $_ := set $own "ssl.key.location" "/etc/highwater/tls.key" }}
 {{- $_ := set $own "ssl.truststore.location" "/etc/highwater/ca.crt" }}
-{{- $_ := set $own "ssl.broker.certificate.name" (printf "%s.%s.svc" .Release.Name .Release.Namespace) }}
 {{- end }}
 {{- if $v.external.tlsSecret }}
 {{- $_ := set $own "listener.name.external.ssl.keystore.location" "/etc/highwater/external.crt" }}
 {{- $_ := set $own "listener.name.external.ssl.key.location" "/etc/highwater/external.key" }}
 {{- end }}
-{{- if $v.sasl.secret }}
+{{- if $secrets.sasl }}
 {{- $_ := set $own "sasl.bootstrap.user" $v.sasl.user }}
 {{- $_ := set $own "sasl.bootstrap.password.file" "/etc/highwater/password" }}
 {{- if $v.sasl.acls }}
 {{- $_ := set $own "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }}
 {{- $_ := set $own "super.users" (list (print "User:" $v.sasl.user) (get $v.config "super.users") | compact | join ";") }}
 {{- end }}
+{{- end }}
+{{- if $secrets.monitoring }}
+{{- $_ := set $own "http.metrics.password.file" "/etc/highwater/metrics-password" }}
 {{- end }}
 {{- range $key, $value := $v.config }}
 {{- if not (hasKey $own $key) }}
@@ -44,11 +47,12 @@ and a container that restarts before its turn keeps its settings.
 {{/* The settings that depend on the pod. The variable ID must be defined before them. */}}
 {{- define "highwater.brokerEnv" -}}
 {{- $v := .Values }}
+{{- $secrets := include "highwater.secrets" . | fromYaml }}
 {{- $host := printf "%s-$(ID).$(NAMESPACE).svc" .Release.Name }}
 {{- $protocol := include "highwater.protocol" . }}
 {{- $listeners := list "INTERNAL://:9092" "CONTROLLER://:9093" }}
 {{- $advertised := list (printf "INTERNAL://%s:9092" $host) (printf "CONTROLLER://%s:9093" $host) }}
-{{- $protocols := list (print "INTERNAL:" $protocol) ($v.tls.secret | empty | ternary "CONTROLLER:PLAINTEXT" "CONTROLLER:SSL") }}
+{{- $protocols := list (print "INTERNAL:" $protocol) ($secrets.tls | empty | ternary "CONTROLLER:PLAINTEXT" "CONTROLLER:SSL") }}
 {{- with $v.external.address }}
 {{- $listeners = append $listeners "EXTERNAL://:9094" }}
 {{- $advertised = append $advertised (print "EXTERNAL://" . | replace "{id}" "$(ID)" | replace "{nodeIP}" "$(NODE_IP)") }}
@@ -57,7 +61,7 @@ and a container that restarts before its turn keeps its settings.
 {{- if $v.portForward }}
 {{- /* The tunnel is encrypted, and the certificate is not valid for the loopback address. */}}
 {{- $listeners = append $listeners "FORWARDED://127.0.0.1:4$(ID)92" }}
-{{- $protocols = append $protocols ($v.sasl.secret | empty | ternary "FORWARDED:PLAINTEXT" "FORWARDED:SASL_PLAINTEXT") }}
+{{- $protocols = append $protocols ($secrets.sasl | empty | ternary "FORWARDED:PLAINTEXT" "FORWARDED:SASL_PLAINTEXT") }}
 {{- end }}
 {{- $voters := list }}
 {{- range until (int $v.voters) }}
@@ -87,12 +91,16 @@ and a container that restarts before its turn keeps its settings.
   value: {{ join "," $protocols }}
 - name: HIGHWATER_LOG_DIRS
   value: {{ join "," $dirs }}
+{{- if $secrets.tls }}
+- name: HIGHWATER_SSL_BROKER_CERTIFICATE_NAME
+  value: {{ .Release.Name }}.$(NAMESPACE).svc
+{{- end }}
 {{- if $v.racks.enabled }}
 - name: HIGHWATER_BROKER_RACK
   valueFrom:
     fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
 {{- end }}
-{{- if or $v.tls.secret $v.sasl.secret }}
+{{- if or $secrets.tls $secrets.sasl }}
 {{ include "highwater.clientEnv" . }}
 {{- end }}
 {{- with $v.env }}
@@ -102,6 +110,7 @@ and a container that restarts before its turn keeps its settings.
 
 {{/* The volume "config" of a broker. The kubelet updates its files when a Secret changes. */}}
 {{- define "highwater.brokerVolume" -}}
+{{- $secrets := include "highwater.secrets" . | fromYaml -}}
 - name: config
   projected:
     sources:
@@ -109,7 +118,7 @@ and a container that restarts before its turn keeps its settings.
           items:
             - path: server.properties
               fieldRef: {fieldPath: "metadata.annotations['highwater/server.properties']"}
-      {{- with .Values.tls.secret }}
+      {{- with $secrets.tls }}
       - secret:
           name: {{ quote . }}
           items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
@@ -120,10 +129,15 @@ and a container that restarts before its turn keeps its settings.
           name: {{ quote . }}
           items: [{key: tls.crt, path: external.crt}, {key: tls.key, path: external.key}]
       {{- end }}
-      {{- with .Values.sasl.secret }}
+      {{- with $secrets.sasl }}
       - secret:
           name: {{ quote . }}
           items: [{key: password, path: password}]
+      {{- end }}
+      {{- with $secrets.monitoring }}
+      - secret:
+          name: {{ quote . }}
+          items: [{key: password, path: metrics-password}]
       {{- end }}
 {{- end }}
 

@@ -37,7 +37,8 @@ securityContext:
 
 {{/* The security protocol of the listeners for clients. */}}
 {{- define "highwater.protocol" -}}
-{{ if .Values.sasl.secret }}SASL_{{ end }}{{ if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- $secrets := include "highwater.secrets" . | fromYaml -}}
+{{ if $secrets.sasl }}SASL_{{ end }}{{ if $secrets.tls }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
 {{/*
@@ -61,13 +62,14 @@ the brokers still serve reads and deletions.
 
 {{/* The environment with which commands connect as the administrator. It needs highwater.caSource. */}}
 {{- define "highwater.clientEnv" -}}
+{{- $secrets := include "highwater.secrets" . | fromYaml -}}
 - name: HIGHWATER_CLIENT_SECURITY_PROTOCOL
   value: {{ include "highwater.protocol" . }}
-{{- if .Values.tls.secret }}
+{{- if $secrets.tls }}
 - name: HIGHWATER_CLIENT_SSL_TRUSTSTORE_LOCATION
   value: /etc/highwater/ca.crt
 {{- end }}
-{{- with .Values.sasl.secret }}
+{{- with $secrets.sasl }}
 - name: HIGHWATER_CLIENT_SASL_MECHANISM
   value: {{ include "highwater.mechanism" $ }}
 - name: HIGHWATER_CLIENT_SASL_USERNAME
@@ -80,15 +82,17 @@ the brokers still serve reads and deletions.
 
 {{/* The source of ca.crt in a projected volume. */}}
 {{- define "highwater.caSource" -}}
+{{- $secrets := include "highwater.secrets" . | fromYaml -}}
 - secret:
-    name: {{ .Values.tls.caSecret | default .Values.tls.secret | quote }}
+    name: {{ .Values.tls.caSecret | default $secrets.tls | quote }}
     items: [{key: ca.crt, path: ca.crt}]
 {{- end }}
 
 {{/* The volume "config" of a job that is a client. It gets no private key. */}}
 {{- define "highwater.clientVolume" -}}
+{{- $secrets := include "highwater.secrets" . | fromYaml -}}
 - name: config
-{{- if .Values.tls.secret }}
+{{- if $secrets.tls }}
   projected:
     sources: {{- include "highwater.caSource" . | nindent 6 }}
 {{- else }}

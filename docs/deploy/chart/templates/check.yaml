@@ -1,3 +1,20 @@
+{{- $check := dict "Values" .Values "Release" .Release "isCheck" true }}
+{{- if has (print .Release.Name "-check") (include "highwater.secrets" $check | fromYaml | values) }}
+# This stands in for the generated Secrets, which Helm creates after the check. No broker accepts its contents.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ .Release.Name }}-check
+  labels: {{- include "highwater.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install,pre-upgrade
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  {{- include "highwater.newCertificate" . | nindent 2 }}
+  {{- include "highwater.newPassword" . | nindent 2 }}
+---
+{{- end }}
 # The broker's own parser checks the settings and the Secrets before Helm creates or changes anything else.
 apiVersion: batch/v1
 kind: Job
@@ -28,10 +45,10 @@ spec:
           args: [config, check, /etc/highwater/server.properties, --strict]
           env:
             - {name: ID, value: {{ sub .Values.replicas 1 | quote }}} # A certificate that lists the brokers may lack a new one.
-            {{- include "highwater.brokerEnv" . | nindent 12 }}
+            {{- include "highwater.brokerEnv" $check | nindent 12 }}
           resources: # The limit is the brokers', because memory.max.bytes depends on it.
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: {{ .Values.resources.limits.memory | toJson }}}
           volumeMounts:
             - {name: config, mountPath: /etc/highwater, readOnly: true}
-      volumes: {{- include "highwater.brokerVolume" . | nindent 8 }}
+      volumes: {{- include "highwater.brokerVolume" $check | nindent 8 }}

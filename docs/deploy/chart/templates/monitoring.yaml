@@ -11,6 +11,11 @@ spec:
   podMetricsEndpoints:
     - port: http
       interval: 15s
+      {{- with (include "highwater.secrets" . | fromYaml).monitoring }}
+      basicAuth:
+        username: {name: {{ quote . }}, key: username}
+        password: {name: {{ quote . }}, key: password}
+      {{- end }}
       relabelings:
         # The rules and the dashboard need one job for each cluster, with a name that starts with "highwater".
         - {action: replace, targetLabel: job, replacement: highwater/{{ .Release.Namespace }}/{{ .Release.Name }}}

@@ -90,6 +90,10 @@ spec:
       kind: PersistentVolumeClaim
       metadata:
         name: data{{ include "highwater.volumeSuffix" . }}
+        {{- with include "highwater.generated" $ }}
+        annotations: # Kubernetes refuses to change this, so no tool turns these on or off in a running cluster.
+          highwater/generated: {{ quote . }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $.Values.storage.className }}

@@ -1,5 +1,6 @@
 {{- /* The rules that involve several values. values.schema.json has the others. This file renders nothing. */}}
 {{- $v := .Values }}
+{{- $secrets := include "highwater.secrets" . | fromYaml }}
 {{- if not $v.image }}
 {{- fail "image is required: build docs/deploy/Dockerfile, push the image, and pass --set image=NAME:TAG" }}
 {{- end }}
@@ -18,7 +19,23 @@
 {{- end }}
 
 {{- /* lookup finds nothing at the first installation, or in helm template. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" dict }}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $running := $set | dig "metadata" "annotations" dict }}
+{{- if $set }}
+{{- $before := first $set.spec.volumeClaimTemplates | dig "metadata" "annotations" "highwater/generated" "" }}
+{{- $after := include "highwater.generated" . }}
+{{- $remedies := list }}
+{{- range list "tls" "sasl" }}
+{{- if and (contains . $after) (not (contains . $before)) }}
+{{- $remedies = append $remedies (printf "set %[1]s.generate=false, with the %[1]s.secret of the release if it has one" .) }}
+{{- else if and (contains . $before) (not (contains . $after)) }}
+{{- $remedies = append $remedies (printf "set %[1]s.generate=true and no %[1]s.secret" .) }}
+{{- end }}
+{{- end }}
+{{- with $remedies }}
+{{- fail (printf "the upgrade would change how clients and brokers authenticate, and lock them out. To keep the release as it is, %s. To make the change, which interrupts service and keeps the volumes, run 'kubectl -n %s delete statefulset %s --cascade=foreground' and repeat the upgrade" (join ", and " .) $.Release.Namespace $.Release.Name) }}
+{{- end }}
+{{- end }}
 {{- $shards := get $running "highwater/shards" | int }}
 {{- if lt (int $v.shards) $shards }}
 {{- fail (printf "shards is %v, but the brokers have %d and would not start with fewer: set shards=%d" $v.shards $shards $shards) }}
@@ -36,7 +53,7 @@
 {{- end }}
 {{- end }}
 
-{{- $fromEnv := list "node.id" "broker.id" "process.roles" "controller.quorum.voters" "controller.listener.names" "listeners" "advertised.listeners" "listener.security.protocol.map" "log.dirs" "log.dir" "metadata.log.dir" "http.listener" ($v.racks.enabled | ternary "broker.rack" "") }}
+{{- $fromEnv := list "node.id" "broker.id" "process.roles" "controller.quorum.voters" "controller.listener.names" "listeners" "advertised.listeners" "listener.security.protocol.map" "log.dirs" "log.dir" "metadata.log.dir" "http.listener" (empty $secrets.tls | ternary "" "ssl.broker.certificate.name") ($v.racks.enabled | ternary "broker.rack" "") }}
 {{- range $key, $value := $v.config }}
 {{- if and (kindIs "float64" $value) (ge (float64 $value) 0x1p53) }}
 {{- fail (printf "config: Helm rounds a number as large as that of %s, so put it in quotes" $key) }}
@@ -49,13 +66,16 @@
 {{- end }}
 {{- end }}
 
-{{- if and (or $v.tls.caSecret $v.external.tlsSecret) (not $v.tls.secret) }}
-{{- fail "tls.caSecret and external.tlsSecret have no effect without TLS: set tls.secret" }}
+{{- if and $v.tls.caSecret (not $v.tls.secret) }}
+{{- fail "tls.caSecret is the authority of a certificate of your own: set tls.secret" }}
+{{- end }}
+{{- if and $v.external.tlsSecret (not $secrets.tls) }}
+{{- fail "external.tlsSecret has no effect without TLS: set tls.generate=true or tls.secret" }}
 {{- end }}
 
 {{- with $address := $v.external.address }}
-{{- if not (or $v.sasl.secret $v.external.allowAnonymous) }}
-{{- fail "external.address would open the cluster without authentication: set sasl.secret, or external.allowAnonymous=true" }}
+{{- if not (or $secrets.sasl $v.external.allowAnonymous) }}
+{{- fail "external.address would open the cluster without authentication: set sasl.generate=true, sasl.secret or external.allowAnonymous=true" }}
 {{- end }}
 {{- $isNodePort := eq $v.external.type "NodePort" }}
 {{- $distinct := $isNodePort | ternary (splitList ":" $address | last) $address }}
@@ -69,6 +89,9 @@
 {{- if or (lt $port $low) (gt $port $high) }}
 {{- fail (printf "external.address %q gives broker %d the port %d, but a %s Service needs one from %d to %d" $address $id $port $v.external.type $low $high) }}
 {{- end }}
+{{- end }}
+{{- if and $secrets.tls (not $v.tls.secret) (not $v.external.tlsSecret) }}
+{{- fail "the generated certificate has only the names inside Kubernetes, and not those of external.address: set external.tlsSecret" }}
 {{- end }}
 {{- else }}
 {{- if $v.external.tlsSecret }}

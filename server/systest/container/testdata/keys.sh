@@ -11,5 +11,6 @@ issue() {
 		-addext extendedKeyUsage=serverAuth,clientAuth -addext "subjectAltName=$2"
 }
 for name in highwater renewed; do issue $name 'DNS:highwater.logs.svc,DNS:*.logs.svc'; done
+issue plain 'DNS:highwater.plain.svc,DNS:*.plain.svc'
 issue narrow DNS:highwater.logs.svc
 issue external IP:10.87.0.1
