@@ -54,6 +54,7 @@ type connection struct {
 	replies  []reply         // from the loop, not yet encoded
 	account  admission.Account
 	listings listings
+	revoked  bool // it is about to close, and takes no more requests
 	closed   bool
 	reason   string
 

@@ -44,6 +44,14 @@ func (w *pendingRequests) hasOneWay() bool {
 	return slices.ContainsFunc(w.list[w.head:], func(r request) bool { return r.oneWay })
 }
 
+// altersCredentials reports whether one of the requests may delete a user.
+func (w *pendingRequests) altersCredentials() bool {
+	return slices.ContainsFunc(w.list[w.head:], func(r request) bool {
+		_, ok := r.body.(*event.AlterCredentials)
+		return ok
+	})
+}
+
 // take removes and returns request seq. ok is false if it is not pending.
 func (w *pendingRequests) take(seq uint64) (r request, ok bool) {
 	i := w.head

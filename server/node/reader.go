@@ -39,7 +39,7 @@ func (c *connection) readLoop() error {
 			return err
 		}
 	}
-	stopWatching, err := c.server.revocations.watch(c.credential, c.fail)
+	stopWatching, err := c.server.revocations.watch(c.credential, c.revoke)
 	if err != nil {
 		return err
 	}
@@ -91,6 +91,9 @@ func (c *connection) nextRequests() ([]request, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
+		for c.revoked && !c.closed {
+			c.canRead.Wait()
+		}
 		if c.closed {
 			return nil, errServerClosed
 		}

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -43,6 +44,19 @@ func (c credential) check(im *metadata.Image) error {
 			metadata.CordonedDirs)}
 	}
 	return nil
+}
+
+// revoke closes c. A user who is deleting itself first gets that response, but can send no further request.
+func (c *connection) revoke(err error) {
+	c.mu.Lock()
+	c.revoked = true
+	awaitsResult := c.frames.InFlight() == 1 && c.pending.altersCredentials()
+	c.mu.Unlock()
+	if awaitsResult {
+		time.AfterFunc(rejectionLinger, func() { c.fail(err) })
+	} else {
+		c.fail(err)
+	}
 }
 
 // revocations ends the connections and HTTP requests whose credential is revoked. It is safe for concurrent use.

@@ -30,6 +30,7 @@ func TestDeletedUser_IsDisconnectedFromEveryBroker(t *testing.T) {
 	var servers []*Server
 	for i, peer := range []string{voter, "127.0.0.1:0"} {
 		servers = append(servers, startServer(t, t.TempDir(), saslSettings(t, fmt.Sprint("node.id=", i+1),
+			"listener.security.protocol.map=CONTROLLER:PLAINTEXT",
 			"controller.quorum.voters=1@"+voter, "listeners=SASL_PLAINTEXT://127.0.0.1:0,CONTROLLER://"+peer)...))
 	}
 	cl := dialClient(t, servers[0], asUser("admin", testPassword))
@@ -67,6 +68,14 @@ func TestDeletedUser_IsDisconnectedFromEveryBroker(t *testing.T) {
 	}
 	wantServed("another user", other)
 	wantServed("the new user of that name", login("alice", "old"))
+
+	socket := login("alice", "old")[1]
+	req := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{
+		{Name: "alice", Mechanism: int8(event.ScramSHA256)}, {Name: "alice", Mechanism: int8(event.ScramSHA512)},
+	}}
+	if !responds(t, socket, frameOf(req)) || responds(t, socket, frameOf(&kmsg.MetadataRequest{})) {
+		t.Error("a user who deletes itself must get that response, and no other")
+	}
 }
 
 func TestUnregisteredBroker_LosesAccessUntilItIsAdmitted(t *testing.T) {

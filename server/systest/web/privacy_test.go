@@ -71,7 +71,7 @@ func TestMetrics_NameNothingWithoutCredentials(t *testing.T) {
 	check := func(who string, c caller, named bool) {
 		page := c.want(200, "highwater_ready 1", "GET /metrics")
 		if strings.Contains(page, "payroll") != named || strings.Contains(page, "alice") != named ||
-			strings.Contains(page, "highwater_metrics_restricted 1") == named {
+			strings.Contains(page, "\nhighwater_metrics_restricted 1") == named {
 			t.Errorf("%s: want names: %t, in:\n%s", who, named, page)
 		}
 	}
