@@ -1,6 +1,6 @@
 # Three brokers on Kubernetes 1.29 or later. Set the image and the sizes before applying it.
-# Clients in the cluster bootstrap from highwater-0:9092,highwater-1:9092,highwater-2:9092.
-# See docs/operating/kubernetes.md.
+# It needs the Secrets highwater-tls, highwater-admin and highwater-metrics: see docs/operating/kubernetes.md.
+# Clients in the cluster bootstrap from highwater-0.NAMESPACE.svc:9092, with SASL_SSL.
 # Generated from the chart's defaults by: make system SUITE=deploy RUN=Chart ARGS=-update
 ---
 apiVersion: networking.k8s.io/v1
@@ -149,9 +149,17 @@ spec:
         app.kubernetes.io/component: broker
       annotations:
         highwater/server.properties: |
+          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+          http.metrics.password.file=/etc/highwater/metrics-password
           logging.format=json
           memory.max.bytes=75%
           num.shards=2
+          sasl.bootstrap.password.file=/etc/highwater/password
+          sasl.bootstrap.user=admin
+          ssl.key.location=/etc/highwater/tls.key
+          ssl.keystore.location=/etc/highwater/tls.crt
+          ssl.truststore.location=/etc/highwater/ca.crt
+          super.users=User:admin
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -199,9 +207,22 @@ spec:
             - name: HIGHWATER_ADVERTISED_LISTENERS
               value: "INTERNAL://highwater-$(ID).$(NAMESPACE).svc:9092,CONTROLLER://highwater-$(ID).$(NAMESPACE).svc:9093"
             - name: HIGHWATER_LISTENER_SECURITY_PROTOCOL_MAP
-              value: INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,FORWARDED:PLAINTEXT
+              value: INTERNAL:SASL_SSL,CONTROLLER:SSL,FORWARDED:SASL_PLAINTEXT
             - name: HIGHWATER_LOG_DIRS
               value: /var/lib/highwater
+            - name: HIGHWATER_SSL_BROKER_CERTIFICATE_NAME
+              value: highwater.$(NAMESPACE).svc
+            - name: HIGHWATER_CLIENT_SECURITY_PROTOCOL
+              value: SASL_SSL
+            - name: HIGHWATER_CLIENT_SSL_TRUSTSTORE_LOCATION
+              value: /etc/highwater/ca.crt
+            - name: HIGHWATER_CLIENT_SASL_MECHANISM
+              value: SCRAM-SHA-512
+            - name: HIGHWATER_CLIENT_SASL_USERNAME
+              value: "admin"
+            - name: HIGHWATER_CLIENT_SASL_PASSWORD
+              valueFrom:
+                secretKeyRef: {name: "highwater-admin", key: password}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: controller, containerPort: 9093}
@@ -234,11 +255,25 @@ spec:
                   items:
                     - path: server.properties
                       fieldRef: {fieldPath: "metadata.annotations['highwater/server.properties']"}
+              - secret:
+                  name: "highwater-tls"
+                  items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+              - secret:
+                  name: "highwater-tls"
+                  items: [{key: ca.crt, path: ca.crt}]
+              - secret:
+                  name: "highwater-admin"
+                  items: [{key: password, path: password}]
+              - secret:
+                  name: "highwater-metrics"
+                  items: [{key: password, path: metrics-password}]
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
       metadata:
         name: data
+        annotations: # Kubernetes refuses to change this, so no tool turns these on or off in a running cluster.
+          highwater/generated: "tls,sasl"
       spec:
         accessModes: [ReadWriteOnce]
         resources:

@@ -15,7 +15,9 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-const publishOne = `POST /topics/payroll/messages {"messages":[{"value":"%s"}]}`
+func publishKey(key string) string {
+	return `POST /topics/payroll/messages {"messages":[{"key":"` + key + `","value":""}]}`
+}
 
 // startWithAlice starts a secured broker with the topic payroll, on which alice:pw may do everything.
 func startWithAlice(t *testing.T) (*kgo.Client, caller) {
@@ -25,7 +27,7 @@ func startWithAlice(t *testing.T) (*kgo.Client, caller) {
 	target.Must(t, admin.SetPassword(t.Context(), cl, "alice", "pw", 4096))
 	target.Value(kadm.NewClient(cl).CreateACLs(t.Context(), kadm.NewACLs().Allow("User:alice").Topics("payroll").
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)))
-	c.basic("alice:pw").want(200, "", strings.Replace(publishOne, "%s", "before", 1))
+	c.basic("alice:pw").want(200, "", publishKey("before"))
 	return cl, c
 }
 
@@ -54,7 +56,7 @@ func TestDeletedUser_LosesItsRequests(t *testing.T) {
 		alice.want(401, "", request)
 	}
 	target.Must(t, admin.SetPassword(t.Context(), cl, "alice", "pw", 4096))
-	alice.want(200, "", strings.Replace(publishOne, "%s", "after", 1))
+	alice.want(200, "", publishKey("after"))
 	if events, err := io.ReadAll(stream.Body); err != nil || strings.Contains(string(events), "after") {
 		t.Errorf("the stream has outlived its user: %v\n%s", err, events)
 	}
