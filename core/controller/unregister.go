@@ -29,7 +29,11 @@ func (c *Controller) UnregisterBroker(
 	// other replicas have all its data
 	records := removeFromISRAndELR(im, req.Broker, func(event.TP) bool { return true })
 	records = append(records, &metadata.UnregisterBrokerRecord{Broker: req.Broker, Epoch: b.Epoch})
-	if c.cfg.NodeCertificates && !mutant.Enabled(mutant.UnregisterKeepsAccess) {
+	revokes := c.cfg.NodeCertificates
+	if mutant.Enabled(mutant.UnregisterKeepsAccess) {
+		revokes = false
+	}
+	if revokes {
 		records = append(records, metadata.RemovalRecord(req.Broker))
 	}
 	if encodedSize(records) > c.cfg.MaxBytes {

@@ -283,7 +283,8 @@ func (k cluster) testSecureByDefault(t *testing.T) {
 	k.Run(t, inPod+"consume t"+at+" | cmp - <(seq 100)")
 	k.Run(t, "! highwater topic list --timeout 5s"+at)
 	before := k.Run(t, secrets)
-	if k.Run(t, defaults); k.Run(t, secrets) != before {
+	k.Run(t, defaults)
+	if k.Run(t, secrets) != before {
 		t.Error("an upgrade has changed the generated Secrets")
 	}
 	k.Run(t, "helm uninstall highwater")
