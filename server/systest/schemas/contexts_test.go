@@ -191,6 +191,11 @@ func TestContexts_ACLs(t *testing.T) {
 		PUT /config/open {"alias":":.secret:hidden-value"} => 403
 		PUT /config/:.team: {"compatibility":"NONE"} => 403
 		DELETE /contexts/.empty => 403`)
+	_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{contextConfig: new(".secret")}, "hidden")
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("creating a topic to reach its subjects in another context: got %v, want a denial", err)
+	}
+	b.script(`GET /subjects/:.secret:hidden-value/versions/1 => 403`)
 }
 
 // guid returns the GUID of a subject's first version.
