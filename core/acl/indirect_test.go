@@ -27,8 +27,10 @@ func TestMayCopy(t *testing.T) {
 		"configures from some hosts":   {acls: []event.ACL{with(configure, nearby), letters}},
 		"another reads the letters":    {acls: []event.ACL{configure, with(letters, other)}, want: true},
 		"everyone configures":          {acls: []event.ACL{with(configure, everyone), letters}},
-		"denied the source":            {acls: []event.ACL{configure, letters, with(source, everyone), with(source, deny)}},
-		"only the source has an ACL":   {acls: []event.ACL{source}, open: true},
+		"denied the source": {
+			acls: []event.ACL{configure, letters, with(source, everyone), with(source, deny)},
+		},
+		"only the source has an ACL": {acls: []event.ACL{source}, open: true},
 	} {
 		g := &Guard{policy: &Policy{openDefault: c.open}}
 		if got := g.MayCopy(imageOf(t, c.acls...), "g", "t", "dlq.t"); got != c.want {
@@ -45,13 +47,15 @@ func TestSchemaContext_NeedsAccessToItsSubjects(t *testing.T) {
 		im := imageOf(t, append(more, owner...)...)
 		return g.Screen(im, &event.Identity{Principal: "User:u"}, req, &event.Buf{}).Request != nil
 	}
-	for value, named := range map[string]bool{".prod": true, "prod": true, " :.prod: ": true, "default": false, ".": false} {
+	values := map[string]bool{".prod": true, "prod": true, " :.prod: ": true, "default": false, ".": false}
+	for value, named := range values {
 		configs := []event.ConfigEntry{{Key: key, Value: value}}
+		ops := []event.ConfigOp{{Op: event.ConfigSet, Key: key, Value: value}}
 		for _, req := range []event.Request{
 			&event.CreateTopics{Topics: []event.CreateTopic{{Name: "a", Configs: configs}}},
 			&event.UndeleteTopic{Name: "b", NewName: "a", Configs: configs},
 			&event.AlterConfigs{Resources: []event.ConfigAlteration{
-				{Type: event.ResourceTopic, Name: "a", Ops: []event.ConfigOp{{Op: event.ConfigSet, Key: key, Value: value}}},
+				{Type: event.ResourceTopic, Name: "a", Ops: ops},
 			}},
 		} {
 			if allowed(req) == named || !allowed(req, allowOnTopic(event.ACLAlterConfigs, ":.prod:a")) {

@@ -33,7 +33,7 @@ func TestAccount_EndsWithTheLastCredential(t *testing.T) {
 	} {
 		im := after(first, c.records...)
 		if kept := im.Account("a") == first.Account("a"); kept != c.kept || im.SharesAccounts(first) != c.kept {
-			t.Errorf("%s: the account is kept: %t, and shared: %t, want %t", name, kept, im.SharesAccounts(first), c.kept)
+			t.Errorf("%s: kept is %t, shared is %t, want %t", name, kept, im.SharesAccounts(first), c.kept)
 		}
 	}
 

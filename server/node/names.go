@@ -51,8 +51,9 @@ func (s *Server) hidesNames() bool {
 	if im == nil {
 		return true
 	}
+	isSecured := func(e event.Endpoint) bool { return e.Security != int16(config.Plaintext) }
 	for b := range im.Brokers() {
-		if slices.ContainsFunc(b.Endpoints, func(e event.Endpoint) bool { return e.Security != int16(config.Plaintext) }) {
+		if slices.ContainsFunc(b.Endpoints, isSecured) {
 			return true
 		}
 	}

@@ -26,7 +26,8 @@ func TestDeadLetters_AreNoWayToReadATopic(t *testing.T) {
 	a := f.join()
 	a.fetch(9)
 	a.ack(0, 0, event.AckReject)
-	if got := f.letters(); len(got) != 1 || strings.Contains(got[0], "secret") || !strings.Contains(got[0], "lacks READ") {
+	got := f.letters()
+	if len(got) != 1 || strings.Contains(got[0], "secret") || !strings.Contains(got[0], "lacks READ") {
 		t.Errorf("got %q, want one dead letter that says why it has no copy", got)
 	}
 	allow(event.ACLRead, event.ACLTopic, "t")

@@ -20,7 +20,8 @@ type report struct {
 func Handler(good string, checks func() []Check, showsNames func(*http.Request) bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		found := checks()
-		if slices.ContainsFunc(found, func(c Check) bool { return c.Public != "" }) && (showsNames == nil || !showsNames(r)) {
+		hasNames := slices.ContainsFunc(found, func(c Check) bool { return c.Public != "" })
+		if hasNames && (showsNames == nil || !showsNames(r)) {
 			found = slices.Clone(found)
 			for i, c := range found {
 				found[i].Reason = cmp.Or(c.Public, c.Reason)

@@ -265,8 +265,9 @@ const login = `export HIGHWATER_CLIENT_SECURITY_PROTOCOL=SASL_PLAINTEXT HIGHWATE
 // A release without security gets the default one only by the documented step, and then keeps its Secrets.
 func (k cluster) testSecureByDefault(t *testing.T) {
 	const (
-		defaults = `helm upgrade --install highwater /opt/deploy/chart --timeout 10m --set image=localhost/highwater:test \
-			--set 'onePerNode=false,resources.requests.cpu=100m,resources.requests.memory=512Mi' \
+		defaults = `helm upgrade --install highwater /opt/deploy/chart --timeout 10m \
+			--set image=localhost/highwater:test,onePerNode=false \
+			--set 'resources.requests.cpu=100m,resources.requests.memory=512Mi' \
 			--set 'config.memory\.max\.bytes=512MiB' `
 		inPod   = "kubectl exec -i highwater-0 -- highwater "
 		at      = " -b highwater-0.defaults.svc:9092"
