@@ -21,7 +21,8 @@ func findKeptAccess() (failures []string) {
 		}
 		alter := func(replace bool, ops ...event.ConfigOp) {
 			records, _ := c.AlterConfigs(im, &event.AlterConfigs{
-				Replace: replace, Resources: []event.ConfigAlteration{{Type: event.ResourceBroker, Name: "3", Ops: ops}},
+				Replace:   replace,
+				Resources: []event.ConfigAlteration{{Type: event.ResourceBroker, Name: "3", Ops: ops}},
 			})
 			im = Draft(im, records)
 		}

@@ -37,12 +37,13 @@ func TestDeletedUser_IsDisconnectedFromEveryBroker(t *testing.T) {
 	setPassword := func(password string) {
 		must(0, admin.SetPassword(ctx, cl, "alice", password, 4096))
 		offset := servers[0].Image().Offset()
-		awaitCondition(ctx, t, "broker 2 has the password", func() bool { return servers[1].Image().Offset() >= offset })
+		awaitCondition(ctx, t, "broker 2 has it", func() bool { return servers[1].Image().Offset() >= offset })
 	}
 	login := func(user, password string) (sockets []net.Conn) {
 		for _, s := range slices.Repeat(servers, 2) { // one connection for each worker
 			socket := dialRaw(t, s)
-			roundTrip[*kmsg.SASLHandshakeResponse](t, socket, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+			roundTrip[*kmsg.SASLHandshakeResponse](t, socket,
+				&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
 			roundTrip[*kmsg.SASLAuthenticateResponse](t, socket,
 				&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00" + user + "\x00" + password)})
 			sockets = append(sockets, socket)
