@@ -54,6 +54,7 @@ type connection struct {
 	replies  []reply         // from the loop, not yet encoded
 	account  admission.Account
 	listings listings
+	revoked  bool // it is about to close, and takes no more requests
 	closed   bool
 	reason   string
 
@@ -71,6 +72,7 @@ type connection struct {
 
 	// Owned by the reader goroutine.
 	session       *sasl.Session // nil without SASL
+	credential    credential    // whose revocation closes the connection
 	rejection     error         // a failed reauthentication whose response is being sent
 	taken         []request     // scratch
 	events        []event.Event // scratch: requests for the core

@@ -39,6 +39,11 @@ func (c *connection) readLoop() error {
 			return err
 		}
 	}
+	stopWatching, err := c.server.revocations.watch(c.credential, c.revoke)
+	if err != nil {
+		return err
+	}
+	defer stopWatching()
 	leave, err := c.joinConnectionPool()
 	if err != nil {
 		return err
@@ -86,6 +91,9 @@ func (c *connection) nextRequests() ([]request, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
+		for c.revoked && !c.closed {
+			c.canRead.Wait()
+		}
 		if c.closed {
 			return nil, errServerClosed
 		}
