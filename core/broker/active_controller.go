@@ -34,7 +34,7 @@ func (mm *metadataManager) controllerInput() active.Input {
 	if local.Serving {
 		local.Offline = mm.offlineStores()
 	}
-	return active.Input{Now: mm.now, WallMs: mm.wall, SetBackMs: mm.setBackMs, Image: mm.image, Local: local}
+	return active.Input{Now: mm.now, WallMs: mm.wall, Doubt: mm.clocks.local.Doubt(), Image: mm.image, Local: local}
 }
 
 // runController polls the active controller, and reports whether it made progress. If it cannot append or read because

@@ -141,7 +141,7 @@ func (mm *metadataManager) introduce(sender event.NodeID, out *event.Buf) *event
 	hard := mm.store.Hard()
 	m := &event.Introduced{
 		Self: event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: hard.Directory}}, Cluster: hard.Cluster,
-		BootstrapVoters: hard.BootstrapVoters, Incarnation: mm.incarnation,
+		BootstrapVoters: hard.BootstrapVoters, Incarnation: mm.incarnation, WallMs: mm.wall,
 	}
 	if m.Cluster.IsZero() {
 		if !mm.hadCluster() { // Without the list, the sender does not bootstrap.

@@ -66,6 +66,7 @@ func New(cfg Config) (*Broker, error) {
 		b.workers[i].shares = cfg.shareManager(i, settings, resolve)
 	}
 	b.workers[0].manager = b.manager
+	b.manager.clocks.local = &b.workers[0].clock
 	b.workers[0].managerTurn.machine = b.manager
 	if cfg.draining {
 		return b, nil

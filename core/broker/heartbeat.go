@@ -41,6 +41,7 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) bool {
 	}
 	p.next = mm.now + mm.times.heartbeat
 	mm.probeSuspects(out)
+	mm.readClocks(out)
 	mm.checkFreshness(out)
 	_, leads := mm.log.Leads()
 	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {

@@ -168,7 +168,8 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 		mm.claim.seq = 0
 	}
 	_, introduced := ev.Body.(*event.Introduced)
-	if (introduced || ev.Body == nil) && (mm.active.OnPingResponse(ev, out) || mm.onProbeResponse(ev)) {
+	if (introduced || ev.Body == nil) &&
+		(mm.active.OnPingResponse(ev, out) || mm.onProbeResponse(ev) || mm.onClockResponse(ev, out)) {
 		return
 	}
 	if ev.Body == nil {

@@ -60,7 +60,7 @@ type metadataManager struct {
 	store     *store.Store
 	now       event.Time
 	wall      int64
-	setBackMs int64
+	clocks    peerClocks
 
 	phase       phase
 	awaitedSave uint64 // the hard state save that the current phase waits for
@@ -137,7 +137,8 @@ func (mm *metadataManager) self() event.Voter {
 
 // Step applies one event.
 func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
-	mm.now, mm.wall, mm.setBackMs = ev.Now, ev.Wall, ev.SetBackMs
+	mm.now, mm.wall = ev.Now, ev.Wall
+	mm.warnOfClock(out)
 	if mm.unreadable != nil {
 		mm.stepUnreadable(ev, out)
 		return
@@ -341,6 +342,7 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 	if mm.applyCommitted(out) || mm.adoptLevel(out) {
 		return true
 	}
+	mm.chooseClockPeers(out)
 	if mm.awaitsClaimAsLeader(out) {
 		return false
 	}

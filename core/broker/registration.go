@@ -42,6 +42,7 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 		return false
 	}
 	r.next = mm.now + registrationRetry
+	mm.readClocks(out)
 	queued := mm.sendRegistration(out)
 	if queued {
 		r.next = event.Never // the local queue is lost only on an epoch change, which reschedules this

@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mirror"
-	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/timer"
@@ -32,8 +31,7 @@ type Worker struct {
 	halting bool
 	// leaderAcks is set once the metadata manager has been sent LeaderAcksRequested.
 	leaderAcks bool
-	setBack    timer.SetBack
-	setBackMs  int64 // for the current event
+	clock      timer.Clock
 
 	shardTurn, managerTurn storeOwner
 	othersDue              cachedDeadline
@@ -78,10 +76,7 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 		return
 	}
 	now, wall := ev.Now, ev.Wall
-	w.setBackMs = w.setBack.Observe(now, wall)
-	if mutant.Enabled(mutant.DatesFollowClock) {
-		w.setBackMs = 0
-	}
+	w.clock.Observe(now, wall)
 	switch ev.Kind {
 	case event.KindStart:
 		w.broadcast(ev, out)
@@ -107,6 +102,10 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	case event.KindResponse:
 		w.onResponse(ev, out)
 	case event.KindMessage:
+		if peers, ok := ev.Body.(*event.PeerClocks); ok {
+			w.clock.SetPeers(*peers)
+			break
+		}
 		w.dispatch(ev.To, ev, out)
 	default:
 		invariant.Violated("K-5: unexpected event kind %d from the I/O layer", ev.Kind)
@@ -202,7 +201,7 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		return
 	}
 	ev, from := &w.event, out.Len()
-	ev.SetBackMs = w.setBackMs
+	ev.Doubt = w.clock.Doubt()
 	w.deadlineOf(m.Role).valid = false
 	switch {
 	case m == event.MetadataManager && w.manager != nil:

@@ -22,8 +22,8 @@ type Config struct {
 	Rand     Rand
 	// Wall returns the time in Unix milliseconds. If it is nil, the clock stands still.
 	Wall func() int64
-	// SetBackMs returns how far Wall has recently been set back; see event.Event. If it is nil, Wall never is.
-	SetBackMs func() int64
+	// Doubt returns how wrong Wall may be. If it is nil, Wall is trusted.
+	Doubt func() event.ClockDoubt
 	// MaxBytes limits the size of one request's records, which are committed as a single batch.
 	MaxBytes int
 	// MaxPartitions limits the partitions that one request may create.
@@ -44,11 +44,15 @@ func New(cfg Config) *Controller {
 	if cfg.Wall == nil {
 		cfg.Wall = func() int64 { return 0 }
 	}
-	if cfg.SetBackMs == nil {
-		cfg.SetBackMs = func() int64 { return 0 }
+	if cfg.Doubt == nil {
+		cfg.Doubt = func() event.ClockDoubt { return event.ClockDoubt{} }
 	}
 	return &Controller{cfg: cfg}
 }
+
+// date and reached return the time as event.Event.Date and event.Event.Reached do.
+func (c *Controller) date() int64    { return c.cfg.Wall() + c.cfg.Doubt().BehindMs }
+func (c *Controller) reached() int64 { return c.cfg.Wall() - c.cfg.Doubt().AheadMs }
 
 // PIDBlockSize is the number of producer IDs allocated to a broker at a time, as in Kafka.
 const PIDBlockSize = 1000

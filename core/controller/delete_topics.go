@@ -64,7 +64,7 @@ func (c *Controller) deletionRecord(im *metadata.Image, t *metadata.Topic, princ
 	if retention == 0 || metadata.IsCoordinatorTopic(t.Name) {
 		return &metadata.RemoveTopicRecord{Topic: t.ID}
 	}
-	r := t.NameRecord(t.Name, max(c.cfg.Wall()+c.cfg.SetBackMs(), 1))
+	r := t.NameRecord(t.Name, max(c.date(), 1))
 	r.Deleter = metadata.DeleterID(principal)
 	return r
 }

@@ -84,7 +84,7 @@ const measureWaitMs = 5000
 
 // ExpireTrash purges the deleted topics that exceed topic.trash.retention.ms or topic.trash.max.partitions, as many as
 // fit in one batch. sizes holds what their leaders have measured. notices describes the purges for the operator. next
-// is when to call it again for the same image, in Unix milliseconds.
+// is when to call it again for the same image, on the scale of event.Event.Reached.
 func (c *Controller) ExpireTrash(
 	im *metadata.Image, sizes *trash.Sizes,
 ) (records []metadata.Record, notices []string, next int64) {
@@ -93,7 +93,7 @@ func (c *Controller) ExpireTrash(
 	if len(topics) == 0 {
 		return nil, nil, math.MaxInt64
 	}
-	settings, wall := c.cfg.Settings.At(im, c.cfg.Node), c.cfg.Wall()
+	settings, reached := c.cfg.Settings.At(im, c.cfg.Node), c.reached()
 	batch := min(c.cfg.MaxTopics, c.cfg.MaxBytes/encodedSize([]metadata.Record{&metadata.RemoveTopicRecord{}}))
 	purge := func(t *metadata.Topic, exceeded string) {
 		if len(records) < batch {
@@ -101,7 +101,7 @@ func (c *Controller) ExpireTrash(
 			notices = append(notices, fmt.Sprintf("%s exceeds %s=%d", t.Name, exceeded, settings.Int64(exceeded)))
 		}
 	}
-	for len(topics) > 0 && settings.PurgeTime(topics[0]) <= wall {
+	for len(topics) > 0 && settings.PurgeTime(topics[0]) <= reached {
 		purge(topics[0], metadata.TrashRetention)
 		topics = topics[1:]
 	}
@@ -115,10 +115,10 @@ func (c *Controller) ExpireTrash(
 	if n := trash.Partitions(topics); n > limit && n-limit <= limit {
 		topics = slices.DeleteFunc(topics, func(t *metadata.Topic) bool {
 			_, known := sizes.Emptiness(t)
-			return !known && t.DeletedMs <= wall && wall < t.DeletedMs+measureWaitMs
+			return !known && t.DeletedMs <= c.date() && c.date() < t.DeletedMs+measureWaitMs
 		})
 		if trash.Partitions(topics) < n {
-			next = min(next, wall+measureWaitMs/5)
+			next = min(next, reached+measureWaitMs/5)
 		}
 	}
 	for _, t := range trash.Excess(topics, limit, sizes) {

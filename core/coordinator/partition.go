@@ -69,6 +69,9 @@ func (p *Partition) Wall() int64 { return p.rt.wall }
 // Date returns the Unix time in milliseconds from which new state expires; see event.Event.Date.
 func (p *Partition) Date() int64 { return p.rt.date }
 
+// Reached returns the Unix time in milliseconds by which state expires; see event.Event.Reached.
+func (p *Partition) Reached() int64 { return p.rt.reached }
+
 // Image returns the current metadata. It is at least as recent as any image that an earlier leader used.
 func (p *Partition) Image() *metadata.Image { return p.rt.image }
 

@@ -62,10 +62,11 @@ type Runtime struct {
 	nextWarning  event.Time    // see Partition.Warn
 
 	// The current step.
-	now  event.Time
-	wall int64
-	date int64
-	out  *event.Buf
+	now     event.Time
+	wall    int64
+	reached int64
+	date    int64
+	out     *event.Buf
 }
 
 // New returns a runtime, which starts loading partitions at its first ImageUpdate.
@@ -80,6 +81,7 @@ func New(cfg Config) *Runtime {
 func (r *Runtime) Step(ev *event.Event, out *event.Buf) {
 	r.now = ev.Now
 	r.wall = ev.Wall
+	r.reached = ev.Reached()
 	r.date = ev.Date()
 	r.out = out
 

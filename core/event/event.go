@@ -37,12 +37,12 @@ type Event struct {
 	More bool
 	To   Machine
 	From Machine
-	// Now is the node's monotonic clock, read once per turn. Wall is Unix time in milliseconds; it is used for record
-	// timestamps and retention, never for safety (REPL12).
+	// Now is the node's monotonic clock, read once per turn. Wall is Unix time in milliseconds; it is never used for
+	// safety (REPL12), and for expiry only through Date and Reached.
 	Now  Time
 	Wall int64
-	// SetBackMs is how far Wall has recently been set back. The worker sets it, and the I/O layer leaves it 0.
-	SetBackMs int64
+	// Doubt is how wrong Wall may be. The worker sets it, and the I/O layer leaves it zero.
+	Doubt     ClockDoubt
 	RequestID RequestID
 
 	IO     IOID
@@ -55,10 +55,6 @@ type Event struct {
 	Body   Body
 	Client *Identity
 }
-
-// Date returns the Unix time in milliseconds for a timestamp from which something will expire. It is Wall, unless that
-// has recently been set back (ADR 0156).
-func (ev *Event) Date() int64 { return ev.Wall + ev.SetBackMs }
 
 // Body is the payload of a request, response or internal message. It is always a pointer to a struct of this package.
 type Body interface{ body() }

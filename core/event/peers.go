@@ -46,7 +46,7 @@ type Voter struct {
 	Address string `wire:"2"` // host:port
 }
 
-// Introduce identifies the sender and requests the receiver's identity and cluster ID.
+// Introduce identifies the sender and requests the receiver's identity, cluster ID and clock.
 //
 //wire:message
 type Introduce struct {
@@ -67,6 +67,8 @@ type Introduced struct {
 	Padding []byte `wire:"4"`
 	// Incarnation identifies the responding process, as in its registration.
 	Incarnation UUID `wire:"5"`
+	// WallMs is the responder's wall clock, in Unix milliseconds. Older brokers send none.
+	WallMs int64 `wire:"6"`
 }
 
 // PeerListener is the name of the inter-broker listener, following Kafka's convention.

@@ -914,6 +914,7 @@ func (m *Introduced) WireFields(c *wire.Codec) {
 	wire.List(c, 3, &m.BootstrapVoters, wire.Nested)
 	wire.Field(c, 4, &m.Padding, wire.Bytes)
 	wire.Field(c, 5, &m.Incarnation, wire.UUID)
+	wire.Field(c, 6, &m.WallMs, wire.Int)
 }
 func (*Introduced) WireName() string { return "Introduced" }
 func (*Introduced) body()            {}

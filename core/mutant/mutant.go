@@ -70,7 +70,9 @@ const (
 	ConfigReset                 // changing one topic config resets the others
 	CopyIgnored                 // recovery ignores the directory copy of a corrupt frame (WAL3)
 	LostAtRoll                  // a segment write that hit a full disk is dropped when the log rolls
-	DatesFollowClock            // data gets its timestamp from a wall clock that has just been set back
+	DatesFollowClock            // data gets its timestamp from a wall clock that is known to be behind
+	ExpiryFollowsClock          // data expires by a wall clock that is known to be ahead
+	PeerClocksIgnored           // a broker does not compare its wall clock with those of the others
 	WaitByWall                  // request timeouts use the wall clock, which may jump
 	FilesFirst                  // segments are deleted before the new log start offset is durable (WAL8)
 	ChunkUnregistered           // a journal chunk is used before the hard state records it

@@ -124,6 +124,8 @@ func All() []Info {
 		{CopyIgnored, "copy-ignored", Simulator, "disk-errors"},
 		{LostAtRoll, "lost-at-roll", Simulator, "disk-full"},
 		{DatesFollowClock, "dates-follow-clock", Simulator, ""},
+		{ExpiryFollowsClock, "expiry-follows-clock", Simulator, ""},
+		{PeerClocksIgnored, "peer-clocks-ignored", Simulator, ""},
 		{WaitByWall, "wait-by-wall-clock", Simulator, ""},
 		{FilesFirst, "files-before-record", Simulator, ""},
 		{ChunkUnregistered, "chunk-uncounted", Simulator, ""},

@@ -133,7 +133,7 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 
 	switch {
 	case c.job == nil:
-		c.findWork(ev.Now, ev.Wall, out)
+		c.findWork(ev, out)
 		c.needsReserves = c.needsReserves && c.job != nil
 	case len(c.job.input.Batches) == 0:
 		c.startRead(out)
@@ -163,7 +163,8 @@ func (c *cleaner) hasSpaceFor(p *partition) bool {
 }
 
 // findWork starts a pass over the next log that needs one.
-func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
+func (c *cleaner) findWork(ev *event.Event, out *event.Buf) {
+	now := ev.Now
 	logs := c.store.Partitions()
 	first, _ := slices.BinarySearchFunc(logs, c.from, func(p *store.Partition, tp event.TP) int {
 		return p.TP().Compare(tp)
@@ -186,9 +187,9 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 			continue
 		}
 		// A future replica copies what its leader has compacted, and starts its own passes after the switch.
-		began := p.Replica().Assignment().Limits.Compacted && !p.isFuture() && c.beginPass(p, now, wall, out)
+		began := p.Replica().Assignment().Limits.Compacted && !p.isFuture() && c.beginPass(p, now, ev.Reached(), out)
 		if !began && !c.store.Full() {
-			began = c.beginErasure(p, now, wall, out)
+			began = c.beginErasure(p, now, ev.Wall, out)
 		}
 		if began {
 			c.from.Partition++
@@ -205,13 +206,13 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 }
 
 // beginPass starts a pass over the log of p, and reports whether one was due.
-func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event.Buf) bool {
+func (c *cleaner) beginPass(p *partition, now event.Time, reached int64, out *event.Buf) bool {
 	l := p.Log()
 	policy := p.Replica().Assignment().Limits.Compaction
 	if c.store.Full() {
 		policy.MaxLagMs = 0 // The disk may have no room for the active segment to fill.
 	}
-	overdue := now >= p.rollAt && compact.NeedsRoll(l, policy, wall)
+	overdue := now >= p.rollAt && compact.NeedsRoll(l, policy, reached)
 	if overdue && c.store.AppendCapacity() > 0 && l.ClaimTimedRoll(policy.MaxLagMs, now) {
 		out.Hit("shard/compaction-rolled")
 		c.store.Rewriter().Roll(p.Stored(), out)
@@ -224,7 +225,7 @@ func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event
 		stable = committed
 	}
 
-	r, due := compact.Plan(l, policy, stable, wall, p.MayPurgeTombstones(now))
+	r, due := compact.Plan(l, policy, stable, reached, p.MayPurgeTombstones(now))
 	if !due {
 		return false
 	}

@@ -78,7 +78,7 @@ func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
 	if mutant.Enabled(mutant.RetentionLate) {
 		policy.Ms = -1
 	}
-	start, more := p.Log().RetentionStart(policy, p.Replica().HighWatermark(), s.wall, s.now)
+	start, more := p.Log().RetentionStart(policy, p.Replica().HighWatermark(), s.reached, s.now)
 	if start <= p.Log().Start() {
 		return true
 	}

@@ -50,6 +50,7 @@ type Shard struct {
 	replicas      *replication.Set
 	now           event.Time
 	wall, date    int64        // see event.Event
+	reached       int64        // likewise
 	readySent     bool         // ShardReady was sent
 	readOnly      bool         // the store is read-only, and pending writes have been failed
 	unrecoverable string       // why the store could not be opened, if the shard is offline for that reason
@@ -160,7 +161,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 			return
 		}
 	}
-	s.now, s.wall, s.date, s.out = ev.Now, ev.Wall, ev.Date(), out
+	s.now, s.wall, s.date, s.reached, s.out = ev.Now, ev.Wall, ev.Date(), ev.Reached(), out
 	if s.terminated {
 		s.stepTerminated(ev, out)
 		return

@@ -3,7 +3,7 @@
 //   - Heap holds many timers with arbitrary keys.
 //   - Lanes holds very many timers that share a few durations and rarely fire.
 //
-// Backoff computes the delays between retries, and SetBack notices that the wall clock has been set back.
+// Backoff computes the delays between retries, and Clock estimates how wrong the wall clock may be.
 //
 // A state machine's NextDeadline is the minimum of its containers' Next, and it polls them with each event's time.
 // Polling early or repeatedly is harmless. The package reads no clock and starts no goroutines.

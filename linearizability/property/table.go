@@ -16,6 +16,7 @@ const (
 	NoGaps           Name = "no-gaps"
 	FetchSize        Name = "fetch-size"
 	RequestTimeout   Name = "request-timeout"
+	WrongClock       Name = "wrong-clock"
 	RequestDeadline  Name = "request-deadline"
 	ProducerState    Name = "producer-state"
 
@@ -258,6 +259,9 @@ var table = []Property{
 	{Name: FetchSize, KillsMutants: true, Floor: 450,
 		Statement: "A fetch returns no more bytes than requested, summed over all shards, except that the first " +
 			"batch is returned whole."},
+	{Name: WrongClock, KillsMutants: true, Floor: 30,
+		Statement: "A broker neither expires data by a time that only its own clock has reached, nor dates data by a " +
+			"time that all other clocks have passed. It ignores a step of its own clock for an hour."},
 	{Name: RequestTimeout, KillsMutants: true, Floor: 450,
 		Statement: "An empty fetch response or a produce timeout is sent only after the requested time has elapsed, " +
 			"regardless of the wall clock."},

@@ -18,6 +18,7 @@ var checkers = []struct {
 }{
 	{always, attachResources},
 	{always, attachTimeouts},
+	{always, attachClocks},
 	{always, attachDeadlines},
 	{func(h *fault.Header) bool { return h.Large == nil && h.Aged == nil }, attachLateness},
 	{func(h *fault.Header) bool { return h.Groups }, attachGroups},

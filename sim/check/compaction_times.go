@@ -28,6 +28,7 @@ type tombstoneWait struct {
 // wallClock summarizes the readings of a clock that can jump, in milliseconds.
 type wallClock struct {
 	now, highest int64
+	reached      int64 // the latest time by which the node has expired data
 	setBack      int64 // sum of its backward jumps
 }
 
@@ -46,13 +47,16 @@ func attachCompactionPasses(r *run) cluster.Hooks {
 		waits: map[tombstoneWait]bool{},
 	}
 	for range r.header.NodeCount() {
-		c.clocks = append(c.clocks, wallClock{now: math.MinInt64, highest: math.MinInt64})
+		c.clocks = append(c.clocks, wallClock{now: math.MinInt64, highest: math.MinInt64, reached: math.MinInt64})
 	}
 	passes := &passChecker{
 		erases: r.header.Store.EraseAfter > 0, histories: r.compaction, clocks: c.clocks,
 		replicas: map[*ledger.Replica]*cleanedReplica{}, fullAt: make([]uint64, len(c.clocks)),
 	}
-	return cluster.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}.Then(
+	onStepped := func(cl *cluster.Cluster, node int) {
+		c.clocks[node].reached = max(c.clocks[node].reached, cl.Reached())
+	}
+	return cluster.Hooks{OnEvent: c.onEvent, OnChange: c.onChange, OnStepped: onStepped}.Then(
 		cluster.Hooks{OnEvent: passes.onEvent, OnChange: passes.onChange, OnAppend: passes.onAppend})
 }
 
@@ -100,17 +104,17 @@ func (c *compactionTimeChecker) checkPass(r *ledger.Replica, last *compactedRepl
 	clock, furthest, prev := c.clocks[r.Node], c.furthest[r.Partition.TP], last.state
 	if next.Clean > furthest.Clean && last.minLagMs > 0 {
 		dirty := r.Path.Below(next.Clean).From(max(prev.Clean, prev.Rewritten, r.Start))
-		if _, newest := dirty.Measure(); len(dirty) > 0 && newest >= 0 && newest > clock.highest-last.minLagMs {
+		if _, newest := dirty.Measure(); len(dirty) > 0 && newest >= 0 && newest > clock.reached-last.minLagMs {
 			return violated(property.CompactionDelay, "node %d compacts %s up to offset %d at %d, although a record "+
-				"has timestamp %d and min.compaction.lag.ms is %d", r.Node, r.Partition, next.Clean, clock.highest,
+				"has timestamp %d and min.compaction.lag.ms is %d", r.Node, r.Partition, next.Clean, clock.reached,
 				newest, last.minLagMs)
 		}
 	}
 	if next.Purged > furthest.Purged &&
-		(next.Purged > prev.Tombstones || clock.highest-prev.TombstonesSince < last.deleteRetentionMs) {
+		(next.Purged > prev.Tombstones || clock.reached-prev.TombstonesSince < last.deleteRetentionMs) {
 		return violated(property.CompactionDelay, "node %d removes tombstones or markers of %s below offset %d at %d, "+
 			"although those below %d have waited since %d and delete.retention.ms is %d", r.Node, r.Partition,
-			next.Purged, clock.highest, prev.Tombstones, prev.TombstonesSince, last.deleteRetentionMs)
+			next.Purged, clock.reached, prev.Tombstones, prev.TombstonesSince, last.deleteRetentionMs)
 	}
 	earliest := last.clock.now - (clock.setBack - last.clock.setBack)
 	if next.Tombstones > prev.Tombstones && next.TombstonesSince < earliest {

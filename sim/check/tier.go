@@ -29,7 +29,6 @@ type tierChecker struct {
 	cl         *cluster.Cluster
 	header     *fault.Header
 	node       int
-	wall       int64
 	image      *metadata.Image // the newest that has been checked
 	partitions map[event.TP]*tieredLog
 	deletions  map[partitionKey]int64       // highest offset of a DeleteRecords request
@@ -73,7 +72,7 @@ func (c *tierChecker) log(tp event.TP) *tieredLog {
 }
 
 func (c *tierChecker) onEvent(cl *cluster.Cluster, node int, ev *event.Event) {
-	c.cl, c.node, c.wall = cl, node, ev.Wall
+	c.cl, c.node = cl, node
 	if req, ok := ev.Body.(*event.DeleteRecords); ok {
 		for _, p := range req.Partitions {
 			key := partitionKey{p.Name, p.Partition}
@@ -192,22 +191,22 @@ func (c *tierChecker) Expiring(tp event.TP, start int64) {
 func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
 	since := b.Header.MaxTimestamp()
 	visit := func(base, end, newest, fallback int64) {
-		if base < b.Next && b.Next <= end && (newest < 0 || newest > c.wall) {
+		if base < b.Next && b.Next <= end && (newest < 0 || newest > c.cl.Reached()) {
 			since = min(since, fallback)
-			if newest > c.wall && base < r.Visible && b.Header.MaxTimestamp() <= c.wall {
+			if newest > c.cl.Reached() && base < r.Visible && b.Header.MaxTimestamp() <= c.cl.Reached() {
 				c.cl.Hit("check/future-timestamp-deleted")
 			}
 		}
 	}
 	idleMs := int64((c.cl.Now() - b.AppendedAt) / event.Millisecond)
-	appended := c.wall - idleMs - idleMs*c.cl.MaxDrift()/1_000_000 - 2 // Both terms are rounded down.
+	appended := c.cl.Reached() - idleMs - idleMs*c.cl.MaxDrift()/1_000_000 - 2 // Both terms are rounded down.
 	for _, s := range r.Log.Segments() {
 		visit(s.Base, s.End, s.MaxTimestamp, appended)
 	}
 	for _, s := range c.log(r.Partition.TP).remote {
 		visit(s.Base, s.End, s.MaxTimestamp, s.Uploaded)
 	}
-	return c.wall - since
+	return c.cl.Reached() - since
 }
 
 // checkCommitted checks that the objects of a committed state hold what leaders appended (uploaded-records).

@@ -44,7 +44,7 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 	exceeds := func(bytes, ms int64) bool {
 		// A segment whose timestamps are missing or in the future ages from its last append.
 		idle := int64((c.cl.Now()-last.AppendedAt)/event.Millisecond) + 1
-		return bytes >= 0 && following >= bytes || ms >= 0 && max(c.wall-last.Header.MaxTimestamp(), idle) >= ms
+		return bytes >= 0 && following >= bytes || ms >= 0 && max(c.cl.Reached()-last.Header.MaxTimestamp(), idle) >= ms
 	}
 	sealed := end <= r.ActiveBase
 	due := exceeds(limits.LocalBytes, limits.LocalMs) || sealed && exceeds(limits.LagBytes, limits.LagMs)
@@ -55,7 +55,7 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 	} else if !due {
 		report(c.cl, violated(property.UploadPolicy, "%s, broker %d: offsets up to %d are uploaded at time %d, but "+
 			"the last has timestamp %d, %d bytes follow it, the active segment begins at %d, and the limits are %+v",
-			r.Partition, r.Node, end, c.wall, last.Header.MaxTimestamp(), following, r.ActiveBase, limits),
+			r.Partition, r.Node, end, c.cl.Reached(), last.Header.MaxTimestamp(), following, r.ActiveBase, limits),
 			r.Partition.Damage(), waiver.Of(waiver.Clock).On(r.Node))
 	}
 }

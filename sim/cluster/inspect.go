@@ -62,6 +62,28 @@ func (cl *Cluster) Rack(node int) string { return cl.nodes[node].cfg.Rack }
 // NodeTime reads the monotonic clock of a node.
 func (cl *Cluster) NodeTime(node int) event.Time { return cl.nodes[node].now() }
 
+// Reached returns the time by which the worker that is in a step, or was last, expires data.
+func (cl *Cluster) Reached() int64 { return cl.recorder.wall - cl.stepDoubt().AheadMs }
+
+// Date returns the time by which that worker dates data.
+func (cl *Cluster) Date() int64 { return cl.recorder.wall + cl.stepDoubt().BehindMs }
+
+func (cl *Cluster) stepDoubt() event.ClockDoubt {
+	if n := cl.recorder.node; n != nil && n.broker != nil && n.reshard == nil && cl.recorder.worker < len(n.workers) {
+		return n.broker.ClockDoubt(cl.recorder.worker)
+	}
+	return event.ClockDoubt{}
+}
+
+// NodeReachedMs returns the time by which all workers of a running node expire data, in Unix milliseconds.
+func (cl *Cluster) NodeReachedMs(node int) int64 {
+	n, aheadMs := cl.nodes[node], int64(0)
+	for i := range n.workers {
+		aheadMs = max(aheadMs, n.broker.ClockDoubt(i).AheadMs)
+	}
+	return cl.NodeWallMs(node) - aheadMs
+}
+
 // NodeWallMs reads the wall clock of a node, in Unix milliseconds.
 func (cl *Cluster) NodeWallMs(node int) int64 { return cl.nodes[node].clock.wall(cl.now, cl.WallMs()) }
 

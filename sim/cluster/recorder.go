@@ -10,6 +10,7 @@ import (
 // recorder gives the ledger what happens inside a step, before any checker sees it.
 type recorder struct {
 	NopObserver
+	wall   int64 // the reading of the wall clock in the step
 	cl     *Cluster
 	node   *node // the one being stepped
 	worker int   // the index of the worker in the current step

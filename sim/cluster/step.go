@@ -30,6 +30,7 @@ func (w *worker) apply(ev *event.Event) bool {
 	cl.buf.Reset()
 	cl.recorder.worker = w.index
 	cl.recorder.node = n
+	cl.recorder.wall = ev.Wall
 	cl.ledger.BeginStep(event.NodeID(n.id), cl.event, cl.now)
 	cl.buf.Observer = nil
 	if n.reshard == nil {

@@ -41,12 +41,14 @@ func drawCluster(h *Header, p *Profile, s *Seq) {
 		off := int64(s.LogBetween(1, 10_000))
 		if s.OneIn(12) {
 			off = 366 * 86_400_000
-			h.RetentionCheckMs = 0 // with a year of skew, retention would delete every record
 		}
 		if s.OneIn(2) {
 			off = -off
 		}
 		h.Skews = append(h.Skews, off)
+	}
+	if h.HasLargeSkew() { // Retention would delete every record.
+		h.RetentionCheckMs = 0
 	}
 	// a second admin, to race with the first
 	h.Clients = append(h.Clients, Client{Role: Admin, Timeout: drawTimeout(s)})

@@ -215,11 +215,12 @@ func (g *generator) addWriteErrors() {
 }
 
 // addClockFaults makes the wall clock freeze or jump by up to a day, and the monotonic clock run fast, run slow or
-// stop. Some runs only have it set back once, because more steps would hide whether the broker's dates ignore that.
+// stop. Some runs only have one large step, because more steps would hide whether a single broker ignores that.
 func (g *generator) addClockFaults() {
 	if g.OneIn(4) {
 		on := Trigger{Point: AtEvent, Nth: g.within(g.want.Events/4, 0, 1)}
-		g.add(Fault{Do: DoClockJump, On: on, StepMs: -int64(g.LogBetween(180_000, 86_400_000))})
+		stepMs := int64(g.LogBetween(180_000, 86_400_000))
+		g.add(Fault{Do: DoClockJump, On: on, StepMs: stepMs * (stepMs%2*2 - 1)})
 		return
 	}
 	for range g.drawCount(6) {

@@ -166,9 +166,16 @@ func (h *Header) NodeCount() int { return max(1, h.Nodes) }
 // BrokerCount returns the number of nodes that host partitions and serve clients. They have the lowest IDs.
 func (h *Header) BrokerCount() int { return h.NodeCount() - h.Controllers }
 
-// HasLargeSkew reports whether some broker's wall clock is wrong by more than a day.
+// HasLargeSkew reports whether wall clocks are wrong by more than a day in a way that brokers need not notice: either
+// several are, or one that has no other to contradict it from the start.
 func (h *Header) HasLargeSkew() bool {
-	return slices.ContainsFunc(h.Skews, func(ms int64) bool { return max(ms, -ms) > LongRetentionMs })
+	wrong := 0
+	for _, ms := range h.Skews {
+		if max(ms, -ms) > LongRetentionMs {
+			wrong++
+		}
+	}
+	return wrong > 1 || wrong == 1 && h.VoterCount() == 1
 }
 
 // VoterCount returns the number of configured voters.

@@ -28,11 +28,11 @@ type Config struct {
 
 // Input is what the local broker knows at the time of a call. The Controller retains it, and modifies nothing in it.
 type Input struct {
-	Now       event.Time
-	WallMs    int64           // Unix milliseconds
-	SetBackMs int64           // see event.Event
-	Image     *metadata.Image // the committed records that the broker has applied; never nil
-	Local     LocalStatus
+	Now    event.Time
+	WallMs int64            // Unix milliseconds
+	Doubt  event.ClockDoubt // of WallMs
+	Image  *metadata.Image  // the committed records that the broker has applied; never nil
+	Local  LocalStatus
 }
 
 // LocalStatus describes the local broker, which sends no heartbeats to itself.

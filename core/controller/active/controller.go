@@ -28,8 +28,9 @@ type Controller struct {
 
 	// task is a decision of the open round, or one of an earlier epoch, which cannot be interrupted.
 	task wait.TaskSlot
-	// deciderWallMs and deciderSetBackMs are the clocks of decider, which stand still during a task.
-	deciderWallMs, deciderSetBackMs int64
+	// deciderWallMs and deciderDoubt are the clocks of decider, which stand still during a task.
+	deciderWallMs int64
+	deciderDoubt  event.ClockDoubt
 	// previous is the last active controller that the local broker has followed. It is NoNode if there is none, or if
 	// that broker has contacted this controller since.
 	previous event.NodeID
@@ -76,12 +77,12 @@ func New(cfg Config, owner Owner) *Controller {
 	}
 	decisions := cfg.Decisions
 	decisions.Wall = func() int64 { return c.deciderWallMs }
-	decisions.SetBackMs = func() int64 { return c.deciderSetBackMs }
+	decisions.Doubt = func() event.ClockDoubt { return c.deciderDoubt }
 	c.decider = controller.New(decisions)
 
 	decisions.Rand = cfg.ErrorRand
 	decisions.Wall = func() int64 { return c.in.WallMs }
-	decisions.SetBackMs = nil
+	decisions.Doubt = nil
 	c.errorDecider = controller.New(decisions)
 	return c
 }

@@ -121,7 +121,7 @@ func (c *Controller) beginPass(out *event.Buf) bool {
 	}
 	h.due = false
 	h.pass = h.healer.Begin(heal.Input{
-		Now: c.in.Now, WallMs: c.in.WallMs, Image: im, Settings: c.settingsAt(im),
+		Now: c.in.Now, WallMs: c.in.Doubt.Lower(c.in.WallMs), Image: im, Settings: c.settingsAt(im),
 		Outages: new(c.in.Local.Outages), Quorum: healerQuorum{c},
 		Isolated: slices.Concat(links.Demoted, links.Stuck),
 		Links: controller.Links{

@@ -81,7 +81,7 @@ func (c *Controller) decideRound(out *event.Buf) Progress {
 	r := &c.epoch.round
 	for r.stage < stageEnd {
 		c.deciderWallMs = c.in.WallMs
-		c.deciderSetBackMs = c.in.SetBackMs
+		c.deciderDoubt = c.in.Doubt
 		repeat := c.decideStage(out)
 		if r.draft == nil { // A voter change has taken over the round.
 			return Advanced

@@ -35,7 +35,7 @@ func (c *Controller) expireTrash(out *event.Buf) {
 	t.checked = c.in.Image
 	t.next = event.Never
 	if nextMs != math.MaxInt64 {
-		t.next = c.in.Now + event.Time(min(nextMs-c.in.WallMs, maxTrashWaitMs))*event.Millisecond
+		t.next = c.in.Now + event.Time(min(nextMs-(c.in.WallMs-c.in.Doubt.AheadMs), maxTrashWaitMs))*event.Millisecond
 	}
 	for _, text := range notices {
 		out.Hit("broker/trash-expired")
@@ -43,6 +43,9 @@ func (c *Controller) expireTrash(out *event.Buf) {
 	}
 	c.addRecords(records, out)
 }
+
+// RecheckTrash has the next Poll search the trash again, because the estimate of the time has changed.
+func (c *Controller) RecheckTrash() { c.epoch.trash.checked = nil }
 
 // ReportSizes records the sizes of the partitions that the local broker leads, by which deleted topics are purged
 // early. The local broker must lead the quorum. Other brokers report their sizes in a heartbeat.

@@ -87,9 +87,9 @@ func (g *group) expire() (examined int) {
 		case !known || subscribed[topic]:
 			return false
 		case o.attrs.expiresAt >= 0:
-			return g.runtime.Wall() >= o.attrs.expiresAt
+			return g.runtime.Reached() >= o.attrs.expiresAt
 		}
-		idleMs := g.runtime.Wall() - max(o.committedAt, emptySince)
+		idleMs := g.runtime.Reached() - max(o.committedAt, emptySince)
 		return idleMs >= g.coordinator.cfg.RetentionMs
 	})
 

@@ -71,10 +71,11 @@ type Manager struct {
 	runnable  []*task          // woken tasks, in order
 
 	// The current step.
-	now  event.Time
-	wall int64
-	date int64
-	out  *event.Buf
+	now   event.Time
+	wall  int64
+	date  int64
+	lower int64 // see event.ClockDoubt.Lower
+	out   *event.Buf
 }
 
 // New returns a manager, which refuses requests until its first ImageUpdate.
@@ -97,6 +98,7 @@ func (m *Manager) Step(ev *event.Event, out *event.Buf) {
 	m.now = ev.Now
 	m.wall = ev.Wall
 	m.date = ev.Date()
+	m.lower = ev.Doubt.Lower(ev.Wall)
 	m.out = out
 
 	if ev.Kind == event.KindMessage {

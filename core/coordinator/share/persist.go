@@ -77,7 +77,7 @@ func (p *partition) finishLoading(w window) {
 // findStart applies share.auto.offset.reset. It also asks for the end of the log, where the group starts if no record
 // is recent enough.
 func (p *partition) findStart() {
-	timestamp, _ := metadata.ResetTimestamp(p.group.config.offsetReset, p.manager.wall) // The controller validated it.
+	timestamp, _ := metadata.ResetTimestamp(p.group.config.offsetReset, p.manager.lower) // The controller validated it.
 	req := &event.ShardListOffsets{
 		Index: []int{0, 1},
 		TP:    []event.TP{p.tp, p.tp},

@@ -96,7 +96,7 @@ func (c *Coordinator) filter(req *event.ListTransactions) (listed []event.Listed
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		t := c.txns[id]
 		state := t.state.String()
-		oldEnough := req.MinDurationMs < 0 || c.runtime.Wall()-t.startedAt > req.MinDurationMs
+		oldEnough := req.MinDurationMs < 0 || c.runtime.Date()-t.startedAt > req.MinDurationMs
 		if oldEnough && passes(req.States, state) && passes(req.ProducerIDs, t.producer.ID) {
 			listed = append(listed, event.ListedTransaction{ID: string(id), State: state, ProducerID: t.producer.ID})
 		}

@@ -95,7 +95,7 @@ func (c *Coordinator) orderIdle() {
 	}
 	for _, t := range slices.SortedFunc(maps.Values(c.txns), byLastUse) {
 		t.markUsed()
-		idleMs := min(max(c.runtime.Wall()-t.updatedAt, 0), int64(c.cfg.expirationMs))
+		idleMs := min(max(c.runtime.Reached()-t.updatedAt, 0), int64(c.cfg.expirationMs))
 		t.idle.usedAt -= event.Time(idleMs) * event.Millisecond
 	}
 }

@@ -19,7 +19,7 @@ const (
 // prepare stores the outcome, and sends the markers once it is committed (TX-2).
 func (t *transaction) prepare(outcome event.TxnState) {
 	if t.state != event.TxnOngoing { // a version 2 client aborts a transaction that has no partitions
-		t.startedAt = t.runtime.Wall()
+		t.startedAt = t.runtime.Date()
 	}
 	t.setState(outcome)
 	if outcome == event.TxnPrepareCommit {

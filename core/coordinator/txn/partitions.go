@@ -144,7 +144,7 @@ func (t *transaction) add(partitions ...partition) event.Code {
 	t.partitions = all
 	if t.state != event.TxnOngoing {
 		t.setState(event.TxnOngoing)
-		t.startedAt = t.runtime.Wall()
+		t.startedAt = t.runtime.Date()
 		t.bumped = false
 		t.scheduleTimeout()
 	}

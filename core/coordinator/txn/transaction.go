@@ -288,8 +288,8 @@ func (t *transaction) bump(previous event.Producer) {
 	t.committedAt = 0
 }
 
-// scheduleTimeout starts the timer of a transaction that is not prepared. A stored time that is in the future, by
-// this broker's clock, counts as now.
+// scheduleTimeout starts the timer of a transaction that is not prepared. A stored time that may be in the future
+// counts as now.
 func (t *transaction) scheduleTimeout() {
 	since := t.updatedAt
 	limitMs := int64(t.coordinator.cfg.expirationMs)
@@ -300,7 +300,7 @@ func (t *transaction) scheduleTimeout() {
 		since = t.startedAt
 		limitMs = int64(t.timeoutMs)
 	}
-	elapsedMs := min(max(t.runtime.Wall()-since, 0), limitMs)
+	elapsedMs := min(max(t.runtime.Reached()-since, 0), limitMs)
 	t.runtime.Schedule(&t.timer, event.Time(limitMs-elapsedMs)*event.Millisecond, t.onTimeout)
 }
 

@@ -62,7 +62,7 @@ type Manager struct {
 	cfg       Config
 	partBytes int64 // size of a data object, and the most that one request reads
 	now       event.Time
-	wall      int64
+	reached   int64
 	date      int64
 	out       *event.Buf
 	stats     Stats
@@ -124,7 +124,7 @@ func New(cfg Config) *Manager {
 // Begin starts the step of ev, and uses only its clocks. Effects go to out until the next call.
 func (m *Manager) Begin(ev *event.Event, out *event.Buf) {
 	m.now = ev.Now
-	m.wall = ev.Wall
+	m.reached = ev.Reached()
 	m.date = ev.Date()
 	m.out = out
 }

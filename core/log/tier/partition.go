@@ -317,7 +317,7 @@ func (p *Partition) localStart(local *Local) int64 {
 		return p.state.Start
 	}
 
-	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.manager.wall, p.manager.now)
+	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.manager.reached, p.manager.now)
 	if local.DamageEnd <= end { // the damaged records can be served from the store instead
 		expired = max(expired, local.DamageEnd)
 	}
@@ -348,7 +348,7 @@ func (p *Partition) retentionStart(local *Local) int64 {
 		segments := cmp.Or(p.manifest, &p.summary.head).Segments
 		for i := range segments {
 			s := &segments[i]
-			withinLimits := s.Size > excess && !s.expired(limits.Ms, p.manager.wall)
+			withinLimits := s.Size > excess && !s.expired(limits.Ms, p.manager.reached)
 			if s.End > start && withinLimits {
 				return start
 			}
@@ -362,7 +362,7 @@ func (p *Partition) retentionStart(local *Local) int64 {
 		}
 	}
 
-	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.manager.wall, p.manager.now)
+	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.manager.reached, p.manager.now)
 	return max(start, expired)
 }
 

@@ -139,11 +139,11 @@ func (p *Partition) uploadEnd(local *Local) int64 {
 	if mutant.Enabled(mutant.TierUploadsUnstable) {
 		stable = local.Committed
 	}
-	expired, _ := local.Log.RetentionStart(p.localRetention(), stable, p.manager.wall, p.manager.now)
+	expired, _ := local.Log.RetentionStart(p.localRetention(), stable, p.manager.reached, p.manager.now)
 	sealed := local.Log.Segments()[local.Log.Find(stable)].Base
 	if limits.LagBytes != 0 && limits.LagMs != 0 {
 		lag := log.Retention{Bytes: limits.LagBytes, Ms: limits.LagMs}
-		sealed = min(sealed, local.Log.FirstRetained(lag, stable, p.manager.wall, p.manager.now))
+		sealed = min(sealed, local.Log.FirstRetained(lag, stable, p.manager.reached, p.manager.now))
 	}
 	return min(max(sealed, expired), stable)
 }
@@ -518,7 +518,7 @@ func (u *upload) abandon() {
 // nextManifest returns the committed manifest without its deleted segments, and with added.
 func (p *Partition) nextManifest(added []Segment) *Manifest {
 	next := &Manifest{
-		Topic: p.name, Partitions: p.partitions, Configs: p.configs, Written: p.manager.wall, Start: p.state.Start,
+		Topic: p.name, Partitions: p.partitions, Configs: p.configs, Written: p.manager.date, Start: p.state.Start,
 		Segments: slices.Concat(p.manifest.Segments, added),
 	}
 	next.Segments = next.Segments[next.find(next.Start):]

@@ -8,7 +8,6 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/check/dates"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/pretty"
@@ -34,13 +33,14 @@ type checker struct {
 	process *process
 	now     event.Time
 	wall    int64
+	// Package check compares these with the true time.
+	date, reached, lower int64
 	// ticked is the time of the worker's last tick, by which all earlier timers have fired.
 	ticked event.Time
 }
 
 // process is what the checker knows of one incarnation of a broker.
 type process struct {
-	dates    dates.Clock
 	ticked   map[uint8]event.Time // by worker
 	open     []openCalls          // by worker
 	awaited  map[callKey]func(reply event.Body)
@@ -77,9 +77,8 @@ func Hooks(h *fault.Header) cluster.Hooks {
 	return cluster.Hooks{
 		Observer: c,
 		OnBoot:   c.onBoot,
-		OnEvent: func(cl *cluster.Cluster, node int, ev *event.Event) {
+		OnEvent: func(cl *cluster.Cluster, node int, _ *event.Event) {
 			c.cl, c.node, c.process = cl, node, c.nodes[node]
-			c.process.dates.Observe(ev)
 		},
 	}
 }
@@ -109,6 +108,7 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 	c.worker = ev.To.Index
 	c.process.openCalls(ev.To.Index).track(ev, effects)
 	c.now, c.wall, c.ticked = ev.Now, ev.Wall, c.process.ticked[ev.To.Index]
+	c.date, c.reached, c.lower = ev.Date(), ev.Reached(), ev.Doubt.Lower(ev.Wall)
 	groups, txns, shares := c.cl.Broker(c.node).Coordinators(int(ev.To.Index))
 	switch ev.To.Role {
 	case event.RoleGroups:

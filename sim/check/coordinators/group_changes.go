@@ -187,8 +187,8 @@ func (s *groupStep) checkClassicAssignments() {
 	case staysStable && len(s.before.Members) != len(s.after.Members):
 		s.failf(property.GroupAssignment, "the members change without a rebalance")
 	case s.after.State == stateEmpty && s.before.State != stateEmpty &&
-		!s.process.dates.Allows(s.after.StateChangedAt):
-		s.failf(property.OffsetLifetime, "the group becomes empty at %d, and records another time", s.wall)
+		s.after.StateChangedAt != s.date:
+		s.failf(property.OffsetLifetime, "the group becomes empty at %d, and records another time", s.date)
 	}
 }
 

@@ -57,7 +57,7 @@ func (s *groupStep) commits(req *event.OffsetCommit, o *group.OffsetView) bool {
 	}
 	for t, p := range s.partitionsOf(req) {
 		if t != nil && t.Name == o.Topic && t.ID == o.TopicID && p == o.PartitionOffset {
-			return o.ExpiresAt == expiresAt && s.process.dates.Allows(o.CommittedAt)
+			return o.ExpiresAt == expiresAt && o.CommittedAt == s.date
 		}
 	}
 	return false
@@ -102,7 +102,7 @@ func (s *groupStep) checkOffsets() {
 		if !slices.Contains(s.before.Offsets, *o) && (!isCommit || !s.commits(commit, o)) &&
 			(!isMarker || !marker.Commit || !slices.Contains(s.before.Staged, staged)) {
 			s.failf(property.GroupFencing, "%s stores an offset of %s-%d at %d without a matching commit", s.cause(),
-				o.Topic, o.Partition, s.wall)
+				o.Topic, o.Partition, s.reached)
 		}
 	}
 	for i := range s.before.Offsets {
@@ -110,7 +110,7 @@ func (s *groupStep) checkOffsets() {
 		s.cl.Count(property.OffsetLifetime)
 		if findOffset(s.after.Offsets, o.Topic, o.Partition) == nil && !s.isDeleted(o) && (!s.tick || !s.mayExpire(o)) {
 			s.failf(property.OffsetLifetime, "%s removes the offset of %s-%d, %d ms after its commit", s.cause(),
-				o.Topic, o.Partition, s.wall-o.CommittedAt)
+				o.Topic, o.Partition, s.reached-o.CommittedAt)
 		}
 	}
 }
@@ -146,10 +146,10 @@ func (s *groupStep) mayExpire(o *group.OffsetView) bool {
 	case subscribes(s.before, o.Topic) && subscribes(s.after, o.Topic), rebalancing(s.before) && rebalancing(s.after):
 		return false
 	case o.ExpiresAt >= 0:
-		return s.wall >= o.ExpiresAt
+		return s.reached >= o.ExpiresAt
 	}
 	s.cl.Hit("lifetime/offset")
-	return s.wall-idleSince >= s.header.OffsetsRetention()
+	return s.reached-idleSince >= s.header.OffsetsRetention()
 }
 
 // awaitsTransaction reports whether a staged offset keeps o from expiring. One that can no longer take effect may have
@@ -205,7 +205,7 @@ func (s *groupStep) checkExpired() {
 	}
 	for i := range s.after.Offsets {
 		if o := &s.after.Offsets[i]; s.isCurrent(o) && s.mayExpire(o) {
-			s.failf(property.CoordinatorSchedule, "an expiry pass at %d keeps the offset %v", s.wall, *o)
+			s.failf(property.CoordinatorSchedule, "an expiry pass at %d keeps the offset %v", s.reached, *o)
 		}
 	}
 	if v.State == stateEmpty && len(s.stored.after.Offsets)+len(v.Pending) == 0 {

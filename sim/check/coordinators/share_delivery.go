@@ -149,7 +149,7 @@ func (s *shareStep) checkIsolation(read *event.ShardFetchItem, views []share.Vie
 // checkReset checks the timestamp by which a group looks up its start offset.
 func (s *shareStep) checkReset(id string, timestamp int64) {
 	reset := cmp.Or(s.groupConfig(id, metadata.ShareOffsetReset), "latest")
-	if want, _ := metadata.ResetTimestamp(reset, s.wall); timestamp != want {
+	if want, _ := metadata.ResetTimestamp(reset, s.lower); timestamp != want {
 		s.failf(property.ShareOutcome, "share group %q looks up timestamp %d for %s=%s", id, timestamp,
 			metadata.ShareOffsetReset, reset)
 	}

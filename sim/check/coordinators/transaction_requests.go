@@ -54,8 +54,8 @@ func (s *txnStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 		s.failf(property.TransactionFencing, "%v should give %s and change %s", req, code,
 			pretty.Diff(*s.before, want))
 	}
-	if !s.is(*s.before) && !s.process.dates.Allows(s.after.UpdatedAt) {
-		s.failf(property.TransactionLifetime, "it changes at %d, and records another time", s.wall)
+	if !s.is(*s.before) && s.after.UpdatedAt != s.date {
+		s.failf(property.TransactionLifetime, "it changes at %d, and records another time", s.date)
 	}
 	if _, isInit := req.(*event.InitProducerID); isPrepared(s.before) || isInit && isPrepared(&want) {
 		return
@@ -159,7 +159,7 @@ func (s *txnStep) initProducer(req *event.InitProducerID) (txn.View, event.Code)
 func (s *txnStep) prepared(outcome event.TxnState, bump bool, previous event.Producer) txn.View {
 	v := *s.before
 	if v.State != event.TxnOngoing {
-		v.StartedAt = s.wall
+		v.StartedAt = s.date
 	}
 	if bump && v.Producer.Epoch >= lastEpoch {
 		v.NextID = max(s.after.NextID, 0)
@@ -232,7 +232,7 @@ func (s *txnStep) add(p event.Producer, mayAdd bool, partitions ...event.Partiti
 		s.cl.Hit("fencing/partition-not-added")
 		return v, event.CodeTransactionAbortable
 	case v.State != event.TxnOngoing:
-		v.State, v.StartedAt, v.Bumped = event.TxnOngoing, s.wall, false
+		v.State, v.StartedAt, v.Bumped = event.TxnOngoing, s.date, false
 	}
 	v.Partitions = all
 	return v, event.CodeNone

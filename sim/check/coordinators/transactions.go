@@ -123,7 +123,7 @@ func (c *checker) loadTxns(p *coordinator.Partition, state *txn.Coordinator) *tx
 		if v.State == event.TxnOngoing {
 			since = v.StartedAt
 		}
-		due := c.now + millis(limit-min(max(c.wall-since, 0), limit))
+		due := c.now + millis(limit-min(max(c.reached-since, 0), limit))
 		views[id], tp.ids[id] = v, &trackedTxn{view: v, earliest: due, latest: due + event.Microsecond}
 	}
 	if c.txnLogs[p.TP()] == nil {
@@ -254,7 +254,7 @@ func (c *checker) awaitTxnList(tp *txnPartition, ev *event.Event, req *event.Lis
 	var want []event.ListedTransaction
 	for _, id := range slices.Sorted(maps.Keys(tp.ids)) {
 		v := &tp.ids[id].view
-		if v.Exists && pattern.MatchString(id) && (req.MinDurationMs < 0 || c.wall-v.StartedAt > req.MinDurationMs) &&
+		if v.Exists && pattern.MatchString(id) && (req.MinDurationMs < 0 || c.date-v.StartedAt > req.MinDurationMs) &&
 			(len(req.States) == 0 || slices.Contains(req.States, v.State.String())) &&
 			(len(req.ProducerIDs) == 0 || slices.Contains(req.ProducerIDs, v.Producer.ID)) {
 			want = append(want, event.ListedTransaction{ID: id, State: v.State.String(), ProducerID: v.Producer.ID})

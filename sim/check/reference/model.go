@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/highwater-log/highwater/sim/check/dates"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
@@ -32,13 +31,14 @@ type Model struct {
 	wall    int64
 	clock   uint64 // counts state machine steps; orders states and requests
 
-	highestWall int64                   // of any node so far
-	setBack     bool                    // the wall clock of a node has been set back
-	lowSpace    bool                    // a disk has been full, or reported as more than half full
-	partitions  map[event.TP]*partition // never iterated
-	images      []*metadata.Image       // committed images, by offset
-	creatable   map[string]bool         // topics that a request may have created
-	settable    map[[2]string]bool      // topics and config keys that a request may have set
+	highestReached int64                   // the latest time by which any node has expired data
+	highestWall    int64                   // of any node so far
+	setBack        bool                    // the wall clock of a node has been set back
+	lowSpace       bool                    // a disk has been full, or reported as more than half full
+	partitions     map[event.TP]*partition // never iterated
+	images         []*metadata.Image       // committed images, by offset
+	creatable      map[string]bool         // topics that a request may have created
+	settable       map[[2]string]bool      // topics and config keys that a request may have set
 	// A request has asked to undelete or to purge these topics.
 	undeletable, purgeable map[event.UUID]bool
 	deletedIn              map[event.UUID]int32 // the controller epoch of each topic's last deletion
@@ -54,8 +54,7 @@ type Model struct {
 // node is what the model knows of one host.
 type node struct {
 	boots      int
-	wall       int64 // of its last event
-	dates      dates.Clock
+	wall       int64  // of its last event
 	bootedAt   uint64 // event number
 	id         event.NodeID
 	workers    []worker
@@ -141,10 +140,12 @@ func (m *Model) onBoot(cl *cluster.Cluster, id int) {
 
 func (m *Model) onEvent(cl *cluster.Cluster, id int, ev *event.Event) {
 	m.cl, m.node, m.stepped, m.now, m.wall = cl, m.nodes[id], cl.Broker(id), ev.Now, ev.Wall
+	// The hooks of this step have yet to see its own times, so these are those of the previous one.
+	m.highestReached = max(m.highestReached, cl.Reached())
+	m.setBack = m.setBack || cl.Date() > m.highestWall
 	m.highestWall = max(m.highestWall, ev.Wall)
 	m.setBack = m.setBack || ev.Wall < m.node.wall
 	m.node.wall = ev.Wall
-	m.node.dates.Observe(ev)
 	m.noteDiskSpace(ev)
 	if ev.Kind == event.KindIODone {
 		m.node.disks.note(ev)

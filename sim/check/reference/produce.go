@@ -120,7 +120,7 @@ func (m *Model) checkAppend(r *replicaModel, b *batch) {
 			"%s: leader appends %d bytes with timestamps %v at time %d, expected error %s under %+v", r, h.Size(),
 			b.Timestamps, m.wall, code, s.Limits)
 	}
-	if h.LogAppendTime() != s.Limits.LogAppendTime || h.LogAppendTime() && !m.node.dates.Allows(h.MaxTimestamp()) ||
+	if h.LogAppendTime() != s.Limits.LogAppendTime || h.LogAppendTime() && h.MaxTimestamp() != m.cl.Date() ||
 		h.MaxTimestamp() != slices.Max(b.Timestamps) {
 		m.failf(property.ProduceResponse,
 			"%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at time %d under "+

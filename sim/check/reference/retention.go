@@ -80,15 +80,23 @@ func (m *Model) retentionStart(s *state, expired func(*state, *log.Segment) bool
 	return start
 }
 
+// reached returns the time by which the current step expires data. Package check compares it with the true time.
+func (m *Model) reached() int64 {
+	if m.cl == nil {
+		return m.wall
+	}
+	return m.cl.Reached()
+}
+
 func (m *Model) isExpired(s *state, g *log.Segment) bool {
-	return g.MaxTimestamp >= 0 && m.wall-g.MaxTimestamp > s.Limits.RetentionMs
+	return g.MaxTimestamp >= 0 && m.reached()-g.MaxTimestamp > s.Limits.RetentionMs
 }
 
 // mayBeExpired also lets a segment with missing or future timestamps age from its last append.
 func (m *Model) mayBeExpired(s *state, g *log.Segment) bool {
 	held := s.Path.Below(g.End)
-	if newest := s.newestIn(g); newest >= 0 && g.MaxTimestamp <= m.wall {
-		return m.wall-newest > s.Limits.RetentionMs
+	if newest := s.newestIn(g); newest >= 0 && g.MaxTimestamp <= m.reached() {
+		return m.reached()-newest > s.Limits.RetentionMs
 	}
 	if len(held) == 0 {
 		return false

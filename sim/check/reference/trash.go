@@ -64,7 +64,7 @@ func (m *Model) checkErased(before, im *metadata.Image, t *metadata.Topic) {
 	limit := limits.MaxPartitions
 	displaced := m.mayBeDisplaced(before.Trash(), t, limit, im.Epoch()) && neededEveryPurge(before, im, limit)
 	// Any broker may have been the controller that decided, at any earlier time.
-	if age := m.highestWall - t.DeletedMs; !displaced && age < limits.RetentionMs {
+	if age := m.highestReached - t.DeletedMs; !displaced && age < limits.RetentionMs {
 		m.failf(property.TrashLifetime,
 			"deleted topic %s is purged after %d ms, within the limits %+v", t.Name, age, *limits)
 	}

@@ -88,7 +88,7 @@ func describeCompactionLag(r *scenario.Run) string {
 			p := r.Ledger().Partition(held.TP)
 			hasLed := slices.ContainsFunc(p.Elections, func(e ledger.Election) bool { return int(e.Node) == id })
 			mayPurge := !hasLed || len(a.Replicas) == 1 && !p.Reassigned
-			if key := dueBy(&held, r.NodeWallMs(id), mayPurge); key != "" {
+			if key := dueBy(&held, r.NodeReachedMs(id), mayPurge); key != "" {
 				return fmt.Sprintf("%s-%d on node %d is compacted only below offset %d, although %s requires a pass",
 					a.Name, held.TP.Partition, id, held.Log.Compaction().Clean, key)
 			}

@@ -64,18 +64,20 @@ func (sc *Scenario) pollsTooOften(cl *cluster.Cluster, node int, e *event.Effect
 	return sc.polls[link] > maxPolls*(1+cl.Shards(node))
 }
 
-// isIdle reports whether a broker without work may have effect e: it polls, sends heartbeats, probes and scrubs its
-// disks, and lists objects.
+// isIdle reports whether a broker without work may have effect e: it polls, sends heartbeats, reads clocks, probes and
+// scrubs its disks, and lists objects.
 func isIdle(e *event.Effect) bool {
 	switch body := e.Body.(type) {
 	case *event.ReplicaFetch:
 		return len(body.Partitions) == 0
 	case *event.ReplicaFetched:
 		return len(body.Partitions) == 0
+	case *event.Introduce:
+		return !body.Probe
 	case *event.ObjectRequest:
 		return body.Op == event.ObjectList || body.Op == event.ObjectGet
 	case *event.Packet, *event.BrokerHeartbeat, *event.BrokerHeartbeatReply, *event.ReturnBuffers,
-		*event.MeasureLoad, *event.ShardLoad:
+		*event.MeasureLoad, *event.ShardLoad, *event.Introduced:
 		return true
 	}
 	return e.Op == event.OpReadFile || e.Op == event.OpRelease || e.File.Kind == event.FileHardState

@@ -169,7 +169,7 @@ func describeUploadLag(r *scenario.Run, tp event.TP, p *metadata.Partition) stri
 	}
 	limits, l := &held.Replica.Assignment().Limits.Tier, held.Log
 	stable := min(held.Producers().LastStable(held.Replica.HighWatermark()), l.Flushed())
-	wall := r.NodeWallMs(int(p.Leader))
+	wall := r.NodeReachedMs(int(p.Leader))
 	expired := expiredBelow(l, stable, limits.LocalBytes, limits.LocalMs, wall)
 	sealed := min(l.Segments()[l.Find(stable)].Base, stable)
 	if limits.LagMs != 0 && limits.LagBytes != 0 {
@@ -195,7 +195,7 @@ func describeRetentionLag(r *scenario.Run, tp event.TP, p *metadata.Partition, m
 	if !ok || !p.Tier.Active || len(held.Damage) > 0 || held.Log.Start() > p.Tier.End {
 		return ""
 	}
-	limits, l, wall := &held.Replica.Assignment().Limits, held.Log, r.NodeWallMs(int(p.Leader))
+	limits, l, wall := &held.Replica.Assignment().Limits, held.Log, r.NodeReachedMs(int(p.Leader))
 	if m != nil && m.Start != p.Tier.Start {
 		return fmt.Sprintf("starts at offset %d, but a restore from its manifest at %d", p.Tier.Start, m.Start)
 	}
