@@ -13,7 +13,7 @@
 //	fault  disk                             plans, and the faults and triggers in them; the simulated disk
 //
 // Below check, packages reference and coordinators compare each step of a broker with a model, and several checkers
-// share committed and dates.
+// share committed.
 //
 // Packages storefuzz and conform test one component each: the store, and the simulated disk against real ones. Package
 // probe lists the probes, and packages footprint and pretty measure and print values for checkers.

@@ -35,9 +35,12 @@ type world struct {
 	manual       bool          // the test delivers the messages itself
 	change       func(*Config)
 	down         bool
+	clockErrorMs int64
 	peers        *cluster          // nil for a standalone broker
 	peerRequests map[uint64]packet // pending inter-broker requests, by sequence number
 }
+
+const trueWallMs = 1_700_000_000_000
 
 func newWorld(t *testing.T) *world {
 	return &world{t: t, seed: 1, disk: memdisk.New(), now: event.Second, order: rand.New(1), conn: 7}
@@ -125,7 +128,7 @@ func (w *world) stepWorker(worker int, ev event.Event) {
 	if w.halted != nil {
 		return // a halt of any worker ends the process
 	}
-	ev.Now, ev.Wall = w.now, int64(w.now/event.Millisecond)
+	ev.Now, ev.Wall = w.now, trueWallMs+int64(w.now/event.Millisecond)+w.clockErrorMs
 	w.out.Reset()
 	w.broker.Workers()[worker].Step(&ev, &w.out)
 	for i, e := range w.out.Effects() {

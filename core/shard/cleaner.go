@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -18,7 +19,13 @@ type CleanerConfig struct {
 	MapBytes int64      // limit on the key map
 	Rate     int64      // limit on bytes read and written per second; 0 means unlimited
 	Codec    compact.Codec
+	// HasDeletions reports whether a topic is an internal one from which users delete records. It may be nil.
+	HasDeletions func(topic string) bool
 }
+
+// deletionLagMs replaces an unlimited max.compaction.lag.ms in the topics of CleanerConfig.HasDeletions, so that what
+// users delete is erased however little is written afterwards.
+const deletionLagMs = 24 * 3600 * 1000
 
 // CleanerStats counts the work of log compaction since startup.
 type CleanerStats struct {
@@ -209,6 +216,9 @@ func (c *cleaner) findWork(ev *event.Event, out *event.Buf) {
 func (c *cleaner) beginPass(p *partition, now event.Time, reached int64, out *event.Buf) bool {
 	l := p.Log()
 	policy := p.Replica().Assignment().Limits.Compaction
+	if policy.MaxLagMs == math.MaxInt64 && c.cfg.HasDeletions != nil && c.cfg.HasDeletions(p.Replica().Assignment().Name) {
+		policy.MaxLagMs = deletionLagMs
+	}
 	if c.store.Full() {
 		policy.MaxLagMs = 0 // The disk may have no room for the active segment to fill.
 	}

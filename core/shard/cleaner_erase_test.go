@@ -74,6 +74,38 @@ func (c deadlineCase) check(t *testing.T) error {
 	return nil
 }
 
+func TestCleaner_CompactsAQuietInternalTopicWithinADay(t *testing.T) {
+	r := newHarness(t)
+	r.cleaner = CleanerConfig{
+		Backoff: 3600 * event.Second, MapBytes: 1 << 20, HasDeletions: func(topic string) bool { return topic == "internal" },
+	}
+	r.boot()
+	assign := &event.ShardAssign{Full: true, BrokerEpoch: r.broker}
+	for i, name := range []string{"internal", "users"} {
+		a := r.assignment(i)
+		a.Name, a.Limits.Compacted, a.Limits.SegmentBytes = name, true, 64<<20
+		a.Limits.Compaction = event.CompactionPolicy{
+			MaxLagMs: math.MaxInt64, DeleteRetentionMs: math.MaxInt64, MinDirtyPermille: 500,
+		}
+		assign.Assign = append(assign.Assign, a)
+	}
+	r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: assign})
+	r.drainAndSeal()
+	for i, value := range [][]byte{[]byte("deleted"), []byte("kept"), nil, nil} {
+		w := record.NewBuilder()
+		w.Add(1_000_000, []byte("key"), value)
+		r.produce(1, uint64(i+1), -1, w.Build(), i%2)
+		r.drainIO()
+	}
+	for hour := 1; hour <= 28; hour++ {
+		r.wait(3600 * event.Second)
+		r.drainIO()
+		if removed := r.s.Stats().Cleaner.RecordsRemoved; hour == 23 && removed != 0 || hour == 28 && removed != 1 {
+			t.Errorf("after %d hours, %d records are removed", hour, removed)
+		}
+	}
+}
+
 var deletedGroup = deadlineCase{topic: event.OffsetsTopic, maxLagMs: math.MaxInt64, deletion: true, erased: true}
 
 func TestCleaner_CoordinatorsMakeNoShardCopyOtherTopics(t *testing.T) {

@@ -121,6 +121,7 @@ type hardStateWriter struct {
 
 	sidecar sidecarState
 	boundAt event.Time // when to save the durable bound; Never if it is up to date
+	lagging laggingBound
 }
 
 // Hard returns the last durable hard state.

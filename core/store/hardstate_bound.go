@@ -55,14 +55,40 @@ func (hs *hardStateWriter) nextDeadline() event.Time {
 // maxBoundLag is how long the saved bound may lag the journal.
 func (hs *hardStateWriter) maxBoundLag() event.Time { return hs.cfg.CheckpointAge / 8 }
 
-// maybeSaveBound saves the durable bound maxBoundLag after it has advanced.
+// laggingBound schedules the save of a bound that is ahead of the saved one.
+type laggingBound struct {
+	bound uint64
+	due   event.Time // maxBoundLag after the saved bound fell behind
+	// spentUntil limits the saves before due. Each one moves it ahead by maxBoundLag.
+	spentUntil event.Time
+}
+
+const (
+	// idleSeals is the pause after which the journal counts as idle, in units of Config.SealAfter. It is long enough
+	// that a steady load causes no saves before they are due.
+	idleSeals = 50
+	// idleSaves is how many pauses in quick succession get a save. After those, one per maxBoundLag does.
+	idleSaves = 16
+)
+
+// maybeSaveBound saves the durable bound when the journal has become idle, and at the latest maxBoundLag after the
+// bound has advanced. Until then, a loss of the last frames together with their seal would pass for a torn tail.
 func (hs *hardStateWriter) maybeSaveBound(out *event.Buf) {
+	l := &hs.lagging
 	switch bound := hs.durableBound(); {
 	case bound == hs.wanted.Super.Durable:
 		hs.boundAt = event.Never
-	case hs.boundAt == event.Never:
-		hs.boundAt = hs.now + hs.maxBoundLag()
+	case hs.boundAt == event.Never || bound != l.bound && hs.now < l.due:
+		if hs.boundAt == event.Never {
+			l.due = hs.now + hs.maxBoundLag()
+		}
+		l.bound = bound
+		hs.boundAt = min(l.due, max(hs.now+idleSeals*hs.cfg.SealAfter, l.spentUntil-(idleSaves-1)*hs.maxBoundLag()))
 	case hs.now >= hs.boundAt:
+		if hs.now < l.due {
+			out.Hit("store/bound-saved-when-idle")
+			l.spentUntil = max(l.spentUntil, hs.now) + hs.maxBoundLag()
+		}
 		hs.boundAt = event.Never
 		out.Hit("store/bound-learned")
 		hs.save(func(h *HardState) { h.Super.Durable = bound }, nil, out)

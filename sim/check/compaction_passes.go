@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -303,6 +304,9 @@ func (c *cleanedReplica) checkExpiry(r *ledger.Replica, waitChanged bool) violat
 // planned to cover all sealed segments. wall is the highest reading of the node's clock.
 func (p *observedPass) checkDue(r *ledger.Replica, wall int64) violation {
 	policy, segments := r.Limits.Compaction, r.Log.Segments()
+	if name := r.Partition.Name; policy.MaxLagMs == math.MaxInt64 && (name == event.OffsetsTopic || name == "__schemas") {
+		policy.MaxLagMs = 86_400_000 // docs/operating/erasure.md
+	}
 	var dirty, total int64
 	for _, g := range slices.Concat(p.inputs, segments[r.Log.Find(p.next):len(segments)-1]) {
 		total += g.Size

@@ -24,6 +24,7 @@ type shareGroup struct {
 	topicsHash int64
 	members    map[string]*shareMember
 	states     map[event.TP]event.ShareState
+	origins    shareOrigins
 
 	memberSize, stateSize int // bytes of memory
 
@@ -41,7 +42,7 @@ type shareMember struct {
 func newShareGroup(g *group) *shareGroup {
 	return &shareGroup{
 		group: g, runtime: g.runtime, cfg: g.coordinator.cfg, epoch: 1,
-		members: map[string]*shareMember{}, states: map[event.TP]event.ShareState{},
+		members: map[string]*shareMember{}, states: map[event.TP]event.ShareState{}, origins: shareOrigins{},
 	}
 }
 
@@ -158,6 +159,7 @@ func (g *shareGroup) bumpEpoch() {
 	g.epoch++
 	g.topicsHash = g.distribute()
 	g.assignedFor = g.runtime.Image().Offset()
+	g.noteOrigins()
 	g.writeEpoch()
 }
 
@@ -167,10 +169,12 @@ func (g *shareGroup) assign() {
 	if g.assignedFor == imageOffset {
 		return
 	}
+	loaded := g.assignedFor == 0
 	g.assignedFor = imageOffset
-	hash := g.distribute()
-	if hash != g.topicsHash {
+	if hash := g.distribute(); hash != g.topicsHash {
 		g.bumpEpoch()
+	} else if loaded && g.noteOrigins() { // An earlier release has stored none.
+		g.writeEpoch()
 	}
 }
 
@@ -266,7 +270,7 @@ func (g *shareGroup) listing() event.ListedGroup {
 
 func (g *shareGroup) empty() bool { return len(g.members) == 0 }
 
-func (g *shareGroup) footprint() int { return g.memberSize + g.stateSize }
+func (g *shareGroup) footprint() int { return g.memberSize + g.stateSize + originBytes*len(g.origins) }
 
 func (g *shareGroup) resume() {
 	g.distribute()

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/rand"
 )
 
 const (
@@ -47,7 +48,7 @@ func (g *shareGroup) loadState(op *event.ShareOp) event.Body {
 		if !g.assigns(op.TP) || !g.group.canGrow(shareStateBytes) {
 			return fencedShareOp(op)
 		}
-		state.Start = -1 // the leader chooses the start offset
+		state.Start = g.firstStart(op.TP)
 	}
 	if op.State.LeaderEpoch < state.LeaderEpoch {
 		return fencedShareOp(op)
@@ -187,6 +188,9 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 			deleted[topic.ID] = true
 			if !stored[topic.ID] {
 				topic.Code = event.CodeUnknownTopicOrPartition
+			} else if key := rand.Label(topic.Name); g.hasOrigin(key) {
+				delete(g.origins, key) // The next subscription is a new one.
+				g.writeEpoch()
 			}
 		}
 		for j := range topic.Partitions {
