@@ -19,6 +19,7 @@ func newGateway(c *config.Config, s *node.Server, schemas *registry.Registry) *g
 		Seed: node.InternalSeed, Hosts: c.HTTPHosts(), Sockets: int64(dialed), Bytes: c.Memory.Of(config.MemoryHTTP),
 		Requests: int64(accepted / 2), // so that health checks still connect
 		Share:    s.PrincipalShare, Shortage: s.ReportShortage, Protect: http.Protect,
+		ClockBehindMs: s.ClockBehindMs,
 	})
 	rest.Mount(g)
 	schemas.Mount(g)

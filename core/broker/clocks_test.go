@@ -14,7 +14,7 @@ func (c *cluster) checkTimes(exact bool) {
 	c.t.Helper()
 	for _, w := range c.all {
 		for i := range w.broker.Workers() {
-			doubt := w.broker.ClockDoubt(i)
+			doubt := w.broker.Workers()[i].ClockDoubt()
 			reached, date := w.clockErrorMs-doubt.AheadMs, w.clockErrorMs+doubt.BehindMs
 			if reached > 100 || date < -100 ||
 				exact && (reached < min(w.clockErrorMs, 0)-100 || date > max(w.clockErrorMs, 0)+100) {
@@ -60,13 +60,13 @@ func TestClocks_ASingleVoterWaitsForAnotherBroker(t *testing.T) {
 	voter.boot()
 	c.run(c.ready)
 	c.wait(15 * event.Second)
-	if doubt := voter.broker.ClockDoubt(0); doubt.AheadMs < trueWallMs {
+	if doubt := voter.broker.Workers()[0].ClockDoubt(); doubt.AheadMs < trueWallMs {
 		t.Errorf("without another clock, the voter has %+v", doubt)
 	}
 	c.at(2).boot()
 	c.run(c.ready)
 	c.wait(3 * event.Second)
-	if doubt := voter.broker.ClockDoubt(0); doubt.AheadMs/1000 != 8*dayMs/1000 {
+	if doubt := voter.broker.Workers()[0].ClockDoubt(); doubt.AheadMs/1000 != 8*dayMs/1000 {
 		t.Errorf("with another clock, the voter has %+v", doubt)
 	}
 }

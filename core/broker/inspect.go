@@ -82,5 +82,5 @@ func (b *Broker) ControllerIdle() bool {
 // Image returns the immutable image that the worker serves requests from, or nil if it is not ready.
 func (w *Worker) Image() *metadata.Image { return w.router.Image() }
 
-// ClockDoubt returns how wrong a worker considered the wall clock in its last step.
-func (b *Broker) ClockDoubt(worker int) event.ClockDoubt { return b.workers[worker].clock.Doubt() }
+// ClockDoubt returns how wrong the worker considered the wall clock in its last step.
+func (w *Worker) ClockDoubt() event.ClockDoubt { return w.clock.Doubt() }

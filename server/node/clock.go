@@ -17,6 +17,9 @@ func (c clock) read() (event.Time, int64) {
 	return event.Time(now.Sub(c.start)), now.UnixMilli()
 }
 
+// ClockBehindMs returns how far the host's clock may be behind, as of worker 0's last turn; see event.Event.Date.
+func (s *Server) ClockBehindMs() int64 { return s.loops[0].behindMs.Load() }
+
 // sleep waits for d. It returns false if done is closed first.
 func sleep(done <-chan struct{}, d time.Duration) bool {
 	select {

@@ -71,6 +71,8 @@ type loop struct {
 	afterStep    func()                         // runs before the effects of a step; may be nil
 	currentImage func() *metadata.Image         // may be nil
 	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
+	clockDoubt   func() event.ClockDoubt        // may be nil
+	behindMs     atomic.Int64                   // of clockDoubt, likewise for other goroutines
 
 	done    []event.Event // disk completions being processed
 	reads   []event.Event // completed reads being processed
@@ -228,11 +230,14 @@ func (l *loop) hasPassed(deadline event.Time) bool {
 	return now >= deadline
 }
 
-// publishImage shares the worker's image. It precedes the turn's messages and replies, so that a changed password is
-// in effect on this broker before the change is acknowledged.
+// publishImage shares the worker's image and clock. It precedes the turn's messages and replies, so that a changed
+// password is in effect on this broker before the change is acknowledged.
 func (l *loop) publishImage() {
 	if l.currentImage != nil && l.currentImage() != l.image.Load() {
 		l.image.Store(l.currentImage())
+	}
+	if l.clockDoubt != nil {
+		l.behindMs.Store(l.clockDoubt().BehindMs)
 	}
 }
 

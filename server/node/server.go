@@ -294,6 +294,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 			audit: auditLog{log: s.log, usage: &s.counters.Principals},
 		})
 	}
+	s.loops[0].clockDoubt = workers[0].ClockDoubt
 	for _, l := range s.loops {
 		l.loops = s.loops
 	}

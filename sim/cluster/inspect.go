@@ -70,7 +70,7 @@ func (cl *Cluster) Date() int64 { return cl.recorder.wall + cl.stepDoubt().Behin
 
 func (cl *Cluster) stepDoubt() event.ClockDoubt {
 	if n := cl.recorder.node; n != nil && n.broker != nil && n.reshard == nil && cl.recorder.worker < len(n.workers) {
-		return n.broker.ClockDoubt(cl.recorder.worker)
+		return n.broker.Workers()[cl.recorder.worker].ClockDoubt()
 	}
 	return event.ClockDoubt{}
 }
@@ -79,7 +79,7 @@ func (cl *Cluster) stepDoubt() event.ClockDoubt {
 func (cl *Cluster) NodeReachedMs(node int) int64 {
 	n, aheadMs := cl.nodes[node], int64(0)
 	for i := range n.workers {
-		aheadMs = max(aheadMs, n.broker.ClockDoubt(i).AheadMs)
+		aheadMs = max(aheadMs, n.broker.Workers()[i].ClockDoubt().AheadMs)
 	}
 	return cl.NodeWallMs(node) - aheadMs
 }

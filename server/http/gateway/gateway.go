@@ -38,6 +38,8 @@ type Options struct {
 	Share    func() fair.Share
 	Shortage func(pool string, s fair.Shortage)
 	Protect  func(context.Context) (release func())
+	// ClockBehindMs returns how far the clock may be behind. It may be nil.
+	ClockBehindMs func() int64
 }
 
 // Caller is an authenticated client.
@@ -75,6 +77,7 @@ type Gateway struct {
 	throttles throttles
 	uploads   uploads
 	protect   func(context.Context) (release func())
+	behindMs  func() int64
 
 	requests, longRequests, bufferedBytes *gauge
 }
@@ -82,7 +85,7 @@ type Gateway struct {
 // New returns a Gateway without routes.
 func New(b Broker, o Options) *Gateway {
 	return &Gateway{
-		broker: b, hosts: append([]string{"localhost"}, o.Hosts...), protect: o.Protect,
+		broker: b, hosts: append([]string{"localhost"}, o.Hosts...), protect: o.Protect, behindMs: o.ClockBehindMs,
 		pool: pool{
 			broker: b, seed: o.Seed, sockets: newGauge(&o, o.Sockets, "connections to other brokers"),
 		},

@@ -189,3 +189,13 @@ func WriteJSON(w http.ResponseWriter, status int, v any) error {
 	_, _ = w.Write(append(body, '\n')) // fails only if the client has disconnected
 	return nil
 }
+
+// DateMs returns the timestamp for a record whose sender gave none. It allows for a clock that is behind, which would
+// make the record expire early.
+func (r *Request) DateMs() int64 {
+	now := time.Now().UnixMilli()
+	if r.gateway.behindMs == nil {
+		return now
+	}
+	return now + r.gateway.behindMs()
+}
