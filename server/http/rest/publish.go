@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -111,7 +110,7 @@ func (p *publication) prepare(r *gateway.Request) (err error) {
 	if err := p.assignPartitions(); err != nil {
 		return err
 	}
-	now := time.Now().UnixMilli()
+	now := r.DateMs()
 	for partition, b := range p.batches {
 		builder := record.NewBuilder()
 		builder.Grow(record.HeaderSize + b.size)
