@@ -416,7 +416,9 @@ func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
 	limits := c.initialLimits(s)
 	cleaner := shard.CleanerConfig{
 		Backoff: limits.CleanerBackoff, Rate: limits.CleanerRate, MapBytes: limits.CleanerMapBytes,
-		HasDeletions: func(topic string) bool { return topic == metadata.OffsetsTopic || topic == metadata.SchemasTopic },
+		HasDeletions: func(topic string) bool {
+			return topic == metadata.OffsetsTopic || topic == metadata.SchemasTopic
+		},
 	}
 	if c.NewCodec != nil {
 		cleaner.Codec = c.NewCodec()

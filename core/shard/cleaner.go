@@ -216,7 +216,8 @@ func (c *cleaner) findWork(ev *event.Event, out *event.Buf) {
 func (c *cleaner) beginPass(p *partition, now event.Time, reached int64, out *event.Buf) bool {
 	l := p.Log()
 	policy := p.Replica().Assignment().Limits.Compaction
-	if policy.MaxLagMs == math.MaxInt64 && c.cfg.HasDeletions != nil && c.cfg.HasDeletions(p.Replica().Assignment().Name) {
+	if policy.MaxLagMs == math.MaxInt64 && c.cfg.HasDeletions != nil &&
+		c.cfg.HasDeletions(p.Replica().Assignment().Name) {
 		policy.MaxLagMs = deletionLagMs
 	}
 	if c.store.Full() {

@@ -77,7 +77,8 @@ func (c deadlineCase) check(t *testing.T) error {
 func TestCleaner_CompactsAQuietInternalTopicWithinADay(t *testing.T) {
 	r := newHarness(t)
 	r.cleaner = CleanerConfig{
-		Backoff: 3600 * event.Second, MapBytes: 1 << 20, HasDeletions: func(topic string) bool { return topic == "internal" },
+		Backoff: 3600 * event.Second, MapBytes: 1 << 20,
+		HasDeletions: func(topic string) bool { return topic == "internal" },
 	}
 	r.boot()
 	assign := &event.ShardAssign{Full: true, BrokerEpoch: r.broker}

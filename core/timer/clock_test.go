@@ -33,7 +33,7 @@ func TestClock_DefersToOtherClocks(t *testing.T) {
 	const wall = 100 * day
 	for peers, want := range map[event.PeerClocks]event.ClockDoubt{
 		{}:              {},
-		{Awaited: true}: {AheadMs: wall},
+		{Awaited: true}: {AheadMs: wall + 7_200_000},
 		{Known: true, EarliestMs: wall - day, LatestMs: wall + day}:   {},
 		{Known: true, EarliestMs: wall - day, LatestMs: wall - 4000}:  {},
 		{Known: true, EarliestMs: wall - 2*day, LatestMs: wall - day}: {AheadMs: day},

@@ -304,7 +304,7 @@ func (c *cleanedReplica) checkExpiry(r *ledger.Replica, waitChanged bool) violat
 // planned to cover all sealed segments. wall is the highest reading of the node's clock.
 func (p *observedPass) checkDue(r *ledger.Replica, wall int64) violation {
 	policy, segments := r.Limits.Compaction, r.Log.Segments()
-	if name := r.Partition.Name; policy.MaxLagMs == math.MaxInt64 && (name == event.OffsetsTopic || name == "__schemas") {
+	if policy.MaxLagMs == math.MaxInt64 && r.Partition.Name == event.OffsetsTopic {
 		policy.MaxLagMs = 86_400_000 // docs/operating/erasure.md
 	}
 	var dirty, total int64

@@ -87,8 +87,8 @@
 //	      again with its old ID cannot commit under its earlier membership. (checked by group-assignment)
 //	G-18  A copied start offset fences the partition's leader. After it, a share group is ahead of that offset only
 //	      by what it has finished in this cluster since an earlier copy of the same mirror.
-//	G-19  With the reset policy "latest", a share group skips no record of a partition that is newer than its
-//	      subscription. (by construction)
+//	G-19  With the reset policy "latest", a share group starts at the beginning of a partition that it knows to be
+//	      newer than its subscription. (by construction)
 //
 // Stored epochs and assignments come from a disk, so the package asserts nothing about their values. It does not
 // replicate or retry writes (core/coordinator), authorize requests, or track the records of share groups

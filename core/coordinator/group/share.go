@@ -24,7 +24,7 @@ type shareGroup struct {
 	topicsHash int64
 	members    map[string]*shareMember
 	states     map[event.TP]event.ShareState
-	origins    shareOrigins
+	origins    map[string]shareOrigin // by subscribed topic
 
 	memberSize, stateSize int // bytes of memory
 
@@ -42,7 +42,7 @@ type shareMember struct {
 func newShareGroup(g *group) *shareGroup {
 	return &shareGroup{
 		group: g, runtime: g.runtime, cfg: g.coordinator.cfg, epoch: 1,
-		members: map[string]*shareMember{}, states: map[event.TP]event.ShareState{}, origins: shareOrigins{},
+		members: map[string]*shareMember{}, states: map[event.TP]event.ShareState{},
 	}
 }
 
@@ -159,7 +159,7 @@ func (g *shareGroup) bumpEpoch() {
 	g.epoch++
 	g.topicsHash = g.distribute()
 	g.assignedFor = g.runtime.Image().Offset()
-	g.noteOrigins()
+	g.noteOrigins(false)
 	g.writeEpoch()
 }
 
@@ -169,12 +169,10 @@ func (g *shareGroup) assign() {
 	if g.assignedFor == imageOffset {
 		return
 	}
-	loaded := g.assignedFor == 0
 	g.assignedFor = imageOffset
-	if hash := g.distribute(); hash != g.topicsHash {
+	hash := g.distribute()
+	if hash != g.topicsHash {
 		g.bumpEpoch()
-	} else if loaded && g.noteOrigins() { // An earlier release has stored none.
-		g.writeEpoch()
 	}
 }
 
@@ -270,10 +268,10 @@ func (g *shareGroup) listing() event.ListedGroup {
 
 func (g *shareGroup) empty() bool { return len(g.members) == 0 }
 
-func (g *shareGroup) footprint() int { return g.memberSize + g.stateSize + originBytes*len(g.origins) }
+func (g *shareGroup) footprint() int { return g.memberSize + g.stateSize }
 
 func (g *shareGroup) resume() {
-	g.distribute()
+	g.noteOrigins(g.distribute() != g.topicsHash)
 	for _, tp := range g.partitions() {
 		g.stateSize += g.sizeOfState(tp)
 	}

@@ -21,6 +21,7 @@ func TestShareLoad_StartsAtTheBeginningOfAPartitionNewerThanTheSubscription(t *t
 			return result.State.Start
 		}
 		beat(event.EpochJoin)
+		h.is(between+": an old partition", start("t", 5), int64(-1))
 		if between == "restart of the consumer" {
 			beat(event.EpochLeave)
 		}
@@ -36,9 +37,15 @@ func TestShareLoad_StartsAtTheBeginningOfAPartitionNewerThanTheSubscription(t *t
 		}
 		beat(event.EpochJoin)
 
-		h.is(between+": an old partition", start("t", 5), int64(-1))
 		h.is(between+": an added partition", start("t", 6), int64(0))
-		h.is(between+": a topic that was created again", start("u", 1), int64(0))
-		h.is(between+": a topic that was created later", start("later", 0), int64(0))
+		want := int64(0)
+		if between == "restart of the consumer" { // Its subscription is newer than those topics.
+			want = -1
+		}
+		h.is(between+": a topic that was created again", start("u", 1), want)
+		h.is(between+": a topic that was created later", start("later", 0), want)
+		if between == "nothing" {
+			h.is("an old partition that is fetched late", start("t", 4), int64(-1))
+		}
 	}
 }

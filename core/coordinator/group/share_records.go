@@ -25,11 +25,7 @@ func (g *shareGroup) writeEpoch() {
 	w := newValue()
 	w.Int32(g.epoch)
 	w.Int64(g.topicsHash)
-	if len(g.origins) == 0 {
-		w.Tags()
-	} else {
-		putTag(w, g.origins.encode())
-	}
+	w.Tags()
 	g.group.write(groupKey(keyShareGroup, g.group.id), w.Bytes())
 }
 
@@ -102,8 +98,6 @@ func (g *group) replayShare(kind int16, key decoder, value []byte) error {
 	case keyShareGroup:
 		share.epoch = d.Int32()
 		share.topicsHash = d.Int64()
-		clear(share.origins)
-		d.readTag(share.origins.decode)
 	case keyShareMember:
 		m := &shareMember{}
 		m.MemberID = key.string()

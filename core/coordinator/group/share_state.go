@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/rand"
 )
 
 const (
@@ -188,9 +187,6 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 			deleted[topic.ID] = true
 			if !stored[topic.ID] {
 				topic.Code = event.CodeUnknownTopicOrPartition
-			} else if key := rand.Label(topic.Name); g.hasOrigin(key) {
-				delete(g.origins, key) // The next subscription is a new one.
-				g.writeEpoch()
 			}
 		}
 		for j := range topic.Partitions {

@@ -317,7 +317,8 @@ func (p *Partition) localStart(local *Local) int64 {
 		return p.state.Start
 	}
 
-	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.manager.reached, p.manager.now)
+	bound := min(end, local.Committed)
+	expired, _ := local.Log.RetentionStart(p.localRetention(), bound, p.manager.reached, p.manager.now)
 	if local.DamageEnd <= end { // the damaged records can be served from the store instead
 		expired = max(expired, local.DamageEnd)
 	}
