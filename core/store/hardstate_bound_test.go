@@ -7,13 +7,22 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
+// pause is runFor without its last step, which skips ahead to the next deadline.
+func (w *world) pause(d event.Time) {
+	end := w.now + d
+	for len(w.disk.inFlight) > 0 || w.store.NextDeadline() <= end {
+		w.step()
+	}
+	w.now = max(w.now, end)
+}
+
 func newBoundWorld(t *testing.T) *world {
 	w := newWorld(t, 3)
 	w.cfg.CheckpointAge, w.cfg.MaxChunks = 80*event.Second, 64
 	w.recoverWithCrashes()
 	w.do(op{kind: "create", tp: testTP(0)})
 	w.appendAndFlush(100)
-	w.runFor(event.Second)
+	w.pause(event.Second)
 	return w
 }
 
@@ -26,7 +35,7 @@ func TestOpen_RefusesAJournalThatLostItsLastWriteAndTheSeal(t *testing.T) {
 		}
 	}
 	w.appendAndFlush(100)
-	w.runFor(200 * event.Millisecond)
+	w.pause(200 * event.Millisecond)
 	w.durableOps = len(w.ops)
 	w.crash(false)
 	for f, data := range before {
@@ -43,7 +52,7 @@ func TestMaybeSaveBound_LimitsTheSavesOfPauses(t *testing.T) {
 		before := w.store.hard.saveSeq
 		for range 40 {
 			w.appendAndFlush(100)
-			w.runFor(pause)
+			w.pause(pause)
 		}
 		// Each chunk that the journal adds takes a save too.
 		if got := w.store.hard.saveSeq - before; got > limit+uint64(len(w.chunks())) {
