@@ -46,7 +46,7 @@ type Voter struct {
 	Address string `wire:"2"` // host:port
 }
 
-// Introduce identifies the sender and requests the receiver's identity and cluster ID.
+// Introduce identifies the sender and requests the receiver's identity, cluster ID and clock.
 //
 //wire:message
 type Introduce struct {
@@ -71,6 +71,8 @@ type Introduced struct {
 	MetadataEnd int64 `wire:"6"`
 	// Stale is set if the responder has no contact with a controller, and knows of none that has fenced the sender.
 	Stale bool `wire:"7"`
+	// WallMs is the responder's wall clock, in Unix milliseconds. Older brokers send none.
+	WallMs int64 `wire:"8"`
 }
 
 // PeerListener is the name of the inter-broker listener, following Kafka's convention.

@@ -918,6 +918,7 @@ func (m *Introduced) WireFields(c *wire.Codec) {
 	wire.Field(c, 5, &m.Incarnation, wire.UUID)
 	wire.Field(c, 6, &m.MetadataEnd, wire.Int)
 	wire.Field(c, 7, &m.Stale, wire.Bool)
+	wire.Field(c, 8, &m.WallMs, wire.Int)
 }
 func (*Introduced) WireName() string { return "Introduced" }
 func (*Introduced) body()            {}

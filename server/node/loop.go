@@ -72,6 +72,8 @@ type loop struct {
 	currentImage func() *metadata.Image         // may be nil
 	image        atomic.Pointer[metadata.Image] // as of the last turn, for other goroutines
 	revocations  *revocations                   // nil except in worker 0
+	clockDoubt   func() event.ClockDoubt        // may be nil
+	behindMs     atomic.Int64                   // of clockDoubt, likewise for other goroutines
 
 	done    []event.Event // disk completions being processed
 	reads   []event.Event // completed reads being processed
@@ -229,14 +231,17 @@ func (l *loop) hasPassed(deadline event.Time) bool {
 	return now >= deadline
 }
 
-// publishImage shares the worker's image. It precedes the turn's messages and replies, so that a changed password is
-// in effect on this broker before the change is acknowledged.
+// publishImage shares the worker's image and clock. It precedes the turn's messages and replies, so that a changed
+// password is in effect on this broker before the change is acknowledged.
 func (l *loop) publishImage() {
 	if l.currentImage != nil && l.currentImage() != l.image.Load() {
 		if l.revocations != nil {
 			l.revocations.apply(l.currentImage())
 		}
 		l.image.Store(l.currentImage())
+	}
+	if l.clockDoubt != nil {
+		l.behindMs.Store(l.clockDoubt().BehindMs)
 	}
 }
 

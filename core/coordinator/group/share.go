@@ -24,6 +24,7 @@ type shareGroup struct {
 	topicsHash int64
 	members    map[string]*shareMember
 	states     map[event.TP]event.ShareState
+	origins    map[string]shareOrigin // by subscribed topic
 
 	memberSize, stateSize int // bytes of memory
 
@@ -158,6 +159,7 @@ func (g *shareGroup) bumpEpoch() {
 	g.epoch++
 	g.topicsHash = g.distribute()
 	g.assignedFor = g.runtime.Image().Offset()
+	g.noteOrigins(false)
 	g.writeEpoch()
 }
 
@@ -269,7 +271,7 @@ func (g *shareGroup) empty() bool { return len(g.members) == 0 }
 func (g *shareGroup) footprint() int { return g.memberSize + g.stateSize }
 
 func (g *shareGroup) resume() {
-	g.distribute()
+	g.noteOrigins(g.distribute() != g.topicsHash)
 	for _, tp := range g.partitions() {
 		g.stateSize += g.sizeOfState(tp)
 	}

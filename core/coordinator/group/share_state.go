@@ -47,7 +47,7 @@ func (g *shareGroup) loadState(op *event.ShareOp) event.Body {
 		if !g.assigns(op.TP) || !g.group.canGrow(shareStateBytes) {
 			return fencedShareOp(op)
 		}
-		state.Start = -1 // the leader chooses the start offset
+		state.Start = g.firstStart(op.TP)
 	}
 	if op.State.LeaderEpoch < state.LeaderEpoch {
 		return fencedShareOp(op)
