@@ -2,20 +2,16 @@ package rest
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
@@ -34,6 +30,8 @@ type publication struct {
 	count   int // of Messages, which are dropped once they are in batches
 	topic   *logs.Topic
 	batches map[int32]*batch
+
+	sequencer *sequencer
 }
 
 type batch struct {
@@ -42,6 +40,9 @@ type batch struct {
 	data     record.Batch
 	base     int64
 	err      error
+
+	sequence *sequence // nil if the caller has a producer, or none was available
+	unknown  bool      // a failed attempt may have written the batch
 }
 
 // placement is the result for one message.
@@ -50,18 +51,19 @@ type placement struct {
 	Offset    int64  `json:"offset"` // -1 on error
 	Duplicate bool   `json:"duplicate,omitempty"`
 	Error     string `json:"error,omitempty"`
+	Unknown   bool   `json:"outcome_unknown,omitempty"`
 }
 
 var errUnacknowledged = errors.New("the leader has not acknowledged the batch")
 
-func publish(w http.ResponseWriter, r *gateway.Request) error {
+func (s *sequencer) publish(w http.ResponseWriter, r *gateway.Request) error {
 	if topic := r.PathValue("topic"); !r.Allowed(event.ACLTopic, topic, event.ACLWrite) { // before the body is read
 		denial := acl.Denial{
 			Principal: r.Caller.Principal, Operation: event.ACLWrite, Resource: event.ACLTopic, Name: topic,
 		}
 		return admin.ResponseError(kerr.TopicAuthorizationFailed.Code, new(denial.String()))
 	}
-	p := &publication{Acks: "all", batches: map[int32]*batch{}}
+	p := &publication{Acks: "all", batches: map[int32]*batch{}, sequencer: s}
 	if err := p.prepare(r); err != nil {
 		return err
 	}
@@ -117,6 +119,8 @@ func (p *publication) prepare(r *gateway.Request) (err error) {
 		builder.Grow(record.HeaderSize + b.size)
 		if p.Producer != nil {
 			p.Producer.stamp(builder, p.topic.Name, partition, len(b.messages))
+		} else if q := p.sequencer.take(r.Context(), r.Kafka(), partitionName{p.topic.Name, partition}); q != nil {
+			b.sequence, builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence = q, q.id, q.epoch, q.next
 		}
 		for _, i := range b.messages {
 			m := &p.Messages[i]
@@ -168,88 +172,6 @@ func (p *publication) keylessPartition() int32 {
 	return int32(first)
 }
 
-// send sets the result of every batch.
-func (p *publication) send(r *gateway.Request) {
-	cl := r.Kafka()
-	_ = retry(r, p.topic, func() error { // the batches hold the errors
-		byLeader := map[int32][]kmsg.ProduceRequestTopicPartition{}
-		for partition, b := range p.batches {
-			if leader := p.topic.Partitions[partition].Leader; transient(b.err) {
-				byLeader[leader] = append(byLeader[leader],
-					kmsg.ProduceRequestTopicPartition{Partition: partition, Records: b.data})
-			}
-		}
-		var requests sync.WaitGroup
-		for leader, partitions := range byLeader {
-			requests.Go(func() {
-				if err := p.sendTo(r.Context(), cl, leader, partitions); err != nil {
-					for _, sent := range partitions {
-						p.batches[sent.Partition].err = err
-					}
-				}
-			})
-		}
-		requests.Wait()
-		for _, b := range p.batches {
-			if transient(b.err) {
-				return b.err
-			}
-		}
-		return nil
-	})
-}
-
-// produceRequest keeps franz-go from replacing Acks with the client's setting.
-type produceRequest struct{ *kmsg.ProduceRequest }
-
-func (p *publication) sendTo(
-	ctx context.Context, cl *kgo.Client, leader int32, partitions []kmsg.ProduceRequestTopicPartition,
-) error {
-	if leader < 0 {
-		return kerr.LeaderNotAvailable
-	}
-	req := &kmsg.ProduceRequest{
-		Acks: 1, TimeoutMillis: int32(retryTimeout.Milliseconds()),
-		Topics: []kmsg.ProduceRequestTopic{{Topic: p.topic.Name, TopicID: p.topic.ID, Partitions: partitions}},
-	}
-	if p.Acks == "all" {
-		req.Acks = -1
-	}
-	if p.Producer != nil {
-		req.TransactionID = p.Producer.TransactionalID
-	}
-	resp, err := cl.Broker(int(leader)).Request(ctx, produceRequest{req})
-	if err != nil {
-		return err
-	}
-	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
-		for _, result := range t.Partitions {
-			b := p.batches[result.Partition]
-			// Status 409 ends a producer, so it must not result from the outdated state of a replaced leader.
-			b.applyResult(&result)
-			if b.err != nil && gateway.Classify(b.err).Status == http.StatusConflict {
-				b.err = cmp.Or(p.topic.ConfirmLeader(ctx, cl, result.Partition), b.err)
-			}
-		}
-	}
-	return nil
-}
-
-func (b *batch) applyResult(result *kmsg.ProduceResponseTopicPartition) {
-	b.base, b.err = result.BaseOffset, kerr.ErrorForCode(result.ErrorCode)
-	switch {
-	case errors.Is(b.err, kerr.MessageTooLarge):
-		b.err = fmt.Errorf("its messages take %d bytes: send fewer, or raise max.message.bytes: %w", len(b.data), b.err)
-	case b.err != nil && result.ErrorMessage != nil:
-		reason := *result.ErrorMessage
-		if len(result.ErrorRecords) > 0 { // the leader knows only the index in the batch
-			i := result.ErrorRecords[0].RelativeOffset
-			reason = strings.Replace(reason, fmt.Sprint("record ", i), fmt.Sprintf("messages[%d]", b.messages[i]), 1)
-		}
-		b.err = fmt.Errorf("%s: %w", reason, b.err)
-	}
-}
-
 // respond reports every message. ends, if not nil, has the high watermarks from before the request.
 func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 	resp := struct {
@@ -262,10 +184,13 @@ func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 		at := placement{Partition: partition, Offset: b.base, Duplicate: ends != nil && b.base < ends[partition]}
 		if b.err != nil {
 			e := gateway.Classify(fmt.Errorf("partition %s-%d: %w", p.topic.Name, partition, b.err))
+			if b.unknown {
+				e = p.unknownOutcome(e)
+			}
 			if resp.Error == nil || e.Status > resp.Status { // 503 prevails, because its outcome is unknown
 				resp.Error = e
 			}
-			at = placement{Partition: partition, Offset: -1, Error: e.Name}
+			at = placement{Partition: partition, Offset: -1, Error: e.Name, Unknown: b.unknown}
 		}
 		for _, i := range b.messages {
 			resp.Offsets[i] = at
@@ -280,4 +205,14 @@ func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 	}
 	resp.Producer = p.Producer
 	return gateway.WriteJSON(w, http.StatusOK, resp)
+}
+
+// unknownOutcome returns the response for a batch that may have been written, and whose last attempt failed with e.
+func (p *publication) unknownOutcome(e *gateway.Error) *gateway.Error {
+	unknown := *e
+	unknown.Message += ". Its messages may or may not have been written"
+	if p.Producer == nil { // A caller with a token needs the status to choose between a retry and a new token.
+		unknown.Status = http.StatusServiceUnavailable
+	}
+	return &unknown
 }

@@ -21,7 +21,7 @@ var document embed.FS
 // Mount adds the API's routes to g.
 func Mount(g *gateway.Gateway) {
 	g.HandleStatic("GET /openapi.json", http.FileServerFS(document))
-	g.Handle("POST /topics/{topic}/messages", publish)
+	g.Handle("POST /topics/{topic}/messages", new(sequencer).publish)
 	g.HandleLong("GET /topics/{topic}/messages", maxWait+gateway.Timeout, poll)
 	g.HandleLong("GET /topics/{topic}/stream", maxStream, stream)
 	g.HandleJSON("GET /topics/{topic}/metadata", func(r *gateway.Request) (any, error) { return r.Topic() })
