@@ -48,6 +48,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	b.options.Fatal = c.OnPanic
 	b.options.LoadConfig = c.loader()
 	b.options.KnownStores = logdirs.KnownStores{}
+	b.options.ClusterIDDirs = c.clusterIDDirs(&settings)
 	if c.TuneRuntime {
 		tuneGC()
 		b.options.OwnsRuntime = os.Getenv("GOMEMLIMIT") == ""

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 
@@ -36,6 +37,9 @@ type Config struct {
 	// GOMEMLIMIT does. They apply to the whole process and stay after Stop, so it suits a program that runs one broker
 	// and little else.
 	TuneRuntime bool
+	// RecordClusterID gives "cluster.id.dir" the default that it has in `highwater serve`. Otherwise the broker writes
+	// nothing outside its data directories unless that property is set, and takes empty directories for a new cluster.
+	RecordClusterID bool
 	// OnPanic is called with the value of a panic in the broker, such as a violated invariant, and with a function
 	// like [Broker.WriteTrace]. It runs on the panicking goroutine, possibly more than once. If it returns, the panic
 	// continues. If it is nil, the broker logs the trace.
@@ -72,6 +76,25 @@ func (c *Config) loader() func() (config.Config, error) {
 		return nil
 	}
 	return (&Config{Properties: maps.Clone(c.Properties), File: c.File, Environ: slices.Clone(c.Environ)}).load
+}
+
+// clusterIDDirs returns the directories that may record the cluster ID, in order of preference. A broker for
+// development has none: it has no file, and no voter on another host.
+func (c *Config) clusterIDDirs(settings *config.Config) (dirs []string) {
+	switch dir := settings.ClusterIDDir; {
+	case dir == "off", dir == "" && (!c.RecordClusterID || c.File == "" && !settings.HasRemoteVoter()):
+		return nil
+	case dir != "":
+		return []string{dir}
+	}
+	if info, err := os.Stat(c.File); err == nil && info.Mode().IsRegular() {
+		dirs = append(dirs, filepath.Dir(c.File))
+	}
+	user, err := os.UserConfigDir()
+	if err != nil { // A service may have no home.
+		user = "/var/lib"
+	}
+	return append(dirs, filepath.Join(user, "highwater-state"))
 }
 
 // tuneGC lets the heap grow to five times its live size, unless GOGC is set. Payloads are off-heap, so the live heap

@@ -64,6 +64,9 @@ If --shards differs from the data directory's shard count, a standalone broker w
 reshards it before serving. That is safe to interrupt, and resumes at the next start. Any other broker
 can only gain shards, which start empty.
 
+With --config, or with voters on other hosts, the broker records its cluster ID outside the data
+directories (cluster.id.dir). If they are empty later, it may rejoin that cluster, but creates no other.
+
 SIGTERM or SIGINT starts a clean shutdown; a second signal exits immediately. Acknowledged records
 survive both, as well as power loss. SIGHUP reloads the TLS certificates. SIGUSR1 prints a trace of
 the broker's recent events and effects to standard error.
@@ -111,6 +114,7 @@ func serve(cmd *cobra.Command, file string) error {
 	ctx := cmd.Context()
 	b, err := server.Start(ctx, server.Config{
 		File: file, Environ: os.Environ(), Properties: properties, LogOutput: stderr, TuneRuntime: true, OnPanic: fatal,
+		RecordClusterID: true,
 	})
 	switch {
 	case errors.Is(err, server.ErrInvalidConfig):

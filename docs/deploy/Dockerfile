@@ -15,9 +15,11 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/highwater /usr/bin/highwater
 COPY --from=build /src/LICENSE /out/THIRD_PARTY_LICENSES /usr/share/doc/highwater/
 COPY --from=build --chown=65532:65532 /out/empty /var/lib/highwater
+COPY --from=build --chown=65532:65532 /out/empty /var/lib/highwater-state
 COPY --from=build --chown=65532:65532 /out/empty /tmp
 ENV PATH=/usr/bin
 ENV HIGHWATER_LOG_DIRS=/var/lib/highwater
+ENV HIGHWATER_CLUSTER_ID_DIR=/var/lib/highwater-state
 ENV HIGHWATER_LISTENERS=PLAINTEXT://:9092
 ENV HIGHWATER_HTTP_LISTENER=0.0.0.0:9644
 USER 65532:65532

@@ -11,6 +11,8 @@ import (
 // core reads have no fields; see Value and Effective.
 type Config struct {
 	MetadataDir string // metadata.log.dir
+	// ClusterIDDir is cluster.id.dir: a path, "off", or "" for the default.
+	ClusterIDDir string
 
 	NodeID     int32
 	DataDir    string // log.dirs as given; see DataDirs

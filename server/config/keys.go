@@ -100,7 +100,7 @@ func serverKeys() []Key {
 			Doc: "The data directories, one per disk. Shards are divided evenly among them at the first start. " +
 				"If one fails, only its replicas go offline.",
 			set: setDataDirs},
-		metadataDirKey(),
+		metadataDirKey(), clusterIDDirKey(),
 		{Name: Listeners, Type: "list of [NAME://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,
 			reportAs: event.ConfigTypeString,
 			Doc: "Addresses to listen on for clients. An empty host or 0.0.0.0 binds all interfaces; port 0 picks a " +

@@ -113,7 +113,7 @@ func (c *Config) resolveTopology(settings []Setting) error {
 	if len(problems) == 0 {
 		c.checkInternalListener(settings, &problems)
 	}
-	if slices.ContainsFunc(c.Quorum, func(v event.Voter) bool { return !voterAddress(v).isLoopback() }) {
+	if c.HasRemoteVoter() {
 		remote := func(l Listener) bool { return !c.AdvertisedFor(l).isLoopback() }
 		if len(c.Listen) > 0 && !slices.ContainsFunc(c.Listen, remote) {
 			c.warnf(Setting{}, "clients on other hosts cannot reach the advertised address %s: set %s",
@@ -191,4 +191,9 @@ func (c *Config) resolveRoles() error {
 			c.NodeID, Quorum)
 	}
 	return nil
+}
+
+// HasRemoteVoter reports whether a voter has another address than loopback.
+func (c *Config) HasRemoteVoter() bool {
+	return slices.ContainsFunc(c.Quorum, func(v event.Voter) bool { return !voterAddress(v).isLoopback() })
 }

@@ -51,6 +51,8 @@ func (s *Server) Serving() []health.Check {
 	case ready:
 	case startup.Registered:
 		checks[0] = health.Failed("broker", "assigning partitions to the shards")
+	case s.record.lost != "" && startup.Waiting != "":
+		checks[0] = health.Failed("broker", startup.Waiting+". "+s.record.lost)
 	default:
 		checks[0] = health.Failed("broker", cmp.Or(startup.Waiting, "opening the metadata log"))
 	}

@@ -86,6 +86,7 @@ func (s *Server) confirmDirs() {
 	case <-s.state.halt:
 		return
 	}
+	s.saveClusterRecord()
 	for delay := pollInterval; ; delay = min(2*delay, time.Minute) {
 		im := s.Image()
 		assigned := im == nil || im.RequiredShards(event.NodeID(s.config.NodeID)) > 0

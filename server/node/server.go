@@ -47,6 +47,7 @@ type Server struct {
 	cancel context.CancelFunc
 
 	dirs             *logdirs.Set
+	record           clusterRecord
 	broker           *broker.Broker // only for use after the loops have stopped
 	disk             diskloop.Loop
 	disks            []watchedDisk
@@ -123,6 +124,8 @@ type Options struct {
 	Restart broker.Restart
 	// KnownStores, if not nil, is shared with the previous servers of this broker, whose stores this one requires.
 	KnownStores logdirs.KnownStores
+	// ClusterIDDirs are the directories that may record the cluster ID, in order of preference.
+	ClusterIDDirs []string
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -202,6 +205,7 @@ func newServer(c config.Config, o Options) *Server {
 	s.requestBudget.Pool.Limit, s.requestBudget.Share = requestBytes, s.PrincipalShare
 	s.receiveBudget.Pool.Limit, s.receiveBudget.Share = c.QueuedBytes, s.PrincipalShare
 	s.listingBudget.Pool.Limit, s.listingBudget.Share = requestBytes, s.PrincipalShare
+	s.record = newClusterRecord(o.ClusterIDDirs, c.DataDirs())
 	s.conditions = &condition.Table{}
 	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
 	s.apiConfig.Fetches = new(api.FetchPool)
@@ -245,6 +249,11 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 			return nil, err
 		}
 	}
+	if hard.Cluster.IsZero() {
+		if err := s.checkClusterRecord(); err != nil {
+			return nil, err
+		}
+	}
 	shards := s.shardCount(hard)
 	if err := s.fitMemory(shards); err != nil {
 		return nil, err
@@ -273,6 +282,7 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 		return nil, err
 	}
 	c.Reopens, c.Replacement = reopens, s.dirs.Replacement()
+	c.Replacement.Unconfirmed = c.Replacement.Unconfirmed || s.record.lost != ""
 	s.dirs.RememberStores(storedID)
 	return broker.New(c)
 }
