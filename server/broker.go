@@ -81,6 +81,8 @@ func (b *Broker) supervise(stopping, aborting context.Context) error {
 			return err
 		case h.Restart.DiscardMetadata || len(h.Restart.DiscardShards) > 0:
 			b.Logger().Warn("restarting to fetch a damaged store from the other brokers", "error", err)
+		case len(h.Restart.SaveLogs) > 0:
+			b.Logger().Warn("restarting to set replicas aside", "error", err)
 		default:
 			b.Logger().Warn("restarting to reopen the stores", "attempt", h.Restart.Reopens, "error", err)
 		}

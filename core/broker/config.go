@@ -62,6 +62,10 @@ type Config struct {
 	Reopens Reopens
 	// Replacement is that of the metastore.Placement for this start.
 	Replacement metastore.Replacement
+	// SavesUnknownLogs makes the broker stop before it deletes an UnknownLog; see Restart.SaveLogs. SavedLogs is that
+	// list of the previous broker of this process.
+	SavesUnknownLogs bool
+	SavedLogs        []UnknownLog
 	// MaxLevel, if not 0, makes the broker act as a release with that newest feature level. It is for tests.
 	MaxLevel event.Level
 	// RecoveryEpoch is described in metalog.Config.

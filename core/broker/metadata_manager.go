@@ -110,7 +110,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		snapshotBytes: cfg.SnapshotBytes,
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
-		failures:        storeFailures{status: ReopenStatus{Count: cfg.Reopens}, replacement: cfg.Replacement},
+		failures:        newStoreFailures(cfg),
 		registersLayout: cfg.RegistersLayout,
 		level:           levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
 		lifecycle: lifecycle.New(lifecycle.Identity{

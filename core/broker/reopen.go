@@ -47,6 +47,8 @@ type Restart struct {
 	DiscardMetadata, RetryMetadata bool
 	// DiscardShards lists the shards that the caller must set aside (rebuild.go).
 	DiscardShards []int
+	// SaveLogs lists the logs that the caller must copy out of their shards, and then pass as Config.SavedLogs.
+	SaveLogs []UnknownLog
 }
 
 // Again returns the Restart that follows r if the start fails.
@@ -74,6 +76,17 @@ type storeFailures struct {
 	// never.
 	retryAt   event.Time
 	reopening bool // the broker is shutting down to reopen its stores
+
+	// These are Config.SavesUnknownLogs, Config.SavedLogs, and the logs for which the broker is shutting down.
+	savesUnknownLogs       bool
+	savedLogs, unknownLogs []UnknownLog
+}
+
+func newStoreFailures(cfg *Config) storeFailures {
+	return storeFailures{
+		status: ReopenStatus{Count: cfg.Reopens}, replacement: cfg.Replacement,
+		savesUnknownLogs: cfg.SavesUnknownLogs, savedLogs: cfg.SavedLogs,
+	}
 }
 
 // maybeReopen begins the shutdown after which the stores are reopened, if that is due.
@@ -167,6 +180,8 @@ func (b *Broker) Restart(code event.HaltCode) (r Restart, ok bool) {
 	canFetch := mm.recoveryEpoch == 0 &&
 		slices.ContainsFunc(mm.quorum, func(v event.Voter) bool { return v.Node != mm.node })
 	switch {
+	case code == event.HaltClean && len(f.unknownLogs) > 0:
+		r = Restart{Reopens: f.status.Count, SaveLogs: f.unknownLogs}
 	case canFetch && code == event.HaltClean && len(mm.rebuild.replaceable) > 0:
 		r.DiscardShards, r.Delay = mm.rebuild.replaceable, 0
 	case canFetch && f.metadata == MetadataDamaged:

@@ -126,6 +126,9 @@ func (mm *metadataManager) saveIncarnations(out *event.Buf) bool {
 		mm.halt(event.HaltRefused, reason, out)
 		return false
 	}
+	if mm.stopForUnknownLogs(out) {
+		return false
+	}
 	mm.warnIfReplaced(out)
 	if me := mm.image.Broker(mm.node); me != nil && mm.gainsShards(me) {
 		out.Hit("broker/shards-added")

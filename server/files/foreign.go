@@ -13,6 +13,7 @@ const (
 	OwnerName       = "owner"                    // names the broker, in each of several data directories
 	ReplacementName = "replacement"              // allows lost shards to be created in this directory
 	DiscardedName   = "home.discarded"           // the last metadata store that was set aside
+	SetAsideName    = "set-aside"                // copies of replicas that the metadata has lost
 	UnconfirmedName = "home" + ReplacementSuffix // the broker has not registered with this metadata store
 )
 
@@ -75,5 +76,5 @@ func isInitialEntry(name string) bool {
 		}
 	}
 	return name == lockName || name == probeName || name == "lost+found" || name == OwnerName ||
-		name == ReplacementName
+		name == ReplacementName || name == SetAsideName
 }

@@ -107,6 +107,9 @@ func (s *Server) prepareRestart(h *Halted) (_ *broker.Restart, err error) {
 	if !ok {
 		return nil, nil
 	}
+	if len(r.SaveLogs) > 0 {
+		h.Text = "the metadata lacks partitions that this broker has"
+	}
 	for _, shard := range r.DiscardShards {
 		err = errors.Join(err, s.discardShard(shard))
 		h.Text = fmt.Sprintf("shards %v are damaged", r.DiscardShards)
@@ -121,6 +124,24 @@ func (s *Server) prepareRestart(h *Halted) (_ *broker.Restart, err error) {
 	}
 	h.Text = cmp.Or(h.Text, "a store may be usable again")
 	return &r, err
+}
+
+// saveLogs copies logs out of their shards before the broker opens those and deletes the logs.
+func (s *Server) saveLogs(logs []broker.UnknownLog) error {
+	byShard := map[int][]event.TP{}
+	for _, l := range logs {
+		byShard[l.Shard] = append(byShard[l.Shard], l.TP)
+	}
+	for shard, tps := range byShard {
+		saved, err := s.dirs.SaveLogs(shard, tps)
+		for _, path := range saved {
+			s.log.Warn("set aside a replica that the metadata lacks: see docs/operating/quorum-recovery.md", "path", path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // discardShard sets a damaged store aside, unless it is not the one that the broker registered. The core cannot tell,

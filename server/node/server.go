@@ -153,7 +153,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)))
-	b, err := s.openBroker(o.Stop, o.Restart.Reopens)
+	b, err := s.openBroker(o.Stop, &o.Restart)
 	if err != nil {
 		if s.disk != nil {
 			s.disk.Close()
@@ -236,7 +236,7 @@ func (s *Server) deliverResponse(ev event.Event) {
 }
 
 // openBroker validates the data directory, opens the disk loop, reshards if needed and creates the broker.
-func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*broker.Broker, error) {
+func (s *Server) openBroker(stop <-chan struct{}, restart *broker.Restart) (*broker.Broker, error) {
 	if err := s.checkCopyMarker(); err != nil {
 		return nil, err
 	}
@@ -261,6 +261,9 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 	if err := s.dirs.Place(shards); err != nil {
 		return nil, err
 	}
+	if err := s.saveLogs(restart.SaveLogs); err != nil {
+		return nil, err
+	}
 	needsReshard := broker.NeedsReshard(hard, shards) && !broker.AddsShards(hard, shards, s.dirs.Several())
 	if err := s.validateBeforeReshard(hard, shards, needsReshard); err != nil {
 		return nil, err
@@ -281,7 +284,8 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 	if err != nil {
 		return nil, err
 	}
-	c.Reopens, c.Replacement = reopens, s.dirs.Replacement()
+	c.Reopens, c.Replacement = restart.Reopens, s.dirs.Replacement()
+	c.SavesUnknownLogs, c.SavedLogs = true, restart.SaveLogs
 	c.Replacement.Unconfirmed = c.Replacement.Unconfirmed || s.record.lost != ""
 	s.dirs.RememberStores(storedID)
 	return broker.New(c)
