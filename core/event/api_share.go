@@ -185,6 +185,7 @@ func (r *ShareFetchReply) Bytes() (n int) {
 const (
 	DeadLetterPrefix     = "__dlq.errors."
 	DeadLetterTopic      = DeadLetterPrefix + "topic"
+	DeadLetterTopicID    = DeadLetterPrefix + "topic.id" // Kafka does not write it.
 	DeadLetterPartition  = DeadLetterPrefix + "partition"
 	DeadLetterOffset     = DeadLetterPrefix + "offset"
 	DeadLetterGroup      = DeadLetterPrefix + "group"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -153,6 +154,7 @@ func (b *letterBatch) describe(l letter, omitted string) (headers []record.Heade
 		}
 	}
 	add(event.DeadLetterTopic, b.sourceTopic)
+	add(event.DeadLetterTopicID, metadata.IDString(b.partition.tp.Topic))
 	add(event.DeadLetterPartition, strconv.Itoa(int(b.partition.tp.Partition)))
 	add(event.DeadLetterOffset, strconv.FormatInt(l.offset, 10))
 	add(event.DeadLetterGroup, b.partition.group.name)

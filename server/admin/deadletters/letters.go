@@ -58,13 +58,15 @@ type Letter struct {
 	Copied     bool     `json:"copied"` // it has the content of the source record
 	Redriven   bool     `json:"redriven"`
 
-	content *kgo.Record
+	content  *kgo.Record
+	sourceID string // of the source topic, or "" if the letter has none
 }
 
 // size returns about how many bytes of memory l refers to.
 func (l *Letter) size() int {
 	const headerOverhead = 40
-	n := len(l.Source.Topic) + len(l.Group) + len(l.Message) + len(l.content.Key) + len(l.content.Value)
+	n := len(l.Source.Topic) + len(l.sourceID) + len(l.Group) + len(l.Message)
+	n += len(l.content.Key) + len(l.content.Value)
 	for _, h := range l.content.Headers {
 		n += headerOverhead + len(h.Key) + len(h.Value)
 	}
@@ -94,7 +96,8 @@ func parse(at *logs.Cursor, r logs.Record) (Letter, bool) {
 		Position: Position{at.Topic.Name, at.Partition, r.Offset}, Timestamp: r.Timestamp,
 		Source: Position{h[event.DeadLetterTopic], int32(partition), int64(offset)}, Group: h[event.DeadLetterGroup],
 		Deliveries: deliveries, Message: h[event.DeadLetterMessage], content: content,
-		Copied: content.Key != nil || content.Value != nil || content.Headers != nil,
+		sourceID: h[event.DeadLetterTopicID],
+		Copied:   content.Key != nil || content.Value != nil || content.Headers != nil,
 	}, badPartition == nil && badOffset == nil && h[event.DeadLetterTopic] != ""
 }
 
@@ -209,7 +212,7 @@ func (c Client) readNext(ctx context.Context, at *logs.Cursor) (next *kgo.Record
 	for at.End = math.MaxInt64; err == nil && next == nil && at.Offset < at.End; {
 		err = at.Read(ctx, c.Kafka, 16<<10, 100*time.Millisecond, func(r logs.Record) bool {
 			next, _ = split(r)
-			next.Offset = r.Offset
+			next.Offset, next.Timestamp = r.Offset, time.UnixMilli(r.Timestamp)
 			return false
 		})
 	}

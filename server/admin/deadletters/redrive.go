@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 )
@@ -30,6 +32,9 @@ type RedriveResult struct {
 
 // ErrMissing is wrapped by the error for a letter whose content is lost.
 var ErrMissing = errors.New("it has no copy of its record, which has been deleted")
+
+// maxClockSkew is how far the clock of a producer may be ahead of that of a broker.
+const maxClockSkew = time.Second
 
 // ErrRefused is wrapped by the error for a letter that its destination will never accept as it is.
 var ErrRefused = errors.New("its destination refuses it")
@@ -164,12 +169,19 @@ func (r *redrive) contentOf(ctx context.Context, l *Letter) (content *kgo.Record
 	}
 	at := &logs.Cursor{Partition: l.Source.Partition, Offset: l.Source.Offset, Uncommitted: true}
 	at.Topic, err = r.topic(ctx, l.Source.Topic)
+	if err == nil && l.sourceID != "" && l.sourceID != metadata.IDString(at.Topic.ID) {
+		return nil, fmt.Errorf("%w: topic %s was created again", ErrMissing, l.Source.Topic)
+	}
 	if err == nil {
 		content, err = r.readNext(ctx, at)
 	}
 	if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.UnknownTopicOrPartition) ||
 		err == nil && (content == nil || content.Offset != l.Source.Offset) {
 		return nil, ErrMissing
+	}
+	// Without an ID, only the time shows that a record was written after it is said to have failed.
+	if err == nil && l.sourceID == "" && content.Timestamp.After(time.UnixMilli(l.Timestamp).Add(maxClockSkew)) {
+		return nil, fmt.Errorf("%w: the record at %s is newer than the dead letter", ErrMissing, l.Source)
 	}
 	return content, err
 }
