@@ -61,7 +61,8 @@ func NewConsumeCommand() *cobra.Command {
 With --group, join that consumer group, read the assigned partitions from their committed offsets, and
 commit after printing. --from then applies only to partitions without a committed offset.
 
-With --isolation read_committed, skip aborted records and end before the first open transaction.
+Aborted records are skipped, and a partition ends before its first open transaction. To see those
+records too, use --isolation read_uncommitted.
 
 With --decode, print keys and values that name a schema in the registry as JSON.
 
@@ -83,7 +84,7 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 	cmd.Flags().StringVar(&c.from, "from", "start",
 		"starting position: start, end, OFFSET, TIME or a duration before now")
 	cmd.Flags().StringVarP(&c.group, "group", "g", "", "consume as a member of this `GROUP`, and commit offsets")
-	cmd.Flags().StringVar(&c.isolation, "isolation", readUncommitted, "read_uncommitted or read_committed")
+	cmd.Flags().StringVar(&c.isolation, "isolation", readCommitted, "read_committed or read_uncommitted")
 	cmd.Flags().Int32SliceVarP(&c.partitions, "partition", "p", nil, "partitions to read (default: all)")
 	cmd.Flags().StringVarP(&c.format, "format", "f", `%v\n`, "format string for each record")
 	cmd.Flags().BoolVar(&c.follow, "follow", false, "keep waiting for new records")
@@ -195,6 +196,10 @@ func (c *consumer) resolveOffsets(ctx context.Context, cl *kgo.Client) error {
 		c.start[start.Partition], c.end[start.Partition] = start.Offset, end.Offset
 		highWatermark, _ := highWatermarks.Lookup(c.topic, start.Partition)
 		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), max(highWatermark.Offset, end.Offset))
+		if !c.follow && end.Offset < highWatermark.Offset {
+			cli.Linef(c.stderr, "highwater: partition %d has an open transaction at offset %d, and is read only up to "+
+				"there: see --isolation", start.Partition, end.Offset)
+		}
 	})
 	return nil
 }

@@ -69,7 +69,8 @@ A record that is not acknowledged within --timeout is a failure.`,
 		"delimiter between key and value in each line (default: no keys)")
 	cmd.Flags().Int32VarP(&p.partition, "partition", "p", -1,
 		"partition for all records, whatever their keys; -1 chooses by key")
-	cmd.Flags().StringVar(&p.acks, "acks", "all", "required acknowledgements: all, 1 or 0")
+	cmd.Flags().StringVar(&p.acks, "acks", "all",
+		"required acknowledgements: all, 1 or 0; with 1 or 0, a change of leader can lose or repeat records")
 	cmd.Flags().StringVarP(&p.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	return cmd
 }
