@@ -98,6 +98,9 @@ func (c *Copier) refresh() error {
 		}
 		return failedBy(culprits...)
 	}
+	for _, t := range topics {
+		c.seen[topicKey{t.Name, t.ID}] = true
+	}
 	c.refreshed = true
 	c.snapshot.Topics = topics
 	c.cutter = newCutter(c.snapshot, c.snapshot.Commits)

@@ -96,7 +96,8 @@ type Copier struct {
 	progress  event.Time
 	blamed    map[subject]int // failed attempts since the last omission; never iterated
 	omitted   map[subject]Omission
-	refreshed bool // the snapshot has been given the topics of the cluster at least once
+	seen      map[topicKey]bool // the topics that any attempt has begun to copy
+	refreshed bool              // the snapshot has been given the topics of the cluster at least once
 	// fetchSize limits the next response.
 	fetchSize fetchsize.Limit
 }
@@ -124,7 +125,7 @@ func NewCopier(env Environment, cfg Config, s *Snapshot) *Copier {
 	return &Copier{
 		env: env, cfg: cfg, snapshot: s, cutter: newCutter(s, s.Commits), contact: event.NoNode,
 		sources: map[*Log]*source{}, fetchSize: fetchsize.New(minFetchBytes, cfg.FetchBytes),
-		blamed: map[subject]int{}, omitted: map[subject]Omission{},
+		blamed: map[subject]int{}, omitted: map[subject]Omission{}, seen: map[topicKey]bool{},
 	}
 }
 

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -54,6 +55,19 @@ func (c *Copier) dropTopics(matches func(topicKey) bool) (names map[string]bool)
 func (c *Copier) dropDeleted(current *event.MetadataReply) map[string]bool {
 	remaining := topicsOf(current)
 	return c.dropTopics(func(key topicKey) bool { return remaining[key] == nil })
+}
+
+// Deleted returns the names of the topics that a successful Run has left out because they were deleted meanwhile, in
+// order. The snapshot may have a new topic with such a name.
+func (c *Copier) Deleted() (names []string) {
+	byName := func(a, b topicKey) int { return cmp.Compare(a.name, b.name) }
+	remaining := topicsOf(c.view)
+	for _, key := range slices.SortedFunc(maps.Keys(c.seen), byName) {
+		if remaining[key] == nil && !c.isOmitted(key.name, AllPartitions) {
+			names = append(names, key.name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 // withoutDeleted returns the culprits whose topics still exist. The error is not a temporary one.

@@ -73,6 +73,8 @@ type Created struct {
 	Omissions
 	Resumed bool     `json:"resumed"` // it continued an interrupted backup
 	Notes   []string `json:"notes,omitempty"`
+	// Deleted names the topics that are left out because they were deleted during the backup.
+	Deleted []string `json:"deleted_topics,omitempty"`
 }
 
 // creation is one run of Create, and the backup.Environment of its Copier.
@@ -254,9 +256,11 @@ func (c *creation) copyAndCommit() error {
 	if rate := c.options.Rate; rate > 0 {
 		cfg.FetchBytes = int32(min(max(rate/fetchesPerSecond, minFetch), maxFetch))
 	}
-	if err := backup.NewCopier(c, cfg, &c.manifest.Snapshot).Run(); err != nil {
+	copier := backup.NewCopier(c, cfg, &c.manifest.Snapshot)
+	if err := copier.Run(); err != nil {
 		return err
 	}
+	c.result.Deleted = copier.Deleted()
 	if err := c.readAccess(c.findCurrentBroker); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
@@ -41,6 +42,7 @@ type RestoreOptions struct {
 	As           string    // the new name of the only topic, or ""
 	Until        time.Time // the zero value for the time of the backup
 	AllowInexact bool      // continue despite ErrInexact
+	AllowExpiry  bool      // continue despite admin.ErrWouldExpire
 	Without      []string
 	Replicas     int               // 0 for as many as before, or as there are brokers
 	Configs      map[string]string // override those of every topic
@@ -65,6 +67,8 @@ type Restored struct {
 	Earlier []string `json:"earlier_backups,omitempty"` // the IDs of the other backups that were used
 	Partial bool     `json:"partial"`                   // Missing is not empty
 	Omissions
+	// SkippedConfigs has the stored configs whose keys no longer exist, as "KEY=VALUE of RESOURCE".
+	SkippedConfigs []string `json:"skipped_configs,omitempty"`
 }
 
 // RestoredTopic describes a topic. Records and Bytes include aborted transactions, and omit what an interrupted
@@ -111,7 +115,9 @@ func (r *Repository) Restore(ctx context.Context, cluster Cluster, options Resto
 	if err := x.selectAccess(ctx); err != nil {
 		return nil, err
 	}
-	x.noteRetention(process.Now(ctx))
+	if err := x.checkRetention(process.Now(ctx), state != ""); err != nil {
+		return nil, err
+	}
 	x.notePolicies()
 
 	if options.DryRun {
@@ -235,6 +241,7 @@ func (x *restoration) load(ctx context.Context) error {
 
 	identity := slices.Clone(x.result.Earlier) // A restore must not continue one that has written other batches.
 	for _, t := range m.Snapshot.Topics {
+		x.skipObsolete(configResource{event.ResourceTopic, t.Name, t.Configs})
 		x.topics = append(x.topics, &targetTopic{source: t, name: cmp.Or(o.As, t.Name)})
 		identity = append(identity, t.Name, t.ID.String())
 	}

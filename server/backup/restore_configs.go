@@ -34,6 +34,9 @@ func (x *restoration) selectConfigs(ctx context.Context) error {
 	if !whole {
 		wanted = x.configsOfConsumers(wanted)
 	}
+	for _, r := range wanted {
+		x.skipObsolete(r)
+	}
 	err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
 		present, err := describeConfigs(ctx, x.cluster.Client, wanted...)
 		if err == nil {
@@ -48,6 +51,13 @@ func (x *restoration) selectConfigs(ctx context.Context) error {
 		return fmt.Errorf("%w\nNothing was changed. To restore the rest, add --without %s", err, PartConfigs)
 	}
 	return nil
+}
+
+// skipObsolete removes the keys that no longer exist from r, and lists them.
+func (x *restoration) skipObsolete(r configResource) {
+	for _, config := range admin.RemoveObsoleteConfigs(r.Type, r.Values) {
+		x.result.SkippedConfigs = append(x.result.SkippedConfigs, fmt.Sprintf("%s of %s", config, r))
+	}
 }
 
 // configsOfConsumers returns the configs of the groups that have offsets in the restored topics.

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +33,8 @@ type targetTopic struct {
 	name     string
 	replicas int
 	configs  map[string]string
-	replays  []*backup.Replay // by partition
+	defaults map[string]string // the values that the cluster would give it
+	replays  []*backup.Replay  // by partition
 
 	otherPolicies []string // see notePolicies
 }
@@ -154,6 +154,12 @@ func (x *restoration) checkConfigs(ctx context.Context, t *targetTopic) error {
 	if err != nil {
 		return err
 	}
+	t.defaults = map[string]string{}
+	for _, c := range created.Configs {
+		if c.Value != nil {
+			t.defaults[c.Name] = *c.Value
+		}
+	}
 	pinned := x.pinInherited(t, created.Configs)
 	x.listImplicit(t)
 	if pinned {
@@ -185,31 +191,6 @@ func (x *restoration) validateTopic(ctx context.Context, t *targetTopic) (*kmsg.
 		return nil, fmt.Errorf("the response to CreateTopics has %d results", len(resp.Topics))
 	}
 	return &resp.Topics[0], admin.ResponseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
-}
-
-// noteRetention warns of the topics whose retention would delete restored records at once, or was raised to
-// prevent that.
-func (x *restoration) noteRetention(now time.Time) {
-	for _, t := range x.topics {
-		const key = backup.RetentionBytes
-		if limit, raised := t.source.RetentionLimit(); raised && x.options.Configs[key] == "" {
-			x.note("topic %s gets %s=%d, because its backup also has replaced or deleted records; set it back to %s "+
-				"once those are compacted or no longer needed",
-				t.name, key, limit, cmp.Or(t.source.Configs[key], t.source.Inherited[key]))
-		}
-		config := func(key string) string { return cmp.Or(t.configs[key], t.source.Inherited[key]) }
-		ms, err := strconv.ParseInt(config("retention.ms"), 10, 64)
-		if err != nil || ms < 0 || !strings.Contains(config("cleanup.policy"), "delete") {
-			continue
-		}
-		hasExpired := func(l *backup.Log) bool {
-			return len(l.Chunks) > 0 && l.Chunks[0].MaxTimestamp < now.UnixMilli()-ms
-		}
-		if slices.ContainsFunc(t.source.Logs, hasExpired) {
-			x.note("topic %s has records older than its retention.ms (%d), which the cluster deletes soon; "+
-				"--config retention.ms=-1 keeps them", t.name, ms)
-		}
-	}
 }
 
 // restoreTopics creates and fills the topics, commits the groups' offsets, and makes the topics writable.

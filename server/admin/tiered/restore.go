@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
@@ -93,6 +94,7 @@ type Restorer struct {
 	Replicas     int16             // -1 for the cluster's default
 	Configs      map[string]string // replace those in the manifest
 	AllowMissing bool
+	AllowExpiry  bool // continue despite admin.ErrWouldExpire
 	DryRun       bool
 	Step         func() // as in Verifier
 }
@@ -185,8 +187,9 @@ func (r *Restorer) discard(ctx context.Context, id event.UUID) error {
 	}
 }
 
-func (r *Restorer) create(ctx context.Context, t *Topic, name string, restored *event.RestoredTopic, check bool) error {
-	configs := map[string]string{}
+// StoredConfigs returns the configs with which t is restored, and as KEY=VALUE those whose keys no longer exist.
+func (t *Topic) StoredConfigs() (configs map[string]string, obsolete []string) {
+	configs = map[string]string{}
 	for _, c := range t.Latest.Configs {
 		switch c.Key {
 		case metadata.LeaderThrottledReplicas, metadata.FollowerThrottledReplicas, metadata.OriginConfig:
@@ -194,10 +197,19 @@ func (r *Restorer) create(ctx context.Context, t *Topic, name string, restored *
 			configs[c.Key] = c.Value
 		}
 	}
+	return configs, admin.RemoveObsoleteConfigs(event.ResourceTopic, configs)
+}
+
+func (r *Restorer) create(ctx context.Context, t *Topic, name string, restored *event.RestoredTopic, check bool) error {
+	configs, _ := t.StoredConfigs()
 	maps.Copy(configs, r.Configs)
-	isGiven := func(key string) bool { _, given := r.Configs[key]; return given }
+	isGivenOrGone := func(key string) bool {
+		_, given := r.Configs[key]
+		_, kept := configs[key]
+		return given || !kept
+	}
 	if implicit := metadata.ImplicitKeys(t.Latest.Configs); implicit != nil {
-		configs[metadata.ImplicitConfigs] = metadata.ImplicitList(slices.DeleteFunc(implicit, isGiven))
+		configs[metadata.ImplicitConfigs] = metadata.ImplicitList(slices.DeleteFunc(implicit, isGivenOrGone))
 	}
 	topic := kmsg.CreateTopicsRequestTopic{
 		Topic: name, NumPartitions: int32(len(t.Partitions)), ReplicationFactor: r.Replicas,
@@ -220,6 +232,9 @@ func (r *Restorer) create(ctx context.Context, t *Topic, name string, restored *
 			return fmt.Errorf("%s (%s)", *result.ErrorMessage, err.Message)
 		} else if err != nil {
 			return err
+		}
+		if check {
+			return r.checkRetention(t, result.Configs)
 		}
 	}
 	return nil

@@ -187,7 +187,8 @@ Only what the previous backup lacks is copied. After an interruption, repeat the
 The command writes the store itself, with the credentials in its own environment.
 
 A partition that cannot be copied within --retry-for is given up, and the rest is saved as a partial
-backup. The output lists what is missing, and the exit code is 15.
+backup. The output lists what is missing, and the exit code is 15. The same holds for a topic that is
+deleted during the backup.
 
 A backup holds the keys that verify users' passwords: restrict who can read it.` +
 			clusterstate.Backup.Help(),
@@ -207,7 +208,12 @@ A backup holds the keys that verify users' passwords: restrict who can read it.`
 				}
 				warnIfOverwrites(cmd.Context(), cmd.ErrOrStderr(), r.Store, backupOverwritesRemedy)
 				err = o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printCreatedBackup(w, result) })
-				return cmp.Or(err, partialError("backup "+result.ID, result.Omissions))
+				err = cmp.Or(err, partialError("backup "+result.ID, result.Omissions))
+				if err == nil && len(result.Deleted) > 0 {
+					err = cli.WithCode(cli.ExitPartial, "backup %s lacks %d topic(s) that were deleted meanwhile: see "+
+						"the output", result.ID, len(result.Deleted))
+				}
+				return err
 			})
 		},
 	}
@@ -226,6 +232,9 @@ func printCreatedBackup(w io.Writer, c *backup.Created) {
 	}
 	printNotes(w, c.Notes)
 	printOmissions(w, "", c.Omissions)
+	for _, name := range c.Deleted {
+		cli.Linef(w, "missing: topic %s was deleted during the backup (if by mistake, undelete it and back up again)", name)
+	}
 	cli.Linef(w, "created backup %s: %d topic(s), %d group(s), %d user(s), %d ACL(s), %d quota(s); %s, %s new",
 		c.ID, c.Topics, c.Groups, c.Users, c.ACLs, c.Quotas, formatBytes(c.Bytes), formatBytes(c.NewBytes))
 }

@@ -3,6 +3,8 @@ package admincmd
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -15,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/backup"
 )
 
@@ -37,9 +40,12 @@ those topics and their groups' offsets into a cluster that may be in use. Nothin
 Records keep their offsets. The topics become writable together, when all is in place. After an
 interruption, repeat the command to continue. Start applications only when it has finished.
 
+If retention could delete restored records at once, the command changes nothing until you choose a
+limit with --config, or add --allow-expiry.
+
 The exit code is 10 if the backup is damaged, or may lack records of the time --until. It is 15 if
 the restore has finished without something that it lists: from a partial backup, with --allow-inexact,
-or because the newest backup excludes a topic that an earlier one has.` +
+because the newest backup excludes a topic that an earlier one has, or because a config no longer exists.` +
 			clusterstate.Restore.Help(),
 		Example: `  highwater backup restore --from s3://backups/prod
   highwater backup restore orders --as orders-before --until 2030-01-31T09:00:00Z --from s3://backups/prod`,
@@ -54,10 +60,10 @@ or because the newest backup excludes a topic that an earlier one has.` +
 				o.restore.Rate = rate
 				result, err := r.Restore(cmd.Context(), c, o.restore)
 				if err != nil {
-					return err
+					return explainExpiry(err)
 				}
 				err = o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printRestored(w, result) })
-				return cmp.Or(err, partialError("the restore", result.Omissions))
+				return cmp.Or(err, partialError("the restore", result.Omissions), skippedError(len(result.SkippedConfigs)))
 			})
 		},
 	}
@@ -69,6 +75,7 @@ or because the newest backup excludes a topic that an earlier one has.` +
 	flags.StringVar(&o.until, "until", "", "restore the state at this `TIME`, such as 3h or a timestamp")
 	flags.BoolVar(&o.restore.AllowInexact, "allow-inexact", false,
 		"with --until, continue although compaction or deletion may have removed records of that time")
+	addAllowExpiryFlag(cmd, &o.restore.AllowExpiry)
 	flags.StringSliceVar(&o.restore.Without, "without", nil,
 		"leave out these `PARTS`: offsets, users, acls, quotas, configs")
 	flags.IntVar(&o.restore.Replicas, "replicas", 0,
@@ -130,6 +137,35 @@ func (o *backupRestoreOptions) runCancel(cmd *cobra.Command, topics []string) er
 	})
 }
 
+func addAllowExpiryFlag(cmd *cobra.Command, allow *bool) {
+	cmd.Flags().BoolVar(allow, "allow-expiry", false,
+		"keep the topics' retention, although it may delete restored records at once")
+}
+
+// explainExpiry adds the remedies to the error of a restore that retention would undo.
+func explainExpiry(err error) error {
+	if !errors.Is(err, admin.ErrWouldExpire) {
+		return err
+	}
+	return fmt.Errorf("%w\nKeep the records with --config retention.ms=-1 or --config retention.bytes=-1, or let them "+
+		"go with --allow-expiry", err)
+}
+
+func printSkippedConfigs(w io.Writer, configs []string) {
+	for _, config := range configs {
+		cli.Linef(w, "skipped: %s, because that key no longer exists", cli.Text(config))
+	}
+}
+
+// skippedError returns the error for a restore that has skipped count configs, or nil.
+func skippedError(count int) error {
+	if count == 0 {
+		return nil
+	}
+	return cli.WithCode(cli.ExitPartial, "the restore has skipped %d config(s) that no longer exist: see the output",
+		count)
+}
+
 func printRestored(w io.Writer, r *backup.Restored) {
 	cli.Table(w, func(row func(...any)) {
 		row("TOPIC", "PARTITIONS", "REPLICAS", "RECORDS", "SIZE")
@@ -142,6 +178,7 @@ func printRestored(w io.Writer, r *backup.Restored) {
 		cli.Linef(w, "earlier backups used: %s", strings.Join(r.Earlier, ", "))
 	}
 	printOmissions(w, "", r.Omissions)
+	printSkippedConfigs(w, r.SkippedConfigs)
 	verb := "restored"
 	if r.DryRun {
 		verb = "would restore"

@@ -30,6 +30,8 @@ type restoreResult struct {
 	Restored   bool            `json:"restored"`
 	Error      string          `json:"error,omitempty"`
 	Partitions []tiered.Report `json:"partitions"`
+	// SkippedConfigs has the stored configs whose keys no longer exist.
+	SkippedConfigs []string `json:"skipped_configs,omitempty"`
 }
 
 func newTierRestore() *cobra.Command {
@@ -44,8 +46,11 @@ With --from, the objects are verified and copied to the cluster's own store, and
 Without it, the cluster adopts the objects in its own store, which takes seconds. If another cluster owns
 that store, stop that cluster for good and add --take-over.
 
+A topic whose retention would delete restored records at once is refused, until you choose a limit with
+--config, or add --allow-expiry.
+
 The command reads and writes the stores itself, with the credentials in its own environment. The exit code
-is 10 if objects are missing or corrupt.`,
+is 10 if objects are missing or corrupt, and 15 if a stored config no longer exists.`,
 		Example: `  highwater tier restore --take-over
   highwater tier restore orders --from s3://backups/prod --as orders-2024 --config retention.ms=-1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -75,6 +80,7 @@ is 10 if objects are missing or corrupt.`,
 	flags.StringArrayVar(&o.configs, "config", nil, "set a topic config, as `KEY=VALUE`; may be repeated")
 	flags.BoolVar(&o.AllowMissing, "allow-missing", false,
 		"restore despite missing or corrupt objects; without --from, objects that no manifest names are deleted")
+	addAllowExpiryFlag(cmd, &o.AllowExpiry)
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be restored")
 	return cmd
 }
@@ -112,9 +118,12 @@ func (o *restoreOptions) run(cmd *cobra.Command, names []string) error {
 	o.Step = progress.Step
 	var results []restoreResult
 	var failures []error
+	skipped := 0
 	for _, t := range topics {
 		r := restoreResult{Topic: cmp.Or(o.name, t.Latest.Topic)}
 		r.Partitions, err = o.Restore(ctx, t, r.Topic)
+		_, r.SkippedConfigs = t.StoredConfigs()
+		skipped += len(r.SkippedConfigs)
 		r.Restored = err == nil && !o.DryRun
 		if err != nil {
 			r.Error = admin.ErrorText(err)
@@ -128,7 +137,7 @@ func (o *restoreOptions) run(cmd *cobra.Command, names []string) error {
 	if errors.Is(err, tiered.ErrIncomplete) {
 		return cli.WithCode(cli.ExitFinding, "%w\nRestore the remaining records with --allow-missing", err)
 	}
-	return err
+	return cmp.Or(explainExpiry(err), skippedError(skipped))
 }
 
 // requireOwner checks that the cluster owns its store, or makes it the owner.
@@ -160,6 +169,7 @@ func (o *restoreOptions) print(w io.Writer, results []restoreResult) {
 		if r.Restored {
 			cli.Linef(w, "restored topic %s", r.Topic)
 		}
+		printSkippedConfigs(w, r.SkippedConfigs)
 	}
 	if o.DryRun {
 		cli.Linef(w, "dry run: nothing was changed")
