@@ -85,7 +85,7 @@ func (o *Operator) restore(line *fault.Op, s *fault.Seq) (command, *site) {
 		return nil, nil
 	}
 	options := backup.RestoreOptions{
-		AllowInexact: !s.OneIn(5), DryRun: s.OneIn(20),
+		AllowInexact: !s.OneIn(5), DryRun: s.OneIn(20), AllowExpiry: true,
 		Configs: map[string]string{"retention.ms": "-1", "remote.storage.enable": "false"},
 	}
 	if line.Value == fault.RestoreUntil {
