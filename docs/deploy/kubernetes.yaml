@@ -225,6 +225,7 @@ spec:
               cpu: "2"
           volumeMounts:
             - {name: config, mountPath: /etc/highwater, readOnly: true}
+            - {name: state, mountPath: /var/lib/highwater-state}
             - {name: data, mountPath: /var/lib/highwater}
       volumes:
         - name: config
@@ -234,6 +235,7 @@ spec:
                   items:
                     - path: server.properties
                       fieldRef: {fieldPath: "metadata.annotations['highwater/server.properties']"}
+        - {name: state, emptyDir: {}} # It has the cluster ID, so that emptied volumes do not form a new cluster.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

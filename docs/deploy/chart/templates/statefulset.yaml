@@ -79,11 +79,13 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: config, mountPath: /etc/highwater, readOnly: true}
+            - {name: state, mountPath: /var/lib/highwater-state}
             {{- range until (int .Values.storage.volumes) }}
             {{- $suffix := include "highwater.volumeSuffix" . }}
             - {name: data{{ $suffix }}, mountPath: /var/lib/highwater{{ $suffix }}}
             {{- end }}
       volumes: {{- include "highwater.brokerVolume" . | nindent 8 }}
+        - {name: state, emptyDir: {}} # It has the cluster ID, so that emptied volumes do not form a new cluster.
   volumeClaimTemplates:
     {{- range until (int .Values.storage.volumes) }}
     - apiVersion: v1
