@@ -87,6 +87,26 @@ func TestDeadLetterCommands(t *testing.T) {
 	f.run(cli.ExitOK, "deleted", "group delete copies")
 }
 
+func TestDeadLetterCommands_RecreatedTopic(t *testing.T) {
+	t.Parallel()
+	f := groupFixture{t, startServer(t).Address}
+	fill := func() {
+		f.run(cli.ExitOK, "", "topic create t --partitions 1")
+		results := f.client().ProduceSync(t.Context(), &kgo.Record{Topic: "t"}, &kgo.Record{Topic: "t"},
+			&kgo.Record{Topic: "t"})
+		if err := results.FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	fill()
+	f.run(cli.ExitOK, "", "topic create dlq.t --config errors.deadletterqueue.group.enable=true")
+	rejectSecond(f, "g")
+	f.await("g", func(d groups.Description) bool { return *d.Offsets == 0 })
+	f.run(cli.ExitOK, "", "topic delete t")
+	fill()
+	f.run(cli.ExitError, "topic t was created again", "dlq redrive dlq.t")
+}
+
 func TestDeadLetterCommands_LargeRecord(t *testing.T) {
 	t.Parallel()
 	f := groupFixture{t, sharedServer(t).Address}

@@ -308,7 +308,12 @@ func repeatsACutAfterADeletion(t reporter) {
 	for _, remaining := range [][]string{others, append(others, "c-undeleted")} {
 		s := newScript(t)
 		s.after["4 "+output] = func() { s.topics = remaining }
-		if s.backUp(&Snapshot{}).Topic(output) != nil {
+		snapshot := &Snapshot{}
+		c := NewCopier(s, Config{RetryFor: event.Second}, snapshot)
+		if err := c.Run(); err != nil || !slices.Equal(c.Deleted(), []string{output}) {
+			t.Errorf("got error %v and the deleted topics %q, want only %s", err, c.Deleted(), output)
+		}
+		if snapshot.Topic(output) != nil {
 			t.Errorf("the backup has topic %s, but the cluster has only %q", output, remaining)
 		}
 	}

@@ -56,7 +56,7 @@ func TestChurn_BackupFinishes(t *testing.T) {
 	target.Until(t, timeout, "the first deletions", func() bool { return rounds.Load() > 20 })
 	for range 3 {
 		before, began := rounds.Load(), time.Now()
-		c.run(0, "backup create --full --rate 2MiB --retry-for 20s --to file://"+dir)
+		c.run(15, "backup create --full --rate 2MiB --retry-for 20s --to file://"+dir, "was deleted during the backup")
 		t.Logf("%d topics were created during a backup of %v", rounds.Load()-before, time.Since(began))
 	}
 	churn.stop()
