@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/logs"
@@ -32,9 +34,11 @@ type Client struct {
 
 // ClientOptions returns the options that writing records needs.
 func ClientOptions() []kgo.Opt {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetCommit.Int16(), 4) // Later versions have no retention time.
 	return []kgo.Opt{
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(64 << 20), kgo.ManualFlushing(),
-		kgo.MetadataMinAge(100 * time.Millisecond), kgo.UnknownTopicRetries(20),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.UnknownTopicRetries(20), kgo.MaxVersions(versions),
 	}
 }
 
@@ -44,6 +48,8 @@ type Position struct {
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 }
+
+func (p Position) next() Position { return Position{p.Topic, p.Partition, p.Offset + 1} }
 
 func (p Position) String() string { return fmt.Sprintf("%s-%d@%d", p.Topic, p.Partition, p.Offset) }
 
@@ -238,17 +244,31 @@ func (c Client) produce(ctx context.Context, records ...*kgo.Record) (int, error
 	return len(records), nil
 }
 
-// commitAfter sets a group's offset to the one after at.
-func (c Client) commitAfter(ctx context.Context, group string, at Position) error {
-	at.Offset++
-	return c.commit(ctx, group, at)
+// keepProgress is the retention of a redrive's progress, in milliseconds. With the broker's default, it could expire
+// before its letters do, and they would be redriven again. It ends with the dead-letter topic.
+const keepProgress = 100 * 365 * 24 * 3600 * 1000
+
+// saveProgress records that the letters of a group before next were redriven.
+func (c Client) saveProgress(ctx context.Context, group string, next Position) error {
+	return c.commit(ctx, progressGroup(group), next, keepProgress)
 }
 
-// commit sets a group's offset to at.
-func (c Client) commit(ctx context.Context, group string, at Position) error {
-	var offsets kadm.Offsets
-	offsets.AddOffset(at.Topic, at.Partition, at.Offset, -1)
-	if err := kadm.NewClient(c.Kafka).CommitAllOffsets(ctx, group, offsets); err != nil {
+// commit sets a group's offset to at. retentionMs is -1 for the broker's default.
+func (c Client) commit(ctx context.Context, group string, at Position, retentionMs int64) error {
+	partition := kmsg.NewOffsetCommitRequestTopicPartition()
+	partition.Partition, partition.Offset = at.Partition, at.Offset
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group, req.RetentionTimeMillis = group, retentionMs
+	req.Topics = []kmsg.OffsetCommitRequestTopic{
+		{Topic: at.Topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{partition}},
+	}
+	resp, err := req.RequestWith(ctx, c.Kafka)
+	for i := 0; err == nil && i < len(resp.Topics); i++ {
+		for _, result := range resp.Topics[i].Partitions {
+			err = kerr.ErrorForCode(result.ErrorCode)
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("commit the offset of group %q: %w", group, err)
 	}
 	return nil

@@ -64,7 +64,7 @@ func (r *redrive) checkProgressWritable(ctx context.Context, page []Letter) erro
 	for i := range page {
 		if l := &page[i]; !l.Redriven && !r.DryRun && !checked[l.Group] {
 			checked[l.Group] = true
-			if err := r.commit(ctx, progressGroup(l.Group), l.Position); err != nil {
+			if err := r.saveProgress(ctx, l.Group, l.Position); err != nil {
 				return err
 			}
 		}
@@ -100,7 +100,7 @@ func (r *redrive) page(ctx context.Context, page []Letter) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
 	defer cancel()
 	for group, at := range last {
-		err = errors.Join(err, r.commitAfter(ctx, progressGroup(group), at))
+		err = errors.Join(err, r.saveProgress(ctx, group, at.next()))
 	}
 	if err == nil && r.Progress != nil {
 		r.Progress(page[len(page)-1].Position)

@@ -63,7 +63,7 @@ func (c Client) Skip(ctx context.Context, o SkipOptions) (*Letter, error) {
 	if err := c.write(ctx, l, r); err != nil {
 		return nil, fmt.Errorf("the record was not skipped: dead-letter topic %s: %w", o.To, err)
 	}
-	if err := c.commitAfter(ctx, o.Group, o.Source); err != nil {
+	if err := c.commit(ctx, o.Group, o.Source.next(), -1); err != nil {
 		return nil, fmt.Errorf("the record was copied to %s, but may not have been skipped: %w", l.Position, err)
 	}
 	return l, nil
