@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/coretest/memdisk"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -158,6 +159,9 @@ func (f *fixture) letters() (list []string) {
 		f.want(b.WalkStored(b.Records(), func(r *record.Record) error {
 			text := fmt.Sprintf("%s:%s", r.Key, r.Value)
 			for key, value := range r.Headers() {
+				if string(value) == metadata.IDString(f.tp.Topic) {
+					value = []byte("t")
+				}
 				text += fmt.Sprintf(" %s=%s", strings.Replace(string(key), "__dlq.errors", "", 1), value)
 			}
 			list = append(list, text)

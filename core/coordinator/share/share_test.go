@@ -228,7 +228,7 @@ func TestOffsets_RepeatedPartitionIsLookedUpOnce(t *testing.T) {
 
 const (
 	toDLQ    = "errors.deadletterqueue.topic.name=dlq.t"
-	rejected = " .topic=t .partition=0 .offset=%d .group=g .delivery.count=1 .message=Offset rejected by client."
+	rejected = " .topic=t .topic.id=t .partition=0 .offset=%d .group=g .delivery.count=1 .message=Offset rejected by client."
 )
 
 func TestDeadLetters_Content(t *testing.T) {
@@ -250,7 +250,7 @@ func TestDeadLetters_Content(t *testing.T) {
 	f.sleep(31 * event.Second)
 	f.want(f.letters(), append(want, fmt.Sprintf("k:v h=1"+rejected, 2), // Kafka omits h
 		fmt.Sprintf(":"+rejected, 3)+" .copy.omitted=the record exceeds the size limit of the dead-letter topic",
-		"k:v h=1 .topic=t .partition=0 .offset=1 .group=g .delivery.count=2 "+
+		"k:v h=1 .topic=t .topic.id=t .partition=0 .offset=1 .group=g .delivery.count=2 "+
 			".message=Offset delivery count exceeded the threshold."))
 	f.wantProgress(4, 0, "")
 }

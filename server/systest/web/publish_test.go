@@ -65,7 +65,8 @@ func TestPublish_WritesEachMessageOnce(t *testing.T) {
 	stored := map[string]int{}
 	for value := range strings.FieldsSeq(process.Run(t, time.Minute, highwater, "consume", "t", "-b",
 		cluster.Bootstrap()).Stdout) {
-		if stored[value]++; stored[value] > 1 {
+		stored[value]++
+		if stored[value] > 1 {
 			t.Errorf("message %s is stored twice", value)
 		}
 	}

@@ -121,11 +121,11 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	}
 	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLTopic, c.topic)
 	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLGroup, c.group)
+	c.stderr = cmd.ErrOrStderr()
 	if err := c.Do(cmd.Context(), c.resolveOffsets); err != nil {
 		return err
 	}
 	c.stable = map[int32]int64{}
-	c.stderr = cmd.ErrOrStderr()
 	c.activeAt = time.Now()
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
 	if c.group != "" {
