@@ -56,7 +56,7 @@ func TestCommands(t *testing.T) {
 	}
 
 	// The last stable offset now follows an aborted record whose marker is not readable yet.
-	run("consume t", 0, "^committed\n$")
+	run("consume t", 0, "^committed\n.*open transaction at offset 3.*\n$")
 	run("consume t --isolation read_uncommitted", 0, "^committed\naborted\nopen\n$")
 	run("consume t --isolation read_committed", 0, "^committed\n$")
 	run("consume t --isolation read_committed --group g", 0, "^committed\n$")

@@ -42,9 +42,11 @@ type consumer struct {
 	next, end map[int32]int64 // per partition: next offset to read, and where to stop
 	stable    map[int32]int64 // last stable offsets, as of the latest fetches
 
-	stderr   io.Writer
-	activeAt time.Time // of the latest records, or of the latest request of explainWait
-	deferred bool      // explainWait has found the reason
+	stderr io.Writer
+	// notesOpen is set if the user may not expect a partition to end at an open transaction.
+	notesOpen bool
+	activeAt  time.Time // of the latest records, or of the latest request of explainWait
+	deferred  bool      // explainWait has found the reason
 }
 
 // NewConsumeCommand returns the `consume` command.
@@ -122,6 +124,7 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLTopic, c.topic)
 	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLGroup, c.group)
 	c.stderr = cmd.ErrOrStderr()
+	c.notesOpen = !c.follow && !cmd.Flags().Changed("isolation")
 	if err := c.Do(cmd.Context(), c.resolveOffsets); err != nil {
 		return err
 	}
@@ -196,7 +199,7 @@ func (c *consumer) resolveOffsets(ctx context.Context, cl *kgo.Client) error {
 		c.start[start.Partition], c.end[start.Partition] = start.Offset, end.Offset
 		highWatermark, _ := highWatermarks.Lookup(c.topic, start.Partition)
 		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), max(highWatermark.Offset, end.Offset))
-		if !c.follow && end.Offset < highWatermark.Offset {
+		if c.notesOpen && end.Offset < highWatermark.Offset {
 			cli.Linef(c.stderr, "highwater: partition %d has an open transaction at offset %d, and is read only up to "+
 				"there: see --isolation", start.Partition, end.Offset)
 		}
