@@ -48,6 +48,7 @@ func Start(ctx context.Context, c Config) (*Broker, error) {
 	b.options.Fatal = c.OnPanic
 	b.options.LoadConfig = c.loader()
 	b.options.KnownStores = logdirs.KnownStores{}
+	b.options.ClusterIDDirs = c.clusterIDDirs(&settings)
 	if c.TuneRuntime {
 		tuneGC()
 		b.options.OwnsRuntime = os.Getenv("GOMEMLIMIT") == ""
@@ -80,6 +81,8 @@ func (b *Broker) supervise(stopping, aborting context.Context) error {
 			return err
 		case h.Restart.DiscardMetadata || len(h.Restart.DiscardShards) > 0:
 			b.Logger().Warn("restarting to fetch a damaged store from the other brokers", "error", err)
+		case len(h.Restart.SaveLogs) > 0:
+			b.Logger().Warn("restarting to set replicas aside", "error", err)
 		default:
 			b.Logger().Warn("restarting to reopen the stores", "attempt", h.Restart.Reopens, "error", err)
 		}

@@ -126,6 +126,9 @@ func (mm *metadataManager) saveIncarnations(out *event.Buf) bool {
 		mm.halt(event.HaltRefused, reason, out)
 		return false
 	}
+	if mm.stopForUnknownLogs(out) {
+		return false
+	}
 	mm.warnIfReplaced(out)
 	mm.rolledBack = mm.isRolledBack()
 	if mm.rolledBack {

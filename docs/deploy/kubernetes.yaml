@@ -246,6 +246,7 @@ spec:
               cpu: "2"
           volumeMounts:
             - {name: config, mountPath: /etc/highwater, readOnly: true}
+            - {name: state, mountPath: /var/lib/highwater-state}
             - {name: data, mountPath: /var/lib/highwater}
       volumes:
         - name: config
@@ -267,6 +268,7 @@ spec:
               - secret:
                   name: "highwater-metrics"
                   items: [{key: password, path: metrics-password}]
+        - {name: state, emptyDir: {}} # It has the cluster ID, so that emptied volumes do not form a new cluster.
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

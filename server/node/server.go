@@ -47,6 +47,7 @@ type Server struct {
 	cancel context.CancelFunc
 
 	dirs             *logdirs.Set
+	record           clusterRecord
 	broker           *broker.Broker // only for use after the loops have stopped
 	disk             diskloop.Loop
 	disks            []watchedDisk
@@ -124,6 +125,8 @@ type Options struct {
 	Restart broker.Restart
 	// KnownStores, if not nil, is shared with the previous servers of this broker, whose stores this one requires.
 	KnownStores logdirs.KnownStores
+	// ClusterIDDirs are the directories that may record the cluster ID, in order of preference.
+	ClusterIDDirs []string
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -151,7 +154,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)))
-	b, err := s.openBroker(o.Stop, o.Restart.Reopens)
+	b, err := s.openBroker(o.Stop, &o.Restart)
 	if err != nil {
 		if s.disk != nil {
 			s.disk.Close()
@@ -203,6 +206,7 @@ func newServer(c config.Config, o Options) *Server {
 	s.requestBudget.Pool.Limit, s.requestBudget.Share = requestBytes, s.PrincipalShare
 	s.receiveBudget.Pool.Limit, s.receiveBudget.Share = c.QueuedBytes, s.PrincipalShare
 	s.listingBudget.Pool.Limit, s.listingBudget.Share = requestBytes, s.PrincipalShare
+	s.record = newClusterRecord(o.ClusterIDDirs, c.DataDirs())
 	s.conditions = &condition.Table{}
 	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
 	s.apiConfig.Fetches = new(api.FetchPool)
@@ -233,7 +237,7 @@ func (s *Server) deliverResponse(ev event.Event) {
 }
 
 // openBroker validates the data directory, opens the disk loop, reshards if needed and creates the broker.
-func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*broker.Broker, error) {
+func (s *Server) openBroker(stop <-chan struct{}, restart *broker.Restart) (*broker.Broker, error) {
 	if err := s.checkCopyMarker(); err != nil {
 		return nil, err
 	}
@@ -246,11 +250,19 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 			return nil, err
 		}
 	}
+	if hard.Cluster.IsZero() {
+		if err := s.checkClusterRecord(); err != nil {
+			return nil, err
+		}
+	}
 	shards := s.shardCount(hard)
 	if err := s.fitMemory(shards); err != nil {
 		return nil, err
 	}
 	if err := s.dirs.Place(shards); err != nil {
+		return nil, err
+	}
+	if err := s.saveLogs(restart.SaveLogs); err != nil {
 		return nil, err
 	}
 	needsReshard := broker.NeedsReshard(hard, shards) && !broker.AddsShards(hard, shards, s.dirs.Several())
@@ -273,7 +285,9 @@ func (s *Server) openBroker(stop <-chan struct{}, reopens broker.Reopens) (*brok
 	if err != nil {
 		return nil, err
 	}
-	c.Reopens, c.Replacement = reopens, s.dirs.Replacement()
+	c.Reopens, c.Replacement = restart.Reopens, s.dirs.Replacement()
+	c.SavesUnknownLogs, c.SavedLogs = true, restart.SaveLogs
+	c.Replacement.Unconfirmed = c.Replacement.Unconfirmed || s.record.lost != ""
 	s.dirs.RememberStores(storedID)
 	return broker.New(c)
 }
