@@ -129,14 +129,14 @@ func (mm *metadataManager) onSurveyResponse(ev *event.Event, out *event.Buf) boo
 
 // describeMetadata adds what a survey asks for to a response.
 func (mm *metadataManager) describeMetadata(sender event.NodeID, reply *event.Introduced) {
-	if mm.log == nil {
-		reply.MetadataEnd, reply.Stale = -1, true
-		return
+	reply.MetadataEnd = -1
+	if mm.log != nil {
+		reply.MetadataEnd = mm.log.End()
 	}
-	reply.MetadataEnd = mm.log.End()
-	reply.Stale = mm.isStale() || mm.phase < serving && mm.log.Leader().Node == event.NoNode
-	if b := mm.image.Broker(sender); b != nil && b.Fenced { // It was replaced before the controller was lost.
-		reply.Stale = false
+	// A broker that is starting may not know of an election, and a fenced sender has been replaced already.
+	if mm.isStale() {
+		b := mm.image.Broker(sender)
+		reply.Stale = b != nil && !b.Fenced
 	}
 }
 

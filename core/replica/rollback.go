@@ -182,14 +182,18 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 }
 
 // proposeYielding makes the pending proposal one to elect a follower that is ahead, and reports whether there is one.
+// A follower that is not electable comes last, because one that is may be ahead of it too.
 func (r *Replica) proposeYielding() bool {
+	prefersElectable := slices.ContainsFunc(r.peers, func(p peer) bool {
+		return r.isElectable(p.node) && (p.log.ahead || r.awaitsFollowers && !p.log.done)
+	})
 	for i := range r.peers {
 		p := &r.peers[i]
 		if p.log.ahead && p.log.attempts == maxYieldAttempts {
 			p.log.ahead = false
 			r.advanceHW()
 		}
-		if !p.log.ahead {
+		if !p.log.ahead || prefersElectable && !r.isElectable(p.node) {
 			continue
 		}
 		if !p.log.proven && r.log.End() > r.epochStart {

@@ -77,6 +77,12 @@ func TestRollback_LeaderYieldsOnlyToASafeFollower(t *testing.T) {
 			if got := leader.RollbackOf(2); got != tc.want {
 				t.Fatalf("got result %d, want %d", got, tc.want)
 			}
+			if tc.outside {
+				if p, _ := leader.ProposeISRChange(0); p.Successor != nil {
+					t.Fatal("the leader yields before it has waited for the ELR")
+				}
+				leader.ExpireComparison(MaxComparisonTime)
+			}
 			p, _ := leader.ProposeISRChange(MaxComparisonTime)
 			if yields := p.Successor != nil; yields != (tc.want != NoRollback) {
 				t.Fatalf("the leader proposes %+v", p)

@@ -33,6 +33,7 @@ type logWriter struct {
 	flushed      []*Partition    // for the next TakeFlushed
 	flushedSpare []*Partition    // result of the previous TakeFlushed, reused as a buffer
 	hwDirty      []*Partition    // partitions whose high watermark is not journaled yet
+	hwDirtyAt    event.Time      // since when
 	level        event.Level     // see SetLevel
 	flushTimes   flushTimes
 }
@@ -180,8 +181,11 @@ func (s *Store) EpochStart(p *Partition, epoch int32, start int64, out *event.Bu
 	p.log.Assign(epoch, start)
 }
 
-// HighWater records the high watermark of p. It causes no write of its own: the value is journaled with the next
-// frame.
+// maxHighWaterLag is how long a high watermark waits for a frame. A replica that restarts must know that its last
+// records are committed, or a leader on a restored disk could make it discard them.
+const maxHighWaterLag = 500 * event.Millisecond
+
+// HighWater records the high watermark of p. The value is journaled with the next frame, or after maxHighWaterLag.
 func (s *Store) HighWater(p *Partition, hw int64, out *event.Buf) {
 	if hw <= p.hw {
 		return
@@ -189,15 +193,26 @@ func (s *Store) HighWater(p *Partition, hw int64, out *event.Buf) {
 	s.ckpt.captureBeforeChange(p)
 	p.hw = hw
 	if !p.hwQueued {
+		if len(s.writer.hwDirty) == 0 {
+			s.writer.hwDirtyAt = s.now
+		}
 		p.hwQueued = true
 		s.writer.hwDirty = append(s.writer.hwDirty, p)
 	}
 }
 
+// highWaterDeadline returns when the pending high watermarks get a frame of their own.
+func (s *Store) highWaterDeadline() event.Time {
+	if len(s.writer.hwDirty) == 0 || s.state != Ready || s.stopRequested || s.Full() || s.AppendCapacity() <= 0 {
+		return event.Never
+	}
+	return max(s.writer.hwDirtyAt+maxHighWaterLag, s.now)
+}
+
 // SetLevel lets the store write the formats of a feature level, which the metadata store must have recorded.
 func (s *Store) SetLevel(level event.Level) { s.writer.level = level }
 
-// stageHighWatermarks adds as many pending high watermarks as fit to a frame that is being written anyway.
+// stageHighWatermarks adds as many pending high watermarks as fit to the next frame.
 func (lw *logWriter) stageHighWatermarks() {
 	kind := journal.EntryHighWater
 	if lw.level >= event.TestLevel {

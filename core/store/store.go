@@ -90,6 +90,10 @@ func (s *Store) OnTick(now event.Time, out *event.Buf) {
 	if now >= s.ckpt.eraser.nextDeadline() {
 		s.ckpt.eraser.advance(out)
 	}
+	if now >= s.highWaterDeadline() {
+		s.writer.stageHighWatermarks()
+		s.writer.hwDirtyAt = now
+	}
 	s.advance(out)
 }
 
@@ -143,7 +147,8 @@ func (s *Store) nextWriteDeadline() event.Time {
 	if s.ckpt.isCapturing() || s.writer.staged && s.journal.CanSubmit() {
 		return s.now
 	}
-	return min(s.journal.NextDeadline(), s.hard.nextDeadline(), s.ckpt.nextDeadline(), s.ckpt.eraser.nextDeadline())
+	return min(s.journal.NextDeadline(), s.hard.nextDeadline(), s.ckpt.nextDeadline(), s.ckpt.eraser.nextDeadline(),
+		s.highWaterDeadline())
 }
 
 // appendOverhead is the journal space kept for entries that may accompany a batch: a block prefix and a roll.
