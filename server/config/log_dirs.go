@@ -24,8 +24,8 @@ func metadataDirKey() Key {
 
 func clusterIDDirKey() Key {
 	return Key{Name: "cluster.id.dir", Type: "path or off",
-		Doc: "A directory on another disk than log.dirs that records the cluster ID, so that lost disks do not form a " +
-			"new cluster. Defaults to the directory of the configuration file, or if that is not writable to " +
+		Doc: "A directory on another disk than log.dirs that records the cluster ID, so that lost disks do not form " +
+			"a new cluster. Defaults to the directory of the configuration file, or if that is not writable to " +
 			"highwater-state in the user's configuration directory. It is off without a file or a remote voter.",
 		set: func(c *Config, v string) error {
 			c.ClusterIDDir = v

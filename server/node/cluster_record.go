@@ -19,7 +19,7 @@ import (
 type clusterRecord struct {
 	paths []string // where the file may be, in order of preference
 	data  string   // the data directories; "" if the broker keeps no record
-	// lost describes the file and the remedy if the data directories have no cluster ID despite it, and is otherwise "".
+	// lost describes the file and the remedy if the data directories have no cluster ID despite it, or is "".
 	lost string
 }
 

@@ -135,7 +135,8 @@ func (s *Server) saveLogs(logs []broker.UnknownLog) error {
 	for shard, tps := range byShard {
 		saved, err := s.dirs.SaveLogs(shard, tps)
 		for _, path := range saved {
-			s.log.Warn("set aside a replica that the metadata lacks: see docs/operating/quorum-recovery.md", "path", path)
+			s.log.Warn("set aside a replica that the metadata lacks: see docs/operating/quorum-recovery.md",
+				"path", path)
 		}
 		if err != nil {
 			return err

@@ -228,7 +228,8 @@ func TestOffsets_RepeatedPartitionIsLookedUpOnce(t *testing.T) {
 
 const (
 	toDLQ    = "errors.deadletterqueue.topic.name=dlq.t"
-	rejected = " .topic=t .topic.id=t .partition=0 .offset=%d .group=g .delivery.count=1 .message=Offset rejected by client."
+	rejected = " .topic=t .topic.id=t .partition=0 .offset=%d .group=g .delivery.count=1 " +
+		".message=Offset rejected by client."
 )
 
 func TestDeadLetters_Content(t *testing.T) {

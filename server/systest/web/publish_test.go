@@ -34,7 +34,8 @@ func TestPublish_WritesEachMessageOnce(t *testing.T) {
 				n := sent.Add(1)
 				status, body := callers[0].do(fmt.Sprintf(
 					`POST /topics/t/messages {"acks":%q,"messages":[{"partition":%d,"value":%q}]}`,
-					[]string{"all", "all", "all", "1"}[client%4], n%3, base64.StdEncoding.EncodeToString(fmt.Append(nil, n))))
+					[]string{"all", "all", "all", "1"}[client%4], n%3,
+					base64.StdEncoding.EncodeToString(fmt.Append(nil, n))))
 				switch {
 				case status == http.StatusOK && client%4 != 3:
 					acknowledged.Store(fmt.Sprint(n), true)

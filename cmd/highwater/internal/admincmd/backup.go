@@ -233,7 +233,8 @@ func printCreatedBackup(w io.Writer, c *backup.Created) {
 	printNotes(w, c.Notes)
 	printOmissions(w, "", c.Omissions)
 	for _, name := range c.Deleted {
-		cli.Linef(w, "missing: topic %s was deleted during the backup (if by mistake, undelete it and back up again)", name)
+		cli.Linef(w, "missing: topic %s was deleted during the backup (if by mistake, undelete it and back up again)",
+			name)
 	}
 	cli.Linef(w, "created backup %s: %d topic(s), %d group(s), %d user(s), %d ACL(s), %d quota(s); %s, %s new",
 		c.ID, c.Topics, c.Groups, c.Users, c.ACLs, c.Quotas, formatBytes(c.Bytes), formatBytes(c.NewBytes))

@@ -63,7 +63,8 @@ because the newest backup excludes a topic that an earlier one has, or because a
 					return explainExpiry(err)
 				}
 				err = o.Print(cmd.OutOrStdout(), result, func(w io.Writer) { printRestored(w, result) })
-				return cmp.Or(err, partialError("the restore", result.Omissions), skippedError(len(result.SkippedConfigs)))
+				return cmp.Or(err, partialError("the restore", result.Omissions),
+					skippedError(len(result.SkippedConfigs)))
 			})
 		},
 	}
