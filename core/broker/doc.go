@@ -68,8 +68,8 @@
 //	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
 //	K-22  A broker reopens its stores only through recovery, and never sooner than its backoff allows.
-//	K-30  A broker expires nothing by a time that only its own clock has reached, and dates nothing earlier than all the
-//	      other clocks that it has read.
+//	K-30  A broker expires nothing by a time that only its own clock has reached, and dates nothing earlier than all
+//	      the other clocks that it has read.
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker
