@@ -70,8 +70,8 @@
 //	K-22  A broker reopens its stores only through recovery, and never sooner than its backoff allows.
 //	K-23  ImageConfirmed follows an image that has every election from before its request, unless the peers have shown
 //	      that the cluster has no controller.
-//	K-30  A broker expires nothing by a time that only its own clock has reached, and dates nothing earlier than all the
-//	      other clocks that it has read.
+//	K-30  A broker expires nothing by a time that only its own clock has reached, and dates nothing earlier than all
+//	      the other clocks that it has read.
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker

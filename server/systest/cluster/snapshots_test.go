@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,46 +15,90 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-// The brokers start on copies of their directories from three moments, and the oldest copy leads.
-func TestNightly_RestoredSnapshotsContinueFromTheLongestLog(t *testing.T) {
-	testsize.Require(t, testsize.Nightly, "copies three data directories, and waits for the ISR to shrink")
+// writeParts writes 100 records to the topic orders, and returns them. Each of its four writes also makes the high
+// watermark of the previous one durable.
+func (o operator) writeParts(label string) (written string) {
+	for part := range 4 {
+		records := strings.Repeat(fmt.Sprintln(label, part), 25)
+		o.run(0, records, "produce", "orders")
+		written += records
+	}
+	return written
+}
+
+func (o operator) awaitOutput(t *testing.T, text string, args ...string) {
+	t.Helper()
+	target.Eventually(t, timeout, func() error {
+		r := process.Run(t, timeout, highwater, append(args, "-b", o.at.Address)...)
+		if !strings.Contains(r.Stdout, text) {
+			return fmt.Errorf("%v lacks %q:\n%s%s", args, text, r.Stdout, r.Stderr)
+		}
+		return nil
+	})
+}
+
+// After an outage of all brokers, the leader starts on a snapshot of its disk.
+func TestRestoredLeader_ErasesNothing(t *testing.T) {
+	for _, run := range []string{"last", "earlier"} {
+		t.Run(run+" run", func(t *testing.T) {
+			t.Parallel()
+			brokers := start(t)
+			o := operator{t, brokers[0]}
+			o.run(0, "", "topic", "create", "orders")
+			o.awaitStatus()
+			want, leader := o.writeParts("old"), o.describe("orders").Leader
+			victim := brokers[leader-1]
+			copyFrozen(t, victim)
+			if run == "earlier" {
+				victim.Kill(t)
+				victim.Start(t)
+			}
+			o.awaitStatus()
+			target.Until(t, timeout, "the preferred leader", func() bool { return o.describe("orders").Leader == leader })
+			want += o.writeParts("new")
+
+			killTogether(t, brokers)
+			restoreCopy(t, victim, "")
+			startTogether(t, brokers)
+			o.awaitOutput(t, fmt.Sprintf("broker %d", leader), "cluster", "status")
+			o.awaitOutput(t, "disk-rolled-back", "cluster", "status")
+			if got := o.run(0, "", "consume", "orders"); got != want {
+				t.Errorf("consumed %d records, want 200", strings.Count(got, "\n"))
+			}
+			target.Until(t, timeout, "the ISR", func() bool { return len(o.describe("orders").ISR) == members })
+		})
+	}
+}
+
+// Two brokers start on old copies of their shards, and commit other records before the third returns.
+func TestNightly_DivergedReplicaIsKeptUntilReconciled(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "copies two data directories, and waits for the ISR to shrink")
 	brokers := start(t)
 	o := operator{t, brokers[0]}
 	o.run(0, "", "topic", "create", "orders")
 	o.awaitStatus()
-	first, want := o.describe("orders").Leader-1, ""
-	for i := range members {
-		for part := range 4 { // Each write also makes the high watermark of the previous one durable.
-			records := strings.Repeat(fmt.Sprintln(i, part), 25)
-			o.run(0, records, "produce", "orders")
-			want += records
-		}
-		copyFrozen(t, brokers[(first+i)%members])
+	want := o.writeParts("old")
+	for _, b := range brokers[:2] {
+		copyFrozen(t, b)
 		o.awaitStatus()
 	}
-	restoreCopies(t, brokers)
-
-	awaitOutput := func(text string, args ...string) {
-		t.Helper()
-		target.Eventually(t, timeout, func() error {
-			r := process.Run(t, timeout, highwater, append(args, "-b", o.at.Address)...)
-			if !strings.Contains(r.Stdout, text) {
-				return fmt.Errorf("%v lacks %q:\n%s%s", args, text, r.Stdout, r.Stderr)
-			}
-			return nil
-		})
+	want += o.writeParts("new")
+	killTogether(t, brokers)
+	for _, b := range brokers[:2] {
+		restoreCopy(t, b, "shard-*")
 	}
-	o.awaitStatus("replicas-diverged 1", "partitions-under-min-isr 1", "partitions-under-replicated 1")
-	awaitOutput("from offset 100", "cluster", "status")
-	o.run(1, "", "cluster", "reconcile", "--keep-leader")
-	o.run(0, "", "cluster", "reconcile", "--dry-run")
-	awaitOutput("from offset 100", "cluster", "status")
+	startTogether(t, brokers[:2])
+	o.run(0, "other\n", "produce", "orders")
+	brokers[2].Start(t)
 
-	o.run(0, "", "cluster", "reconcile")
+	o.awaitOutput(t, "from offset 100", "cluster", "status")
+	o.run(1, "", "cluster", "reconcile", "--keep-leader")
+	o.run(1, "", "cluster", "reconcile")
+	o.run(0, "", "cluster", "reconcile", "--force")
 	o.awaitStatus()
 	o.run(0, "last\n", "produce", "orders")
 	if got := o.run(0, "", "consume", "orders"); got != want+"last\n" {
-		t.Errorf("consumed %d records, want 301", strings.Count(got, "\n"))
+		t.Errorf("consumed %d records, want 201", strings.Count(got, "\n"))
 	}
 }
 
@@ -94,23 +139,33 @@ func copyFrozen(t *testing.T, b *process.Broker) {
 	}
 }
 
-func restoreCopies(t *testing.T, brokers []*process.Broker) {
+// restoreCopy replaces the entries of b's data directory that match pattern, or all of it, with those of copyFrozen.
+func restoreCopy(t *testing.T, b *process.Broker, pattern string) {
+	t.Helper()
+	for _, from := range target.Value(filepath.Glob(filepath.Join(b.Data+".copy", pattern))) {
+		to := b.Data + strings.TrimPrefix(from, b.Data+".copy")
+		target.Must(t, os.RemoveAll(to))
+		target.Must(t, os.Rename(from, to))
+	}
+}
+
+// killTogether ends all brokers before any can notice the failure of another.
+func killTogether(t *testing.T, brokers []*process.Broker) {
 	t.Helper()
 	for _, b := range brokers {
-		b.Kill(t)
-		if err := os.RemoveAll(b.Data); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Rename(b.Data+".copy", b.Data); err != nil {
-			t.Fatal(err)
-		}
+		b.Freeze(t)
 	}
+	for _, b := range brokers {
+		b.Kill(t)
+	}
+}
+
+func startTogether(t *testing.T, brokers []*process.Broker) {
+	t.Helper()
 	for _, b := range brokers {
 		b.Launch(t)
 	}
 	for _, b := range brokers {
-		if err := b.AwaitReady(); err != nil {
-			t.Fatal(err)
-		}
+		target.Must(t, b.AwaitReady())
 	}
 }
