@@ -101,7 +101,7 @@ func (s *Shard) releaseAllFlushed(out *event.Buf) {
 // awaitsCommit reports whether the leader p acknowledges a write with these acks only once it is committed.
 func (s *Shard) awaitsCommit(p *partition, acks int16) bool {
 	if acks == 1 {
-		return p.Replica().IsLeaving() || s.leadership.mayBeReplaced() || s.mayStopWithoutHandover(p)
+		return p.Replica().IsLeaving() || s.replacement.mayBeReplaced() || s.mayStopWithoutHandover(p)
 	}
 	return acks != 0
 }
@@ -118,7 +118,7 @@ func (s *Shard) releaseFlushed(p *partition, out *event.Buf) {
 	if s.awaitsCommit(p, 1) {
 		end = min(end, p.Replica().HighWatermark())
 		if q := &p.flushAcks; q.head < len(q.list) {
-			s.leadership.confirmAfterPause(out)
+			s.replacement.confirmAfterPause(out)
 		}
 	}
 	for {

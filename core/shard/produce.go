@@ -271,7 +271,7 @@ func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProduceParti
 		return r, true
 	case code != event.CodeNone:
 		return errorReply(code, reason), true
-	case acks == 1 && s.leadership.cutOff && !p.Replica().EnoughReplicas(): // It would wait for a commit in vain.
+	case acks == 1 && s.replacement.cutOff && !p.Replica().EnoughReplicas(): // It would wait for a commit in vain.
 		r := notLeaderReply(unknownLeader())
 		r.CutOff = true
 		return r, true

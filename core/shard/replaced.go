@@ -12,8 +12,8 @@ import (
 // The followers of a running leader fetch twice in that time.
 const pauseGap = event.Second
 
-// leadership is what the shard knows about whether it still leads the partitions that it was assigned.
-type leadership struct {
+// replacement is what the shard knows about whether it still leads the partitions that it was assigned.
+type replacement struct {
 	cutOff bool // see event.ImageStale
 	// paused is set from a pause until the response to a later ConfirmImage.
 	paused bool
@@ -22,7 +22,7 @@ type leadership struct {
 }
 
 // mayBeReplaced reports whether another broker may lead the partitions of this shard.
-func (l *leadership) mayBeReplaced() bool {
+func (l *replacement) mayBeReplaced() bool {
 	if mutant.Enabled(mutant.CutOffLeaderAcknowledges) {
 		return l.paused
 	}
@@ -38,11 +38,11 @@ func (s *Shard) notePause(now event.Time) {
 	if mutant.Enabled(mutant.PausedLeaderAcknowledges) {
 		return
 	}
-	s.leadership.paused, s.leadership.askedBeforePause = true, s.leadership.asking
+	s.replacement.paused, s.replacement.askedBeforePause = true, s.replacement.asking
 }
 
 // confirmAfterPause asks whether the shard still leads, for the writes that wait since a pause.
-func (l *leadership) confirmAfterPause(out *event.Buf) {
+func (l *replacement) confirmAfterPause(out *event.Buf) {
 	if l.paused && !l.asking {
 		out.Hit("shard/leader-resumed")
 		l.asking = true
@@ -52,11 +52,11 @@ func (l *leadership) confirmAfterPause(out *event.Buf) {
 
 // onImageConfirmed ends the wait after a pause. The shard has applied any election that has replaced it.
 func (s *Shard) onImageConfirmed(out *event.Buf) {
-	s.leadership = leadership{cutOff: s.leadership.cutOff, paused: s.leadership.askedBeforePause}
+	s.replacement = replacement{cutOff: s.replacement.cutOff, paused: s.replacement.askedBeforePause}
 	s.releaseAllFlushed(out)
 }
 
 func (s *Shard) setCutOff(cutOff bool, out *event.Buf) {
-	s.leadership.cutOff = cutOff
+	s.replacement.cutOff = cutOff
 	s.releaseAllFlushed(out)
 }

@@ -55,7 +55,7 @@ type Shard struct {
 	readOnly      bool   // the store is read-only, and pending writes have been failed
 	unrecoverable string // why the store could not be opened, if the shard is offline for that reason
 	stopExpected  bool   // the broker is in a controlled shutdown
-	leadership    leadership
+	replacement   replacement
 	hasAssignment bool         // the first assignment of this process has been applied
 	stopRequested bool         // ShardStop has arrived
 	terminated    bool         // the store refused to open, failed or stopped
