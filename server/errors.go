@@ -62,7 +62,9 @@ func classify(err error, c *config.Config) error {
 // its directory ID, so the cluster would still trust it as a voter and ISR member.
 const clusterRecoveryAdvice = "This broker is part of a cluster: do not restore it from an older copy, which lacks " +
 	"later votes and acknowledged records. A wrong release or setting, or a misplaced disk, needs only the remedy " +
-	"above. If its data cannot be repaired and `highwater cluster status` shows a " +
+	"above. If another broker has been restored from a snapshot, this directory may have the only copy of some " +
+	"records: keep it, and see docs/operating/cluster.md#disks-restored-from-a-snapshot. " +
+	"Otherwise, if its data cannot be repaired and `highwater cluster status` shows a " +
 	"leader for every partition, move the directory aside and start the broker with the same node ID and an empty " +
 	"directory. It will replicate its data from the other brokers. If it has several data directories, replace " +
 	"only the affected one: see docs/operating/disks.md"

@@ -127,6 +127,8 @@ func (mm *metadataManager) publishClocks(out *event.Buf) {
 	next, last := event.PeerClocks{Awaited: len(c.peers) > 0}, c.published
 	if n := len(offsets); n > 0 {
 		next = event.PeerClocks{Known: true, EarliestMs: offsets[(n-1)/2], LatestMs: offsets[n/2]}
+	} else if next.Awaited && last.Known { // The readings of earlier peers hold until a new one answers.
+		next = last
 	}
 	if mutant.Enabled(mutant.PeerClocksIgnored) {
 		next = event.PeerClocks{}

@@ -71,6 +71,8 @@ type ReplicaState struct {
 	// are 0 if there is none, or if the log has records of the current epoch.
 	PreviousEpoch int32
 	PreviousEnd   int64
+	// Restarted is set if the log is as the follower's process has found it, and has no record of the current epoch.
+	Restarted bool
 }
 
 // Space says which records of a partition a follower can store.

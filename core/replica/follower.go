@@ -45,6 +45,7 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 		LastEpoch: r.lastFetchedEpoch(), LogStart: r.log.Start(),
 		Flushed: r.log.Flushed(), HighWatermark: r.hw,
 	}}
+	f.Restarted = r.restarted && 0 <= f.LastEpoch && f.LastEpoch < f.LeaderEpoch
 	if r.cfg.DetectsRollback && 0 < f.LastEpoch && f.LastEpoch < f.LeaderEpoch {
 		if epoch, end := r.log.EndOffsetFor(f.LastEpoch - 1); epoch >= 0 && end > 0 {
 			f.PreviousEpoch, f.PreviousEnd = epoch, end

@@ -77,6 +77,8 @@ type Replica struct {
 	resetPending bool
 	// unconfirmed is set while the log may lack committed records; see SetUnconfirmed.
 	unconfirmed bool
+	// restarted is set until the replica leads, or accepts a response from a leader.
+	restarted bool
 	// offeredAt is when this replica, as the sole ISR member, last offered leadership to the ELR.
 	offeredAt event.Time
 	// offerRefused is set once the controller has found no live ELR member for such an offer in this leader epoch.

@@ -44,7 +44,7 @@ func (r *Replica) SetUnconfirmed() {
 	if mutant.Enabled(mutant.RestartedLogTrusted) {
 		return
 	}
-	r.unconfirmed = r.cfg.DetectsRollback
+	r.unconfirmed, r.restarted = r.cfg.DetectsRollback, r.cfg.DetectsRollback
 }
 
 // IsUnconfirmed reports whether no other replica has shown yet that this log has all committed records.
@@ -62,10 +62,18 @@ func (r *Replica) IsComparing() bool {
 // isYielding reports whether the proposal in flight asks for the election of a follower.
 func (r *Replica) isYielding() bool { return r.pendingISR.inFlight && r.pendingISR.p.Successor != nil }
 
+// ComparisonDeadline returns when to call ExpireComparison, or event.Never.
+func (r *Replica) ComparisonDeadline() event.Time {
+	if !r.awaitsFollowers {
+		return event.Never
+	}
+	return r.since + MaxComparisonTime
+}
+
 // ExpireComparison lets the leader serve clients if it has waited for MaxComparisonTime, and reports whether the wait
 // has ended. The log stays unconfirmed, so the leader still yields to a follower that arrives later.
 func (r *Replica) ExpireComparison(now event.Time) (expired bool) {
-	if !r.awaitsFollowers || now < r.since+MaxComparisonTime {
+	if now < r.ComparisonDeadline() {
 		return false
 	}
 	r.awaitsFollowers = false
@@ -78,8 +86,12 @@ func (r *Replica) reviewConfirmation(a *event.Assignment) {
 	old := &r.assignment
 	electable := slices.Contains(a.ISR, r.cfg.Self) || slices.Contains(a.ELR, r.cfg.Self)
 	wasOutside := old.LeaderEpoch >= 0 && !old.IsFuture && !r.inISROrELR() && !slices.Contains(old.Adding, r.cfg.Self)
+	isReadmitted := r.role == Follower && a.LeaderEpoch == old.LeaderEpoch &&
+		!slices.Contains(old.ISR, r.cfg.Self) && slices.Contains(a.ISR, r.cfg.Self)
 	switch {
 	case !electable || a.IsFuture: // It becomes electable again only with all committed records.
+		r.unconfirmed = false
+	case isReadmitted: // On an idle partition, this is the only sign that the follower has caught up.
 		r.unconfirmed = false
 	case wasOutside && a.Leader == r.cfg.Self && a.UncleanEpoch <= old.LeaderEpoch:
 		// A leader has yielded to this replica, which is ahead of that leader but perhaps not of all others.
@@ -90,6 +102,7 @@ func (r *Replica) reviewConfirmation(a *event.Assignment) {
 // confirmByLeader confirms the log of a follower that has all committed records. A new leader's high watermark can be
 // stale, but a record of its epoch follows everything that earlier leaders have committed.
 func (r *Replica) confirmByLeader(leaderHW int64) {
+	r.restarted = false
 	if r.log.LastEpoch() == r.assignment.LeaderEpoch && r.log.End() >= leaderHW {
 		r.unconfirmed = false
 	}
@@ -162,12 +175,14 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 		end = r.log.Start()
 	}
 	hasLaterEpoch := end < r.epochStart // The leader was elected with records from after the follower's last epoch.
+	// The other replicas may have confirmed each other's logs while the only complete one was down.
+	isLate := f.Restarted && !electable
 	switch {
 	case r.hw > end || !electable && (hasLaterEpoch || f.Flushed < end):
 		return false, false // The follower may lack committed records.
 	case f.HighWatermark > end:
 		return true, true
-	case !r.unconfirmed || hasLaterEpoch || r.log.End() > r.epochStart:
+	case !r.unconfirmed && !isLate || hasLaterEpoch || r.log.End() > r.epochStart:
 		// Without a proof, the leader does not give up records that it may have acknowledged with acks=1.
 		return false, false
 	}

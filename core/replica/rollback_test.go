@@ -145,3 +145,33 @@ func checkIncompleteFollowerLeaves() error {
 	}
 	return nil
 }
+
+// The other two replicas have confirmed each other, as after the restore of one while the third was down.
+func TestRollback_ConfirmedLeaderYieldsOnlyToALateReplica(t *testing.T) {
+	for _, isLate := range []bool{true, false} {
+		isr := []event.NodeID{1, 3}
+		leader := restarted(1, logOf(1), 1, isr, nil)
+		fetchOnce(leader, restarted(3, logOf(1), 1, isr, nil))
+		follower := restarted(2, logOf(1, 1), 1, isr, nil)
+		if !isLate {
+			follower.UpdateHighWatermark(1)
+		}
+		fetchOnce(leader, follower)
+		if yields := leader.RollbackOf(2) == LeaderMayBeBehind; leader.IsUnconfirmed() || yields != isLate {
+			t.Errorf("late %t: got yielding %t and unconfirmed %t", isLate, yields, leader.IsUnconfirmed())
+		}
+	}
+}
+
+func TestRollback_ReadmissionConfirmsAnIdleFollower(t *testing.T) {
+	r := restarted(2, logOf(1), 1, []event.NodeID{1}, []event.NodeID{2})
+	a := *r.Assignment()
+	a.PartitionEpoch, a.ISR, a.ELR = a.PartitionEpoch+1, []event.NodeID{1, 2}, nil
+	r.Assign(0, a, 2)
+	a.PartitionEpoch, a.LeaderEpoch, a.Leader, a.LeaderBrokerEpoch = a.PartitionEpoch+1, a.LeaderEpoch+1, 2, 2
+	a.ISR, a.ELR = []event.NodeID{2}, []event.NodeID{1}
+	r.Assign(0, a, 2)
+	if r.Role() != Leader || r.IsComparing() {
+		t.Errorf("got role %s and comparing %t, want a leader that serves at once", r.Role(), r.IsComparing())
+	}
+}

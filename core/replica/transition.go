@@ -131,7 +131,7 @@ func (r *Replica) becomeLeader(now event.Time) {
 	}
 	r.epochStart = r.log.End()
 	r.reconcilePeers()
-	r.awaitsFollowers = r.unconfirmed
+	r.awaitsFollowers, r.restarted = r.unconfirmed, false
 	r.confirmByFollowers()
 	r.applyAssignedHandover(now)
 	r.advanceHW()

@@ -75,6 +75,7 @@ func (s *Set) Assign(p *Partition, a *event.Assignment, out *event.Buf) {
 	a = s.applyTruncation(p, a, out)
 	led := p.replica.Role() == replica.Leader
 	p.replica.Assign(s.now, *a, s.brokerEpoch)
+	s.noteComparison(p)
 	leads, isNewEpoch := p.replica.Role() == replica.Leader, p.replica.Epoch() != oldEpoch
 	if leads && isNewEpoch && p.Producers().Missing() > 0 {
 		s.stats.IncompleteLeaders++

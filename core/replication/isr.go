@@ -23,6 +23,8 @@ type isrState struct {
 	cutOff   bool // giveUpAt has passed at least once
 	// joinDeadline is no later than the JoinDeadline of any led partition; 0 if none has one.
 	joinDeadline event.Time
+	// comparisonDeadline is the same for their ComparisonDeadline.
+	comparisonDeadline event.Time
 }
 
 const (
@@ -64,7 +66,7 @@ func (s *Set) isrCheckDeadline() event.Time {
 	due := min(cmp.Or(s.isr.giveUpAt, event.Never), cmp.Or(s.isr.joinDeadline, event.Never))
 	isIdle := s.stats.withFollowers == 0 && len(s.damage.parts) == 0 && len(s.removals) == 0 && s.stats.Diverged == 0
 	if isIdle || s.isr.inFlight != nil {
-		return due
+		return min(due, cmp.Or(s.isr.comparisonDeadline, event.Never))
 	}
 	return min(s.isr.nextCheck, due)
 }

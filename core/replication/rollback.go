@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
 )
@@ -36,10 +38,19 @@ func (s *Set) onRollback(p *Partition, n event.NodeID, result replica.Rollback, 
 // expireComparisons lets the leaders serve that have waited too long for another replica. Unlike the ISR check, it also
 // runs while the controller does not respond.
 func (s *Set) expireComparisons(out *event.Buf) {
+	s.isr.comparisonDeadline = 0
 	for _, p := range s.isr.led {
 		if p.replica.ExpireComparison(s.now) {
 			out.Hit("shard/comparison-expired")
 			s.notifyProgress(p, out)
 		}
+		s.noteComparison(p)
+	}
+}
+
+// noteComparison schedules the end of the wait of p for the other replicas, if it waits.
+func (s *Set) noteComparison(p *Partition) {
+	if due := p.replica.ComparisonDeadline(); due < cmp.Or(s.isr.comparisonDeadline, event.Never) {
+		s.isr.comparisonDeadline = due
 	}
 }

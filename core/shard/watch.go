@@ -204,7 +204,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 // latter (KIP-951).
 func checkLeader(p *partition, current int32) event.Code {
 	code := p.Replica().CheckEpoch(current)
-	if p.Replica().Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch || p.isSuspended() {
+	if (p.Replica().Role() != replica.Leader || p.isSuspended()) && code != event.CodeUnknownLeaderEpoch {
 		return event.CodeNotLeaderOrFollower
 	}
 	return code

@@ -161,6 +161,10 @@ func appendReplicaState(p []byte, s *event.ReplicaState, maxBytes int32) []byte 
 		p = binary.BigEndian.AppendUint32(p, uint32(s.PreviousEpoch))
 		p[tags]++
 	}
+	if s.Restarted {
+		p = append(binary.AppendUvarint(p, tagRestarted), 0)
+		p[tags]++
+	}
 	return p
 }
 
@@ -237,6 +241,8 @@ func (w *scanner) replicaState(topic event.UUID) event.ReplicaState {
 		case tagPreviousEpoch:
 			s.PreviousEnd = r.int64()
 			s.PreviousEpoch = r.int32()
+		case tagRestarted:
+			s.Restarted = true
 		case tagFlushed:
 			s.Flushed = r.int64()
 		}

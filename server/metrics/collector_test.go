@@ -198,6 +198,7 @@ func TestNames_MatchDocumentation(t *testing.T) {
 	if len(exposed) != len(descs)+1 { // and build_info
 		t.Errorf("gathered %d metrics, want %d", len(exposed), len(descs)+1)
 	}
+	exposed = append(exposed, "highwater_metrics_restricted ") // BrokerHandler adds it to each scrape.
 	for _, name := range exposed {
 		if !slices.Contains(documented, name) {
 			t.Errorf("metric %q is not documented", name)

@@ -25,6 +25,7 @@ func (s *Server) ShowsNames(r *http.Request) (bool, error) {
 	}
 	hasHeader := r.Header.Get("Authorization") != ""
 	login, err := s.AuthenticateHTTP(r)
+	user, _, _ := r.BasicAuth()
 	switch {
 	case err == nil && login.Principal != event.Anonymous:
 		from, _ := netip.ParseAddrPort(r.RemoteAddr) // Without an address, no ACL for a host allows anything.
@@ -34,6 +35,8 @@ func (s *Server) ShowsNames(r *http.Request) (bool, error) {
 		return true, nil
 	case hasHeader && errors.Is(err, gateway.ErrUnauthenticated):
 		return false, err
+	case err == nil && user == config.MetricsUser && s.config.MetricsPasswordFile != "":
+		return false, gateway.ErrUnauthenticated
 	}
 	return false, nil
 }

@@ -69,7 +69,7 @@ func (r *stopReporter) report(server *Server, s *metrics.Snapshot) {
 // reportRollbacks names the brokers that have returned without records which they had acknowledged.
 func (r *stopReporter) reportRollbacks(server *Server, s *metrics.Snapshot) {
 	report := func(n event.NodeID, detail string) {
-		if server.conditions.Report(finding.DiskRolledBack, fmt.Sprintf("broker %d", n), detail) {
+		if server.conditions.Report(finding.DiskRolledBack, fmt.Sprintf("about broker %d", n), detail) {
 			server.log.Warn("a broker has less data than it had acknowledged, and copies it from the other replicas",
 				"broker", n, "reason", detail)
 		}

@@ -104,3 +104,12 @@ func (n *node) checkSnapshotNoticed() {
 
 // WasRolledBack reports whether a node has started on a snapshot of its disk at some point.
 func (cl *Cluster) WasRolledBack(node int) bool { return cl.nodes[node].rolledBack }
+
+// RollbackLoss returns the scope in which a node has lost records because its disk was restored from a snapshot, or
+// nothing if it was not. The effects on the metadata can follow after the node has recovered.
+func (cl *Cluster) RollbackLoss(node event.NodeID) []waiver.Scope {
+	if !cl.WasRolledBack(int(node)) {
+		return nil
+	}
+	return []waiver.Scope{waiver.Of(waiver.Copy).On(node)}
+}

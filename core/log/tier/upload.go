@@ -521,6 +521,9 @@ func (p *Partition) nextManifest(added []Segment) *Manifest {
 		Topic: p.name, Partitions: p.partitions, Configs: p.configs, Written: p.manager.date, Start: p.state.Start,
 		Segments: slices.Concat(p.manifest.Segments, added),
 	}
+	for i := range added { // The date can step back when the broker reads the other clocks.
+		next.Written = max(next.Written, added[i].Uploaded)
+	}
 	next.Segments = next.Segments[next.find(next.Start):]
 	if len(next.Segments) == 0 {
 		return next

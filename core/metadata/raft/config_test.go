@@ -30,7 +30,7 @@ func refusal(f func()) (text string) {
 // Without any one field, either New names that field, or the cluster commits promptly and can replace a disk.
 func TestConfig_WithoutEachField(t *testing.T) {
 	required := map[string]bool{
-		"Cluster": false, "Others": false, "BootstrapLeader": false, "SnapshotPiece": false,
+		"Cluster": false, "Others": false, "BootstrapLeader": false, "SnapshotPiece": false, "DetectsRollback": false,
 		"Self": true, "Voters": true, "ElectionTimeout": true, "FetchTimeout": true, "Retry": true, "Rand": true,
 	}
 	for field := range reflect.TypeFor[raft.Config]().Fields() {

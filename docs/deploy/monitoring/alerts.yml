@@ -288,6 +288,14 @@ groups:
           summary: "A replica on {{ $labels.instance }} has committed records that its leader lacks"
           description: "Keep all data directories. Stop the producers, and run `highwater cluster reconcile`."
           finding: replicas-diverged
+      - alert: HighwaterDiskRolledBack
+        expr: 'max_over_time(highwater_finding{finding="disk-rolled-back"}[15m]) > 0'
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found a broker with less data than it had acknowledged"
+          description: "Keep the other brokers running: that broker copies the records from them. Unless you have restored its disk from a snapshot, check that the disk honours flushes."
+          finding: disk-rolled-back
       - alert: HighwaterPartitionsDamaged
         expr: 'sum without (found) (highwater_partitions_offline) > 0'
         for: 1m

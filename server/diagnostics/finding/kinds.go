@@ -148,7 +148,7 @@ var (
 		ID: "disk-rolled-back", Scope: ScopeBroker,
 		Meaning: "in the last 30s, a broker has returned with less data than it had acknowledged",
 		Remedy: "Keep the other brokers running: that broker copies the records from them. Unless you have restored " +
-			"its disk from a snapshot, check that the disk honours flushes.",
+			"a disk from a snapshot, check that this one honours flushes.",
 		Page: "cluster.md#disks-restored-from-a-snapshot",
 		alert: Alert{
 			For:     "0s",

@@ -118,7 +118,7 @@ func (p *publication) prepare(r *gateway.Request) (err error) {
 		builder.Grow(record.HeaderSize + b.size)
 		if p.Producer != nil {
 			p.Producer.stamp(builder, p.topic.Name, partition, len(b.messages))
-		} else if q := p.sequencer.take(r.Context(), r.Kafka(), partitionName{p.topic.Name, partition}); q != nil {
+		} else if q := p.sequencer.take(r.Context(), r.Kafka(), partitionID{p.topic.ID, partition}); q != nil {
 			b.sequence, builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence = q, q.id, q.epoch, q.next
 		}
 		for _, i := range b.messages {

@@ -13,6 +13,7 @@ import (
 const (
 	// maxSequences bounds the entries that one broker's HTTP API holds, here and in the producer tables of the cluster.
 	maxSequences = 16384
+	maxEpoch     = math.MaxInt16 - 1
 	// renewAfter is the age at which a full set of sequences is replaced, so that it follows a change of topics. The
 	// leaders keep the old producers for producer.id.expiration.ms.
 	renewAfter = 12 * time.Hour
@@ -26,15 +27,18 @@ const (
 type sequencer struct {
 	mu         sync.Mutex
 	ids        []int64
-	partitions map[partitionName]*sequenceList
+	partitions map[partitionID]*sequenceList
 	count      int // of sequences
+	// epoch is the highest of any sequence. A new one starts above it, because a restored topic has a new ID, but may
+	// know the producers of the original.
+	epoch      int16
 	created    time.Time
 	pauseUntil time.Time
 }
 
-// partitionName has no topic ID, because a topic that returns from the trash still knows its producers.
-type partitionName struct {
-	topic     string
+// partitionID identifies a partition by the ID of its topic, which can return from the trash under another name.
+type partitionID struct {
+	topic     [16]byte
 	partition int32
 }
 
@@ -53,14 +57,16 @@ type sequence struct {
 }
 
 // take returns a sequence that the caller must release, or nil if none can be had now.
-func (s *sequencer) take(ctx context.Context, cl *kgo.Client, name partitionName) *sequence {
+func (s *sequencer) take(ctx context.Context, cl *kgo.Client, partition partitionID) *sequence {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
-		if s.partitions == nil || s.count == maxSequences && time.Since(s.created) > renewAfter {
-			s.ids, s.partitions, s.count, s.created = nil, map[partitionName]*sequenceList{}, 0, time.Now()
+		isFull := s.count == maxSequences || s.epoch == maxEpoch
+		if s.partitions == nil || isFull && time.Since(s.created) > renewAfter {
+			s.ids, s.partitions, s.count, s.created = nil, map[partitionID]*sequenceList{}, 0, time.Now()
+			s.epoch, isFull = 0, false
 		}
-		list := s.partitions[name]
+		list := s.partitions[partition]
 		if list == nil {
 			list = &sequenceList{}
 		}
@@ -69,13 +75,14 @@ func (s *sequencer) take(ctx context.Context, cl *kgo.Client, name partitionName
 			q := list.idle[last]
 			list.idle = list.idle[:last]
 			return q
-		case s.count == maxSequences:
+		case isFull:
 			return nil
 		case list.count < len(s.ids):
-			s.partitions[name] = list
+			s.partitions[partition] = list
 			s.count++
 			list.count++
-			return &sequence{list: list, id: s.ids[list.count-1]}
+			s.epoch++
+			return &sequence{list: list, id: s.ids[list.count-1], epoch: s.epoch}
 		case time.Now().Before(s.pauseUntil):
 			return nil
 		}
@@ -114,8 +121,12 @@ func (s *sequencer) release(q *sequence, written int) {
 // restart returns q when the leader's next sequence number is unknown. With a new epoch, the next batch cannot be taken
 // for a repetition of the last one.
 func (s *sequencer) restart(q *sequence) {
-	if q.epoch < math.MaxInt16-1 {
-		q.epoch, q.next = q.epoch+1, 0
-		s.release(q, 0)
+	if q.epoch == maxEpoch {
+		return
 	}
+	q.epoch, q.next = q.epoch+1, 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.epoch = max(s.epoch, q.epoch)
+	q.list.idle = append(q.list.idle, q)
 }

@@ -94,3 +94,17 @@ func TestPublish_SaysIfTheOutcomeIsUnknown(t *testing.T) {
 	cluster.Brokers[2].Freeze(t)
 	c.want(503, `"outcome_unknown":true`, "POST /topics/t/messages {"+messages)
 }
+
+// The leader remembers the broker's producers, and must not take new messages for repetitions.
+func TestPublish_ContinuesInATopicThatReturnsUnderAnotherName(t *testing.T) {
+	t.Parallel()
+	cluster, callers := start(t, 3, "")
+	c := callers[0]
+	c.createTopic("t", 1)
+	const message = `/messages {"messages":[{"value":""}]}`
+	c.want(200, `"offset":0`, "POST /topics/t"+message)
+	cluster.Run(t, 0, "topic delete t")
+	cluster.Run(t, 0, "topic undelete t --as u")
+	c.await(200, "", "GET /topics/u")
+	c.want(200, `"offset":1`, "POST /topics/u"+message)
+}

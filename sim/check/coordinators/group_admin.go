@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
 )
@@ -267,6 +268,8 @@ func (s *groupStep) checkShareResult(op *event.ShareOp, result *event.ShareResul
 		want = event.ShareState{Start: -1}
 		if old != nil {
 			want = *old
+		} else if state.Start == 0 && s.mayBeNewerThanSubscription(op.TP) {
+			want.Start = 0
 		}
 		if want.Token == result.State.Token || !reflect.DeepEqual(*state, result.State) {
 			s.failf(property.GroupFencing, "a load of %s returns %v", op.TP, result.State)
@@ -279,6 +282,21 @@ func (s *groupStep) checkShareResult(op *event.ShareOp, result *event.ShareResul
 		s.failf(property.GroupFencing, "an operation on %s leaves a wrong state (expected -> stored): %s", op.TP,
 			pretty.Diff(want, *state))
 	}
+}
+
+// mayBeNewerThanSubscription reports whether the share group may have subscribed before tp existed, as far as the
+// coordinator can know. With the policy "latest", it must not skip the records of such a partition.
+func (s *groupStep) mayBeNewerThanSubscription(tp event.TP) bool {
+	if s.image.GroupText(s.id, metadata.ShareOffsetReset, "latest") != "latest" {
+		return false
+	}
+	if s.tracked.since == nil {
+		return true
+	}
+	_, existed := s.tracked.since.Partition(tp)
+	return existed == nil || slices.ContainsFunc(s.before.Shares, func(x group.ShareView) bool {
+		return x.TP.Topic == tp.Topic
+	})
 }
 
 // checkShareStates checks that a share group keeps its progress in a partition until that is deleted.

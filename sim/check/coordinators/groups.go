@@ -45,7 +45,9 @@ type groupPartition struct {
 
 // trackedGroup is a group as of the last step, with what its view does not show.
 type trackedGroup struct {
-	view   group.View
+	view group.View
+	// since is the image in which the group was created. It is nil for a group that the coordinator has loaded.
+	since  *metadata.Image
 	stable *group.View              // the last view in that state
 	timers map[string]*memberTimers // by member ID; never iterated
 	// The join or sync phase of a classic group does not time out before phaseEnd.
@@ -102,6 +104,7 @@ func (c *checker) loadGroups(p *coordinator.Partition, state *group.Coordinator)
 	for _, id := range state.IDs() {
 		views[id] = state.View(id)
 		s := c.newGroupStep(gp, id, views[id])
+		s.tracked.since = nil
 		s.updateTimers()
 		s.adopt()
 	}
@@ -121,6 +124,7 @@ func (c *checker) newGroupStep(gp *groupPartition, id string, after group.View) 
 	tracked := gp.groups[id]
 	if tracked == nil {
 		tracked = &trackedGroup{timers: map[string]*memberTimers{}, staged: map[group.OffsetView]precedence{}}
+		tracked.since = gp.runtime.Image()
 		gp.groups[id] = tracked
 	}
 	s := &groupStep{

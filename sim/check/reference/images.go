@@ -331,7 +331,8 @@ func (m *Model) brokenTransition(
 		case was && !isElectable(p, id) && len(p.ISR) < minISR &&
 			(p.LeaderEpoch == old.LeaderEpoch || isFenced(im, id)) && im.Broker(id) != nil:
 			return "a replica with all committed records is missing from the ELR",
-				append(m.rollback(id), unclean, m.lostCopy(id, part), waiver.Of(waiver.Disk|waiver.Writes).On(id))
+				append(m.cl.RollbackLoss(id),
+					unclean, m.lostCopy(id, part), waiver.Of(waiver.Disk|waiver.Writes).On(id))
 		}
 	}
 	return "", nil
@@ -341,15 +342,6 @@ func (m *Model) brokenTransition(
 func (p *partition) hasAllRecordsOf(id, other event.NodeID) bool {
 	s, o := p.on(id).last, p.on(other).last
 	return s != nil && o != nil && s.Path.Below(s.Flushed).HasPrefix(o.Path.Common(p.BranchAt(o.Epoch).Committed))
-}
-
-// rollback returns the loss of a node whose disk was restored from a snapshot, or nothing if it was not. Its effects on
-// the metadata can follow after the node has recovered.
-func (m *Model) rollback(id event.NodeID) []waiver.Scope {
-	if !m.cl.WasRolledBack(int(id)) {
-		return nil
-	}
-	return []waiver.Scope{waiver.Of(waiver.Copy).On(id)}
 }
 
 // checkAssignments checks that a worker's shard has applied the image that its router adopts.

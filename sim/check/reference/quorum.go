@@ -62,7 +62,7 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 		self := event.VoterID{Node: m.node.id, Directory: st.Hard().Directory}
 		*v = voterState{started: true, hw: l.HighWatermark(), end: -1, led: -1, behind: map[ballot]bool{}}
 		if got, want := l.Leader().Epoch, m.quorum.epochs[self]; got < want {
-			causes := append(m.rollback(m.node.id), m.local(waiver.Files).In(metadata.LogTP()))
+			causes := append(m.cl.RollbackLoss(m.node.id), m.local(waiver.Files).In(metadata.LogTP()))
 			m.unless(causes...).failf(property.QuorumRules,
 				"restarted in quorum epoch %d after using epoch %d", got, want)
 		}

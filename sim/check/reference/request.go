@@ -46,7 +46,7 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	}
 	if notice, ok := ev.Body.(*event.ImageStale); ok {
 		w.staleUntil = m.clock
-		if notice.Stale {
+		if *notice == (event.ImageStale{Stale: true, CutOff: notice.CutOff}) {
 			w.staleUntil = math.MaxUint64
 		}
 	}
