@@ -25,6 +25,10 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 			if _, reported := claimID(t); len(reported()) > 0 {
 				t.Errorf("%v has survived: the duplicates are still reported", m)
 			}
+		} else if m == mutant.EarlierRunTrusted {
+			if leaderAfterRestore(t) == event.NoNode {
+				t.Errorf("%v has survived: the restored broker still does not lead", m)
+			}
 		} else if m == mutant.HungReadKeepsController {
 			if resignsOnHungRead(t, 1<<30) {
 				t.Errorf("%v has survived: the controller still resigns", m)
