@@ -26,6 +26,7 @@ type peerClocks struct {
 	image     *metadata.Image // from which peers was chosen
 	peers     []peerClock
 	published event.PeerClocks
+	fallback  event.PeerClocks // applies while no peer has answered
 	warnAfter event.Time
 }
 
@@ -114,6 +115,16 @@ func (mm *metadataManager) onClockResponse(ev *event.Event, out *event.Buf) bool
 	return true
 }
 
+// noteOtherClock takes a reading from the response to any request. If it contradicts the local clock, it counts until
+// a peer has answered. The only voter of a cluster would otherwise serve clients by its own clock meanwhile.
+func (mm *metadataManager) noteOtherClock(wallMs int64, out *event.Buf) {
+	if c := &mm.clocks; c.published.Awaited && wallMs != 0 && timer.ClocksDiffer(wallMs, mm.wall) {
+		offsetMs := wallMs - int64(mm.now/event.Millisecond)
+		c.fallback = event.PeerClocks{Known: true, EarliestMs: offsetMs, LatestMs: offsetMs}
+		mm.publishClocks(out)
+	}
+}
+
 // publishClocks tells the workers about a change of the peers' clocks.
 func (mm *metadataManager) publishClocks(out *event.Buf) {
 	c := &mm.clocks
@@ -127,8 +138,9 @@ func (mm *metadataManager) publishClocks(out *event.Buf) {
 	next, last := event.PeerClocks{Awaited: len(c.peers) > 0}, c.published
 	if n := len(offsets); n > 0 {
 		next = event.PeerClocks{Known: true, EarliestMs: offsets[(n-1)/2], LatestMs: offsets[n/2]}
-	} else if next.Awaited && last.Known { // The readings of earlier peers hold until a new one answers.
-		next = last
+		c.fallback = next
+	} else if next.Awaited && c.fallback.Known {
+		next = c.fallback
 	}
 	if mutant.Enabled(mutant.PeerClocksIgnored) {
 		next = event.PeerClocks{}

@@ -168,7 +168,10 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 	if ev.RequestID.Seq == mm.claim.seq {
 		mm.claim.seq = 0
 	}
-	_, introduced := ev.Body.(*event.Introduced)
+	m, introduced := ev.Body.(*event.Introduced)
+	if introduced {
+		mm.noteOtherClock(m.WallMs, out)
+	}
 	if (introduced || ev.Body == nil) && (mm.active.OnPingResponse(ev, out) || mm.onProbeResponse(ev) ||
 		mm.onSurveyResponse(ev, out) || mm.onClockResponse(ev, out)) {
 		return

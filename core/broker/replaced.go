@@ -12,11 +12,12 @@ import (
 // A leader that was paused or cut off may have been replaced without learning of it. Time cannot tell, because old
 // messages wait in its sockets. So the broker asks its peers, in two cases:
 //
-//   - A router or a shard sends ConfirmImage before it acts on being the leader. Each committed record is in the logs of
-//     a majority of the voters. Once a majority has responded to a later request, and the published image reaches the
-//     ends of their logs, that image has every election that preceded the question (K-23).
+//   - A router or a shard sends ConfirmImage before it acts on being the leader. Each committed record is in the logs
+//     of a majority of the voters. Once a majority has responded to a later request, and the published image reaches
+//     the ends of their logs, that image has every election that preceded the question (K-23).
 //   - While the image is stale, the broker asks all others whether theirs is stale too. If a majority of the brokers
-//     says so, and none disagrees, there is no controller that could replace a leader. Otherwise this broker is cut off.
+//     says so, and none disagrees, there is no controller that could replace a leader. Otherwise this broker is cut
+//     off.
 
 // survey holds the responses of the peers. The requests are numbered by rounds, and each peer has at most one.
 type survey struct {

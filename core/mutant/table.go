@@ -506,7 +506,7 @@ func All() []Info {
 		{RestartedLogTrusted, "restarted-log-trusted", Simulator, "dense"},
 		{LeaderTruncatesFollowerAhead, "leader-truncates-follower-ahead", Simulator, "dense"},
 		{IncompleteFollowerStays, "incomplete-follower-stays", ReplicaTests, ""},
-		{EarlierRunTrusted, "earlier-run-trusted", Simulator, "dense"},
+		{EarlierRunTrusted, "earlier-run-trusted", BrokerTests, ""},
 		{RestartedVoterTrusted, "restarted-voter-trusted", Simulator, "dense"},
 		{ReplacedLeaderReportsEnd, "replaced-leader-reports-end", Simulator, "dense"},
 		{CutOffLeaderAcknowledges, "cut-off-leader-acknowledges", Simulator, "dense"},

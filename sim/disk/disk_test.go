@@ -524,6 +524,7 @@ func TestDurableWrite_NewestFirst(t *testing.T) {
 		r.write(chunk, i*event.BlockSize, 'x', true)
 		r.write(hard, 0, 'h', true)
 	}
+	r.write(chunk, 0, 0, true) // An erasure proves no frame durable.
 	for rank, want := range []int64{2, 1, 0} {
 		if f, off, n, ok := r.DurableWrite(event.FileChunk, event.Shard0, rank); !ok || f != chunk ||
 			off != want*event.BlockSize || n != event.BlockSize {

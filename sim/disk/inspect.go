@@ -61,11 +61,13 @@ func (d *Disk) Size(f event.File) (int64, bool) {
 }
 
 // DurableWrite returns the range of a recent durable write to a file of the given kind and store. Rank 0 is the
-// newest. ok is false if too few writes are recorded.
+// newest. Writes that begin with a block of zeros erase old data, and do not count. ok is false if too few writes are
+// recorded.
 func (d *Disk) DurableWrite(kind event.FileKind, store event.Machine, rank int) (f event.File, off, n int64, ok bool) {
 	for i := range d.recent {
 		w := &d.recent[(d.newest+len(d.recent)-i)%len(d.recent)]
-		if w.n == 0 || w.file.Kind != kind || w.file.Store != store {
+		erases := len(w.data) >= event.BlockSize && page(w.data) == page{}
+		if w.n == 0 || w.file.Kind != kind || w.file.Store != store || erases {
 			continue
 		}
 		if rank == 0 {

@@ -12,7 +12,7 @@ var Optional = map[string]string{
 	"check/ignored-report-repeated":          "rare; the witness of a plan in sim/regress",
 	"check/offset-in-doubt-moved":            "rare; the witness of a plan in sim/regress",
 	"check/pipeline-deepens-unreported":      "rare; the witness of a plan in sim/regress",
-	"check/group-log-truncated":              "rare; the witness of a plan in sim/regress",
+	"check/group-log-truncated":              "needs damage that erases every later write of the journal",
 	"world/only-voting-broker-lost":          "rare; the witness of a plan in sim/regress",
 	"mirroring/failback-rounds-are-slow":     "rare; the witness of a plan in sim/regress",
 	"check/stall-briefly-interrupted":        "rare; the witness of a plan in sim/regress",

@@ -62,7 +62,7 @@ func runLostVoters(t *testing.T, voters int, do string) error {
 		t.Fatalf("%s: %s; faults that never fired: %v", r.Checker, r.Text, r.Stale)
 	}
 	if led != acknowledged || led == [partitions]bool{} {
-		return fmt.Errorf("the partitions with a running leader are %v, but those with writes are %v", led, acknowledged)
+		return fmt.Errorf("partitions with a running leader: %v, with writes: %v", led, acknowledged)
 	}
 	return nil
 }

@@ -54,7 +54,9 @@ func TestRestoredLeader_ErasesNothing(t *testing.T) {
 				victim.Start(t)
 			}
 			o.awaitStatus()
-			target.Until(t, timeout, "the preferred leader", func() bool { return o.describe("orders").Leader == leader })
+			target.Until(t, timeout, "the preferred leader", func() bool {
+				return o.describe("orders").Leader == leader
+			})
 			want += o.writeParts("new")
 
 			killTogether(t, brokers)

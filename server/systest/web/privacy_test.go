@@ -41,7 +41,8 @@ func TestDeletedUser_LosesItsRequests(t *testing.T) {
 
 	// The broker asks for the body once it has authenticated the request.
 	body, held := io.Pipe()
-	req := target.Value(http.NewRequestWithContext(t.Context(), http.MethodPost, c.url+"/topics/payroll/messages", body))
+	url := c.url + "/topics/payroll/messages"
+	req := target.Value(http.NewRequestWithContext(t.Context(), http.MethodPost, url, body))
 	req.Header = alice.with("Expect", "100-continue").header
 	status := make(chan int)
 	go func() {

@@ -104,8 +104,8 @@ func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *even
 		code, got := reply.Partitions[i].Code, m.resolve(&reply.Partitions[i], p.Timestamp)
 		at := target{name: p.Name, id: p.ID, partition: p.Partition, anyReplica: req.DebugReplica}
 		if states, ok := m.explain(property.OffsetResponse, q, at, code, func(_ *replicaModel, w window) bool {
-			unconfirmed := m.now >= q.arrived+event.MaxConfirmationTime
-			return code == event.CodeNotLeaderOrFollower && (w.interrupted() || unconfirmed) || w.any(func(s *state) bool {
+			mayRefuse := w.interrupted() || m.now >= q.arrived+event.MaxConfirmationTime
+			return code == event.CodeNotLeaderOrFollower && mayRefuse || w.any(func(s *state) bool {
 				if req.DebugReplica && s.Log != nil {
 					return s.explainsReplicaLookup(p.Timestamp, code, got)
 				}
