@@ -17,7 +17,7 @@ import (
 func TestConfig_WithoutEachField(t *testing.T) {
 	// The text that refuses each field, or "" if its zero value is safe.
 	rules := map[string]string{
-		"Config.Self": "", "Config.Lag": "Config.Lag",
+		"Config.Self": "", "Config.Lag": "Config.Lag", "Config.DetectsRollback": "",
 		"Assignment.TP": "", "Assignment.Leader": "", "Assignment.PartitionEpoch": "", "Assignment.ELR": "",
 		"Assignment.LeaderEpoch": "Assignment.LeaderEpoch", "Assignment.LeaderBrokerEpoch": "granted to broker epoch 0",
 		"Assignment.Replicas": "Assignment.Replicas", "Assignment.ISR": "Assignment.ISR",

@@ -294,7 +294,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has found a broker with less data than it had acknowledged"
-          description: "Keep the other brokers running: that broker copies the records from them. Unless you have restored its disk from a snapshot, check that the disk honours flushes."
+          description: "Keep the other brokers running: that broker copies the records from them. Unless you have restored a disk from a snapshot, check that this one honours flushes."
           finding: disk-rolled-back
       - alert: HighwaterPartitionsDamaged
         expr: 'sum without (found) (highwater_partitions_offline) > 0'

@@ -41,7 +41,8 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 		got := reply.Partitions[i]
 		at := target{name: p.Name, partition: p.Partition}
 		if states, ok := m.explain(property.OffsetResponse, q, at, got.Code, func(_ *replicaModel, w window) bool {
-			return w.any(func(s *state) bool {
+			reelected := w.any(func(s *state) bool { return s.Epoch != w.first().Epoch })
+			return reelected && got.Code == event.CodeNotLeaderOrFollower || w.any(func(s *state) bool {
 				want := event.EpochEnd{Code: s.leaderCode(p.CurrentEpoch), Epoch: -1, End: -1}
 				if want.Code == event.CodeNone {
 					want.Epoch, want.End = s.epochEnd(p.Epoch)
