@@ -184,7 +184,8 @@ func (c *idleChecker) check(cl *cluster.Cluster) {
 	for node, sessions := range countFetchSessions(c.image, c.header) {
 		// Polls are at least longPoll apart, so the window holds at most this many of each session.
 		limit := sessions*int(idleWindow/longPoll) + quorumRate*int(idleWindow/event.Second)
-		limit += max(c.header.VoterCount(), 2) // The window may hold one reading of each clock that the broker compares.
+		// The window may hold one reading of each clock that the broker compares.
+		limit += max(c.header.VoterCount(), 2)
 		c.notePeak("idle-requests-in-2s", int64(c.sent[node]), int64(limit))
 		if c.sent[node] > limit {
 			cl.Failf(property.IdleMessages,
