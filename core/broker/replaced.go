@@ -14,7 +14,7 @@ import (
 //
 //   - A router or a shard sends ConfirmImage before it acts on being the leader. Each committed record is in the logs
 //     of a majority of the voters. Once a majority has responded to a later request, and the published image reaches
-//     the ends of their logs, that image has every election that preceded the question (K-23).
+//     the ends of their logs, that image has every election that preceded the ConfirmImage (K-23).
 //   - While the image is stale, the broker asks all others whether theirs is stale too. If a majority of the brokers
 //     says so, and none disagrees, there is no controller that could replace a leader. Otherwise this broker is cut
 //     off.

@@ -22,11 +22,11 @@ type replacement struct {
 }
 
 // mayBeReplaced reports whether another broker may lead the partitions of this shard.
-func (l *replacement) mayBeReplaced() bool {
+func (r *replacement) mayBeReplaced() bool {
 	if mutant.Enabled(mutant.CutOffLeaderAcknowledges) {
-		return l.paused
+		return r.paused
 	}
-	return l.cutOff || l.paused
+	return r.cutOff || r.paused
 }
 
 // notePause must be called before a step at the given time. After a pause, the shard gets the writes that have waited
@@ -42,10 +42,10 @@ func (s *Shard) notePause(now event.Time) {
 }
 
 // confirmAfterPause asks whether the shard still leads, for the writes that wait since a pause.
-func (l *replacement) confirmAfterPause(out *event.Buf) {
-	if l.paused && !l.asking {
+func (r *replacement) confirmAfterPause(out *event.Buf) {
+	if r.paused && !r.asking {
 		out.Hit("shard/leader-resumed")
-		l.asking = true
+		r.asking = true
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ConfirmImage{})
 	}
 }
