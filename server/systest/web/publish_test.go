@@ -105,6 +105,7 @@ func TestPublish_ContinuesInATopicThatReturnsUnderAnotherName(t *testing.T) {
 	c.want(200, `"offset":0`, "POST /topics/t"+message)
 	cluster.Run(t, 0, "topic delete t")
 	cluster.Run(t, 0, "topic undelete t --as u")
-	c.await(200, "", "GET /topics/u")
-	c.want(200, `"offset":1`, "POST /topics/u"+message)
+	if got := c.await(200, "", "POST /topics/u"+message); !strings.Contains(got, `"offset":1`) {
+		t.Errorf("got %s, want the offset 1", got)
+	}
 }
