@@ -15,6 +15,7 @@ func fetchFrame(partitions int) []byte {
 	req := example(kafka.KeyFetch, 12).(*kmsg.FetchRequest)
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "a", Partitions: make([]kmsg.FetchRequestTopicPartition, partitions)}}
 	req.ForgottenTopics = nil
+	req.Rack = "" // A second name would share its cache entry with the topic in one run of 64.
 	return frameOf(req)
 }
 
