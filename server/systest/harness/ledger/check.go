@@ -82,11 +82,12 @@ func (l *Ledger) CheckIncremental(ctx context.Context) (*Verdict, error) {
 	return &c.verdict, nil
 }
 
-// endOffsets returns the end offset of every partition. It retries while a new leader returns OFFSET_NOT_AVAILABLE.
+// endOffsets returns the end offset of every partition. It retries while a new leader is not ready to report it, which
+// can take longer than the client's own retries with their short backoff.
 func (l *Ledger) endOffsets(ctx context.Context) ([]int64, error) {
 	for {
 		ends, err := l.listEndOffsets(ctx)
-		if !errors.Is(err, kerr.OffsetNotAvailable) {
+		if !errors.Is(err, kerr.OffsetNotAvailable) && !errors.Is(err, kerr.NotLeaderForPartition) {
 			return ends, err
 		}
 		select {
