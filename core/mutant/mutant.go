@@ -526,6 +526,9 @@ const (
 	CutOffLeaderAcknowledges     // a leader that is cut off acknowledges acks=1 writes before they are committed
 	PausedLeaderAcknowledges     // a leader does the same after a pause
 	LostQuorumIsCutOff           // acks=1 waits for the commit although most brokers agree that there is no controller
+	IdleHighWaterUnwritten       // an idle partition never stores its last high watermark
+	IdleBoundUnsaved             // the durable bound of an idle journal is saved as late as that of a busy one
+	ShareSkipsNewPartition       // a share group starts at the end of a partition that is newer than its subscription
 
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes

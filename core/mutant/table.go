@@ -20,6 +20,7 @@ const (
 	BrokerTests                      // core/broker
 	FlowTests                        // core/flow
 	RouterTests                      // core/router
+	GroupTests                       // core/coordinator/group
 	NoDetector                       // a variant, which every test must accept
 )
 
@@ -512,6 +513,9 @@ func All() []Info {
 		{CutOffLeaderAcknowledges, "cut-off-leader-acknowledges", Simulator, "dense"},
 		{PausedLeaderAcknowledges, "paused-leader-acknowledges", Simulator, "dense"},
 		{LostQuorumIsCutOff, "lost-quorum-is-cut-off", ProgressTests, "replicas"},
+		{IdleHighWaterUnwritten, "idle-high-water-unwritten", StoreTests, ""},
+		{IdleBoundUnsaved, "idle-bound-unsaved", StoreTests, ""},
+		{ShareSkipsNewPartition, "share-skips-new-partition", GroupTests, ""},
 		{VariantInline, "inline-only", NoDetector, ""},
 		{VariantSmallGroups, "small-groups", NoDetector, ""},
 		{VariantCheckpointOften, "checkpoint-often", NoDetector, ""},

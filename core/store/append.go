@@ -203,6 +203,9 @@ func (s *Store) HighWater(p *Partition, hw int64, out *event.Buf) {
 
 // highWaterDeadline returns when the pending high watermarks get a frame of their own.
 func (s *Store) highWaterDeadline() event.Time {
+	if mutant.Enabled(mutant.IdleHighWaterUnwritten) {
+		return event.Never
+	}
 	hasNextFrame := s.writer.staged || len(s.direct.runs.open) > 0
 	if len(s.writer.hwDirty) == 0 || hasNextFrame || s.state != Ready || s.stopRequested || s.Full() ||
 		s.AppendCapacity() <= 0 {

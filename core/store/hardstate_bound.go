@@ -84,6 +84,9 @@ func (hs *hardStateWriter) maybeSaveBound(out *event.Buf) {
 		}
 		l.bound = bound
 		hs.boundAt = min(l.due, max(hs.now+idleSeals*hs.cfg.SealAfter, l.spentUntil-(idleSaves-1)*hs.maxBoundLag()))
+		if mutant.Enabled(mutant.IdleBoundUnsaved) {
+			hs.boundAt = l.due
+		}
 	case hs.now >= hs.boundAt:
 		if hs.now < l.due {
 			out.Hit("store/bound-saved-when-idle")

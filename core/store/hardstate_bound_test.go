@@ -16,7 +16,7 @@ func (w *world) pause(d event.Time) {
 	w.now = max(w.now, end)
 }
 
-func newBoundWorld(t *testing.T) *world {
+func newBoundWorld(t testing.TB) *world {
 	w := newWorld(t, 3)
 	w.cfg.CheckpointAge, w.cfg.MaxChunks = 80*event.Second, 64
 	w.recoverWithCrashes()
@@ -26,7 +26,8 @@ func newBoundWorld(t *testing.T) *world {
 	return w
 }
 
-func TestOpen_RefusesAJournalThatLostItsLastWriteAndTheSeal(t *testing.T) {
+// openWithoutLastWrite returns the state of a store whose idle journal has lost its last write and the seal.
+func openWithoutLastWrite(t testing.TB) State {
 	w := newBoundWorld(t)
 	before := map[event.File][]byte{}
 	for f, data := range w.disk.volatile {
@@ -41,8 +42,30 @@ func TestOpen_RefusesAJournalThatLostItsLastWriteAndTheSeal(t *testing.T) {
 	for f, data := range before {
 		w.modifyFile(f, func([]byte) []byte { return data })
 	}
-	if got := w.reopen(); got != Refused {
+	return w.reopen()
+}
+
+func TestOpen_RefusesAJournalThatLostItsLastWriteAndTheSeal(t *testing.T) {
+	if got := openWithoutLastWrite(t); got != Refused {
 		t.Errorf("got %v, want a refusal", got)
+	}
+}
+
+// keepsIdleHighWater reports whether a high watermark that no write follows survives a power loss.
+func keepsIdleHighWater(t testing.TB) bool {
+	w := newBoundWorld(t)
+	p := w.store.Get(testTP(0))
+	end := p.Log().Flushed()
+	w.store.HighWater(p, end, &w.out)
+	w.pause(maxHighWaterLag + 100*event.Millisecond)
+	w.durableOps = len(w.ops)
+	w.crash(true)
+	return w.reopen() == Ready && end > 0 && w.store.Get(testTP(0)).HighWater() == end
+}
+
+func TestHighWater_IsWrittenWhenIdle(t *testing.T) {
+	if !keepsIdleHighWater(t) {
+		t.Error("the high watermark is lost")
 	}
 }
 

@@ -176,3 +176,15 @@ func TestMutants_UnprotectedRewritesAreFound(t *testing.T) {
 		t.Logf("%s: %.200s", id, reason)
 	}
 }
+
+func TestMutants_UnsavedIdleStateIsFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	mutant.Enable(mutant.IdleHighWaterUnwritten)
+	if keepsIdleHighWater(t) {
+		t.Errorf("%s went unnoticed", mutant.IdleHighWaterUnwritten)
+	}
+	mutant.Enable(mutant.IdleBoundUnsaved)
+	if openWithoutLastWrite(t) == Refused {
+		t.Errorf("%s went unnoticed", mutant.IdleBoundUnsaved)
+	}
+}

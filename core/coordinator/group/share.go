@@ -160,6 +160,7 @@ func (g *shareGroup) bumpEpoch() {
 	g.topicsHash = g.distribute()
 	g.assignedFor = g.runtime.Image().Offset()
 	g.noteOrigins(false)
+	g.startNewPartitions()
 	g.writeEpoch()
 }
 

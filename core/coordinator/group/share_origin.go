@@ -3,6 +3,7 @@ package group
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // shareOrigin is what a topic was when a share group subscribed to it. Any other partition of that name is newer than
@@ -44,6 +45,18 @@ func (g *shareGroup) consumedTopics() map[event.UUID]bool {
 	return consumed
 }
 
+// startNewPartitions stores the start offsets of the assigned partitions that are newer than the subscription. A later
+// coordinator could not infer that of a topic which no member has fetched yet.
+func (g *shareGroup) startNewPartitions() {
+	for _, m := range g.sortedMembers() {
+		for _, tp := range m.assigned {
+			if _, found := g.states[tp]; !found && g.firstStart(tp) == 0 && g.group.canGrow(shareStateBytes) {
+				g.putState(tp, event.ShareState{})
+			}
+		}
+	}
+}
+
 // firstStart returns the start offset of an assigned partition that has no state, or -1 if its leader is to choose one.
 func (g *shareGroup) firstStart(tp event.TP) int64 {
 	image := g.runtime.Image()
@@ -51,6 +64,9 @@ func (g *shareGroup) firstStart(tp event.TP) int64 {
 	// A mirror brings older records, and the group's offsets for them.
 	if t == nil || image.IsMirrored(t.Name) ||
 		image.GroupText(g.group.id, metadata.ShareOffsetReset, "latest") != "latest" {
+		return -1
+	}
+	if mutant.Enabled(mutant.ShareSkipsNewPartition) {
 		return -1
 	}
 	if origin := g.origins[t.Name]; origin.id == t.ID && tp.Partition < origin.partitions {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestShareLoad_StartsAtTheBeginningOfAPartitionNewerThanTheSubscription(t *testing.T) {
-	for _, between := range []string{"nothing", "failover", "restart of the consumer"} {
+	for _, between := range []string{"nothing", "failover", "assignment and failover", "restart of the consumer"} {
 		h := newHarness(t)
 		beat := func(epoch int32) {
 			req := &event.ShareHeartbeat{GroupID: "g", MemberID: "a", Epoch: epoch, Topics: []string{"later", "t", "u"}}
@@ -32,6 +32,9 @@ func TestShareLoad_StartsAtTheBeginningOfAPartitionNewerThanTheSubscription(t *t
 		}, &metadata.RemoveTopicRecord{Topic: h.Image.TopicNamed("u").ID})
 		h.CreateTopic("u", 2)
 		h.CreateTopic("later", 1)
+		if between == "assignment and failover" {
+			beat(event.EpochJoin)
+		}
 		if between != "nothing" {
 			h.Reload()
 		}
