@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -46,6 +48,14 @@ func (c *PlannedChanges) Attach(disturbed bool) Hooks {
 func (c *PlannedChanges) onFault(cl *Cluster, node int, f *fault.Fault) {
 	disturbs := f.Kind().Disturbs
 	c.worst = max(c.worst, disturbs)
+	if f.Do == fault.DoRollBack { // The same broker may lead again, but without the records that only it had.
+		for _, p := range cl.Ledger().Partitions() {
+			if _, meta := cl.Ledger().Image().StoredPartition(p.TP); meta != nil &&
+				slices.Contains(meta.Replicas, event.NodeID(node)) {
+				c.failedOver[p.TP] = true
+			}
+		}
+	}
 	if _, stopping := c.stoppingAt[event.NodeID(node)]; disturbs == fault.CleanStop && !stopping {
 		c.stoppingAt[event.NodeID(node)] = cl.Now()
 	}

@@ -56,7 +56,7 @@ func (n *node) othersWillServe() bool {
 	for _, o := range cl.nodes {
 		end := max(o.deadUntil, o.fullUntil, o.delays.slowUntil, o.delays.stall.until, slices.Max(o.partitionedUntil))
 		if o.up {
-			end = max(end, cl.PausedUntil(o.id))
+			end = max(end, cl.PausedUntil(o.id), o.delays.slowDoneAt)
 		}
 		if end > cl.now || o.up && (o.stopping || o.halted != 0) || !o.up && o.bootsAt > cl.now+restartSpread {
 			return false

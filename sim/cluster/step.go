@@ -145,6 +145,9 @@ func (w *worker) execute(e *event.Effect) bool {
 		return false
 	}
 	done := n.queueIO(e) + n.ioLatency(e)
+	if n.cl.now < n.delays.slowUntil {
+		n.delays.slowDoneAt = max(n.delays.slowDoneAt, done)
+	}
 	n.cl.schedule(item{at: done, kind: dueIO, a: uint64(n.incarnation), b: uint64(e.IO), node: n})
 	return true
 }
@@ -192,6 +195,7 @@ func (n *node) ioLatency(e *event.Effect) event.Time {
 type diskDelays struct {
 	slowUntil  event.Time
 	slowBy     event.Time // a factor
+	slowDoneAt event.Time // when the last slow operation completes, which can be long after slowUntil
 	flushDelay event.Time // added to each flush
 	stall      stall
 }
