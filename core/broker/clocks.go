@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -18,6 +19,8 @@ const (
 	clockPeriod = 10 * event.Second
 	// slowClockReading is the round trip above which a reading is too vague to replace an earlier one.
 	slowClockReading = 2 * event.Second
+	// unreadClocksWarning is how long a broker waits for its first reading before it warns.
+	unreadClocksWarning = 300 * event.Second
 )
 
 // peerClocks reads the wall clocks of a few other brokers, so that one wrong clock expires nothing early (K-30).
@@ -28,6 +31,8 @@ type peerClocks struct {
 	published event.PeerClocks
 	fallback  event.PeerClocks // applies while no peer has answered
 	warnAfter event.Time
+	// unreadSince is when the wait for the first reading began, or 0.
+	unreadSince event.Time
 }
 
 // peerClock is the wall clock of another broker.
@@ -169,13 +174,22 @@ func (mm *metadataManager) publishClocks(out *event.Buf) {
 func (mm *metadataManager) warnOfClock(out *event.Buf) {
 	c := &mm.clocks
 	doubt := c.local.Doubt()
-	if c.published.Awaited {
+	if !c.published.Awaited {
+		c.unreadSince = 0
+	} else if c.unreadSince = cmp.Or(c.unreadSince, mm.now); mm.now < c.unreadSince+unreadClocksWarning {
 		doubt.AheadMs = 0
 	}
 	if doubt == (event.ClockDoubt{}) || mm.now < c.warnAfter {
 		return
 	}
 	c.warnAfter = mm.now + 3600*event.Second
+	if c.published.Awaited && doubt.AheadMs > 0 {
+		out.Audit(event.Audit{
+			Request: "no other broker has reported its clock since this one started",
+			Detail:  "nothing expires by time meanwhile. Start the other brokers, or unregister those that are gone",
+		})
+		return
+	}
 	out.Hit("broker/clock-in-doubt")
 	out.Audit(event.Audit{
 		Request: "the clock of this host has jumped, or differs from those of other brokers",

@@ -24,6 +24,7 @@ type cluster struct {
 
 // packet is an in-flight request or response.
 type packet struct {
+	refused   bool
 	from, to  event.NodeID
 	isRequest bool
 	address   string          // the address that a request was sent to
@@ -169,7 +170,10 @@ func (c *cluster) deliver(l packet) {
 				status = event.StatusIOError
 			}
 			delete(c.stale, l.to)
-			c.packets = append(c.packets, packet{from: l.to, to: l.from, requestID: l.requestID, status: status})
+			c.packets = append(c.packets, packet{
+				from: l.to, to: l.from, requestID: l.requestID, status: status,
+				refused: status == event.StatusNotFound && !c.isolated[l.from] && !c.isolated[l.to],
+			})
 		} else if !w.down {
 			if l.status == event.StatusOK {
 				l.status = event.StatusIOError
@@ -190,7 +194,10 @@ func (c *cluster) deliver(l packet) {
 		})
 		return
 	}
-	w.step(event.Event{Kind: event.KindResponse, Peer: l.from, RequestID: l.requestID, Body: l.body, Status: l.status})
+	w.step(event.Event{
+		Kind: event.KindResponse, Peer: l.from, RequestID: l.requestID, Body: l.body, Status: l.status,
+		Refused: l.refused,
+	})
 }
 
 // create creates a topic through broker w.

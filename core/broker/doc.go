@@ -68,8 +68,8 @@
 //	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
 //	K-22  A broker reopens its stores only through recovery, and never sooner than its backoff allows.
-//	K-23  ImageConfirmed follows an image that has every election from before its request, unless the peers have shown
-//	      that the cluster has no controller.
+//	K-23  ImageConfirmed follows an image that has every election from before its request, unless a majority of the
+//	      voters is not running or, for a shard, the peers have shown that the cluster has no controller.
 //	K-30  A broker expires nothing by a time that only its own clock has reached, and dates nothing earlier than all
 //	      the other clocks that it has read.
 //

@@ -17,7 +17,7 @@ import (
 //     the ends of their logs, that image has every election that preceded the ConfirmImage (K-23).
 //   - While the image is stale, the broker asks all others whether theirs is stale too. If a majority of the brokers
 //     says so, and none disagrees, there is no controller that could replace a leader. Otherwise this broker is cut
-//     off.
+//     off. That only decides whether it acknowledges acks=1, because it says nothing about earlier controllers.
 
 // survey holds the responses of the peers. The requests are numbered by rounds, and each peer has at most one.
 type survey struct {
@@ -118,7 +118,7 @@ func (mm *metadataManager) onSurveyResponse(ev *event.Event, out *event.Buf) boo
 	p := &s.peers[i]
 	p.seq = 0
 	reply, _ := ev.Body.(*event.Introduced)
-	if reply != nil && reply.Cluster == mm.cluster || reply == nil && ev.Status == event.StatusNotFound {
+	if reply != nil && reply.Cluster == mm.cluster || ev.Refused {
 		p.answered, p.reply, p.intervals = p.asked, reply, 0
 	}
 	mm.releaseConfirmations(out)
@@ -141,25 +141,71 @@ func (mm *metadataManager) describeMetadata(sender event.NodeID, reply *event.In
 	}
 }
 
-// isCutOff reports whether the image is stale although the cluster may have a controller.
-func (mm *metadataManager) isCutOff() bool {
+// isCutOff reports whether the image is stale although the cluster may have a controller, or may have had one since.
+// Only the responses from the given round on can show that it has none.
+func (mm *metadataManager) isCutOff(round uint64) bool {
 	if !mm.isStale() {
 		return false
 	}
 	stale := 1 // this broker
 	for i := range mm.survey.peers {
 		switch p := &mm.survey.peers[i]; {
-		case p.reply == nil || p.intervals > mm.times.intervalsIn(mm.times.session):
+		case p.reply == nil || !mm.isRecent(p):
 		case !p.reply.Stale:
 			return true
-		default:
+		case p.answered >= round:
 			stale++
 		}
 	}
 	if mutant.Enabled(mutant.LostQuorumIsCutOff) {
 		return true
 	}
-	return stale < quorum.Majority(mm.image.BrokerCount())
+	return stale < quorum.Majority(mm.image.BrokerCount()) || mm.votersKnowMore()
+}
+
+func (mm *metadataManager) isRecent(p *surveyedPeer) bool {
+	return p.intervals <= mm.times.intervalsIn(mm.times.session)
+}
+
+// votersKnowMore reports whether a majority of the voters responds, with records that the image lacks. Those may hold
+// an election. Such voters soon elect a controller, so the wait for it is short.
+func (mm *metadataManager) votersKnowMore() bool {
+	v := mm.countVoters(mm.isRecent)
+	return v.covered+v.ahead >= v.majority && v.covered < v.majority
+}
+
+// voterCount classifies the voters by their responses.
+type voterCount struct {
+	covered  int // The published image reaches the end of their logs.
+	ahead    int // It does not.
+	stopped  int // They refuse connections.
+	majority int
+}
+
+func (mm *metadataManager) countVoters(counts func(*surveyedPeer) bool) voterCount {
+	voters, next := mm.log.Voters(), int64(0)
+	if im := mm.publisher.image; im != nil {
+		next = im.Offset() + 1
+	}
+	n := voterCount{majority: quorum.Majority(len(voters))}
+	for _, v := range voters {
+		end := int64(-1)
+		switch p := mm.survey.peer(v.Node); {
+		case v.VoterID == mm.self().VoterID:
+			end = mm.log.End()
+		case p == nil || p.answered == 0 || !counts(p):
+		case p.reply == nil:
+			n.stopped++
+		case p.reply.Self.VoterID == v.VoterID:
+			end = p.reply.MetadataEnd
+		}
+		if end > next {
+			n.ahead++
+		} else if end >= 0 {
+			n.covered++
+		}
+	}
+	return n
 }
 
 // releaseConfirmations responds to the requests whose round has confirmed the image, and drops the expired ones.
@@ -181,24 +227,14 @@ func (mm *metadataManager) releaseConfirmations(out *event.Buf) {
 
 // isConfirmed reports whether the published image has every election that was committed before c was requested.
 func (mm *metadataManager) isConfirmed(c confirmation) bool {
-	if mm.isStale() && !mm.isCutOff() {
+	v := mm.countVoters(func(p *surveyedPeer) bool { return p.answered >= c.round })
+	switch {
+	case v.covered >= v.majority:
 		return true
+	case c.from.Role == event.RoleRouter:
+		// The last brokers that run must still let consumers find the end of their partitions. A firewall can refuse
+		// connections too, so that is no reason to acknowledge writes.
+		return len(mm.log.Voters())-v.stopped < v.majority
 	}
-	voters, next := mm.log.Voters(), mm.publisher.image.Offset()+1
-	covered, stopped := 0, 0
-	for _, v := range voters {
-		switch p := mm.survey.peer(v.Node); {
-		case v.VoterID == mm.self().VoterID && mm.log.End() <= next:
-			covered++
-		case p == nil || p.answered < c.round:
-		case p.reply == nil:
-			stopped++
-		case p.reply.Self.VoterID == v.VoterID && 0 <= p.reply.MetadataEnd && p.reply.MetadataEnd <= next:
-			covered++
-		}
-	}
-	// The last broker that runs must still let consumers find the end of its partitions. A firewall can refuse
-	// connections too, so that is no reason to acknowledge writes.
-	majority := quorum.Majority(len(voters))
-	return covered >= majority || c.from.Role == event.RoleRouter && len(voters)-stopped < majority
+	return mm.isStale() && !mm.isCutOff(c.round)
 }

@@ -34,7 +34,10 @@ func (mm *metadataManager) checkFreshness(out *event.Buf) {
 		f.counted, f.intervals = f.confirmedAt, 0
 	}
 	mm.continueSurvey(out)
-	state := event.ImageStale{Stale: mm.isStale(), CutOff: mm.isCutOff()}
+	state := event.ImageStale{Stale: mm.isStale(), CutOff: mm.isCutOff(0)}
+	if state.Stale && mm.votersKnowMore() {
+		out.Hit("broker/stale-behind-voters")
+	}
 	if state == f.announced {
 		return
 	}

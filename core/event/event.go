@@ -23,7 +23,7 @@ const (
 	// RequestID.
 	KindMessage
 	// KindResponse completes an OpSendRequest. It sets Peer, RequestID and Body. A nil Body means failure: Status is
-	// StatusNotFound if the request was never sent because the peer is not listening, and StatusIOError if it may
+	// StatusNotFound if the request was never sent because no connection could be made, and StatusIOError if it may
 	// have arrived. If Data is set, it backs the records of a ReplicaFetched and is reused after the step, so the
 	// receiver must copy them.
 	KindResponse
@@ -51,9 +51,12 @@ type Event struct {
 	Data   []byte     // bytes read, within Effect.Data if that was set; immutable, and owned by the receiver
 	Files  []FileInfo // OpListDir: the entries, sorted by name
 
-	Peer   NodeID
-	Body   Body
-	Client *Identity
+	Peer NodeID
+	// Refused is set on a failed response if the peer's host has refused the connection. Unlike a timeout, that shows
+	// that the host can be reached, and that the peer is not running.
+	Refused bool
+	Body    Body
+	Client  *Identity
 }
 
 // Body is the payload of a request, response or internal message. It is always a pointer to a struct of this package.

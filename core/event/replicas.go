@@ -71,7 +71,7 @@ type ReplicaState struct {
 	// are 0 if there is none, or if the log has records of the current epoch.
 	PreviousEpoch int32
 	PreviousEnd   int64
-	// Restarted is set if the log is as the follower's process has found it, and has no record of the current epoch.
+	// Restarted is set if the follower has found the log at its start, and no leader has confirmed it yet.
 	Restarted bool
 }
 
@@ -107,6 +107,7 @@ type ReplicaResponse struct {
 	LastEpoch      int32 // the leader epoch of the record before it
 	Stream         int32 // from the request
 	Behind         bool  // the follower must get the next records on its catch-up session
+	Complete       bool  // a follower that has set Restarted has all committed records
 	Diverging      bool
 	DivergingEpoch int32 // the largest epoch of the leader's log that is <= the follower's last epoch; -1 for none
 	DivergingEnd   int64 // end offset of that epoch; the leader's log start offset if it is -1

@@ -45,7 +45,7 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 		LastEpoch: r.lastFetchedEpoch(), LogStart: r.log.Start(),
 		Flushed: r.log.Flushed(), HighWatermark: r.hw,
 	}}
-	f.Restarted = r.restarted && 0 <= f.LastEpoch && f.LastEpoch < f.LeaderEpoch
+	f.Restarted = r.unconfirmed || r.restarted && 0 <= f.LastEpoch && f.LastEpoch < f.LeaderEpoch
 	if r.cfg.DetectsRollback && 0 < f.LastEpoch && f.LastEpoch < f.LeaderEpoch {
 		if epoch, end := r.log.EndOffsetFor(f.LastEpoch - 1); epoch >= 0 && end > 0 {
 			f.PreviousEpoch, f.PreviousEnd = epoch, end
@@ -105,6 +105,7 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 	case resp.Diverging:
 		return r.decideTruncation(now, resp)
 	}
+	r.unconfirmed = r.unconfirmed && !resp.Complete
 	return r.decideAppend(resp, batches)
 }
 

@@ -97,7 +97,7 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 		return resp
 	}
 	r.recordProgress(p, f)
-	resp.HighWatermark = r.hw
+	resp.HighWatermark, resp.Complete = r.hw, r.ConfirmsFollower(&f.ReplicaState)
 	return resp
 }
 

@@ -97,6 +97,9 @@ type Replica struct {
 	ackedEnd   int64 // see IsReplaceable
 	// awaitsFollowers is set while a leader with an unconfirmed log waits for the other replicas.
 	awaitsFollowers bool
+	// wasInSync is set if this process has been in the ISR with a confirmed log, first in leader epoch inSyncSince.
+	wasInSync   bool
+	inSyncSince int32
 
 	// Follower state.
 	divergedAt        int64 // see Divergence

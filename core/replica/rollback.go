@@ -44,7 +44,7 @@ func (r *Replica) SetUnconfirmed() {
 	if mutant.Enabled(mutant.RestartedLogTrusted) {
 		return
 	}
-	r.unconfirmed, r.restarted = r.cfg.DetectsRollback, r.cfg.DetectsRollback
+	r.unconfirmed, r.restarted, r.wasInSync = r.cfg.DetectsRollback, r.cfg.DetectsRollback, false
 }
 
 // IsUnconfirmed reports whether no other replica has shown yet that this log has all committed records.
@@ -84,6 +84,9 @@ func (r *Replica) ExpireComparison(now event.Time) (expired bool) {
 // reviewConfirmation must be called before a replaces the assignment.
 func (r *Replica) reviewConfirmation(a *event.Assignment) {
 	old := &r.assignment
+	if !r.wasInSync && !r.unconfirmed && old.LeaderEpoch >= 0 && slices.Contains(old.ISR, r.cfg.Self) {
+		r.wasInSync, r.inSyncSince = true, old.LeaderEpoch
+	}
 	electable := slices.Contains(a.ISR, r.cfg.Self) || slices.Contains(a.ELR, r.cfg.Self)
 	wasOutside := old.LeaderEpoch >= 0 && !old.IsFuture && !r.inISROrELR() && !slices.Contains(old.Adding, r.cfg.Self)
 	isReadmitted := r.role == Follower && a.LeaderEpoch == old.LeaderEpoch &&
@@ -91,7 +94,7 @@ func (r *Replica) reviewConfirmation(a *event.Assignment) {
 	switch {
 	case !electable || a.IsFuture: // It becomes electable again only with all committed records.
 		r.unconfirmed = false
-	case isReadmitted: // On an idle partition, this is the only sign that the follower has caught up.
+	case isReadmitted:
 		r.unconfirmed = false
 	case wasOutside && a.Leader == r.cfg.Self && a.UncleanEpoch <= old.LeaderEpoch:
 		// A leader has yielded to this replica, which is ahead of that leader but perhaps not of all others.
@@ -106,6 +109,12 @@ func (r *Replica) confirmByLeader(leaderHW int64) {
 	if r.log.LastEpoch() == r.assignment.LeaderEpoch && r.log.End() >= leaderHW {
 		r.unconfirmed = false
 	}
+}
+
+// ConfirmsFollower reports whether the leader must set Complete in its response to a follower whose log matches. On an
+// idle partition, the follower has no other sign of that, and would wait for the other replicas after a failover.
+func (r *Replica) ConfirmsFollower(f *event.ReplicaState) bool {
+	return f.Restarted && r.role == Leader && !r.unconfirmed && r.epochStart <= r.hw && r.hw <= f.Offset
 }
 
 // confirmByFollowers confirms the log of a leader once no replica that is sure to have all committed records can be
@@ -175,8 +184,9 @@ func (r *Replica) isAhead(p *peer, f *FetchState) (ahead, proven bool) {
 		end = r.log.Start()
 	}
 	hasLaterEpoch := end < r.epochStart // The leader was elected with records from after the follower's last epoch.
-	// The other replicas may have confirmed each other's logs while the only complete one was down.
-	isLate := f.Restarted && !electable
+	// The other replicas may have confirmed each other's logs while the only complete one was down. That cannot be if
+	// this process was in sync when the follower got its last record, as after an ordinary crash of a leader.
+	isLate := f.Restarted && !electable && f.LastEpoch >= 0 && (!r.wasInSync || f.LastEpoch < r.inSyncSince)
 	switch {
 	case r.hw > end || !electable && (hasLaterEpoch || f.Flushed < end):
 		return false, false // The follower may lack committed records.

@@ -208,7 +208,7 @@ func (s *Set) servePartition(
 		a.Code = event.CodeOffsetOutOfRange
 		a.Producers = s.producerSnapshot(p, log.Start(), s.store.MaxBatch())
 	} else {
-		a.Behind = s.isBehind(p, f, st.Offset)
+		a.Behind, a.Complete = s.isBehind(p, f, st.Offset), p.replica.ConfirmsFollower(st)
 	}
 	redirects := a.Behind && !f.catchUp
 	at.onResponse(p, &a, redirects)
@@ -256,6 +256,7 @@ func (at *followerPosition) onResponse(p *Partition, a *event.ReplicaResponse, r
 	at.epoch = p.replica.Assignment().PartitionEpoch
 	at.state.LogStart = a.LogStart
 	at.state.HighWatermark = a.HighWatermark
+	at.state.Restarted = at.state.Restarted && !a.Complete
 }
 
 // advanceStream moves the position of f in p past the records that have been read for a.

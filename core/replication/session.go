@@ -287,6 +287,8 @@ func (s *Set) notifySessions(p *Partition) {
 			continue
 		case p.replica.Assignment().PartitionEpoch != x.epoch || p.endFor(st) > st.Offset || log.Start() > st.LogStart:
 			x.session.urgent = x.session.urgent || !x.throttled
+		case p.replica.ConfirmsFollower(st):
+			x.session.deadline = min(x.session.deadline, s.now+highWatermarkDelay)
 		case min(p.replica.HighWatermark(), p.endFor(st)) <= st.HighWatermark:
 			continue
 		case x.session.watermarks.allowed:

@@ -50,8 +50,8 @@
 //	     coordinators have fenced it.
 //	H-18  Every partition of a copy has reached the leader epoch of its topic's creation and last promotion.
 //	H-23  The shard uses a ShardWatch or a ShardRead only between its arrival and the response that returns it, and
-//	H-31  A leader that may have been replaced acknowledges only committed records. (by construction)
 //	     its sender does not use it meanwhile.
+//	H-31  A leader that may have been replaced acknowledges only committed records. (by construction)
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

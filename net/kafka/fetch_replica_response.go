@@ -113,6 +113,9 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 	if a.Behind {
 		e.addTag(tags, tagBehind, 0)
 	}
+	if a.Complete {
+		e.addTag(tags, tagComplete, 0)
+	}
 }
 
 // DecodeReplicaFetchResponse decodes a leader's response. Records and Producers alias body and are not validated.
@@ -189,6 +192,8 @@ func (w *scanner) replicaResponse(topic event.UUID) event.ReplicaResponse {
 			a.Stream = r.int32()
 		case tagBehind:
 			a.Behind = true
+		case tagComplete:
+			a.Complete = true
 		case tagProducers:
 			a.Producers = value
 		case tagStartEpoch:

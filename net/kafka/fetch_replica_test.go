@@ -271,6 +271,7 @@ func drawReplicaFetchResponse(t *rapid.T) *event.ReplicaFetched {
 		}
 		a.Stream = rapid.Int32().Draw(t, "stream")
 		a.Behind = rapid.Bool().Draw(t, "behind")
+		a.Complete = rapid.Bool().Draw(t, "complete")
 		a.HasStartEpoch = rapid.Bool().Draw(t, "has start epoch")
 		if a.HasStartEpoch {
 			a.StartEpoch = rapid.Int32Range(0, 3).Draw(t, "start epoch")
@@ -313,6 +314,9 @@ func responseOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
 		streamTag(&part.UnknownTags, a.Stream)
 		if a.Behind {
 			part.UnknownTags.Set(tagBehind, []byte{})
+		}
+		if a.Complete {
+			part.UnknownTags.Set(tagComplete, []byte{})
 		}
 		n := len(resp.Topics)
 		if n == 0 || resp.Topics[n-1].TopicID != a.TP.Topic {

@@ -34,7 +34,8 @@ const (
 	tagWaited        = 10_113 // optional, int32: microseconds for which the leader held the request
 	tagSpace         = 10_115 // per partition, optional, one byte: which records the follower's full disk can take
 	tagPreviousEpoch = 10_117 // per partition, optional, int64 and int32: end and number of the epoch before the last
-	tagRestarted     = 10_118 // per partition, optional and empty: the log is as the follower has found it at its start
+	tagRestarted     = 10_118 // per partition, optional and empty: the follower's log dates from before its start
+	tagComplete      = 10_119 // per partition, optional and empty: such a follower has all committed records
 )
 
 // Tagged fields with which a client copies a cluster (ADR 0081). Other implementations ignore them.

@@ -154,6 +154,15 @@ func (c *Client) Disconnected(now event.Time, reason string) {
 	}
 }
 
+// Refused is Disconnected for a dial that the peer's host has refused, which the events of the requests then say.
+func (c *Client) Refused(now event.Time, reason string) {
+	earlier := len(c.done)
+	c.Disconnected(now, reason)
+	for i := range c.done[earlier:] {
+		c.done[earlier+i].Refused = true
+	}
+}
+
 // failAll marks the connection as down, updates the backoff and fails all pending requests.
 func (c *Client) failAll(now event.Time, reason string) {
 	if c.state != down {

@@ -183,8 +183,8 @@ func TestClient_BacksOffAfterDialFailure(t *testing.T) {
 		if !l.TakeActions().Dial && backoff > 0 {
 			t.Fatalf("attempt %d did not dial", i)
 		}
-		l.Disconnected(now, "refused")
-		if ev := onlyEvent(t, l); ev.Status != event.StatusNotFound || l.Reason() != "refused" {
+		l.Refused(now, "refused")
+		if ev := onlyEvent(t, l); ev.Status != event.StatusNotFound || !ev.Refused || l.Reason() != "refused" {
 			t.Fatalf("got %v with reason %q, want StatusNotFound and refused", &ev, l.Reason())
 		}
 		backoff = min(max(2*backoff, 4*event.Millisecond), 128*event.Millisecond)

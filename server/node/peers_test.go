@@ -185,7 +185,7 @@ func TestPeers_UnreachablePeerFailsFast(t *testing.T) {
 	for seq := range uint64(5) {
 		a.send(2, at, seq, &event.BrokerHeartbeat{Broker: 1})
 		// the request was never sent
-		if ev := a.nextEvent(); ev.Status != event.StatusNotFound || ev.RequestID.Seq != seq {
+		if ev := a.nextEvent(); ev.Status != event.StatusNotFound || !ev.Refused || ev.RequestID.Seq != seq {
 			t.Fatalf("got %v with status %s, want StatusNotFound", &ev, ev.Status)
 		}
 	}

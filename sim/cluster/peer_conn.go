@@ -222,7 +222,7 @@ func (pc *PeerConn) onDialDone(l *Link) {
 	}
 	pc.dialing = false
 	if l == nil {
-		pc.client.Disconnected(pc.n.now(), "refused")
+		pc.client.Refused(pc.n.now(), "refused")
 	} else {
 		pc.link = l
 		pc.client.Connected()

@@ -38,6 +38,7 @@ var Names = []string{
 	"broker/shards-added",
 	"broker/shutdown-unconfirmed",
 	"broker/snapshot-postponed",
+	"broker/stale-behind-voters",
 	"broker/stale-without-controller",
 	"broker/trash-evicted",
 	"broker/trash-expired",

@@ -347,6 +347,10 @@ func (c *connection) handleError(socket net.Conn, err error) {
 		return
 	}
 	c.socket = nil
-	c.client.Disconnected(c.peers.config.Now(), err.Error())
+	if socket == nil && errors.Is(err, syscall.ECONNREFUSED) {
+		c.client.Refused(c.peers.config.Now(), err.Error())
+	} else {
+		c.client.Disconnected(c.peers.config.Now(), err.Error())
+	}
 	c.unlockAndDeliver()
 }
