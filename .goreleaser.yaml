@@ -22,7 +22,7 @@ archives:
       - {src: README.md, info: *file}
       - {src: out/THIRD_PARTY_LICENSES, dst: THIRD_PARTY_LICENSES, info: *file}
       - {src: docs/*.md, info: *file}
-      - {src: "docs/{benchmarks,concepts,internals,operating,testing,using}/**", info: *file}
+      - {src: "docs/{benchmarks,concepts,findings,internals,operating,reference,testing,using}/**", info: *file}
       - {src: docs/deploy/**, info: *file}
 
 nfpms:
@@ -43,7 +43,7 @@ nfpms:
       - {src: docs/deploy/package/highwater.service, dst: /usr/lib/systemd/system/highwater.service, file_info: *file}
       - {src: docs/deploy/monitoring/*, dst: /usr/share/highwater/monitoring/, file_info: *file}
       - {src: docs/*.md, dst: /usr/share/doc/highwater/, file_info: *file}
-      - src: "docs/{benchmarks,concepts,internals,operating,testing,using}/**"
+      - src: "docs/{benchmarks,concepts,findings,internals,operating,reference,testing,using}/**"
         dst: /usr/share/doc/highwater # A final slash would put all files in one directory.
         file_info: *file
       - {src: LICENSE, dst: /usr/share/doc/highwater/copyright, file_info: *file}

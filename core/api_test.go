@@ -19,7 +19,7 @@ import (
 var identifiers = regexp.MustCompile(`\b[A-Z][\w*]*`)
 
 // TestPublicAPI pins what the table in docs/using/go-packages.md declares, and every type of this module that is
-// reachable from it. Changing or removing a line of the golden file can break users (ADR 0096).
+// reachable from it. Changing or removing a line of the golden file can break users.
 func TestPublicAPI(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(repository, "docs/using/go-packages.md"))
 	if err != nil {

@@ -26,7 +26,7 @@ type row struct {
 	reason   string
 }
 
-// policy is the allowed import graph. Changing it is an architectural decision and needs an ADR.
+// policy is the allowed import graph. Changing it is an architectural decision.
 var policy = []row{
 	{"core", "", "", "package core holds only documentation"},
 	{"core/invariant core/mutant core/rand core/recent core/wire", "", "", "base packages have no dependencies"},
@@ -194,7 +194,7 @@ var policy = []row{
 		"the tests of verify run the binary and read its report"},
 	{"server/verify", "core/acl core/event core/record linearizability/* server/admin server/admin/logs",
 		"github.com/twmb/franz-go",
-		"verification is a Kafka client, which hands its history to the checkers (ADR 0114)"},
+		"verification is a Kafka client, which hands its history to the checkers"},
 	{"server/admin",
 		"core/event core/metadata core/controller/planner net/kafka server/api server/config server/diagnostics " +
 			"server/sasl core/autocreated server/api/protocol server/admin/process server/diagnostics/finding",
@@ -218,7 +218,7 @@ var policy = []row{
 	{"server/admin/bundle", "server/admin server/admin/* server/diagnostics",
 		"github.com/twmb/franz-go golang.org/x/sync", "a bundle is collected by a Kafka client"},
 	{"server/clusterfile", "core/broker core/event core/metadata server/config", "go.yaml.in/yaml",
-		"a cluster file is checked by the definitions of the configs, without a cluster (ADR 0115)"},
+		"a cluster file is checked by the definitions of the configs, without a cluster"},
 	{"server/admin/export", "core/metadata server/admin server/clusterfile server/config", "github.com/twmb/franz-go",
 		"a cluster is exported by a Kafka client"},
 	{"server/admin/transactions", "server/admin", "github.com/twmb/franz-go",
@@ -298,10 +298,10 @@ var policy = []row{
 	{"sim/scenario/operator",
 		"core/* net/* server/admin server/admin/* server/api/protocol server/backup server/mirror/standby " +
 			"server/objectstore linearizability/* sim/*",
-		"github.com/twmb/franz-go", "the operator runs the code of the commands (ADR 0107)"},
+		"github.com/twmb/franz-go", "the operator runs the code of the commands"},
 	{"sim/shape sim/shape/* sim/highwatertest",
 		"core/* net/* server/api server/clusterfile server/config linearizability/* sim/*",
-		"github.com/twmb/franz-go/pkg/kmsg", "a user's cluster is configured as the server would be (ADR 0115)"},
+		"github.com/twmb/franz-go/pkg/kmsg", "a user's cluster is configured as the server would be"},
 	{"sim", "", "", "package sim holds only documentation"},
 	{"sim/*", "core/* net/* server/api server/quota server/api/protocol linearizability/* sim/*",
 		"github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
@@ -330,11 +330,11 @@ var never = []ban{
 	{"sim/* server/api server/node", "server/schema server/schema/*",
 		"users of the simulator do not compile the schema libraries"},
 	{"sim/cluster", "sim/check sim/check/* sim/scenario sim/scenario/* sim/workload sim/world sim/load",
-		"the simulated cluster knows no plan, workload or checker (ADR 0162)"},
+		"the simulated cluster knows no plan, workload or checker"},
 	{"sim/world", "sim/scenario/operator",
-		"its users do not compile the commands, so its caller supplies the operator (ADR 0162)"},
+		"its users do not compile the commands, so its caller supplies the operator"},
 	{"sim/highwatertest", "sim/check sim/scenario sim/scenario/* sim/workload",
-		"the tests of applications run no plan (ADR 0162)"},
+		"the tests of applications run no plan"},
 	{"core/replica", "core/metadata/raft", "only core/broker combines them"},
 	{"core/metadata/raft", "core/replica", "only core/broker combines them"},
 	{"core/controller/active", "core/broker core/metadata/metalog core/shard core/store core/coretest/memdisk",

@@ -28,7 +28,7 @@ var checkedBy = regexp.MustCompile(` \(checked by ([a-z-]+)\)`)
 // Paths relative to this package.
 const (
 	repository     = ".."
-	invariantsPage = "../docs/internals/invariants.md"
+	invariantsPage = "../docs/reference/invariants.md"
 	rulesPage      = "../docs/internals/rules.md"
 )
 
@@ -54,7 +54,7 @@ type catalog struct {
 }
 
 // TestInvariants verifies that every checked invariant is documented, that every documented one is checked, tested or
-// marked, and that docs/internals/invariants.md is current. Run it with -update to regenerate the page.
+// marked, and that docs/reference/invariants.md is current. Run it with -update to regenerate the page.
 func TestInvariants(t *testing.T) {
 	b := loadCatalog(t)
 	for _, l := range b.invariants {
@@ -372,7 +372,7 @@ func (l *invariant) tier() string {
 	return ""
 }
 
-// page renders docs/internals/invariants.md.
+// page renders docs/reference/invariants.md.
 func (b *catalog) page() string {
 	var w strings.Builder
 	w.WriteString(pageHead)
@@ -431,7 +431,8 @@ invariant: it produces an error.
 | simulation | the named [property](#simulator-checkers) or the simulated disk, because it spans several steps |
 | tests | tests in the package that mention it |
 
-Numbers with a dash, such as J-4, are invariants. Those without, such as WAL4, are [design rules](rules.md).
+Numbers with a dash, such as J-4, are invariants. Those without, such as WAL4, are
+[design rules](../internals/rules.md).
 
 ## Invariants by package
 `
@@ -444,8 +445,8 @@ above as ` + "`assertion-J-4`" + `.
 
 A violated promise or invariant fails the run. A prediction describes the current implementation, and its violation is
 [a warning](../testing/sweeps.md#failures-and-warnings) unless the run is strict. The floor is the least number of
-default seeds in which the [check must apply](sweep-coverage.md#how-often-each-check-applies), for each 1,000 that are
-not dense.
+default seeds in which the [check must apply](../internals/sweep-coverage.md#how-often-each-check-applies), for each
+1,000 that are not dense.
 
 | property | class | floor | statement | checked in |
 |---|---|--:|---|---|

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Every fuzz target must be listed with its package in testing/fuzzing.md.
+// Every fuzz target must be listed with its package in reference/fuzz-targets.md.
 func TestFuzzing_ListsEveryTarget(t *testing.T) {
-	page, err := os.ReadFile("testing/fuzzing.md")
+	page, err := os.ReadFile("reference/fuzz-targets.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestFuzzing_ListsEveryTarget(t *testing.T) {
 		for _, m := range targets.FindAllStringSubmatch(string(text), -1) {
 			found++
 			if !listed(path.Dir(name), m[1]) {
-				t.Errorf("%s: Fuzz%s is not listed in testing/fuzzing.md", path.Dir(name), m[1])
+				t.Errorf("%s: Fuzz%s is not listed in reference/fuzz-targets.md", path.Dir(name), m[1])
 			}
 		}
 		return err

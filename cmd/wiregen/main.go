@@ -1,4 +1,4 @@
-// Wiregen generates the codecs of core/event (ADR 0095). Run it with
+// Wiregen generates the codecs of core/event (docs/internals/design/interfaces.md#typed-operations). Run it with
 //
 //	go generate ./core/event
 //

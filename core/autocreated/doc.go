@@ -1,5 +1,5 @@
 // Package autocreated finds out whether an automatically created topic is empty, so that a recovery may take its name
-// (ADR 0099). Undelete, restore and mirror all follow the same steps:
+// (docs/internals/design/recovery.md#what-a-recovery-carries). Undelete, restore and mirror all follow the same steps:
 //
 //	live --empty--> one metadata batch moves it to the trash --empty--> purged
 //	  |             and gives its name to the recovered topic

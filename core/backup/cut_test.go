@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// The key of an offset has the name that its topic had when the group was last used (ADR 0080).
+// The key of an offset has the name that its topic had when the group was last used.
 func TestOffsets_FollowTheTopicID(t *testing.T) {
 	undeleted, reused, deleted := event.UUID{1}, event.UUID{2}, event.UUID{3}
 	snapshot := &Snapshot{Topics: []*Topic{

@@ -1,5 +1,6 @@
-// Package backup decides what a backup of a running cluster contains: a consistent cut of all its logs (ADR 0081). It
-// does no I/O. The command line and the simulator each give it an Environment.
+// Package backup decides what a backup of a running cluster contains: a consistent cut of all its logs
+// (docs/internals/design/recovery.md#backups). It does no I/O. The command line and the simulator each give it an
+// Environment.
 //
 //	cluster --Fetch--> Copier --batches--> Environment.Store --> objects
 //	                     |                                          |
@@ -23,8 +24,9 @@
 // leader has changed, or compaction has overtaken the last copy, the Copier keeps what it has copied and starts again.
 // Topics that are created or deleted meanwhile do not end an attempt (topics.go).
 //
-// A partition or transaction that keeps failing is given up, and the backup is then partial (ADR 0098). Such a log
-// keeps what has been copied of it. BA-1 to BA-4 hold for the rest.
+// A partition or transaction that keeps failing is given up, and the backup is then partial
+// (docs/internals/design/recovery.md#backups). Such a log keeps what has been copied of it. BA-1 to BA-4 hold for the
+// rest.
 //
 // # Several backups
 //

@@ -264,7 +264,7 @@ func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd
 }
 
 // hasMissedRemovals reports whether the leader may have removed a tombstone for a copied record, or the marker of a
-// transaction that is open in the copy. A follower applies the same rules (ADR 0035, ADR 0040).
+// transaction that is open in the copy. A follower applies the same rules.
 func (c *Copier) hasMissedRemovals(l *Log, result *event.FetchPartitionReply) bool {
 	if mutant.Enabled(mutant.BackupMissesTombstones) {
 		return false

@@ -192,7 +192,7 @@ func (s *Snapshot) topicWithID(id event.UUID, name string) *Topic {
 }
 
 // locate returns the topic and the log that o refers to, or nil if they have been deleted. The ID decides, because the
-// name in an offset's key is out of date for a while after its topic has been deleted or undeleted (ADR 0080).
+// name in an offset's key is out of date for a while after its topic has been deleted or undeleted.
 func (s *Snapshot) locate(o *Offset) (*Topic, *Log) {
 	t := s.Topic(o.Topic)
 	if !o.TopicID.IsZero() {

@@ -11,9 +11,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Other clients may create and delete topics more often than an attempt can finish, so neither ends one (ADR 0152). A
-// deleted topic leaves the backup. A topic that is created after the last refresh is left to the next backup, unless a
-// transaction in the cut has used it.
+// Other clients may create and delete topics more often than an attempt can finish, so neither ends one
+// (docs/internals/design/recovery.md#backups). A deleted topic leaves the backup. A topic that is created after the
+// last refresh is left to the next backup, unless a transaction in the cut has used it.
 
 // leaderWait is how long the leaders of a new topic may take to learn of it.
 const leaderWait = event.Second

@@ -8,7 +8,8 @@ import (
 
 // The active controller refuses to register a second process with the ID of a running broker. That is too late for a
 // copy of a voter's disk, which would have taken part in the quorum by then. So a process that starts also sends a
-// claim to each address at which it learns that the cluster expects its ID (ADR 0180):
+// claim to each address at which it learns that the cluster expects its ID
+// (docs/internals/design/cluster.md#copies-of-a-disk):
 //
 //	new process                  running broker              active controller
 //	  | --RegisterBroker------------> |                             |

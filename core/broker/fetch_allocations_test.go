@@ -10,7 +10,7 @@ import (
 )
 
 // A consumer at the end of 48 partitions on two workers gets a batch from half of them with each fetch, while the other
-// half are idle (ADR 0158).
+// half are idle.
 func TestFetch_SteadySessionAllocations(t *testing.T) {
 	if invariant.Expensive {
 		t.Skip("the expensive checks allocate")

@@ -8,7 +8,7 @@ import (
 )
 
 // Heartbeats show only that a broker can reach the active controller. Other broken links are found as follows
-// (ADR 0067):
+// (docs/internals/design/replication.md#broken-links):
 //
 //	broker A                       broker B         active controller
 //	  | --replica fetch, relay--X     |                  |

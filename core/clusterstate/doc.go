@@ -1,5 +1,5 @@
 // Package clusterstate declares each kind of state that a cluster has, and how each method of recovery carries it
-// (ADR 0099).
+// (docs/internals/design/recovery.md#what-a-recovery-carries).
 //
 //	record types, config resources, internal topics --a test requires a kind for each--> Kinds
 //	Kinds --> the table in docs/operating/copied-state.md

@@ -11,7 +11,7 @@ import (
 // replaceTopic returns the records of create, which gives a topic the name. Unless old is zero, they follow records
 // that move that automatically created topic to the trash. The name is never free, so no client can create it again.
 //
-// The controller cannot see whether the topic is empty, so it never erases it (ADR 0099).
+// The controller cannot see whether the topic is empty, so it never erases it.
 func (c *Controller) replaceTopic(
 	im *metadata.Image, name string, old event.UUID, create func(*metadata.Image) ([]metadata.Record, *rejection),
 ) ([]metadata.Record, *rejection) {

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// This file chooses the topic IDs and leader epochs of copies (ADR 0101).
+// This file chooses the topic IDs and leader epochs of copies (docs/internals/design/recovery.md#cutover).
 
 const (
 	// epochClockStart is the start of 2026 in Unix seconds. A copy's epochs are at least the seconds since then.

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// fenceTopic makes a topic read-only (ADR 0100). Each partition begins a leader epoch, so a leader that responds in the
+// fenceTopic makes a topic read-only. Each partition begins a leader epoch, so a leader that responds in the
 // current epoch of a fenced topic has appended nothing but markers in it.
 func fenceTopic(im *metadata.Image, fence event.Fence) ([]metadata.Record, *rejection) {
 	t := im.Topic(fence.Topic)
@@ -44,7 +44,7 @@ func removeFences(im *metadata.Image, mirror string) (records []metadata.Record)
 	return records
 }
 
-// failBack truncates a fenced topic and makes it part of a mirror, in one batch (ADR 0082).
+// failBack truncates a fenced topic and makes it part of a mirror, in one batch.
 //
 // Each leader becomes the only electable replica, as in an unclean election. The others join the ISR again once their
 // logs match its log, so the replicas agree even if some cannot truncate theirs in place.

@@ -8,7 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// This file records what self-healing should restore, and what it must leave as an operator has chosen (ADR 0104).
+// This file records what self-healing should restore, and what it must leave as an operator has chosen
+// (docs/internals/design/cluster.md#self-healing).
 
 // spreadGoals returns the goals of the new partitions of t, numbered from first, that the controller has spread over
 // fewer racks than it would have if all brokers were active.

@@ -9,8 +9,8 @@ import (
 )
 
 // A leader that works is replaced in two steps, so that its successor has the records acknowledged with acks=1 (C-22,
-// ADR 0138). The first record only names the successor, and the second follows the leader's event.ProposeHandover.
-// Failovers do not wait: any change of the leader ends the handover.
+// docs/internals/design/replication.md#handover). The first record only names the successor, and the second follows the
+// leader's event.ProposeHandover. Failovers do not wait: any change of the leader ends the handover.
 
 // hasWorkingLeader reports whether the present leader can be expected to confirm a handover.
 func (s *partitionChange) hasWorkingLeader(im *metadata.Image) bool {

@@ -8,7 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// This file keeps the replicas that may have the last copy of some records (ADR 0139).
+// This file keeps the replicas that may have the last copy of some records
+// (docs/internals/design/replication.md#last-copies).
 
 // validateDivergence checks the report of broker n that its replica has stopped. That replica no longer follows the
 // epochs, so only a later unclean election makes the report obsolete.

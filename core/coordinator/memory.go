@@ -12,7 +12,7 @@ import (
 )
 
 // Account is the memory of one object of a State. It counts against the principal that last changed the object, its
-// owner. A loaded object whose records name no owner counts against none until it is changed (ADR 0068).
+// owner. A loaded object whose records name no owner counts against none until it is changed.
 type Account struct {
 	bytes     int
 	principal string

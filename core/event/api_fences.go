@@ -1,6 +1,7 @@
 package event
 
-// This file defines the operations with which a failback keeps clients from changing its topics (ADR 0100).
+// This file defines the operations with which a failback keeps clients from changing its topics
+// (docs/internals/design/recovery.md#failback).
 
 // Fence makes a topic read-only until its failback is complete or canceled. Its leaders append only transaction
 // markers, no transaction can add it, and no group can make progress in it.

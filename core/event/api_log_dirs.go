@@ -20,7 +20,7 @@ type LogDir struct {
 // ShardPath returns the path of one of d's shards. DescribeLogDirs and AlterReplicaLogDirs use it to name the shard.
 func (d *LogDir) ShardPath(shard int) string { return d.Path + "/shard-" + strconv.Itoa(shard) }
 
-// Layout is the part of a broker's registration with which the controller chooses shards for replicas (ADR 0087). It
+// Layout is the part of a broker's registration with which the controller chooses shards for replicas. It
 // is immutable.
 type Layout struct {
 	Dirs     []LogDir `wire:"1"` // only Path and Shards are set

@@ -1,7 +1,7 @@
 package event
 
-// This file defines the operations on mirrors (ADR 0060). They fail with CodeResourceNotFound if the mirror does not
-// exist. Package metadata names the states and the configs.
+// This file defines the operations on mirrors (docs/internals/design/recovery.md#mirrors). They fail with
+// CodeResourceNotFound if the mirror does not exist. Package metadata names the states and the configs.
 
 // CreateMirror creates a mirror, or fails with CodeDuplicateResource.
 //
@@ -30,7 +30,7 @@ type AlterMirror struct {
 	ValidateOnly bool          `wire:"4"`
 }
 
-// PromoteMirror makes the topics of a mirror writable, once they have everything from an idle source (ADR 0061). The
+// PromoteMirror makes the topics of a mirror writable, once they have everything from an idle source. The
 // response does not wait for that.
 //
 //wire:operation
@@ -66,7 +66,7 @@ type DeleteMirror struct {
 	ValidateOnly bool   `wire:"2"`
 }
 
-// FailBack truncates a topic and makes it part of a mirror, in one metadata batch (ADR 0082). It fails with
+// FailBack truncates a topic and makes it part of a mirror, in one metadata batch. It fails with
 // CodeInvalidUpdateVersion if the topic has changed since the client planned the truncations.
 //
 //wire:operation
@@ -83,8 +83,8 @@ type FailBack struct {
 	FenceEpoch int32 `wire:"5"`
 }
 
-// CreateMirrorTopic creates a topic that only the mirror in Origin may write. A client may send it for a restore
-// (ADR 0081). The other fields are as in CreateTopic.
+// CreateMirrorTopic creates a topic that only the mirror in Origin may write. A client may send it for a restore. The
+// other fields are as in CreateTopic.
 //
 //wire:operation
 type CreateMirrorTopic struct {
@@ -181,7 +181,7 @@ type DescribeOriginsReply struct {
 	Promoted   []TopicOrigin `wire:"3"` // the other topics that have an origin
 }
 
-// ReportBackup records that a backup is in progress or complete (ADR 0081). It is always committed, so the broker that
+// ReportBackup records that a backup is in progress or complete. It is always committed, so the broker that
 // acknowledges it has current metadata.
 //
 //wire:operation

@@ -7,7 +7,7 @@ type Produce struct {
 	Partitions []ProducePartition
 	Txn        *ProduceTxn // nil if the request has no transactional ID
 	// Restore is set if the batches come from a backup. Each is appended only at its own base offset, and a partition
-	// may be listed once for each of its batches (ADR 0081).
+	// may be listed once for each of its batches.
 	Restore bool
 }
 
@@ -41,7 +41,7 @@ type ProducePartition struct {
 	// connection's buffer and is valid until the response is sent.
 	Batch []byte
 	// Earliest is the smallest record timestamp in milliseconds, or -1 if there is none. The protocol layer computes
-	// it; the shard checks it against the topic configuration at append time (docs/internals/adr/0012).
+	// it; the shard checks it against the topic configuration at append time.
 	Earliest int64
 	// NullKey is set if a record has no key, which a compacted topic rejects.
 	NullKey bool

@@ -96,7 +96,7 @@ type ShareFetch struct {
 	Quota                         FetchQuota // set by the I/O layer; nil if the client has none
 }
 
-// FetchQuota is the byte rate that a request shares with other connections (ADR 0151).
+// FetchQuota is the byte rate that a request shares with other connections.
 type FetchQuota interface {
 	// Take charges bytes of records, or reports that the quota does not allow them now. It does not wait.
 	Take(now Time, bytes int) bool

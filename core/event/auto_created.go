@@ -1,7 +1,7 @@
 package event
 
 // ListAutoCreatedTopics lists the topics that the cluster has created on demand, and that a recovery may therefore
-// replace while they are empty (ADR 0099). It lists those with the given name, or all if that is empty.
+// replace while they are empty. It lists those with the given name, or all if that is empty.
 //
 //wire:operation
 type ListAutoCreatedTopics struct {

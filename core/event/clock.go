@@ -1,6 +1,6 @@
 package event
 
-// ClockDoubt is how wrong the broker's wall clock may be (ADR 0156). Neither field is negative, and both are 0 while
+// ClockDoubt is how wrong the broker's wall clock may be. Neither field is negative, and both are 0 while
 // the clock runs steadily and agrees with those of the other brokers.
 type ClockDoubt struct{ AheadMs, BehindMs int64 }
 

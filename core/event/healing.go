@@ -2,7 +2,8 @@ package event
 
 import "slices"
 
-// This file defines the load reports from which the active controller heals the cluster, and its status (ADR 0086).
+// This file defines the load reports from which the active controller heals the cluster, and its status
+// (docs/internals/design/cluster.md#self-healing).
 //
 //	I/O layer --DiskSpace--> metadata manager --MeasureLoad--> shards
 //	                           |          ^-------ShardLoad-----'
@@ -167,7 +168,7 @@ type HealingNote struct {
 	AtMs   int64  `wire:"5"` // when the action was taken or the wait began, in Unix milliseconds
 }
 
-// The kinds of the waits that name a degraded broker (ADR 0145).
+// The kinds of the waits that name a degraded broker.
 const (
 	WaitSlowDisk  = "disk-slow"
 	WaitSlowLinks = "links-slow"

@@ -49,7 +49,7 @@ type MirrorResult struct {
 	Error string
 }
 
-// MirrorCopy asks the I/O layer to copy users, ACLs, quotas and the schemas of MirrorSource.Registry once (ADR 0082).
+// MirrorCopy asks the I/O layer to copy users, ACLs, quotas and the schemas of MirrorSource.Registry once.
 type MirrorCopy struct {
 	Users, ACLs, Quotas bool
 	Local               string // a regular expression for the principals to leave alone
@@ -64,7 +64,7 @@ type MirrorCopied struct {
 	Problems, Notes []string
 }
 
-// Truncation makes every replica of a partition discard committed records, when its topic fails back (ADR 0082). The
+// Truncation makes every replica of a partition discard committed records, when its topic fails back. The
 // zero value discards nothing.
 type Truncation struct {
 	Epoch       int32 `wire:"1"` // the first leader epoch after the truncation; batches from it on are not affected

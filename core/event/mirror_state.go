@@ -62,8 +62,8 @@ type TopicOrigin struct {
 	Promotion int32     `wire:"21"` // the leader epoch that the topic starts
 }
 
-// CopyState tells a topic apart from the one in another cluster that has the same clients, and may have the same ID
-// (ADR 0101). It outlasts a change of the origin.
+// CopyState tells a topic apart from the one in another cluster that has the same clients, and may have the same ID. It
+// outlasts a change of the origin.
 type CopyState struct {
 	RemoteID      UUID  `wire:"1"` // replaces the topic ID in remote storage, unless it is zero
 	FirstEpoch    int32 `wire:"2"` // Lower leader epochs are those of other clusters.

@@ -4,8 +4,9 @@ import "github.com/highwater-log/highwater/core/wire"
 
 //go:generate go run ../../cmd/wiregen
 
-// WireMessage is a Body that can leave the process in Highwater's own encoding (ADR 0095). The directive wire:message
-// makes a struct a WireMessage. The name of the type is then part of the protocol.
+// WireMessage is a Body that can leave the process in Highwater's own encoding
+// (docs/internals/design/interfaces.md#typed-operations). The directive wire:message makes a struct a WireMessage. The
+// name of the type is then part of the protocol.
 type WireMessage interface {
 	Body
 	wire.Named

@@ -3,7 +3,7 @@ package event
 // MaxCopiedShareOffsets limits the offsets of a CopyShareOffsets request.
 const MaxCopiedShareOffsets = 500
 
-// CopyShareOffsets gives a share group the start offsets that it has in a mirror's source or in a backup (ADR 0099).
+// CopyShareOffsets gives a share group the start offsets that it has in a mirror's source or in a backup.
 // It must be sent to the group's coordinator, which creates the group if necessary. It fails with
 // CodeIllegalGeneration unless the mirror has the given revision. After other errors, some offsets may be stored.
 //

@@ -1,7 +1,8 @@
 package event
 
-// Task is a computation that would make a step too long, because it grows with the cluster (ADR 0124). The I/O layer
-// runs it on another thread, while its owner goes on with other events.
+// Task is a computation that would make a step too long, because it grows with the cluster
+// (docs/internals/design/io.md#tasks). The I/O layer runs it on another thread, while its owner goes on with other
+// events.
 //
 //	owner --OpRunTask--> I/O layer: Run --KindMessage with the Task as its Body--> owner: Buf.EndTask
 type Task struct {

@@ -1,7 +1,8 @@
 package event
 
-// This file defines the operations on the trash (ADR 0080). Each names a topic by the name that it has or had, to which
-// ACLs apply, and by its ID. It fails with CodeUnknownTopicOrPartition unless both match.
+// This file defines the operations on the trash (docs/internals/design/recovery.md#the-trash). Each names a topic by
+// the name that it has or had, to which ACLs apply, and by its ID. It fails with CodeUnknownTopicOrPartition unless
+// both match.
 
 // ListDeletedTopics lists the deleted topics that had the given name, or all if it is empty.
 //

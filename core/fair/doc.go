@@ -1,4 +1,5 @@
-// Package fair divides a limited resource among principals, so that none of them can take all of it (ADR 0068).
+// Package fair divides a limited resource among principals, so that none of them can take all of it
+// (docs/internals/design/coordinators.md#shared-pools).
 //
 // A principal may hold a percentage of what the other principals leave. With a share of 75:
 //

@@ -1,5 +1,6 @@
-// Package flow shares a broker's links and disks. Writes follow the measured pace of the replicas (ADR 0143). Bulk
-// traffic gets what the other traffic leaves of a bandwidth that the operator has configured (ADR 0172).
+// Package flow shares a broker's links and disks. Writes follow the measured pace of the replicas
+// (docs/internals/design/replication.md#pacing-writes). Bulk traffic gets what the other traffic leaves of a bandwidth
+// that the operator has configured (docs/internals/design/replication.md#bulk-traffic).
 //
 //	producers --> Queue --> Window, one for each follower --> Path --> follower's disk
 //	              takes     bounds the bytes that are           sizes the fetches

@@ -6,7 +6,7 @@
 //		invariant.Violated("R-3: high watermark %d above log end %d", r.hw, l.End())
 //	}
 //
-// The message starts with the invariant's number in docs/internals/invariants.md. On a violation the server dumps its
+// The message starts with the invariant's number in docs/reference/invariants.md. On a violation the server dumps its
 // recent trace and exits, and the simulator fails the run. Checks are enabled in every build, except that those
 // costing more than O(1) are guarded by Expensive.
 package invariant

@@ -100,7 +100,7 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 // AutoReplication is the topic config that allows the controller to add replicas to an internal topic.
 const AutoReplication = "auto.replication.enable"
 
-// ReplicatesAutomatically reports whether the controller may add replicas to the named topic (ADR 0066).
+// ReplicatesAutomatically reports whether the controller may add replicas to the named topic.
 func (im *Image) ReplicatesAutomatically(topic string) bool {
 	if !IsCoordinatorTopic(topic) && topic != SchemasTopic {
 		return false

@@ -10,7 +10,7 @@ import (
 // keyAutoCreated is the API key of AutoCreatedRecord, far above Kafka's.
 const keyAutoCreated = 10_021
 
-// AutoCreatedRecord marks a topic that the cluster has created on demand (ADR 0099). A TopicNameRecord removes the
+// AutoCreatedRecord marks a topic that the cluster has created on demand. A TopicNameRecord removes the
 // mark, and only a recovery that replaces the topic sets it again in the trash.
 type AutoCreatedRecord struct {
 	Topic event.UUID

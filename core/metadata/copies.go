@@ -9,7 +9,8 @@ import (
 	"github.com/highwater-log/highwater/core/wire"
 )
 
-// This file has the state that lets the clients of another cluster continue with a copy of its topics (ADR 0101).
+// This file has the state that lets the clients of another cluster continue with a copy of its topics
+// (docs/internals/design/recovery.md#cutover).
 
 // MinProducerID is the lowest producer ID that a cluster allocates. Lower ones are left to clusters that count from 0,
 // as Kafka does and builds before commit 1e2a1d89 did.

@@ -9,7 +9,7 @@ import (
 
 const keyFence = 10_036
 
-// FenceRecord sets the fence of a topic, or removes it if Mirror is "" (ADR 0100).
+// FenceRecord sets the fence of a topic, or removes it if Mirror is "".
 type FenceRecord event.Fence
 
 func (*FenceRecord) apiKey() int16                    { return keyFence }

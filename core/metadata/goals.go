@@ -7,7 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/wire"
 )
 
-// API keys of the records that say what self-healing should restore (ADR 0104).
+// API keys of the records that say what self-healing should restore.
 const (
 	keySpreadGoal = 10_104
 	keyQuorumGoal = 10_105

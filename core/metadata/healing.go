@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Names of the broker configs for self-healing and continuous balancing (ADR 0086).
+// Names of the broker configs for self-healing and continuous balancing.
 const (
 	HealingEnable       = "self.healing.enable"
 	HealingFullPercent  = "self.healing.disk.full.percent"

@@ -82,7 +82,7 @@ type Broker struct {
 	InControlledShutdown bool
 	Directories          []event.UUID
 	Offline              []event.UUID  // those of Directories that this incarnation cannot write to
-	Slow                 bool          // it is degraded (ADR 0145), so it leads only what no other can
+	Slow                 bool          // it is degraded, so it leads only what no other can
 	Layout               *event.Layout // nil if it registered none
 }
 

@@ -47,7 +47,7 @@ const (
 	MirrorPaused    = "paused"
 	MirrorPromoting = "promoting" // running, until the target has everything
 	MirrorPromoted  = "promoted"  // final
-	// MirrorRestoring is the state of a mirror without a source, whose topics a client fills from a backup (ADR 0081).
+	// MirrorRestoring is the state of a mirror without a source, whose topics a client fills from a backup.
 	MirrorRestoring = "restoring"
 )
 

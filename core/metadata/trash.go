@@ -13,8 +13,9 @@ import (
 	"github.com/highwater-log/highwater/core/wire"
 )
 
-// A deleted topic keeps its ID, replicas and configs in the trash, under a name that is illegal for clients (ADR 0080).
-// Topic, TopicNamed, Topics and Partition omit it. Code that replicates or ends transactions uses the Stored methods.
+// A deleted topic keeps its ID, replicas and configs in the trash, under a name that is illegal for clients
+// (docs/internals/design/recovery.md#the-trash). Topic, TopicNamed, Topics and Partition omit it. Code that replicates
+// or ends transactions uses the Stored methods.
 
 // Configs of the trash.
 const (

@@ -9,8 +9,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Convert splits the records of a Fetch response into batches, verifies them and rewrites their headers in place
-// (ADR 0060). It ignores a truncated last batch. The code is an error only if the first batch is unusable.
+// Convert splits the records of a Fetch response into batches, verifies them and rewrites their headers in place. It
+// ignores a truncated last batch. The code is an error only if the first batch is unusable.
 //
 // The I/O layer calls it, so that the checksums are not computed on an event loop.
 func Convert(records []byte) (batches [][]byte, code event.Code) {

@@ -2,7 +2,7 @@ package mirror
 
 import "github.com/highwater-log/highwater/core/event"
 
-// copier schedules the copies of users, ACLs, quotas and schemas on a mirror's coordinator (ADR 0082). They run beside
+// copier schedules the copies of users, ACLs, quotas and schemas on a mirror's coordinator. They run beside
 // the rounds, so that a slow registry does not delay group offsets. The rounds store their results.
 type copier struct {
 	link   *link

@@ -1,4 +1,5 @@
-// Package mirror copies topics and group offsets from another cluster, preserving offsets (ADR 0060, ADR 0061).
+// Package mirror copies topics and group offsets from another cluster, preserving offsets
+// (docs/internals/design/recovery.md#mirrors).
 //
 //	  source cluster                 Manager, one per broker                        this cluster
 //	                      +-------------------------------------------+

@@ -6,7 +6,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// After a failback, a log begins with batches that this mirror has not copied (ADR 0082).
+// After a failback, a log begins with batches that this mirror has not copied
+// (docs/internals/design/recovery.md#failback).
 
 // endsAtTruncation reports whether the last batch of the log is such a batch, whose header therefore does not name its
 // leader epoch in the source.

@@ -9,7 +9,7 @@ import (
 )
 
 // A leader acknowledges an acks=1 write before any other replica has it. Before another replica takes its place as
-// planned, it therefore hands over (R-9, ADR 0138):
+// planned, it therefore hands over (R-9, docs/internals/design/replication.md#handover):
 //
 //  1. It notes its flushed end, which covers all that it has acknowledged.
 //  2. From then on, it acknowledges only committed records, which every successor has.

@@ -9,9 +9,10 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 )
 
-// admission makes a leader append at the pace at which it commits (ADR 0143). Each batch counts against the window of
-// every other member of its ISR until that member has flushed it, so a follower that stops holds back only its own
-// partitions. The batch also counts against the leader's window, which bounds the sum over many followers.
+// admission makes a leader append at the pace at which it commits (docs/internals/design/replication.md#pacing-writes).
+// Each batch counts against the window of every other member of its ISR until that member has flushed it, so a follower
+// that stops holds back only its own partitions. The batch also counts against the leader's window, which bounds the
+// sum over many followers.
 type admission struct {
 	leader    *receiver
 	followers []*receiver // one for each broker that is in the ISR of a led partition

@@ -9,9 +9,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// An assignment can order the truncation of committed records (ADR 0082). The order stays in the partition's metadata,
-// and every process applies it before its replica leads or follows. The leader epochs of the log tell whether that has
-// been done, so a replica that crashes, or is down at the time, does it later.
+// An assignment can order the truncation of committed records (docs/internals/design/recovery.md#failback). The order
+// stays in the partition's metadata, and every process applies it before its replica leads or follows. The leader
+// epochs of the log tell whether that has been done, so a replica that crashes, or is down at the time, does it later.
 
 // truncationState is a partition's volatile state for that truncation.
 type truncationState struct {

@@ -8,7 +8,7 @@ import (
 // Every commit gives the followers a new high watermark. Sending it at once would list each partition twice per round,
 // and at a low rate it would take a round trip of its own. Only a consumer that reads from the follower waits for it.
 // A follower without such consumers says so, and the leader then lets the partition's next records carry the high
-// watermark, or sends all that are outstanding together (ADR 0122).
+// watermark, or sends all that are outstanding together (docs/internals/design/replication.md#fetching).
 
 // The longest times for which the leader keeps a new high watermark from a follower.
 const (

@@ -9,9 +9,10 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// An incremental fetch costs what has changed, and not what its session holds (ADR 0117). A partition is idle once a
-// response has found it unchanged and read to its end. The shards keep watching it between fetches, so a later fetch
-// lists only the other partitions, and takes up an idle one when its shard reports a change.
+// An incremental fetch costs what has changed, and not what its session holds
+// (docs/internals/design/io.md#fetch-sessions). A partition is idle once a response has found it unchanged and read to
+// its end. The shards keep watching it between fetches, so a later fetch lists only the other partitions, and takes up
+// an idle one when its shard reports a change.
 
 // sessionWatch is a session's view of the watches that the shards keep for it.
 type sessionWatch struct {

@@ -8,8 +8,9 @@ import (
 )
 
 // A ShardWatch and a ShardRead come back inside the shard's response, and later fetches use their memory again
-// (ADR 0158). A message has one owner at a time: the router until it sends it, the shard until it responds, and then
-// the router again. One that does not come back in time is left to the garbage collector.
+// (docs/internals/design/io.md#fetch-sessions). A message has one owner at a time: the router until it sends it, the
+// shard until it responds, and then the router again. One that does not come back in time is left to the garbage
+// collector.
 
 const (
 	// maxSpareMessages and maxSpareItems bound a messagePool, in messages and in their total capacity.

@@ -14,7 +14,7 @@ type Converter interface {
 	Convert(b record.Batch, to event.Compression, limit int) (record.Batch, error)
 }
 
-// converter enforces compression.type. The server converts most batches before they reach the shard (ADR 0050).
+// converter enforces compression.type. The server converts most batches before they reach the shard.
 type converter struct {
 	create func() Converter
 	codec  Converter // created on first use

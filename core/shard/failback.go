@@ -10,8 +10,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// A failback truncates committed records (ADR 0082). Package replication applies the truncation, and this file has the
-// rules for the batches that arrive before and after it.
+// A failback truncates committed records (docs/internals/design/recovery.md#failback). Package replication applies the
+// truncation, and this file has the rules for the batches that arrive before and after it.
 
 // precedesTruncation reports whether the record at offset was written before the last failback of p.
 func (p *partition) precedesTruncation(offset int64) bool {

@@ -25,7 +25,7 @@ func checkProducer(p *partition, item *event.ShardProduceItem) producer.Verdict 
 	if !item.Internal {
 		batch := record.Batch(item.Batch)
 		v := t.Check(batch)
-		// A producer that returns after a failback has sent the missing batches to the other cluster (ADR 0101).
+		// A producer that returns after a failback has sent the missing batches to the other cluster.
 		if v.Code == event.CodeOutOfOrderSequence && p.precedesTruncation(t.LastOffset(batch.ProducerID())) {
 			return producer.Verdict{Kind: producer.Append}
 		}

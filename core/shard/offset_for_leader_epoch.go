@@ -60,7 +60,7 @@ func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) 
 }
 
 // lastSharedEpoch returns the leader epoch up to which a copy has the records that a consumer can have read in another
-// cluster, in an epoch from before the copy (ADR 0101). That is up to the promotion. A later failback has shown that
+// cluster, in an epoch from before the copy. That is up to the promotion. A later failback has shown that
 // the clusters agree up to its truncation, and the other's later records have epochs from after the copy began.
 func lastSharedEpoch(a *event.Assignment) int32 {
 	if a.LeaderEpoch < a.Copy.MinEpoch {

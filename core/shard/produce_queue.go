@@ -7,7 +7,7 @@ import (
 )
 
 // produceQueue holds the produce requests that wait for their followers or for the store. Connections take turns, so
-// one that sends too much slows only itself down (ADR 0143). Their budgets bound its size.
+// one that sends too much slows only itself down. Their budgets bound its size.
 type produceQueue struct {
 	flow.Queue[sender, *pendingProduce]
 	// first is the request that waits for the store, or nil. None overtakes it, so that a large batch cannot starve.

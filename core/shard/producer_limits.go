@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/log/producer"
 )
 
-// producerLimits decides whether a leader accepts a new producer ID (ADR 0068). It never evicts another producer to
+// producerLimits decides whether a leader accepts a new producer ID. It never evicts another producer to
 // make room, because a retry of that producer could then be appended twice.
 type producerLimits struct {
 	perPartition int

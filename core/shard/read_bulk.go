@@ -13,7 +13,7 @@ import (
 // that the other partitions of the fetch are served.
 const bulkReadWait = 500 * event.Millisecond
 
-// bulkReads holds the clients' reads of history until their users have an allowance (ADR 0172). No map is iterated in
+// bulkReads holds the clients' reads of history until their users have an allowance. No map is iterated in
 // its own order.
 type bulkReads struct {
 	waiting   map[flow.User][]*pendingRead // in order of arrival

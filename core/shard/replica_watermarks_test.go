@@ -10,7 +10,7 @@ import (
 // checkLazyWatermarks returns an error unless a follower learns the high watermark late while it has no consumer, and
 // soon once it has one.
 func checkLazyWatermarks(t *testing.T) error {
-	const highWatermarkDelay, lazyHighWatermarkDelay = 10 * event.Millisecond, 100 * event.Millisecond // ADR 0122
+	const highWatermarkDelay, lazyHighWatermarkDelay = 10 * event.Millisecond, 100 * event.Millisecond
 	c := newCluster(t, 2)
 	follower := c.node(2)
 	follower.replication.LazyWatermarks = true

@@ -14,8 +14,9 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 )
 
-// resolver ends orphans: open transactions whose marker, or whose state at the coordinator, is lost (ADR 0102). It
-// looks at the oldest transaction of each led partition, which is the one that holds back consumers.
+// resolver ends orphans: open transactions whose marker, or whose state at the coordinator, is lost
+// (docs/internals/design/coordinators.md#transactions-after-a-loss). It looks at the oldest transaction of each led
+// partition, which is the one that holds back consumers.
 //
 //	open for orphanAge --> QueryPeek --> QueryConfirm --> QueryFence --> marker
 //	                          ^    pending    |               ^

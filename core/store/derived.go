@@ -9,7 +9,8 @@ import (
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// derivedState maintains a partition's Derived, and the snapshots from which a truncation restores it (ADR 0029).
+// derivedState maintains a partition's Derived, and the snapshots from which a truncation restores it
+// (docs/internals/design/coordinators.md#producer-state).
 //
 //	log         [ start ........................ high watermark ...... truncation ...... end )
 //	snapshots                           base                     next              newest

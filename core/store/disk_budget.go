@@ -5,8 +5,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// spaceBudget limits what a store commits of its share of the disk's free space (ADR 0164). Unwritten batches, which
-// need that space later, space that is allocated ahead, and new chunks of the journal all count:
+// spaceBudget limits what a store commits of its share of the disk's free space
+// (docs/internals/design/storage.md#full-disks). Unwritten batches, which need that space later, space that is
+// allocated ahead, and new chunks of the journal all count:
 //
 //	committed   0 ----------------- 1/4 ----------------- 1/2 of the share ------------------------>
 //	            preallocates, and   allocates nothing     exhausted: frees what it has allocated ahead,

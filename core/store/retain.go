@@ -9,8 +9,9 @@ import (
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
-// Under sustained load, batches that went through the journal are not copied to their segments (ADR 0085). Write-behind
-// is deferred, and the next checkpoint retains the full chunks. The segment file gets a hole in place of their bytes:
+// Under sustained load, batches that went through the journal are not copied to their segments
+// (docs/internals/design/storage.md#retained-chunks). Write-behind is deferred, and the next checkpoint retains the
+// full chunks. The segment file gets a hole in place of their bytes:
 //
 //	written                                                size
 //	   |--- written --|######## retained range ########|-- written --|

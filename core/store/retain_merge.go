@@ -8,7 +8,8 @@ import (
 )
 
 // A store merges old sets, so that its memory and its checkpoints stay small however much it retains. It splits one
-// again before it moves any of it, so a move needs no more space than the chunks of one checkpoint (ADR 0118).
+// again before it moves any of it, so a move needs no more space than the chunks of one checkpoint
+// (docs/internals/design/storage.md#retained-chunks).
 
 // allRanges yields the ranges of every segment, including those whose files are yet to be removed.
 func (ps *partitionSet) allRanges(yield func(*retained.Ranges) bool) {

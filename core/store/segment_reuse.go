@@ -11,7 +11,7 @@ import (
 
 // A direct write to new blocks also commits the file system's journal, and one to blocks that were written before does
 // not. So a partition that gets large batches keeps the files of some trimmed segments as spares, and renames one to
-// become its next segment (ADR 0121):
+// become its next segment (docs/internals/design/storage.md#segments):
 //
 //	trim             roll                                  seal
 //	-----> spare --------> active: [ new batches | stale ] -----> truncated to its size

@@ -12,9 +12,9 @@ const (
 	clockProbation = 3600 * event.Second
 )
 
-// Clock estimates how wrong the wall clock may be, from its own recent steps and from the clocks of other brokers (ADR
-// 0156). It holds each clock as an offset: its reading minus the monotonic clock, in milliseconds. The zero value is
-// ready to use. It trusts the first reading, and knows of no other broker.
+// Clock estimates how wrong the wall clock may be, from its own recent steps and from the clocks of other brokers
+// (docs/internals/design/cluster.md#clocks). It holds each clock as an offset: its reading minus the monotonic clock,
+// in milliseconds. The zero value is ready to use. It trusts the first reading, and knows of no other broker.
 type Clock struct {
 	started   bool
 	wallMs    int64      // the last reading

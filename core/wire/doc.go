@@ -15,7 +15,7 @@
 // An array length is accepted only if that many elements could fit in the remaining input. A decoder that allocates
 // by the returned length therefore uses memory proportional to its input, even for nested arrays.
 //
-// Marshal and Unmarshal encode a Struct (ADR 0095):
+// Marshal and Unmarshal encode a Struct (docs/internals/design/interfaces.md#typed-operations):
 //
 //	struct    for each field: uvarint number (ascending, from 1), value
 //	value     uvarint size, content; empty content is the zero value

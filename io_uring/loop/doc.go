@@ -34,5 +34,6 @@
 //
 // The package makes no decisions and retries only EINTR, EAGAIN and ECANCELED (not started).
 //
-// Start reading at loop.go, then operation.go and reap.go. The measurements are in docs/internals/adr.
+// Start reading at loop.go, then operation.go and reap.go. The reasons are in
+// docs/internals/design/io.md#the-disk-loop.
 package loop

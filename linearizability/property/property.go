@@ -57,7 +57,7 @@ func (n Name) Describe() Property {
 	if number, ok := strings.CutPrefix(string(n), assertionPrefix); ok {
 		return Property{
 			Name: n, Class: Invariant,
-			Statement: "Invariant " + number + " of docs/internals/invariants.md holds.",
+			Statement: "Invariant " + number + " of docs/reference/invariants.md holds.",
 		}
 	}
 	return Property{Name: n}

@@ -1,6 +1,6 @@
 // Package admission decides when a client's request may use memory, and which connections to close when others need
-// theirs (ADR 0068). It does no I/O, reads no clock and starts no goroutines, so the server and the simulator run the
-// same code. No type is safe for concurrent use.
+// theirs (docs/internals/design/coordinators.md#shared-pools). It does no I/O, reads no clock and starts no goroutines,
+// so the server and the simulator run the same code. No type is safe for concurrent use.
 //
 //	socket --> partial request --> complete request --> core --> response --> socket
 //	           ReceiveBudget       RequestBudget, Account        ResponseMemory

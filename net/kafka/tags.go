@@ -37,7 +37,7 @@ const (
 	tagRestarted     = 10_118 // per partition, optional and empty: the log is as the follower has found it at its start
 )
 
-// Tagged fields with which a client copies a cluster (ADR 0081). Other implementations ignore them.
+// Tagged fields with which a client copies a cluster. Other implementations ignore them.
 const (
 	// TagCompaction is empty in a Fetch request. Each partition of the response then has it too, if its log has been
 	// compacted, with two int64s: the clean offset and the purged offset.
@@ -59,7 +59,7 @@ const (
 	TagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
 	TagRestoredTopic = 10_018 // per topic of CreateTopics: an event.RestoredTopic
 	TagByShard       = 10_042 // empty: DescribeLogDirs describes each shard as a directory
-	// tagOperation holds an event.Operation in a DescribeCluster request, and its result in the response (ADR 0095).
+	// tagOperation holds an event.Operation in a DescribeCluster request, and its result in the response.
 	// Every client library can send that request, and a broker that ignores the field changes nothing.
 	tagOperation = 10_100
 	// TagDetails holds what Kafka's schema lacks for a part of a response, as an event.WireMessage, which names its

@@ -47,7 +47,7 @@ const (
 )
 
 // ReplicaLane returns the lane on which all local shards fetch from the peer's shard to. A fetch may long-poll for half
-// a second, so the peer sends each response when it is ready (ADR 0146).
+// a second, so the peer sends each response when it is ready.
 func ReplicaLane(to uint8) Lane { return replicaBit | Lane(to) }
 
 // LaneOf returns the lane for a request.

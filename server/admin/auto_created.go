@@ -73,7 +73,7 @@ func PurgeReplaced(ctx context.Context, cl Client, t event.AutoCreatedTopic) err
 }
 
 // CreateOrReplace calls create, which gives a topic the name, with the zero ID. If an empty, automatically created
-// topic has that name, it calls create again with the ID of the topic to replace (ADR 0099). With validateOnly, create
+// topic has that name, it calls create again with the ID of the topic to replace. With validateOnly, create
 // must change nothing. The errors are those of create and CheckEmpty.
 func CreateOrReplace(
 	ctx context.Context, cl Client, name string, validateOnly bool, create func(replace event.UUID) error,

@@ -15,7 +15,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin/process"
 )
 
-// Client sends requests to a cluster. It is either a *kgo.Client or a Router (ADR 0107).
+// Client sends requests to a cluster. It is either a *kgo.Client or a Router.
 type Client interface {
 	kmsg.Requestor
 	RequestSharded(ctx context.Context, req kmsg.Request) []kgo.ResponseShard

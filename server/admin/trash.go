@@ -18,7 +18,7 @@ import (
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
-// DeletedTopic is a topic in the trash (ADR 0080).
+// DeletedTopic is a topic in the trash.
 type DeletedTopic struct {
 	Name      string    `json:"name"`
 	ID        string    `json:"id"` // in base64, as in Kafka's tools

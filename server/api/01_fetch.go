@@ -31,7 +31,7 @@ import (
 // sends a last fetched epoch gets the divergence check.
 //
 // This is a hot path, so it uses a dedicated codec in net/kafka instead of kmsg, and later requests use the memory of
-// earlier ones (ADR 0158).
+// earlier ones.
 var fetch = handler{key: kafka.KeyFetch, direct: decodeFetch, encode: encodeFetch}
 
 // fetchCall holds the memory of one Fetch, from its decoding until its response has been sent.

@@ -16,7 +16,7 @@ import (
 //	v1   endpoint type: 1 brokers, 2 controllers (KIP-919)
 //	v2   fenced brokers, on request (KIP-1073)
 //
-// Only the broker endpoint type is supported. The API also carries Highwater's own operations (ADR 0095).
+// Only the broker endpoint type is supported. The API also carries Highwater's own operations.
 var describeCluster = handler{
 	key:    kafka.KeyDescribeCluster,
 	decode: decodeDescribeCluster,

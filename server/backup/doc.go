@@ -1,5 +1,6 @@
-// Package backup keeps backups of a cluster in an object store, and restores them (ADR 0081). It is a Kafka client.
-// Package core/backup decides what a backup contains.
+// Package backup keeps backups of a cluster in an object store, and restores them
+// (docs/internals/design/recovery.md#backups). It is a Kafka client. Package core/backup decides what a backup
+// contains.
 //
 //	cluster --Create--> Repository: backups/ID.manifest --> data/RUN/N --Restore--> cluster
 //	                                checkpoint.manifest, locks/NAME      Verify, Prune

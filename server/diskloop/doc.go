@@ -9,7 +9,8 @@
 // With disk.loop=io_uring a failed probe is an error; disk.loop=posix skips the probe. The choice is made once. A
 // ring that fails later passes its work to the portable loop (UL-4).
 //
-// Either loop is wrapped in a pacer, which keeps background I/O from delaying journal writes (pacer.go, ADR 0047).
+// Either loop is wrapped in a pacer, which keeps background I/O from delaying journal writes (pacer.go,
+// docs/internals/design/io.md#the-disk-loop).
 //
 // Invariants:
 //

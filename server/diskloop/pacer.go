@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/server/diskloop/posix"
 )
 
-// Pacing limits (ADR 0047).
+// Pacing limits (docs/internals/design/io.md#the-disk-loop).
 const (
 	// writeQuantum is the least that the background may write between two flushes. A flush also has to persist those
 	// bytes, because it empties the device's whole write cache.

@@ -58,8 +58,8 @@ type topicUsage struct {
 	sampled      topicCounts // in the current TrafficInterval
 }
 
-// Topics counts the traffic of every topic, and exports that of a bounded number (ADR 0153). The zero value counts
-// nothing. It is safe for concurrent use.
+// Topics counts the traffic of every topic, and exports that of a bounded number
+// (docs/internals/design/cluster.md#diagnostics). The zero value counts nothing. It is safe for concurrent use.
 type Topics struct {
 	// Limit is the number of topics that may have series. It is set before the first request.
 	Limit int

@@ -113,7 +113,7 @@ func (s *Server) effectiveConfig(c *broker.Config, advertised []config.Listener)
 const maxDefaultShards = 16
 
 // defaultShards returns the shard count for a new directory. Event loops use less than half of a busy broker's CPU
-// time, and fewer journals get larger group commits (ADR 0084).
+// time, and fewer journals get larger group commits.
 func defaultShards(cpus int) int { return min(max(cpus*3/4, 1), maxDefaultShards) }
 
 // shardCount returns the number of shards to run, given the metadata store's hard state. num.shards takes precedence.

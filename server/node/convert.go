@@ -11,7 +11,7 @@ import (
 )
 
 // converters applies compression.type on the connections' goroutines, so that compression does not stall a shard. It
-// never rejects a batch: the shard checks the result, and converts what was skipped here (ADR 0050).
+// never rejects a batch: the shard checks the result, and converts what was skipped here.
 type converters struct {
 	settings *metadata.Settings
 	node     event.NodeID

@@ -13,7 +13,7 @@ import (
 // clusterCheckTimeout limits one run of the checks of `cluster status`.
 const clusterCheckTimeout = time.Minute
 
-// clusterMonitor holds the findings about the whole cluster for the metrics of the active controller (ADR 0149).
+// clusterMonitor holds the findings about the whole cluster for the metrics of the active controller.
 type clusterMonitor struct {
 	scraped atomic.Bool                    // since the last run
 	counts  atomic.Pointer[map[string]int] // by ID; nil until this controller has a result

@@ -13,7 +13,7 @@ import (
 // groupLagTimeout limits one measurement of consumer group lag.
 const groupLagTimeout = 30 * time.Second
 
-// monitorGroupLag measures the lag of the groups that this broker coordinates, until the broker stops (ADR 0037).
+// monitorGroupLag measures the lag of the groups that this broker coordinates, until the broker stops.
 func (s *Server) monitorGroupLag() {
 	defer s.recoverFatal()
 	if s.config.HTTP == nil || s.config.GroupLagSeries == 0 {

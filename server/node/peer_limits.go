@@ -25,7 +25,8 @@ func (k peerClass) String() string {
 // not registered yet, and the successors of connections whose end this broker has not noticed.
 const extraPeerConns = 1000
 
-// peerLimits divides the descriptors for connections between the quorum, replication and clients (ADR 0146).
+// peerLimits divides the descriptors for connections between the quorum, replication and clients
+// (docs/internals/design/replication.md#fetching).
 type peerLimits struct {
 	descriptors int              // for all connections; see files.MaxConnections
 	dialed      int              // set aside for this broker's own connections to its peers

@@ -13,7 +13,8 @@ import (
 )
 
 // checkReachable fails until each other running node has once connected to this broker. A broker catches up over the
-// connections that it opens itself, so being in sync does not show that (ADR 0126).
+// connections that it opens itself, so being in sync does not show that
+// (docs/internals/design/cluster.md#health-checks).
 func (s *Server) checkReachable(im *metadata.Image) health.Check {
 	var others []event.NodeID
 	for b := range im.Brokers() {

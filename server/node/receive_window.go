@@ -7,8 +7,9 @@ import (
 	"github.com/highwater-log/highwater/server/platform"
 )
 
-// receiveWindow narrows the TCP window of a client whose requests wait for commits (ADR 0147). The kernel would accept
-// megabytes from it in bursts. Those take the incoming link from replication, and make its packets overflow the queues.
+// receiveWindow narrows the TCP window of a client whose requests wait for commits
+// (docs/internals/design/replication.md#pacing-writes). The kernel would accept megabytes from it in bursts. Those take
+// the incoming link from replication, and make its packets overflow the queues.
 type receiveWindow struct {
 	widest int       // the largest limit that it has had, in bytes, or 0 while it is not narrowed
 	until  time.Time // zero from a call of narrow until the next read

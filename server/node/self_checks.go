@@ -41,7 +41,7 @@ const (
 // dataDirectories is the subject of the problems that checkStoresInPlace finds.
 const dataDirectories = "data directories"
 
-// newSelfChecks returns the checks of what the broker needs for its next connection and its next start (ADR 0150).
+// newSelfChecks returns the checks of what the broker needs for its next connection and its next start.
 // loadConfig may be nil. core/log/tier checks the object store.
 func (s *Server) newSelfChecks(loadConfig func() (config.Config, error)) *selfcheck.Runner {
 	checks := []selfcheck.Check{

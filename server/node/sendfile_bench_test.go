@@ -14,7 +14,7 @@ import (
 )
 
 // BenchmarkSendResponse measures the sender's CPU time per MiB over loopback: from memory (as the writer does), with
-// sendfile, and with a read from the page cache followed by a write. Results are in docs/internals/adr/0019.
+// sendfile, and with a read from the page cache followed by a write. See docs/internals/design/io.md#the-read-path.
 func BenchmarkSendResponse(b *testing.B) {
 	const chunk, chunks = 1 << 20, 64
 	path := filepath.Join(b.TempDir(), "segment")

@@ -15,7 +15,7 @@ const ProbePrefix = ".highwater-probe-"
 // ErrOverwrites is wrapped by the error for a store that ignores PutOptions.IfAbsent.
 var ErrOverwrites = errors.New("ignores create-only writes")
 
-// Probe finds out whether a store honors PutOptions.IfAbsent (ADR 0113). It touches only one key, which it has drawn at
+// Probe finds out whether a store honors PutOptions.IfAbsent. It touches only one key, which it has drawn at
 // random, so it destroys nothing of others and leaves at most one object, however often it fails.
 type Probe struct {
 	store Store

@@ -4,8 +4,9 @@
 // in debt. The time to repay the debt is the response's throttle time, and the connection is not read until it has
 // passed (KIP-219).
 //
-// Fetched records are charged when they are sent, because a fetch can wait long after it has arrived (ADR 0151). A
-// response that the bucket cannot pay for loses its records, and its connection joins the bucket's queue.
+// Fetched records are charged when they are sent, because a fetch can wait long after it has arrived
+// (docs/internals/design/interfaces.md#quotas). A response that the bucket cannot pay for loses its records, and its
+// connection joins the bucket's queue.
 //
 // The package reads no clock and does no I/O.
 package quota

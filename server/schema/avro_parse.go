@@ -43,7 +43,7 @@ var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double
 const maxFixedSize = math.MaxInt32 - 8
 
 // avroParser accepts what Apache Avro 1.12 for Java accepts with its validation off, and notes what that validation
-// refuses (ADR 0075). Its methods panic with an error, which parse returns.
+// refuses. Its methods panic with an error, which parse returns.
 type avroParser struct {
 	named    map[string]*avroType
 	open     map[string]bool              // the records whose fields are being parsed

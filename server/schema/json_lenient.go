@@ -19,7 +19,7 @@ import (
 const maxRepairs = 16
 
 // jsonRepair compiles a schema that the library refuses, by removing the keywords that cannot be applied. Confluent's
-// registry does not check a new schema against its metaschema, and only parses the JSON of an import (ADR 0075).
+// registry does not check a new schema against its metaschema, and only parses the JSON of an import.
 //
 // A new schema may have faults that leave its meaning clear, such as an unknown $schema or a name that is required
 // twice. Removing a constraint sets notAsNew.

@@ -10,7 +10,7 @@ import (
 )
 
 // compilePortable is compileSources for a schema that a registry may store. The result has the corrected text, and the
-// verdicts on the text as it was written (ADR 0111).
+// verdicts on the text as it was written (docs/internals/design/interfaces.md#the-schema-registry).
 func compilePortable(d Definition, c *collector) (*Schema, error) {
 	s, err := compileSources(d, c)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 // lenientLinker links one file that protoc would refuse. Confluent's registry checks little more than the syntax, so
-// converters write such files, and registries hold them (ADR 0075).
+// converters write such files, and registries hold them.
 //
 // A new schema may have undeclared options, missing imports that no field needs, and enums with the same value names.
 // None of these affects the encoding. Any other fault sets notAsNew, and linkSimplified removes it.

@@ -4,8 +4,9 @@
 // opens no files or URLs. References resolve only through the caller's Resolver.
 //
 // Compile accepts whatever a registry can hold, so that every stored schema can be used. The stricter rules for adding
-// a schema are separate: see Schema.CheckNew and Schema.CheckImport (ADR 0075). A registry stores Schema.Text, in which
-// the forms that only lenient parsers accept are corrected (ADR 0111).
+// a schema are separate: see Schema.CheckNew and Schema.CheckImport
+// (docs/internals/design/interfaces.md#the-schema-registry). A registry stores Schema.Text, in which the forms that
+// only lenient parsers accept are corrected (docs/internals/design/interfaces.md#the-schema-registry).
 package schema
 
 import (

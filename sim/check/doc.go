@@ -1,5 +1,5 @@
 // Package check verifies the properties that a simulated run must satisfy under any faults. Package property states
-// them, and docs/internals/invariants.md lists the files that check each one.
+// them, and docs/reference/invariants.md lists the files that check each one.
 //
 //	plan's header --> table of checkers --applies, attach--> cluster.Hooks --> cluster.Report --> verdict
 //

@@ -81,7 +81,7 @@ func measureMemory(cl *cluster.Cluster, node int) footprint.Sizes {
 	return sizes
 }
 
-// The bound on the filter of removed topic IDs (ADR 0101).
+// The bound on the filter of removed topic IDs.
 const (
 	maxFilterWords     = 16_384
 	filterBytesPerWord = 16  // the word, its number and its share of the tree that holds them

@@ -34,7 +34,7 @@ type task struct {
 }
 
 // lateChecker checks that a cluster whose brokers all serve does not leave work undone while nothing is in flight
-// (timely-progress, ADR 0169). Its maps are never iterated.
+// (timely-progress, docs/internals/design/simulator.md#progress). Its maps are never iterated.
 type lateChecker struct {
 	*run
 	cl                *cluster.Cluster

@@ -10,8 +10,9 @@ import (
 	"github.com/highwater-log/highwater/sim/cluster"
 )
 
-// This file checks each broker against its own state (timely-progress, ADR 0188). That needs no fault model, so it
-// also applies during them. It is only for dense runs, in which no budget, quota or transaction makes a write wait.
+// This file checks each broker against its own state (timely-progress,
+// docs/internals/design/simulator.md#what-a-seed-contains). That needs no fault model, so it also applies during them.
+// It is only for dense runs, in which no budget, quota or transaction makes a write wait.
 
 const (
 	leaderLimit    = 200 * event.Millisecond

@@ -19,7 +19,7 @@ import (
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
-// The defaults that docs/testing/time-limits.md quotes from the guides, as far as the header does not have them.
+// The defaults that the guides state, as far as the header does not have them.
 const (
 	expiryCheck        = 10 * fault.Minute // of producers and of offsets
 	tombstoneRetention = fault.Day

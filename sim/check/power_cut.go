@@ -19,7 +19,8 @@ import (
 )
 
 // powerCutChecker cuts the power on copies of the running stores, and recovers them (power-cut). The run itself has
-// time for only a few power losses, and those seldom fall between two particular disk operations (ADR 0141).
+// time for only a few power losses, and those seldom fall between two particular disk operations
+// (docs/internals/design/simulator.md#trials-on-copies).
 type powerCutChecker struct {
 	submitted map[storeOnNode]ioKind // the last one of each store; never iterated
 	pairs     map[ioPair]int         // occurrences so far; never iterated

@@ -12,9 +12,10 @@ import (
 // required returns those of batches that the replica r must not forget.
 //
 // A producer's window has only its latest batches. If those are truncated, the replica restores the earlier ones from
-// a snapshot or from the log. It cannot if retention has deleted them and no snapshot is recent enough (ADR 0029).
-// That is safe, because a producer does not retry a batch after it has sent a full window more or changed its epoch.
-// Only batches of this replica's own log can have displaced others, and it must have truncated some of them.
+// a snapshot or from the log. It cannot if retention has deleted them and no snapshot is recent enough
+// (docs/internals/design/coordinators.md#producer-state). That is safe, because a producer does not retry a batch after
+// it has sent a full window more or changed its epoch. Only batches of this replica's own log can have displaced
+// others, and it must have truncated some of them.
 func required(r *ledger.Replica, batches []producer.Batch) []producer.Batch {
 	return slices.DeleteFunc(slices.Clone(batches), func(b producer.Batch) bool {
 		kept, truncated := batchesOf(b.Producer, r.Path), batchesOf(b.Producer, r.Truncated)

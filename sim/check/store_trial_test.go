@@ -15,7 +15,8 @@ import (
 )
 
 // A full window of batches displaces a producer's first batch and is then truncated. The running store restores the
-// first batch from the log before it is deleted. Recovery comes after the deletion, so it cannot (ADR 0029).
+// first batch from the log before it is deleted. Recovery comes after the deletion, so it cannot
+// (docs/internals/design/coordinators.md#producer-state).
 func TestStoreTrial_TruncatedBatchesDisplaceDeletedOnes(t *testing.T) {
 	var trial *storeTrial
 	idle, shard := &fault.Plan{Header: plan(t, 1, "crash").Header}, event.Machine{Role: event.RoleShard}

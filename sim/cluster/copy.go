@@ -27,11 +27,13 @@ func (n *node) startCopy(f *fault.Fault) (applied bool) {
 	if cl.copy != nil || len(cl.nodes) == 1 || !cl.CanAct() || cl.hasLasting || cl.cfg.LogDirs || !n.isUndisturbed() {
 		return false
 	}
-	// Until it is refused, the copy of an observer makes its original look caught up to a change of voters (ADR 0180).
+	// Until it is refused, the copy of an observer makes its original look caught up to a change of voters
+	// (docs/internals/design/cluster.md#copies-of-a-disk).
 	if e := &cl.cfg.Faults; e.ChangeVoters || e.HealVoters || n.wiped {
 		return false
 	}
-	// The controller takes the copy of a fenced broker for its restart (ADR 0180).
+	// The controller takes the copy of a fenced broker for its restart
+	// (docs/internals/design/cluster.md#copies-of-a-disk).
 	if im := cl.ledger.Image(); im == nil || !im.Broker(event.NodeID(n.id)).IsActive() {
 		return false
 	}

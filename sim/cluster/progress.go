@@ -7,8 +7,9 @@ import (
 	"github.com/highwater-log/highwater/sim/netsim"
 )
 
-// This file has what all checks of progress share (ADR 0169): the gate that says when the cluster can act, the distance
-// to a goal, and a clock that runs only while the cluster waits for its own timers.
+// This file has what all checks of progress share (docs/internals/design/simulator.md#progress): the gate that says
+// when the cluster can act, the distance to a goal, and a clock that runs only while the cluster waits for its own
+// timers.
 
 // FaultsEnd returns when the last fault that keeps a node from acting has ended or will end. It is event.Never while a
 // crashed node is down. What a broker does in response, such as a restart after a write error, does not count.

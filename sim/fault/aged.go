@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Aged is the name of the profile whose runs last for days, with the server's default lifetimes (ADR 0109).
+// Aged is the name of the profile whose runs last for days, with the server's default lifetimes.
 const Aged = "aged"
 
 // Job is the role of a client whose operations stand for short-lived applications. Each uses a new producer, group,

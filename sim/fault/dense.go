@@ -4,8 +4,9 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// This file draws the profile Dense (ADR 0188): one plain topic, clients that never run out of work, and a few kinds of
-// fault that repeat until the run ends. One partition thus sees many elections with unreplicated records.
+// This file draws the profile Dense (docs/internals/design/simulator.md#what-a-seed-contains): one plain topic, clients
+// that never run out of work, and a few kinds of fault that repeat until the run ends. One partition thus sees many
+// elections with unreplicated records.
 
 // DenseHorizon is how long the faults and the operations of a dense run would last. Most runs reach
 // Header.FaultEvents sooner.

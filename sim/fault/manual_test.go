@@ -12,7 +12,7 @@ import (
 
 // The manual's profile table starts with tableHead and ends at a blank line.
 const (
-	manual    = "../../docs/testing/testing.md"
+	manual    = "../../docs/reference/profiles.md"
 	tableHead = "| profile | weight | families, and in how many runs each is on |\n|---|---|---|\n"
 )
 

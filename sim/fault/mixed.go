@@ -1,6 +1,7 @@
 package fault
 
-// This file draws the profile Mixed. Each dimension of a run is drawn separately (ADR 0070).
+// This file draws the profile Mixed. Each dimension of a run is drawn separately
+// (docs/internals/design/simulator.md#what-a-seed-contains).
 
 // mixedTopologies lists the topologies, with their shares of all seeds in percent.
 var mixedTopologies = []struct {

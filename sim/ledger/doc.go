@@ -1,5 +1,5 @@
 // Package ledger records what happened to every partition of a simulated cluster, internal topics included
-// (ADR 0069). Checkers query it instead of reconstructing the logs.
+// (docs/internals/design/simulator.md#the-ledger-and-waivers). Checkers query it instead of reconstructing the logs.
 //
 //	           epoch 0      epoch 1
 //	root    [0 ....... 40)[40 ... 70)          committed by clean leaders

@@ -8,8 +8,9 @@ import (
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// This file decides which losses explain that something committed is absent (ADR 0168). Everything else must be
-// present. A checker limits a scope to the offsets and events that it has observed, and passes it to cluster.Report.
+// This file decides which losses explain that something committed is absent
+// (docs/internals/design/simulator.md#the-ledger-and-waivers). Everything else must be present. A checker limits a
+// scope to the offsets and events that it has observed, and passes it to cluster.Report.
 
 // Deletable returns the offset below which requests or retention may have deleted the records of p.
 func (p *Partition) Deletable() int64 { return max(p.Trimmed, p.Expired) }
@@ -95,7 +96,7 @@ func (p *Partition) MarkerLoss(offset int64, since uint64) (scopes []waiver.Scop
 
 // RetryLoss returns the scopes in which no replica knows the batch at the offsets [base, next), so that a retry is
 // stored at offset again: since the given event number, an unclean election has replaced the batch, or it was destroyed
-// and its offsets were then deleted. Until that deletion, a damaged log must reject the retry (ADR 0006).
+// and its offsets were then deleted. Until that deletion, a damaged log must reject the retry.
 func (p *Partition) RetryLoss(base, next, again, logStart int64, since uint64) []waiver.Scope {
 	return []waiver.Scope{
 		p.Replacement().Offsets(0, max(base, again)+1).Since(since),

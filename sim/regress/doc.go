@@ -5,5 +5,5 @@
 //	testdata/mutants/NAME.plan   must kill mutant NAME with the "mutants" build tag, and pass without it
 //
 // Most changes to the broker shift a plan's schedule, so the tests also try variations of it (fault.Plan.Nearby).
-// `make regress-refresh` searches longer and rewrites the plans. See docs/testing/regression-plans.md.
+// `make regress-refresh` searches longer and rewrites the plans. See docs/testing/testing.md#regression-plans.
 package regress

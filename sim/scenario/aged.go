@@ -9,8 +9,9 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// Aged reports disk space as the server does, and suspends all hosts as the plan says (ADR 0109). It replaces
-// the other scenarios, whose configurations and limits suit runs of seconds.
+// Aged reports disk space as the server does, and suspends all hosts as the plan says
+// (docs/internals/design/simulator.md#large-and-aged-runs). It replaces the other scenarios, whose configurations and
+// limits suit runs of seconds.
 type Aged struct {
 	Base
 	reportAt event.Time

@@ -1,4 +1,5 @@
-// Package storefuzz tests one store against a model of its logs, on the simulator's disk (ADR 0140). It has only tests.
+// Package storefuzz tests one store against a model of its logs, on the simulator's disk
+// (docs/internals/design/test-tools.md#other-tests). It has only tests.
 //
 //	draw a configuration -> recover -> random operations -> stop, kill, power loss or write error
 //	                           ^                                           |

@@ -1,4 +1,5 @@
-// Package waiver records what the faults of a simulated run may have destroyed (ADR 0069).
+// Package waiver records what the faults of a simulated run may have destroyed
+// (docs/internals/design/simulator.md#the-ledger-and-waivers).
 //
 //	fault takes effect --Issue--> Set <--Find-- cluster.Report <--violation and scopes-- checker
 //

@@ -125,7 +125,7 @@ func (j *job) createTopic(op *fault.Op) {
 	})
 }
 
-// restoreTopic sends the requests of a restore (ADR 0081).
+// restoreTopic sends the requests of a restore.
 func (j *job) restoreTopic(op *fault.Op) {
 	mirror := "restore-" + op.Key
 	j.operate(&event.CreateMirror{Mirror: mirror, State: catalog.MirrorRestoring})

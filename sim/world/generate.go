@@ -126,7 +126,8 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	return plan, nil
 }
 
-// shorten makes a plan spend its time on either its faults or its scripted scenarios (ADR 0166).
+// shorten makes a plan spend its time on either its faults or its scripted scenarios
+// (docs/internals/design/simulator.md#what-a-seed-contains).
 func shorten(plan *fault.Plan, p *fault.Profile) {
 	h := &plan.Header
 	h.DropsLateOps, h.PowerCutsOneIn = true, 4

@@ -18,9 +18,9 @@
 //     (healing.go) or add replicas to internal topics.
 //   - It decides queued requests (requests.go).
 //
-// In a large cluster, a decision runs as a task on another thread, and the round waits for it (ADR 0124). When the
-// broker stops leading, the requests of an uncommitted round fail with an unknown outcome, and queued ones are returned
-// for another controller to decide.
+// In a large cluster, a decision runs as a task on another thread, and the round waits for it
+// (docs/internals/design/io.md#tasks). When the broker stops leading, the requests of an uncommitted round fail with an
+// unknown outcome, and queued ones are returned for another controller to decide.
 //
 // Invariants:
 //

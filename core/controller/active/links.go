@@ -11,7 +11,7 @@ import (
 
 // A broker that sends heartbeats may still be unfit to lead, because other brokers report that they cannot reach it, or
 // because it applies no metadata. The controller then demotes it: it moves its leaderships to other replicas
-// (ADR 0067).
+// (docs/internals/design/replication.md#broken-links).
 
 const (
 	// linkGrace is the time after a registration or unfencing in which link reports are ignored.

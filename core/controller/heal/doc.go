@@ -1,4 +1,5 @@
-// Package heal decides how the active controller repairs and balances the cluster without an operator (ADR 0086).
+// Package heal decides how the active controller repairs and balances the cluster without an operator
+// (docs/internals/design/cluster.md#self-healing).
 //
 //	metadata image ----> Outages (every broker) --.
 //	                                              v

@@ -10,7 +10,8 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// This file finds what makes no progress although its broker sends heartbeats (ADR 0104).
+// This file finds what makes no progress although its broker sends heartbeats
+// (docs/internals/design/cluster.md#self-healing).
 
 // lag follows the followers of a partition that are out of sync, through the reports of one leader.
 type lag struct {

@@ -12,8 +12,9 @@ import (
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
-// This file returns replicas and votes to separate racks (ADR 0104). It acts only on a goal in the metadata, which the
-// controller records when it weakens a placement, and which an operator's change removes.
+// This file returns replicas and votes to separate racks (docs/internals/design/cluster.md#self-healing). It acts only
+// on a goal in the metadata, which the controller records when it weakens a placement, and which an operator's change
+// removes.
 
 // recordSpreadGoal keeps the present spread of p as its goal, if a move to the given replicas lowers it.
 func (v *Pass) recordSpreadGoal(p *partition, to []event.NodeID) {

@@ -11,7 +11,7 @@ import (
 )
 
 // A broker is degraded if its disk or its links are far slower than those of its peers, or if it keeps pausing. The
-// controller demotes it by setting metadata.Broker.Slow (ADR 0145).
+// controller demotes it by setting metadata.Broker.Slow (docs/internals/design/replication.md#degraded-brokers).
 
 // symptom is a sign that a broker is degraded. The zero value means none.
 type symptom struct {
@@ -162,7 +162,8 @@ func (v *Pass) isFarBehind(n *node) bool {
 	return false
 }
 
-// describeIsolation names the brokers that have lost their leaderships because they make no progress (ADR 0067).
+// describeIsolation names the brokers that have lost their leaderships because they make no progress
+// (docs/internals/design/replication.md#broken-links).
 func (v *Pass) describeIsolation() {
 	for _, id := range v.Isolated {
 		if v.Links.IsCutOff(id) {

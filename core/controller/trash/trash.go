@@ -1,6 +1,6 @@
 // Package trash decides which deleted topics are purged early, when the trash has too many partitions or a disk needs
 // their space. The principal that holds most of the scarce resource loses its oldest topic first, so that no client
-// can purge the topics of others by deleting its own (ADR 0105).
+// can purge the topics of others by deleting its own (docs/internals/design/recovery.md#the-trash).
 package trash
 
 import (

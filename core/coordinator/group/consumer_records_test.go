@@ -40,7 +40,7 @@ func TestRecords_AreFrozen(t *testing.T) {
 	golden.Frozen(t, "testdata/frozen.txt", offsets.hexRecords()+streams.hexRecords()+share.hexRecords())
 }
 
-// These are the record types 20001 and 20003 of ADR 0155.
+// These are the record types 20001 and 20003 of docs/internals/formats/README.md.
 func TestPrivateRecords_AreFrozen(t *testing.T) {
 	h := newHarness(t)
 	h.Call(adminCommit("t", 1))

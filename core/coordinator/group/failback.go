@@ -10,7 +10,7 @@ import (
 )
 
 // A failback reads the progress of the groups, rewinds them, and then truncates its topics. The fence of a topic keeps
-// groups from advancing in between (ADR 0100).
+// groups from advancing in between (docs/internals/design/recovery.md#failback).
 
 // enforceFences lists the producers that have staged offsets in the topics of a failback.
 func (c *Coordinator) enforceFences(req *event.EnforceFences) event.Body {

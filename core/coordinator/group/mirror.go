@@ -12,7 +12,7 @@ import (
 // because the epochs of another cluster mean nothing here.
 const mirroredEpoch = math.MinInt32
 
-// commitMirrored stores the offsets that the named mirror has copied (ADR 0061).
+// commitMirrored stores the offsets that the named mirror has copied.
 func (c *Coordinator) commitMirrored(name string, req *event.OffsetCommit) *event.GroupReply {
 	image := c.runtime.Image()
 	mirror, _ := image.Mirror(name)
@@ -62,7 +62,7 @@ func (g *group) isAhead(topic *metadata.Topic, p *event.PartitionOffset) bool {
 
 // mayHaveMoved reports whether the sender of a request for an unknown group may be its member in another cluster,
 // whose address this one has taken over. Kafka's GROUP_ID_NOT_FOUND would stop it, where UNKNOWN_MEMBER_ID makes it
-// join again (ADR 0101).
+// join again.
 func (c *Coordinator) mayHaveMoved(memberEpoch int32) bool {
 	return memberEpoch > 0 && c.runtime.Image().HasCopies()
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// copyShareOffsets stores the start offsets that a mirror or a restore has copied (ADR 0099).
+// copyShareOffsets stores the start offsets that a mirror or a restore has copied.
 func (c *Coordinator) copyShareOffsets(req *event.CopyShareOffsets) event.Failure {
 	image := c.runtime.Image()
 	mirror, found := image.Mirror(req.Mirror)

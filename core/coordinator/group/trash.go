@@ -10,8 +10,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Offsets are keyed by topic name, but a topic gives up its name in the trash and may return with another (ADR 0080).
-// Before the coordinator uses a group, it therefore moves each offset to the key that its topic ID has now (G-15):
+// Offsets are keyed by topic name, but a topic gives up its name in the trash and may return with another
+// (docs/internals/design/recovery.md#the-trash). Before the coordinator uses a group, it therefore moves each offset to
+// the key that its topic ID has now (G-15):
 //
 //	old name --> "@@" + topic ID, which no other topic can claim --> new name, once the topic has one
 //

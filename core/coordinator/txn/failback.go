@@ -8,8 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// enforceFences aborts the transactions that involve the topics of a failback, and lists those that still lack markers
-// (ADR 0100). Once it lists none, there will be none: no later coordinator has an older image, or adds a fenced topic.
+// enforceFences aborts the transactions that involve the topics of a failback, and lists those that still lack markers.
+// Once it lists none, there will be none: no later coordinator has an older image, or adds a fenced topic.
 func (c *Coordinator) enforceFences(req *event.EnforceFences) event.Body {
 	if f := c.runtime.Image().CheckFences(req); f.Code != event.CodeNone {
 		return req.ErrorReply(f)

@@ -12,8 +12,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// When a request finds the pool of transactional IDs full, the IDs that have been idle for longest expire early (ADR
-// 0181). Some applications, such as Flink, take a new ID for every transaction.
+// When a request finds the pool of transactional IDs full, the IDs that have been idle for longest expire early
+// (docs/internals/design/coordinators.md#shared-pools). Some applications, such as Flink, take a new ID for every
+// transaction.
 
 // DefaultMinIdle is how long an ID is safe from an early expiry after its last use. A new producer waits at most that
 // long for room, which is less than the 60 s for which Kafka's producer retries.

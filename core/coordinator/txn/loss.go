@@ -8,7 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// This file has the coordinator's part in ending transactions after a loss of records (ADR 0102).
+// This file has the coordinator's part in ending transactions after a loss of records
+// (docs/internals/design/coordinators.md#transactions-after-a-loss).
 
 // fenceIfOutdated retires the producer ID of t if later records of t may be lost (TX-11). Its client may have reached
 // any epoch, with a transaction in any partition, so t gets the highest epoch and forgets its partitions. Their leaders

@@ -118,7 +118,7 @@ func (t *transaction) wasProducer(p event.Producer) bool { return p == t.previou
 func (t *transaction) canBump() bool { return t.producer.Epoch < lastEpoch || t.coordinator.hasID() }
 
 // needsNewID reports whether the next producer cannot keep the producer ID. Builds before commit 1e2a1d89 allocated
-// the same IDs as the source of a copy may have, whose producers can move here (ADR 0101).
+// the same IDs as the source of a copy may have, whose producers can move here.
 func (t *transaction) needsNewID() bool {
 	mayCollide := t.producer.ID < metadata.MinProducerID && t.coordinator.runtime.Image().HasCopies()
 	return t.producer.Epoch >= lastEpoch || mayCollide

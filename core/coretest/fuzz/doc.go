@@ -15,5 +15,5 @@
 //
 //	f.Fuzz(func(t *testing.T, p []byte) { hardState.Check(t, p) })
 //
-// Running time is not checked, because it depends on machine load. docs/testing/fuzzing.md lists the targets.
+// Running time is not checked, because it depends on machine load. docs/reference/fuzz-targets.md lists the targets.
 package fuzz

@@ -19,5 +19,6 @@
 //
 // Records of aborted transactions are removed and displace nothing. A pass ends at or below the last stable offset.
 //
-// Sources: Kafka's LogCleaner; KIP-58 (minimum lag), KIP-354 (maximum lag), KIP-534 (tombstone retention); ADR 0035.
+// Sources: Kafka's LogCleaner; KIP-58 (minimum lag), KIP-354 (maximum lag), KIP-534 (tombstone retention);
+// docs/internals/design/storage.md#compaction.
 package compact

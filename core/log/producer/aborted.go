@@ -12,7 +12,7 @@ import (
 const DefaultAbortedLimit = 4096
 
 // abortedIndex lists aborted transactions in marker order. When it is full it omits the shorter half, whose markers a
-// reader finds a short way after their data (ADR 0040).
+// reader finds a short way after their data.
 type abortedIndex struct {
 	limit int
 	list  []Txn

@@ -36,7 +36,7 @@
 //	P-7  A page is no larger than its receiver allows.
 //
 // An evicted producer's retry would be appended again, so a leader must reject new producers before its table is
-// full (ADR 0029).
+// full (docs/internals/design/coordinators.md#producer-state).
 //
 // The caller must delay the response to a duplicate until the original is committed; Verdict.End is the offset to
 // wait for.

@@ -1,5 +1,5 @@
 // Package tier decides which records of a partition are copied to an object store, when local and remote data are
-// deleted, and how remote data is read (KIP-405, KIP-950; ADR 0058).
+// deleted, and how remote data is read (KIP-405, KIP-950; docs/internals/design/recovery.md#tiered-storage).
 //
 //	       log start           local start         End             last stable offset
 //	           v                    v               v                     v

@@ -15,7 +15,7 @@ const (
 )
 
 // uploadRequest is a request of an upload, which is repeated until it succeeds. A segment takes far longer to upload
-// than one object, so starting over would never finish under faults that recur more often than that (ADR 0152). A
+// than one object, so starting over would never finish under faults that recur more often than that. A
 // repeated put has the same bytes, so it does not matter which attempts take effect.
 type uploadRequest struct {
 	upload  *upload

@@ -1,5 +1,6 @@
-// Package dirlayout encodes the list of a broker's data directories and their shards (ADR 0087). The registration
-// records of the metadata log carry it in a tagged field:
+// Package dirlayout encodes the list of a broker's data directories and their shards
+// (docs/internals/design/storage.md#shards-and-directories). The registration records of the metadata log carry it in a
+// tagged field:
 //
 //	uint16           event.Layout.Hashed
 //	compact string   event.Layout.Cordoned

@@ -1,13 +1,15 @@
 // Package failback decides how the topics of a former source can continue as copies of its promoted standby
-// (ADR 0082). Here the standby is called the source, because the new mirror copies from it.
+// (docs/internals/design/recovery.md#failback). Here the standby is called the source, because the new mirror copies
+// from it.
 //
 //	this cluster   [ start ....... shared ....... )[ discarded ... end )
 //	source              [ start .. shared ....... )[ to be copied ........ end )
 //	                                               ^ divergence
 //
 // Examine reads both clusters, changes nothing, and returns a Plan. Once the operator has accepted it, Plan.Fence
-// makes the topics read-only, ends their transactions and examines them again (ADR 0100). Plan.Apply then rewinds the
-// groups and has the controller truncate each topic. The shards and core/mirror do the rest.
+// makes the topics read-only, ends their transactions and examines them again
+// (docs/internals/design/recovery.md#failback). Plan.Apply then rewinds the groups and has the controller truncate each
+// topic. The shards and core/mirror do the rest.
 //
 // The functions block, and reach the clusters only through the Cluster interface. They do not retry: after an error,
 // the caller examines the clusters again, and the new plan omits the topics that are done.

@@ -11,7 +11,7 @@ import (
 
 // A released frame stays in its chunk until a new one overwrites it, which on a quiet store may be never. Expire
 // therefore marks all present bytes of the ring, and the journal writes zeros over those that no frame replaces. It
-// takes one free chunk at a time out of the ring for that (ADR 0105).
+// takes one free chunk at a time out of the ring for that (docs/internals/design/storage.md#deletion-and-erasure).
 
 // eraseWriteBytes is the size of one write of zeros. It is small, because frames share the disk with it.
 const eraseWriteBytes = 256 << 10

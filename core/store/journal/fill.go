@@ -7,7 +7,7 @@ import (
 
 // A new chunk's space is reserved but not written. The first write to such a block also changes the file system's
 // metadata, which costs more than a small frame does. So the write of a small frame continues with zeros, and the
-// frames after it find blocks that were written before (ADR 0120):
+// frames after it find blocks that were written before (docs/internals/design/storage.md#the-journal):
 //
 //	[ frame | frame | frame 0 0 0 0 0 0 0 0 | reserved ...          ]
 //	                |<-- Config.FillBytes ->|

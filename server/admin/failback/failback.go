@@ -1,5 +1,5 @@
 // Package failback makes a former source a mirror of its promoted standby, as a Kafka client of both.
-// core/mirror/failback decides where each partition is truncated (ADR 0082).
+// core/mirror/failback decides where each partition is truncated (docs/internals/design/recovery.md#failback).
 package failback
 
 import (

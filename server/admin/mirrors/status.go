@@ -1,5 +1,5 @@
 // Package mirrors administers mirrors over the Kafka protocol. The progress of a mirror is in the committed offsets of
-// its group (ADR 0060).
+// its group (docs/internals/design/recovery.md#mirrors).
 package mirrors
 
 import (

@@ -1,5 +1,6 @@
-// Package process gives a command its clock, goroutines, random numbers and process ID (ADR 0107). They are those of
-// the operating system, unless the context carries a Runtime, as it does in the simulator.
+// Package process gives a command its clock, goroutines, random numbers and process ID
+// (docs/internals/design/simulator.md#structure). They are those of the operating system, unless the context carries a
+// Runtime, as it does in the simulator.
 //
 //	command --Now, WithTimeout, Go, Wait--> Runtime of the context, if any
 //	                                    \-> time, sync, crypto/rand, os

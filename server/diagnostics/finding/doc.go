@@ -1,5 +1,6 @@
 // Package finding declares each kind of problem that `highwater cluster status` can report, with its meaning, remedy
-// and alert (ADR 0149). Everything else that lists these problems is derived from the declarations:
+// and alert (docs/internals/design/cluster.md#diagnostics). Everything else that lists these problems is derived from
+// the declarations:
 //
 //	          +--> the help of `cluster status`, and the console's remedies
 //	kinds.go -+--> the series of highwater_finding (server/metrics)

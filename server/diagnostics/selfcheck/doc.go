@@ -1,5 +1,5 @@
 // Package selfcheck schedules the checks with which a broker finds out, before it matters, whether its next connection
-// and its next start would work (ADR 0150).
+// and its next start would work (docs/internals/design/cluster.md#health-checks).
 //
 //	Poll, once a second ------------------+
 //	Refresh, for /syncz and the status ---+--> one goroutine per check --> problems --> condition.Table

@@ -1,4 +1,5 @@
-// Package filter selects records by their fields, for the console's message browser (ADR 0159).
+// Package filter selects records by their fields, for the console's message browser
+// (docs/internals/design/interfaces.md#http).
 //
 //	value.customer.country == "DE" && (value.items[*].cents > 5000 || headers.source contains "shop")
 //

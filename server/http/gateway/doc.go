@@ -1,4 +1,5 @@
-// Package gateway is the layer in front of every HTTP route that reads or changes data (ADR 0055).
+// Package gateway is the layer in front of every HTTP route that reads or changes data
+// (docs/internals/design/interfaces.md#http).
 //
 //	request --> Host check --> cross-site check --> authentication --> limits --> Handler --> Request.Kafka
 //

@@ -1,4 +1,5 @@
-// Package standby copies users, ACLs, quotas and schemas from a mirror's source, and follows their changes (ADR 0082).
+// Package standby copies users, ACLs, quotas and schemas from a mirror's source, and follows their changes
+// (docs/internals/design/recovery.md#what-a-recovery-carries).
 //
 //	source's entries --+
 //	target's entries --+--> compare, by name --> put, remove --> target

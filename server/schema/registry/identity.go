@@ -11,7 +11,8 @@ import (
 )
 
 // Two schemas are the same if they have the same digest, which ignores layout, and the same metadata and rules. Within
-// a context, they get the same ID. In all contexts, they get the same GUID if their texts are equal (ADR 0110).
+// a context, they get the same ID. In all contexts, they get the same GUID if their texts are equal
+// (docs/internals/design/interfaces.md#the-schema-registry).
 
 // hasText reports whether a stored schema is s, apart from metadata and rules.
 func (g *Registry) hasText(st *state, stored *storedSchema, s *schema.Schema) bool {

@@ -11,7 +11,8 @@ import (
 	"github.com/highwater-log/highwater/server/schema"
 )
 
-// These methods let a mirror copy another registry (ADR 0082). They ignore ACLs, modes and compatibility levels.
+// These methods let a mirror copy another registry (docs/internals/design/recovery.md#what-a-recovery-carries). They
+// ignore ACLs, modes and compatibility levels.
 
 // Catalog returns the registry's contents. The caller must not modify the definitions.
 func (g *Registry) Catalog(ctx context.Context) (*schema.Catalog, error) {

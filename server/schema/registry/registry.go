@@ -2,9 +2,11 @@
 //
 // Every broker keeps a copy of the internal topic __schemas in memory, and any broker accepts writes. A record names
 // the offset that its writer expected, and readers ignore it at any other offset. So each change takes effect only in
-// the state for which it was decided, and no election is needed (ADR 0057).
+// the state for which it was decided, and no election is needed
+// (docs/internals/design/interfaces.md#the-schema-registry).
 //
-// A context has its own subjects, IDs and settings. A subject's full name starts with its context (ADR 0110).
+// A context has its own subjects, IDs and settings. A subject's full name starts with its context
+// (docs/internals/design/interfaces.md#the-schema-registry).
 package registry
 
 import (

@@ -21,7 +21,7 @@ import (
 )
 
 // A coordinator that is cut off does not know that it was replaced. It must neither return an old offset as stable nor
-// fence the current producer or static member, over HTTP or the Kafka protocol (ADR 0064).
+// fence the current producer or static member, over HTTP or the Kafka protocol.
 func TestNightly_ReplacedCoordinator(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "waits for a broker's session and for write timeouts")
 	t.Parallel()

@@ -235,7 +235,7 @@ func (s *groupStep) consumerSender(req *event.ConsumerHeartbeat) (*group.MemberV
 }
 
 // missingGroup returns the error for a sender whose group does not exist, which is usually code. In a cluster with a
-// restored or mirrored topic, a member may come from the source, and must be told to join again (ADR 0101).
+// restored or mirrored topic, a member may come from the source, and must be told to join again.
 func (s *groupStep) missingGroup(epoch int32, code event.Code) event.Code {
 	for t := range s.image.StoredTopics() {
 		if _, role := s.image.Origin(t.Name); role != event.NotMirrored && epoch > 0 {

@@ -17,7 +17,7 @@ import (
 
 // Replicas checks the state of replicated partitions after each step that changes it.
 //
-// A mark is a position in a segment where the log knows the running checksum of all earlier batches (ADR 0018), so
+// A mark is a position in a segment where the log knows the running checksum of all earlier batches, so
 // two logs can be compared there in constant time. Whenever a high watermark passes a mark, the checksum must equal
 // that of the first replica to commit it (replica-agreement). Replicas roll segments the same way and so share most
 // marks. Convergence covers the data after the last marks.

@@ -184,7 +184,7 @@ func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got 
 }
 
 // reportedSource returns the source that DescribeConfigs gives for a topic's key. An override that no user has set
-// counts as a default of the cluster, and the list of those as a plain default (ADR 0112).
+// counts as a default of the cluster, and the list of those as a plain default.
 func reportedSource(im *metadata.Image, topic, key string, actual int8) int8 {
 	list, _ := override(im, event.ResourceTopic, topic, metadata.ImplicitConfigs)
 	switch {

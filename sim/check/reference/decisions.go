@@ -12,7 +12,7 @@ import (
 )
 
 // decisionTrial puts dangerous and outdated requests to a controller on a committed image, and checks the records that
-// it would append (ADR 0141). A client would rarely send them in the short states in which they matter, and the run
+// it would append. A client would rarely send them in the short states in which they matter, and the run
 // could not continue after some of them.
 type decisionTrial struct {
 	*fault.Seq

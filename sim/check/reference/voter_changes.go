@@ -16,14 +16,16 @@ type voterChanges struct {
 	changedAt  event.Time                  // of the election or the last change
 	heardAt    map[event.NodeID]event.Time // never iterated
 	// received is the highest offset of the fetches that have reached the leader in this epoch. The leader cannot tell
-	// an observer from a copy of its disk that has not been refused yet (ADR 0180). The map is never iterated.
+	// an observer from a copy of its disk that has not been refused yet
+	// (docs/internals/design/cluster.md#copies-of-a-disk). The map is never iterated.
 	received map[event.VoterID]int64
 }
 
 // voterTrialPeriod is the mean number of steps between two trials while the leader's log does not change.
 const voterTrialPeriod = 32
 
-// checkVoterChanges asks the quorum's leader whether it would remove each voter and add each observer (ADR 0141).
+// checkVoterChanges asks the quorum's leader whether it would remove each voter and add each observer
+// (docs/internals/design/simulator.md#trials-on-copies).
 func (m *Model) checkVoterChanges(l *metalog.Log, ev *event.Event) {
 	epoch, leads := l.Leads()
 	if !leads {

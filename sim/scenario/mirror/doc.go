@@ -26,7 +26,7 @@
 // at a time, and each must have the promised outcome (walkthrough.go).
 //
 // Package model checks the administration, permissions, copied offsets and rate of all mirrors, in the target and the
-// standby. No checker predicts a mirror's requests (ADR 0093).
+// standby. No checker predicts a mirror's requests (docs/internals/design/simulator.md#checkers).
 //
 // A request that timed out may take effect at any later time, so the operator keeps checking the mirror's state.
 //

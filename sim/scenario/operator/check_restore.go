@@ -123,7 +123,7 @@ func (r *restoreCheck) existed(tp event.TP) bool {
 }
 
 // outlasted is like existed, but the partition must also remain until that backup has finished. A topic that is deleted
-// during a backup may be left out of it (ADR 0152).
+// during a backup may be left out of it.
 func (r *restoreCheck) outlasted(tp event.TP) bool {
 	return slices.ContainsFunc(r.neighbors, func(at event.Time) bool {
 		return r.existsDuring(tp, min(at, r.at), max(r.backupEnd(at), r.at))

@@ -1,4 +1,5 @@
-// Package operator runs the administrative operations of a plan, with the code of the real commands (ADR 0107).
+// Package operator runs the administrative operations of a plan, with the code of the real commands
+// (docs/internals/design/simulator.md#structure).
 //
 //	plan's lines --> Operator --starts--> process: server/backup, server/admin, ...
 //	                    |                    |  process.Runtime: coroutines on the simulated clock

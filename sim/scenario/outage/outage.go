@@ -28,8 +28,8 @@ const (
 	pauseStep = 2 * event.Second
 )
 
-// Scenario runs the liveness phase (ADR 0072). It starts from a converged cluster, so that the metadata alone
-// decides which partitions must stay available.
+// Scenario runs the liveness phase (docs/internals/design/simulator.md#progress). It starts from a converged cluster,
+// so that the metadata alone decides which partitions must stay available.
 type Scenario struct {
 	scenario.Base
 	stage      outageStage

@@ -33,13 +33,13 @@ const (
 	// bulkDivisor gives the least rate of the readers under overload, as a fraction of the link's.
 	bulkDivisor = 21
 	// limitedDivisor replaces it if the bandwidth is set. docs/operating/network.md then promises a sixteenth, which is
-	// three grants in readTime (ADR 0172). Each of the two readers may still hold one at the end.
+	// three grants in readTime. Each of the two readers may still hold one at the end.
 	limitedDivisor = 50
 	// easedDivisor gives the rate of the writes on which the readers must gain, as a fraction of the link's.
 	easedDivisor = 32
 )
 
-// Scenario degrades a node again and again during the faults, and overloads a leader after them (ADR 0142). The
+// Scenario degrades a node again and again during the faults, and overloads a leader after them. The
 // links and disks themselves are devices of the cluster.
 type Scenario struct {
 	scenario.Base

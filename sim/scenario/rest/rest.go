@@ -1,5 +1,6 @@
-// Package rest is the scenario in which a cluster without faults and clients must come to rest (ADR 0169). A run is too
-// short for a leak to matter, so the scenario looks for what a broker still holds or does when it has no work.
+// Package rest is the scenario in which a cluster without faults and clients must come to rest
+// (docs/internals/design/simulator.md#progress). A run is too short for a leak to matter, so the scenario looks for
+// what a broker still holds or does when it has no work.
 package rest
 
 import (

@@ -1,5 +1,6 @@
 // Package smalldisk is the scenario in which a broker fills its disk with its own writes, and must behave as
-// docs/operating/disks.md says (full-disk, ADR 0170). The faults of a plan instead take the space suddenly.
+// docs/operating/disks.md says (full-disk, docs/internals/design/simulator.md#what-a-seed-contains). The faults of a
+// plan instead take the space suddenly.
 package smalldisk
 
 import (

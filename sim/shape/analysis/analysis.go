@@ -240,7 +240,7 @@ func (a *Analysis) Misses(topics ...*Topic) []Risk {
 }
 
 // DependentOnLag returns the topics that lose records in a kind of failure if several replicas lag: all those outside
-// the failed rack. Risks leaves that out, because no cluster with brokers in two sites could avoid it (ADR 0133).
+// the failed rack. Risks leaves that out, because no cluster with brokers in two sites could avoid it.
 func (a *Analysis) DependentOnLag(kind clusterfile.Failure) map[*Topic]bool {
 	topics := map[*Topic]bool{}
 	for _, l := range a.layouts {

@@ -11,5 +11,5 @@
 //  3. If nodes disagree about a config, the worst value counts.
 //
 // The package simulates nothing, and so does not know how long a failover takes. Package trial measures that, and
-// tests the predictions (ADR 0133). Start reading at New.
+// tests the predictions (docs/internals/design/test-tools.md#a-users-cluster). Start reading at New.
 package analysis

@@ -18,7 +18,8 @@ import (
 )
 
 // Many responses have no field for a message, and the client library drops most of the others. So the connections of a
-// command note its denials (watched_conn.go), and its error lists them (ADR 0090).
+// command note its denials (watched_conn.go), and its error lists them
+// (docs/internals/design/interfaces.md#access-control).
 
 const (
 	// maxDenials limits the permissions that one error lists.

@@ -19,7 +19,8 @@ import (
 	"github.com/highwater-log/highwater/server/files"
 )
 
-// A profile is a client file with a name, in the user's configuration directory (ADR 0157).
+// A profile is a client file with a name, in the user's configuration directory
+// (docs/internals/design/cluster.md#deployment).
 
 const (
 	// ProfileEnv is the environment variable that stands in for --profile.

@@ -1,4 +1,5 @@
-// Package provision implements `highwater cluster init`, which writes the files of a secured cluster (ADR 0157).
+// Package provision implements `highwater cluster init`, which writes the files of a secured cluster
+// (docs/internals/design/cluster.md#deployment).
 //
 //	host names or a cluster file --> layout --> DIR/admin       authority, password, client files
 //	                                        \-> DIR/hosts/HOST  server.properties, keystore, truststore, password

@@ -1,5 +1,6 @@
-// Package chunkcache lets the readers of neighbouring batches in retained journal chunks share large reads (ADR 0161).
-// It decides what to read and how long to keep it, and its owner does the reads.
+// Package chunkcache lets the readers of neighbouring batches in retained journal chunks share large reads
+// (docs/internals/design/storage.md#retained-chunks). It decides what to read and how long to keep it, and its owner
+// does the reads.
 //
 //	chunk    [ a b c a d b | c a d b c a | d b c a ... ]     batches of the partitions a to d
 //	windows  |   loaded    |   loading   |

@@ -1,5 +1,5 @@
 // Package retained tracks the parts of segments that are stored in retained journal chunks instead of their segment
-// files (ADR 0085). It holds the bookkeeping and the codecs, and does no I/O.
+// files (docs/internals/design/storage.md#retained-chunks). It holds the bookkeeping and the codecs, and does no I/O.
 //
 //	segment file   [ blocks | hole .................. | blocks ]
 //	Range                   [From ................. To)            in memory and in the checkpoint

@@ -3,7 +3,8 @@ package retained
 import "github.com/highwater-log/highwater/core/event"
 
 // Policy decides how many of the chunks that fill between two checkpoints to retain. Their share is a continuous
-// function of the load's rate and of how densely it fills the chunks, and does not depend on earlier loads (ADR 0160).
+// function of the load's rate and of how densely it fills the chunks, and does not depend on earlier loads
+// (docs/internals/design/storage.md#retained-chunks).
 //
 //	share  1 |         _______         1 |         _______
 //	         |        /                  |       _/
