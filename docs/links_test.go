@@ -23,7 +23,7 @@ var (
 // Every relative link, anchor and repository path in a page must exist.
 func TestLinks(t *testing.T) {
 	pages := []string{"../README.md"}
-	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md"} {
+	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "*/*/*/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
@@ -88,14 +88,10 @@ func hasAnchor(text, anchor string) bool {
 	return false
 }
 
-// checkPath checks that path exists relative to the repository root. It may be a glob, or a decision record's number
-// without the title.
+// checkPath checks that path exists relative to the repository root. It may be a glob.
 func checkPath(t *testing.T, page, path string) {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join("..", path))
-	if err == nil && len(found) == 0 {
-		found, err = filepath.Glob(filepath.Join("..", path+"-*"))
-	}
 	if err != nil || len(found) == 0 {
 		t.Errorf("%s: path %s does not exist", page, path)
 	}

@@ -18,7 +18,7 @@ import (
 type Config struct {
 	// Properties holds settings by their names in server.properties, such as "log.dirs". They override File and
 	// Environ. Port 0 in "listeners" or "http.listener" selects a free port.
-	// docs/operating/configuration-reference.md lists all keys.
+	// docs/reference/configuration.md lists all keys.
 	Properties map[string]string
 	// File is the path of a file in server.properties format, or "" for none.
 	File string

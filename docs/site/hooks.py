@@ -23,8 +23,8 @@ DOCS = ROOT / "docs"
 BINARY = Path(os.environ.get("DOCS_BINARY", ROOT / "bin/highwater")).absolute()
 
 HOME, CONTENTS, COMMANDS = "index.md", "README.md", "operating/commands.md"
-SETTINGS = "operating/configuration-reference.md"
-REPORTS = "testing/reports.md"
+SETTINGS = "reference/configuration.md"
+REPORTS = ("testing/sweeps.md", "testing/your-cluster.md")
 
 # Matches a fenced code block, which is left alone, or else the path and the anchor of a relative link.
 LINK = re.compile(r"^```.*?^```$|\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)", re.M | re.S)
@@ -49,7 +49,8 @@ def on_files(files, config):
             added.add(path)
             add(site_uri(path), source_page(path, sources))
 
-    add_reports(files.get_file_from_path(REPORTS), add)
+    for uri in REPORTS:
+        add_reports(files.get_file_from_path(uri), add)
 
     index = files.get_file_from_path(COMMANDS)
     rows, commands = ["", "## Commands", "", "| Command | Purpose |", "|---|---|"], []
@@ -68,7 +69,7 @@ def on_page_markdown(markdown, page, config, files):
     # The guides rank above the internals, which mention the same terms.
     if page.file.src_uri.startswith("source/"):
         page.meta["search"] = {"exclude": True}
-    elif page.file.src_uri.startswith("internals/") or page.file.src_uri == CONTENTS:
+    elif page.file.src_uri.startswith(("internals/", "reference/invariants")) or page.file.src_uri == CONTENTS:
         page.meta["search"] = {"boost": 0.05}
     if page.file.src_uri == SETTINGS:
         return re.sub(r"^\| Key .*\| Description \|\n(\|.*\n?)+", key_sections, markdown, flags=re.M)

@@ -114,7 +114,8 @@ func Sleep(ctx context.Context, d time.Duration) error {
 func HasLeft(broker kgo.BrokerMetadata) bool { return broker.NodeID == -1 }
 
 // failoverHook reloads the list of brokers when one of them fails. franz-go keeps sending OffsetFetch, DescribeGroups
-// and similar requests to a failed coordinator until it leaves that list; see findings/franz-go-stale-coordinator.sh.
+// and similar requests to a failed coordinator until it leaves that list;
+// see docs/findings/franz-go-stale-coordinator.sh.
 type failoverHook struct{ client *kgo.Client }
 
 // OnNewClient implements kgo.HookNewClient. It ignores the clients that are built from the first one's options.

@@ -26,7 +26,7 @@ func loadLines(t *testing.T, text string, env ...string) (Config, error) {
 }
 
 func TestReference(t *testing.T) {
-	golden.File(t, "../../docs/operating/configuration-reference.md", Reference())
+	golden.File(t, "../../docs/reference/configuration.md", Reference())
 }
 
 func TestLoad_KafkaSample(t *testing.T) {

@@ -23,6 +23,13 @@ func Reference() string {
 		b.WriteString(strings.Repeat("|---", len(columns)) + "|\n")
 	}
 	code := func(items ...string) string { return strings.ReplaceAll("`"+strings.Join(items, "`, `")+"`", "``", "") }
+	// The declared default of these two keys holds only for a quorum of fewer than three voters.
+	byDefault := func(name, value string) string {
+		if name == metadata.DefaultReplicas || name == metadata.MinInsyncReplicas {
+			return "auto"
+		}
+		return code(value)
+	}
 
 	b.WriteString("# Configuration reference\n\nThis is the output of `highwater config reference`. " +
 		"Regenerate it with `go test ./server/config -update`.\n")
@@ -31,12 +38,12 @@ func Reference() string {
 	keys := Keys()
 	slices.SortFunc(keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
 	for _, k := range keys {
-		row(code(k.Name), k.Type, code(k.Default), map[bool]string{false: "yes"}[k.Restart], k.Doc)
+		row(code(k.Name), k.Type, byDefault(k.Name, k.Default), map[bool]string{false: "yes"}[k.Restart], k.Doc)
 	}
 	overrides := func(title string, defs []metadata.ConfigDef) {
 		section(title, "The broker key supplies the default.", "Key", "Type", "Default", "Broker key", "Description")
 		for _, d := range defs {
-			row(code(d.Name), typeName(&d), code(d.Default), code(d.Broker), d.Doc)
+			row(code(d.Name), typeName(&d), byDefault(d.Name, d.Default), code(d.Broker), d.Doc)
 		}
 	}
 	overrides("Topic keys", metadata.TopicConfigs())

@@ -2,11 +2,10 @@ package metrics
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
@@ -164,51 +164,37 @@ func TestExposition_Values(t *testing.T) {
 	}
 }
 
-// MT-3: the metrics and their labels match the table in docs/operating/monitoring.md.
+const referencePreface = `# Metrics
+
+These are the metrics of a broker. [Monitoring](../operating/monitoring.md#metrics) explains how to read them.
+Regenerate this page with ` + "`go test ./server/metrics -update`" + `.
+
+| Metric | Labels | Type | Description |
+|---|---|---|---|
+`
+
+// MT-3: docs/reference/metrics.md lists every metric with its labels.
 func TestNames_MatchDocumentation(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operating/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
+	scrape := httptest.NewRecorder()
+	BrokerHandler(registry(populatedSource()), true).ServeHTTP(scrape,
+		httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/metrics", nil))
+	families := regexp.MustCompile(`(?m)^# HELP (highwater_\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`).
+		FindAllStringSubmatch(scrape.Body.String(), -1)
+	if want := len(descs) + 2; len(families) != want { // and build_info and metrics_restricted
+		t.Errorf("scraped %d metrics, want %d", len(families), want)
 	}
-	var documented []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `(highwater_\\w+)` \\| ([\\w, ]*) ?\\|").FindAllSubmatch(page,
-		-1) {
-		labels := strings.Split(strings.TrimSpace(string(row[2])), ", ")
-		slices.Sort(labels)
-		documented = append(documented, string(row[1])+" "+strings.Join(labels, ","))
-	}
-	families, err := registry(populatedSource()).Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var exposed []string
-	for _, f := range families {
-		if !strings.HasPrefix(f.GetName(), "highwater_") {
-			continue
-		}
+	var rows strings.Builder
+	for _, family := range families {
+		name, help, kind, sample := family[1], family[2], family[3], family[4]
 		var labels []string
-		for _, l := range f.GetMetric()[0].GetLabel() {
-			labels = append(labels, l.GetName())
+		for _, label := range regexp.MustCompile(`[{,](\w+)="`).FindAllStringSubmatch(sample, -1) {
+			if label[1] != "le" { // the bound of a histogram's bucket
+				labels = append(labels, label[1])
+			}
 		}
-		slices.Sort(labels)
-		exposed = append(exposed, f.GetName()+" "+strings.Join(labels, ","))
+		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s |\n", name, strings.Join(labels, ", "), kind, help)
 	}
-	slices.Sort(documented)
-	slices.Sort(exposed)
-	if len(exposed) != len(descs)+1 { // and build_info
-		t.Errorf("gathered %d metrics, want %d", len(exposed), len(descs)+1)
-	}
-	exposed = append(exposed, "highwater_metrics_restricted ") // BrokerHandler adds it to each scrape.
-	for _, name := range exposed {
-		if !slices.Contains(documented, name) {
-			t.Errorf("metric %q is not documented", name)
-		}
-	}
-	for _, name := range documented {
-		if !slices.Contains(exposed, name) {
-			t.Errorf("documented metric %q does not exist", name)
-		}
-	}
+	golden.File(t, "../../docs/reference/metrics.md", referencePreface+rows.String())
 }
 
 func TestCodeName(t *testing.T) {

@@ -13,7 +13,7 @@
 //
 //	MT-1  Counting a request, network bytes or a flush does not allocate.
 //	MT-2  An event loop never waits for a scrape: if its Worker is being read, it publishes in a later turn.
-//	MT-3  Every metric has a row in docs/operating/monitoring.md, and every row has a metric.
+//	MT-3  Every metric has a row in docs/reference/metrics.md, and every row has a metric.
 //
 // Clients choose some label values. Their number is bounded: by group.lag.max.series for groups, by
 // topic.metrics.max.topics for topics, and by a constant for principals.

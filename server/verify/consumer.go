@@ -162,7 +162,7 @@ func (c *consumer) consume(ctx context.Context) {
 		case isMalformed(err):
 			p.reportMalformed(next, err)
 		case next == first: // The client knew no leader epoch yet, so it may have asked a replaced leader.
-		case truncated && p.kind == history.ReadCommitted: // See findings/franz-go-false-data-loss.sh.
+		case truncated && p.kind == history.ReadCommitted: // See docs/findings/franz-go-false-data-loss.sh.
 		case !missing:
 			p.run.results.addClientError("A consumer of %s was replaced after %s.", p.name, describeError(err))
 		case next >= p.deleted.Load():

@@ -47,7 +47,7 @@ func (p *partition) checkFetch(f *kgo.FetchPartition) (entries []entry) {
 }
 
 // readLimit returns the high watermark or last stable offset that a Fetch response shows, if its records end at the
-// offset end. On Kafka the field is only a lower bound; see findings/kafka-fetch-passes-its-high-watermark.sh.
+// offset end. On Kafka the field is only a lower bound; see docs/findings/kafka-fetch-passes-its-high-watermark.sh.
 // Highwater promises more.
 func (r *Run) readLimit(field, end int64) int64 {
 	if r.highwater {

@@ -5,7 +5,7 @@
 //	          +--> the help of `cluster status`, and the console's remedies
 //	kinds.go -+--> the series of highwater_finding (server/metrics)
 //	          +--> the last group of docs/deploy/monitoring/alerts.yml  \ go test -update
-//	          +--> the tables in docs/operating/cluster.md              /
+//	          +--> the tables in docs/reference/findings.md             /
 //
 // To add a kind, declare it in kinds.go and run `go test ./server/diagnostics/finding -update`. A broker reports a kind
 // of ScopeBroker to its condition.Table, and server/admin detects the others.

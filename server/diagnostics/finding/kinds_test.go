@@ -70,9 +70,9 @@ func TestAlerts_AreShipped(t *testing.T) {
 		rules.String())
 }
 
-// server/metrics compares the table of monitoring.md with the metrics that a broker has.
+// server/metrics generates the table of metrics.md from the metrics that a broker has.
 func TestAlerts_HaveUniqueNamesAndReadDocumentedMetrics(t *testing.T) {
-	rules, page := read(t, root+"docs/deploy/monitoring/alerts.yml"), read(t, root+"docs/operating/monitoring.md")
+	rules, page := read(t, root+"docs/deploy/monitoring/alerts.yml"), read(t, root+"docs/reference/metrics.md")
 	for _, name := range regexp.MustCompile(`highwater_\w+`).FindAllString(rules, -1) {
 		if !strings.Contains(page, "\n| `"+strings.TrimSuffix(name, "_bucket")+"` |") {
 			t.Errorf("a rule reads %s, which is no documented metric", name)
@@ -95,7 +95,7 @@ func TestKinds_AreDocumented(t *testing.T) {
 			}
 			id, alert := "`"+k.ID+"`", ""
 			if k.Page != "" {
-				id = fmt.Sprintf("[%s](%s)", id, k.Page)
+				id = fmt.Sprintf("[%s](%s)", id, filepath.Join("../operating", k.Page))
 			}
 			if a, ok := k.Alert(); ok {
 				alert = "`" + a.Name + "`"
@@ -104,7 +104,7 @@ func TestKinds_AreDocumented(t *testing.T) {
 				k.Remedy, alert)
 		}
 		start := "<!-- " + section + "s: generated from server/diagnostics/finding -->\n\n"
-		checkSection(t, "docs/operating/cluster.md", start, "\n<!-- end -->", table)
+		checkSection(t, "docs/reference/findings.md", start, "\n<!-- end -->", table)
 	}
 }
 

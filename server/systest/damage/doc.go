@@ -13,7 +13,7 @@
 //	undetectable   records are silently lost, and only another replica could detect it
 //	WRONG          anything else: wrong data, silent loss or a crash
 //
-// With -update, the test runs all rows and generates docs/operating/damage.md. Otherwise it fails if a verdict is WRONG
+// With -update, the test runs all rows and generates docs/reference/damage.md. Otherwise it fails if a verdict is WRONG
 // or worse than the documented one. Below the nightly size it runs only a subset.
 //
 // server/systest/powercut damages random blocks after a power loss. Unreadable blocks are injected by

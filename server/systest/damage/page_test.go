@@ -9,16 +9,16 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 )
 
-const page = "../../../docs/operating/damage.md"
+const page = "../../../docs/reference/damage.md"
 
 // damageSeparator joins the kinds of damage that share a line of the page, because they have the same outcome.
 const damageSeparator = "; "
 
 const preface = `# How a broker handles damaged files
 
-Look up what a single broker does about a damaged file; [Disks](disks.md) has the remedies. In each case, a real broker
-was killed or stopped cleanly, one part of its data directory was damaged, and every acknowledged record was read after
-a restart. ` + "`make system SUITE=damage ARGS=-update`" + ` generates this page.
+Look up what a single broker does about a damaged file; [Disks](../operating/disks.md) has the remedies. In each case, a
+real broker was killed or stopped cleanly, one part of its data directory was damaged, and every acknowledged record was
+read after a restart. ` + "`make system SUITE=damage ARGS=-update`" + ` generates this page.
 
 | verdict | meaning |
 |---|---|

@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
-var update = flag.Bool("update", false, "run all rows and regenerate docs/operating/damage.md")
+var update = flag.Bool("update", false, "run all rows and regenerate docs/reference/damage.md")
 
 // TestTable fails if a row is unexpectedly WRONG, or worse than documented. It logs rows that have improved.
 func TestTable(t *testing.T) {

@@ -91,7 +91,7 @@ func (p *txnProducer) add(label string, partitions ...int32) {
 }
 
 // verifying serializes transactional writes. If Kafka verifies several together, the request version of one decides the
-// error codes of all (findings/kafka-abortable-error-reaches-old-clients.sh).
+// error codes of all (docs/findings/kafka-abortable-error-reaches-old-clients.sh).
 var verifying sync.Mutex
 
 func (p *txnProducer) produce(label string, partition int32, record string) {

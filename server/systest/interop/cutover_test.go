@@ -18,7 +18,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-// TestNightly_Cutover measures the table in docs/operating/cutover.md.
+// TestNightly_Cutover measures the table of clients in docs/operating/mirroring.md.
 func TestNightly_Cutover(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "waits for the timeouts of clients")
 	for name, run := range map[string]func(*cutover){

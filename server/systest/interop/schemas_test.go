@@ -34,8 +34,8 @@ func serializers(shared *env) {
 	}
 }
 
-// refusedRecord pins the warning in docs/using/schemas.md: the idempotent producers of kafka-python 3.0.13 and aiokafka
-// 0.15.0 do not recover from a refused record.
+// refusedRecord pins the warning in docs/findings/README.md: the idempotent producers of kafka-python 3.0.13 and
+// aiokafka 0.15.0 do not recover from a refused record.
 func refusedRecord(e *env) {
 	e.createTopic("confluent.value.schema.validation=true")
 	out := e.run(python(e, "testdata/python/refused.py", e.cluster.Bootstrap(), e.topic))

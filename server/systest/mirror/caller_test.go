@@ -11,7 +11,8 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-// A broker that only reads checkpoints must find their next coordinator. See findings/franz-go-stale-coordinator.sh.
+// A broker that only reads checkpoints must find their next coordinator.
+// See docs/findings/franz-go-stale-coordinator.sh.
 func TestCallerFollowsCoordinator(t *testing.T) {
 	nightly(t)
 	c := start(t, 3)

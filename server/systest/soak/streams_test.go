@@ -98,7 +98,8 @@ func poll(ctx context.Context, cl *kgo.Client) ([]*kgo.Record, error) {
 	defer cancel()
 	fetches := cl.PollFetches(ctx)
 	for _, e := range fetches.Errors() {
-		// franz-go also reports a loss after markers in a new leader epoch; see findings/franz-go-false-data-loss.sh.
+		// franz-go also reports a loss after markers in a new leader epoch;
+		// see docs/findings/franz-go-false-data-loss.sh.
 		// In these topics, the reader of output detects a real one.
 		_, loss := errors.AsType[*kgo.ErrDataLoss](e.Err)
 		if loss && e.Topic != "staged" && e.Topic != "output" || slices.ContainsFunc([]error{

@@ -13,7 +13,7 @@ import (
 )
 
 // A client that has found a group's coordinator must find its successor. The broker keeps such clients for the HTTP
-// API, and a command that starts before the failover has one. See findings/franz-go-stale-coordinator.sh.
+// API, and a command that starts before the failover has one. See docs/findings/franz-go-stale-coordinator.sh.
 func TestNightly_ClientsFollowCoordinator(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "waits for a request timeout")
 	t.Parallel()
