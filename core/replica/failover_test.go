@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/seeds"
 )
 
-// After any sequence of events, the leader has every committed record. docs/testing/properties.md explains this test.
+// After any sequence of events, the leader has every committed record. See docs/testing/applications.md.
 func TestFailover_KeepsWhatWasCommitted(t *testing.T) { seeds.Check(t, failover) }
 
 func failover(t *rapid.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// The onceInOrder invariant holds under random faults. docs/testing/properties.md uses this file as a tutorial.
+// The onceInOrder invariant holds under random faults. docs/testing/applications.md uses this file as a tutorial.
 func TestFailover_KeepsWhatWasAcknowledged(t *testing.T) {
 	fired, stale := 0, 0
 	rapid.Check(t, func(t *rapid.T) {

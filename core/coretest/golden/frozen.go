@@ -28,7 +28,7 @@ func Frozen(t T, path, got string) {
 		}
 	}
 	if missing.Len() > 0 {
-		t.Errorf("%s is frozen, but these lines have changed or are gone; see docs/operating/compatibility.md:\n%s",
+		t.Errorf("%s is frozen, but these lines have changed or are gone; see docs/CONTRIBUTING.md:\n%s",
 			path, missing.String())
 		return
 	}
