@@ -15,7 +15,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin/process"
 )
 
-// Client sends requests to a cluster. It is either a *kgo.Client or a Router (ADR 0107).
+// Client sends requests to a cluster. It is either a *kgo.Client or a Router.
 type Client interface {
 	kmsg.Requestor
 	RequestSharded(ctx context.Context, req kmsg.Request) []kgo.ResponseShard
@@ -114,7 +114,8 @@ func Sleep(ctx context.Context, d time.Duration) error {
 func HasLeft(broker kgo.BrokerMetadata) bool { return broker.NodeID == -1 }
 
 // failoverHook reloads the list of brokers when one of them fails. franz-go keeps sending OffsetFetch, DescribeGroups
-// and similar requests to a failed coordinator until it leaves that list; see findings/franz-go-stale-coordinator.sh.
+// and similar requests to a failed coordinator until it leaves that list;
+// see docs/findings/franz-go-stale-coordinator.sh.
 type failoverHook struct{ client *kgo.Client }
 
 // OnNewClient implements kgo.HookNewClient. It ignores the clients that are built from the first one's options.
