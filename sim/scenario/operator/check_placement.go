@@ -99,7 +99,7 @@ func (c *checker) checkElections(cmd *Command, results []admin.PartitionResult) 
 		}
 		switch {
 		case slices.ContainsFunc(states, preferred):
-		case deleted || skipsAnEpoch(states): // One commit can both elect a leader and end its epoch.
+		case mayHideALeader(states, deleted):
 			c.cl.Hit("operator/election-overtaken")
 			c.cl.Exempt(property.CommandOutcome, "election-overtaken")
 		default:
@@ -108,14 +108,15 @@ func (c *checker) checkElections(cmd *Command, results []admin.PartitionResult) 
 	}
 }
 
-// skipsAnEpoch reports whether a partition has had a leader epoch that none of its states shows.
-func skipsAnEpoch(states []*metadata.Partition) bool {
+// mayHideALeader reports whether a partition may have had a leader that none of its states shows. One commit can both
+// elect a leader and end its epoch, or delete its topic.
+func mayHideALeader(states []*metadata.Partition, deleted bool) bool {
 	for i := 1; i < len(states); i++ {
 		if states[i].LeaderEpoch > states[i-1].LeaderEpoch+1 {
 			return true
 		}
 	}
-	return false
+	return deleted
 }
 
 func (c *checker) checkDiskMoves(cmd *Command, moves []disks.Move) {

@@ -31,3 +31,23 @@ func TestChecker_BackupNeedsAllConfigsButThoseOfOneBroker(t *testing.T) {
 		}
 	}
 }
+
+func TestChecker_ExcusesOnlyAnElectionThatACommitCanHide(t *testing.T) {
+	for _, x := range []struct {
+		epochs        []int32
+		deleted, want bool
+	}{
+		{epochs: []int32{3}},
+		{epochs: []int32{3, 3, 4}},
+		{epochs: []int32{3, 5}, want: true},
+		{epochs: []int32{3}, deleted: true, want: true},
+	} {
+		var states []*metadata.Partition
+		for _, epoch := range x.epochs {
+			states = append(states, &metadata.Partition{LeaderEpoch: epoch})
+		}
+		if got := mayHideALeader(states, x.deleted); got != x.want {
+			t.Errorf("epochs %v, deleted %t: got %t, want %t", x.epochs, x.deleted, got, x.want)
+		}
+	}
+}
