@@ -243,12 +243,11 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 				return
 			}
 		}
-		b, _, err := record.Parse(data)
+		b, rest, err := record.Parse(data)
 		if errors.Is(err, record.ErrShort) {
 			break
 		}
-		// Trimmed batches are not verified unless the caller asked for them.
-		if err == nil && !c.headersOnly && b.NextOffset() > min(c.deletedFrom, c.p.log.Start()) {
+		if err == nil && !c.headersOnly && !c.isTrimmed(b, rest, f) {
 			err = record.Verify(b)
 		}
 		if err == nil && !c.headersOnly && (b.BaseOffset() < c.offset || b.BaseOffset() > c.offset && !c.hinted ||
@@ -280,6 +279,18 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 	}
 	c.want = need
 	c.run(out)
+}
+
+// isTrimmed reports whether b, which rest follows in f, needs no verification because it is trimmed and the caller has
+// not asked for it. Its own last offset may be corrupt, so what follows must agree.
+func (c *cursor) isTrimmed(b record.Batch, rest []byte, f *segmentFile) bool {
+	end := max(b.BaseOffset()+1, b.NextOffset())
+	if len(rest) >= record.HeaderSize {
+		end = max(end, record.Batch(rest).BaseOffset())
+	} else if c.pos+int64(len(b)) == f.Size() {
+		end = max(end, c.p.segment(f).End)
+	}
+	return end <= min(c.deletedFrom, c.p.log.Start())
 }
 
 // continueRead sizes and starts the next read. The next batch has at least next bytes.

@@ -184,7 +184,7 @@ func (sc *scrubber) scrubSegment(p *Partition, f *segmentFile, pos int64, precis
 	precise = precise || sum == 0
 	w.singleSegment, w.diskEnd, w.ignoreMarks, w.headersOnly = true, end, !precise, !precise
 	w.visit = func(b record.Batch, _, _ int64) bool {
-		valid = precise || b.NextOffset() <= p.log.Start() || record.Verify(b) == nil
+		valid = precise || record.Verify(b) == nil
 		return valid
 	}
 	w.nextReadSize = func(next int64) int64 {

@@ -34,11 +34,12 @@ func segmentFaults() map[string]func(w *world) {
 		return func(w *world) { w.modifyFile(segmentOf(0), change) }
 	}
 	return map[string]func(w *world){
-		"corrupt records": damage(corrupt(100*512+200, 100*512+201)),
-		"corrupt length":  damage(corrupt(100*512+10, 100*512+11)),
-		"corrupt epoch":   damage(corrupt(100*512+15, 100*512+16)),
-		"zeros":           damage(func(p []byte) []byte { clear(p[100*512 : 108*512]); return p }),
-		"short file":      damage(func(p []byte) []byte { return p[:100*512] }),
+		"corrupt records":      damage(corrupt(100*512+200, 100*512+201)),
+		"corrupt length":       damage(corrupt(100*512+10, 100*512+11)),
+		"corrupt epoch":        damage(corrupt(100*512+15, 100*512+16)),
+		"negative last offset": damage(func(p []byte) []byte { p[100*512+23] = 0x80; return p }),
+		"zeros":                damage(func(p []byte) []byte { clear(p[100*512 : 108*512]); return p }),
+		"short file":           damage(func(p []byte) []byte { return p[:100*512] }),
 		"unreadable block": func(w *world) {
 			w.disk.unreadable = map[blockAddr]bool{{segmentOf(0), 100 * 512 &^ (event.BlockSize - 1)}: true}
 		},
@@ -291,5 +292,19 @@ func TestScrub_BeginsWhereReadersDo(t *testing.T) {
 	w.runScrubRound()
 	if len(p.Damaged()) != 1 || p.Damaged()[0].From != batches[250].BaseOffset() {
 		t.Errorf("got damage %+v, want damage from offset %d", p.Damaged(), batches[250].BaseOffset())
+	}
+}
+
+// A batch whose last offset is corrupt must not pass for a trimmed one, which a reader would skip.
+func TestRead_CorruptLastOffsetOfTheLastBatchIsDamage(t *testing.T) {
+	w := newTwinWorld(t, 304, valueSizeFor(512))
+	w.modifyFile(segmentOf(0), func(p []byte) []byte { p[303*512+23] = 0x80; return p })
+	if state := w.reopen(); state != Ready {
+		t.Fatalf("%v: %s", state, w.store.Refusal().Text)
+	}
+	p := w.store.Get(testTP(0))
+	done := w.readNow(Read{TP: testTP(0), From: p.Log().End() - 1, To: p.Log().End(), Bytes: 1 << 20})
+	if done.Code != event.CodeKafkaStorageError || len(p.Damaged()) != 1 {
+		t.Errorf("got %v and the damage %+v, want a storage error and one range", done.Code, p.Damaged())
 	}
 }
