@@ -8,7 +8,7 @@ import (
 // A leader that has been replaced without learning of it lacks what its successor has written. If it told a consumer
 // where the log ends, that a position is beyond that end, or which offsets its group has committed, the consumer would
 // skip or repeat records. The router therefore holds such a response until the image is confirmed, and sends those
-// results only if this broker still leads in the same epoch (F-7). The others become errors that clients retry.
+// results only if no other broker has led since (F-7). The others become errors that clients retry.
 
 // endClaim is a result that is right only if the log has no later records on another broker.
 type endClaim struct {
@@ -49,7 +49,8 @@ func (rt *Router) replyConfirmed(t event.RequestID, reply event.Body, claims []e
 
 func (w *confirmWait) onConfirmed(rt *Router, _ *event.Event, _ *event.ImageConfirmed, out *event.Buf) {
 	for _, c := range w.claims {
-		if _, p := rt.image.StoredPartition(c.tp); p == nil || p.Leader != rt.cfg.Node || p.LeaderEpoch != c.epoch {
+		// A reassignment can start the next epoch under the same leader, which leaves no room for another.
+		if _, p := rt.image.StoredPartition(c.tp); p == nil || p.Leader != rt.cfg.Node || p.LeaderEpoch > c.epoch+1 {
 			out.Hit("router/replaced-leader-withholds-end")
 			w.withdraw(c)
 		}

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/controller"
@@ -39,27 +41,35 @@ var endRequests = map[string]func(s *fixture) (event.RequestID, func(event.Body)
 }
 
 func TestConfirmation_DecidesWhatDependsOnTheEnd(t *testing.T) {
+	const self = 1
+	elections := map[string][]event.NodeID{
+		"confirmed": nil, "reelected": {self}, "replaced": {2}, "replaced and back": {2, self}, "silent": nil,
+	}
 	for name, send := range endRequests {
-		for _, outcome := range []string{"confirmed", "replaced", "silent"} {
+		for _, outcome := range slices.Sorted(maps.Keys(elections)) {
 			s := ready(t)
 			s.withholdsConfirmations = true
 			id, code := send(s)
 			if s.reply[id] != nil {
 				t.Fatalf("%s: the router responds before the image is confirmed", name)
 			}
-			if outcome == "replaced" {
-				s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{
-					Image: controller.Draft(s.im, []metadata.Record{&metadata.PartitionChangeRecord{
-						Topic: topicA, Leader: 2, ISR: []event.NodeID{2}, Recovering: metadata.RecoveringUnchanged,
-					}}),
-				})
+			im := s.im
+			for _, leader := range elections[outcome] {
+				im = controller.Draft(im, []metadata.Record{&metadata.PartitionChangeRecord{
+					Topic: topicA, Leader: leader, ISR: []event.NodeID{leader},
+					Recovering: metadata.RecoveringUnchanged,
+				}})
+			}
+			if im != s.im {
+				s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: im})
 			}
 			if outcome == "silent" {
 				s.advance(event.MaxConfirmationTime)
 			} else {
 				s.from(event.MetadataManager, id, &event.ImageConfirmed{})
 			}
-			if got := code(s.reply[id]); (got == event.CodeNotLeaderOrFollower) != (outcome != "confirmed") {
+			stillLeads := outcome == "confirmed" || outcome == "reelected"
+			if got := code(s.reply[id]); (got == event.CodeNotLeaderOrFollower) == stillLeads {
 				t.Errorf("%s, %s: got %s", name, outcome, got)
 			}
 		}
