@@ -29,7 +29,8 @@ type row struct {
 // policy is the allowed import graph. Changing it is an architectural decision.
 var policy = []row{
 	{"core", "", "", "package core holds only documentation"},
-	{"core/invariant core/mutant core/quote core/rand core/recent core/wire", "", "", "base packages have no dependencies"},
+	{"core/invariant core/mutant core/quote core/rand core/recent core/wire", "", "",
+		"base packages have no dependencies"},
 	{"core/event", "core/wire", "", "messages depend only on their codec"},
 	{"core/coretest/fuzz core/coretest/golden core/coretest/testsize", "", "",
 		"generic test helpers have no dependencies"},
@@ -311,7 +312,7 @@ var policy = []row{
 	{"cmd/*", "core/* net/* io_uring/* server server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
 			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys " +
-			"github.com/jstemmer/go-junit-report github.com/coreos/go-systemd",
+			"github.com/jstemmer/go-junit-report github.com/coreos/go-systemd github.com/go-json-experiment/json",
 		"the binary combines all layers"},
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/quote"
 )
 
 // Denial is a permission that a principal lacks.
@@ -89,12 +90,8 @@ func isShown(name string) bool {
 
 // shellWord returns name as one word of a POSIX shell, or a placeholder if it cannot be shown.
 func shellWord(name string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:@=,/"
-	switch {
-	case !isShown(name):
+	if !isShown(name) {
 		return "NAME"
-	case strings.Trim(name, plain) == "":
-		return name
 	}
-	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+	return quote.Shell(name)
 }

@@ -11,7 +11,14 @@ import (
 func isHidden(r rune) bool { return r == '\uFFFD' || !strconv.IsPrint(r) }
 
 // Text returns s with Go's escapes, such as \n and \x1b, in place of the characters that are not printable.
-func Text(s string) string {
+func Text(s string) string { return escape(s, isHidden) }
+
+// Lines is Text for a message of several lines, whose line breaks and tabs stay.
+func Lines(s string) string {
+	return escape(s, func(r rune) bool { return r != '\n' && r != '\t' && isHidden(r) })
+}
+
+func escape(s string, isHidden func(rune) bool) string {
 	var b strings.Builder
 	for {
 		start := strings.IndexFunc(s, isHidden)

@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
-	"unicode"
 
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
@@ -76,7 +75,7 @@ func (c *Cluster) checkCanaries() {
 		}
 	}
 	add := func(kind *finding.Kind, items []string, format string) {
-		c.add(kind, len(items), fmt.Sprintf(format, printable(summarize(items))))
+		c.add(kind, len(items), fmt.Sprintf(format, quote.Text(summarize(items))))
 	}
 	add(finding.CanaryViolation, violations, "%s. Unless an unclean election or a deletion of records "+
 		"explains this, run 'debug bundle' now and report it")
@@ -84,14 +83,4 @@ func (c *Cluster) checkCanaries() {
 	add(finding.CanarySilent, silent, "no report from the canary of %s. Start it, or delete its topic")
 	add(finding.CanaryUnprobed, unprobed,
 		"no canary record passes through %s, which leads no partition of that topic")
-}
-
-// printable removes what could disturb a terminal from text that a client has written.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, text)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller/planner"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
@@ -61,7 +62,8 @@ func Cordon(ctx context.Context, cl Client, node int32) (undo string, err error)
 	}
 	for _, old := range changes[0].Before {
 		if old.Source == SourceBroker && old.Value != nil && *old.Value != "*" {
-			return fmt.Sprintf("highwater cluster config set %s=%q --broker %d", old.Key, *old.Value, node), nil
+			return fmt.Sprintf("highwater cluster config set %s --broker %d",
+				quote.Shell(old.Key+"="+*old.Value), node), nil
 		}
 	}
 	return uncordonCommand(node), nil

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -267,7 +268,7 @@ func AbortHanging(
 	o := open[i]
 	if o.ID != "" {
 		return o, fmt.Errorf("the transaction at offset %d of %s-%d is not hanging\n"+
-			"Abort it in all its partitions with: highwater txn abort %q", offset, topic, partition, o.ID)
+			"Abort it in all its partitions with: highwater txn abort %s", offset, topic, partition, quote.Shell(o.ID))
 	}
 	if o.Hidden {
 		return o, fmt.Errorf("cannot tell whether the transaction at offset %d of %s-%d hangs: that needs DESCRIBE on "+

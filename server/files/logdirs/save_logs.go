@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/files"
 )
@@ -27,7 +28,8 @@ func (s *Set) SaveLogs(shard int, logs []event.TP) (saved []string, _ error) {
 			return p.TP.Compare(tp)
 		})
 		if !found {
-			return saved, fmt.Errorf("cannot read %s in %s: run 'highwater log verify %s'", tp, shardName(shard), root)
+			return saved, fmt.Errorf("cannot read %s in %s: run `highwater log verify %s`", tp, shardName(shard),
+				quote.Shell(root))
 		}
 		p := &partitions[i]
 		if p.Start == p.End {

@@ -104,7 +104,7 @@ func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.C
 			return false, err
 		}
 		if last == nil {
-			cli.Linef(cmd.ErrOrStderr(), "waiting up to %s: %s", s.wait, admin.ErrorText(err))
+			cli.Linef(cmd.ErrOrStderr(), "waiting up to %s: %s", s.wait, cli.Message(admin.ErrorText(err)))
 		}
 		last = err
 		return true, err

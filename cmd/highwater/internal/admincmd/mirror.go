@@ -323,7 +323,7 @@ func showWaiting(w io.Writer) func(*mirrors.Status) {
 	return func(s *mirrors.Status) {
 		if s.Waiting != "" && s.Waiting != shown && time.Since(at) >= time.Second {
 			shown, at = s.Waiting, time.Now()
-			cli.Linef(w, "waiting: %s", printable(shown))
+			cli.Linef(w, "waiting: %s", shown)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/core/clusterstate"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/admin/failback"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 	"github.com/highwater-log/highwater/server/mirror"
@@ -218,7 +219,7 @@ func printFailback(w io.Writer, plan *failback.Plan) {
 		notes = append(notes, "refused: topic "+r.Topic+": "+r.Reason)
 	}
 	for _, text := range append(notes, plan.Access...) {
-		cli.Linef(w, "%s", printable(text))
+		cli.Linef(w, "%s", quote.Text(text))
 	}
 	cli.Linef(w, "the failback discards %d record(s) with %d bytes from %d topic(s), which become read-only",
 		records, bytes, len(plan.Topics))

@@ -8,7 +8,6 @@ import (
 	"io"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -72,16 +71,16 @@ func printMirrorStatus(w io.Writer, s *mirrors.Status) {
 		row("mirror", s.Name)
 		row("state", s.State)
 		row("source", fmt.Sprintf("%s (%s)", cli.Text(s.Source), s.Protocol))
-		row("topics", printable(s.Topics))
+		row("topics", s.Topics)
 		rowIfSet := func(name, pattern string) {
 			if pattern != "" {
-				row(name, printable(pattern))
+				row(name, pattern)
 			}
 		}
 		rowIfSet("exclude", s.Exclude)
 		rowIfSet("skip deleted", s.SkipDeleted)
 		rowIfSet("skip compacted", s.SkipCompacted)
-		row("groups", printable(s.Groups))
+		row("groups", s.Groups)
 		rowIfSet("exclude groups", s.ExcludeGroups)
 		rowIfSet("copy", strings.Join(s.Copy, ", "))
 		rowIfSet("local principals", s.Local)
@@ -125,7 +124,7 @@ func printMirrorPartitions(w io.Writer, s *mirrors.Status) {
 			name += fmt.Sprintf(" to %d", int(p.Partition)+same)
 		}
 		if p.Reason != "" {
-			cli.Linef(w, "%s: %s", name, printable(p.Reason))
+			cli.Linef(w, "%s: %s", name, p.Reason)
 		}
 		if p.Remedy != "" {
 			cli.Linef(w, "  %s", p.Remedy)
@@ -150,28 +149,18 @@ func printAborted(w io.Writer, s *mirrors.Status) {
 // printMirrorOmissions prints what a mirror cannot copy, and what it leaves out on purpose.
 func printMirrorOmissions(w io.Writer, s *mirrors.Status) {
 	for _, text := range s.Problems {
-		cli.Linef(w, "problem: %s", printable(text))
+		cli.Linef(w, "problem: %s", text)
 	}
 	for _, text := range s.Notes {
-		cli.Linef(w, "note: %s", printable(text))
+		cli.Linef(w, "note: %s", text)
 	}
 }
 
 func printMirrorMessages(w io.Writer, s *mirrors.Status) {
 	printMirrorOmissions(w, s)
 	if s.Waiting != "" {
-		cli.Linef(w, "waiting: %s", printable(s.Waiting))
+		cli.Linef(w, "waiting: %s", s.Waiting)
 	}
-}
-
-// printable replaces control characters, which a message can have from a group name at the source.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, text)
 }
 
 func formatSeconds(s *float64) string {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -168,7 +169,8 @@ func (c *Client) ExplainTopic(err error, topic string) error {
 func TopicError(err error, topic string) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return fmt.Errorf("topic %q does not exist\nCreate it with: highwater topic create %s", topic, topic)
+		return fmt.Errorf("topic %q does not exist\nCreate it with: highwater topic create %s", topic,
+			quote.Shell(topic))
 	case errors.Is(err, kerr.TopicAlreadyExists):
 		return fmt.Errorf("topic %q already exists", topic)
 	}

@@ -58,7 +58,7 @@ func ReportError(w io.Writer, err error) int {
 	case errors.Is(err, context.DeadlineExceeded):
 		code = ExitTimeout
 	}
-	Linef(w, "highwater: %s", admin.ErrorText(err))
+	Linef(w, "highwater: %s", Message(admin.ErrorText(err)))
 	if code == ExitUsage {
 		Linef(w, "Run 'highwater --help' or 'highwater COMMAND --help' for usage.")
 	}

@@ -68,7 +68,7 @@ func (o *Output) Print(w io.Writer, report any, text func(w io.Writer)) error {
 	return enc.Encode(report)
 }
 
-// Table writes aligned columns. rows calls row once for each row.
+// Table writes aligned columns, and quotes the cells that are not printable. rows calls row once for each row.
 func Table(w io.Writer, rows func(row func(columns ...any))) {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	rows(func(columns ...any) {
@@ -76,16 +76,12 @@ func Table(w io.Writer, rows func(row func(columns ...any))) {
 			if i > 0 {
 				_, _ = t.Write([]byte{'\t'}) // errors are ignored as in Linef
 			}
-			_, _ = fmt.Fprint(t, column)
+			_, _ = io.WriteString(t, cell(fmt.Sprint(column)))
 		}
 		_, _ = t.Write([]byte{'\n'})
 	})
 	_ = t.Flush()
 }
-
-// Linef writes a formatted line and ignores write errors. It is meant for progress messages and for text that
-// Output.Print buffers.
-func Linef(w io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) }
 
 // SortedKeys returns the keys of m in order, for deterministic output.
 func SortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

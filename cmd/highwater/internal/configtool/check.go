@@ -3,6 +3,7 @@ package configtool
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -121,7 +122,7 @@ func (r *report) print(w io.Writer) {
 		cli.Linef(w, "warning: %s", p)
 	}
 	for _, p := range r.Errors {
-		cli.Linef(w, "error: %s", p)
+		cli.Linef(w, "error: %s", cli.Message(fmt.Sprint(p)))
 	}
 	cli.Linef(w, "errors: %d, warnings: %d", len(r.Errors), len(r.Warnings))
 }
