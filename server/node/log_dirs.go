@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/config"
@@ -157,8 +158,8 @@ func (s *Server) discardShard(shard int) error {
 	for _, id := range store.Examine(small).Directories {
 		if me == nil || slices.Index(me.Directories, id) != 1+shard {
 			return fmt.Errorf("%s is damaged and belongs to another shard or broker, so it was not rebuilt. Restore "+
-				"this broker's %s directory, or run 'highwater storage replace %s --shard %d'",
-				dir.ShardPath(shard), storeDir(m), dir.Path, shard)
+				"this broker's %s directory, or run `highwater storage replace %s --shard %d`",
+				dir.ShardPath(shard), storeDir(m), quote.Shell(dir.Path), shard)
 		}
 	}
 	return s.dirs.DiscardShard(shard)

@@ -5,7 +5,8 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/http"
-	"os"
+
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // keyServerTransport returns the transport for one fetch of a key set. It trusts only the authorities in the PEM file
@@ -16,7 +17,7 @@ func keyServerTransport(truststore string) (http.RoundTripper, error) {
 		return transport, nil
 	}
 	const option = "the option ssl.truststore.location in sasl.jaas.config"
-	text, err := os.ReadFile(truststore)
+	text, err := textfile.Read(truststore, 16<<20)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", option, err)
 	}

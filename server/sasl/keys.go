@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // Limits on fetching a key set. The interval keeps clients from flooding the identity provider.
@@ -173,7 +173,7 @@ func (c *keyCache) logUnusable(set *keySet) {
 
 func (c *keyCache) fetch(ctx context.Context) ([]byte, error) {
 	if c.settings.JWKS.Scheme == "file" {
-		return os.ReadFile(c.settings.JWKS.Path)
+		return textfile.Read(c.settings.JWKS.Path, maxKeySetBytes)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.settings.JWKS.String(), nil)
 	if err != nil {

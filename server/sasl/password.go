@@ -18,6 +18,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // DefaultIterations is the iteration count of new credentials. It equals that of Kafka's tools.
@@ -62,9 +63,9 @@ func saltPassword(c *event.CredentialChange, password string) error {
 // ReadSecret reads a password or a token that is the only line of r.
 func ReadSecret(r io.Reader) (string, error) {
 	const limit = 64 << 10
-	text, err := io.ReadAll(io.LimitReader(r, limit+1))
+	text, err := textfile.ReadAll(r, limit)
 	line := strings.TrimRight(string(text), "\r\n")
-	if err == nil && (line == "" || len(text) > limit || strings.ContainsAny(line, "\n\x00")) {
+	if err == nil && (line == "" || strings.Contains(line, "\n")) {
 		return "", fmt.Errorf("expected one line of 1 to %d bytes", limit)
 	}
 	return line, err

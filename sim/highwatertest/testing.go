@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	quoting "github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/sim/timeline"
 )
 
@@ -174,29 +175,22 @@ func testBuild() (pkg, tags string) {
 func repeatCommand(test, env, pkg, tags string, args []string) string {
 	var words []string
 	if key, value, ok := strings.Cut(env, "="); ok {
-		words = append(words, key+"="+shellQuote(value))
+		words = append(words, key+"="+quoting.Shell(value))
 	}
 	words = append(words, "go test")
 	if tags != "" {
-		words = append(words, "-tags", shellQuote(tags))
+		words = append(words, "-tags", quoting.Shell(tags))
 	}
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^") + "$"
-	words = append(words, shellQuote(pkg), "-count=1 -run", shellQuote(pattern))
+	words = append(words, quoting.Shell(pkg), "-count=1 -run", quoting.Shell(pattern))
 	own := false
 	for _, arg := range args {
 		if name := strings.TrimLeft(arg, "-"); name != arg { // otherwise it is the value of the previous flag
 			own = !strings.HasPrefix(name, "test.") && !strings.HasPrefix(name, "rapid.")
 		}
 		if own {
-			words = append(words, shellQuote(arg))
+			words = append(words, quoting.Shell(arg))
 		}
 	}
 	return strings.Join(words, " ")
-}
-
-func shellQuote(word string) string {
-	if word != "" && !unsafeCharacters.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	quoting "github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/shrink"
@@ -89,7 +90,7 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 		m.Commit, f.Replay, shrunkPlan, via.arguments())
 	if stats.Unfinished {
 		replay += unfinishedNote(stats, shrunkPlan+via.arguments()) + "\n"
-		f.Continue = "highwater sim shrink --for 10m " + in(shrunkPlan) + via.arguments()
+		f.Continue = "highwater sim shrink --for 10m " + quoting.Shell(in(shrunkPlan)) + via.arguments()
 	}
 	err = errors.Join(
 		os.WriteFile(in(replayFile), []byte(replay), 0o644),

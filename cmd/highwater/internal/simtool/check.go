@@ -98,6 +98,9 @@ func checkHistory(name string, windows int, moved bool) (*checkReport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	if len(ops) == 0 {
+		return nil, cli.WithCode(cli.ExitCheckerUnknown, "%s has no operations, so nothing was checked", name)
+	}
 	direct := check.Check(ops, check.Options{LeaderChanged: func(string, int32) bool { return moved }})
 	r := &checkReport{
 		History: name, Operations: len(ops), Logs: direct.Logs, Acked: direct.Acked, Read: direct.Read,

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
+	quoting "github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/clusterfile"
 	"github.com/highwater-log/highwater/sim/shape/analysis"
@@ -82,9 +82,9 @@ func (s *sweepRun) runCluster(cmd *cobra.Command) error {
 	if err := s.clearClusterOutputs(); err != nil {
 		return err
 	}
-	command := "highwater sim sweep --cluster " + shellQuote(s.cluster.file)
+	command := "highwater sim sweep --cluster " + quoting.Shell(s.cluster.file)
 	if s.cluster.properties != "" {
-		command += " --config " + shellQuote(s.cluster.properties)
+		command += " --config " + quoting.Shell(s.cluster.properties)
 	}
 	r := report.New(a, buildID(), command+s.via.arguments())
 	cli.Linef(cmd.ErrOrStderr(), "sweep: %s: seeds %s", s.cluster.file, s.Seeds)
@@ -105,15 +105,6 @@ func (s *sweepRun) runCluster(cmd *cobra.Command) error {
 		_ = r.WriteText(w) // Print buffers the text, and reports the error of its own write.
 	})
 	return errors.Join(printErr, writeErr, clusterVerdict(r), sweepErr, interrupted(cmd))
-}
-
-var shellSafe = regexp.MustCompile(`^[\w./-]+$`)
-
-func shellQuote(word string) string {
-	if shellSafe.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 // clearClusterOutputs empties the output files, unless one of them is an input.
@@ -250,7 +241,7 @@ func writeClusterJUnit(w io.Writer, r *report.Report) error {
 	if r.Verdict == report.Unknown || len(r.Bugs)+len(r.Unknown) > 0 {
 		c.Error = &junit.Result{Type: string(r.Verdict), Message: r.Summary()}
 		for _, p := range slices.Concat(r.Bugs, r.Unknown) {
-			c.Error.Data += printable(r.DescribeProblem(&p))
+			c.Error.Data += quoting.Lines(r.DescribeProblem(&p))
 		}
 	}
 	seeds.AddTestcase(c)

@@ -4,10 +4,10 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
-	"strings"
-	"unicode"
 
 	"github.com/jstemmer/go-junit-report/v2/junit"
+
+	quoting "github.com/highwater-log/highwater/core/quote"
 )
 
 // maxPassingCases limits the passing seeds that a JUnit suite lists one by one. CI systems reject larger files.
@@ -25,7 +25,7 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 		for _, f := range r.Failures {
 			suite.AddTestcase(junit.Testcase{
 				Classname: class, Name: fmt.Sprintf("seed %d", f.Seed),
-				Failure: &junit.Result{Type: string(f.Checker), Message: f.Text, Data: printable(f.details())},
+				Failure: &junit.Result{Type: string(f.Checker), Message: f.Text, Data: quoting.Lines(f.details())},
 			})
 		}
 		for index := range uint64(min(r.Seeds, maxPassingCases)) {
@@ -39,7 +39,7 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 		for _, g := range r.Warnings { // JUnit has no verdict between passed and failed.
 			suite.AddTestcase(junit.Testcase{
 				Classname: class, Name: "warning " + string(g.Checker),
-				SystemOut: &junit.Output{Data: printable(g.String())},
+				SystemOut: &junit.Output{Data: quoting.Lines(g.String())},
 			})
 		}
 		if err := r.incomplete(); err != nil {
@@ -63,14 +63,4 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 		return err
 	}
 	return suites.WriteXML(w)
-}
-
-// printable prepares text for CDATA, which cannot hold the control characters of a corrupt record.
-func printable(text string) string {
-	return strings.Map(func(c rune) rune {
-		if c != '\n' && !unicode.IsPrint(c) {
-			return '?'
-		}
-		return c
-	}, text)
 }

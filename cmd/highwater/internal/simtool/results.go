@@ -17,6 +17,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/server/textfile"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"
 	"github.com/highwater-log/highwater/sim/probe"
@@ -403,7 +404,8 @@ func (r *sweepReport) printVerdict(w io.Writer) {
 	}
 	for _, g := range r.Groups {
 		f := r.failureOf(g.Seeds[0])
-		cli.Linef(w, "FAIL %s, seeds %v\n  %s", g.Checker, g.Seeds, strings.ReplaceAll(f.details(), "\n", "\n  "))
+		cli.Linef(w, "FAIL %s, seeds %v\n  %s", g.Checker, g.Seeds,
+			cli.Message(strings.ReplaceAll(f.details(), "\n", "\n  ")))
 	}
 	cli.Linef(w, "Tested %s.", r.describeWork())
 	cli.Linef(w, "The sweep %s: seeds=%d failed=%d %s", r.outcome(), r.Seeds, r.Failed, r.describe())
@@ -532,7 +534,7 @@ func writeJSON(name string, v any) error {
 
 // readJSON decodes a file. Its errors are usage errors.
 func readJSON(name string, v any) error {
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name, 128<<20)
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}

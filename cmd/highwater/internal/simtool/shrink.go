@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	quoting "github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/shrink"
@@ -64,7 +65,7 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 					stats.FaultsBefore, stats.FaultsAfter, stats.Runs,
 					small.Verdict.Checker, small.Verdict.Text)
 				if stats.Unfinished {
-					cli.Linef(w, "%s", unfinishedNote(stats, to+via.arguments()))
+					cli.Linef(w, "%s", unfinishedNote(stats, quoting.Shell(to)+via.arguments()))
 				}
 			})
 			return errors.Join(err, interrupted(cmd))

@@ -230,10 +230,10 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 			cli.Linef(w, "ended: %s", r.HaltReason)
 		}
 		for _, warning := range r.Warnings {
-			cli.Linef(w, "warning: %s at event %d: %s", warning.Checker, warning.Event, warning.Text)
+			cli.Linef(w, "warning: %s at event %d: %s", warning.Checker, warning.Event, cli.Message(warning.Text))
 		}
 		if r.Text != "" {
-			cli.Linef(w, "%s: %s", cmp.Or(checker, "note"), r.Text)
+			cli.Linef(w, "%s: %s", cmp.Or(checker, "note"), cli.Message(r.Text))
 		}
 		cli.Linef(w, "label=%s acked=%d crashes=%d faults=%d stale=%d probes=%d",
 			r.Label, r.Acked, r.Crashes, r.Faults, len(r.Stale),

@@ -23,7 +23,7 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 	if total.noCold {
 		command += " --no-cold"
 	}
-	cli.Linef(w, "\nTo repeat it, use the same build and run:\n\n```sh\n%s\n```", command)
+	cli.Linef(w, "\nTo repeat it, use the same build and run:\n\n```sh\n%s\n```", cli.Message(command))
 	for _, s := range shards {
 		if s.Stopped == stoppedMissing {
 			cli.Linef(w, "\nThe results of shard %s are missing, so this report is incomplete.", s.Shard)
@@ -120,7 +120,7 @@ func writeCounts(w io.Writer, title string, counts map[string]int) {
 
 func writeScore(w io.Writer, s *mutation.Score) {
 	cli.Linef(w, "\n## Mutation score\n")
-	cli.Linef(w, "%s\n\n```sh\n%s\n```", s, s.Command)
+	cli.Linef(w, "%s\n\n```sh\n%s\n```", cli.Message(s.String()), s.Command)
 	var survivors []string
 	for _, t := range s.Trials {
 		if t.Status == mutation.Survived || t.Status == mutation.Unchanged {

@@ -164,7 +164,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 			f := newFailure(r, replay)
 			report.addFailure(f)
 			progress.Clear()
-			cli.Linef(cmd.ErrOrStderr(), "%s\n  %s\n  %s", r.Line(), r.Text, f.Replay)
+			cli.Linef(cmd.ErrOrStderr(), "%s\n  %s\n  %s", r.Line(), cli.Message(r.Text), f.Replay)
 		}
 		progress.Step()
 	}
