@@ -31,7 +31,8 @@ func testRebalance(t *testing.T, must func(code int, want string, args ...string
 	}
 	run(cli.ExitError, "out of date",
 		save(`{"version":1,"partitions":[{"topic":"uneven","partition":0,"from":[1,2],"replicas":[2,1]}]}`))
-	run(cli.ExitUsage, "at least one replica", save(`{"version":1,"partitions":[{"topic":"uneven"}]}`))
+	run(cli.ExitUsage, "at least one replica",
+		save(`{"version":1,"partitions":[{"topic":"uneven","partition":0,"replicas":[]}]}`))
 	run(cli.ExitUsage, "do not apply to --plan", saved+" --exclude 1")
 	run(cli.ExitUsage, "--tolerance must be", "cluster rebalance --tolerance 0.1")
 	run(cli.ExitError, "no broker 9", "cluster rebalance --exclude 9")

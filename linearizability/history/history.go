@@ -2,10 +2,13 @@ package history
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
+	"slices"
+
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // Kind is the type of an operation.
@@ -35,6 +38,9 @@ const (
 	CommitOffset Kind = "commit-offset"
 	FetchOffset  Kind = "fetch-offset"
 )
+
+var kinds = []Kind{Produce, Fetch, ListOffsets, CreateTopic, DeleteTopic, CreatePartitions, AlterConfig, DescribeConfig,
+	DeleteRecords, Transaction, ReadCommitted, CommitOffset, FetchOffset}
 
 // Outcome is the result of an operation, as far as its client knows.
 type Outcome string
@@ -71,16 +77,16 @@ func (v Value) String() string {
 
 // Record is one record that a fetch returned.
 type Record struct {
-	Offset int64 `json:"o"`
-	Value  Value `json:"v"`
+	Offset int64 `json:"o" required:"true"`
+	Value  Value `json:"v" required:"true"`
 }
 
 // TxnWrite is one record of a transaction.
 type TxnWrite struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Offset    int64  `json:"o"` // -1 if unknown
-	Value     Value  `json:"v"`
+	Offset    int64  `json:"o" required:"true"` // -1 if unknown
+	Value     Value  `json:"v" required:"true"`
 	Key       string `json:"key,omitempty"` // set only if the topic is compacted
 }
 
@@ -96,15 +102,15 @@ type Consumed struct {
 // Op is one client operation. Invoke and Return are logical times. Return is 0 until the client learns the outcome,
 // which may be never.
 type Op struct {
-	Client    int     `json:"client"`
+	Client    int     `json:"client" required:"true"`
 	N         int     `json:"n"` // per-client operation number
-	Kind      Kind    `json:"kind"`
+	Kind      Kind    `json:"kind" required:"true"`
 	Topic     string  `json:"topic"`
 	TopicID   string  `json:"topic_id,omitempty"` // as the client knew it, in hex
 	Partition int32   `json:"partition"`
-	Invoke    uint64  `json:"invoke"`
+	Invoke    uint64  `json:"invoke" required:"true"`
 	Return    uint64  `json:"return,omitempty"`
-	Outcome   Outcome `json:"outcome"`
+	Outcome   Outcome `json:"outcome" required:"true"`
 	Code      int16   `json:"code,omitempty"`   // Kafka error code of the last response
 	Broker    *int    `json:"broker,omitempty"` // the broker that sent it; nil if unknown
 
@@ -172,19 +178,26 @@ func Write(w io.Writer, ops []*Op) error {
 }
 
 // Read is the inverse of Write.
-func Read(r io.Reader) ([]*Op, error) {
-	dec := json.NewDecoder(r)
-	dec.DisallowUnknownFields()
-	var ops []*Op
-	for {
+func Read(r io.Reader) (ops []*Op, _ error) {
+	if err := textfile.EachLine(r, 64<<20, func(line []byte) error {
+		if len(bytes.TrimSpace(line)) == 0 {
+			return nil
+		}
 		op := new(Op)
-		err := dec.Decode(op)
-		if errors.Is(err, io.EOF) {
-			return ops, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read history: operation %d: %w", len(ops), err)
-		}
 		ops = append(ops, op)
+		if err := textfile.UnmarshalJSON(line, op); err != nil {
+			return err
+		}
+		// The checkers would pass over an operation that they do not know.
+		if !slices.Contains(kinds, op.Kind) {
+			return fmt.Errorf("the kind %.40q is not one of %v", op.Kind, kinds)
+		}
+		if op.Outcome != OK && op.Outcome != Fail && op.Outcome != Unknown {
+			return fmt.Errorf("the outcome %.40q is not ok, fail or unknown", op.Outcome)
+		}
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("read history: %w", err)
 	}
+	return ops, nil
 }

@@ -12,9 +12,9 @@ import (
 
 // Assignment is the current or target replica list of a partition. The first replica is the preferred leader.
 type Assignment struct {
-	Topic     string  `json:"topic"`
-	Partition int32   `json:"partition"`
-	Replicas  []int32 `json:"replicas"`
+	Topic     string  `json:"topic" required:"true"`
+	Partition int32   `json:"partition" required:"true"`
+	Replicas  []int32 `json:"replicas" required:"true"`
 }
 
 // String returns the partition's name as "topic-partition".

@@ -79,7 +79,7 @@ func CheckAdvertised(c *config.Config, l config.Listener) error {
 	if !security.Protocol.TLS() || advertised.IsWildcard() {
 		return nil
 	}
-	keystore, _ := readFile(security.Keystore)
+	keystore, _ := ReadFile(security.Keystore)
 	chain := ParsePEM(keystore)
 	if len(chain) == 0 {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -20,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 const (
@@ -74,18 +75,13 @@ func (s *Store) SetFiles(files Files) {
 	}
 }
 
-// readFile is os.ReadFile for at most maxFileBytes, since a path that is set at run time can name any file.
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
+// ReadFile reads a PEM file.
+func ReadFile(path string) ([]byte, error) {
+	text, err := textfile.Read(path, maxFileBytes)
+	if errors.Is(err, textfile.ErrNotText) {
+		err = fmt.Errorf("%w. It must be PEM: %s", err, ConversionAdvice)
 	}
-	defer func() { _ = f.Close() }() // it was only read
-	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("%s has more than %d bytes: name a PEM file", path, maxFileBytes)
-	}
-	return data, err
+	return text, err
 }
 
 // read returns the contents of the certificate's, the key's and the truststore's file.
@@ -93,7 +89,7 @@ func (c *Files) read() ([][]byte, error) {
 	files := make([][]byte, 3)
 	for i, path := range c.paths() {
 		var err error
-		files[i], err = readFile(path)
+		files[i], err = ReadFile(path)
 		if err != nil && path != "" {
 			return nil, err
 		}

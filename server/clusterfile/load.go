@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,20 +17,23 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // Limits on a file.
 const (
-	maxNodes      = 100
-	maxPartitions = 100_000 // of one topic
-	maxStall      = 10 * time.Minute
+	maxFileBytes       = 16 << 20
+	maxNodes           = 100
+	maxTotalPartitions = 1_000_000
+	maxPartitions      = 100_000 // of one topic
+	maxStall           = 10 * time.Minute
 )
 
 // Load reads a cluster file. properties, unless it is "", names a configuration file of Highwater or Kafka, whose
 // decisive keys replace the static configs of all nodes. For mistakes in the content of the files, the error is a
 // config.Problems.
 func Load(name, properties string) (*File, error) {
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name, maxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("cluster file: %w", err)
 	}
@@ -46,11 +48,7 @@ func readProperties(name string) ([]config.Setting, error) {
 	if name == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return nil, fmt.Errorf("configuration file: %w", err)
-	}
-	return config.ParseProperties(name, string(text))
+	return config.ReadProperties(name)
 }
 
 // Parse is Load for the content of a file, and the settings of a properties file.
@@ -114,14 +112,19 @@ func (p *parser) parse(root value, overrides []config.Setting) {
 		n := &p.file.Nodes[i]
 		p.resolveConfigs(n, slices.Concat(shared, p.settings[n.ID], overrides))
 	}
-	metricNames := map[string]string{}
+	metricNames, partitions := map[string]string{}, 0
 	for _, e := range p.entries(top["topics"], "topic names to their settings") {
 		metricName := strings.ReplaceAll(e.name, ".", "_")
 		if other, taken := metricNames[metricName]; taken {
 			p.failf(e.value, "the name collides with %s, because '.' and '_' count as equal: rename one", other)
 		}
 		metricNames[metricName] = e.name
-		p.file.Topics = append(p.file.Topics, p.parseTopic(e))
+		t := p.parseTopic(e)
+		p.file.Topics = append(p.file.Topics, t)
+		if partitions += t.Partitions; partitions > maxTotalPartitions {
+			p.failf(e.value, "the topics have more than %d partitions in total: remove some", maxTotalPartitions)
+			return
+		}
 	}
 	slices.SortFunc(p.file.Topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
 	for _, item := range p.list(top["expect"], "rules") {

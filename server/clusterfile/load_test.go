@@ -212,3 +212,14 @@ topics:
 		t.Errorf("got:\n%s\nwant:\n%s", got, text)
 	}
 }
+
+func TestParse_LimitsTheTotalOfPartitions(t *testing.T) {
+	text := "brokers: 3\ntopics:\n"
+	for _, name := range strings.Split("abcdefghijk", "") {
+		text += "  " + name + ": {partitions: 100000}\n"
+	}
+	const want = "f:13: topics.k: the topics have more than 1000000 partitions"
+	if _, err := Parse("f", []byte(text), nil); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}

@@ -61,7 +61,7 @@ func TestLoad_ErrorsNameSourceAndRemedy(t *testing.T) {
 		{"not a number", "\nnode.id=one", nil, []string{"f:2", "node.id", `"one"`}},
 		{"out of range", "num.partitions=0", nil, []string{"1 to 10000"}},
 		{"not a boolean", "auto.create.topics.enable=yes", nil, []string{"neither true nor false"}},
-		{"no value", "node.id", nil, []string{"KEY=VALUE"}},
+		{"no value", "node.id", nil, []string{"node.id", `""`}},
 		{"repeated directory", "log.dirs=/a,/b, /a/", nil, []string{"/a is listed twice"}},
 		{"protocol", "listeners=INSIDE://h:1", nil, []string{"PLAINTEXT"}},
 		{"port", "listeners=h:99999", nil, []string{"0 to 65535"}},

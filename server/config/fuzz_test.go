@@ -22,7 +22,8 @@ func FuzzProperties(f *testing.F) {
 		Encode: func(settings []Setting) []byte {
 			var b strings.Builder
 			for _, s := range settings {
-				fmt.Fprintf(&b, "%s=%s\n", s.Key, escape(s.Value))
+				fmt.Fprintf(&b, "%s=%s\n", strings.NewReplacer("=", `\=`, ":", `\:`).Replace(escape(s.Key)),
+					escape(s.Value))
 			}
 			return []byte(b.String())
 		},

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 const envPrefix = "HIGHWATER_"
@@ -73,7 +73,7 @@ func Load(file string, env []string, flags []Setting) (Config, error) {
 	var settings []Setting
 	var problems Problems
 	if file != "" {
-		text, err := os.ReadFile(file)
+		text, err := textfile.Read(file, maxFileBytes)
 		if err != nil {
 			return Config{}, fmt.Errorf("configuration file: %w", err)
 		}

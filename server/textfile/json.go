@@ -21,13 +21,13 @@ func UnmarshalJSON(text []byte, v any) error {
 		err = json.Unmarshal(text, &document)
 	}
 	if err != nil {
-		return ExplainJSON(text, err)
+		return explain(text, err)
 	}
 	return checkRequired(reflect.TypeOf(v), document, "")
 }
 
-// ExplainJSON words an error from decoding text in terms of the text, not of Go's types.
-func ExplainJSON(text []byte, err error) error {
+// explain words an error from decoding text in terms of the text, not of Go's types.
+func explain(text []byte, err error) error {
 	var offset int64
 	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		offset, err = e.ByteOffset, fmt.Errorf("invalid JSON in %s: %w", describe(e.JSONPointer), e.Err)

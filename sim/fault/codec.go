@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // Write encodes p as one JSON object per line.
@@ -41,18 +43,13 @@ func writeLine(b *bufio.Writer, kind string, v any) {
 // silently run a different plan.
 func Read(r io.Reader) (*Plan, error) {
 	p := &Plan{}
-	scan := bufio.NewScanner(r)
-	scan.Buffer(nil, 1<<20)
-	for n := 1; scan.Scan(); n++ {
-		if len(bytes.TrimSpace(scan.Bytes())) == 0 {
-			continue
+	if err := textfile.EachLine(r, 1<<20, func(line []byte) error {
+		if len(bytes.TrimSpace(line)) == 0 {
+			return nil
 		}
-		if err := p.readLine(scan.Bytes()); err != nil {
-			return nil, fmt.Errorf("plan line %d: %w", n, err)
-		}
-	}
-	if err := scan.Err(); err != nil {
-		return nil, fmt.Errorf("read plan: %w", err)
+		return p.readLine(line)
+	}); err != nil {
+		return nil, fmt.Errorf("plan %w", err)
 	}
 	if p.Header.Format == 0 {
 		return nil, errors.New("plan has no header line")

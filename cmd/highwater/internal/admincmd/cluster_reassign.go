@@ -3,10 +3,8 @@ package admincmd
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -16,21 +14,6 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
 )
-
-func readReassignmentPlan(file string) ([]admin.Assignment, error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, cli.Usagef("--plan: %w", err)
-	}
-	var p admin.ReassignmentPlan
-	if err := json.Unmarshal(text, &p); err != nil {
-		return nil, cli.Usagef("--plan %s: %w", file, err)
-	}
-	if p.Version != 1 || len(p.Partitions) == 0 {
-		return nil, cli.Usagef("--plan %s: the plan must have version 1 and at least one partition", file)
-	}
-	return p.Partitions, nil
-}
 
 // parseMove parses TOPIC=1,2,3 or TOPIC:PARTITION=1,2,3.
 func parseMove(arg string) (m admin.Move, err error) {
@@ -72,7 +55,8 @@ deleted, only once the new replicas are in sync. The command returns when the re
 started; --wait waits for completion.
 
 --plan FILE reads the format of kafka-reassign-partitions, which 'cluster drain --plan --output json' also writes:
-  {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}`,
+  {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}
+An entry's log_dirs may only say "any", or the directory in which the replica is.`,
 		Example: `  highwater cluster reassign orders=1,2,4
   highwater cluster reassign orders:0=4,2,1 orders:1=2,4,1 --wait 1h
   highwater cluster reassign --plan moves.json
@@ -128,9 +112,15 @@ func (r *reassigner) run(cmd *cobra.Command, args []string) error {
 	var moves []admin.Assignment
 	var err error
 	if r.plan != "" {
-		moves, err = readReassignmentPlan(r.plan)
+		plan, err := readPlan(cmd.Context(), &r.Client, r.plan)
 		if err != nil {
 			return err
+		}
+		for _, m := range plan.Moves {
+			moves = append(moves, m.Assignment)
+		}
+		if len(moves) == 0 {
+			return cli.Usagef("--plan %s: the plan has no partitions", r.plan)
 		}
 	}
 	requested := make([]admin.Move, len(args))

@@ -2,8 +2,6 @@ package admincmd
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/highwater-log/highwater/server/admin"
@@ -29,16 +27,6 @@ func TestReassign_ParsesInput(t *testing.T) {
 		}
 		if moves, err := move.Expand(all); want == "" && err == nil || want != "" && fmt.Sprint(moves) != want {
 			t.Errorf("%s: %v, %v, want %s", arg, moves, err, want)
-		}
-	}
-	for name, text := range map[string]string{"nothing": "", "no plan": "{}",
-		"another version": `{"version": 2, "partitions": [{"topic": "t"}]}`} {
-		file := filepath.Join(t.TempDir(), "plan")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if plan, err := readReassignmentPlan(file); err == nil {
-			t.Errorf("%s: %v", name, plan)
 		}
 	}
 }

@@ -2,11 +2,9 @@ package admincmd
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"slices"
 	"time"
 
@@ -149,12 +147,9 @@ func (c *rebalancer) runCancel(cmd *cobra.Command) error {
 // plan reads the saved plan, or makes one.
 func (c *rebalancer) plan(ctx context.Context) (plan *rebalance.Plan, err error) {
 	if c.file != "" {
-		plan, err = readRebalancePlan(c.file)
-		if err != nil {
-			return nil, cli.Usagef("--plan %s: %w", c.file, err)
-		}
-		if !c.execute {
-			return plan, nil
+		plan, err = readPlan(ctx, &c.Client, c.file)
+		if err != nil || !c.execute {
+			return plan, err
 		}
 		return plan, c.Do(ctx, func(ctx context.Context, cl *kgo.Client) error {
 			return admin.CheckSeesAllTopics(ctx, cl)
@@ -172,28 +167,6 @@ func (c *rebalancer) plan(ctx context.Context) (plan *rebalance.Plan, err error)
 		plan.Exclude = c.exclude
 	}
 	return plan, err
-}
-
-func readRebalancePlan(file string) (*rebalance.Plan, error) {
-	plan := &rebalance.Plan{}
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, plan)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if plan.Version != 1 {
-		return nil, fmt.Errorf("the plan has version %d, not 1", plan.Version)
-	}
-	seen := map[string]bool{}
-	for _, m := range plan.Moves {
-		if len(m.Replicas) == 0 || seen[m.String()] {
-			return nil, fmt.Errorf("partition %s must appear once, with at least one replica", &m)
-		}
-		seen[m.String()] = true
-	}
-	return plan, nil
 }
 
 func printRebalancePlan(w io.Writer, plan *rebalance.Plan) {

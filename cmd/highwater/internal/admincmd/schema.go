@@ -1,11 +1,10 @@
 package admincmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/schema"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // Version numbers with a special meaning to the client.
@@ -117,20 +118,16 @@ func (t *schemaCommand) readSchema() (s sr.Schema, err error) {
 		version, _ := strconv.Atoi(m[3])
 		s.References = append(s.References, sr.SchemaReference{Name: m[1], Subject: m[2], Version: version})
 	}
-	in := t.cmd.InOrStdin()
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return s, err
-		}
-		defer func() { _ = f.Close() }() // only read
-		in = f
+	var text []byte
+	if file == "-" {
+		text, err = textfile.ReadAll(t.cmd.InOrStdin(), schema.MaxBytes)
+	} else {
+		text, err = textfile.Read(file, schema.MaxBytes)
 	}
-	text, err := io.ReadAll(io.LimitReader(in, schema.MaxBytes+1))
+	if err == nil && len(bytes.TrimSpace(text)) == 0 { // The registry would take it for the latest version's text.
+		err = cli.Usagef("%s is empty: name a file that holds a schema", file)
+	}
 	s.Schema = string(text)
-	if len(text) > schema.MaxBytes {
-		err = fmt.Errorf("%s: %w", file, schema.ErrTooLarge)
-	}
 	return s, err
 }
 
@@ -173,7 +170,7 @@ func (t *schemaCommand) check(ctx context.Context, subject string) error {
 	if _, err := t.client.CheckCompatibility(ctx, subject, allVersions, s); err != nil {
 		return err
 	}
-	return cmp.Or(t.printf(r, "%s", strings.Join(r.Messages, "\n")),
+	return cmp.Or(t.printf(r, "%s", quote.Lines(strings.Join(r.Messages, "\n"))),
 		cli.WithCode(cli.ExitFinding, "the schema is incompatible with %s", subject))
 }
 

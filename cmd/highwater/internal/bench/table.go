@@ -1,13 +1,13 @@
 package bench
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"slices"
 	"strings"
 
@@ -16,6 +16,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/load"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 func newBenchTable() *cobra.Command {
@@ -91,12 +92,11 @@ func score(f load.Report) float64 {
 
 // readReports reads a file of concatenated JSON reports.
 func readReports(name string) (all []load.Report, err error) {
-	file, err := os.Open(name)
+	text, err := textfile.Read(name, 64<<20)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	for dec := json.NewDecoder(file); ; {
+	for dec := json.NewDecoder(bytes.NewReader(text)); ; {
 		var f load.Report
 		if err := dec.Decode(&f); errors.Is(err, io.EOF) {
 			return all, nil

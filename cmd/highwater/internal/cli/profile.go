@@ -17,6 +17,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // A profile is a client file with a name, in the user's configuration directory
@@ -88,7 +89,7 @@ func (d Profiles) List() (names []string, err error) {
 
 // Current returns the name that Use has stored, or NoProfile.
 func (d Profiles) Current() (string, error) {
-	text, err := os.ReadFile(filepath.Join(string(d), currentFile))
+	text, err := textfile.Read(filepath.Join(string(d), currentFile), 1<<10)
 	if errors.Is(err, fs.ErrNotExist) {
 		return NoProfile, nil
 	}

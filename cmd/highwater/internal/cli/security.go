@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -172,7 +171,7 @@ func (p Settings) tlsConfig() (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: lowest, MaxVersion: highest}
 	if path := p[config.Truststore]; path != "" {
-		text, err := os.ReadFile(path)
+		text, err := certs.ReadFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", config.Truststore, err)
 		}
@@ -183,7 +182,12 @@ func (p Settings) tlsConfig() (*tls.Config, error) {
 		}
 	}
 	if path := p[config.Keystore]; path != "" {
-		pair, err := tls.LoadX509KeyPair(path, cmp.Or(p[config.PrivateKey], path))
+		chain, chainErr := certs.ReadFile(path)
+		key, keyErr := certs.ReadFile(cmp.Or(p[config.PrivateKey], path))
+		if err := cmp.Or(chainErr, keyErr); err != nil {
+			return nil, fmt.Errorf("%s: %w", config.Keystore, err)
+		}
+		pair, err := tls.X509KeyPair(chain, key)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w. It must be PEM with an unencrypted key: %s", config.Keystore, err,
 				certs.ConversionAdvice)

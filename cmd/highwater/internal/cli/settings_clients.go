@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -87,15 +88,15 @@ func (p Settings) Java() (string, error) {
 	return b.String(), nil
 }
 
-// escapeForJava writes the characters from U+0080 to U+FFFF as escapes. Kafka's tools read a properties file as
+// escapeForJava writes the characters above U+007F as escapes. Kafka's tools read a properties file as
 // ISO 8859-1, and would not find a path such as /home/josé.
 func escapeForJava(line string) string {
 	var b strings.Builder
-	for _, r := range line {
-		if r > unicode.MaxASCII && r <= 0xffff {
+	for _, r := range utf16.Encode([]rune(line)) {
+		if r > unicode.MaxASCII {
 			fmt.Fprintf(&b, `\u%04x`, r)
 		} else {
-			b.WriteRune(r)
+			b.WriteByte(byte(r))
 		}
 	}
 	return b.String()

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/sasl"
 )
@@ -61,7 +61,7 @@ func (p Settings) addSourceTLS(configs map[string]*string) error {
 		if path == "" {
 			continue
 		}
-		text, err := os.ReadFile(path)
+		text, err := certs.ReadFile(path)
 		if err != nil {
 			return err
 		}

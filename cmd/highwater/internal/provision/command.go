@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/clusterfile"
 	"github.com/highwater-log/highwater/server/config"
@@ -317,8 +318,8 @@ func (o *options) open(d directory, r *report) ([]node, *issuer, error) {
 }
 
 func loadAuthority(certFile, keyFile string) (*certs.Authority, error) {
-	chain, certErr := os.ReadFile(certFile)
-	key, keyErr := os.ReadFile(keyFile)
+	chain, certErr := certs.ReadFile(certFile)
+	key, keyErr := certs.ReadFile(keyFile)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return nil, cli.Usagef("cannot read the authority: %w", err)
 	}
@@ -357,7 +358,7 @@ func (o *options) print(w io.Writer, r *report) {
 	})
 	cli.Linef(w, "The certificates expire on %s.\n", r.Expires.Format(time.DateOnly))
 	first := r.Nodes[0]
-	source, target := first.Dir+"/", "root@"+first.Host+":"+o.etc+"/"
+	source, target := quote.Shell(first.Dir+"/"), quote.Shell("root@"+first.Host+":"+o.etc+"/")
 	if o.renew {
 		cli.Linef(w, "Copy %s and %s to each host. The brokers need no restart. For example:", keystoreFile,
 			TruststoreFile)
@@ -366,17 +367,21 @@ func (o *options) print(w io.Writer, r *report) {
 		cli.Linef(w, "Copy each directory to its host, and start the broker there. For example:")
 		cli.Linef(w, "  rsync -ac --chown=highwater:highwater %s %s", source, target)
 		if len(o.logDirs) > 0 {
-			cli.Linef(w, "  ssh root@%s install -d -o highwater %s", first.Host, strings.Join(o.logDirs, " "))
+			var dirs []string
+			for _, dir := range o.logDirs {
+				dirs = append(dirs, quote.Shell(quote.Shell(dir))) // The host's shell parses the words again.
+			}
+			cli.Linef(w, "  ssh root@%s install -d -o highwater %s", first.Host, strings.Join(dirs, " "))
 		}
 		if o.etc == packageConfigDir {
 			cli.Linef(w, "  ssh root@%s systemctl enable --now --no-block highwater", first.Host)
 		} else {
-			cli.Linef(w, "  highwater serve --config %s/server.properties    # on %s", o.etc, first.Host)
+			cli.Linef(w, "  highwater serve --config %s/server.properties    # on %s", quote.Shell(o.etc), first.Host)
 		}
 	}
 	if !o.renew && !o.add {
 		cli.Linef(w, "Then connect as the administrator:")
-		cli.Linef(w, "  highwater profile create NAME --from %s --use", r.ClientFile)
+		cli.Linef(w, "  highwater profile create NAME --from %s --use", quote.Shell(r.ClientFile))
 		cli.Linef(w, "  highwater cluster status --wait 5m")
 		cli.Linef(w, "Prometheus logs in as %s, with the password in %s.", config.MetricsUser,
 			filepath.Join(filepath.Dir(r.ClientFile), metricsFile))

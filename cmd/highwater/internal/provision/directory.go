@@ -24,6 +24,7 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/sasl"
+	"github.com/highwater-log/highwater/server/textfile"
 )
 
 // The entries of a cluster's directory, besides those of secure.go.
@@ -382,7 +383,7 @@ func compareIDs(a, b node) int { return cmp.Compare(a.ID, b.ID) }
 // because its certificate is still valid.
 func (d directory) takeNodeID(nodes []node) (int32, error) {
 	path, last := d.admin(lastIDFile), int32(0)
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path, 1<<10)
 	if err == nil {
 		_, err = fmt.Sscan(string(text), &last)
 	}
@@ -402,7 +403,7 @@ func (d directory) add(n, like node, logDirs []string, ca *issuer) (warnings []s
 	}
 	passwords := map[string][]byte{PasswordFile: []byte(password + "\n")}
 	if filepath.Base(like.setting(config.MetricsPassword)) == metricsFile {
-		passwords[metricsFile], err = os.ReadFile(filepath.Join(like.Dir, metricsFile))
+		passwords[metricsFile], err = textfile.Read(filepath.Join(like.Dir, metricsFile), 64<<10)
 		if err != nil {
 			return nil, fmt.Errorf("%w\nRestore it from the %s of any host", err, metricsFile)
 		}
@@ -455,7 +456,7 @@ func replaceHost(list, from, to string) (replaced string, kept []string) {
 
 // readOptional returns the content of a file, or nothing if it does not exist.
 func readOptional(path string) ([]byte, error) {
-	text, err := os.ReadFile(path)
+	text, err := certs.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -514,7 +515,7 @@ func lostNames(old, renewed *x509.Certificate) []string {
 
 func readKeystore(n node) (pair tls.Certificate, err error) {
 	path := filepath.Join(n.Dir, keystoreFile)
-	keystore, err := os.ReadFile(path)
+	keystore, err := certs.ReadFile(path)
 	if err == nil {
 		pair, err = tls.X509KeyPair(keystore, keystore)
 	}
