@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -128,11 +129,14 @@ func (m *MemberID) resolveDirectory(ctx context.Context, cl Client, voter bool) 
 		if err != nil {
 			return id, err
 		}
+		isVoter := slices.ContainsFunc(q.Voters(), func(f QuorumMember) bool { return f.Node == m.Node })
 		found := slices.DeleteFunc(q.Members, func(f QuorumMember) bool { return f.Node != m.Node || f.Voter != voter })
 		role := map[bool]string{true: "voter", false: "observer"}[voter]
 		switch {
 		case q.Leader < 0:
 			return id, q.NoLeaderError()
+		case len(found) == 0 && isVoter:
+			return id, ErrAlreadyVoter
 		case len(found) == 0:
 			return id,
 				fmt.Errorf(
@@ -150,6 +154,9 @@ func (m *MemberID) resolveDirectory(ctx context.Context, cl Client, voter bool) 
 	}
 	return [16]byte(raw), nil
 }
+
+// ErrAlreadyVoter reports that AddVoter had nothing to do.
+var ErrAlreadyVoter = errors.New("the node is already a voter")
 
 // AddVoter promotes a caught-up observer to a voter (KIP-853). listener is its inter-broker address, and may be nil
 // if the node has registered one.

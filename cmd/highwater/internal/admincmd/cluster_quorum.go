@@ -2,6 +2,7 @@ package admincmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -88,7 +89,10 @@ voters or were removed. A voter that lost its data directory regains its vote au
 				listener = &address
 			}
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				if err := admin.AddVoter(ctx, cl, c.Timeout, m, listener); err != nil {
+				if err := admin.AddVoter(ctx, cl, c.Timeout, m, listener); errors.Is(err, admin.ErrAlreadyVoter) {
+					cli.Linef(cmd.OutOrStdout(), "node %d is already a voter", m.Node)
+					return nil
+				} else if err != nil {
 					return err
 				}
 				cli.Linef(cmd.OutOrStdout(), "node %d is now a voter", m.Node)
