@@ -35,6 +35,7 @@ type avroField struct {
 	aliases    []string
 	schema     *avroType
 	hasDefault bool
+	fallback   any // the default, as parsed JSON
 }
 
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
@@ -247,7 +248,7 @@ func (p *avroParser) field(name string, o map[string]any, namespace string) avro
 	if !slices.Contains([]string{"ASCENDING", "DESCENDING", "IGNORE"}, avroOrder(o)) {
 		p.fail(`the "order" of field %.100q must be ascending, descending or ignore`, name)
 	}
-	_, f.hasDefault = o["default"]
+	f.fallback, f.hasDefault = o["default"]
 	if text, ok := o["default"].(string); ok && f.isFloat() && !javaDouble.MatchString(text) {
 		p.fail("the default %.100q of field %.100q must be a number, NaN or Infinity", text, name)
 	}

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // Offsets for a Target at the ends of every log.
@@ -23,6 +26,40 @@ const (
 type Target struct {
 	Offset int64      // counted back from the end if negative
 	Time   *time.Time // if not nil, replaces Offset: the first record with this timestamp or a later one
+}
+
+// Locate returns the offset of t in a log from start to end, and whether t is an offset outside that log. byTime is the
+// result of ListOffsets for t.Time. It fails if the offset is plainly a time.
+func (t Target) Locate(start, end, byTime int64) (offset int64, outside bool, err error) {
+	switch offset = t.Offset; {
+	case t.Time != nil && byTime < 0:
+		offset = end
+	case t.Time != nil:
+		offset = byTime
+	case offset < 0:
+		offset += end
+	case offset != Start && offset != End:
+		outside, err = offset < start || offset > end, checkOffset(offset, end)
+	}
+	return min(max(offset, start), end), outside, err
+}
+
+// checkOffset refuses an offset that lies beyond the end of a log and is plainly a time: a Unix time since 2001 in
+// seconds or a smaller unit, or a date without hyphens. To move it to the end would skip the records that were meant.
+func checkOffset(offset, end int64) error {
+	if offset <= end {
+		return nil
+	}
+	remedy := "2006-01-02T15:04:05Z"
+	if date, err := time.Parse("20060102", strconv.FormatInt(offset, 10)); err == nil && date.Year()/100 == 20 {
+		remedy = date.Format(time.DateOnly)
+	} else if offset < 1e9 {
+		return nil
+	} else if offset >= 1e12 && offset < 1e13 {
+		remedy = fmt.Sprint("@", offset)
+	}
+	return fmt.Errorf("%w: offset %d is beyond the end of the log, %d, and looks like a time. Write a time as %s, or "+
+		"the end as end", admin.ErrInvalidArgument, offset, end, remedy)
 }
 
 // ResetOptions describes a change of offsets.
@@ -47,6 +84,8 @@ type Change struct {
 	TopicPartition
 	From *int64 `json:"from"` // nil if there was none
 	To   int64  `json:"to"`
+	// Outside is set if the requested offset was outside the log, so that To is the nearer end.
+	Outside bool `json:"outside_log,omitempty"`
 }
 
 // Reset sets the offsets of groups without members, and returns one result per name. It changes a group only if it
@@ -120,27 +159,21 @@ func (r *resetter) plan(d *Description) (changes []Change, err error) {
 		committed[d.Partitions[i].TopicPartition] = d.Partitions[i].Committed
 	}
 	for _, tp := range sorted(selected) {
-		to, err := r.resolve(tp)
+		to, outside, err := r.resolve(tp)
 		if err != nil {
 			return nil, fmt.Errorf("partition %s: %w", tp, err)
 		}
-		changes = append(changes, Change{tp, committed[tp], to})
+		changes = append(changes, Change{tp, committed[tp], to, outside})
 	}
 	return changes, nil
 }
 
-func (r *resetter) resolve(tp TopicPartition) (int64, error) {
+func (r *resetter) resolve(tp TopicPartition) (offset int64, outside bool, err error) {
 	start, end, err := r.bounds(tp)
-	offset := r.To.Offset
-	if r.To.Time != nil {
-		offset, err = r.byTime[tp].offset, cmp.Or(err, r.byTime[tp].err)
-		if offset < 0 {
-			offset = end
-		}
-	} else if offset < 0 {
-		offset += end
+	if err := cmp.Or(err, r.byTime[tp].err); err != nil {
+		return 0, false, err
 	}
-	return min(max(offset, start), end), err
+	return r.To.Locate(start, end, r.byTime[tp].offset)
 }
 
 func commit(ctx context.Context, cl *kgo.Client, group string, changes []Change) error {

@@ -26,9 +26,7 @@ func newGroupReset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset --to POSITION GROUP... | --regex EXPRESSION",
 		Short: "Set the committed offsets of groups without members",
-		Long: `POSITION is start, end, an OFFSET (relative to the end if negative), a TIME (2006-01-02T15:04:05Z, or
-2006-01-02 in local time), or a duration before now, such as "3h ago" or 2d. A position outside a
-partition's log means the nearer end of that log.
+		Long: cli.PositionHelp + `
 
 By default, the reset covers all partitions of the topics in which a group has offsets. With --topic,
 a group that does not exist is created. The change takes effect at once, unless --dry-run is given.`,
@@ -36,7 +34,7 @@ a group that does not exist is created. The change takes effect at once, unless 
   highwater group reset billing --topic orders:0,3 --to 1200
   highwater group reset --regex 'billing-.*' --to '3h ago' --dry-run`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			reset.To, err = parseResetTarget(to)
+			reset.To, err = cli.ParsePosition("to", to, time.Now())
 			if err != nil {
 				return err
 			}
@@ -49,6 +47,12 @@ a group that does not exist is created. The change takes effect at once, unless 
 				var f failures
 				for _, r := range results {
 					f.add(r.Group, r.Err)
+					for _, c := range r.Changes {
+						if c.Outside {
+							cli.Linef(cmd.ErrOrStderr(), "warning: group %s: offset %s is outside the log of %s, "+
+								"whose nearer end is %d", r.Group, to, c.TopicPartition, c.To)
+						}
+					}
 				}
 				return f.join(o.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
 					printOffsetChanges(w, results)
@@ -64,20 +68,6 @@ a group that does not exist is created. The change takes effect at once, unless 
 	cmd.Flags().StringArrayVar(&topics, "topic", nil, "reset only this `TOPIC[:PARTITION,...]`; repeatable")
 	cmd.Flags().BoolVar(&reset.DryRun, "dry-run", false, "show the new offsets without committing them")
 	return cmd
-}
-
-func parseResetTarget(to string) (groups.Target, error) {
-	switch to {
-	case "start":
-		return groups.Target{Offset: groups.Start}, nil
-	case "end":
-		return groups.Target{Offset: groups.End}, nil
-	}
-	if n, err := strconv.ParseInt(to, 10, 64); err == nil {
-		return groups.Target{Offset: n}, nil
-	}
-	t, err := cli.ParseTime("to", to, time.Now())
-	return groups.Target{Time: &t}, err
 }
 
 func parseResetTopics(values []string) (set kadm.TopicsSet, err error) {

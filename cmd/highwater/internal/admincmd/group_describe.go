@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -72,14 +73,24 @@ func printGroupLag(w io.Writer, described []groups.Description) {
 
 func newGroupDescribe() *cobra.Command {
 	var o groupOptions
+	var watch bool
+	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "describe GROUP... | --regex EXPRESSION",
 		Short: "Show the members, offsets and lag of groups",
 		Long: `LAG is the number of offsets that the group has yet to consume and commit. TIME-LAG is the age, by its
-timestamp, of the first such record. Both also work for a group without members.`,
+timestamp, of the first such record. Both also work for a group without members.
+
+--watch prints a line for each group at every interval, until it is interrupted. CHANGE/S is the growth
+of the lag over the last 30 seconds, TREND says what that means, and DONE-IN is when the lag would be 0.
+With --output json, each line is one object.`,
 		Example: `  highwater group describe billing
+  highwater group describe billing --watch
   highwater group describe --regex '.*' --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if watch || cmd.Flags().Changed("interval") {
+				return o.watch(cmd, args, interval)
+			}
 			return o.forSelected(cmd, args, func(ctx context.Context, cl *kgo.Client, names []string) error {
 				described := groups.Describe(ctx, cl, names)
 				return failuresOf(described).join(o.Print(cmd.OutOrStdout(), described, func(w io.Writer) {
@@ -97,6 +108,8 @@ timestamp, of the first such record. Both also work for a group without members.
 		},
 	}
 	o.addFlags(cmd)
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep printing each group's total lag and its trend")
+	cmd.Flags().DurationVar(&interval, "interval", 5*time.Second, "time between the lines of --watch, which it implies")
 	return cmd
 }
 

@@ -2,13 +2,10 @@ package records
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,6 +25,7 @@ type consumer struct {
 	group      string
 	isolation  string
 	from       string
+	until      string
 	partitions []int32
 	format     string
 	follow     bool
@@ -57,8 +55,10 @@ func NewConsumeCommand() *cobra.Command {
 		Short: "Print the records of a topic",
 		Long: `Read every partition up to its current end and exit. With --follow, keep waiting for new records.
 
---from sets the starting position: start, end, an OFFSET (relative to the end if negative), a TIME
-(2006-01-02T15:04:05Z or 2006-01-02), or a duration before now, such as 90s or "3h ago".
+--from sets the starting POSITION. --until ends each partition before a POSITION: for a time, that is
+the first record with that timestamp or a later one.
+
+` + cli.PositionHelp + `
 
 With --group, join that consumer group, read the assigned partitions from their committed offsets, and
 commit after printing. --from then applies only to partitions without a committed offset.
@@ -74,6 +74,7 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
   highwater consume greetings --follow
   highwater consume orders --group billing
   highwater consume orders --from 15m --format '%p %o %k %v\n'
+  highwater consume orders --from '2026-01-31 09:00' --until '2026-01-31 09:15'
   highwater consume orders --from -10 --output json`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -85,6 +86,7 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 	c.AddOutputFlag(cmd)
 	cmd.Flags().StringVar(&c.from, "from", "start",
 		"starting position: start, end, OFFSET, TIME or a duration before now")
+	cmd.Flags().StringVar(&c.until, "until", "end", "`POSITION` before which to stop")
 	cmd.Flags().StringVarP(&c.group, "group", "g", "", "consume as a member of this `GROUP`, and commit offsets")
 	cmd.Flags().StringVar(&c.isolation, "isolation", readCommitted, "read_committed or read_uncommitted")
 	cmd.Flags().Int32SliceVarP(&c.partitions, "partition", "p", nil, "partitions to read (default: all)")
@@ -104,6 +106,13 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	if c.isolation != readUncommitted && c.isolation != readCommitted {
 		return cli.Usagef("--isolation %q: use read_uncommitted or read_committed", c.isolation)
 	}
+	if c.follow && cmd.Flags().Changed("until") {
+		return cli.Usagef("--until cannot be used with --follow, which never stops")
+	}
+	from, until, err := c.parseRange(time.Now())
+	if err != nil {
+		return err
+	}
 	if cmd.Flags().Changed("group") {
 		if len(c.partitions) > 0 {
 			return cli.Usagef("--partition cannot be used with --group, because the group assigns the partitions")
@@ -114,7 +123,7 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	}
 	if c.decode || c.registry != "" {
 		d, err := newDecoder(c.registry, &c.Client, func(err error) {
-			cli.Linef(cmd.ErrOrStderr(), "highwater: %s", admin.ErrorText(err))
+			cli.Linef(cmd.ErrOrStderr(), "highwater: %s", cli.Message(admin.ErrorText(err)))
 		})
 		if err != nil {
 			return err
@@ -125,7 +134,9 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLGroup, c.group)
 	c.stderr = cmd.ErrOrStderr()
 	c.notesOpen = !c.follow && !cmd.Flags().Changed("isolation")
-	if err := c.Do(cmd.Context(), c.resolveOffsets); err != nil {
+	if err := c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		return c.resolveOffsets(ctx, kadm.NewClient(cl), from, until)
+	}); err != nil {
 		return err
 	}
 	c.stable = map[int32]int64{}
@@ -165,87 +176,6 @@ func (c *consumer) printer() (printer, error) {
 		return nil, cli.Usagef("--format: %w", err)
 	}
 	return f.AppendRecord, nil
-}
-
-// resolveOffsets determines the offset range to read in each partition.
-func (c *consumer) resolveOffsets(ctx context.Context, cl *kgo.Client) error {
-	adm := kadm.NewClient(cl)
-	starts, err := adm.ListStartOffsets(ctx, c.topic)
-	if err == nil {
-		err = starts.Error()
-	}
-	if err != nil {
-		return c.ExplainTopic(err, c.topic)
-	}
-	ends, highWatermarks, err := c.listEnds(ctx, adm)
-	if err != nil {
-		return c.ExplainTopic(err, c.topic)
-	}
-	from, err := c.parseFrom(ctx, adm, starts, ends)
-	if err != nil {
-		return err
-	}
-	for _, p := range c.partitions {
-		if _, ok := starts.Lookup(c.topic, p); !ok {
-			return fmt.Errorf("topic %q has no partition %d", c.topic, p)
-		}
-	}
-	c.start, c.next, c.end = make(map[int32]int64), make(map[int32]int64), make(map[int32]int64)
-	starts.Each(func(start kadm.ListedOffset) {
-		if len(c.partitions) > 0 && !slices.Contains(c.partitions, start.Partition) {
-			return
-		}
-		end, _ := ends.Lookup(c.topic, start.Partition)
-		c.start[start.Partition], c.end[start.Partition] = start.Offset, end.Offset
-		highWatermark, _ := highWatermarks.Lookup(c.topic, start.Partition)
-		c.next[start.Partition] = min(max(from(start.Partition), start.Offset), max(highWatermark.Offset, end.Offset))
-		if c.notesOpen && end.Offset < highWatermark.Offset {
-			cli.Linef(c.stderr, "highwater: partition %d has an open transaction at offset %d, and is read only up to "+
-				"there: see --isolation", start.Partition, end.Offset)
-		}
-	})
-	return nil
-}
-
-// listEnds returns where reading ends at the isolation level, and the high watermarks, which limit --from.
-func (c *consumer) listEnds(ctx context.Context, adm *kadm.Client) (ends, limits kadm.ListedOffsets, err error) {
-	limits, err = adm.ListEndOffsets(ctx, c.topic)
-	ends = limits
-	if err == nil && c.isolation == readCommitted {
-		ends, err = adm.ListCommittedOffsets(ctx, c.topic)
-	}
-	return ends, limits, cmp.Or(err, limits.Error(), ends.Error())
-}
-
-// parseFrom parses --from and returns a function that gives each partition's starting offset.
-func (c *consumer) parseFrom(
-	ctx context.Context, adm *kadm.Client, starts, ends kadm.ListedOffsets,
-) (func(partition int32) int64, error) {
-	offset := func(o kadm.ListedOffsets, p int32) int64 {
-		found, _ := o.Lookup(c.topic, p)
-		return found.Offset
-	}
-	switch c.from {
-	case "start":
-		return func(p int32) int64 { return offset(starts, p) }, nil
-	case "end":
-		return func(p int32) int64 { return offset(ends, p) }, nil
-	}
-	if n, err := strconv.ParseInt(c.from, 10, 64); err == nil {
-		if n < 0 {
-			return func(p int32) int64 { return offset(ends, p) + n }, nil
-		}
-		return func(int32) int64 { return n }, nil
-	}
-	when, err := cli.ParseTime("from", c.from, time.Now())
-	if err != nil {
-		return nil, err
-	}
-	found, err := adm.ListOffsetsAfterMilli(ctx, max(when.UnixMilli(), 0), c.topic)
-	if err == nil {
-		err = found.Error()
-	}
-	return func(p int32) int64 { return offset(found, p) }, err
 }
 
 func (c *consumer) starts() map[string]map[int32]kgo.Offset {
@@ -308,6 +238,11 @@ func (c *consumer) read(ctx context.Context, cl *kgo.Client, out *bufio.Writer) 
 		if limited, err := c.write(fetches, out); limited || err != nil || !c.follow && c.done() {
 			return err
 		}
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) { // Do not read what follows --until.
+			if !c.follow && c.next[p.Partition] >= c.end[p.Partition] {
+				cl.PauseFetchPartitions(map[string][]int32{c.topic: {p.Partition}})
+			}
+		})
 	}
 }
 

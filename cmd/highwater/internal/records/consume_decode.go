@@ -93,8 +93,13 @@ func (d *decoder) load(ctx context.Context, id schema.ID, subject string) (_ *sc
 	} else if err != nil {
 		return nil, err
 	}
-	return schema.Compile(definition(found.Schema), func(r schema.Reference) (schema.Definition, error) {
-		target, err := d.client.SchemaByVersion(ctx, r.Subject, r.Version)
+	return compile(ctx, d.client, found.Schema)
+}
+
+// compile compiles s with the schemas that it references.
+func compile(ctx context.Context, client *sr.Client, s sr.Schema) (*schema.Schema, error) {
+	return schema.Compile(definition(s), func(r schema.Reference) (schema.Definition, error) {
+		target, err := client.SchemaByVersion(ctx, r.Subject, r.Version)
 		return definition(target.Schema), err
 	})
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/signal"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,6 +38,7 @@ type member struct {
 const unfetched = -2
 
 func (c *consumer) readAsMember(ctx context.Context, out *bufio.Writer) error {
+	signal.Ignore(syscall.SIGPIPE) // A member whose output is closed must still leave its group.
 	connected, disconnect := context.WithCancel(context.WithoutCancel(ctx))
 	defer disconnect()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(leaveTimeout, disconnect) })()

@@ -1,56 +1,44 @@
 package records
 
 import (
-	"encoding/json"
-	"fmt"
-	"unicode/utf8"
+	"encoding/base64"
+	"strconv"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// recordJSON is a record in --output json. Keys and values that are not valid UTF-8 use the base64 fields; null ones
-// are omitted.
-type recordJSON struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	Timestamp   int64        `json:"timestamp_ms"`
-	Key         *string      `json:"key,omitempty"`
-	KeyBase64   []byte       `json:"key_base64,omitempty"`
-	Value       *string      `json:"value,omitempty"`
-	ValueBase64 []byte       `json:"value_base64,omitempty"`
-	Headers     []headerJSON `json:"headers,omitempty"`
-}
-
-type headerJSON struct {
-	Key         string  `json:"key"`
-	Value       *string `json:"value,omitempty"`
-	ValueBase64 []byte  `json:"value_base64,omitempty"`
-}
-
-// appendRecordJSON appends r as one line of JSON.
+// appendRecordJSON appends r as one line of JSON. Keys and values that are not valid UTF-8 use the base64
+// fields, and null ones are omitted.
 func appendRecordJSON(line []byte, r *kgo.Record) []byte {
-	j := recordJSON{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli()}
-	j.Key, j.KeyBase64 = textOrBytes(r.Key)
-	j.Value, j.ValueBase64 = textOrBytes(r.Value)
+	line = append(append(line, `{"topic":"`...), r.Topic...) // A topic's name needs no escapes.
+	line = strconv.AppendInt(append(line, `","partition":`...), int64(r.Partition), 10)
+	line = strconv.AppendInt(append(line, `,"offset":`...), r.Offset, 10)
+	line = strconv.AppendInt(append(line, `,"timestamp_ms":`...), r.Timestamp.UnixMilli(), 10)
+	line = appendField(appendField(line, `,"key`, r.Key), `,"value`, r.Value)
+	separator := `,"headers":[{"key":`
 	for _, h := range r.Headers {
-		hj := headerJSON{Key: h.Key}
-		hj.Value, hj.ValueBase64 = textOrBytes(h.Value)
-		j.Headers = append(j.Headers, hj)
+		var notText error
+		line, notText = jsontext.AppendQuote(append(line, separator...), h.Key)
+		if notText != nil {
+			line = appendField(line, `,"key`, []byte(h.Key))
+		}
+		line, separator = append(appendField(line, `,"value`, h.Value), '}'), `,{"key":`
 	}
-	text, err := json.Marshal(j)
-	if err != nil {
-		panic(fmt.Sprintf("encode record as JSON: %v", err))
+	if len(r.Headers) > 0 {
+		line = append(line, ']')
 	}
-	return append(append(line, text...), '\n')
+	return append(line, "}\n"...)
 }
 
-func textOrBytes(p []byte) (*string, []byte) {
-	if p == nil {
-		return nil, nil
+// appendField appends data as text or else as base64, unless it is null. start is the field up to the end of its name.
+func appendField(line []byte, start string, data []byte) []byte {
+	if data == nil {
+		return line
 	}
-	if !utf8.Valid(p) {
-		return nil, p
+	line = append(line, start...)
+	if text, err := jsontext.AppendQuote(append(line, `":`...), data); err == nil {
+		return text
 	}
-	return new(string(p)), nil
+	return append(base64.StdEncoding.AppendEncode(append(line, `_base64":"`...), data), '"')
 }
