@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
@@ -267,4 +268,18 @@ func TestEveryClientCommand_NamesTheACLsThatItLacks(t *testing.T) {
 			t.Errorf("%s has asked for no ACL", line.text)
 		}
 	}
+}
+
+func TestRemedy_QuotesNamesForTheShell(t *testing.T) {
+	t.Parallel()
+	f := groupFixture{t, startServer(t).Address}
+	f.run(cli.ExitOK, "", "topic create t -p 1")
+	cl := f.client(kgo.TransactionalID("Job$1"), kgo.DefaultProduceTopic("t"))
+	if err := cl.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.ProduceSync(t.Context(), kgo.StringRecord("a")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	f.run(cli.ExitError, `highwater txn abort 'Job$1'`, "txn abort --topic t --partition 0 --start-offset 0")
 }

@@ -84,7 +84,7 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	login("alice", password)
 	const hidden = "may not describe all topics"
 	plan := filepath.Join(t.TempDir(), "plan.json")
-	if err := os.WriteFile(plan, []byte(`{"version": 1}`), 0o600); err != nil {
+	if err := os.WriteFile(plan, []byte(`{"version": 1, "partitions": []}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	run(cli.ExitPartial, hidden, "cluster status")

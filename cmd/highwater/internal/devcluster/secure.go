@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/provision"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/sasl"
 )
@@ -76,7 +77,7 @@ func (d secureDir) issueCertificates(nodes int) error {
 
 func (d secureDir) printUsage(w io.Writer) {
 	cli.Linef(w, `Clients need SASL_SSL. To connect as the user admin:
-  export %s=%q
+  export %s=%s
 Kafka's tools take that file with --command-config, and kcat takes %s with -F.`,
-		cli.ConfigEnv, d.path(provision.ClientFile), provision.KcatFile)
+		cli.ConfigEnv, quote.Shell(d.path(provision.ClientFile)), provision.KcatFile)
 }
