@@ -188,8 +188,7 @@ func Read(r io.Reader) (ops []*Op, _ error) {
 		if err := textfile.UnmarshalJSON(line, op); err != nil {
 			return err
 		}
-		// The checkers would pass over an operation that they do not know.
-		if !slices.Contains(kinds, op.Kind) {
+		if !slices.Contains(kinds, op.Kind) { // The checkers would pass over it.
 			return fmt.Errorf("the kind %.40q is not one of %v", op.Kind, kinds)
 		}
 		if op.Outcome != OK && op.Outcome != Fail && op.Outcome != Unknown {

@@ -37,18 +37,13 @@ func Load(name, properties string) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster file: %w", err)
 	}
-	overrides, err := readProperties(properties)
-	if err != nil {
-		return nil, err
+	var overrides []config.Setting
+	if properties != "" {
+		if overrides, err = config.ReadProperties(properties); err != nil {
+			return nil, err
+		}
 	}
 	return Parse(name, data, overrides)
-}
-
-func readProperties(name string) ([]config.Setting, error) {
-	if name == "" {
-		return nil, nil
-	}
-	return config.ReadProperties(name)
 }
 
 // Parse is Load for the content of a file, and the settings of a properties file.

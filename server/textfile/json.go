@@ -39,7 +39,7 @@ func explain(text []byte, err error) error {
 		case e.Err != nil:
 			err = fmt.Errorf("%s is invalid: %.200w", describe(e.JSONPointer), e.Err)
 		case e.GoType != nil:
-			err = fmt.Errorf("%s must be %s", describe(e.JSONPointer), describeType(e.GoType))
+			err = fmt.Errorf("%s must be %s", describe(e.JSONPointer), cmp.Or(kindNames[e.GoType.Kind()], "a number"))
 		}
 	}
 	if !bytes.Contains(bytes.TrimSpace(text), []byte{'\n'}) {
@@ -55,11 +55,8 @@ func describe(p jsontext.Pointer) string {
 	return fmt.Sprintf("the field %.200q", string(p[1:]))
 }
 
-func describeType(t reflect.Type) string {
-	return cmp.Or(map[reflect.Kind]string{
-		reflect.Struct: "an object", reflect.Map: "an object", reflect.Slice: "a list", reflect.String: "a string",
-		reflect.Bool: "true or false",
-	}[t.Kind()], "a number")
+var kindNames = map[reflect.Kind]string{
+	reflect.Struct: "an object", reflect.Slice: "a list", reflect.String: "a string", reflect.Bool: "true or false",
 }
 
 // checkRequired compares a decoded document with the type that it has filled.

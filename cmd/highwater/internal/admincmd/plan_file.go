@@ -42,10 +42,10 @@ func readPlan(ctx context.Context, c *cli.Client, name string) (*rebalance.Plan,
 	return plan, err
 }
 
-// namedDirs has the directories that a plan names, by broker and partition.
-type namedDirs map[int32]map[string]string
+// namedDir is the directory that a plan names for a broker's replica of a partition.
+type namedDir struct{ partition, path string }
 
-func parsePlan(text []byte) (*rebalance.Plan, namedDirs, error) {
+func parsePlan(text []byte) (*rebalance.Plan, map[int32][]namedDir, error) {
 	var file planFile
 	if err := textfile.UnmarshalJSON(text, &file); err != nil {
 		return nil, nil, err
@@ -53,7 +53,7 @@ func parsePlan(text []byte) (*rebalance.Plan, namedDirs, error) {
 	if file.Version != 1 {
 		return nil, nil, fmt.Errorf("the plan has version %d, not 1", file.Version)
 	}
-	plan, dirs, seen := &file.Plan, namedDirs{}, map[string]bool{}
+	plan, dirs, seen := &file.Plan, map[int32][]namedDir{}, map[string]bool{}
 	plan.Version, plan.Moves = 1, []rebalance.Move{}
 	for _, e := range file.Entries {
 		name := e.String()
@@ -65,11 +65,8 @@ func parsePlan(text []byte) (*rebalance.Plan, namedDirs, error) {
 		}
 		seen[name], plan.Moves = true, append(plan.Moves, e.Move)
 		for i, dir := range e.LogDirs {
-			if broker := e.Replicas[i]; dir != "any" {
-				if dirs[broker] == nil {
-					dirs[broker] = map[string]string{}
-				}
-				dirs[broker][name] = filepath.Clean(dir)
+			if dir != "any" {
+				dirs[e.Replicas[i]] = append(dirs[e.Replicas[i]], namedDir{name, filepath.Clean(dir)})
 			}
 		}
 	}
@@ -77,24 +74,23 @@ func parsePlan(text []byte) (*rebalance.Plan, namedDirs, error) {
 }
 
 // checkLogDirs fails unless each replica is in its directory already, because a reassignment cannot choose one.
-func checkLogDirs(ctx context.Context, cl *kgo.Client, dirs namedDirs) error {
+func checkLogDirs(ctx context.Context, cl *kgo.Client, dirs map[int32][]namedDir) error {
 	for broker, wanted := range dirs {
 		shards, err := disks.Read(ctx, cl, broker)
 		if err != nil {
 			return fmt.Errorf("check the plan's log_dirs on broker %d: %w", broker, err)
 		}
+		present := map[string]string{}
 		for _, s := range shards {
 			for _, r := range s.Replicas {
-				if dir := wanted[r.String()]; dir == s.Path || dir == filepath.Dir(s.Path) {
-					delete(wanted, r.String())
-				}
+				present[r.String()] = s.Path
 			}
 		}
-		if len(wanted) > 0 {
-			name := cli.SortedKeys(wanted)[0]
-			return cli.Usagef("--plan: log_dirs puts %s in %q of broker %d, but a reassignment cannot choose the "+
-				`directory: write "any" there`+"\nTo even out a broker's disks, run: "+
-				"highwater cluster log-dirs balance", name, wanted[name], broker)
+		for _, d := range wanted {
+			if shard := present[d.partition]; shard == "" || d.path != shard && d.path != filepath.Dir(shard) {
+				return cli.Usagef("--plan: log_dirs puts %s in %q of broker %d, but a reassignment cannot choose the "+
+					"directory: write \"any\" there, and see highwater cluster log-dirs", d.partition, d.path, broker)
+			}
 		}
 	}
 	return nil

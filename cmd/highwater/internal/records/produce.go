@@ -46,11 +46,9 @@ type producer struct {
 type produceReport struct {
 	Topic        string `json:"topic"`
 	Acknowledged int64  `json:"acknowledged"`
-	Bytes        int64  `json:"bytes"` // of keys and values
-	// Created is set if the topic did not exist before.
-	Created bool `json:"created,omitempty"`
-	// Moved counts the records that the input placed in another partition.
-	Moved int64 `json:"moved,omitempty"`
+	Bytes        int64  `json:"bytes"`             // of keys and values
+	Created      bool   `json:"created,omitempty"` // the topic did not exist before
+	Moved        int64  `json:"moved,omitempty"`   // records whose line names another partition
 }
 
 // NewProduceCommand returns the `produce` command.
@@ -138,8 +136,7 @@ func (p *producer) run(cmd *cobra.Command) error {
 	p.mu.Lock()
 	report := p.report
 	p.mu.Unlock()
-	report.Created = p.target.missing && report.Acknowledged > 0
-	if report.Created {
+	if report.Created = p.target.missing && report.Acknowledged > 0; report.Created {
 		cli.Linef(cmd.ErrOrStderr(), "highwater: topic %q did not exist, and the cluster has created it", p.topic)
 	}
 	if report.Moved > 0 {
@@ -213,7 +210,8 @@ func (p *producer) produceLines(ctx context.Context, cl *kgo.Client, opts []kgo.
 			return err
 		}
 		named, err := p.place(r, spread+int32(number>>10))
-		if err := cmp.Or(err, p.encoding.encode(ctx, r), ctx.Err()); err != nil {
+		err = cmp.Or(err, p.encoding.key.encode(ctx, r, &r.Key), p.encoding.value.encode(ctx, r, &r.Value), ctx.Err())
+		if err != nil {
 			return err
 		}
 		size := batchSize(r)
@@ -284,17 +282,14 @@ func (p *producer) explainRefusal(r *kgo.Record, err error) error {
 	case errors.Is(err, kerr.InvalidRecord):
 		return fmt.Errorf("%w\nThis record or another in its batch may lack a schema that the topic validates (see "+
 			"--encode), or a key in a compacted topic", err)
-	case !errors.Is(err, kerr.MessageTooLarge):
-		return err
-	case p.target.limit > 0:
+	case errors.Is(err, kerr.MessageTooLarge) && p.target.limit > 0:
 		return fmt.Errorf("%w\nThe record takes about %d bytes, and the topic's max.message.bytes is %d",
 			err, size, p.target.limit)
-	case size <= defaultBatchBytes:
+	case errors.Is(err, kerr.MessageTooLarge) && size <= defaultBatchBytes:
 		return fmt.Errorf("%w\nThe command makes smaller batches only for an existing topic on which it has "+
 			"DESCRIBE_CONFIGS", err)
-	default:
-		return fmt.Errorf("%w\nThe record takes about %d bytes", err, size)
 	}
+	return err
 }
 
 // lineGroup holds the lines read within lineGroupSpan, which share one timer. franz-go's delivery timeout cannot

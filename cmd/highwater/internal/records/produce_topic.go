@@ -40,11 +40,10 @@ func describeTarget(ctx context.Context, cl *kgo.Client, topic string) (t target
 		return t, nil
 	}
 	configs, _ := adm.DescribeTopicConfigs(ctx, topic) // Without the limit, the broker still enforces it.
-	for _, resource := range configs {
-		for _, c := range resource.Configs {
-			if c.Key == "max.message.bytes" {
-				t.limit, _ = strconv.Atoi(c.MaybeValue())
-			}
+	resource, _ := configs.On(topic, nil)
+	for _, c := range resource.Configs {
+		if c.Key == "max.message.bytes" {
+			t.limit, _ = strconv.Atoi(c.MaybeValue())
 		}
 	}
 	return t, nil
