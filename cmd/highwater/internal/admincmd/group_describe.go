@@ -2,16 +2,21 @@ package admincmd
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/groups"
 )
 
@@ -72,14 +77,24 @@ func printGroupLag(w io.Writer, described []groups.Description) {
 
 func newGroupDescribe() *cobra.Command {
 	var o groupOptions
+	var watch bool
+	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "describe GROUP... | --regex EXPRESSION",
 		Short: "Show the members, offsets and lag of groups",
 		Long: `LAG is the number of offsets that the group has yet to consume and commit. TIME-LAG is the age, by its
-timestamp, of the first such record. Both also work for a group without members.`,
+timestamp, of the first such record. Both also work for a group without members.
+
+--watch prints a line for each group at every interval, until it is interrupted. CHANGE/S is the growth
+of the lag over the last 30 seconds, TREND says what that means, and DONE-IN is when the lag would be 0.
+With --output json, each line is one object.`,
 		Example: `  highwater group describe billing
+  highwater group describe billing --watch
   highwater group describe --regex '.*' --output json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if watch || cmd.Flags().Changed("interval") {
+				return o.watch(cmd, args, interval)
+			}
 			return o.forSelected(cmd, args, func(ctx context.Context, cl *kgo.Client, names []string) error {
 				described := groups.Describe(ctx, cl, names)
 				return failuresOf(described).join(o.Print(cmd.OutOrStdout(), described, func(w io.Writer) {
@@ -97,6 +112,8 @@ timestamp, of the first such record. Both also work for a group without members.
 		},
 	}
 	o.addFlags(cmd)
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep printing each group's total lag and its trend")
+	cmd.Flags().DurationVar(&interval, "interval", 5*time.Second, "time between the lines of --watch, which it implies")
 	return cmd
 }
 
@@ -165,4 +182,115 @@ func failuresOf(described []groups.Description) *failures {
 		}
 	}
 	return f
+}
+
+const (
+	minWatchInterval = 100 * time.Millisecond
+	// trendWindow spans several of the commits that clients make every five seconds.
+	trendWindow = 30 * time.Second
+	watchRow    = "%-8s  %-19s  %7v  %10s  %9s  %9s  %-14s  %9s  %s"
+)
+
+// lagSample is one line of `group describe --watch`.
+type lagSample struct {
+	Time    time.Time `json:"time"`
+	Group   string    `json:"group"`
+	State   string    `json:"state"`
+	Members int       `json:"members"`
+	groups.Lag
+	Change *float64 `json:"lag_change_per_second"`
+	Trend  string   `json:"trend"`
+	// Remaining is the time until the lag is 0, if it keeps falling at that rate.
+	Remaining *float64 `json:"seconds_to_catch_up"`
+
+	committed, partitions int64 // the sum and the number of the committed offsets
+}
+
+func newLagSample(now time.Time, d *groups.Description) lagSample {
+	s := lagSample{Time: now, Group: d.Group, State: d.State, Members: len(d.Members), Lag: d.Lag, Trend: "unknown"}
+	for _, p := range d.Partitions {
+		if p.Committed != nil {
+			s.committed, s.partitions = s.committed+*p.Committed, s.partitions+1
+		}
+	}
+	return s
+}
+
+// compare sets the trend of s from the earlier samples of its group. It returns those to keep for the next one.
+func (s *lagSample) compare(earlier []lagSample) []lagSample {
+	if s.Offsets == nil {
+		return earlier
+	}
+	// Totals over different partitions cannot be compared.
+	for len(earlier) > 0 && earlier[0].partitions != s.partitions ||
+		len(earlier) > 1 && s.Time.Sub(earlier[1].Time) >= trendWindow {
+		earlier = earlier[1:]
+	}
+	if len(earlier) > 0 {
+		s.Change = new(float64(*s.Offsets-*earlier[0].Offsets) / s.Time.Sub(earlier[0].Time).Seconds())
+	}
+	switch {
+	case *s.Offsets == 0 && s.partitions > 0:
+		s.Trend = "caught up"
+	case s.Change == nil || s.partitions == 0:
+	case s.committed == earlier[0].committed: // Retention can lower the lag of a group that does nothing.
+		s.Trend = "not committing"
+	case *s.Change < 0:
+		s.Trend, s.Remaining = "catching up", new(math.Ceil(float64(*s.Offsets)/-*s.Change))
+	case *s.Change > 0:
+		s.Trend = "falling behind"
+	default:
+		s.Trend = "steady"
+	}
+	return append(earlier, *s)
+}
+
+func (s *lagSample) describeChange() string {
+	if s.Change == nil {
+		return "-"
+	}
+	return fmt.Sprintf("%+.1f", *s.Change)
+}
+
+// watch prints the lag of the selected groups at every interval, until it is interrupted. Only a failure of the first
+// round ends it, because an outage is what one watches for.
+func (o *groupOptions) watch(cmd *cobra.Command, args []string, interval time.Duration) error {
+	if interval < minWatchInterval {
+		return cli.Usagef("--interval must be at least %s, not %s", minWatchInterval, interval)
+	}
+	w := cmd.OutOrStdout()
+	var history map[string][]lagSample
+	printHeader := sync.OnceFunc(func() {
+		cli.Linef(w, watchRow, "TIME", "STATE", "MEMBERS", "LAG", "TIME-LAG", "CHANGE/S", "TREND", "DONE-IN", "GROUP")
+	})
+	round := func(ctx context.Context, cl *kgo.Client, names []string) error {
+		described, now, kept := groups.Describe(ctx, cl, names), time.Now(), map[string][]lagSample{}
+		for i := range described {
+			if described[i].Err != nil {
+				continue
+			}
+			s := newLagSample(now, &described[i])
+			kept[s.Group] = s.compare(history[s.Group])
+			if !o.JSON() {
+				printHeader()
+				cli.Linef(w, watchRow, s.Time.Format(time.TimeOnly), s.State, s.Members, optional(s.Offsets),
+					age(s.Seconds), s.describeChange(), s.Trend, age(s.Remaining), s.Group)
+			} else if err := json.NewEncoder(w).Encode(s); err != nil {
+				return err
+			}
+		}
+		history = kept
+		return failuresOf(described).join()
+	}
+	for first := true; ; first = false {
+		switch err := o.forSelected(cmd, args, round); {
+		case cmd.Context().Err() != nil:
+			return nil
+		case err != nil && first && len(history) == 0:
+			return err
+		case err != nil:
+			cli.ReportError(cmd.ErrOrStderr(), err)
+		}
+		_ = admin.Sleep(cmd.Context(), interval) // The next round notices an interrupt.
+	}
 }
