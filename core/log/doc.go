@@ -24,6 +24,7 @@
 //	L-7  Compaction replaces only whole sealed segments, with one that covers the same offsets.
 //	L-8  Timestamps roll a bounded number of small segments ahead of the broker's clock.
 //	L-9  A new log has no negative setting or offset.
+//	L-10  A sync counts only for the log that began it, and only if no truncation has followed.
 //
 // Callers validate data from disk before applying it, and Decode returns an error for bad input, so corruption never
 // violates an invariant.

@@ -12,8 +12,8 @@ import (
 
 // Log holds the offsets, segments and leader epochs of one partition.
 //
-// Stable API: only Start, End, Flushed, Append, Flush, Truncate, Locate, NeedsRoll, Roll, AdvanceStart, Assign,
-// LastEpoch and EndOffsetFor. The rest may change in any release.
+// Stable API: only Start, End, Flushed, Append, Flush, BeginSync, EndSync, Truncate, Locate, NeedsRoll, Roll,
+// AdvanceStart, Assign, LastEpoch and EndOffsetFor. The rest may change in any release.
 type Log struct {
 	settings   Settings
 	start      int64
@@ -126,15 +126,39 @@ func (l *Log) Append(b record.Batch) {
 	l.end = next
 }
 
-// Flush records that all offsets below to are durable.
+// Flush records that all offsets below to are durable. It cannot tell which records a sync has covered, so use
+// BeginSync and EndSync for a sync during which the log may change.
 func (l *Log) Flush(to int64) {
+	const remedy = "use BeginSync and EndSync for a sync that completes later"
 	if to < l.flushed {
-		invariant.Violated("L-4: flushed end moving back from %d to %d", l.flushed, to)
+		invariant.Violated("L-4: flushed end moving back from %d to %d: %s", l.flushed, to, remedy)
 	}
 	if to > l.end {
-		invariant.Violated("L-1: flushed end %d above log end %d", to, l.end)
+		invariant.Violated("L-1: flushed end %d above log end %d: %s", to, l.end, remedy)
 	}
 	l.flushed = to
+}
+
+// Sync identifies the records that a sync in progress covers.
+type Sync struct {
+	log             *Log
+	end, generation int64
+}
+
+// BeginSync returns a Sync of all records so far. Call it after they are written, and before the sync starts.
+func (l *Log) BeginSync() Sync { return Sync{l, l.end, l.generation} }
+
+// EndSync records that a sync has completed. Syncs may complete in any order. It refuses one that began before a
+// truncation, because other records may now have its offsets, and returns false. The caller must then sync again.
+func (l *Log) EndSync(s Sync) bool {
+	if s.log != l {
+		invariant.Violated("L-10: EndSync of a Sync that this log has not begun: pass the result of its BeginSync")
+	}
+	if s.generation != l.generation {
+		return false
+	}
+	l.Flush(max(s.end, l.flushed))
+	return true
 }
 
 // Find returns the index of the last segment whose base offset is at most offset, or 0 if there is none.

@@ -45,6 +45,9 @@
 //	R-11  A leader leaves a full disk only for members of the ISR that have room and its whole log.
 //	R-12  With Config.DetectsRollback, a leader neither appends nor commits while a follower may have committed
 //	      records that it lacks. It gives up records of its own epoch only if that is certain.
+//	R-13  A replica belongs to one partition. It refuses the assignments, fetches and responses of another.
+//	R-14  A leader's log grows only with a call of OnAppended, and a follower's only by the batches that
+//	      OnFetchResponse has accepted.
 //
 // Sources: KIP-101, KIP-279, KIP-320 (epochs and truncation), KIP-207 (latest offset after an election), KIP-497
 // (AlterPartition), KIP-841 and KIP-903 (ISR eligibility), KIP-966 (strict min ISR).

@@ -37,6 +37,9 @@ type FetchDecision struct {
 // NextFetch returns the state to send in the next fetch. ok is false if there is no leader to fetch from, which
 // includes one that has restarted within its epoch.
 func (r *Replica) NextFetch() (f FetchState, ok bool) {
+	if r.role == Follower {
+		r.checkGrowth()
+	}
 	if r.role != Follower || r.assignment.Leader < 0 || r.leaderRestarted {
 		return FetchState{}, false
 	}
@@ -72,9 +75,15 @@ func (r *Replica) lastFetchedEpoch() int32 {
 // OnFetchResponse decides how the follower applies a fetch response. The caller must have verified that the batches
 // are complete and that their checksums match.
 //
-// A response is used only if it is for the current leader epoch and log end, and the leader has not restarted within
-// the epoch (REPL16).
+// A response is used only if it is for this partition and the current leader epoch and log end, and the leader
+// has not restarted within the epoch (REPL16).
 func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []record.Batch) FetchDecision {
+	if resp.TP != r.assignment.TP {
+		return FetchDecision{Reason: fmt.Sprintf("the response is for %s, and not for %s", resp.TP, r.assignment.TP)}
+	}
+	if r.role == Follower {
+		r.checkGrowth()
+	}
 	sameLeader := r.role == Follower && resp.LeaderEpoch == r.assignment.LeaderEpoch && !r.leaderRestarted
 	// Any replica that knows the current epoch fences a request of an earlier one, so this may not be from the leader.
 	fenced := resp.Code == event.CodeFencedLeaderEpoch
@@ -104,9 +113,18 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 		return FetchDecision{Reason: "error response"}
 	case resp.Diverging:
 		return r.decideTruncation(now, resp)
+	case len(batches) == 0 && hasBatch(resp.Records):
+		return FetchDecision{Reason: "the response has Records, but no batches were passed: pass them as batches"}
 	}
 	r.unconfirmed = r.unconfirmed && !resp.Complete
 	return r.decideAppend(resp, batches)
+}
+
+func hasBatch(records [][]byte) bool {
+	for range record.Batches(records) {
+		return true
+	}
+	return false
 }
 
 // decideAppend accepts batches that continue the log without a gap, in non-decreasing epochs up to the current one.
@@ -125,6 +143,7 @@ func (r *Replica) decideAppend(resp FetchResponse, batches []record.Batch) Fetch
 		}
 		next, epoch = b.NextOffset(), b.LeaderEpoch()
 	}
+	r.knownEnd = next
 	return FetchDecision{Action: Append, HighWatermark: resp.HighWatermark}
 }
 
@@ -161,6 +180,7 @@ func (r *Replica) UpdateHighWatermark(leaderHW int64) {
 func (r *Replica) OnTrimmed() {
 	start := r.log.Start()
 	r.setHW(max(r.hw, start))
+	r.knownEnd = max(r.knownEnd, start)
 	if r.role == Leader && r.log.LastEpoch() < r.assignment.LeaderEpoch {
 		r.epochStart = max(r.epochStart, start)
 	}

@@ -27,6 +27,7 @@ func TestReplica_CommitsWaitForFutureReplicaOnlyDuringTheSwitch(t *testing.T) {
 		t.Fatalf("got %+v, want a switch on broker 2", p)
 	}
 	l.recs = append(l.recs, rec{1, 2})
+	r.OnAppended(0)
 	l.flush(0)
 	report(1, 3, 2, 3)
 	without := r.HighWatermark()

@@ -326,6 +326,7 @@ func (r *Replica) NextDeadline() event.Time {
 	if r.role != Leader || r.pendingISR.inFlight {
 		return at
 	}
+	r.checkGrowth()
 	for i := range r.peers {
 		if p := &r.peers[i]; slices.Contains(r.assignment.ISR, p.node) {
 			at = min(at, r.shrinkISRDeadline(p))

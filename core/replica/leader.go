@@ -48,6 +48,7 @@ type peer struct {
 // If the response would bring neither a batch nor a high watermark above the fetch's own, the caller should hold the
 // fetch: drop the response, and call OnFollowerFetch again once either has advanced or a timeout has passed.
 func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
+	r.checkGrowth()
 	resp := FetchResponse{LeaderBrokerEpoch: r.brokerEpoch, ReplicaResponse: event.ReplicaResponse{
 		TP: f.TP, LeaderEpoch: r.assignment.LeaderEpoch, Offset: f.Offset, LastEpoch: f.LastEpoch,
 		LogStart: r.log.Start(), HighWatermark: r.hw,
@@ -56,6 +57,8 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 	switch code := r.CheckEpoch(f.LeaderEpoch); {
 	case code != event.CodeNone:
 		resp.Code = code
+	case f.TP != r.assignment.TP:
+		resp.Code = event.CodeUnknownTopicOrPartition
 	case p == nil:
 		resp.Code = event.CodeNotLeaderOrFollower
 	case f.BrokerEpoch < p.brokerEpoch:
@@ -182,6 +185,7 @@ func (r *Replica) OnAppended(now event.Time) {
 		invariant.Violated("R-3: leader of epoch %d appended with epoch %d",
 			r.assignment.LeaderEpoch, r.log.LastEpoch())
 	}
+	r.knownEnd = r.log.End()
 	if len(r.peers) > 0 {
 		r.lag.recordAppend(now, r.log.End(), r.cfg.Lag)
 	}
@@ -197,6 +201,9 @@ func (r *Replica) reconcilePeers() {
 		ids = append(ids, futureID(f.Node))
 	}
 	r.peers = slices.DeleteFunc(r.peers, func(p peer) bool { return !slices.Contains(ids, p.node) })
+	if len(r.peers) == 0 { // Without followers, OnAppended has had nothing to record.
+		r.knownEnd = r.log.End()
+	}
 	for _, n := range ids {
 		if n != r.cfg.Self && r.peer(n) == nil {
 			r.peers = append(r.peers, peer{node: n, brokerEpoch: -1})

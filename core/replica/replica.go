@@ -85,6 +85,8 @@ type Replica struct {
 	offerRefused bool
 	assignment   event.Assignment
 	hw           int64
+	// knownEnd is how far the log may have grown in this role; see checkGrowth.
+	knownEnd int64
 
 	// Leader state.
 	epochStart int64 // start offset of the leader epoch (REPL3)
@@ -203,6 +205,20 @@ func (r *Replica) checkInvariants() {
 	if r.role == Leader && r.log.LastEpoch() > r.assignment.LeaderEpoch {
 		invariant.Violated("R-3: leader of epoch %d has a log that ends in epoch %d",
 			r.assignment.LeaderEpoch, r.log.LastEpoch())
+	}
+}
+
+// checkGrowth verifies R-14. A leader would never notice that its followers lag behind records that it does not know
+// of, and a follower would acknowledge them as its leader's. A log that restarts at a later offset has no new records.
+func (r *Replica) checkGrowth() {
+	switch end := r.log.End(); {
+	case end <= r.knownEnd || end == r.log.Start():
+	case r.role == Leader && len(r.peers) > 0:
+		invariant.Violated("R-14: the leader's log has grown from %d to %d: call OnAppended after each append",
+			r.knownEnd, end)
+	case r.role == Follower:
+		invariant.Violated("R-14: a follower's log has grown from %d to %d: append only the batches that "+
+			"OnFetchResponse accepts", r.knownEnd, end)
 	}
 }
 

@@ -15,9 +15,16 @@ import (
 // After a restart, brokerEpoch must be higher than before, and a must be no older than any assignment applied before.
 // The replica could otherwise follow a deposed leader, and truncate committed records.
 //
-// Assign panics if the leader has changed without a new LeaderEpoch. On the leader, it also panics if the ISR is empty,
-// the Replicas lack the leader or a member of the ISR, or Limits.MinInsyncReplicas is not positive.
+// Assign panics if TP has changed, or the leader has without a new LeaderEpoch. On the leader, it also panics if the
+// ISR is empty, the Replicas lack the leader or a member of the ISR, or Limits.MinInsyncReplicas is not positive.
 func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) bool {
+	if r.assignment.PartitionEpoch >= 0 && a.TP != r.assignment.TP {
+		invariant.Violated("R-13: the replica of %s is given an assignment of %s: route it by its TP",
+			r.assignment.TP, a.TP)
+	}
+	if r.role == Follower {
+		r.checkGrowth() // A new role would adopt the records.
+	}
 	if a.UncleanEpoch > r.assignment.LeaderEpoch { // The election has decided which log continues.
 		r.fatal = false
 	}
@@ -92,7 +99,7 @@ func (r *Replica) roleIn(a event.Assignment) Role {
 // same, so skipping a leader epoch is safe.
 func (r *Replica) transitionTo(now event.Time, role Role, reason string) {
 	r.role, r.since, r.reason = role, now, reason
-	r.epochStart = 0
+	r.epochStart, r.knownEnd = 0, r.log.End()
 	r.offerRefused = false
 	r.awaitsFollowers = false
 	r.lag.reset()
