@@ -67,6 +67,11 @@ func (c *Codec) ValidateWith(data []byte, version int16, check RecordCheck) Vali
 	if b.Codec() != record.CodecNone {
 		v.LargestRecord = c.iter.largest
 	}
+	if v.OK() && b.Codec() == record.CodecLZ4 {
+		if reason := checkLZ4(b.Records()); reason != "" {
+			v.Code, v.Record, v.Reason = event.CodeInvalidRecord, -1, reason
+		}
+	}
 	return v
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/klauspost/compress/s2"
 	"github.com/klauspost/compress/snappy"
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
@@ -308,26 +307,6 @@ func TestBombs(t *testing.T) {
 				t.Errorf("%d bytes allocated for a bomb of %d", took, len(bomb))
 			}
 		})
-	}
-}
-
-func TestZstdWindowIsBounded(t *testing.T) {
-	var out bytes.Buffer
-	w, err := zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(64<<20))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, _ = w.Write(make([]byte, 1<<10))
-	_ = w.Flush()
-	_, _ = w.Write(make([]byte, 1<<10))
-	_ = w.Close()
-	b := builder{
-		timestamps: []int64{1}, codec: record.CodecZstd,
-		seal: func(b *kmsg.RecordBatch) { b.Records = out.Bytes() },
-	}.build(t)
-	v := NewCodec(Limits{}).Validate(b, newestProduce)
-	if v.Code != event.CodeInvalidRecord || !strings.Contains(v.Reason, "window") {
-		t.Errorf("%+v", v)
 	}
 }
 

@@ -26,8 +26,8 @@ type Limits struct {
 	Inflated int
 	// A request may decompress to Request bytes plus Ratio times its size. Default Inflated.
 	Request int
-	// Window is the maximum zstd window in bytes, which even a small batch can make the decoder allocate and keep.
-	// The default of 8 MiB follows RFC 8878 and covers compression levels up to 19.
+	// Window is the largest zstd window, in bytes, whose memory the decoder keeps. A batch that needs more gets it while
+	// it is read, up to its limit of decompressed bytes. The default of 8 MiB covers compression levels up to 19.
 	Window int
 }
 
@@ -70,12 +70,7 @@ type Codec struct {
 // NewCodec returns a Codec with the given limits.
 func NewCodec(limits Limits) *Codec { return &Codec{limits: limits.withDefaults()} }
 
-// Decompression errors.
-var (
-	errInflated   = errors.New("exceeds the decompressed size limit: send smaller batches")
-	errLZ4Frame   = errors.New("not an LZ4 frame")
-	errZstdWindow = errors.New("zstd window exceeds the limit: use a lower compression level")
-)
+var errInflated = errors.New("exceeds the decompressed size limit: send smaller batches")
 
 // Inflate returns the uncompressed records of b, whose header must already be validated. The result aliases b if b is
 // uncompressed, and otherwise reuses dst if it fits. The same limits apply as in Validate. Callers that need no keys
@@ -130,7 +125,7 @@ func (c *Codec) Exceeds(b record.Batch) bool {
 // maxGrownBytes is the size up to which Inflate decompresses a batch only once.
 const maxGrownBytes = 2 << 20
 
-// open returns a reader that decompresses src. Only snappy, which decodes whole blocks, applies limit itself.
+// open returns a reader that decompresses src. The caller applies limit, which here only bounds the decoder.
 func (c *Codec) open(codec int8, src []byte, limit int) (io.Reader, error) {
 	c.source.Reset(src)
 	switch codec {
@@ -142,7 +137,7 @@ func (c *Codec) open(codec int8, src []byte, limit int) (io.Reader, error) {
 	case record.CodecLZ4:
 		return c.openLZ4(src)
 	case record.CodecZstd:
-		return c.openZstd()
+		return c.openZstd(src, limit)
 	}
 	return nil, fmt.Errorf("unknown compression codec %d", codec)
 }
@@ -155,46 +150,4 @@ func (c *Codec) openGzip() (io.Reader, error) {
 		return nil, err
 	}
 	return c.gzip, nil
-}
-
-// openLZ4 accepts only the LZ4 frame format, because consumers cannot read the legacy format that the library also
-// supports. The library takes one or two blocks of up to 4 MiB from its own pool.
-func (c *Codec) openLZ4(src []byte) (io.Reader, error) {
-	if !bytes.HasPrefix(src, []byte{0x04, 0x22, 0x4d, 0x18}) {
-		return nil, errLZ4Frame
-	}
-	if c.lz4 == nil {
-		c.lz4 = lz4.NewReader(nil)
-		if err := c.lz4.Apply(lz4.ConcurrencyOption(1)); err != nil {
-			return nil, err
-		}
-	}
-	c.lz4.Reset(&c.source)
-	return c.lz4, nil
-}
-
-func (c *Codec) openZstd() (io.Reader, error) {
-	if c.zstd == nil {
-		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-			zstd.WithDecoderMaxWindow(uint64(c.limits.Window)), zstd.WithDecoderMaxMemory(uint64(c.limits.Window)))
-		if err != nil {
-			return nil, err
-		}
-		c.zstd = z
-	}
-	if err := c.zstd.Reset(&c.source); err != nil {
-		return nil, err
-	}
-	return zstdReader{c.zstd}, nil
-}
-
-// zstdReader translates window size errors, which the producer can fix, to errZstdWindow.
-type zstdReader struct{ d *zstd.Decoder }
-
-func (z zstdReader) Read(p []byte) (int, error) {
-	n, err := z.d.Read(p)
-	if errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded) {
-		err = errZstdWindow
-	}
-	return n, err
 }

@@ -96,7 +96,7 @@ func FuzzLZ4(f *testing.F) { fuzzCodec(f, record.CodecLZ4, fuzz.Memory{Floor: 9 
 
 // FuzzZstd allows memory for a few windows: the history and the blocks being decoded.
 func FuzzZstd(f *testing.F) {
-	fuzzCodec(f, record.CodecZstd, fuzz.Memory{Floor: 4 * fuzzLimits.Window})
+	fuzzCodec(f, record.CodecZstd, fuzz.Memory{Floor: 4*fuzzLimits.Window + 2*fuzzLimits.Inflated})
 }
 
 // fuzzCodec fuzzes the compressed records of an otherwise valid batch, checking. The seeds include
