@@ -12,6 +12,7 @@
 // until the budget calls Client.Wake. After a response it releases the Account's surplus. Every SweepInterval and
 // ReaderInterval it asks which connections to close.
 //
+// FetchLimit makes the responses smaller after a slow reader has been closed, so that its next attempt succeeds.
 // Retries keeps an idempotent producer's batches in order when the validation of one times out.
 //
 // Invariants:

@@ -13,9 +13,11 @@ type Status struct {
 	Requests []Request // those that are unanswered
 	// Unsent is set if a response that holds shared memory waits for an earlier one.
 	Unsent bool
-	// WriteStart is when the current write began, and WriteProgress when the socket last accepted ProgressBytes of it.
+	// WriteStart is when the current write began, and WriteProgress when the client last read ProgressBytes of it.
 	// Both are 0 if there is none.
 	WriteStart, WriteProgress event.Time
+	// Minimal is set if a new connection would get no smaller response than the current write; see FetchLimit.
+	Minimal bool
 }
 
 // Request is a request that the core is processing.

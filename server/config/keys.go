@@ -181,7 +181,9 @@ func serverKeys() []Key {
 		{Name: ResponseBytes, Type: "bytes", Default: "536870912",
 			Doc: "Total memory for records being sent to clients, in bytes. At the limit, a fetch waits up to " +
 				"a second and then returns no records, and connections that have stopped reading for a second are " +
-				"closed. Above half the limit, so are those that do not read a response within ten seconds.",
+				"closed, as are those that need over ten seconds for a response that could be smaller. Above half " +
+				"the limit, so are those that have stopped for ten seconds. For five minutes after such a close, new " +
+				"connections start with responses of 256 KiB, which grow to what each reads in a second.",
 			set: func(c *Config, v string) error { return parseBytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: HTTPListener, Type: "[https://]HOST:PORT or off", Default: "127.0.0.1:9644",
 			Doc: "Address for /metrics, /livez and /readyz. If clients authenticate, they name topics, groups and " +

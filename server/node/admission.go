@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // This file drives net/admission, which makes the decisions. It adds the locks, the clock and the blocking.
@@ -212,9 +213,15 @@ func (s *Server) closeSlowReaders() {
 	}
 	now, _ := s.clock.read()
 	for _, c := range open {
-		if status := c.status(); memory.Evicts(now, &status) {
-			c.close(metrics.SlowReader,
-				"the client is not reading responses and response memory is low ("+config.ResponseBytes+")")
+		status := c.status()
+		if status.WriteStart != 0 {
+			var acked int64
+			withDescriptor(c.socket, func(fd uintptr) { acked, _ = platform.BytesAcked(fd) }) // 0 shows no progress.
+			c.readMeter.Update(now, &status, admission.FetchLimit(c.fetchLimit.Load()), c.writeSize.Load(), acked)
+		}
+		if memory.Evicts(now, &status) {
+			c.close(metrics.SlowReader, "the client is not reading responses, or too slowly, and response memory is "+
+				"low ("+config.ResponseBytes+"); new connections start with smaller responses")
 		}
 	}
 }

@@ -63,9 +63,11 @@ type connection struct {
 	awaitsBudget atomic.Bool      // a complete request waits for the request budget
 	granted      chan struct{}    // wakes the reader from its wait for a budget
 
-	writeStart    atomic.Int64 // monotonic start time of the current write, or 0
-	writeProgress atomic.Int64 // when the socket last accepted ProgressBytes of the current write, or 0
-	writeSize     atomic.Int64 // bytes in the current write, or 0
+	writeStart    atomic.Int64        // monotonic start time of the current write, or 0
+	writeProgress atomic.Int64        // when the socket last accepted ProgressBytes of the current write, or 0
+	writeSize     atomic.Int64        // bytes in the current write, or 0
+	fetchLimit    atomic.Int32        // an admission.FetchLimit, which only the writer changes
+	readMeter     admission.ReadMeter // owned by watchBudgets
 
 	wake chan struct{} // wakes the writer; closed when the connection closes
 	done chan struct{} // closed when the connection closes
@@ -113,6 +115,10 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	c.canRead.L = &c.mu
 	c.granted = make(chan struct{}, 1)
 	c.upload.Client, c.account.Unreserved = c, admission.UnreservedBytes
+	if closed := event.Time(s.slowReaderClosed.Load()); closed != 0 && !broker {
+		now, _ := s.clock.read()
+		c.fetchLimit.Store(int32(admission.NewFetchLimit(now, closed)))
+	}
 	return c
 }
 
@@ -145,6 +151,10 @@ func (c *connection) close(reason metrics.CloseReason, detail string) {
 		return
 	}
 	c.closed, c.reason = true, detail
+	if reason == metrics.SlowReader {
+		now, _ := c.server.clock.read()
+		c.server.slowReaderClosed.Store(int64(now))
+	}
 	c.pending = pendingRequests{}
 	c.server.counters.Connections.Closed(reason)
 	c.releaseRequestBudget()

@@ -161,8 +161,8 @@ func (c *connection) fill() error {
 	}
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		if c.frames.InFlight() > 0 {
-			return nil // not idle: the client is waiting for a response
+		if c.frames.InFlight() > 0 || c.writeStart.Load() != 0 && errors.Is(timeoutErr, errIdle) {
+			return nil // not idle: the client is waiting for a response, or reading one
 		}
 		return timeoutErr
 	case errors.Is(err, io.EOF):
@@ -267,6 +267,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			c.server.converters.convert(req, c.worker.image.Load())
 			r.oneWay = req.Acks == 0
 		}
+		admission.FetchLimit(c.fetchLimit.Load()).Apply(out.Body)
 		if r.limited {
 			c.admit(a, &r, &out, now)
 		}

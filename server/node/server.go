@@ -84,7 +84,8 @@ type Server struct {
 	requestBudget    requestBudget // in-flight requests
 	receiveBudget    receiveBudget // partially received large requests
 	listingBudget    requestBudget
-	listingRefused   atomic.Bool // since the last search for slow readers
+	listingRefused   atomic.Bool  // since the last search for slow readers
+	slowReaderClosed atomic.Int64 // monotonic time of the last such close, or 0
 	poolPolicy       fair.Policy
 	buffers          *memory.Pool
 	pressure         memoryPressure

@@ -186,18 +186,18 @@ func (c *connection) send() (int64, error) {
 	if l.size == 0 {
 		return 0, nil
 	}
-	if err := c.setWriteTimeout(time.Duration(admission.WriteTimeout(l.size))); err != nil {
-		return 0, err
-	}
-	now, _ := c.server.clock.read()
-	c.writeStart.Store(int64(now))
+	began, _ := c.server.clock.read()
+	defer c.writeProgress.Store(0)
+	c.writeProgress.Store(int64(began))
+	c.writeStart.Store(int64(began))
 	defer c.writeStart.Store(0)
 	c.writeSize.Store(int64(l.size))
 	defer c.writeSize.Store(0)
-	defer c.writeProgress.Store(0)
 	sent := int64(0)
 	for {
-		c.writeProgress.Store(int64(now))
+		if err := c.setWriteTimeout(time.Duration(admission.WriteTimeout(l.size))); err != nil {
+			return sent, err
+		}
 		size, err := c.writeNext(l)
 		if err != nil {
 			return sent, err
@@ -205,11 +205,17 @@ func (c *connection) send() (int64, error) {
 		c.counters.Sent(int64(size))
 		sent += int64(size)
 		if size == l.size {
-			return sent, nil
+			break
 		}
 		l.advance(size)
-		now, _ = c.server.clock.read()
+		now, _ := c.server.clock.read()
+		c.writeProgress.Store(int64(now))
 	}
+	if limit := admission.FetchLimit(c.fetchLimit.Load()); limit != 0 {
+		now, _ := c.server.clock.read()
+		c.fetchLimit.Store(int32(limit.AfterWrite(sent, now-began)))
+	}
+	return sent, nil
 }
 
 // writeNext writes a prefix of l and returns its size. It waits for the client to read at most

@@ -43,6 +43,7 @@ func TakeWriteLease(uintptr) error                { return unix.ENOSYS }
 func Volume(string) (uint64, bool, error)         { return 0, false, unix.ENOSYS }
 func SetUserTimeout(uintptr, time.Duration) error { return unix.ENOSYS }
 func TCPPath(uintptr) (time.Duration, int, error) { return 0, 0, unix.ENOSYS }
+func BytesAcked(uintptr) (int64, error)           { return 0, unix.ENOSYS }
 func SetWindowClamp(uintptr, int) (int, error)    { return 0, unix.ENOSYS }
 func ClockError() (time.Duration, bool, error)    { return 0, false, unix.ENOSYS }
 

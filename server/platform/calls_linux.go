@@ -113,3 +113,12 @@ func HasDurableDSync(path string) bool {
 	var s unix.Statfs_t
 	return unix.Statfs(path, &s) == nil && (s.Type == unix.EXT4_SUPER_MAGIC || s.Type == unix.XFS_SUPER_MAGIC)
 }
+
+// BytesAcked returns how many bytes the peer of a TCP connection has acknowledged.
+func BytesAcked(fd uintptr) (int64, error) {
+	info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		return 0, err
+	}
+	return int64(info.Bytes_acked), nil
+}
