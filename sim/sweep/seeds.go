@@ -85,6 +85,16 @@ func (l List) At(s Shard, index uint64) (uint64, bool) {
 	return 0, false
 }
 
+// Through returns the start of the list, up to and including a seed.
+func (l List) Through(seed uint64) (start List) {
+	for _, r := range l {
+		if r.From <= seed {
+			start = append(start, Range{r.From, min(r.To, seed)})
+		}
+	}
+	return start
+}
+
 // Shard is share number Index, starting at 1, of Count equal shares of a list. Seeds are assigned round-robin. The
 // zero value is the whole list.
 type Shard struct{ Index, Count uint16 }

@@ -21,7 +21,7 @@ jobs:
           go-version-file: go.mod
       - run: make build
       - run: >-
-          bin/highwater sim sweep --seeds "random:20000@$GITHUB_RUN_ID" --for 30m
+          bin/highwater sim sweep --seeds "random:20000@$GITHUB_RUN_ID" --for 30m --min-seeds 500
           --shard ${{ matrix.shard }}/${{ strategy.job-total }}
           --results out/shard-${{ matrix.shard }}.json --keep out/failures
       - uses: actions/upload-artifact@v4

@@ -55,7 +55,7 @@ func (c *clusterFlags) check(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("cluster") {
 		foreign, condition = []string{
 			"profile", "shard", "report", "probes", "max-failures", "keep", "shrink-for", "digests", "no-cold",
-			"strict", "stats",
+			"strict", "stats", "min-seeds",
 		}, "does not apply to --cluster: remove it"
 	}
 	if i := slices.IndexFunc(foreign, cmd.Flags().Changed); i >= 0 {

@@ -22,9 +22,10 @@ func newSimMerge() *cobra.Command {
 		Use:   "merge RESULTS...",
 		Short: "Combine the results of a sharded sweep",
 		Long: `Combine the JSON results of all shards of one sweep, and group their failures. The command fails if
-a seed failed (exit code 11), if a shard is missing or was interrupted (1), or if a file is damaged,
-repeated or from a different sweep (2). If a shard is missing, the output has the results of the
-others and is marked as incomplete. An empty file, which a killed sweep leaves, is a missing shard.`,
+a seed failed (exit code 11), if a shard is missing, was interrupted or ran fewer than its
+--min-seeds (1), or if a file is damaged, repeated or from a different sweep (2). If a shard is
+missing, the output has the results of the others and is marked as incomplete. An empty file, which
+a killed sweep leaves, is a missing shard.`,
 		Example: `  highwater sim merge results/*.json --junit sweep.xml --report sweep.md`,
 		RunE:    func(cmd *cobra.Command, names []string) error { return mergeResults(cmd, &flags, names, score) },
 	}
@@ -74,7 +75,12 @@ func mergeResults(cmd *cobra.Command, flags *resultFlags, names []string, score 
 func sumShards(shards []*sweepReport) (total *sweepReport, incomplete error) {
 	total = newSweepReport(shards[0].Commit, shards[0].Profile, shards[0].SeedList, sweep.Shard{})
 	total.Command, total.Strict = shards[0].Command, shards[0].Strict
+	total.shards, total.Repeat = len(shards), repeatCommands(shards...)
+	interrupted := false
 	for _, s := range shards {
+		total.MinSeeds += s.MinSeeds
+		total.short = errors.Join(total.short, s.tooFewSeeds())
+		interrupted = interrupted || s.incomplete() != nil && s.tooFewSeeds() == nil
 		total.addTotals(s)
 		total.Stopped = cmp.Or(total.Stopped, s.Stopped)
 		incomplete = errors.Join(incomplete, s.incomplete())
@@ -84,7 +90,7 @@ func sumShards(shards []*sweepReport) (total *sweepReport, incomplete error) {
 	}
 	if slices.ContainsFunc(shards, func(s *sweepReport) bool { return s.Stopped == stoppedMissing }) {
 		total.Stopped = stoppedMissing
-	} else if incomplete != nil {
+	} else if interrupted {
 		total.Stopped = stoppedByInterrupt
 	}
 	total.Gaps = len(shards) > 1 && total.Stopped != ""

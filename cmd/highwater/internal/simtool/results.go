@@ -35,7 +35,9 @@ const (
 // sweepReport is the JSON output of `sim sweep` and `sim merge`.
 type sweepReport struct {
 	Commit   string            `json:"commit"`
-	Command  string            `json:"command"` // runs the seeds of all shards again
+	Command  string            `json:"command"` // runs the whole list, also the seeds that were not reached
+	Repeat   []string          `json:"repeat"`  // command lines that together run the seeds that were run
+	MinSeeds int               `json:"min_seeds,omitempty"`
 	Profile  string            `json:"profile"`
 	Strict   bool              `json:"strict"`
 	SeedList sweep.List        `json:"seed_list"` // of all shards together
@@ -76,6 +78,10 @@ type sweepReport struct {
 	Vacuous []string     `json:"vacuous_scenarios"` // see probe.Vacuous
 
 	noCold bool // set by sim sweep --no-cold; a merge does not apply it
+
+	// Set by sim merge.
+	shards int
+	short  error // of the shards that ran fewer than their MinSeeds
 }
 
 // failure is one failing seed.
@@ -142,9 +148,13 @@ func newSweepReport(commit, profile string, seeds sweep.List, shard sweep.Shard)
 }
 
 func (r *sweepReport) describe() string {
-	text := fmt.Sprintf("commit=%s profile=%s list=%s shard=%s", r.Commit, r.Profile, r.SeedList, r.Shard)
+	share := "shard=" + r.Shard.String()
+	if r.shards > 1 {
+		share = fmt.Sprint("shards=", r.shards)
+	}
+	text := fmt.Sprintf("commit=%s profile=%s list=%s %s", r.Commit, r.Profile, r.SeedList, share)
 	if r.Stopped != "" {
-		text += " stopped=" + r.Stopped
+		text += fmt.Sprintf(" stopped=%s after %d of %d seeds", r.Stopped, r.Seeds, r.SeedList.Len(r.Shard))
 	}
 	return text
 }
@@ -281,7 +291,16 @@ func (r *sweepReport) incomplete() error {
 	case r.Seeds == 0 && planned > 0:
 		return fmt.Errorf("shard %s ran none of its %d seeds: raise --for", r.Shard, planned)
 	}
-	return nil
+	return cmp.Or(r.short, r.tooFewSeeds())
+}
+
+// tooFewSeeds returns an error if the time limit has ended the sweep before --min-seeds.
+func (r *sweepReport) tooFewSeeds() error {
+	if r.Stopped != stoppedByTime || r.Seeds >= r.MinSeeds {
+		return nil
+	}
+	return fmt.Errorf("shard %s ran %d seeds, fewer than --min-seeds %d: raise --for or --jobs, or use a faster machine",
+		r.Shard, r.Seeds, r.MinSeeds)
 }
 
 // verdict returns the error that determines the exit code.

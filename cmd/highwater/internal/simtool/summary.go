@@ -19,11 +19,9 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 	cli.Linef(w, "- Commit: `%s`\n- Profile: `%s`", total.Commit, total.Profile)
 	cli.Linef(w, "- Seeds: %d run and %d failed, of `%s`", total.Seeds, total.Failed, total.SeedList)
 	cli.Linef(w, "- Tested: %s", total.describeWork())
-	command := total.Command
-	if total.noCold {
-		command += " --no-cold"
+	if len(total.Repeat) > 0 {
+		cli.Linef(w, "\nTo repeat it, use the same build and run:\n\n```sh\n%s\n```", strings.Join(total.Repeat, "\n"))
 	}
-	cli.Linef(w, "\nTo repeat it, use the same build and run:\n\n```sh\n%s\n```", command)
 	for _, s := range shards {
 		if s.Stopped == stoppedMissing {
 			cli.Linef(w, "\nThe results of shard %s are missing, so this report is incomplete.", s.Shard)

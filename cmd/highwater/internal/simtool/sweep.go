@@ -36,7 +36,7 @@ type sweepRun struct {
 	cluster                   clusterFlags
 	seeds                     string
 	budget, shrinkFor         time.Duration
-	maxFailures               int
+	maxFailures, minSeeds     int
 	keep                      string
 	failFast, digests, noCold bool
 	listProfiles              bool
@@ -59,7 +59,7 @@ shards the same random range, add a key that they share, such as the CI run's ID
 
 ` + clusterHelp + "\n\n" + profileHelp,
 		Example: `  highwater sim sweep --seeds 1-10000 --fail-fast
-  highwater sim sweep --seeds random:1000000 --for 10m
+  highwater sim sweep --seeds random:1000000 --for 10m --min-seeds 500
   highwater sim sweep --seeds random:20000@$RUN_ID --shard 2/4 --results 2.json --junit 2.xml
   highwater sim sweep --cluster cluster.yaml --config server.properties --html report.html`,
 		Args: cli.ExactArgs(0),
@@ -75,6 +75,7 @@ shards the same random range, add a key that they share, such as the CI run's ID
 	f.BoolVar(&s.listProfiles, "list-profiles", false, "list the values of --profile, and run nothing")
 	f.IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "number of simulations to run in parallel")
 	f.DurationVar(&s.budget, "for", 0, "stop starting new seeds after this long")
+	f.IntVar(&s.minSeeds, "min-seeds", 0, "fail if --for lets this shard run fewer seeds than this; so does its merge")
 	f.BoolVar(&s.failFast, "fail-fast", false, "stop starting new seeds after the first failure")
 	f.IntVar(&s.maxFailures, "max-failures", 25, "stop starting new seeds after this many failures")
 	f.StringVar(&s.keep, "keep", "sim-failures", `directory for the bundles of failing seeds ("" for none)`)
@@ -99,6 +100,9 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	}
 	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
 		return cli.Usagef("--jobs and --max-failures must be positive, and --for and --shrink-for not negative")
+	}
+	if planned := s.Seeds.Len(s.Shard); s.minSeeds < 0 || uint64(s.minSeeds) > planned {
+		return cli.Usagef("--min-seeds must be from 0 to %d, the number of seeds in shard %s", planned, s.Shard)
 	}
 	if err := s.cluster.check(cmd); err != nil {
 		return err
@@ -128,7 +132,7 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 
 func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	report := newSweepReport(buildID(), s.Profile, s.Seeds, s.Shard)
-	report.noCold, report.Strict = s.noCold, s.via.strict
+	report.noCold, report.Strict, report.MinSeeds = s.noCold, s.via.strict, s.minSeeds
 	arguments := s.via.arguments()
 	report.Command = fmt.Sprintf("highwater sim sweep --seeds %s --profile %s%s", s.Seeds, s.Profile, arguments)
 	cli.Linef(cmd.ErrOrStderr(), "sweep: %s", report.describe())
@@ -183,6 +187,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	default:
 		report.Stopped = stoppedByTime
 	}
+	report.Repeat = repeatCommands(report)
 	report.addTotals(&sweepReport{
 		Simulated: float64(simulated) / 1e9, CPU: (simproc.CPUTime() - cpu).Seconds(),
 		Wall: time.Since(began).Seconds(),
