@@ -192,6 +192,7 @@ type AssertionError struct {
 	Detail    string // names the first records at fault
 
 	final   bool       // more records cannot make it hold
+	missing bool       // the output has fewer records with that identity than the input
 	id      string     // the identity that Detail names first, if any
 	records []Record   // that Detail names
 	expires event.Time // when it may hold without a change of the records, or 0

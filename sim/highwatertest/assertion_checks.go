@@ -133,6 +133,7 @@ func findFault(ids []string, in, out *identified, explain func(id string) string
 		case text == "":
 		case failure == nil:
 			failure = &AssertionError{Detail: text, id: id, records: slices.Concat(in.records[id], out.records[id])}
+			failure.missing = len(out.records[id]) < len(in.records[id])
 		default:
 			more++
 		}

@@ -42,6 +42,9 @@ func (c *Cluster) dial(ctx context.Context, network, addr string, p *Process) (n
 		return nil, errProcessEnded // not a network error, so that the client does not retry
 	}
 	if c.closed || !c.sim.Up(id) {
+		if p != nil { // Other clients have no name before their first request.
+			c.history.onWait(p.Name(), id, "cannot connect to broker %d", id)
+		}
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
 	k := &conn{cluster: c, broker: id, process: p, changed: sync.NewCond((*worldLock)(c))}
@@ -230,6 +233,7 @@ func (k *conn) Write(p []byte) (n int, err error) {
 
 func (k *conn) Close() error {
 	return k.update(func() {
+		k.cluster.history.onClosed(k)
 		k.closed, k.exchanges.closed = true, true
 		k.cluster.network.noteWritten(k)
 	})

@@ -47,6 +47,7 @@ type history struct {
 type writer struct {
 	client   string
 	exchange *exchange // nil if the client expects no response
+	acks     int16
 }
 
 type openTransaction struct {
@@ -116,7 +117,7 @@ func (h *history) add(e Entry) {
 			return
 		}
 	}
-	e.At = cmp.Or(h.cluster.closedAt, h.cluster.elapsed())
+	e.At, e.number = cmp.Or(h.cluster.closedAt, h.cluster.elapsed()), h.entries.added
 	h.entries.add(e)
 }
 
@@ -154,6 +155,7 @@ func (h *history) onFailure(failure *AssertionError) {
 	for _, r := range failure.records[:min(len(failure.records), 2*listed)] {
 		e.spans = append(e.spans, span{partition{r.Topic, r.Partition}, r.Offset, r.Offset + 1})
 	}
+	h.findSuspects(&e, failure)
 	h.add(e)
 }
 
@@ -190,7 +192,7 @@ func (h *history) onRequest(k *conn, call cluster.Call, e *exchange) {
 		}
 		for i := range req.Partitions {
 			if p := &req.Partitions[i]; p.Rejected == event.CodeNone && len(p.Batch) >= record.HeaderSize {
-				h.writers.set(record.Batch(p.Batch).CRC(), writer{k.client, e})
+				h.writers.set(record.Batch(p.Batch).CRC(), writer{k.client, e, int16(req.Acks)})
 			}
 		}
 	case *event.TxnOffsetCommit:
@@ -514,9 +516,9 @@ func (h *history) onCommitted(k *conn, req *event.OffsetCommit, verb string) {
 func (h *history) onAppend(a ledger.Append) (client string) {
 	b, p := a.Data, a.Replica.Partition
 	s := span{partition{p.Name, p.TP.Partition}, b.BaseOffset(), b.NextOffset()}
-	w := h.writers[b.CRC()]
+	w, isKnown := h.writers[b.CRC()]
 	e := Entry{Kind: EntryProduce, Client: w.client, Broker: int(a.Replica.Node), spans: []span{s}}
-	e.exchange = w.exchange
+	e.exchange, e.batch, e.weakAcks = w.exchange, a.Batch, isKnown && w.acks != -1
 	delete(h.writers, b.CRC())
 	txn := openTransaction{s.partition, b.ProducerID()}
 	if m, ok := b.Marker(); ok {
@@ -534,6 +536,9 @@ func (h *history) onAppend(a ledger.Append) (client string) {
 		return ""
 	}
 	e.Text = fmt.Sprintf("writes %s: %s", s, h.sample(b))
+	if e.weakAcks {
+		e.Text += fmt.Sprint(", with acks=", w.acks)
+	}
 	switch {
 	case b.Transactional():
 		h.producers.set(b.ProducerID(), e.Client)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/timeline"
 )
 
@@ -60,6 +61,12 @@ type Entry struct {
 	truncation bool      // a replica has discarded the first span
 	victim     string    // the name or pattern of the clients that a fault acts on
 	output     string    // the last topic of a failed assertion
+
+	batch    *ledger.Batch // that a leader has appended
+	weakAcks bool          // it was sent with acks=0 or acks=1; for a failure, its lost output was
+	waits    bool          // the client has got no response from a broker
+	suspects []int         // of a failure: the numbers of the entries that explain a missing output
+	number   int           // counts the entries of the history
 }
 
 const noBroker = -1
@@ -128,8 +135,14 @@ func (t *Timeline) failure() Entry {
 	return Entry{}
 }
 
-// concerns reports whether e is about a record that a failure names.
+// concerns reports whether e is about a record that a failure names, or about its missing output.
 func (e *Entry) concerns(failure *Entry) bool {
+	if slices.Contains(failure.suspects, e.number) {
+		return true
+	}
+	if failure.weakAcks && e.Kind != EntryProduce { // The input was processed, so its consumer is not at fault.
+		return false
+	}
 	return slices.ContainsFunc(e.spans, func(s span) bool { return slices.ContainsFunc(failure.spans, s.overlaps) })
 }
 
