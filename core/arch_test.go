@@ -197,16 +197,19 @@ var policy = []row{
 		"verification is a Kafka client, which hands its history to the checkers"},
 	{"server/admin",
 		"core/event core/metadata core/controller/planner net/kafka server/api server/config server/diagnostics " +
-			"server/sasl core/autocreated server/api/protocol server/admin/process server/diagnostics/finding",
+			"server/sasl core/autocreated server/api/protocol server/admin/process server/diagnostics/finding " +
+			"server/retry",
 		"github.com/twmb/franz-go",
 		"administration is a Kafka client, shared by the command line and other front ends"},
+	{"server/retry", "server/admin/process", "", "retries are independent of the services that they are for"},
 	{"server/admin/process", "", "", "a command's clock and goroutines are independent of what it does"},
 	{"server/admin/groups", "core/metadata core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
 	{"server/admin/logs", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"the log reader is a Kafka client"},
-	{"server/sasl", "core/event core/metadata net/kafka server/blocking server/config",
-		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose golang.org/x/oauth2",
+	{"server/sasl", "core/event core/metadata net/kafka server/blocking server/config server/retry",
+		"github.com/twmb/franz-go/pkg/kmsg github.com/twmb/franz-go/pkg/sasl github.com/xdg-go/scram " +
+			"github.com/go-jose/go-jose golang.org/x/oauth2",
 		"authentication needs only the metadata image, and is the only user of the SCRAM, JWT and OAuth libraries"},
 	{"server/admin/disks", "server/admin server/admin/process server/api", "github.com/twmb/franz-go",
 		"balancing disks needs only the requests of a client"},
@@ -232,7 +235,7 @@ var policy = []row{
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
 		"server/admin core/fair core/fetchsize core/acl", "github.com/twmb/franz-go",
 		"the schema registry is a Kafka client"},
-	{"server/objectstore", "core/event", "github.com/minio/minio-go",
+	{"server/objectstore", "core/event server/retry", "github.com/minio/minio-go gopkg.in/ini.v1",
 		"object stores only execute requests, and alone use the S3 library"},
 	{"server/admin/tiered", "core/event core/metadata core/log/tier server/admin server/api server/objectstore",
 		"github.com/twmb/franz-go", "tier administration is a Kafka client that also reads the object store"},
@@ -244,7 +247,8 @@ var policy = []row{
 			"server/api/protocol",
 		"github.com/twmb/franz-go",
 		"a mirror is a Kafka client of both clusters"},
-	{"server/mirror/standby", "core/event core/metadata core/mutant server/admin server/admin/access server/schema",
+	{"server/mirror/standby",
+		"core/event core/metadata core/mutant server/admin server/admin/access server/retry server/schema",
 		"github.com/twmb/franz-go golang.org/x/sync", "users, ACLs, quotas and schemas are copied by a client"},
 	{"server/admin/failback",
 		"core/event core/mirror/failback core/metadata server/admin server/admin/mirrors server/mirror " +
@@ -253,13 +257,13 @@ var policy = []row{
 	{"server/admin/access", "core/event core/metadata net/kafka server/admin", "github.com/twmb/franz-go",
 		"users, ACLs and quotas are copied by a Kafka client"},
 	{"server/backup", "core/backup core/event core/metadata core/mirror core/record net/kafka server/admin " +
-		"core/clusterstate core/mutant server/admin/* server/api/protocol server/objectstore",
+		"core/clusterstate core/mutant server/admin/* server/api/protocol server/objectstore server/retry",
 		"github.com/twmb/franz-go golang.org/x/sync golang.org/x/time",
 		"backup and restore are Kafka clients that also use an object store"},
 	{"server/admin/mirrors", "core/event core/metadata core/mirror server/admin server/admin/process",
 		"github.com/twmb/franz-go",
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
-	{"server/load", "core/event core/record core/wire net/kafka server/platform",
+	{"server/load", "core/event core/record core/wire net/kafka server/platform server/retry",
 		"github.com/twmb/franz-go github.com/dustin/go-humanize", "the load generator is a Kafka client"},
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
 	{"server/node/socket", "", "golang.org/x/sys", "sockets are independent of the protocols that use them"},
@@ -308,7 +312,7 @@ var policy = []row{
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
-			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys " +
+			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys golang.org/x/time " +
 			"github.com/jstemmer/go-junit-report github.com/coreos/go-systemd",
 		"the binary combines all layers"},
 }

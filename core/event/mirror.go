@@ -23,6 +23,7 @@ type MirrorSource struct {
 	Protocol, Mechanism    string // security.protocol and sasl.mechanism
 	User, Password, Token  string // with a TokenEndpoint, User and Password are the OAuth client's ID and secret
 	TokenEndpoint, Scope   string // for OAUTHBEARER without a Token
+	Extensions             string // for OAUTHBEARER: KEY=VALUE,...
 	Roots, Chain, Key      string // PEM
 	SkipHostnameValidation bool
 	Registry, RegistryUser string // the URL of a schema registry, and USER:PASSWORD for it

@@ -21,6 +21,7 @@ const (
 	MirrorToken         = "sasl.oauthbearer.token"
 	MirrorTokenEndpoint = "sasl.oauthbearer.token.endpoint.url"
 	MirrorScope         = "sasl.oauthbearer.scope"
+	MirrorExtensions    = "sasl.oauthbearer.extensions"
 	MirrorRoots         = "ssl.truststore.certificates"
 	MirrorChain         = "ssl.keystore.certificate.chain"
 	MirrorKey           = "ssl.keystore.key"
@@ -74,6 +75,7 @@ func MirrorConfigs() []ConfigDef {
 		{Name: MirrorMechanism, Type: text, Rule: oneOf("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")},
 		{Name: MirrorUser, Type: secret}, {Name: MirrorPassword, Type: secret}, {Name: MirrorToken, Type: secret},
 		{Name: MirrorTokenEndpoint, Type: secret}, {Name: MirrorScope, Type: text},
+		{Name: MirrorExtensions, Type: text},
 		{Name: MirrorRoots, Type: secret}, {Name: MirrorChain, Type: secret}, {Name: MirrorKey, Type: secret},
 		{Name: MirrorHostnameCheck, Type: text, Rule: oneOf("https", "none")},
 		{Name: MirrorTopics, Type: text}, {Name: MirrorExclude, Type: text}, {Name: MirrorGroups, Type: text},
@@ -192,7 +194,7 @@ func NewMirror(name string, d event.MirrorDefinition) Mirror {
 			Mechanism: cmp.Or(text(MirrorMechanism), "SCRAM-SHA-512"), User: text(MirrorUser),
 			Password: text(MirrorPassword), Token: text(MirrorToken), Roots: text(MirrorRoots),
 			Chain: text(MirrorChain), Key: text(MirrorKey), SkipHostnameValidation: text(MirrorHostnameCheck) == "none",
-			TokenEndpoint: text(MirrorTokenEndpoint), Scope: text(MirrorScope),
+			TokenEndpoint: text(MirrorTokenEndpoint), Scope: text(MirrorScope), Extensions: text(MirrorExtensions),
 			Registry: text(MirrorRegistry), RegistryUser: text(MirrorRegistryUser),
 		},
 		Topics: text(MirrorTopics), Exclude: text(MirrorExclude), Groups: groups, Rate: number(MirrorRate),

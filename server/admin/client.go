@@ -6,13 +6,14 @@ import (
 	"math"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Client sends requests to a cluster. It is either a *kgo.Client or a Router.
@@ -75,38 +76,23 @@ func NewClient(ctx context.Context, clientID string, opts ...kgo.Opt) (*kgo.Clie
 	return kgo.NewClient(append(shared, opts...)...)
 }
 
-// Backoff gives the pauses between attempts. Each is twice as long as the one before, from First up to Max.
-type Backoff struct{ First, Max time.Duration }
+// Backoff is retry.Backoff.
+type Backoff = retry.Backoff
 
-// Every returns a Backoff whose pauses all have the same length.
-func Every(pause time.Duration) Backoff { return Backoff{First: pause, Max: pause} }
+// Every is retry.Every.
+func Every(pause time.Duration) Backoff { return retry.Every(pause) }
 
-// Pause returns the length of the pause that follows n earlier ones. It is a valid argument of kgo.RetryBackoffFn.
-func (b Backoff) Pause(n int) time.Duration {
-	pause := b.First
-	for ; n > 0 && pause < b.Max; n-- {
-		pause *= 2
-	}
-	return min(pause, b.Max)
-}
-
-// Retry calls attempt at least once, and repeats it after a pause for as long as it returns again. It returns the error
-// of the last attempt, also if ctx ends first, because that error says more than the context's.
+// Retry is retry.Do.
 func Retry(ctx context.Context, b Backoff, attempt func() (again bool, err error)) error {
-	for n := 0; ; n++ {
-		again, err := attempt()
-		if !again || Sleep(ctx, b.Pause(n)) != nil {
-			return err
-		}
-	}
+	return retry.Do(ctx, b, attempt)
 }
 
-// Sleep waits for d or until ctx is done, and returns the error of ctx.
-func Sleep(ctx context.Context, d time.Duration) error {
-	timer, cancel := process.WithTimeout(ctx, d)
-	defer cancel()
-	process.Wait(ctx, timer.Done())
-	return ctx.Err()
+// Sleep is retry.Sleep.
+func Sleep(ctx context.Context, d time.Duration) error { return retry.Sleep(ctx, d) }
+
+// IsUnknownRequest reports whether a broker's release lacks the API of a request. franz-go has no type for the error.
+func IsUnknownRequest(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "is too old")
 }
 
 // HasLeft reports whether the broker of a failed request is no longer in the list of brokers. A request to all brokers

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -108,8 +109,48 @@ func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (Topic, err
 	return t, err
 }
 
-// readTopics pages through the metadata of the named topics, or of all topics if none is named.
-func readTopics(ctx context.Context, cl kmsg.Requestor, names ...string) (topics []Topic, err error) {
+// readTopics returns the metadata of the named topics, or of all topics if none is named.
+func readTopics(ctx context.Context, cl kmsg.Requestor, names ...string) ([]Topic, error) {
+	topics, err := readTopicPages(ctx, cl, names)
+	if IsUnknownRequest(err) || errors.Is(err, kerr.UnsupportedVersion) {
+		return readTopicMetadata(ctx, cl, names)
+	}
+	return topics, err
+}
+
+// readTopicMetadata is readTopics for Kafka before 3.8 or with ZooKeeper, which has no ELR.
+func readTopicMetadata(ctx context.Context, cl kmsg.Requestor, names []string) (topics []Topic, _ error) {
+	req := &kmsg.MetadataRequest{}
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	for _, from := range resp.Topics {
+		if err := kerr.ErrorForCode(from.ErrorCode); err != nil {
+			return nil, err
+		}
+		t := newTopic(message(from.Topic), from.TopicID, from.IsInternal)
+		for _, p := range from.Partitions {
+			t.addPartitions([]kmsg.DescribeTopicPartitionsResponseTopicPartition{{
+				ErrorCode: p.ErrorCode, Partition: p.Partition, LeaderID: p.Leader, LeaderEpoch: p.LeaderEpoch,
+				Replicas: p.Replicas, ISR: p.ISR, OfflineReplicas: p.OfflineReplicas,
+			}})
+		}
+		slices.SortFunc(t.Partitions, func(a, b Partition) int { return cmp.Compare(a.Partition, b.Partition) })
+		topics = append(topics, t)
+	}
+	slices.SortFunc(topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
+	return topics, nil
+}
+
+func newTopic(name string, id [16]byte, internal bool) Topic {
+	return Topic{Name: name, ID: base64.RawURLEncoding.EncodeToString(id[:]), Internal: internal, Partitions: []Partition{}}
+}
+
+func readTopicPages(ctx context.Context, cl kmsg.Requestor, names []string) (topics []Topic, err error) {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	for _, name := range names {
 		t := kmsg.NewDescribeTopicPartitionsRequestTopic()
@@ -127,10 +168,7 @@ func readTopics(ctx context.Context, cl kmsg.Requestor, names ...string) (topics
 				return nil, err
 			}
 			if n := len(topics); n == 0 || topics[n-1].Name != *t.Topic {
-				topics = append(topics, Topic{
-					Name: *t.Topic, ID: base64.RawURLEncoding.EncodeToString(t.TopicID[:]), Internal: t.IsInternal,
-					Partitions: []Partition{},
-				})
+				topics = append(topics, newTopic(*t.Topic, t.TopicID, t.IsInternal))
 			}
 			topics[len(topics)-1].addPartitions(t.Partitions)
 		}

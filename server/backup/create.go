@@ -38,27 +38,6 @@ type Cluster struct {
 	Timeout time.Duration // of each request
 }
 
-// retry calls attempt, with a timeout, until it succeeds, fails for good, or has failed for r.RetryFor.
-func (r *Repository) retry(ctx context.Context, c Cluster, attempt func(context.Context) error) error {
-	giveUp := process.Now(ctx).Add(r.RetryFor)
-	return admin.Retry(ctx, backoff, func() (bool, error) {
-		limited, cancel := process.WithTimeout(ctx, c.Timeout)
-		defer cancel()
-		err := attempt(limited)
-		code, isCode := errors.AsType[*kerr.Error](err)
-		final := isCode && !code.Retriable || errors.Is(err, access.ErrNoExport) ||
-			errors.Is(err, backup.ErrOtherCluster)
-		switch {
-		case err == nil || final || ctx.Err() != nil:
-			return false, err
-		case !process.Now(ctx).Before(giveUp):
-			return false, fmt.Errorf("%w: %w", backup.ErrUnavailable, err)
-		}
-		r.report(Progress{Retrying: err})
-		return true, err
-	})
-}
-
 // CreateOptions modify Create.
 type CreateOptions struct {
 	Rate         int64 // bytes per second; 0 for no limit
@@ -297,7 +276,7 @@ func (c *creation) commit() error {
 		return err
 	}
 	stored := make([]byte, len(data))
-	if _, err := r.get(c.ctx, manifestKey(m.Summary.ID), 0, stored); err != nil {
+	if _, err := r.patient().Get(c.ctx, manifestKey(m.Summary.ID), 0, stored); err != nil {
 		return err
 	}
 	if !slices.Equal(stored, data) {
@@ -306,7 +285,7 @@ func (c *creation) commit() error {
 	c.result.Summary = m.Summary
 	c.result.Notes = append(c.result.Notes, m.Configs.notes(clusterstate.Backup)...)
 	c.result.Omissions = omissionsOf(&m.Snapshot)
-	_ = r.remove(c.ctx, checkpointKey) // The next backup ignores it, because this one is newer.
+	_ = r.patient().Delete(c.ctx, []string{checkpointKey}) // The next backup ignores it, because this one is newer.
 	return nil
 }
 
@@ -333,7 +312,7 @@ func (c *creation) checkpoint() error {
 	if err != nil {
 		return err
 	}
-	if err := c.repository.request(ctx, func() error { return c.lock.confirm(ctx) }); err != nil {
+	if err := c.repository.patient().Repeat(ctx, func() error { return c.lock.confirm(ctx) }); err != nil {
 		return err
 	}
 	c.checkpointAt = process.Now(ctx).Add(max(checkpointInterval, 20*process.Since(ctx, began)))

@@ -53,7 +53,7 @@ func (r *Repository) lock(ctx context.Context, operation string) (*lock, error) 
 		holder: lockHolder{Operation: operation, Identity: process.Self(ctx)},
 	}
 	for attempt := 1; ; attempt++ {
-		err := r.request(ctx, func() error {
+		err := r.patient().Repeat(ctx, func() error {
 			l.renewed.Store(process.Now(ctx).UnixNano())
 			return l.write(ctx)
 		})
@@ -85,7 +85,7 @@ func (l *lock) write(ctx context.Context) error {
 
 // checkAlone returns an error if another live process has a lock object. It removes those of the dead.
 func (l *lock) checkAlone(ctx context.Context) error {
-	objects, err := l.repository.list(ctx, lockPrefix, 0)
+	objects, err := l.repository.patient().List(ctx, lockPrefix, "", 0)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (l *lock) checkAlone(ctx context.Context) error {
 		}
 		var other lockHolder
 		data := make([]byte, maxSummary)
-		n, err := l.repository.get(ctx, o.Key, 0, data)
+		n, err := l.repository.patient().Get(ctx, o.Key, 0, data)
 		switch {
 		case errors.Is(err, objectstore.ErrNotFound):
 			continue
@@ -109,7 +109,7 @@ func (l *lock) checkAlone(ctx context.Context) error {
 				"lock %s expires at %s", ErrLocked, other.Operation, other.Host, other.PID, o.Key,
 				other.Renewed.Add(lockExpiry).Format(time.RFC3339))
 		}
-		if err := l.repository.remove(ctx, o.Key); err != nil {
+		if err := l.repository.patient().Delete(ctx, []string{o.Key}); err != nil {
 			return err
 		}
 	}
@@ -147,7 +147,7 @@ func (l *lock) isValid(ctx context.Context) bool {
 // whileHeld runs an operation that relies on the lock, and repeats it while the store is unavailable. It confirms the
 // lock before each attempt.
 func (l *lock) whileHeld(ctx context.Context, operation func() error) error {
-	return l.repository.request(ctx, func() error {
+	return l.repository.patient().Repeat(ctx, func() error {
 		if err := l.confirm(ctx); err != nil {
 			return err
 		}
@@ -172,5 +172,5 @@ func (l *lock) release(ctx context.Context) {
 	l.stop()
 	ctx, cancel := process.WithTimeout(context.WithoutCancel(ctx), lockRelease)
 	defer cancel()
-	_ = l.repository.remove(ctx, l.key) // otherwise it expires
+	_ = l.repository.patient().Delete(ctx, []string{l.key}) // otherwise it expires
 }

@@ -87,7 +87,7 @@ func manifestKey(id string) string { return manifestPrefix + id + manifestSuffix
 
 // ids returns the IDs of all backups, oldest first.
 func (r *Repository) ids(ctx context.Context) (ids []string, err error) {
-	objects, err := r.list(ctx, manifestPrefix, 0)
+	objects, err := r.patient().List(ctx, manifestPrefix, "", 0)
 	for _, o := range objects {
 		id, isManifest := strings.CutSuffix(strings.TrimPrefix(o.Key, manifestPrefix), manifestSuffix)
 		if _, invalid := time.Parse(idLayout, id); isManifest && invalid == nil {
@@ -104,7 +104,7 @@ func (r *Repository) checkLocation(ctx context.Context) error {
 	if ids, err := r.ids(ctx); err != nil || len(ids) > 0 {
 		return err
 	}
-	objects, err := r.list(ctx, "", examinedKeys)
+	objects, err := r.patient().List(ctx, "", "", examinedKeys)
 	for _, o := range objects {
 		if !ownKey.MatchString(o.Key) && !systemKey.MatchString(o.Key) {
 			return fmt.Errorf("the location holds %q, which no backup has written: use an empty directory or prefix",
@@ -167,7 +167,7 @@ func isUnreadable(err error) bool {
 
 func (r *Repository) readSummary(ctx context.Context, id string) (Summary, error) {
 	data := make([]byte, maxSummary)
-	n, err := r.get(ctx, manifestKey(id), 0, data)
+	n, err := r.patient().Get(ctx, manifestKey(id), 0, data)
 	if err != nil {
 		return Summary{}, err
 	}
@@ -180,7 +180,7 @@ func (r *Repository) readManifest(ctx context.Context, key string) (*manifest, e
 	var data []byte
 	for piece := 256 << 10; len(data) <= maxManifest; piece = min(4*piece, objectBytes) {
 		data = slices.Grow(data, piece)
-		n, err := r.get(ctx, key, int64(len(data)), data[len(data):len(data)+piece])
+		n, err := r.patient().Get(ctx, key, int64(len(data)), data[len(data):len(data)+piece])
 		if err != nil {
 			return nil, err
 		}
@@ -197,11 +197,7 @@ type inventory map[string]int64
 
 func (r *Repository) readInventory(ctx context.Context) (inventory, error) {
 	// One listing for each run keeps the listings within their time limit.
-	var runs []string
-	err := r.request(ctx, func() (err error) {
-		runs, err = r.Store.Directories(ctx, dataPrefix)
-		return err
-	})
+	runs, err := r.patient().Directories(ctx, dataPrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +210,7 @@ func (r *Repository) readInventory(ctx context.Context) (inventory, error) {
 		if !isOwn {
 			continue
 		}
-		objects, err := r.list(ctx, dataPrefix+run+"/", 0)
+		objects, err := r.patient().List(ctx, dataPrefix+run+"/", "", 0)
 		if err != nil {
 			return nil, err
 		}

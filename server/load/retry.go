@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const retryPause = 50 * time.Millisecond
@@ -31,17 +33,15 @@ func (p *Plan) retry(ctx context.Context, attempt func(context.Context) error) e
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	var last error
-	for ctx.Err() == nil {
-		switch err := attempt(ctx); {
-		case isRetriable(err):
+	err := retry.Do(ctx, retry.Every(retryPause), func() (bool, error) {
+		err := attempt(ctx)
+		if isRetriable(err) {
 			last = err
-		case err == nil || ctx.Err() == nil:
-			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryPause):
-		}
+		return isRetriable(err), err
+	})
+	if err != nil && ctx.Err() != nil {
+		return errors.Join(last, ctx.Err())
 	}
-	return errors.Join(last, ctx.Err())
+	return err
 }

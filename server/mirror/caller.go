@@ -33,8 +33,11 @@ const (
 
 	dialTimeout = 5 * time.Second
 	callTimeout = 15 * time.Second
-	// copyTimeout limits one copy of users, ACLs, quotas and schemas. The next one continues where it has ended.
+	// copyTimeout is standby.Ends.Timeout.
 	copyTimeout = 2 * time.Minute
+	// passTimeout also covers the read of the source's registry, which cannot continue in the next copy. At the rate
+	// for a registry that limits it, that is enough for 30,000 subjects.
+	passTimeout = 2 * time.Hour
 	// idleTimeout is how long a client outlives its last request, and so its mirror or its credentials.
 	idleTimeout = time.Minute
 	// maxResponse limits the bytes of a response. It holds a full fetch and Kafka's largest request.
@@ -76,6 +79,7 @@ type client struct {
 	*kgo.Client
 	calls int // in flight
 	idle  *time.Timer
+	pace  standby.Pace // of the requests to the source's registry
 }
 
 // NewCaller returns a Caller, whose requests fail once ctx is done.
@@ -132,8 +136,7 @@ func (c *Caller) request(call *event.MirrorCall) (kmsg.Response, error) {
 		return cl.Broker(int(call.Broker)).Request(ctx, req)
 	}
 	resp, err := cl.Request(ctx, req)
-	// Kafka before 3.7 lacks this API, and franz-go has no type for the error.
-	if req.Key() == int16(kmsg.ListConfigResources) && err != nil && strings.Contains(err.Error(), "is too old") {
+	if req.Key() == int16(kmsg.ListConfigResources) && admin.IsUnknownRequest(err) { // Kafka before 3.7
 		return &kmsg.ListConfigResourcesResponse{ErrorCode: kerr.UnsupportedVersion.Code}, nil
 	}
 	return resp, err
@@ -152,17 +155,17 @@ func (c *Caller) copy(call *event.MirrorCall, req *event.MirrorCopy) *event.Mirr
 	}
 	defer c.release(target)
 
-	ends := standby.Ends{Source: source.Client, Target: target.Client, Explain: explain}
+	ends := standby.Ends{Source: source.Client, Target: target.Client, Explain: explain, Timeout: copyTimeout}
 	if call.Source.Registry != "" {
 		secure, err := registryTLS(call.Source)
 		if err != nil {
 			return &event.MirrorResult{Error: explain(err)}
 		}
-		remote := standby.NewRemoteRegistry(call.Source.Registry, call.Source.RegistryUser, secure)
+		remote := standby.NewRemoteRegistry(call.Source.Registry, call.Source.RegistryUser, secure, &source.pace)
 		defer remote.Close()
 		ends.SourceSchemas, ends.TargetSchemas = remote, c.cfg.Schemas()
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, copyTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, passTimeout)
 	defer cancel()
 	return &event.MirrorResult{Reply: standby.Copy(ctx, ends, req)}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -86,11 +85,11 @@ func mechanism(s *event.MirrorSource) (kgosasl.Mechanism, error) {
 	case s.Mechanism == "SCRAM-SHA-512":
 		return scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism(), nil
 	case s.TokenEndpoint == "":
-		return oauth.Auth{Token: s.Token}.AsMechanism(), nil
+		return sasl.ReadTokens(func() (string, error) { return s.Token, nil }).Mechanism(s.Extensions)
 	}
-	next, err := sasl.TokenSource(s.TokenEndpoint, s.User, s.Password, s.Scope)
-	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-		token, err := next()
-		return oauth.Auth{Token: token}, err
-	}), err
+	tokens, err := sasl.GrantedTokens(s.TokenEndpoint, s.User, s.Password, s.Scope)
+	if err != nil {
+		return nil, err
+	}
+	return tokens.Mechanism(s.Extensions)
 }

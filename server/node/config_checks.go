@@ -17,11 +17,11 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/files/logdirs"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
@@ -234,15 +234,8 @@ const (
 // awaitAddress returns the error of dial for an address. Unless that is a loopback address, it retries for
 // addressGrace.
 func awaitAddress(ctx context.Context, at config.Address, dial func(context.Context, string) error) error {
-	for deadline := time.Now().Add(addressGrace); ; {
-		err := dial(ctx, at.String())
-		if err == nil || isLoopback(at.Host) || time.Now().After(deadline) {
-			return err
-		}
-		if err := admin.Sleep(ctx, addressRetryInterval); err != nil {
-			return err
-		}
-	}
+	return retry.Policy{For: addressGrace, Backoff: retry.Every(addressRetryInterval)}.Do(ctx,
+		func(error) bool { return !isLoopback(at.Host) }, func() error { return dial(ctx, at.String()) })
 }
 
 func dialAndClose(ctx context.Context, address string) error {

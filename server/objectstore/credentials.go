@@ -1,16 +1,19 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
 )
 
 const (
@@ -43,15 +46,39 @@ func defaultSources() []source {
 	}
 	return []source{
 		{"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", &credentials.EnvAWS{}, func(error) bool { return true }},
-		{"the shared credentials file", &credentials.FileAWSCredentials{}, lacksProfile},
+		{"the shared credentials file", &sharedProfile{}, lacksProfile},
 		role,
 	}
+}
+
+var errAssumedRole = errors.New("role_arn is not supported: give the profile keys or a credential_process instead")
+
+// sharedProfile is the profile in the shared files. The library ignores role_arn, and returns empty keys without an
+// error, so requests would have another identity than the profile names.
+type sharedProfile struct{ credentials.FileAWSCredentials }
+
+// RetrieveWithCredContext implements credentials.Provider.
+func (p *sharedProfile) RetrieveWithCredContext(c *credentials.CredContext) (credentials.Value, error) {
+	selected, dir := os.Getenv("AWS_PROFILE"), filepath.Join(os.Getenv("HOME"), ".aws")
+	name := cmp.Or(selected, "default")
+	files, err := ini.LooseLoad(cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(dir, "config")),
+		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(dir, "credentials")))
+	applies := selected != "" || os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") == "" // which precedes the default profile
+	if err == nil && applies &&                                                 // The library reports a file that cannot be read.
+		(files.Section(name).HasKey("role_arn") || files.Section("profile "+name).HasKey("role_arn")) {
+		return credentials.Value{}, fmt.Errorf("profile %q: %w", name, errAssumedRole)
+	}
+	value, err := p.FileAWSCredentials.RetrieveWithCredContext(c)
+	if err == nil && selected != "" && value.AccessKeyID == "" {
+		err = fmt.Errorf("profile %q has no keys: add them, or unset AWS_PROFILE to use the host's role", name)
+	}
+	return value, err
 }
 
 // lacksProfile reports whether the shared files do not define the default profile, and no other is selected.
 func lacksProfile(err error) bool {
 	_, isPath := errors.AsType[*fs.PathError](err) // as for the unreadable home directory of a service
-	return os.Getenv("AWS_PROFILE") == "" &&
+	return os.Getenv("AWS_PROFILE") == "" && !errors.Is(err, errAssumedRole) &&
 		(isPath || os.Getenv("HOME") == "" || err.Error() == `section "default" does not exist`)
 }
 

@@ -139,3 +139,26 @@ func TestCredentials_DenialOfAnAnonymousRequestNamesTheCause(t *testing.T) {
 		t.Errorf("got the error %v after %d unsigned requests, want the 503 after one", err, f.unsigned.Load())
 	}
 }
+
+// The role of the fixture is on loopback, and has credentials that must not replace those of the profile.
+func TestCredentials_ProfileIsNotReplacedByTheRole(t *testing.T) {
+	const role, keys = "role_arn=arn:aws:iam::1:role/r\n", "aws_access_key_id=a\naws_secret_access_key=b\n"
+	for _, test := range []struct{ profile, config, want string }{
+		{"other", "[profile other]\nsource_profile=base\n" + role + "[profile base]\n" + keys, "role_arn is not supported"},
+		{"other", "[profile other]\nsource_profile=other\n" + role + keys, "role_arn is not supported"},
+		{"", "[default]\n" + role, "role_arn is not supported"},
+		{"other", "[profile other]\nregion=x\n", "has no keys"},
+		{"", "[default]\nregion=x\n[profile other]\n" + role, ""},
+		{"other", "[default]\n" + role + "[profile other]\n" + keys, ""},
+	} {
+		f, file := newRoleFixture(t), filepath.Join(t.TempDir(), "config")
+		if err := os.WriteFile(file, []byte(test.config), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("AWS_CONFIG_FILE", file)
+		t.Setenv("AWS_PROFILE", test.profile)
+		if err := f.putAt(t, 0); (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%+v: got the error %v", test, err)
+		}
+	}
+}

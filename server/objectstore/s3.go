@@ -23,6 +23,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // An attempt may take attemptTimeout, plus the time for its bytes at slowestRate per second.
@@ -85,29 +86,34 @@ func (b *bucket) String() string {
 
 // do runs an operation that transfers size bytes, and repeats it after errors that may be transient.
 func (b *bucket) do(ctx context.Context, op, key string, size int, attempt func(context.Context) error) error {
-	for n := 1; ; n++ {
+	n := 0
+	return retry.Do(ctx, retry.Backoff{First: retryBackoff, Max: time.Second}, func() (bool, error) {
+		n++
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout+transferTime(size))
+		defer cancel()
 		b.keys.prepare(limited)
 		err := attempt(limited)
-		timedOut := limited.Err() != nil
-		cancel()
 		r := minio.ToErrorResponse(err)
-		if err == nil || r.StatusCode != 0 {
+		if err == nil || r.StatusCode != 0 && !isForeign404(&r) {
 			b.responded.Store(true)
 		}
 		if err == nil {
-			return nil
+			return false, nil
 		}
-		final := r.StatusCode/100 == 4 && r.StatusCode != http.StatusTooManyRequests && r.Code != "RequestTimeout"
-		if final || timedOut || n == attempts {
-			err = fmt.Errorf("%s s3://%s/%s%s: %w", op, b.name, b.prefix, key, b.explain(err))
-			if !final && b.responded.Load() {
-				return unavailableError{err}
-			}
-			return err
+		final := r.StatusCode/100 == 4 && r.StatusCode != http.StatusTooManyRequests && r.Code != "RequestTimeout" &&
+			!isForeign404(&r)
+		err = fmt.Errorf("%s s3://%s/%s%s: %w", op, b.name, b.prefix, key, b.explain(err))
+		if !final && b.responded.Load() {
+			err = unavailableError{err}
 		}
-		time.Sleep(time.Duration(n) * retryBackoff)
-	}
+		return !final && limited.Err() == nil && n < attempts, err
+	})
+}
+
+// isForeign404 reports whether a response is a 404 without an S3 error document, as from a proxy whose servers are
+// down. The library makes up the code NoSuchKey or NoSuchBucket for it.
+func isForeign404(r *minio.ErrorResponse) bool {
+	return r.StatusCode == http.StatusNotFound && r.XMLName.Local == ""
 }
 
 func (b *bucket) explain(err error) error {
@@ -116,6 +122,10 @@ func (b *bucket) explain(err error) error {
 		return failure
 	}
 	response := minio.ToErrorResponse(err)
+	if isForeign404(&response) {
+		return fmt.Errorf("%s responded with status 404, but not as an S3 server: check the endpoint, and the "+
+			"servers behind its proxy", b.client.EndpointURL())
+	}
 	isRejected := response.StatusCode == http.StatusForbidden || response.Code == "ExpiredToken"
 	if problem := b.keys.problem(); problem != nil && isRejected {
 		return fmt.Errorf("%w; the store then responded with %s: check %s", problem, response.Code, sources)

@@ -20,11 +20,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
 const (
 	requestTimeout   = 15 * time.Second
+	retryFor         = 30 * time.Second // for each request
 	parallelRequests = 8
 	schemasPerPage   = 50
 	// maxResponseBytes holds the largest schema that the target accepts, and maxCatalogBytes limits all responses of
@@ -35,11 +37,44 @@ const (
 
 var errNotFound = errors.New("not found")
 
+// After a registry has refused a request for its rate, it gets pacedRate requests a second for pacedFor. That leaves two
+// thirds of Confluent Cloud's limit to the source's applications.
+const (
+	pacedRate = 25
+	pacedFor  = time.Hour
+)
+
+// Pace limits the requests of all passes to one registry. The zero value sets no limit until the registry asks for one.
+type Pace struct {
+	mu          sync.Mutex
+	until, next time.Time
+}
+
+func (p *Pace) slowDown() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.until = time.Now().Add(pacedFor)
+}
+
+// delay reserves the next request, and returns how long it must wait.
+func (p *Pace) delay() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if now.After(p.until) {
+		return 0
+	}
+	delay := max(p.next.Sub(now), 0)
+	p.next = now.Add(delay + time.Second/pacedRate)
+	return delay
+}
+
 // RemoteRegistry reads a registry that has Confluent's REST API. Unless that has contexts, aliases or GUIDs, it uses
 // only the requests that all such registries serve. It is meant for one pass.
 type RemoteRegistry struct {
 	base, userInfo string
 	client         *http.Client
+	pace           *Pace
 	received       atomic.Int64 // bytes
 
 	mu        sync.Mutex // guards remainder
@@ -47,8 +82,8 @@ type RemoteRegistry struct {
 }
 
 // NewRemoteRegistry returns a reader for the registry at a URL. userInfo is USER:PASSWORD, or "".
-func NewRemoteRegistry(base, userInfo string, secure *tls.Config) *RemoteRegistry {
-	return &RemoteRegistry{base: strings.TrimRight(base, "/"), userInfo: userInfo, client: &http.Client{
+func NewRemoteRegistry(base, userInfo string, secure *tls.Config, pace *Pace) *RemoteRegistry {
+	return &RemoteRegistry{base: strings.TrimRight(base, "/"), userInfo: userInfo, pace: pace, client: &http.Client{
 		Timeout:       requestTimeout,
 		Transport:     &http.Transport{TLSClientConfig: secure, MaxIdleConnsPerHost: parallelRequests},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -60,6 +95,20 @@ func (r *RemoteRegistry) Close() { r.client.CloseIdleConnections() }
 
 // get decodes a response into v. Its errors quote no response, because the URL may be that of any other service.
 func (r *RemoteRegistry) get(ctx context.Context, path string, v any) error {
+	isTransient := func(err error) bool {
+		if status, ok := errors.AsType[*retry.StatusError](err); ok { // A registry without modes may always fail there.
+			return status.Status != http.StatusInternalServerError || !strings.HasPrefix(path, "/mode")
+		}
+		_, isNetwork := errors.AsType[*url.Error](err)
+		return isNetwork && r.received.Load() > 0 // Before the first response, the URL may be wrong.
+	}
+	return retry.Policy{For: retryFor}.Do(ctx, isTransient, func() error { return r.getOnce(ctx, path, v) })
+}
+
+func (r *RemoteRegistry) getOnce(ctx context.Context, path string, v any) error {
+	if err := retry.Sleep(ctx, r.pace.delay()); err != nil {
+		return err
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.base+path, nil)
 	if err != nil {
 		return err
@@ -77,6 +126,14 @@ func (r *RemoteRegistry) get(ctx context.Context, path string, v any) error {
 	total := r.received.Add(int64(len(body)))
 	switch status := resp.StatusCode; {
 	case err != nil:
+	case retry.CheckStatus(resp) != nil:
+		if status == http.StatusTooManyRequests {
+			r.pace.slowDown()
+		}
+		err = retry.CheckStatus(resp)
+	case status == http.StatusNotFound && !json.Valid(body) && isAboutOneSubject(path):
+		// A proxy without servers answers so. The subject's versions and settings would seem to be deleted.
+		err = &retry.StatusError{Status: status}
 	case status == http.StatusNotFound:
 		err = errNotFound
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
@@ -92,6 +149,11 @@ func (r *RemoteRegistry) get(ctx context.Context, path string, v any) error {
 		return fmt.Errorf("GET %s%s: %w", r.base, path, err)
 	}
 	return nil
+}
+
+// isAboutOneSubject reports whether a path is one that every registry serves, with a JSON error for an unknown name.
+func isAboutOneSubject(path string) bool {
+	return strings.HasPrefix(path, "/subjects/") || strings.HasPrefix(path, "/config/")
 }
 
 // getOptional is get for something that may not exist, in which case it leaves v alone.

@@ -26,6 +26,8 @@ func describeVersion(v schema.Version) entry {
 func (p *pass) copySchemas(ctx context.Context) {
 	p.result.Notes = append(p.result.Notes, unlistedNote)
 	source, err := p.SourceSchemas.Catalog(ctx)
+	ctx, cancel := p.withTimeout(ctx)
+	defer cancel()
 	if err == nil {
 		err = p.checkSource(ctx, p.Source)
 	}

@@ -17,6 +17,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,6 +32,16 @@ type Ends struct {
 	SourceSchemas  *RemoteRegistry // nil unless schemas are copied
 	TargetSchemas  Registry
 	Explain        func(error) string // describes an error of a cluster
+	// Timeout limits the copy of users, ACLs and quotas, and then the writes of schemas, unless it is 0. The next copy
+	// continues where they have ended.
+	Timeout time.Duration
+}
+
+func (e *Ends) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if e.Timeout == 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, e.Timeout)
 }
 
 // pass is one copy.
@@ -68,7 +79,9 @@ func Claim(ctx context.Context, ends Ends, req *event.MirrorCopy) (result *event
 func (p *pass) run(ctx context.Context) {
 	p.ownedBefore, p.owned = parseOwnership(p.request.Owned), ownership{}
 	if p.request.Users || p.request.ACLs || p.request.Quotas {
-		p.copyAccess(ctx)
+		limited, cancel := p.withTimeout(ctx)
+		p.copyAccess(limited)
+		cancel()
 	}
 	if p.SourceSchemas != nil {
 		p.copySchemas(ctx)

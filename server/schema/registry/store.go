@@ -6,7 +6,6 @@ import (
 	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -60,10 +59,8 @@ func newStore(c Config, client *kgo.Client) *store {
 	return s
 }
 
-// backOff waits for a random time that grows with attempt. It returns false if ctx ends first.
-func backOff(ctx context.Context, attempt int) bool {
-	return admin.Sleep(ctx, rand.N(8*time.Millisecond<<min(attempt, 6))) == nil
-}
+// backoff has jitter, because the brokers compete for each write.
+var backoff = admin.Backoff{First: 8 * time.Millisecond, Max: 512 * time.Millisecond, Jitter: true}
 
 func unavailable(err error) error {
 	return errorf(codeStore, "The registry's topic %s is unavailable: %v. Retry, or see 'highwater cluster status'.",
@@ -80,7 +77,7 @@ func (s *store) sync(ctx context.Context, since time.Time) (*state, error) {
 		began := time.Now()
 		if err := s.read(ctx); err == nil {
 			s.synced = began
-		} else if !backOff(ctx, attempt) {
+		} else if admin.Sleep(ctx, backoff.Pause(attempt)) != nil {
 			return nil, unavailable(err)
 		}
 	}
@@ -221,7 +218,7 @@ func (s *store) update(
 		if _, final := errors.AsType[*apiError](err); final {
 			return nil, err
 		}
-		if err != nil && !backOff(ctx, attempt) {
+		if err != nil && admin.Sleep(ctx, backoff.Pause(attempt)) != nil {
 			return nil, unavailable(err)
 		}
 	}

@@ -6,16 +6,19 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/time/rate"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/tiered"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // newTier returns the `tier` command.
@@ -26,7 +29,8 @@ func newTier() *cobra.Command {
 
 type tierOptions struct {
 	options
-	from objectstore.Config
+	from    objectstore.Config
+	retries retry.Policy
 }
 
 func (o *tierOptions) addStoreFlags(cmd *cobra.Command, usage string) {
@@ -34,6 +38,10 @@ func (o *tierOptions) addStoreFlags(cmd *cobra.Command, usage string) {
 	cmd.Flags().StringVar(&o.from.Endpoint, "endpoint", "",
 		"`URL` of the S3 server of --from or else of the cluster (default: the cluster's, or $AWS_ENDPOINT_URL)")
 	cmd.Flags().StringVar(&o.from.Region, "region", "", "`REGION` of that bucket")
+	cmd.Flags().DurationVar(&o.retries.For, "retry-for", 2*time.Minute,
+		"how long to retry a request while the object store is unavailable")
+	notices := &rate.Sometimes{Interval: backupProgressInterval}
+	o.retries.OnRetry = func(err error) { notices.Do(func() { cli.Linef(cmd.ErrOrStderr(), "retrying: %v", err) }) }
 }
 
 // clusterStore returns the ID and the store of the cluster. Without --from, the flags override its location.
@@ -51,7 +59,7 @@ func (o *tierOptions) clusterStore(ctx context.Context, cl *kgo.Client) (string,
 		c.Endpoint, c.Region = o.from.Endpoint, o.from.Region
 	}
 	store, err := objectstore.Open(c)
-	return id, store, err
+	return id, objectstore.Patient{Store: store, Policy: o.retries}, err
 }
 
 func (o *tierOptions) openSource() (objectstore.Store, error) {
@@ -59,7 +67,7 @@ func (o *tierOptions) openSource() (objectstore.Store, error) {
 	if err != nil {
 		return nil, cli.Usagef("--from: %w", err)
 	}
-	return store, nil
+	return objectstore.Patient{Store: store, Policy: o.retries}, nil
 }
 
 // describe returns the named topics, or all, and the state of their tiered partitions.

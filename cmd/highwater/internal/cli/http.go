@@ -27,11 +27,11 @@ func (s security) authorize(r *http.Request) error {
 	case s.tls != nil && r.URL.Scheme != "https" && host != "localhost" && !net.ParseIP(host).IsLoopback():
 		return Usagef("%s is SASL_SSL, so credentials are not sent to %s without TLS: use https://", keyProtocol, host)
 	case s.sasl[0].Name() == config.OAuthBearer:
-		next, err := s.properties.tokenSource()
+		tokens, err := s.properties.tokens()
 		if err != nil {
 			return err
 		}
-		token, err := next()
+		token, err := tokens.Next()
 		r.Header.Set("Authorization", "Bearer "+token)
 		return err
 	default:

@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -44,6 +46,7 @@ func RegistryClient(address string, t Target, timeout time.Duration) (*sr.Client
 			cmp.Or(t.File, "the environment"), KeyRegistry)
 	}
 	address = cmp.Or(address, defaultRegistry)
+	client.Transport = retry.Transport{Base: client.Transport, Policy: retry.Policy{For: timeout / 2}}
 	return sr.NewClient(sr.URLs(strings.Split(address, ",")...), sr.HTTPClient(client), sr.PreReq(authorize))
 }
 

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -17,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -59,6 +57,7 @@ const (
 	keyClientID      = "sasl.oauthbearer.client.credentials.client.id"
 	keyClientSecret  = "sasl.oauthbearer.client.credentials.client.secret"
 	keyScope         = "sasl.oauthbearer.scope"
+	keyExtensions    = "sasl.oauthbearer.extensions"
 
 	keyRegistryUser = "basic.auth.user.info" // only for the source of a mirror
 )
@@ -67,7 +66,7 @@ var clientKeys = []string{
 	KeyBootstrap, KeyRegistry,
 	keyProtocol, config.Truststore, config.Keystore, config.PrivateKey, "ssl.truststore.type", "ssl.keystore.type",
 	keyHostCheck, keyMechanism, keyUser, keyPassword, keyJAAS, keyTokenFile, keyTokenEndpoint, keyClientID,
-	keyClientSecret, keyScope, keyRegistryUser, keyTLSProtocol, keyTLSVersions,
+	keyClientSecret, keyScope, keyExtensions, keyRegistryUser, keyTLSProtocol, keyTLSVersions,
 }
 
 // librdkafkaKeys maps librdkafka's names to Kafka's.
@@ -78,7 +77,7 @@ var librdkafkaKeys = map[string]string{
 }
 
 var (
-	jaasOption  = regexp.MustCompile(`\b(\w+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s;]+))`)
+	jaasOption  = regexp.MustCompile(`\b([\w.-]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s;]+))`)
 	jaasEscapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
 )
 
@@ -197,14 +196,17 @@ func (p Settings) tlsConfig() (*tls.Config, error) {
 }
 
 func (p Settings) mechanism() (kgosasl.Mechanism, error) {
+	if err := p.checkJAAS(); err != nil {
+		return nil, err
+	}
 	user, password := p.login()
 	switch name := p.mechanismName(); {
 	case name == config.OAuthBearer:
-		next, err := p.tokenSource()
-		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			token, err := next()
-			return oauth.Auth{Token: token}, err
-		}), err
+		tokens, err := p.tokens()
+		if err != nil {
+			return nil, err
+		}
+		return tokens.Mechanism(p.extensions())
 	case user == "" || password == "":
 		return nil, fmt.Errorf("%s needs %s and %s", name, keyUser, keyPassword)
 	case name == config.Plain:
@@ -217,19 +219,19 @@ func (p Settings) mechanism() (kgosasl.Mechanism, error) {
 	return nil, errors.New(keyMechanism + " must be SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER")
 }
 
-// tokenSource returns a function that gives the token for a login. It does not contact a token endpoint yet.
-func (p Settings) tokenSource() (func() (string, error), error) {
+// tokens returns the source of the tokens for logins. It does not contact a token endpoint yet.
+func (p Settings) tokens() (*sasl.Tokens, error) {
 	switch {
 	case p[keyTokenEndpoint] == "":
 		next := func() (string, error) { return sasl.ReadSecretFile(p[keyTokenFile]) } // tokens are renewed
 		if _, err := next(); err != nil {
 			return nil, fmt.Errorf("%s: %w", keyTokenFile, err)
 		}
-		return next, nil
+		return sasl.ReadTokens(next), nil
 	case p.effective(keyClientID) == "" || p.effective(keyClientSecret) == "":
 		return nil, fmt.Errorf("%s needs %s and %s", keyTokenEndpoint, keyClientID, keyClientSecret)
 	}
-	return sasl.TokenSource(p[keyTokenEndpoint], p.effective(keyClientID), p.effective(keyClientSecret),
+	return sasl.GrantedTokens(p[keyTokenEndpoint], p.effective(keyClientID), p.effective(keyClientSecret),
 		p.effective(keyScope))
 }
 

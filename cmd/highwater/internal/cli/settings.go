@@ -110,6 +110,33 @@ func (p Settings) effective(key string) string {
 	return value
 }
 
+// extensionPrefix marks an option of sasl.jaas.config as a SASL extension (KIP-342).
+const extensionPrefix = "extension_"
+
+// extensions returns the SASL extensions in both of their forms, as KEY=VALUE,...
+func (p Settings) extensions() string {
+	var list []string
+	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
+		if key, ok := strings.CutPrefix(m[1], extensionPrefix); ok {
+			list = append(list, key+"="+cmp.Or(jaasEscapes.Replace(m[2]), m[3], m[4]))
+		}
+	}
+	return strings.Trim(strings.Join(append(list, p[keyExtensions]), ","), ",")
+}
+
+// checkJAAS refuses an option that would be ignored, unless it cannot matter to a client's login.
+func (p Settings) checkJAAS() error {
+	known := append(slices.Sorted(maps.Values(jaasNames)), "serviceName", "debug")
+	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
+		name := m[1]
+		if !slices.Contains(known, name) && !strings.HasPrefix(name, extensionPrefix) && !strings.HasPrefix(name, "user_") {
+			return fmt.Errorf("%s: unsupported option %.60q (remove it if the cluster does not need it)%s", keyJAAS,
+				name, config.DidYouMean(name, known))
+		}
+	}
+	return nil
+}
+
 func (p Settings) mechanismName() string {
 	return strings.ToUpper(cmp.Or(p[keyMechanism], config.ScramSHA512))
 }

@@ -75,7 +75,13 @@ func (p Settings) Java() (string, error) {
 		if p[keyTokenEndpoint] == "" {
 			return "", errTokenFile
 		}
-		add(keyJAAS, modules+"oauthbearer.OAuthBearerLoginModule required;")
+		var options strings.Builder
+		for item := range strings.SplitSeq(p.extensions(), ",") {
+			if key, value, ok := strings.Cut(strings.TrimSpace(item), "="); ok {
+				fmt.Fprintf(&options, ` %s%s="%s"`, extensionPrefix, key, jaasQuotes.Replace(value))
+			}
+		}
+		add(keyJAAS, modules+"oauthbearer.OAuthBearerLoginModule required"+options.String()+";")
 		add("sasl.login.callback.handler.class", modules+"oauthbearer.OAuthBearerLoginCallbackHandler")
 		for _, key := range []string{keyTokenEndpoint, keyClientID, keyClientSecret, keyScope} {
 			add(key, p.effective(key))
@@ -144,6 +150,7 @@ func (p Settings) Librdkafka() (string, error) {
 	add("sasl.oauthbearer.client.id", p.effective(keyClientID))
 	add("sasl.oauthbearer.client.secret", p.effective(keyClientSecret))
 	add(keyScope, p.effective(keyScope))
+	add(keyExtensions, p.extensions())
 	return b.String(), nil
 }
 

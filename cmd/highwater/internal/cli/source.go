@@ -29,6 +29,7 @@ func ReadSourceConfig(file string) (map[string]*string, error) {
 		metadata.MirrorUser: nil, metadata.MirrorPassword: nil, metadata.MirrorToken: nil, metadata.MirrorRoots: nil,
 		metadata.MirrorChain: nil, metadata.MirrorKey: nil, metadata.MirrorHostnameCheck: nil,
 		metadata.MirrorTokenEndpoint: nil, metadata.MirrorScope: nil, metadata.MirrorRegistryUser: nil,
+		metadata.MirrorExtensions: nil,
 	}
 	if p[keyRegistryUser] != "" {
 		configs[metadata.MirrorRegistryUser] = new(p[keyRegistryUser])
@@ -84,6 +85,9 @@ func (p Settings) addSourceSASL(configs map[string]*string) error {
 		user, password := p.login()
 		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = &user, &password
 		return nil
+	}
+	if extensions := p.extensions(); extensions != "" {
+		configs[metadata.MirrorExtensions] = &extensions
 	}
 	if p[keyTokenEndpoint] != "" {
 		configs[metadata.MirrorUser] = new(p.effective(keyClientID))

@@ -230,7 +230,7 @@ func redirectsSecret(old, next configs, given map[string]bool) bool {
 	}
 	moves := slices.ContainsFunc(slices.Sorted(maps.Keys(given)), func(key string) bool {
 		connects := isSecret(key) || defaults[key] != "" || key == metadata.MirrorServers ||
-			key == metadata.MirrorScope || key == metadata.MirrorRegistry
+			key == metadata.MirrorScope || key == metadata.MirrorExtensions || key == metadata.MirrorRegistry
 		return connects && old.text(key, defaults[key]) != next.text(key, defaults[key])
 	})
 	credentials := []string{
