@@ -168,8 +168,8 @@ func TestReplica_NoCommonEpochResetsToLeaderStart(t *testing.T) {
 // A follower's high watermark can be ahead of its flush. After an unclean election it has the only copy that counts.
 func TestReplica_UncleanLeaderExposesOnlyFlushedRecords(t *testing.T) {
 	r, b := newTestReplica(0, 0)
-	r.Assign(0, assignment(2, 2, 1), 7)
 	b.recs = append(b.recs, rec{2, 9})
+	r.Assign(0, assignment(2, 2, 1), 7)
 	r.UpdateHighWatermark(3)
 	a := assignment(1, 3, 1)
 	a.Recovering = true
@@ -186,7 +186,7 @@ func TestReplica_DropsStaleResponses(t *testing.T) {
 	diverging := responseFrom(9, event.ReplicaResponse{
 		LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEnd: 2,
 	})
-	b.recs = append(b.recs, rec{2, 9})
+	b.recs, f.knownEnd = append(b.recs, rec{2, 9}), 5 // as after another response
 	if o := f.OnFetchResponse(0, diverging, nil); o.Action != Drop {
 		t.Errorf("log end changed: got %v, want drop", o.Action)
 	}
@@ -408,6 +408,7 @@ func TestReplica_ResetsToLeaderLogStart(t *testing.T) {
 		for len(fb.recs) < length {
 			fb.recs = append(fb.recs, rec{0, 0})
 		}
+		f.knownEnd = int64(length) // as after a response
 		state, _ := f.NextFetch()
 		resp := l.OnFollowerFetch(state)
 		if o := f.OnFetchResponse(0, resp, nil); o.Action != Reset || o.To != 10 {

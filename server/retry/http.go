@@ -51,7 +51,8 @@ func (t Transport) RoundTrip(req *http.Request) (resp *http.Response, err error)
 			_ = resp.Body.Close() // It is not read.
 			resp, req = nil, req.Clone(req.Context())
 			if req.GetBody != nil {
-				if req.Body, err = req.GetBody(); err != nil {
+				req.Body, err = req.GetBody()
+				if err != nil {
 					return nil
 				}
 			}

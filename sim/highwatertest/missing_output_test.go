@@ -36,6 +36,9 @@ func TestTimeline_MarksWhatExplainsAMissingOutput(t *testing.T) {
 			for _, value := range []string{"a", "b"} {
 				must(0, source.ProduceSync(t.Context(), &kgo.Record{Topic: "in", Value: []byte(value)}).FirstErr())
 				must(0, reader.PollRecords(t.Context(), 1).Err())
+				if value == "b" && name == "no write" { // A request on an open connection would arrive in the end.
+					c.Inject(ht.Disconnect(ht.Client("relay")))
+				}
 				time.Sleep(time.Second)
 				if value == "b" {
 					c.Inject(test.fault.For(time.Minute))

@@ -2,6 +2,7 @@ package badinput
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -242,6 +243,63 @@ func TestSlowReaders_AreDisconnected(t *testing.T) {
 		r.checkHealthy(t)
 	}
 	r.checkHealthy(t)
+}
+
+// A client that reads steadily is closed for another that waits for memory, but its next attempt succeeds.
+func TestSlowReaders_ThatKeepReadingProgress(t *testing.T) {
+	t.Parallel()
+	r := newHarnessWithConfig(t, "queued.max.response.bytes=16MiB", "num.shards=1")
+	r.control.t = t
+	batch := goodBatch(40_000)
+	for range 20<<20/len(batch) + 1 {
+		if p := produce(r.control, controlTopic, batch); p.ErrorCode != 0 {
+			t.Fatalf("produce: %d", p.ErrorCode)
+		}
+		r.controlEnd += 40_000
+	}
+	all := fetchRequest(controlTopic, 0)
+	all.MaxBytes, all.Topics[0].Partitions[0].PartitionMaxBytes = 50<<20, 50<<20
+	attempts := make(chan int, 1)
+	go func() {
+		for n := 1; t.Context().Err() == nil; n++ {
+			if readSteadily(r.Address, frame(all, 1)) >= int64(len(batch)) {
+				attempts <- n
+				return
+			}
+		}
+	}()
+	for begun := time.Now(); time.Since(begun) < 2*time.Minute; {
+		select {
+		case n := <-attempts:
+			if n > 2 {
+				t.Errorf("only attempt %d has got records, want at most one close", n)
+			}
+			return
+		case <-time.After(100 * time.Millisecond):
+			fetch(r.control, controlTopic, r.controlEnd-1)
+		}
+	}
+	t.Fatal("the steady reader has got no records")
+}
+
+// readSteadily reads the response to a request at 400 KB/s, and returns its size, or 0 if it is cut off.
+func readSteadily(address string, request []byte) int64 {
+	c, err := net.DialTimeout("tcp", address, timeout)
+	if err != nil {
+		return 0
+	}
+	defer c.Close()
+	var size int32
+	if _, err := c.Write(request); err != nil || binary.Read(c, binary.BigEndian, &size) != nil {
+		return 0
+	}
+	for left := int64(size); left > 0; left -= 20_000 {
+		if _, err := io.CopyN(io.Discard, c, min(left, 20_000)); err != nil {
+			return 0
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	return int64(size)
 }
 
 // The broker reserves file descriptors for its data files, regardless of max.connections.
