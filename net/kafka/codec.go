@@ -26,7 +26,7 @@ type Limits struct {
 	Inflated int
 	// A request may decompress to Request bytes plus Ratio times its size. Default Inflated.
 	Request int
-	// Window is the largest zstd window, in bytes, whose memory the decoder keeps. A batch that needs more gets it while
+	// Window is the largest zstd window, in bytes, whose memory is kept. A batch that needs more gets it while
 	// it is read, up to its limit of decompressed bytes. The default of 8 MiB covers compression levels up to 19.
 	Window int
 }

@@ -146,8 +146,9 @@ func readTopicMetadata(ctx context.Context, cl kmsg.Requestor, names []string) (
 	return topics, nil
 }
 
-func newTopic(name string, id [16]byte, internal bool) Topic {
-	return Topic{Name: name, ID: base64.RawURLEncoding.EncodeToString(id[:]), Internal: internal, Partitions: []Partition{}}
+func newTopic(name string, uuid [16]byte, internal bool) Topic {
+	id := base64.RawURLEncoding.EncodeToString(uuid[:])
+	return Topic{Name: name, ID: id, Internal: internal, Partitions: []Partition{}}
 }
 
 func readTopicPages(ctx context.Context, cl kmsg.Requestor, names []string) (topics []Topic, err error) {

@@ -16,7 +16,8 @@ import (
 )
 
 func (r *Repository) policy() retry.Policy {
-	return retry.Policy{For: r.RetryFor, Backoff: backoff, OnRetry: func(err error) { r.report(Progress{Retrying: err}) }}
+	report := func(err error) { r.report(Progress{Retrying: err}) }
+	return retry.Policy{For: r.RetryFor, Backoff: backoff, OnRetry: report}
 }
 
 // patient returns the store, with retries while it is unavailable.

@@ -36,7 +36,7 @@ const (
 	// copyTimeout is standby.Ends.Timeout.
 	copyTimeout = 2 * time.Minute
 	// passTimeout also covers the read of the source's registry, which cannot continue in the next copy. At the rate
-	// for a registry that limits it, that is enough for 30,000 subjects.
+	// for a registry that limits it, that is enough for 25,000 subjects.
 	passTimeout = 2 * time.Hour
 	// idleTimeout is how long a client outlives its last request, and so its mirror or its credentials.
 	idleTimeout = time.Minute

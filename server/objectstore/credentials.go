@@ -64,8 +64,8 @@ func (p *sharedProfile) RetrieveWithCredContext(c *credentials.CredContext) (cre
 	files, err := ini.LooseLoad(cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(dir, "config")),
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(dir, "credentials")))
 	applies := selected != "" || os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") == "" // which precedes the default profile
-	if err == nil && applies &&                                                 // The library reports a file that cannot be read.
-		(files.Section(name).HasKey("role_arn") || files.Section("profile "+name).HasKey("role_arn")) {
+	assumes := func(section string) bool { return files.Section(section).HasKey("role_arn") }
+	if err == nil && applies && (assumes(name) || assumes("profile "+name)) { // The library reports a bad file.
 		return credentials.Value{}, fmt.Errorf("profile %q: %w", name, errAssumedRole)
 	}
 	value, err := p.FileAWSCredentials.RetrieveWithCredContext(c)

@@ -3,7 +3,6 @@ package objectstore
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/retry"
@@ -53,6 +52,3 @@ func (p Patient) Directories(ctx context.Context, prefix string) ([]string, erro
 func (p Patient) Delete(ctx context.Context, keys []string) error {
 	return p.Repeat(ctx, func() error { return p.Store.Delete(ctx, keys) })
 }
-
-// String names the store in messages.
-func (p Patient) String() string { return fmt.Sprint(p.Store) }

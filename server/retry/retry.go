@@ -15,8 +15,7 @@ import (
 // Backoff gives the pauses between attempts. Each is twice as long as the one before, from First up to Max.
 type Backoff struct {
 	First, Max time.Duration
-	// Jitter shortens each pause at random, for callers that compete with each other.
-	Jitter bool
+	Jitter     bool // shortens each pause at random, for callers that compete with each other
 }
 
 // Every returns a Backoff whose pauses all have the same length.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
@@ -26,7 +27,7 @@ func (h *history) findSuspects(e *Entry, failure *AssertionError) {
 				lost = append(lost, s)
 				e.suspects, e.weakAcks = append(e.suspects, x.number), e.weakAcks || x.weakAcks
 			}
-		case (x.truncation || x.Kind == EntryAbort) && len(x.spans) > 0 && slices.ContainsFunc(lost, x.spans[0].overlaps):
+		case (x.truncation || x.Kind == EntryAbort) && x.concerns(&Entry{spans: lost}):
 			e.suspects = append(e.suspects, x.number)
 		}
 	}
@@ -48,10 +49,8 @@ func (h *history) findLost(write *Entry, failure *AssertionError) (_ span, ok bo
 		return span{}, false
 	}
 	at := write.spans[0].partition
-	records, _ := h.cluster.records.decode(&ledger.Partition{Name: at.topic}, stored, -1) // only a hint
-	for i := range records {
-		records[i].Partition = at.number
-	}
+	p := &ledger.Partition{Name: at.topic, TP: event.TP{Partition: at.number}}
+	records, _ := h.cluster.records.decode(p, stored, -1) // only a hint
 	for _, r := range identify(at.topic, records, failure.Assertion.identify).records[failure.id] {
 		if !slices.ContainsFunc(failure.records, func(committed Record) bool {
 			return committed.Topic == r.Topic && committed.Partition == r.Partition && committed.Offset == r.Offset

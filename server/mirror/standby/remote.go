@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,37 +38,15 @@ const (
 
 var errNotFound = errors.New("not found")
 
-// After a registry has refused a request for its rate, it gets pacedRate requests a second for pacedFor. That leaves two
-// thirds of Confluent Cloud's limit to the source's applications.
+// After a registry has refused a request for its rate, it gets at most 25 a second for pacedFor. That leaves two thirds
+// of Confluent Cloud's limit to the source's applications.
 const (
-	pacedRate = 25
-	pacedFor  = time.Hour
+	pacedPause = parallelRequests * time.Second / 25
+	pacedFor   = time.Hour
 )
 
-// Pace limits the requests of all passes to one registry. The zero value sets no limit until the registry asks for one.
-type Pace struct {
-	mu          sync.Mutex
-	until, next time.Time
-}
-
-func (p *Pace) slowDown() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.until = time.Now().Add(pacedFor)
-}
-
-// delay reserves the next request, and returns how long it must wait.
-func (p *Pace) delay() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := time.Now()
-	if now.After(p.until) {
-		return 0
-	}
-	delay := max(p.next.Sub(now), 0)
-	p.next = now.Add(delay + time.Second/pacedRate)
-	return delay
-}
+// Pace remembers for all passes until when, in Unix seconds, a registry needs a pause before each request.
+type Pace struct{ until atomic.Int64 }
 
 // RemoteRegistry reads a registry that has Confluent's REST API. Unless that has contexts, aliases or GUIDs, it uses
 // only the requests that all such registries serve. It is meant for one pass.
@@ -106,8 +85,8 @@ func (r *RemoteRegistry) get(ctx context.Context, path string, v any) error {
 }
 
 func (r *RemoteRegistry) getOnce(ctx context.Context, path string, v any) error {
-	if err := retry.Sleep(ctx, r.pace.delay()); err != nil {
-		return err
+	if time.Now().Unix() < r.pace.until.Load() {
+		_ = retry.Sleep(ctx, pacedPause) // The request reports the end of ctx.
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.base+path, nil)
 	if err != nil {
@@ -128,10 +107,10 @@ func (r *RemoteRegistry) getOnce(ctx context.Context, path string, v any) error 
 	case err != nil:
 	case retry.CheckStatus(resp) != nil:
 		if status == http.StatusTooManyRequests {
-			r.pace.slowDown()
+			r.pace.until.Store(time.Now().Add(pacedFor).Unix())
 		}
 		err = retry.CheckStatus(resp)
-	case status == http.StatusNotFound && !json.Valid(body) && isAboutOneSubject(path):
+	case status == http.StatusNotFound && !json.Valid(body) && subjectPath.MatchString(path):
 		// A proxy without servers answers so. The subject's versions and settings would seem to be deleted.
 		err = &retry.StatusError{Status: status}
 	case status == http.StatusNotFound:
@@ -151,10 +130,8 @@ func (r *RemoteRegistry) getOnce(ctx context.Context, path string, v any) error 
 	return nil
 }
 
-// isAboutOneSubject reports whether a path is one that every registry serves, with a JSON error for an unknown name.
-func isAboutOneSubject(path string) bool {
-	return strings.HasPrefix(path, "/subjects/") || strings.HasPrefix(path, "/config/")
-}
+// subjectPath matches the paths that every registry serves, with a JSON error for an unknown name.
+var subjectPath = regexp.MustCompile(`^/(subjects|config)/`)
 
 // getOptional is get for something that may not exist, in which case it leaves v alone.
 func (r *RemoteRegistry) getOptional(ctx context.Context, path string, v any) error {

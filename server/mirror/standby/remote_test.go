@@ -18,7 +18,7 @@ func TestRemoteRegistry_RepeatsEachRefusedRequest(t *testing.T) {
 				"/config/a": `{"compatibilityLevel":"FULL"}`,
 			}[r.URL.Path]
 			switch {
-			case !again && (status != http.StatusNotFound || isAboutOneSubject(r.URL.Path)):
+			case !again && (status != http.StatusNotFound || subjectPath.MatchString(r.URL.Path)):
 				http.Error(w, "from a proxy", status)
 			case body == "":
 				http.Error(w, `{"error_code":40401}`, http.StatusNotFound)
@@ -34,7 +34,7 @@ func TestRemoteRegistry_RepeatsEachRefusedRequest(t *testing.T) {
 		if err != nil || len(c.Versions) != 1 || c.Versions[0].Deleted || c.Settings["a"].Level != "FULL" {
 			t.Errorf("status %d: got %+v and the error %v", status, c, err)
 		}
-		if isPaced := !pace.until.IsZero(); isPaced != (status == http.StatusTooManyRequests) {
+		if isPaced := pace.until.Load() != 0; isPaced != (status == http.StatusTooManyRequests) {
 			t.Errorf("status %d: paced is %t", status, isPaced)
 		}
 	}

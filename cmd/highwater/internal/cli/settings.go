@@ -128,8 +128,8 @@ func (p Settings) extensions() string {
 func (p Settings) checkJAAS() error {
 	known := append(slices.Sorted(maps.Values(jaasNames)), "serviceName", "debug")
 	for _, m := range jaasOption.FindAllStringSubmatch(p[keyJAAS], -1) {
-		name := m[1]
-		if !slices.Contains(known, name) && !strings.HasPrefix(name, extensionPrefix) && !strings.HasPrefix(name, "user_") {
+		if name := m[1]; !slices.Contains(known, name) && !strings.HasPrefix(name, extensionPrefix) &&
+			!strings.HasPrefix(name, "user_") {
 			return fmt.Errorf("%s: unsupported option %.60q (remove it if the cluster does not need it)%s", keyJAAS,
 				name, config.DidYouMean(name, known))
 		}

@@ -23,8 +23,17 @@ func repeatCommands(shards ...*sweepReport) []string {
 	for _, s := range shards {
 		fewest, most = min(fewest, s.Seeds), max(most, s.Seeds)
 	}
-	if most > 0 && len(shards) >= int(first.Shard.Count) && (most-fewest)*len(shards) <= maxListedSeeds {
-		return []string{command(seedsOf(shards, fewest, most), "")}
+	if fewest > 0 && len(shards) >= int(first.Shard.Count) && (most-fewest)*len(shards) <= maxListedSeeds {
+		last, _ := first.SeedList.At(sweep.Shard{}, uint64(fewest*len(shards)-1))
+		seeds := first.SeedList.Through(last)
+		for index := fewest; index < most; index++ {
+			for _, s := range shards {
+				if seed, _ := s.SeedList.At(s.Shard, uint64(index)); index < s.Seeds {
+					seeds = append(seeds, sweep.Range{From: seed, To: seed})
+				}
+			}
+		}
+		return []string{command(seeds, "")}
 	}
 	for _, s := range shards {
 		if s.Seeds > 0 {
@@ -33,25 +42,4 @@ func repeatCommands(shards ...*sweepReport) []string {
 		}
 	}
 	return commands
-}
-
-// seedsOf returns the seeds that all shards of a sweep have run, of which each has run from fewest to most.
-func seedsOf(shards []*sweepReport, fewest, most int) (seeds sweep.List) {
-	list := shards[0].SeedList
-	if fewest > 0 {
-		last, _ := list.At(sweep.Shard{}, uint64(fewest*len(shards)-1))
-		seeds = list.Through(last)
-	}
-	for index := fewest; index < most; index++ {
-		for _, s := range shards {
-			switch seed, _ := list.At(s.Shard, uint64(index)); {
-			case index >= s.Seeds:
-			case len(seeds) > 0 && seeds[len(seeds)-1].To+1 == seed:
-				seeds[len(seeds)-1].To = seed
-			default:
-				seeds = append(seeds, sweep.Range{From: seed, To: seed})
-			}
-		}
-	}
-	return seeds
 }

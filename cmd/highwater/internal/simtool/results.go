@@ -299,7 +299,7 @@ func (r *sweepReport) tooFewSeeds() error {
 	if r.Stopped != stoppedByTime || r.Seeds >= r.MinSeeds {
 		return nil
 	}
-	return fmt.Errorf("shard %s ran %d seeds, fewer than --min-seeds %d: raise --for or --jobs, or use a faster machine",
+	return fmt.Errorf("shard %s ran %d seeds, fewer than --min-seeds %d: raise --for, or use a faster machine",
 		r.Shard, r.Seeds, r.MinSeeds)
 }
 
