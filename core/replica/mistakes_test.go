@@ -24,7 +24,9 @@ type userPartition struct {
 }
 
 func newUserPartition(partition int32) *userPartition {
-	p := &userPartition{a: event.Assignment{Replicas: []event.NodeID{0, 1, 2}, ISR: []event.NodeID{0, 1, 2}, LeaderBrokerEpoch: 1}}
+	p := &userPartition{a: event.Assignment{
+		Replicas: []event.NodeID{0, 1, 2}, ISR: []event.NodeID{0, 1, 2}, LeaderBrokerEpoch: 1,
+	}}
 	p.a.TP.Partition, p.a.Limits.MinInsyncReplicas = partition, 2
 	for i := range p.n {
 		l := log.New(log.Settings{}, 0)

@@ -42,7 +42,8 @@ func TestSteadyReader_MakesProgress(t *testing.T) {
 				t.Errorf("%d B/s, batches of %d: closed %d times, although nobody waits", rate, batch, closes)
 			}
 			if got, closes := readSteadily(wanted, rate, batch); got < 400*rate || closes > 1 {
-				t.Errorf("%d B/s, batches of %d: got %d bytes and %d closes while others wait", rate, batch, got, closes)
+				t.Errorf("%d B/s, batches of %d: got %d bytes and %d closes while others wait",
+					rate, batch, got, closes)
 			}
 		}
 	}

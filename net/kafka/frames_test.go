@@ -82,7 +82,8 @@ func TestLZ4_AcceptsOnlyWhatJavaReads(t *testing.T) {
 	plain := frame(data, lz4.ChecksumOption(false), lz4.BlockSizeOption(lz4.Block64Kb))
 	linked := slices.Concat(lz4Magic, []byte{0x40, 0x40, 0xc0}, plain[7:])
 	c := NewCodec(Limits{})
-	for _, good := range [][]byte{plain, frame(data, lz4.BlockChecksumOption(true), lz4.SizeOption(uint64(len(data))))} {
+	full := frame(data, lz4.BlockChecksumOption(true), lz4.SizeOption(uint64(len(data))))
+	for _, good := range [][]byte{plain, full} {
 		if v := c.Validate(batchOfFrames(t, record.CodecLZ4, good), newestProduce); !v.OK() {
 			t.Errorf("%x: %+v", good, v)
 		}

@@ -13,7 +13,8 @@ type olderKafka struct{}
 
 func (olderKafka) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
 	if m, ok := req.(*kmsg.MetadataRequest); !ok || m.AllowAutoTopicCreation {
-		return nil, errors.New("broker is too old; the broker has already indicated it will not know how to handle the request")
+		return nil, errors.New("broker is too old; the broker has already indicated " +
+			"it will not know how to handle the request")
 	}
 	return &kmsg.MetadataResponse{Topics: []kmsg.MetadataResponseTopic{
 		{Topic: new("b")},

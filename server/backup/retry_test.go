@@ -12,7 +12,8 @@ import (
 
 func TestRetry_EndsAtOnceOnAnotherProduct(t *testing.T) {
 	attempts := 0
-	err := (&Repository{RetryFor: time.Second}).retry(t.Context(), Cluster{Timeout: time.Second}, func(context.Context) error {
+	r := &Repository{RetryFor: time.Second}
+	err := r.retry(t.Context(), Cluster{Timeout: time.Second}, func(context.Context) error {
 		attempts++
 		return admin.ErrNotHighwater
 	})

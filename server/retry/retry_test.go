@@ -37,7 +37,9 @@ func TestTransport(t *testing.T) {
 				if body, _ := io.ReadAll(r.Body); string(body) != "body" {
 					t.Errorf("%+v: got the body %q", test, body)
 				}
-				resp := &http.Response{StatusCode: test.status, Header: http.Header{"Retry-After": {test.after}}, Body: http.NoBody}
+				resp := &http.Response{
+					StatusCode: test.status, Header: http.Header{"Retry-After": {test.after}}, Body: http.NoBody,
+				}
 				if len(times) == 3 {
 					resp.StatusCode = http.StatusOK
 				}

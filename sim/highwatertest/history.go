@@ -192,7 +192,7 @@ func (h *history) onRequest(k *conn, call cluster.Call, e *exchange) {
 		}
 		for i := range req.Partitions {
 			if p := &req.Partitions[i]; p.Rejected == event.CodeNone && len(p.Batch) >= record.HeaderSize {
-				h.writers.set(record.Batch(p.Batch).CRC(), writer{k.client, e, int16(req.Acks)})
+				h.writers.set(record.Batch(p.Batch).CRC(), writer{k.client, e, req.Acks})
 			}
 		}
 	case *event.TxnOffsetCommit:

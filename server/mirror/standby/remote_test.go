@@ -14,8 +14,9 @@ func TestRemoteRegistry_RepeatsEachRefusedRequest(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, again := seen.LoadOrStore(r.URL.String(), true)
 			body := map[string]string{
-				"/subjects": `["a"]`, "/subjects/a/versions": "[1]", "/subjects/a/versions/1": `{"id":7,"schema":"\"int\""}`,
-				"/config/a": `{"compatibilityLevel":"FULL"}`,
+				"/subjects": `["a"]`, "/subjects/a/versions": "[1]",
+				"/subjects/a/versions/1": `{"id":7,"schema":"\"int\""}`,
+				"/config/a":              `{"compatibilityLevel":"FULL"}`,
 			}[r.URL.Path]
 			switch {
 			case !again && (status != http.StatusNotFound || subjectPath.MatchString(r.URL.Path)):

@@ -30,16 +30,21 @@ func TestJAAS_ExtensionsReachTheBrokerAndTheMirror(t *testing.T) {
 		t.Errorf("got the login %q and the error %v", first, err)
 	}
 	configs, err := ReadSourceConfig(filepath.Join(dir, "client"))
-	if got := configs[metadata.MirrorExtensions]; got == nil || *got != "logicalCluster=lkc-1,identityPoolId=pool-2,other=3" {
+	if got := configs[metadata.MirrorExtensions]; got == nil ||
+		*got != "logicalCluster=lkc-1,identityPoolId=pool-2,other=3" {
 		t.Errorf("got the configs %v and the error %v", configs, err)
 	}
 }
 
 func TestJAAS_UnknownOptionIsRefused(t *testing.T) {
-	for option, isKnown := range map[string]bool{"serviceName": true, "tokenauth": false, "ssl.truststore.password": false} {
-		p := Settings{keyProtocol: "SASL_PLAINTEXT", keyJAAS: `a.Module required username="u" password="p" ` + option + `="hunter2";`}
+	for option, isKnown := range map[string]bool{
+		"serviceName": true, "tokenauth": false, "ssl.truststore.password": false,
+	} {
+		jaas := `a.Module required username="u" password="p" ` + option + `="hunter2";`
+		p := Settings{keyProtocol: "SASL_PLAINTEXT", keyJAAS: jaas}
 		err := p.Check()
-		if isKnown != (err == nil) || err != nil && (!strings.Contains(err.Error(), option) || strings.Contains(err.Error(), "hunter2")) {
+		if isKnown != (err == nil) || err != nil &&
+			(!strings.Contains(err.Error(), option) || strings.Contains(err.Error(), "hunter2")) {
 			t.Errorf("%s: got the error %v", option, err)
 		}
 	}

@@ -41,7 +41,8 @@ func TestMinSeeds_FailsTheShardAndItsMerge(t *testing.T) {
 		total, err := sumShards(shards)
 		if shards[0].verdict() != nil || shards[1].outcome() != outcome || total.outcome() != outcome ||
 			(err == nil) != (outcome == "passed") {
-			t.Errorf("floor %d: the shard %s, and the merge %s with the error %v", floor, shards[1].outcome(), total.outcome(), err)
+			t.Errorf("floor %d: the shard %s, and the merge %s with the error %v",
+				floor, shards[1].outcome(), total.outcome(), err)
 		}
 		if got := total.describe(); !strings.HasSuffix(got, "shards=2 stopped=time-limit after 109 of 19991 seeds") {
 			t.Errorf("floor %d: got %q", floor, got)
