@@ -45,7 +45,8 @@ func TestTransport(t *testing.T) {
 				}
 				return resp, nil
 			})
-			req, _ := http.NewRequestWithContext(t.Context(), test.method, "http://127.0.0.1", strings.NewReader("body"))
+			req, _ := http.NewRequestWithContext(t.Context(), test.method, "http://127.0.0.1",
+				strings.NewReader("body"))
 			resp, err := Transport{server, Policy{For: time.Minute}}.RoundTrip(req)
 			if err != nil {
 				t.Fatal(err)

@@ -23,9 +23,10 @@ func TestRepeatCommands_RunTheSeedsThatRan(t *testing.T) {
 	for want, shards := range map[string][]*sweepReport{
 		"":                               stoppedShards(0),
 		"sweep --seeds 3,11-14 --strict": stoppedShards(5),
-		"sweep --seeds 3,11-13,14,16,18 --strict":                                               stoppedShards(5, 2),
-		"sweep --seeds 3,11 --strict --shard 2/2":                                               stoppedShards(0, 1),
-		"sweep --seeds 3,11-13 --strict --shard 2/2":                                            stoppedShards(5, 2)[1:],
+		"sweep --seeds 3,11-13,14,16,18 --strict":    stoppedShards(5, 2),
+		"sweep --seeds 3,11 --strict --shard 2/2":    stoppedShards(0, 1),
+		"sweep --seeds 3,11-13 --strict --shard 2/2": stoppedShards(5, 2)[1:],
+
 		"sweep --seeds 3,11-1008 --strict --shard 1/2; sweep --seeds 3,11 --strict --shard 2/2": stoppedShards(500, 1),
 	} {
 		if got := strings.Join(repeatCommands(shards...), "; "); got != want {
