@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,11 +21,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
 const (
 	requestTimeout   = 15 * time.Second
+	retryFor         = 30 * time.Second // for each request
 	parallelRequests = 8
 	schemasPerPage   = 50
 	// maxResponseBytes holds the largest schema that the target accepts, and maxCatalogBytes limits all responses of
@@ -35,11 +38,22 @@ const (
 
 var errNotFound = errors.New("not found")
 
+// After a registry has refused a request for its rate, it gets at most 25 a second for pacedFor. That leaves two thirds
+// of Confluent Cloud's limit to the source's applications.
+const (
+	pacedPause = parallelRequests * time.Second / 25
+	pacedFor   = time.Hour
+)
+
+// Pace remembers for all passes until when, in Unix seconds, a registry needs a pause before each request.
+type Pace struct{ until atomic.Int64 }
+
 // RemoteRegistry reads a registry that has Confluent's REST API. Unless that has contexts, aliases or GUIDs, it uses
 // only the requests that all such registries serve. It is meant for one pass.
 type RemoteRegistry struct {
 	base, userInfo string
 	client         *http.Client
+	pace           *Pace
 	received       atomic.Int64 // bytes
 
 	mu        sync.Mutex // guards remainder
@@ -47,8 +61,8 @@ type RemoteRegistry struct {
 }
 
 // NewRemoteRegistry returns a reader for the registry at a URL. userInfo is USER:PASSWORD, or "".
-func NewRemoteRegistry(base, userInfo string, secure *tls.Config) *RemoteRegistry {
-	return &RemoteRegistry{base: strings.TrimRight(base, "/"), userInfo: userInfo, client: &http.Client{
+func NewRemoteRegistry(base, userInfo string, secure *tls.Config, pace *Pace) *RemoteRegistry {
+	return &RemoteRegistry{base: strings.TrimRight(base, "/"), userInfo: userInfo, pace: pace, client: &http.Client{
 		Timeout:       requestTimeout,
 		Transport:     &http.Transport{TLSClientConfig: secure, MaxIdleConnsPerHost: parallelRequests},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -60,6 +74,20 @@ func (r *RemoteRegistry) Close() { r.client.CloseIdleConnections() }
 
 // get decodes a response into v. Its errors quote no response, because the URL may be that of any other service.
 func (r *RemoteRegistry) get(ctx context.Context, path string, v any) error {
+	isTransient := func(err error) bool {
+		if status, ok := errors.AsType[*retry.StatusError](err); ok { // A registry without modes may always fail there.
+			return status.Status != http.StatusInternalServerError || !strings.HasPrefix(path, "/mode")
+		}
+		_, isNetwork := errors.AsType[*url.Error](err)
+		return isNetwork && r.received.Load() > 0 // Before the first response, the URL may be wrong.
+	}
+	return retry.Policy{For: retryFor}.Do(ctx, isTransient, func() error { return r.getOnce(ctx, path, v) })
+}
+
+func (r *RemoteRegistry) getOnce(ctx context.Context, path string, v any) error {
+	if time.Now().Unix() < r.pace.until.Load() {
+		_ = retry.Sleep(ctx, pacedPause) // The request reports the end of ctx.
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.base+path, nil)
 	if err != nil {
 		return err
@@ -77,6 +105,14 @@ func (r *RemoteRegistry) get(ctx context.Context, path string, v any) error {
 	total := r.received.Add(int64(len(body)))
 	switch status := resp.StatusCode; {
 	case err != nil:
+	case retry.CheckStatus(resp) != nil:
+		if status == http.StatusTooManyRequests {
+			r.pace.until.Store(time.Now().Add(pacedFor).Unix())
+		}
+		err = retry.CheckStatus(resp)
+	case status == http.StatusNotFound && !json.Valid(body) && subjectPath.MatchString(path):
+		// A proxy without servers answers so. The subject's versions and settings would seem to be deleted.
+		err = &retry.StatusError{Status: status}
 	case status == http.StatusNotFound:
 		err = errNotFound
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
@@ -93,6 +129,9 @@ func (r *RemoteRegistry) get(ctx context.Context, path string, v any) error {
 	}
 	return nil
 }
+
+// subjectPath matches the paths that every registry serves, with a JSON error for an unknown name.
+var subjectPath = regexp.MustCompile(`^/(subjects|config)/`)
 
 // getOptional is get for something that may not exist, in which case it leaves v alone.
 func (r *RemoteRegistry) getOptional(ctx context.Context, path string, v any) error {
