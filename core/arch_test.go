@@ -29,7 +29,7 @@ type row struct {
 // policy is the allowed import graph. Changing it is an architectural decision.
 var policy = []row{
 	{"core", "", "", "package core holds only documentation"},
-	{"core/invariant core/mutant core/rand core/recent core/wire", "", "", "base packages have no dependencies"},
+	{"core/invariant core/mutant core/quote core/rand core/recent core/wire", "", "", "base packages have no dependencies"},
 	{"core/event", "core/wire", "", "messages depend only on their codec"},
 	{"core/coretest/fuzz core/coretest/golden core/coretest/testsize", "", "",
 		"generic test helpers have no dependencies"},
@@ -261,6 +261,8 @@ var policy = []row{
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
 	{"server/load", "core/event core/record core/wire net/kafka server/platform",
 		"github.com/twmb/franz-go github.com/dustin/go-humanize", "the load generator is a Kafka client"},
+	{"server/textfile", "", "golang.org/x/text github.com/go-json-experiment/json github.com/dustin/go-humanize",
+		"reading text is independent of what it means"},
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
 	{"server/node/socket", "", "golang.org/x/sys", "sockets are independent of the protocols that use them"},
 	{"server/blocking", "", "", "the limits on blocking calls are independent of their users"},
@@ -463,6 +465,9 @@ func importViolation(pkg, target string, test bool) string {
 		if !matches(testsOnly, pkg) { // A helper may use another one that is in its row.
 			return "only tests may import it"
 		}
+	}
+	if ours && (to == "core/quote" || to == "server/textfile") { // All text is read and quoted in the same way.
+		return ""
 	}
 	i := slices.IndexFunc(policy, func(r row) bool { return matches(r.packages, pkg) })
 	if i < 0 {
