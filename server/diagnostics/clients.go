@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +65,7 @@ type ClientKey struct {
 // Client describes the connections of one client to one broker. Rates are per second.
 type Client struct {
 	ClientKey
-	Connections   int     `json:"connections"`
+	Connections   int     `json:"connections"` // that were open during the window
 	AgeSeconds    int64   `json:"age_seconds"` // of the oldest connection
 	Requests      float64 `json:"requests_per_second"`
 	ProducedBytes float64 `json:"produced_bytes_per_second"`
@@ -101,54 +102,96 @@ func (a *Activity) read() counts {
 	return counts{a.Requests.Load(), a.ProducedBytes.Load(), a.FetchedBytes.Load()}
 }
 
-// measureClients reads the counters at both ends of the query's window. It misses a connection that is open at
-// neither end.
-func measureClients(ctx context.Context, connections func() []*Activity, q *Query) (*Clients, error) {
-	begun, before := time.Now(), map[*Activity]counts{}
-	for _, a := range connections() {
-		before[a] = a.read()
-	}
-	if err := sleep(ctx, Window(q)); err != nil {
-		return nil, err
-	}
-	for _, a := range connections() {
-		if _, old := before[a]; !old {
-			before[a] = counts{}
-		}
-	}
-	return summarizeClients(before, time.Since(begun), &q.Filter), nil
+// measurement adds up the traffic of the connections during one query's window.
+type measurement struct {
+	filter  *event.ClientFilter
+	begun   time.Time
+	before  map[*Activity]counts // of the connections that were open at the start
+	totals  map[ClientKey]*Client
+	omitted int // connections of the clients beyond maxMeasured
 }
 
-func summarizeClients(before map[*Activity]counts, elapsed time.Duration, filter *event.ClientFilter) *Clients {
-	result, index := &Clients{Clients: []Client{}}, map[ClientKey]int{}
-	seconds := max(elapsed, time.Millisecond).Seconds()
-	for a, old := range before {
-		o, n := a.origin.Load(), cmp.Or(a.names.Load(), &names{})
-		if o == nil {
-			continue
-		}
-		key := ClientKey{shorten(o.principal), n.clientID, n.software, n.version, o.host, o.listener}
-		if !key.matches(filter) {
-			continue
-		}
-		if _, known := index[key]; !known {
-			index[key] = len(result.Clients)
-			result.Clients = append(result.Clients, Client{ClientKey: key})
-		}
-		c, now := &result.Clients[index[key]], a.read()
-		result.Connections++
-		c.Connections++
-		c.AgeSeconds = max(c.AgeSeconds, int64(time.Since(o.since).Seconds()))
-		c.Requests += float64(now.requests-old.requests) / seconds
-		c.ProducedBytes += float64(now.produced-old.produced) / seconds
-		c.FetchedBytes += float64(now.fetched-old.fetched) / seconds
+// maxMeasured limits the clients of a measurement, whose names anyone can vary with each connection.
+const maxMeasured = 10 * MaxClients
+
+// measurements are those in progress.
+type measurements struct {
+	mu     sync.Mutex
+	active []*measurement
+}
+
+// ConnectionClosed counts a connection for the queries in progress. Sources.Connections must no longer return it.
+func (s *Service) ConnectionClosed(a *Activity) {
+	s.measurements.mu.Lock()
+	defer s.measurements.mu.Unlock()
+	for _, m := range s.measurements.active {
+		m.add(a)
+	}
+}
+
+// measureClients counts the traffic of every connection that is open during the query's window.
+func (s *Service) measureClients(ctx context.Context, q *Query) (*Clients, error) {
+	all := &s.measurements
+	m := &measurement{filter: &q.Filter, before: map[*Activity]counts{}, totals: map[ClientKey]*Client{}}
+	all.mu.Lock()
+	m.begun = time.Now()
+	for _, a := range s.sources.Connections() {
+		m.before[a] = a.read()
+	}
+	all.active = append(all.active, m)
+	all.mu.Unlock()
+
+	err := sleep(ctx, Window(q))
+
+	all.mu.Lock()
+	all.active = slices.DeleteFunc(all.active, func(other *measurement) bool { return other == m })
+	open := s.sources.Connections()
+	all.mu.Unlock()
+	for _, a := range open {
+		m.add(a)
+	}
+	return m.summarize(time.Since(m.begun)), err
+}
+
+// add adds what a connection has done since the start. One that began to close just before has no earlier reading.
+func (m *measurement) add(a *Activity) {
+	o, n := a.origin.Load(), cmp.Or(a.names.Load(), &names{})
+	old, wasOpen := m.before[a]
+	if o == nil || !wasOpen && o.since.Before(m.begun) {
+		return
+	}
+	key := ClientKey{shorten(o.principal), n.clientID, n.software, n.version, o.host, o.listener}
+	switch {
+	case !key.matches(m.filter):
+		return
+	case m.totals[key] != nil:
+	case len(m.totals) == maxMeasured:
+		m.omitted++
+		return
+	default:
+		m.totals[key] = &Client{ClientKey: key}
+	}
+	c, now := m.totals[key], a.read()
+	c.Connections++
+	c.AgeSeconds = max(c.AgeSeconds, int64(time.Since(o.since).Seconds()))
+	c.Requests += float64(now.requests - old.requests)
+	c.ProducedBytes += float64(now.produced - old.produced)
+	c.FetchedBytes += float64(now.fetched - old.fetched)
+}
+
+func (m *measurement) summarize(elapsed time.Duration) *Clients {
+	result, seconds := &Clients{Clients: []Client{}, Connections: m.omitted}, max(elapsed, time.Millisecond).Seconds()
+	for _, c := range m.totals {
+		c.Requests, c.ProducedBytes, c.FetchedBytes = c.Requests/seconds, c.ProducedBytes/seconds, c.FetchedBytes/seconds
+		result.Clients = append(result.Clients, *c)
+		result.Connections += c.Connections
 	}
 	slices.SortFunc(result.Clients, CompareClients)
 	limit := MaxClients
-	if filter.Limit > 0 {
-		limit = min(filter.Limit, limit)
+	if m.filter.Limit > 0 {
+		limit = min(m.filter.Limit, limit)
 	}
-	result.Omitted = max(len(result.Clients)-limit, 0)
-	result.Clients = result.Clients[:len(result.Clients)-result.Omitted]
+	result.Omitted = m.omitted + max(len(result.Clients)-limit, 0)
+	result.Clients = result.Clients[:min(len(result.Clients), limit)]
 	return result
 }

@@ -57,8 +57,9 @@ const (
 
 // Service answers the queries for one broker. It is safe for concurrent use.
 type Service struct {
-	sources  Sources
-	canaries canaryTable
+	sources      Sources
+	canaries     canaryTable
+	measurements measurements
 	// Users with fewer permissions must not be able to block the queries of the others, so each class has its limits.
 	reports, instant, clients, health, slowHealth, privileged *class
 }
@@ -228,7 +229,7 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 	}
 	switch q.Subject {
 	case SubjectClients:
-		clients, err := measureClients(ctx, s.sources.Connections, q)
+		clients, err := s.measureClients(ctx, q)
 		if err != nil {
 			return err
 		}

@@ -106,7 +106,11 @@ func TestSummarizeClients(t *testing.T) {
 		a.ProducedBytes.Add(uint64(40 - 10*i))
 		a.Requests.Add(2)
 	}
-	got, _ := json.Marshal(summarizeClients(before, 2*time.Second, &event.ClientFilter{Limit: 1}))
+	m := &measurement{filter: &event.ClientFilter{Limit: 1}, before: before, totals: map[ClientKey]*Client{}}
+	for a := range before {
+		m.add(a)
+	}
+	got, _ := json.Marshal(m.summarize(2 * time.Second))
 	const want = `{"clients":[{"principal":"User:u","client_id":"a","software":"lib","software_version":"1",` +
 		`"host":"::1","listener":"SSL","connections":2,"age_seconds":0,"requests_per_second":2,` +
 		`"produced_bytes_per_second":35,"fetched_bytes_per_second":0}],"connections":4,"omitted_clients":2}`

@@ -129,6 +129,7 @@ func (c *connection) serve() {
 	c.chargeReceiveBudget(0)
 	writer.Wait()
 	c.server.clients.remove(c)
+	c.server.diagnostics.ConnectionClosed(&c.activity)
 	if c.listener != nil {
 		c.server.ipLimits.release(c.source)
 	}
