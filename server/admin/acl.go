@@ -23,11 +23,33 @@ type ACL struct {
 	Name       string                      `json:"name"`
 }
 
-// HostCanMatch reports whether a.Host is the wildcard, an IP address or a CIDR range. Brokers accept a host name too,
-// but it matches no client.
-func (a ACL) HostCanMatch() bool {
-	_, err := netip.ParseAddr(a.Host)
-	return err == nil || a.Host == event.ACLWildcard || strings.Contains(a.Host, "/")
+// Check rejects a new ACL that brokers would store, but that would never apply to what its author has meant. The error
+// wraps ErrInvalidArgument.
+func (a ACL) Check() error {
+	user, isUser := strings.CutPrefix(a.Principal, event.UserPrefix)
+	if err := cmp.Or(CheckName("user", user), CheckName("resource name", a.Name)); err != nil {
+		return err
+	}
+	_, badAddress := netip.ParseAddr(a.Host)
+	isPattern := func(name string) bool { return name != event.ACLWildcard && strings.HasSuffix(name, event.ACLWildcard) }
+	isPrefix, reason := a.Pattern == kmsg.ACLResourcePatternTypePrefixed, ""
+	switch {
+	case !isUser || user == "":
+		reason = fmt.Sprintf("the principal %.100q would never match: use User:NAME, with a capital U", a.Principal)
+	case isPattern(user):
+		reason = fmt.Sprintf("the principal %.100q would never match: name one user, or User:* for all", a.Principal)
+	case badAddress != nil && a.Host != event.ACLWildcard && !strings.Contains(a.Host, "/"):
+		reason = fmt.Sprintf("the host %.100q would never match: use an IP address or a CIDR range", a.Host)
+	case isPattern(a.Name), isPrefix && a.Name == event.ACLWildcard:
+		reason = fmt.Sprintf("the name %.100q would never match: use a prefix without *, or the exact name * for all",
+			a.Name)
+	// Other characters that no topic has can occur in a subject, to which the ACLs of topics apply too.
+	case a.Resource == kmsg.ACLResourceTypeTopic && strings.ContainsAny(a.Name, ", "):
+		reason = fmt.Sprintf("the topic %.100q would never match: add an ACL for each topic", a.Name)
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %s", ErrInvalidArgument, reason)
 }
 
 // Operation is the operation of an ACL. Unlike kmsg.ACLOperation, it has a name for TWO_PHASE_COMMIT (KIP-939).
@@ -57,7 +79,8 @@ func optional(s string) *string {
 	return &s
 }
 
-func (a ACL) filter() kmsg.DeleteACLsRequestFilter {
+// Filter returns a as the filter of a request.
+func (a ACL) Filter() kmsg.DeleteACLsRequestFilter {
 	return kmsg.DeleteACLsRequestFilter{
 		ResourceName: optional(a.Name), Principal: optional(a.Principal), Host: optional(a.Host),
 		ResourceType: max(a.Resource, event.ACLAny), ResourcePatternType: max(a.Pattern, event.ACLAny),
@@ -65,15 +88,19 @@ func (a ACL) filter() kmsg.DeleteACLsRequestFilter {
 	}
 }
 
+// Creation returns a as a request creates it.
+func (a ACL) Creation() kmsg.CreateACLsRequestCreation {
+	return kmsg.CreateACLsRequestCreation{
+		ResourceType: a.Resource, ResourceName: a.Name, ResourcePatternType: a.Pattern, Principal: a.Principal,
+		Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: a.Permission,
+	}
+}
+
 // CreateACLs adds ACLs and returns them.
 func CreateACLs(ctx context.Context, cl kmsg.Requestor, acls ...ACL) ([]ACL, error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range acls {
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: a.Resource, ResourceName: a.Name, ResourcePatternType: a.Pattern,
-			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation),
-			PermissionType: a.Permission,
-		})
+		req.Creations = append(req.Creations, a.Creation())
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
@@ -89,7 +116,7 @@ func CreateACLs(ctx context.Context, cl kmsg.Requestor, acls ...ACL) ([]ACL, err
 func ACLs(ctx context.Context, cl kmsg.Requestor, filters ...ACL) ([]ACL, error) {
 	var found []ACL
 	for _, filter := range filters {
-		f := filter.filter()
+		f := filter.Filter()
 		resp, err := (&kmsg.DescribeACLsRequest{
 			ResourceType: f.ResourceType, ResourceName: f.ResourceName, ResourcePatternType: f.ResourcePatternType,
 			Principal: f.Principal, Host: f.Host, Operation: f.Operation, PermissionType: f.PermissionType,
@@ -116,7 +143,7 @@ func ACLs(ctx context.Context, cl kmsg.Requestor, filters ...ACL) ([]ACL, error)
 func DeleteACLs(ctx context.Context, cl kmsg.Requestor, filters ...ACL) ([]ACL, error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {
-		req.Filters = append(req.Filters, f.filter())
+		req.Filters = append(req.Filters, f.Filter())
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
 )
 
@@ -68,18 +69,18 @@ func (c *Cluster) checkHealth() {
 	add(finding.DiskOffline, len(diskless),
 		"broker %s has replicas on a failed or missing disk (run 'cluster log-dirs' for details)", summarize(diskless))
 	add(finding.PartitionsUnwritable, len(c.Unwritable), "%d of %d partitions have a leader that rejects writes: %s",
-		len(c.Unwritable), c.Partitions, summarize(c.Unwritable))
+		len(c.Unwritable), c.Partitions, summarizePartitions(c.Unwritable))
 	add(finding.PartitionsOffline, len(c.Offline),
 		"%d of %d partitions have no leader (run 'cluster elect' for details): %s",
-		len(c.Offline), c.Partitions, summarize(c.Offline))
+		len(c.Offline), c.Partitions, summarizePartitions(c.Offline))
 	add(finding.UnderMinISR, len(c.UnderMinISR),
 		"%d of %d partitions are below min.insync.replicas and cannot commit records: %s",
-		len(c.UnderMinISR), c.Partitions, summarize(c.UnderMinISR))
+		len(c.UnderMinISR), c.Partitions, summarizePartitions(c.UnderMinISR))
 	add(finding.PartitionsRecovering, len(c.Recovering),
 		"%d of %d partitions have replicas still recovering from an unclean leader election: %s",
-		len(c.Recovering), c.Partitions, summarize(c.Recovering))
+		len(c.Recovering), c.Partitions, summarizePartitions(c.Recovering))
 	add(finding.UnderReplicated, len(c.UnderReplicated), "%d of %d partitions are under-replicated: %s",
-		len(c.UnderReplicated), c.Partitions, summarize(c.UnderReplicated))
+		len(c.UnderReplicated), c.Partitions, summarizePartitions(c.UnderReplicated))
 	if q.Leader < 0 {
 		return // only the leader tracks the voters' progress
 	}
@@ -107,6 +108,18 @@ func (c *Cluster) checkHealth() {
 }
 
 func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// summarizePartitions is summarize for partitions. It names those of internal topics only if there are no others.
+func summarizePartitions(names []string) string {
+	others := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		name, _, _ = strings.Cut(name, " ") // An error may follow.
+		return metadata.InternalTopic(name[:max(strings.LastIndex(name, "-"), 0)])
+	})
+	if len(others) == 0 || len(others) == len(names) {
+		return summarize(names)
+	}
+	return fmt.Sprintf("%s, and %d of internal topics", summarize(others), len(names)-len(others))
+}
 
 // summarize joins the first few names and counts the rest.
 func summarize(names []string) string {

@@ -18,6 +18,14 @@ type Quota struct {
 	Values map[string]float64 `json:"quotas"`
 }
 
+// Check applies CheckName to the names of e.
+func (e QuotaEntity) Check() (err error) {
+	for _, kind := range slices.Sorted(maps.Keys(e)) {
+		err = cmp.Or(err, CheckName(kind, message(e[kind])))
+	}
+	return err
+}
+
 // Quotas returns the quotas of the entities that have all the components of filter.
 func Quotas(ctx context.Context, cl kmsg.Requestor, filter QuotaEntity) ([]Quota, error) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()

@@ -22,6 +22,10 @@ type Description struct {
 	// Partitions has those that are assigned or have a committed offset, in order.
 	Partitions []Partition `json:"partitions"`
 	Lag                    // of the whole group; see Total
+	// Uncommitted has the partitions of the group's topics in which it has no offset, with their length as the lag.
+	// Unread is the sum of that. Whether the group will read those records depends on its auto.offset.reset.
+	Uncommitted []Partition `json:"uncommitted_partitions,omitempty"`
+	Unread      int64       `json:"unread"`
 	Failure
 }
 
@@ -44,7 +48,7 @@ func Describe(ctx context.Context, cl *kgo.Client, names []string) []Description
 func DescribeWithin(ctx context.Context, cl *kgo.Client, names []string, maxRead int64) []Description {
 	described := describeMembers(ctx, cl, names)
 	fetchOffsets(ctx, cl, described)
-	measure(ctx, cl, described, newTimestamps(nil, maxRead))
+	Measure(ctx, cl, described, maxRead)
 	return described
 }
 

@@ -60,8 +60,8 @@ func Total(partitions []Partition) (total Lag) {
 	return total
 }
 
-// measure adds log offsets and lag to groups whose offsets have just been fetched.
-func measure(ctx context.Context, cl *kgo.Client, described []Description, times *timestamps) {
+// measure adds log offsets and lag to groups whose offsets have just been fetched, and returns their logs.
+func measure(ctx context.Context, cl *kgo.Client, described []Description, times *timestamps) *logs {
 	now := time.Now().UnixMilli()
 	var (
 		partitions []*Partition
@@ -109,5 +109,30 @@ func measure(ctx context.Context, cl *kgo.Client, described []Description, times
 	}
 	for i := range described {
 		described[i].Lag = Total(described[i].Partitions)
+	}
+	return l
+}
+
+func (d *Description) addUncommitted(l *logs) {
+	var all kadm.TopicsSet
+	committed, owners := map[TopicPartition]bool{}, map[TopicPartition]string{}
+	for i := range d.Partitions {
+		p := &d.Partitions[i]
+		committed[p.TopicPartition], owners[p.TopicPartition] = p.Committed != nil, p.Member
+		if all[p.Topic] == nil {
+			all.Add(p.Topic, l.topics[p.Topic].Partitions.Numbers()...)
+		}
+	}
+	for _, tp := range sorted(all) {
+		if committed[tp] {
+			continue
+		}
+		p := Partition{TopicPartition: tp, Member: owners[tp]}
+		start, end, err := l.bounds(tp)
+		if p.fail(err); err == nil {
+			p.Start, p.End, p.Offsets = &start, &end, new(end-start)
+			d.Unread += end - start
+		}
+		d.Uncommitted = append(d.Uncommitted, p)
 	}
 }

@@ -37,5 +37,8 @@ func FindConsumers(
 
 // Measure adds log offsets and lag to the result of FindConsumers. maxRead is as for DescribeWithin.
 func Measure(ctx context.Context, cl *kgo.Client, described []Description, maxRead int64) {
-	measure(ctx, cl, described, newTimestamps(nil, maxRead))
+	l := measure(ctx, cl, described, newTimestamps(nil, maxRead))
+	for i := range described {
+		described[i].addUncommitted(l)
+	}
 }

@@ -1,6 +1,7 @@
 package logs
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -61,6 +62,7 @@ type Load struct {
 // Key is a key's part of a sample.
 type Key struct {
 	Key     *string `json:"key"` // as Printable returns it; nil for records without a key
+	Binary  bool    `json:"binary,omitempty"`
 	Records int     `json:"records"`
 	Bytes   int     `json:"bytes"`
 	Share   float64 `json:"share"` // of the sample's records, from 0 to 1
@@ -110,7 +112,7 @@ func (l *Load) sample(ctx context.Context, cl *kgo.Client, t *Topic, start int64
 			id = sha256.Sum256(r.Key)
 		}
 		if keys[id] == nil {
-			keys[id] = &Key{Key: Printable(r.Key, maxKeyText)}
+			keys[id] = &Key{Key: Printable(r.Key, maxKeyText), Binary: IsBinary(r.Key)}
 		}
 		keys[id].Records++
 		keys[id].Bytes += len(r.Encoded)
@@ -163,9 +165,14 @@ func Printable(data []byte, limit int) *string {
 	if len(data) > limit {
 		rest = "…"
 	}
-	control := func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
-	if !utf8.Valid(data) || strings.ContainsFunc(text, control) {
+	if IsBinary(data) {
 		return new(fmt.Sprintf("0x%x%s", text, rest))
 	}
 	return new(strings.ToValidUTF8(text, "") + rest)
+}
+
+// IsBinary reports whether Printable shows data in hexadecimal.
+func IsBinary(data []byte) bool {
+	return !utf8.Valid(data) ||
+		bytes.ContainsFunc(data, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
 }

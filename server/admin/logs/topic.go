@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Special timestamps for Offsets.
@@ -169,9 +171,33 @@ func Offsets(ctx context.Context, cl *kgo.Client, timestamp int64, topics ...*To
 	if timestamp == LastStable {
 		timestamp, isolation = Latest, 1
 	}
+	base := kmsg.NewListOffsetsRequest()
+	base.IsolationLevel = isolation
+	return listOffsets(ctx, cl, base, timestamp, topics, func(p kmsg.ListOffsetsResponseTopicPartition) int64 {
+		switch {
+		case p.ErrorCode != 0:
+			return -1
+		case p.Offset < 0:
+			return AfterEnd
+		}
+		return p.Offset
+	})
+}
+
+// Refusals returns the error code with which each leader would reject a write, such as for too few in-sync replicas or
+// a full disk, or 0.
+func Refusals(ctx context.Context, cl *kgo.Client, topics ...*Topic) Values {
+	const debuggingReplicaID = -2
+	return listOffsets(ctx, cl, kmsg.ListOffsetsRequest{ReplicaID: debuggingReplicaID}, event.TimestampWritable, topics,
+		func(p kmsg.ListOffsetsResponseTopicPartition) int64 { return int64(p.ErrorCode) })
+}
+
+func listOffsets(
+	ctx context.Context, cl *kgo.Client, base kmsg.ListOffsetsRequest, timestamp int64, topics []*Topic,
+	valueOf func(kmsg.ListOffsetsResponseTopicPartition) int64,
+) Values {
 	return askLeaders(ctx, topics, func(ctx context.Context, leader int, led map[string][]int32, to Values) {
-		req := kmsg.NewPtrListOffsetsRequest()
-		req.IsolationLevel = isolation
+		req := base
 		for name, partitions := range led {
 			t := kmsg.ListOffsetsRequestTopic{Topic: name}
 			for _, p := range partitions {
@@ -186,12 +212,7 @@ func Offsets(ctx context.Context, cl *kgo.Client, timestamp int64, topics ...*To
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				if p.Offset < 0 {
-					p.Offset = AfterEnd
-				}
-				if p.ErrorCode == 0 {
-					to.set(t.Topic, p.Partition, p.Offset)
-				}
+				to.set(t.Topic, p.Partition, valueOf(p))
 			}
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,6 +37,16 @@ func setPassword(r *gateway.Request) (any, error) {
 	if err := cmp.Or(requireOnCluster(r, event.ACLAlter, "set a password"), gateway.CheckID("name", body.Name),
 		gateway.CheckID("password", body.Password)); err != nil {
 		return nil, err
+	}
+	unusable := admin.CheckName("user", body.Name)
+	if strings.Contains(body.Name, ":") {
+		unusable = gateway.Invalidf("the user %.100q could not sign in here, because HTTP ends a name at a colon: "+
+			"choose a name without one", body.Name)
+	}
+	if unusable != nil { // A user that a Kafka client has created must still be able to get a new password.
+		if _, err := admin.Users(r.Context(), r.Kafka(), body.Name); err != nil {
+			return nil, unusable
+		}
 	}
 	return struct{}{}, admin.SetPassword(r.Context(), r.Kafka(), body.Name, body.Password, sasl.DefaultIterations)
 }
@@ -89,11 +100,8 @@ func createACLs(r *gateway.Request) (any, error) {
 		return nil, gateway.Invalidf("choose 1 to %d operations, not %d", maxCreatedACLs, len(acls))
 	}
 	for _, a := range acls {
-		if err := checkACL(a); err != nil {
+		if err := cmp.Or(checkACL(a), a.Check()); err != nil {
 			return nil, err
-		}
-		if !a.HostCanMatch() {
-			return nil, gateway.Invalidf("host %.100q would never match: use an IP address or a CIDR range", a.Host)
 		}
 	}
 	return admin.CreateACLs(r.Context(), r.Kafka(), acls...)
@@ -150,7 +158,7 @@ func alterQuota(r *gateway.Request) (any, error) {
 		if value == nil {
 			remove = append(remove, key)
 		} else {
-			q.Values[key] = *value
+			q.Values[key], err = *value, cmp.Or(err, body.Entity.Check())
 		}
 	}
 	if err != nil {

@@ -59,6 +59,7 @@ func Mount(g *gateway.Gateway, o Options) {
 	g.HandleStatic("GET /{$}", http.HandlerFunc(serveRoot))
 	g.HandleStatic("GET /console/", http.StripPrefix("/console", http.FileServerFS(files)))
 	g.HandleJSON("GET /console/api/session", c.session)
+	g.HandleJSON("GET /console/api/permissions", c.listPermissions)
 	g.HandleJSON("GET /console/api/cluster", c.cluster)
 	g.HandleJSON("GET /console/api/brokers/configs", describeBrokerConfigs)
 	g.HandleJSON("GET /console/api/traffic", c.traffic.get)
@@ -71,6 +72,8 @@ func Mount(g *gateway.Gateway, o Options) {
 	g.HandleJSON("GET /console/api/topics/{topic}/consumers", listConsumers)
 	g.HandleJSON("GET /console/api/topics/{topic}/hot", findHot)
 	g.HandleJSON("POST /console/api/topics/{topic}/browse", c.browse)
+	g.HandleJSON("GET /console/api/topics/{topic}/message", c.readMessage)
+	g.HandleJSON("POST /console/api/topics/{topic}/partitions", addPartitions)
 	g.HandleJSON("GET /console/api/groups", listGroups)
 	g.HandleJSON("GET /console/api/groups/{group}", c.describeGroup)
 	g.HandleJSON("DELETE /console/api/groups/{group}", deleteGroup)
@@ -116,7 +119,10 @@ func serveRoot(w http.ResponseWriter, r *http.Request) {
 
 func (c *console) session(r *gateway.Request) (any, error) {
 	c.lag.keepSampling()
-	return map[string]any{"principal": r.Caller.Principal, "node": c.Node, "version": c.Version}, nil
+	return map[string]any{
+		"principal": r.Caller.Principal, "node": c.Node, "version": c.Version,
+		"on_cluster": allowedOperations(r, event.ACLCluster, event.ACLClusterName),
+	}, nil
 }
 
 // remedies returns the next step for each of the findings whose reason lacks it. Commands are in backquotes.

@@ -17,10 +17,11 @@ func listConsumers(r *gateway.Request) (any, error) {
 	type row struct {
 		groups.Listing
 		groups.Lag
-		Members    int      `json:"members"`    // that own a partition of the topic
-		Partitions int      `json:"partitions"` // that are assigned or have a committed offset
-		Committed  int      `json:"committed"`  // partitions
+		Members    int      `json:"members"` // that own a partition of the topic
+		Partitions int      `json:"partitions"`
+		Committed  int      `json:"committed"` // partitions
 		Warnings   []string `json:"warnings"`
+		Unread     int64    `json:"unread"`
 	}
 	topic, err := r.Topic()
 	if err != nil {
@@ -48,7 +49,7 @@ func listConsumers(r *gateway.Request) (any, error) {
 	groups.Measure(measureCtx, r.Kafka(), shown, lagReadBytes)
 	rows, warnings := make([]row, len(shown)), retentionWarnings(r, shown)
 	for i, d := range shown {
-		rows[i] = row{d.Listing, d.Lag, len(d.Members), len(d.Partitions), 0, warnings[i]}
+		rows[i] = row{d.Listing, d.Lag, len(d.Members), len(topic.Partitions), 0, warnings[i], d.Unread}
 		for _, p := range d.Partitions {
 			if p.Committed != nil {
 				rows[i].Committed++

@@ -22,6 +22,7 @@ func listGroups(r *gateway.Request) (any, error) {
 		Members  int      `json:"members"`
 		Topics   []string `json:"topics"`
 		Warnings []string `json:"warnings"`
+		Unread   int64    `json:"unread"`
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout/2)
 	defer cancel()
@@ -34,7 +35,7 @@ func listGroups(r *gateway.Request) (any, error) {
 		for _, p := range d.Partitions {
 			topics = append(topics, p.Topic)
 		}
-		rows[i] = row{found.Rows[i], d.Lag, d.Failure, len(d.Members), slices.Compact(topics), warnings[i]}
+		rows[i] = row{found.Rows[i], d.Lag, d.Failure, len(d.Members), slices.Compact(topics), warnings[i], d.Unread}
 	}
 	return map[string]any{"rows": rows, "total": found.Total, "incomplete": err != nil}, nil
 }

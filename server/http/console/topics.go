@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -67,9 +68,9 @@ func parseTraits(configs []kmsg.DescribeConfigsResponseResourceConfig) traits {
 
 // measurement describes some topics. Only tiered topics have remote sizes.
 type measurement struct {
-	starts, ends, sizes, remoteSizes logs.Values
-	traits                           map[string]traits
-	rates                            map[string]*metrics.TopicRates
+	starts, ends, sizes, remoteSizes, refusals logs.Values
+	traits                                     map[string]traits
+	rates                                      map[string]*metrics.TopicRates
 }
 
 func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
@@ -78,6 +79,7 @@ func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
 	requests.Go(func() { m.starts = logs.Offsets(ctx, cl, logs.Earliest, topics...) })
 	requests.Go(func() { m.ends = logs.Offsets(ctx, cl, logs.Latest, topics...) })
 	requests.Go(func() { m.remoteSizes = remoteSizes(topics, m.traits, describeTiering(ctx, cl, topics, m.traits)) })
+	requests.Go(func() { m.refusals = logs.Refusals(ctx, cl, topics...) })
 	requests.Go(func() { m.rates = readTopicRates(r, topics) })
 	m.sizes = logs.Sizes(ctx, cl, topics...)
 	requests.Wait()
@@ -88,6 +90,13 @@ func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
 func (m *measurement) extent(topic string, low, high int) extent {
 	total := func(v logs.Values) *int64 { return sum(v[topic][low:high]...) }
 	e := extent{Start: total(m.starts), End: total(m.ends), Bytes: total(m.sizes), Tiered: m.remoteSizes[topic] != nil}
+	for _, code := range m.refusals[topic][low:high] {
+		// A broker that has just lost its leadership says nothing about its successor.
+		if code > 0 && code != int64(kerr.NotLeaderForPartition.Code) && code != int64(kerr.UnknownTopicOrPartition.Code) {
+			e.Unwritable++
+			e.Refusal = kerr.TypedErrorForCode(int16(code)).Message
+		}
+	}
 	if e.Tiered {
 		e.RemoteBytes = total(m.remoteSizes)
 	}
@@ -114,6 +123,9 @@ type extent struct {
 	// Tiered is set if there is remote storage. Remote and local storage can hold the same records.
 	Tiered      bool   `json:"tiered"`
 	RemoteBytes *int64 `json:"remote_bytes"`
+	// Unwritable counts the partitions whose leader rejects writes, and Refusal is the error of one.
+	Unwritable int    `json:"unwritable"`
+	Refusal    string `json:"refusal,omitempty"`
 }
 
 func listTopics(r *gateway.Request) (any, error) {
@@ -211,8 +223,30 @@ func describeConfigs(r *gateway.Request) (any, error) {
 	return settings, err
 }
 
+func addPartitions(r *gateway.Request) (any, error) {
+	var body struct {
+		Partitions int32 `json:"partitions"` // the new total
+	}
+	if err := r.ReadJSON(&body); err != nil {
+		return nil, err
+	}
+	t, err := r.Topic()
+	if err != nil {
+		return nil, err
+	}
+	if int(body.Partitions) <= len(t.Partitions) {
+		return nil, gateway.Invalidf("%s has %d partitions, and can only get more", t.Name, len(t.Partitions))
+	}
+	return body, admin.AlterTopic(r.Context(), r.Kafka(), t.Name, admin.TopicChange{Partitions: body.Partitions})
+}
+
+// alterConfig sets or removes a config. Unless the request is confirmed, it returns the loss that the change would
+// cause, if there is one, and changes nothing.
 func alterConfig(r *gateway.Request) (any, error) {
-	var s setting
+	var s struct {
+		setting
+		Confirmed bool `json:"confirmed"`
+	}
 	if err := r.ReadJSON(&s); err != nil {
 		return nil, err
 	}
@@ -226,8 +260,18 @@ func alterConfig(r *gateway.Request) (any, error) {
 	if s.Value == nil {
 		change.Op = kadm.DeleteConfig
 	}
-	return s, admin.AlterTopic(r.Context(), r.Kafka(), r.PathValue("topic"),
-		admin.TopicChange{Configs: []kadm.AlterConfig{change}})
+	ctx, topic, changes := r.Context(), r.PathValue("topic"), []kadm.AlterConfig{change}
+	var result struct {
+		Loss *logs.Loss `json:"loss"`
+	}
+	if !s.Confirmed {
+		var err error
+		if _, result.Loss, err = logs.PreviewChange(ctx, r.Kafka(), topic, changes); err != nil {
+			return nil, err
+		}
+	}
+	return result,
+		admin.AlterTopic(ctx, r.Kafka(), topic, admin.TopicChange{Configs: changes, ValidateOnly: result.Loss != nil})
 }
 
 func findHot(r *gateway.Request) (any, error) {

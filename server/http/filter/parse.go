@@ -217,8 +217,7 @@ func (p *parser) parseLiteral(operator string) (t test) {
 	case operator == "contains" && isHex:
 		t = func(field []byte) bool { return field != nil && bytes.Contains(field, text) }
 	case operator == "contains" && isString:
-		lower := bytes.ToLower(text)
-		t = func(field []byte) bool { return field != nil && bytes.Contains(bytes.ToLower(field), lower) }
+		t = containsText(text)
 	case operator == "contains":
 		p.fail("text in quotes or 0x and bytes")
 	case isString || isHex:

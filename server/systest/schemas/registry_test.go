@@ -227,7 +227,7 @@ func TestTopicWithRetentionIsNotWritten(t *testing.T) {
 	target.Value(kadm.NewClient(b.kafka).CreateTopic(t.Context(), 1, 1, nil, "__schemas"))
 	b.script(`
 		POST /subjects/a/versions {"schema":"'int'"} => 422 cleanup.policy
-		POST /console/api/topics/__schemas/configs {"name":"cleanup.policy","value":"compact"} => 200
+		POST /console/api/topics/__schemas/configs {"name":"cleanup.policy","value":"compact","confirmed":true} => 200
 		POST /subjects/a/versions {"schema":"'int'"} => 200`)
 }
 

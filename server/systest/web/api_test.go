@@ -2,6 +2,7 @@ package web
 
 import (
 	"bufio"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,7 +22,8 @@ func TestAPI(t *testing.T) {
 	cluster, callers := start(t, 1, "group.initial.rebalance.delay.ms=0")
 	for name, test := range map[string]func(*testing.T, *target.Cluster, caller){
 		"messages": testMessages, "bad input": testBadInput, "offsets": testOffsets, "transactions": testTransactions,
-		"browse": testBrowse, "hot": testHot, "many headers": testManyHeaders, "aborted": testAbortedTail,
+		"browse": testBrowse, "browse order": testBrowseOrder,
+		"hot": testHot, "many headers": testManyHeaders, "aborted": testAbortedTail,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := callers[0]
@@ -140,7 +142,7 @@ func testOffsets(t *testing.T, cluster *target.Cluster, c caller) {
 	c.want(200, "% of retention.ms", "GET /console/api/groups")
 	c.want(200, `"from":0,"to":1`, seek+`{"to":"timestamp","timestamp":11}`)
 	c.want(200, `"warnings":null`, "GET /console/api/groups/a%2Fb")
-	c.want(200, "", `POST /console/api/topics/o/configs {"name":"retention.bytes","value":"45"}`)
+	c.want(200, "", `POST /console/api/topics/o/configs {"name":"retention.bytes","value":"45","confirmed":true}`)
 	c.want(200, "% of retention.bytes", "GET /console/api/groups/a%2Fb")
 	c.want(200, `"offset":1`, fetch)
 	cluster.Client(t, kgo.ConsumerGroup("a/b"), kgo.ConsumeTopics("o"))
@@ -230,6 +232,58 @@ func testBrowse(t *testing.T, cluster *target.Cluster, c caller) {
 		}
 		if len(seen) != want || total != want {
 			t.Errorf("%s: %d messages, %d distinct; want %d", search, total, len(seen), want)
+		}
+	}
+}
+
+// testBrowseOrder checks that the pages follow each other in time, however the records are spread over the partitions.
+func testBrowseOrder(t *testing.T, cluster *target.Cluster, c caller) {
+	const records = 3000
+	cl := cluster.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	first := time.Now().Add(-time.Hour).UnixMilli()
+	for topic, partitionOf := range map[string]func(i int) int{
+		"even": func(i int) int { return i % 6 }, "skewed": func(i int) int { return i % 2 * (i / 2 % 6) },
+		"runs": func(i int) int { return i / 500 }, "wide": func(i int) int { return i * i % 199 },
+	} {
+		c.createTopic(topic, map[bool]int{true: 199, false: 6}[topic == "wide"])
+		var all []*kgo.Record
+		for i := range records {
+			all = append(all, &kgo.Record{
+				Topic: topic, Partition: int32(partitionOf(i)), Timestamp: time.UnixMilli(first + int64(i)),
+				Value: fmt.Appendf(nil, "class%d", i%7),
+			})
+		}
+		target.Must(t, cl.ProduceSync(t.Context(), all...).FirstErr())
+		for _, s := range []struct {
+			from, filter string
+			start, step  int
+		}{
+			{"beginning", "", 0, 1}, {"newest", "", records - 1, -1}, {"time", "", 1337, 1},
+			{"beginning", "class3", 3, 7}, {"newest", "class3", records - 1, -7},
+		} {
+			search, want, scanned := map[string]any{"from": s.from, "filter": s.filter}, s.start, 0
+			if s.from == "time" {
+				search["at"], scanned = first+int64(s.start), s.start
+			}
+			for more := true; more; {
+				p := decode[struct {
+					Messages      []struct{ Timestamp int64 }
+					Cursor, Times []*int64
+					More          bool
+					Scanned       int
+				}](c.want(200, "", fmt.Sprintf("POST /console/api/topics/%s/browse %s", topic,
+					target.Value(json.Marshal(search)))))
+				for _, m := range p.Messages {
+					if got := int(m.Timestamp - first); got != want {
+						t.Fatalf("%s, %+v: got record %d, want %d", topic, s, got, want)
+					}
+					want += s.step
+				}
+				search["cursor"], search["times"], more, scanned = p.Cursor, p.Times, p.More, scanned+p.Scanned
+			}
+			if want >= 0 && want < records || scanned != records {
+				t.Errorf("%s, %+v: ended before record %d, and counted %d of %d", topic, s, want, scanned, records)
+			}
 		}
 	}
 }

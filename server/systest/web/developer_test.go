@@ -58,6 +58,9 @@ func testConsoleFieldFilter(t *testing.T, cluster *target.Cluster, c caller) {
 			for _, m := range c.where("mixed", from, filter, nil).Messages {
 				got = append(got, m.Offset)
 			}
+			if from == "newest" {
+				slices.Reverse(got)
+			}
 			if !slices.Equal(got, want) {
 				t.Errorf("%s from %s: got offsets %v, want %v", filter, from, got, want)
 			}
@@ -113,7 +116,7 @@ func testConsoleConsumers(t *testing.T, cluster *target.Cluster, c caller) {
 	c.want(200, `"total":2`, list)
 	type row struct{ Lag, Members, Partitions, Committed int }
 	got := decode[struct{ Rows []row }](c.want(200, `"incomplete":false`, list+"?filter=BOTH")).Rows
-	if want := []row{{Lag: 3, Partitions: 1, Committed: 1}}; !slices.Equal(got, want) {
+	if want := []row{{Lag: 3, Partitions: 2, Committed: 1}}; !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

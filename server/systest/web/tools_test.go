@@ -150,11 +150,19 @@ func fillPages(t *testing.T, cluster *target.Cluster) {
 	}
 }
 
-func TestTools_Console(t *testing.T) {
-	out := outputDir(t)
+// drive runs a script of testdata in Chromium.
+func drive(t *testing.T, script, out string, args ...string) {
 	dir := cache.Dir(t, "playwright", []byte(playwright), func(dir string) {
 		cache.Run(t, dir, "npm", "install", "--prefix", dir, "--ignore-scripts", "--no-audit", playwright)
 	})
+	cmd := exec.Command("node",
+		append([]string{"testdata/" + script, target.Value(exec.LookPath("chromium")), out}, args...)...)
+	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
+	t.Log(run(t, cmd))
+}
+
+func TestTools_Console(t *testing.T) {
+	out := outputDir(t)
 	_, secure := startSecure(t)
 	cluster, callers := start(t, 3, tieringProperties(t)+`group.lag.interval.ms=1000
 group.initial.rebalance.delay.ms=0
@@ -172,8 +180,17 @@ super.users=User:ANONYMOUS`)
 	mirrorCallers[0].createTopic("orders", 1) // so that the mirror has a problem to show
 	process.Run(t, time.Minute, highwater, "mirror", "create", "east", "--source", cluster.Bootstrap(),
 		"--topics", "orders|payments", "-b", copied.Bootstrap())
-	cmd := exec.Command("node", "testdata/console.cjs", target.Value(exec.LookPath("chromium")), out, callers[0].url,
-		secure.url, strconv.Itoa(cluster.Nodes[2].PID()), mirrorCallers[0].url)
-	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
-	t.Log(run(t, cmd))
+	drive(t, "console.cjs", out, callers[0].url, secure.url, strconv.Itoa(cluster.Nodes[2].PID()), mirrorCallers[0].url)
+}
+
+func TestTools_ConsoleLeavesNothingOut(t *testing.T) {
+	out := outputDir(t)
+	_, secure := startSecure(t)
+	files := target.NewCertificates(t, 1)
+	_, encrypted := start(t, 1, strings.ReplaceAll(strings.Join(files.Properties, "\n"), "{id}", "1")+
+		"\nsasl.enabled.mechanisms=PLAIN\nsasl.bootstrap.password.file="+writeFile(t, "secret"),
+		"--listen", "SASL_SSL://{address}", "--http", "https://127.0.0.1:0")
+	cluster, callers := start(t, 3, "")
+	drive(t, "complete.cjs", out, callers[0].url, secure.url, "https"+strings.TrimPrefix(encrypted[0].url, "http"),
+		strconv.Itoa(cluster.Nodes[2].PID()))
 }

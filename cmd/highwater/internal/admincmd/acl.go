@@ -108,8 +108,6 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 		return nil, errors.New("use either --user or --principal")
 	case adding && (base.Principal == "" || resources == nil || o.operations == nil):
 		return nil, errors.New("needs --user, --operation, and --topic, --group, --transactional-id or --cluster")
-	case adding && !base.HostCanMatch():
-		return nil, fmt.Errorf("--host %s would never match: use an IP address or a CIDR range", o.host)
 	case cmd.Name() == "delete" && base.Principal == "" && resources == nil:
 		return nil, errors.New("needs a principal or a resource")
 	case resources == nil:
@@ -128,6 +126,9 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 		}
 		for _, a := range resources {
 			a.Operation = op
+			if err := a.Check(); err != nil && cmd.Name() == "add" {
+				return nil, err
+			}
 			acls = append(acls, a)
 		}
 	}

@@ -139,6 +139,9 @@ func (o *quotaOptions) parse(cmd *cobra.Command, args []string) (q admin.Quota, 
 			q.Values[key] = float64(n)
 		}
 	}
+	if cmd.Name() == "set" {
+		return q, nil, q.Entity.Check()
+	}
 	return q, nil, nil
 }
 

@@ -11,12 +11,16 @@ export const path = (parts, ...values) => String.raw(parts, ...values.map(encode
 
 export const base64 = text => btoa(Array.from(new TextEncoder().encode(text), b => String.fromCharCode(b)).join(''));
 
+const deadline = 60_000; // twice that of the broker
+
 // api returns the JSON response for a URL relative to /console/, or throws an Error with the status.
 export async function api(url, {body, method = body ? 'POST' : 'GET', signal} = {}) {
   const headers = {'X-Requested-With': 'console', 'Content-Type': 'application/json'};
   if (credentials.get()) headers.Authorization = credentials.get();
+  signal = AbortSignal.any([AbortSignal.timeout(deadline), signal].filter(Boolean));
   const response = await fetch(url, {method, headers, signal, body: JSON.stringify(body)}).catch(() => {
-    throw new Error('This broker does not respond. Every other broker serves the same console.');
+    throw Object.assign(new Error('This broker does not respond. Every other broker serves the same console.'),
+      {unanswered: true});
   });
   const result = await response.json().catch(() => null);
   if (response.ok) return result;

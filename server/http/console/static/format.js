@@ -25,6 +25,18 @@ export function time(ms) {
 
 export const minute = ms => time(ms).slice(0, -7);
 
+const units = {
+  ms: {ms: 1, s: 1e3, min: 6e4, h: 36e5, d: 864e5, w: 6048e5},
+  bytes: {b: 1, kb: 1e3, mb: 1e6, gb: 1e9, tb: 1e12, kib: 2 ** 10, mib: 2 ** 20, gib: 2 ** 30, tib: 2 ** 40},
+};
+
+// withoutUnit converts a value such as 7d or 10 GB to the unit in the name of its config, and returns others unchanged.
+export function withoutUnit(name, text) {
+  const [, number, unit] = text.trim().toLowerCase().match(/^(\d+(?:\.\d+)?) ?([a-z]+)$/) ?? [];
+  const n = Math.round(number * units[name.split('.').at(-1)]?.[unit]);
+  return Number.isSafeInteger(n) ? String(n) : text;
+}
+
 // indentedProtobuf lays out a schema that was registered as one line, and returns any other unchanged.
 export function indentedProtobuf(text) {
   if (text.trim().includes('\n')) return text;

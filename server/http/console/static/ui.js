@@ -35,6 +35,10 @@ export const select = (name, options) =>
   h('select', {name}, Object.entries(options).map(([value, text]) => h('option', {value}, text)));
 export const values = form => Object.fromEntries(new FormData(form));
 export const code = (text, missing = 'null') => text == null ? h('i.muted', missing) : h('code', text);
+
+// data shows a part of a record, such that no text looks like binary data, null or nothing.
+export const data = ({text, binary}, missing = 'null', tag = 'code') =>
+  text == null ? badge(missing) : text === '' ? badge('empty') : [binary && badge('Binary', 'info'), h(tag, text)];
 export const twoLines = (first, second) => [first, h('small.muted', second)];
 
 export function bar(fraction, tone = 'info') {
@@ -114,30 +118,36 @@ function patch(old, fresh) {
   });
 }
 
-// dialog opens a form. It closes when submit(values) succeeds, and otherwise shows the error.
+// dialog opens a form. It closes when submit(values) succeeds, and otherwise shows the error. It cannot be dismissed
+// in between, because a request that has been sent cannot be taken back.
 export function dialog(title, content, {action, dismiss = 'Cancel', tone = '', submit}) {
   const failure = h('.stack', {role: 'alert'}), confirm = action && h(`button.primary.${tone}`, action);
+  const cancel = button(dismiss, () => box.close()), waiting = h('span.muted', {hidden: true}, 'Waiting for the broker…');
+  function setBusy(busy) {
+    confirm.disabled = cancel.disabled = busy;
+    waiting.hidden = !busy;
+    box.setAttribute('closedby', busy ? 'none' : 'closerequest');
+  }
   async function onsubmit(event) {
     event.preventDefault();
-    confirm.disabled = true;
+    setBusy(true);
     try {
       await submit(values(event.target));
       box.close();
     } catch (error) {
-      fill(failure, notice('bad', error.message));
+      fill(failure, notice('bad', error.message, error.unanswered && 'It may have carried out the request.'));
     }
-    confirm.disabled = false;
+    setBusy(false);
   }
-  const box = h('dialog', {'aria-label': title, onclose: () => box.remove()},
-    h('form.stack', {onsubmit}, h('h2', title), content, failure,
-      h('.row', h('.grow'), button(dismiss, () => box.close()), confirm)));
+  const box = h('dialog', {'aria-label': title, onclose: () => box.remove(), oncancel: () => !cancel.disabled},
+    h('form.stack', {onsubmit}, h('h2', title), content, failure, h('.row', h('.grow', waiting), cancel, confirm)));
   document.querySelector('main').append(box);
   box.showModal();
 }
 
 // confirmDeletion calls remove once the user has typed the name.
 export function confirmDeletion(name, consequence, remove, action = 'Delete') {
-  dialog(`${action} ${name}?`, [h('p', consequence), input('Type the name to confirm', 'typed')], {
+  dialog(`${action} ${name}?`, [h('', consequence), input('Type the name to confirm', 'typed')], {
     action, tone: 'bad',
     submit({typed}) {
       if (typed !== name) throw new Error('The name does not match.');

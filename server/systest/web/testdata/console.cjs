@@ -1,48 +1,13 @@
 // Drives the console in Chromium and saves a screenshot of every page. TestTools_Console prepares the clusters.
 const assert = require('node:assert/strict');
-const {chromium} = require('playwright-core');
+const {
+  act, broker, call, choose, click, closed, encode, eventually, fits, go, row, run, save, see, signIn, submit, type, wide,
+} = require('./browser.cjs');
 
-const [executablePath, out, broker, secureBroker, thirdBrokerPID, mirrorBroker] = process.argv.slice(2);
+const [secureBroker, thirdBrokerPID, mirrorBroker] = process.argv.slice(5);
 const markup = '<img src=x onerror=alert(1)>';
-const timeout = 90_000; // 10,000 partitions take long on a busy machine
-const wide = {width: 1280, height: 720}, narrow = {width: 400, height: 800};
+const narrow = {width: 400, height: 800};
 let page;
-
-const go = route => page.goto(`${broker}/console/#/${route}`);
-const see = text => page.locator('body').getByText(text).filter({visible: true}).first().waitFor();
-const click = name => page.getByRole('button', {name, exact: true}).last().click();
-const type = (name, text) => page.locator(`[name=${name}]`).last().fill(text);
-const choose = (name, value) => page.locator(`select[name=${name}]`).selectOption(value);
-const save = name => page.screenshot({path: `${out}/${name}.png`});
-const row = text => page.locator('tbody tr', {hasText: text}).first();
-const act = (text, name) => row(text).getByRole('button', {name, exact: true}).click();
-const closed = () => page.locator('dialog').waitFor({state: 'detached'});
-const encode = data => Buffer.from(data).toString('base64');
-
-async function call(path, body, method = 'POST') {
-  const response = await fetch(broker + path,
-    body && {method, headers: {'Content-Type': 'application/json'}, body: JSON.stringify(body)});
-  assert(response.ok, await response.clone().text());
-  return response.json();
-}
-
-// eventually repeats task until it succeeds.
-async function eventually(task) {
-  for (const deadline = Date.now() + timeout; ; await page.waitForTimeout(200)) {
-    try {
-      return await task();
-    } catch (error) {
-      if (Date.now() > deadline) throw error;
-    }
-  }
-}
-
-// submit fills in the open dialog, saves a screenshot if it has a name, and clicks a button.
-async function submit(fields, action, name) {
-  for (const [field, text] of Object.entries(fields)) await type(field, text);
-  if (name) await save(name);
-  await page.locator('dialog').getByRole('button', {name: action, exact: true}).click();
-}
 
 // visit saves a page in both sizes. Only its tables may be wider than the window.
 async function visit(route, text) {
@@ -56,19 +21,6 @@ async function visit(route, text) {
   await page.setViewportSize(wide);
   assert(width <= narrow.width, `${route} is ${width} pixels wide`);
   assert.equal(await page.locator('main img, [role=alert] .notice').count(), 0, route);
-}
-
-// fits saves a screenshot, and fails if the page or one of its tables is wider than the window.
-async function fits(name) {
-  await save(name);
-  assert.deepEqual(await page.locator('html, .scroll, .diff, dialog').evaluateAll(all =>
-    all.filter(e => e.scrollWidth > e.clientWidth).map(e => e.className || e.tagName)), [], name);
-}
-
-async function signIn(user, password) {
-  await type('user', user);
-  await type('password', password);
-  await click('Sign in');
 }
 
 const steps = {
@@ -140,7 +92,7 @@ const steps = {
     await click('Publish');
     await see('2 shown');
     await page.locator('tbody button').last().click();
-    await see(`${markup}: ${markup}`);
+    await page.locator('dialog tr', {hasText: markup + markup}).waitFor();
     assert.equal(await page.locator('main img').count(), 0);
     await Promise.all([page.waitForEvent('download'), click('Download value')]);
     await page.locator('tbody button').first().click();
@@ -199,6 +151,8 @@ const steps = {
     await page.locator('tr', {hasText: /^retention\.ms/}).getByRole('button').click();
     await type('value', '7200000');
     await click('Apply');
+    await submit({typed: 'scratch'}, 'Shorten');
+    await closed();
     await see('2 h');
     await page.evaluate(() => scrollTo(0, 0));
     await fits('configuration');
@@ -534,22 +488,4 @@ const steps = {
   },
 };
 
-(async () => {
-  const browser = await chromium.launch({executablePath, args: ['--disable-gpu']}), problems = [];
-  page = await browser.newPage({viewport: wide});
-  page.setDefaultTimeout(timeout);
-  page.on('pageerror', error => problems.push(error.stack));
-  page.on('console', m => m.type() === 'error' && !m.text().includes('status of') && problems.push(m.text()));
-  page.on('request', r => r.url().includes('//127.0.0.1:') || problems.push(`external request to ${r.url()}`));
-  for (const [name, step] of Object.entries(steps)) {
-    const began = Date.now();
-    await step().catch(error => {
-      problems.push(`${name}: ${error.stack}`);
-      return save(`failed-${name}`);
-    });
-    console.log(`${name}: ${Date.now() - began} ms`);
-  }
-  await browser.close();
-  console.log(problems.join('\n'));
-  process.exitCode = problems.length ? 1 : 0;
-})();
+run(steps, opened => { page = opened; });

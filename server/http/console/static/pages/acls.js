@@ -36,6 +36,7 @@ function add(view, principal, done) {
     submit(v) {
       const acl = {name: 'kafka-cluster', pattern_type: 'LITERAL', ...v};
       const body = [...boxes.querySelectorAll(':checked')].map(box => ({...acl, operation: box.value}));
+      if (!body.length) throw new Error('Choose at least one operation.');
       return view.api('api/acls', {body}).then(done);
     },
   });
@@ -55,7 +56,7 @@ export function render(view, principal) {
     column('Resource', resourceOf),
     column('Name', a => a.name, (name, a) => [prefixed(a) && badge('Prefix'), code(name)], 'narrow'),
     column('Host', a => a.host, host => code(host)),
-    rowActions(acl => button('Delete', () => remove(acl), 'link.bad')),
+    rowActions(acl => view.onCluster('ALTER', button('Delete', () => remove(acl), 'link.bad'))),
   ], async filter => {
     const result = await view.api(path`api/acls?filter=${filter}`);
     fill(notices, !result.enforced && notice('warn', 'This cluster has no authorizer',
@@ -63,5 +64,5 @@ export function render(view, principal) {
     create.hidden = !result.enforced;
     return result;
   }, {sort: 0, filter: principal, empty: 'There are no ACLs.'});
-  view.show({title, actions: create}, notices, list);
+  view.show({title, actions: view.onCluster('ALTER', create)}, notices, list);
 }

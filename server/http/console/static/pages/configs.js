@@ -20,7 +20,7 @@ export function byPrecedence(configs, nameOf) {
 }
 
 export function configValue(name, value) {
-  const readable = value >= 1000 && value < 2 ** 53 &&
+  const readable = value >= (name.endsWith('.ms') ? 1 : 1000) && value < 2 ** 53 &&
     (name.endsWith('.ms') ? seconds(value / 1000) : name.endsWith('.bytes') && bytes(Number(value)));
   return [code(value || null, 'empty'), readable && h('span.muted', '\u2003', readable)];
 }

@@ -74,7 +74,8 @@ function renderLetters(view, topic) {
   Object.assign(show, {ariaLabel: 'Show', onchange: refresh});
   group.onchange = refresh;
   view.show({title: topic, parent: link('#/dead-letters', title), actions: [
-    button('Refresh', refresh), button('Redrive', () => redrive(view, topic, refresh), 'primary'),
+    button('Refresh', refresh),
+    view.offer('WRITE', 'TOPIC', '', button('Redrive', () => redrive(view, topic, refresh), 'primary')),
   ]}, notices, list);
   refresh(); // not polled, because each load reads the topic from its start
 }

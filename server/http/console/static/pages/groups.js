@@ -6,7 +6,7 @@ import {
   badge, button, code, column, confirmDeletion, dependent, dialog, fill, h, input, label, link, notice, numeric,
   select, table, tile,
 } from '../ui.js';
-import {stateBadge} from './consumers.js';
+import {lagColumns, lagOf, stateBadge, timeLagOf} from './consumers.js';
 import {topicLink} from './topics.js';
 
 export const title = 'Groups';
@@ -22,8 +22,7 @@ export function render(view, name) {
       [stateBadge(state), g.warnings && badge('Retention risk', 'bad'), g.error && badge('Unavailable', 'warn')]),
     column('Topics', g => g.topics.join(', '), String, 'narrow'),
     numeric('Members', g => g.members),
-    numeric('Lag', g => g.lag),
-    numeric('Time lag', g => g.lag_seconds, seconds),
+    ...lagColumns,
   ], async filter => {
     const result = await view.api(path`api/groups?filter=${filter}`);
     fill(notices, result.incomplete && notice('warn', 'Some groups may be missing', 'A coordinator is unavailable.'));
@@ -76,7 +75,7 @@ function renderGroup(view, name) {
   const partitions = table('Offsets', [
     column('Topic', p => p.topic, topicLink),
     numeric('Partition', p => p.partition, String),
-    numeric('Position', p => p.committed),
+    numeric('Position', p => p.committed, n => n == null ? badge('No commit', 'warn') : count(n)),
     numeric('High watermark', p => p.end),
     numeric('Lag', p => p.lag),
     numeric('Time lag', p => p.lag_seconds, seconds),
@@ -102,24 +101,32 @@ function renderGroup(view, name) {
     await view.api(url, {method: 'DELETE'});
     location.hash = '#/groups';
   });
-  const actions = [button('Reset offsets', () => reset(view, group)), button('Delete group', remove, 'bad')];
-  actions[0].hidden = true;
+  const resetButton = Object.assign(button('Reset offsets', () => reset(view, group)), {hidden: true});
+  const actions = [
+    view.offer('READ', 'GROUP', name, resetButton),
+    view.offer('DELETE', 'GROUP', name, button('Delete group', remove, 'bad')),
+  ];
   view.show({title: name, parent: link('#/groups', title), actions}, warnings, tiles, lag, partitions, members,
     streams);
   view.poll(async () => {
     group = await view.api(url);
-    actions[0].hidden = group.type === 'share';
+    resetButton.hidden = group.type === 'share';
     const blocked = group.partitions.find(p => p.dead_letters_blocked)?.dead_letters_blocked;
     fill(warnings, group.warnings?.map(text => notice('bad', 'Retention may delete unread records', text,
       ' Start or add consumers, or raise the topic’s retention.')),
+    group.unread > 0 && notice('warn', `${count(group.unread)} records are in partitions without a committed offset`,
+      'The group reads them only if it starts at the earliest offset. The chart leaves them out.'),
     group.state === 'NotReady' && notice('warn', 'No task can run',
       'A topic of the topology is missing or has the wrong number of partitions. The application’s log names it.'),
     blocked && notice('bad', 'Dead letters cannot be written', blocked));
-    fill(tiles, tile('State', group.state), tile('Type', group.type), tile('Lag', count(group.lag)),
-      tile('Time lag', seconds(group.lag_seconds)), tile('Coordinator', `Broker ${group.coordinator}`));
+    fill(tiles, tile('State', group.state), tile('Type', group.type), tile('Lag', count(lagOf(group))),
+      tile('Time lag', timeLagOf(group)), tile('Coordinator', `Broker ${group.coordinator}`));
     const largest = Object.entries(group.history).sort(([, a], [, b]) => b.at(-1).lag - a.at(-1).lag).slice(0, 5);
     lag.show(Object.fromEntries(largest.sort().map(([topic, all]) => [topic, all.map(s => [s.time, s.lag])])));
-    partitions.show(group.partitions);
+    const uncommitted = group.uncommitted_partitions ?? [], key = p => `${p.topic}-${p.partition}`;
+    const listed = new Set(uncommitted.map(key));
+    partitions.show([...group.partitions.filter(p => !listed.has(key(p))), ...uncommitted]
+      .sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition));
     members.show(group.members);
     if (group.type !== 'streams') return fill(streams);
     tasks.show(group.members);

@@ -47,6 +47,6 @@ export function render(view) {
     actions.show(status?.actions ?? []);
   }
   pause.hidden = resume.hidden = true;
-  view.show({title, actions: [pause, resume]}, notices, tiles, waits, actions);
+  view.show({title, actions: view.onCluster('ALTER_CONFIGS', [pause, resume])}, notices, tiles, waits, actions);
   view.poll(load);
 }

@@ -1,34 +1,13 @@
 // The message browser.
 import {path} from '../api.js';
-import {bytes, count, indented, time} from '../format.js';
+import {count, time} from '../format.js';
 import {
-  badge, button, code, column, dependent, dialog, fill, h, input, label, notice, select, table, values,
+  badge, button, code, column, data, dependent, dialog, fill, h, input, label, notice, select, table, values,
 } from '../ui.js';
+import {inspect, schema} from './message.js';
 
 const maxKept = 2000; // messages in the browser's memory
 const wanted = 50, maxPages = 20; // one search ends after this many messages or requests
-
-const schema = field => field.schema != null && badge(`Schema ${field.schema}`, 'info');
-
-function inspect(view, topic, m) {
-  const part = (name, field) => [
-    h('.row', h('b', name), h('span.muted', bytes(field.bytes)), schema(field)),
-    field.text == null ? code(null) : h('pre', indented(field.text)),
-  ];
-  async function download() {
-    const read = await view.api(path`../topics/${topic}/messages?partition=${m.partition}&offset=${m.offset}` +
-      '&max_bytes=1');
-    if (read?.messages[0].offset !== m.offset) throw new Error('The message has been deleted.');
-    const data = Uint8Array.from(atob(read.messages[0].value), c => c.charCodeAt(0));
-    const href = URL.createObjectURL(new Blob([data], {type: 'application/octet-stream'}));
-    h('a', {href, download: `${topic}-${m.partition}-${m.offset}.bin`}).click();
-    URL.revokeObjectURL(href);
-  }
-  dialog(`Partition ${m.partition}, offset ${m.offset}`, [
-    h('p.muted', time(m.timestamp)), part('Key', m.key), part('Value', m.value),
-    m.headers && [h('b', 'Headers'), h('pre', m.headers.map(([name, value]) => `${name}: ${value}`).join('\n'))],
-  ], {action: m.value.text != null && 'Download value', dismiss: 'Close', submit: download});
-}
 
 const examples = {
   'value.customer.country == "DE"': 'A field of JSON, Avro or Protobuf',
@@ -46,24 +25,27 @@ function explainFilters() {
     [h('dt', code(example)), h('dd.muted', meaning)])), {dismiss: 'Close'});
 }
 
-// messages starts with the newest messages, or at an offset of a partition.
+// messages starts with the search in the address, at an offset of a partition, or with the newest messages.
 export function messages(view, topic, partition, offset) {
   let search;
-  const from = select('from', {
+  const modes = {
     newest: 'Newest first', beginning: 'From the beginning', offset: 'From an offset', time: 'From a time',
     tail: 'Live tail',
-  });
-  if (offset) from.value = 'offset';
+  };
+  const given = view.query.has('from') ? Object.fromEntries(view.query) : {from: offset && 'offset', partition, offset};
+  const from = Object.assign(select('from', modes), {value: Object.hasOwn(modes, given.from) ? given.from : 'newest'});
+  const localTime = given.time && time(Number(given.time)).replace(' ', 'T');
   const form = h('form.stack', {onsubmit(event) { event.preventDefault(); start(); }}, h('.row',
     label('Show', from),
     dependent(from, {
-      offset: input('Offset', 'offset', {type: 'number', min: 0, required: true, value: offset}),
-      time: input('Local time', 'time', {type: 'datetime-local', step: 1, required: true}),
+      offset: input('Offset', 'offset', {type: 'number', min: 0, required: true, value: given.offset}),
+      time: input('Local time', 'time', {type: 'datetime-local', step: 1, required: true, value: localTime}),
     }),
-    input('Partition', 'partition', {type: 'number', min: 0, placeholder: 'All', value: partition}),
-    h('.grow.search', input('Key, value or header contains', 'filter', {type: 'search'}))),
+    input('Partition', 'partition', {type: 'number', min: 0, placeholder: 'All', value: given.partition}),
+    h('.grow.search', input('Key, value or header contains', 'filter', {type: 'search', value: given.filter}))),
   h('.row', h('.grow.search', input('Filter on fields', 'where', {
     type: 'search', class: 'source', spellcheck: 'false', placeholder: 'value.cents > 5000 && headers.source == "shop"',
+    value: given.where,
   })), button('Examples', explainFilters), h('button.primary', 'Search')));
   const notices = h('.stack'), progress = h('.row.pager.muted', {hidden: true});
   const status = h('span.muted', {role: 'status'}), more = button('Load more', () => view.attempt(load));
@@ -73,40 +55,47 @@ export function messages(view, topic, partition, offset) {
     column('Time', m => m.timestamp, (ms, m) => button(time(ms), () => inspect(view, topic, m), 'link')),
     column('Partition', m => m.partition, String, 'number'),
     column('Offset', m => m.offset, String, 'number'),
-    column('Key', m => m.key.text ?? '', (_, m) => code(m.key.text?.slice(0, 100)), 'narrow'),
+    column('Key', m => m.key.text ?? '', (_, m) => data(m.key), 'narrow'),
     column('Value', m => m.value.text ?? '',
-      (_, m) => [schema(m.value), code(m.value.text?.slice(0, 300), 'tombstone')], 'wide'),
+      (_, m) => [schema(m.value), data(m.value, 'tombstone')], 'wide'),
   ], {tools: [status, more, pause], empty});
   list.firstChild.after(progress);
 
   function describe() {
-    const s = search;
-    fill(status, s.live && !s.paused && s.body.cursor && badge('Live', 'good'),
-      s.unavailable > 0 && badge(`${count(s.unavailable)} partitions unavailable`, 'warn'),
-      s.busy && !s.live && 'Searching… ', `${count(s.rows.length)} shown, ${count(s.scanned)} read`,
-      s.skipped > 0 && `, ${count(s.skipped)} skipped to keep up`);
-    fill(empty, s.failed ? 'The search has failed.' : s.body.cursor ? 'No messages so far.' : 'Searching…');
+    const s = search, started = Boolean(s.body.cursor), filtered = s.body.filter || s.body.where;
+    const following = s.live && started && !s.paused;
+    fill(status, following && (s.failed ? badge('Interrupted', 'bad') :
+      s.more ? badge(`${count(s.remaining)} behind`, 'warn') : badge('Live', 'good')),
+    s.unavailable > 0 && badge(`${count(s.unavailable)} partitions unavailable`, 'warn'),
+    s.busy && !s.live && 'Searching… ', `${count(s.rows.length)} shown, ${count(s.scanned)} read`);
+    fill(empty, s.failed ? 'The search has failed.' : !started || s.busy && !s.live ? 'Searching…' :
+      s.live || s.more ? 'No messages so far.' : filtered ? 'No message matches.' : 'There are no such messages.');
     more.hidden = s.live || s.busy || !s.more;
-    const filtered = s.body.filter || s.body.where;
     fill(progress, s.more ? `${count(s.remaining)} offsets have not been searched yet. Load more continues from here.` :
-      s.remaining > 0 ? `${count(s.remaining)} offsets wait for an open transaction, and were not searched.` :
+      s.pending > 0 ? 'The other offsets have been searched completely.' :
         s.unavailable > 0 ? 'The other partitions have been searched completely.' : 'The search is complete.',
-    ).hidden = !filtered || s.live || s.busy || !s.body.cursor;
+    ).hidden = !filtered || s.live || s.busy || s.failed || !started;
     fill(notices, s.opaque > 0 && notice('warn', `No fields were found in ${count(s.opaque)} of the records`,
-      'Their key or value is not JSON, and has no schema that you may read. The filter takes their fields as null.'));
+      'Their key or value is not JSON, and has no schema that you may read. The filter takes their fields as null.'),
+    s.pending > 0 && notice('info', `${count(s.pending)} offsets wait for an open transaction`,
+      'Their records can be read once it ends.'),
+    s.deleted > 0 && notice('warn', `${count(s.deleted)} offsets were deleted before they could be read`),
+    s.recreated && notice('info', 'The topic was deleted and created again', 'The tail follows the new one.'),
+    s.dropped > 0 && notice('info', `The first ${count(s.dropped)} messages are no longer listed`,
+      `The list keeps the ${count(maxKept)} that were loaded last.`));
     fill(pause, s.paused ? 'Resume' : 'Pause').hidden = !s.live;
   }
 
-  function add(s, page) {
-    const order = s.live || s.body.from === 'newest' ? -1 : 1, merged = s.body.partition == null;
-    s.rows = [...s.rows, ...page.messages].slice(-maxKept);
-    s.body.cursor = page.cursor;
+  // add appends a page, which the broker has put in order.
+  function add(s, {messages, cursor, times, topic_id, began, ...page}) {
+    s.rows.push(...messages);
+    s.dropped += s.rows.splice(0, s.rows.length - maxKept).length;
+    Object.assign(s.body, {cursor, times, topic_id, began});
+    for (const sum of ['scanned', 'opaque', 'deleted']) s[sum] += page[sum];
+    for (const state of ['more', 'remaining', 'pending', 'unavailable']) s[state] = page[state];
+    s.recreated ||= page.recreated;
     s.failed = false;
-    s.scanned += page.scanned;
-    s.skipped += page.skipped;
-    s.opaque += page.opaque;
-    Object.assign(s, {more: page.more, remaining: page.remaining, unavailable: page.unavailable});
-    list.show(s.rows.toSorted((a, b) => order * (merged && a.timestamp - b.timestamp || a.offset - b.offset)));
+    list.show(s.live ? s.rows.toReversed() : s.rows);
   }
 
   async function load() {
@@ -114,13 +103,13 @@ export function messages(view, topic, partition, offset) {
     if (s.busy) return;
     s.busy = true;
     try {
-      for (let pages = 0, found = 0; pages < maxPages && found < wanted; pages++) {
+      for (let pages = 0, found = 0; pages < maxPages && (s.live ? !s.paused : found < wanted); pages++) {
         describe();
         const page = await view.api(path`api/topics/${topic}/browse`, {body: s.body});
         if (s !== search) return;
         add(s, page);
         found += page.messages.length;
-        if (s.live || !s.more) return;
+        if (!s.more) return;
       }
     } catch (error) {
       s.failed = true;
@@ -132,11 +121,14 @@ export function messages(view, topic, partition, offset) {
   }
 
   function start() {
-    const v = values(form), at = v.time ? new Date(v.time).getTime() : Number(v.offset ?? 0);
+    const v = values(form);
+    if (v.time) v.time = new Date(v.time).getTime(); // so that the address means the same in every time zone
+    view.remember(Object.entries(v).filter(([, value]) => value !== ''));
     const body = {
-      from: v.from, at, filter: v.filter, where: v.where, partition: v.partition ? Number(v.partition) : null,
+      from: v.from, at: Number(v.time ?? v.offset ?? 0), filter: v.filter, where: v.where,
+      partition: v.partition ? Number(v.partition) : null,
     };
-    search = {body, live: v.from === 'tail', rows: [], scanned: 0, skipped: 0, opaque: 0};
+    search = {body, live: v.from === 'tail', rows: [], scanned: 0, opaque: 0, deleted: 0, dropped: 0};
     list.show([]);
     view.attempt(load);
   }

@@ -29,13 +29,15 @@ export function render(view) {
   const throughput = chart('Throughput', byteRate, 1000), latency = chart('Produce latency', seconds, 0.001);
   const gaps = h('p.muted');
   const busiest = table('Busiest topics', columns, {empty: 'There are no topics yet.'});
-  let cluster, topics;
+  let cluster, topics, internal;
   view.show({title, actions: id}, health, tiles, h('.columns', throughput, latency), gaps, busiest);
 
   function summarize() {
     const live = cluster?.brokers.filter(b => !b.fenced && !b.error).length, all = cluster?.brokers.length;
     fill(tiles, tile('Brokers online', cluster ? `${live} of ${all}` : '–', live < all ? 'bad' : ''),
-      tile('Topics', count(topics?.length)), tile('Partitions', count(total(topics, t => t.partitions))),
+      tile('Topics', count(topics?.length)),
+      tile('Partitions', [count(total(topics, t => t.partitions)),
+        internal > 0 && h('small.muted', ` + ${count(internal)} internal`)]),
       tile('Records per second', count(total(topics, t => t.rate))),
       tile('Size of one replica', bytes(total(topics, t => t.bytes))));
   }
@@ -60,6 +62,7 @@ export function render(view) {
     latency.show({p50: series('p50'), p99: series('p99')});
   });
   pollTopics(view, all => {
+    internal = total(all.filter(t => t.internal), t => t.partitions);
     topics = all.filter(t => !t.internal).sort((a, b) => b.rate - a.rate || b.end - a.end);
     busiest.show(topics.slice(0, 5));
     summarize();

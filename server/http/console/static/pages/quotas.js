@@ -51,7 +51,8 @@ export function render(view) {
     column('Applies to', q => parts(q.entity).map(kind => `${kind} ${q.entity[kind] ?? ''}`).join(),
       (_, q) => describe(q.entity)),
     ...keys.map(k => numeric(k.title, q => q.quotas[k.key], n => n == null ? '–' : k.format(n))),
-    rowActions(q => button('Edit', () => edit(view, q, list.refresh), 'link')),
+    rowActions(q => view.onCluster('ALTER_CONFIGS', button('Edit', () => edit(view, q, list.refresh), 'link'))),
   ], filter => view.api(path`api/quotas?filter=${filter}`), {sort: 0, empty: 'There are no quotas.'});
-  view.show({title, actions: button('Set quotas', () => edit(view, {}, list.refresh), 'primary')}, list);
+  const set = button('Set quotas', () => edit(view, {}, list.refresh), 'primary');
+  view.show({title, actions: view.onCluster('ALTER_CONFIGS', set)}, list);
 }

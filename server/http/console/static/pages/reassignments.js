@@ -57,9 +57,10 @@ export function render(view) {
     numeric('Size', m => m.bytes, bytes),
     numeric('Copied', progress, percent),
     column('', progress, fraction => bar(fraction)),
-    rowActions(m => button('Cancel', () => cancel(m), 'link.bad')),
+    rowActions(m => view.onCluster('ALTER', button('Cancel', () => cancel(m), 'link.bad'))),
   ], filter => view.api(path`api/reassignments?filter=${filter}`),
   {sort: 0, interval: 3000, empty: 'No partition is moving.'});
-  view.show({title, actions: button('Move replicas', () => plan(view, list.refresh), 'primary')}, list,
+  const move = button('Move replicas', () => plan(view, list.refresh), 'primary');
+  view.show({title, actions: view.onCluster('ALTER', move)}, list,
     h('p.muted', 'To balance the whole cluster with a throttle, run ', code('highwater cluster rebalance'), '.'));
 }

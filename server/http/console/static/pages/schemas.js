@@ -28,6 +28,8 @@ function register(view, base) {
   ], {
     action: 'Register',
     async submit({subject = base.subject, type, schema}) {
+      if (!base) subject = subject.trim(); // The registry would keep a space, and no topic would match.
+      if (!base && /\p{Cf}/u.test(subject)) throw new Error('The subject has an invisible character: type it again.');
       const body = {schemaType: type, schema, references: base?.references};
       await view.api(path`../subjects/${subject}/versions`, {body});
       view.open(path`#/schemas/${subject}`);
@@ -62,8 +64,8 @@ export function render(view, subject, version, base) {
   }, {sort: 0, placeholder: 'Filter by prefix', interval: 15000, empty: 'There are no schemas that you may see.'});
   const compatibility = async () => setCompatibility(view, (await view.api('../config')).compatibilityLevel);
   view.show({title, actions: [
-    button('Default compatibility', () => view.attempt(compatibility)),
-    button('Register schema', () => register(view), 'primary'),
+    view.onCluster('ALTER_CONFIGS', button('Default compatibility', () => view.attempt(compatibility))),
+    view.offer('WRITE', 'TOPIC', '', button('Register schema', () => register(view), 'primary')),
   ]}, list);
 }
 
@@ -104,10 +106,13 @@ async function renderSubject(view, subject, version = 'latest', base = '') {
     column('Subject', r => r.subject, (name, r) => link(path`#/schemas/${name}/${r.version}`, name)),
     numeric('Version', r => r.version, String),
   ]).show(schema.references);
+  // A subject has the ACLs of its topic. In a context, it can have those of either of two.
+  const topic = subject.startsWith(':') ? '' : subject.replace(/-(key|value)$/, '');
+  const offer = (operation, element) => view.offer(operation, 'TOPIC', topic, element);
   view.show({...heading, actions: [
-    button('Add version', () => register(view, schema)),
-    button('Compatibility', () => setCompatibility(view, compatibilityLevel, subject)),
-    button('Delete subject', remove, 'bad'),
+    offer('WRITE', button('Add version', () => register(view, schema))),
+    offer('ALTER_CONFIGS', button('Compatibility', () => setCompatibility(view, compatibilityLevel, subject))),
+    offer('DELETE', button('Delete subject', remove, 'bad')),
   ]},
   h('.tiles', tile('Type', types[typeOf(schema)]), tile('Versions', count(numbers.length)),
     tile('Schema ID', schema.id), tile('Compatibility', compatibilityLevel.toLowerCase().replace('_', ' '))),

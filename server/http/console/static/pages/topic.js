@@ -1,13 +1,14 @@
 // The tabs of one topic.
-import {base64, path} from '../api.js';
-import {byteRate, bytes, compact, count, percent} from '../format.js';
+import {path} from '../api.js';
+import {byteRate, bytes, compact, count, percent, withoutUnit} from '../format.js';
 import {
-  badge, bar, button, code, column, confirmDeletion, dialog, fill, h, input, label, link, notice, numeric, rowActions,
+  badge, bar, button, column, confirmDeletion, data, dialog, fill, h, input, link, notice, numeric, rowActions,
   select, table, tile, twoLines,
 } from '../ui.js';
 import {byPrecedence, configValue, sourceColumn} from './configs.js';
 import {consumers} from './consumers.js';
 import {messages} from './messages.js';
+import {publish} from './publish.js';
 import {tiering} from './tiering.js';
 import {openTransactions} from './transactions.js';
 
@@ -39,11 +40,11 @@ export function rates(key) {
 
 function partitions(view, name) {
   const tiles = h('.tiles'), traffic = h('.tiles'), note = h('p.muted'), withRates = rates(p => p.partition);
-  const tones = {'Offline': 'bad', 'Under-replicated': 'warn', 'In sync': 'good'};
+  const refusal = h('.stack'), tones = {'Offline': 'bad', 'Rejects writes': 'bad', 'Under-replicated': 'warn', 'In sync': 'good'};
   const list = table('Partitions', [
     column('Partition', p => p.partition),
-    column('State', p => p.leader < 0 ? 'Offline' : p.isr.length < p.replicas.length ? 'Under-replicated' : 'In sync',
-      state => badge(state, tones[state])),
+    column('State', p => p.leader < 0 ? 'Offline' : p.unwritable ? 'Rejects writes' :
+      p.isr.length < p.replicas.length ? 'Under-replicated' : 'In sync', state => badge(state, tones[state])),
     column('Leader', p => p.leader, node => node < 0 ? '–' : node),
     column('Replicas', p => p.replicas.join(),
       (_, p) => p.replicas.map(node => badge(node, p.isr.includes(node) ? '' : 'bad'))),
@@ -56,6 +57,9 @@ function partitions(view, name) {
   view.poll(async () => {
     const topic = await view.api(path`api/topics/${name}`), rows = withRates(topic.partitions);
     const tiered = rows[0].tiered;
+    const refusing = rows.filter(p => p.unwritable);
+    fill(refusal, refusing.length > 0 &&
+      notice('bad', `${count(refusing.length)} of ${count(rows.length)} partitions reject writes`, refusing[0].refusal));
     fill(note, topic.compacted && compactionNote);
     fill(tiles, tile('Partitions', count(rows.length)),
       tile(topic.compacted ? 'Records, at most' : 'Records', count(total(rows, records))),
@@ -66,7 +70,7 @@ function partitions(view, name) {
       tile('Errors per second', compact(topic.traffic?.errors)));
     list.show(rows);
   });
-  return [tiles, traffic, note, list];
+  return [refusal, tiles, traffic, note, list];
 }
 
 function hot(view, name) {
@@ -79,7 +83,7 @@ function hot(view, name) {
     column('', p => p.share, (share, p) => bar(share, p.hot ? 'warn' : 'info')),
   ], {empty});
   const keys = table(['Heaviest keys', h('span.muted', ' in a sample')], [
-    column('Key', k => k.key, key => code(key, 'no key'), 'narrow'),
+    column('Key', k => k.key, (text, k) => data({text, binary: k.binary}, 'no key'), 'narrow'),
     numeric('Partition', k => k.partition),
     numeric('Share of it', k => k.share, percent),
     numeric('Mean size', k => k.bytes / k.records, bytes),
@@ -103,42 +107,56 @@ function hot(view, name) {
 function configuration(view, name) {
   const url = path`api/topics/${name}/configs`;
   const load = async () => list.show(byPrecedence(await view.api(url), s => s.name));
+  function confirmLoss(body, loss) {
+    const amount = `${loss.upper_bound ? 'up to ' : ''}${count(loss.offsets)} of ${count(loss.total_offsets)} records`;
+    confirmDeletion(name, [
+      notice('bad', `This deletes ${amount} now, and permanently`, `${loss.reasons.join('; ')}.`,
+        loss.uncounted_partitions > 0 && ` ${count(loss.uncounted_partitions)} unavailable partitions are not counted.`),
+      `${body.name} becomes `, body.value == null ? 'the default' : configValue(body.name, body.value),
+    ], () => view.api(url, {body: {...body, confirmed: true}}).then(load), 'Shorten');
+  }
   function edit(setting) {
+    const hint = h('p'), example = {ms: ', such as 7d', bytes: ', such as 10 GB'}[setting.name.split('.').at(-1)] ?? '';
+    const read = text => withoutUnit(setting.name, text) || null;
+    const oninput = ({target}) => fill(hint, target.value && configValue(setting.name, read(target.value)));
     dialog(`Change ${setting.name}?`, [
-      /retention|cleanup|compaction|unclean|remote/.test(setting.name) &&
-        notice('warn', 'This setting can delete records permanently'),
-      input('Value (empty restores the default)', 'value', {value: setting.value}),
+      setting.name.startsWith('unclean') && notice('warn', 'An unclean election loses acknowledged records'),
+      input(`Value${example} (empty restores the default)`, 'value', {value: setting.value, oninput}), hint,
     ], {
       action: 'Apply',
-      submit: ({value}) => view.api(url, {body: {name: setting.name, value: value || null}}).then(load),
+      async submit({value}) {
+        const body = {name: setting.name, value: read(value)}, {loss} = await view.api(url, {body});
+        return loss ? confirmLoss(body, loss) : load();
+      },
     });
   }
   const list = table('Configuration', [
     column('Name', s => s.name, String, 'name'),
     column('Value', s => s.value ?? '', (value, s) => configValue(s.name, value), 'prose'),
     sourceColumn,
-    rowActions(s => button('Edit', () => edit(s), 'link')),
+    rowActions(s => view.offer('ALTER_CONFIGS', 'TOPIC', name, button('Edit', () => edit(s), 'link'))),
   ], {search: true});
   view.poll(load);
   return list;
 }
 
-function publish(view, name) {
-  dialog(`Publish to ${name}`, [
-    input('Key (optional)', 'key'), label('Value', h('textarea', {name: 'value', rows: 6})),
+function addPartitions(view, name) {
+  dialog(`Add partitions to ${name}?`, [
+    h('p', 'Partitions cannot be removed again. Existing records stay where they are, so a key may go to another ' +
+      'partition from now on.'),
+    input('New total', 'partitions', {type: 'number', min: 2, required: true}),
   ], {
-    action: 'Publish',
-    async submit({key, value}) {
-      await view.api(path`../topics/${name}/messages`, {body: {messages: [{key: key || null, value: base64(value)}]}});
-      view.open(path`#/topics/${name}/messages`);
-    },
+    action: 'Add',
+    submit: ({partitions}) => view.api(path`api/topics/${name}/partitions`, {body: {partitions: Number(partitions)}}),
   });
 }
 
+// Each tab has an ID, a title, its content, and the permission that it needs on the topic.
 const tabs = [
-  ['partitions', 'Partitions', partitions], ['messages', 'Messages', messages], ['consumers', 'Consumers', consumers],
-  ['hot', 'Hot partitions', hot], ['transactions', 'Transactions', openTransactions],
-  ['tiering', 'Tiered storage', tiering], ['configuration', 'Configuration', configuration],
+  ['partitions', 'Partitions', partitions], ['messages', 'Messages', messages, 'READ'],
+  ['consumers', 'Consumers', consumers], ['hot', 'Hot partitions', hot],
+  ['transactions', 'Transactions', openTransactions, 'READ'], ['tiering', 'Tiered storage', tiering],
+  ['configuration', 'Configuration', configuration, 'DESCRIBE_CONFIGS'],
 ];
 
 export function renderTopic(view, name, tab, ...rest) {
@@ -149,9 +167,14 @@ export function renderTopic(view, name, tab, ...rest) {
     await view.api(path`api/topics/${name}`, {method: 'DELETE'});
     location.hash = '#/topics';
   });
-  const actions = [button('Publish message', () => publish(view, name)), button('Delete topic', remove, 'bad')];
+  const offer = (operation, element) => operation ? view.offer(operation, 'TOPIC', name, element) : element;
+  const actions = [
+    offer('WRITE', button('Publish message', () => publish(view, name))),
+    offer('ALTER', button('Add partitions', () => addPartitions(view, name))),
+    offer('DELETE', button('Delete topic', remove, 'bad')),
+  ];
   view.show({title: name, parent: link('#/topics', 'Topics'), actions},
-    h('nav.tabs', tabs.map(([id, text]) =>
-      h('a', {href: path`#/topics/${name}/${id}`, 'aria-current': id === selected && 'page'}, text))),
+    h('nav.tabs', tabs.map(([id, text, , operation]) =>
+      offer(operation, h('a', {href: path`#/topics/${name}/${id}`, 'aria-current': id === selected && 'page'}, text)))),
     content(view, name, ...rest));
 }

@@ -7,13 +7,14 @@ export const title = 'Topics';
 export const icon = 'M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5';
 
 const state = t => t.offline ? `${count(t.offline)} offline` :
+  t.unwritable ? `${count(t.unwritable)} reject writes` :
   t.under_replicated ? `${count(t.under_replicated)} under-replicated` : 'In sync';
 
 export const topicLink = name => link(path`#/topics/${name}`, name);
 
 export const columns = [
   column('Topic', t => t.name, topicLink),
-  column('State', state, (text, t) => badge(text, t.offline ? 'bad' : t.under_replicated ? 'warn' : 'good')),
+  column('State', state, (text, t) => badge(text, t.offline || t.unwritable ? 'bad' : t.under_replicated ? 'warn' : 'good')),
   numeric('Partitions', t => t.partitions),
   numeric('Replicas', t => t.replicas),
   numeric('Records', records, (n, t) =>
@@ -38,6 +39,7 @@ function create(view) {
   ], {
     action: 'Create',
     async submit({name, partitions, replicas}) {
+      name = name.trim();
       await view.api('api/topics', {body: {name, partitions: Number(partitions), replicas: Number(replicas)}});
       location.hash = path`#/topics/${name}`;
     },
@@ -51,6 +53,7 @@ export function render(view, name, ...rest) {
   const list = table('All topics', columns, {search: true, sort: 0, tools: scope, empty: 'There are no topics yet.'});
   const show = () => list.show(topics.filter(t => scope.value === 'all' || !t.internal));
   Object.assign(scope, {onchange: show, ariaLabel: 'Internal topics'});
-  view.show({title, actions: button('Create topic', () => create(view), 'primary')}, list);
+  const action = button('Create topic', () => create(view), 'primary');
+  view.show({title, actions: view.offer('CREATE', 'TOPIC', '', action)}, list);
   pollTopics(view, all => { topics = all; show(); });
 }

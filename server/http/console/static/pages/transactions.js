@@ -17,7 +17,7 @@ function abortButton(view, id, done) {
     action: 'Abort', tone: 'bad',
     submit: () => view.api('api/transactions/abort', {body: {transactional_id: id}}).then(done),
   });
-  return button('Abort', abort, 'link.bad');
+  return view.offer('WRITE', 'TRANSACTIONAL_ID', id, button('Abort', abort, 'link.bad'));
 }
 
 export function render(view) {
@@ -52,7 +52,7 @@ export function openTransactions(view, topic) {
     numeric('First offset', o => o.start_offset),
     numeric('Producer', o => o.producer_id, (id, o) => [id, h('span.muted', ` epoch ${o.producer_epoch}`)]),
     rowActions(o => o.transactional_id ? abortButton(view, o.transactional_id, list.refresh) :
-      !o.id_hidden && button('Abort', () => abortHanging(o), 'link.bad')),
+      !o.id_hidden && view.onCluster('ALTER', button('Abort', () => abortHanging(o), 'link.bad'))),
   ], filter => view.api(url + path`?filter=${filter}`), {empty: 'No transaction is open.'});
   return list;
 }

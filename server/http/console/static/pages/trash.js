@@ -42,7 +42,8 @@ export function render(view) {
       t.unknown.length > 0 && h('span', {title: t.unknown[0]}, badge('Incomplete', 'warn')),
       size({bytes: local, tiered: t.remote_bytes > 0, remote_bytes: t.remote_bytes}),
     ]),
-    rowActions(t => [button('Undelete', () => undelete(view, t), 'link'), button('Purge', () => purge(t), 'link.bad')]),
+    rowActions(t => [button('Undelete', () => undelete(view, t), 'link'), button('Purge', () => purge(t), 'link.bad')]
+      .map(action => view.offer('DELETE', 'TOPIC', t.name, action))),
   ], filter => view.api(path`api/trash?filter=${filter}`), {sort: 1, order: -1, empty: 'The trash is empty.'});
   view.show({title}, list, h('p.muted',
     'Sizes count all replicas. A full disk or a limit of the trash can purge a topic earlier.'));

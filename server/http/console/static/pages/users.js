@@ -31,10 +31,12 @@ export function render(view) {
       (_, u) => u.credentials.map(c => badge(c.mechanism))),
     numeric('Iterations', u => Math.min(...u.credentials.map(c => c.iterations))),
     rowActions(u => [
-      link(path`#/acls/User:${u.name}`, 'ACLs'), button('Change password', () => setPassword(u.name), 'link'),
-      button('Delete', () => remove(u.name), 'link.bad'),
+      link(path`#/acls/User:${u.name}`, 'ACLs'),
+      view.onCluster('ALTER', [
+        button('Change password', () => setPassword(u.name), 'link'), button('Delete', () => remove(u.name), 'link.bad'),
+      ]),
     ]),
   ], filter => view.api(path`api/users?filter=${filter}`),
   {sort: 0, empty: 'There are no users. Clients with a certificate or a token do not need one.'});
-  view.show({title, actions: button('Add user', () => setPassword(), 'primary')}, list);
+  view.show({title, actions: view.onCluster('ALTER', button('Add user', () => setPassword(), 'primary'))}, list);
 }
