@@ -203,7 +203,7 @@ var policy = []row{
 	{"server/admin/process", "", "", "a command's clock and goroutines are independent of what it does"},
 	{"server/admin/groups", "core/metadata core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
-	{"server/admin/logs", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
+	{"server/admin/logs", "core/event core/metadata core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"the log reader is a Kafka client"},
 	{"server/sasl", "core/event core/metadata net/kafka server/blocking server/config",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose golang.org/x/oauth2",
@@ -217,8 +217,11 @@ var policy = []row{
 		"github.com/twmb/franz-go", "rebalancing is a Kafka client, which shares the planner with the core"},
 	{"server/admin/bundle", "server/admin server/admin/* server/diagnostics",
 		"github.com/twmb/franz-go golang.org/x/sync", "a bundle is collected by a Kafka client"},
-	{"server/clusterfile", "core/broker core/event core/metadata server/config", "go.yaml.in/yaml",
+	{"server/clusterfile", "core/broker core/event core/metadata server/config",
+		"go.yaml.in/yaml github.com/dustin/go-humanize",
 		"a cluster file is checked by the definitions of the configs, without a cluster"},
+	{"server/admin/apply", "core/event core/metadata server/admin server/admin/* server/clusterfile server/diagnostics",
+		"github.com/twmb/franz-go", "a file is applied by a Kafka client"},
 	{"server/admin/export", "core/metadata server/admin server/clusterfile server/config", "github.com/twmb/franz-go",
 		"a cluster is exported by a Kafka client"},
 	{"server/admin/transactions", "server/admin", "github.com/twmb/franz-go",
@@ -277,7 +280,7 @@ var policy = []row{
 	{"server/http/*", "core/acl core/event core/fair core/metadata core/record net/kafka server/admin " +
 		"server/admin/* server/diagnostics server/diagnostics/finding server/http/* server/metrics server/sasl " +
 		"server/schema",
-		"github.com/twmb/franz-go github.com/go-json-experiment/json",
+		"github.com/twmb/franz-go github.com/go-json-experiment/json golang.org/x/text",
 		"HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics",
 		"core/event core/metadata core/store core/shard core/log/tier core/broker core/mirror core/wire net/kafka " +

@@ -23,6 +23,7 @@ import (
 var clientArguments = map[string][]string{
 	"acl add":                   {"--user bob --operation read --topic t"},
 	"acl delete":                {"--user bob"},
+	"apply":                     {"DIR/cluster.yaml"},
 	"backup create":             {"--to file://DIR/backups --retry-for 1s"},
 	"backup restore":            {"t --from file://DIR/backups --as restored --retry-for 1s"},
 	"bench consume":             {benchArguments + " --fill 10kB"},
@@ -131,7 +132,8 @@ func startSecuredBroker(t *testing.T) *securedBroker {
 	login := "security.protocol=SASL_PLAINTEXT\nsasl.password=secret\nsasl.username="
 	for name, text := range map[string]string{
 		"keystore": string(keystore), "ca": string(ca.PEM()), "password": "secret", "schema.avsc": `"string"`,
-		"admin": login + "admin", "alice": login + "alice", "stranger": login + "stranger", "plaintext": "",
+		"cluster.yaml": "{topics: {applied: {}}, acls: [], quotas: []}",
+		"admin":        login + "admin", "alice": login + "alice", "stranger": login + "stranger", "plaintext": "",
 		"tls": "security.protocol=SSL\nssl.truststore.location=DIR/ca", "distrustful": "security.protocol=SSL",
 		"server": fmt.Sprintf("listeners=SASL_PLAINTEXT://%s,SSL://%s\nhttp.listener=%s\n", b.sasl, b.tls, b.http) +
 			"ssl.keystore.location=DIR/keystore\nsasl.bootstrap.password.file=DIR/password\nlog.dirs=DIR/data\n" +

@@ -8,10 +8,10 @@ import (
 	"github.com/highwater-log/highwater/server/admin/process"
 )
 
-// timeoutMillis returns the timeout of a request that lets the broker wait until shortly before the deadline of ctx, so
+// TimeoutMillis returns the timeout of a request that lets the broker wait until shortly before the deadline of ctx, so
 // that the broker's response still arrives in time. Without a deadline, it is 15 s. A broker waits at most
 // event.DefaultTimeout for the controller, whatever the request allows.
-func timeoutMillis(ctx context.Context) int32 {
+func TimeoutMillis(ctx context.Context) int32 {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return 15_000

@@ -28,7 +28,7 @@ func DeleteRecords(
 		return nil, err
 	}
 	req := &kmsg.DeleteRecordsRequest{
-		TimeoutMillis: timeoutMillis(ctx), Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic}},
+		TimeoutMillis: TimeoutMillis(ctx), Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic}},
 	}
 	for _, p := range partitions {
 		if p < 0 || int(p) >= len(found) {

@@ -42,10 +42,18 @@ func CreateTopic(
 	return resp, withMessage(err, resp.ErrMessage)
 }
 
+// ValidateCreateTopic is the dry run of CreateTopic.
+func ValidateCreateTopic(
+	ctx context.Context, cl *kgo.Client, topic string, partitions int32, replicas int16, configs map[string]*string,
+) (kadm.CreateTopicResponse, error) {
+	all, err := kadm.NewClient(cl).ValidateCreateTopics(ctx, partitions, replicas, configs, topic)
+	return all[topic], withMessage(cmp.Or(err, all[topic].Err), all[topic].ErrMessage)
+}
+
 // DeleteTopic moves a topic to the trash, if there is one. A missing topic yields kerr.UnknownTopicOrPartition.
 func DeleteTopic(ctx context.Context, cl Client, topic string) error {
 	req := &kmsg.DeleteTopicsRequest{
-		TimeoutMillis: timeoutMillis(ctx), TopicNames: []string{topic},
+		TimeoutMillis: TimeoutMillis(ctx), TopicNames: []string{topic},
 		Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}},
 	}
 	resp, err := req.RequestWith(ctx, cl)
@@ -60,7 +68,7 @@ func DeleteTopic(ctx context.Context, cl Client, topic string) error {
 
 // TopicChange describes the changes that AlterTopic makes.
 type TopicChange struct {
-	Partitions   int32 // new total; 0 leaves it unchanged
+	Partitions   int32 // new total; 0 or the present total leaves it unchanged
 	Configs      []kadm.AlterConfig
 	ValidateOnly bool
 }
@@ -68,6 +76,11 @@ type TopicChange struct {
 // AlterTopic adds partitions to a topic and changes its configuration. The two requests are not atomic, so both are
 // validated before either is applied. If the broker rejects one, the error wraps a *kerr.Error.
 func AlterTopic(ctx context.Context, cl *kgo.Client, topic string, change TopicChange) error {
+	if change.Partitions > 0 { // Brokers reject the present total, so the change could not be repeated.
+		if t, err := FindTopic(ctx, cl, topic); err == nil && len(t.Partitions) == int(change.Partitions) {
+			change.Partitions = 0
+		}
+	}
 	validation := change
 	validation.ValidateOnly = true
 	if err := validation.send(ctx, cl, topic); err != nil || change.ValidateOnly {
@@ -78,7 +91,7 @@ func AlterTopic(ctx context.Context, cl *kgo.Client, topic string, change TopicC
 
 func (c TopicChange) send(ctx context.Context, cl *kgo.Client, topic string) error {
 	adm := kadm.NewClient(cl)
-	adm.SetTimeoutMillis(timeoutMillis(ctx))
+	adm.SetTimeoutMillis(TimeoutMillis(ctx))
 	updatePartitions, alterConfigs := adm.UpdatePartitions, adm.AlterTopicConfigs
 	if c.ValidateOnly {
 		updatePartitions, alterConfigs = adm.ValidateUpdatePartitions, adm.ValidateAlterTopicConfigs

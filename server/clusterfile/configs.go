@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -66,10 +67,10 @@ func IsPortable(key string) bool {
 		slices.ContainsFunc(metadata.BrokerConfigs(), func(d metadata.ConfigDef) bool { return d.Name == key })
 }
 
-func defaultSettings() *metadata.Settings {
+var defaultSettings = sync.OnceValue(func() *metadata.Settings {
 	settings, _ := metadata.NewSettings(nil, broker.LargestBatch()) // The defaults are valid.
 	return settings
-}
+})
 
 // ParseTopicConfig returns the canonical value of a topic config, or else why Highwater would reject it.
 func ParseTopicConfig(key, text string) (value, reason string) {
@@ -91,6 +92,9 @@ func (p *parser) parseStoredConfigs(v value, parse func(key, text string) (value
 	configs := map[string]string{}
 	for _, e := range p.entries(v, "configs to their values") {
 		canonical, reason := parse(e.name, p.text(e.value))
+		if reason == "" && e.node.Tag == "!!null" { // An empty list can have a meaning, such as unlimited retention.
+			reason = `the value is missing: write "" for an empty one`
+		}
 		if reason != "" {
 			p.failf(e.value, "%s", reason)
 			continue

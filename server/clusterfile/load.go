@@ -55,11 +55,25 @@ func readProperties(name string) ([]config.Setting, error) {
 
 // Parse is Load for the content of a file, and the settings of a properties file.
 func Parse(name string, data []byte, overrides []config.Setting) (*File, error) {
+	root, err := parseDocument(name, data)
+	if err != nil {
+		return nil, err
+	}
+	p := &parser{decoder: decoder{name: name}, settings: map[int32][]config.Setting{}}
+	p.parse(root, overrides)
+	if len(p.problems) > 0 {
+		return nil, p.problems
+	}
+	return &p.file, nil
+}
+
+// parseDocument returns the only document of a file. That of an empty file is absent.
+func parseDocument(name string, data []byte) (value, error) {
 	var document, second yaml.Node
 	in := yaml.NewDecoder(bytes.NewReader(data))
 	err := in.Decode(&document)
 	if errors.Is(err, io.EOF) {
-		return nil, config.Problems{{Where: name + ":1", Key: "brokers", Message: missingBrokers}}
+		return value{line: 1}, nil
 	}
 	if err == nil {
 		err = in.Decode(&second)
@@ -68,14 +82,9 @@ func Parse(name string, data []byte, overrides []config.Setting) (*File, error) 
 		err = fmt.Errorf("line %d: a second document begins: remove the ---", second.Line)
 	}
 	if !errors.Is(err, io.EOF) {
-		return nil, config.Problems{{Where: name, Message: strings.TrimPrefix(err.Error(), "yaml: ")}}
+		return value{}, config.Problems{{Where: name, Message: strings.TrimPrefix(err.Error(), "yaml: ")}}
 	}
-	p := &parser{decoder: decoder{name: name}, settings: map[int32][]config.Setting{}}
-	p.parse(value{node: document.Content[0], line: 1}, overrides)
-	if len(p.problems) > 0 {
-		return nil, p.problems
-	}
-	return &p.file, nil
+	return value{node: document.Content[0], line: 1}, nil
 }
 
 const (
@@ -92,7 +101,8 @@ type parser struct {
 
 func (p *parser) parse(root value, overrides []config.Setting) {
 	top := p.fields(root,
-		"brokers", "controllers", "voters", "configs", "topics", "expect", "dynamic_configs", "origin", "incomplete")
+		"brokers", "controllers", "voters", "configs", "topics", "expect", "dynamic_configs", "origin", "incomplete",
+		"acls", "quotas") // The last two are for ParseResources.
 	if origin := top["origin"]; origin.isSet() {
 		p.file.Origin = oneOf(&p.decoder, origin, p.text(origin), Highwater, Kafka)
 	}
@@ -209,13 +219,22 @@ func idsOf(nodes []Node) (ids []int32) {
 	return ids
 }
 
-func (p *parser) parseTopic(e entry) Topic {
+// topicFields checks the name and the keys of a topic.
+func (p *parser) topicFields(e entry) map[string]value {
 	if reason := metadata.BadTopicName(e.name); reason != "" {
 		p.failf(e.value, "the topic name is illegal: %s", reason)
 	} else if e.name == metadata.LogName {
 		p.failf(e.value, "the metadata log is not a topic: set voters instead")
 	}
-	fields, brokers := p.fields(e.value, "partitions", "replicas", "placement", "configs"), p.file.Brokers()
+	fields := p.fields(e.value, "partitions", "replicas", "placement", "configs")
+	if fields["placement"].isSet() && (fields["partitions"].isSet() || fields["replicas"].isSet()) {
+		p.failf(fields["placement"], "the topic also has partitions or replicas: keep either those or the placement")
+	}
+	return fields
+}
+
+func (p *parser) parseTopic(e entry) Topic {
+	fields, brokers := p.topicFields(e), p.file.Brokers()
 	t := Topic{
 		Name: e.name, Partitions: p.number(fields["partitions"], 1, maxPartitions, 1),
 		Replicas: p.number(fields["replicas"], 1, len(brokers), 0),
@@ -228,9 +247,6 @@ func (p *parser) parseTopic(e entry) Topic {
 		t.Partitions = len(t.Placement)
 		if t.Partitions == 0 {
 			p.failf(placement, "expected a replica list for each partition, such as [[1, 2, 3], [2, 3, 1]]")
-		}
-		if fields["partitions"].isSet() || fields["replicas"].isSet() {
-			p.failf(placement, "the topic also has partitions or replicas: keep either those or the placement")
 		}
 	} else if byDefault := p.defaultReplicas(); t.Replicas == 0 && byDefault > len(brokers) {
 		p.failf(e.value, "%s is %d, which exceeds the number of brokers: lower it, or set replicas from 1 to %d",

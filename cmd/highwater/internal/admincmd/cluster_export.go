@@ -35,23 +35,23 @@ If something cannot be read, the file and the error say what, and the exit code 
 			if err != nil {
 				return err
 			}
-			text := r.File.Format(exportComments(r)...)
-			report := map[string]any{
-				"file": text, "missing": append([]string{}, r.File.Incomplete...),
-				"omitted": append([]string{}, r.Omitted...),
-			}
-			err = o.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
-				cli.Linef(w, "%s", strings.TrimSuffix(text, "\n"))
-			})
-			if err == nil && len(r.File.Incomplete) > 0 {
-				return cli.WithCode(cli.ExitPartial, "the file is incomplete. It lacks:\n  %s",
-					strings.Join(r.File.Incomplete, "\n  "))
-			}
-			return err
+			return o.printExport(cmd.OutOrStdout(), r.File.Format(exportComments(r)...), r.File.Incomplete, r.Omitted)
 		},
 	}
 	o.addCommonFlags(cmd)
 	return cmd
+}
+
+// printExport prints the text of a file, and fails if something is missing from it. What it omits is deliberate.
+func (o *options) printExport(w io.Writer, text string, missing, omitted []string) error {
+	report := map[string]any{
+		"file": text, "missing": append([]string{}, missing...), "omitted": append([]string{}, omitted...),
+	}
+	err := o.Print(w, report, func(w io.Writer) { cli.Linef(w, "%s", strings.TrimSuffix(text, "\n")) })
+	if err == nil && len(missing) > 0 {
+		return cli.WithCode(cli.ExitPartial, "the file is incomplete. It lacks:\n  %s", strings.Join(missing, "\n  "))
+	}
+	return err
 }
 
 func exportComments(r *export.Result) []string {

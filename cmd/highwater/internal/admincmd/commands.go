@@ -13,7 +13,7 @@ import (
 // Commands returns the administrative commands, which the caller adds to the root command.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		newACL(), newBackup(), newCluster(), newDLQ(), newGroup(), newMirror(), newQuota(),
+		newACL(), newApply(), newBackup(), newCluster(), newDLQ(), newExport(), newGroup(), newMirror(), newQuota(),
 		newSchema(), newTier(), newTopic(), newTxn(), newUser(),
 	}
 }

@@ -1,15 +1,20 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/clusterfile"
 )
 
 func newTopic() *cobra.Command {
@@ -18,43 +23,98 @@ func newTopic() *cobra.Command {
 		newTopicUndelete(), newTopicPurge(), newTopicDeleteRecords(), newTopicHot())
 }
 
+// creation holds the flags of `topic create`, and is its result. A count is -1 if the user may not see it.
+type creation struct {
+	Name       string `json:"name"`
+	Partitions int32  `json:"partitions"`
+	Replicas   int16  `json:"replication_factor"`
+	Existed    bool   `json:"existed"`
+	DryRun     bool   `json:"dry_run"`
+	// Differences says in what an existing topic is not as the flags ask.
+	Differences []string `json:"differences,omitempty"`
+}
+
 func newTopicCreate() *cobra.Command {
-	var c cli.Client
-	var partitions int32
-	var replicas int16
+	var o options
+	var c creation
 	var configs []string
+	var ifNotExists bool
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",
 		Short: "Create a topic",
 		Example: `  highwater topic create orders --partitions 6
-  highwater topic create orders --config max.message.bytes=2097152`,
+  highwater topic create orders --config max.message.bytes=2097152 --if-not-exists`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, err := parseConfigs(configs)
 			if err != nil {
 				return err
 			}
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				created, err := admin.CreateTopic(ctx, cl, args[0], partitions, replicas, settings)
-				if err != nil {
-					return cli.TopicError(err, args[0])
+			c.Name, c.DryRun = args[0], o.IsDryRun()
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (*creation, error) {
+				create := admin.CreateTopic
+				if c.DryRun {
+					create = admin.ValidateCreateTopic
 				}
-				if created.NumPartitions < 0 { // the user may not describe the topic's configs
-					cli.Linef(cmd.OutOrStdout(), "created %s", args[0])
-					return nil
+				created, err := create(ctx, cl, c.Name, c.Partitions, c.Replicas, settings)
+				if ifNotExists && errors.Is(created.Err, kerr.TopicAlreadyExists) {
+					return &c, c.compare(ctx, cl, settings)
 				}
-				cli.Linef(cmd.OutOrStdout(), "created %s with %d partition(s), replication factor %d",
-					args[0], created.NumPartitions, created.ReplicationFactor)
-				return nil
-			})
+				c.Partitions, c.Replicas = created.NumPartitions, created.ReplicationFactor
+				return &c, cli.TopicError(err, c.Name)
+			}, func(w io.Writer, c *creation) { c.print(w, o.Verb("created", "create")) })
 		},
 	}
-	c.AddClientFlags(cmd)
-	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker default")
-	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1,
+	o.addCommonFlags(cmd)
+	o.AddDryRunFlag(cmd, "validate the topic without creating it")
+	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false,
+		"if the topic exists, leave it as it is, print how it differs, and exit with 0")
+	cmd.Flags().Int32VarP(&c.Partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker default")
+	cmd.Flags().Int16VarP(&c.Replicas, "replication-factor", "r", -1,
 		"replicas per partition; -1 uses the broker default")
 	cmd.Flags().StringArrayVar(&configs, "config", nil, "topic configuration as `KEY=VALUE`; may be repeated")
 	return cmd
+}
+
+// compare describes the existing topic in c.
+func (c *creation) compare(ctx context.Context, cl *kgo.Client, settings map[string]*string) error {
+	t, err := admin.FindTopic(ctx, cl, c.Name)
+	var configs map[string]string
+	if err == nil && len(settings) > 0 {
+		configs, err = admin.TopicConfigs(ctx, cl, c.Name)
+	}
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return err
+	}
+	c.Existed = true
+	if err != nil {
+		c.Partitions, c.Replicas, c.Differences = -1, -1, []string{"this user may not describe it, so it may differ"}
+		return nil
+	}
+	compare := func(what string, present, wanted any, isGiven bool) {
+		if isGiven && present != wanted {
+			c.Differences = append(c.Differences, fmt.Sprintf("%s is %v, not %v", what, present, wanted))
+		}
+	}
+	compare("the number of partitions", len(t.Partitions), int(c.Partitions), c.Partitions > 0)
+	compare("the replication factor", t.ReplicationFactor, int(c.Replicas), c.Replicas > 0)
+	for _, key := range cli.SortedKeys(settings) {
+		canonical, _ := clusterfile.ParseTopicConfig(key, *settings[key]) // An invalid value differs as it is.
+		compare(key, configs[key], cmp.Or(canonical, *settings[key]), true)
+	}
+	c.Partitions, c.Replicas = int32(len(t.Partitions)), int16(t.ReplicationFactor)
+	return nil
+}
+
+func (c *creation) print(w io.Writer, verb string) {
+	switch {
+	case c.Existed:
+		cli.Linef(w, "%s", strings.Join(append([]string{c.Name + " already exists"}, c.Differences...), "\nwarning: "))
+	case c.Partitions < 0:
+		cli.Linef(w, "%s %s", verb, c.Name)
+	default:
+		cli.Linef(w, "%s %s with %d partition(s), replication factor %d", verb, c.Name, c.Partitions, c.Replicas)
+	}
 }
 
 func parseConfigs(pairs []string) (map[string]*string, error) {

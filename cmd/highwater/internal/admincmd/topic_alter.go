@@ -1,12 +1,11 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/logs"
 )
 
 // alterOptions holds the flags of `topic alter`.
@@ -64,8 +64,8 @@ Configuration changes apply to every batch sent after the command returns.`,
 	}
 	c.AddClientFlags(cmd)
 	a.out.AddOutputFlag(cmd)
-	a.out.AddDryRunFlag(cmd, "like --validate-only; also show the present values, and what a new retention.ms expires")
-	cmd.Flags().Int32VarP(&a.partitions, "partitions", "p", 0, "new total number of partitions")
+	a.out.AddDryRunFlag(cmd, "like --validate-only; also show the present values, and the records that would be deleted")
+	cmd.Flags().Int32VarP(&a.partitions, "partitions", "p", 0, "total number of partitions; the present number changes nothing")
 	cmd.Flags().StringArrayVar(&a.set, "config", nil, "`KEY=VALUE` to set; may be repeated")
 	cmd.Flags().StringArrayVar(&a.remove, "delete-config", nil, "`KEY` to reset to the broker default; may be repeated")
 	cmd.Flags().BoolVar(&a.validateOnly, "validate-only", false, "validate the changes without applying them")
@@ -77,26 +77,20 @@ type alteration struct {
 	Name       string `json:"name"`
 	Partitions int32  `json:"partitions,omitempty"`
 	Applied    bool   `json:"applied"`
-	// Only a dry run sets these: the present values of the changed configs, and the offsets that are older than a new
-	// retention.ms. Retention deletes those as soon as their whole segment is that old.
+	// Only a dry run sets these: the present values of the changed configs, and what the topic would no longer keep.
+	// Expired is Loss.Offsets, and is also set for a retention.ms that deletes nothing.
 	Before  map[string]string `json:"configs_before,omitempty"`
+	Loss    *logs.Loss        `json:"loss,omitempty"`
 	Expired *int64            `json:"expired_offsets,omitempty"`
 }
 
 func (a *alteration) preview(ctx context.Context, cl *kgo.Client, changes []kadm.AlterConfig) error {
-	t, err := admin.FindTopic(ctx, cl, a.Name)
-	if err != nil {
-		return err
-	}
-	configs, err := admin.TopicConfigs(ctx, cl, a.Name)
-	a.Before = map[string]string{}
+	configs, loss, err := logs.PreviewChange(ctx, cl, a.Name, changes)
+	a.Before, a.Loss = map[string]string{}, loss
 	for _, c := range changes {
 		a.Before[c.Name] = configs[c.Name]
-		if c.Name != "retention.ms" || c.Value == nil {
-			continue
-		}
-		if ms, invalid := strconv.ParseInt(*c.Value, 10, 64); invalid == nil && ms >= 0 {
-			a.Expired = new(admin.OffsetsBefore(ctx, cl, t, time.Now().UnixMilli()-ms))
+		if c.Name == "retention.ms" || loss != nil {
+			a.Expired = &cmp.Or(loss, &logs.Loss{}).Offsets
 		}
 	}
 	return err
@@ -106,8 +100,8 @@ func (a *alteration) printPreview(w io.Writer) {
 	for _, key := range cli.SortedKeys(a.Before) {
 		cli.Linef(w, "%s: %s is %s now", a.Name, key, a.Before[key])
 	}
-	if a.Expired != nil {
-		cli.Linef(w, "%s: %d offset(s) are older than the new retention.ms", a.Name, *a.Expired)
+	if a.Loss != nil {
+		cli.Linef(w, "%s: the change %s", a.Name, a.Loss)
 	}
 }
 
