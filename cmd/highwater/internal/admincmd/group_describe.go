@@ -117,6 +117,9 @@ func printGroup(w io.Writer, d *groups.Description) {
 			cli.Linef(w, "%s: %s", cli.Text(p.String()), cli.Text(p.Blocked))
 		}
 	}
+	if d.Unread > 0 {
+		cli.Linef(w, "LAG leaves out %d offset(s) in the partitions without a committed offset", d.Unread)
+	}
 	if len(d.Members) > 0 {
 		cli.Linef(w, "")
 		cli.Table(w, func(row func(...any)) {
