@@ -96,21 +96,12 @@ func SetMaintenance(ctx context.Context, cl *kgo.Client, until time.Time) error 
 
 // Maintenance returns until when self-healing is paused, which may be in the past, or the zero time.
 func Maintenance(ctx context.Context, cl *kgo.Client) (until time.Time, err error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ConfigNames: []string{metadata.HealingPausedUntil},
-	}}
-	resp, err := req.RequestWith(ctx, cl)
-	if err == nil && len(resp.Resources) == 1 {
-		r := &resp.Resources[0]
-		err = ResponseError(r.ErrorCode, r.ErrorMessage)
-		if len(r.Configs) == 1 && r.Configs[0].Value != nil {
-			ms, _ := strconv.ParseInt(*r.Configs[0].Value, 10, 64) // the controller has validated it
-			until = time.UnixMilli(ms).UTC()
-		}
-	}
+	configs, err := DynamicConfigs(ctx, cl)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("read %s: %w", metadata.HealingPausedUntil, err)
+		return until, fmt.Errorf("read %s: %w", metadata.HealingPausedUntil, err)
+	}
+	if ms, err := strconv.ParseInt(configs[metadata.HealingPausedUntil], 10, 64); err == nil {
+		until = time.UnixMilli(ms).UTC()
 	}
 	return until, nil
 }

@@ -7,9 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -17,26 +15,6 @@ import (
 
 // This file has the dry runs of the requests that the protocol cannot validate without applying them. Each reads the
 // state that its request would change, and repeats the checks that this state decides.
-
-// TopicConfigs returns the effective configs of a topic.
-func TopicConfigs(ctx context.Context, cl Client, topic string) (map[string]string, error) {
-	resp, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic},
-	}}).RequestWith(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	configs := map[string]string{}
-	for _, r := range resp.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, err
-		}
-		for _, c := range r.Configs {
-			configs[c.Name] = message(c.Value)
-		}
-	}
-	return configs, nil
-}
 
 // RecordsRefusal returns why the configs of a topic forbid DeleteRecords, or "".
 func RecordsRefusal(configs map[string]string) string {

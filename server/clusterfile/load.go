@@ -82,9 +82,25 @@ func parseDocument(name string, data []byte) (value, error) {
 		err = fmt.Errorf("line %d: a second document begins: remove the ---", second.Line)
 	}
 	if !errors.Is(err, io.EOF) {
-		return value{}, config.Problems{{Where: name, Message: strings.TrimPrefix(err.Error(), "yaml: ")}}
+		message := strings.TrimPrefix(err.Error(), "yaml: ") + pastingHint(data)
+		return value{}, config.Problems{{Where: name, Message: message}}
 	}
 	return value{node: document.Content[0], line: 1}, nil
+}
+
+// pastingHint names a likely cause of a syntax error, of which the library reports only the effect.
+func pastingHint(data []byte) string {
+	for i, line := range strings.Split(string(data), "\n") {
+		switch text := strings.TrimLeft(line, " "); {
+		case strings.HasPrefix(text, "\t"):
+			return fmt.Sprintf(". Line %d is indented with a tab: use spaces", i+1)
+		case strings.HasPrefix(text, "```"):
+			return fmt.Sprintf(". Line %d is a Markdown fence: remove it", i+1)
+		case strings.Contains(text, "\u00a0"):
+			return fmt.Sprintf(". Line %d has a no-break space: type it again", i+1)
+		}
+	}
+	return ""
 }
 
 const (

@@ -13,6 +13,9 @@ func TestParseResources_NamesMistakes(t *testing.T) {
 	const acl = "acls:\n- {user: a, operations: read, "
 	for text, want := range map[string]string{
 		"":                                 "c.yaml:1: the file has none of the sections",
+		"topics:\n\tt: {}":                 "Line 2 is indented with a tab",
+		"```yaml\ntopics: {}":              "Line 1 is a Markdown fence",
+		"acls:\u00a0[]\ntopics: {}":        "Line 1 has a no-break space",
 		"topic: {}":                        `did you mean "topics"`,
 		"acls: []\ntopics:":                "c.yaml:2: topics: the section is empty",
 		"topics: {}\nconfigs: {a: b}":      "put the configs of all brokers in dynamic_configs",

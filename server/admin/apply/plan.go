@@ -154,7 +154,7 @@ func (p *Plan) compareDynamic(ctx context.Context, cl *kgo.Client, wanted map[st
 	if wanted == nil {
 		return nil, nil
 	}
-	present, _, err := readDynamic(ctx, cl)
+	present, err := admin.DynamicConfigs(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -214,22 +214,23 @@ func (p *Plan) compareTopics(
 			p.refuse("--prune and dynamic_configs affect all topics, but %s", admin.ErrorText(err))
 		}
 	}
-	return admin.VisitTopicSettings(ctx, cl, described, p.Prune || len(defaults) > 0,
-		func(name string, s admin.TopicSettings) {
-			if s.Err != nil {
-				p.refuse("cannot read the configs of topic %s: %s", name, admin.ErrorText(s.Err))
-				return
-			}
-			if wanted[name] == nil && listed != nil && !isReserved(name) && s.Value(metadata.OriginConfig) == "" {
-				if p.removeTopic(name, s); p.Prune {
-					return
-				}
-			}
+	query := admin.ConfigQuery{Inherited: p.Prune || len(defaults) > 0}
+	return query.Visit(ctx, cl, described, func(name string, s admin.Settings) {
+		if s.Err != nil {
+			p.refuse("cannot read the configs of topic %s: %s", name, admin.ErrorText(s.Err))
+			return
+		}
+		isUnlisted := wanted[name] == nil && listed != nil && !isReserved(name) && s.Value(metadata.OriginConfig) == ""
+		if isUnlisted {
+			p.removeTopic(name, s)
+		}
+		if !isUnlisted || !p.Prune {
 			p.compareConfigs(name, s, wanted[name], defaults)
-		})
+		}
+	})
 }
 
-func (p *Plan) removeTopic(name string, s admin.TopicSettings) {
+func (p *Plan) removeTopic(name string, s admin.Settings) {
 	c := &Change{Action: Delete, Kind: "topic", Name: name, step: deleteTopics}
 	if p.remove(c); !p.Prune {
 		return
@@ -274,7 +275,7 @@ func (p *Plan) compareShape(present, wanted *clusterfile.Topic) {
 }
 
 // compareConfigs adds the change to the configs of a topic, for which wanted is nil if only defaults affect it.
-func (p *Plan) compareConfigs(name string, s admin.TopicSettings, wanted *clusterfile.Topic, defaults []kadm.AlterConfig) {
+func (p *Plan) compareConfigs(name string, s admin.Settings, wanted *clusterfile.Topic, defaults []kadm.AlterConfig) {
 	c := &Change{Action: Update, Kind: "topic", Name: name, step: alterTopics}
 	if wanted != nil {
 		present, implicit := s.Overrides()

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -27,7 +26,7 @@ func isReserved(topic string) bool {
 
 // isState reports whether a config is one that commands set for a while, such as during a reassignment.
 func isState(key string) bool {
-	return strings.Contains(key, ".replication.throttled.") || key == "self.healing.paused.until.ms"
+	return strings.Contains(key, ".replication.throttled.") || key == metadata.HealingPausedUntil
 }
 
 // readTopics returns the topics without their configs. Replicas is 0 if the partitions differ in it.
@@ -48,30 +47,6 @@ func readTopics(ctx context.Context, cl *kgo.Client) (map[string]*clusterfile.To
 		}
 	}
 	return topics, err
-}
-
-// readDynamic returns the configs that the cluster stores for all brokers, and the keys of those that it hides.
-func readDynamic(ctx context.Context, cl *kgo.Client) (configs map[string]string, hidden []string, _ error) {
-	resp, err := (&kmsg.DescribeConfigsRequest{
-		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}},
-	}).RequestWith(ctx, cl)
-	if err != nil {
-		return nil, nil, err
-	}
-	configs = map[string]string{}
-	for _, r := range resp.Resources {
-		if err := admin.ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
-			return nil, nil, fmt.Errorf("read the configs of all brokers: %w", err)
-		}
-		for _, c := range r.Configs {
-			if c.Value == nil {
-				hidden = append(hidden, c.Name)
-			} else {
-				configs[c.Name] = *c.Value
-			}
-		}
-	}
-	return configs, hidden, nil
 }
 
 // readACLs returns nil if the cluster has no authorizer.
@@ -142,7 +117,7 @@ func Export(ctx context.Context, cl *kgo.Client) (_ *clusterfile.Resources, mirr
 	}
 	lacks("some topics", admin.CheckSeesAllTopics(ctx, cl))
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), isReserved)
-	err = admin.VisitTopicSettings(ctx, cl, names, false, func(name string, s admin.TopicSettings) {
+	err = admin.ConfigQuery{}.Visit(ctx, cl, names, func(name string, s admin.Settings) {
 		lacks("the configs of topic "+name, s.Err)
 		if s.Value(metadata.OriginConfig) != "" {
 			mirrored = append(mirrored, name)
@@ -155,13 +130,9 @@ func Export(ctx context.Context, cl *kgo.Client) (_ *clusterfile.Resources, mirr
 	if err != nil {
 		return nil, nil, err
 	}
-	var hidden []string
-	r.Dynamic, hidden, err = readDynamic(ctx, cl)
+	r.Dynamic, err = admin.DynamicConfigs(ctx, cl)
 	lacks("dynamic_configs", err)
 	keepPortable("all brokers", r.Dynamic, clusterfile.ParseDynamicConfig)
-	for _, key := range hidden {
-		lacks(key+" of all brokers", errors.New("the value is secret"))
-	}
 	r.ACLs, err = readACLs(ctx, cl)
 	lacks("acls", err)
 	r.Quotas, err = readQuotas(ctx, cl)

@@ -7,6 +7,7 @@ package export
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -93,38 +94,26 @@ func (r *Result) readTopics(ctx context.Context, cl admin.Client) {
 	slices.SortFunc(f.Nodes, func(a, b clusterfile.Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// topicsPerRequest limits the size of a response to DescribeConfigs.
-const topicsPerRequest = 200
-
 func (r *Result) readTopicConfigs(ctx context.Context, cl admin.Client) {
-	for topics := range slices.Chunk(r.File.Topics, topicsPerRequest) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, t := range topics {
-			req.Resources = append(req.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name})
+	unread := map[string]*clusterfile.Topic{}
+	for i, t := range r.File.Topics {
+		unread[t.Name] = &r.File.Topics[i]
+	}
+	err := admin.ConfigQuery{}.Visit(ctx, cl, slices.Sorted(maps.Keys(unread)), func(name string, s admin.Settings) {
+		if t := unread[name]; t != nil {
+			r.addTopicConfigs(t, s)
+			delete(unread, name)
 		}
-		resp, err := req.RequestWith(ctx, cl)
-		if err != nil {
-			r.missf("the configs of the topics from %s on: %s", topics[0].Name, admin.ErrorText(err))
-			return
-		}
-		described := map[string]*kmsg.DescribeConfigsResponseResource{}
-		for i := range resp.Resources {
-			described[resp.Resources[i].ResourceName] = &resp.Resources[i]
-		}
-		for i := range topics {
-			r.addTopicConfigs(&topics[i], described[topics[i].Name])
-		}
+	})
+	if len(unread) > 0 {
+		r.missf("the configs of the topics from %s on: %s", slices.Min(slices.Collect(maps.Keys(unread))),
+			admin.ErrorText(cmp.Or(err, errors.New("the response lacks them"))))
 	}
 }
 
-func (r *Result) addTopicConfigs(t *clusterfile.Topic, from *kmsg.DescribeConfigsResponseResource) {
-	if from == nil {
-		r.missf("the configs of topic %s: the response lacks them", t.Name)
-		return
-	}
-	if err := admin.ResponseError(from.ErrorCode, from.ErrorMessage); err != nil {
-		r.missf("the configs of topic %s: %s", t.Name, admin.ErrorText(err))
+func (r *Result) addTopicConfigs(t *clusterfile.Topic, from admin.Settings) {
+	if from.Err != nil {
+		r.missf("the configs of topic %s: %s", t.Name, admin.ErrorText(from.Err))
 		return
 	}
 	slices.SortFunc(from.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int {

@@ -1,7 +1,6 @@
 package logs
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -154,9 +153,8 @@ func (l *Loss) String() string {
 func PreviewChange(
 	ctx context.Context, cl *kgo.Client, topic string, changes []kadm.AlterConfig,
 ) (before map[string]string, _ *Loss, _ error) {
-	var settings admin.TopicSettings
-	err := admin.VisitTopicSettings(ctx, cl, []string{topic}, true, func(_ string, s admin.TopicSettings) { settings = s })
-	if err := cmp.Or(err, settings.Err); err != nil {
+	settings, err := admin.ConfigQuery{Inherited: true}.Read(ctx, cl, topic)
+	if err != nil {
 		return nil, nil, err
 	}
 	before = settings.After(nil, nil)

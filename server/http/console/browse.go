@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"container/heap"
 	"context"
 	"errors"
 	"net/http"
@@ -72,7 +71,7 @@ type browser struct {
 	page     page
 	contains func([]byte) bool // nil without search.Filter
 	where    *filter.Filter    // nil without search.Where
-	sources  sources
+	sources  []*source
 
 	reads, fetched, examined, held int // so far
 }
@@ -177,29 +176,31 @@ func (b *browser) locate() error {
 func (b *browser) merge() error {
 	ctx, cancel := context.WithTimeout(b.request.Context(), pageTimeout)
 	defer cancel()
-	p, all, began := &b.page, slices.Clone(b.sources), time.Now()
-	heap.Init(&b.sources)
-	for len(b.sources) > 0 && len(p.Messages) < pageMessages && p.Scanned < pageScanned {
-		s := b.sources[0]
+	p, began := &b.page, time.Now()
+	queue := slices.SortedFunc(slices.Values(b.sources), compareSources)
+	for len(queue) > 0 && len(p.Messages) < pageMessages && p.Scanned < pageScanned {
+		s := queue[0]
 		if len(s.ahead) > 0 {
 			b.pass(s)
 		} else if b.isSpent() || time.Since(began) > pageTimeout/4 {
 			break
-		} else if err := b.read(ctx, s, len(all)); err != nil {
+		} else if err := b.read(ctx, s); err != nil {
 			if errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ThrottlingQuotaExceeded) {
 				return err
 			}
 			p.Unavailable++
-			heap.Pop(&b.sources)
+			queue = queue[1:]
 			continue
 		}
 		if b.advance(s); s.isFinished() {
-			heap.Pop(&b.sources)
-		} else {
-			heap.Fix(&b.sources, 0)
+			queue = queue[1:]
+			continue
 		}
+		i, _ := slices.BinarySearchFunc(queue[1:], s, compareSources)
+		copy(queue, queue[1:i+1])
+		queue[i] = s
 	}
-	for _, s := range all {
+	for _, s := range b.sources {
 		p.More = p.More || !s.isFinished()
 		p.Remaining += max(s.end-p.Cursor[s.partition], p.Cursor[s.partition]-s.end)
 	}

@@ -60,22 +60,11 @@ func (b *browser) advance(s *source) {
 	}
 }
 
-// sources is a heap. Of two with the same turn, one that needs no read comes first, so that every page makes progress.
-type sources []*source
-
-func (h sources) Len() int      { return len(h) }
-func (h sources) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *sources) Push(s any)   { *h = append(*h, s.(*source)) }
-
-func (h sources) Less(i, j int) bool {
-	return cmp.Or(cmp.Compare(h[i].turn, h[j].turn), cmp.Compare(min(len(h[j].ahead), 1), min(len(h[i].ahead), 1)),
-		cmp.Compare(h[i].partition, h[j].partition)) < 0
-}
-
-func (h *sources) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
+// compareSources orders sources by their turn. Of two with the same, one that needs no read comes first, so that every
+// page makes progress.
+func compareSources(a, b *source) int {
+	return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(min(len(b.ahead), 1), min(len(a.ahead), 1)),
+		cmp.Compare(a.partition, b.partition))
 }
 
 // share limits one read.
@@ -85,9 +74,9 @@ var errNoProgress = errors.New("the leader has returned no records")
 
 // read fills s.ahead. It starts with an equal share for each of the page's sources, and doubles that with each read, so
 // that little is read which the page does not pass.
-func (b *browser) read(ctx context.Context, s *source, sources int) error {
+func (b *browser) read(ctx context.Context, s *source) error {
 	const mostShares = 50
-	growth := min(s.reads, 16)
+	growth, sources := min(s.reads, 16), len(b.sources)
 	limit := share{
 		records:  min((1+pageMessages/sources)<<growth, pageScanned-b.page.Scanned),
 		fetched:  min((1+pageBytes/sources)<<growth, pageBytes),

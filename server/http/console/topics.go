@@ -3,14 +3,12 @@ package console
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -23,47 +21,27 @@ import (
 // traits are the configs of a topic that change how a page presents it.
 type traits struct{ compacted, tiered, deadLetters bool }
 
-const (
-	cleanupPolicy    = "cleanup.policy"
-	topicsPerRequest = 500 // keeps DescribeConfigs within the brokers' limits
-)
+const cleanupPolicy = "cleanup.policy"
 
 // readTraits returns traits by topic. It omits the topics whose configs are unavailable or hidden from the caller.
 func readTraits(r *gateway.Request, topics []*logs.Topic) map[string]traits {
-	var resources []kmsg.DescribeConfigsRequestResource
-	keys := []string{cleanupPolicy, metadata.RemoteEnable, metadata.DeadLetterEnable}
+	var names []string
 	for _, t := range topics {
 		if r.Allowed(event.ACLTopic, t.Name, event.ACLDescribeConfigs) { // a denial would be written to the audit log
-			resources = append(resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name, ConfigNames: keys,
-			})
+			names = append(names, t.Name)
 		}
 	}
 	found := map[string]traits{}
-	for chunk := range slices.Chunk(resources, topicsPerRequest) {
-		req := &kmsg.DescribeConfigsRequest{Resources: chunk}
-		resp, err := req.RequestWith(r.Context(), r.Kafka().SeedBrokers()[0])
-		if err != nil {
-			break
-		}
-		for _, topic := range resp.Resources {
-			if topic.ErrorCode == 0 {
-				found[topic.ResourceName] = parseTraits(topic.Configs)
+	query := admin.ConfigQuery{Keys: []string{cleanupPolicy, metadata.RemoteEnable, metadata.DeadLetterEnable}}
+	_ = query.Visit(r.Context(), r.Kafka().SeedBrokers()[0], names, func(name string, s admin.Settings) {
+		if s.Err == nil {
+			found[name] = traits{
+				compacted: strings.Contains(s.Value(cleanupPolicy), "compact"),
+				tiered:    s.Value(metadata.RemoteEnable) == "true", deadLetters: s.Value(metadata.DeadLetterEnable) == "true",
 			}
 		}
-	}
+	})
 	return found
-}
-
-func parseTraits(configs []kmsg.DescribeConfigsResponseResourceConfig) traits {
-	values := map[string]string{}
-	for _, c := range configs {
-		values[c.Name] = strings.ToLower(*cmp.Or(c.Value, new("")))
-	}
-	return traits{
-		compacted: strings.Contains(values[cleanupPolicy], "compact"), tiered: values[metadata.RemoteEnable] == "true",
-		deadLetters: values[metadata.DeadLetterEnable] == "true",
-	}
 }
 
 // measurement describes some topics. Only tiered topics have remote sizes.
@@ -212,13 +190,10 @@ type setting struct {
 }
 
 func describeConfigs(r *gateway.Request) (any, error) {
-	described, err := kadm.NewClient(r.Kafka()).DescribeTopicConfigs(r.Context(), r.PathValue("topic"))
+	described, err := admin.ConfigQuery{}.Read(r.Context(), r.Kafka(), r.PathValue("topic"))
 	settings := []setting{}
-	for _, topic := range described {
-		err = cmp.Or(err, topic.Err)
-		for _, c := range topic.Configs {
-			settings = append(settings, setting{c.Key, c.Value, admin.SourceOf(c.Source)})
-		}
+	for _, c := range described.Configs {
+		settings = append(settings, setting{c.Name, c.Value, admin.SourceOf(c.Source)})
 	}
 	return settings, err
 }

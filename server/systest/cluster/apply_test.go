@@ -165,7 +165,7 @@ func TestApply(t *testing.T) {
 		a.run(0, "topic create twice -p 2 --if-not-exists --config cleanup.policy=delete")
 		a.run(0, "topic alter twice -p 4 --config retention.ms=7200000", "twice has 4 partition(s)")
 	}
-	a.run(0, "topic create twice -p 2 --if-not-exists --output json", `"existed": true`, "partitions is 4, not 2")
+	a.run(0, "topic create twice -p 2 --if-not-exists --output json", `"existed": true`)
 	a.run(1, "topic create twice", "already exists")
 	a.run(1, "topic alter twice -p 3")
 	a.run(0, "topic create never --dry-run", "would create never")

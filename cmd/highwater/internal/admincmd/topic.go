@@ -1,10 +1,8 @@
 package admincmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"strings"
 
@@ -14,7 +12,6 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/clusterfile"
 )
 
 func newTopic() *cobra.Command {
@@ -23,15 +20,13 @@ func newTopic() *cobra.Command {
 		newTopicUndelete(), newTopicPurge(), newTopicDeleteRecords(), newTopicHot())
 }
 
-// creation holds the flags of `topic create`, and is its result. A count is -1 if the user may not see it.
+// creation holds the flags of `topic create`, and is its result. A count is -1 if it is unknown.
 type creation struct {
 	Name       string `json:"name"`
 	Partitions int32  `json:"partitions"`
 	Replicas   int16  `json:"replication_factor"`
 	Existed    bool   `json:"existed"`
 	DryRun     bool   `json:"dry_run"`
-	// Differences says in what an existing topic is not as the flags ask.
-	Differences []string `json:"differences,omitempty"`
 }
 
 func newTopicCreate() *cobra.Command {
@@ -58,7 +53,7 @@ func newTopicCreate() *cobra.Command {
 				}
 				created, err := create(ctx, cl, c.Name, c.Partitions, c.Replicas, settings)
 				if ifNotExists && errors.Is(created.Err, kerr.TopicAlreadyExists) {
-					return &c, c.compare(ctx, cl, settings)
+					return &creation{c.Name, -1, -1, true, c.DryRun}, nil
 				}
 				c.Partitions, c.Replicas = created.NumPartitions, created.ReplicationFactor
 				return &c, cli.TopicError(err, c.Name)
@@ -68,7 +63,7 @@ func newTopicCreate() *cobra.Command {
 	o.addCommonFlags(cmd)
 	o.AddDryRunFlag(cmd, "validate the topic without creating it")
 	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false,
-		"if the topic exists, leave it as it is, print how it differs, and exit with 0")
+		"if the topic exists, leave it as it is, whatever its settings, and exit with 0")
 	cmd.Flags().Int32VarP(&c.Partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker default")
 	cmd.Flags().Int16VarP(&c.Replicas, "replication-factor", "r", -1,
 		"replicas per partition; -1 uses the broker default")
@@ -76,40 +71,10 @@ func newTopicCreate() *cobra.Command {
 	return cmd
 }
 
-// compare describes the existing topic in c.
-func (c *creation) compare(ctx context.Context, cl *kgo.Client, settings map[string]*string) error {
-	t, err := admin.FindTopic(ctx, cl, c.Name)
-	var configs map[string]string
-	if err == nil && len(settings) > 0 {
-		configs, err = admin.TopicConfigs(ctx, cl, c.Name)
-	}
-	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return err
-	}
-	c.Existed = true
-	if err != nil {
-		c.Partitions, c.Replicas, c.Differences = -1, -1, []string{"this user may not describe it, so it may differ"}
-		return nil
-	}
-	compare := func(what string, present, wanted any, isGiven bool) {
-		if isGiven && present != wanted {
-			c.Differences = append(c.Differences, fmt.Sprintf("%s is %v, not %v", what, present, wanted))
-		}
-	}
-	compare("the number of partitions", len(t.Partitions), int(c.Partitions), c.Partitions > 0)
-	compare("the replication factor", t.ReplicationFactor, int(c.Replicas), c.Replicas > 0)
-	for _, key := range cli.SortedKeys(settings) {
-		canonical, _ := clusterfile.ParseTopicConfig(key, *settings[key]) // An invalid value differs as it is.
-		compare(key, configs[key], cmp.Or(canonical, *settings[key]), true)
-	}
-	c.Partitions, c.Replicas = int32(len(t.Partitions)), int16(t.ReplicationFactor)
-	return nil
-}
-
 func (c *creation) print(w io.Writer, verb string) {
 	switch {
 	case c.Existed:
-		cli.Linef(w, "%s", strings.Join(append([]string{c.Name + " already exists"}, c.Differences...), "\nwarning: "))
+		cli.Linef(w, "%s already exists, and keeps its settings", c.Name)
 	case c.Partitions < 0:
 		cli.Linef(w, "%s %s", verb, c.Name)
 	default:

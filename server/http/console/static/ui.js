@@ -147,7 +147,7 @@ export function dialog(title, content, {action, dismiss = 'Cancel', tone = '', s
 
 // confirmDeletion calls remove once the user has typed the name.
 export function confirmDeletion(name, consequence, remove, action = 'Delete') {
-  dialog(`${action} ${name}?`, [h('', consequence), input('Type the name to confirm', 'typed')], {
+  dialog(`${action} ${name}?`, [h('.stack', consequence), input('Type the name to confirm', 'typed')], {
     action, tone: 'bad',
     submit({typed}) {
       if (typed !== name) throw new Error('The name does not match.');

@@ -145,13 +145,13 @@ run({
   async recordIsShownWhole() {
     await create('large', 1);
     const header_list = range(0, 40).map(i => ({key: `h${i}`, value: encode(`${'v'.repeat(300)}end${i}`)}));
-    await write('large', [{value: encode(JSON.stringify({padding: 'x'.repeat(11_000), last: 1})), header_list}]);
+    await write('large', [{value: encode(JSON.stringify({padding: 'x'.repeat(900_000), last: 1})), header_list}]);
     await write('large', [{value: '', header_list: range(0, 1001).map(i => ({key: `h${i}`, value: null}))}]);
     await go('topics/large/messages');
     await page.locator('tbody button').nth(1).click();
     await see('40 headers');
     await see(`${'v'.repeat(300)}end39`);
-    assert.match(await page.locator('dialog pre').textContent(), /^\{\n {2}"padding": "x{11000}",\n {2}"last": 1\n\}$/);
+    assert.match(await page.locator('dialog pre').textContent(), /^\{\n {2}"padding": "x{900000}",\n {2}"last": 1\n\}$/);
     await absent('Only a part');
     await fits('whole-record');
     await click('Close');
@@ -266,6 +266,7 @@ run({
       ['user:anna', 'secret', 'capital U'], ['User:anna', 'secret ', 'ends with a space'],
       ['User:anna', 'secret\u200b', 'invisible character'], ['User: anna', 'secret', 'the user " anna" begins'],
       ['User:anna', 'secret*', 'a prefix without *'], ['User:anna', 'a,b', 'an ACL for each topic'],
+      ['User:anna', '“secret”', 'typographic quotes'],
     ]) {
       await submit({principal, name}, 'Add');
       await see(reason);

@@ -112,7 +112,7 @@ function configuration(view, name) {
     confirmDeletion(name, [
       notice('bad', `This deletes ${amount} now, and permanently`, `${loss.reasons.join('; ')}.`,
         loss.uncounted_partitions > 0 && ` ${count(loss.uncounted_partitions)} unavailable partitions are not counted.`),
-      `${body.name} becomes `, body.value == null ? 'the default' : configValue(body.name, body.value),
+      h('p', `${body.name} becomes `, body.value == null ? 'the default' : configValue(body.name, body.value)),
     ], () => view.api(url, {body: {...body, confirmed: true}}).then(load), 'Shorten');
   }
   function edit(setting) {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -14,53 +15,79 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// TopicSettings are the configs of a topic as a broker describes them.
-type TopicSettings struct {
+// Settings are the configs of a resource as a broker describes them.
+type Settings struct {
 	Err     error
-	configs []kmsg.DescribeConfigsResponseResourceConfig
+	Configs []kmsg.DescribeConfigsResponseResourceConfig
 }
 
-// VisitTopicSettings calls visit once for each of the topics, and holds only one batch of them in memory.
-// TopicSettings.After needs withInherited to remove a config, or to change a default.
-func VisitTopicSettings(
-	ctx context.Context, cl kmsg.Requestor, topics []string, withInherited bool, visit func(string, TopicSettings),
-) error {
+// ConfigQuery selects the configs that Visit describes.
+type ConfigQuery struct {
+	Type      kmsg.ConfigResourceType // 0 for topics
+	Keys      []string                // nil for all
+	Inherited bool                    // Settings.After needs this to remove a config, or to change a default
+}
+
+// Visit calls visit once for each of the named resources, and holds only one batch of them in memory.
+func (q ConfigQuery) Visit(ctx context.Context, cl kmsg.Requestor, names []string, visit func(string, Settings)) error {
 	const perRequest = 200
-	for names := range slices.Chunk(topics, perRequest) {
-		req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: withInherited}
+	for names := range slices.Chunk(names, perRequest) {
+		req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: q.Inherited}
 		for _, name := range names {
-			req.Resources = append(req.Resources,
-				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: cmp.Or(q.Type, kmsg.ConfigResourceTypeTopic), ResourceName: name, ConfigNames: q.Keys,
+			})
 		}
 		resp, err := req.RequestWith(ctx, cl)
-		if err == nil && len(resp.Resources) != len(names) {
-			err = fmt.Errorf("the response has %d of %d topics", len(resp.Resources), len(names))
-		}
 		if err != nil {
-			return fmt.Errorf("describe the configs of topics: %w", err)
+			return err
+		}
+		if len(resp.Resources) != len(names) {
+			return fmt.Errorf("the response to DescribeConfigs has %d of %d results", len(resp.Resources), len(names))
 		}
 		for _, r := range resp.Resources {
-			visit(r.ResourceName, TopicSettings{ResponseError(r.ErrorCode, r.ErrorMessage), r.Configs})
+			visit(r.ResourceName, Settings{ResponseError(r.ErrorCode, r.ErrorMessage), r.Configs})
 		}
 	}
 	return nil
 }
 
+// Read describes one resource.
+func (q ConfigQuery) Read(ctx context.Context, cl kmsg.Requestor, name string) (s Settings, err error) {
+	err = q.Visit(ctx, cl, []string{name}, func(_ string, found Settings) { s = found })
+	return s, cmp.Or(err, s.Err)
+}
+
+// TopicConfigs returns the effective configs of a topic.
+func TopicConfigs(ctx context.Context, cl Client, topic string) (map[string]string, error) {
+	s, err := ConfigQuery{}.Read(ctx, cl, topic)
+	return s.After(nil, nil), err
+}
+
+// DynamicConfigs returns the configs that the cluster stores for all brokers. A secret one is empty.
+func DynamicConfigs(ctx context.Context, cl Client) (map[string]string, error) {
+	s, err := ConfigQuery{Type: kmsg.ConfigResourceTypeBroker}.Read(ctx, cl, "")
+	if err != nil {
+		return nil, err
+	}
+	return s.After(nil, nil), nil
+}
+
 // Value returns the value that is in effect for a config.
-func (s TopicSettings) Value(key string) string {
-	for i := range s.configs {
-		if s.configs[i].Name == key {
-			return message(s.configs[i].Value)
+func (s Settings) Value(key string) string {
+	for i := range s.Configs {
+		if s.Configs[i].Name == key {
+			return message(s.Configs[i].Value)
 		}
 	}
 	return ""
 }
 
 // Overrides returns the configs that the topic does not inherit, and the keys of those that no user has set.
-func (s TopicSettings) Overrides() (configs map[string]string, implicit []string) {
+func (s Settings) Overrides() (configs map[string]string, implicit []string) {
 	configs, implicit = map[string]string{}, strings.Split(s.Value(metadata.ImplicitConfigs), ",")
-	for i := range s.configs {
-		c := &s.configs[i]
+	for i := range s.Configs {
+		c := &s.Configs[i]
 		isSet := c.Source == kmsg.ConfigSourceDynamicTopicConfig || slices.Contains(implicit, c.Name)
 		if isSet && !c.IsSensitive && c.Name != metadata.OriginConfig {
 			configs[c.Name] = message(c.Value)
@@ -71,10 +98,10 @@ func (s TopicSettings) Overrides() (configs map[string]string, implicit []string
 
 // After returns the values that are in effect once some configs of the topic, and some of all brokers, have been set or
 // removed.
-func (s TopicSettings) After(own, defaults []kadm.AlterConfig) map[string]string {
+func (s Settings) After(own, defaults []kadm.AlterConfig) map[string]string {
 	values, _ := s.Overrides()
-	for i := range s.configs {
-		c := &s.configs[i]
+	for i := range s.Configs {
+		c := &s.Configs[i]
 		_, isSet := values[c.Name]
 		switch change := findChange(own, c.Name); {
 		case change != nil && change.Op == kadm.SetConfig:
