@@ -31,7 +31,7 @@ func (a ACL) Check() error {
 		return err
 	}
 	_, badAddress := netip.ParseAddr(a.Host)
-	isPattern := func(name string) bool { return name != event.ACLWildcard && strings.HasSuffix(name, event.ACLWildcard) }
+	isPattern := func(name string) bool { return len(name) > 1 && strings.HasSuffix(name, event.ACLWildcard) }
 	isPrefix, reason := a.Pattern == kmsg.ACLResourcePatternTypePrefixed, ""
 	switch {
 	case !isUser || user == "":

@@ -142,7 +142,8 @@ func inherited(c *kmsg.DescribeConfigsResponseResourceConfig, defaults []kadm.Al
 		}
 		for _, s := range c.ConfigSynonyms {
 			isRemoved := change != nil && s.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
-			if source := SourceOf(s.Source); s.Name == key && source != SourceTopic && source != SourceDefault && !isRemoved {
+			source := SourceOf(s.Source)
+			if s.Name == key && source != SourceTopic && source != SourceDefault && !isRemoved {
 				return inMilliseconds(key, message(s.Value))
 			}
 		}

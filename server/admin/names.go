@@ -13,7 +13,7 @@ func CheckName(what, name string) error {
 	case strings.TrimSpace(name) != name:
 		return fmt.Errorf("%w: the %s %.100q begins or ends with a space: remove it", ErrInvalidArgument, what, name)
 	case strings.ContainsFunc(name, isInvisible):
-		return fmt.Errorf("%w: the %s %+.100q has an invisible character: type it again", ErrInvalidArgument, what, name)
+		return fmt.Errorf("%w: the %s %+.100q has an invisible character: retype it", ErrInvalidArgument, what, name)
 	case strings.HasPrefix(name, "“") || strings.HasPrefix(name, "‘"):
 		return fmt.Errorf("%w: the %s %.100s has typographic quotes: remove them", ErrInvalidArgument, what, name)
 	}

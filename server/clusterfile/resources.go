@@ -38,7 +38,7 @@ func ParseResources(name string, data []byte) (*Resources, error) {
 	top := p.fields(root, slices.Concat(sections, []string{"incomplete"}, simulatedSections)...)
 	for _, key := range simulatedSections {
 		if top[key].isSet() && !top["brokers"].isSet() {
-			p.failf(top[key], "only a file with brokers has this key: put the configs of all brokers in dynamic_configs")
+			p.failf(top[key], "only a file with brokers has this key: put broker configs in dynamic_configs")
 		} else if top[key].isSet() {
 			r.Simulated = append(r.Simulated, key)
 		}

@@ -18,7 +18,7 @@ func TestParseResources_NamesMistakes(t *testing.T) {
 		"acls:\u00a0[]\ntopics: {}":        "Line 1 has a no-break space",
 		"topic: {}":                        `did you mean "topics"`,
 		"acls: []\ntopics:":                "c.yaml:2: topics: the section is empty",
-		"topics: {}\nconfigs: {a: b}":      "put the configs of all brokers in dynamic_configs",
+		"topics: {}\nconfigs: {a: b}":      "put broker configs in dynamic_configs",
 		"topics: {__consumer_offsets: {}}": "the brokers manage this topic",
 		"topics: {t: {partitions: 0}}":     "is not an integer from 1",
 		"topics: {t: {configs: {cleanup.policy: }}}":        "the value is missing",

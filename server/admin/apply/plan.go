@@ -150,7 +150,9 @@ func (p *Plan) compare(c *Change, present, wanted map[string]string, keep func(k
 }
 
 // compareDynamic returns the changes to the configs of all brokers.
-func (p *Plan) compareDynamic(ctx context.Context, cl *kgo.Client, wanted map[string]string) ([]kadm.AlterConfig, error) {
+func (p *Plan) compareDynamic(
+	ctx context.Context, cl *kgo.Client, wanted map[string]string,
+) ([]kadm.AlterConfig, error) {
 	if wanted == nil {
 		return nil, nil
 	}

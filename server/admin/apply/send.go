@@ -53,7 +53,8 @@ func (p *Plan) batches() (all [][]*Change) {
 			weight = c.topic.Partitions
 		}
 		partitions += weight
-		if i == 0 || c.step != p.Changes[i-1].step || len(all[len(all)-1]) == batchChanges || partitions > batchPartitions {
+		if i == 0 || c.step != p.Changes[i-1].step || len(all[len(all)-1]) == batchChanges ||
+			partitions > batchPartitions {
 			all, partitions = append(all, nil), weight
 		}
 		all[len(all)-1] = append(all[len(all)-1], c)
@@ -199,7 +200,9 @@ func newRequest(batch []*Change, validate bool, timeout int32) kmsg.Request {
 			return f
 		})}
 	default:
-		return &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: validate, Resources: convert(batch, (*Change).resource)}
+		return &kmsg.IncrementalAlterConfigsRequest{
+			ValidateOnly: validate, Resources: convert(batch, (*Change).resource),
+		}
 	}
 }
 

@@ -62,7 +62,7 @@ func LossOfChange(topic string, before, after map[string]string) *Loss {
 		return n
 	}
 	bound := func(reason string) { l.Reasons, l.all, l.UpperBound = append(l.Reasons, reason), true, true }
-	isTiered := func(configs map[string]string) bool { return strings.EqualFold(configs[metadata.RemoteEnable], "true") }
+	isTiered := func(c map[string]string) bool { return strings.EqualFold(c[metadata.RemoteEnable], "true") }
 
 	l.ms, l.bytes = shrinks("delete", "retention.ms"), shrinks("delete", "retention.bytes")
 	l.UpperBound = l.bytes != noLimit && isTiered(before) // Sizes lacks the remote segments.

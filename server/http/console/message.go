@@ -116,7 +116,8 @@ func (c *console) readMessage(r *gateway.Request) (any, error) {
 	})
 	if m == nil && (err == nil || errors.Is(err, kerr.OffsetOutOfRange)) {
 		err = gateway.Errorf(http.StatusNotFound, "RESOURCE_NOT_FOUND",
-			"%s-%d has no record at offset %d: retention or compaction may have deleted it", topic.Name, partition, offset)
+			"%s-%d has no record at offset %d: retention or compaction may have deleted it",
+			topic.Name, partition, offset)
 	}
 	return m, err
 }

@@ -36,8 +36,9 @@ func readTraits(r *gateway.Request, topics []*logs.Topic) map[string]traits {
 	_ = query.Visit(r.Context(), r.Kafka().SeedBrokers()[0], names, func(name string, s admin.Settings) {
 		if s.Err == nil {
 			found[name] = traits{
-				compacted: strings.Contains(s.Value(cleanupPolicy), "compact"),
-				tiered:    s.Value(metadata.RemoteEnable) == "true", deadLetters: s.Value(metadata.DeadLetterEnable) == "true",
+				compacted:   strings.Contains(s.Value(cleanupPolicy), "compact"),
+				tiered:      s.Value(metadata.RemoteEnable) == "true",
+				deadLetters: s.Value(metadata.DeadLetterEnable) == "true",
 			}
 		}
 	})
@@ -70,7 +71,8 @@ func (m *measurement) extent(topic string, low, high int) extent {
 	e := extent{Start: total(m.starts), End: total(m.ends), Bytes: total(m.sizes), Tiered: m.remoteSizes[topic] != nil}
 	for _, code := range m.refusals[topic][low:high] {
 		// A broker that has just lost its leadership says nothing about its successor.
-		if code > 0 && code != int64(kerr.NotLeaderForPartition.Code) && code != int64(kerr.UnknownTopicOrPartition.Code) {
+		if code > 0 && code != int64(kerr.NotLeaderForPartition.Code) &&
+			code != int64(kerr.UnknownTopicOrPartition.Code) {
 			e.Unwritable++
 			e.Refusal = kerr.TypedErrorForCode(int16(code)).Message
 		}

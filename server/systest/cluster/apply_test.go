@@ -97,7 +97,8 @@ func TestApply(t *testing.T) {
 	if got := a.run(0, "export"); got != appliedFile {
 		t.Fatalf("got the export\n%s\nwant\n%s", got, appliedFile)
 	}
-	a.apply(0, edit("0.25", "' .250'", "10000000", "10MB", "describe-configs", "DESCRIBE_CONFIGS"), "", "nothing to change")
+	a.apply(0, edit("0.25", "' .250'", "10000000", "10MB", "describe-configs", "DESCRIBE_CONFIGS"), "",
+		"nothing to change")
 	a.apply(0, a.run(0, "cluster export"), "", "nothing to change", "only the simulator reads")
 
 	cl := a.cluster.Client(t)

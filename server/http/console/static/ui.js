@@ -122,7 +122,8 @@ function patch(old, fresh) {
 // in between, because a request that has been sent cannot be taken back.
 export function dialog(title, content, {action, dismiss = 'Cancel', tone = '', submit}) {
   const failure = h('.stack', {role: 'alert'}), confirm = action && h(`button.primary.${tone}`, action);
-  const cancel = button(dismiss, () => box.close()), waiting = h('span.muted', {hidden: true}, 'Waiting for the broker…');
+  const cancel = button(dismiss, () => box.close());
+  const waiting = h('span.muted', {hidden: true}, 'Waiting for the broker…');
   function setBusy(busy) {
     confirm.disabled = cancel.disabled = busy;
     waiting.hidden = !busy;

@@ -80,5 +80,6 @@ async function run(steps, onOpen) {
 }
 
 module.exports = {
-  act, broker, call, choose, click, closed, encode, eventually, fits, go, row, run, save, see, signIn, submit, type, wide,
+  act, broker, call, choose, click, closed, encode, eventually, fits, go, row, run, save, see, signIn, submit, type,
+  wide,
 };

@@ -54,7 +54,8 @@ async function configure(topic, name, value) {
 // token returns an access token that the key of startSecure has signed.
 function token(sub, seconds) {
   const der = Buffer.concat([Buffer.from('302e020100300506032b657004220420', 'hex'), Buffer.alloc(32)]);
-  const signed = [{alg: 'EdDSA', kid: 'k'}, {sub, iss: 'issuer', aud: 'kafka', exp: Math.ceil(Date.now() / 1000) + seconds}]
+  const exp = Math.ceil(Date.now() / 1000) + seconds;
+  const signed = [{alg: 'EdDSA', kid: 'k'}, {sub, iss: 'issuer', aud: 'kafka', exp}]
     .map(part => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
   const key = crypto.createPrivateKey({key: der, format: 'der', type: 'pkcs8'});
   return `${signed}.${crypto.sign(null, Buffer.from(signed), key).toString('base64url')}`;
@@ -67,7 +68,9 @@ run({
       await write('orders', range(first, 10_000).map(i =>
         ({partition: i % 2 && 1 + i % 5, timestamp: began + 1000 * i, value: encode(String(i))})));
     }
-    for (const [query, first, step] of [[`from=time&time=${began + 31_337_000}`, 31_337, 1], ['from=newest', 49_999, -1]]) {
+    for (const [query, first, step] of [
+      [`from=time&time=${began + 31_337_000}`, 31_337, 1], ['from=newest', 49_999, -1],
+    ]) {
       await go(`topics/orders/messages?${query}`);
       await see('100 shown');
       await click('Load more');
@@ -93,8 +96,8 @@ run({
   async searchSurvivesAReload() {
     await go('topics/orders/messages');
     await choose('from', 'time');
-    await type('time', await page.evaluate(async ms => (await import('./format.js')).time(ms).slice(0, 16).replace(' ', 'T'),
-      began + 40_000_000));
+    await type('time', await page.evaluate(
+      async ms => (await import('./format.js')).time(ms).slice(0, 16).replace(' ', 'T'), began + 40_000_000));
     await type('filter', '4999');
     await type('where', 'value != "a/b?c&d#e%"');
     await type('partition', '0');
@@ -129,7 +132,9 @@ run({
     await create('live', 2);
     await eventually(() => write('live', values(0, 1600)));
     await see('2,000 shown, 2,100 read');
-    for (const text of [/^Live$/, 'deleted and created again', 'The first 100 messages are no longer listed']) await see(text);
+    await see(/^Live$/);
+    await see('deleted and created again');
+    await see('The first 100 messages are no longer listed');
     await fits('tail');
   },
 
@@ -193,7 +198,7 @@ run({
 
   async editCountsWhatItDeletes() {
     await create('kept', 1);
-    await write('kept', range(0, 1000).map(i => ({key: 'k', value: '', timestamp: Date.now() - (i < 400 ? 3e8 : 1e4)})));
+    await write('kept', range(0, 1000).map(i => ({value: '', timestamp: Date.now() - (i < 400 ? 3e8 : 1e4)})));
     const value = async name => (await call('/console/api/topics/kept/configs')).find(c => c.name === name).value;
     for (const [name, text, amount] of [
       ['retention.ms', '7', '1,000'], ['retention.ms', '1d', '400'], ['retention.bytes', '0', '1,000'],

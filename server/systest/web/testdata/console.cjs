@@ -1,7 +1,8 @@
 // Drives the console in Chromium and saves a screenshot of every page. TestTools_Console prepares the clusters.
 const assert = require('node:assert/strict');
 const {
-  act, broker, call, choose, click, closed, encode, eventually, fits, go, row, run, save, see, signIn, submit, type, wide,
+  act, broker, call, choose, click, closed, encode, eventually, fits, go, row, run, save, see, signIn, submit, type,
+  wide,
 } = require('./browser.cjs');
 
 const [secureBroker, thirdBrokerPID, mirrorBroker] = process.argv.slice(5);

@@ -59,7 +59,8 @@ function partitions(view, name) {
     const tiered = rows[0].tiered;
     const refusing = rows.filter(p => p.unwritable);
     fill(refusal, refusing.length > 0 &&
-      notice('bad', `${count(refusing.length)} of ${count(rows.length)} partitions reject writes`, refusing[0].refusal));
+      notice('bad', `${count(refusing.length)} of ${count(rows.length)} partitions reject writes`,
+        refusing[0].refusal));
     fill(note, topic.compacted && compactionNote);
     fill(tiles, tile('Partitions', count(rows.length)),
       tile(topic.compacted ? 'Records, at most' : 'Records', count(total(rows, records))),
@@ -111,7 +112,8 @@ function configuration(view, name) {
     const amount = `${loss.upper_bound ? 'up to ' : ''}${count(loss.offsets)} of ${count(loss.total_offsets)} records`;
     confirmDeletion(name, [
       notice('bad', `This deletes ${amount} now, and permanently`, `${loss.reasons.join('; ')}.`,
-        loss.uncounted_partitions > 0 && ` ${count(loss.uncounted_partitions)} unavailable partitions are not counted.`),
+        loss.uncounted_partitions > 0 &&
+          ` ${count(loss.uncounted_partitions)} unavailable partitions are not counted.`),
       h('p', `${body.name} becomes `, body.value == null ? 'the default' : configValue(body.name, body.value)),
     ], () => view.api(url, {body: {...body, confirmed: true}}).then(load), 'Shorten');
   }

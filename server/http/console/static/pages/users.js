@@ -33,7 +33,8 @@ export function render(view) {
     rowActions(u => [
       link(path`#/acls/User:${u.name}`, 'ACLs'),
       view.onCluster('ALTER', [
-        button('Change password', () => setPassword(u.name), 'link'), button('Delete', () => remove(u.name), 'link.bad'),
+        button('Change password', () => setPassword(u.name), 'link'),
+        button('Delete', () => remove(u.name), 'link.bad'),
       ]),
     ]),
   ], filter => view.api(path`api/users?filter=${filter}`),
