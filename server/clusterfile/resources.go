@@ -170,7 +170,8 @@ func (p *parser) parseOperations(v value) (operations []event.ACLOperation) {
 	}
 	for _, item := range p.oneOrMore(v, "operations") {
 		name := oneOf(&p.decoder, item, strings.ReplaceAll(strings.ToLower(p.text(item)), "_", "-"), names...)
-		if op := event.ACLAll + event.ACLOperation(max(slices.Index(names, name), 0)); !slices.Contains(operations, op) {
+		op := event.ACLAll + event.ACLOperation(max(slices.Index(names, name), 0))
+		if !slices.Contains(operations, op) {
 			operations = append(operations, op)
 		}
 	}

@@ -182,7 +182,9 @@ func (m *measurement) add(a *Activity) {
 func (m *measurement) summarize(elapsed time.Duration) *Clients {
 	result, seconds := &Clients{Clients: []Client{}, Connections: m.omitted}, max(elapsed, time.Millisecond).Seconds()
 	for _, c := range m.totals {
-		c.Requests, c.ProducedBytes, c.FetchedBytes = c.Requests/seconds, c.ProducedBytes/seconds, c.FetchedBytes/seconds
+		c.Requests /= seconds
+		c.ProducedBytes /= seconds
+		c.FetchedBytes /= seconds
 		result.Clients = append(result.Clients, *c)
 		result.Connections += c.Connections
 	}

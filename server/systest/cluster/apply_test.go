@@ -187,7 +187,8 @@ func TestApply_ManyObjects(t *testing.T) {
 	file := "topics:\n" + topics.String() + "acls:\n" + acls.String() + "quotas:\n" + quotas.String()
 	a.apply(0, file, "", "applied 630 change(s)")
 	a.apply(0, file, "--check --prune")
-	a.apply(0, "dynamic_configs: {log.retention.hours: 1}", "--shorten", "applied 211 change(s)", "retention.ms=3600000")
+	a.apply(0, "dynamic_configs: {log.retention.hours: 1}", "--shorten", "applied 211 change(s)",
+		"retention.ms=3600000")
 	a.apply(0, "{topics: {}, acls: [], quotas: []}", "--prune", "applied 630 change(s)")
 	a.run(0, "export", "topics: {}\nacls: []\nquotas: []")
 }

@@ -64,7 +64,7 @@ Configuration changes apply to every batch sent after the command returns.`,
 	}
 	c.AddClientFlags(cmd)
 	a.out.AddOutputFlag(cmd)
-	a.out.AddDryRunFlag(cmd, "like --validate-only; also show the present values, and the records that would be deleted")
+	a.out.AddDryRunFlag(cmd, "like --validate-only; also show the present values, and what would be deleted")
 	cmd.Flags().Int32VarP(&a.partitions, "partitions", "p", 0, "new or present total number of partitions")
 	cmd.Flags().StringArrayVar(&a.set, "config", nil, "`KEY=VALUE` to set; may be repeated")
 	cmd.Flags().StringArrayVar(&a.remove, "delete-config", nil, "`KEY` to reset to the broker default; may be repeated")

@@ -150,7 +150,7 @@ run({
   async recordIsShownWhole() {
     await create('large', 1);
     const header_list = range(0, 40).map(i => ({key: `h${i}`, value: encode(`${'v'.repeat(300)}end${i}`)}));
-    await write('large', [{value: encode(JSON.stringify({padding: 'x'.repeat(900_000), last: 1})), header_list}]);
+    await write('large', [{value: encode(JSON.stringify({padding: 'x'.repeat(9e5), last: 1})), header_list}]);
     await write('large', [{value: '', header_list: range(0, 1001).map(i => ({key: `h${i}`, value: null}))}]);
     await go('topics/large/messages');
     await page.locator('tbody button').nth(1).click();

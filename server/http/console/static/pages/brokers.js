@@ -55,7 +55,8 @@ export function render(view, tab, broker) {
     numeric('p99', p => p.p99_ms, ms),
   ], {sort: 0, empty: 'No canary reports to this cluster.'});
   const written = chart('Bytes in', byteRate, 1000), latency = chart('Produce p99', seconds, 0.001);
-  const actions = view.onCluster('DESCRIBE_CONFIGS', button('Configuration', () => view.open('#/brokers/configuration')));
+  const actions = view.onCluster('DESCRIBE_CONFIGS',
+    button('Configuration', () => view.open('#/brokers/configuration')));
   view.show({title, actions}, failure, tiles, brokers, h('.columns', written, latency), disks, probes, quorum);
   view.poll(async () => {
     const {busiest, slowest} = await view.api('api/traffic?by=broker');

@@ -40,7 +40,8 @@ export function rates(key) {
 
 function partitions(view, name) {
   const tiles = h('.tiles'), traffic = h('.tiles'), note = h('p.muted'), withRates = rates(p => p.partition);
-  const refusal = h('.stack'), tones = {'Offline': 'bad', 'Rejects writes': 'bad', 'Under-replicated': 'warn', 'In sync': 'good'};
+  const refusal = h('.stack');
+  const tones = {'Offline': 'bad', 'Rejects writes': 'bad', 'Under-replicated': 'warn', 'In sync': 'good'};
   const list = table('Partitions', [
     column('Partition', p => p.partition),
     column('State', p => p.leader < 0 ? 'Offline' : p.unwritable ? 'Rejects writes' :

@@ -14,7 +14,8 @@ export const topicLink = name => link(path`#/topics/${name}`, name);
 
 export const columns = [
   column('Topic', t => t.name, topicLink),
-  column('State', state, (text, t) => badge(text, t.offline || t.unwritable ? 'bad' : t.under_replicated ? 'warn' : 'good')),
+  column('State', state, (text, t) =>
+    badge(text, t.offline || t.unwritable ? 'bad' : t.under_replicated ? 'warn' : 'good')),
   numeric('Partitions', t => t.partitions),
   numeric('Replicas', t => t.replicas),
   numeric('Records', records, (n, t) =>
