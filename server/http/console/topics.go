@@ -3,13 +3,12 @@ package console
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -22,54 +21,35 @@ import (
 // traits are the configs of a topic that change how a page presents it.
 type traits struct{ compacted, tiered, deadLetters bool }
 
-const (
-	cleanupPolicy    = "cleanup.policy"
-	topicsPerRequest = 500 // keeps DescribeConfigs within the brokers' limits
-)
+const cleanupPolicy = "cleanup.policy"
 
 // readTraits returns traits by topic. It omits the topics whose configs are unavailable or hidden from the caller.
 func readTraits(r *gateway.Request, topics []*logs.Topic) map[string]traits {
-	var resources []kmsg.DescribeConfigsRequestResource
-	keys := []string{cleanupPolicy, metadata.RemoteEnable, metadata.DeadLetterEnable}
+	var names []string
 	for _, t := range topics {
 		if r.Allowed(event.ACLTopic, t.Name, event.ACLDescribeConfigs) { // a denial would be written to the audit log
-			resources = append(resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name, ConfigNames: keys,
-			})
+			names = append(names, t.Name)
 		}
 	}
 	found := map[string]traits{}
-	for chunk := range slices.Chunk(resources, topicsPerRequest) {
-		req := &kmsg.DescribeConfigsRequest{Resources: chunk}
-		resp, err := req.RequestWith(r.Context(), r.Kafka().SeedBrokers()[0])
-		if err != nil {
-			break
-		}
-		for _, topic := range resp.Resources {
-			if topic.ErrorCode == 0 {
-				found[topic.ResourceName] = parseTraits(topic.Configs)
+	query := admin.ConfigQuery{Keys: []string{cleanupPolicy, metadata.RemoteEnable, metadata.DeadLetterEnable}}
+	_ = query.Visit(r.Context(), r.Kafka().SeedBrokers()[0], names, func(name string, s admin.Settings) {
+		if s.Err == nil {
+			found[name] = traits{
+				compacted:   strings.Contains(s.Value(cleanupPolicy), "compact"),
+				tiered:      s.Value(metadata.RemoteEnable) == "true",
+				deadLetters: s.Value(metadata.DeadLetterEnable) == "true",
 			}
 		}
-	}
+	})
 	return found
-}
-
-func parseTraits(configs []kmsg.DescribeConfigsResponseResourceConfig) traits {
-	values := map[string]string{}
-	for _, c := range configs {
-		values[c.Name] = strings.ToLower(*cmp.Or(c.Value, new("")))
-	}
-	return traits{
-		compacted: strings.Contains(values[cleanupPolicy], "compact"), tiered: values[metadata.RemoteEnable] == "true",
-		deadLetters: values[metadata.DeadLetterEnable] == "true",
-	}
 }
 
 // measurement describes some topics. Only tiered topics have remote sizes.
 type measurement struct {
-	starts, ends, sizes, remoteSizes logs.Values
-	traits                           map[string]traits
-	rates                            map[string]*metrics.TopicRates
+	starts, ends, sizes, remoteSizes, refusals logs.Values
+	traits                                     map[string]traits
+	rates                                      map[string]*metrics.TopicRates
 }
 
 func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
@@ -78,6 +58,7 @@ func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
 	requests.Go(func() { m.starts = logs.Offsets(ctx, cl, logs.Earliest, topics...) })
 	requests.Go(func() { m.ends = logs.Offsets(ctx, cl, logs.Latest, topics...) })
 	requests.Go(func() { m.remoteSizes = remoteSizes(topics, m.traits, describeTiering(ctx, cl, topics, m.traits)) })
+	requests.Go(func() { m.refusals = logs.Refusals(ctx, cl, topics...) })
 	requests.Go(func() { m.rates = readTopicRates(r, topics) })
 	m.sizes = logs.Sizes(ctx, cl, topics...)
 	requests.Wait()
@@ -88,6 +69,14 @@ func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
 func (m *measurement) extent(topic string, low, high int) extent {
 	total := func(v logs.Values) *int64 { return sum(v[topic][low:high]...) }
 	e := extent{Start: total(m.starts), End: total(m.ends), Bytes: total(m.sizes), Tiered: m.remoteSizes[topic] != nil}
+	for _, code := range m.refusals[topic][low:high] {
+		// A broker that has just lost its leadership says nothing about its successor.
+		if code > 0 && code != int64(kerr.NotLeaderForPartition.Code) &&
+			code != int64(kerr.UnknownTopicOrPartition.Code) {
+			e.Unwritable++
+			e.Refusal = kerr.TypedErrorForCode(int16(code)).Message
+		}
+	}
 	if e.Tiered {
 		e.RemoteBytes = total(m.remoteSizes)
 	}
@@ -114,6 +103,9 @@ type extent struct {
 	// Tiered is set if there is remote storage. Remote and local storage can hold the same records.
 	Tiered      bool   `json:"tiered"`
 	RemoteBytes *int64 `json:"remote_bytes"`
+	// Unwritable counts the partitions whose leader rejects writes, and Refusal is the error of one.
+	Unwritable int    `json:"unwritable"`
+	Refusal    string `json:"refusal,omitempty"`
 }
 
 func listTopics(r *gateway.Request) (any, error) {
@@ -200,19 +192,38 @@ type setting struct {
 }
 
 func describeConfigs(r *gateway.Request) (any, error) {
-	described, err := kadm.NewClient(r.Kafka()).DescribeTopicConfigs(r.Context(), r.PathValue("topic"))
+	described, err := admin.ConfigQuery{}.Read(r.Context(), r.Kafka(), r.PathValue("topic"))
 	settings := []setting{}
-	for _, topic := range described {
-		err = cmp.Or(err, topic.Err)
-		for _, c := range topic.Configs {
-			settings = append(settings, setting{c.Key, c.Value, admin.SourceOf(c.Source)})
-		}
+	for _, c := range described.Configs {
+		settings = append(settings, setting{c.Name, c.Value, admin.SourceOf(c.Source)})
 	}
 	return settings, err
 }
 
+func addPartitions(r *gateway.Request) (any, error) {
+	var body struct {
+		Partitions int32 `json:"partitions"` // the new total
+	}
+	if err := r.ReadJSON(&body); err != nil {
+		return nil, err
+	}
+	t, err := r.Topic()
+	if err != nil {
+		return nil, err
+	}
+	if int(body.Partitions) <= len(t.Partitions) {
+		return nil, gateway.Invalidf("%s has %d partitions, and can only get more", t.Name, len(t.Partitions))
+	}
+	return body, admin.AlterTopic(r.Context(), r.Kafka(), t.Name, admin.TopicChange{Partitions: body.Partitions})
+}
+
+// alterConfig sets or removes a config. Unless the request is confirmed, it returns the loss that the change would
+// cause, if there is one, and changes nothing.
 func alterConfig(r *gateway.Request) (any, error) {
-	var s setting
+	var s struct {
+		setting
+		Confirmed bool `json:"confirmed"`
+	}
 	if err := r.ReadJSON(&s); err != nil {
 		return nil, err
 	}
@@ -226,8 +237,18 @@ func alterConfig(r *gateway.Request) (any, error) {
 	if s.Value == nil {
 		change.Op = kadm.DeleteConfig
 	}
-	return s, admin.AlterTopic(r.Context(), r.Kafka(), r.PathValue("topic"),
-		admin.TopicChange{Configs: []kadm.AlterConfig{change}})
+	ctx, topic, changes := r.Context(), r.PathValue("topic"), []kadm.AlterConfig{change}
+	var result struct {
+		Loss *logs.Loss `json:"loss"`
+	}
+	if !s.Confirmed {
+		var err error
+		if _, result.Loss, err = logs.PreviewChange(ctx, r.Kafka(), topic, changes); err != nil {
+			return nil, err
+		}
+	}
+	return result,
+		admin.AlterTopic(ctx, r.Kafka(), topic, admin.TopicChange{Configs: changes, ValidateOnly: result.Loss != nil})
 }
 
 func findHot(r *gateway.Request) (any, error) {

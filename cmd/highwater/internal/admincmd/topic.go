@@ -2,10 +2,12 @@ package admincmd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -18,43 +20,66 @@ func newTopic() *cobra.Command {
 		newTopicUndelete(), newTopicPurge(), newTopicDeleteRecords(), newTopicHot())
 }
 
+// creation holds the flags of `topic create`, and is its result. A count is -1 if it is unknown.
+type creation struct {
+	Name       string `json:"name"`
+	Partitions int32  `json:"partitions"`
+	Replicas   int16  `json:"replication_factor"`
+	Existed    bool   `json:"existed"`
+	DryRun     bool   `json:"dry_run"`
+}
+
 func newTopicCreate() *cobra.Command {
-	var c cli.Client
-	var partitions int32
-	var replicas int16
+	var o options
+	var c creation
 	var configs []string
+	var ifNotExists bool
 	cmd := &cobra.Command{
 		Use:   "create TOPIC",
 		Short: "Create a topic",
 		Example: `  highwater topic create orders --partitions 6
-  highwater topic create orders --config max.message.bytes=2097152`,
+  highwater topic create orders --config max.message.bytes=2097152 --if-not-exists`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, err := parseConfigs(configs)
 			if err != nil {
 				return err
 			}
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				created, err := admin.CreateTopic(ctx, cl, args[0], partitions, replicas, settings)
-				if err != nil {
-					return cli.TopicError(err, args[0])
+			c.Name, c.DryRun = args[0], o.IsDryRun()
+			return printResult(cmd, &o, func(ctx context.Context, cl *kgo.Client) (*creation, error) {
+				create := admin.CreateTopic
+				if c.DryRun {
+					create = admin.ValidateCreateTopic
 				}
-				if created.NumPartitions < 0 { // the user may not describe the topic's configs
-					cli.Linef(cmd.OutOrStdout(), "created %s", args[0])
-					return nil
+				created, err := create(ctx, cl, c.Name, c.Partitions, c.Replicas, settings)
+				if ifNotExists && errors.Is(created.Err, kerr.TopicAlreadyExists) {
+					return &creation{c.Name, -1, -1, true, c.DryRun}, nil
 				}
-				cli.Linef(cmd.OutOrStdout(), "created %s with %d partition(s), replication factor %d",
-					args[0], created.NumPartitions, created.ReplicationFactor)
-				return nil
-			})
+				c.Partitions, c.Replicas = created.NumPartitions, created.ReplicationFactor
+				return &c, cli.TopicError(err, c.Name)
+			}, func(w io.Writer, c *creation) { c.print(w, o.Verb("created", "create")) })
 		},
 	}
-	c.AddClientFlags(cmd)
-	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker default")
-	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1,
+	o.addCommonFlags(cmd)
+	o.AddDryRunFlag(cmd, "validate the topic without creating it")
+	cmd.Flags().BoolVar(&ifNotExists, "if-not-exists", false,
+		"if the topic exists, leave it as it is, whatever its settings, and exit with 0")
+	cmd.Flags().Int32VarP(&c.Partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker default")
+	cmd.Flags().Int16VarP(&c.Replicas, "replication-factor", "r", -1,
 		"replicas per partition; -1 uses the broker default")
 	cmd.Flags().StringArrayVar(&configs, "config", nil, "topic configuration as `KEY=VALUE`; may be repeated")
 	return cmd
+}
+
+func (c *creation) print(w io.Writer, verb string) {
+	switch {
+	case c.Existed:
+		cli.Linef(w, "%s already exists, and keeps its settings", c.Name)
+	case c.Partitions < 0:
+		cli.Linef(w, "%s %s", verb, c.Name)
+	default:
+		cli.Linef(w, "%s %s with %d partition(s), replication factor %d", verb, c.Name, c.Partitions, c.Replicas)
+	}
 }
 
 func parseConfigs(pairs []string) (map[string]*string, error) {
