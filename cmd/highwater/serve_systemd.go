@@ -14,7 +14,7 @@ import (
 	"github.com/coreos/go-systemd/v22/journal"
 
 	"github.com/highwater-log/highwater/server"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // statusInterval is the time between two status updates. The watchdog's timeout must be well above it.
@@ -44,7 +44,7 @@ func reportToSystemd(ctx context.Context, started func() *server.Broker) {
 			state += "\n" + daemon.SdNotifyWatchdog
 		}
 		_, _ = daemon.SdNotify(false, state) // repeated soon, and notifySystemd reports a broken socket
-		if admin.Sleep(ctx, statusInterval) != nil {
+		if retry.Sleep(ctx, statusInterval) != nil {
 			return
 		}
 	}

@@ -174,9 +174,10 @@ func (mm *metadataManager) publishClocks(out *event.Buf) {
 func (mm *metadataManager) warnOfClock(out *event.Buf) {
 	c := &mm.clocks
 	doubt := c.local.Doubt()
+	c.unreadSince = cmp.Or(c.unreadSince, mm.now)
 	if !c.published.Awaited {
 		c.unreadSince = 0
-	} else if c.unreadSince = cmp.Or(c.unreadSince, mm.now); mm.now < c.unreadSince+unreadClocksWarning {
+	} else if mm.now < c.unreadSince+unreadClocksWarning {
 		doubt.AheadMs = 0
 	}
 	if doubt == (event.ClockDoubt{}) || mm.now < c.warnAfter {

@@ -180,8 +180,8 @@ func TestRollback_ReadmissionConfirmsAnIdleFollower(t *testing.T) {
 func TestRollback_AFormerLeaderIsNotLate(t *testing.T) {
 	leader := New(Config{Self: 1, Lag: 2 * event.Second, DetectsRollback: true}, logOf(8), 1)
 	a := event.Assignment{
-		Leader: 2, LeaderEpoch: 8, LeaderBrokerEpoch: 2, Replicas: []event.NodeID{1, 2, 3}, ISR: []event.NodeID{1, 2, 3},
-		Limits: event.TopicLimits{MinInsyncReplicas: 2},
+		Leader: 2, LeaderEpoch: 8, LeaderBrokerEpoch: 2, Replicas: []event.NodeID{1, 2, 3},
+		ISR: []event.NodeID{1, 2, 3}, Limits: event.TopicLimits{MinInsyncReplicas: 2},
 	}
 	leader.Assign(0, a, 1)
 	a.Leader, a.LeaderEpoch, a.LeaderBrokerEpoch, a.PartitionEpoch, a.ISR = 1, 9, 1, 1, []event.NodeID{1, 3}

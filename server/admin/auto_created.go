@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api/protocol"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // emptyCheckTimeout is how long CheckEmpty waits for leaders, and for brokers to learn of a change.
@@ -43,7 +44,7 @@ func CheckEmpty(ctx context.Context, cl Client, t event.AutoCreatedTopic) error 
 		}
 		return *protocol.Decode(req, resp)
 	}
-	err := Retry(ctx, Every(100*time.Millisecond), func() (again bool, err error) {
+	err := retry.Do(ctx, retry.Every(100*time.Millisecond), func() (again bool, err error) {
 		listed, err := ListAutoCreated(ctx, cl, t.Name) // The leaders may have changed.
 		if err != nil {
 			return true, err

@@ -12,8 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Client sends requests to a cluster. It is either a *kgo.Client or a Router.
@@ -75,20 +73,6 @@ func NewClient(ctx context.Context, clientID string, opts ...kgo.Opt) (*kgo.Clie
 	}
 	return kgo.NewClient(append(shared, opts...)...)
 }
-
-// Backoff is retry.Backoff.
-type Backoff = retry.Backoff
-
-// Every is retry.Every.
-func Every(pause time.Duration) Backoff { return retry.Every(pause) }
-
-// Retry is retry.Do.
-func Retry(ctx context.Context, b Backoff, attempt func() (again bool, err error)) error {
-	return retry.Do(ctx, b, attempt)
-}
-
-// Sleep is retry.Sleep.
-func Sleep(ctx context.Context, d time.Duration) error { return retry.Sleep(ctx, d) }
 
 // IsUnknownRequest reports whether a broker's release lacks the API of a request. franz-go has no type for the error.
 func IsUnknownRequest(err error) bool {

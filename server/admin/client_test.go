@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 func TestRetry(t *testing.T) {
@@ -33,7 +35,7 @@ func TestRetry(t *testing.T) {
 			var times []time.Duration
 			var last error
 			start := time.Now()
-			err := Retry(ctx, Backoff{First: time.Second, Max: 3 * time.Second}, func() (bool, error) {
+			err := retry.Do(ctx, retry.Backoff{First: time.Second, Max: 3 * time.Second}, func() (bool, error) {
 				times = append(times, time.Since(start))
 				last = errors.New("failed")
 				return len(times) < c.last, last

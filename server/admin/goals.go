@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // metadataLag is for how long a difference from a goal may be due to a broker whose metadata is behind.
@@ -45,7 +46,7 @@ func CheckReassigned(ctx context.Context, cl Client, targets []Assignment) error
 // findOffGoal returns the partitions for which misses is still true after metadataLag.
 func findOffGoal(ctx context.Context, cl Client, misses func(*Assignment) bool) (names []string, _ error) {
 	begun := process.Now(ctx)
-	err := Retry(ctx, Every(250*time.Millisecond), func() (bool, error) {
+	err := retry.Do(ctx, retry.Every(250*time.Millisecond), func() (bool, error) {
 		all, err := ListReplicas(ctx, cl)
 		names = nil
 		for i := range all {

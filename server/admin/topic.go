@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // ListTopics returns the metadata of all topics, without offsets or configuration. It omits internal topics unless
@@ -29,7 +31,7 @@ func CreateTopic(
 ) (kadm.CreateTopicResponse, error) {
 	var resp kadm.CreateTopicResponse
 	attempts := 0
-	err := Retry(ctx, Every(100*time.Millisecond), func() (again bool, err error) {
+	err := retry.Do(ctx, retry.Every(100*time.Millisecond), func() (again bool, err error) {
 		attempts++
 		resp, err = kadm.NewClient(cl).CreateTopic(ctx, partitions, replicas, configs, topic)
 		err = cmp.Or(err, resp.Err)

@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // DeletedTopic is a topic in the trash.
@@ -100,7 +101,7 @@ func ListDeleted(ctx context.Context, cl kmsg.Requestor, name string) ([]Deleted
 // AwaitDeletion returns the entry that a topic has in the trash after its deletion, or nil if it has been erased. It
 // waits until the broker that it asks knows of the deletion.
 func AwaitDeletion(ctx context.Context, cl *kgo.Client, t *Topic) (kept *DeletedTopic, err error) {
-	err = Retry(ctx, Every(20*time.Millisecond), func() (again bool, err error) {
+	err = retry.Do(ctx, retry.Every(20*time.Millisecond), func() (again bool, err error) {
 		shards := cl.RequestSharded(ctx, &kmsg.DescribeTopicPartitionsRequest{
 			Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: t.Name}}, ResponsePartitionLimit: 1,
 		})

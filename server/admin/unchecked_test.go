@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // slowBrokers responds to every request with an empty response, after a delay.
@@ -21,7 +23,7 @@ type slowBrokers struct {
 func (s slowBrokers) To(int32) BrokerClient { return s }
 
 func (s slowBrokers) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return req.ResponseKind(), Sleep(ctx, s.delay)
+	return req.ResponseKind(), retry.Sleep(ctx, s.delay)
 }
 
 func (s slowBrokers) RetriableRequest(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
@@ -96,7 +98,7 @@ func (oneSilentBroker) RequestSharded(ctx context.Context, req kmsg.Request) []k
 	resp := &kmsg.DescribeShareGroupOffsetsResponse{Groups: []kmsg.DescribeShareGroupOffsetsResponseGroup{
 		{GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{blocked}},
 	}}
-	return []kgo.ResponseShard{{Req: req, Resp: resp, Err: Sleep(ctx, time.Second)}}
+	return []kgo.ResponseShard{{Req: req, Resp: resp, Err: retry.Sleep(ctx, time.Second)}}
 }
 
 func TestCluster_FindsDeadLettersDespiteASilentBroker(t *testing.T) {

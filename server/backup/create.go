@@ -19,6 +19,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Limits on the bytes of a fetch. Under a rate limit, fetches are small so that the brokers' load is even.
@@ -95,7 +96,7 @@ func (r *Repository) Create(ctx context.Context, cluster Cluster, options Create
 	process.Go(ctx, func() {
 		defer cancel()
 		if _, ended := process.Receive(lingering, ctx.Done()); ended == nil {
-			_ = admin.Sleep(lingering, checkpointInterval) // It ends early when Create returns.
+			_ = retry.Sleep(lingering, checkpointInterval) // It ends early when Create returns.
 		}
 	})
 	c.uploader = newUploader(lingering, r, options.Rate)
@@ -392,5 +393,5 @@ func (c *creation) Sleep(d event.Time, cause error) error {
 		c.repository.report(Progress{Retrying: cause})
 		c.cluster.Client.ForceMetadataRefresh() // a broker may have a new address
 	}
-	return admin.Sleep(c.ctx, time.Duration(d))
+	return retry.Sleep(c.ctx, time.Duration(d))
 }

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // The holder of a lock renews it every lockRenewal, and relies on it for lockValidity. Others ignore it after
@@ -67,7 +67,7 @@ func (r *Repository) lock(ctx context.Context, operation string) (*lock, error) 
 		l.release(ctx)
 		// Two contenders may have seen each other.
 		pause := time.Duration(process.Random(ctx, 1)[0]) * time.Millisecond
-		if !errors.Is(err, ErrLocked) || attempt == lockAttempts || admin.Sleep(ctx, pause) != nil {
+		if !errors.Is(err, ErrLocked) || attempt == lockAttempts || retry.Sleep(ctx, pause) != nil {
 			return nil, err
 		}
 	}
@@ -129,7 +129,7 @@ func (l *lock) keepRenewing(ctx context.Context) {
 	}
 	process.Go(ctx, func() {
 		defer close(stopped)
-		for admin.Sleep(ctx, lockRenewal) == nil {
+		for retry.Sleep(ctx, lockRenewal) == nil {
 			began := process.Now(ctx)
 			// A lock that another process has removed must stay lost, because that process may have pruned.
 			if l.whileHeld(ctx, func() error { return l.write(ctx) }) == nil && l.isValid(ctx) {

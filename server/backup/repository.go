@@ -13,9 +13,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // The keys of a repository.
@@ -53,7 +53,7 @@ var (
 var ErrNotFound = errors.New("no backup")
 
 // The first pause is short, because the leaders of a new topic need only a moment.
-var backoff = admin.Backoff{First: 5 * time.Millisecond, Max: time.Second}
+var backoff = retry.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 
 // Repository is the backups of one cluster.
 type Repository struct {

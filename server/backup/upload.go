@@ -12,9 +12,9 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/highwater-log/highwater/core/backup"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // An uploader holds at most uploads+1 objects in memory.
@@ -128,5 +128,5 @@ func (t throttle) wait(ctx context.Context, size int) error {
 	if delay == 0 {
 		return ctx.Err()
 	}
-	return admin.Sleep(ctx, delay)
+	return retry.Sleep(ctx, delay)
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/server/mirror/standby"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -207,7 +208,7 @@ func ClientOptions() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.MaxVersions(versions), kgo.BrokerMaxReadBytes(maxResponse), kgo.MetadataMinAge(250 * time.Millisecond),
 		kgo.RequestRetries(2), // the core repeats what fails
-		kgo.RetryBackoffFn(admin.Every(100 * time.Millisecond).Pause),
+		kgo.RetryBackoffFn(retry.Every(100 * time.Millisecond).Pause),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // clusterCheckTimeout limits one run of the checks of `cluster status`.
@@ -23,7 +24,7 @@ type clusterMonitor struct {
 func (s *Server) monitorCluster() {
 	defer s.recoverFatal()
 	m := &s.clusterMonitor
-	for s.config.HealthInterval > 0 && admin.Sleep(s.ctx, s.config.HealthInterval) == nil {
+	for s.config.HealthInterval > 0 && retry.Sleep(s.ctx, s.config.HealthInterval) == nil {
 		switch {
 		case !s.counters.Workers[0].Read().IsController:
 			m.counts.Store(nil)

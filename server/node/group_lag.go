@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/groups"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // groupLagTimeout limits one measurement of consumer group lag.
@@ -20,7 +20,7 @@ func (s *Server) monitorGroupLag() {
 		return
 	}
 	m := &groups.Monitor{Address: InternalSeed, Dial: s.DialInternal, MaxSeries: s.config.GroupLagSeries}
-	for admin.Sleep(s.ctx, s.config.GroupLagInterval) == nil {
+	for retry.Sleep(s.ctx, s.config.GroupLagInterval) == nil {
 		s.groupLag.Store(s.measureGroupLag(s.ctx, m))
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // InternalSeed is the bootstrap address for DialInternal and DialAs. It stands for this broker.
@@ -72,7 +72,7 @@ type watchedConn struct {
 func closeWhen(socket net.Conn, condition func() bool) net.Conn {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
-		for admin.Sleep(ctx, watchInterval) == nil {
+		for retry.Sleep(ctx, watchInterval) == nil {
 			if condition() {
 				_ = socket.Close() // the owner learns of it from its next read or write
 				return

@@ -13,12 +13,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 func awaitCondition(ctx context.Context, t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for !holds() {
-		if admin.Sleep(ctx, 10*time.Millisecond) != nil {
+		if retry.Sleep(ctx, 10*time.Millisecond) != nil {
 			t.Fatal("timed out waiting until " + what)
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/tiered"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // openObjectStore prepares the execution of object requests. It fails only for an invalid configuration: a broker
@@ -52,7 +52,7 @@ func (s *Server) probeObjectStore(store objectstore.Store) {
 	probe := objectstore.NewProbe(store)
 	var err error
 	for pause := pollInterval; !errors.Is(err, objectstore.ErrOverwrites); pause = min(2*pause, maxProbePause) {
-		if admin.Sleep(s.ctx, pause) != nil {
+		if retry.Sleep(s.ctx, pause) != nil {
 			return
 		}
 		if !s.ownsStore(store) {
@@ -66,7 +66,7 @@ func (s *Server) probeObjectStore(store objectstore.Store) {
 	s.log.Warn(err.Error(), "remedy", finding.RemoteOverwrites.Remedy)
 	for s.ctx.Err() == nil {
 		s.conditions.Report(finding.RemoteOverwrites, metadata.RemoteURL, err.Error())
-		_ = admin.Sleep(s.ctx, condition.Lifetime/3) // The loop ends with the context.
+		_ = retry.Sleep(s.ctx, condition.Lifetime/3) // The loop ends with the context.
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -43,7 +44,7 @@ func ProducerOptions(timeout time.Duration) []kgo.Opt {
 func (r *Run) clientOptions() []kgo.Opt {
 	return append(slices.Clip(r.config.Options),
 		kgo.ClientID(clientID), kgo.RequestTimeoutOverhead(r.config.RequestTimeout/2), kgo.AlwaysRetryEOF(),
-		kgo.MetadataMinAge(retryPause), kgo.RetryBackoffFn(admin.Every(retryPause).Pause))
+		kgo.MetadataMinAge(retryPause), kgo.RetryBackoffFn(retry.Every(retryPause).Pause))
 }
 
 // client is a Kafka client that connects on first use, and again after close. Only one goroutine may use it.

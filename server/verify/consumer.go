@@ -13,7 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // maxBehind limits the closed rounds that wait for a consumer.
@@ -62,7 +62,7 @@ func (c *consumer) stop() {
 	}
 	run := c.partition.run
 	for c.isBehind() && !run.results.hasAnomalyOn(c.partition.name) {
-		if admin.Sleep(run.ctx, 5*time.Millisecond) != nil {
+		if retry.Sleep(run.ctx, 5*time.Millisecond) != nil {
 			run.results.addUnknown("The consumer of %s has not reached offset %d.", c.partition.name, c.from)
 			break
 		}
@@ -176,7 +176,7 @@ func (c *consumer) consume(ctx context.Context) {
 			c.next.Store(c.from)
 			c.mu.Unlock()
 		}
-		_ = admin.Sleep(ctx, 4*retryPause) // follow checks ctx.
+		_ = retry.Sleep(ctx, 4*retryPause) // follow checks ctx.
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // offsetWorkload commits the offsets of one group for partitions 0 and 1 in turn, and after each commit reads the
@@ -42,7 +42,7 @@ func newOffsetWorkload(r *Run, t *topic, group string) *offsetWorkload {
 }
 
 func (w *offsetWorkload) runRound(round context.Context, _ int) ([]*history.Op, error) {
-	for admin.Sleep(round, max(w.run.pause(), minCallPause)) == nil {
+	for retry.Sleep(round, max(w.run.pause(), minCallPause)) == nil {
 		_ = w.step() // The meter has the error.
 	}
 	err := w.run.closeRound(w.step)

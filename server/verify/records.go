@@ -13,7 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -37,7 +37,7 @@ func (r *Run) pause() time.Duration {
 // closeRound repeats attempt until it succeeds or the run gives up. It returns the last error from the cluster.
 func (r *Run) closeRound(attempt func() error) (last error) {
 	n, anomalous := 0, 0
-	_ = admin.Retry(r.ctx, admin.Backoff{First: retryPause, Max: 500 * time.Millisecond}, func() (bool, error) {
+	_ = retry.Do(r.ctx, retry.Backoff{First: retryPause, Max: 500 * time.Millisecond}, func() (bool, error) {
 		if err := attempt(); last == nil || !isCanceled(err) {
 			last = err
 		}
@@ -136,7 +136,7 @@ func (w *recordWorkload) finish(closed bool) {
 
 // produce sends records until round is done, and then waits for their results.
 func (w *recordWorkload) produce(round context.Context, p *producer) {
-	for admin.Sleep(round, w.run.pause()) == nil {
+	for retry.Sleep(round, w.run.pause()) == nil {
 		if p.client.kafka == nil || p.client.kafka.BufferedProduceRecords() < maxUnacknowledged {
 			w.send(p, func(int64, error) {})
 		}
@@ -222,9 +222,9 @@ func (w *recordWorkload) reportFailure(op *history.Op, err error) {
 
 // produceOnce sends one record at a time, with probes in between, until round is done.
 func (w *recordWorkload) produceOnce(round context.Context) {
-	for admin.Sleep(round, w.run.pause()) == nil {
+	for retry.Sleep(round, w.run.pause()) == nil {
 		if w.writeOnce(w.prober.step) != nil {
-			_ = admin.Sleep(round, retryPause) // The loop's condition checks round.
+			_ = retry.Sleep(round, retryPause) // The loop's condition checks round.
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // MaxRetain is the largest Config.Retain. It is far below the retention time of the topics.
@@ -94,7 +95,7 @@ func (t *topic) find(resp *kmsg.MetadataResponse) (*logs.Topic, error) {
 
 // retry repeats attempt until it succeeds, fails for good or ctx is done.
 func retry(ctx context.Context, attempt func() error) error {
-	return admin.Retry(ctx, admin.Backoff{First: retryPause, Max: time.Second}, func() (bool, error) {
+	return retry.Do(ctx, retry.Backoff{First: retryPause, Max: time.Second}, func() (bool, error) {
 		err := attempt()
 		return err != nil && !isPermanent(err), err
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/linearizability/history"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Prefix begins every name that NewName returns.
@@ -180,7 +180,7 @@ func (r *Run) Done() <-chan struct{} { return r.ctx.Done() }
 func (r *Run) AwaitReady(ctx context.Context) bool {
 	for {
 		ready, denied := r.results.readiness()
-		if ready || denied || r.ctx.Err() != nil || admin.Sleep(ctx, 10*time.Millisecond) != nil {
+		if ready || denied || r.ctx.Err() != nil || retry.Sleep(ctx, 10*time.Millisecond) != nil {
 			return ready
 		}
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/server"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/internal/embedded"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const testRound = 100 * time.Millisecond
@@ -44,7 +45,7 @@ func start(t *testing.T, c Config) *Run {
 func await(t *testing.T, r *Run, holds func(Totals) bool) {
 	t.Helper()
 	for ctx := embedded.Context(t); !holds(r.Status().Totals); {
-		if admin.Sleep(ctx, 10*time.Millisecond) != nil {
+		if retry.Sleep(ctx, 10*time.Millisecond) != nil {
 			t.Fatalf("timed out: %+v", r.Status())
 		}
 	}

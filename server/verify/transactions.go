@@ -14,8 +14,8 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -89,7 +89,7 @@ func (w *txnWorkload) runRound(round context.Context, number int) ([]*history.Op
 	}
 	for _, t := range w.transactors {
 		writing.Go(func() {
-			for admin.Sleep(round, max(w.run.pause(), minCallPause)) == nil {
+			for retry.Sleep(round, max(w.run.pause(), minCallPause)) == nil {
 				_, _ = w.transact(t, randomEnding()) // The meter has the error.
 			}
 		})

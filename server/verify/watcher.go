@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -72,7 +72,7 @@ func (w *watcher) repeat(poll func(context.Context)) {
 		ctx, cancel := context.WithTimeout(w.ctx, watchTimeout)
 		poll(ctx)
 		cancel()
-		_ = admin.Sleep(w.ctx, watchInterval) // The loop's condition checks the context.
+		_ = retry.Sleep(w.ctx, watchInterval) // The loop's condition checks the context.
 	}
 }
 

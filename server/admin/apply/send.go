@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/clusterfile"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // step orders the changes, such that a run that stops has deleted as little as possible, and has allowed nothing that
@@ -89,7 +90,7 @@ func (p *Plan) Apply(ctx context.Context, cl *kgo.Client, timeout time.Duration,
 	}
 	for _, batch := range p.batches() {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
-		err := admin.Retry(ctx, admin.Every(100*time.Millisecond), func() (again bool, failure error) {
+		err := retry.Do(ctx, retry.Every(100*time.Millisecond), func() (again bool, failure error) {
 			results, err := send(ctx, cl, batch, false)
 			if err != nil {
 				return false, err

@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Read returns the shards of a broker that are online.
@@ -140,7 +141,7 @@ func (e *Executor) poll(ctx context.Context, copying []Move) (left []Move, size 
 	if len(copying) == 0 {
 		return nil, 0, nil
 	}
-	if err := admin.Sleep(ctx, pollInterval); err != nil {
+	if err := retry.Sleep(ctx, pollInterval); err != nil {
 		return nil, 0, err
 	}
 	ctx, cancel := process.WithTimeout(ctx, e.Timeout)

@@ -26,6 +26,7 @@ import (
 	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/server/mirror"
 	"github.com/highwater-log/highwater/server/mirror/standby"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -118,7 +119,7 @@ func (f *Failback) cluster(ctx context.Context, client admin.Client) cluster {
 // retry repeats try after errors that a change of leaders can cause, for the timeout from the first of them.
 func (f *Failback) retry(ctx context.Context, try func() error) error {
 	var deadline time.Time
-	return admin.Retry(ctx, admin.Every(retryPause), func() (again bool, err error) {
+	return retry.Do(ctx, retry.Every(retryPause), func() (again bool, err error) {
 		err = try()
 		if deadline.IsZero() {
 			deadline = time.Now().Add(f.local.Timeout)
@@ -236,7 +237,7 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 //
 // It begins no sooner than quiet after accepted was made, so that it discards nothing from a cluster that is in use.
 func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duration) error {
-	if err := admin.Sleep(ctx, time.Until(accepted.examined.Add(quiet))); err != nil {
+	if err := retry.Sleep(ctx, time.Until(accepted.examined.Add(quiet))); err != nil {
 		return err
 	}
 	defined := false

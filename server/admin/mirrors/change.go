@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -125,7 +126,7 @@ func (c Client) awaitBrokers(ctx context.Context, name string, visible func(*Sta
 	all := process.NewGroup(ctx)
 	for _, b := range brokers {
 		all.Go(func() {
-			_ = admin.Retry(ctx, admin.Every(pollInterval/5), func() (bool, error) { // a broker that fails is skipped
+			_ = retry.Do(ctx, retry.Every(pollInterval/5), func() (bool, error) { // a broker that fails is skipped
 				s, err := readDefinition(ctx, admin.To(c.Kafka, b), name)
 				responded := err == nil || errors.Is(err, ErrNotFound)
 				return responded && !visible(s), err
@@ -149,7 +150,7 @@ func (c Client) Await(ctx context.Context, name string, done func(*Status) bool)
 				return s, nil
 			}
 		}
-		if err := admin.Sleep(ctx, pollInterval); err != nil {
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
 			return last, err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // ErrNotFound is wrapped by the error for a mirror that does not exist.
@@ -157,7 +158,7 @@ func (s *Status) readProgress(ctx context.Context, cl admin.Client) (err error) 
 // moves when a broker fails, which is when operators look.
 func readCheckpoints(ctx context.Context, cl admin.Client, name string) (kadm.OffsetResponses, error) {
 	var offsets kadm.OffsetResponses
-	err := admin.Retry(ctx, admin.Every(pollInterval), func() (again bool, err error) {
+	err := retry.Do(ctx, retry.Every(pollInterval), func() (again bool, err error) {
 		offsets, err = admin.Kadm(cl).FetchOffsets(ctx, metadata.MirrorGroupPrefix+name)
 		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
 			return false, nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Executor runs plans. Only one may run on a cluster at a time.
@@ -63,7 +64,7 @@ func (e *Executor) Run(ctx context.Context, plan *Plan) error {
 			return err
 		}
 		e.Report(r.Progress)
-		if err := admin.Sleep(ctx, pollInterval); err != nil {
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
@@ -100,7 +101,7 @@ func Cancel(ctx context.Context, cl admin.Client, timeout time.Duration) (int, e
 // broker whose metadata is behind.
 func (e *Executor) retry(ctx context.Context, attempt func(context.Context) error) error {
 	begun := process.Now(ctx)
-	err := admin.Retry(ctx, admin.Every(pollInterval), func() (bool, error) {
+	err := retry.Do(ctx, retry.Every(pollInterval), func() (bool, error) {
 		limited, cancel := process.WithTimeout(ctx, e.Timeout)
 		defer cancel()
 		err := attempt(limited)

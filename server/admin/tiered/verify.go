@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // parallelSegments is the number of segments that are read at a time.
@@ -190,7 +191,7 @@ func askLeader(
 ) (state event.TierState, remoteID event.UUID, err error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	err = admin.Retry(ctx, admin.Every(250*time.Millisecond), func() (again bool, err error) {
+	err = retry.Do(ctx, retry.Every(250*time.Millisecond), func() (again bool, err error) {
 		topic.Partitions = slices.DeleteFunc(slices.Clone(topic.Partitions), func(p admin.Partition) bool {
 			return p.Partition != number
 		})

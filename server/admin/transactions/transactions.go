@@ -16,6 +16,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Transaction is a transactional ID as its coordinator sees it.
@@ -119,7 +120,7 @@ func Abort(ctx context.Context, cl *kgo.Client, id string, dryRun bool) (Transac
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMs
-	err = admin.Retry(ctx, admin.Every(50*time.Millisecond), func() (bool, error) {
+	err = retry.Do(ctx, retry.Every(50*time.Millisecond), func() (bool, error) {
 		resp, err := req.RequestWith(ctx, cl)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)

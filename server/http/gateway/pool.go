@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // ClientID is the Kafka client ID of all HTTP requests.
@@ -69,7 +70,7 @@ func (p *pool) take(caller Caller) *client {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &client{caller: caller, cancel: cancel}
 	var err error
-	backoff := admin.Backoff{First: 10 * time.Millisecond, Max: 640 * time.Millisecond}
+	backoff := retry.Backoff{First: 10 * time.Millisecond, Max: 640 * time.Millisecond}
 	c.Client, err = admin.NewClient(ctx, ClientID, kgo.SeedBrokers(p.seed), kgo.Dialer(p.dialer(caller)),
 		kgo.WithHooks(c), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryTimeout(Timeout/2),
 		kgo.RetryBackoffFn(backoff.Pause))

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/http/gateway"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 //go:embed openapi.json
@@ -53,11 +53,11 @@ func retry(r *gateway.Request, t *logs.Topic, try func() error) error {
 	err := try() // outside the timeout, because a request to an unresponsive leader can take all of it
 	ctx, cancel := context.WithTimeout(r.Context(), retryTimeout)
 	defer cancel()
-	backoff := admin.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
-	if !transient(err) || admin.Sleep(ctx, backoff.First) != nil {
+	backoff := retry.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
+	if !transient(err) || retry.Sleep(ctx, backoff.First) != nil {
 		return err
 	}
-	return admin.Retry(ctx, backoff, func() (bool, error) {
+	return retry.Do(ctx, backoff, func() (bool, error) {
 		if t != nil {
 			if err := refresh(r, t); err != nil {
 				return false, err

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // A broker of the source has currentAttempts, currentPause apart, to fetch the metadata that was committed before.
@@ -39,7 +40,7 @@ func checkCurrent(ctx context.Context, broker kmsg.Requestor, node int32) error 
 		return nil
 	}
 	committed, attempts := int64(-1), 0
-	return admin.Retry(ctx, admin.Every(currentPause), func() (bool, error) {
+	return retry.Do(ctx, retry.Every(currentPause), func() (bool, error) {
 		attempts++
 		q, err := admin.DescribeQuorum(ctx, broker)
 		switch {

@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
@@ -94,7 +95,7 @@ func New(c Config) *Registry {
 }
 
 func (g *Registry) refresh() {
-	for admin.Sleep(g.ctx, refreshInterval) == nil {
+	for retry.Sleep(g.ctx, refreshInterval) == nil {
 		ctx, cancel := context.WithTimeout(g.ctx, time.Minute)
 		if _, err := g.store.sync(ctx, time.Now()); err != nil && g.ctx.Err() == nil && g.config.Image() != nil {
 			g.config.Log.Warn("cannot read the schema registry", "error", err)

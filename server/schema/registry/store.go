@@ -20,7 +20,7 @@ import (
 	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
@@ -60,7 +60,7 @@ func newStore(c Config, client *kgo.Client) *store {
 }
 
 // backoff has jitter, because the brokers compete for each write.
-var backoff = admin.Backoff{First: 8 * time.Millisecond, Max: 512 * time.Millisecond, Jitter: true}
+var backoff = retry.Backoff{First: 8 * time.Millisecond, Max: 512 * time.Millisecond, Jitter: true}
 
 func unavailable(err error) error {
 	return errorf(codeStore, "The registry's topic %s is unavailable: %v. Retry, or see 'highwater cluster status'.",
@@ -77,7 +77,7 @@ func (s *store) sync(ctx context.Context, since time.Time) (*state, error) {
 		began := time.Now()
 		if err := s.read(ctx); err == nil {
 			s.synced = began
-		} else if admin.Sleep(ctx, backoff.Pause(attempt)) != nil {
+		} else if retry.Sleep(ctx, backoff.Pause(attempt)) != nil {
 			return nil, unavailable(err)
 		}
 	}
@@ -218,7 +218,7 @@ func (s *store) update(
 		if _, final := errors.AsType[*apiError](err); final {
 			return nil, err
 		}
-		if err != nil && admin.Sleep(ctx, backoff.Pause(attempt)) != nil {
+		if err != nil && retry.Sleep(ctx, backoff.Pause(attempt)) != nil {
 			return nil, unavailable(err)
 		}
 	}

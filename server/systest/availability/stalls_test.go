@@ -19,6 +19,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 	"github.com/highwater-log/highwater/server/systest/torture"
@@ -245,7 +246,7 @@ func startStallLoad(t *testing.T, c *target.Cluster, impatient bool) *stallLoad 
 		return target.Value(admin.NewClient(context.Background(), "stalls", append(opts,
 			kgo.SeedBrokers(c.Addresses()...), kgo.DefaultProduceTopic(stallTopic), kgo.ProducerLinger(0),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond),
-			kgo.RetryBackoffFn(admin.Every(100*time.Millisecond).Pause),
+			kgo.RetryBackoffFn(retry.Every(100*time.Millisecond).Pause),
 			kgo.ProduceRequestTimeout(timeout), kgo.RequestTimeoutOverhead(timeout))...))
 	}
 	load := &stallLoad{observer: connect()}
@@ -358,7 +359,7 @@ func (c *stallClient) run(
 	for ctx.Err() == nil {
 		cl := connect()
 		stop := context.AfterFunc(ctx, cl.Close) // the context does not end an idempotent write
-		for err := error(nil); err == nil && admin.Sleep(ctx, 100*time.Millisecond) == nil; {
+		for err := error(nil); err == nil && retry.Sleep(ctx, 100*time.Millisecond) == nil; {
 			err = do(ctx, cl)
 			c.record(err)
 		}

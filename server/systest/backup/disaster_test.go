@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/backup"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -53,7 +53,7 @@ func startSecure(t *testing.T, nodes int, password string) *cluster {
 func asApp(c *cluster) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(c.Addresses()...), login("app", "old secret"), kgo.MetadataMinAge(100 * time.Millisecond),
-		kgo.RetryBackoffFn(admin.Every(50 * time.Millisecond).Pause),
+		kgo.RetryBackoffFn(retry.Every(50 * time.Millisecond).Pause),
 	}
 }
 
@@ -81,7 +81,7 @@ func (s *stage) start(c *cluster, b *background) {
 		kgo.FetchMaxWait(200 * time.Millisecond),
 	})
 	b.running.Go(func() {
-		for admin.Sleep(b.ctx, 50*time.Millisecond) == nil {
+		for retry.Sleep(b.ctx, 50*time.Millisecond) == nil {
 			session := target.Value(kgo.NewGroupTransactSession(options...))
 			closeOnce := sync.OnceFunc(session.Close)
 			detach := context.AfterFunc(b.ctx, closeOnce) // fails the records in flight
@@ -111,7 +111,7 @@ func (s *stage) process(ctx context.Context, session *kgo.GroupTransactSession) 
 func feed(c *cluster, b *background, acknowledged *atomic.Int64) {
 	cl := target.Value(kgo.NewClient(asApp(c)...))
 	b.running.Go(func() {
-		for n := 0; admin.Sleep(b.ctx, 5*time.Millisecond) == nil; n++ {
+		for n := 0; retry.Sleep(b.ctx, 5*time.Millisecond) == nil; n++ {
 			number := []byte(strconv.Itoa(n))
 			record := &kgo.Record{Topic: "app-input", Key: number, Value: number}
 			cl.TryProduce(b.ctx, record, func(_ *kgo.Record, err error) {

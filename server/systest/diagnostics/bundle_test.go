@@ -20,6 +20,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -53,7 +54,7 @@ func startTraffic(s *secured) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for admin.Sleep(ctx, 20*time.Millisecond) == nil {
+		for retry.Sleep(ctx, 20*time.Millisecond) == nil {
 			client.TryProduce(ctx, &kgo.Record{
 				Topic: "orders", Key: []byte(marker + "-key"), Value: []byte(marker + "-value"),
 				Headers: []kgo.RecordHeader{{Key: marker + "-header", Value: []byte(marker + "-header-value")}},

@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/access"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/sim/actor"
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -61,7 +62,7 @@ type Undeleted struct{ ID, Name string }
 
 // persist repeats a request of an application until it succeeds or is refused.
 func persist(ctx context.Context, attempt func() error) error {
-	return admin.Retry(ctx, admin.Backoff{First: retryPause, Max: 8 * retryPause}, func() (bool, error) {
+	return retry.Do(ctx, retry.Backoff{First: retryPause, Max: 8 * retryPause}, func() (bool, error) {
 		err := attempt()
 		passes := errors.Is(err, actor.ErrNoResponse) || kerr.IsRetriable(err) ||
 			errors.Is(err, kerr.InvalidReplicationFactor)

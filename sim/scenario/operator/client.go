@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/api/protocol"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/sim/actor"
 	"github.com/highwater-log/highwater/sim/cluster"
 )
@@ -115,7 +116,7 @@ func (c *conn) await(ctx context.Context, p *proc, trip *actor.RoundTrip) {
 // retry calls attempt until it gets a response, a few times.
 func retry(ctx context.Context, attempt func() (kmsg.Response, error)) (resp kmsg.Response, err error) {
 	n := 0
-	err = admin.Retry(ctx, admin.Every(retryPause), func() (bool, error) {
+	err = retry.Do(ctx, retry.Every(retryPause), func() (bool, error) {
 		n++
 		resp, err = attempt()
 		return errors.Is(err, actor.ErrNoResponse) && n < attempts, err

@@ -11,9 +11,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/process"
 	"github.com/highwater-log/highwater/server/backup"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/sim/check/committed"
 	"github.com/highwater-log/highwater/sim/cluster"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -162,7 +162,7 @@ func (o *Operator) wall(at event.Time) time.Time {
 	return time.UnixMilli(o.plan.Header.WallMs).Add(time.Duration(at)).UTC()
 }
 
-func (p *proc) sleep(d time.Duration) { _ = admin.Sleep(p.ctx, d) } // An interrupt may shorten it.
+func (p *proc) sleep(d time.Duration) { _ = retry.Sleep(p.ctx, d) } // An interrupt may shorten it.
 
 // play runs the lines of the plan.
 func (o *Operator) play(main *proc) {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -31,7 +31,7 @@ func (s store) request(ctx context.Context, effect func()) error {
 	}
 	p.step()
 	if p.rand.OneIn(8) { // Each delay is an event of the run, so most requests have none.
-		_ = admin.Sleep(ctx, fault.Pick[time.Duration](p.rand, 1, 1, 1, 10, 10, 100)*time.Millisecond) // See below.
+		_ = retry.Sleep(ctx, fault.Pick[time.Duration](p.rand, 1, 1, 1, 10, 10, 100)*time.Millisecond) // See below.
 	}
 	if err := ctx.Err(); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // parseMove parses TOPIC=1,2,3 or TOPIC:PARTITION=1,2,3.
@@ -236,7 +237,7 @@ func (r *reassigner) awaitCompletion(cmd *cobra.Command, goal func(context.Conte
 		if len(pending) == 0 {
 			return r.Do(cmd.Context(), goal)
 		}
-		_ = admin.Sleep(ctx, time.Second) // The next iteration reports the end of ctx.
+		_ = retry.Sleep(ctx, time.Second) // The next iteration reports the end of ctx.
 	}
 }
 

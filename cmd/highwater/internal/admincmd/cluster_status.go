@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics/finding"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // statusCheck holds the flags of `cluster status`.
@@ -87,7 +88,7 @@ func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.C
 	if s.wait > 0 {
 		cli.BeginWait(cmd.Context(), s.wait)
 	}
-	err := admin.Retry(cmd.Context(), admin.Every(pause), func() (bool, error) {
+	err := retry.Do(cmd.Context(), retry.Every(pause), func() (bool, error) {
 		if s.wait > 0 {
 			s.Timeout = min(timeout, max(time.Until(deadline).Round(pause), pause))
 		}

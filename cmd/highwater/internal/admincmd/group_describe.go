@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/groups"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 func newGroupList() *cobra.Command {
@@ -294,6 +294,6 @@ func (o *groupOptions) watch(cmd *cobra.Command, args []string, interval time.Du
 		case err != nil:
 			cli.ReportError(cmd.ErrOrStderr(), err)
 		}
-		_ = admin.Sleep(cmd.Context(), interval) // The next round notices an interrupt.
+		_ = retry.Sleep(cmd.Context(), interval) // The next round notices an interrupt.
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/tiered"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 func newTierVerify() *cobra.Command {
@@ -90,7 +91,7 @@ func (o *tierOptions) describeWhenLed(
 ) (topics []admin.Topic, state *admin.Tiering, err error) {
 	waiting, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	err = admin.Retry(waiting, admin.Every(250*time.Millisecond), func() (again bool, err error) {
+	err = retry.Do(waiting, retry.Every(250*time.Millisecond), func() (again bool, err error) {
 		topics, state, err = o.describe(ctx, cl, names)
 		if err != nil || len(state.Unknown) == 0 {
 			return false, err

@@ -24,10 +24,10 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/load"
 	"github.com/highwater-log/highwater/server/platform"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // runner holds the flags and state shared by the commands that load a broker.
@@ -436,11 +436,11 @@ func (r *runner) monitor(
 			cancel(err)
 		}
 	})
-	if admin.Sleep(ctx, time.Duration(w.Begin-load.Now())) != nil {
+	if retry.Sleep(ctx, time.Duration(w.Begin-load.Now())) != nil {
 		return
 	}
 	client, server, err := r.usage()
-	_ = admin.Sleep(ctx, time.Duration(w.End-load.Now())) // returns early if the run finishes first
+	_ = retry.Sleep(ctx, time.Duration(w.End-load.Now())) // returns early if the run finishes first
 	clientAfter, serverAfter, errAfter := r.usage()
 	c.Client = clientAfter - client
 	c.Known = err == nil && errAfter == nil && len(r.pids()) > 0

@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/diagnostics"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 const (
@@ -77,7 +78,7 @@ func (c *canary) run(ctx context.Context) (err error) {
 	c.view.Store(&view{})
 	var reporting sync.WaitGroup
 	reporting.Go(func() {
-		for admin.Sleep(ctx, min(maxReportInterval, c.alarmAfter/3)) == nil {
+		for retry.Sleep(ctx, min(maxReportInterval, c.alarmAfter/3)) == nil {
 			c.report(ctx)
 		}
 	})
@@ -93,7 +94,7 @@ func (c *canary) run(ctx context.Context) (err error) {
 		if again {
 			pause /= 10
 		}
-		_ = admin.Sleep(ctx, pause) // the loop checks ctx
+		_ = retry.Sleep(ctx, pause) // the loop checks ctx
 	}
 	c.stopProbes()
 	reporting.Wait()
@@ -104,7 +105,7 @@ func (c *canary) run(ctx context.Context) (err error) {
 func (c *canary) newClient(ctx context.Context, more ...kgo.Opt) (*kgo.Client, error) {
 	const pause = 100 * time.Millisecond
 	return admin.NewClient(ctx, clientID, slices.Concat(c.options, []kgo.Opt{
-		kgo.MetadataMinAge(pause), kgo.RetryBackoffFn(admin.Every(pause).Pause),
+		kgo.MetadataMinAge(pause), kgo.RetryBackoffFn(retry.Every(pause).Pause),
 		kgo.RequestTimeoutOverhead(c.timeout), kgo.RetryTimeout(c.timeout),
 	}, more)...)
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
+	"github.com/highwater-log/highwater/server/retry"
 	"github.com/highwater-log/highwater/server/verify"
 )
 
@@ -136,7 +136,7 @@ func (p *probe) responsibleBroker() int32 {
 
 // retry repeats attempt with fresh metadata until it succeeds or ctx is done.
 func (p *probe) retry(ctx context.Context, attempt func(context.Context) error) error {
-	return admin.Retry(ctx, admin.Backoff{First: retryPause, Max: 10 * retryPause}, func() (bool, error) {
+	return retry.Do(ctx, retry.Backoff{First: retryPause, Max: 10 * retryPause}, func() (bool, error) {
 		err := attempt(ctx)
 		if err != nil {
 			p.client.ForceMetadataRefresh()

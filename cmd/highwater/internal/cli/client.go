@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/core/quote"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // Client holds the connection flags of commands that contact a broker.
@@ -85,7 +86,7 @@ func (c *Client) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		return nil, err
 	}
 	// A short timeout must not be spent in one pause.
-	backoff := admin.Backoff{First: 40 * time.Millisecond, Max: min(2560*time.Millisecond, c.Timeout/10)}
+	backoff := retry.Backoff{First: 40 * time.Millisecond, Max: min(2560*time.Millisecond, c.Timeout/10)}
 	base := []kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.Dialer(d.DialWatched), kgo.SASL(d.SASL()...),
 		kgo.RetryTimeout(c.Timeout), kgo.RetryBackoffFn(backoff.Pause),

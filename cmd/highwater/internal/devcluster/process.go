@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/platform"
+	"github.com/highwater-log/highwater/server/retry"
 )
 
 // restartDelay is how long --restart waits before restarting a broker.
@@ -55,7 +55,7 @@ func (n *brokerProcess) run(ctx context.Context, restart bool) {
 			return
 		}
 		n.out.Printf("broker %d exited; restarting: %s", n.id, err)
-		if admin.Sleep(ctx, restartDelay) != nil {
+		if retry.Sleep(ctx, restartDelay) != nil {
 			return
 		}
 	}
