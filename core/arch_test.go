@@ -486,7 +486,8 @@ func importViolation(pkg, target string, test bool) string {
 	switch inCore := matches("core core/*", pkg); {
 	case ours:
 		if to == pkg || matches(r.project, to) || inCore && (test || to == "core/mutant") ||
-			test && pkg == "server/api" && matches("core/*", to) || test && to == "server" {
+			test && pkg == "server/api" && matches("core/*", to) || test && to == "server" ||
+			to == "server/retry" && matches(r.project, "server/admin") { // Every Kafka client retries in that way.
 			return ""
 		}
 	case strings.Contains(first, "."):

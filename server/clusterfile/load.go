@@ -39,7 +39,8 @@ func Load(name, properties string) (*File, error) {
 	}
 	var overrides []config.Setting
 	if properties != "" {
-		if overrides, err = config.ReadProperties(properties); err != nil {
+		overrides, err = config.ReadProperties(properties)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +143,8 @@ func (p *parser) parse(root value, overrides []config.Setting) {
 		metricNames[metricName] = e.name
 		t := p.parseTopic(e)
 		p.file.Topics = append(p.file.Topics, t)
-		if partitions += t.Partitions; partitions > maxTotalPartitions {
+		partitions += t.Partitions
+		if partitions > maxTotalPartitions {
 			p.failf(e.value, "the topics have more than %d partitions in total: remove some", maxTotalPartitions)
 			return
 		}

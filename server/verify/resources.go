@@ -93,8 +93,8 @@ func (t *topic) find(resp *kmsg.MetadataResponse) (*logs.Topic, error) {
 	return logs.NewTopic(t.name, &from), nil
 }
 
-// retry repeats attempt until it succeeds, fails for good or ctx is done.
-func retry(ctx context.Context, attempt func() error) error {
+// persist repeats attempt until it succeeds, fails for good or ctx is done.
+func persist(ctx context.Context, attempt func() error) error {
 	return retry.Do(ctx, retry.Backoff{First: retryPause, Max: time.Second}, func() (bool, error) {
 		err := attempt()
 		return err != nil && !isPermanent(err), err
@@ -165,7 +165,7 @@ func (r *Run) createTopic(ctx context.Context, cl *kgo.Client, t *topic) error {
 		configs[key] = &value
 	}
 	replicas := cmp.Or(r.config.Replicas, -1)
-	err := retry(ctx, func() error {
+	err := persist(ctx, func() error {
 		created, err := kadm.NewClient(cl).CreateTopic(ctx, t.partitions, replicas, configs, t.name)
 		if errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil
@@ -188,7 +188,7 @@ func (r *Run) createTopic(ctx context.Context, cl *kgo.Client, t *topic) error {
 	if err != nil {
 		return err
 	}
-	return retry(ctx, func() error { // Kafka responds before its brokers know the topic.
+	return persist(ctx, func() error { // Kafka responds before its brokers know the topic.
 		found, err := t.lookup(ctx, cl)
 		if err == nil {
 			t.id, t.replicas = found.ID, len(found.Partitions[0].Replicas)
@@ -208,7 +208,7 @@ func (r *Run) Cleanup(ctx context.Context) (left []error) {
 	// The deletions run at once, so that one coordinator that is down does not use up the time of the others.
 	failures := make(chan error)
 	remove := func(kind, name string, attempt func() error) {
-		err := retry(ctx, attempt)
+		err := persist(ctx, attempt)
 		if err != nil {
 			err = fmt.Errorf("%s %s may be left (%s): delete it with 'highwater %[1]s delete %[2]s'", kind, name,
 				describeError(err))

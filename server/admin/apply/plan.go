@@ -234,7 +234,8 @@ func (p *Plan) compareTopics(
 
 func (p *Plan) removeTopic(name string, s admin.Settings) {
 	c := &Change{Action: Delete, Kind: "topic", Name: name, step: deleteTopics}
-	if p.remove(c); !p.Prune {
+	p.remove(c)
+	if !p.Prune {
 		return
 	}
 	c.Loss = logs.LossOfDeletion(name)
@@ -360,7 +361,8 @@ func (p *Plan) compareQuotas(
 				p.refuse("%s: %v", c, err)
 			}
 		}
-		if p.compare(c, texts(present[e]), texts(wanted[e]), nil); len(c.Fields) > 0 {
+		p.compare(c, texts(present[e]), texts(wanted[e]), nil)
+		if len(c.Fields) > 0 {
 			p.Changes = append(p.Changes, c)
 		}
 	}

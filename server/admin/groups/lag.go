@@ -129,7 +129,8 @@ func (d *Description) addUncommitted(l *logs) {
 		}
 		p := Partition{TopicPartition: tp, Member: owners[tp]}
 		start, end, err := l.bounds(tp)
-		if p.fail(err); err == nil {
+		p.fail(err)
+		if err == nil {
 			p.Start, p.End, p.Offsets = &start, &end, new(end-start)
 			d.Unread += end - start
 		}

@@ -31,7 +31,8 @@ type Target struct {
 // Locate returns the offset of t in a log from start to end, and whether t is an offset outside that log. byTime is the
 // result of ListOffsets for t.Time. It fails if the offset is plainly a time.
 func (t Target) Locate(start, end, byTime int64) (offset int64, outside bool, err error) {
-	switch offset = t.Offset; {
+	offset = t.Offset
+	switch {
 	case t.Time != nil && byTime < 0:
 		offset = end
 	case t.Time != nil:

@@ -192,7 +192,8 @@ func (b *browser) merge() error {
 			queue = queue[1:]
 			continue
 		}
-		if b.advance(s); s.isFinished() {
+		b.advance(s)
+		if s.isFinished() {
 			queue = queue[1:]
 			continue
 		}

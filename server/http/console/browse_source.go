@@ -35,7 +35,8 @@ func (b *browser) addSource(partition int32, start, end int64) {
 	if b.search.From == "newest" {
 		s.backwards, s.end = true, start
 	}
-	if b.advance(s); !s.isFinished() {
+	b.advance(s)
+	if !s.isFinished() {
 		b.sources = append(b.sources, s)
 	}
 }

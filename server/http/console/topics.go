@@ -243,7 +243,8 @@ func alterConfig(r *gateway.Request) (any, error) {
 	}
 	if !s.Confirmed {
 		var err error
-		if _, result.Loss, err = logs.PreviewChange(ctx, r.Kafka(), topic, changes); err != nil {
+		_, result.Loss, err = logs.PreviewChange(ctx, r.Kafka(), topic, changes)
+		if err != nil {
 			return nil, err
 		}
 	}

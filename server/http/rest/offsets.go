@@ -30,7 +30,7 @@ type offsetList struct {
 // fetchOffsets waits for open transactions that would replace an offset (KIP-447).
 func fetchOffsets(r *gateway.Request) (any, error) {
 	var fetched kadm.OffsetResponses
-	err := retry(r, nil, func() (err error) {
+	err := untilSettled(r, nil, func() (err error) {
 		fetched, err = kadm.NewClient(r.Kafka()).FetchOffsets(kadm.RequireStable(r.Context()), r.PathValue("group"))
 		return cmp.Or(err, fetched.Error())
 	})
@@ -85,7 +85,7 @@ func commitOffsets(r *gateway.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = retry(r, nil, func() error {
+	err = untilSettled(r, nil, func() error {
 		return kadm.NewClient(r.Kafka()).CommitAllOffsets(r.Context(), r.PathValue("group"), offsets)
 	})
 	if errors.Is(err, kerr.UnknownMemberID) {

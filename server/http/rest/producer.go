@@ -102,7 +102,7 @@ func initTransactions(r *gateway.Request) (any, error) {
 func initProducer(r *gateway.Request, transactionalID *string, timeoutMs int32) (any, error) {
 	req, p := kmsg.NewPtrInitProducerIDRequest(), &producer{producerState{TransactionalID: transactionalID}}
 	req.TransactionalID, req.TransactionTimeoutMillis = transactionalID, timeoutMs
-	return withProducer{p}, retry(r, nil, func() error {
+	return withProducer{p}, untilSettled(r, nil, func() error {
 		resp, err := req.RequestWith(r.Context(), r.Kafka())
 		if err != nil {
 			return err
@@ -124,7 +124,7 @@ func endTransaction(r *gateway.Request, commit bool) (any, error) {
 	}
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = *p.TransactionalID, p.ID, p.Epoch, commit
-	return body, retry(r, nil, func() error {
+	return body, untilSettled(r, nil, func() error {
 		resp, err := req.RequestWith(r.Context(), r.Kafka())
 		if err != nil {
 			return err
@@ -166,7 +166,7 @@ func commitTransactionOffsets(r *gateway.Request) (any, error) {
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	return withProducer{p}, retry(r, nil, func() error {
+	return withProducer{p}, untilSettled(r, nil, func() error {
 		resp, err := req.RequestWith(r.Context(), r.Kafka())
 		if err != nil {
 			return err

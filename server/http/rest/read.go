@@ -62,7 +62,7 @@ func newReader(r *gateway.Request, position string) (*reader, error) {
 	if timestamp == logs.Latest && !rd.Uncommitted { // the high watermark may be inside an open transaction
 		timestamp = logs.LastStable
 	}
-	return rd, retry(r, t, func() error {
+	return rd, untilSettled(r, t, func() error {
 		rd.Offset = rd.offsetAt(timestamp)
 		if rd.Offset < 0 {
 			return fmt.Errorf("partition %s-%d: %w", t.Name, partition, kerr.LeaderNotAvailable)
@@ -81,7 +81,7 @@ func (rd *reader) next(until time.Time) (messages []outgoing, err error) {
 	r, size, limit := rd.request, 0, min(rd.maxBytes, rd.request.ReadShare())
 	memory, memoryLimit := 0, min(maxReadMemory, r.ReadShare())
 	rd.release()
-	err = retry(r, rd.Topic, func() error {
+	err = untilSettled(r, rd.Topic, func() error {
 		wait := min(time.Until(until), maxFetchWait)
 		return rd.Read(r.Context(), r.Kafka(), int32(limit), wait, func(record logs.Record) bool {
 			fits := size+len(record.Encoded) <= limit && memory+outgoingMemory(record) <= memoryLimit

@@ -48,8 +48,8 @@ func transient(err error) bool {
 	return err != nil && (!ok || code.Retriable || code == kerr.ConcurrentTransactions)
 }
 
-// retry calls try until its result is not transient. Between the calls it refreshes t, unless that is nil.
-func retry(r *gateway.Request, t *logs.Topic, try func() error) error {
+// untilSettled calls try until its result is not transient. Between the calls it refreshes t, unless that is nil.
+func untilSettled(r *gateway.Request, t *logs.Topic, try func() error) error {
 	err := try() // outside the timeout, because a request to an unresponsive leader can take all of it
 	ctx, cancel := context.WithTimeout(r.Context(), retryTimeout)
 	defer cancel()

@@ -21,7 +21,7 @@ import (
 func (p *publication) send(r *gateway.Request) {
 	defer p.releaseSequences()
 	cl := r.Kafka()
-	_ = retry(r, p.topic, func() error { // the batches hold the errors
+	_ = untilSettled(r, p.topic, func() error { // the batches hold the errors
 		byLeader := map[int32][]kmsg.ProduceRequestTopicPartition{}
 		for partition, b := range p.batches {
 			if leader := p.topic.Partitions[partition].Leader; b.isPending() {

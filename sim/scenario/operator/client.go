@@ -113,8 +113,8 @@ func (c *conn) await(ctx context.Context, p *proc, trip *actor.RoundTrip) {
 	}
 }
 
-// retry calls attempt until it gets a response, a few times.
-func retry(ctx context.Context, attempt func() (kmsg.Response, error)) (resp kmsg.Response, err error) {
+// repeatRequest calls attempt until it gets a response, a few times.
+func repeatRequest(ctx context.Context, attempt func() (kmsg.Response, error)) (resp kmsg.Response, err error) {
 	n := 0
 	err = retry.Do(ctx, retry.Every(retryPause), func() (bool, error) {
 		n++
@@ -137,7 +137,7 @@ func (b broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 
 // RetriableRequest implements admin.BrokerClient.
 func (b broker) RetriableRequest(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return retry(ctx, func() (kmsg.Response, error) { return b.Request(ctx, req) })
+	return repeatRequest(ctx, func() (kmsg.Response, error) { return b.Request(ctx, req) })
 }
 
 // To implements admin.Router.
@@ -193,7 +193,7 @@ func (c *client) RequestSharded(ctx context.Context, req kmsg.Request) (shards [
 	}
 	for _, p := range parts {
 		s := kgo.ResponseShard{Meta: kgo.BrokerMetadata{NodeID: p.node}, Req: p.req}
-		s.Resp, s.Err = retry(ctx, func() (kmsg.Response, error) {
+		s.Resp, s.Err = repeatRequest(ctx, func() (kmsg.Response, error) {
 			if p.node == anyNode {
 				s.Meta.NodeID = c.preferred % int32(c.address().nodes())
 			}

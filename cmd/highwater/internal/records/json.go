@@ -74,7 +74,8 @@ func (p *recordParser) parse(line []byte) (*kgo.Record, error) {
 	}
 	r := &kgo.Record{Partition: -1}
 	r.Key, r.Value = p.object(r)
-	if p.peek(); len(p.rest) > 0 {
+	p.peek()
+	if len(p.rest) > 0 {
 		p.failf("invalid JSON: text follows the object")
 	}
 	return r, p.err
@@ -222,7 +223,8 @@ func (p *recordParser) text() []byte {
 		return s[1:end]
 	}
 	var err error
-	if p.scratch, err = jsontext.AppendUnquote(p.scratch[:0], s[:end+1]); err != nil {
+	p.scratch, err = jsontext.AppendUnquote(p.scratch[:0], s[:end+1])
+	if err != nil {
 		p.failf("invalid JSON: %w", err)
 	}
 	return p.scratch

@@ -136,7 +136,8 @@ func (p *producer) run(cmd *cobra.Command) error {
 	p.mu.Lock()
 	report := p.report
 	p.mu.Unlock()
-	if report.Created = p.target.missing && report.Acknowledged > 0; report.Created {
+	report.Created = p.target.missing && report.Acknowledged > 0
+	if report.Created {
 		cli.Linef(cmd.ErrOrStderr(), "highwater: topic %q did not exist, and the cluster has created it", p.topic)
 	}
 	if report.Moved > 0 {
@@ -240,7 +241,8 @@ func (p *producer) produceLines(ctx context.Context, cl *kgo.Client, opts []kgo.
 // place sets the partition of r for the partitioner, with fallback if the line names none. It returns the partition
 // that r is expected in, or -1.
 func (p *producer) place(r *kgo.Record, fallback int32) (named int32, err error) {
-	switch named = r.Partition; {
+	named = r.Partition
+	switch {
 	case p.partition >= 0:
 		r.Partition, named = p.partition, -1
 	case p.keepPartitions && named < 0:
