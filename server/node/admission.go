@@ -214,7 +214,7 @@ func (s *Server) closeSlowReaders() {
 	now, _ := s.clock.read()
 	for _, c := range open {
 		status := c.status()
-		if status.WriteStart != 0 {
+		if status.WriteStart != 0 && status.WriteProgress != 0 { // The write may have ended between the two loads.
 			var acked int64
 			withDescriptor(c.socket, func(fd uintptr) { acked, _ = platform.BytesAcked(fd) }) // 0 shows no progress.
 			c.readMeter.Update(now, &status, admission.FetchLimit(c.fetchLimit.Load()), c.writeSize.Load(), acked)

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -105,7 +106,7 @@ func (s *avroSchema) encode(dst, text []byte) ([]byte, error) {
 		return nil, err
 	}
 	if raw, ok := avroBytes(v); ok && s.root.kind == "bytes" { // Serializers write these without a length.
-		return append(dst, raw...), nil
+		return append(dst, raw...), checkDecimal(s.root, raw)
 	}
 	w := avroWriter{data: dst, steps: steps(100_000 + 100*len(text))}
 	err = w.value(s.root, v, 0)
@@ -132,6 +133,19 @@ func avroBytes(v any) (raw []byte, ok bool) {
 		raw, ok = append(raw, byte(r)), ok && r <= math.MaxUint8
 	}
 	return raw, ok
+}
+
+// checkDecimal refuses bytes that are far too many for a decimal, such as its digits as text.
+func checkDecimal(t *avroType, raw []byte) error {
+	significant := max(len(bytes.TrimLeft(raw, "\x00")), 1)
+	if len(raw) > 0 && raw[0] == 0xff {
+		significant = len(raw) - slices.IndexFunc(append(slices.Clip(raw), 0), func(b byte) bool { return b != 0xff })
+	}
+	if t.precision > 0 && float64(8*(significant-1)) > float64(t.precision)*math.Log2(10) {
+		return fmt.Errorf("the value exceeds decimal(%d,%d): write the bytes of its unscaled number, not its digits",
+			t.precision, t.scale)
+	}
+	return nil
 }
 
 func avroFloat(v any, bits int) (float64, bool) {
@@ -175,6 +189,9 @@ func (w *avroWriter) value(t *avroType, v any, depth int) error {
 		ok = isText
 	case "bytes", "fixed":
 		raw, fits := avroBytes(v)
+		if err := checkDecimal(t, raw); err != nil {
+			return err
+		}
 		if t.kind == "bytes" {
 			w.long(len(raw))
 		}
@@ -246,7 +263,11 @@ func (w *avroWriter) record(t *avroType, object map[string]any, depth int) error
 	return nil
 }
 
-// union writes v as the first branch that it fits. Failing that, v may name its branch, as in Avro's JSON encoding.
+// inexactKinds ranks the types that could lose digits of a number, or turn text into other bytes.
+var inexactKinds = map[string]int{"double": 1, "bytes": 1, "fixed": 1, "float": 2}
+
+// union writes v as the first branch that it fits, in the order of inexactKinds. Failing that, v may name its branch,
+// as in Avro's JSON encoding.
 func (w *avroWriter) union(t *avroType, v any, depth int) error {
 	start, err := len(w.data), errors.New("the value fits no branch of its union")
 	try := func(i int, v any) bool {
@@ -258,10 +279,11 @@ func (w *avroWriter) union(t *avroType, v any, depth int) error {
 		}
 		return failure == nil
 	}
-	hasDouble := slices.ContainsFunc(t.children, func(b *avroType) bool { return b.kind == "double" })
-	for i, branch := range t.children {
-		if (branch.kind != "float" || !hasDouble) && try(i, v) { // A float could lose digits.
-			return nil
+	for rank := range 3 {
+		for i, branch := range t.children {
+			if inexactKinds[branch.kind] == rank && try(i, v) {
+				return nil
+			}
 		}
 	}
 	if object, _ := v.(map[string]any); len(object) == 1 {

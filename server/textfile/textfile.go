@@ -22,15 +22,29 @@ var (
 	ErrNotText = errors.New("binary data, or UTF-16 without a byte-order mark")
 )
 
-// decode returns the text of r as UTF-8. Without a byte-order mark, the bytes are unchanged.
-func decode(r io.Reader) (*bufio.Reader, error) {
+var errBadUTF16 = errors.New("it starts with the byte-order mark of UTF-16, but is cut off or is not UTF-16")
+
+// decoder reads text as UTF-8. Without a byte-order mark, the bytes are unchanged.
+type decoder struct {
+	*bufio.Reader
+	isUTF16 bool
+}
+
+func decode(r io.Reader) (decoder, error) {
 	in := bufio.NewReaderSize(r, 64<<10)
 	first, err := in.Peek(1)
 	// The decoder waits for three bytes, which would hold back a short first line from a terminal or a pipe.
 	if err != nil || first[0] < 0xef {
-		return in, err
+		return decoder{Reader: in}, err
 	}
-	return bufio.NewReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop))), nil
+	mark, _ := in.Peek(2) // The next read repeats an error.
+	text := transform.NewReader(in, unicode.BOMOverride(transform.Nop))
+	return decoder{bufio.NewReader(text), string(mark) == "\xff\xfe" || string(mark) == "\xfe\xff"}, nil
+}
+
+// hasReplaced reports whether text has the character that the library substitutes for invalid UTF-16.
+func (d decoder) hasReplaced(text []byte) bool {
+	return d.isUTF16 && bytes.Contains(text, []byte("\uFFFD"))
 }
 
 func tooLarge(limit int) error {
@@ -45,7 +59,7 @@ func Read(name string, limit int) ([]byte, error) {
 	}
 	defer func() { _ = f.Close() }() // It was only read.
 	text, err := ReadAll(f, limit)
-	if errors.Is(err, ErrTooLarge) || errors.Is(err, ErrNotText) {
+	if errors.Is(err, ErrTooLarge) || errors.Is(err, ErrNotText) || errors.Is(err, errBadUTF16) {
 		err = fmt.Errorf("%s: %w", name, err)
 	}
 	return text, err
@@ -63,6 +77,8 @@ func ReadAll(r io.Reader, limit int) ([]byte, error) {
 		return nil, err
 	case len(text) > limit:
 		return nil, tooLarge(limit)
+	case in.hasReplaced(text):
+		return nil, errBadUTF16
 	case bytes.IndexByte(text, 0) >= 0:
 		return nil, fmt.Errorf("%w, where text is expected", ErrNotText)
 	}
@@ -92,6 +108,8 @@ func EachLine(r io.Reader, limit int, use func(line []byte) error) error {
 			bad = tooLarge(limit)
 		case err != nil && !errors.Is(err, io.EOF):
 			bad = err
+		case in.hasReplaced(text):
+			bad = errBadUTF16
 		case len(line) > 0:
 			bad = use(text)
 		}

@@ -30,6 +30,12 @@ func TestEncodings(t *testing.T) {
 	if _, err := ReadAll(strings.NewReader("a\x00b\x00"), 9); !errors.Is(err, ErrNotText) {
 		t.Errorf("UTF-16 without a mark: %v", err)
 	}
+	for _, cut := range []string{"\xff\xfea\x00\n\x00b", "\xfe\xff\xdc\x00\x00a"} {
+		_, whole := ReadAll(strings.NewReader(cut), 9)
+		if _, err := lines(strings.NewReader(cut), 9); !errors.Is(err, errBadUTF16) || !errors.Is(whole, errBadUTF16) {
+			t.Errorf("invalid UTF-16 %q: %v, and as a whole %v", cut, err, whole)
+		}
+	}
 	if got, err := lines(strings.NewReader("\xf0\x00\n\n"), 9); !slices.Equal(got, []string{"\xf0\x00", ""}) {
 		t.Errorf("binary lines = %q, %v", got, err)
 	}

@@ -256,24 +256,38 @@ func (p *Plan) compareShape(present, wanted *clusterfile.Topic) {
 				c.Fields = append(c.Fields, Field{[]string{"partitions", "replicas"}[i], nil, number(n)})
 			}
 		}
+		c.notePlacement()
 		p.compare(c, nil, wanted.Configs, nil)
 		p.Changes = append(p.Changes, c)
 		return
 	}
-	if wanted.Replicas > 0 && wanted.Replicas != present.Replicas {
+	replicas := wanted.Replicas
+	if len(wanted.Placement) > 0 &&
+		!slices.ContainsFunc(wanted.Placement, func(ids []int32) bool { return len(ids) != len(wanted.Placement[0]) }) {
+		replicas = len(wanted.Placement[0])
+	}
+	if replicas > 0 && replicas != present.Replicas {
 		p.refuse("not all partitions of topic %s have %d replica(s): change the file, or move them with "+
-			"'highwater cluster reassign'", wanted.Name, wanted.Replicas)
+			"'highwater cluster reassign'", wanted.Name, replicas)
 	}
 	if wanted.Partitions > present.Partitions {
 		c.Fields = []Field{{"partitions", number(present.Partitions), number(wanted.Partitions)}}
 		c.topic = &clusterfile.Topic{Partitions: wanted.Partitions}
 		if wanted.Placement != nil {
 			c.topic.Placement = wanted.Placement[present.Partitions:]
+			c.notePlacement()
 		}
 		p.Changes = append(p.Changes, c)
 	} else if wanted.Partitions > 0 && wanted.Partitions < present.Partitions {
 		p.refuse("topic %s has %d partitions, which cannot be reduced to %d: change the file", wanted.Name,
 			present.Partitions, wanted.Partitions)
+	}
+}
+
+// notePlacement adds the replicas of the partitions that c creates, if the file names them.
+func (c *Change) notePlacement() {
+	if c.topic.Placement != nil {
+		c.Fields = append(c.Fields, Field{"placement", nil, new(fmt.Sprint(c.topic.Placement))})
 	}
 }
 
