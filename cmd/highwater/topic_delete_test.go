@@ -127,7 +127,7 @@ func TestDryRuns(t *testing.T) {
 	f.run(cli.ExitFinding, "was created", "mirror create m --source 127.0.0.1:1 --topics none")
 	for line, want := range map[string]string{
 		"topic delete-records t --before 2":            "0 2 2 dry run: nothing was changed",
-		"topic alter t --config retention.ms=1000":     "is 604800000 now t: 3 offset(s) are older",
+		"topic alter t --config retention.ms=1000":     "is 604800000 now t: the change deletes 3 of 3",
 		"group delete g":                               "would delete group g and its 1 offset(s)",
 		"user delete alice":                            "would delete user alice and its 2 credential(s)",
 		"quota delete --user alice producer_byte_rate": "user=alice producer_byte_rate 5 dry run",

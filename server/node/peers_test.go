@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
@@ -68,7 +69,7 @@ func startTestNode(
 	if err := s.listen(); err != nil {
 		t.Fatal(err)
 	}
-	s.peers = s.newPeers()
+	s.peers, s.diagnostics = s.newPeers(), new(diagnostics.Service)
 	h := &fakeWorker{toSend: make(chan event.Effect, 100), received: make(chan event.Event, 100), step: step}
 	s.clients, s.state, s.clock, s.counters = newClients(100, 1, s.returnBuffers), newRunState(1), newClock(),
 		metrics.New(1)
