@@ -3,6 +3,7 @@ package objectstore
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/retry"
@@ -14,6 +15,9 @@ type Patient struct {
 	Store  Store
 	Policy retry.Policy
 }
+
+// String names the store in messages.
+func (p Patient) String() string { return fmt.Sprint(p.Store) }
 
 // Repeat calls operation, which uses p.Store, as the other methods do.
 func (p Patient) Repeat(ctx context.Context, operation func() error) error {

@@ -256,7 +256,10 @@ func (b *bucket) Delete(ctx context.Context, keys []string) error {
 		}
 		close(objects)
 		for result := range b.client.RemoveObjects(ctx, b.name, objects, minio.RemoveObjectsOptions{}) {
-			failure = cmp.Or(failure, result.Err)
+			// Unlike S3, Garage reports each key that does not exist.
+			if r := minio.ToErrorResponse(result.Err); r.Code != "NoSuchKey" || r.StatusCode != 0 {
+				failure = cmp.Or(failure, result.Err)
+			}
 		}
 		return cmp.Or(failure, ctx.Err())
 	})

@@ -150,7 +150,8 @@ func TestDisasterAndFailback(t *testing.T) {
 
 	east.Nodes[0].Start(t)
 	east = wrap(t, east.Cluster)
-	wantText(t, east.run(0, "consume", "orders", "--partition", "0", "--from", "11"), "lost")
+	wantText(t, east.run(0, "consume", "orders", "--partition", "0", "--from", "11", "--isolation", "read_uncommitted"),
+		"lost")
 	wantText(t, east.mirror(10, "back", west, "orders"), "topic orders already exists")
 	east.deleteTopic("orders")
 	wantSame(t, west, east, "orders")
