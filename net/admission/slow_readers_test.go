@@ -39,7 +39,7 @@ func TestSteadyReader_MakesProgress(t *testing.T) {
 	for _, rate := range []int64{50e3, 300e3, 2e6, 20e6} {
 		for _, batch := range []int64{1 << 10, 1 << 20, 8 << 20} {
 			if _, closes := readSteadily(low, rate, batch); closes > 0 {
-				t.Errorf("%d B/s, batches of %d: closed %d times, although nobody waits", rate, batch, closes)
+				t.Errorf("%d B/s, batches of %d: closed %d times, but no read waits", rate, batch, closes)
 			}
 			if got, closes := readSteadily(wanted, rate, batch); got < 400*rate || closes > 1 {
 				t.Errorf("%d B/s, batches of %d: got %d bytes and %d closes while others wait",

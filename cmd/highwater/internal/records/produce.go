@@ -202,7 +202,7 @@ func (p *producer) options() ([]kgo.Opt, error) {
 
 // produceLines appends every line of in, and stops at the first failure.
 func (p *producer) produceLines(ctx context.Context, cl *kgo.Client, opts []kgo.Opt, in io.Reader) error {
-	var large *kgo.Client // for the records that exceed a batch of cl, whose size the broker judges one by one
+	var large *kgo.Client // for the records that exceed a batch of cl, whose size the broker checks one by one
 	number, batchBytes, spread := int64(0), p.target.batchBytes(), rand.Int32N(1<<16)
 	err := textfile.EachLine(in, maxLineBytes, func(line []byte) error {
 		number++
