@@ -118,7 +118,7 @@ func runBrokerWith(t *testing.T, data string, n int, checkpointAge time.Duration
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.CheckpointAge = checkpointAge
+	c.CheckpointAge, c.JournalBacklog = checkpointAge, 0
 	s, err := node.Start(c, node.Options{
 		Log: slog.New(slog.DiscardHandler), Fatal: func(p any, _ func(io.Writer)) { panic(p) },
 	})

@@ -6,9 +6,12 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// DiskReads gives the reads of one disk what its flushes leave. It lowers their rate while they make flushes slow.
-// Unlike bytes in a socket, reads that wait for a disk can be held back at once. The zero value has no limit yet.
+// DiskReads gives the reads of one disk what its flushes leave, while there are flushes. It allows as many bytes in
+// flight as do not slow those down: many on a disk that works in parallel, and one read on a disk that does not. If
+// flushes are slow even so, it lowers the rate of the reads. The zero value is ready to use.
 type DiskReads struct {
+	depth         int64 // bytes in flight from which a read waits; at least minReadDepth applies
+	depthReached  bool  // a read has waited for that since the last flush
 	pacer         Pacer
 	intervalStart event.Time
 	usual         event.Time // moving average of the flushes that shared the disk with no read; 0 before the first
@@ -25,6 +28,8 @@ const (
 	// reservedReads is how many bytes may be read for each byte that is flushed even if flushes are delayed, so that a
 	// lagging reader catches up.
 	reservedReads = 2
+	// minReadDepth is the lowest limit on the bytes in flight.
+	minReadDepth = 1 << 20
 )
 
 // OnFlushed records a flush of the given size, and whether any read was in flight during it.
@@ -32,6 +37,13 @@ func (d *DiskReads) OnFlushed(now, took event.Time, bytes int64, besideReads boo
 	d.advance(now)
 	d.flushed += bytes
 	d.flushes++
+	switch {
+	case besideReads && took > d.usual*3/2:
+		d.depth = max(d.depth/2, reservedReads*bytes)
+	case d.depthReached: // The depth grows only while it is used, so it cannot exceed what the readers have in flight.
+		d.depth = max(d.depth, minReadDepth) * 17 / 16
+	}
+	d.depthReached = false
 	switch {
 	case besideReads:
 		d.delay += took - d.usual
@@ -42,9 +54,13 @@ func (d *DiskReads) OnFlushed(now, took event.Time, bytes int64, besideReads boo
 	}
 }
 
-// IsReady reports whether the next read may start.
-func (d *DiskReads) IsReady(now event.Time) bool {
+// IsReady reports whether the next read may start beside reads of inFlight bytes.
+func (d *DiskReads) IsReady(now event.Time, inFlight int64) bool {
 	d.advance(now)
+	if inFlight >= max(d.depth, minReadDepth) {
+		d.depthReached = true
+		return false
+	}
 	return now >= d.pacer.readyAt
 }
 

@@ -190,6 +190,9 @@ const (
 	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
 	ReplacementForgetsFrames   // a compacted segment forgets the copies that still need a deadline
 	PreallocationKept          // preallocated space is filled with copies before chunks are retained
+	RetainsOnIdleDisk          // chunks are retained although the disk has time to copy them
+	ScanFillsCache             // the read cache keeps what its readers have passed
+	SkipPassesLimit            // a read from the cache takes batches beyond its last offset
 	WindowsConfused            // a shared read of one chunk is taken for that of another
 	RetryUsesWindow            // a read that has found a bad batch is repeated from the same shared read
 	DeletedGroupNotErased      // compaction gives no deadline to the copies of offsets that a user has deleted

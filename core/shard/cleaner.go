@@ -80,7 +80,6 @@ type cleaning struct {
 	copyTo     int64          // the end of the segment that an erasure copies; 0 for a compaction
 	base, end  int64          // offsets of the segment being written; end is 0 if there is none
 	input      store.ReadDone // batches from next on
-	ahead      *readAhead     // the batches after input; may be nil
 }
 
 func newCleaner(s *Shard) *cleaner {
@@ -297,7 +296,6 @@ func (c *cleaner) endPass(out *event.Buf) {
 	c.needsReserves = false
 	if c.job != nil {
 		c.job.input.Drop(out)
-		c.job.ahead.discard(out)
 		c.store.Rewriter().Abandon()
 		c.job = nil
 		c.writing = false
@@ -317,18 +315,10 @@ func (c *cleaner) startRead(out *event.Buf) {
 		}
 	}
 
-	ahead := job.ahead
 	c.reading = true
-	job.ahead = nil
-	if ahead != nil && ahead.from == job.next {
-		ahead.claim(c, out)
-		return
-	}
-
-	ahead.discard(out)
 	c.read(store.Read{
 		TP: job.p.TP(), From: job.next, To: l.Segments()[l.Find(job.next)].End, Bytes: c.readBytes,
-		Whole: true, Beyond: true,
+		Whole: true, Beyond: true, Cached: true, Background: true,
 	}, out)
 }
 
@@ -343,7 +333,6 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 
 	job := c.job
 	job.input = *done
-	job.ahead = startReadAhead(s, done, out)
 	c.reading = true
 	findAborted(s, job.p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
 		if mutant.Enabled(mutant.TxnAbortedDisplaces) {

@@ -36,7 +36,7 @@ type Config struct {
 	CheckpointAt  int        // journal occupancy, in percent, that triggers a checkpoint
 	TailBytes     int64      // memory for batches already written to their segments
 	CacheBytes    int64      // memory for the read cache; 0 disables it
-	CacheReadAge  event.Time // if not 0, scans, and partitions unread for this long, get little of the cache
+	CacheReadAge  event.Time // if not 0, the cache keeps no writes of partitions that are unread for this long
 	IndexBytes    int64      // memory for index entries that can be loaded again; 0 for no limit
 	MaxReads      int        // reads of segment and index files in flight; 0 for no limit
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
@@ -138,6 +138,8 @@ type Read struct {
 	Cached bool   // use and fill the read cache
 	Empty  bool   // return the last batch if the range has only empty ones
 	Cookie uint64 // opaque to the store; returned with the result
+	// Background is for a reader that comes seldom, such as the cleaner. The cache keeps no new writes for it.
+	Background bool
 }
 
 // ReadDone is the result of a Read.

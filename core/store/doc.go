@@ -36,7 +36,7 @@
 //	recovery         recovery*                       opens the directory; discarded once the store is Ready
 //	hardStateWriter  hardstate*                      saves the hard state and the sidecar
 //	tailCache        tail_cache                      evicts written batches from memory
-//	readCache        read_cache*                     shares written and verified ranges, and reads ahead
+//	readCache        read_cache*, read_scan          shares written and verified ranges, and reads ahead
 //	diskIO           disk*                           emits file operations; retries them on a full disk
 //	partitionSet     partition*                      the partitions that all of the above work on
 //
@@ -49,8 +49,8 @@
 //
 // Append copies a batch into the open journal frame, and EndTurn submits the frame (group commit). Its completion
 // advances the flushed offset. Write-behind later copies the batch to its segment, and a checkpoint then lets the
-// journal reuse the frame. Large batches take a shortcut, described in direct.go. Under load, small ones stay in
-// the journal's files and are not copied (retain.go).
+// journal reuse the frame. Large batches take a shortcut, described in direct.go. While the disk is busy, small
+// ones stay in the journal's files and are not copied (retain.go).
 //
 // Segments are written in 4 KiB blocks. A partial last block is written, padded, when a checkpoint needs it. The next
 // append will rewrite that block, and a torn write could destroy all of it, so the append first journals the block's
@@ -58,6 +58,21 @@
 //
 // Trims, truncations and deletions are journaled first. Files change only once the entry is proven, meaning that any
 // future recovery will know that it was durable (hardstate_proof.go).
+//
+// # Reading
+//
+// A reader that keeps up is served from the tail. Any other read takes these steps (read.go):
+//
+//  1. The segment's index gives a position at or before the offset, and a cursor starts there (read_cursor.go).
+//  2. If the read cache lacks that position, the cursor starts a load of up to Config.MaxReadBytes, or waits for one
+//     that is in flight (read_cache_load.go). Bytes that are in retained chunks are gathered from those (retain_read.go).
+//  3. The load verifies each batch's CRC and offsets, and the running checksum that proves the batches belong there
+//     (segment_verify.go). Its buffer then becomes a span of the cache.
+//  4. The result points into the spans and holds their buffers, so nothing is copied or verified again.
+//  5. The store remembers where the read has ended. It loads ahead of a reader that continues there, and releases the
+//     spans that all readers have passed (read_scan.go).
+//
+// Scrubbing, repairs and rebuilds use a cursor without the cache, because they must see what is on the disk.
 //
 // # Recovery
 //

@@ -30,7 +30,10 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 	for n < len(lw.inFlight) && lw.inFlight[n].seq < durable {
 		x := &lw.inFlight[n]
 		n++
-		lw.flushTimes.add(x.at, lw.now)
+		if x.at <= lw.now {
+			lw.flushTimes.add(lw.now - x.at)
+			lw.retain.policy.NoteFlushed(lw.now - x.at)
+		}
 		if x.p == nil {
 			continue
 		}

@@ -8,11 +8,9 @@ type flushTimes struct {
 	count int64
 }
 
-func (f *flushTimes) add(appended, now event.Time) {
-	if appended <= now {
-		f.total += now - appended
-		f.count++
-	}
+func (f *flushTimes) add(waited event.Time) {
+	f.total += waited
+	f.count++
 }
 
 // TakeFlushTime returns the mean time from an append to its flush since the previous call, or 0 if none was flushed.

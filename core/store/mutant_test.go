@@ -113,6 +113,9 @@ func TestMutants_OfRetentionAndReplaysAreFound(t *testing.T) {
 	for id, check := range map[mutant.ID]func(testing.TB) error{
 		mutant.ReplacementForgetsFrames: eraseAfterReplacement,
 		mutant.PreallocationKept:        checkCostAfterLargeBatches,
+		mutant.RetainsOnIdleDisk:        checkRetainsOnlyUnderBacklog,
+		mutant.ScanFillsCache:           checkScansKeepLittle,
+		mutant.SkipPassesLimit:          checkCachedReadsKeepLimits,
 		mutant.WindowsConfused:          checkSharedReplay,
 		mutant.RetryUsesWindow:          checkBadWindows,
 	} {

@@ -23,6 +23,7 @@ type Partition struct {
 	rate          appendRate
 	cachedEnd     int64      // tail batches below this offset are written and may be evicted
 	cacheUntil    event.Time // when it stops counting as read; see Config.CacheReadAge
+	scans         []*scan
 	derived       derivedState
 	hw            int64 // the largest known high watermark
 	hwRecorded    int64 // the largest high watermark in the journal or a checkpoint

@@ -134,8 +134,10 @@ type readOp struct {
 	overruns bool  // the first batch ends after the requested range
 	result   ReadDone
 	bytes    int64
-	finished bool
-	async    bool // Store.Read has returned, so the result goes to TakeReads
+	// The result ends before the offset next, at byte pos of the segment base.
+	next, base, pos int64
+	finished        bool
+	async           bool // Store.Read has returned, so the result goes to TakeReads
 }
 
 func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason string, out *event.Buf) {
@@ -156,20 +158,31 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 	w.want = min(max(x.request.Bytes, 0)+s.cfg.IndexInterval+record.HeaderSize, s.cfg.MaxReadBytes)
 	w.shares = true
 	w.cached = x.request.Cached && s.cache.isEnabled() && len(p.damage) == 0
-	if x.request.Cached && (!x.request.Beyond || p.tail.containing(x.request.From) == nil) {
+	if x.request.Cached && !x.request.Background && (!x.request.Beyond || p.tail.containing(x.request.From) == nil) {
 		p.cacheUntil = s.now + s.cfg.CacheReadAge // a follower that keeps up never needs the cache
 	}
-	sequential := false // the preceding batch is cached too
+	var reader *scan
+	if w.cached {
+		reader = s.beginScan(w, x.request.From)
+	}
+	var skipped *span
 	w.visit = func(b record.Batch, _, pos int64) bool {
 		if x.bytes+x.skipped == 0 {
 			x.result.Pos = pos
-			sequential = w.span != nil && w.span.file.at(pos-1) != nil
 		}
 		before := x.bytes
 		more := x.visit(b, w.memory)
-		if w.span != nil && x.bytes > before {
-			s.cache.noteServed(w.span, x.bytes-before, w.pos)
+		if x.bytes == before {
+			return more
 		}
+		if more && w.span != nil && w.span.dense && w.span != skipped {
+			skipped = w.span
+			more = x.takeToMark(w)
+		}
+		if w.span != nil {
+			s.cache.noteServed(w.span, x.bytes-before)
+		}
+		x.next, x.base, x.pos = w.offset, w.base, w.pos
 		return more
 	}
 	w.nextReadSize = func(next int64) int64 {
@@ -185,8 +198,8 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		if !w.narrow && len(p.damage) == 0 {
 			s.maxExcess = max(s.maxExcess, w.fileBytes-x.skipped-max(x.request.Bytes, x.bytes))
 		}
-		if sequential && w.cached && reason == cursorDone && w.offset < x.request.To {
-			s.readAhead(w, x.bytes, out)
+		if w.cached && reason == cursorDone && x.bytes > 0 {
+			s.continueScan(p, reader, x, out)
 		}
 		x.finish(s, p, reason, out)
 	}
@@ -210,8 +223,31 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	case x.remaining(int64(len(b))) == 0:
 		return false
 	}
-	x.bytes += int64(len(b))
-	x.result.Batches = appendContiguous(x.result.Batches, b)
+	x.add(b, memory)
+	return x.bytes < r.Bytes && b.NextOffset() < r.To
+}
+
+// takeToMark adds the batches of the cursor's span up to the last index entry that fits, and moves the cursor there.
+// They were verified when the span was loaded, so only the few after that entry need to be visited.
+func (x *readOp) takeToMark(c *cursor) (more bool) {
+	r, g := &x.request, c.p.segment(c.p.file(c.base))
+	e := g.Index.At(g.LastMark(min(c.pos+r.Bytes-x.bytes, c.span.end(), g.Size-1)))
+	to := r.To
+	if mutant.Enabled(mutant.SkipPassesLimit) {
+		to = g.End
+	}
+	if e == nil || e.Sum == 0 || e.Pos <= c.pos || e.Offset > to {
+		return true
+	}
+	x.add(c.span.data[c.pos-c.span.pos:e.Pos-c.span.pos], c.memory)
+	c.pos, c.offset, c.checksum = e.Pos, e.Offset, e.Sum
+	return x.bytes < r.Bytes && e.Offset < r.To
+}
+
+// add appends whole batches to the result, and retains their buffer.
+func (x *readOp) add(batches []byte, memory *event.Buffer) {
+	x.bytes += int64(len(batches))
+	x.result.Batches = appendContiguous(x.result.Batches, batches)
 	if mutant.Enabled(mutant.ReadReleased) {
 		memory = nil
 	}
@@ -219,7 +255,6 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 		memory.Retain()
 		x.result.Held = append(x.result.Held, memory)
 	}
-	return x.bytes < r.Bytes && b.NextOffset() < r.To
 }
 
 // remaining returns how many more bytes to read, or 0 if a batch of next bytes does not fit.
@@ -240,7 +275,7 @@ func (d *ReadDone) Drop(out *event.Buf) {
 }
 
 // appendContiguous appends b to pieces, extending the last piece if b directly follows it in memory.
-func appendContiguous(pieces [][]byte, b record.Batch) [][]byte {
+func appendContiguous(pieces [][]byte, b []byte) [][]byte {
 	if n := len(pieces); n > 0 {
 		last := pieces[n-1]
 		if k := len(last); cap(last) >= k+len(b) && &last[:k+1][k] == &b[0] {

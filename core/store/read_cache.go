@@ -11,30 +11,20 @@ import (
 )
 
 // readCache keeps ranges of segments in memory for all readers, up to Config.CacheBytes. It copies nothing: it retains
-// the buffers of segment writes and of verified reads.
+// the buffers of segment writes and of verified reads, and responses point into those.
 //
-//	written ----------------------------------------------------------> main (LRU)
-//	written without a reader ---------------> transient (FIFO) --read later--^
-//	                                             ^ served                    |
-//	read from disk --> probation (FIFO) ---------+------------reread later---+
-//
-// Growing the cache costs page faults, while the buffers that it releases are reused. Data that is unlikely to be read
-// again therefore goes to the transient list, which is as short as its readers allow.
-//
-// Probation is evicted first while it has more than a quarter of the cache, so a scan displaces no more than that. This
-// is a variant of 2Q (Johnson and Shasha, VLDB 1994).
+// Growing the cache costs page faults, while the buffers that it releases are reused, so it keeps only what is likely
+// to be read. Written batches are kept if their partition has had a reader within Config.CacheReadAge, until their
+// memory is needed. Batches from the disk are kept only while a scan is expected to reach them (read_scan.go).
 type readCache struct {
 	*env
 
 	chunks          *chunkcache.Cache // takes its memory from the same limit
-	main, probation spanList
-	transient       spanList        // see Config.CacheReadAge
-	unread          int64           // bytes in probation that no reader has used yet
-	dropped         []*event.Buffer // of removed spans, for evict to release
+	written, loaded spanList          // each in order of last use
+	unread          int64             // bytes of the loaded spans that no reader has used yet
+	dropped         []*event.Buffer   // of removed spans, for evict to release
 	stats           CacheStats
-	reloaded        int64 // bytes that were read from disk again, without a pause of Config.CacheReadAge
-	reloadedAt      event.Time
-	evictionDue     bool // a list has grown, its limit has shrunk or a span was removed since the last call of evict
+	evictionDue     bool // a span was added or removed since the last call of evict
 }
 
 // CacheStats describes the read cache.
@@ -45,13 +35,9 @@ type CacheStats struct {
 }
 
 const (
-	probationShare  = 4
+	// loadedShare is the reciprocal of the share of a full cache that loaded spans may take from written ones.
+	loadedShare     = 4
 	chunkCacheShare = 4
-	// maxTransient limits the transient list, in bytes, until readers miss what it has dropped.
-	maxTransient = 64 << 20
-	// correlatedPeriod is how long after the first read further ones count as the same scan, as when several
-	// consumers rewind together.
-	correlatedPeriod = event.Second
 	// spanOverhead is the approximate size in bytes of a span and its event.Buffer.
 	spanOverhead = 192
 )
@@ -64,9 +50,9 @@ type span struct {
 	memory       *event.Buffer
 	list         *spanList
 	older, newer *span
-	served       int64 // bytes
-	loaded       bool  // was read from disk, and has been served
-	firstRead    event.Time
+	usedAt       event.Time
+	unread       bool // counted in readCache.unread
+	dense        bool // known to have no empty batch
 }
 
 func (x *span) end() int64  { return x.pos + int64(len(x.data)) }
@@ -114,8 +100,6 @@ type cachedFile struct {
 	cache *readCache
 	spans []*span // sorted and disjoint
 	loads []*load // in progress
-	// loadedTo is the end of the furthest load. A load below it suggests that the segment has several readers.
-	loadedTo int64
 }
 
 // search returns the index of the first span that ends after pos.
@@ -141,49 +125,52 @@ func (cf *cachedFile) gapEnd(pos, limit int64) int64 {
 
 // forget removes all spans of a segment that is truncated or leaves the log.
 func (cf *cachedFile) forget() {
-	cf.loadedTo = 0
 	for len(cf.spans) > 0 {
 		cf.cache.remove(cf.spans[0])
 	}
 }
 
 func (rc *readCache) isEnabled() bool { return rc.cfg.CacheBytes > 0 && rc.state == Ready }
-func (rc *readCache) size() int64     { return rc.main.bytes + rc.probation.bytes + rc.transient.bytes }
+func (rc *readCache) size() int64     { return rc.written.bytes + rc.loaded.bytes }
 
-// insert retains the first uncached part of data, which is whole batches at byte pos, and returns its size.
-func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte, memory *event.Buffer) int64 {
+// insert retains the first uncached part of data, which is whole batches at byte pos. It returns nil if there is none.
+func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte, memory *event.Buffer) *span {
 	from, to := pos, pos+int64(len(data))
 	for x := cf.at(from); x != nil && from < to; x = cf.at(from) {
 		from = x.end()
 	}
 	to = cf.gapEnd(from, to)
 	if from >= to {
-		return 0
+		return nil
 	}
 	memory.Retain()
 	if mutant.Enabled(mutant.ReadCacheReleasesEarly) {
 		rc.dropped = append(rc.dropped, memory)
 	}
-	x := &span{file: cf, pos: from, data: data[from-pos : to-pos], memory: memory}
+	x := &span{file: cf, pos: from, data: data[from-pos : to-pos], memory: memory, usedAt: rc.now}
 	cf.cache, cf.spans = rc, slices.Insert(cf.spans, cf.search(from), x)
 	l.push(x)
 	rc.evictionDue = true
-	if l == &rc.probation {
-		rc.unread += x.cost()
-	}
-	return to - from
+	return x
 }
 
 // keepWritten caches the batches of a segment write, unless they use little of its buffer.
 func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data []byte, memory *event.Buffer) {
-	rc.expireReloads()
-	l := &rc.main
-	if rc.cfg.CacheReadAge > 0 && rc.now >= p.cacheUntil {
-		l = &rc.transient
+	hasReader := rc.cfg.CacheReadAge == 0 || rc.now < p.cacheUntil
+	if rc.isEnabled() && hasReader && 3*len(data) >= len(memory.Bytes) {
+		rc.insert(&rc.written, &f.cached, pos, data, memory)
 	}
-	if rc.isEnabled() && 3*len(data) >= len(memory.Bytes) {
-		rc.insert(l, &f.cached, pos, data, memory)
+}
+
+// keepLoaded caches the batches of l, and returns the size of those that were not cached yet.
+func (rc *readCache) keepLoaded(cf *cachedFile, l *load) int64 {
+	x := rc.insert(&rc.loaded, cf, l.from, l.data, l.memory)
+	if x == nil {
+		return 0
 	}
+	x.unread, x.dense = true, !l.hasEmpty
+	rc.unread += x.cost()
+	return int64(len(x.data))
 }
 
 // batchesOfWrite returns the range of the batches that start in a write-behind write, which ends at byte to. The last
@@ -191,7 +178,7 @@ func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data [
 func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (start, end int64) {
 	first, last := p.tail.at(f.base, f.Written()), p.tail.at(f.base, to-1)
 	// Growing the cache costs page faults, so small batches are kept only once a reader has fallen behind the tail.
-	wanted := f.wantsDirect || len(f.cached.spans) > 0
+	wanted := f.wantsDirect || len(f.cached.spans) > 0 || p.isScanned(rc.now)
 	if !rc.isEnabled() || !wanted || to <= f.Written() || first == nil || last == nil {
 		return to, to
 	}
@@ -209,46 +196,36 @@ func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (sta
 	return start, end
 }
 
-// noteServed records that a reader took the n bytes of x that end at byte end.
-func (rc *readCache) noteServed(x *span, n, end int64) {
-	if x.served == 0 && x.list == &rc.probation {
-		x.loaded, x.firstRead = true, rc.now
+// noteServed records that a reader took n bytes of x.
+func (rc *readCache) noteServed(x *span, n int64) {
+	rc.stats.Served += uint64(n)
+	rc.markRead(x)
+	x.usedAt = rc.now
+	if l := x.list; l.newest != x {
+		l.remove(x)
+		l.push(x)
+	}
+}
+
+func (rc *readCache) markRead(x *span) {
+	if x.unread {
+		x.unread = false
 		rc.unread -= x.cost()
 	}
-	x.served += n
-	rc.stats.Served += uint64(n)
-	switch {
-	case !x.loaded || x.list == &rc.main || x.served > int64(len(x.data)) && rc.now-x.firstRead >= correlatedPeriod:
-		x.list.remove(x)
-		rc.main.push(x)
-	case end == x.end() && rc.cfg.CacheReadAge > 0:
-		x.list.remove(x)
-		rc.transient.push(x)
-		rc.evictionDue = true
-	}
 }
 
-// noteLoaded records that the bytes [from, to) of a segment were read into the cache. If that has happened before, the
-// transient list was too short, and grows by as much.
-func (rc *readCache) noteLoaded(cf *cachedFile, from, to int64) {
-	rc.expireReloads()
-	if from+(readAheadDepth+1)*rc.cfg.MaxReadBytes < cf.loadedTo { // loads that read ahead complete in any order
-		rc.reloaded, rc.reloadedAt = min(rc.reloaded+to-from, rc.cfg.CacheBytes), rc.now
+// releaseBelow removes the loaded spans that directly precede byte pos.
+func (rc *readCache) releaseBelow(cf *cachedFile, pos int64) {
+	if mutant.Enabled(mutant.ScanFillsCache) {
+		return
 	}
-	cf.loadedTo = max(cf.loadedTo, to)
-}
-
-// expireReloads returns the transient list to its usual limit once readers have stopped missing it.
-func (rc *readCache) expireReloads() {
-	if rc.reloaded > 0 && rc.now >= rc.reloadedAt+rc.cfg.CacheReadAge {
-		rc.reloaded, rc.evictionDue = 0, true
+	for i := cf.search(pos) - 1; i >= 0 && cf.spans[i].list == &rc.loaded; i-- {
+		rc.remove(cf.spans[i])
 	}
 }
 
 func (rc *readCache) remove(x *span) {
-	if x.served == 0 && x.list == &rc.probation {
-		rc.unread -= x.cost()
-	}
+	rc.markRead(x)
 	x.list.remove(x)
 	switch cf, i := x.file, x.file.search(x.pos); {
 	case len(cf.spans) == 1:
@@ -265,6 +242,9 @@ func (rc *readCache) remove(x *span) {
 func (rc *readCache) nextEviction() event.Time {
 	if rc.evictionDue {
 		return 0
+	}
+	if x := rc.loaded.oldest; x != nil {
+		return min(x.usedAt+scanTimeout, rc.chunks.NextEviction())
 	}
 	return rc.chunks.NextEviction()
 }
@@ -284,19 +264,15 @@ func (rc *readCache) evict(out *event.Buf) {
 		rc.chunks.Evict(rc.now, out)
 	}
 	limit = max(limit-rc.chunks.Bytes(), 0)
-	transientLimit := min(limit/probationShare, maxTransient) + rc.reloaded
-	// The list takes only unused space, unless readers have missed it. Then it shares the quarter of probation.
-	protected := min(rc.reloaded, limit/probationShare)
-	for rc.transient.bytes > transientLimit ||
-		rc.transient.bytes > 0 && rc.size() > limit && rc.transient.bytes+rc.probation.bytes > protected {
-		rc.remove(rc.transient.oldest)
+	for rc.loaded.oldest != nil && rc.now >= rc.loaded.oldest.usedAt+scanTimeout {
+		rc.remove(rc.loaded.oldest)
 	}
 	for rc.size() > limit {
 		out.Hit("store/cache-evicted")
-		if rc.probation.bytes > limit/probationShare {
-			rc.remove(rc.probation.oldest)
+		if rc.loaded.bytes > limit/loadedShare {
+			rc.remove(rc.loaded.oldest)
 		} else {
-			rc.remove(rc.main.oldest)
+			rc.remove(rc.written.oldest)
 		}
 	}
 	for _, memory := range rc.dropped {

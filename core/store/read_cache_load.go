@@ -9,15 +9,13 @@ import (
 
 // load is one disk read into the readCache. Cursors that need its range wait for it instead of reading too.
 type load struct {
-	cursor  *cursor
-	from    int64
-	data    []byte // the batches verified so far
-	memory  *event.Buffer
-	waiters []*cursor
+	cursor   *cursor
+	from     int64
+	data     []byte // the batches verified so far
+	memory   *event.Buffer
+	waiters  []*cursor
+	hasEmpty bool // data has a batch without records
 }
-
-// readAheadDepth is how many reads of its current size are cached or in flight ahead of a sequential reader.
-const readAheadDepth = 3
 
 // loading returns the load that covers byte pos, or nil.
 func (cf *cachedFile) loading(pos int64) *load {
@@ -68,8 +66,7 @@ func (rc *readCache) startLoad(f *segmentFile, w, requester *cursor, out *event.
 		f.cached.loads = slices.DeleteFunc(f.cached.loads, func(x *load) bool { return x == l })
 		added := int64(0)
 		if !w.p.deleted && !w.isOutdated() && w.p.file(f.base) == f {
-			added = rc.insert(&rc.probation, &f.cached, l.from, l.data, l.memory)
-			rc.noteLoaded(&f.cached, l.from, l.from+int64(len(l.data)))
+			added = rc.keepLoaded(&f.cached, l)
 		}
 		out.Drop(l.memory)
 		rc.stats.Loaded += uint64(w.fileBytes)
@@ -99,43 +96,6 @@ func (l *load) add(b record.Batch, _, pos int64) (more bool) {
 	default:
 		return false
 	}
+	l.hasEmpty = l.hasEmpty || b.Count() == 0
 	return true
-}
-
-// readAhead loads the range after c, which has just read size bytes. It uses only idle read slots, and stops while so
-// much is unread that more would be evicted before its use.
-func (lr *logReader) readAhead(c *cursor, size int64, out *event.Buf) {
-	rc, f := &lr.cache, c.p.file(c.base)
-	size = min(size, lr.cfg.MaxReadBytes)
-	limit := min(f.readableEnd(), c.p.tail.firstPos(f, f.Size()))
-	depth := int64(readAheadDepth)
-	if rc.chunks.Bytes() > 0 && len(f.Ranges().Overlapping(c.pos, c.pos+size)) > 0 {
-		depth = 1 // Each such read spans windows of many times its size, which the other readers then keep in memory.
-	}
-	for pos := c.pos; pos < min(c.pos+depth*size, limit); {
-		if x := f.cached.at(pos); x != nil {
-			pos = x.end()
-			continue
-		}
-		if l := f.cached.loading(pos); l != nil && l.cursor.readEnd > pos {
-			pos = l.cursor.readEnd
-			continue
-		}
-		g := c.p.segment(f)
-		if lr.isSaturated() || len(lr.queued) > 0 || g.Unmarked(pos, lr.cfg.IndexInterval) ||
-			rc.unread+int64(lr.inFlight+1)*size > lr.cfg.CacheBytes/probationShare/2 {
-			return
-		}
-		w := lr.newCursor(c.p, c.base, g.LastMark(pos))
-		if w.hinted {
-			return
-		}
-		out.Hit("store/read-ahead")
-		w.want = f.cached.gapEnd(pos, pos+size) - w.pos
-		rc.startLoad(f, w, nil, out)
-		if w.readEnd <= pos {
-			return
-		}
-		pos = w.readEnd
-	}
 }

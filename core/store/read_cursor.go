@@ -234,8 +234,11 @@ func (c *cursor) sharedReads() *chunkcache.Cache {
 
 // consume verifies and delivers the complete batches in data. An incomplete last batch is fetched by the next read.
 func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
-	progress := false
-	for len(data) > 0 {
+	progress, end := false, c.p.segment(f).End
+	for prefetched := c.pos; len(data) > 0; {
+		if c.pos >= prefetched && !c.headersOnly {
+			prefetched = c.pos + c.prefetch(data)
+		}
 		if c.pos >= c.verifiedTo {
 			if reason := c.verifyToNextMark(data, f); reason != "" {
 				out.Hit("store/misplaced")
@@ -251,7 +254,7 @@ func (c *cursor) consume(data []byte, f *segmentFile, out *event.Buf) {
 			err = record.Verify(b)
 		}
 		if err == nil && !c.headersOnly && (b.BaseOffset() < c.offset || b.BaseOffset() > c.offset && !c.hinted ||
-			b.NextOffset() > c.p.segment(f).End) {
+			b.NextOffset() > end) {
 			err = fmt.Errorf("found offsets [%d, %d), expected offset %d", b.BaseOffset(), b.NextOffset(), c.offset)
 		}
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
-// Under sustained load, batches that went through the journal are not copied to their segments
+// While the disk is busy, batches that went through the journal are not copied to their segments
 // (docs/internals/design/storage.md#retained-chunks). Write-behind is deferred, and the next checkpoint retains the
 // full chunks. The segment file gets a hole in place of their bytes:
 //
@@ -23,6 +23,7 @@ import (
 // RetainConfig controls when a store retains journal chunks. The zero value never does.
 type RetainConfig struct {
 	MaxRanges int        // ranges from which no more are created; bounds memory and the size of a checkpoint
+	Backlog   int64      // mean bytes that wait for a flush from which all chunks are retained; 0 to ignore that
 	MinBatch  int        // average size in bytes below which batches are too scattered to read well
 	MinRange  int64      // size in bytes below which a segment's new bytes are copied
 	Percent   int        // share of the chunks that their ranges must fill for all of them to be retained
@@ -38,7 +39,9 @@ func (c *Config) checkpointBytes() int64 {
 }
 
 func (c *Config) retentionPolicy() retained.Policy {
-	return retained.Policy{Threshold: c.checkpointBytes(), Age: c.CheckpointAge, Percent: int64(c.Retain.Percent)}
+	return retained.Policy{
+		Threshold: c.checkpointBytes(), Age: c.CheckpointAge, Backlog: c.Retain.Backlog, Percent: int64(c.Retain.Percent),
+	}
 }
 
 // retainer decides at each checkpoint which chunks to retain and to recycle.

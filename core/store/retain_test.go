@@ -157,6 +157,27 @@ func checkCostAfterLargeBatches(t testing.TB) error {
 	return nil
 }
 
+// checkRetainsOnlyUnderBacklog returns an error unless a load is copied exactly if few bytes wait for its flushes.
+func checkRetainsOnlyUnderBacklog(t testing.TB) error {
+	const round = sharedPartitions * 9000 // the most that waits
+	for backlog, wantsCopies := range map[int64]bool{round / 10: false, 4 * round: true} {
+		w := retainingWorld(t, 1)
+		w.cfg.MaxFrame, w.cfg.SegmentBytes, w.cfg.ChunkSize, w.cfg.Retain.Backlog = 64<<10, 1<<20, 256<<10, backlog
+		w.recoverWithCrashes()
+		w.appendToAll(200)
+		if sets := len(w.store.retain.sets.List); (sets == 0) != wantsCopies {
+			return fmt.Errorf("got %d sets with a limit of %d bytes, for a backlog of up to %d", sets, backlog, round)
+		}
+	}
+	return nil
+}
+
+func TestRetain_OnlyUnderBacklog(t *testing.T) {
+	if err := checkRetainsOnlyUnderBacklog(t); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestRetain_CostsTheSameAfterLargeBatches(t *testing.T) {
 	if err := checkCostAfterLargeBatches(t); err != nil {
 		t.Error(err)

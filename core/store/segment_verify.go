@@ -27,6 +27,7 @@ type verifyState struct {
 	readEndChecksum uint64 // expected checksum at readEnd
 	ignoreMarks     bool   // do not compare with marks, as when rebuilding them
 	headersOnly     bool   // do not verify batches; the caller checks the final checksum
+	prefetchSum     byte   // keeps the compiler from removing the loads of prefetch
 }
 
 // cursorStart returns the running checksum and the offset at the batch boundary pos of segment base. If hinted is
@@ -130,6 +131,23 @@ func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
 		return ""
 	}
 	return mismatchReason(at)
+}
+
+// prefetch brings the next batches in data into the processor's cache, and returns their size. After a disk read they
+// are in none, and the CRC reads three places in turn, which hardware does not predict. One sequential pass first takes
+// a third off the time.
+func (c *cursor) prefetch(data []byte) int64 {
+	const cacheLine, minBytes = 64, 128 << 10
+	size, sum := minBytes, byte(0)
+	if len(data) >= record.HeaderSize {
+		size = max(size, record.Batch(data).Size())
+	}
+	data = data[:min(size, len(data))]
+	for i := 0; i < len(data); i += cacheLine {
+		sum += data[i]
+	}
+	c.prefetchSum = sum
+	return int64(len(data))
 }
 
 func mismatchReason(to int64) string {

@@ -31,6 +31,7 @@ type Config struct {
 
 	Shards          int   // 0 keeps the data directory's shard count
 	JournalRetainMs int64 // how long full journal chunks may be retained
+	JournalBacklog  int64 // see store.RetainConfig.Backlog
 	JournalBytes    int64 // journal size per shard
 	ReserveBytes    int64 // disk space reserved per shard for when the file system is full
 	IndexCacheBytes int64 // memory for segment indexes per shard

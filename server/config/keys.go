@@ -36,21 +36,22 @@ type Key struct {
 
 // Names of the keys that the server reads. Those of the core are in package metadata.
 const (
-	NodeID      = "node.id"
-	LogDirs     = "log.dirs"
-	Listeners   = "listeners"
-	Advertised  = "advertised.listeners"
-	Rack        = "broker.rack"
-	Quorum      = "controller.quorum.voters"
-	MaxRequest  = "socket.request.max.bytes"
-	MaxConns    = metadata.MaxConnections
-	MaxIdle     = "connections.max.idle.ms"
-	JournalSize = "journal.bytes"
-	JournalAge  = "journal.retain.ms"
-	DiskReserve = "log.reserve.bytes"
-	IndexCache  = "log.index.cache.bytes"
-	ScrubPeriod = "log.scrub.period.ms"
-	ScrubRate   = "log.scrub.max.bytes.per.second"
+	NodeID         = "node.id"
+	LogDirs        = "log.dirs"
+	Listeners      = "listeners"
+	Advertised     = "advertised.listeners"
+	Rack           = "broker.rack"
+	Quorum         = "controller.quorum.voters"
+	MaxRequest     = "socket.request.max.bytes"
+	MaxConns       = metadata.MaxConnections
+	MaxIdle        = "connections.max.idle.ms"
+	JournalSize    = "journal.bytes"
+	JournalAge     = "journal.retain.ms"
+	JournalBacklog = "journal.retain.backlog.bytes"
+	DiskReserve    = "log.reserve.bytes"
+	IndexCache     = "log.index.cache.bytes"
+	ScrubPeriod    = "log.scrub.period.ms"
+	ScrubRate      = "log.scrub.max.bytes.per.second"
 
 	FirstRequest = "connections.first.request.ms"
 
@@ -134,9 +135,14 @@ func serverKeys() []Key {
 			set: func(c *Config, v string) error { return parseBytes(&c.JournalBytes, v, 64<<20, 64<<30) }},
 		{Name: JournalAge, Type: "milliseconds", Default: formatMillis(broker.RetainAge),
 			Doc: "How long removed records may stay on disk, in milliseconds of running time. Small batches that " +
-				"arrive under load stay in journal chunks, and are copied to their segments only to meet this " +
-				"deadline or to free space. 0 copies every batch, including those that are in chunks now.",
+				"arrive while the disk is busy stay in journal chunks, and are copied to their segments only to meet " +
+				"this deadline or to free space. 0 copies every batch, including those that are in chunks now.",
 			set: func(c *Config, v string) error { return parseInt(&c.JournalRetainMs, v, 0, 365*86_400_000) }},
+		{Name: JournalBacklog, Type: "bytes", Default: "262144",
+			Doc: "Average bytes that wait for a flush in a shard whose disk counts as busy. From half as many, a " +
+				"growing share of the small batches stays in journal chunks, where they are written once and are " +
+				"slower to read. 0 keeps them there under any load of 13 MB/s, which halves the wear of the disk.",
+			set: func(c *Config, v string) error { return parseBytes(&c.JournalBacklog, v, 0, 1<<30) }},
 		{Name: DiskReserve, Type: "bytes", Default: strconv.Itoa(broker.DiskReserve),
 			Doc: "Disk space that each shard reserves in a file, in bytes; the metadata store reserves an eighth as " +
 				"much. When the disk fills up, the reserve is released so that in-flight writes and deletions can " +

@@ -14,9 +14,7 @@ const (
 	// writeQuantum is the least that the background may write between two flushes. A flush also has to persist those
 	// bytes, because it empties the device's whole write cache.
 	writeQuantum = 256 << 10
-	// readQuantum is the least that may be read at a time.
-	readQuantum = 1 << 20
-	// backgroundShare raises both limits to a multiple of the foreground's bytes, so that the background keeps up: a
+	// backgroundShare raises that limit to a multiple of the foreground's bytes, so that the background keeps up: a
 	// journaled byte is copied to its segment, and may need a byte of new journal.
 	backgroundShare = 2
 	// minCost is the least that an operation is charged, in bytes.
@@ -45,9 +43,9 @@ type pacer struct {
 	activeUntil time.Time
 	quantum     int64 // the latest write allowance
 	allowance   int64 // its remainder
-	readRate    flow.DiskReads
+	readLimit   flow.DiskReads
 	lastRead    time.Time // when a read was last in flight, if none is now
-	created     time.Time // the origin of the times of readRate
+	created     time.Time // the origin of the times of readLimit
 	renewedAt   time.Time
 	ops         map[event.IOID]*backgroundOp // queued or in flight
 	writes      backgroundQueue
@@ -178,10 +176,10 @@ func (p *pacer) admit() (ops []*backgroundOp) {
 		p.allowance -= op.cost()
 		ops = append(ops, op)
 	}
-	for due(&p.reads, p.reads.inFlight < max(readQuantum, p.quantum) && p.readRate.IsReady(p.clock(now))) {
+	for len(p.reads.waiting) > 0 && due(&p.reads, idle || p.readLimit.IsReady(p.clock(now), p.reads.inFlight)) {
 		op := p.reads.start(0, now)
 		if !idle {
-			p.readRate.Charge(p.clock(now), op.cost())
+			p.readLimit.Charge(p.clock(now), op.cost())
 		}
 		ops = append(ops, op)
 	}
@@ -231,7 +229,7 @@ func (p *pacer) account(ev *event.Event) bool {
 		p.flushing -= f.size
 		p.flushed += f.size
 		besideReads := p.reads.inFlight > 0 || p.lastRead.After(f.begun)
-		p.readRate.OnFlushed(p.clock(now), event.Time(now.Sub(f.begun)), f.size, besideReads)
+		p.readLimit.OnFlushed(p.clock(now), event.Time(now.Sub(f.begun)), f.size, besideReads)
 		p.renew(now)
 	}
 	op := p.ops[ev.IO]

@@ -3,6 +3,7 @@ package diskloop
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -61,13 +62,19 @@ func (r *pacerRig) flush(size int64) event.Effect {
 	return r.expect(size)[0]
 }
 
-// expect returns the operations started since the last call, and checks their total size.
-func (r *pacerRig) expect(want int64) (started []event.Effect) {
-	r.t.Helper()
+// take returns the operations started since the last call.
+func (r *pacerRig) take() (started []event.Effect) {
 	synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	started, r.started = r.started, nil
+	return started
+}
+
+// expect is like take, and checks the total size of the operations.
+func (r *pacerRig) expect(want int64) []event.Effect {
+	r.t.Helper()
+	started := r.take()
 	got := int64(0)
 	for _, e := range started {
 		got += e.Length
@@ -162,14 +169,6 @@ func TestPacer_ReadsTakeTurnsUnlessOneHangs(t *testing.T) {
 // last second. A read takes 1 ms, and so does a flush, plus delay if it meets a read.
 func readBesideFlushes(t *testing.T, delay time.Duration) (read int64) {
 	runPacer(t, func(_ *testing.T, r *pacerRig) {
-		take := func() []event.Effect {
-			synctest.Wait()
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			started := r.started
-			r.started = nil
-			return started
-		}
 		start, waiting := time.Now(), 0
 		for time.Since(start) < 3*time.Second {
 			r.submit(event.OpWriteFile, event.BlockSize, true)
@@ -181,7 +180,7 @@ func readBesideFlushes(t *testing.T, delay time.Duration) (read int64) {
 				r.lastID++
 			}
 			r.pacer.Flush()
-			started := take()
+			started := r.take()
 			time.Sleep(time.Millisecond)
 			if len(started) > 1 {
 				time.Sleep(delay)
@@ -199,6 +198,8 @@ func readBesideFlushes(t *testing.T, delay time.Duration) (read int64) {
 	return read
 }
 
+const readQuantum = 1 << 20
+
 var readBuffer = make([]byte, readQuantum)
 
 func TestPacer_ReadsYieldByTheDelayThatTheyCause(t *testing.T) {
@@ -208,6 +209,36 @@ func TestPacer_ReadsYieldByTheDelayThatTheyCause(t *testing.T) {
 	// Without a limit, every flush would meet a read, and 90 would fit. For a mean delay of 2 ms, one in five may.
 	if got := readBesideFlushes(t, 10*time.Millisecond) / readQuantum; got < 45 || got > 75 {
 		t.Errorf("reads that delay flushes got %d turns in a second, want 45 to 75", got)
+	}
+}
+
+// A disk that works in parallel needs many reads in flight, while on any other they would only delay the flushes.
+func TestPacer_ReadDepthFollowsTheDisk(t *testing.T) {
+	for _, c := range []struct {
+		delayPerRead       time.Duration
+		minDepth, maxDepth int
+	}{{0, 16, 16}, {time.Millisecond, 1, 2}} {
+		runPacer(t, func(t *testing.T, r *pacerRig) {
+			var reads []event.Effect
+			for i := range 100 {
+				flush := r.submit(event.OpWriteFile, event.BlockSize, true)
+				r.complete(reads...)
+				for range min(i, 1) * (16 - len(r.pacer.reads.waiting) - int(r.pacer.reads.inFlight/readQuantum)) {
+					r.submit(event.OpReadFile, readQuantum, false)
+				}
+				reads = slices.DeleteFunc(r.take(), func(e event.Effect) bool { return e.IO == flush.IO })
+				time.Sleep(time.Millisecond + time.Duration(len(reads))*c.delayPerRead)
+				r.complete(flush)
+			}
+			if len(reads) < c.minDepth || len(reads) > c.maxDepth {
+				t.Errorf("%+v: got %d reads in flight", c, len(reads))
+			}
+			for len(reads) > 0 {
+				r.complete(reads...)
+				time.Sleep(maxWait)
+				reads = r.take()
+			}
+		})
 	}
 }
 

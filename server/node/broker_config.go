@@ -84,6 +84,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
 		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers.Alloc, s.config.IndexCacheBytes
+		c.Shards[i].Retain.Backlog = s.config.JournalBacklog
 		c.Shards[i].CheckpointAge = cmp.Or(event.Time(s.config.CheckpointAge), c.Shards[i].CheckpointAge)
 	}
 	c.Configs, c.Server = s.effectiveConfig(&c, advertised).Effective()

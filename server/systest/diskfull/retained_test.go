@@ -24,7 +24,7 @@ func TestDiskFull_RetainedChunks(t *testing.T) {
 		t.Skipf("test device unavailable: %s", reason)
 	}
 	h := &harness{disk: device.New(t, "ext4"), binary: highwater, http: process.FreeAddress(t), stop: func() {}}
-	const properties = "journal.bytes=67108864\nlog.reserve.bytes=4194304\n"
+	const properties = "journal.bytes=67108864\nlog.reserve.bytes=4194304\njournal.retain.backlog.bytes=0\n"
 	file := process.ConfigFile(t, properties)
 	args := []string{"--config", file, "--http", h.http, "--shards", "1"}
 	h.broker = process.New(t, highwater, filepath.Join(h.disk.Dir, "data"), args...)

@@ -22,8 +22,8 @@ var highwater string
 
 func TestMain(m *testing.M) { os.Exit(device.Main(process.Tests{M: m, Path: &highwater})) }
 
-// settings makes journal wraparound, segment rolls and checkpoints frequent.
-const settings = "journal.bytes=67108864\nlog.segment.bytes=4194304\n"
+// settings makes journal wraparound, segment rolls, checkpoints and retained chunks frequent.
+const settings = "journal.bytes=67108864\nlog.segment.bytes=4194304\njournal.retain.backlog.bytes=0\n"
 
 // timeout limits broker startup, log checks and the wait for an armed power loss.
 const timeout = 2 * time.Minute

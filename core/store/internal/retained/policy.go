@@ -1,27 +1,33 @@
 package retained
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
-// Policy decides how many of the chunks that fill between two checkpoints to retain. Their share is a continuous
-// function of the load's rate and of how densely it fills the chunks, and does not depend on earlier loads
-// (docs/internals/design/storage.md#retained-chunks).
+// Policy decides how many of the chunks that fill between two checkpoints to retain. Copied batches are faster to read,
+// so chunks are retained only under a load that copying would slow down. Their share is a continuous function of that
+// load, and does not depend on earlier ones (docs/internals/design/storage.md#retained-chunks).
 //
 //	share  1 |         _______         1 |         _______
 //	         |        /                  |       _/
 //	       0 |_______/                 0 |____--'
-//	                1/2  1    rate                Percent    density
+//	                1/2  1    load                Percent    density
 //
-// A rate of 1 fills Threshold in Age. A lighter load is cheap to copy, and that keeps the journal on written blocks,
-// where a flush is fastest. Below a density of Percent, the chunks retained waste as much space as all would at
-// Percent.
+// A load of 1 fills Threshold in Age, and also keeps Backlog bytes waiting for their flush on average. The backlog is
+// what tells a busy disk from a fast one. Below a density of Percent, the chunks retained waste as much space as all
+// would at Percent.
 type Policy struct {
 	Threshold int64      // journal bytes that make a checkpoint due
 	Age       event.Time // time that makes one due
+	Backlog   int64      // bytes; 0 if only the rate counts
 	Percent   int64      // below 100
 
 	// These cover the current measurement.
 	since             event.Time
 	bytes, largeBytes int64
+	waited            event.Time // by all appends for their flush
+	appends           int64
 
 	share, previous int64 // in thousandths, by the rates of the last two measurements
 	remainder       int64 // thousandths of a chunk that the last choice has rounded away
@@ -31,6 +37,12 @@ const whole = 1000
 
 // NoteLarge records that the journal has got batches of that many bytes which are large enough to be retained.
 func (p *Policy) NoteLarge(bytes int64) { p.largeBytes += bytes }
+
+// NoteFlushed records that an append has waited for its flush.
+func (p *Policy) NoteFlushed(waited event.Time) {
+	p.waited += waited
+	p.appends++
+}
 
 // Measure records that the journal has written frames of that many bytes between two checkpoints. since is the time of
 // the first entry, or event.Never. A period that is too short for a rate is added to the next one.
@@ -47,10 +59,19 @@ func (p *Policy) Measure(since, now event.Time, bytes int64) {
 	// At this density the share would be a quarter or less, which saves less than the deferral costs.
 	if dense := 8*100*p.largeBytes >= 5*p.Percent*p.bytes; dense {
 		filled := min(whole*p.bytes/p.Threshold, 2*whole)
-		rate := filled * int64(p.Age) / int64(elapsed)
-		p.share = min(max(2*rate-whole, 0), whole)
+		load := filled * int64(p.Age) / int64(elapsed)
+		weighsBacklog := p.Backlog > 0
+		if mutant.Enabled(mutant.RetainsOnIdleDisk) {
+			weighsBacklog = false
+		}
+		if weighsBacklog {
+			meanWait := max(p.waited/event.Time(max(p.appends, 1)), 1)
+			backlog := p.bytes / int64(max(elapsed/meanWait, 1)) // the rate times the wait, by Little's law
+			load = min(load, whole*backlog/p.Backlog)
+		}
+		p.share = min(max(2*load-whole, 0), whole)
 	}
-	p.bytes, p.largeBytes = 0, 0
+	p.bytes, p.largeBytes, p.waited, p.appends = 0, 0, 0, 0
 }
 
 // ExpectsRetention reports whether the next checkpoint will retain chunks if the load stays as it is.

@@ -1,0 +1,162 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// checkScansKeepLittle returns an error if the cache grows with the history that a lone reader replays, even twice.
+func checkScansKeepLittle(t testing.TB) error {
+	const batches = 1000 // in two segments
+	w := newColdWorld(t, batches, 64<<20)
+	w.consume() // builds the indexes
+	for replay := range 2 {
+		read := int64(0)
+		for from := 0; from < batches; from += 20 {
+			read += w.readCached(from, from+20)
+			if size := w.store.CacheStats().Bytes; size > 2*(maxReadAhead+2)*w.cfg.MaxReadBytes {
+				return fmt.Errorf("replay %d: the cache has %d bytes at batch %d", replay, size, from)
+			}
+		}
+		if size := w.logBytes(); read > size*14/10 { // A read takes whole blocks.
+			return fmt.Errorf("replay %d read %d bytes of a log of %d", replay, read, size)
+		}
+	}
+	return nil
+}
+
+func (w *world) logBytes() (size int64) {
+	for _, b := range w.model()[testTP(0)].batches {
+		size += int64(len(b))
+	}
+	return size
+}
+
+func TestScan_KeepsLittle(t *testing.T) {
+	if err := checkScansKeepLittle(t); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestScan_KeepsSpansForASlowerReader(t *testing.T) {
+	w := newColdWorld(t, 400, 64<<20)
+	w.readCached(0, 5)
+	w.readCached(0, 400)
+	if n := w.readCached(5, 400); n > 0 {
+		t.Errorf("the slower reader read %d bytes from disk", n)
+	}
+	if size := w.store.CacheStats().Bytes; size > 2*w.cfg.MaxReadBytes {
+		t.Errorf("the cache has %d bytes after both readers have passed", size)
+	}
+}
+
+// No event but the tick that the store requests may be needed to release what a reader has left.
+func TestScan_ExpiresWithItsSpans(t *testing.T) {
+	w := newColdWorld(t, 400, 64<<20)
+	w.readCached(0, 5)
+	w.readCached(0, 300)
+	if w.store.CacheStats().Bytes < 400<<10 {
+		t.Fatal("nothing was kept for the slower reader")
+	}
+	w.runFor(scanTimeout + event.Second)
+	if rc := &w.store.reader.cache; rc.size() > 0 || rc.unread != 0 {
+		t.Errorf("the cache has %d bytes, %d of them unread, after its readers have stopped", rc.size(), rc.unread)
+	}
+}
+
+// A share group acquires only some of the batches that it reads.
+func TestScan_RereadsFromMemory(t *testing.T) {
+	w := newColdWorld(t, 300, 64<<20)
+	for _, b := range w.model()[testTP(0)].batches {
+		d := w.readNow(Read{TP: testTP(0), From: b.BaseOffset(), To: 1 << 20, Bytes: 16 << 10, Cached: true})
+		d.Drop(&w.out)
+		if size := w.store.CacheStats().Bytes; size > 2*(maxReadAhead+3)*w.cfg.MaxReadBytes {
+			t.Fatalf("the cache has %d bytes at offset %d", size, b.BaseOffset())
+		}
+	}
+	if loaded, size := w.store.CacheStats().Loaded, w.logBytes(); int64(loaded) > size*12/10 {
+		t.Errorf("loaded %d bytes of a log of %d", loaded, size)
+	}
+}
+
+// Once the loads that are in flight have ended, a sequential reader never waits, not even at the end of a segment.
+func TestScan_ReadsAheadAfterItsFirstRead(t *testing.T) {
+	w := newColdWorld(t, 1000, 64<<20)
+	w.consume()
+	l := w.store.Get(testTP(0)).Log()
+	if len(l.Segments()) < 2 {
+		t.Fatal("the log has one segment")
+	}
+	r := Read{TP: testTP(0), From: w.model()[testTP(0)].batches[10].BaseOffset(), To: l.End(), Bytes: 8 << 10}
+	r.Cached = true
+	for i := 0; r.From < l.End()-100; i++ {
+		var d ReadDone
+		if now := true; i < 2 {
+			d = w.readNow(r)
+		} else if d, now = w.store.Read(r, &w.out); !now {
+			t.Fatalf("read %d, at offset %d, waits for the disk", i, r.From)
+		}
+		batches := parseBatches(t, d.Batches)
+		r.From = batches[len(batches)-1].NextOffset()
+		d.Drop(&w.out)
+		if i == 0 && w.store.reader.inFlight > 0 {
+			t.Error("a single read has started to read ahead")
+		}
+		for w.turn(); w.store.reader.inFlight > 0; {
+			w.step()
+		}
+	}
+}
+
+func TestScan_TracksALimitedNumber(t *testing.T) {
+	w := newColdWorld(t, 300, 1<<20)
+	for i := 299; i >= 0; i-- {
+		w.readCached(i, i+1)
+	}
+	if n := len(w.store.Get(testTP(0)).scans); n != maxScans {
+		t.Errorf("got %d scans, want %d", n, maxScans)
+	}
+}
+
+// checkCachedReadsKeepLimits returns an error unless reads return the batches within their limits. With small
+// batches, a read takes most of them from the cache without looking at their headers.
+func checkCachedReadsKeepLimits(t testing.TB) error {
+	w := newIndexedWorld(t, 600, 100)
+	w.stop()
+	w.cfg.CacheBytes, w.cfg.MaxReadBytes = 1<<20, 16<<10
+	w.reopen()
+	end := w.store.Get(testTP(0)).Log().End()
+	for range 500 {
+		r := Read{TP: testTP(0), From: w.rng.Int63n(end), Bytes: w.rng.Int63n(40 << 10), Whole: w.rng.Intn(2) == 0}
+		r.To = r.From + w.rng.Int63n(end-r.From+1)
+		r.Cached = true
+		var want []byte
+		for _, b := range w.model()[testTP(0)].batches {
+			if b.NextOffset() <= r.From {
+				continue
+			}
+			if b.NextOffset() > r.To || int64(len(want)+len(b)) > r.Bytes && (len(want) > 0 || !r.Whole) {
+				break
+			}
+			want = append(want, b...)
+		}
+		d := w.readNow(r)
+		// A read from the disk ends at the last mark that fits.
+		got := slices.Concat(d.Batches...)
+		if d.Code != event.CodeNone || !bytes.HasPrefix(want, got) || int64(len(want)-len(got)) > 2*w.cfg.IndexInterval {
+			return fmt.Errorf("%+v: got %s and %d bytes, want %d", r, d.Code, len(got), len(want))
+		}
+		d.Drop(&w.out)
+	}
+	return nil
+}
+
+func TestReadCache_KeepsTheLimitsOfARead(t *testing.T) {
+	if err := checkCachedReadsKeepLimits(t); err != nil {
+		t.Error(err)
+	}
+}
