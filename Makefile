@@ -20,7 +20,7 @@ GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
 .PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench docs docs-check dist package clean
-.PHONY: race-short mutant-plans fuzz-components invariants licenses reproducible
+.PHONY: race-short mutant-plans fuzz-components invariants licenses reproducible lint-scripts
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -61,6 +61,9 @@ lint: ## check formatting and run golangci-lint (includes go vet)
 	@test -z "$$(gofmt -l .)" || { echo "gofmt would change:"; gofmt -l .; exit 1; }
 	golangci-lint run
 	golangci-lint run --build-tags mutants $$(grep -rl --include='*.go' '^//go:build mutants' . | xargs -n 1 dirname | sort -u)
+
+lint-scripts: ## lint the shell, Python and JavaScript files, with the linters of .ci/install
+	@.ci/lint-scripts
 
 sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profile)
 	$(BIN) sim sweep --strict --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE)) $(if $(RESULTS),--results $(RESULTS)) \

@@ -4,7 +4,7 @@ const assert = require('node:assert/strict');
 const crypto = require('node:crypto');
 const fs = require('node:fs');
 const {
-  act, broker, call, choose, click, closed, encode, eventually, fits, go, row, run, save, see, signIn, submit, type,
+  act, call, choose, click, closed, encode, eventually, fits, go, row, run, save, see, signIn, submit, type,
 } = require('./browser.cjs');
 
 const [secureBroker, httpsBroker, thirdBrokerPID] = process.argv.slice(5);
