@@ -476,6 +476,7 @@ const (
 	HealIgnoresTimeout      // the replicas of a broker are replaced as soon as it is fenced
 	HealIgnoresRacks        // a replacement is chosen without regard to racks
 	HealIgnoresSpace        // a replica moves to a disk that has no room for it
+	HealForgetsMassLoss     // a new controller does not restart the timeout after a mass loss
 	HealIgnoresMassLoss     // replicas are replaced although many brokers are down
 	HealIgnoresMaintenance  // replicas move during maintenance
 	HealDropsSourceEarly    // a replica leaves a filling disk before its replacement is in sync

@@ -459,6 +459,7 @@ func All() []Info {
 		{HealIgnoresTimeout, "heal-ignores-timeout", Simulator, "healing"},
 		{HealIgnoresRacks, "heal-ignores-racks", Simulator, "healing"},
 		{HealIgnoresSpace, "heal-ignores-space", Simulator, "healing"},
+		{HealForgetsMassLoss, "heal-forgets-mass-loss", HealTests, ""},
 		{HealIgnoresMassLoss, "heal-ignores-mass-loss", Simulator, "healing"},
 		{HealIgnoresMaintenance, "heal-ignores-maintenance", Simulator, "healing"},
 		{HealDropsSourceEarly, "heal-drops-source-early", Simulator, "healing"},

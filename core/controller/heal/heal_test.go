@@ -313,6 +313,31 @@ func TestLostBroker_Waits(t *testing.T) {
 	}
 }
 
+// endMassLoss returns a cluster in which brokers 2 and 3 were down for long. Broker 2 has returned, and the controller
+// has changed the given number of seconds later. The timeout has almost passed since the return.
+func endMassLoss(t *testing.T, failOverAfter int) *cluster {
+	x := newCluster(t, "aaaa", on(1, 2, 3))
+	x.fence(2, true)
+	x.fence(3, true)
+	x.run(3 * timeout)
+	x.fence(2, false)
+	x.run(failOverAfter)
+	x.failOver()
+	in := Input{Now: x.now, Image: x.im, Settings: x.settings.At(x.im, 1), Outages: &x.outages, Quorum: x}
+	x.apply(runPass(x.healer, in, new(event.Buf))...) // It may precede the observation of the return.
+	x.run(timeout - failOverAfter - 1)
+	return x
+}
+
+func TestMassLoss_TimeoutStartsOverUnderANewController(t *testing.T) {
+	for failOverAfter := range 3 {
+		x := endMassLoss(t, failOverAfter)
+		x.expect("[1 2 3]", WaitOutage)
+		x.run(2 + failOverAfter)
+		x.expect("[1 2 4]+", "")
+	}
+}
+
 func TestLostBroker_CountsCopiesAgainstSpace(t *testing.T) {
 	x := newCluster(t, "aaa", slices.Repeat([][]event.NodeID{on(1, 2)}, 3)...)
 	x.other[3] = 83

@@ -349,6 +349,9 @@ func (v *Pass) checkPause() {
 	if mutant.Enabled(mutant.HealIgnoresMassLoss) {
 		limit = brokers
 	}
+	if v.h.status == nil {
+		v.inheritMassLoss(down, limit)
+	}
 	v.trackMassLoss(down, len(down) > limit)
 	leftMs := v.Settings.Int64(metadata.HealingPausedUntil) - max(v.WallMs, 0) // 0 is no pause, even before 1970
 	if mutant.Enabled(mutant.HealIgnoresMaintenance) {
@@ -387,6 +390,29 @@ func (v *Pass) trackMassLoss(down []event.NodeID, tooMany bool) {
 		h.graceUntil = v.Now + v.timeout
 	}
 	h.stranded = nil
+}
+
+// inheritMassLoss lets a new controller continue where trackMassLoss of the previous one has stopped. Controllers
+// often change just when brokers return, and the timeout must then start over all the same.
+func (v *Pass) inheritMassLoss(down []event.NodeID, limit int) {
+	if mutant.Enabled(mutant.HealForgetsMassLoss) {
+		return
+	}
+	var returned []event.NodeID
+	for _, c := range v.Outages.comebacks {
+		if c.lasted >= v.timeout && v.Now < c.at+v.timeout {
+			returned = append(returned, c.node)
+		}
+	}
+	for _, o := range v.Outages.list { // The image of the pass may be newer than the last observation.
+		if o.lasted >= v.timeout {
+			returned = append(returned, o.node)
+		}
+	}
+	returned = except(returned, down)
+	if len(down)+len(returned) > limit {
+		v.h.stranded = returned
+	}
 }
 
 func (v *Pass) isPaused() bool { return v.status.Paused.Kind != "" }

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Each mutant must give a failed broker a vote, or demote a healthy one.
+// Each mutant must give a failed broker a vote, replace one too early, or demote a healthy one.
 func TestMutants_AreFound(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, m := range mutant.DetectedBy(mutant.HealTests) {
@@ -17,6 +17,12 @@ func TestMutants_AreFound(t *testing.T) {
 		if m == mutant.SpreadTrustsSpare {
 			if voters := failBeforeItsVote(t).voters; !slices.Contains(voters, 3) {
 				t.Errorf("%v has survived: got the voters %v, want broker 3 too", m, voters)
+			}
+			continue
+		}
+		if m == mutant.HealForgetsMassLoss {
+			if endMassLoss(t, 2).im.HealingMoves() == 0 {
+				t.Errorf("%v has survived: no replica moves", m)
 			}
 			continue
 		}

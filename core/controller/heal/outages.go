@@ -14,6 +14,15 @@ type Outages struct {
 	at   event.Time // of the last observation
 	// pauses lists the latest pauses of each broker, oldest first. Copies of an Outages share it, so it is immutable.
 	pauses []pause
+	// comebacks has the latest return of each broker that is up. It is immutable too.
+	comebacks []comeback
+}
+
+// comeback is the end of an outage.
+type comeback struct {
+	node   event.NodeID
+	at     event.Time
+	lasted event.Time
 }
 
 type outage struct {
@@ -34,6 +43,7 @@ func (o *Outages) Observe(now event.Time, im *metadata.Image, current bool) {
 	if !current {
 		elapsed = 0
 	}
+	o.noteComebacks(now, im)
 	var list []outage
 	for b := range im.Brokers() {
 		if !b.Fenced && len(b.Offline) == 0 {
@@ -46,6 +56,22 @@ func (o *Outages) Observe(now event.Time, im *metadata.Image, current bool) {
 		list = append(list, next)
 	}
 	o.list, o.at = list, now
+}
+
+// noteComebacks records the outages that have ended in im, and forgets the returns of brokers that are down or gone.
+func (o *Outages) noteComebacks(now event.Time, im *metadata.Image) {
+	var comebacks []comeback
+	for b := range im.Brokers() {
+		earlier := slices.IndexFunc(o.comebacks, func(c comeback) bool { return c.node == b.Node })
+		switch ended := o.find(b.Node); {
+		case b.Fenced || len(b.Offline) > 0:
+		case ended != nil:
+			comebacks = append(comebacks, comeback{node: b.Node, at: now, lasted: ended.lasted})
+		case earlier >= 0:
+			comebacks = append(comebacks, o.comebacks[earlier])
+		}
+	}
+	o.comebacks = comebacks
 }
 
 // continuesIn reports whether b is down in the same way. If more of it is down, the outage starts over.
