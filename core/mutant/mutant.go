@@ -229,6 +229,7 @@ const (
 	JournalGrowthUncounted     // new chunks of the journal do not count against the free space
 	NewJournalWaitsAlone       // a store without room for its first journal chunk does not tell the others
 	FullPerShard               // a store takes the space that another on its disk has released
+	CleanerNeverYields         // compaction on a full disk keeps taking the reserve that commits need
 	FullDiskNotCompacted       // commits keep the space of the reserves on a full disk
 	EssentialTakesReserve      // offset commits take the space that recovery needs
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use

@@ -261,6 +261,7 @@ func All() []Info {
 		{JournalGrowthUncounted, "journal-growth-uncounted", StoreTests, ""},
 		{NewJournalWaitsAlone, "new-journal-waits-alone", StoreTests, ""},
 		{FullPerShard, "full-per-shard", StoreTests, ""},
+		{CleanerNeverYields, "cleaner-never-yields", ShardTests, ""},
 		{FullDiskNotCompacted, "full-disk-not-compacted", ShardTests, ""},
 		{EssentialTakesReserve, "essential-takes-reserve", StoreTests, ""},
 		{LeftoversRetained, "leftovers-retained", StoreTests, ""},

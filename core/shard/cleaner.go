@@ -67,6 +67,9 @@ type cleaner struct {
 	// needsReserves is set while a pass is repeated that has run out of space on a full disk. All shards of the disk
 	// then keep only their minimum reserves.
 	needsReserves bool
+	// spentSpace is set once the cleaner has started work on a full disk, and owesTurn if the store has then lost its
+	// recovery space. See yieldToWrites.
+	spentSpace, owesTurn bool
 }
 
 // cleaning is a pass in progress.
@@ -130,6 +133,7 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 	if c.job != nil {
 		c.validate(out)
 	}
+	c.yieldToWrites(ev.Now, out)
 	if c.writing {
 		c.write(ev, out)
 		return
@@ -152,6 +156,30 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 		if c.cfg.Rate > 0 {
 			c.at += event.Time(bytes) * event.Second / event.Time(c.cfg.Rate)
 		}
+	}
+}
+
+// writesTurn is how long essential writes have a full disk to themselves. It outlasts the backoffs of a coordinator and
+// of its clients.
+const writesTurn = event.Second
+
+// yieldToWrites pauses the cleaner if its work on a full disk has made the store give up its reserve. Essential writes
+// are rejected until the store has allocated that again. If the first of them started the next pass, every later
+// one would be rejected too, and no client would see a success. The pause follows only the cleaner's own work, so
+// writes that use up the space cannot keep it from running.
+func (c *cleaner) yieldToWrites(now event.Time, out *event.Buf) {
+	if mutant.Enabled(mutant.CleanerNeverYields) {
+		return
+	}
+	switch {
+	case !c.store.Full():
+		c.spentSpace, c.owesTurn = false, false
+	case !c.store.HasRecoverySpace():
+		c.owesTurn = c.spentSpace
+	case c.owesTurn:
+		out.Hit("shard/compaction-yields")
+		c.spentSpace, c.owesTurn = false, false
+		c.at = max(c.at, now+writesTurn)
 	}
 }
 
@@ -228,6 +256,7 @@ func (c *cleaner) beginPass(p *partition, now event.Time, reached int64, out *ev
 		out.Hit("shard/compaction-rolled")
 		c.store.Rewriter().Roll(p.Stored(), out)
 		p.rollAt = now + c.cfg.Backoff
+		c.spentSpace = c.store.Full()
 	}
 
 	committed := min(p.Replica().HighWatermark(), l.Flushed())
@@ -247,6 +276,7 @@ func (c *cleaner) beginPass(p *partition, now event.Time, reached int64, out *ev
 		NeedsMarker: func(id, offset int64) bool { return p.Producers().NeedsMarker(id, offset) },
 	}, r)
 	c.job = &cleaning{p: p, log: p.Stored(), generation: l.Generation(), pass: pass, next: max(r.Dirty, l.Start())}
+	c.spentSpace = c.store.Full()
 	return true
 }
 

@@ -76,6 +76,46 @@ func TestCleaner_FullDiskCompactsOnlyEssentialLogs(t *testing.T) {
 	}
 }
 
+// checkCleanerYields keeps writing to a disk on which each pass makes the store give up its reserve. Writes must be
+// admitted for the backoffs of a coordinator and a client at a time, and compaction must go on.
+func checkCleanerYields(t *testing.T) error {
+	const step = 10 * event.Millisecond
+	c := newFullCluster(t, 1, true)
+	r := c.node(1)
+	r.s.cleaner.cfg.Backoff = 2 * step
+	var admitted, longest event.Time
+	turns := 0
+	for i := range 1000 {
+		_, hasReserve := r.disk.files[event.File{Kind: event.FileReserve, Store: r.cfg.Machine}]
+		r.disk.noSpaceForSegments = hasReserve
+		if r.s.store.HasRecoverySpace() {
+			admitted += step
+		} else if admitted > 0 {
+			turns++
+			if turns > 1 { // The cleaner has not worked before the first.
+				longest = max(longest, admitted)
+			}
+			admitted = 0
+		}
+		w := record.NewBuilder()
+		w.Add(1000, []byte("key"), nil)
+		r.produce(1, uint64(100+i), -1, w.Build(), 1)
+		c.collect(r)
+		c.run(step)
+	}
+	if longest < 300*event.Millisecond || turns < 3 {
+		return fmt.Errorf("got writes for up to %d ms at a time and %d attempts to compact, want 300 ms and 3",
+			longest/event.Millisecond, turns)
+	}
+	return nil
+}
+
+func TestCleaner_FullDiskTakesTurnsWithWrites(t *testing.T) {
+	if err := checkCleanerYields(t); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestCleaner_FullFollowerCopiesCompactedEssentialLog(t *testing.T) {
 	c := newFullCluster(t, 2, true)
 	c.run(4 * event.Second)

@@ -15,6 +15,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.RepairIgnoresEpoch:     checkDivergedRepair,
 		mutant.FullFollowerSkipsPages: checkFullFollower,
 		mutant.FullDiskNotCompacted:   checkEssentialCompaction,
+		mutant.CleanerNeverYields:     checkCleanerYields,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
 		mutant.TxnInDoubtContinues:    checkTransactionInDoubt,
 		mutant.WatermarkWithheld:      checkLazyWatermarks,

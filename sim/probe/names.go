@@ -319,6 +319,7 @@ var Names = []string{
 	"shard/compaction-failed",
 	"shard/compaction-interrupted",
 	"shard/compaction-rolled",
+	"shard/compaction-yields",
 	"shard/comparison-expired",
 	"shard/copied-in-bulk",
 	"shard/cut-off-leader",

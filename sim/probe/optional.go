@@ -29,6 +29,7 @@ var Optional = map[string]string{
 	"check/partition-never-used":             "rare; the witness of a plan in sim/regress",
 	"check/full-follower-passed-over":        "rare; the witness of a plan in sim/regress",
 	"operator/election-overtaken":            "rare; see TestChecker_ExcusesOnlyAnElectionThatACommitCanHide",
+	"shard/compaction-yields":                "rare; see TestCleaner_FullDiskTakesTurnsWithWrites",
 	"flow/saving-ended":                      "rare; the witness of a plan in sim/regress",
 	"check/assigned-before-topic":            "needs a consumer group; the witness of a plan in sim/regress",
 	"check/displaced-batch-forgotten":        "rare; see TestStoreTrial_TruncatedBatchesDisplaceDeletedOnes",
