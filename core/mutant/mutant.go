@@ -525,6 +525,7 @@ const (
 	EarlierRunTrusted            // a broker on a snapshot from before its last start stays electable
 	RestartedVoterTrusted        // voters that have just started elect a leader without hearing the others
 	ReplacedLeaderReportsEnd     // a leader reports the end of its log without confirming that it still leads
+	CutOffControllerIsCurrent    // the active controller notices a second later than others that it is cut off
 	CutOffLeaderAcknowledges     // a leader that is cut off acknowledges acks=1 writes before they are committed
 	PausedLeaderAcknowledges     // a leader does the same after a pause
 	LostQuorumIsCutOff           // acks=1 waits for the commit although most brokers agree that there is no controller

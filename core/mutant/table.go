@@ -512,6 +512,7 @@ func All() []Info {
 		{EarlierRunTrusted, "earlier-run-trusted", BrokerTests, ""},
 		{RestartedVoterTrusted, "restarted-voter-trusted", Simulator, "dense"},
 		{ReplacedLeaderReportsEnd, "replaced-leader-reports-end", Simulator, "dense"},
+		{CutOffControllerIsCurrent, "cut-off-controller-is-current", Simulator, "dense"},
 		{CutOffLeaderAcknowledges, "cut-off-leader-acknowledges", Simulator, "dense"},
 		{PausedLeaderAcknowledges, "paused-leader-acknowledges", Simulator, "dense"},
 		{LostQuorumIsCutOff, "lost-quorum-is-cut-off", ProgressTests, "replicas"},

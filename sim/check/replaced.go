@@ -6,15 +6,17 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // This file checks what a leader tells clients after it has been replaced without learning of it. It is only for dense
 // runs, whose pauses stop whole processes and which have no unclean elections.
 
-// replacedAckLimit is for how long after its replacement a leader may accept a write and acknowledge it with acks=1. A
-// leader that is cut off notices that at about the time at which the controller replaces it.
-const replacedAckLimit = 2 * event.Second
+// cutOffAckLimit is for how long a leader that is cut off may accept a write and acknowledge it with acks=1
+// (docs/concepts/failover.md#a-leader-that-is-cut-off). It counts from the cut, because the controller replaces the
+// leader at once if its connections are reset, and only after a timeout otherwise.
+const cutOffAckLimit = 3 * event.Second
 
 // replacedChecker's maps are never iterated.
 type replacedChecker struct {
@@ -22,6 +24,34 @@ type replacedChecker struct {
 	replacedAt map[leaderEpoch]event.Time
 	epochs     map[event.TP]int32 // the latest that has had a leader
 	requests   []map[event.RequestID]arrival
+	cuts       []cutOff // the latest of each node
+}
+
+// cutOff is a time in which a broker has no contact with any other, because of the network or a pause.
+type cutOff struct{ since, until event.Time }
+
+// with returns the latest cut after fault f has begun at now.
+func (c cutOff) with(f *fault.Fault, now event.Time) cutOff {
+	isolates := f.Do == fault.DoPartition && f.Isolate && !f.KeepController && !f.OneWay
+	switch {
+	case !isolates && f.Do != fault.DoPause:
+		return c
+	case now >= c.until:
+		return cutOff{since: now, until: now + f.For}
+	case f.Do == fault.DoPause:
+		c.since += f.For // A broker cannot count the time for which it does not run.
+	}
+	c.until = max(c.until, now+f.For)
+	return c
+}
+
+// began returns from when a leader that was replaced at the given time counts as cut off. If no cut explains the
+// replacement, as with a slow disk, that is the replacement itself.
+func (c cutOff) began(replacedAt event.Time) event.Time {
+	if c.until < replacedAt {
+		return replacedAt
+	}
+	return c.since
 }
 
 type leaderEpoch struct {
@@ -33,18 +63,20 @@ type leaderEpoch struct {
 type arrival struct {
 	partition *ledger.Partition
 	committed int64 // the end of the committed records
-	// replacedFor is the time since another leader has taken over from this broker, or 0.
-	replacedFor event.Time
-	noQuorum    bool
+	// cutOffFor is for how long this broker has been cut off, if another leader has taken over from it, or else 0.
+	cutOffFor event.Time
+	noQuorum  bool
 }
 
 func attachReplacedLeaders(r *run) cluster.Hooks {
 	c := &replacedChecker{
 		replacedAt: map[leaderEpoch]event.Time{}, epochs: map[event.TP]int32{},
 		requests: make([]map[event.RequestID]arrival, r.header.NodeCount()),
+		cuts:     make([]cutOff, r.header.NodeCount()),
 	}
 	return cluster.Hooks{
 		OnBoot:   func(_ *cluster.Cluster, node int) { c.requests[node] = nil },
+		OnFault:  func(cl *cluster.Cluster, node int, f *fault.Fault) { c.cuts[node] = c.cuts[node].with(f, cl.Now()) },
 		OnChange: c.onChange, OnRequest: c.onRequest, OnReply: c.onReply,
 	}
 }
@@ -84,7 +116,7 @@ func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Eve
 	p := cl.Ledger().Partition(topic.TP(number))
 	a := arrival{partition: p, committed: p.BranchAt(p.LeaderEpoch).Committed.End(), noQuorum: lacksMajority(cl)}
 	if at, replaced := c.replacedAt[leaderEpoch{p.TP, p.On(event.NodeID(node)).Epoch}]; replaced {
-		a.replacedFor = cl.Now() - at
+		a.cutOffFor = cl.Now() - c.cuts[node].began(at)
 	}
 	put(&c.requests[node], ev.RequestID, a)
 }
@@ -122,11 +154,11 @@ func (c *replacedChecker) onReply(cl *cluster.Cluster, node int, id event.Reques
 		}
 	case *event.ProduceReply:
 		got, own := &reply.Partitions[0], a.partition.On(event.NodeID(node))
-		if got.Code == event.CodeNone && a.replacedFor > replacedAckLimit && own.Epoch < a.partition.LeaderEpoch &&
+		if got.Code == event.CodeNone && a.cutOffFor > cutOffAckLimit && own.Epoch < a.partition.LeaderEpoch &&
 			got.BaseOffset >= own.HW {
 			cl.Failf(property.LostRecord, "%s: broker %d acknowledges offset %d with acks=1, although another leader "+
-				"had taken over %d ms before the request", a.partition, node, got.BaseOffset,
-				a.replacedFor/event.Millisecond)
+				"has taken over, and it was cut off %d ms before the request", a.partition, node, got.BaseOffset,
+				a.cutOffFor/event.Millisecond)
 		}
 	}
 }

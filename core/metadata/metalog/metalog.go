@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata/raft"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/quorum"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
@@ -262,7 +263,10 @@ func (l *Log) IsCaughtUp(next int64, epoch int32) bool {
 func (l *Log) CurrentAt(now event.Time, next int64) event.Time {
 	switch _, leads := l.raft.Leads(); {
 	case leads && next >= l.HighWatermark():
-		return now
+		if mutant.Enabled(mutant.CutOffControllerIsCurrent) {
+			return now
+		}
+		return l.raft.MajorityContact(now) // A leader that is cut off resigns only a fetch timeout later.
 	case !leads && next >= l.leaderHW:
 		return l.leaderHWAt
 	}

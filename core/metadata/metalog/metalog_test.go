@@ -253,6 +253,20 @@ func TestLog_ParkedFetchIsNotNewContact(t *testing.T) {
 	}
 }
 
+// A broker stops acknowledging acks=1 a fixed time after it was last current, so that time must not be late.
+func TestLog_LeaderIsCurrentOnlyUntilItsLastContact(t *testing.T) {
+	m := newMember(t)
+	m.becomeLeader()
+	m.wait(100 * event.Millisecond)
+	m.receiveRequest(packet(2, 0,
+		event.QuorumFetch{CurrentLeaderEpoch: 1, FetchOffset: 1, LastFetchedEpoch: 1, HighWatermark: 1}))
+	contact := m.now
+	m.now += 900 * event.Millisecond
+	if got := m.log.CurrentAt(m.now, m.log.End()); got != contact {
+		t.Errorf("got the time %d at %d, want that of the last fetch, %d", got, m.now, contact)
+	}
+}
+
 // A later start may be able to read the snapshot, which is the only copy of the records before the log.
 func TestLog_FailedRecoveryDeletesNoSnapshot(t *testing.T) {
 	m := newMember(t)

@@ -145,6 +145,12 @@ func (r *Raft) Epoch() int32 { return r.hard.Epoch }
 // is one, so a linearizable read must append a record and wait until that is committed.
 func (r *Raft) Leads() (epoch int32, yes bool) { return r.hard.Epoch, r.role == Leader && !r.resigning }
 
+// MajorityContact returns when a leader has last heard from a majority of the voters, or was elected. For the only
+// voter, that is now.
+func (r *Raft) MajorityContact(now event.Time) event.Time {
+	return min(now, r.timers.At(fetchTimer)-r.cfg.FetchTimeout)
+}
+
 // Leader returns the current epoch and its leader, if known.
 func (r *Raft) Leader() event.Leader { return r.leaderHint() }
 
