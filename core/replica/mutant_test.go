@@ -33,10 +33,17 @@ var scriptedMutants = map[mutant.ID]string{
 	mutant.ReplicaRefusalSettles: "rejected_proposal_duplicate",
 }
 
+// checkedMutants maps mutants that break no safety rule of a walk to the checks that kill them.
+var checkedMutants = map[mutant.ID]func() error{
+	mutant.IncompleteFollowerStays: checkIncompleteFollowerLeaves,
+	mutant.SilentFollowerStays:     checkSilentFollowerLeaves,
+	mutant.SlowFollowerNeverCounts: checkSlowFollowerStaysWhileNeeded,
+}
+
 func TestMutants_AreFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for _, c := range mutant.DetectedBy(mutant.ReplicaTests) {
-		if scriptedMutants[c] != "" || c == mutant.IncompleteFollowerStays {
+		if scriptedMutants[c] != "" || checkedMutants[c] != nil {
 			continue
 		}
 		mutant.Enable(c)
@@ -68,11 +75,15 @@ func TestMutants_AreFoundByScripts(t *testing.T) {
 	}
 }
 
-func TestMutants_IncompleteFollowerIsFound(t *testing.T) {
+func TestMutants_AreFoundByChecks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	mutant.Enable(mutant.IncompleteFollowerStays)
-	if checkIncompleteFollowerLeaves() == nil {
-		t.Error("the mutant has survived")
+	for c, check := range checkedMutants {
+		mutant.Enable(c)
+		if err := check(); err == nil {
+			t.Errorf("%v has survived", c)
+		} else {
+			t.Logf("%v: %v", c, err)
+		}
 	}
 }
 

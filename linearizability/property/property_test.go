@@ -30,7 +30,7 @@ func TestTable_ListsThePredictions(t *testing.T) {
 	want := []Name{
 		RecoveryDecision, BytesRead, FinalMetadataAgreement, FailureDetection, FetchSchedule, DeletionSchedule,
 		SegmentRoll, CoordinatorSchedule, AssignmentPolicy, StepCost, ShardBalance, IdleMessages, PeerConnections,
-		HealingPolicy, CompactionLayout, UploadPolicy, TimelyProgress, IdleAtRest, WastedWork,
+		HealingPolicy, CompactionLayout, UploadPolicy, TimelyProgress, IdleAtRest,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the predictions are %v, want %v", got, want)

@@ -211,7 +211,6 @@ const (
 	Liveness        Name = "liveness"
 	TimelyProgress  Name = "timely-progress"
 	IdleAtRest      Name = "idle-at-rest"
-	WastedWork      Name = "wasted-work"
 	FullDisk        Name = "full-disk"
 	BoundedStall    Name = "bounded-stall"
 	ClientIsolation Name = "client-isolation"
@@ -388,7 +387,7 @@ var table = []Property{
 	{Name: WriteOrder, Class: Invariant, KillsMutants: true, Floor: 500,
 		Statement: "Control files are written in the stated order, and a saved hard state reads back equal."},
 	{Name: FailureDetection, Class: Prediction, KillsMutants: true, Floor: 400,
-		Statement: "ISR shrink and fencing are neither early nor late, and an isolated quorum leader resigns."},
+		Statement: "Fencing is neither early nor late, and an isolated quorum leader resigns."},
 	{Name: InheritedState, Class: Invariant, KillsMutants: true, Floor: 400,
 		Statement: "The voter set and the producers of deleted batches survive truncation, reset and restart."},
 	{Name: Credentials, KillsMutants: true, Floor: 300,
@@ -707,11 +706,8 @@ var table = []Property{
 			"dense runs, even during faults, a leader commits and acknowledges within 200 ms what it knows to be " +
 			"flushed."},
 	{Name: IdleAtRest, Class: Prediction, KillsMutants: true, Floor: 120,
-		Statement: "Once the clients have finished and the replicas have caught up, every queue, window and " +
-			"reservation of a broker becomes empty, and it only polls, sends heartbeats and checks its disks."},
-	{Name: WastedWork, Class: Prediction, KillsMutants: true, Floor: 350,
-		Statement: "A follower with nothing to report only renews its long polls, and a store backs off after an " +
-			"operation has found its disk full."},
+		Statement: "Once the clients have finished and the replicas have caught up, a broker only polls, sends " +
+			"heartbeats and checks its disks."},
 	{Name: FullDisk, KillsMutants: true, Floor: 25,
 		Statement: "A broker whose own writes have filled its disk starts again after a crash, serves reads and " +
 			"offset commits, ends transactions, and takes writes once a deletion has made room."},

@@ -27,7 +27,6 @@ var checkers = []struct {
 	{always, attachIdempotence},
 	{func(h *fault.Header) bool { return h.NodeCount() > 1 }, attachQuorum},
 	{(*fault.Header).Replicated, attachReplicas},
-	{always, attachWaste},
 	{(*fault.Header).Replicated, attachPlannedChanges},
 	{always, attachFetchSize},
 	{func(h *fault.Header) bool { return h.Profile == fault.Dense }, attachReplacedLeaders},

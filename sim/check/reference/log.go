@@ -38,8 +38,8 @@ func (p *partition) scopes() []waiver.Scope { return []waiver.Scope{p.Damage()} 
 func (p *partition) on(id event.NodeID) *replicaModel {
 	if p.replicas[id] == nil {
 		p.replicas[id] = &replicaModel{
-			progress: map[event.NodeID]followerProgress{}, placed: map[event.ConnID]placement{},
-			partition: p, states: []*state{noReplica}, reported: map[int32]int64{}, received: map[int32]int64{},
+			placed:    map[event.ConnID]placement{},
+			partition: p, states: []*state{noReplica}, reported: map[int32]int64{},
 		}
 	}
 	return p.replicas[id]

@@ -77,14 +77,12 @@ type node struct {
 
 // worker is what the model knows of one router and its shard.
 type worker struct {
-	images       []*metadata.Image // adopted by the router, starting with nil; see forgetImages
-	replicas     []*replicaModel   // of the shard
-	mayLag       []*replicaModel   // those that checkISRShrink must look at
-	nextISRCheck event.Time
-	throttles    throttleModel
-	memory       responseMemory
-	deletions    openDeletions
-	proposing    bool // an AlterPartition request is in flight
+	images    []*metadata.Image // adopted by the router, starting with nil; see forgetImages
+	replicas  []*replicaModel   // of the shard
+	throttles throttleModel
+	memory    responseMemory
+	deletions openDeletions
+	proposing bool // an AlterPartition request is in flight
 	// undecidedSince is when the shard first proposed an ISR change that the controller has not decided, or 0.
 	undecidedSince event.Time
 	proposedAt     event.Time // of the latest AlterPartition request
@@ -92,8 +90,6 @@ type worker struct {
 	cutOffUntil    uint64     // the clock at which the shard last learned that it is no longer cut off
 	// withoutController is the last step at which the proposals had been undecided for the replica lag time.
 	withoutController uint64
-	// followerProgress is when each follower last advanced in any partition, which may have been deleted since.
-	followerProgress map[event.NodeID]event.Time
 }
 
 // New returns the model for one run with header h.
@@ -134,7 +130,6 @@ func (m *Model) onBoot(cl *cluster.Cluster, id int) {
 	}
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}
-		n.workers[i].followerProgress = map[event.NodeID]event.Time{}
 		n.workers[i].memory = responseMemory{reads: map[readKey]event.Time{}, lent: map[*event.Buffer]int{}}
 	}
 }
@@ -168,7 +163,7 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 		if ev.Body != nil || len(effects) > 0 {
 			m.trackResponseMemory(ev, effects)
 		}
-		m.checkISRShrink(ev, effects)
+		m.noteProposals(ev, effects)
 		if ev.Kind == event.KindIODone || len(effects) > 0 {
 			m.checkWrites(ev, effects)
 		}

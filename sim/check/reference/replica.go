@@ -45,7 +45,6 @@ type replicaModel struct {
 	// assignedIn is the node.generation in which checkAssignments has passed it, or 0 if it has changed since.
 	assignedIn int
 	worker     *worker // that lists it in this incarnation
-	mayLag     bool    // it is listed in worker.mayLag
 
 	states   []*state        // in this incarnation; never empty
 	last     *state          // latest state with a log, in any incarnation
@@ -58,10 +57,6 @@ type replicaModel struct {
 	trimming int64           // highest log start offset requested in this incarnation
 	trimmed  []epochLogStart // of all copies on this node, by ascending epoch
 	expired  expiry
-	received map[int32]int64                   // the part of reported that reached the leader
-	progress map[event.NodeID]followerProgress // by follower, in this incarnation
-	stall    commitStall
-	fullIn   int32 // one more than the last leader epoch in which a leader has received its report of a full disk
 	reset    unconfirmedReset
 	placed   map[event.ConnID]placement // the last acknowledged batch in this incarnation; never iterated
 
@@ -72,10 +67,7 @@ func (r *replicaModel) current() *state { return r.states[len(r.states)-1] }
 
 func (r *replicaModel) restart() {
 	r.states, r.trimming, r.expired = []*state{noReplica}, 0, expiry{}
-	r.mayLag = false
-	r.stall = commitStall{}
 	clear(r.placed)
-	clear(r.progress)
 }
 
 // unconfirmedReset is a reset that has replaced records of another branch, and that a crash may still undo. Recovery
@@ -193,9 +185,8 @@ func (m *Model) onChange(_ *cluster.Cluster, c ledger.Change) {
 		same := func(other *replicaModel) bool { return other == r }
 		for i := range m.node.workers {
 			w := &m.node.workers[i]
-			w.replicas, w.mayLag = slices.DeleteFunc(w.replicas, same), slices.DeleteFunc(w.mayLag, same)
+			w.replicas = slices.DeleteFunc(w.replicas, same)
 		}
-		r.mayLag = false
 		r.states = append(r.states, &state{clock: m.clock})
 		if !r.moved || !m.hasFuture(tp) { // Otherwise the new copy is checked when it takes over.
 			r.last = nil
@@ -205,10 +196,6 @@ func (m *Model) onChange(_ *cluster.Cluster, c ledger.Change) {
 	if prev.Log == nil {
 		r.worker = m.workerOf(tp)
 		r.worker.replicas = append(r.worker.replicas, r)
-	}
-	if !r.mayLag {
-		r.mayLag = true
-		r.worker.mayLag = append(r.worker.mayLag, r)
 	}
 	a := c.View.Replica.Assignment()
 	s := &state{

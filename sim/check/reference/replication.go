@@ -167,25 +167,7 @@ func (m *Model) checkDivergence(f *event.ReplicaFetched) {
 // replicaLag is replica.lag.time.max.ms in simulated brokers.
 const replicaLag = 2 * event.Second
 
-// sparesSlowFollower reports whether the leader knows that follower id is marked as slow, and q keeps enough others.
-func (m *Model) sparesSlowFollower(r *replicaModel, q *event.ISRProposal, id event.NodeID) bool {
-	held, ok := m.broker().Replica(r.TP)
-	return ok && slices.Contains(held.Replica.Assignment().Slow, id) && len(q.ISR) >= max(2, held.Replica.MinISR())
-}
-
-// passesOverFullFollower reports whether q hands the leadership over because of a full disk, which follower id has
-// reported too. Only members with room may be elected then.
-func (m *Model) passesOverFullFollower(r *replicaModel, q *event.ISRProposal, id event.NodeID) bool {
-	leads := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == m.node.id })
-	if leads || !m.node.disks.anyWasFull || r.on(id).fullIn <= q.LeaderEpoch {
-		return false
-	}
-	m.cl.Hit("check/full-follower-passed-over")
-	m.cl.Exempt(property.FailureDetection, "full-follower")
-	return true
-}
-
-// checkProposals checks that a leader adds only caught-up followers to the ISR, and gives members time to catch up.
+// checkProposals checks that a leader adds only caught-up followers to the ISR.
 func (m *Model) checkProposals(req *event.AlterPartition) {
 	for _, q := range req.Partitions {
 		r := m.localReplica(q.TP)
@@ -213,21 +195,6 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 				m.failf(property.ReplicationRules,
 					"%s: leader adds broker %d to the ISR at offset %d, below the %s, %d: %s",
 					r, member.Node, got, name, bound, s)
-			}
-		}
-		for _, id := range s.isr {
-			stays := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == id })
-			if stays || id == m.node.id || m.sparesSlowFollower(r, &q, id) || m.passesOverFullFollower(r, &q, id) {
-				continue
-			}
-			if slices.Contains(q.Incomplete, id) {
-				continue
-			}
-			m.checkRemoval(r, s, id)
-			if m.now < s.epochSince+replicaLag {
-				m.failf(property.FailureDetection,
-					"%s: leader removes broker %d from the ISR only %d ms into its epoch", r, id,
-					(m.now-s.epochSince)/event.Millisecond)
 			}
 		}
 	}

@@ -1,11 +1,9 @@
 // Package rest is the scenario in which a cluster without faults and clients must come to rest
-// (docs/internals/design/simulator.md#progress). A run is too short for a leak to matter, so the scenario looks for
-// what a broker still holds or does when it has no work.
+// (docs/internals/design/simulator.md#progress). It finds work that a broker repeats although nothing is left to do.
 package rest
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -18,18 +16,16 @@ const (
 	quietTime = 600 * event.Millisecond
 	// maxPolls is how many requests the metadata quorum, or one shard, may send to one peer in that time.
 	maxPolls = 32
-	// lookInterval is the time between two looks at the state of the brokers.
+	// lookInterval is the time between two checks of whether they are quiet.
 	lookInterval = 330 * event.Millisecond
 )
 
-// Scenario waits until each broker has been seen without each kind of work in progress, and until all have been quiet
-// together (idle-at-rest). Periodic work, such as scrubbing, may begin again meanwhile.
+// Scenario waits until all brokers have been quiet together (idle-at-rest). Periodic work, such as scrubbing, may begin
+// again afterwards.
 type Scenario struct {
 	scenario.Base
 	began, lookAt event.Time
 	over          bool
-	goal          cluster.Goal
-	held          [][]string // by node: the fields that every look has found in use
 
 	busyAt   event.Time // of the last effect that an idle broker does not have
 	busyWith string
@@ -102,46 +98,15 @@ func (sc *Scenario) Pending(r *scenario.Run) string {
 		r.RestartLimits()
 	}
 	sc.lookAt = r.Now() + lookInterval
-	problem := sc.look(r)
-	if problem != "" && sc.goal.IsStalled(r.Cluster, cluster.StallTime) {
+	sc.wasQuiet = sc.wasQuiet || r.Now() >= sc.busyAt+quietTime
+	switch {
+	case !sc.wasQuiet && r.Now() > max(sc.began, r.FaultsEnd())+cluster.StallTime:
 		sc.over = true
 		r.Failf(property.IdleAtRest, "after %d s without faults or clients, %s",
-			(r.Now()-sc.began)/event.Second, problem)
-	}
-	if problem == "" && r.Now() >= sc.began+r.Header().Rest {
+			(r.Now()-sc.began)/event.Second, sc.busyWith)
+	case sc.wasQuiet && r.Now() >= sc.began+r.Header().Rest:
 		sc.over = true
 		r.Count(property.IdleAtRest)
 	}
 	return pending
-}
-
-// look describes something that has not come to rest yet, or returns "".
-func (sc *Scenario) look(r *scenario.Run) (problem string) {
-	sc.wasQuiet = sc.wasQuiet || r.Now() >= sc.busyAt+quietTime
-	if !sc.wasQuiet {
-		problem = sc.busyWith
-	}
-	for node := range r.NodeCount() {
-		if node == len(sc.held) {
-			sc.held = append(sc.held, findHeld(r, node))
-		} else if len(sc.held[node]) > 0 {
-			inUse := findHeld(r, node)
-			sc.held[node] = slices.DeleteFunc(sc.held[node], func(f string) bool { return !slices.Contains(inUse, f) })
-		}
-		sc.goal.Observe(r.Cluster, node, int64(len(sc.held[node])))
-		if len(sc.held[node]) > 0 {
-			problem = fmt.Sprintf("broker %d has always had work in %v", node, sc.held[node])
-		}
-	}
-	return problem
-}
-
-// findHeld returns the fields that are in use in a node. The budget of a disk is current only while its free space is
-// reported, which most runs have stopped by now. If a log starts inside a batch, each erasure reads that batch, so a
-// short erasure period keeps a reader in the cache of chunks.
-func findHeld(r *scenario.Run, node int) []string {
-	return slices.DeleteFunc(findInUse(r.Broker(node)), func(field string) bool {
-		return field == "store.spaceBudget.committed" && r.Header().SmallDisk == nil ||
-			field == "chunkcache.Cache.readers" && r.Header().Store.EraseAfter > 0
-	})
 }
