@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/golden"
@@ -127,10 +128,22 @@ func loadCatalog(t *testing.T) *catalog {
 	return b
 }
 
-// eachFile parses every Go file of the repository, in the order of their paths.
+// eachFile visits every Go file of the repository, in the order of their paths.
 func eachFile(t *testing.T, visit func(path string, f *ast.File)) {
 	t.Helper()
-	err := filepath.WalkDir(repository, func(path string, d fs.DirEntry, err error) error {
+	files, err := parseRepository()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		visit(path, files[path])
+	}
+}
+
+// parseRepository returns the Go files by their paths. It takes most of a second, so the tests share its result.
+var parseRepository = sync.OnceValues(func() (map[string]*ast.File, error) {
+	files := map[string]*ast.File{}
+	return files, filepath.WalkDir(repository, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -145,13 +158,10 @@ func eachFile(t *testing.T, visit func(path string, f *ast.File)) {
 			return err
 		}
 		rel, err := filepath.Rel(repository, path)
-		visit(filepath.ToSlash(rel), f)
+		files[filepath.ToSlash(rel)] = f
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+})
 
 var (
 	invariantLine = regexp.MustCompile(`^//\t([A-Z]{1,2}-[0-9]+)\s{2,}(\S.*)$`)

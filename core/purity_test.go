@@ -77,9 +77,15 @@ type pkg struct {
 	broken   error // first error not caused by a dependency
 }
 
+// loaded is the result of load. The tests share it, because checking the types takes seconds.
+var loaded *source
+
 // load parses every package below core/.
 func load(t *testing.T) *source {
 	t.Helper()
+	if loaded != nil {
+		return loaded
+	}
 	s := newSource()
 	for _, file := range goFiles(t, ".") {
 		if strings.HasSuffix(file, "_test.go") || path.Dir(file) == "." {
@@ -98,6 +104,7 @@ func load(t *testing.T) *source {
 	if len(s.packages) < 10 {
 		t.Fatalf("found only %d packages; is the working directory wrong?", len(s.packages))
 	}
+	loaded = s
 	return s
 }
 

@@ -19,12 +19,12 @@ import (
 // Writes at half of a leader's limit must keep their rate, and other traffic on its link must get what is left.
 func TestBulk(t *testing.T) {
 	runScenarios(t, []scenario{
-		{"backfill-starves-replication", testsize.Short, setup{}, beside(history(16), 80*mB, 15*second)},
+		{"backfill-starves-replication", testsize.CI, setup{}, beside(history(16), 80*mB, 15*second)},
 		{"one-consumer-of-history", testsize.Nightly, setup{}, beside(history(1), 180*mB, 10*second)},
 		{"catch-up", testsize.Nightly, setup{brokers: 5}, beside(catchUp, 180*mB, 10*second)},
 		{"reassignment", testsize.Nightly, setup{brokers: 5}, beside(reassignment, 100*mB, 10*second)},
 		{"tier-uploads", testsize.Nightly, setup{tiered: true}, beside(uploads, 180*mB, 15*second)},
-		{"consumers-at-the-end", testsize.Short, setup{}, fanOut},
+		{"consumers-at-the-end", testsize.CI, setup{}, fanOut},
 		{"turned-off", testsize.CI, setup{}, turnedOff},
 		{"equal-bytes", testsize.Short, setup{shards: 12}, equalBytes},
 		{"told-half", testsize.CI, halfTold, toldHalf},
@@ -32,7 +32,7 @@ func TestBulk(t *testing.T) {
 		{"twelve-shards", testsize.CI, setup{shards: 12}, beside(wideHistory, 80*mB, 30*second)},
 		{"large-first-responses", testsize.CI, setup{}, largeFirstResponses},
 		{"catch-up-on-slow-disks", testsize.Short, setup{}, catchUpOnSlowDisks},
-		{"catch-up-on-a-slow-link", testsize.Short, setup{}, catchUpOnASlowLink},
+		{"catch-up-on-a-slow-link", testsize.CI, setup{}, catchUpOnASlowLink},
 		{"catch-up-beside-a-replay", testsize.Nightly, setup{}, catchUpBesideReplay},
 		{"10-gbit", testsize.Nightly, setup{link: 10_000 * mbit}, beside(history(16), 500*mB, 8*second)},
 		{"30-brokers", testsize.Nightly, thirtyBrokers, beside(history(16), 80*mB, 40*second)},

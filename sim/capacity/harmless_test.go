@@ -19,7 +19,8 @@ var cases = flag.Int("cases", 0, "the number of cases of TestHarmless, from -see
 func TestHarmless(t *testing.T) {
 	count := *cases
 	if count == 0 {
-		count = testsize.Pick(1, 6, 300)
+		testsize.Require(t, testsize.CI, "simulates each cluster with and without flow control")
+		count = testsize.Pick(0, 6, 300)
 	}
 	for i := range uint64(count) {
 		t.Run(fmt.Sprint(*seed+i), func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 func TestOverload(t *testing.T) {
 	runScenarios(t, []scenario{
 		{"overload-outlasts-burst", testsize.Nightly, setup{}, burst(20 * second)},
-		{"short-burst", testsize.Short, setup{}, burst(6 * second)},
+		{"short-burst", testsize.CI, setup{}, burst(6 * second)},
 		{"busy-disks-empty-isr", testsize.Short, setup{link: 10_000 * mbit, rtt: 100 * us, disk: 8 * mB}, busyDisks},
 		{"acks1-burst-stops-consumers", testsize.Short, setup{}, acksOneBurst},
 		{"greedy-and-modest", testsize.Short, setup{}, greedyAndModest},

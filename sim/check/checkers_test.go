@@ -29,11 +29,8 @@ var seedsFlag = flag.Uint64("seeds", 0, "number of seeds for each test, in place
 // seedCount returns how many seeds to run: -seeds if given, a third of n at the short size, and otherwise n.
 func seedCount(n uint64) uint64 { return cmp.Or(*seedsFlag, testsize.Pick((n+2)/3, n, n)) }
 
-// shortProfiles are the profiles that run at the short size. They cover every feature once.
-var shortProfiles = []string{
-	"crash", "replicas-all", "compaction-clusters", "policies-clusters", "groups-share", "transactions-clusters",
-	"tier-clusters", "transactions-unclean",
-}
+// shortProfiles are the profiles that run at the short size. The others take up to seconds for each seed.
+var shortProfiles = []string{"crash", "replicas-all", "compaction-clusters"}
 
 func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range shortProfiles {

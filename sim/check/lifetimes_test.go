@@ -55,6 +55,7 @@ func setConfig(key, value string) func(*broker.Config) {
 }
 
 func TestLifetimes_DetectOtherDefaults(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	const hour, weeks = "3600000", "2000000000"
 	type days = []event.Time
 	for _, tt := range []struct {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -12,6 +13,7 @@ import (
 )
 
 func TestPowerCuts_LeaveTheRunUnchanged(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	for _, profile := range []string{"crash", "replicas"} {
 		with := world.Run(plan(t, 1, profile), world.Options{})
 		without := world.Run(plan(t, 1, profile), world.Options{Checks: check.Options{NoPowerCuts: true}})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"
@@ -12,6 +13,7 @@ import (
 
 // The checkers would also pass runs in which no transaction ever commits.
 func TestTransactions_ProfilesProcessInput(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	for _, profile := range []string{fault.Transactions, fault.TransactionsCluster} {
 		p, err := world.Generate(1, profile)
 		if err != nil {

@@ -97,7 +97,8 @@ func findWitness(t *testing.T, p *fault.Plan, limit int) (n int, ok bool) {
 	return 0, false
 }
 
-// The plan of a fixed bug, or a variation of it, must reach the bug's situation and pass.
+// The plan of a fixed bug, or a variation of it, must reach the bug's situation and pass. At the short size, this test
+// checks only the names of the witnesses.
 func TestPlans_ReachTheirBugs(t *testing.T) {
 	limit, remedy := testVariations, "run make regress-refresh"
 	if *refresh {
@@ -108,6 +109,9 @@ func TestPlans_ReachTheirBugs(t *testing.T) {
 			t.Parallel()
 			if !slices.Contains(probe.Names, p.Header.Witness) {
 				t.Fatalf("witness %q is not a probe: name one on the branch that fixed the bug", p.Header.Witness)
+			}
+			if !*refresh && !testsize.AtLeast(testsize.CI) {
+				return
 			}
 			n, ok := findWitness(t, p, limit)
 			if !ok {

@@ -347,6 +347,7 @@ func TestVerdictsAndRemedies_MatchTheModel(t *testing.T) {
 
 // An aimed or a random seed agrees with the analysis, and one of the remedied file misses nothing.
 func TestSeeds_AgreeWithTheAnalysis(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates many clusters")
 	checkFiles(t, testsize.Pick(5, 30, 1000), func(t *rapid.T, m *model) {
 		for _, remedied := range []bool{false, true} {
 			f := parse(t, m.String())

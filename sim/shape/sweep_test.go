@@ -76,6 +76,7 @@ func seedOf(f *clusterfile.File, text string) uint64 {
 // Each unsafe set-up is named with its remedy within 50 seeds. Its correction passes the seed that showed it and, at
 // the nightly size, 500 seeds.
 func TestUnsafeSetups(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates many clusters")
 	for _, c := range []struct{ file, topic, cause, remedy string }{
 		{"one-replica", "orders", analysis.OneReplica, "3 replicas"},
 		{"min-insync", "orders", analysis.MinISRIsFactor, "Set min.insync.replicas=2"},

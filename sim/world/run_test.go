@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -42,6 +43,7 @@ func TestRun_BootstrapsOverSlowNetwork(t *testing.T) {
 
 // A scrubber that never rests must not use up the events of a phase.
 func TestScrub_LeavesEventBudget(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	p := plan(t, 1, "calm")
 	p.Header.Shards, p.Header.ShardCounts, p.Header.Store.ScrubPeriod = 1, nil, event.Millisecond
 	p.Header.Disk = fault.DiskTime{Read: 10_000, Write: 10_000, Flush: 100_000}

@@ -65,6 +65,7 @@ func TestRun_IsDeterministic(t *testing.T) {
 
 // The shrinker relies on a plan remaining valid when lines are deleted.
 func TestRun_ToleratesDeletedPlanLines(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	p := plan(t, 3, "crash")
 	for i := range p.Faults {
 		q := *p
@@ -82,6 +83,7 @@ func TestRun_ToleratesDeletedPlanLines(t *testing.T) {
 
 // Brokers configured with only each other's addresses form a cluster, and clients can bootstrap from any of them.
 func TestRun_NodesFormCluster(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	for seed := range seedCount(12) {
 		p := calmQuorum(t, seed)
 		r := Run(p, Options{Hooks: cluster.Hooks{OnStopped: func(cl *cluster.Cluster) {
@@ -170,6 +172,7 @@ func BenchmarkSeed(b *testing.B) {
 
 // One seed may lose a controller so often that few writes succeed, so the test counts several.
 func TestDense_RepeatsFaultsUnderLoad(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates long or many runs")
 	faults, acked := 0, 0
 	for seed := range uint64(4) {
 		r := Run(plan(t, seed, fault.Dense), Options{})

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/shape/report"
 	"github.com/highwater-log/highwater/sim/shape/trial"
 )
 
 func TestSweep_Cluster(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{
 		"c.yaml": "brokers: 3\ntopics: {orders: {partitions: 3}}", "bad.yaml": "brokers: 3\nvoter: [1]",

@@ -126,6 +126,7 @@ func TestSweep_ReportsAPassBriefly(t *testing.T) {
 }
 
 func TestSweep_AddsDigestsToResults(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	runSim(t, "sweep --profile calm --seeds 1 --digests --results r", 0, "failed=0")
 	r, err := readShard("r")
@@ -136,6 +137,7 @@ func TestSweep_AddsDigestsToResults(t *testing.T) {
 }
 
 func TestMerge_KeepsNoEarlierVerdict(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	t.Setenv(bugVariable, "prediction")
 	const sweepShard, merge = "sweep --profile calm --seeds 1-2 --strict --keep= ", "merge --junit j --report m "
@@ -215,6 +217,7 @@ func (f writerFunc) Write(p []byte) (int, error) {
 }
 
 func TestSweep_WritesResultsBeforeShrinking(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	t.Setenv(bugVariable, "prediction")
 	cmd := NewCommand()
@@ -239,6 +242,7 @@ func TestSweep_WritesResultsBeforeShrinking(t *testing.T) {
 }
 
 func TestSweep_ColdProbesFailEveryOutput(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	runSim(t, "sweep --profile calm --seeds 1 --no-cold --junit j --report m", cli.ExitFinding, "were not reached")
 	checkFiles(t, map[string]string{"j": `type="cold-probes"`, "m": "sweep failed"})
@@ -293,6 +297,7 @@ func TestBadInput_Exits2(t *testing.T) {
 }
 
 func TestResults_SurviveAMistypedCommand(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	const sweepShard = "sweep --profile calm --seeds 1-2 --shard "
 	runSim(t, sweepShard+"1/2 --results 1", 0, "failed=0")
@@ -306,6 +311,7 @@ func TestResults_SurviveAMistypedCommand(t *testing.T) {
 
 // A merged result does not say which seeds each shard has left out.
 func TestMerge_RejectsAMergeWithGaps(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	t.Setenv(bugVariable, "prediction")
 	const sweepShard = "sweep --profile calm --seeds 2-5 --strict --fail-fast --jobs 1 --keep= --shard "

@@ -135,6 +135,7 @@ func TestSweep_ExplainsAKillFromOutside(t *testing.T) {
 }
 
 func TestSweep_PredictionFailsOnlyIfStrict(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	t.Chdir(t.TempDir())
 	t.Setenv(bugVariable, "prediction")
 	runSim(t, "sweep --profile calm --seeds 2 --results r", 0, "WARNING bytes-read in 1 seeds")
@@ -170,6 +171,7 @@ func TestRunner_AgreesWithThisProcess(t *testing.T) {
 }
 
 func TestSweep_KeepsItsResultsIfNoChildCanStart(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs sweeps in child processes")
 	for bug, want := range map[string]struct {
 		code int
 		text string
