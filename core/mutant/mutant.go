@@ -232,6 +232,7 @@ const (
 	JournalGrowthUncounted     // new chunks of the journal do not count against the free space
 	NewJournalWaitsAlone       // a store without room for its first journal chunk does not tell the others
 	FullPerShard               // a store takes the space that another on its disk has released
+	CleanerNeverYields         // compaction on a full disk keeps taking the reserve that commits need
 	FullDiskNotCompacted       // commits keep the space of the reserves on a full disk
 	EssentialTakesReserve      // offset commits take the space that recovery needs
 	LeftoversRetained          // a retained chunk keeps the frames of its earlier use
@@ -479,6 +480,7 @@ const (
 	HealIgnoresTimeout      // the replicas of a broker are replaced as soon as it is fenced
 	HealIgnoresRacks        // a replacement is chosen without regard to racks
 	HealIgnoresSpace        // a replica moves to a disk that has no room for it
+	HealForgetsMassLoss     // a new controller does not restart the timeout after a mass loss
 	HealIgnoresMassLoss     // replicas are replaced although many brokers are down
 	HealIgnoresMaintenance  // replicas move during maintenance
 	HealDropsSourceEarly    // a replica leaves a filling disk before its replacement is in sync
@@ -526,6 +528,7 @@ const (
 	EarlierRunTrusted            // a broker on a snapshot from before its last start stays electable
 	RestartedVoterTrusted        // voters that have just started elect a leader without hearing the others
 	ReplacedLeaderReportsEnd     // a leader reports the end of its log without confirming that it still leads
+	CutOffControllerIsCurrent    // the active controller notices a second later than others that it is cut off
 	CutOffLeaderAcknowledges     // a leader that is cut off acknowledges acks=1 writes before they are committed
 	PausedLeaderAcknowledges     // a leader does the same after a pause
 	LostQuorumIsCutOff           // acks=1 waits for the commit although most brokers agree that there is no controller
