@@ -115,6 +115,7 @@ func All() []Info {
 		{UnreadableImageKept, "unreadable-image-kept", StoreTests, ""},
 		{UnpublishedImageUsed, "unpublished-image-used", StoreTests, ""},
 		{CutWriteNotAwaited, "cut-write-not-awaited", StoreTests, ""},
+		{InputOverwritten, "input-overwritten", StoreTests, ""},
 		{DirUnsynced, "folder-unsynced", Simulator, ""},
 		{ErrorIgnored, "disk-error-ignored", Simulator, ""},
 		{FrameErrorIgnored, "frame-error-ignored", Simulator, ""},

@@ -13,7 +13,7 @@ import (
 //
 //	writing   capture the image, and write all bytes that it covers to their segments, including partial blocks
 //	syncing   SyncFs makes those bytes durable, along with earlier file creations and truncations
-//	saving    write and sync the image over the older copy, then record its generation in the sidecar and
+//	saving    write and sync the image over the older copy, then record its generation in the identity file and
 //	          the hard state; only then may the journal reuse the covered frames (S-5)
 type checkpointPhase uint8
 
@@ -68,9 +68,8 @@ type checkpointer struct {
 	finalDone    bool // the final checkpoint is durable
 	begun        bool // for TakeCheckpointBegun
 
-	dirtySince  event.Time    // time of the oldest entry that no checkpoint covers; Never if none
-	releasedSeq uint64        // the journal may overwrite frames below this
-	recovery    recoveryHooks // set only during the checkpoint that ends recovery
+	dirtySince  event.Time // time of the oldest entry that no checkpoint covers; Never if none
+	releasedSeq uint64     // the journal may overwrite frames below this
 }
 
 // maybeBegin begins a checkpoint if the journal is full enough or its oldest uncovered entry is old enough.
@@ -130,9 +129,7 @@ func (c *checkpointer) begin(out *event.Buf) {
 	}
 	c.direct.closeRuns(out)
 	c.phase, c.restart, c.seq, c.last = checkpointWriting, false, c.writer.lastStaged(), c.writer.lastStaged()
-	if c.state == Opening {
-		c.seq++
-	} else if durable := c.journal.Durable(); c.seq < durable {
+	if durable := c.journal.Durable(); c.seq < durable {
 		c.seq = durable // the frames in between are only seals
 	}
 	c.directBytes = c.direct.referencedBytes()
@@ -152,7 +149,7 @@ func (c *checkpointer) scheduleWrites(p *Partition) {
 			f.exact = true
 		}
 		c.indexes.scheduleSave(p, f)
-		if f.reachedTarget() {
+		if f.reachedTarget() || c.state == Opening { // Recovery has written all, and must not truncate yet (S-31).
 			continue
 		}
 		f.awaited = true
@@ -196,7 +193,7 @@ func (c *checkpointer) advance(out *event.Buf) {
 	if c.phase != checkpointWriting || c.capture.active || c.pendingFiles > 0 || c.retain.indexWrites > 0 {
 		return
 	}
-	if c.state != Opening && c.last >= c.journal.Durable() {
+	if c.last >= c.journal.Durable() {
 		c.journal.ForceSubmit(c.last, c.now, out)
 		if c.journal.Stuck(c.last) {
 			invariant.Violated(
@@ -209,17 +206,9 @@ func (c *checkpointer) advance(out *event.Buf) {
 		invariant.Violated("S-29: checkpoint %d syncs before all of its segments are written", c.generation+1)
 	}
 	c.phase, c.awaited = checkpointSyncing, nil
-	if mutant.Enabled(mutant.CountVolatile) {
-		if c.state == Opening {
-			c.saveImage(out)
-			return
-		}
-	}
 	if mutant.Enabled(mutant.CheckpointUnsynced) {
-		if c.state != Opening {
-			c.saveImage(out)
-			return
-		}
+		c.saveImage(out)
+		return
 	}
 	c.disk.syncFs(c.saveImage, out)
 }
@@ -228,16 +217,11 @@ func (c *checkpointer) advance(out *event.Buf) {
 func (c *checkpointer) saveImage(out *event.Buf) {
 	c.phase = checkpointSaving
 	if mutant.Enabled(mutant.ReuseEarly) {
-		if c.state != Opening {
-			c.releaseFrames(out)
-		}
+		c.releaseFrames(out)
 	}
-	image, change := c.image, c.updateHardState
+	image := c.image
 	c.image = nil
-	if c.state == Opening {
-		change = c.recovery.recordNewIncarnation
-	}
-	c.publish(image, change, c.finish, out)
+	c.publish(image, c.updateHardState, c.finish, out)
 }
 
 // updateHardState is the hard state change that accompanies a checkpoint.
@@ -246,22 +230,19 @@ func (c *checkpointer) updateHardState(h *HardState) {
 	h.Clean = c.final
 }
 
-// publish makes image the current checkpoint. It writes the older checkpoint file, one sidecar slot, the hard state,
-// and the other sidecar slot, each durably before the next. validateDir relies on this order to tell a crash from a
-// stale file.
+// checkpointFile returns the name of checkpoint file i, which is 0 or 1.
+func (e *env) checkpointFile(i int) event.File {
+	return event.File{Kind: event.FileCheckpoint, Store: e.cfg.Machine, Base: int64(i)}
+}
+
+// publish makes image the current checkpoint. It writes it durably to the older checkpoint file, and then records its
+// generation.
 func (c *checkpointer) publish(image []byte, change func(*HardState), then func(*event.Buf), out *event.Buf) {
-	generation := c.generation + 1
-	file := event.File{Kind: event.FileCheckpoint, Store: c.cfg.Machine, Base: int64(c.nextCopy)}
-	published := func(out *event.Buf) {
-		c.generation, c.nextCopy = generation, 1-c.nextCopy
-		then(out)
-	}
+	generation, file := c.generation+1, c.checkpointFile(c.nextCopy)
 	announce := func(out *event.Buf) {
-		c.hard.writeSidecar(generation, func(out *event.Buf) {
-			c.hard.save(func(h *HardState) {
-				h.Generation = generation
-				change(h)
-			}, func(out *event.Buf) { c.hard.commitSidecar(published, out) }, out)
+		c.hard.publish(generation, change, func(out *event.Buf) {
+			c.generation, c.nextCopy, c.retain.sets.Changed = generation, 1-c.nextCopy, true
+			then(out)
 		}, out)
 	}
 	c.disk.writeMirrored(file, image, func(out *event.Buf) {
@@ -275,14 +256,8 @@ func (c *checkpointer) publish(image []byte, change func(*HardState), then func(
 
 // finish runs once the checkpoint is published.
 func (c *checkpointer) finish(out *event.Buf) {
-	c.phase, c.retain.sets.Changed = checkpointIdle, true
-	switch {
-	case c.state == Opening:
-		c.releaseObsolete()
-		c.recovery.beginIncarnation(out)
-	case c.final:
-		c.finalDone = true
-	default:
+	c.phase, c.finalDone = checkpointIdle, c.final
+	if !c.final {
 		c.releaseFrames(out)
 		c.releaseObsolete()
 		c.finishRepairs()
@@ -378,21 +353,16 @@ func (c *checkpointer) restore(v *validation) {
 	}
 }
 
-// recoveryHooks connects the checkpoint that ends recovery to the start of the next journal incarnation.
-type recoveryHooks interface {
-	recordNewIncarnation(h *HardState) // applied to the hard state that publishes the checkpoint
-	beginIncarnation(out *event.Buf)   // called once the checkpoint is durable
-}
-
-// beginForRecovery begins the checkpoint that ends recovery.
-func (c *checkpointer) beginForRecovery(hooks recoveryHooks, out *event.Buf) {
-	c.recovery = hooks
-	c.begin(out)
+// captureRecovered returns the image of the recovered logs, which covers all frames below seq.
+func (c *checkpointer) captureRecovered(seq uint64, out *event.Buf) (image []byte) {
+	c.seq = seq
+	c.beginCapture(c.retain.beginCheckpoint(c.generation+1, seq, c.dirtySince, out))
+	image, c.image = c.image, nil
+	return image
 }
 
 // endRecovery switches to a new, empty journal incarnation that starts at frame first.
 func (c *checkpointer) endRecovery(first uint64) {
-	c.recovery = nil
 	c.eraser.noteRemoval() // An earlier process may have left removed records.
 	c.releasedSeq, c.dirtySince = first, event.Never
 }

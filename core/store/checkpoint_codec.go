@@ -29,13 +29,13 @@ type image struct {
 }
 
 type imagePartition struct {
-	tp      event.TP
-	count   int32 // number of this partition's entries in frame seq that are covered
-	hw      int64
-	log     *log.Log
-	derived []byte
-	headCRC uint32
-	damage  []Damage
+	tp           event.TP
+	count        int32 // number of this partition's entries in frame seq that are covered
+	hw           int64
+	log          *log.Log
+	derived      []byte
+	lastBlockCRC uint32
+	damage       []Damage
 }
 
 type imageDeletion struct {
@@ -77,7 +77,7 @@ func (m *imagePartition) appendTo(p []byte) []byte {
 	p = format.AppendInt64(p, m.hw)
 	p = format.AppendBytes(p, state)
 	p = format.AppendBytes(p, m.derived)
-	p = format.AppendUint32(p, m.headCRC)
+	p = format.AppendUint32(p, m.lastBlockCRC)
 	p = format.AppendUint32(p, uint32(len(m.damage)))
 	for _, d := range m.damage {
 		p = format.AppendInt64(p, d.From, d.To)
@@ -144,7 +144,7 @@ func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
 func decodeImagePartition(f *format.Decoder, settings log.Settings) (m imagePartition, err error) {
 	m = imagePartition{tp: f.TP(), count: f.Int32(), hw: f.Int64()}
 	encoded := f.Bytes()
-	m.derived, m.headCRC = f.Bytes(), f.Uint32()
+	m.derived, m.lastBlockCRC = f.Bytes(), f.Uint32()
 	for n := f.Count(damageSize); n > 0; n-- {
 		m.damage = append(m.damage, Damage{From: f.Int64(), To: f.Int64(), Reason: string(f.Bytes()), Kept: true})
 	}
@@ -186,7 +186,7 @@ func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imageParti
 	if f := p.active(); f.Size()%event.BlockSize != 0 {
 		head := scratch[:f.Size()%event.BlockSize]
 		f.copyBytes(head, &p.tail, floorBlock(f.Size()))
-		m.headCRC = record.Checksum(head)
+		m.lastBlockCRC = record.Checksum(head)
 	}
 	damage := append(p.derived.captureRepair(), p.damage...)
 	if p.HasPendingTrim() {

@@ -161,8 +161,8 @@ func TestValidateDir_IgnoresUnpublishedImage(t *testing.T) {
 		e := &dirContents{chunks: 1}
 		for i := range 2 {
 			e.hard[i].value = HardState{Directory: directory, Generation: 4}
-			e.sidecar[i].save = c.side - uint64(i)*(c.side-4)
-			e.sidecar[i].value = sidecar{directory: directory, generation: e.sidecar[i].save}
+			e.identity[i].save = c.side - uint64(i)*(c.side-4)
+			e.identity[i].value = identity{directory: directory, generation: e.identity[i].save}
 			e.images[i].image = &image{directory: directory, generation: 4 + uint64(i)}
 		}
 		if c.unmirrored {
@@ -180,7 +180,7 @@ func TestValidateDir_IgnoresAbandonedImageOfSameGeneration(t *testing.T) {
 		for _, secondHalf := range []error{nil, format.ErrEmpty} {
 			e := &dirContents{}
 			for i := range 2 {
-				e.hard[i].value.Generation, e.sidecar[i].value.generation = 7, 7
+				e.hard[i].value.Generation, e.identity[i].value.generation = 7, 7
 				e.images[i] = checkpointCopy{image: &image{generation: 7, seq: 19}}
 				e.images[i].halfErrs[1] = format.ErrEmpty
 			}
@@ -192,13 +192,13 @@ func TestValidateDir_IgnoresAbandonedImageOfSameGeneration(t *testing.T) {
 	}
 }
 
-// The sidecar announces checkpoint 5 in its first slot, and the hard state names checkpoint 4.
+// The identity file announces checkpoint 5 in its first slot, and the hard state names checkpoint 4.
 func TestValidateDir_AnnouncedCheckpoint(t *testing.T) {
 	directory := event.UUID{1}
 	for name, c := range map[string]struct {
 		slotLost, imageLost bool
 		use                 uint64 // 0 for a refusal
-		writeFirst          int    // the slot of the sidecar
+		writeFirst          int    // the slot of the identity file
 	}{
 		"it is rolled back":                         {use: 4},
 		"a write of the rollback was lost":          {imageLost: true, use: 4},
@@ -209,11 +209,11 @@ func TestValidateDir_AnnouncedCheckpoint(t *testing.T) {
 		for i := range 2 {
 			generation := uint64(5 - i)
 			e.hard[i].value = HardState{Directory: directory, Generation: 4}
-			e.sidecar[i] = slot[sidecar]{value: sidecar{directory: directory, generation: generation}, save: generation}
+			e.identity[i] = slot[identity]{value: identity{directory: directory, generation: generation}, save: generation}
 			e.images[i].image = &image{directory: directory, generation: generation}
 		}
 		if c.slotLost {
-			e.sidecar[1].err = errOtherGeneration
+			e.identity[1].err = errOtherGeneration
 		}
 		if c.imageLost {
 			e.images[0] = checkpointCopy{}
@@ -222,7 +222,7 @@ func TestValidateDir_AnnouncedCheckpoint(t *testing.T) {
 		case c.use == 0 && v.image != nil:
 			t.Errorf("%s: got checkpoint %d, want a refusal", name, v.image.generation)
 		case c.use != 0 && (v.image == nil || v.image.generation != c.use || v.hard.Generation != c.use ||
-			v.sidecar.other != c.writeFirst):
+			v.identity.other != c.writeFirst):
 			t.Errorf("%s: got %+v, want checkpoint %d, and slot %d written first", name, v, c.use, c.writeFirst)
 		}
 	}

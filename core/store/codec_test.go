@@ -54,8 +54,8 @@ func TestEnvelope_RejectsEveryFlippedByte(t *testing.T) {
 	if _, err := format.Unwrap(format.MagicHardState, make([]byte, 4096)); !errors.Is(err, format.ErrEmpty) {
 		t.Errorf("all zeros: got %v, want ErrEmpty", err)
 	}
-	if _, err := format.Unwrap(format.MagicSidecar, whole); err == nil {
-		t.Error("hard state was accepted as a sidecar")
+	if _, err := format.Unwrap(format.MagicIdentity, whole); err == nil {
+		t.Error("hard state was accepted as a identity")
 	}
 }
 
@@ -129,7 +129,7 @@ func sampleImage() *image {
 	l.Append(sampleBatch(8, 1, 3))
 	return &image{directory: event.UUID{1}, generation: 4, seq: 99,
 		parts: []imagePartition{
-			{tp: testTP(1), count: 2, hw: 7, log: l, derived: []byte("state"), headCRC: 5,
+			{tp: testTP(1), count: 2, hw: 7, log: l, derived: []byte("state"), lastBlockCRC: 5,
 				damage: []Damage{{From: 8, To: 9, Reason: "corrupt", Kept: true}}},
 			{tp: testTP(2), hw: -1, log: log.New(log.Settings{}, 0)},
 		},
@@ -155,7 +155,7 @@ func TestFormats_AreFrozen(t *testing.T) {
 	var got strings.Builder
 	add := func(name string, p []byte) { fmt.Fprintf(&got, "%s %x\n", name, p) }
 	add("hard-state", format.Wrap(format.MagicHardState, encodeHard(golden.Fill(&HardState{}), 3)))
-	add("identity", format.Wrap(format.MagicSidecar, encodeSidecar(sidecar{event.UUID{1}, 2})))
+	add("identity", format.Wrap(format.MagicIdentity, encodeIdentity(identity{event.UUID{1}, 2})))
 	m := sampleImage()
 	add("checkpoint", format.Wrap(format.MagicCheckpoint, m.encode()))
 	l := m.parts[0].log

@@ -274,7 +274,7 @@ func TestDirect_AFailedWriteIsLatched(t *testing.T) {
 	}
 }
 
-// Recovery moves the batches after damage to a new segment. A crash during that must not widen the damage (WAL9), so
+// Recovery copies the batches after damage to a new segment. A crash during that must not widen the damage (WAL9), so
 // the original blocks must stay until the checkpoint is durable.
 func TestDirect_ACrashInARecoveryMakesNoMoreDamage(t *testing.T) {
 	moved, steps := 0, 0
@@ -306,27 +306,26 @@ func TestDirect_ACrashInARecoveryMakesNoMoreDamage(t *testing.T) {
 		if last.base != batches[3].BaseOffset() || !bytes.HasPrefix(w.disk.volatile[segmentOf(last.base)], batches[3]) {
 			t.Fatalf("%d steps: the batch after the damage is not in its segment", steps)
 		}
-		moved += w.disk.probes["store/direct-moved"]
+		moved += w.disk.probes["store/gap"]
 	}
 	if moved == 0 || steps < 20 {
 		t.Fatalf("%d steps, %d moved: nothing was tested", steps, moved)
 	}
 }
 
-// A recovery that is repeated reads the moved batches from their original blocks again, so the first must neither
+// A recovery that is repeated reads the copied batches from their original blocks again, so the first must neither
 // remove nor overwrite those.
-func TestDirect_MovedBatchesOutlastACrashInRecovery(t *testing.T) {
+func TestDirect_CopiedBatchesOutlastACrashInRecovery(t *testing.T) {
 	for name, c := range map[string]struct {
-		lost    int // the inline batch whose journal entry is corrupt
-		trim    bool
-		witness string
+		lost int // the inline batch whose journal entry is corrupt
+		trim bool
 	}{
-		"nothing precedes the damage": {lost: 0, witness: "store/moved-segment-kept"},
-		"the segment is trimmed":      {lost: 2, trim: true, witness: "store/moved-segment-kept"},
-		"the last block is shared":    {lost: 2, witness: "store/moved-block-kept"},
+		"nothing precedes the damage": {lost: 0},
+		"the segment is trimmed":      {lost: 2, trim: true},
+		"the last block is shared":    {lost: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tp, reached := testTP(0), 0
+			tp := testTP(0)
 			for steps, ended := 0, false; !ended; steps++ {
 				w := newDirectWorld(t, 1, func(*Config) {})
 				for _, size := range []int{100, 9000, 9000} {
@@ -358,10 +357,6 @@ func TestDirect_MovedBatchesOutlastACrashInRecovery(t *testing.T) {
 				if left := w.store.Get(tp).obsolete; len(left) > 0 {
 					t.Fatalf("%d steps: got %d obsolete segments after the recovery, want none", steps, len(left))
 				}
-				reached += w.disk.probes[c.witness]
-			}
-			if reached == 0 {
-				t.Fatalf("no recovery has reached %s", c.witness)
 			}
 		})
 	}
@@ -540,11 +535,56 @@ func TestRemovedFrom(t *testing.T) {
 		{[]journal.Entry{entry(journal.EntryTruncate, 15, 0), entry(journal.EntryLogStart, 14, 0)}, 15},
 		{[]journal.Entry{entry(journal.EntryDelete, 0, 0)}, 10},
 	} {
-		rec := &journal.Recovery{
-			Frames: []journal.Frame{{Entries: []journal.Entry{entry(journal.EntryDirect, 10, 20)}}, {Entries: c.later}},
+		var later []journalEntry
+		for i := range c.later {
+			later = append(later, journalEntry{Entry: &c.later[i]})
 		}
-		if from := removedFrom(rec, &directEntry{}); from != c.from {
+		x := journalEntry{Entry: new(entry(journal.EntryDirect, 10, 20))}
+		if from := x.removedFrom(later); from != c.from {
 			t.Errorf("%+v: got offset %d, want %d", c.later, from, c.from)
+		}
+	}
+}
+
+// A torn direct entry discards the dependent entries of its own partition only, up to an entry that supersedes it.
+func TestDiscardTorn_AffectsOnePartition(t *testing.T) {
+	entry := func(kind journal.EntryKind, base, end int64) journalEntry {
+		return journalEntry{Entry: &journal.Entry{Kind: kind, TP: testTP(0), Base: base, End: end}}
+	}
+	for _, c := range []struct {
+		name  string
+		after []journalEntry // the entries of the partition that follow the torn [10, 20)
+		kept  int
+	}{
+		{"appends", []journalEntry{
+			entry(journal.EntryAppend, 20, 25), entry(journal.EntryDirect, 25, 30),
+		}, 0},
+		{"dependent control entries", []journalEntry{
+			entry(journal.EntryEpochStart, 20, 0), entry(journal.EntryHighWater, 20, 0),
+		}, 0},
+		{"independent control entries", []journalEntry{
+			entry(journal.EntryRoll, 20, 0), entry(journal.EntryLogStart, 5, 0), entry(journal.EntryHighWater, 10, 0),
+		}, 3},
+		{"truncation before it", []journalEntry{
+			entry(journal.EntryAppend, 20, 25), entry(journal.EntryTruncate, 10, 0), entry(journal.EntryAppend, 10, 12),
+		}, 2},
+		{"truncation after it", []journalEntry{
+			entry(journal.EntryTruncate, 20, 0), entry(journal.EntryAppend, 20, 25),
+		}, 1},
+		{"log start after it", []journalEntry{
+			entry(journal.EntryLogStart, 20, 0), entry(journal.EntryAppend, 20, 25),
+		}, 2},
+		{"a deletion", []journalEntry{
+			entry(journal.EntryDelete, 0, 0), entry(journal.EntryCreate, 0, 0), entry(journal.EntryAppend, 30, 31),
+		}, 3},
+	} {
+		later := append(c.after, entry(journal.EntryAppend, 20, 30))
+		later[len(later)-1].TP = testTP(1)
+		torn := entry(journal.EntryDirect, 10, 20)
+		torn.discardTorn(later)
+		kept := slices.DeleteFunc(later, func(x journalEntry) bool { return x.torn })
+		if len(kept) != c.kept+1 || kept[c.kept].TP != testTP(1) || !torn.torn {
+			t.Errorf("%s: kept %d entries, want %d and that of the other partition", c.name, len(kept), c.kept)
 		}
 	}
 }

@@ -48,7 +48,8 @@ func (d *diskIO) failIfPrevented(reason string, out *event.Buf) {
 // must refuse the store or give up what it cannot read in the journal. The delays spread the maxReadAttempts of a
 // read over Config.RereadWindow. All reads share that time, so that many bad blocks cost no more than one.
 func (s *Store) holdFailedRead(ev *event.Event) bool {
-	if ev.Status != event.StatusIOError || s.state != Opening || s.recovery == nil || !s.recovery.isReading() {
+	if ev.Status != event.StatusIOError || s.state != Opening || s.recovery == nil ||
+		s.recovery.phase != recoveryPlanning {
 		return false
 	}
 	r := &s.disk.reads
@@ -76,10 +77,4 @@ func (s *Store) releaseFailedReads(out *event.Buf) {
 		held[i].Now = s.now
 		s.complete(&held[i], out)
 	}
-}
-
-// isReading reports whether recovery is in a step that reads files.
-func (r *recovery) isReading() bool {
-	return r.step == recoveryScanning || r.step == recoveryReadingJournal || r.step == recoveryReadingDirect ||
-		r.step == recoveryRebuilding
 }

@@ -11,7 +11,7 @@
 //	        |  the frame's memory        v
 //	        |                      write-behind: whole blocks, one operation per file at a time
 //	        |                            |
-//	        |     checkpoint: partial blocks -> SyncFs -> image -> sidecar -> hard state
+//	        |     checkpoint: partial blocks -> SyncFs -> image -> identity -> hard state
 //	        +<--------- release frames ---------------------------------------+
 //
 // # Components
@@ -34,7 +34,7 @@
 //	rechecker        segment_recheck                 ends damage whose bytes can be read again
 //	Rewriter         rewrite                         writes compacted segments and swaps them in
 //	recovery         recovery*                       opens the directory; discarded once the store is Ready
-//	hardStateWriter  hardstate*                      saves the hard state and the sidecar
+//	hardStateWriter  hardstate*                      saves the hard state and the identity file
 //	tailCache        tail_cache                      evicts written batches from memory
 //	readCache        read_cache*                     shares written and verified ranges, and reads ahead
 //	diskIO           disk*                           emits file operations; retries them on a full disk
@@ -61,7 +61,7 @@
 //
 // # Recovery
 //
-// Open validates the control files (hard state, sidecar and checkpoints), replays the journal over the checkpoint,
+// Open validates the control files (hard state, identity file and checkpoints), replays the journal over the checkpoint,
 // and reconciles the result with the segment files. It syncs what it has read, since after a process crash that may
 // only be in the page cache. It then writes everything to the segments, takes a checkpoint, and starts a new journal
 // incarnation, which invalidates the old frames. A crash before that repeats recovery from the same frames.

@@ -54,9 +54,9 @@ func TestEraser_ContinuesWhileATruncationIsUnresolved(t *testing.T) {
 	}
 }
 
-// Recovery moves the batches that follow damage to a new segment, and leaves their originals in the old one. A
+// Recovery copies the batches that follow damage to a new segment, and leaves their originals in the old one. A
 // truncation that removes the damage makes that segment the active one again.
-func TestEraser_ErasesTheOriginalsOfMovedBatches(t *testing.T) {
+func TestEraser_ErasesTheOriginalsOfCopiedBatches(t *testing.T) {
 	for name, c := range map[string]struct {
 		file       event.FileKind
 		lost, kept int // the corrupt batch, and how many batches the truncation keeps
@@ -79,8 +79,8 @@ func TestEraser_ErasesTheOriginalsOfMovedBatches(t *testing.T) {
 			}
 			w.cfg.CheckpointAge, w.cfg.EraseAfter = event.Second, event.Second
 			w.reopen()
-			if w.disk.probes["store/direct-moved"] == 0 {
-				t.Fatal("recovery has moved no batch, want those after the damage")
+			if w.disk.probes["store/gap"] == 0 {
+				t.Fatal("recovery has copied no batch, want those after the damage")
 			}
 			w.runFor(10 * w.cfg.EraseAfter)
 			w.do(op{kind: "truncate", tp: tp, to: batches[c.kept].BaseOffset(), epoch: batches[0].LeaderEpoch()})

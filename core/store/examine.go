@@ -56,7 +56,7 @@ func Examine(f *Files) Examination {
 	if hard := pickSlot(e.hard); hard.err == nil {
 		x.Directories = append(x.Directories, hard.value.Directory)
 	}
-	if side := pickSlot(e.sidecar); side.err == nil && !slices.Contains(x.Directories, side.value.directory) {
+	if side := pickSlot(e.identity); side.err == nil && !slices.Contains(x.Directories, side.value.directory) {
 		x.Directories = append(x.Directories, side.value.directory)
 	}
 	return x

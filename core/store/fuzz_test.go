@@ -17,11 +17,11 @@ import (
 
 // FuzzEnvelope fuzzes the envelope itself, with its checksum corrected.
 func FuzzEnvelope(f *testing.F) {
-	f.Add(format.Wrap(format.MagicSidecar, []byte("payload")))
+	f.Add(format.Wrap(format.MagicIdentity, []byte("payload")))
 	f.Add(make([]byte, format.EnvelopeSize))
 	envelope := fuzz.Decoder[[]byte]{
-		Decode: func(p []byte) ([]byte, error) { return format.Unwrap(format.MagicSidecar, withValidChecksum(p)) },
-		Encode: func(payload []byte) []byte { return format.Wrap(format.MagicSidecar, payload) },
+		Decode: func(p []byte) ([]byte, error) { return format.Unwrap(format.MagicIdentity, withValidChecksum(p)) },
+		Encode: func(payload []byte) []byte { return format.Wrap(format.MagicIdentity, payload) },
 		Same:   bytes.Equal,
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { envelope.Check(t, p) })
@@ -62,11 +62,11 @@ func FuzzHardState(f *testing.F) {
 }
 
 func FuzzSidecar(f *testing.F) {
-	f.Add(encodeSidecar(sidecar{directory: event.UUID{1}, generation: 5}))
-	identity := fuzz.Decoder[sidecar]{
-		Decode: func(p []byte) (sidecar, error) { return decodeSidecar(format.Wrap(format.MagicSidecar, p)) },
-		Encode: encodeSidecar,
-		Same:   func(c, decoded sidecar) bool { return c == decoded },
+	f.Add(encodeIdentity(identity{directory: event.UUID{1}, generation: 5}))
+	identity := fuzz.Decoder[identity]{
+		Decode: func(p []byte) (identity, error) { return decodeIdentity(format.Wrap(format.MagicIdentity, p)) },
+		Encode: encodeIdentity,
+		Same:   func(c, decoded identity) bool { return c == decoded },
 	}
 	f.Fuzz(func(t *testing.T, p []byte) { identity.Check(t, p) })
 }

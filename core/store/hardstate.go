@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
-// The hard state and the sidecar each consist of two one-block slots with the same content. A save writes one slot
+// The hard state and the identity file each consist of two one-block slots with the same content. A save writes one slot
 // durably, then the other. It starts with the slot that recovery did not use, since that one may be torn and the
 // other may be the only good copy. One slot is therefore intact at all times.
 //
@@ -103,7 +103,7 @@ func checkBaseLevel(h *HardState, version uint32) error {
 		event.BaseLevel)
 }
 
-// hardStateWriter saves the hard state and the sidecar. Changes made during a save are batched into the next one.
+// hardStateWriter saves the hard state and the identity file. Changes made during a save are batched into the next one.
 type hardStateWriter struct {
 	*env
 	journal *journal.Journal
@@ -119,9 +119,9 @@ type hardStateWriter struct {
 	done      uint64 // number of those calls whose change is durable
 	waiting   []func(*event.Buf)
 
-	sidecar sidecarState
-	boundAt event.Time // when to save the durable bound; Never if it is up to date
-	lagging laggingBound
+	identity identityState
+	boundAt  event.Time // when to save the durable bound; Never if it is up to date
+	lagging  laggingBound
 }
 
 // Hard returns the last durable hard state.
@@ -193,10 +193,10 @@ func (d *diskIO) writeSlots(file event.File, first int, slot []byte, then func(*
 	}, out)
 }
 
-// restore adopts the hard state and sidecar that recovery found on disk.
+// restore adopts the hard state and identity file that recovery found on disk.
 func (hs *hardStateWriter) restore(v *validation) {
 	hs.durable, hs.wanted, hs.saveSeq = v.hard, v.hard, v.save
-	hs.firstSlot, hs.sidecar = v.hardFirst, v.sidecar
+	hs.firstSlot, hs.identity = v.hardFirst, v.identity
 }
 
 // initialize sets the hard state of a newly formatted store, without saving it.

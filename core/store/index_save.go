@@ -42,9 +42,9 @@ func (f *segmentFile) invalidateIndex() {
 // been truncated since.
 func (f *segmentFile) canTrustIndex() bool {
 	if mutant.Enabled(mutant.IndexSurvivesTruncation) {
-		return f.checkpointed
+		return true
 	}
-	return f.checkpointed && f.guardSeq == 0
+	return f.Written() > 0 && f.guardSeq == 0
 }
 
 // wantsIndex reports whether the index file needs to be written.
@@ -87,7 +87,7 @@ func (ix *indexer) advance(p *Partition, f *segmentFile, out *event.Buf) {
 		ix.cache.admit(p, f)
 	}
 	if !f.wantsIndex() || !f.reachedTarget() || f.savingIndex || f.indexing || f.Unresolved() ||
-		!ix.hard.isProven(f.guardSeq) {
+		!ix.hard.isProven(f.guardSeq) || ix.state == Opening {
 		return
 	}
 	if p.segment(f).Index.From == 0 {

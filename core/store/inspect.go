@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -96,30 +95,35 @@ func Inspect(f *Files) *Inspection {
 	if v.needsFormat {
 		return in
 	}
-	var ring journal.Layout
+	r, ring := s.recovery, journal.Layout{}
+	r.validated, in.From = v, v.firstFrame()
 	if v.image != nil {
 		ring = v.image.retained.Ring
-		in.From = v.image.seq
-		s.recovery.loadImage(v.image)
+		r.loadImage(v.image)
 	}
-	written := in.listCheckpointed(s)
 	rec := ring.Validate(v.hard.Super, in.From, f.Chunks)
-	f.validateDirect(s, rec)
+	r.listEntries(rec)
+	damage := slices.Concat(rec.Damage, f.checkDirectEntries(r))
 	in.Torn = rec.Torn && rec.Lost == ""
 	if rec.Lost != "" {
 		in.addFinding(s.dir(event.DirJournal), 0, s.describeJournalLoss(rec))
 	}
-	for _, d := range rec.Damage {
+	for _, d := range damage {
 		file, pos := f.locateDamage(v.hard.Super, &d)
-		in.addFinding(file, pos, fmt.Sprintf("frame %d: %v of %s-%d [%d, %d): %s",
-			d.Seq, d.Entry.Kind, d.Entry.TP.Topic, d.Entry.TP.Partition, d.Entry.Base, d.Entry.End, d.Reason))
+		in.addFinding(file, pos, fmt.Sprintf("frame %d: %v of %s-%d [%d, %d): %v",
+			d.Seq, d.Entry.Kind, d.Entry.TP.Topic, d.Entry.TP.Partition, d.Entry.Base, d.Entry.End, d.Err))
 	}
-	if reason := s.recovery.replay(rec, &event.Buf{}); reason != "" {
-		in.addFinding(s.dir(event.DirJournal), 0, reason)
+	if err := r.replay(&event.Buf{}); err != nil {
+		in.addFinding(s.dir(event.DirJournal), 0, err.Error())
 	}
-	frames := locateEntries(rec)
+	frames := map[batchStart]uint64{} // A truncation can leave several entries for one offset, and the newest counts.
+	for _, x := range r.entries {
+		if x.holdsBatches() && x.lost == nil && !x.torn {
+			frames[batchStart{x.TP, x.Base}] = x.seq
+		}
+	}
 	for _, p := range s.parts.live {
-		in.Partitions = append(in.Partitions, inspectPartition(s, p, frames, written))
+		in.Partitions = append(in.Partitions, inspectPartition(s, p, frames))
 	}
 	return in
 }
@@ -143,22 +147,29 @@ func (f *Files) locateDamage(super journal.Superblock, d *journal.Damage) (file 
 	return file, pos
 }
 
-// validateDirect reads and validates the direct entries of rec, as recovery does.
-func (f *Files) validateDirect(s *Store, rec *journal.Recovery) {
-	list := s.recovery.listDirectEntries(rec)
-	for i := range list {
-		a := &list[i]
-		if a.reason != "" {
-			continue
-		}
-		file := a.d.File(f.Machine, rec.Frames[a.frame].Entries[a.entry].TP)
-		data, err := f.Segment(file, a.d.From(), a.d.To()-a.d.From())
-		a.middle = data
+// checkDirectEntries reads and classifies the direct entries as recovery does, and returns the damaged ones.
+func (f *Files) checkDirectEntries(r *recovery) (damage []journal.Damage) {
+	for _, x := range r.decodeDirectEntries() {
+		a, file := x.direct, x.direct.File(f.Machine, x.TP)
+		blocks, err := f.Segment(file, a.From(), a.To()-a.From())
+		x.assemble(blocks)
 		if err != nil {
-			a.reason, a.unreadable = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.From(), err), true
+			a.err = readError(fmt.Sprintf("read %s at %d: %v", file.Path(), a.From(), err))
 		}
 	}
-	s.recovery.validateDirectEntries(rec, list, &event.Buf{})
+	r.classifyDirectEntries(&event.Buf{})
+	for _, x := range r.entries {
+		if x.direct != nil && x.lost != nil {
+			damage = append(damage, journal.Damage{Seq: x.seq, Entry: *x.Entry, Err: x.lost})
+		}
+	}
+	return damage
+}
+
+// halfAt returns the part of half i that exists in data, given the size of a half.
+func halfAt(data []byte, i int, size int64) []byte {
+	n := int64(len(data))
+	return data[min(int64(i)*size, n):min(int64(i+1)*size, n)]
 }
 
 // decodeContents decodes the control files.
@@ -167,9 +178,9 @@ func (f *Files) decodeContents(s *Store) *dirContents {
 		dir: s.dir(event.DirStore).Path(), chunks: len(f.Chunks), partitions: f.Partitions, hasForeign: f.Foreign,
 	}
 	for i := range 2 {
-		h, c := &e.hard[i], &e.sidecar[i]
+		h, c := &e.hard[i], &e.identity[i]
 		h.value, h.save, h.err = decodeHard(halfAt(f.Hard, i, slotSize))
-		c.value, c.err = decodeSidecar(halfAt(f.Sidecar, i, slotSize))
+		c.value, c.err = decodeIdentity(halfAt(f.Sidecar, i, slotSize))
 		c.save = c.value.generation
 		e.images[i] = f.decodeCheckpoint(s, i)
 	}
@@ -178,7 +189,7 @@ func (f *Files) decodeContents(s *Store) *dirContents {
 		case event.FileHardState:
 			e.hard[u.Pos/slotSize&1].err = err
 		case event.FileSidecar:
-			e.sidecar[u.Pos/slotSize&1].err = err
+			e.identity[u.Pos/slotSize&1].err = err
 		}
 	}
 	return e
@@ -215,9 +226,8 @@ func (in *Inspection) reportControlFiles(f *Files, s *Store, e *dirContents, v *
 	usable := v.refusal == nil && !v.needsFormat
 	for i := range 2 {
 		report(usable, s.dir(event.FileHardState), int64(i)*slotSize, e.hard[i].err)
-		report(usable, s.dir(event.FileSidecar), int64(i)*slotSize, e.sidecar[i].err)
-		file := s.dir(event.FileCheckpoint)
-		file.Base = int64(i)
+		report(usable, s.dir(event.FileSidecar), int64(i)*slotSize, e.identity[i].err)
+		file := s.checkpointFile(i)
 		if err := e.images[i].err; !errors.Is(err, format.ErrEmpty) {
 			report(usable && !v.older, file, 0, err)
 		}
@@ -231,90 +241,35 @@ func (in *Inspection) addFinding(file event.File, pos int64, text string) {
 	in.Findings = append(in.Findings, Finding{File: file, Pos: pos, Text: text})
 }
 
-// checkpointedSegment is the part of a segment that the checkpoint covers.
-type checkpointedSegment struct {
-	tp    event.TP
-	base  int64
-	bytes int64
-	sum   uint64
-}
-
-func (v checkpointedSegment) compare(w checkpointedSegment) int {
-	return cmp.Or(v.tp.Compare(w.tp), cmp.Compare(v.base, w.base))
-}
-
-// listCheckpointed returns the checkpointed segments in sorted order. It must be called before replay.
-func (in *Inspection) listCheckpointed(s *Store) (list []checkpointedSegment) {
-	for _, p := range s.parts.live {
-		for _, f := range p.files {
-			list = append(list, checkpointedSegment{p.tp, f.base, f.Written(), p.segment(f).Sum})
-		}
-	}
-	return list
+// batchStart identifies the first batch of a journal entry.
+type batchStart struct {
+	tp   event.TP
+	base int64
 }
 
 // inspectPartition describes p after replay.
-func inspectPartition(
-	s *Store, p *Partition, frames []entryLocation, written []checkpointedSegment,
-) PartitionInspection {
+func inspectPartition(s *Store, p *Partition, frames map[batchStart]uint64) PartitionInspection {
 	x := PartitionInspection{
 		TP: p.tp, Start: p.log.Start(), End: p.log.End(), Epochs: p.log.Epochs(), Damage: p.damage,
 	}
 	for i, f := range p.files {
 		g := p.log.Segments()[i]
-		n, found := slices.BinarySearchFunc(written, checkpointedSegment{tp: p.tp, base: f.base},
-			checkpointedSegment.compare)
 		seg := SegmentInspection{
 			File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size,
-			Index: f.canTrustIndex(), Retained: RetainedRanges{s.cfg.Machine, f.Ranges()},
+			Written: min(f.Written(), g.Size), Index: f.canTrustIndex(),
+			Retained: RetainedRanges{s.cfg.Machine, f.Ranges()},
 		}
-		if found {
-			seg.Written = min(written[n].bytes, g.Size)
-			if seg.Written == written[n].bytes {
-				seg.Sum = written[n].sum
-			}
+		if seg.Written > 0 {
+			seg.Sum = p.checksumAt(f, seg.Written)
 		}
 		x.Segments = append(x.Segments, seg)
 	}
 	for _, b := range p.tail.live() {
 		y := describeBatch(b.batch)
-		y.Pos, y.Seq, y.Batch = b.pos, frameOf(frames, p.tp, b.base), b.batch
+		y.Pos, y.Seq, y.Batch = b.pos, frames[batchStart{p.tp, b.base}], b.batch
 		x.Journal = append(x.Journal, y)
 	}
 	return x
-}
-
-// entryLocation maps the offsets of an append entry to its frame.
-type entryLocation struct {
-	tp        event.TP
-	base, end int64
-	seq       uint64
-}
-
-// locateEntries lists all append entries, sorted by partition, then offset, then newest frame first.
-func locateEntries(rec *journal.Recovery) (list []entryLocation) {
-	for i := range rec.Frames {
-		for _, e := range rec.Frames[i].Entries {
-			if holdsBatches(e.Kind) {
-				list = append(list, entryLocation{e.TP, e.Base, e.End, rec.Frames[i].Seq})
-			}
-		}
-	}
-	slices.SortFunc(list, func(a, b entryLocation) int {
-		return cmp.Or(a.tp.Compare(b.tp), cmp.Compare(a.base, b.base), cmp.Compare(b.seq, a.seq))
-	})
-	return list
-}
-
-// frameOf returns the newest frame with an entry that starts at offset base, or 0. A truncation can leave several.
-func frameOf(list []entryLocation, tp event.TP, base int64) uint64 {
-	n, found := slices.BinarySearchFunc(list, base, func(x entryLocation, base int64) int {
-		return cmp.Or(x.tp.Compare(tp), cmp.Compare(x.base, base))
-	})
-	if !found {
-		return 0
-	}
-	return list[n].seq
 }
 
 func describeBatch(b record.Batch) BatchInspection {

@@ -39,8 +39,6 @@ type Partition struct {
 	hwQueued    bool // in logWriter.hwDirty
 	deleted     bool
 	hasDir      bool // its directory may exist
-	// replayed is the position of the last entry that replay has seen for this partition.
-	replayed journalPosition
 	// replacements counts the segments that compaction has swapped in since startup.
 	replacements int64
 }

@@ -2,308 +2,237 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
-// directEntry is a direct entry found in the journal, with the result of reading its blocks from the segment.
+// directEntry is the payload of a direct entry, with the result of reading its blocks from the segment.
 type directEntry struct {
-	frame, entry int // indexes into journal.Recovery.Frames and the frame's entries
-	d            format.Descriptor
-	head, tail   []byte
-	middle       []byte
-	reason       string // why the entry is invalid or its blocks are unavailable
-	unreadable   bool   // the read failed
-	missing      bool   // the file is missing; no torn write explains that, as it was durable beforehand
-	torn         bool
+	format.Descriptor
+	head, tail []byte    // the unaligned ends, which are in the journal
+	middle     []byte    // the blocks as they were read, if they are invalid
+	err        error     // why the descriptor or the blocks are invalid
+	kept       byteRange // the blocks that are the only copy of batches that no later entry has truncated
 }
 
-// listDirectEntries returns the direct entries that the checkpoint does not cover.
-func (r *recovery) listDirectEntries(rec *journal.Recovery) (list []directEntry) {
-	for i := range rec.Frames {
-		f := &rec.Frames[i]
-		for k := range f.Entries {
-			if e := &f.Entries[k]; e.Kind == journal.EntryDirect && !r.isCheckpointed(rec, i, k) {
-				a := directEntry{frame: i, entry: k}
-				var err error
-				a.d, a.head, a.tail, err = format.ReadDescriptor(e.Pos, f.Payload[k])
-				if err != nil {
-					a.reason = err.Error()
-				}
-				list = append(list, a)
+var (
+	errDirectMissing  = errors.New("its segment is missing")
+	errDirectMismatch = errors.New("its bytes in the segment do not match their checksum")
+)
+
+// decodeDirectEntries returns the direct entries whose blocks have to be read.
+func (r *recovery) decodeDirectEntries() (list []*journalEntry) {
+	for i := range r.entries {
+		if x := &r.entries[i]; x.Kind == journal.EntryDirect && x.lost == nil {
+			a := &directEntry{}
+			a.Descriptor, a.head, a.tail, a.err = format.ReadDescriptor(x.Pos, x.payload)
+			x.direct = a
+			if a.err == nil {
+				list = append(list, x)
 			}
 		}
 	}
 	return list
 }
 
-// isCheckpointed reports whether the checkpoint covers entry k of frame i. In the checkpoint's own frame this depends
-// on the entry's rank within its partition, counting damaged entries too.
-func (r *recovery) isCheckpointed(rec *journal.Recovery, i, k int) bool {
-	f := &rec.Frames[i]
-	e := &f.Entries[k]
-	have := journalPosition{}
-	if n, found := r.parts.search(e.TP); found {
-		have = r.parts.live[n].applied
-	}
-	for _, g := range r.parts.deleted {
-		if g.p.tp == e.TP && (g.applied.Seq > have.Seq || g.applied.Seq == have.Seq && g.applied.Count > have.Count) {
-			have = g.applied
-		}
-	}
-	if f.Seq != have.Seq {
-		return f.Seq < have.Seq
-	}
-	n := int32(0)
-	for x := range f.Entries[:k+1] {
-		if f.Entries[x].TP == e.TP {
-			n++
-		}
-	}
-	for x := range rec.Damage {
-		if d := &rec.Damage[x]; d.Seq == f.Seq && d.Entry.TP == e.TP && d.Index <= k {
-			n++
-		}
-	}
-	return n <= have.Count
-}
-
 // readDirectEntries reads the blocks that direct entries refer to. Their total is bounded by the journal size (WAL6).
-func (r *recovery) readDirectEntries(rec *journal.Recovery, out *event.Buf) {
-	r.directEntries = r.listDirectEntries(rec)
-	r.hasDirect = len(r.directEntries) > 0
-	for i := range r.directEntries {
-		if a := &r.directEntries[i]; a.reason == "" {
-			out.Hit("store/direct-fetched")
-			r.waiting++
-			r.readDirectBlocks(a, rec.Frames[a.frame].Entries[a.entry].TP, 1, out)
-		}
-	}
+func (r *recovery) readDirectEntries(*event.Buf) {
+	forEach(r, r.decodeDirectEntries(), maxRecoveryOps, func(x *journalEntry, out *event.Buf) {
+		out.Hit("store/direct-fetched")
+		r.readDirectBlocks(x, 1, out)
+	})
 }
 
-func (r *recovery) readDirectBlocks(a *directEntry, tp event.TP, try int, out *event.Buf) {
-	file := a.d.File(r.cfg.Machine, tp)
+func (r *recovery) readDirectBlocks(x *journalEntry, try int, out *event.Buf) {
+	a, file := x.direct, x.direct.File(r.cfg.Machine, x.TP)
 	id := r.disk.register(func(ev *event.Event, out *event.Buf) {
-		switch {
-		case ev.Status == event.StatusOK || ev.Status == event.StatusShort:
-			a.middle = ev.Data
-			if _, ok := a.d.Assemble(a.head, a.middle, a.tail); !ok && try < maxReadAttempts {
-				out.Hit("store/read-retry")
-				r.readDirectBlocks(a, tp, try+1, out)
-				return
-			}
-		case ev.Status == event.StatusNotFound:
-			a.reason, a.missing = "its segment is missing", true
-		case try < maxReadAttempts:
-			out.Hit("store/read-retry")
-			r.readDirectBlocks(a, tp, try+1, out)
-			return
-		case ev.Status.PreventedRead():
-			r.disk.failOperation("read", file, ev.Status, out)
+		switch ev.Status {
+		case event.StatusOK, event.StatusShort:
+			x.assemble(ev.Data)
+		case event.StatusNotFound:
+			a.err = errDirectMissing
 			return
 		default:
-			a.reason, a.unreadable = fmt.Sprintf("read %s at %d: %s", file.Path(), a.d.From(), ev.Status), true
+			a.err = readError(fmt.Sprintf("read %s at %d: %s", file.Path(), a.From(), ev.Status))
 		}
-		r.waiting--
+		switch {
+		case a.err != nil && try < maxReadAttempts:
+			out.Hit("store/read-retry")
+			r.readDirectBlocks(x, try+1, out)
+		case ev.Status.PreventedRead():
+			r.disk.failOperation("read", file, ev.Status, out)
+		}
 	})
-	out.ReadFile(id, file, a.d.From(), a.d.To()-a.d.From())
+	out.ReadFile(id, file, a.From(), a.To()-a.From())
 }
 
-// validateDirectEntries checks each direct entry against its blocks and updates rec. Valid batches are placed after
-// the descriptor in the entry's payload. Invalid blocks are treated like an invalid journal payload (WAL1):
-//   - At or above the durable bound they are a torn tail, which ends only that partition's log. A read error or a
-//     missing file never counts as torn.
-//   - Otherwise, if a later entry deletes, truncates or trims the batches, they were removed on purpose. They are
-//     replayed from their headers alone, and the later entry discards them.
-//   - Anything else is damage.
-func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEntry, out *event.Buf) {
-	bad := list[:0:0]
-	r.lastDirect = map[event.TP]uint64{}
-	for i := range list {
-		a := &list[i]
-		f := &rec.Frames[a.frame]
-		r.lastDirect[f.Entries[a.entry].TP] = f.Seq
-		var batches []byte
-		if ok := false; a.reason == "" {
-			batches, ok = a.d.Assemble(a.head, a.middle, a.tail)
-			if !ok {
-				a.reason = "its bytes in the segment do not match their checksum"
-			}
-		}
-		if a.reason != "" {
-			a.torn = f.Seq >= rec.Durable && !a.unreadable && !a.missing
-			bad = append(bad, *a)
-			continue
-		}
-		f.Payload[a.entry] = append(slices.Clip(f.Payload[a.entry][:a.d.Size()]), batches...)
+// assemble makes the batches of a direct entry its payload, given the blocks that were read for it.
+func (x *journalEntry) assemble(blocks []byte) {
+	a := x.direct
+	if batches, ok := a.Assemble(a.head, blocks, a.tail); ok {
+		x.payload, a.middle, a.err = batches, nil, nil
+		return
 	}
-	for i := len(bad) - 1; i >= 0; i-- {
-		a := &bad[i]
-		f := &rec.Frames[a.frame]
-		if a.torn {
+	a.middle, a.err = blocks, errDirectMismatch
+}
+
+// classifyDirectEntries decides what becomes of each direct entry, and which of its blocks must stay as they are.
+func (r *recovery) classifyDirectEntries(out *event.Buf) {
+	truncatedTo := map[event.TP]int64{} // by the entries that follow entry i
+	for i := len(r.entries) - 1; i >= 0; i-- {
+		x, later := &r.entries[i], r.entries[i+1:]
+		cut, ok := truncatedTo[x.TP]
+		if !ok {
+			cut = math.MaxInt64
+		}
+		switch a := x.direct; {
+		case x.Kind == journal.EntryDelete:
+			truncatedTo[x.TP] = 0
+		case x.Kind == journal.EntryTruncate:
+			truncatedTo[x.TP] = min(cut, x.Base)
+		case a == nil:
+		case a.err == nil:
+			a.kept = a.blocksBelow(cut)
+		case x.seq >= r.recovered.Durable && !errors.Is(a.err, errDirectMissing) && !errors.As(a.err, new(readError)):
+			// The write may have been in flight at the crash. That explains neither a read error nor a missing file,
+			// which was durable beforehand (WAL1).
 			out.Hit("store/direct-torn")
-			rec.DiscardTorn(a.frame, a.entry)
-			continue
+			r.recovered.Torn = true
+			x.discardTorn(later)
+		default:
+			x.salvage(later, out)
 		}
-		a.restorePrefixes(rec)
-		if batches, ok := a.salvage(&f.Entries[a.entry], removedFrom(rec, a)); ok {
+	}
+}
+
+// blocksBelow returns the directly written blocks that hold the batches of a below offset.
+func (a *directEntry) blocksBelow(offset int64) byteRange {
+	end := a.Pos
+	for i := 0; i < len(a.Headers)/record.HeaderSize && a.Header(i).BaseOffset() < offset; i++ {
+		end += int64(a.Header(i).Size())
+	}
+	if end == a.Pos {
+		return byteRange{}
+	}
+	return byteRange{a.From(), min(a.To(), ceilBlock(end))}
+}
+
+// discardTorn marks x as torn, and with it the later entries that assume that its batches are in the log. Other
+// partitions keep their entries: these were never acknowledged either, but keeping them is safe.
+func (x *journalEntry) discardTorn(later []journalEntry) {
+	x.torn = true
+	for i := range later {
+		switch e := &later[i]; {
+		case e.TP != x.TP || e.lost != nil:
+		case e.Kind == journal.EntryDelete, e.Kind == journal.EntryTruncate && e.Base <= x.Base,
+			e.Kind == journal.EntryLogStart && e.Base >= x.End:
+			return // This removes the batches of x, so nothing after it depends on them.
+		case e.holdsBatches():
+			e.torn = e.torn || e.Base >= x.Base
+		case e.Kind == journal.EntryEpochStart, e.Kind == journal.EntryHighWater, e.Kind == journal.EntryTest:
+			e.torn = e.torn || e.Base > x.Base
+		}
+	}
+}
+
+// salvage handles a direct entry that was durable and whose blocks are invalid. If later entries discard some of its
+// batches, their blocks were removed on purpose. Those batches are replayed from their headers alone, but the others
+// must be intact. Anything else is damage.
+func (x *journalEntry) salvage(later []journalEntry, out *event.Buf) {
+	a, from := x.direct, x.removedFrom(later)
+	if from < x.End && a.Matches(x.Entry) {
+		intactTo := x.restorePrefixes(later)
+		if batches, ok := a.batchesBelow(from); ok {
 			out.Hit("store/direct-excused")
-			f.Payload[a.entry] = append(slices.Clip(f.Payload[a.entry][:a.d.Size()]), batches...)
-			continue
-		}
-		out.Hit("store/direct-damaged")
-		rec.MarkDamaged(a.frame, a.entry, a.reason)
-	}
-}
-
-// restorePrefixes copies the partial blocks that later entries hold over the blocks that were read. Cutting the file
-// inside a block may have torn it, and with it the batches that precede the truncation point (WAL4).
-func (a *directEntry) restorePrefixes(rec *journal.Recovery) {
-	tp := rec.Frames[a.frame].Entries[a.entry].TP
-	for i := a.frame; i < len(rec.Frames); i++ {
-		f := &rec.Frames[i]
-		for k := range f.Entries {
-			x := &f.Entries[k]
-			if x.Kind != journal.EntryPrefix || x.TP != tp || x.Base != a.d.Segment || i == a.frame && k <= a.entry {
-				continue
-			}
-			if at := x.Pos - a.d.From(); 0 <= at && at < int64(len(a.middle)) {
-				a.middle = slices.Clone(a.middle) // The data of a read is immutable.
-				copy(a.middle[at:], f.Payload[k])
-			}
+			x.payload, a.kept = batches, a.blocksBelow(from)
+			a.kept.to = min(a.kept.to, intactTo)
+			return
 		}
 	}
+	out.Hit("store/direct-damaged")
+	x.lost = a.err
 }
 
-// removedFrom returns the offset from which later entries discard the batches of a, or its end offset if none do.
-func removedFrom(rec *journal.Recovery, a *directEntry) int64 {
-	e := &rec.Frames[a.frame].Entries[a.entry]
-	from := e.End
-	for i := a.frame; i < len(rec.Frames); i++ {
-		for k := range rec.Frames[i].Entries {
-			x := &rec.Frames[i].Entries[k]
-			if x.TP != e.TP || i == a.frame && k <= a.entry {
-				continue
-			}
-			switch x.Kind {
-			case journal.EntryDelete:
-				return e.Base
-			case journal.EntryTruncate:
-				from = min(from, x.Base)
-			case journal.EntryLogStart:
-				if x.Base >= from {
-					return e.Base // all batches are discarded, so the segment may be gone
-				}
-			}
+// removedFrom returns the offset from which later entries discard the batches of x, or its end offset if none do.
+func (x *journalEntry) removedFrom(later []journalEntry) int64 {
+	from := x.End
+	for _, e := range later {
+		switch {
+		case e.TP != x.TP:
+		case e.Kind == journal.EntryTruncate:
+			from = min(from, e.Base)
+		case e.Kind == journal.EntryDelete, e.Kind == journal.EntryLogStart && e.Base >= from:
+			return x.Base // All batches are discarded, so the segment may be gone.
 		}
 	}
 	return from
 }
 
-// salvage reconstructs an entry whose batches were discarded starting at offset from. Earlier batches must be intact;
-// later ones get their header and zeroed records. It reports false if an earlier batch is invalid or nothing was
-// discarded.
-func (a *directEntry) salvage(e *journal.Entry, from int64) ([]byte, bool) {
-	if from >= e.End || !a.d.Matches(e) {
-		return nil, false
-	}
-	found := a.availableBytes()
-	p := make([]byte, a.d.Length)
-	at := 0
-	for i := range len(a.d.Headers) / record.HeaderSize {
-		header := a.d.Header(i)
-		to := at + header.Size()
-		if header.BaseOffset() < from {
-			if b := record.Batch(found[min(at, len(found)):min(to, len(found))]); !matchesHeader(b, header) {
-				return nil, false
-			}
-			copy(p[at:to], found[at:])
+// restorePrefixes copies the partial blocks that later entries hold over the blocks that were read. Cutting the file
+// inside a block may have torn it, and with it the batches that precede the truncation point (WAL4). It returns the
+// position of the first block that it has replaced.
+func (x *journalEntry) restorePrefixes(later []journalEntry) (first int64) {
+	a := x.direct
+	a.middle, first = slices.Clone(a.middle), a.To() // The data of a read is immutable.
+	for _, e := range later {
+		at := e.Pos - a.From()
+		if e.Kind == journal.EntryPrefix && e.lost == nil && e.TP == x.TP && e.Base == a.Segment &&
+			0 <= at && at < int64(len(a.middle)) {
+			copy(a.middle[at:], e.payload)
+			first = min(first, e.Pos)
 		}
-		copy(p[at:], header)
-		at = to
 	}
-	return p, true
+	return first
 }
 
-// availableBytes returns the leading bytes of the batches that could be read.
-func (a *directEntry) availableBytes() []byte {
-	prefix := int(a.d.PrefixSize())
-	if len(a.middle) < prefix || record.Checksum(a.middle[:prefix]) != a.d.PrefixCRC {
-		return nil
+// batchesBelow returns the batches of a, with zeros for the records of those from offset on. It reports false if an
+// earlier batch is invalid.
+func (a *directEntry) batchesBelow(offset int64) ([]byte, bool) {
+	var found []byte // the leading bytes of the batches
+	if prefix := int(a.PrefixSize()); len(a.middle) >= prefix {
+		found = slices.Concat(a.head, a.middle[prefix:])
 	}
-	found := slices.Concat(a.head, a.middle[prefix:])
-	if len(a.middle) == int(a.d.To()-a.d.From()) {
+	if int64(len(a.middle)) == a.To()-a.From() {
 		found = append(found, a.tail...)
 	}
-	return found
-}
-
-// matchesHeader reports whether b is a complete, valid batch with the given header.
-func matchesHeader(b, header record.Batch) bool {
-	return len(b) == header.Size() && bytes.Equal(b[:record.HeaderSize], header) && b.ComputeCRC() == b.CRC()
-}
-
-// finishDeletionsBeforeDirectWrites keeps the directory of a partition that was deleted, created again and written
-// directly. The old directory was gone before that write, even if it is torn. Without the new one, a second recovery
-// would take the write for an acknowledged one whose segment is lost.
-func (r *recovery) finishDeletionsBeforeDirectWrites() {
-	for _, g := range r.parts.deleted {
-		// A checkpoint lists a deletion from an earlier frame at the start of its own.
-		seq, written := r.lastDirect[g.p.tp]
-		if written && (g.applied.Seq < seq || g.applied == journalPosition{Seq: seq}) {
-			g.finish()
+	batches, at := make([]byte, a.Length), 0
+	for i := range len(a.Headers) / record.HeaderSize {
+		header := a.Header(i)
+		to := at + header.Size()
+		if header.BaseOffset() < offset {
+			if to > len(found) || !bytes.HasPrefix(found[at:], header) ||
+				record.Batch(found[at:to]).ComputeCRC() != header.CRC() ||
+				record.Checksum(a.middle[:a.PrefixSize()]) != a.PrefixCRC {
+				return nil, false
+			}
+			copy(batches[at:to], found[at:])
 		}
+		copy(batches[at:], header)
+		at = to
 	}
+	return batches, true
 }
 
-// replayDirect appends the batches of a direct entry, and marks their blocks as already written. A torn rewrite
-// before recovery's checkpoint is durable would destroy the only copy.
-func (r *recovery) replayDirect(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
-	var d format.Descriptor
-	d.Decode(e.Pos, &format.Decoder{Rest: payload})
-	end := p.log.End()
-	r.replayAppend(p, seq, e, payload[d.Size():], out)
-	if p.log.End() == end || p.log.End() != e.End {
-		return
+// framesToProve returns the frame below which the hard state must record all frames as durable before recovery writes
+// to a segment, or 0. Those writes can overwrite the blocks of a discarded or damaged direct entry, or create its
+// missing file, and the next recovery must not take that entry for a torn one.
+func (r *recovery) framesToProve() (end uint64) {
+	if mutant.Enabled(mutant.TruncateBeforeProven) {
+		return 0
 	}
-	f := p.active()
-	if f.base == d.Segment && f.Size() == d.Pos+d.Length {
-		f.ReplayExtent(d.From(), d.To())
-		r.segments.advanceOverExtents(p, f, out)
-		return
+	if !slices.ContainsFunc(r.entries, func(x journalEntry) bool { return x.direct != nil }) {
+		return 0
 	}
-	out.Hit("store/direct-moved")
-	if source := r.path(p, event.FileSegment, d.Segment); !slices.Contains(r.movedFrom, source) {
-		r.movedFrom = append(r.movedFrom, source)
+	if i := slices.IndexFunc(r.entries, func(x journalEntry) bool { return x.torn }); i >= 0 {
+		return r.entries[i].seq // A torn write must not look like damage either.
 	}
-	old := p.file(d.Segment)
-	if old == nil {
-		return
-	}
-	old.exact = false // damage moved the batches to a new segment; keep the originals for now
-	// A truncation that removes the damage makes this the active segment again, and the eraser must then free them.
-	old.unexamined = true
-	if old != f && d.From() < old.Size() {
-		// The write included the last bytes of the old segment. Writing them again would erase the rest of that block.
-		out.Hit("store/moved-block-kept")
-		old.ReplayExtent(d.From(), d.From()+event.BlockSize)
-		r.segments.advanceOverExtents(p, old, out)
-	}
-}
-
-// keepMovedSegments delays the removal of the obsolete segments of p from which batches have moved. Until the next
-// checkpoint is durable, a recovery that is repeated reads those batches from them.
-func (r *recovery) keepMovedSegments(p *Partition, out *event.Buf) {
-	for _, f := range p.obsolete {
-		if slices.Contains(r.movedFrom, r.pathOf(p, event.FileSegment, f)) {
-			out.Hit("store/moved-segment-kept")
-			f.keepUntil = r.ckpt.generation + 1
-			r.ckpt.requested = f.keepUntil
-		}
-	}
+	return r.recovered.Frames[len(r.recovered.Frames)-1].Seq + 1
 }

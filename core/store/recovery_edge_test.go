@@ -51,8 +51,8 @@ func TestValidateDir_ToleratesLossOfNewerIdentitySlot(t *testing.T) {
 		e.hard[i].value = h
 		e.images[i] = checkpointCopy{image: &image{directory: h.Directory, generation: uint64(5 + i)}}
 	}
-	e.sidecar[0].save, e.sidecar[0].value = 5, sidecar{directory: h.Directory, generation: 5}
-	e.sidecar[1].err = errors.New("unreadable")
+	e.identity[0].save, e.identity[0].value = 5, identity{directory: h.Directory, generation: 5}
+	e.identity[1].err = errors.New("unreadable")
 	if v := validateDir(e); v.refusal != nil || v.image.generation != 6 {
 		t.Errorf("got refusal %+v and image %+v, want generation 6", v.refusal, v.image)
 	}
@@ -65,7 +65,7 @@ func TestIsOverwritten_ByExactlyOneFrame(t *testing.T) {
 	if isOverwritten(rec, 10) {
 		t.Error("an intact frame counts as overwritten")
 	}
-	rec.Damage = []journal.Damage{{Seq: 10, Reason: journal.ReasonHeader}}
+	rec.Damage = []journal.Damage{{Seq: 10, Err: journal.ErrHeader}}
 	if !isOverwritten(rec, 10) {
 		t.Error("a frame without a header does not count as overwritten")
 	}

@@ -52,7 +52,7 @@ func replayFrames(p []byte) *journal.Recovery {
 		}
 		if p[6]&2 != 0 {
 			rec.Damage = append(rec.Damage, journal.Damage{
-				Seq: uint64(len(rec.Frames)), Entry: e, Reason: journal.ReasonPayload,
+				Seq: uint64(len(rec.Frames)), Entry: e, Err: journal.ErrPayload,
 				Index: len(rec.Frames[len(rec.Frames)-1].Entries),
 			})
 			continue
@@ -107,7 +107,8 @@ func FuzzReplay(f *testing.F) {
 	decoder := checkpointDecoder()
 	f.Fuzz(func(t *testing.T, p []byte) {
 		s := newOffline(smallConfig())
-		if s.recovery.replay(replayFrames(p[:min(len(p), 64*replayLine)]), &event.Buf{}) != "" {
+		s.recovery.listEntries(replayFrames(p[:min(len(p), 64*replayLine)]))
+		if s.recovery.replay(&event.Buf{}) != nil {
 			return
 		}
 		for _, part := range s.parts.live {

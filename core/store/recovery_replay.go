@@ -1,6 +1,8 @@
 package store
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,183 +12,146 @@ import (
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
-// replay applies the recovered frames to the state loaded from the checkpoint. It does no I/O. It returns why the
-// journal is inconsistent, or "".
-func (r *recovery) replay(rec *journal.Recovery, out *event.Buf) (reason string) {
-	damage := rec.Damage
-	for i := range rec.Frames {
-		f := &rec.Frames[i]
-		n := 0
-		for n < len(damage) && damage[n].Seq <= f.Seq {
-			n++
-		}
-		if reason := r.replayFrame(f, damage[:n], out); reason != "" {
-			return fmt.Sprintf("frame %d: %s", f.Seq, reason)
-		}
-		damage = damage[n:]
+// replayJournal brings the log state in memory from the checkpoint to the end of the journal, or refuses the store.
+func (r *recovery) replayJournal(out *event.Buf) {
+	r.classifyDirectEntries(out)
+	if r.recovered.Torn {
+		out.Hit("store/torn-recovered")
 	}
-	for _, d := range damage {
-		r.replayDamage(d, out)
+	if err := r.replay(out); err != nil {
+		r.refuse(event.HaltLost, "its journal contradicts its checkpoint: "+err.Error(), out)
+	} else if err := cmp.Or(r.checkUnread(), r.checkTerm()); err != nil {
+		r.refuse(event.HaltLost, err.Error(), out)
 	}
-	r.finishDeletionsBeforeDirectWrites()
-	return ""
+	r.plan.provenBelow = r.framesToProve()
+	r.entries = nil
 }
 
-// replayFrame applies one frame. damage lists its lost entries, and those of missing frames before it.
-func (r *recovery) replayFrame(f *journal.Frame, damage []journal.Damage, out *event.Buf) (reason string) {
-	for _, d := range damage {
-		if d.Seq < f.Seq {
-			r.replayDamage(d, out)
+// replay applies the entries to the state loaded from the checkpoint. It does no I/O.
+func (r *recovery) replay(out *event.Buf) error {
+	out.Touch(len(r.entries))
+	for i := range r.entries {
+		if err := r.replayEntry(&r.entries[i], out); err != nil {
+			x := &r.entries[i]
+			return fmt.Errorf("frame %d: %v entry for partition %s-%d: %w", x.seq, x.Kind, x.TP.Topic, x.TP.Partition, err)
 		}
 	}
-	out.Touch(len(f.Entries))
-	for i := range f.Entries {
-		e := &f.Entries[i]
-		for len(damage) > 0 && (damage[0].Seq < f.Seq || damage[0].Index <= i) {
-			if damage[0].Seq == f.Seq {
-				r.replayDamage(damage[0], out)
-			}
-			damage = damage[1:]
-		}
-		if e.Kind == journal.EntrySeal {
-			continue
-		}
-		if reason := r.replayEntry(f.Seq, e, f.Payload[i], out); reason != "" {
-			return reason
-		}
-	}
-	for _, d := range damage {
-		if d.Seq == f.Seq {
-			r.replayDamage(d, out)
-		}
-	}
-	return ""
+	return nil
 }
 
-// replayEntry applies one entry, unless the checkpoint covers it (WAL9).
-func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out *event.Buf) (reason string) {
-	if e.Base < 0 || e.Base > record.MaxOffset {
-		return fmt.Sprintf("%v entry for partition %s-%d has invalid offset %d",
-			e.Kind, e.TP.Topic, e.TP.Partition, e.Base)
+func (r *recovery) replayEntry(x *journalEntry, out *event.Buf) error {
+	i, found := r.parts.search(x.TP)
+	switch {
+	case x.torn, x.lost != nil && !found:
+	case x.lost != nil:
+		r.replayLost(r.parts.live[i], x, out)
+	case x.Base < 0 || x.Base > record.MaxOffset:
+		return fmt.Errorf("invalid offset %d", x.Base)
+	case found:
+		return r.replayChange(r.parts.live[i], x, out)
+	case x.Kind != journal.EntryCreate:
+		return errors.New("the partition is unknown")
+	default:
+		p := r.parts.newPartition(x.TP, x.Base)
+		if x.Pos == inPages {
+			expectPages(p.derived.current)
+		}
+		r.parts.insert(p)
 	}
-	i, found := r.parts.search(e.TP)
-	if !found {
-		return r.replayUnknown(seq, e)
-	}
-	p := r.parts.live[i]
-	p.replayed.advance(seq)
-	if p.isCheckpointed(seq, p.replayed.Count) {
-		return ""
-	}
-	switch e.Kind {
-	case journal.EntryAppend:
-		r.replayAppend(p, seq, e, payload, out)
-	case journal.EntryDirect:
-		r.replayDirect(p, seq, e, payload, out)
+	return nil
+}
+
+// replayChange applies an intact entry to its partition.
+func (r *recovery) replayChange(p *Partition, x *journalEntry, out *event.Buf) error {
+	switch x.Kind {
+	case journal.EntryAppend, journal.EntryDirect:
+		r.replayAppend(p, x, out)
 	case journal.EntryPrefix:
-		p.replayPrefix(seq, e, payload)
-	case journal.EntryCreate:
-		return fmt.Sprintf("partition %s-%d is created twice", e.TP.Topic, e.TP.Partition)
-	case journal.EntryEpochStart:
-		if e.Base > p.log.End() { // an epoch starts at the log end, so the offsets in between are lost
-			r.replayMissing(p, e.Base, seq, out)
+		if f := p.file(x.Base); f != nil {
+			f.ReplayPrefix(x.Pos, x.payload)
 		}
-		if e.Epoch > p.log.LastEpoch() {
-			p.log.Assign(e.Epoch, e.Base)
+	case journal.EntryCreate:
+		return errors.New("the partition exists already")
+	case journal.EntryEpochStart:
+		r.replayMissing(p, x.Base, x.seq, out) // An epoch starts at the log end.
+		if x.Epoch > p.log.LastEpoch() {
+			p.log.Assign(x.Epoch, x.Base)
 		}
 	case journal.EntryTruncate:
-		return r.replayTruncate(p, seq, e, out)
+		return r.replayTruncate(p, x, out)
 	case journal.EntryLogStart:
-		r.replayTrim(p, e.Base, seq, out)
+		r.replayTrim(p, x.Base, x.seq, out)
 	case journal.EntryHighWater, journal.EntryTest:
-		p.hw = max(p.hw, e.Base)
-		p.hwRecorded = p.hw
+		p.hw = max(p.hw, x.Base)
 	case journal.EntryRoll:
-		if e.Base == p.log.End() && p.log.Active().Base < e.Base {
-			r.writer.applyRoll(p, seq, out)
+		if x.Base == p.log.End() && p.log.Active().Base < x.Base {
+			r.writer.applyRoll(p, x.seq, out)
 		}
 	case journal.EntryProducerSnapshot:
-		if e.Pos == inPages {
-			p.derived.merge(payload, p.log.End())
+		if x.Pos == inPages {
+			p.derived.merge(x.payload, p.log.End())
 		} else {
-			p.derived.load(payload, p.log.End())
+			p.derived.load(x.payload, p.log.End())
 		}
 	case journal.EntryCompaction:
-		p.log.Inherit(event.Compaction{Purged: e.Base, Clean: e.End, Rewritten: e.Pos})
+		p.log.Inherit(event.Compaction{Purged: x.Base, Clean: x.End, Rewritten: x.Pos})
 	case journal.EntryDelete:
-		p.applied = p.replayed
 		r.writer.markDeleted(p, out)
 	}
-	return ""
-}
-
-// isCheckpointed reports whether the checkpoint covers the nth entry of p in frame seq, counting from 1.
-func (p *Partition) isCheckpointed(seq uint64, n int32) bool {
-	if mutant.Enabled(mutant.ReplayTwice) {
-		if seq == p.applied.Seq {
-			return n < p.applied.Count
-		}
-	}
-	return seq < p.applied.Seq || seq == p.applied.Seq && n <= p.applied.Count
-}
-
-// replayUnknown handles an entry for a partition that does not exist. It must create the partition, or precede a
-// checkpointed deletion.
-func (r *recovery) replayUnknown(seq uint64, e *journal.Entry) (reason string) {
-	for _, g := range r.parts.deleted {
-		if g.p.tp != e.TP {
-			continue
-		}
-		g.p.replayed.advance(seq)
-		if seq < g.applied.Seq || seq == g.applied.Seq && g.p.replayed.Count <= g.applied.Count {
-			return ""
-		}
-	}
-	if e.Kind != journal.EntryCreate {
-		return fmt.Sprintf("%v entry for unknown partition %s-%d",
-			e.Kind, e.TP.Topic, e.TP.Partition)
-	}
-	p := r.parts.newPartition(e.TP, e.Base)
-	if e.Pos == inPages {
-		expectPages(p.derived.current)
-	}
-	for _, g := range r.parts.deleted {
-		if g.p.tp == e.TP {
-			p.replayed = g.p.replayed
-		}
-	}
-	r.parts.insert(p)
-	return ""
+	return nil
 }
 
 // replayAppend appends the batches of one entry, skipping those below the log end offset.
-func (r *recovery) replayAppend(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
-	for len(payload) > 0 {
-		b, ok := parseBatch(payload)
-		if !ok || b.BaseOffset() < e.Base || b.NextOffset() > e.End || b.LeaderEpoch() < p.log.LastEpoch() {
-			if e.End > p.log.End() {
-				r.replayGap(p, e.End, seq, fmt.Sprintf("have invalid batches in journal frame %d", seq), out)
+func (r *recovery) replayAppend(p *Partition, x *journalEntry, out *event.Buf) {
+	if a := x.direct; a != nil && a.kept.from < a.kept.to {
+		file := a.File(r.cfg.Machine, x.TP)
+		r.directBlocks[file] = append(r.directBlocks[file], a.kept)
+	}
+	for rest := x.payload; len(rest) > 0; {
+		b, ok := parseBatch(rest)
+		if !ok || b.BaseOffset() < x.Base || b.NextOffset() > x.End || b.LeaderEpoch() < p.log.LastEpoch() {
+			if x.End > p.log.End() {
+				r.replayGap(p, x.End, x.seq, fmt.Sprintf("have invalid batches in journal frame %d", x.seq), out)
 			}
 			return
 		}
-		payload = payload[len(b):]
-		switch {
-		case b.BaseOffset() > p.log.End():
-			r.replayMissing(p, b.BaseOffset(), seq, out)
-			r.replayBatch(p, b)
-		case b.BaseOffset() == p.log.End():
-			r.replayBatch(p, b)
-		default: // already in the log
+		rest = rest[len(b):]
+		if b.BaseOffset() < p.log.End() {
 			if mutant.Enabled(mutant.ReplayTwice) {
 				p.appendDuplicate(b)
 			}
+			continue
 		}
+		r.replayMissing(p, b.BaseOffset(), x.seq, out)
+		if !r.canExtend(p, p.active()) {
+			out.Hit("store/segment-not-extended")
+			r.writer.applyRoll(p, x.seq, out)
+		}
+		r.replayBatch(p, b)
 	}
 }
 
-// holdsBatches reports whether kind is an inline or a direct append.
-func holdsBatches(kind journal.EntryKind) bool {
-	return kind == journal.EntryAppend || kind == journal.EntryDirect
+// canExtend reports whether recovery can add a batch to f without changing what the checkpoint has in that file. If
+// not, the batch starts a new segment.
+func (r *recovery) canExtend(p *Partition, f *segmentFile) bool {
+	if mutant.Enabled(mutant.InputOverwritten) {
+		return true
+	}
+	if f.Written() == 0 || f.Size() > f.Written() {
+		return true // The checkpoint has nothing in it, or this was decided for an earlier batch.
+	}
+	file := r.pathOf(p, event.FileSegment, f)
+	isWhole := func(info event.FileInfo) bool { return info.File == file && info.Size >= f.neededOnDisk() }
+	switch {
+	case f.Unresolved():
+		return false
+	case r.listings != nil && f.neededOnDisk() > 0 && !slices.ContainsFunc(r.listings[p.tp], isWhole):
+		return false // A write would lengthen the file, and so hide from the next recovery that bytes are missing.
+	case f.neededOnDisk()%event.BlockSize == 0:
+		return true // There is no partial last block, or the journal has a copy of it.
+	}
+	// The batch continues a block of which the file has the only copy, so it must be there already.
+	return overlaps(r.directBlocks[file], byteRange{f.Written(), f.Written() + 1})
 }
 
 func (r *recovery) replayBatch(p *Partition, b record.Batch) {
@@ -212,26 +177,24 @@ func (p *Partition) appendDuplicate(b record.Batch) {
 
 // replayTruncate applies a truncate entry. It prefers the segment size known from memory to the one in the entry,
 // because lost batches shift the segment boundaries.
-func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, out *event.Buf) (reason string) {
-	if e.Base < p.log.Start() {
-		return fmt.Sprintf("partition %s-%d is truncated to offset %d, below its log start offset",
-			e.TP.Topic, e.TP.Partition, e.Base)
+func (r *recovery) replayTruncate(p *Partition, x *journalEntry, out *event.Buf) error {
+	if x.Base < p.log.Start() {
+		return fmt.Errorf("offset %d is below the log start offset", x.Base)
 	}
-	if b := p.tail.containing(e.Base); b != nil && b.base != e.Base {
-		return fmt.Sprintf("partition %s-%d is truncated to offset %d, inside the batch [%d, %d)",
-			e.TP.Topic, e.TP.Partition, e.Base, b.base, b.next)
+	if b := p.tail.containing(x.Base); b != nil && b.base != x.Base {
+		return fmt.Errorf("offset %d is inside the batch [%d, %d)", x.Base, b.base, b.next)
 	}
-	size := p.sizeAt(e.Base)
-	g := &p.log.Segments()[p.log.Find(e.Base)]
-	if size == unknownSize && e.Base < g.End && 0 < e.End && e.End < g.Size {
-		size = e.End
+	size := p.sizeAt(x.Base)
+	g := &p.log.Segments()[p.log.Find(x.Base)]
+	if size == unknownSize && x.Base < g.End && 0 < x.End && x.End < g.Size {
+		size = x.End
 	}
-	r.writer.applyTruncate(p, e.Base, size, seq, out)
-	if e.End == 0 && p.log.End() == e.Base && p.log.Active().Base < e.Base {
+	r.writer.applyTruncate(p, x.Base, size, x.seq, out)
+	if x.End == 0 && p.log.End() == x.Base && p.log.Active().Base < x.Base {
 		// A gap has replaced the segment that began here. A later entry may delete the file of the previous one.
-		r.writer.applyRoll(p, seq, out)
+		r.writer.applyRoll(p, x.seq, out)
 	}
-	return ""
+	return nil
 }
 
 // replayTrim applies a trim entry. If the trim deletes batches that were lost after it was written, the producer state
@@ -251,9 +214,11 @@ func (r *recovery) replayTrim(p *Partition, start int64, seq uint64, out *event.
 	}
 }
 
-// replayMissing marks the offsets up to base as lost, since frame seq shows that they existed.
+// replayMissing marks any offsets between the log end and base as lost, since frame seq shows that they existed.
 func (r *recovery) replayMissing(p *Partition, base int64, seq uint64, out *event.Buf) {
-	r.replayGap(p, base, seq, fmt.Sprintf("are missing before journal frame %d", seq), out)
+	if base > p.log.End() {
+		r.replayGap(p, base, seq, fmt.Sprintf("are missing before journal frame %d", seq), out)
+	}
 }
 
 // replayGap marks the offsets up to base as damaged and starts a new segment there. Later batches and the log end
@@ -266,64 +231,35 @@ func (r *recovery) replayGap(p *Partition, base int64, seq uint64, reason string
 	r.writer.dropSegments(p, p.log.RemoveBelowStart(), seq, out)
 }
 
-// replayDamage marks the offsets of a corrupt journal entry as damaged, unless the checkpoint covers it.
-func (r *recovery) replayDamage(d journal.Damage, out *event.Buf) {
-	i, found := r.parts.search(d.Entry.TP)
-	if !found {
-		for _, g := range r.parts.deleted {
-			if g.p.tp == d.Entry.TP {
-				g.p.replayed.advance(d.Seq) // as in replayUnknown
-			}
+// replayLost records the damage that a lost payload causes. A lost copy of a last block causes none; see canExtend.
+func (r *recovery) replayLost(p *Partition, x *journalEntry, out *event.Buf) {
+	cause := fmt.Sprintf("journal frame %d: %v", x.seq, x.lost)
+	switch {
+	case x.holdsBatches() && x.End > p.log.End():
+		out.Hit("store/damaged")
+		if x.Epoch > p.log.LastEpoch() {
+			p.log.Assign(x.Epoch, max(min(x.Base, x.End), p.log.End()))
 		}
-		return
+		r.replayGap(p, x.End, x.seq, "were acknowledged but are lost: "+cause, out)
+	case x.Kind == journal.EntryProducerSnapshot && p.log.Start() > 0 && !p.hasDeletedDamage():
+		out.Hit("store/inherited-state-lost")
+		r.noteGap(p)
+		p.damage = slices.Insert(p.damage, 0, Damage{
+			To: p.log.Start(), Kept: true, Reason: "are deleted, but their producer state is lost: " + cause,
+		})
+		p.noteDamageChange()
 	}
-	p := r.parts.live[i]
-	p.replayed.advance(d.Seq)
-	if p.isCheckpointed(d.Seq, p.replayed.Count) {
-		return
-	}
-	if d.Entry.Kind == journal.EntryProducerSnapshot {
-		r.replayLostState(p, d, out)
-	}
-	if !holdsBatches(d.Entry.Kind) || d.Entry.End <= p.log.End() {
-		return
-	}
-	out.Hit("store/damaged")
-	if d.Entry.Epoch > p.log.LastEpoch() {
-		p.log.Assign(d.Entry.Epoch, max(min(d.Entry.Base, d.Entry.End), p.log.End()))
-	}
-	r.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged but are lost: journal frame %d: %s",
-		d.Seq, d.Reason), out)
 }
 
-// replayLostState marks the deleted batches of p as damaged, because the state that it inherited for them is lost.
-func (r *recovery) replayLostState(p *Partition, d journal.Damage, out *event.Buf) {
-	if p.log.Start() == 0 || p.hasDeletedDamage() {
-		return
-	}
-	out.Hit("store/inherited-state-lost")
-	r.noteGap(p)
-	p.damage = slices.Insert(p.damage, 0, Damage{
-		To: p.log.Start(), Kept: true,
-		Reason: fmt.Sprintf("are deleted, but their producer state is lost: journal frame %d: %s", d.Seq, d.Reason),
-	})
-	p.noteDamageChange()
+// holdsBatches reports whether x is an inline or a direct append.
+func (x *journalEntry) holdsBatches() bool {
+	return x.Kind == journal.EntryAppend || x.Kind == journal.EntryDirect
 }
 
 func (r *recovery) noteGap(p *Partition) {
 	if !slices.Contains(r.gapped, p) {
 		r.gapped = append(r.gapped, p)
 	}
-}
-
-// replayPrefix keeps the bytes of a partial block, in case the block in the segment was torn while it was rewritten.
-func (p *Partition) replayPrefix(seq uint64, e *journal.Entry, payload []byte) {
-	f := p.file(e.Base)
-	if f == nil {
-		return
-	}
-	f.prefixSeq = seq
-	f.ReplayPrefix(e.Pos, payload)
 }
 
 // parseBatch returns the batch at the start of p, and whether its header is usable. It skips the CRC check, because

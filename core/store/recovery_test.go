@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	hardFile    = event.File{Kind: event.FileHardState, Store: event.Shard0}
-	sidecarFile = event.File{Kind: event.FileSidecar, Store: event.Shard0}
+	hardFile     = event.File{Kind: event.FileHardState, Store: event.Shard0}
+	identityFile = event.File{Kind: event.FileSidecar, Store: event.Shard0}
 )
 
 func checkpointFile(i int64) event.File {
@@ -95,7 +95,7 @@ func TestOpen_RefusesInvalidDirectory(t *testing.T) {
 		{"hard state gone", func(w *world) {
 			w.removeFiles(event.FileHardState)
 		}, event.HaltRefused, "hard state is not readable"},
-		{"sidecar gone", func(w *world) { w.removeFiles(event.FileSidecar) }, event.HaltRefused, "identity"},
+		{"identity gone", func(w *world) { w.removeFiles(event.FileSidecar) }, event.HaltRefused, "identity"},
 		{"journal gone", func(w *world) { w.removeFiles(event.FileChunk) }, event.HaltRefused, "journal is missing"},
 		{"both checkpoints corrupt", func(w *world) {
 			w.modifyFile(checkpointFile(0), bothHalves(corrupt(0, 64)))
@@ -105,10 +105,10 @@ func TestOpen_RefusesInvalidDirectory(t *testing.T) {
 			w.removeFiles(event.FileCheckpoint)
 		}, event.HaltLost, "both checkpoint copies"},
 		{"segments of another directory", func(w *world) {
-			w.modifyFile(sidecarFile, func(p []byte) []byte {
-				c := encodeSidecar(sidecar{directory: event.UUID{66}, generation: w.store.hard.durable.Generation})
-				copy(p, format.Wrap(format.MagicSidecar, c))
-				copy(p[slotSize:], format.Wrap(format.MagicSidecar, c))
+			w.modifyFile(identityFile, func(p []byte) []byte {
+				c := encodeIdentity(identity{directory: event.UUID{66}, generation: w.store.hard.durable.Generation})
+				copy(p, format.Wrap(format.MagicIdentity, c))
+				copy(p[slotSize:], format.Wrap(format.MagicIdentity, c))
 				return p
 			})
 		}, event.HaltRefused, "belong to directory"},
@@ -187,7 +187,7 @@ func TestOpen_RefusesStaleJournalOrSegments(t *testing.T) {
 }
 
 func TestOpen_ToleratesOneCorruptSlot(t *testing.T) {
-	for _, f := range []event.File{hardFile, sidecarFile} {
+	for _, f := range []event.File{hardFile, identityFile} {
 		for slot := range 2 {
 			w := newUsedWorld(t, 60)
 			w.modifyFile(f, corrupt(slot*slotSize, slot*slotSize+64))
@@ -209,7 +209,7 @@ func TestOpen_ToleratesOneForeignSlot(t *testing.T) {
 			}{
 				{hardFile, format.Wrap(format.MagicHardState,
 					encodeHard(&HardState{Directory: event.UUID{99}, Generation: save}, save))},
-				{sidecarFile, format.Wrap(format.MagicSidecar, encodeSidecar(sidecar{event.UUID{99}, save}))},
+				{identityFile, format.Wrap(format.MagicIdentity, encodeIdentity(identity{event.UUID{99}, save}))},
 			} {
 				w := newUsedWorld(t, 60)
 				w.modifyFile(c.file, func(p []byte) []byte {
@@ -322,7 +322,7 @@ func TestValidateDir_GenerationCombinations(t *testing.T) {
 	for _, c := range []struct {
 		copies [2]uint64 // 0: none
 		side   uint64    // of the newer slot
-		begun  bool      // the other sidecar slot is one generation older
+		begun  bool      // the other identity slot is one generation older
 		hard   uint64
 		use    uint64
 		older  bool
@@ -355,11 +355,11 @@ func TestValidateDir_GenerationCombinations(t *testing.T) {
 		}
 		for i := range 2 {
 			e.hard[i].value = h
-			e.sidecar[i].save = c.side
+			e.identity[i].save = c.side
 			if c.begun && i == 1 {
-				e.sidecar[i].save--
+				e.identity[i].save--
 			}
-			e.sidecar[i].value = sidecar{directory: h.Directory, generation: e.sidecar[i].save}
+			e.identity[i].value = identity{directory: h.Directory, generation: e.identity[i].save}
 			e.images[i].err = format.ErrEmpty
 			if g := c.copies[i]; g > 0 {
 				e.images[i] = checkpointCopy{image: &image{directory: h.Directory, generation: g}}
@@ -381,7 +381,7 @@ func TestValidateDir_GenerationCombinations(t *testing.T) {
 // A crash during a save can leave one slot stale or torn. The next save must write that slot first, or a second crash
 // could destroy both.
 func TestOpen_SaveWritesBadSlotFirst(t *testing.T) {
-	for _, f := range []event.File{hardFile, sidecarFile} {
+	for _, f := range []event.File{hardFile, identityFile} {
 		for slot := range 2 {
 			w := newUsedWorld(t, 60)
 			w.modifyFile(f, corrupt(slot*slotSize, slot*slotSize+64))

@@ -14,7 +14,7 @@ import (
 type dirContents struct {
 	dir        string // path, for messages
 	hard       [2]slot[HardState]
-	sidecar    [2]slot[sidecar]
+	identity   [2]slot[identity]
 	images     [2]checkpointCopy
 	chunks     int
 	partitions int  // partition directories, including tombstones
@@ -41,18 +41,18 @@ type validation struct {
 	copy        int    // checkpoint file that holds image
 	older       bool   // the newest checkpoint is unusable; the journal must still continue this one
 	slotCorrupt bool   // one slot was unusable and the other was used
-	unsettled   bool   // the slots of the hard state or the sidecar differ, or one is unusable
+	unsettled   bool   // the slots of the hard state or the identity file differ, or one is unusable
 	hardFirst   int    // the unused hard state slot, which the next save writes first
-	sidecar     sidecarState
+	identity    identityState
 }
 
 // validateDir decides whether a directory can be used (WAL7, WAL8). A checkpoint durably advances the generation in
-// this order: checkpoint file (C), one sidecar slot (S), hard state (H), other sidecar slot. A crash can only leave:
+// this order: checkpoint file (C), one identity slot (S), hard state (H), other identity slot. A crash can only leave:
 //
 //	C     S       H
 //	g     g|g     g     no checkpoint in progress, or a torn write of the older file
 //	g+1   g|g     g     crash after the checkpoint file
-//	g+1   g|g+1   g     crash after the first sidecar slot
+//	g+1   g|g+1   g     crash after the first identity slot
 //	g     g-1|g   g     crash after the hard state
 //
 // Anything else means a foreign, stale or corrupt file. In particular, "g+1 g+1|g+1 g" means that an old hard state
@@ -81,7 +81,7 @@ func validateDir(e *dirContents) validation {
 			"node ID",
 			err, e.dir)
 	}
-	side := pickSlot(e.sidecar)
+	side := pickSlot(e.identity)
 	if err := side.err; errors.Is(err, format.ErrNewerVersion) {
 		return refuseNewer(e, "topics/identity", err)
 	} else if err != nil {
@@ -93,10 +93,10 @@ func validateDir(e *dirContents) validation {
 			"segments and journal from the same directory", side.value.directory, hard.value.Directory)
 	}
 	v.hard, v.save, v.slotCorrupt = hard.value, hard.save, hard.otherCorrupt || side.otherCorrupt
-	v.hardFirst, v.sidecar = 1-hard.index, sidecarState{generation: side.value.generation, other: 1 - side.index}
+	v.hardFirst, v.identity = 1-hard.index, identityState{generation: side.value.generation, other: 1 - side.index}
 	announced := side.value.generation == hard.value.Generation+1
 	if announced && !side.otherCorrupt {
-		v.sidecar.other = side.index // If the other slot were torn first, the checkpoint would count as published.
+		v.identity.other = side.index // If the other slot were torn first, the checkpoint would count as published.
 	}
 	newest := uint64(0)
 	for i := range e.images {
@@ -121,15 +121,15 @@ func validateDir(e *dirContents) validation {
 			v.image, v.copy = c.image, i
 		}
 	}
-	v.unsettled = !isSettled(e.hard) || !isSettled(e.sidecar)
-	sidecarGeneration := side.value.generation
-	if side.otherCorrupt && sidecarGeneration+1 == hard.value.Generation {
-		sidecarGeneration++ // a crash after the hard state, and the newer sidecar slot is unreadable
+	v.unsettled = !isSettled(e.hard) || !isSettled(e.identity)
+	identityGeneration := side.value.generation
+	if side.otherCorrupt && identityGeneration+1 == hard.value.Generation {
+		identityGeneration++ // a crash after the hard state, and the newer identity slot is unreadable
 	}
-	if announced && !side.otherCorrupt && !isSettled(e.sidecar) {
-		sidecarGeneration-- // The other slot shows that the publication has not ended, whatever became of its image.
+	if announced && !side.otherCorrupt && !isSettled(e.identity) {
+		identityGeneration-- // The other slot shows that the publication has not ended, whatever became of its image.
 	}
-	return validateGenerations(e, v, newest, sidecarGeneration)
+	return validateGenerations(e, v, newest, identityGeneration)
 }
 
 // isSettled reports whether both slots are intact and come from the same save.
@@ -140,7 +140,7 @@ func isSettled[T any](slots [2]slot[T]) bool {
 // rejectForeignSlots invalidates a slot whose directory ID differs from that of the other three. It came from a
 // misdirected write, and could otherwise be picked as the newer slot.
 func (e *dirContents) rejectForeignSlots() {
-	h, s := &e.hard, &e.sidecar
+	h, s := &e.hard, &e.identity
 	if h[0].err == nil && h[1].err == nil && h[0].value.Directory != h[1].value.Directory {
 		for i := range h {
 			if d := h[1-i].value.Directory; s[0].err == nil && s[1].err == nil && s[0].value.directory == d &&

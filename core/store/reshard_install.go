@@ -81,7 +81,7 @@ func (m *Reshard) writeControlFiles(i int, out *event.Buf) {
 	s.disk.overwrite(s.dir(event.FileHardState),
 		fillBothSlots(format.Wrap(format.MagicHardState, encodeHard(&hard, 1))), done, out)
 	s.disk.overwrite(s.dir(event.FileSidecar),
-		fillBothSlots(format.Wrap(format.MagicSidecar, encodeSidecar(sidecar{directory, 1}))), done, out)
+		fillBothSlots(format.Wrap(format.MagicIdentity, encodeIdentity(identity{directory, 1}))), done, out)
 	s.disk.create(image, func(out *event.Buf) {
 		s.disk.writeMirrored(image, format.Wrap(format.MagicCheckpoint, m.images[i].encode()), done, out)
 	}, out)

@@ -15,12 +15,12 @@ func (m *Reshard) scanOldStores(out *event.Buf) {
 	m.step = reshardScanning
 	for _, s := range m.shards[:m.from] {
 		s.recovery = s.newRecovery()
-		s.recovery.scanDirectory(out)
+		s.recovery.readControlFiles(out)
 	}
 }
 
 func (m *Reshard) isScanning() bool {
-	return slices.ContainsFunc(m.shards[:m.from], func(s *Store) bool { return s.recovery.waiting > 0 })
+	return slices.ContainsFunc(m.shards[:m.from], func(s *Store) bool { return !s.disk.isIdle() })
 }
 
 // redistribute builds the new shards' images from the old checkpoints, and stages them.

@@ -37,7 +37,7 @@ func (c *Config) checkpointBytes() int64 {
 	return max(c.ChunkSize*int64(c.MaxChunks)*int64(c.CheckpointAt)/100, 1)
 }
 
-func (c *Config) retentionPolicy() retained.Policy {
+func (c *Config) retainPolicy() retained.Policy {
 	return retained.Policy{Threshold: c.checkpointBytes(), Age: c.CheckpointAge, Percent: int64(c.Retain.Percent)}
 }
 
@@ -196,7 +196,7 @@ func (rt *retainer) listRanges(snapshot *retained.Snapshot) {
 func (rt *retainer) setDeferring(deferring bool) {
 	if deferring != rt.deferring {
 		rt.deferring, rt.sets.Changed = deferring, true
-		rt.journal.ExpectRetention(deferring)
+		rt.journal.ExpectRetainedChunks(deferring)
 	}
 }
 

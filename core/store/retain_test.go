@@ -309,7 +309,7 @@ func TestRetain_DeadlineCoversTheChunkCount(t *testing.T) {
 	w.cfg.CheckpointAge, w.cfg.CheckpointAt, w.cfg.MaxChunks = 1000*event.Second, 100, 16
 	w.recoverWithCrashes()
 	s := w.store
-	s.journal.ExpectRetention(true)
+	s.journal.ExpectRetainedChunks(true)
 	for frames := 0; !s.journal.NeedsRegistration(); frames++ {
 		if frames == 100 {
 			t.Fatal("the journal never needs a prepared chunk")

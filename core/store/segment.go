@@ -52,7 +52,6 @@ type segmentFile struct {
 	cutWhileBusy bool  // a truncation has come after that operation, which may still rewrite the remaining bytes
 	sealed       bool  // accepts no more appends
 	exact        bool  // truncate the file to size: it is sealed, or the store is stopping
-	checkpointed bool  // loaded from a checkpoint; used only during recovery
 	indexed      bool  // an index file exists
 	indexedBytes int64 // bytes that the index file covers; 0 if not yet read
 	indexDue     bool  // save the index even though the segment is not sealed

@@ -37,9 +37,8 @@ type segmentWriter struct {
 	readCache *readCache
 	retain    *retainer
 
-	hasSpares       bool // some partition may hold space for reuse (segment_reuse.go)
-	hasPreallocated bool // some active segment may have space after its end
-	enabled         bool
+	hasSpares       bool         // some partition may hold space for reuse (segment_reuse.go)
+	hasPreallocated bool         // some active segment may have space after its end
 	queue           []*Partition // partitions whose files may need work
 	inFlight        int          // operations on segment and index files
 }
@@ -59,7 +58,10 @@ func (sw *segmentWriter) enqueue(p *Partition) {
 // advance serves queued partitions up to the limit on operations. Those waiting for disk space do not count, so that
 // they cannot block the removals that would free it.
 func (sw *segmentWriter) advance(out *event.Buf) {
-	for len(sw.queue) > 0 && sw.inFlight < maxSegmentOps+sw.disk.queuedRetries() && sw.state != Failed && sw.enabled {
+	if sw.state == Opening { // Recovery makes its own writes.
+		return
+	}
+	for len(sw.queue) > 0 && sw.inFlight < maxSegmentOps+sw.disk.queuedRetries() && sw.state != Failed {
 		p := sw.queue[0]
 		sw.queue = withoutFirst(sw.queue)
 		p.queued = false
@@ -276,7 +278,7 @@ func (sw *segmentWriter) checkRewrite(p *Partition, f *segmentFile, out *event.B
 	if f.Written()%event.BlockSize == 0 {
 		return
 	}
-	if f.prefixSeq < sw.ckpt.firstRetainedSeq() && sw.state != Opening {
+	if f.prefixSeq < sw.ckpt.firstRetainedSeq() {
 		invariant.Violated("S-3: segment %d of %s-%d: rewriting the block at byte %d, but the journal starts at "+
 			"frame %d and its prefix is in frame %d",
 			f.base, p.tp.Topic, p.tp.Partition, floorBlock(f.Written()), sw.ckpt.firstRetainedSeq(), f.prefixSeq)
@@ -341,9 +343,6 @@ func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event
 		}, out)
 	}, out)
 }
-
-// enable allows writes to segments. Recovery calls it once everything it has read is durable.
-func (sw *segmentWriter) enable() { sw.enabled = true }
 
 // addInFlight counts index file writes against the limit on concurrent operations.
 func (sw *segmentWriter) addInFlight(delta int) { sw.inFlight += delta }

@@ -100,7 +100,7 @@ func (s *Store) OnTick(now event.Time, out *event.Buf) {
 // isStartingIncarnation reports whether recovery is starting the new journal, which needs ticks to retry on a full
 // disk (DISK7).
 func (s *Store) isStartingIncarnation() bool {
-	return s.state == Opening && s.recovery != nil && s.recovery.step == recoveryStartingJournal
+	return s.state == Opening && s.recovery != nil && s.recovery.phase == recoveryStartingJournal
 }
 
 // EndTurn ends an event-loop iteration with a group commit. The staged entries are submitted as one journal frame,
@@ -218,6 +218,9 @@ func (s *Store) advance(out *event.Buf) {
 	if s.refused.valid {
 		s.expireRefusal()
 	}
+	if s.recovery != nil {
+		s.recovery.checkEffects(out)
+	}
 }
 
 // advanceWrites is the part of advance that a read-only store skips. It runs several times in each turn and usually
@@ -239,7 +242,7 @@ func (s *Store) advanceWrites(out *event.Buf) {
 		s.segments.releasePreallocated(out)
 	}
 	if s.recovery != nil {
-		s.recovery.advance(out)
+		s.recovery.run(out)
 	}
 	if s.state == Ready || s.state == Stopping {
 		if len(s.writer.inFlight)+len(s.writer.unproven) > 0 {

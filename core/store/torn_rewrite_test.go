@@ -84,12 +84,12 @@ func (w *world) interruptCheckpoint(kind event.FileKind) event.File {
 	return next
 }
 
-func TestOpen_SurvivesTheReturnOfAnUnreadableSidecarSlot(t *testing.T) {
+func TestOpen_SurvivesTheReturnOfAnUnreadableIdentitySlot(t *testing.T) {
 	w := newIndexedWorld(t, 3, 900)
-	slot := int64(w.store.hard.sidecar.other) * slotSize
+	slot := int64(w.store.hard.identity.other) * slotSize
 	next := w.interruptCheckpoint(event.FileHardState)
 	w.disk.unreadable = map[blockAddr]bool{
-		{next, 0}: true, {next, halfSize(int64(len(w.disk.volatile[next])))}: true, {sidecarFile, slot}: true,
+		{next, 0}: true, {next, halfSize(int64(len(w.disk.volatile[next])))}: true, {identityFile, slot}: true,
 	}
 	w.start()
 	write := w.holdSegmentWrite()
@@ -183,9 +183,7 @@ func TestOpen_SurvivesTheLossOfTheOnlyPublishingSlot(t *testing.T) {
 	w.crash(true)
 
 	w.start()
-	for w.store.ckpt.phase != checkpointSaving {
-		w.step()
-	}
+	w.runToCheckpointWrite()
 	w.cutPowerAtWrite(event.FileHardState)
 	w.modifyFile(hardFile, corrupt(slot, slot+64))
 	w.reopenAndVerify()
@@ -196,10 +194,17 @@ func TestOpen_EmptiesAnUnpublishedCheckpoint(t *testing.T) {
 	w := newIndexedWorld(t, 3, 900)
 	next := w.interruptCheckpoint(event.FileHardState)
 	w.start()
-	for w.store.ckpt.phase == checkpointIdle {
-		w.step()
-	}
+	w.runToCheckpointWrite()
 	if size := len(w.disk.durable[next]); size != 0 {
 		t.Errorf("got %d bytes in the file of the unpublished checkpoint, want none", size)
+	}
+}
+
+// runToCheckpointWrite runs the store until it submits the write of a checkpoint.
+func (w *world) runToCheckpointWrite() {
+	for !slices.ContainsFunc(w.disk.inFlight, func(x inFlightOp) bool {
+		return x.effect.Op == event.OpWriteFile && x.effect.File.Kind == event.FileCheckpoint
+	}) {
+		w.step()
 	}
 }

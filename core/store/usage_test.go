@@ -53,7 +53,7 @@ func TestRecovery_ReleasesChunks(t *testing.T) {
 	w := newIndexedWorld(t, 1, 40)
 	w.crash(false)
 	w.start()
-	for w.store.recovery.step < recoveryReconciling {
+	for w.store.recovery.phase != recoveryExecuting {
 		w.step()
 	}
 	p := w.store.parts.live[0]

@@ -48,7 +48,7 @@ func (s *Store) wire() {
 	}
 	s.retain = retainer{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, mover: &s.mover, segments: &s.segments,
-		policy: s.cfg.retentionPolicy(),
+		policy: s.cfg.retainPolicy(),
 	}
 	s.mover = consolidator{
 		env: &s.env, disk: &s.disk, parts: &s.parts, retain: &s.retain, segments: &s.segments, ckpt: &s.ckpt,
@@ -57,15 +57,6 @@ func (s *Store) wire() {
 	s.patcher = patcher{
 		env: &s.env, disk: &s.disk, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader,
 		recheck: rechecker{env: &s.env, disk: &s.disk, parts: &s.parts, reader: &s.reader, patcher: &s.patcher},
-	}
-}
-
-func (s *Store) newRecovery() *recovery {
-	return &recovery{
-		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
-		writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader, retain: &s.retain, owner: s,
-		recheck:  &s.patcher.recheck,
-		contents: dirContents{dir: s.dir(event.DirStore).Path()},
 	}
 }
 

@@ -40,7 +40,7 @@ func crashedWorld(t *rapid.T) *world {
 }
 
 // expectDamage returns the expected result once payload k of frame seq is lost. A negative k means all its payloads.
-func expectDamage(before *Recovery, seq uint64, k int, reason string) (frames []Frame, damage []Damage) {
+func expectDamage(before *Recovery, seq uint64, k int, reason error) (frames []Frame, damage []Damage) {
 	for _, f := range before.Frames {
 		if f.Seq != seq {
 			frames = append(frames, f)
@@ -49,7 +49,7 @@ func expectDamage(before *Recovery, seq uint64, k int, reason string) (frames []
 		kept := Frame{Seq: seq}
 		for i, e := range f.Entries {
 			if (k < 0 && e.Kind.HasPayload()) || k == i {
-				damage = append(damage, Damage{Seq: seq, Index: len(kept.Entries), Entry: e, Reason: reason})
+				damage = append(damage, Damage{Seq: seq, Index: len(kept.Entries), Entry: e, Err: reason})
 				continue
 			}
 			kept.Entries = append(kept.Entries, e)
@@ -92,17 +92,17 @@ func TestValidate_OneFlippedBitBelowDurable(t *testing.T) {
 		}
 		f := rapid.SampledFrom(frames).Draw(t, "frame")
 		at := rapid.IntRange(0, f.HeaderLen-1).Draw(t, "byte")
-		k, reason := -1, ReasonHeader
+		k, reason := -1, ErrHeader
 		if f.BodyLen > 0 && rapid.Bool().Draw(t, "payload") {
 			in := rapid.IntRange(0, f.BodyLen-1).Draw(t, "body byte")
-			at, k, reason = f.HeaderLen+in, entryAt(&f, in), ReasonPayload
+			at, k, reason = f.HeaderLen+in, entryAt(&f, in), ErrPayload
 		}
 		w.disk.files[f.Chunk].data[int(f.Offset)+at] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 		after := w.recover()
 
 		frame, damage := expectDamage(before, f.Seq, k, reason)
 		next := slices.ContainsFunc(all, func(g ScannedFrame) bool { return g.Seq == f.Seq+1 })
-		if reason == ReasonHeader && !next { // the next frame was torn, so there is no copy
+		if k < 0 && !next { // the next frame was torn, so there is no copy
 			if after.Lost == "" {
 				t.Fatalf("frame %d and its directory copy are missing, but no loss was reported", f.Seq)
 			}

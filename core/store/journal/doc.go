@@ -43,7 +43,7 @@
 //	                                     entries are kept, and each payload is Damage
 //	the same, next frame also missing    Lost: the contents are unknown
 //	at or above D, bad or missing        torn tail: this and all later frames are discarded
-//	direct write absent from segment     found by the store, which calls MarkDamaged below D, else DiscardTorn
+//	direct write absent from segment     found by the store: damage below D, and otherwise a torn tail
 //	unreadable block                     always corruption, never a torn tail
 //	truncated chunk file                 the same (short_chunk.go)
 //	torn tail, then an unreadable block  Lost: a frame in that block could have raised D

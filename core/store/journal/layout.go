@@ -161,9 +161,9 @@ func (j *Journal) applyLayout(left []int64) {
 	j.recycled = nil
 }
 
-// ExpectRetention tells the journal whether full chunks are likely to leave the ring. It then prepares more chunks
+// ExpectRetainedChunks tells the journal whether full chunks are likely to leave the ring. It then prepares more chunks
 // ahead, and does not fill them with zeros, which would cost as much as the copy that retaining them saves.
-func (j *Journal) ExpectRetention(expected bool) { j.prepare.retaining = expected }
+func (j *Journal) ExpectRetainedChunks(expected bool) { j.prepare.retaining = expected }
 
 // SubmittedBytes returns the total size of the frames submitted so far.
 func (j *Journal) SubmittedBytes() int64 { return j.submittedBytes }

@@ -35,7 +35,7 @@ type preparer struct {
 	jobs      []job
 	numbers   []int64 // chunks prepared or being prepared, ascending
 	first     int64   // no new chunk gets a lower number; 0 unless the ring has gaps
-	retaining bool    // see Journal.ExpectRetention
+	retaining bool    // see Journal.ExpectRetainedChunks
 	io        event.IOID
 	busy      bool
 	paused    bool // see Journal.PauseGrowth

@@ -76,10 +76,10 @@ type Frame struct {
 
 // Damage is an entry whose payload is missing or corrupt although it may have been acknowledged.
 type Damage struct {
-	Seq    uint64
-	Index  int // number of the frame's intact entries that precede it; checkpoints count entries in order
-	Entry  Entry
-	Reason string
+	Seq   uint64
+	Index int // number of the frame's intact entries that precede it; checkpoints count entries in order
+	Entry Entry
+	Err   error
 }
 
 // Recovery is the result of validating a journal (WAL1). It depends only on the superblock and the chunk contents.
@@ -101,8 +101,7 @@ type Recovery struct {
 	Truncated *Hole
 	// Unreadable lists the blocks that could not be read. The caller must overwrite them before the next incarnation
 	// starts, or a later recovery could mistake them for a lost frame.
-	Unreadable     []Hole
-	FirstDiscarded uint64 // first frame affected by DiscardTorn, or 0
+	Unreadable []Hole
 }
 
 // Hole is an unreadable byte range of a chunk.

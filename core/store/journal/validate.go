@@ -2,6 +2,7 @@ package journal
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,11 +11,11 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// Values of Damage.Reason.
-const (
-	ReasonPayload    = "payload does not match its checksum"
-	ReasonUnreadable = "payload cannot be read"
-	ReasonHeader     = "frame header is missing or corrupt"
+// Values of Damage.Err.
+var (
+	ErrPayload    = errors.New("payload does not match its checksum")
+	ErrUnreadable = errors.New("payload cannot be read")
+	ErrHeader     = errors.New("frame header is missing or corrupt")
 )
 
 // validator holds the state of one Validate call. seq advances from the first required frame to the end:
@@ -174,15 +175,15 @@ func (v *validator) verifyPayloads(f *ScannedFrame) (frame Frame, damage []Damag
 			if mutant.Enabled(mutant.TornTailAccepted) {
 				corrupt = corrupt && f.Seq < v.out.Durable
 			}
-			reason := ""
+			var err error
 			if f.image.isUnreadable(at, at+n) {
-				reason = ReasonUnreadable
+				err = ErrUnreadable
 			} else if corrupt {
-				reason = ReasonPayload
+				err = ErrPayload
 			}
 			at += n
-			if reason != "" {
-				damage = append(damage, Damage{Seq: f.Seq, Index: len(frame.Entries), Entry: e, Reason: reason})
+			if err != nil {
+				damage = append(damage, Damage{Seq: f.Seq, Index: len(frame.Entries), Entry: e, Err: err})
 				continue
 			}
 		}
@@ -192,7 +193,7 @@ func (v *validator) verifyPayloads(f *ScannedFrame) (frame Frame, damage []Damag
 	return frame, damage
 }
 
-func unreadable(d Damage) bool { return d.Reason == ReasonUnreadable }
+func unreadable(d Damage) bool { return errors.Is(d.Err, ErrUnreadable) }
 
 // handleMissing handles the absence of frame seq. That is the end of the journal, unless seq is below D or may be in
 // an unreadable block. In those cases the frame after the gap identifies the entries of the last missing frame
@@ -231,7 +232,7 @@ func (v *validator) rebuildFromCopy(f *ScannedFrame) {
 		}
 		if e.Kind.HasPayload() {
 			v.out.Damage = append(v.out.Damage,
-				Damage{Seq: frame.Seq, Index: len(frame.Entries), Entry: e, Reason: ReasonHeader})
+				Damage{Seq: frame.Seq, Index: len(frame.Entries), Entry: e, Err: ErrHeader})
 			continue
 		}
 		frame.Entries = append(frame.Entries, e)
@@ -303,73 +304,6 @@ func (v *validator) reportLoss(format string, args ...any) {
 	}
 }
 
-// DiscardTorn removes entry k of r.Frames[i], whose direct write turned out to be incomplete, and the later entries
-// of the same partition that depend on it. Other partitions keep their entries: these were never acknowledged, but
-// keeping them is safe.
-func (r *Recovery) DiscardTorn(i, k int) {
-	e := r.Frames[i].Entries[k]
-	r.Torn = true
-	if seq := r.Frames[i].Seq; r.FirstDiscarded == 0 || seq < r.FirstDiscarded {
-		r.FirstDiscarded = seq
-	}
-	for superseded := false; i < len(r.Frames); i, k = i+1, 0 {
-		f := &r.Frames[i]
-		kept := k
-		for ; k < len(f.Entries); k++ {
-			x := &f.Entries[k]
-			superseded = superseded || x.TP == e.TP && x.supersedes(&e)
-			if superseded || x.TP != e.TP || !x.dependsOn(&e) {
-				f.Entries[kept], f.Payload[kept] = f.Entries[k], f.Payload[k]
-				kept++
-			} else {
-				r.shiftDamage(f.Seq, kept)
-			}
-		}
-		f.Entries, f.Payload = f.Entries[:kept], f.Payload[:kept]
-	}
-}
-
-// dependsOn reports whether e is torn itself, or assumes that the batches of torn are in the log.
-func (e *Entry) dependsOn(torn *Entry) bool {
-	switch e.Kind {
-	case EntryAppend, EntryDirect:
-		return e.Base >= torn.Base
-	case EntryEpochStart, EntryHighWater, EntryTest:
-		return e.Base > torn.Base
-	}
-	return false
-}
-
-// supersedes reports whether e removes the batches of torn from the log, so that later entries do not depend on them.
-func (e *Entry) supersedes(torn *Entry) bool {
-	return e.Kind == EntryDelete || e.Kind == EntryTruncate && e.Base <= torn.Base ||
-		e.Kind == EntryLogStart && e.Base >= torn.End
-}
-
-// MarkDamaged moves entry k of r.Frames[i] to r.Damage, keeping that list in order.
-func (r *Recovery) MarkDamaged(i, k int, reason string) {
-	f := &r.Frames[i]
-	d := Damage{Seq: f.Seq, Index: k, Entry: f.Entries[k], Reason: reason}
-	at := slices.IndexFunc(r.Damage, func(o Damage) bool {
-		return o.Seq > d.Seq || o.Seq == d.Seq && o.Index > k
-	})
-	if at < 0 {
-		at = len(r.Damage)
-	}
-	r.shiftDamage(f.Seq, k)
-	r.Damage = slices.Insert(r.Damage, at, d)
-	f.Entries, f.Payload = slices.Delete(f.Entries, k, k+1), slices.Delete(f.Payload, k, k+1)
-}
-
-// shiftDamage keeps Damage.Index valid when entry k of frame seq is removed.
-func (r *Recovery) shiftDamage(seq uint64, k int) {
-	for i := range r.Damage {
-		if d := &r.Damage[i]; d.Seq == seq && d.Index > k {
-			d.Index--
-		}
-	}
-}
-
 // hitProbes records the rare recovery outcomes for simulator coverage.
 func (r *Recovery) hitProbes(out *event.Buf) {
 	if r.Torn {
@@ -379,12 +313,12 @@ func (r *Recovery) hitProbes(out *event.Buf) {
 		out.Hit("journal/lost")
 	}
 	for i := range r.Damage {
-		switch r.Damage[i].Reason {
-		case ReasonPayload:
+		switch err := r.Damage[i].Err; {
+		case errors.Is(err, ErrPayload):
 			out.Hit("journal/corrupt-payload")
-		case ReasonHeader:
+		case errors.Is(err, ErrHeader):
 			out.Hit("journal/corrupt-header")
-		case ReasonUnreadable:
+		case errors.Is(err, ErrUnreadable):
 			out.Hit("journal/corrupt-unreadable")
 		}
 	}

@@ -23,7 +23,7 @@ const (
 	EnvelopeSize       = envelopeHeaderSize + 4
 
 	MagicHardState  = 0x48575348 // "HSWH"
-	MagicSidecar    = 0x49575348 // "HSWI"
+	MagicIdentity   = 0x49575348 // "HSWI"
 	MagicCheckpoint = 0x43575348 // "HSWC"
 	MagicIndex      = 0x58575348 // "HSWX"
 )

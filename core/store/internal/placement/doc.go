@@ -18,7 +18,7 @@
 //	retaining    Retain, RestoreRange, Overwrite, DropRanges
 //	truncating   Shrink, ShrinkToUnknown, Resolve, Reset, Retire
 //	last block   LoadHead, SuspectHead, ForgetGarbage
-//	recovering   Adopt, ExpectHead, ReplayPrefix, ReplayExtent
+//	recovering   Adopt, ExpectHead, ReplayPrefix, CompleteRecovery
 //
 // The transitions check the invariants S-1, S-2, S-4, S-14 and S-26 of the store. Start with map.go.
 package placement

@@ -25,7 +25,7 @@ func (m *Map) LoadHead(data []byte) {
 }
 
 // LoseHead puts zeros in place of a head that cannot be read. The caller must record the damage.
-func (m *Map) LoseHead() { m.head = make([]byte, m.written%event.BlockSize) }
+func (m *Map) LoseHead() { m.head, m.headSuspect = make([]byte, m.written%event.BlockSize), false }
 
 // SuspectHead makes write-behind rewrite the last block of a segment that is fully written. The journal must get the
 // head first (WAL4).
@@ -54,12 +54,6 @@ func (m *Map) IsExpectedHead(data []byte) bool {
 
 // ReplayPrefix takes the first bytes of the block at pos from the journal, because a rewrite may have torn the block.
 func (m *Map) ReplayPrefix(pos int64, prefix []byte) {
-	for _, x := range m.extents { // A truncation may have torn the block after its direct write had completed.
-		if x.from <= pos && pos < x.to {
-			x.to = pos
-		}
-	}
-	m.extents = slices.DeleteFunc(m.extents, func(x *Extent) bool { return x.from == x.to })
 	end := pos + int64(len(prefix))
 	if m.unresolved { // The prefix ends exactly at the truncation point.
 		m.endAt(end)
@@ -71,10 +65,24 @@ func (m *Map) ReplayPrefix(pos int64, prefix []byte) {
 	m.check()
 }
 
-// TrustFile implements the LengthTrusted mutant: it takes whatever the file has as written.
-func (m *Map) TrustFile() {
-	present := min(m.length, m.size)
-	m.written = max(m.written, present)
-	m.submitted = max(m.submitted, present)
+// CompleteRecovery records that recovery has put all bytes into the file. head is the partial last block, which the Map
+// keeps, and garbage says whether the file has more than zeros in the rest of that block.
+func (m *Map) CompleteRecovery(head []byte, garbage bool) {
+	m.endAt(m.size)
+	m.submitted = max(m.submitted, m.size)
+	m.head, m.hasHeadCRC, m.headSuspect, m.garbage = head, false, false, garbage
+	m.check()
+}
+
+// TrustFile implements the LengthTrusted mutant: it takes whatever the file has as written, and returns how much more
+// that is.
+func (m *Map) TrustFile() (gained int64) {
+	if m.unresolved {
+		return 0
+	}
+	gained = max(min(m.length, m.size)-m.written, 0)
+	m.written += gained
+	m.durable, m.submitted = max(m.durable, m.written), max(m.submitted, m.written)
 	m.head, m.hasHeadCRC, m.headSuspect = nil, false, false
+	return gained
 }

@@ -110,13 +110,6 @@ func (m *Map) CompleteExtent(x *Extent) {
 	x.done = true
 }
 
-// ReplayExtent records that recovery has found the blocks [from, to) of the last appended bytes in the file.
-func (m *Map) ReplayExtent(from, to int64) {
-	m.extents = append(m.extents, &Extent{from: from, to: to, done: true})
-	m.submitted = max(m.submitted, to)
-	m.MarkDurable(m.size)
-}
-
 // AdvanceOverExtents advances Written over adjacent extents that are complete and durable, and returns by how much. If
 // a truncation ended the segment inside an extent, the partial block becomes the head as usual.
 func (m *Map) AdvanceOverExtents(tail Tail) (advanced int64) {

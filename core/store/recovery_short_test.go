@@ -7,8 +7,8 @@ import (
 )
 
 // A segment file is too short, and the journal holds later batches. Wherever recovery crashes, the next one must
-// still report the hole, even if the file has regained its length, and must still replay those batches.
-func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
+// still report the missing bytes, and must still replay those batches.
+func TestRecovery_KeepsTheEvidenceOfAShortSegment(t *testing.T) {
 	noted := false
 	for steps := 0; ; steps++ {
 		w := newFilledWorld(t, 20, 400)
@@ -42,13 +42,13 @@ func TestPersistHoles_SurvivesCrashDuringRecovery(t *testing.T) {
 		if got := logBytes(w.store.Get(testTP(0))); got != want {
 			t.Fatalf("killed after %d steps: the log has %d bytes, want %d", steps, got, want)
 		}
-		noted = noted || w.disk.probes["store/holes-noted"] > 0
+		noted = noted || w.disk.probes["store/segment-not-extended"] > 0
 		if done {
 			break
 		}
 	}
 	if !noted {
-		t.Error("no hole was persisted")
+		t.Error("no recovery has started a new segment")
 	}
 }
 
