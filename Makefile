@@ -70,7 +70,7 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 invariants: ## run the tests of the core and the simulator with expensive invariants, and their tests of mutants
 	TEST_SIZE=short $(GOTEST) -tags mutants $$($(GO) list ./core/... | grep '/core/')
 	$(GOTEST) -tags mutants ./cmd/highwater/internal/simtool $(if $(is_nightly),$$($(GO) list ./sim/... | \
-		grep -Ev '/(capacity|shape)$$'),./sim/cluster ./sim/world ./sim/storefuzz ./sim/highwatertest)
+		grep -Ev '/(capacity|shape)$$'),./sim/cluster ./sim/world ./sim/highwatertest)
 	$(if $(is_nightly),TEST_SIZE=ci $(GOTEST) -tags mutants ./sim/capacity ./sim/shape)
 	$(GOTEST) -tags mutants -run TestMutants ./sim/capacity
 

@@ -15,8 +15,8 @@
 // Below check, packages reference and coordinators compare each step of a broker with a model, and several checkers
 // share committed.
 //
-// Packages storefuzz and conform test one component each: the store, and the simulated disk against real ones. Package
-// probe lists the probes, and packages footprint and pretty measure and print values for checkers.
+// Package conform tests the simulated disk against real ones. Package probe lists the probes, and packages footprint
+// and pretty measure and print values for checkers.
 //
 // Each of these words has one meaning:
 //

@@ -61,6 +61,7 @@ const (
 	UnpublishedImageUsed        // recovery continues from a checkpoint that the hard state does not name (WAL4)
 	CutWriteNotAwaited          // a checkpoint does not wait for a write that a truncation has cut (WAL4)
 	InputOverwritten            // recovery extends a segment although that changes bytes of which it has no copy (S-31)
+	InputUnprotected            // the same, and S-31 is not checked
 	DirUnsynced                 // a segment's directory entry is not synced
 	ErrorIgnored                // the store treats a failed disk operation as successful
 	FrameErrorIgnored           // a frame counts as durable although its write failed

@@ -6,7 +6,7 @@ type Detector uint8
 // Detectors.
 const (
 	Simulator        Detector = iota // `highwater sim mutants` and sim/regress
-	StoreTests                       // core/store and sim/storefuzz
+	StoreTests                       // core/store
 	ShardTests                       // core/shard
 	ReplicationTests                 // core/replication
 	RaftTests                        // core/metadata/raft
@@ -116,6 +116,7 @@ func All() []Info {
 		{UnpublishedImageUsed, "unpublished-image-used", StoreTests, ""},
 		{CutWriteNotAwaited, "cut-write-not-awaited", StoreTests, ""},
 		{InputOverwritten, "input-overwritten", StoreTests, ""},
+		{InputUnprotected, "input-unprotected", StoreTests, ""},
 		{DirUnsynced, "folder-unsynced", Simulator, ""},
 		{ErrorIgnored, "disk-error-ignored", Simulator, ""},
 		{FrameErrorIgnored, "frame-error-ignored", Simulator, ""},

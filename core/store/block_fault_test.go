@@ -28,6 +28,10 @@ func (h blockFault) inject(w *world) bool {
 		delete(w.disk.durable, h.file)
 		return true
 	}
+	if h.how == "unreadable" {
+		w.disk.unreadable = map[blockAddr]bool{{h.file, h.at}: true}
+		return true
+	}
 	before := bytes.Clone(w.disk.volatile[h.file])
 	w.modifyFile(h.file, func(p []byte) []byte {
 		n := int64(len(p)) // the durable image may be shorter

@@ -33,7 +33,7 @@ func (w *world) randomOp() {
 			w.do(op{kind: "append", tp: tp, batch: w.batch(l, size)})
 		}
 	case k < 74:
-		w.do(op{kind: "epoch", tp: tp, to: l.end(), epoch: p.Log().LastEpoch() + 1})
+		w.startEpoch(tp, p, l)
 	case k < 77 && !w.noTruncation:
 		to := l.end()
 		if n := len(l.batches); n > 0 {
@@ -55,6 +55,10 @@ func (w *world) randomOp() {
 	default:
 		w.lookup(tp, p)
 	}
+}
+
+func (w *world) startEpoch(tp event.TP, p *Partition, l *modelLog) {
+	w.do(op{kind: "epoch", tp: tp, to: l.end(), epoch: p.Log().LastEpoch() + 1})
 }
 
 // burst appends many small batches to one partition, so that they are coalesced.
@@ -145,7 +149,13 @@ func (w *world) runTurns(turns int) {
 func (w *world) crash(power bool) {
 	w.disk.kill()
 	if power {
-		w.disk.losePower([]float64{0, 0.5, 1}[w.rng.Intn(3)])
+		keep := []float64{0, 0.5, 1}
+		data := keep[w.rng.Intn(3)]
+		names := data
+		if w.harsh {
+			names = keep[w.rng.Intn(3)]
+		}
+		w.disk.losePowerKeeping(data, names)
 	}
 	w.reads = map[uint64]Read{}
 }
@@ -196,7 +206,7 @@ func (w *world) stopOnly() {
 			continue
 		}
 		if p := w.store.parts.live; !slices.ContainsFunc(p, func(p *Partition) bool {
-			return p.tp == f.TP() && p.file(f.Base) != nil
+			return p.tp == f.TP() && p.fileNamed(f) != nil
 		}) {
 			w.fatal("obsolete file %s remains after a clean stop", f.Path())
 		}

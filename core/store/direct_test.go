@@ -459,6 +459,23 @@ func TestDirect_EntriesAfterRemovedBlocksSurvive(t *testing.T) {
 	}
 }
 
+// The segment of an acknowledged but unproven direct write is missing. Recovery creates it for the batch before, and
+// the next recovery must still not take the direct write for a torn one.
+func TestDirect_MissingSegmentStaysDamage(t *testing.T) { crashAfterCreatingMissingSegment(t) }
+
+func crashAfterCreatingMissingSegment(t testing.TB) {
+	w := newDirectWorld(t, 1, func(*Config) {})
+	w.crash(true)
+	blockFault{file: segmentOf(0), how: "missing"}.inject(w)
+	w.start()
+	w.holdSegmentWrite()
+	w.crash(false)
+	w.reopen()
+	if p := w.store.Get(testTP(0)); len(p.Damaged()) == 0 || p.Log().End() != w.model()[p.tp].end() {
+		w.fatal("got the end offset %d and damage %+v, want the last batch reported", p.Log().End(), p.Damaged())
+	}
+}
+
 // The directory of a recreated partition holds new direct writes. Replaying the deletion must not remove it again.
 func TestDirect_RecreatedDirectoryIsKept(t *testing.T) {
 	w := newDirectWorld(t, 1, func(*Config) {})

@@ -1,10 +1,11 @@
 package store
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math/rand"
 	"slices"
-	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store/internal/format"
@@ -32,6 +33,8 @@ type fakeDisk struct {
 	released      func(*event.Buffer) // called for each released buffer
 	noSpaceErrors int
 	slow          bool // favor journal I/O, so that the journal fills during checkpoints
+	slowReads     bool // reads outlast trims, replacements and checkpoints
+	sharesReads   bool // a read returns the file's own memory if it can
 }
 
 type blockAddr struct {
@@ -95,8 +98,8 @@ func (d *fakeDisk) submit(out *event.Buf) {
 
 // poisonBuffer overwrites a released buffer, to expose use after release.
 func poisonBuffer(m *event.Buffer) {
-	for i := range m.Bytes {
-		m.Bytes[i] = 0xdb
+	for at := copy(m.Bytes, "\xdb"); at < len(m.Bytes); {
+		at += copy(m.Bytes[at:], m.Bytes[:at])
 	}
 }
 
@@ -131,10 +134,18 @@ func conflict(a, b *event.Effect) bool {
 	return true
 }
 
+// delaysReads reports whether no operation completes now, because all are slow reads.
+func (d *fakeDisk) delaysReads() bool {
+	return d.slowReads && !slices.ContainsFunc(d.inFlight, changesDisk) && d.rng.Intn(32) > 0
+}
+
 // complete finishes a random in-flight operation and returns its event.
 func (d *fakeDisk) complete(now event.Time) *event.Event {
 	i := d.rng.Intn(len(d.inFlight))
 	for k := 0; k < 8 && d.slow && d.inFlight[i].effect.File.Kind != event.FileChunk; k++ {
+		i = d.rng.Intn(len(d.inFlight))
+	}
+	for k := 0; k < 8 && d.slowReads && !changesDisk(d.inFlight[i]); k++ {
 		i = d.rng.Intn(len(d.inFlight))
 	}
 	x := d.inFlight[i]
@@ -156,6 +167,9 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 	}
 	if d.failNext == e.Op {
 		d.failNext = 0
+		if e.Op == event.OpWriteFile {
+			d.applyInFlight(e, d.rng)
+		}
 		ev.Status = event.StatusIOError
 		return ev
 	}
@@ -173,7 +187,11 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 			break
 		}
 		from, to := min(e.Offset, int64(len(data))), min(e.Offset+e.Length, int64(len(data)))
-		ev.Data = append(e.Data[:0], data[from:to]...)
+		if d.sharesReads && e.Data == nil {
+			ev.Data, d.volatile[e.File] = data[from:to:to], slices.Clip(data)
+		} else {
+			ev.Data = append(e.Data[:0], data[from:to]...)
+		}
 		if d.corruptReads[e.File] > 0 && len(ev.Data) > 0 {
 			d.corruptReads[e.File]--
 			for i := 0; i < len(ev.Data); i += 100 {
@@ -189,9 +207,14 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 	case event.OpSyncFile:
 		d.sync(x.mark, func(p *event.Effect) bool { return p.File == e.File && p.Op != event.OpRemoveFile })
 	case event.OpSyncDir:
-		d.sync(x.mark, func(p *event.Effect) bool {
-			return p.Op == event.OpCreateFile || p.Op == event.OpRemoveFile || p.Op == event.OpRenameFile
-		})
+		for _, gone := range slices.Clone(d.pending) { // Earlier writes must not land in a later file of that name.
+			if g := gone.effect; gone.serial < x.mark && (g.Op == event.OpRemoveFile || g.Op == event.OpRenameFile) {
+				d.sync(gone.serial, func(p *event.Effect) bool {
+					return changesName(p) || p.File == g.File || g.File.IsDir() && within(p.File, g.File)
+				})
+			}
+		}
+		d.sync(x.mark, changesName)
 	case event.OpRenameFile:
 		if _, exists := d.volatile[e.File]; !exists && len(d.inside(d.volatile, e.File)) == 0 {
 			ev.Status = event.StatusNotFound
@@ -206,6 +229,10 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 		d.change(e)
 	}
 	return ev
+}
+
+func changesName(e *event.Effect) bool {
+	return e.Op == event.OpCreateFile || e.Op == event.OpRemoveFile || e.Op == event.OpRenameFile
 }
 
 // full reports whether e fails with ENOSPC. The part of a write that needs no new blocks is still applied.
@@ -350,7 +377,10 @@ func (d *fakeDisk) applyUnsynced(e *event.Effect) {
 }
 
 // losePower keeps each unsynced operation, or each sector of an unsynced write, with probability keep.
-func (d *fakeDisk) losePower(keep float64) {
+func (d *fakeDisk) losePower(keep float64) { d.losePowerKeeping(keep, keep) }
+
+// losePowerKeeping is losePower with a separate probability for the operations other than writes.
+func (d *fakeDisk) losePowerKeeping(keep, keepOthers float64) {
 	for i := range d.pending {
 		e := &d.pending[i].effect
 		if e.Op == event.OpWriteFile {
@@ -360,15 +390,31 @@ func (d *fakeDisk) losePower(keep float64) {
 			continue
 		}
 		d.tearTruncate(e, keep)
-		if d.rng.Float64() < keep {
+		if d.rng.Float64() < keepOthers {
 			apply(d.durable, e, nil)
 		}
 	}
 	d.pending = nil
-	d.volatile = map[event.File][]byte{}
-	for f, data := range d.durable {
-		d.volatile[f] = slices.Clone(data)
+	d.volatile = shareFiles(d.durable)
+}
+
+// shareFiles returns a copy of image. Both share the content of each file until one of them changes it; see own.
+func shareFiles(image map[event.File][]byte) map[event.File][]byte {
+	for f, data := range image {
+		image[f] = slices.Clip(data)
 	}
+	return maps.Clone(image)
+}
+
+// own returns the content of a file, extended to at least size bytes, in memory that may be changed. Content without
+// spare capacity may be shared, and is copied.
+func own(data []byte, size int64) []byte {
+	n := max(int64(len(data)), size)
+	if int64(cap(data)) <= n {
+		return append(make([]byte, 0, n+n/8+1), data...)[:n]
+	}
+	clear(data[len(data):n])
+	return data[:n]
 }
 
 // torn returns e, sometimes with one sector replaced by garbage.
@@ -392,7 +438,8 @@ func (d *fakeDisk) tearTruncate(e *event.Effect, keep float64) {
 	}
 	if end := min(at+event.SectorSize, int64(len(data))); !format.AllZero(data[e.Length:end]) {
 		d.probes["test/sheared-by-a-cut"]++
-		copy(data[at:end], d.garbage())
+		d.durable[e.File] = own(data, 0)
+		copy(d.durable[e.File][at:end], d.garbage())
 	}
 }
 
@@ -404,23 +451,23 @@ func apply(image map[event.File][]byte, e *event.Effect, sector func() bool) {
 			image[e.File] = []byte{}
 		}
 	case event.OpAllocateFile:
-		if n := int64(len(image[e.File])); n < e.Length {
-			image[e.File] = append(image[e.File], make([]byte, e.Length-n)...)
+		if data, ok := image[e.File]; ok && int64(len(data)) < e.Length {
+			image[e.File] = own(data, e.Length)
 		}
 	case event.OpWriteFile:
 		data, ok := image[e.File]
 		if !ok {
 			return // removed or renamed since
 		}
-		for at := int64(0); at < e.Length; at += event.SectorSize {
-			if sector != nil && !sector() {
-				continue
+		step := e.Length
+		if sector != nil {
+			step = event.SectorSize
+		}
+		for at := int64(0); at < e.Length; at += step {
+			if from, to := e.Offset+at, e.Offset+min(at+step, e.Length); sector == nil || sector() {
+				data = own(data, to)
+				copy(data[from:to], e.Data[at:])
 			}
-			from, to := e.Offset+at, min(e.Offset+at+event.SectorSize, e.Offset+e.Length)
-			if int64(len(data)) < to {
-				data = append(data, make([]byte, to-int64(len(data)))...)
-			}
-			copy(data[from:to], e.Data[at:])
 		}
 		image[e.File] = data
 	case event.OpTruncateFile:
@@ -429,7 +476,7 @@ func apply(image map[event.File][]byte, e *event.Effect, sector func() bool) {
 			return
 		}
 		if int64(len(data)) < e.Length {
-			data = append(data, make([]byte, e.Length-int64(len(data)))...)
+			data = own(data, e.Length)
 		}
 		image[e.File] = data[:e.Length:e.Length]
 	case event.OpRemoveFile:
@@ -456,7 +503,7 @@ func apply(image map[event.File][]byte, e *event.Effect, sector func() bool) {
 					image[moved] = data
 					continue
 				}
-				moved.Base = f.Base<<2 | int64(f.Kind-event.FileSegment)
+				moved.Revision, moved.Base = f.Revision, f.Base<<2|int64(f.Kind-event.FileSegment)
 				image[moved] = data
 			}
 		}
@@ -490,7 +537,7 @@ func (d *fakeDisk) inside(image map[event.File][]byte, dir event.File) (list []e
 	return list
 }
 
-// list returns the entries of dir, sorted by name.
+// list returns the entries of dir, in a deterministic order.
 func (d *fakeDisk) list(dir event.File) (list []event.FileInfo) {
 	seen := map[event.File]bool{}
 	add := func(f event.File, size int64) {
@@ -514,7 +561,11 @@ func (d *fakeDisk) list(dir event.File) (list []event.FileInfo) {
 			add(f, int64(len(data)))
 		}
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i].File.Path() < list[j].File.Path() })
+	slices.SortFunc(list, func(a, b event.FileInfo) int {
+		x, y := a.File, b.File
+		return cmp.Or(x.TP().Compare(y.TP()), cmp.Compare(x.Base, y.Base), cmp.Compare(x.Revision, y.Revision),
+			cmp.Compare(y.Kind, x.Kind))
+	})
 	return list
 }
 

@@ -61,19 +61,35 @@
 //
 // # Recovery
 //
-// Open validates the control files (hard state, identity file and checkpoints), replays the journal over the checkpoint,
-// and reconciles the result with the segment files. It syncs what it has read, since after a process crash that may
-// only be in the page cache. It then writes everything to the segments, takes a checkpoint, and starts a new journal
-// incarnation, which invalidates the old frames. A crash before that repeats recovery from the same frames.
+// The input of recovery is a checkpoint, the journal frames after it, and the segment blocks that those two refer to.
+// A crash can interrupt recovery at any point, so it leaves that input as it is until a new checkpoint has replaced it
+// (S-31). recoverySteps lists the steps, which run one after the other, in three parts.
 //
-// A torn checkpoint loses nothing, because the journal still continues the older one. Each checkpoint file holds its
-// image twice. If both halves of the newest become corrupt, the older checkpoint is used only if the journal still
-// has every frame after it. Otherwise the store refuses to open.
+// First, recovery makes a plan. It only reads, so a store that it refuses is unchanged.
+//
+//  1. It chooses the checkpoint that the hard state names, and loads it (recovery_control.go, recovery_validate.go).
+//     Each checkpoint file holds its image twice. If both are corrupt, the older checkpoint will do, provided that the
+//     journal still has every frame after it.
+//  2. It lists the journal entries that the checkpoint does not cover (recovery_journal.go), and reads the blocks of
+//     direct writes (recovery_direct.go). An invalid entry is torn if it may have been in flight, and otherwise lost.
+//  3. It replays the entries in memory (recovery_replay.go). A batch starts a new segment if it follows lost batches,
+//     or if adding it to the old one would rewrite a block of which the journal has no copy.
+//  4. It compares the logs with their files, and lists the blocks to write and the files to remove
+//     (recovery_plan.go). No block that holds the only copy of a batch is in that list.
+//
+// Second, it executes the plan (recovery_execute.go). It syncs what it has read, since after a process crash that may
+// be only in the page cache. It writes the blocks, syncs again, and publishes a checkpoint. The save of the hard state
+// that does so also starts a new journal incarnation, which invalidates the old frames. After a crash before that
+// save, the next recovery finds the same input and arrives at the same logs.
+//
+// Third, it removes the files that no log has, and starts the journal. Only the Ready store truncates segments and
+// removes the directories of deleted partitions.
 //
 // # Damage
 //
 // Durable records that are missing or fail three reads are reported as Damage: an offset range and a reason. The
-// partition serves reads below it and rejects appends, until it is repaired, verifies again or leaves the log.
+// partition serves reads below it and rejects appends, until it is repaired, verifies again or leaves the log. Batches
+// that the journal has lost are a gap between two segments, so every segment holds whole, consecutive batches.
 // A file that is only inaccessible is not damaged. The read fails, and if the store itself needs the bytes, it fails as
 // after a write error (DISK13).
 //
@@ -119,6 +135,8 @@
 //	S-28  One checkpoint is in progress at a time.
 //	S-29  A checkpoint syncs the file system only after the segment writes that it waits for (expensive).
 //	S-30  The reserve file is truncated only to a size that is allocated, so it never has a hole.
+//	S-31  Until its checkpoint is published, recovery overwrites, truncates or removes nothing that it has read,
+//	      unless a durable copy exists elsewhere.
 //
 // The store knows nothing of leadership or of the records inside a batch, and decides neither the high watermark nor
 // retention. Its owner halts the broker when State is Refused or Failed.

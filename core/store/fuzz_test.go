@@ -61,7 +61,7 @@ func FuzzHardState(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte) { state.Check(t, p) })
 }
 
-func FuzzSidecar(f *testing.F) {
+func FuzzIdentity(f *testing.F) {
 	f.Add(encodeIdentity(identity{directory: event.UUID{1}, generation: 5}))
 	identity := fuzz.Decoder[identity]{
 		Decode: func(p []byte) (identity, error) { return decodeIdentity(format.Wrap(format.MagicIdentity, p)) },

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/violation"
+	"github.com/highwater-log/highwater/core/event"
 )
 
 func TestInvariants_AreChecked(t *testing.T) {
@@ -19,4 +20,30 @@ func TestInvariants_AreChecked(t *testing.T) {
 	violation.Expect(t, "S-27", func() { sw.removeObsolete(p, sameName, &w.out) })
 	p.active().sealed = true
 	violation.Expect(t, "S-25", w.store.parts.checkInvariants)
+}
+
+func TestInvariants_RecoveryMayNotChangeItsInput(t *testing.T) {
+	w := newDirectWorld(t, 1, func(*Config) {})
+	w.checkpoint()
+	checkpointed := floorBlock(w.store.Get(testTP(0)).active().Size())
+	w.appendAndFlush(20_000)
+	w.drainAndKill()
+	w.start()
+	r, data := w.store.recovery, make([]byte, event.BlockSize)
+	check := func(emit func(out *event.Buf)) {
+		var out event.Buf
+		emit(&out)
+		violation.Expect(t, "S-31", func() { r.checkEffects(&out) })
+	}
+	check(func(out *event.Buf) { out.WriteFile(1, hardFile, 0, data, true) })
+	for r.phase != recoveryExecuting {
+		w.step()
+	}
+	check(func(out *event.Buf) { out.WriteFile(1, segmentOf(0), checkpointed-event.BlockSize, data, false) })
+	check(func(out *event.Buf) { out.WriteFile(1, segmentOf(0), checkpointed+event.BlockSize, data, false) })
+	check(func(out *event.Buf) { out.TruncateFile(1, segmentOf(0), 1<<20) })
+	check(func(out *event.Buf) { out.RemoveFile(1, segmentOf(0)) })
+	check(func(out *event.Buf) { out.WriteFile(1, chunkFile(event.Shard0, 0), 0, data, true) })
+	check(func(out *event.Buf) { out.TruncateFile(1, r.checkpointFile(r.validated.copy), 0) })
+	check(func(out *event.Buf) { out.WriteFile(1, hardFile, 0, make([]byte, slotsSize), true) })
 }

@@ -5,6 +5,8 @@ package store
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
+	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/invariant"
@@ -43,17 +45,17 @@ func captureFailure(test func()) (reason string) {
 func TestMutant_CutBeforeProvenIsKilled(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	mutant.Enable(mutant.TruncateBeforeProven)
-	for _, recovering := range []bool{false, true} {
-		reason := ""
-		for _, removal := range removalScenarios() {
-			for steps := 0; steps < 60 && reason == ""; steps++ {
-				reason = captureFailure(func() { crashDuringRemoval(panicTB{t}, removal, steps, recovering) })
-			}
+	reason := ""
+	for _, removal := range removalScenarios() {
+		for steps := 0; steps < 60 && reason == ""; steps++ {
+			reason = captureFailure(func() { crashDuringRemoval(panicTB{t}, removal, steps, false) })
 		}
-		if reason == "" {
-			t.Errorf("recovering %t: the mutant survived", recovering)
-		}
-		t.Logf("recovering %t: %.200s", recovering, reason)
+	}
+	if reason == "" {
+		t.Error("the mutant survived at run time")
+	}
+	if captureFailure(func() { crashAfterCreatingMissingSegment(panicTB{t}) }) == "" {
+		t.Error("the mutant survived in recovery")
 	}
 }
 
@@ -165,7 +167,7 @@ func TestMutants_UnprotectedRewritesAreFound(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for id, check := range map[mutant.ID]func(testing.TB){
 		mutant.UnreadableImageKept:  tearBelowUnreadableCheckpoint,
-		mutant.UnpublishedImageUsed: tearBelowInterruptedRecovery,
+		mutant.UnpublishedImageUsed: tearNextCheckpoint,
 		mutant.CutWriteNotAwaited:   tearTruncatedWrite,
 	} {
 		mutant.Enable(id)
@@ -186,5 +188,49 @@ func TestMutants_UnsavedIdleStateIsFound(t *testing.T) {
 	mutant.Enable(mutant.IdleBoundUnsaved)
 	if openWithoutLastWrite(t) == Refused {
 		t.Errorf("%s went unnoticed", mutant.IdleBoundUnsaved)
+	}
+}
+
+func TestMutants_AreFoundByTheFuzzer(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	const seeds = 2000
+	for _, id := range []mutant.ID{
+		mutant.AckBeforeFlush, mutant.AckOutOfOrder, mutant.ReuseEarly, mutant.TornTailAccepted,
+		mutant.TornFrameReturns, mutant.CountVolatile, mutant.RewriteUnjournaled, mutant.ReplayTwice, mutant.TrimEarly,
+		mutant.AckBeforeDirect, mutant.DirectRewrites, mutant.IndexSurvivesTruncation, mutant.IndexOfUnflushed,
+		mutant.OldGeneration, mutant.CheckpointCapturedLate, mutant.FrameOvertakesZeros, mutant.JournalNeverErased,
+		mutant.TrimKeepsChunks, mutant.CompactRemovesEarly, mutant.LostAtRoll, mutant.TruncationUnjournaled,
+		mutant.DirectHeadUnjournaled, mutant.ScrubNeverRests, mutant.MirrorUnwritten,
+	} {
+		mutant.Enable(id)
+		seed, reason := int64(0), ""
+		for seed < seeds && reason == "" {
+			seed++
+			reason = captureFailure(func() { runFuzzer(panicTB{t}, seed) })
+		}
+		if reason == "" {
+			t.Errorf("%s has survived %d seeds", id, seeds)
+		}
+		t.Logf("%s: seed %d: %.100q", id, seed, reason)
+	}
+}
+
+// S-31 finds a recovery that overwrites its input. Without that assertion too, the test finds the loss.
+func TestMutants_OverwrittenInputIsFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	for id, want := range map[mutant.ID]string{
+		mutant.InputOverwritten: "S-31", mutant.InputUnprotected: "after crash",
+	} {
+		mutant.Enable(id)
+		var count interruptions
+		reason := ""
+		for seed := int64(0); seed < 100 && reason == ""; seed++ {
+			reason = captureFailure(func() { count.runWorld(panicTB{t}, seed) })
+		}
+		if !strings.Contains(reason, want) {
+			t.Errorf("%s: got the failure %q, want one with %q", id, reason, want)
+		}
+		t.Logf("%s: world %d: %.200s", id, count.worlds-1, reason)
 	}
 }

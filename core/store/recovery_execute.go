@@ -13,6 +13,9 @@ import (
 // checkpoint is published, recovery overwrites, truncates or removes nothing that it has read, unless a durable copy
 // exists elsewhere.
 func (r *recovery) checkEffects(out *event.Buf) {
+	if mutant.Enabled(mutant.InputUnprotected) {
+		return
+	}
 	for i := range out.Effects() {
 		e := &out.Effects()[i]
 		if r.phase < recoveryPublished && e.File.Store == r.cfg.Machine && !r.sparesInput(e) {

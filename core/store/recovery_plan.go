@@ -94,6 +94,9 @@ func (r *recovery) matchDirectory(p *Partition, out *event.Buf) {
 		switch f := p.fileNamed(info.File); {
 		case info.File.Kind != event.FileSegment && info.File.Kind != event.FileIndex:
 		case f == nil:
+			if len(r.directBlocks[info.File]) > 0 && slices.Contains(r.gapped, p) {
+				out.Hit("store/copied-segment-kept")
+			}
 			r.plan.leftovers = append(r.plan.leftovers, info.File)
 		case info.File.Kind == event.FileIndex:
 			f.indexed = f.canTrustIndex()
@@ -155,6 +158,7 @@ func (r *recovery) readLastBlock(p *Partition, f *segmentFile, out *event.Buf) {
 			default:
 				out.Hit("store/head-lost")
 				f.LoseHead()
+				f.exact = false // Cutting the file inside that block would journal the zeros as its content.
 				// Mark only the last offset. Earlier blocks are intact, and a read will find the exact range.
 				end := p.segment(f).End
 				if next := p.tail.at(f.base, f.Written()); next != nil && next.file == f {

@@ -137,6 +137,9 @@ func (r *recovery) canExtend(p *Partition, f *segmentFile) bool {
 	if mutant.Enabled(mutant.InputOverwritten) {
 		return true
 	}
+	if mutant.Enabled(mutant.InputUnprotected) {
+		return true
+	}
 	if f.Written() == 0 || f.Size() > f.Written() {
 		return true // The checkpoint has nothing in it, or this was decided for an earlier batch.
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // holdSegmentWrite runs the store until it writes to a segment. It removes that write from the disk's queue, so that
@@ -59,6 +60,25 @@ func tearBelowUnreadableCheckpoint(t testing.TB) {
 	w.tearAndVerify(write)
 }
 
+// The journal has lost its copy of the block that the checkpoint ends in, so recovery must not rewrite that block.
+func TestOpen_SurvivesATornWriteAfterTheLossOfAPrefix(t *testing.T) {
+	w := newFilledWorld(t, 3, 900)
+	w.checkpoint()
+	w.appendAndFlush(9000)
+	w.drainAndKill()
+	for _, f := range journal.Scan(w.cfg.Secret, w.chunks()) {
+		if f.Entries[0].Kind == journal.EntryPrefix {
+			at := int(f.Offset) + f.HeaderLen
+			w.modifyFile(chunkFile(event.Shard0, f.Chunk), corrupt(at, at+1))
+		}
+	}
+	w.start()
+	w.tearAndVerify(w.holdSegmentWrite())
+	if w.disk.probes["store/segment-not-extended"] == 0 {
+		t.Error("recovery has extended the segment, want a new one")
+	}
+}
+
 func TestOpen_SurvivesTheReturnOfAnUnreadableCheckpoint(t *testing.T) {
 	tearBelowUnreadableCheckpoint(t)
 }
@@ -107,12 +127,19 @@ func TestOpen_SurvivesTheReturnOfACheckpointThatReadAsZeros(t *testing.T) {
 	w.tearAndVerify(w.holdSegmentWrite())
 }
 
-func TestOpen_KeepsThePublishedCheckpointUntilTheNextIsPublished(t *testing.T) {
+func TestOpen_KeepsThePublishedCheckpointUntilTheNextIsPublished(t *testing.T) { tearNextCheckpoint(t) }
+
+// tearNextCheckpoint interrupts two checkpoints in a row, and damages a half of each file in between.
+func tearNextCheckpoint(t testing.TB) {
 	w := newIndexedWorld(t, 3, 900)
 	next := w.interruptCheckpoint(event.FileSidecar)
 	w.modifyFile(checkpointFile(1-next.Base), oneHalf(0, corrupt(30, 31)))
+	published := slices.Clone(w.disk.durable[checkpointFile(1-next.Base)])
 	w.start()
 	w.cutPowerAtWrite(event.FileSidecar)
+	if !bytes.Equal(w.disk.durable[checkpointFile(1-next.Base)], published) {
+		w.fatal("recovery has overwritten the published checkpoint")
+	}
 	w.modifyFile(next, oneHalf(0, corrupt(30, 31)))
 	w.reopenAndVerify()
 }

@@ -31,11 +31,14 @@ type world struct {
 	base         model
 	ops          []op
 	durableOps   int
+	latest       model // base after the first latestOps operations, or nil
+	latestOps    int
 	cookie       uint64
 	reads        map[uint64]Read
 	large        bool // use batches that fill the journal quickly
 	noTruncation bool // no truncations or deletions, so checkpoints are never aborted
 	appendMostly bool // three times as many appends per other operation
+	harsh        bool // timers run during disk operations, and a power loss treats data and metadata separately
 	torn         int  // torn direct writes that verify has accounted for
 }
 
@@ -185,13 +188,20 @@ func (w *world) start() {
 }
 
 // step completes one disk operation, or lets time pass, and ends the turn.
-func (w *world) step() {
-	w.now += event.Time(w.rng.Intn(200)) * event.Microsecond
-	if len(w.disk.inFlight) > 0 {
-		w.store.OnIO(w.disk.complete(w.now), &w.out)
-	} else {
-		w.now = max(w.now, min(w.store.NextDeadline(), w.now+event.Second))
+func (w *world) step() { w.stepUntil(w.now + event.Second) }
+
+// stepUntil is step, but an idle store waits no longer than until the given time.
+func (w *world) stepUntil(until event.Time) {
+	passed := event.Time(w.rng.Intn(200)) * event.Microsecond
+	w.now += passed
+	switch {
+	case len(w.disk.inFlight) == 0:
+		w.now = max(w.now, min(w.store.NextDeadline(), until+passed))
 		w.store.OnTick(w.now, &w.out)
+	case w.harsh && w.now >= w.store.NextDeadline() && w.rng.Intn(3) == 0:
+		w.store.OnTick(w.now, &w.out)
+	case !w.disk.delaysReads():
+		w.store.OnIO(w.disk.complete(w.now), &w.out)
 	}
 	w.turn()
 }
@@ -243,6 +253,10 @@ func (w *world) collectResults() {
 
 // do applies o to the store and records it in the model.
 func (w *world) do(o op) {
+	if *traceSteps {
+		w.t.Logf("%9d us %s: partition %d, offset %d, %d bytes", w.now/event.Microsecond, o.kind, o.tp.Partition, o.to,
+			len(o.batch))
+	}
 	p := w.store.Get(o.tp)
 	switch o.kind {
 	case "create":
@@ -282,7 +296,19 @@ func ignoreReads(reads map[uint64]Read, tp event.TP) map[uint64]Read {
 	return reads
 }
 
-func (w *world) model() model { return w.base.after(w.ops) }
+// model returns the state after all operations. In a harsh world, the caller must not modify it.
+func (w *world) model() model {
+	switch {
+	case !w.harsh:
+		return w.base.after(w.ops)
+	case w.latest == nil:
+		w.latest = w.base.after(w.ops)
+	case w.latestOps < len(w.ops):
+		w.latest = w.latest.after(w.ops[w.latestOps:])
+	}
+	w.latestOps = len(w.ops)
+	return w.latest
+}
 
 // batch returns a random batch of about size bytes that continues l.
 func (w *world) batch(l *modelLog, size int) record.Batch {
@@ -320,6 +346,9 @@ func (w *world) checkRead(r Read, d ReadDone) {
 	l := w.model()[r.TP]
 	if l == nil {
 		return
+	}
+	if d.Code == event.CodeKafkaStorageError && w.store.State() == ReadOnly {
+		return // The read was waiting for a write when the disk failed.
 	}
 	if d.Code == event.CodeNotLeaderOrFollower {
 		w.disk.probes["test/read-overtaken"]++
@@ -436,6 +465,7 @@ func parseBatches(t testing.TB, pieces [][]byte) (list []record.Batch) {
 // verify checks that the store matches a prefix of ops that includes all durable ones, and makes that the new base.
 func (w *world) verify() {
 	w.t.Helper()
+	defer func() { w.latest = nil }()
 	got := map[event.TP][]byte{}
 	for _, p := range w.store.Partitions() {
 		if code, reason := p.Offline(); code != 0 {
