@@ -209,7 +209,7 @@ func TestValidateDir_AnnouncedCheckpoint(t *testing.T) {
 		for i := range 2 {
 			generation := uint64(5 - i)
 			e.hard[i].value = HardState{Directory: directory, Generation: 4}
-			e.identity[i] = slot[identity]{value: identity{directory: directory, generation: generation}, save: generation}
+			e.identity[i] = slot[identity]{value: identity{directory, generation}, save: generation}
 			e.images[i].image = &image{directory: directory, generation: generation}
 		}
 		if c.slotLost {

@@ -10,8 +10,8 @@ import (
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
-// The hard state and the identity file each consist of two one-block slots with the same content. A save writes one slot
-// durably, then the other. It starts with the slot that recovery did not use, since that one may be torn and the
+// The hard state and the identity file each consist of two one-block slots with the same content. A save writes one
+// slot durably, then the other. It starts with the slot that recovery did not use, since that one may be torn and the
 // other may be the only good copy. One slot is therefore intact at all times.
 //
 //	hard-state         | slot 0: envelope, zeros | slot 1: envelope, zeros |

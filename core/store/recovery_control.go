@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// readControlFiles lists the store's directories and reads the control files: hard state, identity file and checkpoints.
+// readControlFiles lists the store's directories, and reads the hard state, the identity file and the checkpoints.
 func (r *recovery) readControlFiles(out *event.Buf) {
 	missing := checkpointCopy{err: format.ErrEmpty}
 	r.contents.images = [2]checkpointCopy{missing, missing}

@@ -55,7 +55,8 @@ func (r *recovery) sparesInput(e *event.Effect) bool {
 	case f == nil || f.Length() < f.neededOnDisk(): // The length of a short file is the evidence of its damage.
 		return false
 	case e.Op == event.OpWriteFile:
-		return e.Offset >= f.neededOnDisk() && !overlaps(r.directBlocks[e.File], byteRange{e.Offset, e.Offset + e.Length})
+		written := byteRange{e.Offset, e.Offset + e.Length}
+		return written.from >= f.neededOnDisk() && !overlaps(r.directBlocks[e.File], written)
 	}
 	return e.Op == event.OpCreateFile && !f.exists
 }

@@ -31,9 +31,9 @@ func (r *recovery) replayJournal(out *event.Buf) {
 func (r *recovery) replay(out *event.Buf) error {
 	out.Touch(len(r.entries))
 	for i := range r.entries {
-		if err := r.replayEntry(&r.entries[i], out); err != nil {
-			x := &r.entries[i]
-			return fmt.Errorf("frame %d: %v entry for partition %s-%d: %w", x.seq, x.Kind, x.TP.Topic, x.TP.Partition, err)
+		x := &r.entries[i]
+		if err := r.replayEntry(x, out); err != nil {
+			return fmt.Errorf("frame %d: %v entry for %s-%d: %w", x.seq, x.Kind, x.TP.Topic, x.TP.Partition, err)
 		}
 	}
 	return nil
