@@ -20,7 +20,8 @@ import (
 // A proof in the hard state may include the newest frame, which durableBound excludes. If exactly that frame is
 // corrupted before the next is written, the store refuses to open rather than silently dropping it.
 
-// isProven reports whether any future recovery will know that frame seq was durable.
+// isProven reports whether any future recovery will know that frame seq was durable. All replayed frames count, since
+// no file is cut or removed for them before recovery has published its checkpoint.
 func (hs *hardStateWriter) isProven(seq uint64) bool {
 	return hs.state == Opening || seq < max(hs.journal.Proven(), hs.durable.Super.Durable)
 }

@@ -71,6 +71,7 @@ func recoverySteps() []recoveryStep {
 		(*recovery).emptyOtherCheckpoint,
 		(*recovery).proveFrames,
 		(*recovery).removeStaleIndexes,
+		(*recovery).createSegments,
 		(*recovery).writeSegments,
 		(*recovery).publishCheckpoint,
 

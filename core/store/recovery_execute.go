@@ -123,32 +123,37 @@ func (r *recovery) removeFiles(files []event.File) {
 	forEach(r, files, maxSegmentOps, func(file event.File, out *event.Buf) { r.disk.remove(file, proceed, out) })
 }
 
+// createSegments creates the files that the plan writes to, if they are missing.
+func (r *recovery) createSegments(*event.Buf) {
+	forEach(r, r.plan.writes, maxSegmentOps, func(w segmentWrite, out *event.Buf) {
+		if !w.f.exists {
+			r.disk.create(r.pathOf(w.p, event.FileSegment, w.f), func(*event.Buf) {
+				w.p.hasDir, w.f.exists, w.f.dirSynced = true, true, true // The checkpoint syncs the directory.
+			}, out)
+		}
+	})
+}
+
 // writeSegments makes the writes of the plan, one at a time for each file.
 func (r *recovery) writeSegments(*event.Buf) {
 	forEach(r, r.plan.writes, maxSegmentOps, r.writeSegment)
 }
 
 func (r *recovery) writeSegment(w segmentWrite, out *event.Buf) {
-	p, f, file := w.p, w.f, r.pathOf(w.p, event.FileSegment, w.f)
-	switch {
-	case !f.exists:
-		r.disk.create(file, func(out *event.Buf) {
-			p.hasDir, f.exists, f.dirSynced = true, true, true // The checkpoint syncs the directory.
-			r.writeSegment(w, out)
-		}, out)
-	case len(w.blocks) > 0:
-		next := w.blocks[0]
-		memory := r.cfg.Alloc(int(next.to - next.from))
-		data, size := memory.Bytes[:next.to-next.from], min(next.to, f.Size())-next.from
-		f.copyBytes(data[:size], &p.tail, next.from)
-		clear(data[size:])
-		r.disk.write(file, next.from, data, false, func(out *event.Buf) {
-			out.Drop(memory)
-			f.Extend(next.to)
-			f.Overwrite(next.from, next.to)
-			r.writeSegment(segmentWrite{p, f, w.blocks[1:]}, out)
-		}, out)
+	if len(w.blocks) == 0 {
+		return
 	}
+	p, f, next := w.p, w.f, w.blocks[0]
+	memory := r.cfg.Alloc(int(next.to - next.from))
+	data, size := memory.Bytes[:next.to-next.from], min(next.to, f.Size())-next.from
+	f.copyBytes(data[:size], &p.tail, next.from)
+	clear(data[size:])
+	r.disk.write(r.pathOf(p, event.FileSegment, f), next.from, data, false, func(out *event.Buf) {
+		out.Drop(memory)
+		f.Extend(next.to)
+		f.Overwrite(next.from, next.to)
+		r.writeSegment(segmentWrite{p, f, w.blocks[1:]}, out)
+	}, out)
 }
 
 // publishCheckpoint syncs the segments, and publishes a checkpoint of the replayed logs. The same save of the hard
