@@ -130,7 +130,7 @@ func (v *validation) firstFrame() uint64 {
 }
 
 // coveredEntries returns how many entries of that frame the checkpoint covers for each partition. The counts add up,
-// because each starts anew when its partition is created.
+// because each starts at zero when its partition is created.
 func (v *validation) coveredEntries() map[event.TP]int32 {
 	covered := map[event.TP]int32{}
 	if v.image == nil {
