@@ -170,7 +170,8 @@ func (r tieredReplica) Read(from, to, bytes int64, then func([][]byte, producer.
 
 	receiver := &uploadRead{r.partition, then}
 	read := store.Read{
-		TP: r.partition.TP(), From: from, To: to, Bytes: bytes, Whole: true, Beyond: true, Cached: true, Background: true,
+		TP: r.partition.TP(), From: from, To: to, Bytes: bytes, Whole: true, Beyond: true,
+		Cached: true, Background: true,
 	}
 	done, now := s.readLog(read, receiver, 0, out)
 	if now {

@@ -65,7 +65,7 @@
 //
 //  1. The segment's index gives a position at or before the offset, and a cursor starts there (read_cursor.go).
 //  2. If the read cache lacks that position, the cursor starts a load of up to Config.MaxReadBytes, or waits for one
-//     that is in flight (read_cache_load.go). Bytes that are in retained chunks are gathered from those (retain_read.go).
+//     that is in flight (read_cache_load.go). It gathers any bytes that are in retained chunks (retain_read.go).
 //  3. The load verifies each batch's CRC and offsets, and the running checksum that proves the batches belong there
 //     (segment_verify.go). Its buffer then becomes a span of the cache.
 //  4. The result points into the spans and holds their buffers, so nothing is copied or verified again.

@@ -18,7 +18,7 @@ import (
 type indexCache struct {
 	*env
 
-	whole, windows indexList
+	whole, windows lruList[*cachedIndex]
 }
 
 // A window takes 1/windowsPerCache of the cache, but has at least minWindowEntries.
@@ -27,62 +27,19 @@ const (
 	minWindowEntries = 3
 )
 
-// indexList is a list of cached indexes in order of use.
-type indexList struct {
-	oldest, newest *cachedIndex
-	bytes          int64
-}
-
 // cachedIndex is the state of one segment in the indexCache.
 type cachedIndex struct {
-	list         *indexList // nil if the segment is in neither list
-	older, newer *cachedIndex
-	p            *Partition
-	f            *segmentFile
-	bytes        int64
-	wasRead      bool
-	readPos      int64 // start of the last read of the segment file
-}
-
-// push moves x to the end of l, with the given size.
-func (l *indexList) push(x *cachedIndex, bytes int64) {
-	x.unlink()
-	x.list, x.older, x.bytes = l, l.newest, bytes
-	if l.newest == nil {
-		l.oldest = x
-	} else {
-		l.newest.newer = x
-	}
-	l.newest = x
-	l.bytes += bytes
-}
-
-// unlink removes x from its list, if any.
-func (x *cachedIndex) unlink() {
-	l := x.list
-	if l == nil {
-		return
-	}
-	if x.older == nil {
-		l.oldest = x.newer
-	} else {
-		x.older.newer = x.newer
-	}
-	if x.newer == nil {
-		l.newest = x.older
-	} else {
-		x.newer.older = x.older
-	}
-	l.bytes -= x.bytes
-	x.list, x.older, x.newer = nil, nil, nil
+	lruEntry[*cachedIndex]
+	p       *Partition
+	f       *segmentFile
+	wasRead bool
+	readPos int64 // start of the last read of the segment file
 }
 
 // noteRead records a read of the segment file at byte pos.
 func (x *cachedIndex) noteRead(pos int64) {
 	x.wasRead, x.readPos = true, pos
-	if x.list != nil {
-		x.list.push(x, x.bytes)
-	}
+	x.touch()
 }
 
 // isIndexPinned reports whether a read, a save or a repair depends on the index entries of f.
@@ -93,12 +50,13 @@ func (p *Partition) isIndexPinned(f *segmentFile) bool {
 }
 
 // victim returns the least recently used index that is not pinned, or nil.
-func (l *indexList) victim() *cachedIndex {
-	x := l.oldest
-	for x != nil && x.p.isIndexPinned(x.f) {
-		x = x.newer
+func victim(l *lruList[*cachedIndex]) *cachedIndex {
+	for x := l.oldest; x != nil; x = x.newer {
+		if !x.item.p.isIndexPinned(x.item.f) {
+			return x.item
+		}
 	}
-	return x
+	return nil
 }
 
 // admit makes the index of f evictable after it was loaded or saved.
@@ -110,8 +68,8 @@ func (ic *indexCache) admit(p *Partition, f *segmentFile) {
 		return
 	}
 	x := &f.cachedIndex
-	x.p, x.f = p, f
-	ic.whole.push(x, int64(len(p.segment(f).Index.Entries))*indexEntrySize)
+	x.item, x.p, x.f = x, p, f
+	ic.whole.push(&x.lruEntry, int64(len(p.segment(f).Index.Entries))*indexEntrySize)
 }
 
 // evict enforces the limit. It runs between events, so an index stays loaded while its waiters are called.
@@ -119,10 +77,10 @@ func (ic *indexCache) evict(out *event.Buf) {
 	for ic.exceedsLimit() {
 		var x *cachedIndex
 		if ic.windows.bytes > ic.cfg.IndexBytes/2 {
-			x = ic.windows.victim()
+			x = victim(&ic.windows)
 		}
 		if x == nil {
-			x = ic.whole.victim()
+			x = victim(&ic.whole)
 		}
 		if x == nil {
 			return
@@ -148,7 +106,7 @@ func (ic *indexCache) shrink(x *cachedIndex, out *event.Buf) {
 	out.Hit("store/index-evicted")
 	if kept := index.Evict(saved, x.readPos, keep); kept > 0 {
 		out.Hit("store/index-window-kept")
-		ic.windows.push(x, int64(kept)*indexEntrySize)
+		ic.windows.push(&x.lruEntry, int64(kept)*indexEntrySize)
 	}
 }
 

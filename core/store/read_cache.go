@@ -20,7 +20,7 @@ type readCache struct {
 	*env
 
 	chunks          *chunkcache.Cache // takes its memory from the same limit
-	written, loaded spanList          // each in order of last use
+	written, loaded lruList[*span]    // each in order of last use
 	unread          int64             // bytes of the loaded spans that no reader has used yet
 	dropped         []*event.Buffer   // of removed spans, for evict to release
 	stats           CacheStats
@@ -44,55 +44,22 @@ const (
 
 // span is a cached range of a segment. It consists of whole batches that were appended or verified.
 type span struct {
-	file         *cachedFile
-	pos          int64
-	data         []byte
-	memory       *event.Buffer
-	list         *spanList
-	older, newer *span
-	usedAt       event.Time
-	unread       bool // counted in readCache.unread
-	dense        bool // known to have no empty batch
+	lruEntry[*span]
+	file   *cachedFile
+	pos    int64
+	data   []byte
+	memory *event.Buffer
+	usedAt event.Time
+	unread bool // counted in readCache.unread
+	dense  bool // known to have no empty batch
 }
 
-func (x *span) end() int64  { return x.pos + int64(len(x.data)) }
-func (x *span) cost() int64 { return int64(len(x.memory.Bytes)) + spanOverhead }
+func (x *span) end() int64 { return x.pos + int64(len(x.data)) }
 
 // batchAt returns the batch that starts at byte pos of the segment.
 func (x *span) batchAt(pos int64) record.Batch {
 	b := record.Batch(x.data[pos-x.pos:])
 	return b[:b.Size()]
-}
-
-// spanList is a list of spans in order of eviction.
-type spanList struct {
-	oldest, newest *span
-	bytes          int64
-}
-
-func (l *spanList) push(x *span) {
-	x.list, x.older, x.newer = l, l.newest, nil
-	if l.newest == nil {
-		l.oldest = x
-	} else {
-		l.newest.newer = x
-	}
-	l.newest = x
-	l.bytes += x.cost()
-}
-
-func (l *spanList) remove(x *span) {
-	if x.older == nil {
-		l.oldest = x.newer
-	} else {
-		x.older.newer = x.newer
-	}
-	if x.newer == nil {
-		l.newest = x.older
-	} else {
-		x.newer.older = x.older
-	}
-	l.bytes -= x.cost()
 }
 
 // cachedFile is the state of one segment in the readCache.
@@ -134,7 +101,7 @@ func (rc *readCache) isEnabled() bool { return rc.cfg.CacheBytes > 0 && rc.state
 func (rc *readCache) size() int64     { return rc.written.bytes + rc.loaded.bytes }
 
 // insert retains the first uncached part of data, which is whole batches at byte pos. It returns nil if there is none.
-func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte, memory *event.Buffer) *span {
+func (rc *readCache) insert(l *lruList[*span], cf *cachedFile, pos int64, data []byte, memory *event.Buffer) *span {
 	from, to := pos, pos+int64(len(data))
 	for x := cf.at(from); x != nil && from < to; x = cf.at(from) {
 		from = x.end()
@@ -149,7 +116,8 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 	}
 	x := &span{file: cf, pos: from, data: data[from-pos : to-pos], memory: memory, usedAt: rc.now}
 	cf.cache, cf.spans = rc, slices.Insert(cf.spans, cf.search(from), x)
-	l.push(x)
+	x.item = x
+	l.push(&x.lruEntry, int64(len(memory.Bytes))+spanOverhead)
 	rc.evictionDue = true
 	return x
 }
@@ -169,7 +137,7 @@ func (rc *readCache) keepLoaded(cf *cachedFile, l *load) int64 {
 		return 0
 	}
 	x.unread, x.dense = true, !l.hasEmpty
-	rc.unread += x.cost()
+	rc.unread += x.bytes
 	return int64(len(x.data))
 }
 
@@ -201,16 +169,13 @@ func (rc *readCache) noteServed(x *span, n int64) {
 	rc.stats.Served += uint64(n)
 	rc.markRead(x)
 	x.usedAt = rc.now
-	if l := x.list; l.newest != x {
-		l.remove(x)
-		l.push(x)
-	}
+	x.touch()
 }
 
 func (rc *readCache) markRead(x *span) {
 	if x.unread {
 		x.unread = false
-		rc.unread -= x.cost()
+		rc.unread -= x.bytes
 	}
 }
 
@@ -226,7 +191,7 @@ func (rc *readCache) releaseBelow(cf *cachedFile, pos int64) {
 
 func (rc *readCache) remove(x *span) {
 	rc.markRead(x)
-	x.list.remove(x)
+	x.unlink()
 	switch cf, i := x.file, x.file.search(x.pos); {
 	case len(cf.spans) == 1:
 		cf.spans = nil
@@ -244,7 +209,7 @@ func (rc *readCache) nextEviction() event.Time {
 		return 0
 	}
 	if x := rc.loaded.oldest; x != nil {
-		return min(x.usedAt+scanTimeout, rc.chunks.NextEviction())
+		return min(x.item.usedAt+scanTimeout, rc.chunks.NextEviction())
 	}
 	return rc.chunks.NextEviction()
 }
@@ -264,15 +229,15 @@ func (rc *readCache) evict(out *event.Buf) {
 		rc.chunks.Evict(rc.now, out)
 	}
 	limit = max(limit-rc.chunks.Bytes(), 0)
-	for rc.loaded.oldest != nil && rc.now >= rc.loaded.oldest.usedAt+scanTimeout {
-		rc.remove(rc.loaded.oldest)
+	for rc.loaded.oldest != nil && rc.now >= rc.loaded.oldest.item.usedAt+scanTimeout {
+		rc.remove(rc.loaded.oldest.item)
 	}
 	for rc.size() > limit {
 		out.Hit("store/cache-evicted")
 		if rc.loaded.bytes > limit/loadedShare {
-			rc.remove(rc.loaded.oldest)
+			rc.remove(rc.loaded.oldest.item)
 		} else {
-			rc.remove(rc.written.oldest)
+			rc.remove(rc.written.oldest.item)
 		}
 	}
 	for _, memory := range rc.dropped {

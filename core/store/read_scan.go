@@ -20,8 +20,8 @@ type scan struct {
 	from, next int64 // the offsets of its last read; equal while a read is in progress
 	base, pos  int64 // the segment and the position of the first byte that it still needs
 	bytes      int64 // that all its reads have returned
-	// rereads means that the current read starts inside the previous one. Share groups and HTTP readers do that, because
-	// they may use only a part of a result.
+	// rereads means that the current read starts inside the previous one. Share groups and HTTP readers do that,
+	// because they may use only a part of a result.
 	rereads bool
 	seenAt  event.Time
 }

@@ -146,8 +146,8 @@ func checkCachedReadsKeepLimits(t testing.TB) error {
 		}
 		d := w.readNow(r)
 		// A read from the disk ends at the last mark that fits.
-		got := slices.Concat(d.Batches...)
-		if d.Code != event.CodeNone || !bytes.HasPrefix(want, got) || int64(len(want)-len(got)) > 2*w.cfg.IndexInterval {
+		got, slack := slices.Concat(d.Batches...), 2*int(w.cfg.IndexInterval)
+		if d.Code != event.CodeNone || !bytes.HasPrefix(want, got) || len(got) < len(want)-slack {
 			return fmt.Errorf("%+v: got %s and %d bytes, want %d", r, d.Code, len(got), len(want))
 		}
 		d.Drop(&w.out)
