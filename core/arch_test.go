@@ -237,7 +237,7 @@ var policy = []row{
 		"github.com/dlclark/regexp2 github.com/go-json-experiment/json",
 		"schema formats are independent of the broker, and alone use their libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
-		"server/admin core/fair core/fetchsize core/acl", "github.com/twmb/franz-go",
+		"server/admin core/fair core/fetchsize core/acl", "github.com/twmb/franz-go github.com/tidwall/btree",
 		"the schema registry is a Kafka client"},
 	{"server/objectstore", "core/event server/retry", "github.com/minio/minio-go gopkg.in/ini.v1",
 		"object stores only execute requests, and alone use the S3 library"},

@@ -110,6 +110,9 @@ type Schema struct {
 // uncorrected.
 func (s *Schema) Matches(stored GUID) bool { return stored == s.GUID || stored == s.writtenGUID }
 
+// Digests returns the GUIDs that s matches.
+func (s *Schema) Digests() []GUID { return slices.Compact([]GUID{s.GUID, s.writtenGUID}) }
+
 // verdicts is what compilation found out about a schema that it accepted. The errors concern the schema's own text, and
 // not that of its references.
 type verdicts struct {

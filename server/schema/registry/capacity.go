@@ -59,7 +59,7 @@ func (s *state) shortage(
 			if err != nil {
 				return shortage, err
 			}
-			needed += max(int64(len(value))-s.live[c.entry].size, 0)
+			needed += max(int64(len(value))-s.live.get(c.entry).size, 0)
 		}
 	}
 	if needed > share.Room(principal, limit, s.bytes, held) {

@@ -20,7 +20,7 @@ func TestCapacity_ShareSurvivesRestart(t *testing.T) {
 			}
 		}
 		s.next = int64(len(log))
-		return s.index()
+		return s
 	}
 	fill := func(share fair.Share, principal string) int64 {
 		for {

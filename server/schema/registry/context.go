@@ -43,7 +43,7 @@ func (g *Registry) topicContext(topic string) string {
 
 // target returns the subject of which name is an alias, or else name. Aliases of aliases are not followed.
 func (s *state) target(name string) string {
-	if alias := s.subjects[name].Config.Alias; alias != "" && !isContext(name) {
+	if alias := s.subjects.get(name).Config.Alias; alias != "" && !isContext(name) {
 		return schema.Qualify(schema.ContextOf(name), alias)
 	}
 	return name
@@ -51,10 +51,10 @@ func (s *state) target(name string) string {
 
 // named returns the schemas of a context that have an ID or a GUID. Imports can give one GUID to several IDs.
 func (s *state) named(id schema.ID, context string) (found []*storedSchema) {
-	if stored := s.schemas[schemaEntry(context, id.Number)]; stored != nil {
+	if stored := s.schemas.get(schemaEntry(context, id.Number)); stored != nil {
 		return []*storedSchema{stored}
 	}
-	for _, stored := range s.guids[id.GUID] {
+	for _, stored := range s.find(guidTerm(id.GUID)) {
 		if stored.entry.Context == context {
 			found = append(found, stored)
 		}
@@ -70,8 +70,8 @@ func (c *call) candidates(subject string) (names []string) {
 	}
 	first := c.registry.topicContext(topicOf(subject))
 	names = append(names, first+subject)
-	for _, context := range c.st.contexts {
-		if _, exists := c.st.subjects[context+subject]; exists && context != first {
+	for _, context := range c.st.contexts() {
+		if _, exists := c.st.subjects.lookup(context + subject); exists && context != first {
 			names = append(names, context+subject)
 		}
 	}
@@ -92,7 +92,7 @@ func (c *call) locate(id schema.ID, hint string) (_ *storedSchema, subject strin
 		}
 	}
 	found := c.st.named(id, schema.ContextOf(names[0]))
-	found = append(found, c.st.guids[id.GUID]...) // a GUID is valid in all contexts
+	found = append(found, c.st.find(guidTerm(id.GUID))...) // a GUID is valid in all contexts
 	if i := slices.IndexFunc(found, c.seesSchema); i >= 0 {
 		return found[i], ""
 	}
@@ -120,13 +120,13 @@ func (c *call) searchContexts(find func(subject string) (version, error)) (use, 
 // listContexts shows a named context to those who may see one of its subjects, or delete it.
 func listContexts(c *call) (any, error) {
 	visible := map[string]bool{defaultContext: true}
-	for name := range c.st.subjects {
+	for name := range c.st.subjects.keys {
 		context := schema.ContextOf(name)
 		visible[context] = visible[context] || c.sees(name)
 	}
 	all, prefix := c.require(event.ACLAlterConfigs, defaultContext) == nil, c.param("contextPrefix")
 	var names []string
-	for _, context := range c.st.contexts {
+	for _, context := range c.st.contexts() {
 		if name := contextName(context); (all || visible[context]) && strings.HasPrefix(name, prefix) {
 			names = append(names, name)
 		}
@@ -137,13 +137,13 @@ func listContexts(c *call) (any, error) {
 // deleteContext forgets an empty context and its last ID. Its settings stay.
 func deleteContext(c *call) (any, error) {
 	context := schema.ContextNamed(c.PathValue("name"))
-	for e := range c.st.schemas {
+	for e := range c.st.schemas.keys {
 		if e.Context == context {
 			return nil, errorf(codeContextNotEmpty, "Context %s has schemas: delete its subjects permanently first.",
 				contextName(context))
 		}
 	}
-	if context != defaultContext && slices.Contains(c.st.contexts, context) {
+	if context != defaultContext && slices.Contains(c.st.contexts(), context) {
 		c.changes = []change{{entry: entry{Kind: kindLastID, Context: context}}}
 	}
 	return nil, nil

@@ -333,7 +333,7 @@ func (c *call) require(op event.ACLOperation, subject string) error {
 func (c *call) sees(subject string) bool { return c.require(event.ACLDescribe, subject) == nil }
 
 func (c *call) seesSchema(stored *storedSchema) bool {
-	return slices.ContainsFunc(c.st.uses[stored], func(u use) bool { return c.sees(u.subject) })
+	return c.st.hasUse(stored, func(u use) bool { return c.sees(u.subject) })
 }
 
 // checkFields refuses a body that has a field which T lacks. A misspelled ruleSet, for example, could otherwise leave

@@ -41,22 +41,24 @@ func (a *addition) is(stored *storedSchema) bool {
 
 // isTaken reports whether a GUID belongs to another schema.
 func (a *addition) isTaken(guid schema.GUID) bool {
-	return slices.ContainsFunc(a.st.guids[guid], func(stored *storedSchema) bool { return !a.is(stored) })
+	return slices.ContainsFunc(a.st.find(guidTerm(guid)), func(stored *storedSchema) bool { return !a.is(stored) })
 }
 
 // identify chooses the ID and the GUID.
 func (a *addition) identify() {
 	context := schema.ContextOf(a.Subject)
 	a.ID = 0
-	for e, stored := range a.st.schemas {
-		if e.Context == context && (a.ID == 0 || e.ID < a.ID) && a.is(stored) {
-			a.ID, a.GUID = e.ID, stored.GUID
+	for _, digest := range append(a.compiled.Digests(), schema.GUID{}) { // see storedSchema.Digest
+		for _, stored := range a.st.find(digestTerm(context, digest)) {
+			if (a.ID == 0 || stored.entry.ID < a.ID) && a.is(stored) {
+				a.ID, a.GUID = stored.entry.ID, stored.GUID
+			}
 		}
 	}
 	if a.ID != 0 {
 		return
 	}
-	a.ID, a.GUID = a.st.lastIDs[context]+1, a.DerivedGUID()
+	a.ID, a.GUID = a.st.lastIDs.get(context)+1, a.DerivedGUID()
 	if a.isTaken(a.GUID) {
 		identity, _ := json.Marshal([]any{a.compiled.GUID, a.Contract}) // strings and lists always marshal
 		sum := sha256.Sum256(identity)
@@ -73,7 +75,7 @@ func (a *addition) changes() (*storedSchema, []change, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	sub, added := a.st.subjects[a.Subject], version{a.Number, a.ID, a.Deleted}
+	sub, added := a.st.subjects.get(a.Subject), version{a.Number, a.ID, a.Deleted}
 	i, exists := slices.BinarySearch(numbers(sub.Versions), a.Number)
 	sub.Versions, sub.LastVersion = slices.Clone(sub.Versions), max(sub.LastVersion, a.Number)
 	switch {
@@ -98,7 +100,7 @@ func (a *addition) changes() (*storedSchema, []change, error) {
 func (a *addition) schemaChanges() (*storedSchema, []change, error) {
 	const taken = "%s belongs to another schema here: delete that permanently."
 	e := schemaEntry(schema.ContextOf(a.Subject), a.ID)
-	old, derived := a.st.schemas[e], a.DerivedGUID()
+	old, derived := a.st.schemas.get(e), a.DerivedGUID()
 	guid := cmp.Or(a.GUID, derived)
 	switch {
 	case old != nil && !a.is(old):
@@ -116,6 +118,6 @@ func (a *addition) schemaChanges() (*storedSchema, []change, error) {
 	}
 	stored := storedSchema{Definition: a.Definition, GUID: guid, Digest: a.compiled.GUID, entry: e}
 	stored.Text = a.compiled.Text // the GUID stays that of the text which the source has
-	lastID := change{entry{Kind: kindLastID, Context: e.Context}, max(a.st.lastIDs[e.Context], a.ID)}
+	lastID := change{entry{Kind: kindLastID, Context: e.Context}, max(a.st.lastIDs.get(e.Context), a.ID)}
 	return &stored, []change{{e, stored}, lastID}, nil
 }

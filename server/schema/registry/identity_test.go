@@ -24,7 +24,6 @@ func TestState_ReadsEarlierEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	st.index()
 	const settings = `{"compatibilityLevel":"FULL","normalize":true,"validateNewSchemas":false}`
 	if got := st.settings("s").String(); got != settings {
 		t.Errorf("got the settings %s", got)
@@ -38,7 +37,7 @@ func TestState_ReadsEarlierEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.identify()
-		if a.ID != int32(i+1) || i < len(guids) && (a.GUID != guids[i] || len(st.guids[a.GUID]) != 1) {
+		if a.ID != int32(i+1) || i < len(guids) && (a.GUID != guids[i] || len(st.find(guidTerm(a.GUID))) != 1) {
 			t.Errorf("%s: got ID %d and GUID %s", contract, a.ID, a.GUID)
 		}
 	}

@@ -21,7 +21,7 @@ func (g *Registry) Catalog(ctx context.Context) (*schema.Catalog, error) {
 		return nil, err
 	}
 	c := &schema.Catalog{Settings: map[string]schema.Settings{}}
-	for name, sub := range st.subjects {
+	for name, sub := range st.subjects.all {
 		c.Settings[name] = sub.Config
 		for _, v := range sub.Versions {
 			stored := st.schemaOf(name, v)
@@ -40,7 +40,7 @@ func (g *Registry) edit(ctx context.Context, name string, decide func(*state, su
 		return err
 	}
 	_, err := g.store.update(ctx, event.BrokerPrincipal, func(st *state) (any, []change, error) {
-		changes, err := decide(st, st.subjects[name])
+		changes, err := decide(st, st.subjects.get(name))
 		return nil, changes, err
 	})
 	return err
@@ -90,10 +90,11 @@ func (g *Registry) Remove(ctx context.Context, name string, number int) error {
 		if !exists {
 			return nil, nil
 		}
-		if found := st.referrers(name)[number]; len(found) > 0 {
+		if found := st.find(referenceTerm(name, number)); len(found) > 0 {
 			return nil, errorf(codeReferenced, "Schema %s references it here: delete that first.", found[0].name())
 		}
-		if stored := st.schemaOf(name, sub.Versions[i]); len(st.uses[stored]) == 1 {
+		isOther := func(u use) bool { return u != use{name, sub.Versions[i]} }
+		if stored := st.schemaOf(name, sub.Versions[i]); !st.hasUse(stored, isOther) {
 			changes = append(changes, change{entry: stored.entry})
 		}
 		sub.Versions = slices.Delete(slices.Clone(sub.Versions), i, i+1)

@@ -44,7 +44,7 @@ func (c *call) describeSchema(stored *storedSchema, u use) (r schemaResponse, er
 		GUID: stored.GUID,
 	}
 	if c.flag("fetchMaxId") {
-		r.MaxID = c.st.lastIDs[stored.entry.Context]
+		r.MaxID = c.st.lastIDs.get(stored.entry.Context)
 	}
 	if c.param("referenceFormat") == "qualified" {
 		r.Definition = stored.qualified()
@@ -107,7 +107,7 @@ func listSchemaIDs(c *call) (any, error) {
 	var guid schema.GUID
 	_ = guid.UnmarshalText([]byte(c.PathValue("guid"))) // no schema has the zero GUID
 	list := []any{}
-	for _, stored := range c.st.guids[guid] {
+	for _, stored := range c.st.find(guidTerm(guid)) {
 		if c.seesSchema(stored) {
 			list = append(list, map[string]any{"context": contextName(stored.entry.Context), "id": stored.entry.ID})
 		}
@@ -118,7 +118,7 @@ func listSchemaIDs(c *call) (any, error) {
 func (c *call) schemaUses() ([]use, error) {
 	stored, _, err := c.schemaInPath()
 	deleted := c.flag("deleted")
-	return slices.DeleteFunc(slices.Clone(c.st.uses[stored]), func(u use) bool {
+	return slices.DeleteFunc(slices.Collect(c.st.uses(stored)), func(u use) bool {
 		return u.Deleted && !deleted || !c.sees(u.subject)
 	}), err
 }
@@ -150,7 +150,7 @@ func (c *call) subjects(defaultPrefix string) []string {
 	}
 	prefix, anyContext := strings.CutPrefix(prefix, schema.AllContexts)
 	context, prefix := schema.SplitSubject(schema.Qualify(c.context, prefix))
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.st.subjects)), func(subject string) bool {
+	return slices.DeleteFunc(slices.Collect(c.st.subjects.keys), func(subject string) bool {
 		in, name := schema.SplitSubject(subject)
 		return name == "" || in != context && !anyContext || !strings.HasPrefix(name, prefix) || !c.sees(subject)
 	})
@@ -169,7 +169,7 @@ func getClusterID(c *call) (any, error) {
 func listSubjects(c *call) (any, error) {
 	deleted, only := c.flag("deleted"), c.flag("deletedOnly")
 	return page(c, slices.DeleteFunc(c.subjects(schema.AllContexts), func(name string) bool {
-		all := c.st.subjects[name].Versions
+		all := c.st.subjects.get(name).Versions
 		live := slices.ContainsFunc(all, func(v version) bool { return !v.Deleted })
 		return len(all) == 0 || live && only || !live && !deleted && !only
 	})), nil
@@ -214,7 +214,7 @@ func listSchemas(c *call) (any, error) {
 			return nil, err
 		}
 		r.Aliases = aliases[u.subject]
-		bytes += max(c.st.live[c.st.schemaOf(u.subject, u.version).entry].size, int64(len(r.Text)))
+		bytes += max(c.st.live.get(c.st.schemaOf(u.subject, u.version).entry).size, int64(len(r.Text)))
 		bytes += int64(len(r.Aliases)) * maxSubjectBytes
 		if bytes > maxListBytes {
 			return nil, errorf(codeNotPermitted, "The list exceeds %d bytes: use offset and limit.", maxListBytes)
@@ -238,7 +238,7 @@ func listVersions(c *call) (any, error) {
 		return nil, err
 	}
 	var list []int
-	for _, v := range c.st.subjects[c.subject].Versions {
+	for _, v := range c.st.subjects.get(c.subject).Versions {
 		switch {
 		case v.Deleted && negative:
 			list = append(list, -v.Number)
@@ -270,8 +270,8 @@ func listReferrers(c *call) (any, error) {
 	var ids []int32
 	deleted := c.flag("deleted")
 	counts := func(u use) bool { return (deleted || !u.Deleted) && c.sees(u.subject) }
-	for _, stored := range c.st.referrers(target.subject)[target.Number] {
-		if slices.ContainsFunc(c.st.uses[stored], counts) {
+	for _, stored := range c.st.find(referenceTerm(target.subject, target.Number)) {
+		if c.st.hasUse(stored, counts) {
 			ids = append(ids, stored.entry.ID)
 		}
 	}

@@ -32,7 +32,7 @@ var (
 
 // scopes returns the entries whose settings and modes apply to a subject or a context, from the innermost.
 func (s *state) scopes(name string) []subject {
-	return []subject{s.subjects[name], s.subjects[schema.ContextOf(name)], s.subjects[globalContext]}
+	return []subject{s.subjects.get(name), s.subjects.get(schema.ContextOf(name)), s.subjects.get(globalContext)}
 }
 
 // encloses reports whether scope is one of the scopes of a subject.
@@ -51,7 +51,7 @@ func (s *state) settings(name string) (e schema.Settings) {
 		e.Normalize = cmp.Or(e.Normalize, outer.Normalize)
 		e.ValidateNewSchemas = cmp.Or(e.ValidateNewSchemas, outer.ValidateNewSchemas)
 	}
-	e.Level, e.Alias = cmp.Or(e.Level, levels[0]), s.subjects[name].Config.Alias
+	e.Level, e.Alias = cmp.Or(e.Level, levels[0]), s.subjects.get(name).Config.Alias
 	return e
 }
 
@@ -77,7 +77,7 @@ func (c *call) writable() error {
 // build before commit f3f58026 has given versions stays usable.
 func (c *call) checkNotWildcard() error {
 	_, name := schema.SplitSubject(c.subject)
-	if strings.HasPrefix(name, schema.AllContexts) && len(c.st.subjects[c.subject].Versions) == 0 {
+	if strings.HasPrefix(name, schema.AllContexts) && len(c.st.subjects.get(c.subject).Versions) == 0 {
 		return errorf(codeInvalidSubject, "Subject '%s' stands for all contexts: name one, or use %s for the settings "+
 			"and the mode of all.", c.subject, globalContext)
 	}
@@ -85,7 +85,7 @@ func (c *call) checkNotWildcard() error {
 }
 
 func (c *call) changeSubject(name string, edit func(*subject)) {
-	sub := c.st.subjects[name]
+	sub := c.st.subjects.get(name)
 	edit(&sub)
 	c.changes = append(c.changes, putSubject(name, sub))
 }
@@ -95,7 +95,7 @@ func (c *call) hasDefaults() bool { return c.subject == defaultContext || c.subj
 
 // ownSettings returns what is set for the subject, with its effective level. If nothing is set, it fails with code.
 func (c *call) ownSettings(code int) (schema.Settings, error) {
-	own := c.st.subjects[c.subject].Config
+	own := c.st.subjects.get(c.subject).Config
 	if own == (schema.Settings{}) && !c.hasDefaults() {
 		return own, errorf(code, "Subject '%s' has no compatibility level of its own.", c.subject)
 	}
@@ -125,7 +125,7 @@ func putConfig(c *call) (any, error) {
 	if err := cmp.Or(c.decode(&req), checkFields[settingsBody](c.body, codeNotPermitted)); err != nil {
 		return nil, err
 	}
-	settings, err := overlay(c.st.subjects[c.subject].Config, req)
+	settings, err := overlay(c.st.subjects.get(c.subject).Config, req)
 	if err != nil {
 		return nil, errorf(codeNotPermitted, "A setting is not supported, or not with this value: %.300v. Correct it, "+
 			"or omit it.", err)
@@ -204,7 +204,7 @@ type modeBody struct {
 }
 
 func getMode(c *call) (any, error) {
-	own := c.st.subjects[c.subject].Mode
+	own := c.st.subjects.get(c.subject).Mode
 	switch {
 	case c.flag("defaultToGlobal"), own == "" && c.hasDefaults():
 		return modeBody{c.st.mode(c.subject)}, nil
@@ -224,7 +224,7 @@ func putMode(c *call) (any, error) {
 		return nil, errorf(codeInvalidMode, "Invalid mode: use %s, or DELETE to remove it.", strings.Join(modes, ", "))
 	}
 	if req.Mode == modeImport && c.st.mode(c.subject) != modeImport && !c.flag("force") {
-		for name, sub := range c.st.subjects {
+		for name, sub := range c.st.subjects.all {
 			if encloses(c.subject, name) && len(sub.Versions) > 0 {
 				return nil, errorf(codeNotPermitted, "Schemas are already registered: set force=true to import "+
 					"beside them.")
@@ -237,11 +237,11 @@ func putMode(c *call) (any, error) {
 
 // deleteMode also removes the modes of a context's subjects, if the parameter "recursive" is set.
 func deleteMode(c *call) (any, error) {
-	own, recursive := c.st.subjects[c.subject].Mode, c.flag("recursive")
+	own, recursive := c.st.subjects.get(c.subject).Mode, c.flag("recursive")
 	if own == "" && !c.hasDefaults() && !recursive {
 		return nil, errorf(codeSubjectNotFound, "Subject '%s' has no mode of its own.", c.subject)
 	}
-	for name, sub := range c.st.subjects {
+	for name, sub := range c.st.subjects.all {
 		if sub.Mode != "" && (name == c.subject || recursive && schema.ContextOf(name) == c.subject) {
 			c.changeSubject(name, func(s *subject) { s.Mode = "" })
 		}

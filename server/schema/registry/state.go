@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/schema"
@@ -106,65 +107,39 @@ type location struct {
 	offset, size int64
 }
 
-// state is the result of applying the log below an offset. It is immutable once it has been indexed.
+// state is the result of applying the log below an offset. It is immutable once the store has published it.
 type state struct {
 	topic      event.UUID
 	truncation event.Truncation // of the topic's last failback, which may have replaced records below next
 	next       int64
-	ownWrite   string           // the last successful write of this process
-	lastIDs    map[string]int32 // by context
-	schemas    map[entry]*storedSchema
-	subjects   map[string]subject // by full name
-	live       map[entry]location
+	ownWrite   string               // the last successful write of this process
+	lastIDs    table[string, int32] // by context
+	schemas    table[entry, *storedSchema]
+	subjects   table[string, subject] // by full name
+	live       table[entry, location]
 	garbage    map[string]int64 // offsets by key, of the records that need a tombstone
 
-	contexts []string                        // sorted, so the default one is first
-	guids    map[schema.GUID][]*storedSchema // sorted by context and ID
-	uses     map[*storedSchema][]use         // sorted by subject
-	bytes    int64
-	bytesBy  map[string]int64 // by the digest of the last writer
+	byTerm  table[termKey, *storedSchema]
+	byUse   table[useKey, use]
+	bytes   int64
+	bytesBy map[string]int64 // by the digest of the last writer
 }
 
 func newState() *state {
 	return &state{
-		schemas: map[entry]*storedSchema{}, subjects: map[string]subject{}, live: map[entry]location{},
-		garbage: map[string]int64{}, lastIDs: map[string]int32{}, contexts: []string{defaultContext},
+		lastIDs: newTable[string, int32](strings.Compare), schemas: newTable[entry, *storedSchema](compareEntries),
+		subjects: newTable[string, subject](strings.Compare), live: newTable[entry, location](compareEntries),
+		byTerm: newTable[termKey, *storedSchema](termKey.compare), byUse: newTable[useKey, use](useKey.compare),
+		garbage: map[string]int64{}, bytesBy: map[string]int64{},
 	}
 }
 
 func (s *state) clone() *state {
-	return &state{
-		topic: s.topic, next: s.next, ownWrite: s.ownWrite, lastIDs: maps.Clone(s.lastIDs),
-		schemas: maps.Clone(s.schemas), subjects: maps.Clone(s.subjects), live: maps.Clone(s.live),
-		garbage: maps.Clone(s.garbage), truncation: s.truncation,
-	}
-}
-
-func byContextAndID(a, b *storedSchema) int {
-	return cmp.Or(cmp.Compare(a.entry.Context, b.entry.Context), cmp.Compare(a.entry.ID, b.entry.ID))
-}
-
-func (s *state) index() *state {
-	s.contexts = slices.Compact(append([]string{defaultContext}, slices.Sorted(maps.Keys(s.lastIDs))...))
-	s.guids = make(map[schema.GUID][]*storedSchema, len(s.schemas))
-	for _, stored := range slices.SortedFunc(maps.Values(s.schemas), byContextAndID) {
-		for _, guid := range append([]schema.GUID{stored.GUID}, stored.FormerGUIDs...) {
-			s.guids[guid] = append(s.guids[guid], stored)
-		}
-	}
-	s.uses = make(map[*storedSchema][]use, len(s.schemas))
-	for _, name := range slices.Sorted(maps.Keys(s.subjects)) {
-		for _, v := range s.subjects[name].Versions {
-			stored := s.schemaOf(name, v)
-			s.uses[stored] = append(s.uses[stored], use{name, v})
-		}
-	}
-	s.bytesBy = map[string]int64{}
-	for _, at := range s.live {
-		s.bytesBy[at.writer] += at.size
-		s.bytes += at.size
-	}
-	return s
+	c := *s
+	c.lastIDs, c.schemas, c.subjects = s.lastIDs.clone(), s.schemas.clone(), s.subjects.clone()
+	c.live, c.byTerm, c.byUse = s.live.clone(), s.byTerm.clone(), s.byUse.clone()
+	c.garbage, c.bytesBy = maps.Clone(s.garbage), maps.Clone(s.bytesBy)
+	return &c
 }
 
 // apply applies a record. It returns the attempt that wrote it, if that succeeded.
@@ -176,7 +151,7 @@ func (s *state) apply(offset int64, key, value []byte) (write string, err error)
 	if k.Write == "" { // otherwise another application's record would get a tombstone, like a write that lost
 		return "", errors.New("its key has no write identifier")
 	}
-	old, exists := s.live[k.entry]
+	old, exists := s.live.lookup(k.entry)
 	switch {
 	case value == nil:
 		delete(s.garbage, string(key))
@@ -194,7 +169,10 @@ func (s *state) apply(offset int64, key, value []byte) (write string, err error)
 		if err := s.set(k.entry, value); err != nil {
 			return "", err
 		}
-		s.live[k.entry] = location{string(key), writerOf(k.Write), offset, int64(len(key) + len(value))}
+		at := location{string(key), writerOf(k.Write), offset, int64(len(key) + len(value))}
+		s.live.set(k.entry, at)
+		s.charge(old.writer, -old.size)
+		s.charge(at.writer, at.size)
 	}
 	if exists {
 		s.garbage[old.key] = old.offset
@@ -207,30 +185,42 @@ func (s *state) set(e entry, value []byte) error {
 	case kindLastID:
 		var id int32
 		err := json.Unmarshal(value, &id)
-		s.lastIDs[e.Context] = id
+		s.lastIDs.set(e.Context, id)
 		return err
 	case kindSchema:
 		stored, err := parseSchema(e, value)
-		s.schemas[e] = stored
+		s.setSchema(e, stored)
 		return err
 	case kindSubject:
 		var sub subject
 		err := json.Unmarshal(value, &sub)
-		s.subjects[e.Subject] = sub
+		s.indexUses(e.Subject, sub.Versions)
+		s.subjects.set(e.Subject, sub)
 		return err
 	}
 	return fmt.Errorf("unknown kind %q", e.Kind)
 }
 
 func (s *state) remove(e entry) {
-	delete(s.live, e)
+	old := s.live.get(e)
+	s.charge(old.writer, -old.size)
+	s.live.delete(e)
 	switch e.Kind {
 	case kindLastID:
-		delete(s.lastIDs, e.Context)
+		s.lastIDs.delete(e.Context)
 	case kindSchema:
-		delete(s.schemas, e)
+		s.setSchema(e, nil)
 	case kindSubject:
-		delete(s.subjects, e.Subject)
+		s.indexUses(e.Subject, nil)
+		s.subjects.delete(e.Subject)
+	}
+}
+
+func (s *state) charge(writer string, size int64) {
+	s.bytes += size
+	s.bytesBy[writer] += size
+	if s.bytesBy[writer] == 0 {
+		delete(s.bytesBy, writer)
 	}
 }
 
@@ -266,25 +256,12 @@ func putSubject(name string, s subject) change {
 }
 
 func (s *state) schemaOf(subject string, v version) *storedSchema {
-	return s.schemas[schemaEntry(schema.ContextOf(subject), v.ID)]
-}
-
-// usesUnder returns the versions of a subject that have a schema, which may be nil. The caller must not modify them.
-func (s *state) usesUnder(subject string, stored *storedSchema) []use {
-	uses := s.uses[stored]
-	first, _ := slices.BinarySearchFunc(uses, subject, func(u use, name string) int {
-		return cmp.Compare(u.subject, name)
-	})
-	end := first
-	for end < len(uses) && uses[end].subject == subject {
-		end++
-	}
-	return uses[first:end]
+	return s.schemas.get(schemaEntry(schema.ContextOf(subject), v.ID))
 }
 
 // versions returns a copy of a subject's versions, with or without the softly deleted ones.
 func (s *state) versions(name string, deleted bool) ([]version, error) {
-	all := slices.DeleteFunc(slices.Clone(s.subjects[name].Versions), func(v version) bool {
+	all := slices.DeleteFunc(slices.Clone(s.subjects.get(name).Versions), func(v version) bool {
 		return v.Deleted && !deleted
 	})
 	if len(all) == 0 {
@@ -313,17 +290,4 @@ func (s *state) resolve(r schema.Reference) (schema.Definition, error) {
 		return schema.Definition{}, err
 	}
 	return s.schemaOf(r.Subject, v).qualified(), nil
-}
-
-// referrers returns the schemas that reference each version of a subject, by context and ID.
-func (s *state) referrers(name string) map[int][]*storedSchema {
-	found := map[int][]*storedSchema{}
-	for _, stored := range slices.SortedFunc(maps.Values(s.schemas), byContextAndID) {
-		for _, r := range stored.References {
-			if schema.Qualify(stored.entry.Context, r.Subject) == name {
-				found[r.Version] = append(found[r.Version], stored)
-			}
-		}
-	}
-	return found
 }

@@ -31,7 +31,7 @@ func (l testLog) read(t *testing.T, s *state) map[string]string {
 		}
 	}
 	modes := map[string]string{}
-	for name, sub := range s.subjects {
+	for name, sub := range s.subjects.all {
 		modes[name] = sub.Mode
 	}
 	return modes

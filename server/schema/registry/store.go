@@ -120,7 +120,7 @@ func (s *store) read(ctx context.Context) error {
 		}
 		end = max(end, highWatermark)
 	}
-	s.current.Store(s.loading.index())
+	s.current.Store(s.loading)
 	s.loading = nil
 	return nil
 }

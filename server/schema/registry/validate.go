@@ -163,7 +163,7 @@ func (b *batchCheck) accept(st *state, p *partCheck, id schema.ID, payload schem
 		}
 	}
 	remedy := ""
-	if len(st.contexts) > 1 {
+	if len(st.contexts()) > 1 {
 		remedy = " (if it is in another context, set the topic's confluent.schema.validation.context.name)"
 	}
 	// The producer may not be allowed to see the schema, so the error does not reveal its record name.

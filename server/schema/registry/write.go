@@ -137,7 +137,7 @@ func register(c *call) (any, error) {
 		return nil, err
 	}
 	a := &addition{compiled: p.compiled, registry: c.registry, st: c.st}
-	a.Subject, a.Number, a.Definition = c.subject, c.st.subjects[c.subject].LastVersion+1, p.Definition
+	a.Subject, a.Number, a.Definition = c.subject, c.st.subjects.get(c.subject).LastVersion+1, p.Definition
 	if err := prepare(p, a); err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func register(c *call) (any, error) {
 // prepareImport takes the identifiers from the request. Without a number, it prefers the live version with that ID.
 func (c *call) prepareImport(p *proposal, a *addition) error {
 	a.ID, a.GUID = p.ID, p.GUID
-	for _, v := range c.st.subjects[c.subject].Versions {
+	for _, v := range c.st.subjects.get(c.subject).Versions {
 		if v.ID == p.ID && !v.Deleted {
 			a.Number = v.Number
 		}
@@ -235,11 +235,11 @@ func deleteVersion(c *call) (any, error) {
 
 // delete marks live versions as deleted, and removes deleted ones. Every schema that remains keeps its references.
 func (c *call) delete(targets []version) error {
-	selected, referrers := map[use]bool{}, c.st.referrers(c.subject)
+	selected := map[use]bool{}
 	for _, v := range targets {
 		selected[use{c.subject, v}] = true
 	}
-	sub := c.st.subjects[c.subject]
+	sub := c.st.subjects.get(c.subject)
 	var kept []version
 	for _, v := range sub.Versions {
 		if !selected[use{c.subject, v}] {
@@ -247,15 +247,15 @@ func (c *call) delete(targets []version) error {
 			continue
 		}
 		remains := func(u use) bool { return !selected[u] && (v.Deleted || !u.Deleted) }
-		for _, referrer := range referrers[v.Number] {
-			if slices.ContainsFunc(c.st.uses[referrer], remains) {
+		for _, referrer := range c.st.find(referenceTerm(c.subject, v.Number)) {
+			if c.st.hasUse(referrer, remains) {
 				return errorf(codeReferenced, "Schema %s references version %d of subject '%s': delete it first.",
 					referrer.name(), v.Number, c.subject)
 			}
 		}
 		if !v.Deleted {
 			kept = append(kept, version{v.Number, v.ID, true})
-		} else if stored := c.st.schemaOf(c.subject, v); !slices.ContainsFunc(c.st.uses[stored], remains) {
+		} else if stored := c.st.schemaOf(c.subject, v); !c.st.hasUse(stored, remains) {
 			c.changes = append(c.changes, change{entry: stored.entry})
 		}
 	}
