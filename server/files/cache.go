@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -23,12 +25,14 @@ type Handle struct {
 type cache struct {
 	mu    sync.Mutex
 	open  map[event.File]*Handle
+	byDir map[event.File]map[*Handle]bool
 	lru   *list.List // of *Handle, least recently used first
 	limit int
 }
 
 func (c *cache) init(limit int) {
 	c.open = make(map[event.File]*Handle)
+	c.byDir = make(map[event.File]map[*Handle]bool)
 	c.lru = list.New()
 	c.limit = limit
 }
@@ -75,9 +79,9 @@ func (d *Dir) ReleaseAsync(h *Handle) {
 	}
 }
 
-// Invalidate removes the matching files from the cache; each is closed once its users release it. Call it before
-// renaming or removing a path.
-func (d *Dir) Invalidate(match func(event.File) bool) { d.cache.invalidate(match) }
+// Invalidate removes f, or the files below it, from the cache; each is closed once its users release it. The zero File
+// is the data directory. Call it before renaming or removing a path.
+func (d *Dir) Invalidate(f event.File) { d.cache.invalidate(f) }
 
 // CloseIdle closes the less recently used half of the cached files, to free descriptors.
 func (d *Dir) CloseIdle() {
@@ -111,6 +115,11 @@ func (c *cache) add(h *Handle) *Handle {
 	h.refs = 2
 	h.elem = c.lru.PushBack(h)
 	c.open[h.file] = h
+	dir := h.file.Dir()
+	if c.byDir[dir] == nil {
+		c.byDir[dir] = map[*Handle]bool{}
+	}
+	c.byDir[dir][h] = true
 	cold := c.evict(c.limit)
 	c.mu.Unlock()
 	closeAll(cold)
@@ -136,6 +145,11 @@ func (c *cache) evict(limit int) []*Handle {
 func (c *cache) remove(h *Handle) {
 	c.lru.Remove(h.elem)
 	delete(c.open, h.file)
+	dir := h.file.Dir()
+	delete(c.byDir[dir], h)
+	if len(c.byDir[dir]) == 0 {
+		delete(c.byDir, dir)
+	}
 	h.elem = nil
 	h.refs--
 }
@@ -151,19 +165,37 @@ func (c *cache) unref(h *Handle) []*Handle {
 	return nil
 }
 
-func (c *cache) invalidate(match func(event.File) bool) {
+// invalidate searches only for the few directories that have subdirectories, because retention and the deletion of
+// topics call it for each segment and partition.
+func (c *cache) invalidate(f event.File) {
 	c.mu.Lock()
-	var unused []*Handle
-	for f, h := range c.open {
-		if match(f) {
-			c.remove(h)
-			if h.refs == 0 {
-				unused = append(unused, h)
+	found := slices.Collect(maps.Keys(c.byDir[f]))
+	switch f.Kind {
+	case event.FileNone, event.DirStore, event.DirTopics:
+		for dir, handles := range c.byDir {
+			if isBelow(dir, f) {
+				found = slices.AppendSeq(found, maps.Keys(handles))
 			}
+		}
+	default:
+		if h := c.open[f]; h != nil {
+			found = append(found, h)
+		}
+	}
+	var unused []*Handle
+	for _, h := range found {
+		c.remove(h)
+		if h.refs == 0 {
+			unused = append(unused, h)
 		}
 	}
 	c.mu.Unlock()
 	closeAll(unused)
+}
+
+// isBelow reports whether f is a descendant of outer.
+func isBelow(f, outer event.File) bool {
+	return f.Kind != event.FileNone && (f.Dir() == outer || isBelow(f.Dir(), outer))
 }
 
 // closeAll closes the handles. Errors are only logged, since a failed write or sync has already reported them.

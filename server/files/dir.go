@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
@@ -55,7 +54,7 @@ func Open(root string) (*Dir, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("write to data directory %s: %w%s", root, err, remedy(err)), d.Close())
 	}
-	d.cache.init(maxOpenFiles())
+	d.cache.init(baseCacheSize(descriptorLimit()))
 	return d, nil
 }
 
@@ -80,13 +79,16 @@ func createRoot(root string) error {
 
 // Close closes all unused handles and unlocks the directory.
 func (d *Dir) Close() error {
-	d.cache.invalidate(func(event.File) bool { return true })
+	d.Invalidate(event.File{})
 	d.closing.Wait()
 	return errors.Join(unix.Close(d.fd), d.lock.Close())
 }
 
-// ShareOpenFiles limits the handle cache to its share among n directories. Call it before the first Acquire.
-func (d *Dir) ShareOpenFiles(n int) { d.cache.limit /= n }
+// ShareOpenFiles sizes the handle cache for one of n directories of a broker with the given max.connections. Call it
+// before the first Acquire.
+func (d *Dir) ShareOpenFiles(n, connections int) {
+	d.cache.limit = cacheSize(descriptorLimit(), connections) / n
+}
 
 // Root returns the absolute path of the data directory.
 func (d *Dir) Root() string { return d.root }
@@ -141,45 +143,4 @@ func SyncPath(path string) error {
 		return err
 	}
 	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// reservedDescriptors are set aside for directory operations and listeners.
-const reservedDescriptors = 64
-
-// HTTPSockets returns how many connections the HTTP listener may accept, and how many it may open to other brokers.
-func HTTPSockets() (accepted, dialed int) {
-	return max(64, maxOpenFiles()/16), maxOpenFiles() / 8
-}
-
-// MaxConnections returns how many connections can be open while leaving enough descriptors for files. A failure to
-// open a file would be treated as a disk failure.
-func MaxConnections() int {
-	const least = 16
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return least // maxOpenFiles logs this error
-	}
-	left := min(limit.Cur, 1<<30) // the limit may be RLIM_INFINITY
-	accepted, dialed := HTTPSockets()
-	return max(int(left)-maxOpenFiles()-reservedDescriptors-accepted-dialed, least)
-}
-
-// maxCachedFiles is the size of the handle cache if the open file limit allows it.
-const maxCachedFiles = 16384
-
-// DescriptorsFor returns the open file limit that allows the given number of connections and a full handle cache.
-func DescriptorsFor(connections int) int {
-	const httpSockets = maxCachedFiles/16 + maxCachedFiles/8 // see HTTPSockets
-	return max(2*maxCachedFiles, connections+maxCachedFiles+reservedDescriptors+httpSockets)
-}
-
-// maxOpenFiles returns the size of the handle cache: half the open file limit, leaving the rest for connections.
-func maxOpenFiles() int {
-	const least = 64
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		slog.Warn("cannot read the open file limit (RLIMIT_NOFILE)", "assumed", least*2, "error", err)
-		return least
-	}
-	return int(min(max(limit.Cur/2, least), maxCachedFiles))
 }

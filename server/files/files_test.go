@@ -3,6 +3,7 @@ package files
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -282,7 +283,7 @@ func TestCache_AcquiredHandleSurvivesInvalidate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Invalidate(func(g event.File) bool { return g == f })
+	d.Invalidate(f)
 	if err := unix.Fstat(h.FD, &unix.Stat_t{}); err != nil {
 		t.Fatalf("descriptor closed while in use: %v", err)
 	}
@@ -319,7 +320,7 @@ func TestCache_NonBlockingAccess(t *testing.T) {
 		t.Fatalf("Cached = %v, want %v", same, h)
 	}
 	d.Release(h)
-	d.Invalidate(func(event.File) bool { return true })
+	d.Invalidate(event.File{})
 	if h := d.Cached(f); h != nil {
 		t.Error("Cached returned an invalidated handle")
 	}
@@ -446,4 +447,60 @@ func (d *Dir) OpenFiles() int {
 	d.cache.mu.Lock()
 	defer d.cache.mu.Unlock()
 	return len(d.cache.open)
+}
+
+func TestCache_InvalidatesTheContentsOfADirectory(t *testing.T) {
+	segment := event.File{Kind: event.FileSegment, Store: event.Shard0, Partition: 1}
+	sibling, other, chunk := segment, segment, event.File{Kind: event.FileChunk, Store: event.Shard0}
+	sibling.Base, other.Partition = 1, 2
+	for f, want := range map[event.File]int{
+		segment: 3, segment.Dir(): 2, segment.Dir().Dir(): 1, chunk.Dir(): 3, chunk.Dir().Dir(): 0,
+		{Kind: event.DirStore, Store: event.MetadataManager}: 4,
+	} {
+		d := open(t)
+		for _, cached := range []event.File{segment, sibling, other, chunk} {
+			if err := d.MakeParents(cached); err != nil {
+				t.Fatal(err)
+			}
+			h, err := d.Acquire(cached, true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			d.Release(h)
+		}
+		d.Invalidate(f)
+		if d.OpenFiles() != want || d.Cached(f) != nil {
+			t.Errorf("%s: %d files stay open, want %d", f.Path(), d.OpenFiles(), want)
+		}
+	}
+}
+
+func TestCacheSize_LeavesRoomForConnections(t *testing.T) {
+	for _, c := range []struct{ limit, connections, want int }{
+		{1024, 10_000, 512}, {32_768, 10_000, 16_384}, {131_072, 10_000, 65_536}, {131_072, 120_000, 16_384},
+		{1 << 20, 10_000, 524_288},
+	} {
+		if got := cacheSize(c.limit, c.connections); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
+// BenchmarkInvalidate caches and removes the file of one partition, beside those of other partitions.
+func BenchmarkInvalidate(b *testing.B) {
+	for _, cached := range []int{1 << 10, 1 << 19} {
+		b.Run(fmt.Sprint("files=", cached), func(b *testing.B) {
+			var c cache
+			c.init(cached + 1)
+			f := event.File{Kind: event.FileSegment}
+			for f.Partition = range int32(cached) {
+				c.add(&Handle{file: f}) // The reference that add returns keeps the descriptor from being closed.
+			}
+			f.Partition++
+			for b.Loop() {
+				c.add(&Handle{file: f})
+				c.invalidate(f.Dir())
+			}
+		})
+	}
 }

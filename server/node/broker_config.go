@@ -20,7 +20,6 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
@@ -81,9 +80,9 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.ShareBytes = s.config.Memory.Of(config.MemoryShareGroups)
 	c.MirrorBytes = s.config.Memory.Of(config.MemoryMirror)
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
-	c.Metadata.Alloc = s.buffers.Alloc
+	c.Metadata.Alloc = s.buffers[0].Alloc
 	for i := range c.Shards {
-		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers.Alloc, s.config.IndexCacheBytes
+		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers[i].Alloc, s.config.IndexCacheBytes
 		c.Shards[i].CheckpointAge = cmp.Or(event.Time(s.config.CheckpointAge), c.Shards[i].CheckpointAge)
 	}
 	c.Configs, c.Server = s.effectiveConfig(&c, advertised).Effective()
@@ -104,7 +103,7 @@ func (s *Server) effectiveConfig(c *broker.Config, advertised []config.Listener)
 	if strings.HasPrefix(s.disk.Name(), config.LoopUring) {
 		effective.Adjust(config.DiskLoop, config.LoopUring)
 	}
-	effective.Adjust(config.MaxConns, min(int64(files.MaxConnections()), s.config.Int64(config.MaxConns)))
+	effective.Adjust(config.MaxConns, min(int64(s.connectionDescriptors()), s.config.Int64(config.MaxConns)))
 	return &effective
 }
 

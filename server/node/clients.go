@@ -51,7 +51,7 @@ type queuedReply struct {
 }
 
 func newClients(limit, workers int, returnBuffers func([]*event.Buffer)) *clients {
-	cs := &clients{staticLimit: int64(limit), peers: peerLimits{descriptors: files.MaxConnections()}}
+	cs := &clients{staticLimit: int64(limit), peers: peerLimits{descriptors: files.MaxConnections(limit)}}
 	cs.byListener = make(map[*config.Security]int)
 	cs.limit.Store(int64(limit))
 	for range workers {

@@ -15,7 +15,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/certs"
-	"github.com/highwater-log/highwater/server/files"
 )
 
 const (
@@ -68,7 +67,8 @@ func (w *configWatcher) isRetryDue() bool { return !w.retryAt.IsZero() && time.N
 
 func (w *configWatcher) applyConnectionLimits(now *metadata.Settings) {
 	least := min(minDynamicConnections, w.static.Int64(metadata.MaxConnections))
-	w.server.clients.limit.Store(min(max(now.Int64(metadata.MaxConnections), least), int64(files.MaxConnections())))
+	most := int64(w.server.connectionDescriptors())
+	w.server.clients.limit.Store(min(max(now.Int64(metadata.MaxConnections), least), most))
 
 	if text := now.String(metadata.ConnectionOverrides); text != w.overridesText || w.isRetryDue() {
 		w.resolveOverrides(text)

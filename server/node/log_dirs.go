@@ -59,6 +59,7 @@ func (s *Server) openDirs(o *Options) (*logdirs.Set, error) {
 	return logdirs.Open(logdirs.Config{
 		Paths: s.config.DataDirs(), Metadata: s.config.MetadataDir, Node: event.NodeID(s.config.NodeID),
 		Member: s.hasOtherVoters(), Log: s.log, Known: o.KnownStores,
+		Connections:  int(s.config.Int64(config.MaxConns)),
 		KeepsFailing: o.Restart.Reopens.KeepsFailing(), RetryMetadata: o.Restart.RetryMetadata,
 	})
 }

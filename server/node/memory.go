@@ -91,7 +91,7 @@ func limitMemory(c *broker.Config, from *config.Config) {
 func (s *Server) governMemory(ownsRuntime bool) {
 	defer s.recoverFatal()
 	defer s.pressure.exceeded.Store(false)
-	g := memory.Governor{Budget: int64(s.config.Memory), Pool: s.buffers, OwnsRuntime: ownsRuntime}
+	g := memory.Governor{Budget: int64(s.config.Memory), Pools: s.buffers, OwnsRuntime: ownsRuntime}
 	sizes, sent := make([]int64, len(s.loops)), make([]int64, len(s.loops))
 	var previous int64
 	var warned time.Time

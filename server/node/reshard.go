@@ -52,6 +52,9 @@ func (s *Server) reshard(shards int, stop <-chan struct{}) error {
 		if err != nil {
 			return err
 		}
+		for i := range c.Shards {
+			c.Shards[i].Alloc = s.buffers[0].Alloc // One loop runs all stores, and releases their buffers.
+		}
 		m, err := broker.NewReshard(c, hard)
 		if err != nil {
 			return dataDirError("%v", err)
@@ -103,9 +106,9 @@ func (s *Server) runReshard(m *broker.Reshard, resumed bool, stop <-chan struct{
 	q := newQueue()
 	s.reshardQueue.Store(q)
 	l := &loop{
-		machine: t, disk: s.disk, buffers: s.buffers, clients: newConnGroup(s.returnBuffers), queue: q, trace: &trace{},
+		machine: t, disk: s.disk, buffers: s.buffers[0], clients: newConnGroup(s.returnBuffers), queue: q,
 		clock: newClock(), state: newRunState(1), stats: loopStats{counters: &metrics.Worker{}, unmonitored: true},
-		onPanic: s.recoverFatal, audit: auditLog{log: s.log},
+		trace: &trace{}, onPanic: s.recoverFatal, audit: auditLog{log: s.log},
 	}
 	l.loops = []*loop{l}
 	over := make(chan struct{})

@@ -24,7 +24,6 @@ import (
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/diagnostics/selfcheck"
-	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/files/logdirs"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -49,7 +48,7 @@ type Server struct {
 	dirs             *logdirs.Set
 	record           clusterRecord
 	broker           *broker.Broker // only for use after the loops have stopped
-	disk             diskloop.Loop
+	disk             *logdirs.Loops
 	disks            []watchedDisk
 	spaceCalls       sync.Map     // a *blocking.Call of statfs for each data directory
 	httpTLS          *certs.Store // may be nil
@@ -87,7 +86,7 @@ type Server struct {
 	listingRefused   atomic.Bool  // since the last search for slow readers
 	slowReaderClosed atomic.Int64 // monotonic time of the last such close, or 0
 	poolPolicy       fair.Policy
-	buffers          *memory.Pool
+	buffers          memory.Pools // indexed by worker
 	pressure         memoryPressure
 	apis             sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
 	peerAPIs         sync.Pool     // like apis, for the inter-broker listener
@@ -154,7 +153,6 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if err := s.listen(); err != nil {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
-	s.buffers = memory.New(memory.FreeLimit(int64(c.Memory)))
 	b, err := s.openBroker(o.Stop, &o.Restart)
 	if err != nil {
 		if s.disk != nil {
@@ -260,6 +258,7 @@ func (s *Server) openBroker(stop <-chan struct{}, restart *broker.Restart) (*bro
 	if err := s.fitMemory(shards); err != nil {
 		return nil, err
 	}
+	s.buffers = memory.NewPools(shards, memory.FreeLimit(int64(s.config.Memory)))
 	if err := s.dirs.Place(shards); err != nil {
 		return nil, err
 	}
@@ -270,7 +269,7 @@ func (s *Server) openBroker(stop <-chan struct{}, restart *broker.Restart) (*bro
 	if err := s.validateBeforeReshard(hard, shards, needsReshard); err != nil {
 		return nil, err
 	}
-	s.disk, err = s.dirs.OpenLoop(s.openDiskLoop)
+	s.disk, err = s.dirs.OpenLoops(s.openDiskLoop)
 	if err != nil {
 		return nil, err
 	}
@@ -303,8 +302,8 @@ func (s *Server) createLoops(b *broker.Broker) {
 	out := s.newOutbound()
 	for i, c := range workers {
 		s.loops = append(s.loops, &loop{
-			worker: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
-			trace: &trace{}, clock: s.clock, state: s.state,
+			worker: i, machine: c, disk: s.disk.ForWorker(i), buffers: s.buffers[i], clients: s.clients.groups[i],
+			queue: newQueue(), trace: &trace{}, clock: s.clock, state: s.state,
 			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: out,
 			responsePool: s.limits.Memory, currentImage: c.Image, objects: s.objects, onPanic: s.recoverFatal,
 			audit: auditLog{log: s.log, usage: &s.counters.Principals},
@@ -326,12 +325,17 @@ func (s *Server) createLoops(b *broker.Broker) {
 
 // maxConnections returns max.connections, reduced to fit the open file limit.
 func (s *Server) maxConnections() int {
-	limit, configured := files.MaxConnections(), int(s.config.Int64(config.MaxConns))
+	limit, configured := s.connectionDescriptors(), int(s.config.Int64(config.MaxConns))
 	if limit < configured {
 		s.log.Warn("max.connections reduced to fit the open file limit: raise ulimit -n", "connections", limit,
 			"configured", configured)
 	}
 	return min(limit, configured)
+}
+
+// connectionDescriptors returns how many connections the open file limit allows.
+func (s *Server) connectionDescriptors() int {
+	return files.MaxConnections(int(s.config.Int64(config.MaxConns)))
 }
 
 // run runs the event loops until the broker halts, then releases all resources.

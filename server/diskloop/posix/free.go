@@ -25,7 +25,7 @@ const maxPendingFrees = 256
 
 // remove unlinks f recursively. The blocks of large files are freed in the background.
 func (l *Loop) remove(f event.File) error {
-	l.dir.Invalidate(func(open event.File) bool { return within(open, f) })
+	l.dir.Invalidate(f)
 	root := l.dir.Path(f)
 	if f.Kind == event.FileReserve {
 		return os.RemoveAll(root) // its space is needed now

@@ -58,7 +58,7 @@ func TestShrink_TruncatesUnusedFile(t *testing.T) {
 	if err := reader.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r.dir.Invalidate(func(event.File) bool { return true })
+	r.dir.Invalidate(event.File{})
 	if !isLastDescriptor(file) {
 		var fs unix.Statfs_t
 		_ = unix.Fstatfs(int(file.Fd()), &fs)

@@ -31,19 +31,9 @@ func (l *Loop) create(f event.File) error {
 }
 
 func (l *Loop) rename(f, to event.File) error {
-	l.dir.Invalidate(func(open event.File) bool { return within(open, f) || within(open, to) })
+	l.dir.Invalidate(f)
+	l.dir.Invalidate(to)
 	return os.Rename(l.dir.Path(f), l.dir.Path(to))
-}
-
-// within reports whether f is outer or one of its descendants.
-func within(f, outer event.File) bool {
-	for f.Kind != event.FileNone {
-		if f == outer {
-			return true
-		}
-		f = f.Dir()
-	}
-	return false
 }
 
 func (l *Loop) stat(f event.File) (int64, error) {

@@ -23,6 +23,8 @@ type Config struct {
 	Member   bool // other voters have the metadata log
 	Log      *slog.Logger
 	Known    KnownStores // updated by the Set; may be nil
+	// Connections is max.connections, for which the caches of open files leave descriptors.
+	Connections int
 	// KeepsFailing and RetryMetadata come from the broker.Restart of the previous broker.
 	KeepsFailing, RetryMetadata bool
 }
@@ -100,7 +102,7 @@ func (s *Set) open(d *dir) (err error) {
 		d.files, err = files.Open(d.Path)
 	}
 	if err == nil {
-		d.files.ShareOpenFiles(len(s.dirs))
+		d.files.ShareOpenFiles(len(s.dirs), s.cfg.Connections)
 		err = d.scan()
 	}
 	_, inUse := errors.AsType[*files.InUse](err)

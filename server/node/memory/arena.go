@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sort"
 	"sync"
 	"unsafe"
 
@@ -27,7 +28,8 @@ const (
 // cache exceed vm.max_map_count. An arena is safe for concurrent use.
 type arena struct {
 	mu      sync.Mutex
-	regions []*region // blocks are cut from the last
+	regions []*region // ordered by address
+	last    *region   // the newest, from which blocks are cut
 }
 
 type region struct {
@@ -41,7 +43,7 @@ type region struct {
 func (a *arena) take(size int) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r := a.last()
+	r := a.last
 	if r == nil || len(r.bytes)-r.used < size {
 		if r != nil {
 			advise(r.bytes, platform.AdviseNoHugePages)
@@ -50,7 +52,7 @@ func (a *arena) take(size int) []byte {
 		}
 		r = &region{bytes: mapPages(max(size, regionBytes)), users: 1}
 		advise(r.bytes, platform.AdviseHugePages)
-		a.regions = append(a.regions, r)
+		a.regions, a.last = slices.Insert(a.regions, a.find(r.bytes)+1, r), r
 	}
 	b := r.bytes[r.used:][:size:size]
 	r.used = min(r.used+roundUp(size, os.Getpagesize()), len(r.bytes)) // or release could clear a neighbor
@@ -58,18 +60,16 @@ func (a *arena) take(size int) []byte {
 	return b
 }
 
-func (a *arena) last() *region {
-	if len(a.regions) == 0 {
-		return nil
-	}
-	return a.regions[len(a.regions)-1]
+// find returns the index of the last region that starts at b or before it, or -1. The caller holds mu.
+func (a *arena) find(b []byte) int {
+	return sort.Search(len(a.regions), func(i int) bool { return address(a.regions[i].bytes) > address(b) }) - 1
 }
 
 // prefault makes the next huge page resident. It returns false if enough are.
 func (a *arena) prefault() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r := a.last()
+	r := a.last
 	if r == nil {
 		return false
 	}
@@ -94,8 +94,8 @@ func (a *arena) release(b []byte) {
 	advise(b, unix.MADV_DONTNEED)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	i := slices.IndexFunc(a.regions, func(r *region) bool { return address(b)-address(r.bytes) < uintptr(r.used) })
-	if i < 0 {
+	i := a.find(b)
+	if i < 0 || address(b)-address(a.regions[i].bytes) >= uintptr(a.regions[i].used) {
 		invariant.Violated("ME-1: a block of %d bytes does not belong to this pool", len(b))
 	}
 	a.drop(a.regions[i])
@@ -107,7 +107,8 @@ func (a *arena) drop(r *region) {
 	if r.users > 0 {
 		return
 	}
-	a.regions = slices.DeleteFunc(a.regions, func(x *region) bool { return x == r })
+	i := a.find(r.bytes)
+	a.regions = slices.Delete(a.regions, i, i+1)
 	r.unmap()
 }
 
@@ -118,7 +119,7 @@ func (a *arena) close() {
 	for _, r := range a.regions {
 		r.unmap()
 	}
-	a.regions = nil
+	a.regions, a.last = nil, nil
 }
 
 func (r *region) unmap() {

@@ -60,3 +60,19 @@ func mappingFlags(t *testing.T, b []byte) string {
 	t.Fatalf("address %#x is not mapped", at)
 	return ""
 }
+
+// BenchmarkArena takes and releases a block beside mapped regions that are in use.
+func BenchmarkArena(b *testing.B) {
+	for _, gib := range []int{1, 1024} {
+		b.Run(fmt.Sprint("GiB=", gib), func(b *testing.B) {
+			var a arena
+			defer a.close()
+			for range gib << 30 / regionBytes {
+				a.take(regionBytes)
+			}
+			for b.Loop() {
+				a.release(a.take(page))
+			}
+		})
+	}
+}

@@ -1,5 +1,5 @@
 // Package memory is the core's buffer pool. Buffers are mapped outside the Go heap, aligned for direct I/O, and
-// reused after release. Its Governor keeps the process within a memory budget.
+// reused after release. Each worker has its own pool, and the Governor keeps the process within a memory budget.
 //
 //	core --Alloc--> free list of a size class --if empty--> arena, prefaulted in the background
 //	  |                     ^

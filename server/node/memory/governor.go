@@ -78,7 +78,7 @@ func Divide(total int64, sizes []int64) []int64 {
 // Governor measures the process and derives the limits that keep it within a budget. It is not safe for concurrent use.
 type Governor struct {
 	Budget int64
-	Pool   *Pool
+	Pools  Pools
 	// OwnsRuntime lets the governor steer the garbage collector, which affects the whole process.
 	OwnsRuntime bool
 
@@ -93,7 +93,7 @@ type Governor struct {
 func (g *Governor) Step(now time.Time, cached int64) (Usage, Limits) {
 	u := g.measure(cached)
 	limits := plan(g.Budget, u)
-	g.Pool.SetRoom(limits.Pool)
+	g.Pools.SetRoom(limits.Pool)
 	if !g.OwnsRuntime {
 		return u, limits
 	}
@@ -122,7 +122,7 @@ func (g *Governor) trimIfIdle(now time.Time, u Usage) {
 	case u.allocated-g.trimmedBytes > max(trimBytes, u.Live/4) || u.Free > trimBytes:
 		g.trimmedBytes, g.busyAt = u.allocated, now
 		go func() {
-			g.Pool.Trim(trimBytes / 2)
+			g.Pools.Trim(trimBytes / 2)
 			debug.FreeOSMemory()
 		}()
 	}
@@ -139,7 +139,7 @@ func (g *Governor) measure(cached int64) Usage {
 	}
 	metrics.Read(samples)
 	value := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
-	pool := g.Pool.Stats()
+	pool := g.Pools.Stats()
 	u := Usage{
 		Runtime: value(0) - value(1), Heap: value(2) + value(3), Live: value(4), allocated: value(5),
 		Used: pool.Used, Free: pool.Free, Cached: cached,
