@@ -285,7 +285,7 @@ var policy = []row{
 	{"server/http/*", "core/acl core/event core/fair core/metadata core/record net/kafka server/admin " +
 		"server/admin/* server/diagnostics server/diagnostics/finding server/http/* server/metrics server/sasl " +
 		"server/schema",
-		"github.com/twmb/franz-go github.com/go-json-experiment/json golang.org/x/text",
+		"github.com/twmb/franz-go github.com/go-json-experiment/json golang.org/x/text github.com/segmentio/asm",
 		"HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics",
 		"core/event core/metadata core/store core/shard core/log/tier core/broker core/mirror core/wire net/kafka " +

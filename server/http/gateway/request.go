@@ -118,18 +118,21 @@ func (r *Request) ReadBody() ([]byte, error) {
 	defer r.gateway.uploads.remove(r)
 	const firstBuffer, growth = 32 << 10, 8
 	var body []byte
+	var capacity int64
 	for release := func() {}; ; {
-		if len(body) == cap(body) {
-			capacity := min(size+1, int64(max(firstBuffer, growth*len(body))))
+		if int64(len(body)) == capacity {
+			capacity = min(size+1, int64(max(firstBuffer, growth*len(body))))
 			release()
 			var err error
 			release, err = r.Reserve(capacity)
 			if err != nil {
 				return nil, err
 			}
-			body = append(make([]byte, 0, capacity), body...)
+			larger := append(TakeBuffer(int(capacity)), body...)
+			GiveBuffer(body)
+			body = larger
 		}
-		n, err := r.Body.Read(body[len(body):cap(body)])
+		n, err := r.Body.Read(body[len(body):capacity])
 		body = body[:len(body)+n]
 		switch {
 		case r.revoked.Load(): // Otherwise a body that is held back could still be written.
@@ -153,12 +156,20 @@ const (
 	jsonValueBytes = 128
 )
 
-// ReadJSON decodes the body into v. It rejects unknown and repeated fields, and invalid Unicode.
+// A Scanner decodes its JSON faster than reflection does.
+type Scanner interface {
+	// Scan either has the result of ReadJSON and keeps no part of body, or changes nothing and returns false.
+	Scan(body []byte) bool
+}
+
+// ReadJSON decodes the body into v, which may be a Scanner. It rejects unknown and repeated fields, and invalid
+// Unicode.
 func (r *Request) ReadJSON(v any) error {
 	body, err := r.ReadBody()
 	if err != nil {
 		return err
 	}
+	defer GiveBuffer(body)
 	commas := bytes.Count(body, []byte{','}) // at least one for each further value
 	if _, err := r.Reserve(jsonValueBytes * int64(min(commas, maxJSONValues))); err != nil {
 		return err
@@ -170,6 +181,9 @@ func (r *Request) ReadJSON(v any) error {
 				return Invalidf("the body has too many JSON values: send less in each request")
 			}
 		}
+	}
+	if s, ok := v.(Scanner); ok && s.Scan(body) {
+		return nil
 	}
 	err = strictjson.Unmarshal(body, v, strictjson.RejectUnknownMembers(true))
 	if e, ok := errors.AsType[*strictjson.SemanticError](err); ok {
@@ -187,11 +201,16 @@ func WriteJSON(w http.ResponseWriter, status int, v any) error {
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Content-Length", strconv.Itoa(len(body)+1))
-	w.WriteHeader(status)
-	_, _ = w.Write(append(body, '\n')) // fails only if the client has disconnected
+	WriteEncoded(w, status, append(body, '\n'))
 	return nil
+}
+
+// WriteEncoded writes a response whose body is a line of JSON.
+func WriteEncoded(w http.ResponseWriter, status int, body []byte) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // fails only if the client has disconnected
 }
 
 // DateMs returns the timestamp for a record whose sender gave none. It allows for a clock that is behind, which would

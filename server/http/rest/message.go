@@ -1,18 +1,15 @@
 package rest
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/server/admin/logs"
 )
 
 // maxMessages limits a request or response, because tiny messages take far more memory than their bytes.
@@ -91,53 +88,4 @@ func (m *incoming) recordHeaders() (headers []record.Header) {
 		headers = append(headers, h)
 	}
 	return headers
-}
-
-// outgoing is a message that was read. KeyBytes and HeaderList are set only if Key and Headers would lose data.
-type outgoing struct {
-	Offset     int64              `json:"offset"`
-	Timestamp  int64              `json:"timestamp"`
-	Key        *string            `json:"key"`
-	KeyBytes   []byte             `json:"key_base64,omitempty"`
-	Value      []byte             `json:"value"`
-	Headers    map[string]*string `json:"headers"`
-	HeaderList []header           `json:"header_list,omitempty"`
-}
-
-// outgoingMemory estimates the bytes that r takes in a response. An empty header has only two bytes in the log.
-func outgoingMemory(r logs.Record) int {
-	const perMessage, perHeader = 256, 128
-	return len(r.Encoded) + perMessage + perHeader*r.HeaderCount
-}
-
-func newOutgoing(r logs.Record) outgoing {
-	m := outgoing{Offset: r.Offset, Timestamp: r.Timestamp, Value: bytes.Clone(r.Value), Headers: map[string]*string{}}
-	if utf8.Valid(r.Key) {
-		m.Key = text(r.Key)
-	} else {
-		m.KeyBytes = bytes.Clone(r.Key)
-	}
-	// A JSON object has no order, so Headers stands for the order of its names, as in recordHeaders.
-	var previous []byte
-	sorted := true
-	for key, value := range r.Headers() {
-		if utf8.Valid(value) {
-			m.Headers[string(key)] = text(value)
-		}
-		sorted = sorted && bytes.Compare(previous, key) <= 0
-		previous = key
-	}
-	if len(m.Headers) < r.HeaderCount || !sorted {
-		for key, value := range r.Headers() {
-			m.HeaderList = append(m.HeaderList, header{string(key), bytes.Clone(value)})
-		}
-	}
-	return m
-}
-
-func text(data []byte) *string {
-	if data == nil {
-		return nil
-	}
-	return new(string(data))
 }

@@ -26,7 +26,8 @@ type publication struct {
 	Acks     string      `json:"acks"`
 	Producer *producer   `json:"producer"`
 
-	count   int // of Messages, which are dropped once they are in batches
+	decoded []byte // from gateway.TakeBuffer, or nil; Messages may point into it
+	count   int    // of Messages, which are dropped once they are in batches
 	topic   *logs.Topic
 	batches map[int32]*batch
 
@@ -95,6 +96,7 @@ func (p *publication) expectsRejection(r *gateway.Request) bool {
 }
 
 func (p *publication) prepare(r *gateway.Request) (err error) {
+	defer func() { gateway.GiveBuffer(p.decoded) }()
 	switch err := r.ReadJSON(p); {
 	case err != nil:
 		return err
@@ -175,8 +177,7 @@ func (p *publication) keylessPartition() int32 {
 func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 	resp := struct {
 		*gateway.Error
-		Offsets  []placement `json:"offsets"`
-		Producer *producer   `json:"producer,omitempty"`
+		Offsets []placement `json:"offsets"`
 	}{Offsets: make([]placement, p.count)}
 	for _, partition := range slices.Sorted(maps.Keys(p.batches)) {
 		b := p.batches[partition]
@@ -202,8 +203,19 @@ func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 		resp.SetRetryAfter(w)
 		return gateway.WriteJSON(w, resp.Status, resp)
 	}
-	resp.Producer = p.Producer
-	return gateway.WriteJSON(w, http.StatusOK, resp)
+	const placementBytes = 48 // an estimate
+	body := appendPlacements(append(gateway.TakeBuffer(placementBytes*p.count), `{"offsets":`...), resp.Offsets)
+	if p.Producer != nil {
+		token, err := p.Producer.MarshalText()
+		if err != nil {
+			return err
+		}
+		body = appendText(append(body, `,"producer":`...), token)
+	}
+	body = append(body, "}\n"...)
+	gateway.WriteEncoded(w, http.StatusOK, body)
+	gateway.GiveBuffer(body)
+	return nil
 }
 
 // unknownOutcome returns the response for a batch that may have been written, and whose last attempt failed with e.

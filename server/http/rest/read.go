@@ -2,11 +2,11 @@ package rest
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -76,19 +76,23 @@ func (rd *reader) offsetAt(timestamp int64) int64 {
 	return found[rd.Topic.Name][rd.Partition]
 }
 
-// next returns the messages of one Fetch that waits until the given time at most.
-func (rd *reader) next(until time.Time) (messages []outgoing, err error) {
-	r, size, limit := rd.request, 0, min(rd.maxBytes, rd.request.ReadShare())
-	memory, memoryLimit := 0, min(maxReadMemory, r.ReadShare())
+// next returns what encode has appended for each message of one Fetch, which waits until the given time at most. The
+// caller passes the result to gateway.GiveBuffer.
+func (rd *reader) next(until time.Time, encode func([]byte, logs.Record) []byte) (out []byte, err error) {
+	r, count, size, limit := rd.request, 0, 0, min(rd.maxBytes, rd.request.ReadShare())
+	memory, memoryLimit, fetched := 0, min(maxReadMemory, r.ReadShare()), rd.Fetched
 	rd.release()
 	err = untilSettled(r, rd.Topic, func() error {
 		wait := min(time.Until(until), maxFetchWait)
 		return rd.Read(r.Context(), r.Kafka(), int32(limit), wait, func(record logs.Record) bool {
 			fits := size+len(record.Encoded) <= limit && memory+outgoingMemory(record) <= memoryLimit
-			if len(messages) == maxMessages || len(messages) > 0 && !fits {
+			if count == maxMessages || count > 0 && !fits {
 				return false
 			}
-			messages, size = append(messages, newOutgoing(record)), size+len(record.Encoded)
+			if count == 0 {
+				out = gateway.TakeBuffer(2 * min(rd.Fetched-fetched, limit))
+			}
+			out, count, size = encode(out, record), count+1, size+len(record.Encoded)
 			memory += outgoingMemory(record)
 			return true
 		})
@@ -101,7 +105,7 @@ func (rd *reader) next(until time.Time) (messages []outgoing, err error) {
 	if err == nil {
 		rd.release, err = r.Reserve(int64(memory))
 	}
-	return messages, err
+	return out, err
 }
 
 func poll(w http.ResponseWriter, r *gateway.Request) error {
@@ -113,22 +117,27 @@ func poll(w http.ResponseWriter, r *gateway.Request) error {
 	if err != nil {
 		return err
 	}
+	encode := func(body []byte, record logs.Record) []byte {
+		if len(body) == 0 {
+			body = fmt.Appendf(body, `{"partition":%d,"messages":[`, rd.Partition)
+		}
+		return append(appendMessage(body, record), ',')
+	}
 	for until := time.Now().Add(time.Duration(wait) * time.Millisecond); ; {
 		from := rd.Offset
-		messages, err := rd.next(until)
-		if len(messages) == 0 {
+		body, err := rd.next(until, encode)
+		if len(body) == 0 {
 			err = cmp.Or(r.CheckQuota(), err)
 		}
 		if err != nil {
 			return err
 		}
-		if len(messages) > 0 {
-			return gateway.WriteJSON(w, http.StatusOK, struct {
-				Partition     int32      `json:"partition"`
-				Messages      []outgoing `json:"messages"`
-				HighWatermark int64      `json:"high_watermark"`
-				NextOffset    int64      `json:"next_offset"`
-			}{rd.Partition, messages, rd.HighWatermark, rd.Offset})
+		if len(body) > 0 {
+			const end = `,"high_watermark":%d,"next_offset":%d}` + "\n"
+			body = fmt.Appendf(endList(body, ']'), end, rd.HighWatermark, rd.Offset)
+			gateway.WriteEncoded(w, http.StatusOK, body)
+			gateway.GiveBuffer(body)
+			return nil
 		}
 		// Skipping aborted records may outlast the wait, so that 204 normally means the end of the log.
 		if late := time.Since(until); late >= 0 && rd.Offset == from || late > maxFetchWait {
@@ -158,32 +167,33 @@ func stream(w http.ResponseWriter, r *gateway.Request) error {
 		return err
 	}
 	next, until := rd.Offset, time.Now().Add(time.Duration(duration)*time.Millisecond)
-	messages, err := rd.next(time.Now())
+	// The first ID lets a stream from the end resume without a gap, even before its first message.
+	start := appendPosition([]byte("retry: 1000\n"), "start", next)
+	encode := func(events []byte, record logs.Record) []byte {
+		next = record.Offset + 1
+		events = strconv.AppendInt(append(events, "id: "...), record.Offset, 10)
+		return append(appendMessage(append(events, "\ndata: "...), record), "\n\n"...)
+	}
+	events, err := rd.next(time.Now(), encode)
 	if err != nil {
 		return err
 	}
 	w.Header().Set("Content-Type", gateway.EventStream)
 	w.Header().Set("X-Accel-Buffering", "no")
-	// The first ID lets a stream from the end resume without a gap, even before its first message.
-	events := appendPosition([]byte("retry: 1000\n"), "start", next)
 	for err == nil || errors.Is(err, kerr.ThrottlingQuotaExceeded) { // the next Fetch waits for the quota
-		for i := range messages {
-			data, _ := json.Marshal(&messages[i]) // cannot fail
-			events = fmt.Appendf(events, "id: %d\ndata: %s\n\n", messages[i].Offset, data)
-			next = messages[i].Offset + 1
-		}
 		// Otherwise a reconnect would fail once retention has deleted the markers or aborted records that were skipped.
-		if len(messages) == 0 && next < rd.Offset {
+		if len(events) == 0 && next < rd.Offset {
 			events, next = appendPosition(events, "progress", rd.Offset), rd.Offset
 		}
+		events, start = slices.Insert(events, 0, start...), nil
 		if len(events) == 0 {
 			events = []byte(": keep-alive\n\n")
 		}
 		if !sendEvents(w, events) || r.Method == http.MethodHead || time.Now().After(until) {
 			return nil
 		}
-		events = nil
-		messages, err = rd.next(until)
+		gateway.GiveBuffer(events)
+		events, err = rd.next(until, encode)
 	}
 	if r.Context().Err() == nil {
 		sendEvents(w, gateway.Classify(err).Event())
