@@ -150,7 +150,7 @@ func (p *publication) assignPartitions() error {
 		}
 		b := p.batches[partition]
 		if b == nil {
-			b = &batch{err: errUnacknowledged}
+			b = &batch{err: errUnacknowledged, messages: make([]int, 0, len(p.Messages)/len(p.topic.Partitions))}
 			p.batches[partition] = b
 		}
 		b.messages, b.size = append(b.messages, i), b.size+len(m.KeyBytes)+len(m.Value.data)+16

@@ -11,16 +11,17 @@ import (
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
-// Scan implements gateway.Scanner. It accepts every valid body, except for a few unusual ways to write one.
+// Scan implements gateway.Scanner. It accepts all valid bodies but a few unusual ones, such as those with -0.
 func (p *publication) Scan(body []byte) bool {
 	s := scanner{rest: body, decoded: gateway.TakeBuffer(len(body) + 1)}
 	found := publication{Acks: p.Acks}
-	for name := range s.fields("messages", "acks", "producer") {
-		switch {
+	var seen uint
+	for more := s.open('{', '}'); more; more = s.next('}') {
+		switch name := s.field(&seen, "messages", "acks", "producer"); {
 		case name == "messages":
 			objects := min(bytes.Count(body, []byte("{")), bytes.Count(body, []byte(","))+1)
 			found.Messages = make(messageList, 0, min(objects, maxMessages))
-			for range s.elements('[', ']') {
+			for more := s.open('[', ']'); more; more = s.next(']') {
 				s.require(len(found.Messages) < maxMessages)
 				found.Messages = append(found.Messages, s.message())
 			}
@@ -42,7 +43,9 @@ func (p *publication) Scan(body []byte) bool {
 
 func (s *scanner) message() (m incoming) {
 	var key []byte
-	for name := range s.fields("value", "key", "headers", "partition", "timestamp", "key_base64", "header_list") {
+	var seen uint
+	for more := s.open('{', '}'); more; more = s.next('}') {
+		name := s.field(&seen, "value", "key", "headers", "partition", "timestamp", "key_base64", "header_list")
 		m.Value.present = m.Value.present || name == "value"
 		if s.null() {
 			continue
@@ -61,7 +64,7 @@ func (s *scanner) message() (m incoming) {
 		case "headers":
 			m.Headers = s.headers()
 		case "header_list":
-			for range s.elements('[', ']') {
+			for more := s.open('[', ']'); more; more = s.next(']') {
 				m.HeaderList = append(m.HeaderList, s.header())
 			}
 		}
@@ -75,7 +78,7 @@ func (s *scanner) message() (m incoming) {
 
 func (s *scanner) headers() map[string]*string {
 	headers := map[string]*string{}
-	for range s.elements('{', '}') {
+	for more := s.open('{', '}'); more; more = s.next('}') {
 		name := string(s.text())
 		_, repeated := headers[name]
 		s.require(!repeated && s.skip(':'))
@@ -88,8 +91,9 @@ func (s *scanner) headers() map[string]*string {
 }
 
 func (s *scanner) header() (h header) {
-	for name := range s.fields("key", "value") {
-		if name == "key" {
+	var seen uint
+	for more := s.open('{', '}'); more; more = s.next('}') {
+		if s.field(&seen, "key", "value") == "key" {
 			h.Key = string(s.text())
 		} else if !s.null() {
 			h.Value = s.base64()
@@ -134,31 +138,30 @@ func (s *scanner) null() (found bool) {
 	return found
 }
 
-// elements yields before each element of an array or object, which the caller consumes.
-func (s *scanner) elements(open, end byte) func(func() bool) {
-	return func(yield func() bool) {
-		s.require(s.skip(open))
-		for more := !s.skip(end); more && !s.failed && yield(); {
-			more = s.skip(',')
-			s.require(more || s.skip(end))
-		}
-	}
+// open consumes the start of an array or object, and reports whether an element follows.
+func (s *scanner) open(start, end byte) bool {
+	s.require(s.skip(start))
+	return !s.failed && !s.skip(end)
 }
 
-// fields yields the name of each field of an object, whose value the caller consumes. Each name may occur once.
-func (s *scanner) fields(names ...string) func(func(string) bool) {
-	return func(yield func(string) bool) {
-		seen := 0
-		for range s.elements('{', '}') {
-			name := s.text()
-			i := slices.IndexFunc(names, func(known string) bool { return known == string(name) })
-			s.require(i >= 0 && seen&(1<<i) == 0 && s.skip(':'))
-			if s.failed || !yield(names[i]) {
-				return
-			}
-			seen |= 1 << i
+// next consumes what follows an element, and reports whether there is another.
+func (s *scanner) next(end byte) bool {
+	more := s.skip(',')
+	s.require(more || s.skip(end))
+	return more
+}
+
+// field consumes the name of a field and its colon. seen has a bit for each of the names, which may occur only once.
+func (s *scanner) field(seen *uint, names ...string) string {
+	name := s.text()
+	for i, known := range names {
+		if known == string(name) && *seen&(1<<i) == 0 && s.skip(':') {
+			*seen |= 1 << i
+			return known
 		}
 	}
+	s.require(false)
+	return ""
 }
 
 // text consumes a string. The result may point into the body.
