@@ -11,13 +11,19 @@ import (
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
+var (
+	publicationFields = []string{"messages", "acks", "producer"}
+	messageFields     = []string{"value", "key", "headers", "partition", "timestamp", "key_base64", "header_list"}
+	headerFields      = []string{"key", "value"}
+)
+
 // Scan implements gateway.Scanner. It accepts all valid bodies but a few unusual ones, such as those with -0.
 func (p *publication) Scan(body []byte) bool {
 	s := scanner{rest: body, decoded: gateway.TakeBuffer(len(body) + 1)}
 	found := publication{Acks: p.Acks}
 	var seen uint
 	for more := s.open('{', '}'); more; more = s.next('}') {
-		switch name := s.field(&seen, "messages", "acks", "producer"); {
+		switch name := s.field(&seen, publicationFields); {
 		case name == "messages":
 			objects := min(bytes.Count(body, []byte("{")), bytes.Count(body, []byte(","))+1)
 			found.Messages = make(messageList, 0, min(objects, maxMessages))
@@ -45,7 +51,7 @@ func (s *scanner) message() (m incoming) {
 	var key []byte
 	var seen uint
 	for more := s.open('{', '}'); more; more = s.next('}') {
-		name := s.field(&seen, "value", "key", "headers", "partition", "timestamp", "key_base64", "header_list")
+		name := s.field(&seen, messageFields)
 		m.Value.present = m.Value.present || name == "value"
 		if s.null() {
 			continue
@@ -93,7 +99,7 @@ func (s *scanner) headers() map[string]*string {
 func (s *scanner) header() (h header) {
 	var seen uint
 	for more := s.open('{', '}'); more; more = s.next('}') {
-		if s.field(&seen, "key", "value") == "key" {
+		if s.field(&seen, headerFields) == "key" {
 			h.Key = string(s.text())
 		} else if !s.null() {
 			h.Value = s.base64()
@@ -152,7 +158,7 @@ func (s *scanner) next(end byte) bool {
 }
 
 // field consumes the name of a field and its colon. seen has a bit for each of the names, which may occur only once.
-func (s *scanner) field(seen *uint, names ...string) string {
+func (s *scanner) field(seen *uint, names []string) string {
 	name := s.text()
 	for i, known := range names {
 		if known == string(name) && *seen&(1<<i) == 0 && s.skip(':') {
