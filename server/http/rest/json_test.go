@@ -39,7 +39,8 @@ func scanAgrees(t rapid.TB, body []byte) (accepted bool) {
 
 var validBodies = []string{
 	`{"messages":[{"value":"` + strings.Repeat("aGV/bG+8", 20) + `YQ==","key":"k"},{"value":null,"key":""}]}`,
-	` { "acks" : "1", "messages" : [ { "value" : "a\/8=", "key" : "\u00e9\"é\ud83d\ude00" , "partition" : 10 } ] }` + "\n",
+	` { "acks" : "1", "messages" : [ { "value" : "a\/8=", ` +
+		`"key" : "\u00e9\"é\ud83d\ude00" , "partition" : 10 } ] }` + "\n",
 	`{"messages":[{"value":"","key":null,"key_base64":"/w==","timestamp":0,"headers":{"a":null,"b":"c\n"}}]}`,
 	`{"messages":[{"value":"","headers":{},"header_list":[{"key":"h","value":"/w=="},{"value":null},{}]}],` +
 		`"producer":"eyJpIjoxLCJlIjowfQ"}`,

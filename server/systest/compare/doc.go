@@ -5,7 +5,7 @@
 //	make system SUITE=compare RUN=Restart             those that match
 //	make system SUITE=compare RUN=Restart/highwater   one side only
 //
-// The directory scripts has the benchmarks of Highwater alone. docs/benchmarks/README.md describes them.
+// The directory scripts has further benchmarks. docs/benchmarks/README.md describes them.
 //
 // To add one, write a test that calls both; see TestRestart.
 package compare
