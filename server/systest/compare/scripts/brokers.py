@@ -17,7 +17,6 @@ from typing import Any
 
 PORT = int(os.environ.get("PORT", "23800"))
 ADDRESS = f"127.0.0.1:{PORT}"
-HTTP_PORT = PORT + 200
 KAFKA = "kafka"
 # Without these settings, kcat pauses for seconds whenever its queue is full.
 KCAT_READ = (
@@ -52,7 +51,7 @@ class Broker:
 
     def __init__(self, system: str, client: str, work: Path, settings: Iterable[str], tls: bool, port: int) -> None:
         self.system, self.is_kafka, self.client, self.work = system, system == KAFKA, client, work
-        self.port, self.address = port, f"127.0.0.1:{port}"
+        self.port, self.http_port, self.address = port, port + 200, f"127.0.0.1:{port}"
         self.client_settings: dict[str, str] = {}  # for librdkafka
         config, listener = work / "server.properties", "SSL" if tls else "PLAINTEXT"
         lines = ["group.initial.rebalance.delay.ms=0", *(setting.format(work=work) for setting in settings)]
@@ -88,7 +87,7 @@ class Broker:
         else:
             self.command = (
                 f"{system} serve --config {config} --data {work}/data --listen {listener}://{self.address} "
-                f"--http 127.0.0.1:{port + HTTP_PORT - PORT}"
+                f"--http 127.0.0.1:{self.http_port}"
             )
         (work / "tier").mkdir()  # for remote.storage.url
         config.write_text("\n".join(lines))

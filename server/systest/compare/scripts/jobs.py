@@ -21,23 +21,10 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
+from brokers import ADDRESS, KAFKA, KCAT_READ, PORT, Broker, Figures, compare, parse_arguments, running, shell
 from confluent_kafka import Consumer, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from confluent_kafka.cimpl import NewTopic
-
-from brokers import (
-    ADDRESS,
-    HTTP_PORT,
-    KAFKA,
-    KCAT_READ,
-    PORT,
-    Broker,
-    Figures,
-    compare,
-    parse_arguments,
-    running,
-    shell,
-)
 
 CONFIG = {"bootstrap.servers": ADDRESS, "log_level": "0"}
 
@@ -70,7 +57,7 @@ class Jobs:
         self.count, self.prefix = self.size(1_000_000), uuid.uuid4().hex[:6]
         self.admin = AdminClient({**CONFIG, **broker.client_settings})
         self.kcat_flags = " ".join(f"-X {key}={value}" for key, value in broker.client_settings.items())
-        self.web = http.client.HTTPConnection("127.0.0.1", HTTP_PORT, timeout=300)
+        self.web = http.client.HTTPConnection("127.0.0.1", broker.http_port, timeout=300)
 
     def size(self, usual: int) -> int:
         return max(1, int(usual * self.scale))
