@@ -12,6 +12,9 @@ import (
 // ElectUnclean gives each leaderless partition with unclean.leader.election.enable=true its first active replica as
 // leader. notices describes the elections for the operator.
 func (c *Controller) ElectUnclean(im *metadata.Image) (records []metadata.Record, notices []string) {
+	if im.LeaderlessCount() == 0 { // Otherwise each change of the metadata would cost a pass over all topics.
+		return nil, nil
+	}
 	settings, minISR := c.cfg.Settings.At(im, c.cfg.Node), im.MinISR()
 	for t := range im.Topics() {
 		allowed := settings.AllowsUncleanElection(im, t)

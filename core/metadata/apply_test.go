@@ -203,6 +203,17 @@ func TestImage_NeverChanges(t *testing.T) {
 			if dump(im) != dump(draft) {
 				t.Fatalf("one edit of many records differs from many edits of one:\n%s\n%s", dump(im), dump(draft))
 			}
+			leaderless := 0
+			for topic := range im.StoredTopics() {
+				for p := range topic.Partitions() {
+					if p.Leader == NoLeader {
+						leaderless++
+					}
+				}
+			}
+			if im.LeaderlessCount() != leaderless {
+				t.Fatalf("the image counts %d of %d partitions without a leader", im.LeaderlessCount(), leaderless)
+			}
 			old = append(old, snapshot{im, dump(im)})
 			for i, s := range old {
 				if got := dump(s.im); got != s.want {

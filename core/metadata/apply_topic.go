@@ -41,6 +41,16 @@ func (e *Edit) putPartition(t *Topic, p *Partition) {
 	e.touched = append(e.touched, event.TP{Topic: t.ID, Partition: p.Number})
 }
 
+// countPartition adds n to each of the image's counts that includes p.
+func (e *Edit) countPartition(p *Partition, n int) {
+	if p.IsHealing() {
+		e.im.healingMoves += n
+	}
+	if p.Leader == NoLeader {
+		e.im.leaderless += n
+	}
+}
+
 func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 	t := e.im.StoredTopic(r.Topic)
 	if t == nil {
@@ -48,7 +58,7 @@ func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 	}
 	for p := range t.Partitions() {
 		e.removed = append(e.removed, event.TP{Topic: t.ID, Partition: p.Number})
-		e.countHealing(p, -1)
+		e.countPartition(p, -1)
 		if p.Tier.Version > 0 {
 			e.im.purges.put(e.token, t.RemoteID(), t.RemoteID())
 		}
@@ -105,7 +115,7 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 	if err := p.check(); err != nil {
 		return fmt.Errorf("partition %d of topic %q: %w", r.Partition, t.Name, err)
 	}
-	e.countHealing(p, 1)
+	e.countPartition(p, 1)
 	e.im.partitions++
 	e.putPartition(t, p)
 	return nil
@@ -144,8 +154,8 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	if err := p.check(); err != nil {
 		return fmt.Errorf("change of partition %d of topic %q: %w", r.Partition, t.Name, err)
 	}
-	e.countHealing(old, -1)
-	e.countHealing(&p, 1)
+	e.countPartition(old, -1)
+	e.countPartition(&p, 1)
 	e.putPartition(t, &p)
 	return nil
 }

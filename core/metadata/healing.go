@@ -97,13 +97,6 @@ func (p *Partition) IsHealing() bool { return p.Cause != event.MoveRequested }
 // HealingMoves counts the partitions for which IsHealing is true.
 func (im *Image) HealingMoves() int { return im.healingMoves }
 
-// countHealing adds n to the image's count of moves if p is one.
-func (e *Edit) countHealing(p *Partition, n int) {
-	if p != nil && p.IsHealing() {
-		e.im.healingMoves += n
-	}
-}
-
 // slowReplicas returns the replicas that the leader keeps out of the ISR if it can spare them. A reassignment has none,
 // because it completes only when all its replicas are in the ISR.
 func (im *Image) slowReplicas(p *Partition) (nodes []event.NodeID) {

@@ -26,6 +26,7 @@ type Image struct {
 
 	partitions   int // of all stored topics
 	healingMoves int // partitions for which IsHealing is true
+	leaderless   int // partitions without a leader
 	quorumGoal   event.QuorumGoal
 	copies       int // stored topics that have an origin
 
@@ -229,6 +230,9 @@ func (im *Image) TopicCount() int { return im.names.count }
 
 // PartitionCount counts the partitions of all stored topics, including those in the trash.
 func (im *Image) PartitionCount() int { return im.partitions }
+
+// LeaderlessCount returns the number of partitions without a leader, including those of deleted topics.
+func (im *Image) LeaderlessCount() int { return im.leaderless }
 
 // Partition returns tp's topic and partition. Each is nil if it does not exist.
 func (im *Image) Partition(tp event.TP) (*Topic, *Partition) {
