@@ -34,6 +34,12 @@ func BenchmarkPools(b *testing.B) {
 			b.Run(fmt.Sprintf("workers=%d/pools=%d", workers, n), func(b *testing.B) {
 				pools := NewPools(n, 1<<30)
 				defer pools.Close()
+				for _, p := range pools {
+					p.Release(p.Alloc(page))
+					for p.arena.prefault() {
+					}
+				}
+				b.ResetTimer()
 				var running sync.WaitGroup
 				for i := range workers {
 					running.Go(func() {

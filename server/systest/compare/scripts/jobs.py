@@ -140,8 +140,9 @@ class Jobs:
         for _ in range(100):
             self.admin.list_topics()
         yield "metadata of all topics"
-        for deletion in self.admin.delete_topics(names, request_timeout=300).values():
-            deletion.result()
+        for first in range(0, len(names), 500):  # Highwater limits the topics in a request.
+            for deletion in self.admin.delete_topics(names[first : first + 500], request_timeout=300).values():
+                deletion.result()
         yield "delete those topics"
 
     def share(self) -> Group:
