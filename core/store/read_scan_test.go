@@ -94,11 +94,10 @@ func TestScan_ReadsAheadAfterItsFirstRead(t *testing.T) {
 	r := Read{TP: testTP(0), From: w.model()[testTP(0)].batches[10].BaseOffset(), To: l.End(), Bytes: 8 << 10}
 	r.Cached = true
 	for i := 0; r.From < l.End()-100; i++ {
-		var d ReadDone
-		if now := true; i < 2 {
-			d = w.readNow(r)
-		} else if d, now = w.store.Read(r, &w.out); !now {
-			t.Fatalf("read %d, at offset %d, waits for the disk", i, r.From)
+		began := w.now
+		d := w.readNow(r)
+		if i >= 2 && w.now > began {
+			t.Fatalf("read %d, at offset %d, has waited for the disk", i, r.From)
 		}
 		batches := parseBatches(t, d.Batches)
 		r.From = batches[len(batches)-1].NextOffset()
