@@ -40,6 +40,8 @@ func (h blockFault) inject(w *world) bool {
 			for i := 0; i < len(b); i += 512 {
 				b[i+17%len(b[i:])] ^= 0x40
 			}
+		case "flipped":
+			b[0] ^= 1
 		case "zero":
 			clear(b)
 		case "truncated":

@@ -80,7 +80,7 @@
 // Second, it executes the plan (recovery_execute.go). It syncs what it has read, since after a process crash that may
 // be only in the page cache. It writes the blocks, syncs again, and publishes a checkpoint. The save of the hard state
 // that does so also starts a new journal incarnation, which invalidates the old frames. After a crash before that
-// save, the next recovery finds the same input and arrives at the same logs.
+// save, the next recovery finds the same input and keeps the same acknowledged records.
 //
 // Third, it removes the files that no log has, and starts the journal. Only the Ready store truncates segments and
 // removes the directories of deleted partitions.

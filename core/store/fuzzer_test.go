@@ -59,12 +59,13 @@ func TestFuzzStore(t *testing.T) {
 // fuzzer is a world that uses all features of the store.
 type fuzzer struct {
 	*world
-	logs        int
-	operations  []operation // each as often as its weight
-	largeOneIn  int         // the share of batches that may exceed a block
-	appended    []op        // all appends so far; a batch's label is its index
-	removals    [partitions]int
-	replacement *replacement
+	logs         int
+	operations   []operation // each as often as its weight
+	largeOneIn   int         // the share of batches that may exceed a block
+	appended     []op        // all appends so far; a batch's label is its index
+	acknowledged int         // how many of them; set only for interrupted recoveries
+	removals     [partitions]int
+	replacement  *replacement
 }
 
 type operation func(tp event.TP, p *Partition, l *modelLog)
