@@ -134,7 +134,7 @@ class Jobs:
         yield None
         names = [self.topic(f"small-{i}", 3) for i in range(self.size(200))]
         yield "create topics, one at a time"
-        names.append(self.topic("wide", self.size(1000)))
+        names.append(self.topic("wide", min(self.size(1000), 10_000)))
         shell(f"head -50000 {self.events} | kcat -P -b {ADDRESS} -t {names[-1]} -K '\t'")
         yield "create a wide topic and write to it"
         for _ in range(100):
@@ -188,7 +188,8 @@ class Jobs:
         while (page := json.loads(self.call(f"/console/api/topics/{topic}/browse", json.dumps(query))))["more"]:
             query["cursor"] = page["cursor"]
         yield "console search on a field"
-        self.topic("many", self.size(5000))
+        for i in range(self.size(5)):
+            self.topic(f"many-{i}", 1000)
         status = f"{self.broker.client} cluster status -b {ADDRESS} >/dev/null; echo $?"
         wait_until(lambda: shell(status) == "0\n", "the partitions")
         yield None
