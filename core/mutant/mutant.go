@@ -192,6 +192,7 @@ const (
 	SplitForgetsRemoval        // the members of a merged set do not inherit its deadline
 	ReplacementForgetsFrames   // a compacted segment forgets the copies that still need a deadline
 	PreallocationKept          // preallocated space is filled with copies before chunks are retained
+	CopiedSegmentRemoved       // recovery removes a segment before its batches are durable in another
 	RetainsOnIdleDisk          // chunks are retained although the disk has time to copy them
 	ScanFillsCache             // the read cache keeps what its readers have passed
 	SkipPassesLimit            // a read from the cache takes batches beyond its last offset

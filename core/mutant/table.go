@@ -224,6 +224,7 @@ func All() []Info {
 		{SplitForgetsRemoval, "split-forgets-removal", StoreTests, ""},
 		{ReplacementForgetsFrames, "replacement-forgets-frames", StoreTests, ""},
 		{PreallocationKept, "preallocation-kept", StoreTests, ""},
+		{CopiedSegmentRemoved, "copied-segment-removed", StoreTests, ""},
 		{RetainsOnIdleDisk, "retains-on-idle-disk", StoreTests, ""},
 		{ScanFillsCache, "scan-fills-cache", StoreTests, ""},
 		{SkipPassesLimit, "skip-passes-limit", StoreTests, ""},

@@ -14,6 +14,9 @@
 //	        |     checkpoint: partial blocks -> SyncFs -> image -> identity -> hard state
 //	        +<--------- release frames ---------------------------------------+
 //
+// The hard state is the small record that names the current checkpoint (HardState). Rules such as WAL4 and DISK13 are in
+// docs/internals/rules.md.
+//
 // # Components
 //
 // Store is the API and runs the components in a fixed order (Store.advance). Each component owns its state and
@@ -61,18 +64,20 @@
 //
 // # Reading
 //
-// A reader that keeps up is served from the tail. Any other read takes these steps (read.go):
+// A reader that keeps up is served from the tail. A read of history takes these steps (read.go):
 //
 //  1. The segment's index gives a position at or before the offset, and a cursor starts there (read_cursor.go).
 //  2. If the read cache lacks that position, the cursor starts a load of up to Config.MaxReadBytes, or waits for one
 //     that is in flight (read_cache_load.go). It gathers any bytes that are in retained chunks (retain_read.go).
 //  3. The load verifies each batch's CRC and offsets, and the running checksum that proves the batches belong there
-//     (segment_verify.go). Its buffer then becomes a span of the cache.
-//  4. The result points into the spans and holds their buffers, so nothing is copied or verified again.
+//     (segment_verify.go). The cache keeps that buffer as a span, which is a range of whole batches.
+//  4. The result points into the spans and holds their buffers, so nothing is verified again. Only a result that
+//     uses little of those buffers is copied.
 //  5. The store remembers where the read has ended. It loads ahead of a reader that continues there, and releases the
 //     spans that all readers have passed (read_scan.go).
 //
-// Scrubbing, repairs and rebuilds use a cursor without the cache, because they must see what is on the disk.
+// Scrubbing, repairs, rebuilds and all reads of a damaged partition use a cursor without the cache, because they must
+// see what is on the disk.
 //
 // # Recovery
 //
@@ -80,25 +85,28 @@
 // A crash can interrupt recovery at any point, so it leaves that input as it is until a new checkpoint has replaced it
 // (S-31). recoverySteps lists the steps, which run one after the other, in three parts.
 //
-// First, recovery makes a plan. It only reads, so a store that it refuses is unchanged.
+// First, recovery makes a plan. Unless it has to format an empty directory, it only reads, so a store that it refuses
+// is unchanged.
 //
 //  1. It chooses the checkpoint that the hard state names, and loads it (recovery_control.go, recovery_validate.go).
 //     Each checkpoint file holds its image twice. If both are corrupt, the older checkpoint will do, provided that the
 //     journal still has every frame after it.
 //  2. It lists the journal entries that the checkpoint does not cover (recovery_journal.go), and reads the blocks of
-//     direct writes (recovery_direct.go). An invalid entry is torn if it may have been in flight, and otherwise lost.
+//     direct writes (recovery_direct.go). An invalid entry that may have been in flight is torn, and is
+//     discarded. Any other is lost, and its batches become Damage.
 //  3. It replays the entries in memory (recovery_replay.go). A batch starts a new segment if it follows lost batches,
-//     or if adding it to the old one would rewrite a block of which the journal has no copy.
-//  4. It compares the logs with their files, and lists the blocks to write and the files to remove
-//     (recovery_plan.go). No block that holds the only copy of a batch is in that list.
+//     or if adding it to the old one would change the input, such as a block of which the journal has no copy.
+//  4. It compares the logs with their files, reads what it needs to extend or truncate those, and lists the blocks to
+//     write and the files to remove (recovery_plan.go). No block that holds the only copy of a batch is in that list.
 //
 // Second, it executes the plan (recovery_execute.go). It syncs what it has read, since after a process crash that may
-// be only in the page cache. It writes the blocks, syncs again, and publishes a checkpoint. The save of the hard state
-// that does so also starts a new journal incarnation, which invalidates the old frames. After a crash before that
-// save, the next recovery finds the same input and keeps the same acknowledged records.
+// be only in the page cache. It records which checkpoint and which frames it has chosen, so that the next recovery
+// chooses the same, and removes the files that those have discarded. It then writes the blocks, syncs again, and
+// publishes a checkpoint. The save of the hard state that does so also starts a new incarnation of the journal, in
+// which the old frames are invalid. After a crash before that save, the next recovery arrives at the same logs.
 //
-// Third, it removes the files that no log has, and starts the journal. Only the Ready store truncates segments and
-// removes the directories of deleted partitions.
+// Third, it removes the files whose batches it has copied, and starts the journal. Only the Ready store truncates
+// segments.
 //
 // # Damage
 //
@@ -151,7 +159,7 @@
 //	S-29  A checkpoint syncs the file system only after the segment writes that it waits for (expensive).
 //	S-30  The reserve file is truncated only to a size that is allocated, so it never has a hole.
 //	S-31  Until its checkpoint is published, recovery overwrites, truncates or removes nothing that it has read,
-//	      unless a durable copy exists elsewhere.
+//	      unless a durable copy exists elsewhere or a proven entry has discarded it.
 //
 // The store knows nothing of leadership or of the records inside a batch, and decides neither the high watermark nor
 // retention. Its owner halts the broker when State is Refused or Failed.

@@ -224,6 +224,7 @@ func TestMutants_OverwrittenInputIsFound(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for id, want := range map[mutant.ID]string{
 		mutant.InputOverwritten: "S-31", mutant.InputUnprotected: "after crash",
+		mutant.CopiedSegmentRemoved: "after crash",
 	} {
 		mutant.Enable(id)
 		var count interruptions

@@ -39,7 +39,11 @@ type recovery struct {
 	// directBlocks has, for each segment file and in ascending order, the blocks that are the only copy of replayed
 	// batches, because a direct write put them there.
 	directBlocks map[event.File][]byteRange
-	gapped       []*Partition // partitions whose batches the replay found missing
+	directEnds   map[event.File]int64 // the offset after the last batch in those blocks
+	// discardedIn has, for each partition, the frame of its last trim, truncation or deletion. It is 0 for a deletion
+	// that the checkpoint lists.
+	discardedIn map[event.TP]uint64
+	gapped      []*Partition // partitions whose batches the replay found missing
 
 	plan recoveryPlan
 }
@@ -50,7 +54,8 @@ type recoveryStep func(*recovery, *event.Buf)
 // recoverySteps returns all steps in their order.
 func recoverySteps() []recoveryStep {
 	return []recoveryStep{
-		// Make the plan. These steps only read, so a refusal leaves the directory as it was.
+		// Make the plan. These steps only read, so a refusal leaves the directory as it was. For an empty directory,
+		// chooseCheckpoint inserts the steps that format it.
 		(*recovery).readControlFiles,
 		(*recovery).chooseCheckpoint,
 		(*recovery).readJournal,
@@ -65,12 +70,12 @@ func recoverySteps() []recoveryStep {
 		(*recovery).loadStaleIndexes,
 		(*recovery).makePlan,
 
-		// Execute it. A crash during these steps leaves the next recovery the same input.
+		// Execute it. A crash during these steps leaves the next recovery all that this one has needed.
 		(*recovery).syncInput,
 		(*recovery).settleSlots,
 		(*recovery).emptyOtherCheckpoint,
 		(*recovery).proveFrames,
-		(*recovery).removeStaleIndexes,
+		(*recovery).removeGarbage,
 		(*recovery).createSegments,
 		(*recovery).writeSegments,
 		(*recovery).publishCheckpoint,
@@ -98,7 +103,8 @@ func (s *Store) Open(now event.Time, out *event.Buf) {
 func (s *Store) newRecovery() *recovery {
 	return &recovery{
 		Store: s, steps: recoverySteps(), contents: dirContents{dir: s.dir(event.DirStore).Path()},
-		directBlocks: map[event.File][]byteRange{},
+		directBlocks: map[event.File][]byteRange{}, directEnds: map[event.File]int64{},
+		discardedIn: map[event.TP]uint64{},
 	}
 }
 

@@ -221,14 +221,14 @@ func (a *directEntry) batchesBelow(offset int64) ([]byte, bool) {
 	return batches, true
 }
 
-// framesToProve returns the frame below which the hard state must record all frames as durable before recovery writes
-// to a segment, or 0. Those writes can overwrite the blocks of a discarded or damaged direct entry, or create its
-// missing file, and the next recovery must not take that entry for a torn one.
+// framesToProve returns the frame below which the hard state must record all frames as durable before recovery changes
+// a segment, or 0. A write can overwrite the blocks of a discarded or damaged direct entry, or create its missing file,
+// and a removal relies on the entry that has discarded the file. The next recovery must take neither entry for torn.
 func (r *recovery) framesToProve() (end uint64) {
 	if mutant.Enabled(mutant.TruncateBeforeProven) {
 		return 0
 	}
-	if !slices.ContainsFunc(r.entries, func(x journalEntry) bool { return x.direct != nil }) {
+	if !slices.ContainsFunc(r.entries, func(x journalEntry) bool { return x.direct != nil || x.discards() }) {
 		return 0
 	}
 	if i := slices.IndexFunc(r.entries, func(x journalEntry) bool { return x.torn }); i >= 0 {

@@ -41,10 +41,12 @@ func (r *recovery) sparesInput(e *event.Effect) bool {
 		return e.Op == event.OpWriteFile && e.Length == slotSize && e.Durable
 	case kind == event.FileCheckpoint: // The chosen checkpoint and the journal together have all that the other has.
 		return r.validated.image == nil || e.File != r.checkpointFile(r.validated.copy)
-	case kind == event.FileIndex: // It is computed from its segment.
-		return slices.Contains(r.plan.staleIndexes, e.File)
-	case kind != event.FileSegment:
+	case kind == event.DirTombstone:
+		return e.Op == event.OpRemoveFile
+	case kind != event.FileSegment && kind != event.FileIndex:
 		return false
+	case e.Op == event.OpRemoveFile && r.isGarbage(e.File, r.hard.durable.Super.Durable):
+		return true
 	}
 	i, found := r.parts.search(e.File.TP())
 	if !found {
@@ -52,6 +54,8 @@ func (r *recovery) sparesInput(e *event.Effect) bool {
 	}
 	f := r.parts.live[i].fileNamed(e.File)
 	switch {
+	case f != nil && e.File.Kind == event.FileIndex: // It is computed from its segment.
+		return e.Op == event.OpRemoveFile && !f.indexed && !f.staleIndex
 	case f == nil || f.Length() < f.neededOnDisk(): // The length of a short file is the evidence of its damage.
 		return false
 	case e.Op == event.OpWriteFile:
@@ -115,7 +119,7 @@ func (r *recovery) proveFrames(out *event.Buf) {
 	}
 }
 
-func (r *recovery) removeStaleIndexes(*event.Buf) { r.removeFiles(r.plan.staleIndexes) }
+func (r *recovery) removeGarbage(*event.Buf) { r.removeFiles(r.plan.garbage) }
 
 func (r *recovery) removeLeftovers(*event.Buf) { r.removeFiles(r.plan.leftovers) }
 

@@ -12,10 +12,12 @@ import (
 
 // recoveryPlan lists what recovery has to change so that the files hold the replayed logs.
 type recoveryPlan struct {
-	provenBelow  uint64         // see framesToProve
-	staleIndexes []event.File   // to remove first, because the new checkpoint would make them count as valid
-	writes       []segmentWrite // at most one for each segment
-	leftovers    []event.File   // to remove once the new checkpoint is published
+	provenBelow uint64 // see framesToProve
+	// garbage is removed before the writes, which may need its space. It includes the stale index files, which the new
+	// checkpoint would make count as valid.
+	garbage   []event.File
+	writes    []segmentWrite // at most one for each segment
+	leftovers []event.File   // to remove once the new checkpoint is published
 }
 
 // segmentWrite completes one segment from memory.
@@ -41,7 +43,7 @@ func (f *segmentFile) neededOnDisk() int64 {
 	return f.Written()
 }
 
-// listPartitions lists the directories of the partitions that the checkpoint has or the journal creates. Any other
+// listPartitions lists the directories of the partitions that the checkpoint names or the journal creates. Any other
 // directory is not known to be ours, and is left alone.
 func (r *recovery) listPartitions(*event.Buf) {
 	created := map[event.TP]bool{}
@@ -50,16 +52,20 @@ func (r *recovery) listPartitions(*event.Buf) {
 			created[x.TP] = true
 		}
 	}
+	for _, g := range r.parts.deleted {
+		r.discardedIn[g.p.tp] = 0
+	}
 	r.listings = map[event.TP][]event.FileInfo{}
 	forEach(r, r.dirs, maxRecoveryOps, func(dir event.FileInfo, out *event.Buf) {
 		tp := dir.File.TP()
 		if dir.File.Kind == event.DirTombstone {
 			out.Hit("store/tombstone-resumed")
-			r.plan.leftovers = append(r.plan.leftovers, dir.File)
+			r.plan.garbage = append(r.plan.garbage, dir.File)
 			return
 		}
 		r.listings[tp] = nil
-		if _, found := r.parts.search(tp); found || created[tp] {
+		_, deleted := r.discardedIn[tp]
+		if _, found := r.parts.search(tp); found || deleted || created[tp] {
 			r.disk.list(dir.File, func(files []event.FileInfo, _ *event.Buf) { r.listings[tp] = files }, out)
 		}
 	})
@@ -77,6 +83,11 @@ func (r *recovery) matchFiles(out *event.Buf) {
 		g.applied = journalPosition{}
 		if _, recreated := r.parts.search(g.p.tp); recreated || !g.p.hasDir {
 			g.finish()
+		} else {
+			for _, info := range r.listings[g.p.tp] {
+				r.planRemoval(info.File, out)
+			}
+			r.listings[g.p.tp] = nil
 		}
 	}
 	r.parts.pruneDeletions(1)
@@ -94,10 +105,7 @@ func (r *recovery) matchDirectory(p *Partition, out *event.Buf) {
 		switch f := p.fileNamed(info.File); {
 		case info.File.Kind != event.FileSegment && info.File.Kind != event.FileIndex:
 		case f == nil:
-			if len(r.directBlocks[info.File]) > 0 && slices.Contains(r.gapped, p) {
-				out.Hit("store/copied-segment-kept")
-			}
-			r.plan.leftovers = append(r.plan.leftovers, info.File)
+			r.planRemoval(info.File, out)
 		case info.File.Kind == event.FileIndex:
 			f.indexed = f.canTrustIndex()
 			f.staleIndex = !f.indexed
@@ -126,6 +134,37 @@ func (r *recovery) matchDirectory(p *Partition, out *event.Buf) {
 			f.reusableBelow = 0
 		}
 	}
+}
+
+// planRemoval plans when to remove a file that is in no log.
+func (r *recovery) planRemoval(file event.File, out *event.Buf) {
+	switch {
+	case file.Kind != event.FileSegment && file.Kind != event.FileIndex:
+	case r.isGarbage(file, max(r.plan.provenBelow, r.hard.durable.Super.Durable)):
+		r.plan.garbage = append(r.plan.garbage, file)
+	default:
+		out.Hit("store/copied-segment-kept")
+		r.plan.leftovers = append(r.plan.leftovers, file)
+	}
+}
+
+// isGarbage reports whether no later recovery can need a segment or index file, given that the frames below provenBelow
+// are proven. The running store removes files by the same rule. A file that is in no log is still needed if the replay
+// has put its directly written batches into another segment.
+func (r *recovery) isGarbage(file event.File, provenBelow uint64) bool {
+	seq, discards := r.discardedIn[file.TP()]
+	i, found := r.parts.search(file.TP())
+	if discards && seq >= provenBelow {
+		return false
+	}
+	if !found {
+		return discards
+	}
+	p := r.parts.live[i]
+	if mutant.Enabled(mutant.CopiedSegmentRemoved) {
+		return p.fileNamed(file) == nil
+	}
+	return p.fileNamed(file) == nil && r.directEnds[file] <= p.log.Start()
 }
 
 // readLastBlocks loads the partial last block of each segment that will be extended or truncated, unless the journal
@@ -201,7 +240,7 @@ func (r *recovery) makePlan(*event.Buf) {
 	for _, p := range r.parts.live {
 		for _, f := range p.files {
 			if f.staleIndex && !f.isOnlyShortened() {
-				r.plan.staleIndexes = append(r.plan.staleIndexes, r.pathOf(p, event.FileIndex, f))
+				r.plan.garbage = append(r.plan.garbage, r.pathOf(p, event.FileIndex, f))
 				f.staleIndex, f.reusableBelow = false, 0
 			}
 			if f.neededOnDisk() < f.Size() {

@@ -63,6 +63,9 @@ func (r *recovery) replayEntry(x *journalEntry, out *event.Buf) error {
 
 // replayChange applies an intact entry to its partition.
 func (r *recovery) replayChange(p *Partition, x *journalEntry, out *event.Buf) error {
+	if x.discards() {
+		r.discardedIn[p.tp] = x.seq
+	}
 	switch x.Kind {
 	case journal.EntryAppend, journal.EntryDirect:
 		r.replayAppend(p, x, out)
@@ -105,7 +108,7 @@ func (r *recovery) replayChange(p *Partition, x *journalEntry, out *event.Buf) e
 func (r *recovery) replayAppend(p *Partition, x *journalEntry, out *event.Buf) {
 	if a := x.direct; a != nil && a.kept.from < a.kept.to {
 		file := a.File(r.cfg.Machine, x.TP)
-		r.directBlocks[file] = append(r.directBlocks[file], a.kept)
+		r.directBlocks[file], r.directEnds[file] = append(r.directBlocks[file], a.kept), x.End
 	}
 	for rest := x.payload; len(rest) > 0; {
 		b, ok := parseBatch(rest)
@@ -257,6 +260,11 @@ func (r *recovery) replayLost(p *Partition, x *journalEntry, out *event.Buf) {
 // holdsBatches reports whether x is an inline or a direct append.
 func (x *journalEntry) holdsBatches() bool {
 	return x.Kind == journal.EntryAppend || x.Kind == journal.EntryDirect
+}
+
+// discards reports whether x can remove segments from its log.
+func (x *journalEntry) discards() bool {
+	return x.Kind == journal.EntryLogStart || x.Kind == journal.EntryTruncate || x.Kind == journal.EntryDelete
 }
 
 func (r *recovery) noteGap(p *Partition) {
