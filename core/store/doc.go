@@ -14,7 +14,7 @@
 //	        |     checkpoint: partial blocks -> SyncFs -> image -> identity -> hard state
 //	        +<--------- release frames ---------------------------------------+
 //
-// The hard state is the small record that names the current checkpoint (HardState). Rules such as WAL4 and DISK13 are in
+// The hard state is the small record that names the current checkpoint (HardState). Rules such as WAL4 are in
 // docs/internals/rules.md.
 //
 // # Components

@@ -66,7 +66,7 @@ func (p *Policy) Measure(since, now event.Time, bytes int64) {
 		}
 		if weighsBacklog {
 			meanWait := max(p.waited/event.Time(max(p.appends, 1)), 1)
-			backlog := p.bytes / int64(max(elapsed/meanWait, 1)) // the rate times the wait, by Little's law
+			backlog := p.bytes / int64(max(elapsed/meanWait, 1)) // the rate times the wait
 			load = min(load, whole*backlog/p.Backlog)
 		}
 		p.share = min(max(2*load-whole, 0), whole)
