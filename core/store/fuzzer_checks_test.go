@@ -92,7 +92,8 @@ func (f *fuzzer) storedBatches(starts map[batchStart][]int) []bool {
 			data := f.disk.volatile[f.store.pathOf(p, event.FileSegment, p.files[i])]
 			data = data[:min(g.Size, int64(len(data)))]
 			if ranges := p.files[i].Ranges(); len(ranges) > 0 {
-				data = slices.Clone(data)
+				// A range can lie beyond the end of a file that is too short.
+				data = slices.Concat(data, make([]byte, g.Size-int64(len(data))))
 				for _, r := range ranges { // The batches of a range that cannot be read do not count.
 					part := data[min(r.From, int64(len(data))):min(r.To, int64(len(data)))]
 					_, _ = RetainedRanges{f.cfg.Machine, ranges}.Fill(part, r.From, f.readFile)

@@ -39,7 +39,7 @@ type recovery struct {
 	// directBlocks has, for each segment file and in ascending order, the blocks that are the only copy of replayed
 	// batches, because a direct write put them there.
 	directBlocks map[event.File][]byteRange
-	directEnds   map[event.File]int64 // the offset after the last batch in those blocks
+	directEnds   map[event.File]int64 // the offset after the last batch in those blocks; see isGarbage
 	// discardedIn has, for each partition, the frame of its last trim, truncation or deletion. It is 0 for a deletion
 	// that the checkpoint lists.
 	discardedIn map[event.TP]uint64

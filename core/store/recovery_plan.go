@@ -150,7 +150,7 @@ func (r *recovery) planRemoval(file event.File, out *event.Buf) {
 
 // isGarbage reports whether no later recovery can need a segment or index file, given that the frames below provenBelow
 // are proven. The running store removes files by the same rule. A file that is in no log is still needed if the replay
-// has put its directly written batches into another segment.
+// has put its directly written batches into another segment, or has found one of them torn.
 func (r *recovery) isGarbage(file event.File, provenBelow uint64) bool {
 	seq, discards := r.discardedIn[file.TP()]
 	i, found := r.parts.search(file.TP())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -42,6 +43,8 @@ func (r *recovery) replay(out *event.Buf) error {
 func (r *recovery) replayEntry(x *journalEntry, out *event.Buf) error {
 	i, found := r.parts.search(x.TP)
 	switch {
+	case x.torn && x.direct != nil: // Without its file, the next recovery would take it for lost.
+		r.directEnds[x.direct.File(r.cfg.Machine, x.TP)] = math.MaxInt64
 	case x.torn, x.lost != nil && !found:
 	case x.lost != nil:
 		r.replayLost(r.parts.live[i], x, out)
@@ -108,7 +111,8 @@ func (r *recovery) replayChange(p *Partition, x *journalEntry, out *event.Buf) e
 func (r *recovery) replayAppend(p *Partition, x *journalEntry, out *event.Buf) {
 	if a := x.direct; a != nil && a.kept.from < a.kept.to {
 		file := a.File(r.cfg.Machine, x.TP)
-		r.directBlocks[file], r.directEnds[file] = append(r.directBlocks[file], a.kept), x.End
+		r.directBlocks[file] = append(r.directBlocks[file], a.kept)
+		r.directEnds[file] = max(r.directEnds[file], x.End)
 	}
 	for rest := x.payload; len(rest) > 0; {
 		b, ok := parseBatch(rest)

@@ -38,7 +38,7 @@ var Optional = map[string]string{
 	"shard/follower-read-overtaken":          "rare; the witness of a plan in sim/regress",
 	"shard/produce-timed-out-for-space":      "rare; the witness of a plan in sim/regress",
 	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
-	"check/damage-ended-by-kill":             "rare; the witness of a plan in sim/regress",
+	"check/damage-ended-by-kill":             "rare; only if a recheck finds a damaged segment whole",
 	"metalog/fetch-deposes-leader":           "rare; see TestRaft_RemovedNodeInAHigherEpochCatchesUp",
 	"operator/backup-id-reused":              "rare; the witness of a plan in sim/regress",
 	"check/fetch-under-fast-clock":           "rare; the witness of a plan in sim/regress",
