@@ -129,6 +129,9 @@ func (r *recovery) matchDirectory(p *Partition, out *event.Buf) {
 				"are not in their segment: %s has %d of %d bytes",
 				r.pathOf(p, event.FileSegment, f).Path(), f.Length(), f.Written())})
 			f.LoseHead()
+			if len(f.Ranges().Overlapping(floorBlock(f.Written()), f.Written())) > 0 {
+				f.exact = false // A chunk still has the last block, which cutting the file would replace with zeros.
+			}
 		}
 		if !f.staleIndex {
 			f.reusableBelow = 0
