@@ -25,6 +25,9 @@ type replacedChecker struct {
 	epochs     map[event.TP]int32 // the latest that has had a leader
 	requests   []map[event.RequestID]arrival
 	cuts       []cutOff // the latest of each node
+	// noQuorumAt is the latest time at which most brokers ran, but too few voters. Leaders then acknowledge acks=1
+	// again (docs/operating/fault-model.md#leaders-without-a-controller), so their time starts over.
+	noQuorumAt event.Time
 }
 
 // cutOff is a time in which a broker has no contact with any other, because of the network or a pause.
@@ -75,7 +78,10 @@ func attachReplacedLeaders(r *run) cluster.Hooks {
 		cuts:     make([]cutOff, r.header.NodeCount()),
 	}
 	return cluster.Hooks{
-		OnBoot:   func(_ *cluster.Cluster, node int) { c.requests[node] = nil },
+		OnBoot: func(cl *cluster.Cluster, node int) {
+			c.requests[node] = nil
+			c.noteQuorum(cl, node)
+		},
 		OnFault:  func(cl *cluster.Cluster, node int, f *fault.Fault) { c.cuts[node] = c.cuts[node].with(f, cl.Now()) },
 		OnChange: c.onChange, OnRequest: c.onRequest, OnReply: c.onReply,
 	}
@@ -115,20 +121,38 @@ func (c *replacedChecker) onRequest(cl *cluster.Cluster, node int, ev *event.Eve
 	}
 	p := cl.Ledger().Partition(topic.TP(number))
 	a := arrival{partition: p, committed: p.BranchAt(p.LeaderEpoch).Committed.End(), noQuorum: lacksMajority(cl)}
+	c.noteQuorum(cl, -1)
 	if at, replaced := c.replacedAt[leaderEpoch{p.TP, p.On(event.NodeID(node)).Epoch}]; replaced {
-		a.cutOffFor = cl.Now() - c.cuts[node].began(at)
+		a.cutOffFor = cl.Now() - max(c.cuts[node].began(at), c.noQuorumAt)
 	}
 	put(&c.requests[node], ev.RequestID, a)
 }
 
-// lacksMajority reports whether too few brokers run for any quorum. The last ones then serve the ends that they know.
-func lacksMajority(cl *cluster.Cluster) bool {
-	stopped := 0
+// noteQuorum updates noQuorumAt. The node booting, unless that is -1, has been stopped until now.
+func (c *replacedChecker) noteQuorum(cl *cluster.Cluster, booting int) {
+	stopped := countStopped(cl)
+	if booting >= 0 && cl.Status(booting).Listening {
+		stopped++
+	}
+	if stopsQuorum(cl, stopped) && cl.NodeCount()-stopped >= quorum.Majority(cl.NodeCount()) {
+		c.noQuorumAt = cl.Now()
+	}
+}
+
+func countStopped(cl *cluster.Cluster) (n int) {
 	for node := range cl.NodeCount() {
 		if !cl.Status(node).Listening {
-			stopped++
+			n++
 		}
 	}
+	return n
+}
+
+// lacksMajority reports whether too few brokers run for any quorum. The last ones then serve the ends that they know.
+func lacksMajority(cl *cluster.Cluster) bool { return stopsQuorum(cl, countStopped(cl)) }
+
+// stopsQuorum reports whether that many stopped brokers can leave the voters without a majority.
+func stopsQuorum(cl *cluster.Cluster, stopped int) bool {
 	voters := cl.NodeCount()
 	for node := range cl.NodeCount() {
 		if cl.Status(node).Ready {
