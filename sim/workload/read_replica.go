@@ -36,7 +36,7 @@ func (r *consumer) followRedirect(c *Client, s partitionRef, part *kmsg.FetchRes
 	if to != c.leader(&c.topics[s.topic], s.partition) {
 		r.sources[s] = to + 1
 	}
-	if !r.redirected {
+	if !r.redirected && c.next == c.begun { // Another partition of the response may have repeated it already.
 		r.redirected = true
 		c.repeat()
 	}
