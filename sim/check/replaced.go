@@ -6,7 +6,6 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check/external"
 	"github.com/highwater-log/highwater/sim/cluster"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
@@ -33,18 +32,17 @@ type replacedChecker struct {
 // cutOff is a time in which a broker has no contact with any other, because of the network or a pause.
 type cutOff struct{ since, until event.Time }
 
-// with returns the latest cut after fault f has begun at now.
-func (c cutOff) with(f *fault.Fault, now event.Time) cutOff {
-	isolates := f.Do == fault.DoPartition && f.Isolate && !f.KeepController && !f.OneWay
+// with returns the latest cut after i has begun at now.
+func (c cutOff) with(i cluster.Interruption, now event.Time) cutOff {
 	switch {
-	case !isolates && f.Do != fault.DoPause:
+	case i.Restart || i.Partial:
 		return c
 	case now >= c.until:
-		return cutOff{since: now, until: now + f.For}
-	case f.Do == fault.DoPause:
-		c.since += f.For // A broker cannot count the time for which it does not run.
+		return cutOff{since: now, until: now + i.For}
+	case i.Paused:
+		c.since += i.For // A broker cannot count the time for which it does not run.
 	}
-	c.until = max(c.until, now+f.For)
+	c.until = max(c.until, now+i.For)
 	return c
 }
 
@@ -82,7 +80,9 @@ func attachReplacedLeaders(r *run) cluster.Hooks {
 			c.requests[node] = nil
 			c.noteQuorum(cl, node)
 		},
-		OnFault:  func(cl *cluster.Cluster, node int, f *fault.Fault) { c.cuts[node] = c.cuts[node].with(f, cl.Now()) },
+		OnInterrupted: func(cl *cluster.Cluster, node int, i cluster.Interruption) {
+			c.cuts[node] = c.cuts[node].with(i, cl.Now())
+		},
 		OnChange: c.onChange, OnRequest: c.onRequest, OnReply: c.onReply,
 	}
 }

@@ -78,6 +78,8 @@ type Interruption struct {
 	Clean   bool       // The process hands over its partitions first.
 	Silent  bool       // Its connections stay open, so the peers have to time out.
 	Restart bool       // A new process follows, which is ready some time after For.
+	Paused  bool       // The process does not run.
+	Partial bool       // Some messages to or from its peers still arrive.
 	For     event.Time // how long the node is down, paused or cut off
 }
 
@@ -87,7 +89,9 @@ func interruptionOf(f *fault.Fault) (Interruption, bool) {
 	case s.Restarts():
 		return Interruption{Clean: s == fault.Stops, Silent: s == fault.LosesPower, Restart: true, For: f.For}, true
 	case s == fault.Suspended && f.Worker == 0, s == fault.Isolated && f.Isolate:
-		return Interruption{Silent: true, For: f.For}, true
+		return Interruption{
+			Silent: true, Paused: s == fault.Suspended, Partial: f.KeepController || f.OneWay, For: f.For,
+		}, true
 	}
 	return Interruption{}, false
 }
