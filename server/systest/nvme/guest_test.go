@@ -41,7 +41,8 @@ const (
 
 // settings makes journal wraparound, segment rolls and checkpoints frequent.
 var settings = []string{
-	"journal.bytes=67108864", "log.segment.bytes=4194304", "log.reserve.bytes=1048576", "journal.retain.backlog.bytes=0",
+	"journal.bytes=67108864", "log.segment.bytes=4194304", "log.reserve.bytes=1048576",
+	"journal.retain.backlog.bytes=0",
 }
 
 // guest is a running virtual machine.
