@@ -229,7 +229,8 @@ func (rc *readCache) evict(out *event.Buf) {
 		rc.chunks.Evict(rc.now, out)
 	}
 	limit = max(limit-rc.chunks.Bytes(), 0)
-	for rc.loaded.oldest != nil && rc.now >= rc.loaded.oldest.item.usedAt+scanTimeout {
+	for rc.loaded.bytes > maxLoaded*rc.cfg.MaxReadBytes ||
+		rc.loaded.oldest != nil && rc.now >= rc.loaded.oldest.item.usedAt+scanTimeout {
 		rc.remove(rc.loaded.oldest.item)
 	}
 	for rc.size() > limit {

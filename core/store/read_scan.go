@@ -35,6 +35,8 @@ const (
 	// units of Config.MaxReadBytes.
 	maxReadAhead = 4
 	maxUnread    = 32
+	// maxLoaded limits all loaded spans in the same unit, because a slower scan may never reach those kept for it.
+	maxLoaded = 2 * maxUnread
 )
 
 // isScanned reports whether p has a reader that is behind its tail.

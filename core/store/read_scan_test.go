@@ -54,6 +54,17 @@ func TestScan_KeepsSpansForASlowerReader(t *testing.T) {
 	}
 }
 
+func TestScan_KeepsLittleForAReaderThatStaysBehind(t *testing.T) {
+	w := newColdWorld(t, 600, 64<<20)
+	w.store.cfg.MaxReadBytes = 4 << 10
+	w.readCached(0, 5)
+	w.readCached(0, 600)
+	w.turn()
+	if size, limit := w.store.CacheStats().Bytes, maxLoaded*w.store.cfg.MaxReadBytes; size > limit || size < limit/2 {
+		t.Errorf("the cache has %d bytes, want nearly %d", size, limit)
+	}
+}
+
 // No event but the tick that the store requests may be needed to release what a reader has left.
 func TestScan_ExpiresWithItsSpans(t *testing.T) {
 	w := newColdWorld(t, 400, 64<<20)
