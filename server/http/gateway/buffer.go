@@ -9,9 +9,9 @@ import (
 // faults and garbage collection, than encoding it.
 var buffers [bits.UintSize]sync.Pool
 
-// TakeBuffer returns an empty buffer with room for size bytes, which must be positive.
+// TakeBuffer returns an empty buffer with room for size bytes.
 func TakeBuffer(size int) []byte {
-	class := bits.Len(uint(size - 1))
+	class := bits.Len(uint(max(size, 1) - 1))
 	if b, ok := buffers[class].Get().(*[]byte); ok {
 		return (*b)[:0]
 	}
