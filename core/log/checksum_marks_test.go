@@ -100,3 +100,26 @@ func TestLog_RangeChecksum(t *testing.T) {
 		}
 	}
 }
+
+func TestIndex_StaysEvenIfEachRestartAppendsOneBatch(t *testing.T) {
+	for _, size := range []int64{61, settings.IndexInterval + 61} {
+		l := New(settings, 0)
+		for range 40 {
+			saved := l.Active().Index
+			var err error
+			if l, _, err = Decode(settings, l.AppendTo(nil)); err != nil {
+				t.Fatal(err)
+			}
+			l.Append(header(l.End(), l.End()+1, size, 0, -1))
+			l.CompleteIndex(0, saved)
+		}
+		g := l.Active()
+		for pos := int64(0); pos < g.Size; {
+			at, _ := g.NextMark(pos)
+			if at-pos > settings.IndexInterval+size || at-pos < settings.IndexInterval && at < g.Size {
+				t.Fatalf("batches of %d bytes: the mark after byte %d is at byte %d", size, pos, at)
+			}
+			pos = at
+		}
+	}
+}

@@ -51,12 +51,15 @@ func (x *Index) Evict(saved, pos int64, keep int) (kept int) {
 
 // add indexes the batch at pos if it is at least interval bytes after the last entry. before and sum are the largest
 // timestamp and running checksum of the preceding batches.
+//
+// The batch at From is always indexed, because the distance to the last entry is unknown there. Otherwise a segment
+// that gets one batch after each restart would never get an entry.
 func (x *Index) add(offset, pos, before int64, sum uint64, interval int64) {
-	last := x.From
+	last := int64(0)
 	if n := len(x.Entries); n > 0 {
 		last = x.Entries[n-1].Pos
 	}
-	if pos-last >= interval {
+	if pos-last >= interval || pos == x.From && pos > last {
 		x.Entries = append(x.Entries, IndexEntry{Offset: offset, Pos: pos, MaxTimestamp: before, Sum: sum})
 	}
 }

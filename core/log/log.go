@@ -244,24 +244,29 @@ func (l *Log) CompleteIndex(base int64, x Index) {
 	if s.Sum == 0 && s.Index.From == s.Size {
 		s.Sum = x.Sum
 	}
-	s.merge(x)
+	s.merge(x, l.settings.IndexInterval)
 	s.Index.From, s.Index.Sum = 0, record.InitialChecksum
 }
 
 // AddIndexPrefix is like CompleteIndex when only the first part of the missing entries is available.
 func (l *Log) AddIndexPrefix(base int64, x Index) {
 	if s := &l.segments[l.Find(base)]; s.Base == base && s.Index.From > 0 {
-		s.merge(x)
+		s.merge(x, l.settings.IndexInterval)
 	}
 }
 
-// merge replaces the entries below Index.From with those of x.
-func (s *Segment) merge(x Index) {
-	known := s.Index.Entries
+// merge replaces the entries below Index.From with those of x. It drops an entry at From that turns out to be too near
+// the previous one, because the size of an index file is bounded by the interval.
+func (s *Segment) merge(x Index, interval int64) {
 	x.truncate(s.Index.From, 0)
+	next := interval
+	if n := len(x.Entries); n > 0 {
+		next += x.Entries[n-1].Pos
+	}
+	known := s.Index.Entries
+	first := sort.Search(len(known), func(i int) bool { return known[i].Pos >= max(s.Index.From, next) })
 	s.Index.window = 0
-	s.Index.Entries = append(x.Entries,
-		known[sort.Search(len(known), func(i int) bool { return known[i].Pos >= s.Index.From }):]...)
+	s.Index.Entries = append(x.Entries, known[first:]...)
 }
 
 // Rewritten returns the Rewritten offset of Compaction, without copying the rest.

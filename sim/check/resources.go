@@ -110,7 +110,7 @@ func (f *fetchCost) onData(m *event.ShardData) violation {
 
 func (c *resourceChecker) checkUsage(k *fault.Store, u store.Usage) violation {
 	// A read asks for one extra interval and header, and extends to an index entry at both ends. Entries are at most an
-	// interval and a batch apart, or twice that around a restart.
+	// interval and a batch apart, or an interval more around a restart.
 	excess := k.IndexInterval + record.HeaderSize + 4*(k.IndexInterval+c.largestBatch)
 	switch {
 	case u.TailBytes > k.TailBytes:
