@@ -149,14 +149,20 @@ func (a *client) read(c *site, at place) *contents {
 	if t == nil || first == nil || first.Partitions[0].Code != event.CodeNone {
 		return nil
 	}
+	// A broker that limits its bandwidth keeps an allowance for each connection, which a new one would lose.
+	conn := a.connect(c.Dial, leader)
+	if conn == nil {
+		return nil
+	}
+	defer conn.Close()
 	got := &contents{start: first.Partitions[0].Offset}
 	for next, waitMs := got.start, int32(0); ; waitMs = 1000 {
-		resp := request[*kmsg.FetchResponse](a, c, leader, protocol.Encode(&event.Fetch{
+		resp, _ := a.roundTrip("", conn, protocol.Encode(&event.Fetch{
 			MaxBytes: 1 << 19, MinBytes: 1, MaxWaitMs: waitMs, Partitions: []event.FetchPartition{{
 				ID: t.ID, Partition: at.partition, CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: next,
 				MaxBytes: 1 << 19,
 			}},
-		}))
+		})).(*kmsg.FetchResponse)
 		if resp == nil || len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			return nil
 		}

@@ -277,15 +277,27 @@ func (a *client) exchange(dial func(int, func()) *cluster.Conn, node int, req km
 func (a *client) exchangeAs(
 	clientID string, dial func(int, func()) *cluster.Conn, node int, req kmsg.Request,
 ) kmsg.Response {
-	var conn *cluster.Conn
+	conn := a.connect(dial, node)
+	if conn == nil {
+		return nil
+	}
+	defer conn.Close()
+	return a.roundTrip(clientID, conn, req)
+}
+
+// connect returns a new connection, or after a pause nil.
+func (a *client) connect(dial func(int, func()) *cluster.Conn, node int) (conn *cluster.Conn) {
 	if node >= 0 {
 		conn = dial(node, func() {})
 	}
 	if conn == nil {
 		a.sleep(20 * ms)
-		return nil
 	}
-	defer conn.Close()
+	return conn
+}
+
+// roundTrip sends req on conn, and returns the response. After nil, conn must not be used again.
+func (a *client) roundTrip(clientID string, conn *cluster.Conn, req kmsg.Request) kmsg.Response {
 	api, _ := kafka.Lookup(kafka.Key(req.Key()))
 	req.SetVersion(min(api.Max, protocol.MaxVersion(req.Key())))
 	trip := actor.NewRoundTrip(clientID, req)
