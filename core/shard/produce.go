@@ -14,20 +14,20 @@ import (
 
 // pendingProduce is a ShardProduce request in progress.
 type pendingProduce struct {
-	from      event.Machine
-	requestID event.RequestID
-	key       uint64 // key in Shard.produces
-	wall      int64  // the clock when the request arrived, in milliseconds
-	txn       *event.ProduceTxn
-	principal string     // the client
-	share     fair.Share // of the limits on producer IDs
-	acks      int16
-	next      int         // first item not yet attempted
-	remaining int         // items without a result
-	closed    bool        // the response was sent, or the client disconnected
-	converted *conversion // of the item that waits for the store
-	admitted  bool        // the next item no longer waits for followers
-	preparing bool        // it waits for a segment, not for a busy disk
+	from       event.Machine
+	requestID  event.RequestID
+	key        uint64 // key in Shard.produces
+	wall, date int64  // as in event.Event, when the request arrived
+	txn        *event.ProduceTxn
+	principal  string     // the client
+	share      fair.Share // of the limits on producer IDs
+	acks       int16
+	next       int         // first item not yet attempted
+	remaining  int         // items without a result
+	closed     bool        // the response was sent, or the client disconnected
+	converted  *conversion // of the item that waits for the store
+	admitted   bool        // the next item no longer waits for followers
+	preparing  bool        // it waits for a segment, not for a busy disk
 	// response is filled in as items complete. Incomplete items have the code codePending.
 	response event.ShardProduced
 }
@@ -69,7 +69,7 @@ func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *pendingProdu
 		w = &pendingProduce{response: event.ShardProduced{Results: make([]event.ProducePartitionReply, n)}}
 	}
 	w.from, w.requestID, w.acks, w.remaining, w.response.Items = ev.From, ev.RequestID, m.Acks, len(m.Items), m.Items
-	w.txn, w.wall = m.Txn, s.wall
+	w.txn, w.wall, w.date = m.Txn, s.wall, s.date
 	w.principal, w.share = m.Principal, fair.Share(m.SharePercent)
 	for i := range w.response.Results {
 		w.response.Results[i].Code = codePending
@@ -221,9 +221,9 @@ func (s *Shard) reserveSpace(
 		return s.replicas.PrepareAppend(p.Partition, batch, batch.MaxTimestamp(), out)
 	}
 	// While the batch waits, the clock must not cause a roll that no deadline reports.
-	admission := s.replicas.PrepareAppend(p.Partition, batch, w.wall, out)
-	if admission == store.Admitted && s.wall != w.wall {
-		admission = s.replicas.PrepareAppend(p.Partition, batch, s.wall, out)
+	admission := s.replicas.PrepareAppend(p.Partition, batch, w.date, out)
+	if admission == store.Admitted && s.date != w.date {
+		admission = s.replicas.PrepareAppend(p.Partition, batch, s.date, out)
 	}
 	return admission
 }

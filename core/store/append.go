@@ -72,13 +72,14 @@ func (s *Store) Append(p *Partition, batch record.Batch, out *event.Buf) {
 			batch.BaseOffset(), batch.NextOffset(), p.tp.Topic, p.tp.Partition)
 	}
 	s.ckpt.captureBeforeChange(p) // needed before staging: capturing sets needPrefix, and a run is staged only later
-	if p.log.ClaimRoll(int64(len(batch)), batch.MaxTimestamp(), s.now) {
+	size := int64(len(batch))
+	// An oversized batch can go only to the segment that PrepareAppend has prepared, whatever its timestamp is now.
+	if size <= s.MaxBatch() && p.log.ClaimRoll(size, batch.MaxTimestamp(), s.now) {
 		s.writer.roll(p, out)
 	}
 	if out.Observer != nil {
 		out.Observer.Appending(p.tp, batch)
 	}
-	size := int64(len(batch))
 	s.disk.budget.onAppend(size, s.journal.Allocated())
 	s.direct.noteSize(p, size)
 	if s.direct.shouldCoalesce(p, size) {
@@ -235,12 +236,6 @@ func (lw *logWriter) stageHighWatermarks() {
 	}
 	lw.hwDirty = slices.Delete(lw.hwDirty, 0, n)
 }
-
-// lastStaged returns the frame of the last staged entry.
-func (lw *logWriter) lastStaged() uint64 { return lw.lastSeq }
-
-// resumeAt records that recovery has applied every frame below seq.
-func (lw *logWriter) resumeAt(seq uint64) { lw.lastSeq = seq - 1 }
 
 func (lw *logWriter) capacity() int64 { return lw.capacityAfter(0) }
 

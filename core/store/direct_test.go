@@ -605,3 +605,22 @@ func TestDiscardTorn_AffectsOnePartition(t *testing.T) {
 		}
 	}
 }
+
+// With log append time, the batch gets its timestamp only after it has been admitted.
+func TestOversized_StaysInThePreparedSegmentIfItsTimestampChanges(t *testing.T) {
+	w := newWorld(t, 1)
+	w.cfg.DirectBytes, w.cfg.DirectWrites, w.cfg.LargestBatch = event.BlockSize, 1, 1<<20
+	w.recoverWithCrashes()
+	w.do(op{kind: "create", tp: testTP(0)})
+	w.appendAndFlush(100)
+	p := w.store.Get(testTP(0))
+	p.SetSegments(1<<30, 5000)
+	b := w.batch(w.model()[p.tp], int(w.store.MaxBatch())+3*event.BlockSize)
+	w.runWhile("preparing", func() bool { return w.store.PrepareAppend(w.now, p, len(b), 0, &w.out) != Admitted })
+	b.SetLogAppendTime(1 << 40)
+	w.do(op{kind: "append", tp: p.tp, batch: b})
+	w.flush()
+	if n := len(p.Log().Segments()); n != 1 || p.Log().Flushed() != b.NextOffset() {
+		t.Errorf("got %d segments flushed up to offset %d, want one up to %d", n, p.Log().Flushed(), b.NextOffset())
+	}
+}
